@@ -62,7 +62,7 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	for path, contents := range map[string][]string{
-		"/v1/metrics": {"troupe.request.duration"},
+		"/v1/metrics": {"troupe.request.duration", "troupe.otlp.sample_lifetime"},
 		"/v1/traces":  {"produce"},
 		"/v1/logs":    {"exporting telemetry over OTLP", "slow request", "1.5s", "0123456789abcdef"},
 	} {
@@ -74,6 +74,13 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	}
 	if strings.Contains(received["/v1/logs"], "not exported") {
 		t.Error("exported a debug record or a local record")
+	}
+}
+
+// Queries would otherwise discard valid samples between infrequent scrapes.
+func TestSampleLifetimeIsNotScraped(t *testing.T) {
+	if f, _, _ := scrapeMetrics(t, Auto, newObservation(0)); f["troupe_otlp_sample_lifetime_seconds"] != nil {
+		t.Error("a scrape contains the lifetime of pushed samples")
 	}
 }
 

@@ -1,6 +1,8 @@
 package telemetry
 
 import (
+	"time"
+
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -48,7 +50,8 @@ type scrapeData struct {
 	// reportedShareGroups holds the share groups that consume local partitions, merged by label.
 	reportedShareGroups []sharepartition.GroupStats
 	// lagScope applies to consumer lag, which can have more series than the node has replicas.
-	lagScope Scope
+	lagScope     Scope
+	pushInterval time.Duration // 0 for a scrape
 }
 
 // newScrapeData resolves the scope for an observation. It counts all offsets, not only the measured
@@ -59,8 +62,11 @@ func newScrapeData(o *node.Observation, s Scope) *scrapeData {
 		groupPartitions += max(g.Partitions, len(g.Lags))
 	}
 	return &scrapeData{
-		o, s.resolveAuto(replicas), limitGroups(o.Groups), limitShareGroups(o.Shares.Groups),
-		s.resolveAuto(max(groupPartitions, replicas)),
+		Observation:         o,
+		scope:               s.resolveAuto(replicas),
+		reportedGroups:      limitGroups(o.Groups),
+		reportedShareGroups: limitShareGroups(o.Shares.Groups),
+		lagScope:            s.resolveAuto(max(groupPartitions, replicas)),
 	}
 }
 

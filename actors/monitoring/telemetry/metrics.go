@@ -389,6 +389,13 @@ var nodeFamilies = []metricFamily{
 		readScalar(func(o *node.Observation) uint64 { return o.Image.Index })},
 	{"troupe.metadata.leader", gauge, "{status}", nil, "1 if this node leads the metadata Raft group, otherwise 0.",
 		func(r *scrapeData, p *pointSet) { p.addValue(boolToFloat(r.MetaLeader == r.Node)) }},
+	{"troupe.otlp.sample_lifetime", gauge, "s", nil,
+		"Time after which a pushed sample is stale, in seconds: 2.5 export intervals, which tolerates one " +
+			"failed export. Exported only over OTLP.", func(r *scrapeData, p *pointSet) {
+			if r.pushInterval > 0 {
+				p.addValue(2.5 * r.pushInterval.Seconds())
+			}
+		}},
 	{"troupe.process.cpu", counter, "s", nil, "Total CPU time used by the process, in seconds.",
 		func(_ *scrapeData, p *pointSet) { p.addValue(cpuSeconds()) }},
 	{"troupe.process.goroutines", gauge, "{goroutine}", nil, "Number of goroutines in the process.",

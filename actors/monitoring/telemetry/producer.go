@@ -33,15 +33,31 @@ type metricProducer struct {
 
 var _ metric.Producer = (*metricProducer)(nil)
 
+// pushProducer collects the metrics for periodic OTLP exports.
+type pushProducer struct {
+	metrics  *metricProducer
+	interval time.Duration
+}
+
 // Produce implements metric.Producer.
+func (p pushProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics, error) {
+	return p.metrics.collect(ctx, p.interval), nil
+}
+
+// Produce implements metric.Producer for scrapes.
 func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics, error) {
+	return p.collect(ctx, 0), nil
+}
+
+func (p *metricProducer) collect(ctx context.Context, pushInterval time.Duration) []metricdata.ScopeMetrics {
 	defer panics.Recover("metrics collection", p.fatal) // the SDK calls it on its own goroutines
 	source := p.source.Load()
 	if source == nil {
-		return nil, nil
+		return nil
 	}
 	o := (*source).Observe(ctx)
 	r := newScrapeData(o, p.scope)
+	r.pushInterval = pushInterval
 	c := collection{p.started, time.Now(), o.ClusterID}
 	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
 	for _, f := range p.families {
@@ -51,7 +67,7 @@ func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics
 			out.Metrics = append(out.Metrics, m)
 		}
 	}
-	return []metricdata.ScopeMetrics{out}, nil
+	return []metricdata.ScopeMetrics{out}
 }
 
 // collection holds the values that all points of one scrape or push share.

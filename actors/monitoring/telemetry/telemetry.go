@@ -107,7 +107,7 @@ func New(o Options) (*Telemetry, error) {
 		push := resourceMetricExporter{e, t.resource}
 		options = append(options,
 			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
-				metric.WithProducer(t.producer))))
+				metric.WithProducer(pushProducer{t.producer, t.export.pushInterval}))))
 	}
 	t.metrics = metric.NewMeterProvider(options...)
 	return t, nil
