@@ -273,7 +273,7 @@ func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
 func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
 	meta := part.RaftGroup == metadata.MetaRaftGroup
-	l := snap.Leader(part.RaftGroup)
+	l := snap.leaderWithQuorum(part)
 	for i, r := range part.Replicas {
 		n := c.nodeOf(r.Node)
 		switch {
@@ -302,7 +302,8 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		c.Partitions.Leaderless++
 		up := snap.votersUp(part)
 		causedBy = snap.downNodesBlockingQuorum(part, up)
-		problem(Leaderless, "%s", snap.leaderlessReason(part, up))
+		problem(Leaderless, "%s",
+			cmp.Or(snap.describeLostQuorum(part, up), "quorum is available; election in progress"))
 	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
 		causedBy = snap.allDown(lagging)
@@ -374,7 +375,27 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	return lagging
 }
 
-func (snap Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.NodeID) string {
+// leaderWithQuorum returns a partition's leader, or no leader if too few voters are available. Only
+// a successor replaces a leader's announcement, and none is elected without a quorum.
+func (snap Snapshot) leaderWithQuorum(part *metadata.Partition) Leader {
+	l := snap.Leader(part.RaftGroup)
+	if !l.Known || 2*len(l.InSync) > len(part.Replicas)+len(part.Leaving) || snap.mayBeRecovered(part) ||
+		snap.describeLostQuorum(part, snap.votersUp(part)) == "" {
+		return l
+	}
+	return Leader{}
+}
+
+// mayBeRecovered reports whether a forced recovery may have removed a lost majority from the Raft
+// group. The metadata lists these voters until they are replaced.
+func (snap Snapshot) mayBeRecovered(part *metadata.Partition) bool {
+	voters := part.CurrentVoters()
+	intact := slices.DeleteFunc(slices.Clone(voters), snap.Image.IsReplicaLost)
+	return len(snap.Image.Recoveries) > 0 && len(intact) <= len(voters)/2
+}
+
+// describeLostQuorum returns the reason why a partition has no quorum, or "" if it has one.
+func (snap Snapshot) describeLostQuorum(part *metadata.Partition, up []metadata.NodeID) string {
 	for _, voters := range snap.voterSets(part) {
 		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
 			missing := without(voters, up)
@@ -390,7 +411,7 @@ func (snap Snapshot) leaderlessReason(part *metadata.Partition, up []metadata.No
 			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
 		}
 	}
-	return "quorum is available; election in progress"
+	return ""
 }
 
 // countQuarantined returns the number of nodes that report a quarantined replica of the partition.

@@ -64,11 +64,11 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 	return e
 }
 
-// PartitionEvidence returns the replication state of a partition. It uses only snap.Image and snap.Leader.
+// PartitionEvidence returns the replication state of a partition. It requires no reports.
 func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Partition {
 	e := diagnosis.Partition{Leader: -1, Voters: nodeIDs(VoterNodes(part))}
 	e.Topic, e.Partition = part.Topic, part.Index
-	if l := snap.Leader(part.RaftGroup); l.Known {
+	if l := snap.leaderWithQuorum(part); l.Known {
 		e.Leader, e.InSync, e.OutOfSync = int32(l.Node), len(l.InSync), nodeIDs(notInSync(part, l))
 	}
 	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {

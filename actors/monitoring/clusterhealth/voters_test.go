@@ -151,3 +151,26 @@ func TestUnfinishedRestoreIsNotHealthy(t *testing.T) {
 		t.Errorf("got healthy = %v with findings %+v", c.Healthy, c.Findings)
 	}
 }
+
+func TestAssessLostQuorumDespiteAnnouncedLeader(t *testing.T) {
+	s := shrinkingSnapshot()
+	check := func(situation string, want int) {
+		t.Helper()
+		if c := s.Assess(); c.Partitions.Leaderless != want {
+			t.Errorf("%s: got %d leaderless partitions, want %d", situation, c.Partitions.Leaderless, want)
+		}
+	}
+	s.Leader = func(storage.RaftGroupID) Leader { return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1}} }
+	check("three of five voters are up", 0)
+	s.Reports = map[metadata.NodeID]Report{3: {Node: 3, Quarantined: []Quarantined{{RaftGroup: 300}}}}
+	check("one of them is quarantined", 1)
+	s.Reports = nil
+	s.Alive = func(n metadata.NodeID) bool { return n <= 2 }
+	check("two of five voters are up", 1)
+	s.Image.Recoveries = []metadata.Recovery{{}}
+	check("after an unrelated recovery", 1)
+	for _, n := range []metadata.NodeID{3, 4, 5} {
+		s.Image.Nodes[n].Incarnation++
+	}
+	check("after a recovery without the other voters", 0)
+}
