@@ -376,6 +376,7 @@ func (b *builder) initObserver() {
 		LeaderClient:  b.LeaderClient,
 		Workers:       []status.BackgroundWorker{b.logMgr, b.leaders, b.placer},
 		Server:        b.server,
+		Listeners:     b.security,
 		Mirrors:       b.mirrors,
 		Registry:      b.services,
 		Version:       b.config.Version,

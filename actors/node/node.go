@@ -91,15 +91,6 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // node and need not restart it.
 func (n *Node) Removed() <-chan struct{} { return n.local.members.Removed() }
 
-// CheckReady returns nil if the node can accept new clients on all listeners, and the reason
-// otherwise.
-func (n *Node) CheckReady() error {
-	if err := n.Monitor.CheckReady(); err != nil {
-		return err
-	}
-	return n.security.CheckListeners()
-}
-
 // HealthView returns this node's view of the health of all nodes.
 func (n *Node) HealthView() *nodehealth.View { return n.local.nodeCtx.Health() }
 

@@ -98,6 +98,9 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
 	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
 	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
+	ListenerSuspended: {
+		"a listener rejects all connections", "restore its truststore file, or delete the dynamic truststore setting",
+	},
 	Restoring: {
 		"topics are being restored, so their clients must wait",
 		"if troupe backup restore is no longer running, repeat it or delete the topics",

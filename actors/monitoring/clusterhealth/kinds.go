@@ -13,6 +13,7 @@ const (
 	NodeUnresponsive  Kind = "node-unresponsive"
 	NodeImpaired      Kind = "node-impaired"
 	NodeFenced        Kind = "node-fenced"
+	ListenerSuspended Kind = "listener-suspended"
 	DiskLow           Kind = "disk-low"
 	Waiting           Kind = "waiting"
 	UnderReplicated   Kind = "under-replicated"
@@ -37,8 +38,9 @@ const (
 )
 
 var kindsBySeverity = []Kind{
-	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow, Waiting,
-	Restoring, UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
+	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow,
+	ListenerSuspended, Waiting, Restoring,
+	UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
 	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
 	WorkSuspended, TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
 }
@@ -47,7 +49,7 @@ var kindsBySeverity = []Kind{
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
-	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull,
+	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: ListenerSuspended,
 }
 
 // backgroundPhases lists the stall phases that are reported as WorkSuspended.

@@ -120,6 +120,7 @@ const (
 	BackupOmitting Phase = "backup omitting topics"
 	Impaired       Phase = "impaired"
 	Fenced         Phase = "fenced"
+	RejectingConns Phase = "listener suspended"
 	OutOfSpace     Phase = "out of disk space"
 	// This background work is suspended or overdue.
 	EnforcingRetention Phase = "retention"

@@ -13,10 +13,9 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 	if snap.Image.Nodes[n] == nil {
 		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
-	// An impaired node remains in the ISR of idle partitions, but may be unable to persist a write.
 	unavailable := append([]metadata.NodeID{n}, snap.unreported...)
 	for id, r := range snap.Reports {
-		if slices.ContainsFunc(r.Stalls, func(s Stall) bool { return s.Phase == Impaired }) {
+		if slices.ContainsFunc(r.Stalls, Stall.failsReadiness) {
 			unavailable = append(unavailable, id)
 		}
 	}
@@ -28,8 +27,14 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 	return reasons
 }
 
+// failsReadiness reports whether the condition makes its node unready. Such a node can remain in
+// the ISR, but may be unable to persist a write or to take over the clients of a stopped node.
+func (s Stall) failsReadiness() bool {
+	return s.Phase == Impaired || s.Phase == Fenced || s.Phase == RejectingConns
+}
+
 // stopBlocker returns the reason why the partition cannot tolerate stopping node n, or "" if it
-// can. unavailable lists n and the nodes that are impaired or sent no report.
+// can. unavailable lists n and the nodes that are not ready or sent no report.
 func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
 	sets := snap.voterSets(part)
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
@@ -51,8 +56,12 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
 			reason := fmt.Sprintf("%d of %d voters would remain in sync, %d are needed", len(remaining), len(voters), need)
-			if lagging := without(voters, append(remaining, n)); len(lagging) > 0 {
+			missing := without(voters, append(remaining, n))
+			if lagging := without(missing, l.InSync); len(lagging) > 0 {
 				reason += "; not in sync: " + snap.formatNodes(lagging)
+			}
+			if unready := intersect(missing, l.InSync); len(unready) > 0 {
+				reason += "; not ready: " + snap.formatNodes(unready)
 			}
 			if staysAtTwoVoters(part) {
 				reason += "; two replicas tolerate no failure, so " + twoReplicasRemedy

@@ -174,3 +174,16 @@ func TestAssessLostQuorumDespiteAnnouncedLeader(t *testing.T) {
 	}
 	check("after a recovery without the other voters", 0)
 }
+
+func TestUnreadyNodeIsUnhealthyAndBlocksOtherRestarts(t *testing.T) {
+	for _, phase := range []Phase{Impaired, Fenced, RejectingConns} {
+		s := newTestCluster(t)
+		s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: phase}}}
+		if c := s.Assess(); c.Healthy || len(c.Findings) != 1 || c.Problems[0].Kind == Waiting {
+			t.Errorf("%s: got %+v, want a specific problem with a finding", phase, c)
+		}
+		const reason = ": 1 of 3 voters would remain in sync, 2 are needed; not ready: node 2"
+		checkLines(t, s.StopBlockers(1), "__meta"+reason, "t-0"+reason, "t-1"+reason)
+		checkLines(t, s.StopBlockers(2))
+	}
+}

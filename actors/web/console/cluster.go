@@ -179,6 +179,7 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.UploadStalled:     "upload stalled",
 	clusterhealth.RemoteReadFailing: "remote reads failing",
 	clusterhealth.Restoring:         "being restored",
+	clusterhealth.ListenerSuspended: "listener suspended",
 	clusterhealth.DiskLow:           "low on disk space",
 }
 

@@ -124,6 +124,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 		Writer:        b,
 		Backups:       noBackups{},
 		Server:        b,
+		Listeners:     stubListeners{},
 		Groups:        groups,
 		Transactions:  slowTxnManager{},
 		Shares:        noShares{},

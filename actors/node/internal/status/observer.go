@@ -81,6 +81,9 @@ type GroupCommitWriter interface {
 // Server provides the Kafka server's statistics.
 type Server interface{ Stats() server.Stats }
 
+// Listeners reports whether a Kafka listener rejects all connections.
+type Listeners interface{ CheckListeners() error }
+
 // Backups provides the state of scheduled backups.
 type Backups interface{ Stats() manager.Stats }
 
@@ -120,6 +123,7 @@ type Options struct {
 	Backups      Backups
 	Writer       GroupCommitWriter
 	Server       Server
+	Listeners    Listeners
 	Groups       *coordinator.Host[*group.Coordinator]
 	Watchdog     *coordinator.Watchdog
 	Transactions TxnManager

@@ -188,7 +188,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 	return r
 }
 
-// nodeConditions reports whether this node is impaired, out of disk space or fenced.
+// nodeConditions returns the problems that affect this node as a whole.
 func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	for _, p := range o.Pools.Statuses() {
 		if p.IsNearlyFull() {
@@ -201,6 +201,9 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 		all = append(all, clusterhealth.Stall{
 			Phase: clusterhealth.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted),
 		})
+	}
+	if err := o.Listeners.CheckListeners(); err != nil {
+		all = append(all, clusterhealth.Stall{Phase: clusterhealth.RejectingConns, Detail: err.Error()})
 	}
 	local := o.nodeCtx.Health().Local()
 	if local.State == nodehealth.Impaired {

@@ -90,7 +90,7 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 // without quorum does not affect readiness, because no other node can serve it either.
 func (o *Observer) CheckReady() error {
 	s, view := o.Status(), o.nodeCtx.Health()
-	local := view.Local()
+	local, listenerErr := view.Local(), o.Listeners.CheckListeners()
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
@@ -104,6 +104,8 @@ func (o *Observer) CheckReady() error {
 		return fmt.Errorf("node is isolated: %s", local.Cause)
 	case local.State == nodehealth.Impaired:
 		return fmt.Errorf("node is impaired: %s", local.Cause)
+	case listenerErr != nil:
+		return listenerErr
 	case view.FailingOver && o.wasReady.Load():
 		return nil // the elections that a faulty peer causes must not take this node out of service
 	}
