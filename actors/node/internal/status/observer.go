@@ -155,6 +155,7 @@ type Observer struct {
 	trends       lagtrend.History // lag history of locally coordinated groups
 	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
 	wasReady     atomic.Bool      // result of the last readiness check of the replicas
+	rebuilt      atomic.Bool      // no local voter was lost at some time since the node joined
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
 	snapshots    coalescer[clusterhealth.Snapshot]
 	observations coalescer[*Observation]

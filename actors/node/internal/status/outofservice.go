@@ -65,7 +65,7 @@ func (o *Observer) nodesWithUnexplainedStalls() []metadata.NodeID {
 		if p == nil || len(votersBlockingQuorum(p, o.isNodeUp)) > 0 {
 			continue
 		}
-		for _, r := range p.Replicas {
+		for _, r := range p.Members() {
 			if o.isNodeUp(r) {
 				nodes[r.Node] = true
 			}
@@ -77,27 +77,24 @@ func (o *Observer) nodesWithUnexplainedStalls() []metadata.NodeID {
 // isNodeUp reports whether the node of a replica is up.
 func (o *Observer) isNodeUp(r metadata.Replica) bool { return o.nodeCtx.Alive(r.Node) }
 
-// canVote reports whether the replica's node is up and has not reported it as out of service.
+// canVote reports whether the replica's node is up, and the replica is neither lost nor reported as
+// out of service.
 func (o *Observer) canVote(r metadata.Replica) bool {
 	reported, _ := o.outOfService.Load(r.Node)
 	out, _ := reported.([]storage.ReplicaID)
-	return o.isNodeUp(r) && !slices.Contains(out, r.ID)
+	return o.isNodeUp(r) && !o.nodeCtx.Image().IsReplicaLost(r) && !slices.Contains(out, r.ID)
 }
 
 // votersBlockingQuorum returns the sorted nodes of the voters that cannot vote, or nil if a
 // majority can.
 func votersBlockingQuorum(p *metadata.Partition, canVote func(metadata.Replica) bool) (nodes []metadata.NodeID) {
-	voters := 0
-	for _, r := range p.Replicas {
-		if r.Role != metadata.Voter {
-			continue
-		}
-		voters++
+	voters := p.CurrentVoters()
+	for _, r := range voters {
 		if !canVote(r) {
 			nodes = append(nodes, r.Node)
 		}
 	}
-	if voters-len(nodes) > voters/2 {
+	if len(voters)-len(nodes) > len(voters)/2 {
 		return nil
 	}
 	slices.Sort(nodes)

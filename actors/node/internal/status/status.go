@@ -1,10 +1,13 @@
 package status
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -109,9 +112,35 @@ func (o *Observer) CheckReady() error {
 	case view.FailingOver && o.wasReady.Load():
 		return nil // the elections that a faulty peer causes must not take this node out of service
 	}
-	err := s.checkReplicas()
+	err := cmp.Or(o.checkRebuilt(), s.checkReplicas())
 	o.wasReady.Store(err == nil)
 	return err
+}
+
+// checkRebuilt returns an error until the voters that this node lacked at startup are replaced, so
+// that an orchestrator does not stop a second node meanwhile. It ignores later losses, because one
+// corrupt replica on each node would otherwise leave no node ready.
+func (o *Observer) checkRebuilt() error {
+	if o.rebuilt.Load() {
+		return nil
+	}
+	image := o.nodeCtx.Image()
+	isLostHere := func(r metadata.Replica) bool { return r.Node == o.nodeCtx.ID && image.IsReplicaLost(r) }
+	lost, rebuilding := 0, 0
+	clusterhealth.ForEachPartition(image, func(p *metadata.Partition) {
+		if !slices.ContainsFunc(p.CurrentVoters(), isLostHere) {
+			return
+		}
+		lost++
+		if o.describeMissingQuorum(p) == "" {
+			rebuilding++
+		}
+	})
+	if rebuilding > 0 {
+		return fmt.Errorf("%d lost replicas of this node are not rebuilt yet; see troupe cluster moves", rebuilding)
+	}
+	o.rebuilt.Store(lost == 0)
+	return nil
 }
 
 // checkReplicas returns an error if a local replica waits for an election or is catching up.
