@@ -14,6 +14,7 @@ import (
 // Types returned by the monitoring API.
 type (
 	Observation  = status.Observation
+	Assessment   = status.Assessment
 	Status       = status.Status
 	ReplicaStats = status.ReplicaStats
 	GroupStats   = status.GroupStats

@@ -75,6 +75,8 @@ type Cluster struct {
 	// OwnerID and FormerOwnerIDs are described in metadata.BucketState.
 	OwnerID        string
 	FormerOwnerIDs []string
+
+	incomplete bool // the report of a live node is missing or incomplete
 }
 
 // Node is the health summary of one node.
@@ -118,7 +120,7 @@ type Problem struct {
 	CausedBy []metadata.NodeID
 }
 
-// Assess evaluates the snapshot and returns the cluster health, with problems sorted by severity.
+// Assess evaluates the snapshot and returns the cluster health, with problems in the order of Kinds.
 func (snap Snapshot) Assess() Cluster {
 	c := Cluster{
 		ClusterID:  snap.Image.ClusterID,
@@ -151,11 +153,9 @@ func (snap Snapshot) Assess() Cluster {
 		snap.assessReport(snap.Reports[id], &c)
 	}
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
-		return cmp.Compare(slices.Index(kindsBySeverity, a.Kind), slices.Index(kindsBySeverity, b.Kind))
+		return cmp.Compare(a.Kind.rank(), b.Kind.rank())
 	})
-	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool {
-		return !slices.Contains(informationalKinds, x.Kind)
-	})
+	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !x.Harmless() })
 	c.Findings = snap.diagnose(&c)
 	return c
 }
@@ -165,7 +165,7 @@ func (snap Snapshot) Assess() Cluster {
 // reassess to confirm.
 func (c *Cluster) HasOnlyTransientProblems() bool {
 	return !c.Healthy && !slices.ContainsFunc(c.Problems, func(x Problem) bool {
-		return !slices.Contains(informationalKinds, x.Kind) && !slices.Contains(transientKinds, x.Kind)
+		return !x.Harmless() && !slices.Contains(transientKinds, x.Kind)
 	})
 }
 
@@ -232,6 +232,7 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		DiskUsed: r.DiskUsed,
 		DiskFree: r.DiskFree,
 	}
+	c.incomplete = c.incomplete || r.Incomplete || out.Up && !responded
 	if len(n.Listeners) > 0 {
 		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
 	}

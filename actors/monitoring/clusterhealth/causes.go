@@ -66,7 +66,7 @@ func (c *Cluster) nodeDownProblems() map[metadata.NodeID]int {
 }
 
 // Harmless reports whether the problem is informational and leaves the cluster healthy.
-func (p Problem) Harmless() bool { return slices.Contains(informationalKinds, p.Kind) }
+func (p Problem) Harmless() bool { return p.Kind.info().harmless }
 
 // allDown returns nodes if all of them are down, and nil otherwise, because a live lagging node has
 // a separate cause.

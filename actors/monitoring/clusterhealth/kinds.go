@@ -1,9 +1,11 @@
 package clusterhealth
 
+import "slices"
+
 // Kind classifies a Problem.
 type Kind string
 
-// Problem kinds. See kindsBySeverity for their ranking.
+// Problem kinds. Each needs an entry in kinds and a section in docs/guides/runbooks.md.
 const (
 	NoCluster         Kind = "no-cluster"
 	Leaderless        Kind = "leaderless"
@@ -37,12 +39,79 @@ const (
 	WorkSuspended     Kind = "work-suspended"
 )
 
-var kindsBySeverity = []Kind{
-	NoCluster, Leaderless, OutOfService, NodeDown, NodeUnresponsive, NodeImpaired, NodeFenced, DiskLow,
-	ListenerSuspended, Waiting, Restoring,
-	UnderReplicated, Lagging, PoolNearlyFull, RemoteReadFailing, UploadStalled, OwnershipPending,
-	BackupFailing, BackupPartial, ConsumersBlocked, StoreQuarantined, NotActive, RackQuorum, TooFewReplicas,
-	WorkSuspended, TwoReplicas, Cordoned, RebalancingPaused, Throttled, Moving,
+// Severity is the urgency of a problem that persists.
+type Severity string
+
+// Severities. The values are metric and alert labels.
+const (
+	Critical Severity = "critical" // clients fail or data is corrupt; restarts and load do not cause it
+	Warning  Severity = "warning"  // redundancy, performance or a background task is degraded
+	Info     Severity = "info"     // usually intended by an operator
+)
+
+// kindInfo holds the properties of a Kind.
+type kindInfo struct {
+	kind     Kind
+	severity Severity
+	harmless bool // leaves the cluster healthy
+	reported bool // can be missed if a node's report is missing
+}
+
+// kinds lists all kinds in display order.
+var kinds = []kindInfo{
+	{kind: NoCluster, severity: Warning},
+	{kind: Leaderless, severity: Critical},
+	{kind: OutOfService, severity: Critical, reported: true},
+	{kind: NodeDown, severity: Warning},
+	{kind: NodeUnresponsive, severity: Warning},
+	{kind: NodeImpaired, severity: Warning, reported: true},
+	{kind: NodeFenced, severity: Warning, reported: true},
+	{kind: DiskLow, severity: Critical, reported: true},
+	{kind: ListenerSuspended, severity: Critical, reported: true},
+	{kind: Waiting, severity: Warning, reported: true},
+	{kind: Restoring, severity: Info},
+	{kind: UnderReplicated, severity: Warning},
+	{kind: Lagging, severity: Warning, reported: true},
+	{kind: PoolNearlyFull, severity: Warning, harmless: true, reported: true},
+	{kind: RemoteReadFailing, severity: Warning, harmless: true, reported: true},
+	{kind: UploadStalled, severity: Warning, harmless: true, reported: true},
+	{kind: OwnershipPending, severity: Warning, harmless: true, reported: true},
+	{kind: BackupFailing, severity: Warning, harmless: true, reported: true},
+	{kind: BackupPartial, severity: Warning, harmless: true, reported: true},
+	{kind: ConsumersBlocked, severity: Warning, harmless: true, reported: true},
+	{kind: StoreQuarantined, severity: Warning, harmless: true, reported: true},
+	{kind: NotActive, severity: Info, harmless: true, reported: true},
+	{kind: RackQuorum, severity: Info, harmless: true},
+	{kind: TooFewReplicas, severity: Info, harmless: true},
+	{kind: WorkSuspended, severity: Info, harmless: true, reported: true},
+	{kind: TwoReplicas, severity: Info, harmless: true},
+	{kind: Cordoned, severity: Info, harmless: true},
+	{kind: RebalancingPaused, severity: Info, harmless: true},
+	{kind: Throttled, severity: Info, harmless: true},
+	{kind: Moving, severity: Info, harmless: true},
+}
+
+// Kinds returns all kinds in display order.
+func Kinds() []Kind {
+	all := make([]Kind, len(kinds))
+	for i, info := range kinds {
+		all[i] = info.kind
+	}
+	return all
+}
+
+// Severity returns the kind's severity. An unknown kind is a warning.
+func (k Kind) Severity() Severity { return k.info().severity }
+
+func (k Kind) rank() int {
+	return slices.IndexFunc(kinds, func(info kindInfo) bool { return info.kind == k })
+}
+
+func (k Kind) info() kindInfo {
+	if i := k.rank(); i >= 0 {
+		return kinds[i]
+	}
+	return kindInfo{kind: k, severity: Warning}
 }
 
 // kindsByPhase lists the stall phases that have their own problem kind.
@@ -54,13 +123,6 @@ var kindsByPhase = map[Phase]Kind{
 
 // backgroundPhases lists the stall phases that are reported as WorkSuspended.
 var backgroundPhases = []Phase{EnforcingRetention, ExpiringProducers, Compacting, BalancingLeaders, MovingReplicas}
-
-// informationalKinds are reported but do not mark the cluster unhealthy.
-var informationalKinds = []Kind{
-	RemoteReadFailing, UploadStalled, OwnershipPending, BackupFailing, ConsumersBlocked, StoreQuarantined, NotActive,
-	BackupPartial, RackQuorum, TooFewReplicas, Moving, PoolNearlyFull, TwoReplicas, Cordoned, RebalancingPaused,
-	Throttled, WorkSuspended,
-}
 
 // transientKinds may resolve quickly if no other problem exists.
 var transientKinds = []Kind{Leaderless, UnderReplicated}

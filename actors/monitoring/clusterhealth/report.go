@@ -30,6 +30,8 @@ type Report struct {
 	Members []VoterSets `json:"Members,omitempty"`
 	// Replicas in service that have led, or matched a leader's log, since the node started.
 	Confirmed []storage.ReplicaID `json:"Confirmed,omitempty"`
+	// Incomplete is set if a replica or coordinator did not respond in time.
+	Incomplete bool `json:"Incomplete,omitempty"`
 }
 
 // VoterSets lists the voter nodes of a Raft group: one set, or two during joint consensus. A

@@ -32,7 +32,7 @@ type metricFamily struct {
 func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOutput) []metricFamily {
 	var all []metricFamily
 	for _, table := range [][]metricFamily{
-		raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, lagFamilies,
+		healthFamilies, raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, lagFamilies,
 		transactionFamilies, mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
 		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
 		outputFamilies(dropped),

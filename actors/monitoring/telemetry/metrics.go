@@ -40,9 +40,6 @@ var partitionFamilies = []metricFamily{
 		readReplicaStatus(aggregateSum, func(s *replica.Status) float64 { return float64(s.Waiting) })},
 	{"troupe.partitions.under_replicated", gauge, "{partition}", nil,
 		"Number of partitions led by this node with fewer in-sync replicas than assigned.", underReplicated},
-	{"troupe.partitions.leaderless", gauge, "{partition}", nil,
-		"Number of partitions whose replica on this node has no known leader.",
-		readScalar(func(o *node.Observation) int { return o.Leaderless })},
 	{"troupe.replicas.quarantined", gauge, "{replica}", nil,
 		"Number of replicas on this node that are out of service because their stored state " +
 			"is corrupt or cannot be verified.",
@@ -67,6 +64,9 @@ var requestFamilies = []metricFamily{
 				p.addValue(float64(a.Latency.Count), kmsg.NameForKey(a.Key), errorName(a.Code))
 			}
 		}},
+	{"troupe.request.failures", counter, "{request}", []string{"api"},
+		"Total number of Kafka requests that failed because of a server fault, by API. Excludes client " +
+			"errors, redirects and normal protocol steps.", readRequestFailures},
 	{"troupe.request.duration", histogram, "s", []string{"api", "error"},
 		"Time from reading a Kafka request to writing its response, in seconds, by API " +
 			"and error code. Includes intentional waits in Fetch and JoinGroup.", func(r *scrapeData, p *pointSet) {
@@ -321,8 +321,12 @@ var remoteFamilies = []metricFamily{
 var storageFamilies = []metricFamily{
 	{"troupe.storage.disk", gauge, "By", nil, "Disk space used by the store, in bytes.",
 		readScalar(func(o *node.Observation) int64 { return o.Store.Disk })},
-	{"troupe.storage.free", gauge, "By", nil, "Free space on the store's file system, in bytes.",
-		readScalar(func(o *node.Observation) int64 { return o.Store.Free })},
+	{"troupe.storage.free", gauge, "By", nil,
+		"Free space on the store's file system, excluding the reserve, in bytes. At 0, the node rejects writes.",
+		readScalar(func(o *node.Observation) int64 { return max(o.Store.Free-o.DiskReserve, 0) })},
+	{"troupe.storage.reserve", gauge, "By", nil,
+		"Free space that the node requires to accept writes, in bytes. It is 25% higher while writes are rejected.",
+		readScalar(func(o *node.Observation) int64 { return o.DiskReserve })},
 	{"troupe.storage.live", gauge, "By", nil,
 		"Size of the retained entries and snapshots on this node, in bytes. Excludes storage " +
 			"overhead and deleted data that is not yet reclaimed.",

@@ -53,6 +53,7 @@ type SpaceMonitor struct {
 	options       SpaceOptions
 	level         atomic.Uint32
 	free          atomic.Int64
+	total         atomic.Int64
 	low           nodectx.NodeSet // peers whose disk is low or full
 	full          nodectx.NodeSet // peers whose disk is full
 	noImports     nodectx.NodeSet // nodes, including this one, that cannot receive mirrored records
@@ -76,6 +77,14 @@ func (s *SpaceMonitor) LocalLevel() diskspace.Level { return diskspace.Level(s.l
 
 // Free returns the free bytes on the local disk as of the last check.
 func (s *SpaceMonitor) Free() int64 { return s.free.Load() }
+
+// Reserve returns the free bytes that the node requires to accept writes, or to resume them.
+func (s *SpaceMonitor) Reserve() int64 {
+	if s.LocalLevel() != diskspace.OK {
+		return s.options.Disk.Watermarks.ResumeThreshold(s.total.Load())
+	}
+	return s.options.Disk.Watermarks.LowThreshold(s.total.Load())
+}
 
 // IsPeerFull reports whether a peer's disk is full, in which case the peer drops entries and
 // snapshots.
@@ -136,6 +145,7 @@ func (s *SpaceMonitor) refreshLevel() diskspace.Level {
 	level := s.options.Disk.Watermarks.NextLevel(s.LocalLevel(), free, space.Total)
 	s.level.Store(uint32(level))
 	s.free.Store(space.Free)
+	s.total.Store(space.Total)
 	return level
 }
 

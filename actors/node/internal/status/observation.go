@@ -45,6 +45,7 @@ type Observation struct {
 
 	RejectedPeerConns uint64 // peer connections that failed authentication
 
+	Cluster ClusterStats
 	Backups manager.Stats
 
 	StuckCoordinators int // group, transaction and share coordinators
@@ -69,6 +70,7 @@ type Observation struct {
 	QueuedWrites      int   // writes waiting for the next group commit
 	QueuedWriteBytes  int64 // entry bytes in those writes
 	Store             storage.Usage
+	DiskReserve       int64                      // part of Store.Free that writes cannot use
 	QuarantinedStores []storage.QuarantinedStore // corrupt stores retained on disk
 	Scrub             logmgr.ScrubStats
 	Tiering           TieringStats
@@ -103,6 +105,8 @@ func (o *Observer) observe() *Observation {
 		Status:            o.Status(),
 		Version:           o.Version,
 		Image:             o.nodeCtx.Image(),
+		Cluster:           o.clusterStats(),
+		DiskReserve:       o.Space.Reserve(),
 		Backups:           o.Backups.Stats(),
 		Mirrors:           o.Mirrors.Stats(),
 		Registry:          o.Registry.RegistryStats(),

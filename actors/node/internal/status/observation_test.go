@@ -47,6 +47,7 @@ func (stubDeps) All() []*replica.Ref                                     { retur
 func (stubDeps) Each(func(*replica.Ref))                                 {}
 func (stubDeps) LocalLevel() diskspace.Level                             { return 0 }
 func (stubDeps) Free() int64                                             { return 0 }
+func (stubDeps) Reserve() int64                                          { return 0 }
 func (stubDeps) ScrubStats() logmgr.ScrubStats                           { return logmgr.ScrubStats{} }
 func (stubDeps) Queued() (int, int64)                                    { return 0, 0 }
 func (stubDeps) CommitElapsed() time.Duration                            { return 0 }

@@ -65,6 +65,8 @@ type Replicas interface {
 type SpaceMonitor interface {
 	LocalLevel() diskspace.Level
 	Free() int64
+	// Reserve returns the free bytes that the node requires to accept writes.
+	Reserve() int64
 }
 
 // LogManager provides scrub statistics.
@@ -157,6 +159,7 @@ type Observer struct {
 	wasReady     atomic.Bool      // result of the last readiness check of the replicas
 	rebuilt      atomic.Bool      // no local voter was lost at some time since the node joined
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs
+	assessments  assessments
 	snapshots    coalescer[clusterhealth.Snapshot]
 	observations coalescer[*Observation]
 	counters     counterHistory // accessed only by the observation in progress
@@ -168,6 +171,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Observer {
 		Options:      o,
 		nodeCtx:      nodeCtx,
 		samples:      samples{requested: make(chan struct{}, 1)},
+		assessments:  assessments{computing: newCoalescer[Assessment]()},
 		snapshots:    newCoalescer[clusterhealth.Snapshot](),
 		observations: newCoalescer[*Observation](),
 	}
@@ -176,6 +180,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Observer {
 // RegisterRPCs registers the monitoring RPC handlers.
 func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	reportRPC.HandleInGoroutine(t, o.handleReport)
+	assessmentRPC.HandleInGoroutine(t, o.handleAssessment)
 	quarantinedRPC.HandleInGoroutine(t, o.handleQuarantined)
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
 	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)

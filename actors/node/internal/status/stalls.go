@@ -185,6 +185,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 	r.Lagging = laggingFollowers(o.readReplicas(ctx, image, toQuery))
 	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
+	r.Incomplete = ctx.Err() != nil
 	return r
 }
 

@@ -1,0 +1,68 @@
+package telemetry
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/node"
+)
+
+// healthFamilies describe the whole cluster. Every node exports them.
+var healthFamilies = []metricFamily{
+	{"troupe.cluster.problems", gauge, "{problem}", []string{"kind", "severity", "quorum"},
+		"Number of problems in the cluster status, by kind and severity (critical, warning, info). The quorum " +
+			"label is false if the assessing node knew no metadata leader. Do not sum over nodes.", readProblems},
+	{"troupe.cluster.assessment.age", gauge, "s", nil,
+		"Age of the cluster health assessment that this node exports, in seconds.", func(r *scrapeData, p *pointSet) {
+			if a := r.Cluster.Assessment; a != nil {
+				p.addValue(float64(a.AgeMS) / 1000)
+			}
+		}},
+	{"troupe.partitions", gauge, "{partition}", nil, "Number of partitions in the cluster, including internal topics.",
+		readScalar(func(o *node.Observation) int { return o.Cluster.Partitions })},
+	{"troupe.partitions.leaderless", gauge, "{partition}", nil,
+		"Number of partitions in the cluster that lack a leader or a quorum, as this node sees them.",
+		readScalar(func(o *node.Observation) int { return o.Cluster.Leaderless })},
+	{"troupe.metadata.leader_known", gauge, "{status}", nil,
+		"1 if this node knows a live leader of the metadata Raft group, otherwise 0.",
+		func(r *scrapeData, p *pointSet) { p.addValue(boolToFloat(r.MetaLeader >= 0)) }},
+}
+
+func readProblems(r *scrapeData, p *pointSet) {
+	a := r.Cluster.Assessment
+	if a == nil {
+		return
+	}
+	for _, kind := range clusterhealth.Kinds() {
+		if n, known := a.Problems[kind]; known {
+			p.addValue(float64(n), string(kind), string(kind.Severity()), strconv.FormatBool(a.Quorum))
+		}
+	}
+}
+
+// serverFaults are the error codes of valid, correctly routed requests that the cluster could not serve.
+var serverFaults = []int16{
+	kerr.UnknownServerError.Code, kerr.KafkaStorageError.Code, kerr.RequestTimedOut.Code, kerr.NetworkException.Code,
+	kerr.LeaderNotAvailable.Code, kerr.BrokerNotAvailable.Code, kerr.ReplicaNotAvailable.Code,
+	kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code, kerr.NotEnoughReplicasAfterAppend.Code,
+}
+
+// readRequestFailures also emits zeros, so that rate() includes the first failures of an API.
+func readRequestFailures(r *scrapeData, p *pointSet) {
+	failures := make(map[int16]float64)
+	for _, a := range r.Server.Requests {
+		n := 0.0
+		if slices.Contains(serverFaults, a.Code) {
+			n = float64(a.Latency.Count)
+		}
+		failures[a.Key] += n
+	}
+	for _, key := range slices.Sorted(maps.Keys(failures)) {
+		p.addValue(failures[key], kmsg.NameForKey(key))
+	}
+}

@@ -1,0 +1,59 @@
+package telemetry
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/node"
+)
+
+func TestProblemsMetricOmitsUnknownCounts(t *testing.T) {
+	const name = "troupe_cluster_problems"
+	o := newObservation(0)
+	if f, _, _ := scrapeMetrics(t, Off, o); f[name] != nil {
+		t.Errorf("got %v without an assessment", f[name])
+	}
+	o.Cluster.Assessment = &node.Assessment{
+		Problems: map[clusterhealth.Kind]int{clusterhealth.DiskLow: 2, clusterhealth.Moving: 0}, Quorum: true,
+	}
+	f, _, _ := scrapeMetrics(t, Off, o)
+	diskLow := seriesValue(t, f, name, "kind", "disk-low", "severity", "critical", "quorum", "true")
+	moving := seriesValue(t, f, name, "kind", "moving", "severity", "info", "quorum", "true")
+	if diskLow != 2 || moving != 0 || len(f[name].GetMetric()) != 2 {
+		t.Errorf("got %v, want %v", f[name], o.Cluster.Assessment.Problems)
+	}
+}
+
+func TestRequestFailuresCountOnlyServerFaults(t *testing.T) {
+	o := newObservation(0)
+	for err, key := range map[*kerr.Error]kmsg.Key{
+		kerr.MemberIDRequired: kmsg.JoinGroup, kerr.RebalanceInProgress: kmsg.JoinGroup,
+		kerr.ConcurrentTransactions: kmsg.Produce, kerr.TopicAuthorizationFailed: kmsg.Produce,
+		kerr.KafkaStorageError: kmsg.Produce, kerr.NotEnoughReplicas: kmsg.Produce,
+	} {
+		o.Server.Requests = append(o.Server.Requests,
+			server.RequestStats{Key: key.Int16(), Code: err.Code, Latency: latency.Counts{Count: 5}})
+	}
+	f, _, _ := scrapeMetrics(t, Off, o)
+	for api, want := range map[string]float64{"JoinGroup": 0, "Produce": 10} {
+		if got := seriesValue(t, f, "troupe_request_failures_total", "api", api); got != want {
+			t.Errorf("got %g failed %s requests, want %g", got, api, want)
+		}
+	}
+}
+
+func TestFreeSpaceMetricExcludesReserve(t *testing.T) {
+	for reserve, want := range map[int64]float64{4000: 1000, 6000: 0} {
+		o := newObservation(0)
+		o.Store.Free, o.DiskReserve = 5000, reserve
+		f, _, _ := scrapeMetrics(t, Off, o)
+		if got := seriesValue(t, f, "troupe_storage_free_bytes"); got != want {
+			t.Errorf("reserve %d: got %g free bytes, want %g", reserve, got, want)
+		}
+	}
+}
