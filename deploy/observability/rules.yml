@@ -1,5 +1,8 @@
 # These rules work with any job name, and with scraped or pushed metrics. They evaluate each cluster separately.
 # Every alert needs a test in rules_test.yml and a section in docs/guides/runbooks.md.
+#
+# Scrape or push at least every 30 seconds. last_over_time(...[1m]) bridges failed scrapes and expires the pushed series
+# of a stopped node. Its range must be shorter than the alert's duration, or a single sample could fire the alert.
 groups:
   - name: troupe-recorded
     rules:
@@ -15,13 +18,50 @@ groups:
         expr: sum by (cluster_id, group, topic) (troupe_group_lag_records)
       - record: troupe:request_errors:ratio1m
         expr: >-
-          sum by (cluster_id, api) (rate(troupe_requests_total{error!="NONE"}[1m]))
+          sum by (cluster_id, api) (rate(troupe_request_failures_total[1m]))
           / sum by (cluster_id, api) (rate(troupe_requests_total[1m]))
+      # An isolated node considers all other nodes down, so its view counts only if no node has a quorum.
+      - record: troupe:cluster_problems:max
+        expr: >-
+          max by (cluster_id, kind, severity) (last_over_time(troupe_cluster_problems{quorum="true"}[1m]))
+          or max by (cluster_id, kind, severity) (last_over_time(troupe_cluster_problems[1m]))
   - name: troupe-alerts
     rules:
+      # The problems of troupe cluster status. TroupePoolNearlyFull covers its kind, because it also names the user.
+      - alert: TroupeProblemCritical
+        expr: troupe:cluster_problems:max{severity="critical"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      - alert: TroupeProblemWarning
+        expr: troupe:cluster_problems:max{severity="warning", kind!="pool-nearly-full"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      - alert: TroupeProblemInfo
+        expr: troupe:cluster_problems:max{severity="info"} > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      # These rules detect a cluster that cannot assess or report its health.
+      - alert: TroupeAssessmentMissing
+        expr: >-
+          group by (cluster_id) (last_over_time(troupe_build_info[1m]))
+          unless group by (cluster_id) (troupe:cluster_problems:max)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No node exports a health assessment, so problems raise no alerts.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeassessmentmissing
       - alert: TroupeNodeDown
-        expr: max by (cluster_id, peer) (troupe_peer_up) == 0
-        for: 30s
+        expr: max by (cluster_id, peer) (last_over_time(troupe_peer_up[1m])) == 0
+        for: 10m
         labels: {severity: critical}
         annotations:
           summary: 'Node {{ $labels.peer }} is unreachable. Another failure may cause quorum loss.'
@@ -29,14 +69,16 @@ groups:
       - alert: TroupeClusterUnreachable
         expr: >-
           group by (cluster_id) (last_over_time(troupe_build_info{cluster_id!=""}[1d]))
-          unless group by (cluster_id) (troupe_build_info)
-        for: 1m
+          unless group by (cluster_id) (last_over_time(troupe_build_info[1m]))
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'No node of the cluster is reporting metrics.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeclusterunreachable
       - alert: TroupeNodeMetricsMissing
-        expr: max by (cluster_id) (troupe_nodes_up) - count by (cluster_id) (troupe_build_info) > 0
+        expr: >-
+          max by (cluster_id) (last_over_time(troupe_nodes_up[1m]))
+          - count by (cluster_id) (last_over_time(troupe_build_info[1m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -49,32 +91,14 @@ groups:
         annotations:
           summary: 'Prometheus has no metrics from any Troupe cluster.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetricsabsent
-      - alert: TroupePartitionWithoutLeader
-        expr: max by (cluster_id) (troupe_partitions_leaderless) > 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: '{{ $value }} partitions have no known leader and may be unavailable.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepartitionwithoutleader
       - alert: TroupeMetadataWithoutLeader
-        expr: sum by (cluster_id) (troupe_metadata_leader) < 1
-        for: 30s
+        expr: max by (cluster_id) (last_over_time(troupe_metadata_leader_known{cluster_id!=""}[1m])) == 0
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'The metadata Raft group has no leader. Topics and configuration cannot be changed.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetadatawithoutleader
-      - alert: TroupeReplicaQuarantined
-        expr: troupe_replicas_quarantined > 0
-        labels: {severity: critical}
-        annotations:
-          summary: 'A replica on {{ $labels.instance }} is quarantined because it is corrupt or cannot be verified.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicaquarantined
-      - alert: TroupeStoreQuarantined
-        expr: troupe_storage_quarantined_stores > 0
-        labels: {severity: warning}
-        annotations:
-          summary: 'The store on {{ $labels.instance }} was corrupt and has been replaced.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupestorequarantined
+      # These rules cover thresholds and events that the status does not report.
       - alert: TroupeErasureOverdue
         expr: troupe_storage_erasure_overdue_seconds > 0
         for: 10m
@@ -88,19 +112,14 @@ groups:
         annotations:
           summary: 'The storage scrub found corrupt data on {{ $labels.instance }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedatacorruption
-      - alert: TroupeUnderReplicated
-        expr: sum by (cluster_id) (troupe_partitions_under_replicated) > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: '{{ $value }} partitions are under-replicated.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeunderreplicated
       - alert: TroupeDiskAlmostFull
-        expr: troupe_storage_free_bytes / (troupe_storage_free_bytes + troupe_storage_disk_bytes) < 0.1
+        expr: >-
+          troupe_storage_free_bytes
+          / (troupe_storage_free_bytes + troupe_storage_disk_bytes + troupe_storage_reserve_bytes) < 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Less than 10% of the disk space on {{ $labels.instance }} is free.'
+          summary: 'Less than 10% of the disk space on {{ $labels.instance }} remains for writes.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
       - alert: TroupeCertificateExpiringSoon
         expr: troupe_certificate_not_after_seconds - time() < 1209600
@@ -130,27 +149,15 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} is dropping log records.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
-      - alert: TroupeCoordinatorStuck
-        expr: troupe_coordinators_stuck > 0
-        labels: {severity: critical}
-        annotations:
-          summary: 'A coordinator on node {{ $labels.instance }} is stuck.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecoordinatorstuck
       - alert: TroupeFrequentElections
         expr: >-
           sum by (cluster_id) (increase(troupe_raft_elections_total{result="won"}[10m]))
-          / sum by (cluster_id) (troupe_raft_leader_count) > 3
+          / (max by (cluster_id) (max_over_time(troupe_partitions[10m])) + 1) > 3
+        for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Leader elections are unusually frequent.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
-      - alert: TroupeReplicationLagHigh
-        expr: max by (cluster_id, follower_id) (troupe_raft_follower_lag_seconds) > 60
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: 'Replication lag on node {{ $labels.follower_id }} is {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicationlaghigh
       - alert: TroupeConsumerLagHigh
         expr: max by (cluster_id, group, topic) (troupe_group_lag_seconds) > 600
         for: 5m
@@ -165,13 +172,6 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of {{ $labels.api }} requests are failing.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
-      - alert: TroupeUploadStalled
-        expr: sum by (cluster_id, instance) (troupe_tiering_stalled_partitions) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: 'Node {{ $labels.instance }} cannot upload tiered partitions.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadstalled
       - alert: TroupeUploadLagHigh
         expr: >-
           sum by (cluster_id, instance) (troupe_tiering_upload_lag_bytes)
@@ -181,13 +181,6 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} has more data awaiting upload than free disk space.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
-      - alert: TroupeRemoteReadsFailing
-        expr: sum by (cluster_id, instance) (rate(troupe_tiering_read_failures_total[2m])) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: 'Node {{ $labels.instance }} cannot read tiered records.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperemotereadsfailing
       - alert: TroupeMirrorLagHigh
         expr: max by (cluster_id, mirror) (troupe_mirror_lag_seconds) > 60
         for: 5m
@@ -218,29 +211,15 @@ groups:
         annotations:
           summary: 'No restore point has been created for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
-      - alert: TroupeBackupPartial
-        expr: max by (cluster_id) (troupe_backup_omitted_topics) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: 'The latest restore point lacks {{ $value }} selected topics.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
       - alert: TroupePoolNearlyFull
         expr: max by (cluster_id, instance, pool, largest_user) (troupe_pool_usage{largest_user!=""})
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: warning, kind: pool-nearly-full}
         annotations:
           summary: >-
             Pool {{ $labels.pool }} on node {{ $labels.instance }} is {{ $value | humanizePercentage }} full.
             Its largest user is {{ $labels.largest_user }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
-      - alert: TroupeLongRunningTransaction
-        expr: max by (cluster_id) (troupe_transactions_oldest_seconds) > 300
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: 'A transaction has been open for {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelongrunningtransaction
       - alert: TroupeDeadLetterRecordsLost
         expr: sum by (cluster_id, instance) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
         labels: {severity: warning}

@@ -69,62 +69,6 @@ tests:
       - {alertname: TroupeMetricsAbsent, eval_time: 30m, exp_alerts: []}
   - interval: 1m
     input_series:
-      - series: troupe_partitions_leaderless{cluster_id="bad", instance="1"}
-        values: 4x20
-      - series: troupe_partitions_leaderless{cluster_id="ok", instance="1"}
-        values: 0x14 4
-    alert_rule_test:
-      - alertname: TroupePartitionWithoutLeader
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad}
-            exp_annotations:
-              summary: 4 partitions have no known leader and may be unavailable.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepartitionwithoutleader
-  - interval: 1m
-    input_series:
-      - series: troupe_metadata_leader{cluster_id="bad", instance="1"}
-        values: 0x20
-      - series: troupe_metadata_leader{cluster_id="ok", instance="1"}
-        values: 1x20
-    alert_rule_test:
-      - alertname: TroupeMetadataWithoutLeader
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad}
-            exp_annotations:
-              summary: The metadata Raft group has no leader. Topics and configuration cannot be changed.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetadatawithoutleader
-  - interval: 1m
-    input_series:
-      - series: troupe_replicas_quarantined{cluster_id="bad", instance="1"}
-        values: 1x20
-      - series: troupe_replicas_quarantined{cluster_id="ok", instance="1"}
-        values: 0x20
-    alert_rule_test:
-      - alertname: TroupeReplicaQuarantined
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: A replica on 1 is quarantined because it is corrupt or cannot be verified.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicaquarantined
-  - interval: 1m
-    input_series:
-      - series: troupe_storage_quarantined_stores{cluster_id="bad", instance="1"}
-        values: 1x20
-      - series: troupe_storage_quarantined_stores{cluster_id="ok", instance="1"}
-        values: 0x20
-    alert_rule_test:
-      - alertname: TroupeStoreQuarantined
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: The store on 1 was corrupt and has been replaced.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupestorequarantined
-  - interval: 1m
-    input_series:
       - series: troupe_scrub_corruptions_total{cluster_id="bad", instance="1"}
         values: 0 1x20
       - series: troupe_scrub_corruptions_total{cluster_id="ok", instance="1"}
@@ -137,38 +81,6 @@ tests:
             exp_annotations:
               summary: The storage scrub found corrupt data on 1.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedatacorruption
-  - interval: 1m
-    input_series:
-      - series: troupe_partitions_under_replicated{cluster_id="bad", instance="1"}
-        values: 7x20
-      - series: troupe_partitions_under_replicated{cluster_id="ok", instance="1"}
-        values: 0x14 7
-    alert_rule_test:
-      - alertname: TroupeUnderReplicated
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad}
-            exp_annotations:
-              summary: 7 partitions are under-replicated.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeunderreplicated
-  - interval: 1m
-    input_series:
-      - series: troupe_storage_free_bytes{cluster_id="bad", instance="1"}
-        values: 9x20
-      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="1"}
-        values: 91x20
-      - series: troupe_storage_free_bytes{cluster_id="ok", instance="1"}
-        values: 11x20
-      - series: troupe_storage_disk_bytes{cluster_id="ok", instance="1"}
-        values: 89x20
-    alert_rule_test:
-      - alertname: TroupeDiskAlmostFull
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: Less than 10% of the disk space on 1 is free.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
   - interval: 1m
     input_series:
       - series: troupe_certificate_not_after_seconds{cluster_id="bad", instance="1", certificate="SSL"}
@@ -221,38 +133,6 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
   - interval: 1m
     input_series:
-      - series: troupe_raft_elections_total{cluster_id="bad", instance="1", result="won"}
-        values: 0+4x20
-      - series: troupe_raft_leader_count{cluster_id="bad", instance="1"}
-        values: 10x20
-      - series: troupe_raft_elections_total{cluster_id="ok", instance="1", result="won"}
-        values: 0+2x20
-      - series: troupe_raft_leader_count{cluster_id="ok", instance="1"}
-        values: 10x20
-    alert_rule_test:
-      - alertname: TroupeFrequentElections
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad}
-            exp_annotations:
-              summary: Leader elections are unusually frequent.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
-  - interval: 1m
-    input_series:
-      - series: troupe_raft_follower_lag_seconds{cluster_id="bad", instance="1", follower_id="2"}
-        values: 90x20
-      - series: troupe_raft_follower_lag_seconds{cluster_id="ok", instance="1", follower_id="2"}
-        values: 59x20
-    alert_rule_test:
-      - alertname: TroupeReplicationLagHigh
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, follower_id: '2'}
-            exp_annotations:
-              summary: Replication lag on node 2 is 1m 30s.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupereplicationlaghigh
-  - interval: 1m
-    input_series:
       - series: troupe_group_lag_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
         values: 660x20
       - series: troupe_group_lag_seconds{cluster_id="ok", instance="1", group="g", topic="t"}
@@ -265,24 +145,6 @@ tests:
             exp_annotations:
               summary: Consumer lag of group g is 11m 0s.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
-  - interval: 15s
-    input_series:
-      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="NONE"}
-        values: 0+90x60
-      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="CORRUPT_MESSAGE"}
-        values: 0+10x60
-      - series: troupe_requests_total{cluster_id="ok", instance="1", api="Produce", error="NONE"}
-        values: 0+99x60
-      - series: troupe_requests_total{cluster_id="ok", instance="1", api="Produce", error="CORRUPT_MESSAGE"}
-        values: 0+1x60
-    alert_rule_test:
-      - alertname: TroupeRequestErrorRateHigh
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, api: Produce}
-            exp_annotations:
-              summary: 10% of Produce requests are failing.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
   - interval: 1m
     input_series:
       - series: troupe_mirror_lag_seconds{cluster_id="bad", instance="1", mirror="m"}
@@ -363,34 +225,6 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
   - interval: 1m
     input_series:
-      - series: troupe_coordinators_stuck{cluster_id="bad", instance="1"}
-        values: 1x10
-      - series: troupe_coordinators_stuck{cluster_id="ok", instance="1"}
-        values: 0x10
-    alert_rule_test:
-      - alertname: TroupeCoordinatorStuck
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad, instance: "1"}
-            exp_annotations:
-              summary: A coordinator on node 1 is stuck.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecoordinatorstuck
-  - interval: 1m
-    input_series:
-      - series: troupe_backup_omitted_topics{cluster_id="bad", instance="1"}
-        values: 2x10
-      - series: troupe_backup_omitted_topics{cluster_id="ok", instance="1"}
-        values: 0x7 1x2
-    alert_rule_test:
-      - alertname: TroupeBackupPartial
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad}
-            exp_annotations:
-              summary: The latest restore point lacks 2 selected topics.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackuppartial
-  - interval: 1m
-    input_series:
       - series: troupe_storage_erasure_overdue_seconds{cluster_id="bad", instance="1"}
         values: 1+60x15
       - series: troupe_storage_erasure_overdue_seconds{cluster_id="ok", instance="1"}
@@ -413,38 +247,11 @@ tests:
       - alertname: TroupePoolNearlyFull
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: "1", pool: groups, largest_user: "User:jobs"}
+          - exp_labels: {severity: warning, kind: pool-nearly-full, cluster_id: bad, instance: "1", pool: groups,
+              largest_user: "User:jobs"}
             exp_annotations:
               summary: Pool groups on node 1 is 85% full. Its largest user is User:jobs.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
-  - interval: 1m
-    input_series:
-      - series: troupe_transactions_oldest_seconds{cluster_id="bad", instance="1"}
-        values: 0+60x20
-      - series: troupe_transactions_oldest_seconds{cluster_id="ok", instance="1"}
-        values: 290x20
-    alert_rule_test:
-      - alertname: TroupeLongRunningTransaction
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad}
-            exp_annotations:
-              summary: A transaction has been open for 15m 0s.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelongrunningtransaction
-  - interval: 1m
-    input_series:
-      - series: troupe_tiering_stalled_partitions{cluster_id="bad", instance="1"}
-        values: 2x20
-      - series: troupe_tiering_stalled_partitions{cluster_id="ok", instance="1"}
-        values: 1 1 0x20
-    alert_rule_test:
-      - alertname: TroupeUploadStalled
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: Node 1 cannot upload tiered partitions.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadstalled
   - interval: 1m
     input_series:
       - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="1"}
@@ -465,20 +272,6 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
   - interval: 1m
     input_series:
-      - series: troupe_tiering_read_failures_total{cluster_id="bad", instance="1"}
-        values: 0+5x20
-      - series: troupe_tiering_read_failures_total{cluster_id="ok", instance="1"}
-        values: 0 1x20
-    alert_rule_test:
-      - alertname: TroupeRemoteReadsFailing
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: Node 1 cannot read tiered records.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperemotereadsfailing
-  - interval: 1m
-    input_series:
       - series: troupe_share_dead_letters_total{cluster_id="bad", instance="1", outcome="lost"}
         values: 0 1x20
       - series: troupe_share_dead_letters_total{cluster_id="bad", instance="1", outcome="written"}
@@ -495,3 +288,203 @@ tests:
             exp_annotations:
               summary: Node 1 could not write records to a dead-letter topic.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost
+  # Failed scrapes do not delay an alert, and the last sample of a stopped node does not fire one.
+  - interval: 30s
+    input_series:
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="disk-low", severity="critical", quorum="true"}
+        values: 1 1 stale 1 stale 1 1 1 0x10
+      - series:
+          troupe_cluster_problems{cluster_id="ok", instance="1", kind="leaderless", severity="critical", quorum="true"}
+        values: 9
+      - series:
+          troupe_cluster_problems{cluster_id="ok", instance="2", kind="leaderless", severity="critical", quorum="true"}
+        values: 9 0x20
+    alert_rule_test:
+      - {alertname: TroupeProblemCritical, eval_time: 1m, exp_alerts: []}
+      - alertname: TroupeProblemCritical
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: critical, kind: disk-low}
+            exp_annotations:
+              summary: 'Cluster status reports disk-low (count: 1).'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#disk-low
+      - {alertname: TroupeProblemCritical, eval_time: 4m, exp_alerts: []}
+  # The view of a minority counts only after the quorum is lost.
+  - interval: 1m
+    input_series:
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="leaderless", severity="critical", quorum="true"}
+        values: 0
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="2", kind="leaderless", severity="critical", quorum="false"}
+        values: _ 9x10
+      - series:
+          troupe_cluster_problems{cluster_id="ok", instance="1", kind="leaderless", severity="critical", quorum="true"}
+        values: 0x10
+      - series:
+          troupe_cluster_problems{cluster_id="ok", instance="2", kind="leaderless", severity="critical", quorum="false"}
+        values: 9x10
+    alert_rule_test:
+      - alertname: TroupeProblemCritical
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: critical, kind: leaderless}
+            exp_annotations:
+              summary: 'Cluster status reports leaderless (count: 9).'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#leaderless
+  # A rolling restart with five minutes of downtime per node is only a warning.
+  - interval: 1m
+    input_series:
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="node-down", severity="warning", quorum="true"}
+        values: 1x10
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="leaderless", severity="critical", quorum="true"}
+        values: 3 0 0 0 0 3 3 0x3
+      - series: troupe_peer_up{cluster_id="bad", instance="1", peer="2"}
+        values: 0x5 1x5
+      - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
+        values: 1x5 0x5
+    alert_rule_test:
+      - {alertname: TroupeProblemWarning, eval_time: 4m, exp_alerts: []}
+      - alertname: TroupeProblemWarning
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, kind: node-down}
+            exp_annotations:
+              summary: 'Cluster status reports node-down (count: 1).'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#node-down
+      - {alertname: TroupeProblemCritical, eval_time: 6m, exp_alerts: []}
+      - {alertname: TroupeNodeDown, eval_time: 5m, exp_alerts: []}
+      - {alertname: TroupeNodeDown, eval_time: 11m, exp_alerts: []}
+  # Informational problems are reported after an hour.
+  - interval: 1m
+    input_series:
+      - series:
+          troupe_cluster_problems{cluster_id="bad", instance="1", kind="work-suspended", severity="info", quorum="true"}
+        values: 2x60
+      - series:
+          troupe_cluster_problems{cluster_id="ok", instance="1", kind="work-suspended", severity="info", quorum="true"}
+        values: 0 2x59
+    alert_rule_test:
+      - alertname: TroupeProblemInfo
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: info, kind: work-suspended}
+            exp_annotations:
+              summary: 'Cluster status reports work-suspended (count: 2).'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#work-suspended
+  # One node with an assessment is sufficient.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="1"}
+        values: 1x10
+      - series: troupe_build_info{cluster_id="ok", instance="1"}
+        values: 1x10
+      - series: troupe_cluster_problems{cluster_id="ok", instance="2", kind="moving", severity="info", quorum="true"}
+        values: 0x10
+    alert_rule_test:
+      - alertname: TroupeAssessmentMissing
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning}
+            exp_annotations:
+              summary: 'No node exports a health assessment, so problems raise no alerts.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeassessmentmissing
+  # In "ok", the leader is not scraped and node 3 is isolated. A node that is joining has no cluster ID.
+  - interval: 1m
+    input_series:
+      - series: troupe_metadata_leader_known{cluster_id="bad", instance="1"}
+        values: 1
+      - series: troupe_metadata_leader_known{cluster_id="bad", instance="2"}
+        values: 1 0x10
+      - series: troupe_metadata_leader_known{cluster_id="ok", instance="1"}
+        values: 1 stale
+      - series: troupe_metadata_leader_known{cluster_id="ok", instance="2"}
+        values: 1x10
+      - series: troupe_metadata_leader_known{cluster_id="ok", instance="3"}
+        values: 0x10
+      - series: troupe_metadata_leader_known{cluster_id="", instance="4"}
+        values: 0x10
+      - series: troupe_metadata_leader{cluster_id="ok", instance="2"}
+        values: 0x10
+    alert_rule_test:
+      - alertname: TroupeMetadataWithoutLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: critical}
+            exp_annotations:
+              summary: 'The metadata Raft group has no leader. Topics and configuration cannot be changed.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetadatawithoutleader
+  # Neither an unscraped leader nor the elections of one rolling restart fire the alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_raft_elections_total{cluster_id="bad", instance="1", result="won"}
+        values: 0+4x20
+      - series: troupe_partitions{cluster_id="bad", instance="1"}
+        values: 9x20
+      - series: troupe_raft_elections_total{cluster_id="ok", instance="1", result="won"}
+        values: 0+2x20
+      - series: troupe_partitions{cluster_id="ok", instance="1"}
+        values: 9x20
+      - series: troupe_raft_elections_total{cluster_id="restarted", instance="1", result="won"}
+        values: 0x12 20 40 60x5
+      - series: troupe_partitions{cluster_id="restarted", instance="1"}
+        values: 9x20
+      - series: troupe_raft_leader_count{cluster_id="ok", instance="1"}
+        values: 1x20
+    alert_rule_test:
+      - alertname: TroupeFrequentElections
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning}
+            exp_annotations:
+              summary: 'Leader elections are unusually frequent.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
+  # The alert precedes the outage even if the store is small and another program fills the disk.
+  - interval: 1m
+    input_series:
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="1"}
+        values: 9x10
+      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="1"}
+        values: 1x10
+      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="1"}
+        values: 89x10
+      - series: troupe_storage_free_bytes{cluster_id="ok", instance="1"}
+        values: 11x10
+      - series: troupe_storage_disk_bytes{cluster_id="ok", instance="1"}
+        values: 1x10
+      - series: troupe_storage_reserve_bytes{cluster_id="ok", instance="1"}
+        values: 89x10
+    alert_rule_test:
+      - alertname: TroupeDiskAlmostFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, instance: '1'}
+            exp_annotations:
+              summary: 'Less than 10% of the disk space on 1 remains for writes.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
+  # Only server faults count as errors.
+  - interval: 15s
+    input_series:
+      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="NONE"}
+        values: 0+90x60
+      - series: troupe_requests_total{cluster_id="bad", instance="1", api="Produce", error="KAFKA_STORAGE_ERROR"}
+        values: 0+10x60
+      - series: troupe_request_failures_total{cluster_id="bad", instance="1", api="Produce"}
+        values: 0+10x60
+      - series: troupe_requests_total{cluster_id="ok", instance="1", api="JoinGroup", error="NONE"}
+        values: 0+50x60
+      - series: troupe_requests_total{cluster_id="ok", instance="1", api="JoinGroup", error="MEMBER_ID_REQUIRED"}
+        values: 0+50x60
+      - series: troupe_request_failures_total{cluster_id="ok", instance="1", api="JoinGroup"}
+        values: 0+1x60
+    alert_rule_test:
+      - alertname: TroupeRequestErrorRateHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, api: Produce}
+            exp_annotations:
+              summary: '10% of Produce requests are failing.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 )
 
 const (
@@ -108,31 +110,59 @@ func TestDashboardPanelsSelectOneCluster(t *testing.T) {
 	}
 }
 
-func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
-	var rules struct {
-		Groups []struct {
-			Rules []struct {
-				Alert       string
-				Annotations map[string]string
-			}
-		}
-	}
+type alertRule struct {
+	Alert, Expr         string
+	Labels, Annotations map[string]string
+}
+
+func readAlertRules(t *testing.T) (all []alertRule) {
+	t.Helper()
+	var rules struct{ Groups []struct{ Rules []alertRule } }
 	if err := yaml.Unmarshal([]byte(readText(t, observabilityDir+"/rules.yml")), &rules); err != nil {
 		t.Fatal(err)
 	}
-	tests, runbooks := readText(t, observabilityDir+"/rules_test.yml"), readText(t, runbooksPage)
 	for _, g := range rules.Groups {
-		for _, r := range g.Rules {
-			if r.Alert == "" {
-				continue
+		all = append(all, g.Rules...)
+	}
+	return slices.DeleteFunc(all, func(r alertRule) bool { return r.Alert == "" })
+}
+
+// problemAlertPattern extracts the severity and the excluded kind from an alert on cluster problems.
+var problemAlertPattern = regexp.MustCompile(`^troupe:cluster_problems:max\{severity="(\w+)"(?:, kind!="(.+)")?\} > 0$`)
+
+func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
+	tests, runbooks := readText(t, observabilityDir+"/rules_test.yml"), readText(t, runbooksPage)
+	for _, r := range readAlertRules(t) {
+		if !strings.Contains(tests, "alertname: "+r.Alert+"\n") {
+			t.Errorf("%s has no test in rules_test.yml", r.Alert)
+		}
+		entry, anchor := "## "+r.Alert+"\n", strings.ToLower(r.Alert)
+		if problemAlertPattern.MatchString(r.Expr) {
+			entry, anchor = "| `"+r.Alert+"` |", "{{ $labels.kind }}"
+		}
+		if !strings.Contains(runbooks, entry) ||
+			!strings.HasSuffix(r.Annotations["runbook_url"], "/runbooks.md#"+anchor) {
+			t.Errorf("%s needs a runbook and a link to it", r.Alert)
+		}
+	}
+}
+
+func TestProblemKindsHaveAlertsAndRunbooks(t *testing.T) {
+	rules, runbooks := readAlertRules(t), readText(t, runbooksPage)
+	for _, k := range clusterhealth.Kinds() {
+		kind, severity := string(k), string(k.Severity())
+		var severities []string
+		for _, r := range rules {
+			m := problemAlertPattern.FindStringSubmatch(r.Expr)
+			if r.Labels["kind"] == kind || m != nil && m[1] == severity && m[2] != kind {
+				severities = append(severities, r.Labels["severity"])
 			}
-			if !strings.Contains(tests, "alertname: "+r.Alert+"\n") {
-				t.Errorf("%s has no test in rules_test.yml", r.Alert)
-			}
-			if !strings.Contains(runbooks, "## "+r.Alert+"\n") ||
-				!strings.HasSuffix(r.Annotations["runbook_url"], "/runbooks.md#"+strings.ToLower(r.Alert)) {
-				t.Errorf("%s needs a runbook and a link to it", r.Alert)
-			}
+		}
+		if !slices.Equal(severities, []string{severity}) {
+			t.Errorf("%s has alerts with the severities %v, want one %s alert", kind, severities, severity)
+		}
+		if section := "### " + kind + "\n\nSeverity: " + severity + ". "; !strings.Contains(runbooks, section) {
+			t.Errorf("the runbooks lack a section that starts with %q", section)
 		}
 	}
 }
