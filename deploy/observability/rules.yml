@@ -159,12 +159,19 @@ groups:
           summary: 'Leader elections are unusually frequent.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
       - alert: TroupeConsumerLagHigh
-        expr: max by (cluster_id, group, topic) (troupe_group_lag_seconds) > 600
+        expr: max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[1m])) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Consumer lag of group {{ $labels.group }} is {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
+      - alert: TroupeConsumerLagUnknown
+        expr: max by (cluster_id) (last_over_time(troupe_group_lag_sample_age_seconds[1m])) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The lag of a group has not been measured for {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlagunknown
       - alert: TroupeRequestErrorRateHigh
         expr: troupe:request_errors:ratio1m > 0.05
         for: 5m

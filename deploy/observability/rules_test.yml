@@ -133,9 +133,9 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
   - interval: 1m
     input_series:
-      - series: troupe_group_lag_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
-        values: 660x20
-      - series: troupe_group_lag_seconds{cluster_id="ok", instance="1", group="g", topic="t"}
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
+        values: 660x12 stale 660x6
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="ok", instance="1", group="g", topic="t"}
         values: 590x20
     alert_rule_test:
       - alertname: TroupeConsumerLagHigh
@@ -488,3 +488,18 @@ tests:
             exp_annotations:
               summary: '10% of Produce requests are failing.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
+  # An outdated lag sample cannot fire the lag alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_group_lag_sample_age_seconds{cluster_id="bad", instance="1", group="g"}
+        values: 0+60x15
+      - series: troupe_group_lag_sample_age_seconds{cluster_id="ok", instance="1", group="g"}
+        values: 290x15
+    alert_rule_test:
+      - alertname: TroupeConsumerLagUnknown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning}
+            exp_annotations:
+              summary: 'The lag of a group has not been measured for 15m 0s.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlagunknown
