@@ -36,35 +36,37 @@ type chartLine struct {
 // chartSeries holds one value per timestamp of its chart. A negative value is unknown.
 type chartSeries struct {
 	label  string
-	values []int64
+	values []float64
 }
 
 // valueAxis describes the unit of a chart's values.
 type valueAxis struct {
-	format func(int64) string
-	base   int64 // ratio between consecutive unit prefixes
-	minTop int64 // avoids labels that format cannot display exactly
+	format func(float64) string
+	base   float64 // ratio between consecutive unit prefixes
+	minTop float64 // positive; avoids labels that format cannot display exactly
 }
 
 var (
-	throughputAxis = valueAxis{func(n int64) string { return formatBytes(n) + "/s" }, 1024, 2}
-	latencyAxis    = valueAxis{formatLatency, 1000, int64(time.Millisecond)}
+	throughputAxis = valueAxis{func(n float64) string { return formatBytes(int64(n)) + "/s" }, 1024, 2}
+	latencyAxis    = valueAxis{formatLatency, 1000, float64(time.Millisecond)}
 	lagAxis        = valueAxis{formatOffsets, 1000, 2}
 )
 
 // top rounds peak up so that the top and the middle of the axis have short labels.
-func (a valueAxis) top(peak int64) int64 {
+func (a valueAxis) top(peak float64) float64 {
 	peak = max(peak, a.minTop)
-	prefix := int64(1)
-	for peak/prefix >= a.base {
-		prefix *= a.base
-	}
-	for _, n := range []int64{1, 2, 4, 6, 8, 10, 20, 40, 60, 80, 100, 200, 400, 600, 800, a.base} {
-		if n <= math.MaxInt64/prefix && n*prefix >= peak {
+	prefix := math.Pow(a.base, math.Floor(math.Log(peak)/math.Log(a.base)))
+	for _, n := range []float64{1, 2, 4, 6, 8, 10, 20, 40, 60, 80, 100, 200, 400, 600, 800, a.base} {
+		if n*prefix < math.MaxInt64 && n*prefix >= peak {
 			return n * prefix
 		}
 	}
 	return peak
+}
+
+// ticks returns the labels of an axis that ends at top, in descending order.
+func (a valueAxis) ticks(top float64) []string {
+	return []string{a.format(top), a.format(top / 2), "0"}
 }
 
 // timeAxis holds the ascending timestamps of a chart. All fields are in milliseconds.
@@ -79,48 +81,59 @@ func (a timeAxis) connectsToPrevious(s chartSeries, i int) bool {
 	return i > 0 && i < len(s.values) && min(s.values[i-1], s.values[i]) >= 0 && a.times[i]-a.times[i-1] <= a.maxGap
 }
 
-func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartSeries) chart {
+// start returns the time at the left edge of the chart.
+func (a timeAxis) start() int64 {
 	from := a.now - minChartSpan.Milliseconds()
 	if len(a.times) > 0 {
 		from = min(from, a.times[0])
 	}
+	return from
+}
+
+func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartSeries) chart {
 	clock := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("15:04") }
-	c := chart{Title: title, Scope: scope, From: clock(from), To: clock(a.now) + " UTC"}
-	peak := int64(-1)
+	c := chart{Title: title, Scope: scope, From: clock(a.start()), To: clock(a.now) + " UTC"}
+	peak := -1.0
 	for _, s := range series {
 		for _, v := range s.values {
 			peak = max(peak, v)
 		}
 	}
-	top, format := vertical.top(peak), vertical.format
-	c.Ticks = []string{format(top), format(top / 2), "0"}
+	top := vertical.top(peak)
+	c.Ticks = vertical.ticks(top)
 	if peak >= 0 {
-		c.Peak = format(peak)
+		c.Peak = vertical.format(peak)
 	}
 	for _, s := range series {
-		var path, dots strings.Builder
-		for i, v := range s.values {
-			if v < 0 {
-				continue
-			}
-			x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
-			y := chartHeight * (1 - float64(v)/float64(top))
-			switch {
-			case a.connectsToPrevious(s, i):
-				fmt.Fprintf(&path, "L%.0f %.1f", x, y)
-			case a.connectsToPrevious(s, i+1):
-				fmt.Fprintf(&path, "M%.0f %.1f", x, y)
-			default:
-				fmt.Fprintf(&dots, "M%.0f %.1fh0", x, y)
-			}
-		}
-		line := chartLine{Label: s.label, Latest: "–", Path: path.String(), Dots: dots.String()}
-		if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
-			line.Latest = format(s.values[n-1])
-		}
-		c.Lines = append(c.Lines, line)
+		c.Lines = append(c.Lines, a.line(s, vertical, top))
 	}
 	return c
+}
+
+// line draws a series on a vertical axis that ends at top.
+func (a timeAxis) line(s chartSeries, vertical valueAxis, top float64) chartLine {
+	var path, dots strings.Builder
+	from := a.start()
+	for i, v := range s.values {
+		if v < 0 {
+			continue
+		}
+		x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
+		y := chartHeight * (1 - v/top)
+		switch {
+		case a.connectsToPrevious(s, i):
+			fmt.Fprintf(&path, "L%.0f %.1f", x, y)
+		case a.connectsToPrevious(s, i+1):
+			fmt.Fprintf(&path, "M%.0f %.1f", x, y)
+		default:
+			fmt.Fprintf(&dots, "M%.0f %.1fh0", x, y)
+		}
+	}
+	line := chartLine{Label: s.label, Latest: "–", Path: path.String(), Dots: dots.String()}
+	if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
+		line.Latest = vertical.format(s.values[n-1])
+	}
+	return line
 }
 
 // sampleDelay hides the newest interval until every node has had time to record it.
@@ -154,11 +167,12 @@ func mergeSamples(reports []history.Report, now time.Time) map[int64]history.Sam
 func clusterCharts(reports []history.Report, now time.Time) []chart {
 	samples := mergeSamples(reports, now)
 	axis := timeAxis{slices.Sorted(maps.Keys(samples)), now.UnixMilli(), history.Interval.Milliseconds()}
-	var in, out, p50, p99, lag []int64
+	var in, out, p50, p99, lag []float64
 	for _, at := range axis.times {
 		s := samples[at]
-		in, out, lag = append(in, s.BytesIn), append(out, s.BytesOut), append(lag, s.Lag)
-		p50, p99 = append(p50, s.P50), append(p99, s.P99)
+		in, out = append(in, float64(s.BytesIn)), append(out, float64(s.BytesOut))
+		p50, p99 = append(p50, float64(s.P50)), append(p99, float64(s.P99))
+		lag = append(lag, float64(s.Lag))
 	}
 	return []chart{
 		axis.plot("Throughput", "Kafka clients", throughputAxis, chartSeries{"in", in}, chartSeries{"out", out}),
@@ -189,13 +203,13 @@ func partialHistories(reports []history.Report, now time.Time) (notes []string) 
 // lagChart returns the chart of one group's lag history.
 func lagChart(s lagtrend.Series) chart {
 	axis := timeAxis{now: time.Now().UnixMilli(), maxGap: (2 * time.Minute).Milliseconds()}
-	var lag []int64
+	var lag []float64
 	for _, p := range s {
-		axis.times, lag = append(axis.times, p.At), append(lag, p.Records)
+		axis.times, lag = append(axis.times, p.At), append(lag, float64(p.Records))
 	}
 	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{"lag", lag})
 }
 
-func formatLatency(ns int64) string { return formatRate(float64(ns)/1e6) + " ms" }
+func formatLatency(ns float64) string { return formatRate(ns/1e6) + " ms" }
 
-func formatOffsets(n int64) string { return pluralize(n, "offset") }
+func formatOffsets(n float64) string { return pluralize(int64(n), "offset") }
