@@ -109,7 +109,7 @@ func targets(
 ) (all []cog.Builder[variants.Dataquery]) {
 	for i, q := range p.Queries {
 		all = append(all, setType(prometheus.NewDataqueryBuilder()).RefId(string(rune('A'+i))).
-			Expr(dashboards.SelectCluster(q.Expr)).LegendFormat(q.Legend))
+			Expr(q.PromQL()).LegendFormat(q.Legend))
 	}
 	return all
 }

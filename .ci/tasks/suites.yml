@@ -146,6 +146,11 @@ tasks:
     deps: ['console:binary', 'console:tools']
     cmds: ['node e2e/console/check.mjs']
 
+  console:dashboards:
+    summary: Compare the console's dashboards with known traffic, using Chromium and Prometheus
+    deps: ['console:binary', 'console:tools', 'observe:tools']
+    cmds: ['node e2e/console/dashboards.mjs']
+
   sim:mutants:
     summary: Check that the simulator detects deliberately injected bugs
     cmds: ['go test -tags long -count=1 -vet=off -timeout 60m -v -run TestMutantsAreDetected ./e2e/sim {{.CLI_ARGS}}']

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/url"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
@@ -59,6 +60,9 @@ type Config struct {
 	// AdminToken is the bearer token that grants full access to the HTTP API. If it is set, all
 	// endpoints except the health checks require authentication, even from the local machine.
 	AdminToken string
+	// Prometheus is the base URL of the server that the console queries for its dashboards. User
+	// information is sent as basic authentication. If nil, the console has only its built-in charts.
+	Prometheus *url.URL
 	// PublicMetrics exempts /metrics from authentication and authorization.
 	PublicMetrics bool
 	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or

@@ -42,6 +42,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		Logger:  c.Logger,
 		Version: b.nodeConfig.Version,
 	}
+	o.Prometheus = c.Prometheus
+	o.ClusterID = func() string { return b.node.Image().ClusterID }
 	o.TopicDefault = b.node.TopicDefault
 	o.IsDown, o.LacksLeader = b.node.IsBrokerDown, b.node.LacksLeader
 	o.SASLListener = b.selectSASLListener()

@@ -215,6 +215,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		Logger:                log,
 		HTTP:                  c.MetricsListen,
 		HTTPS:                 c.HTTPS,
+		Prometheus:            c.Prometheus,
 		AdminToken:            c.AdminToken,
 		Console:               c.Console,
 		SchemaDecoder:         newSchemaDecoder(c, log),

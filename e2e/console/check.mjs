@@ -4,12 +4,11 @@
 // display mode per page.
 import { readFileSync } from 'node:fs'
 import { adminForms, charts, events, logout } from './admin.mjs'
-import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, start } from './cluster.mjs'
+import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { schemas } from './schemas.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
 
-const shown = '␇␛[31m⟨202E⟩' + attack // rendered form of the hostile name
 const hostileGroup = '/console/group?name=' + encodeURIComponent(hostile)
 
 // links crawls the console and checks one page per URL pattern.
@@ -40,6 +39,7 @@ async function everyPage(open) {
     ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing'],
     ['group/letters?name=crew', `orders-0 at ${unsafeInteger}`], ['group/redrive?name=crew'],
     ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
+    ['dashboards', 'Set console.prometheus.url', 'Produce latency'],
     ['events', 'User:admin created topic payments with 1 partition.'], ['access/new-acl'],
     ['topics/orders/settings', 'retention.ms Record retention time', 'ms Current: 1 hour (3600000) Default: 7 days (604800000)'],
   ]) {

@@ -12,6 +12,7 @@ const binary = process.env.E2E_BIN ?? 'bin/troupe'
 export const attack = `"'></textarea></title><script>document.title='broken in'</script><img src=x onerror="document.title='broken in'">`
 export const controls = '\u0007\u001b[31m\u202e'
 export const hostile = controls + attack // a name
+export const shown = '␇␛[31m⟨202E⟩' + attack // rendered form of the hostile name
 export const large = Buffer.alloc(10 << 20, attack) // a value
 // These integers lose precision when converted to a float.
 export const unsafeInteger = '9007199254740993' // 2^53 + 1
@@ -19,9 +20,9 @@ export const maxInt64 = '9223372036854775807'
 export const alice = { username: 'alice', password: 'wonderland' }
 
 // start returns a running cluster. The user admin has full access; ACLs restrict other users.
-export async function start(nodes = 3) {
+export async function start(nodes = 3, ...flags) {
   const dev = spawn(binary, ['dev', '--nodes', nodes, '--ports', 'auto', '--print', 'json', '--until-stdin-closes',
-    '--secure', '--set', 'allow.everyone.if.no.acl.found=false'], { stdio: ['pipe', 'pipe', 'ignore'] })
+    '--secure', '--set', 'allow.everyone.if.no.acl.found=false', ...flags], { stdio: ['pipe', 'pipe', 'ignore'] })
   for await (const line of createInterface({ input: dev.stdout })) return new Cluster(dev, JSON.parse(line))
   throw new Error('the cluster did not start')
 }
@@ -38,10 +39,12 @@ class Cluster {
     return [`tls.ca=${this.ready.secure.ca}`, `user=${this.admin.username}`, `pass=${this.admin.password}`].flatMap(setting => [flag, setting])
   }
 
-  troupe(input, ...args) {
-    const addresses = ['--brokers', this.ready.bootstrap_servers, '-X', `admin.url=${this.root}`]
-    execFileSync(binary, [...args, ...this.login('-X'), ...addresses], { input, stdio: 'pipe' })
-  }
+  get connectionFlags() { return [...this.login('-X'), '--brokers', this.ready.bootstrap_servers, '-X', `admin.url=${this.root}`] }
+
+  troupe(input, ...args) { execFileSync(binary, [...args, ...this.connectionFlags], { input, stdio: 'pipe' }) }
+
+  // background starts a CLI command and returns its process, which the caller must kill.
+  background(...args) { return spawn(binary, [...args, ...this.connectionFlags], { stdio: 'ignore' }) }
 
   // client returns a KafkaJS client for operations that the CLI does not support.
   client(clientId) {

@@ -1,7 +1,7 @@
 // Package dashboards defines Troupe's dashboards as PromQL queries with titles and units. The
-// command in .ci/dashboards generates the Grafana files from them, so run ./task observe:dashboards
-// after a change. That command is a separate module, and this package must import only the standard
-// library.
+// console draws them. The command in .ci/dashboards generates the Grafana files from them, so run
+// ./task observe:dashboards after a change. That command is a separate module, and this package
+// must import only the standard library.
 package dashboards
 
 import (
@@ -47,6 +47,9 @@ func (p Panel) threshold(color string, limit float64) Panel {
 	p.Thresholds = append(p.Thresholds, Threshold{color, limit})
 	return p
 }
+
+// PromQL returns the complete expression, with Grafana variables.
+func (q Query) PromQL() string { return SelectCluster(q.Expr) }
 
 var selectorStart = regexp.MustCompile(`\btroupe_\w+\{?`)
 

@@ -7,6 +7,7 @@ import (
 	"embed"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/promapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -59,6 +61,10 @@ type Options struct {
 	IsDown func(address string) bool
 	// LacksLeader reports whether any partition of a topic has no leader. It may be nil.
 	LacksLeader func(topic string) bool
+	// Prometheus is the base URL of the server that the dashboards query. It may be nil.
+	Prometheus *url.URL
+	// ClusterID returns the ID that labels the cluster's metrics. It is required with Prometheus.
+	ClusterID func() string
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration
 }
@@ -73,6 +79,8 @@ type Console struct {
 	largeDownload   atomic.Bool // a download above largeDownloadBytes is in progress
 
 	trends lagtrend.History // lag history of recently viewed groups
+
+	prometheus *promapi.Client // nil if not configured
 
 	groupSamples groupSampleCache
 	redrives     redrive.Jobs
@@ -116,6 +124,9 @@ func New(o Options) *Console {
 		decompressSlots: make(chan struct{}, 1),
 		sessions:        map[sessionKey]*session{},
 	}
+	if o.Prometheus != nil {
+		c.prometheus = promapi.New(o.Prometheus, o.Logger)
+	}
 	rand.Read(c.secret[:]) // never fails
 	c.registerRoutes()
 	return c
@@ -123,6 +134,8 @@ func New(o Options) *Console {
 
 func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
+	c.mux.HandleFunc("GET "+Path+"dashboards", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
+	c.mux.HandleFunc("GET "+Path+"dashboards/{name}", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
 	c.mux.HandleFunc("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
 	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
 	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.limitViews(c.pageHandler("messages", c.messagesPage)))
@@ -199,6 +212,9 @@ func (c *Console) StopJobs() { c.redrives.Close() }
 // Close stops all jobs and closes the console's connections.
 func (c *Console) Close() {
 	c.StopJobs()
+	if c.prometheus != nil {
+		c.prometheus.Close()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true

@@ -3,7 +3,8 @@
 //
 // The console reads topics, records, groups and ACLs through the Kafka API with the user's
 // credentials, so the cluster's ACLs apply. Node and replica health, which the Kafka API does not
-// expose, comes from the local Node.
+// expose, comes from the local Node. Dashboards come from Prometheus, and the console applies the
+// ACLs to their labels.
 //
 // console.go defines the routes, and each page has a template in pages/. Record contents, group IDs
 // and client IDs are untrusted: templates escape them, escapeControlChars exposes control

@@ -42,6 +42,7 @@ type section struct{ Name, Path, Title string }
 
 var sections = []section{
 	{"cluster", "", "Cluster"},
+	{"dashboards", "dashboards", "Dashboards"},
 	{"topics", "topics", "Topics"},
 	{"groups", "groups", "Groups"},
 	{"schemas", "schemas", "Schemas"},

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Limits on concurrent requests for records and schemas. Such a request holds memory until its
+// Limits on concurrent requests for pages that can be large. Such a request holds memory until its
 // response is sent, so one user with slow connections must not occupy all slots.
 const (
 	maxConcurrentViews        = 6
@@ -17,7 +17,7 @@ const (
 )
 
 var errTooManyViews = httpError{
-	http.StatusServiceUnavailable, "too many concurrent requests for records or schemas in the console; try again",
+	http.StatusServiceUnavailable, "too many concurrent requests for large pages in the console; try again",
 }
 
 // viewLimiter is a semaphore with a limit per user. The zero value is ready for concurrent use.
@@ -69,8 +69,8 @@ func (l *viewLimiter) release(user string) {
 	l.released = make(chan struct{})
 }
 
-// limitViews wraps a handler that expands stored records or schemas. A request waits up to the page
-// timeout for a slot.
+// limitViews wraps a handler that expands stored data, such as records, schemas or metrics. A
+// request waits up to the page timeout for a slot.
 func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)

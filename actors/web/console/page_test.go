@@ -16,6 +16,7 @@ var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
 	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
 	"events": &eventsView{}, "form": &adminForm{}, "mirrors": &mirrorsView{},
+	"dashboard":   &dashboardView{},
 	"backups":     &backupsView{},
 	"new-message": produceForm{},
 	"new-topic":   newTopicForm{}, "node": &nodeView{}, "partition": &partitionView{}, "quotas": &quotasView{},

@@ -1,6 +1,6 @@
 'use strict'
-// Optional enhancements: auto-refresh and the "/" search shortcut. Pages work without this
-// script.
+// Optional enhancements: auto-refresh, the "/" search shortcut and the dashboards' cursor. Pages
+// work without this script.
 
 const visible = () => document.visibilityState === 'visible'
 
@@ -63,3 +63,31 @@ document.addEventListener('keydown', e => {
 		search.focus()
 	}
 })
+
+// showValuesAt displays the values of a dashboard panel at a position between 0 and 1 on the time
+// axis. If position is undefined, it restores the latest values.
+function showValuesAt(panel, position) {
+	const { dataset, viewBox } = panel.querySelector('[data-step]')
+	const cells = [...panel.querySelectorAll('[data-values]')]
+	const steps = cells[0].dataset.values.split('|').length - 1
+	const step = Math.round(steps * (position ?? 1))
+	for (const cell of cells) cell.textContent = cell.dataset.values.split('|')[step] || '–'
+	const pointing = panel.classList.toggle('pointing', position !== undefined)
+	const time = new Date(Number(dataset.start) + step * dataset.step).toISOString().slice(0, 19).replace('T', ' ')
+	const { width, height } = viewBox.baseVal
+	panel.querySelector('.at').textContent = pointing ? `${time} UTC` : ''
+	panel.querySelector('.cursor').setAttribute('d', pointing ? `M${width * step / steps} 0V${height}` : '')
+}
+
+// trackPointer reads a chart at the pointer, or highlights the line of the legend entry under it.
+function trackPointer(e) {
+	const panel = e.target.closest?.('.panel')
+	if (!panel?.querySelector('.plot')) return
+	const under = selector => e.type === 'pointerout' ? null : e.target.closest(selector)
+	const box = under('[data-step]')?.getBoundingClientRect()
+	showValuesAt(panel, box && Math.min(1, Math.max(0, (e.clientX - box.left) / box.width)))
+	const highlighted = [...panel.querySelectorAll('.series li')].indexOf(under('.series li'))
+	panel.querySelectorAll('g').forEach((line, i) => line.classList.toggle('faded', highlighted >= 0 && i !== highlighted))
+}
+
+for (const type of ['pointerdown', 'pointermove', 'pointerout']) document.addEventListener(type, trackPointer)

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -72,6 +73,7 @@ type Config struct {
 	Insecure               bool
 	AdminToken             string   // empty if no token is configured
 	Console                string   // auto, true or false
+	Prometheus             *url.URL // queried by the console; may be nil
 	Registry               Registry // schema registry used by the console
 	RegistryServer         RegistryServer
 	AuditLog, AuditAllowed string // file path; operations to log even when allowed
@@ -141,6 +143,9 @@ func (r *resolver) resolve() *Config {
 	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
 	r.checkCordonedDirs()
 	c.AdminToken, c.Insecure, c.Console = v["admin.token"], v["security.insecure"] == "true", v["console.enabled"]
+	if address := v["console.prometheus.url"]; address != "" {
+		c.Prometheus, _ = url.Parse(address)
+	}
 	c.Registry = Registry{v["schema.registry.url"], v["schema.registry.basic.auth.user.info"]}
 	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed.operations"]
 	c.PeerTLS = PeerTLS{v["peer.tls.certificate"], v["peer.tls.ca"], v["peer.tls.stage"], v["ssl.key.password"]}

@@ -21,8 +21,8 @@ var nonDefaultValues = map[string]string{
 	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
 	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false",
 	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
-	"schema.registry.advertised.url": "https://r",
-	"otlp.protocol":                  "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
+	"schema.registry.advertised.url": "https://r", "console.prometheus.url": "https://p",
+	"otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",
 }
 
 func testValue(s Setting) string {
@@ -172,7 +172,9 @@ func TestSecretsAreNotShown(t *testing.T) {
 
 // Passwords in URLs are redacted even if the URL cannot be parsed.
 func TestPasswordsInURLsAreNotShown(t *testing.T) {
-	for _, name := range []string{"otlp.endpoint", "schema.registry.url", "sasl.oauthbearer.jwks.endpoint.url"} {
+	for _, name := range []string{
+		"otlp.endpoint", "schema.registry.url", "console.prometheus.url", "sasl.oauthbearer.jwks.endpoint.url",
+	} {
 		for _, at := range []string{
 			"http://shop:hunter2@host", "http://shop:hunter2/x@host", "http://shop:hunter2 x@host", "shop:hunter2@host",
 			"http://host/?key=hunter2",

@@ -109,6 +109,11 @@ var Settings = []Setting{
 			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
 			"clients can connect without authentication and admin.token is empty. false disables the console.",
 		validate: oneOf("auto", "true", "false"), ignoreCase: true},
+	{Name: "console.prometheus.url", Group: "Network",
+		Doc: "URL of the Prometheus server that the console queries for dashboards and alerts, such as " +
+			"http://localhost:9090. For basic authentication, put name:password@ before the host. If empty, " +
+			"the console shows only its built-in charts.",
+		validate: httpURLValidator("http://localhost:9090")},
 	{Name: "schema.registry.listen", Group: "Network",
 		Doc: "Listen address of the built-in schema registry, such as :8081. Use https://host:port to enable " +
 			"TLS with the same certificate as metrics.listen. If empty, this node does not serve the registry. " +

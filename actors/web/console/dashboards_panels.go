@@ -1,0 +1,237 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/dashboards"
+	"github.com/troupe-mq/troupe/actors/web/internal/promapi"
+	"github.com/troupe-mq/troupe/protocol"
+)
+
+const (
+	maxSeriesPerStep = 200 // that Prometheus returns for one query
+	maxLinesPerPanel = 10  // equals the number of colors in style.css
+	maxLinesEnlarged = 50
+)
+
+// statPanel is the template data for a value at the end of the time range.
+type statPanel struct {
+	Title, Description, Error string
+	Value                     string // empty if Prometheus has no data
+	Level                     string // see thresholdLevel
+}
+
+// graphPanel is the template data for a dashboard's line chart.
+type graphPanel struct {
+	Title, Description, Error string
+	URL                       string   // of the enlarged panel
+	Exprs                     []string // PromQL; set only if the panel is enlarged
+	Ticks                     []string // labels of the vertical axis, from top to bottom
+	Times                     []timeTick
+	StartMS, StepMS           int64
+	Thresholds                []thresholdLine
+	Lines                     []graphLine
+	Truncated                 bool // series with lower peaks are omitted
+}
+
+type timeTick struct{ Label, Percent string }
+
+type thresholdLine struct {
+	Value, Level string
+	Path         string // SVG path data; empty if the threshold is above the chart
+}
+
+type graphLine struct {
+	chartLine
+	Color  int
+	Level  string // of the latest value; see thresholdLevel
+	Values string // formatted values of all steps, separated by "|"
+}
+
+// unitAxes maps the Grafana unit IDs of the dashboards to axes.
+var unitAxes = map[string]valueAxis{
+	"short":       {formatDecimal, 1000, 2},
+	"cps":         rateAxis,
+	"ops":         rateAxis,
+	"reqps":       rateAxis,
+	"Bps":         throughputAxis,
+	"bytes":       {func(n float64) string { return formatBytes(int64(n)) }, 1024, 2},
+	"s":           {formatSeconds, 1000, 1e-4},
+	"percentunit": {func(n float64) string { return formatDecimal(100*n) + " %" }, 1000, .01},
+}
+
+var rateAxis = valueAxis{func(n float64) string { return formatDecimal(n) + "/s" }, 1000, .01}
+
+// formatDecimal formats a non-negative number with three significant digits, or as an integer.
+func formatDecimal(n float64) string {
+	if n >= 100 {
+		return formatCount(int64(math.Round(n)))
+	}
+	return strconv.FormatFloat(n, 'g', 3, 64)
+}
+
+func formatSeconds(s float64) string {
+	if s > 0 && s < 1 {
+		return formatDecimal(1000*s) + " ms"
+	}
+	return strings.TrimSuffix(formatDuration(time.Duration(s*float64(time.Second))), " 0 s")
+}
+
+var thresholdLevels = map[string]string{"orange": "warn", "red": "bad"}
+
+// thresholdLevel returns the CSS class of the highest threshold that value reaches, "ok" if it
+// reaches none, or "" if the panel has no thresholds or the value is unknown.
+func thresholdLevel(p dashboards.Panel, value float64) string {
+	if len(p.Thresholds) == 0 || value < 0 {
+		return ""
+	}
+	for _, t := range slices.Backward(p.Thresholds) {
+		if value >= t.Limit {
+			return thresholdLevels[t.Color]
+		}
+	}
+	return "ok"
+}
+
+func (l *dashboardLoader) loadStat(ctx context.Context, p dashboards.Panel) statPanel {
+	stat := statPanel{Title: p.Title, Description: p.Description}
+	instant := l.query.window
+	instant.Start = instant.End
+	series, err := l.loadSeries(ctx, p, instant, 1)
+	if err != nil {
+		stat.Error = err.Error()
+	} else if len(series) > 0 {
+		stat.Value = unitAxes[p.Unit].format(series[0].values[0])
+		stat.Level = thresholdLevel(p, series[0].values[0])
+	}
+	return stat
+}
+
+func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) graphPanel {
+	g := graphPanel{Title: p.Title, Description: p.Description, URL: l.query.urlWith("panel", p.Title)}
+	maxLines := maxLinesPerPanel
+	if l.query.Panel != "" {
+		maxLines = maxLinesEnlarged
+		for _, q := range p.Queries {
+			g.Exprs = append(g.Exprs, l.variables.Expand(q.PromQL()))
+		}
+	}
+	series, err := l.loadSeries(ctx, p, l.query.window, maxLines+1)
+	if err != nil {
+		g.Error = err.Error()
+	} else if len(series) > 0 {
+		g.Truncated = len(series) > maxLines
+		g.Times = timeTicks(l.query.window, l.query.span)
+		g.draw(p, l.query.window, series[:min(len(series), maxLines)])
+	}
+	return g
+}
+
+// loadSeries returns up to limit series that have data and that the user may view, by descending
+// peak.
+func (l *dashboardLoader) loadSeries(
+	ctx context.Context, p dashboards.Panel, r promapi.Range, limit int,
+) (top []chartSeries, _ error) {
+	for _, q := range p.Queries {
+		expr := fmt.Sprintf("topk(%d, %s)", maxSeriesPerStep, l.variables.Expand(q.PromQL()))
+		matrix, err := l.client.QueryRange(ctx, expr, r)
+		if err != nil {
+			return nil, err
+		}
+		for _, stream := range matrix {
+			s := chartSeries{seriesName(q, stream.Metric), valuesByStep(stream.Values, r)}
+			if slices.Max(s.values) < 0 || !l.access.allowsSeries(stream.Metric) {
+				continue
+			}
+			i, _ := slices.BinarySearchFunc(top, s, func(a, b chartSeries) int {
+				return cmp.Or(cmp.Compare(slices.Max(b.values), slices.Max(a.values)), cmp.Compare(a.label, b.label))
+			})
+			top = slices.Insert(top, i, s)
+			top = top[:min(len(top), limit)]
+		}
+	}
+	return top, nil
+}
+
+// nodeLabelPrefixes explains the labels whose values can be node IDs.
+var nodeLabelPrefixes = map[string]string{
+	"instance": "node ", "follower_id": "node ", "peer": "to node ", "target_node": "to node ",
+}
+
+func seriesName(q dashboards.Query, labels model.Metric) string {
+	return cmp.Or(q.SeriesName(func(label string) string {
+		value := protocol.SanitizeLabel(string(labels[model.LabelName(label)]))
+		if _, err := strconv.Atoi(value); err == nil {
+			return nodeLabelPrefixes[label] + value
+		}
+		return value
+	}), "all")
+}
+
+// valuesByStep returns one value per step of r. Missing, NaN and infinite values are unknown.
+func valuesByStep(samples []model.SamplePair, r promapi.Range) []float64 {
+	values := slices.Repeat([]float64{-1}, int(r.End.Sub(r.Start)/r.Step)+1)
+	for _, s := range samples {
+		i := int(s.Timestamp.Time().Sub(r.Start) / r.Step)
+		if i >= 0 && i < len(values) && s.Value >= 0 && s.Value < math.MaxInt64 {
+			values[i] = float64(s.Value)
+		}
+	}
+	return values
+}
+
+// draw adds the vertical axis, the thresholds and the lines. The first series has the highest peak.
+func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSeries) {
+	g.StartMS, g.StepMS = r.Start.UnixMilli(), r.Step.Milliseconds()
+	horizontal := timeAxis{now: r.End.UnixMilli(), maxGap: g.StepMS}
+	for at := g.StartMS; at <= horizontal.now; at += g.StepMS {
+		horizontal.times = append(horizontal.times, at)
+	}
+	vertical := unitAxes[p.Unit]
+	top := vertical.top(cmp.Or(slices.Max(series[0].values), 1))
+	g.Ticks = vertical.ticks(top)
+	for _, t := range p.Thresholds {
+		line := thresholdLine{Value: vertical.format(t.Limit), Level: thresholdLevels[t.Color]}
+		if t.Limit <= top {
+			line.Path = fmt.Sprintf("M0 %.1fH%d", chartHeight*(1-t.Limit/top), chartWidth)
+		}
+		g.Thresholds = append(g.Thresholds, line)
+	}
+	// In name order, a series retains its color when the peaks change.
+	slices.SortStableFunc(series, func(a, b chartSeries) int { return cmp.Compare(a.label, b.label) })
+	for i, s := range series {
+		formatted := make([]string, len(s.values))
+		for j, v := range s.values {
+			if v >= 0 {
+				formatted[j] = vertical.format(v)
+			}
+		}
+		g.Lines = append(g.Lines, graphLine{
+			chartLine: horizontal.line(s, vertical, top), Color: i % maxLinesPerPanel,
+			Level: thresholdLevel(p, s.values[len(s.values)-1]), Values: strings.Join(formatted, "|"),
+		})
+	}
+}
+
+// timeTicks returns the labels of the time axis. It omits a label that would overflow the panel.
+func timeTicks(r promapi.Range, span timeRange) (ticks []timeTick) {
+	layout := "15:04"
+	if span.tick >= 24*time.Hour {
+		layout = "Jan 2"
+	}
+	last := r.End.Add(-span.length / 30)
+	for at := r.Start.Truncate(span.tick).Add(span.tick); at.Before(last); at = at.Add(span.tick) {
+		percent := 100 * at.Sub(r.Start).Seconds() / span.length.Seconds()
+		ticks = append(ticks, timeTick{at.Format(layout), fmt.Sprintf("%.1f%%", percent)})
+	}
+	return ticks
+}
