@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -329,6 +330,19 @@ func TestLocalCluster(t *testing.T) {
 	if got := consumeValues(t, base, "demo-orders", 1); len(got) == 0 || strings.Contains(r.output(), "node-1 ") {
 		t.Errorf("got %d sample records, want at least one and no node logs in the output:\n%s", len(got), r.output())
 	}
+	tracesURL := fmt.Sprintf("http://127.0.0.1:%d/console/traces", base+2)
+	r.waitOutput(tracesURL, 30*time.Second)
+	polltest.Eventually(t, time.Minute, "the console lists a sample trace", func(context.Context) error {
+		resp, err := http.Get(tracesURL)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if page, _ := io.ReadAll(resp.Body); !bytes.Contains(page, []byte("demo-shop")) {
+			return fmt.Errorf("got page %s", page)
+		}
+		return nil
+	})
 	if got := consumeValues(t, base, "local", 3); !slices.Equal(got, want) {
 		t.Errorf("after a restart %q, want %q", got, want)
 	}

@@ -77,15 +77,16 @@ func profileLabels(ctx context.Context) pprof.LabelSet {
 	return pprof.Labels(pairs...)
 }
 
-// startTelemetry creates the telemetry exporters if HTTP or an OTLP endpoint is configured.
+// startTelemetry creates the telemetry exporters if HTTP, OTLP or the trace buffer is enabled.
 func (b *Broker) startTelemetry() (err error) {
-	if b.config.HTTP == "" && !b.hooks.Telemetry.ExportEnabled() {
+	if b.config.HTTP == "" && !b.hooks.Telemetry.ExportEnabled() && !b.hooks.Telemetry.BufferTraces {
 		return nil
 	}
 	if b.telemetry, err = telemetry.New(b.hooks.Telemetry); err != nil {
 		return err
 	}
 	b.nodeConfig.Tracer, b.nodeConfig.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
+	b.nodeConfig.TraceBuffer = b.telemetry.TraceBuffer()
 	return nil
 }
 

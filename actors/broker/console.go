@@ -46,6 +46,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.ClusterID = func() string { return b.node.Image().ClusterID }
 	o.TopicDefault = b.node.TopicDefault
 	o.IsDown, o.LacksLeader = b.node.IsBrokerDown, b.node.LacksLeader
+	o.RetainsTraces = b.nodeConfig.TraceBuffer != nil
 	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string
 	for _, l := range b.node.Addresses().Listeners {

@@ -2,7 +2,7 @@
 // nodehealth, in contrast, decides whether a node may lead partitions and serve clients.
 //
 //   - inflight, latency, logqueue and tracing: instruments that any component can use.
-//   - history and lagtrend: recent samples and events.
+//   - history, lagtrend and tracebuffer: recent samples, events and spans.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
 //   - dashboards: the panels and queries of the dashboards.
 //   - telemetry: export through OpenTelemetry. Unlike the other packages, it depends on the node.

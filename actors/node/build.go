@@ -402,6 +402,7 @@ func (b *builder) initObserver() {
 		Ready:         b.ready,
 		Membership:    b.members,
 		HistoryStore:  b.config.History,
+		TraceBuffer:   b.config.TraceBuffer,
 	})
 	b.register(component{
 		name: "status", rpcs: b.observer.RegisterRPCs,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -67,6 +68,9 @@ type Config struct {
 	Tracer                *tracing.Tracer // nil while tracing is off
 	Audit                 *audit.Log      // records authorization decisions; nil disables auditing
 	History               *history.Store  // console history served to peers; nil if disabled
+
+	TraceBuffer *tracebuffer.Buffer // receives the spans of Tracer; nil if disabled
+
 	// ClientMetrics receives metrics pushed by clients (KIP-714). If nil, no metrics are requested.
 	ClientMetrics clientmetrics.Receiver
 	// Registry configures the schema registry. The zero value disables it.

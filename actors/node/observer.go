@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -39,6 +40,7 @@ type Monitor interface {
 	Throttled(context.Context) ([]Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
 	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)
+	Traces(ctx context.Context, q tracebuffer.Query, allows func(topic string) bool) tracebuffer.Report
 	StopBlockers(context.Context, metadata.NodeID) []string
 	Digest(topic string, partition int32) (Digest, error)
 }

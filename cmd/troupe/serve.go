@@ -249,7 +249,7 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 		NodeID: c.NodeID, Version: version(), UseEnvironment: true, Exporters: otlp.Exporters{},
 		Partitions: telemetry.Scope(c.Telemetry.Partitions),
 		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
-		SampleRatio: c.Telemetry.TraceRatio,
+		SampleRatio: c.Telemetry.TraceRatio, BufferTraces: c.Telemetry.BufferTraces,
 	}
 }
 

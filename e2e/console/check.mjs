@@ -8,6 +8,7 @@ import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, st
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { schemas } from './schemas.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
+import { traceOfDeadNode, traces } from './traces.mjs'
 
 const hostileGroup = '/console/group?name=' + encodeURIComponent(hostile)
 
@@ -29,7 +30,7 @@ async function links(open, cluster) {
   }
 }
 
-// everyPage checks one page per template, except those of the backups, mirrors and schemas scenarios.
+// everyPage checks one page per template, except those of the backups, mirrors, schemas and traces scenarios.
 async function everyPage(open) {
   const tab = await open()
   for (const [path, ...texts] of [
@@ -301,8 +302,8 @@ async function deadNode(open, cluster) {
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
   withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, schemas,
-  deadNode, events]
-const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas]
+  traces, deadNode, traceOfDeadNode, events]
+const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

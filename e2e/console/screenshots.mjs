@@ -6,12 +6,16 @@ const root = process.argv[2] ?? 'http://localhost:9094'
 const browser = await chromium.launch({ executablePath: browserPath() })
 const page = await browser.newPage({ baseURL: root })
 page.setDefaultTimeout(timeoutMs)
+await page.goto('/console/traces')
+const trace = await page.locator('.requests .code a').nth(5).getAttribute('href')
 for (const [name, path, width, height, colorScheme = 'light'] of [
   ['cluster', '', 1200, 560],
   ['settings', 'topics/demo-orders/settings', 1200, 785],
   ['events', 'events', 1200, 529],
   ['messages', 'topics/demo-orders/messages', 1200, 480],
   ['group', 'group?name=demo-analytics', 1200, 720, 'dark'],
+  ['traces', 'traces?order=slowest', 1200, 370],
+  ['trace', trace.replace('/console/', ''), 1200, 760],
   ['phone', '', 360, 720],
 ]) {
   await page.setViewportSize({ width, height })

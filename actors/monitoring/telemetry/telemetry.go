@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 )
 
@@ -35,6 +36,7 @@ type Options struct {
 	// above if they are zero. Otherwise, only Endpoint enables export. Variables that the SDK reads,
 	// such as those for headers, certificates and the resource, always apply.
 	UseEnvironment bool
+	BufferTraces   bool         // retain recent spans for the console
 	Exporters      Exporters    // required if export is enabled
 	Logs           *LogExporter // optional; SetSource gives it the cluster ID
 	Logger         *slog.Logger
@@ -60,9 +62,10 @@ type Telemetry struct {
 	producer *metricProducer
 	metrics  *metric.MeterProvider
 	handler  http.Handler
-	spans    *spanPipeline      // nil without an endpoint
-	tracer   *tracing.Tracer    // nil without an endpoint
-	clients  *forward.Forwarder // nil without an endpoint
+	spans    *spanPipeline       // nil without an endpoint
+	tracer   *tracing.Tracer     // nil without an endpoint or buffer
+	buffer   *tracebuffer.Buffer // nil without BufferTraces
+	clients  *forward.Forwarder  // nil without an endpoint
 }
 
 // maxConcurrentScrapes bounds memory use, because each scrape buffers all metrics until the client
@@ -113,20 +116,34 @@ func New(o Options) (*Telemetry, error) {
 	return t, nil
 }
 
-// startTracing starts span export if an OTLP endpoint is configured.
+// startTracing enables tracing if spans are buffered or exported.
 func (t *Telemetry) startTracing() error {
-	to := t.export.traces
-	if !to.enabled() {
-		return nil
+	var sinks []func(tracing.Span)
+	if t.options.BufferTraces {
+		t.buffer = &tracebuffer.Buffer{}
+		sinks = append(sinks, t.buffer.Add)
 	}
-	e, err := t.options.Exporters.Traces(to.url, to.protocol)
-	if err != nil {
-		return fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
+	if to := t.export.traces; to.enabled() {
+		e, err := t.options.Exporters.Traces(to.url, to.protocol)
+		if err != nil {
+			return fmt.Errorf("create OTLP trace exporter for %s: %w", to, err)
+		}
+		t.spans = newSpanPipeline(e, t.resource, t.options.Fatal)
+		sinks = append(sinks, t.spans.enqueueSpan)
 	}
-	t.spans = newSpanPipeline(e, t.resource, t.options.Fatal)
-	t.tracer = tracing.NewTracer(t.export.sampleRatio, t.spans.enqueueSpan)
+	if len(sinks) > 0 {
+		// OTEL_SDK_DISABLED clears t.export, but does not apply to the buffer.
+		t.tracer = tracing.NewTracer(max(t.options.SampleRatio, t.export.sampleRatio), func(s tracing.Span) {
+			for _, record := range sinks {
+				record(s)
+			}
+		})
+	}
 	return nil
 }
+
+// TraceBuffer returns the node's recent spans, or nil without Options.BufferTraces.
+func (t *Telemetry) TraceBuffer() *tracebuffer.Buffer { return t.buffer }
 
 // Tracer returns the node's tracer, or nil if tracing is disabled.
 func (t *Telemetry) Tracer() *tracing.Tracer { return t.tracer }

@@ -213,7 +213,7 @@ func traceFamilies(d *spanPipeline) []metricFamily {
 	}
 	return []metricFamily{
 		{"troupe.spans", counter, "{span}", nil,
-			"Total number of trace spans recorded for sampled batches and fetches.", get(func(d *spanPipeline) uint64 {
+			"Total number of trace spans queued for OTLP export.", get(func(d *spanPipeline) uint64 {
 				return d.recorded.Load()
 			})},
 		{"troupe.spans.dropped", counter, "{span}", nil,

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
@@ -32,6 +33,7 @@ type Node interface {
 	Cluster(context.Context) (node.ClusterStatus, error)
 	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
 	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)
+	Traces(ctx context.Context, q tracebuffer.Query, allows func(topic string) bool) tracebuffer.Report
 	Throttled(context.Context) ([]node.Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series
 }
@@ -65,6 +67,8 @@ type Options struct {
 	Prometheus *url.URL
 	// ClusterID returns the ID that labels the cluster's metrics. It is required with Prometheus.
 	ClusterID func() string
+	// RetainsTraces makes a record page search the trace buffers for the write of its record.
+	RetainsTraces bool
 	// PageTimeout limits the time to serve a page. Zero selects defaultPageTimeout.
 	PageTimeout time.Duration
 }
@@ -157,6 +161,8 @@ func (c *Console) registerRoutes() {
 	c.mux.HandleFunc("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
 	c.mux.HandleFunc("POST "+Path+"logout", c.handleLogout)
 	c.mux.HandleFunc("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
+	c.mux.HandleFunc("GET "+Path+"traces", c.limitViews(c.pageHandler("traces", c.tracesPage)))
+	c.mux.HandleFunc("GET "+Path+"traces/{id}", c.limitViews(c.pageHandler("trace", c.tracePage)))
 	c.mux.HandleFunc("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
 	for _, a := range adminActions {
 		c.registerAdminAction(a)

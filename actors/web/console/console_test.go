@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -33,6 +34,7 @@ type fakeNode struct {
 	throttled []node.Throttled
 	trends    []lagtrend.Series
 	reports   []history.Report
+	traces    tracebuffer.Report
 }
 
 func (n fakeNode) Self() metadata.NodeID                                       { return 1 }
@@ -212,7 +214,7 @@ func TestLargeOffsets(t *testing.T) {
 	m := display.newMessage(batch.Record{Offset: offset, Key: []byte("k")})
 	display.formatMessage(m)
 	for name, body := range map[string]any{
-		"message":  &messageView{"t", m, offset - 1, offset + 1},
+		"message":  &messageView{Topic: "t", message: m, Before: offset - 1, After: offset + 1},
 		"messages": &messagesView{Topic: "t", Rows: []*message{m}, Next: "?on=0-9223372036854775806"},
 	} {
 		w := httptest.NewRecorder()

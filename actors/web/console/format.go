@@ -35,6 +35,7 @@ var templateFuncs = template.FuncMap{
 	"isCommand": func(s string) bool { return strings.HasPrefix(s, "troupe ") },
 	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
 	"seconds":   func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
+	"spanTime":  formatSpanTime,
 }
 
 // section is an entry in the navigation bar.
@@ -50,6 +51,7 @@ var sections = []section{
 	{"mirrors", "mirrors", "Mirrors"},
 	{"backups", "backups", "Backups"},
 	{"events", "events", "Events"},
+	{"traces", "traces", "Traces"},
 	{"access", "access", "Access"},
 	{"quotas", "quotas", "Quotas"},
 }

@@ -304,7 +304,8 @@ func (m *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 type messageView struct {
 	Topic string
 	*message
-	Before, After int64 // adjacent offsets
+	Before, After int64  // adjacent offsets
+	WriteTrace    string // see findWriteTrace
 }
 
 // cursorAt returns a cursor for one partition at offset, clamped to the log's range.
@@ -380,6 +381,7 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 	if err != nil {
 		return nil, err
 	}
+	p.WriteTrace = c.findWriteTrace(ctx, p)
 	v := &pageData{
 		Title:   p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10),
 		Section: "topics",

@@ -23,6 +23,7 @@ var pageBodies = map[string]any{
 	"redrive": &redriveView{}, "redrive-job": &redriveJobView{}, "reset": &resetView{}, "topic": &topicView{},
 	"schemas": schemasView{}, "subject": subjectView{}, "check-schema": subjectView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
+	"traces": &tracesView{}, "trace": &traceView{},
 }
 
 // Every template branch type-checks, including branches that other tests do not execute.

@@ -242,6 +242,10 @@ func localAddresses() ([]netip.Addr, error) {
 	return all, nil
 }
 
+var errLoginRequired = httpError{
+	http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password",
+}
+
 func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*userClient, error) {
 	options := []kgo.Opt{
 		kgo.ClientID("troupe-console/" + c.options.Version), kgo.MetadataMinAge(time.Second),
@@ -251,9 +255,7 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	name, password, hasPassword := r.BasicAuth()
 	if !hasPassword || caller.IsAdmin {
 		if len(c.options.Brokers) == 0 {
-			return nil, httpError{
-				http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password",
-			}
+			return nil, errLoginRequired
 		}
 		return c.getOrCreateSession(r.Context(), sessionKey{},
 			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/node/internal/eventlog"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/node/internal/poolmon"
@@ -142,7 +143,8 @@ type Options struct {
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	Membership    Membership
 	Workers       []BackgroundWorker
-	HistoryStore  *history.Store // nil if the console is disabled
+	HistoryStore  *history.Store      // nil if the console is disabled
+	TraceBuffer   *tracebuffer.Buffer // nil if traces are not retained
 }
 
 // Observer monitors the local node and, through peer reports, the cluster. It is safe for
@@ -185,6 +187,7 @@ func (o *Observer) RegisterRPCs(t *rpc.Registry) {
 	blockedGroupsRPC.HandleInGoroutine(t, o.handleBlockedGroups)
 	knownProducersRPC.HandleInGoroutine(t, o.handleKnownProducers)
 	historyRPC.HandleInGoroutine(t, o.handleHistory)
+	tracesRPC.HandleInGoroutine(t, o.handleTraces)
 	throttledRPC.HandleInGoroutine(t, o.handleThrottled)
 	trendsRPC.HandleInGoroutine(t, o.handleTrends)
 }

@@ -49,6 +49,7 @@ type Telemetry struct {
 	Endpoint, OTLPProtocol string
 	MetricsInterval        time.Duration
 	TraceRatio             float64
+	BufferTraces           bool
 }
 
 // RegistryServer configures the built-in schema registry. An empty Listen disables it.
@@ -166,6 +167,7 @@ func (r *resolver) resolve() *Config {
 	}
 	c.Telemetry = Telemetry{
 		AllowAnonymous: v["metrics.allow.anonymous"] == "true",
+		BufferTraces:   v["trace.buffer.enabled"] == "true",
 		Partitions:     v["metrics.partitions"],
 		Endpoint:       strings.TrimSuffix(v["otlp.endpoint"], "/"),
 	}

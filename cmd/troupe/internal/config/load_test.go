@@ -20,6 +20,7 @@ var nonDefaultValues = map[string]string{
 	"peer.tls.stage": "offered", "security.insecure": "true", "console.enabled": "false", "disk.scrub.interval": "5m",
 	"disk.scrub.bytes.per.second": "1", "rebuild.bytes.per.second": "1",
 	"disk.erasure.deadline": "1m", "disk.extents.enabled": "false",
+	"trace.buffer.enabled":    "true",
 	"metrics.allow.anonymous": "true", "metrics.partitions": "topics", "otlp.endpoint": "http://h:4317",
 	"schema.registry.advertised.url": "https://r", "console.prometheus.url": "https://p",
 	"otlp.protocol": "http", "schema.registry.url": "https://r", "otlp.metrics.interval": "1s", "trace.ratio": "0.25",

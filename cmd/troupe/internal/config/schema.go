@@ -230,10 +230,15 @@ var Settings = []Setting{
 		Doc:      "Interval between OTLP metric exports. If set, overrides OTEL_METRIC_EXPORT_INTERVAL.",
 		validate: validatePositiveDuration,
 	},
+	{Name: "trace.buffer.enabled", Group: "Telemetry", Default: "false",
+		Doc: "Retain recent and slow traces in memory for the console. Enable it on every node. " +
+			"troupe dev enables it by default.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "trace.ratio", Group: "Telemetry", Default: "0",
 		Doc: "Fraction of record batches without a trace context to sample for tracing, from 0 to " +
-			"1. A traceparent header in the first record of a batch always takes precedence. " +
-			"If 0, OTEL_TRACES_SAMPLER applies. Requires OTLP export.", validate: validateRatio},
+			"1. A traceparent header in any record of a batch always takes precedence. " +
+			"If 0, OTEL_TRACES_SAMPLER applies. Requires OTLP export or trace.buffer.enabled.",
+		validate: validateRatio},
 	{
 		Name:  "auto.create.topics.enable",
 		Group: "Kafka",

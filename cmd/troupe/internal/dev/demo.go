@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 )
 
 const (
@@ -91,9 +93,19 @@ func produceDemoOrders(ctx context.Context, client *kgo.Client) error {
 				Key:   fmt.Appendf(nil, "customer-%d", rand.N(100)),
 				Value: fmt.Appendf(nil, `{"order":%d,"product":%q,"quantity":%d}`,
 					order, products[rand.N(len(products))], 1+rand.N(4)),
+				Headers: demoTraceHeaders(order),
 			}, nil)
 		}
 	})
+}
+
+// demoTraceHeaders returns a sampled trace context for every 25th order, starting with the first.
+func demoTraceHeaders(order int) []kgo.RecordHeader {
+	if order%25 != 1 {
+		return nil
+	}
+	c := tracing.NewRoot()
+	return []kgo.RecordHeader{{Key: tracing.Header, Value: fmt.Appendf(nil, "00-%s-%s-01", c.Trace, c.Span)}}
 }
 
 func everyDemoTick(ctx context.Context, f func()) error {

@@ -110,6 +110,7 @@ func (n Node) ServerArgs() []string {
 // environment variables override them.
 var devDefaults = []string{
 	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
+	"trace.buffer.enabled=true",
 	"replication.factor.clamp.enable=true", "remote.log.manager.task.interval.ms=1000",
 	// The default of 5% would reserve tens of gigabytes on a laptop.
 	"disk.free.min.percent=0",

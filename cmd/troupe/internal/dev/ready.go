@@ -117,7 +117,9 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 		table = append(table,
 			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
-	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/")
+	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/",
+		"Metrics:     "+l.Nodes[0].HTTP+"/metrics (Prometheus format, on each node)",
+		"Traces:      "+l.Nodes[0].HTTP+"/console/traces")
 	if l.Registry != "" {
 		table = append(table, "Schemas:     "+l.Registry+" (schema.registry.url)")
 	}
