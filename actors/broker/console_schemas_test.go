@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/web/registryapi"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -92,7 +93,7 @@ func TestConsoleUsesBuiltInRegistry(t *testing.T) {
 	guid := uuid.MustParse(latest.GUID)
 	produceRecords(t, client,
 		&kgo.Record{Topic: "t", Key: []byte("\x00\x00\x01\x9a1234"),
-			Value: append(schema.Header(latest.ID), 0x80, 0x20)},
+			Value: append(recordcodec.NewIdentifier(latest.ID), 0x80, 0x20)},
 		&kgo.Record{Topic: "t", Value: []byte{0x80, 0x40},
 			Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: append([]byte{1}, guid[:]...)}}})
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -18,7 +19,7 @@ import (
 // The names and schema headers of a record's fields.
 var (
 	fieldNames  = [2]string{"key", "value"}
-	headerNames = [2]string{"__key_schema_id", "__value_schema_id"}
+	headerNames = [2]string{recordcodec.KeyHeader, recordcodec.ValueHeader}
 )
 
 // These errors mean that the caller must resolve the condition and check the record again.
@@ -48,7 +49,7 @@ type fieldChecker struct {
 	name, header string
 	subjects     []string
 	known        map[string]*registry.Version // by identifier; may lack last
-	lastID       registry.Identifier
+	lastID       recordcodec.Identifier
 	last         *registry.Version
 }
 
@@ -77,7 +78,7 @@ func (c *recordChecker) newInspector(maxBytes int, visit func(*[2]batch.Field) b
 		if c.fields[i].Decode {
 			in.MaxBytes[i] = maxBytes
 		} else if c.fields[i].RequireID {
-			in.MaxBytes[i] = registry.MaxIdentifierBytes
+			in.MaxBytes[i] = recordcodec.MaxIdentifierBytes
 		}
 	}
 	return in
@@ -97,9 +98,9 @@ func (c *recordChecker) check(record *[2]batch.Field) error {
 
 // checkField prefers the header to the prefix, as deserializers do.
 func (c *recordChecker) checkField(f *fieldChecker, field *batch.Field) error {
-	id, data := registry.CutIdentifier(field.Data)
+	id, data := recordcodec.CutIdentifier(field.Data)
 	if field.Header != nil {
-		id, data = registry.CutIdentifier(field.Header)
+		id, data = recordcodec.CutIdentifier(field.Header)
 		if id == nil {
 			return fmt.Errorf("header %s contains no schema ID or GUID", f.header)
 		}
@@ -136,7 +137,7 @@ func isIndexList(b []byte) bool {
 }
 
 // lookUp sets f.last to the identified version.
-func (c *recordChecker) lookUp(f *fieldChecker, id registry.Identifier) error {
+func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error {
 	v := f.known[string(id)]
 	if v == nil {
 		c.lookups++

@@ -9,7 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
-	"github.com/troupe-mq/troupe/protocol/schema"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 )
 
@@ -29,7 +29,7 @@ func BenchmarkProduce(b *testing.B) {
 		}
 	}
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	value := append(binary.AppendVarint(schema.Header(1), 200), make([]byte, 200)...)
+	value := append(binary.AppendVarint(recordcodec.NewIdentifier(1), 200), make([]byte, 200)...)
 	nanoseconds := map[string]float64{}
 	for round := 0; b.Loop(); round++ {
 		for i := range levels {

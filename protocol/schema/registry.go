@@ -251,9 +251,3 @@ func (r *Registry) Lookup(ctx context.Context, subject string) (Schema, int, err
 	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &g)
 	return compiled, id, err
 }
-
-// Header returns the Confluent wire format prefix for a schema ID.
-func Header(id int) []byte {
-	b, _ := new(sr.ConfluentHeader).AppendEncode(nil, id, nil) // never fails
-	return b
-}

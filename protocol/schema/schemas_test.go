@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
@@ -105,7 +106,7 @@ func TestEncodeMatchesConfluent(t *testing.T) {
 		// Tag the union because Transfer and Card have the same fields.
 		text := strings.Replace(wantJSON[name], `{"number":"DE1"}`, `{"shop.Transfer":{"number":"DE1"}}`, 1)
 		if got, err := s.FromJSON([]byte(text)); err != nil ||
-			string(Header(id))+string(got) != string(g.Records[name]) {
+			string(recordcodec.NewIdentifier(id))+string(got) != string(g.Records[name]) {
 			t.Errorf("%s: %v\n%x, want\n%x", subject, err, got, g.Records[name])
 		}
 	}
@@ -266,7 +267,7 @@ func TestHostileSchemas(t *testing.T) {
 		}, "\x00" + nestedMessage(1000), "recursion"},
 	} {
 		from := time.Now()
-		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), "", append(Header(1), c.data...))
+		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), "", append(recordcodec.NewIdentifier(1), c.data...))
 		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.wantErr)
 		}
@@ -351,7 +352,7 @@ func TestCompileContinuesAfterCancel(t *testing.T) {
 		<-end
 		return compile(s, parts)
 	}
-	data := append(Header(1), 2)
+	data := append(recordcodec.NewIdentifier(1), 2)
 	for range 3 {
 		shortCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		if got, err := r.DecodeToJSON(shortCtx, "", data); err == nil {

@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 func TestClientAcceptsUppercaseScheme(t *testing.T) {
@@ -50,7 +52,7 @@ func TestErrorResponsesAreRedacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id, want := range map[int]string{1: want, 2: "Unauthorized"} {
-			if _, err := r.DecodeToJSON(t.Context(), "", Header(id)); err == nil ||
+			if _, err := r.DecodeToJSON(t.Context(), "", recordcodec.NewIdentifier(id)); err == nil ||
 				!strings.HasSuffix(err.Error(), "401: "+want) {
 				t.Errorf("got %v, want %q", err, want)
 			}

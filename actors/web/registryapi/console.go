@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
@@ -116,7 +117,7 @@ func (c *consoleView) DecodeToJSON(ctx context.Context, subject string, data []b
 	guid, payload, hasGUID := schema.ParseGUID(data)
 	name, find := guid.String(), func(s *registry.State) iter.Seq[*registry.Version] { return s.ByGUID(guid) }
 	if id, ok := schema.ParseID(data); ok {
-		name, payload = strconv.Itoa(id), data[len(schema.Header(id)):]
+		name, payload = strconv.Itoa(id), data[len(recordcodec.NewIdentifier(id)):]
 		find = func(s *registry.State) iter.Seq[*registry.Version] { return s.ByID(int32(id), subject) }
 	} else if !hasGUID {
 		return nil, errors.New("the schema header contains no ID or GUID")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -183,6 +184,6 @@ func newFieldEncoder(
 		if err != nil {
 			return nil, schemaMismatchError{fmt.Errorf("data does not match schema %s: %w", name, err)}
 		}
-		return append(schema.Header(id), data...), nil
+		return append(recordcodec.NewIdentifier(id), data...), nil
 	}, nil
 }

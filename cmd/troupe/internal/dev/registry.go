@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
@@ -70,7 +71,7 @@ func (c *cluster) produceDemoPayments(ctx context.Context, client *kgo.Client) e
 		order++
 		text := fmt.Appendf(nil, `{"order":%d,"cents":%d,"currency":"USD"}`, order, 100+rand.N(20_000))
 		data, _ := parsed.FromJSON(text) // matches the constant schema
-		value := append(schema.Header(latest.ID), data...)
+		value := append(recordcodec.NewIdentifier(latest.ID), data...)
 		client.TryProduce(ctx, &kgo.Record{Topic: demoSchemaTopic, Value: value}, nil)
 	})
 }
