@@ -80,6 +80,8 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 		b.remaining -= 16 * (len(v) + 1)
 	case string:
 		b.remaining -= len(v)
+	case []byte:
+		b.remaining -= len(v)
 	}
 	if b.remaining < 0 {
 		return nil, errLargeValue
@@ -127,12 +129,13 @@ func (b *sizeBudget) chargeAvroDefault(t *avroType, v any, depth int) {
 // compileCodec compiles the schema with the Avro library.
 func (s *avroSchema) compileCodec() (*avro.Schema, error) {
 	options := []avro.SchemaOpt{avro.WithLaxNames(func(string) error { return nil })}
-	for _, kind := range []string{"record", "array", "map", "enum"} {
+	// Strings and bytes count because FromJSON copies a default for each omitted field.
+	for _, kind := range []string{"record", "array", "map", "enum", "string", "bytes", "fixed"} {
 		options = append(options,
 			avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
 	}
-	// Ignore logical types because a four-byte decimal can expand to 65,536 digits.
-	for _, kind := range []string{"int", "long", "bytes", "fixed"} {
+	// Custom types also disable logical types, of which a four-byte decimal can have 65,536 digits.
+	for _, kind := range []string{"int", "long"} {
 		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind}))
 	}
 	defaults := sizeBudget{maxDecodedBytes}
@@ -158,7 +161,7 @@ func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.budget.remaining = maxDecodedBytes
+	s.budget.remaining = maxDecodedBytes + len(data)
 	var v any
 	// Tagged unions let the encoder select the branch without trying each type.
 	rest, err := codec.Decode(data, &v, avro.TaggedUnions())
@@ -179,7 +182,7 @@ func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.budget.remaining = maxDecodedBytes
+	s.budget.remaining = maxDecodedBytes + len(text)
 	var v any
 	if err := codec.DecodeJSON(text, &v, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
 		return nil, err

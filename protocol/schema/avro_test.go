@@ -123,3 +123,19 @@ func TestAvroCheckLimit(t *testing.T) {
 	expectIncompatibility(t, union("a"), union("a"), "")
 	expectIncompatibility(t, union("a"), union("b"), "CHECK_LIMIT_EXCEEDED")
 }
+
+func TestAvroFromJSONLimitsExpansionOfDefaults(t *testing.T) {
+	const size = 64 << 10
+	for _, kind := range []string{`"string"`, `"bytes"`, fmt.Sprintf(`{"type":"fixed","name":"x","size":%d}`, size)} {
+		field := `{"name":"f","type":` + kind + `,"default":"` + strings.Repeat("x", size) + `"}`
+		s, err := Parse("AVRO", `{"type":"array","items":`+avroRecord("r", field)+`}`, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for count, fits := range map[int]bool{maxDecodedBytes/size - 1: true, maxDecodedBytes/size + 1: false} {
+			if _, err := s.FromJSON([]byte("[" + strings.Repeat("{},", count-1) + "{}]")); (err == nil) != fits {
+				t.Errorf("%d defaults of type %s: got error %v, want success: %t", count, kind, err, fits)
+			}
+		}
+	}
+}
