@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"log/slog"
 	"net/url"
@@ -68,9 +67,6 @@ type Config struct {
 	// Console is the access mode of the web console: [ConsoleAuto] (the default), [ConsoleOpen] or
 	// [ConsoleOff].
 	Console string
-	// SchemaDecoder decodes records for the console. If it is nil, the console uses the built-in
-	// schema registry if that is enabled.
-	SchemaDecoder SchemaDecoder
 	// StopTimeout limits the automatic shutdown after a failure. The default is 10 seconds.
 	StopTimeout time.Duration
 	// OnFatal, if not nil, is called once on the first fatal error. It runs synchronously on the
@@ -112,14 +108,6 @@ type Disk struct {
 	ScrubBytesPerSecond int64         // disk.scrub.bytes.per.second
 	DisableExtents      bool          // the inverse of disk.extents.enabled
 	ErasureDeadline     time.Duration // disk.erasure.deadline
-}
-
-// SchemaDecoder converts a key or value in Confluent's wire format to JSON. It must be safe for
-// concurrent use.
-type SchemaDecoder interface {
-	// DecodeToJSON decodes data of the subject TOPIC-key or TOPIC-value. If a record header identifies
-	// the schema, data starts with the header's value.
-	DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error)
 }
 
 // applyDefaults fills in the unset fields. It must be called only once, because it also replaces

@@ -70,7 +70,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
 			"set metrics.listen to an https:// address")
 	}
-	o.Schemas = b.config.SchemaDecoder
+	o.Schemas = b.hooks.ExternalRegistry
 	if h := b.hooks.Registry; h != nil {
 		o.Registry = h.NewConsole(b.node.Registry(), g)
 	}

@@ -38,7 +38,9 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer decoder.Close()
-	b, client := startConsoleBrokerWith(t, func(c *broker.Config) { c.SchemaDecoder = decoder })
+	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
+		c.Internal.(*hooks.Options).ExternalRegistry = decoder
+	})
 	createTopic(t, client, "t", 1, nil)
 	value := func(id byte, text string) *kgo.Record {
 		return &kgo.Record{Topic: "t", Value: append([]byte{0, 0, 0, 0, id, byte(2 * len(text))}, text...)}
@@ -48,7 +50,7 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 
 	page := getPage(t, b, "/console/topics/t/messages")
 	checkContains(t, page, "{ &#34;said&#34;: &#34;&lt;b&gt;hi&#34; }", "raw data", "00 00 00 00 01 0a 3c 62  3e",
-		"cannot decode some records: data does not match schema 1", "plain")
+		"cannot decode some records: data does not match schema ID 1", "plain")
 	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), "&#34;said&#34;: &#34;&lt;b&gt;hi&#34;", "raw data")
 	if page := getPage(t, b, "/console/topics/t/0/0?as=hex"); strings.Contains(page, "said") {
 		t.Errorf("got a decoded value, want hex:\n%s", page)

@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -60,6 +61,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
+	internal.ExternalRegistry = newExternalRegistry(c, log)
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryapi.Hook(s.Listen)
@@ -218,7 +220,6 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		Prometheus:            c.Prometheus,
 		AdminToken:            c.AdminToken,
 		Console:               c.Console,
-		SchemaDecoder:         newSchemaDecoder(c, log),
 		PublicMetrics:         c.Telemetry.AllowAnonymous,
 		StopTimeout:           c.ShutdownTimeout,
 	}
@@ -227,9 +228,9 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 // schemaRegistryTimeout limits each of the console's requests to the schema registry.
 const schemaRegistryTimeout = time.Second
 
-// newSchemaDecoder returns the console's schema registry client, or nil if the configuration is
+// newExternalRegistry returns the console's schema registry client, or nil if the configuration is
 // absent or invalid.
-func newSchemaDecoder(c *config.Config, log *slog.Logger) broker.SchemaDecoder {
+func newExternalRegistry(c *config.Config, log *slog.Logger) recordcodec.Registry {
 	if c.Registry.URL == "" {
 		return nil
 	}

@@ -34,6 +34,16 @@ export async function schemas(open, cluster) {
   await tab.checkPage('check-schema')
   await tab.go('/console/topics/receipts/0/0')
   await tab.expectText('"currency": "EUR"')
+  await tab.go('/console/topics/receipts/new')
+  await tab.page.fill('[name=value]', '{"sum": 12}')
+  await tab.press('Produce', 400)
+  await tab.expectText('encoded as Avro', 'does not match schema receipts-value')
+  await tab.checkPage('produce-schema')
+  await tab.page.fill('[name=value]', '{"total": 12}')
+  await tab.press('Produce')
+  await tab.go('/console/topics/receipts/messages?find=' + encodeURIComponent('"total": 12'))
+  await tab.expectText('1 message;', 'Avro', '"currency": "EUR"')
+  await tab.checkPage('search-schema')
 
   const limited = await open({ httpCredentials: alice })
   for (const [path, text] of [['schemas', 'orders-key'], ['topics/orders/messages', 'not authorized to read schema']]) {
@@ -41,5 +51,7 @@ export async function schemas(open, cluster) {
     await limited.expectText(text)
     await limited.expectAbsent('receipts', 'currency')
   }
+  await limited.go('/console/topics/orders/messages?field=currency')
+  await limited.expectText('0 messages', 'searched without decoding')
   for (const path of ['subject', 'subject/check']) await limited.go(`/console/${path}?name=receipts-value`, 403)
 }

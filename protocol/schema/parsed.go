@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // Limits on a schema including its transitive references.
@@ -152,3 +154,12 @@ func (p *Parsed) FromJSON(text []byte) (_ []byte, err error) {
 
 // Bytes returns the estimated memory use of p.
 func (p *Parsed) Bytes() int { return p.typed.memoryBytes() + 2*len(p.canonical) }
+
+var recordFormats = map[string]recordcodec.Format{
+	"AVRO": recordcodec.Avro, "PROTOBUF": recordcodec.Protobuf, "JSON": recordcodec.JSONSchema,
+}
+
+// RecordSchema returns p as the schema of the records with a schema ID.
+func (p *Parsed) RecordSchema(id int) *recordcodec.Schema {
+	return &recordcodec.Schema{Converter: p, Format: recordFormats[p.schemaType], ID: id, Bytes: p.Bytes()}
+}

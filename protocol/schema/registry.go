@@ -10,15 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // Schema converts between encoded data and JSON. It is safe for concurrent use.
-type Schema interface {
-	ToJSON(data []byte) ([]byte, error)
-	FromJSON(json []byte) ([]byte, error)
-}
+type Schema = recordcodec.Converter
 
 // Cache limits.
 const (
@@ -63,13 +61,6 @@ func New(o Options) (*Registry, error) {
 // Close closes idle connections.
 func (r *Registry) Close() { r.client.Close() }
 
-// ParseID returns the schema ID in the header of data. It rejects ID 0, which registries never
-// assign, so that small 64-bit integers are not mistaken for headers.
-func ParseID(data []byte) (id int, ok bool) {
-	id, _, err := new(sr.ConfluentHeader).DecodeID(data)
-	return id, err == nil && id > 0
-}
-
 // schemaKey identifies a schema by its GUID, or by its ID and a subject that selects the context.
 type schemaKey struct {
 	id            int
@@ -77,15 +68,6 @@ type schemaKey struct {
 }
 
 func (k schemaKey) String() string { return cmp.Or(k.guid, strconv.Itoa(k.id)) }
-
-// ParseGUID returns the schema GUID at the start of data, and the remaining bytes.
-func ParseGUID(data []byte) (guid uuid.UUID, rest []byte, ok bool) {
-	const magic, end = 1, 1 + len(guid)
-	if len(data) < end || data[0] != magic {
-		return guid, nil, false
-	}
-	return uuid.UUID(data[1:end]), data[end:], true
-}
 
 // HasSubject reports whether a subject has a version, which may be soft-deleted.
 func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error) {
@@ -96,31 +78,30 @@ func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error)
 	return err == nil, err
 }
 
-// DecodeToJSON converts data that starts with a schema ID or GUID to JSON. If a record header
-// identifies the schema, prepend the header's value. subject may be empty.
-func (r *Registry) DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error) {
+// Find implements recordcodec.Registry. An unknown identifier is an ordinary error. subject may be
+// empty.
+func (r *Registry) Find(ctx context.Context, id recordcodec.Identifier, subject string) (*recordcodec.Schema, error) {
 	var key schemaKey
-	if id, ok := ParseID(data); ok {
-		key, data = schemaKey{id: id, subject: subject}, data[5:]
-	} else if guid, rest, ok := ParseGUID(data); ok {
-		key, data = schemaKey{guid: guid.String()}, rest
+	if id.IsGUID() {
+		key.guid = id.GUID().String()
 	} else {
-		return nil, errors.New("data has no schema ID")
+		key.id, key.subject = int(id.Number()), subject
 	}
 	s, err := r.schemaByKey(ctx, key)
 	if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", key, err)
 	}
-	done, err := r.acquireWorkSlot(ctx)
-	if err != nil {
-		return nil, err
+	return r.recordSchema(s, key.id), nil
+}
+
+// recordSchema wraps a result of compile, which is a *Parsed or an unparsedJSONSchema.
+func (r *Registry) recordSchema(s Schema, id int) *recordcodec.Schema {
+	out := &recordcodec.Schema{Converter: s, Format: recordcodec.JSONSchema, ID: id}
+	if p, ok := s.(*Parsed); ok {
+		out = p.RecordSchema(id)
 	}
-	defer done()
-	text, err := s.ToJSON(data)
-	if err != nil {
-		return nil, fmt.Errorf("data does not match schema %s: %.300v", key, err)
-	}
-	return text, nil
+	out.Admit = r.acquireWorkSlot
+	return out
 }
 
 var errTimeout = errors.New("schema operation timed out or was canceled")
@@ -232,22 +213,35 @@ func isRegistryUnavailable(err error) bool {
 	return errors.As(err, &respErr) && respErr.StatusCode >= http.StatusInternalServerError || errors.As(err, &sent)
 }
 
-// Lookup returns a schema and its ID. subject is either a decimal schema ID or a subject name,
-// which selects its latest version.
-func (r *Registry) Lookup(ctx context.Context, subject string) (Schema, int, error) {
+// Lookup returns the schema with a decimal ID, or else the latest version of the named subject.
+func (r *Registry) Lookup(ctx context.Context, name string) (*recordcodec.Schema, error) {
+	if id, err := strconv.ParseInt(name, 10, 32); err == nil && strconv.FormatInt(id, 10) == name {
+		return r.Find(ctx, recordcodec.NewIdentifier(int(id)), "")
+	}
+	return r.Latest(ctx, name)
+}
+
+// Latest implements recordcodec.Registry. It does not cache the version.
+func (r *Registry) Latest(ctx context.Context, subject string) (*recordcodec.Schema, error) {
 	g := schemaFetcher{Registry: r}
 	var id int
+	var isMissing bool // as opposed to a missing reference, or a URL that is not a registry
 	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
-		if _, err := fmt.Sscanf(subject, "%d", &id); err == nil && fmt.Sprint(id) == subject {
-			return r.requestSchema(ctx, schemaKey{id: id})
-		}
 		newest, err := r.client.SchemaByVersion(ctx, subject, -1)
 		id = newest.ID
+		if resp, ok := errors.AsType[*sr.ResponseError](err); ok {
+			isMissing = resp.ErrorCode == sr.ErrSubjectNotFound.Code || resp.ErrorCode == sr.ErrVersionNotFound.Code
+		}
 		return newest, err
 	})
-	if err != nil {
-		return nil, 0, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
+	if isMissing {
+		return nil, fmt.Errorf("schema %s: %w (%w)", subject, userFacingError(err), recordcodec.ErrNoSchema)
+	} else if err != nil {
+		return nil, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
 	}
 	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &g)
-	return compiled, id, err
+	if err != nil {
+		return nil, err
+	}
+	return r.recordSchema(compiled, id), nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -80,7 +81,7 @@ func TestDecodeConfluentRecords(t *testing.T) {
 	g, server := readGolden(t)
 	r := newTestRegistry(t, server.URL())
 	for name, want := range wantJSON {
-		if got, err := r.DecodeToJSON(t.Context(), "", g.Records[name]); err != nil || string(got) != want {
+		if got, err := decodeValue(t.Context(), r, g.Records[name]); err != nil || string(got) != want {
 			t.Errorf("%s: %v\n%s, want\n%s", name, err, got, want)
 		}
 	}
@@ -99,27 +100,27 @@ func TestEncodeMatchesConfluent(t *testing.T) {
 		"porders-value": "protobuf first",
 		"jorders-value": "json",
 	} {
-		s, id, err := r.Lookup(t.Context(), subject)
+		s, err := r.Lookup(t.Context(), subject)
 		if err != nil {
 			t.Fatal(err)
 		}
 		// Tag the union because Transfer and Card have the same fields.
 		text := strings.Replace(wantJSON[name], `{"number":"DE1"}`, `{"shop.Transfer":{"number":"DE1"}}`, 1)
-		if got, err := s.FromJSON([]byte(text)); err != nil ||
-			string(recordcodec.NewIdentifier(id))+string(got) != string(g.Records[name]) {
+		got, err := recordcodec.Field{Data: []byte(text)}.EncodeWith(t.Context(), s, subject)
+		if err != nil || string(got) != string(g.Records[name]) {
 			t.Errorf("%s: %v\n%x, want\n%x", subject, err, got, g.Records[name])
 		}
 	}
-	s, _, err := r.Lookup(t.Context(), "money")
+	s, err := r.Lookup(t.Context(), "money")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, wrong := range []string{`{"currency": "EUR"}`, `{"currency": "EUR", "cents": 1, "sense": 2}`, `{`} {
-		if data, err := s.FromJSON([]byte(wrong)); err == nil {
+		if data, err := s.Converter.FromJSON([]byte(wrong)); err == nil {
 			t.Errorf("invalid input %s was encoded as %x", wrong, data)
 		}
 	}
-	if _, _, err := r.Lookup(t.Context(), "nothing"); err == nil ||
+	if _, err := r.Lookup(t.Context(), "nothing"); err == nil ||
 		!strings.Contains(err.Error(), "registry returned HTTP 404") {
 		t.Error(err)
 	}
@@ -267,7 +268,7 @@ func TestHostileSchemas(t *testing.T) {
 		}, "\x00" + nestedMessage(1000), "recursion"},
 	} {
 		from := time.Now()
-		got, err := serveSchema(t, c.schema).DecodeToJSON(t.Context(), "", append(recordcodec.NewIdentifier(1), c.data...))
+		got, err := decodeValue(t.Context(), serveSchema(t, c.schema), append(recordcodec.NewIdentifier(1), c.data...))
 		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.wantErr)
 		}
@@ -355,13 +356,13 @@ func TestCompileContinuesAfterCancel(t *testing.T) {
 	data := append(recordcodec.NewIdentifier(1), 2)
 	for range 3 {
 		shortCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if got, err := r.DecodeToJSON(shortCtx, "", data); err == nil {
+		if got, err := decodeValue(shortCtx, r, data); err == nil {
 			t.Errorf("got %s before compilation finished, want an error", got)
 		}
 		cancel()
 	}
 	close(end)
-	if got, err := r.DecodeToJSON(t.Context(), "", data); err != nil || string(got) != "1" {
+	if got, err := decodeValue(t.Context(), r, data); err != nil || string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
 	if n := compilations.Load(); n != 1 {
@@ -400,21 +401,21 @@ func TestRegistryUnavailable(t *testing.T) {
 	}))
 	defer server.Close()
 	r := newTestRegistry(t, server.URL)
-	if _, err := r.DecodeToJSON(shortCtx, "", []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
+	if _, err := decodeValue(shortCtx, r, []byte("\x00\x00\x00\x00\x01\x02")); err == nil {
 		t.Error("canceled request succeeded")
 	}
-	if got, err := r.DecodeToJSON(t.Context(), "", []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
+	if got, err := decodeValue(t.Context(), r, []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
 		string(got) != "1" {
 		t.Errorf("%s, %v", got, err)
 	}
 	server.Close()
 	for id := byte(2); id < 10; id++ {
-		if _, err := r.DecodeToJSON(t.Context(), "", []byte{0, 0, 0, 0, id, 2}); err == nil ||
+		if _, err := decodeValue(t.Context(), r, []byte{0, 0, 0, 0, id, 2}); err == nil ||
 			!strings.Contains(err.Error(), "is unreachable") {
 			t.Error(err)
 		}
 	}
-	if got, err := r.DecodeToJSON(t.Context(), "", []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
+	if got, err := decodeValue(t.Context(), r, []byte("\x00\x00\x00\x00\x01\x02")); err != nil ||
 		string(got) != "1" {
 		t.Errorf("cached schema unavailable during outage: %s, %v", got, err)
 	}
@@ -423,13 +424,28 @@ func TestRegistryUnavailable(t *testing.T) {
 	}
 }
 
-func TestParseID(t *testing.T) {
-	for data, want := range map[string]int{
-		"": 0, "{}": 0, "\x00\x00\x00\x00": 0, "\x00\x00\x00\x00\x07": 7, "\x01\x00\x00\x00\x07": 0,
-		"\x00\x00\x00\x00\x00\x00\x00\x2a": 0, // the number 42
-	} {
-		if id, ok := ParseID([]byte(data)); ok != (want > 0) || ok && id != want {
-			t.Errorf("%q: %d, %v", data, id, ok)
+func decodeValue(ctx context.Context, r *Registry, data []byte) ([]byte, error) {
+	d, err := recordcodec.Field{Topic: "t", Part: recordcodec.Value, Data: data}.Decode(ctx, r)
+	return d.JSON, err
+}
+
+// Only a missing subject permits unencoded records.
+func TestLatestDistinguishesMissingSubject(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch strings.Split(r.URL.Path, "/")[2] {
+		case "missing":
+			http.Error(w, `{"error_code":40401}`, http.StatusNotFound)
+		case "referrer":
+			_, _ = w.Write([]byte(`{"id":1,"references":[{"name":"r","subject":"missing","version":1}]}`))
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	defer server.Close()
+	for subject, want := range map[string]bool{"missing": true, "referrer": false, "wrong-url": false} {
+		_, err := newTestRegistry(t, server.URL).Latest(t.Context(), subject)
+		if err == nil || errors.Is(err, recordcodec.ErrNoSchema) != want {
+			t.Errorf("%s: got %v, want ErrNoSchema: %t", subject, err, want)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestErrorResponsesAreRedacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id, want := range map[int]string{1: want, 2: "Unauthorized"} {
-			if _, err := r.DecodeToJSON(t.Context(), "", recordcodec.NewIdentifier(id)); err == nil ||
+			if _, err := decodeValue(t.Context(), r, recordcodec.NewIdentifier(id)); err == nil ||
 				!strings.HasSuffix(err.Error(), "401: "+want) {
 				t.Errorf("got %v, want %q", err, want)
 			}

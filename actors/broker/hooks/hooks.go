@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -33,6 +34,9 @@ type Options struct {
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
 	Registry     *Registry // nil disables the schema registry
+	// ExternalRegistry, if not nil, replaces Registry for the records in the console. It must be
+	// safe for concurrent use.
+	ExternalRegistry recordcodec.Registry
 }
 
 // Registry configures the schema registry. Obtain it from registryapi.Hook. The broker does not

@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/promapi"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -48,11 +49,11 @@ type Options struct {
 	Brokers []string
 	// SASLListener is the Kafka listener for password logins, or nil.
 	SASLListener *SASLListener
-	Gate         *httpauth.Gate // authenticates requests and authorizes access to cluster state
-	Schemas      SchemaDecoder  // external registry; if nil, Registry decodes records
-	Registry     OpenRegistry   // nil if the built-in registry is disabled
-	Logger       *slog.Logger   // nil disables logging
-	Version      string         // build version
+	Gate         *httpauth.Gate       // authenticates requests and authorizes access to cluster state
+	Schemas      recordcodec.Registry // external registry; if nil, records use Registry
+	Registry     OpenRegistry         // nil if the built-in registry is disabled
+	Logger       *slog.Logger         // nil disables logging
+	Version      string               // build version
 	// Access returns the current authorizer. If nil, all operations are allowed.
 	Access func() authz.Authorizer
 	// TopicDefault returns the value of a known topic setting for topics that do not override it.
@@ -174,7 +175,7 @@ func (c *Console) registerRoutes() {
 		limited    bool // see limitViews
 	}{
 		{"new-topic", "new-topic", c.newTopicPage, c.createTopic, false},
-		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, false},
+		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, true},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne, true},
 		{"subject/check", "check-schema", c.checkSchemaPage, nil, true},
 		{"group/reset", "reset", c.resetPage, c.applyOffsetReset, false},

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // message is a record prepared for display, with its key, value and headers truncated.
@@ -68,8 +68,9 @@ type content struct {
 	Size      int64  // original size in bytes
 	Truncated bool   // Text covers only a prefix
 
-	Decoded string // JSON decoded with the schema, if any
-	encoded []byte // complete data with a schema ID, awaiting decodeWithSchema
+	Label   recordcodec.Format // empty for null and empty data, or if the user selected a format
+	Decoded string             // JSON decoded with the schema, if any
+	stored  recordcodec.Field  // input of decode
 }
 
 // Display formats for keys and values.
@@ -82,20 +83,20 @@ const (
 // formatContent formats e. It indents JSON if the result has at most maxIndentedBytes.
 func formatContent(e excerpt, maxIndentedBytes int, format string) content {
 	c := content{Size: int64(e.size), Truncated: e.isTruncated()}
-	switch head := e.head; {
-	case head == nil:
-		c.Format = "null"
-	case e.size == 0:
-		c.Format = "empty"
-	case format == formatAuto && !c.Truncated && (head[0] == '{' || head[0] == '[') && json.Valid(head):
-		c.Format, c.Text = "JSON", indentJSON(head, maxIndentedBytes)
-	case format == formatText || format == formatAuto && isText(head, c.Truncated):
-		c.Format, c.Text = "text", escapeControlChars(string(head), true)
+	detected := recordcodec.Detect(e.head, c.Truncated)
+	switch {
+	case detected == recordcodec.Null || detected == recordcodec.Empty:
+		c.Format = string(detected)
+		return c
+	case format == formatAuto && detected == recordcodec.PlainJSON:
+		c.Format, c.Text = "JSON", indentJSON(e.head, maxIndentedBytes)
+	case format == formatText || format == formatAuto && detected == recordcodec.Text:
+		c.Format, c.Text = "text", escapeControlChars(string(e.head), true)
 	default:
-		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(head), "\n")
+		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(e.head), "\n")
 	}
-	if hasSchemaID(e.head) && format == formatAuto && !c.Truncated {
-		c.encoded = e.head
+	if format == formatAuto {
+		c.Label = detected
 	}
 	return c
 }
@@ -148,24 +149,6 @@ func canIndent(text []byte, maxSize int) bool {
 		}
 	}
 	return true
-}
-
-// isText reports whether b is UTF-8 with few control characters. If truncated is true, the last
-// rune may be incomplete.
-func isText(b []byte, truncated bool) bool {
-	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0 && !utf8.Valid(b[max(len(b)-utf8.UTFMax, 0):]); i++ {
-		b = b[:len(b)-1]
-	}
-	if !utf8.Valid(b) {
-		return false
-	}
-	controlChars := 0
-	for _, c := range b {
-		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
-			controlChars++
-		}
-	}
-	return controlChars*8 <= len(b)
 }
 
 // escapeControlChars replaces ASCII control characters with Unicode control pictures, and

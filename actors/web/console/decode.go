@@ -3,79 +3,56 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"errors"
 	"net/http"
-	"slices"
 	"time"
+
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
-// totalDecodeTimeout limits all schema registry requests of a page. After a timeout the page shows
-// raw values.
-const totalDecodeTimeout = 2 * time.Second
+const (
+	// codecTimeout limits one round of schema lookups or conversions, such as those for the rows of
+	// a page. After a timeout the page shows raw values and a warning.
+	codecTimeout = 2 * time.Second
+	// maxConvertedBytes is the maximum size of a key or value that the console decodes or encodes.
+	maxConvertedBytes = 256 << 10
+)
 
-// SchemaDecoder converts data in Confluent's wire format to JSON.
-type SchemaDecoder interface {
-	DecodeToJSON(ctx context.Context, subject string, data []byte) ([]byte, error)
-}
-
-// ErrNoSchema means that data only resembles the wire format. The console displays no warning for
-// it.
-var ErrNoSchema = errors.New("data has no schema")
-
-// setSchemaHeader marks data for decoding with the schema that a record header identifies.
-func (c *content) setSchemaHeader(header, data []byte) {
-	if data != nil && !c.Truncated {
-		c.encoded = slices.Concat(header, data)
+// recordSchemas returns the registry for the records of a request, or nil if the node has none. The
+// caller must have described the topic as the user, because an external registry applies no ACLs.
+func (c *Console) recordSchemas(r *http.Request) (recordcodec.Registry, error) {
+	if c.options.Schemas != nil || c.options.Registry == nil {
+		return c.options.Schemas, nil
 	}
-}
-
-// hasSchemaID reports whether data starts with a zero byte and a nonzero schema ID.
-func hasSchemaID(data []byte) bool {
-	return len(data) >= 5 && data[0] == 0 && binary.BigEndian.Uint32(data[1:]) > 0
+	return c.openRegistry(r)
 }
 
 // decodeMessages decodes keys and values with the schema registry and adds a warning for the first
 // failure. It can block, so the caller must not hold a read slot or lock.
 func (c *Console) decodeMessages(ctx context.Context, r *http.Request, v *pageData, messages ...*message) {
-	decoder := c.options.Schemas
-	if decoder == nil {
-		registry, err := c.openRegistry(r)
-		if err != nil {
-			return // The registry is disabled; the page has already authenticated the user.
-		}
-		decoder = registry
-	}
-	ctx, cancel := context.WithTimeout(ctx, totalDecodeTimeout)
+	registry, firstErr := c.recordSchemas(r)
+	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
-	var firstErr error
 	topic := r.PathValue("topic")
 	for _, m := range messages {
-		firstErr = cmp.Or(firstErr, m.Key.decodeWithSchema(ctx, decoder, topic+"-key"),
-			m.Value.decodeWithSchema(ctx, decoder, topic+"-value"))
+		firstErr = cmp.Or(firstErr, m.Key.decode(ctx, registry, topic), m.Value.decode(ctx, registry, topic))
 	}
 	v.addWarning("cannot decode some records", firstErr)
 }
 
-// decodeWithSchema sets c.Decoded, truncating large output, if the data has a schema ID.
-func (c *content) decodeWithSchema(ctx context.Context, registry SchemaDecoder, subject string) error {
-	data := c.encoded
-	c.encoded = nil
-	if data == nil {
-		return nil
-	}
-	text, err := registry.DecodeToJSON(ctx, subject, data)
-	if errors.Is(err, ErrNoSchema) {
-		return nil
-	}
-	if err != nil {
+// decode sets c.Label and c.Decoded, truncating large output, if the data has a schema.
+func (c *content) decode(ctx context.Context, registry recordcodec.Registry, topic string) error {
+	field := c.stored
+	c.stored = recordcodec.Field{}
+	field.Topic, field.Oversized = topic, c.Truncated
+	d, err := field.Decode(ctx, registry)
+	if err != nil || d.Format == "" {
 		return err
 	}
-	maxSize := 4<<10 + 8*len(data)
-	if len(text) > maxSize {
-		c.Decoded = escapeControlChars(string(text[:maxSize]), true) + "…"
-		return nil
+	c.Label = d.Format
+	if maxSize := 4<<10 + 8*len(field.Data); len(d.JSON) > maxSize {
+		c.Decoded = escapeControlChars(string(d.JSON[:maxSize]), true) + "…"
+	} else {
+		c.Decoded = indentJSON(d.JSON, maxSize)
 	}
-	c.Decoded = indentJSON(text, maxSize)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // maxRecordHeaderBytes limits the total size of a record's displayed header names and values.
@@ -73,16 +74,15 @@ func (o displayOptions) formatMessage(m *message) {
 	}
 	m.Key = formatContent(e.key, maxIndentFactor*o.maxKeyBytes, o.format)
 	m.Value = formatContent(e.value, maxIndentFactor*o.maxValueBytes, o.format)
+	stored := batch.Record{Key: e.key.head, Value: e.value.head}
 	for _, h := range e.headers {
-		if o.format == formatAuto && !h.value.isTruncated() {
-			switch h.key {
-			case "__key_schema_id":
-				m.Key.setSchemaHeader(h.value.head, e.key.head)
-			case "__value_schema_id":
-				m.Value.setSchemaHeader(h.value.head, e.value.head)
-			}
+		if !h.value.isTruncated() {
+			stored.Headers = append(stored.Headers, batch.Header{Key: h.key, Value: h.value.head})
 		}
 		// Headers are displayed on one line, so they need no indentation.
 		m.Headers = append(m.Headers, header{escapeControlChars(h.key, false), formatContent(h.value, 0, o.format)})
+	}
+	if o.format == formatAuto {
+		m.Key.stored, m.Value.stored = recordcodec.Fields("", stored) // decode adds the topic
 	}
 }

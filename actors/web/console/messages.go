@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // messagesView is the template data for one page of a topic's records.
@@ -44,8 +45,8 @@ type messageQuery struct {
 	From      string // newest, start, time or offset
 	At        string // the time or the offset
 	Key, Find string
-	Header    string // condition for hasHeader
-	Field     string // condition for hasJSONField
+	Header    string // see recordcodec.Filter
+	Field     string // see recordcodec.Filter
 	Count     int
 	Format    string
 	Live      bool
@@ -71,6 +72,9 @@ func (m messageQuery) partitionURL(partition string) string {
 	return "?" + q.Encode()
 }
 
+// maxFilterBytes limits a search condition, which is processed again for every record.
+const maxFilterBytes = 4 << 10
+
 var messageCounts = []int{20, 50, 200}
 
 func parseMessageQuery(r *http.Request) messageQuery {
@@ -93,22 +97,17 @@ func parseMessageQuery(r *http.Request) messageQuery {
 	return a
 }
 
-// recordFilter returns the query's record predicate, or nil if all records match.
+func (m *messageQuery) filter() recordcodec.Filter {
+	return recordcodec.Filter{Key: m.Key, Text: m.Find, Header: m.Header, Field: m.Field}
+}
+
+// recordFilter returns the query's predicate for undecoded records, or nil if all records match.
 func (m *messageQuery) recordFilter() func(batch.Record) bool {
-	if m.Key == "" && m.Find == "" && m.Header == "" && m.Field == "" {
+	filter := m.filter()
+	if filter == (recordcodec.Filter{}) {
 		return nil
 	}
-	key, find := []byte(m.Key), []byte(m.Find)
-	return func(r batch.Record) bool {
-		if m.Key != "" && !bytes.Equal(r.Key, key) || m.Header != "" && !hasHeader(r.Headers, m.Header) ||
-			m.Field != "" && !hasJSONField(r.Value, m.Field) {
-			return false
-		}
-		return m.Find == "" || bytes.Contains(r.Value, find) || bytes.Contains(r.Key, find) ||
-			slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
-				return strings.Contains(h.Key, m.Find) || bytes.Contains(h.Value, find)
-			})
-	}
+	return func(r batch.Record) bool { return filter.Matches(r, recordcodec.Decoded{}, recordcodec.Decoded{}) }
 }
 
 // parseTimeInput parses a timestamp, in UTC by default, or a duration before now.
@@ -148,6 +147,13 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if p.Live && p.From == "newest" {
 		v.RefreshSeconds = 2
 	}
+	if max(len(p.Key), len(p.Find), len(p.Field)) > maxFilterBytes {
+		return nil, badInput(fmt.Sprintf("a search condition must have at most %d bytes", maxFilterBytes))
+	}
+	registry, err := c.recordSchemas(r)
+	if err != nil {
+		return nil, err
+	}
 	cursors, err := p.openCursors(ctx, client, d)
 	if err != nil {
 		return nil, err
@@ -161,12 +167,19 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	reader := c.newRecordReader(client, d)
 	reader.backward, reader.matches, reader.display =
 		p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
+	reader.search = newSchemaSearch(registry, d.Topic, p.filter())
 	p.Rows = reader.readMerged(ctx, cursors, p.Count)
 	release()
 	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
 	v.warnUnreadablePartitions(cursors)
 	p.setNextPageURL(cursors, reader.backward)
 	c.decodeMessages(ctx, r, v, p.Rows...)
+	if s := reader.search; s != nil {
+		v.addWarning("some records were searched without decoding", s.err)
+		if s.hasKeySchema {
+			return v, nil // The partition depends on the encoded key, including its schema ID.
+		}
+	}
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
 		p.KeyPartition = strconv.Itoa(at)
@@ -377,7 +390,7 @@ func (c *Console) readMessage(
 }
 
 func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, error) {
-	p, err := c.readMessage(ctx, r, displayOptions{16 << 10, 256 << 10, r.FormValue("as")}, nil)
+	p, err := c.readMessage(ctx, r, displayOptions{16 << 10, maxConvertedBytes, r.FormValue("as")}, nil)
 	if err != nil {
 		return nil, err
 	}

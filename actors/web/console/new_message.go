@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,9 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // produceForm is the template data for producing a record.
@@ -17,7 +21,18 @@ type produceForm struct {
 	Topic                          string
 	Partitions                     []int32
 	Partition, Key, Value, Headers string
-	Null                           bool
+	Null, Raw                      bool
+	Schemas                        []fieldSchema
+	OffersRaw                      bool // the topic may have a schema, or a submission failed
+}
+
+// fieldSchema describes the schema with which the form encodes the key or the value.
+type fieldSchema struct {
+	Part      recordcodec.Part
+	Subject   string
+	Format    recordcodec.Format
+	ID        int
+	IsBuiltIn bool // the console has a page for the subject
 }
 
 func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -30,11 +45,55 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 		return nil, err
 	}
 	p := produceForm{
-		d.Topic, d.Partitions.Numbers(), r.FormValue("partition"), r.FormValue("key"), r.FormValue("value"),
-		r.FormValue("headers"), r.FormValue("null") != "",
+		Topic: d.Topic, Partitions: d.Partitions.Numbers(), Partition: r.FormValue("partition"),
+		Key: r.FormValue("key"), Value: r.FormValue("value"), Headers: r.FormValue("headers"),
+		Null: r.FormValue("null") != "", Raw: r.FormValue("raw") != "",
 	}
 	slices.Sort(p.Partitions)
-	return &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}, nil
+	p.Schemas, err = c.describeSchemas(ctx, r, d.Topic)
+	p.OffersRaw = len(p.Schemas) > 0 || err != nil || r.Method == http.MethodPost
+	v := &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}
+	v.addWarning("cannot determine whether the topic has a schema", err)
+	return v, nil
+}
+
+func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic string) (all []fieldSchema, _ error) {
+	registry, err := c.recordSchemas(r)
+	if registry == nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
+	defer cancel()
+	for _, part := range []recordcodec.Part{recordcodec.Key, recordcodec.Value} {
+		subject := recordcodec.Field{Topic: topic, Part: part}.Subject()
+		s, err := registry.Latest(ctx, subject)
+		if err == nil {
+			all = append(all, fieldSchema{part, subject, s.Format, s.ID, c.options.Schemas == nil})
+		} else if !errors.Is(err, recordcodec.ErrNoSchema) {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// encodeRecord replaces the key and value of record if the topic has schemas for them.
+func (c *Console) encodeRecord(ctx context.Context, r *http.Request, client *userClient, record *kgo.Record) error {
+	if _, err := describePathTopic(ctx, client, r); err != nil {
+		return err
+	}
+	registry, err := c.recordSchemas(r)
+	if err != nil {
+		return err
+	}
+	key, value := recordcodec.Fields(record.Topic, adminclient.BatchRecord(record))
+	key.Oversized, value.Oversized = len(key.Data) > maxConvertedBytes, len(value.Data) > maxConvertedBytes
+	if record.Key, err = key.Encode(ctx, registry); err == nil {
+		record.Value, err = value.Encode(ctx, registry)
+	}
+	if err != nil {
+		return badInput(err.Error() + `; to write the input unchanged, select "raw"`)
+	}
+	return nil
 }
 
 func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, error) {
@@ -63,6 +122,11 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	}
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	}
+	if r.FormValue("raw") == "" {
+		if err := c.encodeRecord(ctx, r, client, record); err != nil {
+			return "", err
+		}
 	}
 	if err := client.Raw.ProduceSync(ctx, record).FirstErr(); err != nil {
 		return "", err

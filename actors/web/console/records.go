@@ -36,6 +36,7 @@ type recordReader struct {
 	id              kadm.TopicID
 	backward        bool                    // newest first
 	matches         func(batch.Record) bool // nil matches all records
+	search          *schemaSearch           // if not nil, it replaces matches
 	display         displayOptions          // format and truncation of each record
 	decompressSlots chan struct{}           // semaphore for batch decompression
 
@@ -171,7 +172,9 @@ func (r *recordReader) advanceCursors(ctx context.Context, cursors []*cursor) {
 		funcs := make([]func() error, len(chunk))
 		for i, c := range chunk {
 			funcs[i] = func() error {
-				c.err = r.advanceCursor(ctx, c)
+				if err := r.advanceCursor(ctx, c); !errors.Is(err, errScanDeadline) {
+					c.err = err
+				}
 				return nil
 			}
 		}
@@ -227,7 +230,7 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 
 // fetchRange fetches batches starting at offset. It returns up to maxBuffered matches before offset
 // to, and the range [first, next) that the batches cover. A backward scan also includes the first
-// batch's records before offset.
+// batch's records before offset. With errScanDeadline, the results cover the completed batches.
 func (r *recordReader) fetchRange(
 	ctx context.Context, c *cursor, offset, to int64,
 ) (messages []*message, first, next int64, err error) {
@@ -258,9 +261,11 @@ func (r *recordReader) fetchRange(
 				c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
 			}
 			aborted.onMarker(m.ProducerID)
-		} else if !b.Control() && (r.backward || len(messages) < r.maxBuffered()) {
+		} else if !b.Control() && b.BaseOffset() < to && (r.backward || len(messages) < r.maxBuffered()) {
 			decoded, err := r.decodeBatch(ctx, c, b, aborted.isAborted(b), from, to)
-			if err != nil {
+			if errors.Is(err, errScanDeadline) {
+				return messages, first, next, err
+			} else if err != nil {
 				return nil, offset, offset, err
 			}
 			messages = r.appendMatches(messages, decoded)
@@ -274,23 +279,50 @@ func (r *recordReader) fetchRange(
 const fetchMaxWait = 2 * time.Second
 
 // decodeBatch returns up to maxBuffered matching records in [from, to), and a placeholder message if
-// decoding fails. It returns an error only if ctx expires first.
+// decoding fails. Its only errors are errScanDeadline and that of ctx.
 func (r *recordReader) decodeBatch(
 	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
-) (messages []*message, _ error) {
+) (messages []*message, err error) {
+	var scanned int64
+	pass := func() (err error) {
+		messages, scanned, err = r.filterBatch(ctx, c, b, aborted, from, to)
+		return err
+	}
+	if r.search == nil {
+		err = pass()
+	} else {
+		err = r.search.scan(ctx, r.deadline, pass)
+	}
+	r.records.Add(scanned)
+	return messages, err
+}
+
+func (r *recordReader) isMatch(ctx context.Context, x batch.Record) bool {
+	if r.search != nil {
+		return r.search.matches(ctx, x)
+	}
+	return r.matches == nil || r.matches(x)
+}
+
+// filterBatch performs one pass of decodeBatch, and also returns the number of records scanned.
+func (r *recordReader) filterBatch(
+	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
+) (messages []*message, scanned int64, _ error) {
 	select {
 	case r.decompressSlots <- struct{}{}: // a small batch can decompress to a large size
 		defer func() { <-r.decompressSlots }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, 0, ctx.Err()
 	}
+	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
+	defer cancel()
 	var matches []batch.Record
 	err := b.EachWithMaxHeaders(maxHeadersShown, func(x batch.Record) bool {
 		if x.Offset >= to {
 			return false
 		}
-		r.records.Add(1)
-		if x.Offset >= from && (r.matches == nil || r.matches(x)) {
+		scanned++
+		if x.Offset >= from && r.isMatch(ctx, x) {
 			matches = append(matches, x)
 		}
 		if len(matches) > r.maxBuffered() {
@@ -316,5 +348,5 @@ func (r *recordReader) decodeBatch(
 			excerpt:    new(recordExcerpt),
 		})
 	}
-	return messages, nil
+	return messages, scanned, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -284,11 +285,5 @@ func textFilter(text string) func(*kgo.Record) bool {
 	if found == nil {
 		return nil
 	}
-	return func(deadLetter *kgo.Record) bool {
-		r := batch.Record{Key: deadLetter.Key, Value: deadLetter.Value}
-		for _, h := range deadLetter.Headers {
-			r.Headers = append(r.Headers, batch.Header{Key: h.Key, Value: h.Value})
-		}
-		return found(r)
-	}
+	return func(deadLetter *kgo.Record) bool { return found(adminclient.BatchRecord(deadLetter)) }
 }

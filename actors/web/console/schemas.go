@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // OpenRegistry returns the built-in schema registry for one request, with the caller's permissions.
@@ -16,7 +17,7 @@ type OpenRegistry func(*http.Request, httpauth.Caller) Registry
 
 // Registry is read-only access to the built-in schema registry. It is not safe for concurrent use.
 type Registry interface {
-	SchemaDecoder
+	recordcodec.Registry
 	// Subjects returns the latest version of each readable subject, ordered by name.
 	Subjects(context.Context) ([]SchemaVersion, error)
 	Subject(ctx context.Context, name string) (Subject, error)

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"net/http"
-	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -112,36 +110,52 @@ func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reaso
 	return reasons, err
 }
 
-// DecodeToJSON implements console.Registry.
-func (c *consoleView) DecodeToJSON(ctx context.Context, subject string, data []byte) (text []byte, err error) {
-	guid, payload, hasGUID := schema.ParseGUID(data)
-	name, find := guid.String(), func(s *registry.State) iter.Seq[*registry.Version] { return s.ByGUID(guid) }
-	if id, ok := schema.ParseID(data); ok {
-		name, payload = strconv.Itoa(id), data[len(recordcodec.NewIdentifier(id)):]
-		find = func(s *registry.State) iter.Seq[*registry.Version] { return s.ByID(int32(id), subject) }
-	} else if !hasGUID {
-		return nil, errors.New("the schema header contains no ID or GUID")
-	}
-	err = c.serve(ctx, name, func(r *request) error {
+// Find implements recordcodec.Registry.
+func (c *consoleView) Find(
+	ctx context.Context, id recordcodec.Identifier, subject string,
+) (s *recordcodec.Schema, err error) {
+	err = c.serve(ctx, id.String(), func(r *request) error {
 		if r.state == nil {
 			r.syncIfPossible()
 			r.state = cmp.Or(r.state, r.service.Cached())
 		}
-		if registry.First(find(r.state)) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
-			return console.ErrNoSchema
+		var versions iter.Seq[*registry.Version]
+		if id.IsGUID() {
+			versions = r.state.ByGUID(id.GUID())
+		} else {
+			versions = r.state.ByID(id.Number(), subject)
 		}
-		v, err := r.firstVisible(find(r.state))
-		if err != nil {
-			return err
+		if registry.First(versions) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
+			return recordcodec.ErrNoSchema
 		}
-		compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
-		if err != nil {
-			return err
+		v, err := r.firstVisible(versions)
+		if err == nil {
+			s, err = r.recordSchema(v)
 		}
-		if text, err = compiled.ToJSON(payload); err != nil {
-			return fmt.Errorf("data does not match schema %s: %.300v", name, err)
-		}
-		return nil
+		return err
 	})
-	return text, err
+	return s, err
+}
+
+// Latest implements recordcodec.Registry.
+func (c *consoleView) Latest(ctx context.Context, subject string) (s *recordcodec.Schema, err error) {
+	err = c.serve(ctx, subject, func(r *request) error {
+		v, err := r.version(registry.Live)
+		if e, ok := errors.AsType[*registry.Error](err); ok && e.Code == registry.SubjectNotFound {
+			return recordcodec.ErrNoSchema
+		}
+		if err == nil {
+			s, err = r.recordSchema(v)
+		}
+		return err
+	})
+	return s, err
+}
+
+func (r *request) recordSchema(v *registry.Version) (*recordcodec.Schema, error) {
+	compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
+	if err != nil {
+		return nil, err
+	}
+	return compiled.(*schema.Parsed).RecordSchema(int(v.ID)), nil
 }

@@ -22,8 +22,7 @@ func (t *Tool) Registry(address string) (*schema.Registry, error) {
 	if o == nil {
 		return nil, err
 	}
-	o.Timeout = min(t.Timeout, registryTimeout)
-	return schema.New(*o)
+	return t.newRegistry(*o)
 }
 
 // BuiltInRegistry returns the cluster's schema registry, or ErrNoRegistry if no node serves it.
@@ -32,8 +31,23 @@ func (t *Tool) BuiltInRegistry(ctx context.Context) (*schema.Registry, error) {
 	if err != nil {
 		return nil, err
 	}
+	return t.newRegistry(*o)
+}
+
+// BuiltInRegistry is like Tool.BuiltInRegistry, but reuses the session's connection.
+func (s *Session) BuiltInRegistry(ctx context.Context) (*schema.Registry, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
+	defer cancel()
+	o, err := s.Tool.advertisedRegistry(ctx, s.Seed())
+	if err != nil {
+		return nil, err
+	}
+	return s.Tool.newRegistry(*o)
+}
+
+func (t *Tool) newRegistry(o schema.Options) (*schema.Registry, error) {
 	o.Timeout = min(t.Timeout, registryTimeout)
-	return schema.New(*o)
+	return schema.New(o)
 }
 
 // ErrNoRegistry is returned when a command requires a schema registry and finds none.

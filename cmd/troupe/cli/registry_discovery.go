@@ -21,15 +21,20 @@ import (
 func (t *Tool) discoverRegistry(ctx context.Context) (*schema.Options, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	s, err := t.resolveSettings()
-	if err != nil {
-		return nil, err
-	}
 	client, err := t.Dial(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("find the schema registry (for an external registry, use --registry URL): %w", err)
 	}
 	defer client.Close()
+	return t.advertisedRegistry(ctx, client)
+}
+
+// advertisedRegistry is like discoverRegistry for an existing connection.
+func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*schema.Options, error) {
+	s, err := t.resolveSettings()
+	if err != nil {
+		return nil, err
+	}
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
 	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)

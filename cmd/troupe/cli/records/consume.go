@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,12 +14,14 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // consumeOptions holds the flags of `troupe consume`.
 type consumeOptions struct {
 	format, offset string
 	group, grep    string
+	field          string
 	shareGroup     string // share group to join, if any
 	partitions     []int32
 	limit          int64
@@ -46,14 +49,16 @@ FROM:TO selects a range: @2026-01-31:2026-02-01, 100:200, :end.
 --format is text (the value), json (one complete record per line) or a template: %t topic, %p partition, %o offset,
 %k key, %v value, %h{%k=%v } headers, %d timestamp in ms, %d{strftime[%F %T]}, %v{hex}, %v{base64}, \t and \n.
 
-The text format displays and searches data as JSON if the built-in schema registry has the subject TOPIC-key or
-TOPIC-value. Other formats and --raw preserve the bytes. With --decode, --registry, schema.registry.url or --proto, all
-formats and topics are decoded. Data that cannot be decoded is printed unchanged.
+The text format displays data as JSON if the built-in schema registry has the subject TOPIC-key or TOPIC-value. Other
+formats preserve the bytes, but --grep and --field still search that JSON. With --decode, --registry,
+schema.registry.url or --proto, all formats and topics are decoded, and the json format adds key_format and
+value_format. Data that cannot be decoded is printed unchanged.
 
 On a terminal, control characters are escaped and long records are truncated. Neither applies to piped output.`,
 		Example: `  troupe consume greetings --exit
   troupe consume orders --offset -10 --exit                     # the last ten records of each partition
   troupe consume orders --offset @1h --grep '"total": ?[0-9]{4}'
+  troupe consume orders --field customer.id=7
   troupe consume orders --format '%p %o %k %v\n' --num 5
   troupe consume orders --format json --decode                  # decode Avro or Protobuf to JSON
   troupe consume orders --proto order.proto:shop.Order
@@ -71,6 +76,7 @@ On a terminal, control characters are escaped and long records are truncated. Ne
 	f.BoolVar(&o.regex, "regex", false,
 		"treat topic names as regular expressions that must match the whole name, such as 'orders-.*'")
 	f.StringVar(&o.grep, "grep", "", "print only records whose key, value or headers match this regular expression")
+	f.StringVar(&o.field, "field", "", "print only records whose key or value has this JSON field: PATH or PATH=VALUE")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to consume (default: all)")
 	f.Int64VarP(&o.limit, "num", "n", 0, "exit after printing this many records")
 	f.BoolVarP(&o.exit, "exit", "e", false, "exit at the end offsets observed when the command starts")
@@ -89,16 +95,20 @@ On a terminal, control characters are escaped and long records are truncated. Ne
 // recordSink decodes, filters and prints consumed records.
 type recordSink struct {
 	*cli.Printer
-	format    func([]byte, *kgo.Record) ([]byte, error)
-	sanitize  bool // escape and truncate output for a terminal
-	grep      *regexp.Regexp
-	remaining int64                         // records left to print; negative means unlimited
-	decode    func(*kgo.Record) *kgo.Record // converts schema-encoded data to JSON; may be nil
-	buf       []byte
+	format        func([]byte, *kgo.Record) ([]byte, error)
+	sanitize      bool // escape and truncate output for a terminal
+	grep          *regexp.Regexp
+	remaining     int64 // records left to print; negative means unlimited
+	filter        recordcodec.Filter
+	decode        func(*kgo.Record) (key, value recordcodec.Decoded) // may be nil
+	printsDecoded bool                                               // otherwise, decode serves only the search
+	printsLabels  bool                                               // the json format includes storedFormats
+	buf           []byte
 }
 
 func (o *consumeOptions) newSink(p *cli.Printer) (s *recordSink, err error) {
 	s = &recordSink{Printer: p, sanitize: cli.IsTerminal(p.Out) && !o.raw, remaining: -1}
+	s.filter.Field = o.field
 	if o.limit > 0 {
 		s.remaining = o.limit
 	}
@@ -107,6 +117,20 @@ func (o *consumeOptions) newSink(p *cli.Printer) (s *recordSink, err error) {
 	}
 	s.format, err = newRecordFormatter(o.format)
 	return s, err
+}
+
+// enableDecoding configures s to decode records if the output or the search needs it.
+func (o *consumeOptions) enableDecoding(ctx context.Context, t *cli.Tool, s *recordSink) error {
+	d, err := o.schemas.newDecoder(ctx, t, s.Notef)
+	if err != nil {
+		return err
+	}
+	s.printsDecoded = d.isRequested || o.format == "text" && !o.raw
+	s.printsLabels = s.printsDecoded && o.format == "json"
+	if s.printsDecoded || !o.raw && (o.grep != "" || o.field != "") {
+		s.decode = func(r *kgo.Record) (key, value recordcodec.Decoded) { return d.decode(ctx, r) }
+	}
+	return nil
 }
 
 // errLimitReached stops consumption after --num records.
@@ -118,13 +142,27 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if r.Attrs.IsControl() {
 		return nil
 	}
+	var key, value recordcodec.Decoded
+	decoded := r
 	if s.decode != nil {
-		r = s.decode(r)
+		key, value = s.decode(r)
+		decoded = withJSON(*r, key, value)
 	}
-	if !s.matches(r) {
+	printed, format := r, s.format
+	if s.printsDecoded {
+		printed = decoded
+	}
+	if !s.matches(printed) && (printed == decoded || !s.matches(decoded)) ||
+		!s.filter.Matches(adminclient.BatchRecord(r), key, value) {
 		return nil
 	}
-	if s.buf, err = s.format(s.buf[:0], r); err != nil {
+	if s.printsLabels {
+		format = storedFormats{
+			cmp.Or(key.Format, recordcodec.Detect(r.Key, false)),
+			cmp.Or(value.Format, recordcodec.Detect(r.Value, false)),
+		}.appendJSON
+	}
+	if s.buf, err = format(s.buf[:0], printed); err != nil {
 		return err
 	}
 	out := s.buf
@@ -139,6 +177,17 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 		return errLimitReached
 	}
 	return nil
+}
+
+// withJSON returns a copy of r in which the decoded fields replace the stored data.
+func withJSON(r kgo.Record, key, value recordcodec.Decoded) *kgo.Record {
+	if key.JSON != nil {
+		r.Key = key.JSON
+	}
+	if value.JSON != nil {
+		r.Value = value.JSON
+	}
+	return &r
 }
 
 func (s *recordSink) matches(r *kgo.Record) bool {
@@ -176,7 +225,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	ctx := cli.SignalContext(c)
 	out, err := o.newSink(cli.NewPrinter(c, "text"))
 	if err == nil {
-		out.decode, err = o.schemas.newDecoder(ctx, t, o.format == "text" && !o.raw, out.Notef)
+		err = o.enableDecoding(ctx, t, out)
 	}
 	if err != nil {
 		return err

@@ -43,14 +43,16 @@ if a record fails or no acknowledgement arrives within --timeout. A missing topi
 --format is text (one value per line), json (the output of consume --format json) or a template: %k key, %v value,
 %h{%k=%v } headers, %p partition, %d timestamp in ms, \t and \n. For binary data, use a length prefix such as %V{big32}%v.
 
-With --schema, JSON values are validated and encoded with an Avro, Protobuf or JSON schema from the schema registry.
+If the schema registry has the subject TOPIC-key or TOPIC-value, the key or value must be JSON. It is validated and
+encoded with the latest Avro, Protobuf or JSON schema. Null and data that already has a schema ID are not changed.
+--schema and --key-schema select other schemas, and --raw ignores the topic's subjects.
 An Avro union uses the first matching branch unless you write the value as {"type name": value}.`,
 		Example: `  troupe produce greetings hello
   echo hello | troupe produce greetings
   troupe produce orders --key 42 --header source=shop '{"total": 9}'
   troupe produce orders --format '%k\t%v\n' < orders.tsv
   troupe produce orders --key 42 --tombstone      # write a null value so that compaction deletes the key
-  troupe produce orders --schema orders-value '{"total": 9}'
+  troupe produce orders --schema shop.Order '{"total": 9}'
   troupe consume orders --exit --format json | troupe produce copy --format json`,
 		RunE: func(c *cobra.Command, args []string) error {
 			next, err := p.newSource(c.InOrStdin(), args[1:])
@@ -73,6 +75,7 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 	f.StringVar(&p.schemas.registry, "registry", "", "schema registry URL (default: the built-in registry)")
 	f.StringVar(&p.schemas.value, "schema", "", "value schema: a subject (latest version) or a schema ID")
 	f.StringVar(&p.schemas.key, "key-schema", "", "key schema: a subject (latest version) or a schema ID")
+	f.BoolVar(&p.schemas.raw, "raw", false, "write the input unchanged even if the topic has a schema")
 	f.StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
 	return c
 }
@@ -130,12 +133,14 @@ func (p *produceOptions) newSource(in io.Reader, values []string) (func() (*kgo.
 }
 
 // Produce writes the records from next, which ends with io.EOF, and waits for their acknowledgements.
-// If next is nil, each line of standard input is a value.
+// If next is nil, each line of standard input is a value. Like Kafka's console producer, it ignores
+// schemas.
 func Produce(t *cli.Tool, c *cobra.Command, topic, compression, acks string, next func() (*kgo.Record, error)) error {
 	if next == nil {
 		next = newLineSource(c.InOrStdin())
 	}
-	return (&produceOptions{partition: -1, compression: compression, acks: acks}).run(t, c, topic, next)
+	p := &produceOptions{partition: -1, compression: compression, acks: acks, schemas: encodeOptions{raw: true}}
+	return p.run(t, c, topic, next)
 }
 
 // run produces the records from next to topic.
@@ -149,10 +154,6 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 		return err
 	}
 	ctx := cli.SignalContext(c)
-	encode, err := p.schemas.newEncoder(ctx, t)
-	if err != nil {
-		return err
-	}
 	s, err := t.Connect(ctx, c, opts...)
 	if err != nil {
 		return err
@@ -164,6 +165,10 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 	if err != nil {
 		return err
 	}
+	encoder, err := p.schemas.newEncoder(ctx, s, report.note)
+	if err != nil {
+		return err
+	}
 	return cli.CommandError(produceAll(ctx, s, report, func() (*kgo.Record, error) {
 		r, err := next()
 		if err != nil {
@@ -171,7 +176,7 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 		}
 		p.applyFlags(r)
 		r.Topic, r.Headers = topic, append(r.Headers, extraHeaders...)
-		return r, encode(r)
+		return r, encoder.encode(ctx, r)
 	}))
 }
 
@@ -206,6 +211,13 @@ func (p *produceOptions) newReporter(out *cli.Printer, topic targetTopic) (r *de
 		r.format, err = newRecordFormatter(p.outputFormat)
 	}
 	return r, err
+}
+
+// note is like Notef, but is safe for concurrent use with the delivery callbacks.
+func (r *deliveryReporter) note(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Notef(format, args...)
 }
 
 // onDelivery records the result of one record. It is safe for concurrent use.
@@ -285,7 +297,7 @@ func sendAll(ctx context.Context, next func() (*kgo.Record, error), send func(in
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case errors.As(err, new(schemaMismatchError)):
+		case errors.As(err, new(encodingError)):
 			return fmt.Errorf("record %d of the input: %w", read, err)
 		case err != nil:
 			return fmt.Errorf("record %d of the input does not match --format: %w", read, err)

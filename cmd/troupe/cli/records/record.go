@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // recordJSON is the JSON line format that consume writes and produce reads. Data that is not valid
@@ -31,6 +32,13 @@ type recordJSON struct {
 	Value     *string      `json:"value"`
 	ValBytes  []byte       `json:"value_base64,omitempty"`
 	Headers   []headerJSON `json:"headers,omitempty"`
+	storedFormats
+}
+
+// storedFormats labels a decoded record with its original encodings. produce ignores it.
+type storedFormats struct {
+	KeyFormat   recordcodec.Format `json:"key_format,omitempty"`
+	ValueFormat recordcodec.Format `json:"value_format,omitempty"`
 }
 
 type headerJSON struct {
@@ -61,8 +69,8 @@ func fieldBytes(s *string, b []byte) []byte {
 }
 
 // appendJSON appends a record as a line of JSON.
-func appendJSON(b []byte, r *kgo.Record) ([]byte, error) {
-	j := recordJSON{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset}
+func (f storedFormats) appendJSON(b []byte, r *kgo.Record) ([]byte, error) {
+	j := recordJSON{Topic: r.Topic, Partition: &r.Partition, Offset: &r.Offset, storedFormats: f}
 	if !r.Timestamp.IsZero() {
 		utc := r.Timestamp.UTC()
 		j.Timestamp = &utc
@@ -84,7 +92,7 @@ func appendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 // newRecordFormatter returns a function that appends a record as text, JSON or a franz-go template.
 func newRecordFormatter(format string) (func([]byte, *kgo.Record) ([]byte, error), error) {
 	if format == "json" {
-		return appendJSON, nil
+		return storedFormats{}.appendJSON, nil
 	}
 	if format == "text" {
 		format = `%v\n`

@@ -124,7 +124,7 @@ var Settings = []Setting{
 		validate: httpURLValidator("http://broker1:8081")},
 	{Name: "schema.registry.url", Group: "Network",
 		Doc: "External schema registry URL, such as http://localhost:8081. Used only by the console, to " +
-			"display Avro and Protobuf records as JSON. If empty, the console uses the built-in registry.",
+			"display, search and produce records. If empty, the console uses the built-in registry.",
 		validate: httpURLValidator("http://localhost:8081")},
 	{
 		Name:     "schema.registry.basic.auth.user.info",

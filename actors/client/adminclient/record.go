@@ -1,0 +1,16 @@
+package adminclient
+
+import (
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
+
+// BatchRecord returns a record that shares the key, value and header data of r.
+func BatchRecord(r *kgo.Record) batch.Record {
+	out := batch.Record{Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		out.Headers = append(out.Headers, batch.Header{Key: h.Key, Value: h.Value})
+	}
+	return out
+}
