@@ -33,6 +33,7 @@ func testProduceAndConsume(s shell) {
 			line: "topic trim greetings --to 1 --dry-run",
 			out:  "TOPIC PARTITION START NEW-START OFFSETS greetings 0 0 1 1",
 		},
+		expect{line: "topic trim greetings --to @1969-12-31T23:59:59.999Z --dry-run", out: "greetings 0 0 0 0"},
 		expect{line: "consume greetings -f %q", err: "invalid format", code: 2},
 		expect{line: "produce keyed -k k -H from=test -o '%k %v %o' x", out: "k x 0"},
 		expect{line: "produce keyed -k k --tombstone", err: "offset 1"},

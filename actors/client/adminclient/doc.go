@@ -5,6 +5,7 @@
 //   - lag.go: collecting the input of package lag.
 //   - position.go: converting log positions to offsets.
 //   - reset.go: PlanReset and ApplyReset.
+//   - trim.go: PlanTrim and ApplyTrim, which delete records.
 //   - read.go: ReadRange, which reads the stored batches of one partition.
 //   - fetch.go: the Fetch request behind ReadRange, which mirrors also use.
 //

@@ -3,11 +3,9 @@ package topics
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
@@ -49,18 +47,22 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			targets, err := records.ResolveOffsets(ctx, s, p, b)
+			plan, err := s.Admin.PlanTrim(ctx, p, b)
 			if err != nil {
 				return err
 			}
-			if err := checkWithinLogEnd(p, targets, b); err != nil {
+			rows, err := trimRows(plan)
+			if err != nil {
 				return err
 			}
-			rows := trimRows(targets, b)
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
-			return deleteRecords(ctx, s, targets, rows)
+			if err := s.Admin.ApplyTrim(ctx, plan); err != nil {
+				return err
+			}
+			rows, err = trimRows(plan)
+			return errors.Join(s.PrintRows(rows), err)
 		}),
 	}
 	c.Flags().StringVar(&to, "to", "", "position before which all records are deleted")
@@ -69,48 +71,21 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// checkWithinLogEnd rejects an offset after the log end, so that a typo cannot delete all records.
-func checkWithinLogEnd(p records.Position, targets kadm.Offsets, b adminclient.Bounds) error {
+// trimRows returns the rows of a planned or applied trim, and a Failure that lists the partitions
+// with an error.
+func trimRows(plan []adminclient.Target) (rows []trimRow, _ error) {
 	var failed []cli.Result
-	targets.Each(func(o kadm.Offset) {
-		if end, _ := b.Ends.Lookup(o.Topic, o.Partition); p.From == adminclient.AtOffset && p.N > end.Offset {
-			failed = append(failed, cli.Result{Name: cli.PartitionName(o.Topic, o.Partition),
-				Error: fmt.Sprintf("offset exceeds the log end offset %d: select partitions with --partition, or use "+
-					"--to end to delete all records", end.Offset)})
+	for _, t := range plan {
+		row := trimRow{Topic: t.Topic, Partition: t.Partition, Start: t.Start, NewStart: t.Offset}
+		if t.Err != nil {
+			row.NewStart, row.Error = t.Start, cli.DescribeError(t.Err, "")
+			if errors.Is(t.Err, adminclient.ErrBeyondLogEnd) {
+				row.Error += ": select partitions with --partition, or use --to end to delete all records"
+			}
+			failed = append(failed, cli.Result{Name: cli.PartitionName(t.Topic, t.Partition), Error: row.Error})
 		}
-	})
-	return cli.JoinFailures(failed)
-}
-
-func trimRows(targets kadm.Offsets, b adminclient.Bounds) (rows []trimRow) {
-	for _, o := range targets.Sorted() {
-		start, _ := b.Starts.Lookup(o.Topic, o.Partition)
-		rows = append(rows, trimRow{
-			Topic:     o.Topic,
-			Partition: o.Partition,
-			Start:     start.Offset,
-			NewStart:  o.At,
-			Records:   o.At - start.Offset,
-		})
+		row.Records = row.NewStart - row.Start
+		rows = append(rows, row)
 	}
-	return rows
-}
-
-func deleteRecords(ctx context.Context, s *cli.Session, targets kadm.Offsets, rows []trimRow) error {
-	trimmed, err := s.Admin.DeleteRecords(ctx, targets)
-	if err != nil {
-		return err
-	}
-	var failed []cli.Result
-	for i := range rows {
-		r := &rows[i]
-		result, _ := trimmed.Lookup(r.Topic, r.Partition)
-		if result.Err != nil {
-			r.NewStart, r.Records, r.Error = r.Start, 0, cli.DescribeError(result.Err, "")
-			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
-		} else {
-			r.NewStart = result.LowWatermark
-		}
-	}
-	return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
+	return rows, cli.JoinFailures(failed)
 }
