@@ -117,7 +117,7 @@ func TestConsoleForms(t *testing.T) {
 		}
 	}
 	checkContains(t, getPage(t, b, "/console/group/reset?name=billing&to=elsewhere"),
-		"reset target must be start, newest, time or offset")
+		"cannot preview the offset reset: target must be start, newest, time or offset")
 }
 
 // A redrive produces to the source topic, using the copy in the dead-letter record or else the

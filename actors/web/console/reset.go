@@ -8,9 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -27,9 +25,6 @@ type resetView struct {
 	// Unknown is the number of partitions skipped because their target offset is unavailable.
 	Unknown int
 }
-
-// maxResetPartitions is the maximum number of partitions in one offset reset.
-const maxResetPartitions = 2000
 
 // resetPage previews an offset reset without changing any offsets.
 func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -63,14 +58,14 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 
 // buildPreview plans the reset of the partitions that the group has committed or is assigned.
 func (v *resetView) buildPreview(ctx context.Context, client *userClient) error {
-	to, err := v.position()
+	to, err := parsePosition(v.To, v.At)
 	if err != nil {
 		return err
 	}
 	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g adminclient.PartitionLag) bool {
 		return v.Topic != "" && v.Topic != g.Topic
 	})
-	if n := len(selected); n > maxResetPartitions {
+	if n := len(selected); n > maxPlanPartitions {
 		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
 	}
 	plan, err := client.PlanReset(ctx, &v.Group, adminclient.ResetRequest{Topics: topicsOf(selected), To: to})
@@ -88,39 +83,19 @@ func (v *resetView) buildPreview(ctx context.Context, client *userClient) error 
 	return nil
 }
 
-// position parses the reset target in the form.
-func (v *resetView) position() (to adminclient.Position, err error) {
-	switch v.To {
-	case "start":
-	case "newest":
-		to.From = adminclient.FromEnd
-	case "offset":
-		to.From = adminclient.AtOffset
-		if to.N, err = strconv.ParseInt(v.At, 10, 64); err != nil || to.N < 0 {
-			return to, badInput("invalid target offset " + strconv.Quote(v.At) + ": must be a non-negative integer")
-		}
-	case "time":
-		timestamp, ok := parseTimeInput(v.At, time.Now())
-		if !ok {
-			return to, badInput("invalid target time " + strconv.Quote(v.At) +
-				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
-		}
-		to = adminclient.Position{From: adminclient.AtTime, N: timestamp.UnixMilli()}
-	default:
-		return to, badInput("reset target must be start, newest, time or offset")
-	}
-	return to, nil
-}
-
 // applyOffsetReset commits the previewed offsets. The group must have no members.
 func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string, error) {
 	client, err := c.clientForRequest(r)
 	if err != nil {
 		return "", err
 	}
-	plan, err := parseResetRows(r.PostForm["row"])
+	targets, err := parsePlanRows(r.PostForm["row"])
 	if err != nil {
 		return "", err
+	}
+	plan := make(adminclient.ResetPlan, len(targets))
+	for i, t := range targets {
+		plan[i].Target = t
 	}
 	g, err := client.DescribeAnyGroup(ctx, r.FormValue("name"))
 	if err == nil {
@@ -133,24 +108,4 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 		return "", httpError{http.StatusConflict, err.Error()}
 	}
 	return Path + "group?name=" + url.QueryEscape(g.Name), cmp.Or(err, plan.Err())
-}
-
-// parseResetRows parses form rows of the form topic/partition/offset.
-func parseResetRows(rows []string) (plan adminclient.ResetPlan, _ error) {
-	if len(rows) == 0 || len(rows) > maxResetPartitions {
-		return nil, badInput(fmt.Sprintf("offset reset must include between 1 and %d partitions; got %d",
-			maxResetPartitions, len(rows)))
-	}
-	for _, row := range rows {
-		topic, at, _ := strings.Cut(row, "/")
-		number, offset, _ := strings.Cut(at, "/")
-		partition, err := strconv.ParseUint(number, 10, 31)
-		next, err2 := strconv.ParseUint(offset, 10, 63)
-		if topic == "" || err != nil || err2 != nil {
-			return nil, badInput("invalid offset reset row, expected topic/partition/offset: " + strconv.Quote(row))
-		}
-		target := adminclient.Target{Topic: topic, Partition: int32(partition), Offset: int64(next)}
-		plan = append(plan, adminclient.OffsetChange{Target: target})
-	}
-	return plan, nil
 }

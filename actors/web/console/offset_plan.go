@@ -1,0 +1,57 @@
+package console
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+)
+
+// maxPlanPartitions is the maximum number of partitions in one offset reset or record deletion.
+const maxPlanPartitions = 2000
+
+// parsePosition parses a target position. at is the argument of the kinds time and offset.
+func parsePosition(kind, at string) (to adminclient.Position, err error) {
+	switch kind {
+	case "start":
+	case "newest":
+		to.From = adminclient.FromEnd
+	case "offset":
+		to.From = adminclient.AtOffset
+		if to.N, err = strconv.ParseInt(at, 10, 64); err != nil || to.N < 0 {
+			return to, badInput("invalid target offset " + strconv.Quote(at) + ": must be a non-negative integer")
+		}
+	case "time":
+		timestamp, ok := parseTimeInput(at, time.Now())
+		if !ok {
+			return to, badInput("invalid target time " + strconv.Quote(at) +
+				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
+		}
+		to = adminclient.Position{From: adminclient.AtTime, N: timestamp.UnixMilli()}
+	default:
+		return to, badInput("target must be start, newest, time or offset")
+	}
+	return to, nil
+}
+
+// parsePlanRows parses the previewed offsets, which a form submits as topic/partition/offset.
+func parsePlanRows(rows []string) (plan []adminclient.Target, _ error) {
+	if len(rows) == 0 || len(rows) > maxPlanPartitions {
+		return nil, badInput(fmt.Sprintf("the form must include between 1 and %d partitions; got %d",
+			maxPlanPartitions, len(rows)))
+	}
+	for _, row := range rows {
+		topic, at, _ := strings.Cut(row, "/")
+		number, offset, _ := strings.Cut(at, "/")
+		partition, err := strconv.ParseUint(number, 10, 31)
+		next, err2 := strconv.ParseUint(offset, 10, 63)
+		if topic == "" || err != nil || err2 != nil {
+			return nil, badInput("invalid row, expected topic/partition/offset: " + strconv.Quote(row))
+		}
+		target := adminclient.Target{Topic: topic, Partition: int32(partition), Offset: int64(next)}
+		plan = append(plan, target)
+	}
+	return plan, nil
+}
