@@ -30,7 +30,7 @@ export async function adminForms(open, cluster) {
       present: 'retention.ms 2.1 hours (7654321)', absent: '(54321)' },
     { from: 'topics/scratch', link: 'Add partitions', fields: { total: '4' }, confirm: true, present: 'partitions 4' },
     { from: 'group?name=retired', link: 'Delete', confirm: 'retired', present: 'billing', absent: 'retired' },
-    { from: 'topics/scratch', link: 'Delete', confirm: 'scratch', present: 'orders', absent: 'scratch' },
+    { from: 'topics/scratch', link: 'Delete topic', confirm: 'scratch', present: 'orders', absent: 'scratch' },
     { from: 'access', link: 'New user', fields: { name: 'carol', ...password('first-secret') },
       present: 'carol SCRAM-SHA-512', logins: { 'first-secret': 302 } },
     { from: 'access?find=carol', link: 'Change password', fields: password('second-secret'), confirm: true,
@@ -70,6 +70,25 @@ export async function adminForms(open, cluster) {
   await submit(admin, { confirm: await admin.page.innerText('h1 small') }, 400)
   await admin.expectText('NON_EMPTY_GROUP')
   await admin.checkPage()
+}
+
+// deleteRecords checks that a deletion requires confirmation and covers only the previewed records.
+export async function deleteRecords(open, cluster) {
+  cluster.troupe('', 'topic', 'create', 'drafts', '--partitions', '2')
+  cluster.troupe('', 'produce', 'drafts', '--partition', '0', 'a', 'b', 'c')
+  const tab = await open()
+  await tab.go('/console/topics/drafts')
+  await tab.press('Delete records')
+  await tab.page.selectOption('[name=to]', 'newest')
+  await tab.press('Preview')
+  await tab.expectText('drafts-0 3 0 3 3', 'drafts-1 0 0 0 0')
+  await tab.checkPage('delete-records')
+  await tab.press('Delete 3 offsets', 400)
+  cluster.troupe('', 'produce', 'drafts', '--partition', '0', 'after the preview')
+  await tab.page.fill('[name=confirm]', 'drafts')
+  await tab.press('Delete 3 offsets')
+  await tab.press('Messages')
+  await tab.expectText('1 message;', 'after the preview')
 }
 
 // logout checks that the browser discards its cached credentials. It responds to the login dialog

@@ -3,7 +3,7 @@
 // screenshots, and arguments select scenarios by name. --short runs fewer scenarios with one
 // display mode per page.
 import { readFileSync } from 'node:fs'
-import { adminForms, charts, events, logout } from './admin.mjs'
+import { adminForms, charts, deleteRecords, events, logout } from './admin.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
 import { schemas } from './schemas.mjs'
@@ -21,7 +21,7 @@ async function links(open, cluster) {
     if (!response.headers()['content-type'].startsWith('text/html')) continue // not a page
     for (const href of await tab.page.$$eval('a[href]', all => all.map(a => a.href))) {
       const url = new URL(href)
-      if (/\/(settings|add-partitions|delete)$/.test(url.pathname)) continue // covered by adminForms
+      if (/\/(settings|add-partitions|delete|delete-records)$/.test(url.pathname)) continue // covered in admin.mjs
       const kind = url.pathname.replace(/\/\d+/g, '/N') + [...url.searchParams.keys()].sort()
       const page = url.origin === cluster.root && /^\/console\/(?!login)/.test(url.pathname) && !/\/(key|value)$/.test(url.pathname)
       if (page && !kinds.has(kind)) kinds.set(kind, url.pathname + url.search)
@@ -36,8 +36,9 @@ async function everyPage(open) {
   for (const [path, ...texts] of [
     ['', 'nodes up 3 of 3'], ['nodes/1', 'orders-0'], ['topics', 'payments', 'retention.ms = 1 hour (3600000)'], ['new-topic'],
     ['topics/orders', 'retention.ms', 'billing'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
+    ['topics/orders/delete-records?partition=0&to=offset&at=2', 'orders-0 2 0 2 6', 'Delete 2 offsets'],
     ['topics/payments/messages', 'aborted taken back', 'open undecided'], ['topics/orders/2/0', 'traced'], ['topics/dlq.orders/0/0/redrive'],
-    ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing'],
+    ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing&to=start', 'orders-0 3 0'],
     ['group/letters?name=crew', `orders-0 at ${unsafeInteger}`], ['group/redrive?name=crew'],
     ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
     ['dashboards', 'Set console.prometheus.url', 'Produce latency'],
@@ -302,7 +303,7 @@ async function deadNode(open, cluster) {
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
   withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, schemas,
-  traces, deadNode, traceOfDeadNode, events]
+  deleteRecords, traces, deadNode, traceOfDeadNode, events]
 const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces]
 
 async function runScenario(scenario, browser, cluster) {

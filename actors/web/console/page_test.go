@@ -14,7 +14,8 @@ import (
 // pageBodies maps each template name to a value of its pageData.Body type.
 var pageBodies = map[string]any{
 	"access": &accessView{}, "cluster": &clusterView{}, "error": "", "group": &groupView{}, "groups": &groupsView{},
-	"dead-letters": &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
+	"delete-records": &deleteRecordsView{},
+	"dead-letters":   &deadLettersView{}, "message": &messageView{}, "messages": &messagesView{},
 	"events": &eventsView{}, "form": &adminForm{}, "mirrors": &mirrorsView{},
 	"dashboard":   &dashboardView{},
 	"backups":     &backupsView{},

@@ -1,0 +1,159 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
+)
+
+// deleteRecordsView is the template data for previewing the deletion of a topic's oldest records.
+type deleteRecordsView struct {
+	Topic, TopicID string
+	To, At         string
+	Partition      string // empty for all partitions
+	Partitions     []int32
+	Choices        []choice
+	Rows           []deleteRecordsRow
+	Total          int64 // sum of Deleted
+}
+
+type deleteRecordsRow struct {
+	adminclient.Target
+	Deleted int64 // number of offsets
+}
+
+// describeCurrentTopic is like describePathTopic, but does not return cached metadata, which can
+// belong to a deleted topic of the same name.
+func describeCurrentTopic(ctx context.Context, client *userClient, r *http.Request) (kadm.TopicDetail, error) {
+	if err := client.refreshMetadata(ctx, r.PathValue("topic")); err != nil {
+		return kadm.TopicDetail{}, err
+	}
+	return describePathTopic(ctx, client, r)
+}
+
+// deleteRecordsPage previews a deletion without deleting any records.
+func (c *Console) deleteRecordsPage(ctx context.Context, r *http.Request) (*pageData, error) {
+	client, err := c.clientForRequest(r)
+	if err != nil {
+		return nil, err
+	}
+	d, err := describeCurrentTopic(ctx, client, r)
+	if err != nil {
+		return nil, err
+	}
+	p := &deleteRecordsView{
+		Topic: d.Topic, TopicID: d.ID.String(), Partitions: d.Partitions.Numbers(),
+		To: r.FormValue("to"), At: formText(r, "at"), Partition: r.FormValue("partition"),
+		Choices: []choice{{"time", "timestamp"}, {"offset", "offset"}, {"newest", "end (all records)"}},
+	}
+	slices.Sort(p.Partitions)
+	page := &pageData{Title: "Delete records from " + d.Topic, Section: "topics", Body: p}
+	if p.To != "" {
+		page.addWarning("cannot preview the deletion", p.buildPreview(ctx, client))
+	}
+	return page, nil
+}
+
+func (v *deleteRecordsView) selectedPartitions() (kadm.TopicsSet, error) {
+	selected := kadm.TopicsSet{}
+	for _, p := range v.Partitions {
+		if v.Partition == "" || v.Partition == strconv.Itoa(int(p)) {
+			selected.Add(v.Topic, p)
+		}
+	}
+	switch n := len(selected[v.Topic]); {
+	case n == 0:
+		return nil, notFound(fmt.Sprintf("partition %.20q does not exist", v.Partition))
+	case n > maxPlanPartitions:
+		return nil, badInput(fmt.Sprintf("too many partitions (%d); select one or use troupe topic trim", n))
+	}
+	return selected, nil
+}
+
+// buildPreview sets Rows and Total, unless the position is invalid in any selected partition.
+func (v *deleteRecordsView) buildPreview(ctx context.Context, client *userClient) error {
+	to, err := parsePosition(v.To, v.At)
+	if err != nil {
+		return err
+	}
+	selected, err := v.selectedPartitions()
+	if err != nil {
+		return err
+	}
+	bounds, err := client.ListPartitionBounds(ctx, false, selected)
+	if err != nil {
+		return err
+	}
+	plan, err := client.PlanTrim(ctx, to, bounds)
+	if err != nil {
+		return err
+	}
+	if failed := failedTargets(plan); len(failed) > 0 {
+		return badInput(fmt.Sprintf("partition %d: %v; select another partition, or the end to delete all records",
+			failed[0].Partition, failed[0].Err))
+	}
+	for _, t := range plan {
+		row := deleteRecordsRow{Target: t, Deleted: t.Offset - t.Start}
+		v.Rows = append(v.Rows, row)
+		v.Total += row.Deleted
+	}
+	return nil
+}
+
+// deleteRecords deletes the records before the previewed offsets. It does not resolve the position
+// again, so records that were produced after the preview remain.
+func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, error) {
+	client, err := c.clientForRequest(r)
+	if err != nil {
+		return "", err
+	}
+	topic := r.PathValue("topic")
+	if err := requireTypedName(r, topic); err != nil {
+		return "", err
+	}
+	plan, err := parsePlanRows(r.PostForm["row"])
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(plan, func(t adminclient.Target) bool { return t.Topic != topic }) {
+		return "", badInput("the form contains offsets of another topic")
+	}
+	d, err := describeCurrentTopic(ctx, client, r)
+	if err != nil {
+		return "", err
+	}
+	if d.ID.String() != r.PostFormValue("topic_id") {
+		return "", httpError{http.StatusConflict, "the topic was recreated after the preview; check the new preview"}
+	}
+	if err := client.ApplyTrim(ctx, plan); err != nil {
+		return "", err
+	}
+	return topicURL(topic), trimError(plan)
+}
+
+func failedTargets(plan []adminclient.Target) []adminclient.Target {
+	return slices.DeleteFunc(slices.Clone(plan), func(t adminclient.Target) bool { return t.Err == nil })
+}
+
+// trimError summarizes the failures in an applied plan. It returns nil if all partitions succeeded.
+func trimError(plan []adminclient.Target) error {
+	failed := failedTargets(plan)
+	if len(failed) == 0 {
+		return nil
+	}
+	err := failed[0].Err
+	if errors.Is(err, kerr.PolicyViolation) { // DeleteRecords responses have no error message.
+		err = withBrokerMessage(err, "cleanup.policy must include delete, and the topic must not belong to a "+
+			"mirror, a restore or the schema registry")
+	}
+	return httpError{httpStatusOf(err), fmt.Sprintf("the deletion succeeded in %d of %s; partition %d: %s",
+		len(plan)-len(failed), pluralize(len(plan), "partition"), failed[0].Partition, formatError(err))}
+}
