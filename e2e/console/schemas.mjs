@@ -22,7 +22,7 @@ export async function schemas(open, cluster) {
   await tab.press('receipts-value')
   await tab.expectText('Changes from version 1', '+ "name": "currency"')
   await tab.checkPage('subject')
-  await tab.press('Check a schema')
+  await tab.press('New version')
   for (const [text, ...results] of [
     ['{' + attack, 'cannot check the schema'], [receipt(), 'satisfies BACKWARD'],
     [receipt({ name: 'payer', type: 'string' }), 'violates BACKWARD', '+ "name": "payer"'],
@@ -31,7 +31,14 @@ export async function schemas(open, cluster) {
     await tab.press('Check')
     await tab.expectText(...results)
   }
+  await tab.press('Register', 409)
+  await tab.expectText('operation failed', 'violates BACKWARD')
   await tab.checkPage('check-schema')
+  register('counts-value', '"int"')
+  await tab.go('/console/subject/check?name=counts-value')
+  await tab.page.fill('[name=schema]', '"long"')
+  await tab.press('Register')
+  await tab.expectText('Version 2 AVRO', '+ "long"')
   await tab.go('/console/topics/receipts/0/0')
   await tab.expectText('"currency": "EUR"')
   await tab.go('/console/topics/receipts/new')

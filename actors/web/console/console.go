@@ -178,6 +178,7 @@ func (c *Console) registerRoutes() {
 		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, true},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne, true},
 		{"subject/check", "check-schema", c.checkSchemaPage, nil, true},
+		{"subject/register", "check-schema", c.checkSchemaPage, c.registerSchema, true},
 		{"topics/{topic}/delete-records", "delete-records", c.deleteRecordsPage, c.deleteRecords, true},
 		{"group/reset", "reset", c.resetPage, c.applyOffsetReset, false},
 		{"group/letters", "dead-letters", c.deadLettersPage, c.redriveSelected, true},

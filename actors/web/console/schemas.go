@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 // OpenRegistry returns the built-in schema registry for one request, with the caller's permissions.
 type OpenRegistry func(*http.Request, httpauth.Caller) Registry
 
-// Registry is read-only access to the built-in schema registry. It is not safe for concurrent use.
+// Registry provides access to the built-in schema registry. It is not safe for concurrent use.
 type Registry interface {
 	recordcodec.Registry
 	// Subjects returns the latest version of each readable subject, ordered by name.
@@ -23,6 +24,9 @@ type Registry interface {
 	Subject(ctx context.Context, name string) (Subject, error)
 	// Check returns the reasons why a proposed version is incompatible with its subject.
 	Check(context.Context, SchemaVersion) ([]string, error)
+	// Register adds a proposed version to its subject. If the subject already contains the schema,
+	// it returns the existing version.
+	Register(context.Context, SchemaVersion) (SchemaVersion, error)
 }
 
 // Subject is a sequence of schema versions with its effective compatibility level and mode.
@@ -41,8 +45,9 @@ type SchemaVersion struct {
 
 // SchemaReference binds a name in a schema to a version of a subject.
 type SchemaReference struct {
-	Name, Subject string
-	Version       int32
+	Name, Subject    string
+	Version          int32
+	QualifiedSubject string // Subject, resolved in the context of the referring version
 }
 
 // maxIndentedSchemaBytes is the size above which a schema is displayed without indentation.
@@ -146,15 +151,22 @@ func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, 
 	return &pageData{Title: p.Name, Section: "schemas", Body: p}, nil
 }
 
+// proposedVersion returns the submitted schema with the type and references of the selected version.
+func (v *subjectView) proposedVersion(r *http.Request) SchemaVersion {
+	proposed := v.Selected
+	proposed.Text = strings.ReplaceAll(r.PostFormValue("schema"), "\r\n", "\n")
+	return proposed
+}
+
+// checkSchemaPage shows the editor for a new version, and the compatibility of a submitted schema.
 func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageData, error) {
 	p, registry, err := c.loadSubject(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	page := &pageData{Title: "Check a schema for " + p.Name, Section: "schemas", Body: p}
+	page := &pageData{Title: "New version of " + p.Name, Section: "schemas", Body: p}
 	if r.Method == http.MethodPost {
-		proposed := p.Selected
-		proposed.Text = strings.ReplaceAll(r.PostFormValue("schema"), "\r\n", "\n")
+		proposed := p.proposedVersion(r)
 		p.Reasons, err = registry.Check(ctx, proposed)
 		page.addWarning("cannot check the schema", err)
 		p.Checked = err == nil
@@ -164,4 +176,17 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 		p.Text = proposed.Text
 	}
 	return page, nil
+}
+
+// registerSchema registers the submitted schema and returns the location of its version.
+func (c *Console) registerSchema(ctx context.Context, r *http.Request) (string, error) {
+	p, registry, err := c.loadSubject(ctx, r)
+	if err != nil {
+		return "", err
+	}
+	v, err := registry.Register(ctx, p.proposedVersion(r))
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%ssubject?name=%s&version=%d", Path, url.QueryEscape(v.Subject), v.Number), nil
 }

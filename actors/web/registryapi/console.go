@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -52,8 +53,10 @@ func consoleVersion(v *registry.Version) console.SchemaVersion {
 		Subject: v.Subject, Number: v.Number, ID: v.ID, Type: v.Type, Text: v.Text, Deleted: v.Deleted,
 	}
 	for _, ref := range v.References {
-		ref.Subject = registry.Qualify(registry.ContextOf(v.Subject), ref.Subject)
-		out.References = append(out.References, console.SchemaReference(ref))
+		out.References = append(out.References, console.SchemaReference{
+			Name: ref.Name, Subject: ref.Subject, Version: ref.Version,
+			QualifiedSubject: registry.Qualify(registry.ContextOf(v.Subject), ref.Subject),
+		})
 	}
 	return out
 }
@@ -91,16 +94,46 @@ func (c *consoleView) Subject(ctx context.Context, name string) (s console.Subje
 	return s, err
 }
 
+// proposedSchema converts a submitted version. It applies the limits of a request body to its text.
+func proposedSchema(v console.SchemaVersion) (registry.Schema, error) {
+	proposed := registry.Schema{Type: v.Type, Text: v.Text}
+	if len(v.Text) > maxBodyBytes {
+		return proposed, errBodyTooLarge
+	}
+	if !utf8.ValidString(v.Text) {
+		return proposed, errBodyNotUTF8
+	}
+	for _, ref := range v.References {
+		// Lookups compare references by spelling, so the qualified subject would not match them.
+		proposed.References = append(proposed.References,
+			registry.Reference{Name: ref.Name, Subject: ref.Subject, Version: ref.Version})
+	}
+	return proposed, nil
+}
+
+// Register implements console.Registry.
+func (c *consoleView) Register(ctx context.Context, v console.SchemaVersion) (out console.SchemaVersion, err error) {
+	err = c.serve(ctx, v.Subject, func(r *request) error {
+		proposed, err := proposedSchema(v)
+		if err != nil {
+			return err
+		}
+		registered, err := r.registerVersion(registry.Command{Operation: registry.Register, Schema: proposed})
+		if err == nil {
+			out = consoleVersion(registered)
+		}
+		return err
+	})
+	return out, err
+}
+
 // Check implements console.Registry.
 func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reasons []string, err error) {
-	proposed := registry.Schema{Type: v.Type, Text: v.Text}
-	for _, ref := range v.References {
-		if registry.ContextOf(ref.Subject) == "" {
-			ref.Subject = ":.:" + ref.Subject // not relative to the context of v
-		}
-		proposed.References = append(proposed.References, registry.Reference(ref))
-	}
 	err = c.serve(ctx, v.Subject, func(r *request) error {
+		proposed, err := proposedSchema(v)
+		if err != nil {
+			return err
+		}
 		subject, err := r.subjectFor(authz.Describe, proposed)
 		if err == nil {
 			reasons, err = r.state.CheckCompatibility(subject, 0, proposed, r.formats())

@@ -124,6 +124,11 @@ var requestTypes = []string{
 	"", contentType, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream",
 }
 
+var (
+	errBodyTooLarge = registry.Errorf(registry.SchemaTooLarge, "The request exceeds %d KiB", maxBodyBytes>>10)
+	errBodyNotUTF8  = registry.Errorf(registry.BadRequest, "The request body is not valid UTF-8")
+)
+
 // readBody decodes the JSON body into v.
 func (r *request) readBody(v any) error {
 	if mediaType, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); !slices.Contains(requestTypes, mediaType) {
@@ -137,13 +142,13 @@ func (r *request) readBody(v any) error {
 	body, err := io.ReadAll(http.MaxBytesReader(r.response, r.http.Body, maxBodyBytes))
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		return registry.Errorf(registry.SchemaTooLarge, "The request exceeds %d KiB", maxBodyBytes>>10)
+		return errBodyTooLarge
 	case err != nil:
 		return registry.Errorf(registry.BadRequest, "Cannot read the request body: %v", err)
 	}
 	_ = control.SetReadDeadline(time.Time{})
 	if !utf8.Valid(body) {
-		return registry.Errorf(registry.BadRequest, "The request body is not valid UTF-8")
+		return errBodyNotUTF8
 	}
 	if err := json.Unmarshal(body, v); err != nil {
 		return registry.Errorf(registry.BadRequest, "Invalid JSON in the request body: %v", err)

@@ -40,10 +40,15 @@ func register(r *request) (any, error) {
 	if err != nil {
 		return nil, registry.Errorf(registry.BadRequest, "Invalid guid: %v", err)
 	}
-	c := registry.Command{
+	return r.render(r.registerVersion(registry.Command{
 		Operation: registry.Register, Schema: body.Schema, ID: body.ID, Version: body.Version, GUID: guid,
 		Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header),
-	}
+	}))
+}
+
+// registerVersion authorizes and executes a Register command for the subject in the path. If the
+// schema is already registered, it returns that version.
+func (r *request) registerVersion(c registry.Command) (*registry.Version, error) {
 	v, err := r.findWithFallback(func() (_ *registry.Version, err error) {
 		if c.Subject, err = r.subjectFor(authz.Write, c.Schema); err != nil {
 			return nil, err
@@ -54,10 +59,10 @@ func register(r *request) (any, error) {
 		err = r.authorize(authz.AlterConfigs, authz.ClusterResource)
 	}
 	if v != nil || err != nil {
-		return r.render(v, err)
+		return v, err
 	}
 	result, err := r.execute(c)
-	return r.render(result.Version, err)
+	return result.Version, err
 }
 
 func lookUp(r *request) (any, error) {
