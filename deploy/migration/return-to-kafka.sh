@@ -36,7 +36,7 @@ query() {
 
 describe_troupe() {
   troupe topic describe --defaults --format json -- "$@" > "$work/troupe"
-  troupe group list --format json | jq -j '.[] | .group + "\u0000"' |
+  troupe group list --no-lag --format json | jq -j '.[] | .group + "\u0000"' |
     xargs -0r troupe group describe --no-time-lag --format json -- | jq -s 'add // []' > "$work/groups"
 }
 

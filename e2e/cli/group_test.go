@@ -13,7 +13,10 @@ func testGroups(s shell) {
 	s.checkCommands(
 		expect{line: "produce bills a b c d", err: "4 records"},
 		expect{line: "consume bills -g billing -n 3", out: "a b c"},
-		expect{line: "group list", out: "GROUP STATE TYPE PROTOCOL-TYPE COORDINATOR billing Empty classic consumer"},
+		expect{
+			line: "group list",
+			out:  "GROUP STATE TYPE PROTOCOL-TYPE COORDINATOR LAG billing Empty classic consumer",
+		},
 		expect{
 			line: "group describe billing",
 			out:  "LAG TOPIC PARTITION COMMITTED END LAG LAG-SECONDS MEMBER bills 0 3 4 1",
@@ -199,6 +202,29 @@ func TestLagAfterRecordsAreDeleted(t *testing.T) {
 		expect{line: "group reset g --to start --topic t --yes"},
 		expect{line: "topic trim t --to 3 --yes"},
 		expect{line: "group describe g", out: "t 0 0 5 2"},
+		expect{line: "group list --format json", out: `"lag": 2 }`},
 		expect{line: "kafka-consumer-groups --describe --group g", out: "g t 0 0 5 5"},
+	)
+}
+
+func TestGroupListShowsLag(t *testing.T) {
+	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 2))}
+	producer := s.client(kgo.TransactionalID("id"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err := producer.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	results := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1})
+	if err := results.FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	s.checkCommands(
+		expect{line: "group list --format json", out: "[]"},
+		expect{line: "group reset done --to 1 --topic t --yes"}, // Only the commit markers remain.
+		expect{line: "group reset late --to start --topic t --yes"},
+		expect{line: "group list", out: "COORDINATOR LAG done Empty classic - 1 0 late Empty classic - 1 4"},
+		expect{line: "group list --no-lag", out: "done Empty classic - 1 - late Empty classic - 1 -"},
 	)
 }

@@ -7,17 +7,21 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
-func TestConsumePartitionWhileAnotherIsOffline(t *testing.T) {
+func TestCommandsWhileOnePartitionIsOffline(t *testing.T) {
 	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3))}
 	s.checkCommands(
 		expect{line: "kafka-topics --create --topic t --replica-assignment 1,3", out: "Created"},
 		expect{line: "produce t -p 0 hello", err: "1 record written"},
 	)
+	s.awaitOutput(expect{line: "group reset g --to start --topic t --yes", out: "t 1 "})
+	s.awaitOutput(expect{line: "group list --format json", out: `"lag": 1 }`})
 	s.cluster.Kill(3)
 	s.awaitOutput(expect{line: "topic list --unhealthy", out: "t 2 1 1 0"}) // leaderless, not under-replicated
 	s.checkCommands(
 		expect{line: "consume t -p 0 --exit", out: "hello"},
 		expect{line: "consume t -p 0 --offset @1h:2200-01-01 --read-committed", out: "hello"},
+		// The lag of the available partition is not reported as the total.
+		expect{line: "group list --format json", out: `"lag": null`, err: "the lag of some groups is unknown"},
 	)
 }

@@ -62,6 +62,26 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 	return all
 }
 
+// LoadOffsetLags returns the offset lag of each group's partitions, by group name. It does not wait
+// for elections. After a failure, it continues and returns partial results with the first error.
+func (cl Client) LoadOffsetLags(ctx context.Context, names []string) (map[string][]PartitionLag, error) {
+	cl.CoordinatorTimeout = 0
+	all := make([]*Group, len(names))
+	for i, name := range names {
+		all[i] = &Group{Name: name}
+	}
+	cl.DescribeAnyGroups(ctx, all...)
+	groupErr := cl.LoadCommitted(ctx, all...)
+	bounds, boundsErr := cl.ListAvailableBounds(ctx, Topics(all...)...)
+	lags := make(map[string][]PartitionLag, len(all))
+	for _, g := range all {
+		groupErr = cmp.Or(groupErr, g.Err)
+		lags[g.Name] = g.Lags(bounds.Lookup)
+	}
+	resolveErr := cl.ResolveLag(ctx, LagOptions{}, slices.Collect(maps.Values(lags))...)
+	return lags, cmp.Or(groupErr, boundsErr, bounds.Starts.Error(), bounds.Ends.Error(), resolveErr)
+}
+
 // TotalLag returns the sum of the known offset lags and the number of partitions that it covers.
 func TotalLag(partitions []PartitionLag) (total int64, known int) {
 	for _, p := range partitions {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -95,28 +94,10 @@ func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 		return now, err
 	}
 	if len(listed) > 0 {
-		now.groups = sampleLags(ctx, s.Admin, listed.Groups())
+		// Errors affect only some partitions, and the command must continue during an outage.
+		now.groups, _ = s.Admin.LoadOffsetLags(ctx, listed.Groups())
 	}
 	return now, nil
-}
-
-// sampleLags returns the lag of each group. It ignores errors, which affect only some partitions, so
-// that the command continues during an outage.
-func sampleLags(ctx context.Context, admin adminclient.Client, names []string) map[string][]adminclient.PartitionLag {
-	admin.CoordinatorTimeout = 0
-	all := make([]*adminclient.Group, len(names))
-	for i, name := range names {
-		all[i] = &adminclient.Group{Name: name}
-	}
-	admin.DescribeAnyGroups(ctx, all...)
-	_ = admin.LoadCommitted(ctx, all...)
-	bounds, _ := admin.ListAvailableBounds(ctx, adminclient.Topics(all...)...)
-	lags := make(map[string][]adminclient.PartitionLag, len(all))
-	for _, g := range all {
-		lags[g.Name] = g.Lags(bounds.Lookup)
-	}
-	_ = admin.ResolveLag(ctx, adminclient.LagOptions{}, slices.Collect(maps.Values(lags))...)
-	return lags
 }
 
 type topicRate struct {

@@ -37,12 +37,16 @@ type Listing struct {
 	Type        string `json:"type"` // empty before Kafka 3.7
 	Protocol    string `json:"protocol_type"`
 	Coordinator int32  `json:"coordinator"`
+	Lag         *int64 `json:"lag"` // total offset lag; nil if unknown or not requested
 }
 
 func listCommand(t *cli.Tool) *cobra.Command {
 	var states, types []string
+	var skipLag bool
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
+		Use: "list", Aliases: []string{"ls"}, Short: "List groups and their lag", Args: cobra.NoArgs,
+		Long: `List groups. LAG is the total that troupe group describe shows. It is empty if the group has no
+committed offsets or assignments, or if the lag of any of its partitions is unknown.`,
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			rows, err := cli.ListFromCoordinators(ctx, s.Seed(), "__consumer_offsets",
 				func(ctx context.Context, id int32) ([]Listing, error) {
@@ -58,11 +62,15 @@ func listCommand(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			slices.SortFunc(rows, compareListings)
+			if !skipLag {
+				addTotalLags(ctx, s, rows)
+			}
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil, "filter by state: Stable, Empty, PreparingRebalance, …")
 	c.Flags().StringSliceVar(&types, "type", nil, "filter by type: classic, consumer, streams or share")
+	c.Flags().BoolVar(&skipLag, "no-lag", false, "do not request offsets to compute LAG")
 	return c
 }
 
@@ -86,7 +94,7 @@ func List(ctx context.Context, s *cli.Session, states, types []string) (rows []L
 
 func listingsOf(resp *kmsg.ListGroupsResponse, coordinator int32) (rows []Listing) {
 	for _, g := range resp.Groups {
-		rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, coordinator})
+		rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, coordinator, nil})
 	}
 	return rows
 }

@@ -62,6 +62,30 @@ func loadLag(ctx context.Context, s *cli.Session, g *adminclient.Group, detail L
 	return rows, nil
 }
 
+// listLagTimeout limits the time for which an unresponsive broker delays a group listing.
+const listLagTimeout = 10 * time.Second
+
+// addTotalLags sets the Lag of each group whose lag is known in all partitions. It prints a note
+// after a failure, because the listing remains valid.
+func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
+	ctx, cancel := context.WithTimeout(ctx, listLagTimeout)
+	defer cancel()
+	names := make([]string, len(rows))
+	for i, row := range rows {
+		names[i] = row.Group
+	}
+	lags, err := s.Admin.LoadOffsetLags(ctx, names)
+	if err != nil {
+		cause := cli.IfElse(ctx.Err() != nil, "timed out", cli.DescribeError(err, ""))
+		s.Notef("the lag of some groups is unknown or inexact (see `troupe group describe`): %s", cause)
+	}
+	for i, name := range names {
+		if total, known := adminclient.TotalLag(lags[name]); known > 0 && known == len(lags[name]) {
+			rows[i].Lag = &total
+		}
+	}
+}
+
 // ResolveLag calls adminclient.Client.ResolveLag and prints a note if it fails.
 func ResolveLag(ctx context.Context, s *cli.Session, lags []adminclient.PartitionLag, withTimeLag bool) {
 	if err := s.Admin.ResolveLag(ctx, adminclient.LagOptions{TimeLag: withTimeLag}, lags); err != nil {
