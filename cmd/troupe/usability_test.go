@@ -127,6 +127,12 @@ func TestUnknownFlagSuggestions(t *testing.T) {
 		"topic create t --replication-factor 3": "use --replicas",
 		"server --object.store.url x":           "use --set object.store.url=VALUE",
 		"topic describe t -p":                   "use --section partitions",
+		"topic add-partitions t --num 2":        "use --add",
+		"topic delete -r t.*":                   "use --regex",
+		"topic describe -r t.*":                 "use --regex",
+		"topic list -r t.*":                     "use --regex",
+		"topic analyze -r t.*":                  "use --regex",
+		"consume -r t.*":                        "use --regex",
 		"produce --topic t":                     "troupe produce TOPIC [VALUE…] [flags]",
 		"topic list --from-beginning":           "unknown flag: --from-beginning",
 	} {

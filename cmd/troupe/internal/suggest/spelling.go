@@ -18,11 +18,17 @@ var FlagEquivalents = map[string]string{
 // CommandFlagEquivalents is like FlagEquivalents for rpk flags and shorthands that apply to one
 // command.
 var CommandFlagEquivalents = map[string]map[string]string{
+	"troupe consume":              {"r": "regex"},
+	"troupe topic add-partitions": {"num": "add"},
+	"troupe topic analyze":        {"r": "regex"},
+	"troupe topic delete":         {"r": "regex"},
+	"troupe topic list":           {"r": "regex"},
 	"troupe topic describe": {
 		"p": "section partitions", "print-partitions": "section partitions",
 		"c": "section configs", "print-configs": "section configs",
 		"s": "section summary", "print-summary": "section summary",
 		"a": "defaults", "print-all": "defaults",
+		"r": "regex",
 	},
 }
 
