@@ -45,6 +45,9 @@ func NewPrinter(c *cobra.Command, format string) *Printer {
 	return &Printer{Out: c.OutOrStdout(), err: c.ErrOrStderr(), JSON: format == "json", awk: format == "awk"}
 }
 
+// IsText reports whether the output format is text, as opposed to a format for scripts.
+func (p *Printer) IsText() bool { return !p.JSON && !p.awk }
+
 // Notef writes an informational line to standard error.
 func (p *Printer) Notef(format string, args ...any) { fmt.Fprintf(p.err, format+"\n", args...) }
 

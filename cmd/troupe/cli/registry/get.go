@@ -49,9 +49,9 @@ func (r *registry) schemaGetCommand() *cobra.Command {
 		Short:             "Look up a schema by version, ID or content",
 		Args:              subjectArgs(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: r.completeSubjects,
-		Long: "Look up a schema and list the subject versions that use it. --print-schema prints " +
-			"the schema text instead, indented\n" +
-			"on a terminal. --format json prints all details, including references.",
+		Long: "Show a schema and the subject versions that use it. --print-schema prints only the schema text, " +
+			"indented on a\nterminal. --format awk prints only the versions, and --format json prints all details, " +
+			"including references.",
 		Example: `  troupe registry schema get orders-value --print-schema         # the latest version
   troupe registry schema get --id 7                              # find the subjects that use a schema ID
   troupe registry schema get orders-value --schema order.avsc    # find the version that matches a file; exit code 1 if none`,
@@ -71,7 +71,7 @@ func (r *registry) schemaGetCommand() *cobra.Command {
 	g.version.addFlag(c, "version number, or latest")
 	addDeletedFlag(c, &g.deleted)
 	c.Flags().IntVarP(&g.id, "id", "i", 0, "look up by schema ID, restricted to SUBJECT if given")
-	c.Flags().BoolVar(&g.text, "print-schema", false, "print the schema text")
+	c.Flags().BoolVar(&g.text, "print-schema", false, "print only the schema text")
 	c.Flags().BoolVar(&g.metadata, "print-metadata", false, "print the schema's metadata properties")
 	c.MarkFlagsMutuallyExclusive(versionFlag, "id", "schema")
 	c.MarkFlagsMutuallyExclusive("print-schema", "print-metadata")
@@ -135,11 +135,11 @@ type propertyRow struct {
 }
 
 func (g *getOptions) printDetails(s *session, t schemaDetails) error {
+	text := []byte(strings.TrimSuffix(t.Schema, "\n"))
 	switch {
 	case s.JSON:
 		return s.PrintJSON(t)
 	case g.text:
-		text := []byte(strings.TrimSuffix(t.Schema, "\n"))
 		if cli.IsTerminal(s.Out) {
 			text = formatForTerminal(text)
 		}
@@ -159,10 +159,13 @@ func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 		rows = append(rows, schemaRow{v.Subject, v.Version, t.ID, t.Type})
 	}
 	if len(rows) == 0 {
-		s.Notef("Schema %d exists, but no subject uses it. Use --deleted to show deleted versions or "+
-			"--print-schema to show its text.", t.ID)
+		s.Notef("Schema %d exists, but no subject uses it. Use --deleted to show deleted versions.", t.ID)
 	}
-	return s.PrintRows(rows)
+	if err := s.PrintRows(rows); err != nil || !s.IsText() {
+		return err
+	}
+	_, err := fmt.Fprintf(s.Out, "\n%s\n", formatForTerminal(text))
+	return err
 }
 
 // Limits for indenting JSON, because the output grows with both size and nesting depth.

@@ -128,6 +128,10 @@ func TestSchemasAreRegisteredAndFound(t *testing.T) {
 			code: 1,
 		},
 		expect{line: "schema list nothing -o json", out: "[]", err: "`troupe registry subject list`", code: 1},
+		expect{
+			line: "schema get money",
+			out:  schemaHeader + `money 1 3 PROTOBUF syntax = "proto3"; message Money { int64 cents = 1; }`,
+		},
 		expect{line: "schema get orders -o awk", out: "orders 2 2 AVRO"},
 		expect{line: "schema get orders --version 1 --print-schema", out: order},
 		expect{line: "schema get orders -v 3", err: "`troupe registry schema list SUBJECT`", code: 1},
