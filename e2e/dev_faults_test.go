@@ -177,3 +177,13 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 		t.Errorf("%+v", s.Secure)
 	}
 }
+
+// A cluster that would reject all writes fails to start instead of reporting readiness.
+func TestDevFailsBelowDiskReserve(t *testing.T) {
+	t.Parallel()
+	p := startProcess(t, t.TempDir(), "dev", "--nodes", "1", "--sasl", "--ports", "auto",
+		"--set", "disk.free.min.bytes=1000000000000000000")
+	p.waitExit(2*time.Minute, 1)
+	p.waitOutput("node 1 rejects writes", time.Minute)
+	p.waitOutput("--set disk.free.min.bytes=", time.Minute)
+}

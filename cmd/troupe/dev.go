@@ -56,7 +56,8 @@ Each node serves the schema registry on its Kafka port +4. With the default port
 if it is free.
 
 Development defaults apply: groups have no initial rebalance delay, replication factors are capped at the node count
-with a warning, and the minimum free disk space is 2 GiB regardless of disk size. Override them with --set.
+with a warning, and the minimum free disk space is 512 MiB regardless of disk size. Override them with --set.
+The command fails if a node starts with less free space.
 
 A local HTTP API injects hangs, crashes, network partitions, latency, full disks and lost responses.
 For usage, run curl http://127.0.0.1:9097 (the first node's port +5).

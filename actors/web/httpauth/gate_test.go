@@ -251,7 +251,7 @@ func TestLocalTokenDiscovery(t *testing.T) {
 		}
 	}
 	secret := filepath.Join(dir, "id_rsa")
-	for _, file := range []string{secret, filepath.Join(t.TempDir(), localTokenFile)} {
+	for _, file := range []string{secret, filepath.Join(t.TempDir(), LocalTokenFile)} {
 		if err := os.WriteFile(file, []byte("a private key"), 0o600); err != nil {
 			t.Fatal(err)
 		}

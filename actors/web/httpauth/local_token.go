@@ -29,7 +29,7 @@ type LocalToken struct {
 // File name and prefix of the token. Clients check both, so that a malicious server cannot trick
 // them into sending another file.
 const (
-	localTokenFile   = "admin.token"
+	LocalTokenFile   = "admin.token"
 	localTokenPrefix = "troupe-local-"
 )
 
@@ -40,7 +40,7 @@ func WriteLocalToken(dir string, addr net.Addr) (*LocalToken, error) {
 		return nil, err
 	}
 	t := &LocalToken{
-		File:  filepath.Join(dir, localTokenFile),
+		File:  filepath.Join(dir, LocalTokenFile),
 		token: localTokenPrefix + rand.Text() + "@" + addr.String(),
 	}
 	tmp := t.File + ".new"
@@ -77,7 +77,7 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 	}
 	for _, challenge := range resp.Header.Values("WWW-Authenticate") {
 		m := tokenFileChallenge.FindStringSubmatch(challenge)
-		if m == nil || filepath.Base(m[1]) != localTokenFile {
+		if m == nil || filepath.Base(m[1]) != LocalTokenFile {
 			continue
 		}
 		b, err := os.ReadFile(m[1])

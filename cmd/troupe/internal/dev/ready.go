@@ -52,13 +52,16 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
 
-// prepare waits until clients can connect to all nodes, and creates the initial topics.
+// prepare waits until clients can write to all nodes, and creates the initial topics.
 func (c *cluster) prepare(nodes []Node) error {
 	opts, err := c.options.Secure.adminOptions()
 	if err != nil {
 		return err
 	}
 	if err := awaitReady(c.context, nodes); err != nil {
+		return err
+	}
+	if err := c.checkDiskSpace(nodes); err != nil {
 		return err
 	}
 	if s := c.options.Secure; s != nil && s.options.SASL {

@@ -1,0 +1,57 @@
+package dev
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/storage/diskspace"
+)
+
+// checkDiskSpace returns an error if a node rejects writes for lack of space. Such a node passes
+// /readyz, because it still serves reads.
+func (c *cluster) checkDiskSpace(nodes []Node) error {
+	for _, n := range nodes {
+		status, err := fetchNodeStatus(c.context, n)
+		if err != nil {
+			c.out.print(fmt.Sprintf("cannot check the free disk space of node %d: %v\n", n.ID, err))
+		} else if status.DiskState != diskspace.OK.String() {
+			return fmt.Errorf("node %d rejects writes, because %s has only %d MiB of free disk space: free more "+
+				"space, select another disk with --data, or lower the reserve with --set disk.free.min.bytes=BYTES",
+				n.ID, n.Dir, status.DiskFreeBytes>>20)
+		}
+	}
+	return nil
+}
+
+// fetchNodeStatus queries a ready node with its local token, which works in every security mode.
+func fetchNodeStatus(ctx context.Context, n Node) (status adminapi.NodeStatus, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	token, err := os.ReadFile(filepath.Join(n.Dir, httpauth.LocalTokenFile))
+	if err != nil {
+		return status, err
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d/admin/node", n.Port+httpPortOffset), nil)
+	if err != nil {
+		return status, err
+	}
+	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return status, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return status, fmt.Errorf("GET %s: %s", r.URL, resp.Status)
+	}
+	err = json.NewDecoder(resp.Body).Decode(&status)
+	return status, err
+}
