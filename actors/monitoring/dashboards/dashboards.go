@@ -49,7 +49,24 @@ func (p Panel) threshold(color string, limit float64) Panel {
 }
 
 // PromQL returns the complete expression, with Grafana variables.
-func (q Query) PromQL() string { return SelectCluster(q.Expr) }
+func (q Query) PromQL() string { return SelectCluster(dropExpired(q.Expr)) }
+
+// expiryTime is the time before which pushed samples are outdated. It is empty for scraped metrics.
+const expiryTime = "max(timestamp(troupe_otlp_sample_lifetime_seconds) - troupe_otlp_sample_lifetime_seconds)"
+
+// selector matches a selector and, if it has a range, the opening bracket.
+var selector = regexp.MustCompile(`\btroupe_\w+(\{[^}]*\})?\[?`)
+
+// dropExpired excludes outdated samples from the instant selectors in expr. Pushed series have no
+// staleness markers, so the values of a stopped node or former leader would count for five minutes.
+func dropExpired(expr string) string {
+	return selector.ReplaceAllStringFunc(expr, func(s string) string {
+		if strings.HasSuffix(s, "[") {
+			return s
+		}
+		return fmt.Sprintf("(%s unless timestamp(%[1]s) < scalar(%s))", s, expiryTime)
+	})
+}
 
 var selectorStart = regexp.MustCompile(`\btroupe_\w+\{?`)
 
@@ -93,6 +110,9 @@ func meanBy(labels, sum string) Query {
 func (q Query) with(operator string, other Query) Query {
 	return Query{q.Legend, q.Expr + " " + operator + " " + other.Expr}
 }
+
+// rounded rounds to integers, because increase() extrapolates.
+func (q Query) rounded() Query { return Query{q.Legend, "round(" + q.Expr + ")"} }
 
 // named appends name to the legend.
 func (q Query) named(name string) Query {
