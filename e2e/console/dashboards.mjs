@@ -13,10 +13,11 @@ import { reportFailure, seen, Tab } from './page-checks.mjs'
 import { browserPath, chromium, timeoutMs } from './tools.mjs'
 
 const recordsPerSecond = 20, recordBytes = 1024, kibPerSecond = recordsPerSecond * recordBytes / 1024
+const rateIntervalMs = 60_000
 const prometheusPassword = 'never-displayed'
 
 // about matches a rate. The tolerance covers batch headers, internal records and late scrapes.
-const about = (value, unit) => text => text?.replace(/^[\d.]+/, '') === unit && Math.abs(parseFloat(text) / value - 1) < .2
+const about = (value, unit) => text => text?.replace(/^[\d.]+/, '') === unit && Math.abs(parseFloat(text) / value - 1) < .1
 
 // expected lists, for each dashboard, values by "panel" or "panel: series". Gauges result from fill.
 const expected = ([node1, node2]) => ({
@@ -32,7 +33,8 @@ const expected = ([node1, node2]) => ({
   'Quotas': { [`Quota utilization: ${node1} producer_byte_rate steady-producer`]: about(10, ' %') },
   'Storage': { [`Bytes written: ${node2}`]: about(kibPerSecond, ' KiB/s') },
   'Cluster': {
-    'Nodes up': '3', 'Nodes down': '0', 'Leaderless partitions': '0', 'Bytes in and out: in': about(kibPerSecond, ' KiB/s'),
+    'Nodes up': '3', 'Nodes down': '0', 'Leaderless partitions': '0', 'Problems: critical': '0',
+    'Bytes in and out: in': about(kibPerSecond, ' KiB/s'),
   },
 })
 
@@ -173,6 +175,7 @@ const open = async options => Object.assign(await Tab.open(browser, cluster.root
 try {
   await fill(cluster)
   sendTraffic(cluster, traffic.signal).catch(e => traffic.signal.aborted || reportFailure('traffic', e.stack))
+  await setTimeout(rateIntervalMs) // until then, a rate that is too high would pass through the expected value
   const tab = await open()
   await everyDashboard(tab, cluster)
   await filtersAndRanges(tab)

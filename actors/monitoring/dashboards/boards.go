@@ -91,7 +91,7 @@ var nodeBoard = Board{
 			sumBy("instance", `troupe_raft_leader_count{instance=~"$node"}`).named("leaders"),
 			sumBy("instance", `troupe_raft_follower_count{instance=~"$node"}`).named("followers")),
 		newPanel("Peer connections", "short", "1 if the connection from the node to the peer is up, otherwise 0.",
-			maxBy("instance, peer", `troupe_peer_up{instance=~"$node"}`)),
+			maxBy("instance, peer", `troupe_peer_up{instance=~"$node"}`)).lowestFirst(),
 		newPanel("Peer traffic sent", "Bps", "Control traffic is votes, heartbeats and RPCs. Bulk traffic is log data.",
 			rateBy("peer, traffic_class", `troupe_peer_bytes_sent_total{instance=~"$node"}`)),
 		newPanel("Dropped Raft messages", "cps", "Messages dropped because a peer connection was down or congested.",
@@ -126,7 +126,7 @@ var topicsBoard = Board{
 			sumBy("topic", maxBy("topic, partition", `troupe_partition_high_watermark{topic=~"$topic"}`).
 				with("-", maxBy("topic, partition", `troupe_partition_log_start_offset{topic=~"$topic"}`)).Expr)),
 		newPanel("Minimum ISR size", "short", "Smallest number of in-sync replicas in any partition of the topic.",
-			aggregate("min", "topic", `troupe_raft_isr_size{topic=~"$topic"}`)),
+			aggregate("min", "topic", `troupe_raft_isr_size{topic=~"$topic"}`)).lowestFirst(),
 		newPanel("Pending requests", "short", "Requests that replicas have accepted but not completed.",
 			sumBy("topic", `troupe_partition_requests_waiting{topic=~"$topic"}`)),
 	},
@@ -270,7 +270,7 @@ var storageBoard = Board{
 			sumBy("instance", `troupe_storage_disk_bytes{instance=~"$node"}`).named("disk"),
 			sumBy("instance", `troupe_storage_live_bytes{instance=~"$node"}`).named("live")),
 		newPanel("Disk free", "bytes", "Free space above the reserve. At 0, the node rejects writes.",
-			sumBy("instance", `troupe_storage_free_bytes{instance=~"$node"}`)),
+			sumBy("instance", `troupe_storage_free_bytes{instance=~"$node"}`)).lowestFirst(),
 		newPanel("Write and fsync latency", "s", "Time to write and fsync one group commit.",
 			quantileBy("instance", 50, `troupe_group_commit_sync_duration_seconds_bucket{instance=~"$node"}`),
 			quantileBy("instance", 99, `troupe_group_commit_sync_duration_seconds_bucket{instance=~"$node"}`)).
@@ -287,7 +287,7 @@ var storageBoard = Board{
 			sumBy("instance", `troupe_group_commit_queue_bytes{instance=~"$node"}`)),
 		newPanel("Read cache hit ratio", "percentunit", "Fraction of consumer reads served from memory.",
 			rateBy("instance", `troupe_storage_reads_total{instance=~"$node", source="memory"}`).
-				with("/", rateBy("instance", `troupe_storage_reads_total{instance=~"$node"}`))),
+				with("/", rateBy("instance", `troupe_storage_reads_total{instance=~"$node"}`))).lowestFirst(),
 		newPanel("Read cache size", "bytes", "Recently committed entries cached for consumers.",
 			sumBy("instance", `troupe_storage_cache_bytes{instance=~"$node"}`)),
 		newPanel("Snapshot size", "bytes", "Total size of the latest snapshots.",

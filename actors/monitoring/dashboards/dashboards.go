@@ -26,6 +26,8 @@ type Panel struct {
 	Title, Unit, Description string
 	Queries                  []Query
 	Thresholds               []Threshold // ascending
+	// LowestFirst retains the lowest series instead of the highest if the console cannot draw all.
+	LowestFirst bool
 }
 
 // Threshold colors the values at or above Limit. Color is "orange" or "red".
@@ -45,6 +47,12 @@ func newPanel(title, unit, description string, queries ...Query) Panel {
 // threshold adds a threshold, which must exceed the existing thresholds.
 func (p Panel) threshold(color string, limit float64) Panel {
 	p.Thresholds = append(p.Thresholds, Threshold{color, limit})
+	return p
+}
+
+// lowestFirst marks a panel in which a low value indicates a problem.
+func (p Panel) lowestFirst() Panel {
+	p.LowestFirst = true
 	return p
 }
 

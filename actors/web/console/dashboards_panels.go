@@ -21,6 +21,7 @@ const (
 	maxSeriesPerStep = 200 // that Prometheus returns for one query
 	maxLinesPerPanel = 10  // equals the number of colors in style.css
 	maxLinesEnlarged = 50
+	maxShortLabel    = 14 // bytes that fit in a narrow legend column
 )
 
 // statPanel is the template data for a value at the end of the time range.
@@ -40,7 +41,9 @@ type graphPanel struct {
 	StartMS, StepMS           int64
 	Thresholds                []thresholdLine
 	Lines                     []graphLine
-	Truncated                 bool // series with lower peaks are omitted
+	Truncated                 bool // the panel has more series than Lines
+	LowestFirst               bool // see dashboards.Panel
+	LongLabels                bool // the legend needs wide columns
 }
 
 type timeTick struct{ Label, Percent string }
@@ -130,19 +133,24 @@ func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) gra
 		g.Error = err.Error()
 	} else if len(series) > 0 {
 		g.Truncated = len(series) > maxLines
+		g.LowestFirst = p.LowestFirst
 		g.Times = timeTicks(l.query.window, l.query.span)
 		g.draw(p, l.query.window, series[:min(len(series), maxLines)])
 	}
 	return g
 }
 
-// loadSeries returns up to limit series that have data and that the user may view, by descending
-// peak.
+// loadSeries returns up to limit series that have data and that the user may view. It prefers
+// the highest peaks, or the lowest values if the panel requires it.
 func (l *dashboardLoader) loadSeries(
 	ctx context.Context, p dashboards.Panel, r promapi.Range, limit int,
 ) (top []chartSeries, _ error) {
+	operator, rank := "topk", func(s chartSeries) float64 { return -slices.Max(s.values) }
+	if p.LowestFirst {
+		operator, rank = "bottomk", lowestValue
+	}
 	for _, q := range p.Queries {
-		expr := fmt.Sprintf("topk(%d, %s)", maxSeriesPerStep, l.variables.Expand(q.PromQL()))
+		expr := fmt.Sprintf("%s(%d, %s)", operator, maxSeriesPerStep, l.variables.Expand(q.PromQL()))
 		matrix, err := l.client.QueryRange(ctx, expr, r)
 		if err != nil {
 			return nil, err
@@ -153,13 +161,30 @@ func (l *dashboardLoader) loadSeries(
 				continue
 			}
 			i, _ := slices.BinarySearchFunc(top, s, func(a, b chartSeries) int {
-				return cmp.Or(cmp.Compare(slices.Max(b.values), slices.Max(a.values)), cmp.Compare(a.label, b.label))
+				return cmp.Or(cmp.Compare(rank(a), rank(b)), compareLabels(a, b))
 			})
 			top = slices.Insert(top, i, s)
 			top = top[:min(len(top), limit)]
 		}
 	}
 	return top, nil
+}
+
+// lowestValue returns the minimum of the known values.
+func lowestValue(s chartSeries) float64 {
+	lowest := math.Inf(1)
+	for _, v := range s.values {
+		if v >= 0 {
+			lowest = min(lowest, v)
+		}
+	}
+	return lowest
+}
+
+// compareLabels orders series by name, with internal topics last.
+func compareLabels(a, b chartSeries) int {
+	internal := func(s chartSeries) int { return boolToInt(strings.HasPrefix(s.label, "__")) }
+	return cmp.Or(internal(a)-internal(b), cmp.Compare(a.label, b.label))
 }
 
 // nodeLabelPrefixes explains the labels whose values can be node IDs.
@@ -189,15 +214,20 @@ func valuesByStep(samples []model.SamplePair, r promapi.Range) []float64 {
 	return values
 }
 
-// draw adds the vertical axis, the thresholds and the lines. The first series has the highest peak.
+// draw adds the vertical axis, the thresholds and the lines.
 func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSeries) {
 	g.StartMS, g.StepMS = r.Start.UnixMilli(), r.Step.Milliseconds()
 	horizontal := timeAxis{now: r.End.UnixMilli(), maxGap: g.StepMS}
 	for at := g.StartMS; at <= horizontal.now; at += g.StepMS {
 		horizontal.times = append(horizontal.times, at)
 	}
+	var peak float64
+	for _, s := range series {
+		peak = max(peak, slices.Max(s.values))
+		g.LongLabels = g.LongLabels || len(s.label) > maxShortLabel
+	}
 	vertical := unitAxes[p.Unit]
-	top := vertical.top(cmp.Or(slices.Max(series[0].values), 1))
+	top := vertical.top(cmp.Or(peak, 1))
 	g.Ticks = vertical.ticks(top)
 	for _, t := range p.Thresholds {
 		line := thresholdLine{Value: vertical.format(t.Limit), Level: thresholdLevels[t.Color]}
@@ -207,7 +237,7 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSer
 		g.Thresholds = append(g.Thresholds, line)
 	}
 	// In name order, a series retains its color when the peaks change.
-	slices.SortStableFunc(series, func(a, b chartSeries) int { return cmp.Compare(a.label, b.label) })
+	slices.SortStableFunc(series, compareLabels)
 	for i, s := range series {
 		formatted := make([]string, len(s.values))
 		for j, v := range s.values {

@@ -85,7 +85,8 @@ func TestDashboardsShowValuesWithUnits(t *testing.T) {
 		`{"instance":"4"}`: "NaN", `{"instance":"5"}`: "+Inf",
 	}}, authz.AllowAll{})
 	checkDashboard(t, c, "topics", 200, "orders 2\u202f048/s", "orders 2.0 KiB/s", "2.0 KiB 1.0 KiB 0", "all 0.0125/s")
-	checkDashboard(t, c, "storage", 200, "node 3 p99 12.5 ms", "node 3 1.25 %", "threshold 250 ms", "!node 4", "!node 5")
+	checkDashboard(t, c, "storage", 200,
+		"node 3 p99 12.5 ms", "node 3 1.25 %", "threshold 250 ms", "!node 4", "!node 5")
 	checkDashboard(t, c, "topics?panel=Records+in&filter=a.b", 200, `{cluster_id="ours", topic=~"a\\.b"}[120s]`)
 	checkDashboard(t, c, "topics?panel=Records+in&range=24h&end=2020-01-01+03:00", 200,
 		"[606s]", "06:00 12:00 18:00 00:00", "!data-live")
@@ -105,14 +106,15 @@ func TestDashboardThresholdIncludesLimit(t *testing.T) {
 	}
 }
 
-func TestDashboardPanelShowsHighestSeries(t *testing.T) {
+func TestDashboardPanelRetainsExtremeSeries(t *testing.T) {
 	series := map[string]string{}
 	for i := range 60 {
-		series[fmt.Sprintf(`{"group":"g%02d"}`, i)] = fmt.Sprint(i)
+		series[fmt.Sprintf(`{"group":"g%02d","instance":"n%02[1]d"}`, i)] = fmt.Sprint(i)
 	}
 	c := newDashboardConsole(t, fakePrometheus{series: series}, authz.AllowAll{})
 	checkDashboard(t, c, "share-groups", 200, "g50 50", "g59 59 The 10 series with the highest peaks", "!g49 ")
 	checkDashboard(t, c, "share-groups?panel=Acquired+records", 200, "g10 10", "g59 59 The 50 series", "!g09 ")
+	checkDashboard(t, c, "storage?panel=Disk+free", 200, "n00 0 B", "n49 49 B The 50 series with the lowest", "!n50 ")
 }
 
 func TestDashboardsNeverShowMissingDataAsZero(t *testing.T) {
