@@ -149,7 +149,8 @@ async function deadNode(tab, cluster) {
   await tab.go('/console/dashboards?range=5m')
   await expectValues(tab, { 'Nodes up': '2', 'Nodes down': '1' })
   if (!await tab.page.isVisible('.bad[data-panel="Nodes down"]')) tab.reportFailure('the threshold is not highlighted')
-  for (const end = Date.now() + timeoutMs; !/(?<!pending) critical TroupeNodeDown Node 3 /.test(await tab.text()); await tab.go(tab.path)) {
+  const firing = tab.page.locator('.alerts li.bad', { hasText: 'critical TroupeNodeDown Node 3 ' })
+  for (const end = Date.now() + timeoutMs; !await firing.isVisible(); await tab.go(tab.path)) {
     if (Date.now() > end) return tab.reportFailure('TroupeNodeDown is not displayed as firing')
     await setTimeout(5000)
   }
