@@ -26,9 +26,13 @@ func TestLagIsCompleteOrAbsent(t *testing.T) {
 		},
 	} {
 		o := newObservation(0)
-		o.Groups = []node.GroupStats{{Group: "g", Partitions: 2, SampleAge: time.Second, Lags: append(c.second, measured)}}
+		o.Groups = []node.GroupStats{
+			{Group: "g", Partitions: 2, SampleAge: time.Second, Lags: append(c.second, measured)},
+		}
 		f, _, _ := scrapeMetrics(t, Off, o)
-		for i, metric := range []string{"lag_records", "lag_seconds", "confirmed_lag_seconds", "uncommitted_partitions"} {
+		for i, metric := range []string{
+			"lag_records", "lag_seconds", "confirmed_lag_seconds", "uncommitted_partitions",
+		} {
 			got := float64(absent)
 			if f["troupe_group_"+metric] != nil {
 				got = seriesValue(t, f, "troupe_group_"+metric, "group", "g")

@@ -158,12 +158,10 @@ func compareReplicas(a, b ReplicaStats) int {
 }
 
 // readReplicas requests the status of each replica and returns the responses received before ctx is
-// done.
+// done. The results have no View.
 func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, running []*replica.Ref) []ReplicaStats {
 	responses := nodectx.NewCollectorExpecting[replica.Status](len(running))
-	refs := make(map[storage.RaftGroupID]*replica.Ref, len(running))
 	for _, ref := range running {
-		refs[ref.RaftGroup] = ref
 		ref.Send(&replica.GetStatus{
 			Done:      func(s replica.Status) { responses.Add(s) },
 			OnStopped: func() { responses.Add() },
@@ -172,8 +170,6 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 	all := make([]ReplicaStats, 0, len(running))
 	for _, s := range responses.Wait(ctx, o.nodeCtx) {
 		if r, ok := newReplicaStats(image, s); ok {
-			ref := refs[s.RaftGroup]
-			r.View, r.total = ref.View(), ref.FinalCounters
 			all = append(all, r)
 		}
 	}

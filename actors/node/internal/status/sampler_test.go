@@ -132,7 +132,8 @@ func TestLagSampleRetainsUnresponsiveCoordinator(t *testing.T) {
 		_, complete := o.publishGroups(t.Context(), step.led, step.listings, true)
 		sample, _ := o.samples.groups.load(time.Now())
 		if n := len(sample.find(4, "g").Lags); n != step.lags || complete != step.complete {
-			t.Errorf("%s: got %d lags and complete = %t, want %d and %t", step.name, n, complete, step.lags, step.complete)
+			t.Errorf("%s: got %d lags and complete = %t, want %d and %t",
+				step.name, n, complete, step.lags, step.complete)
 		}
 		if groups, _ := o.sampledGroups(time.Now()); len(groups) != 0 {
 			t.Errorf("%s: a node that has lost the leadership reports %+v", step.name, groups)
@@ -159,7 +160,8 @@ func TestPartitionLagUpdate(t *testing.T) {
 	} {
 		l.update(step.input, time.Unix(int64(hour)*3600, 0), true)
 		if l.TimeLag != step.timeLag || l.ConfirmedTimeLag() != step.confirmed || l.Unread != (hour == 0) {
-			t.Errorf("%s: got %+v, want time lag %s, of which %s is confirmed", step.name, l, step.timeLag, step.confirmed)
+			t.Errorf("%s: got %+v, want time lag %s, of which %s is confirmed",
+				step.name, l, step.timeLag, step.confirmed)
 		}
 	}
 }
