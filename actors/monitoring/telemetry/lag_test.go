@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
@@ -57,6 +58,19 @@ func TestAutoScopeCountsUnmeasuredPartitions(t *testing.T) {
 	f, _, _ := scrapeMetrics(t, Auto, o)
 	if got := seriesValue(t, f, "troupe_group_lag_records", "group", "g"); got != 1 {
 		t.Errorf("got group lag %g, want 1", got)
+	}
+}
+
+func TestMirrorLagRequiresAllPartitions(t *testing.T) {
+	o := newObservation(0)
+	o.Mirrors = []mirror.Stats{
+		{Summary: mirror.Summary{Name: "complete", Lag: 3}},
+		{Summary: mirror.Summary{Name: "partial", Lag: 4, LagUnknown: 1}},
+	}
+	f, _, _ := scrapeMetrics(t, Auto, o)
+	const name = "troupe_mirror_lag_records"
+	if seriesValue(t, f, name, "mirror", "complete") != 3 || len(f[name].GetMetric()) != 1 {
+		t.Errorf("got %v, want only the complete lag of 3", f[name])
 	}
 }
 

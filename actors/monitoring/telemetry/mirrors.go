@@ -7,7 +7,13 @@ var mirrorLabels = []string{"mirror"}
 var mirrorFamilies = []metricFamily{
 	{"troupe.mirror.lag.records", gauge, "{record}", mirrorLabels,
 		"Source offsets not yet copied to the mirror partitions that this node leads, as of the latest fetch.",
-		readPerMirror(func(s mirror.Stats) float64 { return float64(s.Lag) })},
+		func(r *scrapeData, p *pointSet) {
+			for _, s := range r.Mirrors {
+				if s.LagUnknown == 0 {
+					p.addValue(float64(s.Lag), s.Name)
+				}
+			}
+		}},
 	{"troupe.mirror.lag", gauge, "s", mirrorLabels,
 		"Maximum age of the copied source state among the mirror partitions that this node leads, in seconds. " +
 			"It grows while the mirror is paused or the source is unreachable.",
