@@ -29,12 +29,9 @@ tasks:
         msg: The disk and network fault tests require root on Linux. "./task test" runs without root.
 
   test:race:
-    summary: Run the unit tests and 20 in-process clusters with the race detector (requires a C compiler)
-    vars:
-      TAGS: {sh: 'if [ "$(id -u)" = 0 ]; then echo long,root; else echo long; fi'}
+    summary: Run the unit tests and 20 in-process clusters with the race detector (-- -tags long,root adds long tests)
     cmds:
-      - >-
-        CGO_ENABLED=1 go test -race -tags {{.TAGS}} -vet=off -timeout 20m $(go list ./... | grep -v /e2e)
+      - CGO_ENABLED=1 go test -race -vet=off -timeout 20m {{.CLI_ARGS}} $(go list ./... | grep -v /e2e)
       - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   # sim:mutants runs the skipped test, which checks the simulator instead of the broker.
