@@ -39,8 +39,9 @@ var clusterBoard = Board{
 				with("or", maxBy("kind, severity", `troupe_cluster_problems`)).Expr)),
 		newPanel("Failed requests", "reqps", "Server faults. Client errors and routine retries do not count.",
 			rateBy("", `troupe_request_failures_total`).named("failures")),
-		newPanel("Requests by error", "reqps", "Requests by API and first error code. NONE means success.",
-			rateBy("api, error", `troupe_requests_total`)),
+		newPanel("Requests by error", "reqps", "Requests by API and first error code. NONE is all successes.",
+			rateBy("api, error", `troupe_requests_total{error!="NONE"}`).
+				with("or", rateBy("error", `troupe_requests_total{error="NONE"}`))),
 		newPanel("Leaders by node", "short", "Leader replicas. A balanced cluster has similar counts on all nodes.",
 			sumBy("instance", `troupe_raft_leader_count`)),
 		newPanel("Leader elections", "short", "Elections won in the last five minutes, including new partitions.",
