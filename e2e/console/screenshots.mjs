@@ -1,4 +1,4 @@
-// Retakes docs/img/console-*.png. Run `troupe dev --demo --fresh` for a few minutes, then run
+// Retakes docs/img/console-*.png. Run `./task observe -- --fresh` for five minutes, then run
 // `node e2e/console/screenshots.mjs [URL]` in the repository root.
 import { browserPath, chromium, timeoutMs } from './tools.mjs'
 
@@ -16,6 +16,7 @@ for (const [name, path, width, height, colorScheme = 'light'] of [
   ['group', 'group?name=demo-analytics', 1200, 720, 'dark'],
   ['traces', 'traces?order=slowest', 1200, 370],
   ['trace', trace.replace('/console/', ''), 1200, 760],
+  ['dashboard', 'dashboards?range=5m', 1200, 590],
   ['phone', '', 360, 720],
 ]) {
   await page.setViewportSize({ width, height })
