@@ -86,7 +86,7 @@ The cluster stops when the test closes standard input or exits.`,
 	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
 	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
 	f.BoolVar(&l.Demo, "demo", false,
-		"generate sample traffic in the topics demo-orders (two consumer groups) and demo-payments (Avro)")
+		"generate sample traffic in demo-* topics: consumer groups, Avro, transactions, a share group and a quota")
 	f.BoolVar(&l.Registry, "registry", true,
 		"serve the schema registry; pass --registry=false if another registry uses the _schemas topic")
 	f.BoolVar(&l.verbose, "verbose", false,

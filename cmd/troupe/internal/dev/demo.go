@@ -44,6 +44,8 @@ func (c *cluster) startDemo() (stop func()) {
 	if c.nodes[0].RegistryURL != "" {
 		run("demo-checkout", c.produceDemoPayments)
 	}
+	run(demoShipmentProducer, produceDemoShipments)
+	run(demoShareGroup, consumeDemoShipments, kgo.ShareGroup(demoShareGroup), kgo.ConsumeTopics(demoShipmentTopic))
 	for group, perTick := range demoGroups {
 		// The instance ID lets the next run replace this member without a session timeout.
 		run(group, func(ctx context.Context, client *kgo.Client) error {

@@ -131,6 +131,7 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 	}
 	if c.options.Demo {
 		table = append(table, "Demo:        one producer and two consumer groups use the topic "+demoTopic)
+		table = append(table, "             "+demoShipmentTopic+" has a transactional producer and a share group")
 		if l.Registry != "" {
 			table = append(table, "             "+demoSchemaTopic+" contains Avro records with a registered schema")
 		}
