@@ -124,10 +124,10 @@ tasks:
     cmds: ['go run ./e2e/bench {{.CLI_ARGS}}']
 
   observe:
-    desc: Run a local cluster with an OpenTelemetry Collector and Prometheus
-    deps: [binary, 'observe:tools']
+    desc: Run a local cluster with sample traffic, an OpenTelemetry Collector, Prometheus and dashboards
+    silent: true
     interactive: true
-    cmds: ['deploy/observability/observe.sh {{.CLI_ARGS}}']
+    cmds: ['.ci/observe {{.CLI_ARGS}}']
 
   release:
     desc: Build archives, packages, SBOMs, the Helm chart and the image in dist (-- linux_amd64 selects one target)

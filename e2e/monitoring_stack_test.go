@@ -46,9 +46,13 @@ func readDeployFile(t *testing.T, name string) (path, text string) {
 	return path, string(b)
 }
 
-// toolPath returns the path of a program built by `task observe:tools`.
+// toolPath returns the path of a program built by `task observe:tools`. An environment variable
+// with the name in upper case, such as PROMETHEUS, overrides it with an absolute path.
 func toolPath(t *testing.T, name string) string {
 	t.Helper()
+	if path := os.Getenv(strings.ToUpper(name)); path != "" {
+		return path
+	}
 	root, err := cluster.Root()
 	if err != nil {
 		t.Fatal(err)
@@ -80,6 +84,19 @@ func startBackground(t *testing.T, dir, name string, args ...string) (log string
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	return fmt.Sprint("127.0.0.1:", cluster.FreeRange(t, 1))
+}
+
+// startCollector starts a Collector with the shipped configuration. It returns the addresses of the
+// OTLP/HTTP receiver and the Prometheus exporter, and the path of the log.
+func startCollector(t *testing.T) (receiver, exporter, log string) {
+	t.Helper()
+	port := cluster.FreeRange(t, 3)
+	for i, name := range []string{"OTLP_HTTP_PORT", "EXPORTER_PORT", "OTLP_GRPC_PORT"} {
+		t.Setenv(name, fmt.Sprint(port+i))
+	}
+	config, _ := readDeployFile(t, "collector.yaml")
+	log = startBackground(t, t.TempDir(), toolPath(t, "collector"), "--config", config)
+	return fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), log
 }
 
 // prometheus is a running Prometheus.
@@ -215,16 +232,7 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 // traces and logs. It checks queries and the node-down alert with scraped and with pushed metrics.
 func TestObserve(t *testing.T) {
 	dir := t.TempDir()
-	receiver, exporter := freeAddress(t), freeAddress(t)
-	_, config := readDeployFile(t, "collector.yaml")
-	const host = "${env:LISTEN_HOST:-127.0.0.1}"
-	config = strings.NewReplacer(host+":4317", freeAddress(t), host+":4318", receiver, host+":8889", exporter).
-		Replace(config)
-	file := filepath.Join(dir, "collector.yaml")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	collected := startBackground(t, dir, toolPath(t, "collector"), "--config", file)
+	receiver, exporter, collected := startCollector(t)
 	source := cluster.Start(t, 1).Seeds()[0] // The mirror source must not inherit the exporter settings.
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
 	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "10000")

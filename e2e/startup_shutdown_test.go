@@ -58,7 +58,13 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &process{t: t, cmd: exec.Command(bin, args...), done: make(chan error, 1)}
+	return startCommand(t, dir, exec.Command(bin, args...))
+}
+
+// startCommand is like startProcess for any program.
+func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
+	t.Helper()
+	r := &process{t: t, cmd: cmd, done: make(chan error, 1)}
 	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
 	// The result must not depend on the free space of this machine's disk.
 	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
@@ -69,7 +75,7 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 	t.Cleanup(func() {
 		r.cmd.Process.Kill()
 		if t.Failed() {
-			t.Logf("output of %v:\n%s", args, r.output())
+			t.Logf("output of %v:\n%s", cmd.Args[1:], r.output())
 		}
 	})
 	return r

@@ -52,9 +52,5 @@ tasks:
       - cp deploy/site/requirements.txt .task/sphinx/
 
   observe:tools:
-    summary: Build the pinned OpenTelemetry Collector and Prometheus in .task/bin
-    cmds:
-      - go build -C .ci/collector -o ../../.task/bin/collector .
-      - >-
-        go build -C .ci/prometheus -tags netgo,remove_all_sd -o ../../.task/bin/
-        github.com/prometheus/prometheus/cmd/prometheus github.com/prometheus/prometheus/cmd/promtool
+    summary: Build the pinned OpenTelemetry Collector, Prometheus and their launcher in .task/bin
+    cmds: ['.ci/observe-tools collector prometheus promtool observe']

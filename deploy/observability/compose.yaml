@@ -7,6 +7,8 @@ x-telemetry: &telemetry
   OTEL_METRIC_EXPORT_INTERVAL: "5000"
   OTEL_TRACES_SAMPLER: parentbased_traceidratio
   OTEL_TRACES_SAMPLER_ARG: "0.01"
+  TROUPE_CONSOLE_PROMETHEUS_URL: http://prometheus:9090
+  TROUPE_TRACE_BUFFER_ENABLED: "true"
 
 services:
   node1:
@@ -24,7 +26,7 @@ services:
   collector:
     image: otel/opentelemetry-collector-contrib:0.165.0
     command: [--config=/etc/collector/base.yaml, --config=/etc/collector/jaeger.yaml]
-    environment: {LISTEN_HOST: 0.0.0.0}
+    environment: {LISTEN_HOST: 0.0.0.0, METRIC_EXPIRATION: 20s}
     ports: ["127.0.0.1:4317:4317", "127.0.0.1:4318:4318"]
     volumes:
       - ./collector.yaml:/etc/collector/base.yaml:ro

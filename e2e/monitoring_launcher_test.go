@@ -1,0 +1,172 @@
+//go:build observe && linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+const launcherTimeout = 5 * time.Minute
+
+// launcher is the program that implements "./task observe". It leads a session, which identifies
+// its descendants even after it exits.
+type launcher struct{ *process }
+
+// startLauncher starts the launcher in a directory whose build script fails.
+func startLauncher(t *testing.T, basePort int, devArgs ...string) launcher {
+	t.Helper()
+	bin, binErr := cluster.Binary()
+	root, rootErr := cluster.Root()
+	dir := t.TempDir()
+	linkErr := os.Symlink(filepath.Join(root, "deploy"), filepath.Join(dir, "deploy"))
+	if err := errors.Join(binErr, rootErr, linkErr); err != nil {
+		t.Fatal(err)
+	}
+	writeScript(t, filepath.Join(dir, ".ci", "observe-tools"), `echo "build requested: $*." >&2; exit 1`)
+	cmd := exec.Command(toolPath(t, "observe"), append([]string{
+		"-troupe", bin, "--", "--base-port", fmt.Sprint(basePort), "--set=offsets.topic.num.partitions=3",
+		"--set=transaction.state.log.num.partitions=3", "--set=share.coordinator.state.topic.num.partitions=3",
+	}, devArgs...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	return launcher{startCommand(t, dir, cmd)}
+}
+
+func writeScript(t *testing.T, path, body string) {
+	t.Helper()
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("#!/bin/sh\n"+body), 0o700))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// installTools makes the Collector and Prometheus available only through PATH, and returns their
+// directory.
+func installTools(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	for tool, name := range map[string]string{"collector": "otelcol-contrib", "prometheus": "prometheus"} {
+		writeScript(t, filepath.Join(dir, name), fmt.Sprintf(`exec %q "$@"`, toolPath(t, tool)))
+		t.Setenv(strings.ToUpper(tool), "")
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return dir
+}
+
+// waitStopped checks the exit code and the output, and that no descendant is still running.
+func (l launcher) waitStopped(code int, output ...string) {
+	l.t.Helper()
+	l.waitExit(launcherTimeout, code)
+	for _, text := range output {
+		l.waitOutput(text, time.Second)
+	}
+	polltest.Eventually(l.t, time.Minute, "all descendants exit", func(context.Context) error {
+		pgrep := exec.Command("pgrep", "-a", "--runstates=D,R,S,T", "--session", fmt.Sprint(l.cmd.Process.Pid))
+		if out, err := pgrep.Output(); pgrep.ProcessState.ExitCode() != 1 { // 1 means no match
+			return fmt.Errorf("pgrep returned %v:\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+// fetchBody returns the response body, or an error unless the status is 200.
+func fetchBody(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s: %.300s", url, resp.Status, body)
+	}
+	return body, err
+}
+
+func TestObserveLauncherShowsDashboards(t *testing.T) {
+	installTools(t)
+	if busy, err := net.Listen("tcp", "127.0.0.1:9090"); err == nil { // otherwise, it is already in use
+		defer busy.Close()
+	}
+	l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
+	l.waitOutput("Ctrl-C", launcherTimeout)
+	urls := regexp.MustCompile(`http://\S+`).FindAllString(l.output(), -1)
+	port := regexp.MustCompile(`Port 9090 is in use; using port (\d+)`).FindStringSubmatch(l.output())
+	if len(urls) != 1 || port == nil {
+		t.Fatal("want exactly one URL and a replacement for port 9090")
+	}
+	awaitData(t, map[string]*prometheus{"sample traffic": {"127.0.0.1:" + port[1]}}, map[string]string{
+		"groups":       `troupe_group_lag_records{group="demo-analytics"}`,
+		"share groups": `troupe_share_deliveries_total > 0`,
+		"transactions": `troupe_transactions_ended_total > 0`,
+		"quotas":       `troupe_quota_used_total > 0`,
+		"rules":        `troupe:produce_records:rate1m > 0`,
+	})
+	page, err := fetchBody(timeoutContext(t, time.Minute), urls[0])
+	boards := map[string]bool{}
+	for _, m := range regexp.MustCompile(`href="/console/dashboards/([\w-]+)`).FindAllSubmatch(page, -1) {
+		boards[string(m[1])] = true
+	}
+	if err != nil || len(boards) != 9 {
+		t.Errorf("got links to the dashboards %v and error %v, want nine links", boards, err)
+	}
+	_ = l.cmd.Process.Signal(os.Interrupt)
+	l.waitStopped(0)
+}
+
+func TestObserveLauncherFailures(t *testing.T) {
+	t.Run("old Prometheus is replaced", func(t *testing.T) {
+		writeScript(t, filepath.Join(installTools(t), "prometheus"), "echo prometheus, version 2.39.1")
+		startLauncher(t, 0).waitStopped(1, "version 2.39 is older than 2.40", "build requested: prometheus.")
+	})
+	t.Run("selected Collector is not replaced", func(t *testing.T) {
+		path := filepath.Join(installTools(t), "custom")
+		writeScript(t, path, "echo unknown exporter; exit 1")
+		t.Setenv("COLLECTOR", path)
+		startLauncher(t, 0).waitStopped(1, "cannot use COLLECTOR="+path, "unknown exporter")
+	})
+	t.Run("Kafka port is in use", func(t *testing.T) {
+		installTools(t)
+		port := cluster.FreeRange(t, 30)
+		busy, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer busy.Close()
+		startLauncher(t, port).waitStopped(1, fmt.Sprintf("port %d for node 1 is unavailable", port))
+	})
+	t.Run("Prometheus fails", func(t *testing.T) {
+		writeScript(t, filepath.Join(installTools(t), "prometheus"),
+			`[ "$1" != --version ] || exec echo prometheus, version 2.40.0; echo corrupt WAL >&2; exit 3`)
+		startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1").
+			waitStopped(1, "prometheus exited unexpectedly (exit status 3)", "corrupt WAL")
+	})
+	for signal, code := range map[syscall.Signal]int{syscall.SIGHUP: 0, syscall.SIGKILL: -1} {
+		t.Run(signal.String(), func(t *testing.T) {
+			installTools(t)
+			l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
+			l.waitOutput("Waiting for the first metrics", launcherTimeout)
+			_ = l.cmd.Process.Signal(signal)
+			l.waitStopped(code)
+		})
+	}
+}
