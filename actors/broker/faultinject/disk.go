@@ -75,3 +75,16 @@ func (f *Faults) reportedDiskSpace(r storage.DiskSpace) storage.DiskSpace {
 	}
 	return r
 }
+
+// Usage implements storage.Store.
+func (s faultyDiskStore) Usage() storage.Usage { return s.faults.reportedUsage(s.Store.Usage()) }
+
+// Usage implements storage.Store.
+func (s faultyMemoryStore) Usage() storage.Usage { return s.faults.reportedUsage(s.Store.Usage()) }
+
+func (f *Faults) reportedUsage(u storage.Usage) storage.Usage {
+	if f.diskFull.Load() {
+		u.Free = 0
+	}
+	return u
+}
