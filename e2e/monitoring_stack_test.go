@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -99,16 +100,48 @@ func startCollector(t *testing.T) (receiver, exporter, log string) {
 	return fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1), log
 }
 
+// exportTelemetry configures the nodes that start later to push to an OTLP/HTTP receiver.
+func exportTelemetry(t *testing.T, receiver string) {
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
+	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "10000")
+}
+
+// shortenedDuration is the pending duration of the alerts in shortenedRules.
+const shortenedDuration = 20 * time.Second
+
+// shortenedRules returns the path of a copy of the shipped rules that fires and clears sooner. The
+// ranges that bridge failed scrapes remain between the scrape interval and the pending duration.
+func shortenedRules(t *testing.T) string {
+	t.Helper()
+	_, text := readDeployFile(t, "rules.yml")
+	text = regexp.MustCompile(`\bfor: \w+`).ReplaceAllString(text, "for: "+shortenedDuration.String())
+	text = regexp.MustCompile(`(last_over_time\([^\[]+)\[1m\]`).ReplaceAllString(text, "$1[18s]")
+	path := filepath.Join(t.TempDir(), "rules.yml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// startPrometheusPair starts one Prometheus that scrapes the nodes, and another that scrapes the
+// Collector's exporter.
+func startPrometheusPair(t *testing.T, rules, exporter string, nodes []string) map[string]*prometheus {
+	t.Helper()
+	return map[string]*prometheus{
+		"scraped": startPrometheus(t, "prometheus.yml", rules, nodes...),
+		"pushed":  startPrometheus(t, "compose/prometheus.yml", rules, exporter),
+	}
+}
+
 // prometheus is a running Prometheus.
 type prometheus struct{ address string }
 
-// startPrometheus starts Prometheus with the shipped configuration and rules. It lengthens the
+// startPrometheus starts Prometheus with a shipped configuration and a rule file. It lengthens the
 // scrape interval, which limits the scrape timeout, so that scrapes succeed on a loaded machine.
-func startPrometheus(t *testing.T, configName string, targets ...string) *prometheus {
+func startPrometheus(t *testing.T, configName, rules string, targets ...string) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
 	_, config := readDeployFile(t, configName)
-	rules, _ := readDeployFile(t, "rules.yml")
 	config = regexp.MustCompile(`targets: \[.*\]`).ReplaceAllString(config,
 		"targets: ['"+strings.Join(targets, "', '")+"']")
 	config = strings.NewReplacer("scrape_interval: 5s", "scrape_interval: 10s", "rules.yml", rules).Replace(config)
@@ -136,35 +169,60 @@ func startPrometheus(t *testing.T, configName string, targets ...string) *promet
 	return p
 }
 
-// query returns the number of series that expr currently yields, excluding NaN values.
-func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		"http://"+p.address+"/api/v1/query?"+url.Values{"query": {expr}}.Encode(), nil)
+// fetchBody returns the response body, or an error unless the status is 200.
+func fetchBody(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s: %.300s", url, resp.Status, body)
+	}
+	return body, err
+}
+
+// series returns the labels of the series that expr currently yields, excluding NaN values.
+func (p *prometheus) series(ctx context.Context, expr string) (labels []map[string]string, err error) {
+	text, err := fetchBody(ctx, "http://"+p.address+"/api/v1/query?query="+url.QueryEscape(expr))
+	if err != nil {
+		return nil, err
+	}
 	var body struct {
-		Status, Error string
-		Data          struct{ Result []struct{ Value [2]any } }
-	}
-	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil {
-		return 0, err
-	}
-	if body.Status != "success" {
-		return 0, fmt.Errorf("%s: %s", expr, body.Error)
-	}
-	n := 0
-	for _, series := range body.Data.Result {
-		if series.Value[1] != "NaN" {
-			n++
+		Data struct {
+			Result []struct {
+				Metric map[string]string
+				Value  [2]any
+			}
 		}
 	}
-	return n, nil
+	err = json.Unmarshal(text, &body)
+	for _, series := range body.Data.Result {
+		if series.Value[1] != "NaN" {
+			labels = append(labels, series.Metric)
+		}
+	}
+	return labels, err
+}
+
+// query returns the number of results of series.
+func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
+	labels, err := p.series(ctx, expr)
+	return len(labels), err
+}
+
+// paced limits an expensive check to one call in three seconds.
+func paced(check func(context.Context) error) func(context.Context) error {
+	tick := time.Tick(3 * time.Second)
+	return func(ctx context.Context) error {
+		<-tick
+		return check(ctx)
+	}
 }
 
 // shippedQueries returns the expressions of all panels, variables, rules and alerts, with alert
@@ -229,13 +287,12 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 }
 
 // TestObserve runs Prometheus and an OpenTelemetry Collector against a loaded cluster, and checks
-// traces and logs. It checks queries and the node-down alert with scraped and with pushed metrics.
+// traces and logs. It checks all queries with scraped and with pushed metrics.
 func TestObserve(t *testing.T) {
 	dir := t.TempDir()
 	receiver, exporter, collected := startCollector(t)
 	source := cluster.Start(t, 1).Seeds()[0] // The mirror source must not inherit the exporter settings.
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+receiver)
-	t.Setenv("OTEL_METRIC_EXPORT_INTERVAL", "10000")
+	exportTelemetry(t, receiver)
 	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
 		cluster.Set("object.store.url", "file://"+t.TempDir()),
 		cluster.Set("remote.log.manager.task.interval.ms", "1000"),
@@ -250,20 +307,18 @@ func TestObserve(t *testing.T) {
 		n.Start()
 	}
 	c.WaitReady()
-	servers := map[string]*prometheus{
-		"scraped": startPrometheus(t, "prometheus.yml", targets...),
-		"pushed":  startPrometheus(t, "compose/prometheus.yml", exporter),
-	}
+	rules, _ := readDeployFile(t, "rules.yml")
+	servers := startPrometheusPair(t, rules, exporter, targets)
 	waitSeries := func(name, expr string, ok func(series int) bool) {
 		t.Helper()
 		for path, p := range servers {
-			polltest.Eventually(t, 90*time.Second, path+": "+name, func(ctx context.Context) error {
+			polltest.Eventually(t, 90*time.Second, path+": "+name, paced(func(ctx context.Context) error {
 				n, err := p.query(ctx, expr)
 				if err == nil && !ok(n) {
 					err = fmt.Errorf("got %d series for %s", n, expr)
 				}
 				return err
-			})
+			}))
 		}
 	}
 	// Rates need a sample from before the load starts.
@@ -300,21 +355,6 @@ func TestObserve(t *testing.T) {
 	checkCollectedLogs(t, collected, brokers.Cluster)
 	t.Logf("all %d queries of panels, rules and alerts return data", len(all))
 	checkCollectedTrace(t, c, collected)
-
-	alert := `ALERTS{alertname="TroupeNodeDown", alertstate="firing", peer="3"}`
-	waitFiring := func(want int) {
-		t.Helper()
-		waitSeries("node-down alert", alert, func(n int) bool { return n == want })
-	}
-	waitFiring(0)
-	c.Node(3).Kill()
-	killed := time.Now()
-	waitFiring(1)
-	t.Logf("TroupeNodeDown fires %s after the kill", time.Since(killed).Round(time.Second))
-	c.Node(3).Restart()
-	restarted := time.Now()
-	waitFiring(0)
-	t.Logf("alert resolved %s after the restart", time.Since(restarted).Round(time.Second))
 	producers.StopClean(60 * time.Second)
 	group.WaitAll(rec, 60*time.Second)
 	group.Stop()
@@ -324,9 +364,8 @@ func TestObserve(t *testing.T) {
 // together, so that a slow metric does not delay the others until their rate window has passed.
 func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]string) {
 	t.Helper()
-	passed, tick := map[string]bool{}, time.Tick(2*time.Second)
-	polltest.Eventually(t, 90*time.Second, "all queries return data", func(ctx context.Context) error {
-		<-tick // each round sends hundreds of queries
+	passed := map[string]bool{}
+	polltest.Eventually(t, 90*time.Second, "all queries return data", paced(func(ctx context.Context) error {
 		var errs []error
 		for path, p := range servers {
 			for name, expr := range queries {
@@ -342,7 +381,7 @@ func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]
 			}
 		}
 		return errors.Join(errs...)
-	})
+	}))
 }
 
 // exerciseOptionalFeatures commits a transaction under a quota and consumes it in a share group.

@@ -122,13 +122,13 @@ tasks:
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
 
   e2e:observe:
-    summary: Check dashboards, alerts and traces with Prometheus and a collector
+    summary: Check dashboards, alerts and traces with Prometheus, a Collector and Zipkin (requires Java and Maven)
     deps: [binary, 'observe:tools']
     cmds:
       - mkdir -p .task/dashboards && go run -C .ci/dashboards . ../../.task/dashboards
       - diff -r .task/dashboards deploy/observability/dashboards
       - .task/bin/promtool test rules deploy/observability/rules_test.yml
-      - go test -tags observe -count=1 -timeout 15m -v -run TestObserve ./e2e
+      - go test -tags observe -count=1 -timeout 90m -v -run TestObserve ./e2e {{.CLI_ARGS}}
 
   observe:dashboards:
     summary: Regenerate the Grafana dashboards from actors/monitoring/dashboards

@@ -1,0 +1,312 @@
+//go:build observe
+
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/history"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
+
+var (
+	healthyDuration = flag.Duration("healthy-duration", 15*time.Minute, "duration of TestObserveHealthyTraffic")
+	cpuBurners      = flag.Int("cpu-burners", 4*runtime.NumCPU(), "busy processes in TestObserveHealthyTraffic")
+)
+
+const (
+	firingAlerts = `ALERTS{alertstate="firing"}`
+	alertTimeout = 4 * time.Minute
+)
+
+// alertName returns the name of an alert, followed by its problem kind, peer or group, if any.
+func alertName(labels map[string]string) string {
+	return strings.TrimSpace(labels["alertname"] + " " + labels["kind"] + labels["peer"] + labels["group"])
+}
+
+// alertFault is a fault of "troupe dev" with its expected alerts.
+type alertFault struct {
+	name string
+	// inject and repair are paths of the fault API. LEADER stands for the metadata leader, and NEXT
+	// and PREVIOUS for the other nodes.
+	inject, repair []string
+	alerts         []string // results of alertName; no other critical alert may fire
+}
+
+const (
+	nodeDownAlert        = "TroupeProblemWarning node-down"
+	underReplicatedAlert = "TroupeProblemWarning under-replicated"
+	unreachableAlert     = "TroupeClusterUnreachable"
+)
+
+var node3DownAlerts = []string{"TroupeNodeDown 3", nodeDownAlert, underReplicatedAlert}
+
+var alertFaults = []alertFault{
+	// Clients retry these faults, and the cluster remains healthy.
+	{"slow and dropped responses", []string{"/slow?node=3&by=300ms", "/drop?node=all&api=Produce&next=2&what=response"},
+		[]string{"/slow?node=3&by=0s"}, nil},
+	{"full disk", []string{"/disk?node=3&full=true"}, []string{"/disk?node=3&full=false"},
+		[]string{"TroupeProblemCritical disk-low", "TroupeDiskAlmostFull"}},
+	{"kill", []string{"/kill?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
+	{"stop", []string{"/stop?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
+	{"pause", []string{"/pause?node=3"}, []string{"/resume?node=3"}, node3DownAlerts},
+	{"isolate", []string{"/isolate?node=3"}, []string{"/heal?node=all"}, node3DownAlerts},
+	{"broken link of the metadata leader", []string{"/partition?node=LEADER&from=NEXT"}, []string{"/heal?node=all"},
+		[]string{nodeDownAlert}},
+	{"broken link of followers", []string{"/partition?node=NEXT&from=PREVIOUS"}, []string{"/heal?node=all"},
+		[]string{"TroupeProblemWarning node-impaired"}},
+	{"lost quorum", []string{"/kill?node=2", "/kill?node=3"}, []string{"/restart?node=2", "/restart?node=3"}, []string{
+		"TroupeProblemCritical leaderless", "TroupeMetadataWithoutLeader", "TroupeNodeDown 2", "TroupeNodeDown 3",
+	}},
+	{"all nodes down", []string{"/kill?node=all"}, []string{"/restart?node=all"}, []string{unreachableAlert}},
+}
+
+// Each fault fires its alerts with scraped and with pushed metrics. The alerts agree with
+// "troupe cluster status" during the fault and after its repair.
+func TestObserveFaultAlerts(t *testing.T) {
+	t.Setenv("METRIC_EXPIRATION", "20s")
+	receiver, exporter, _ := startCollector(t)
+	exportTelemetry(t, receiver)
+	c := startDevCluster(t, "--topic=orders:3", "--registry=false")
+	checkFaultCoverage(t, c)
+	var targets []string
+	for _, n := range c.Nodes {
+		targets = append(targets, strings.TrimPrefix(n.HTTP, "http://"))
+	}
+	servers := startPrometheusPair(t, shortenedRules(t), exporter, targets)
+	producer := c.client(manualPartitioner())
+	agree := func(firing, cleared []string) func(context.Context) error {
+		return paced(func(ctx context.Context) error {
+			for partition := range int32(3) {
+				producer.TryProduce(t.Context(), &kgo.Record{Topic: "orders", Partition: partition}, nil)
+			}
+			return checkAlerts(ctx, servers, targets, firing, cleared)
+		})
+	}
+	awaitData(t, servers, map[string]string{"assessment": "troupe:cluster_problems:max"})
+	polltest.Eventually(t, alertTimeout, "the cluster is healthy", agree(nil, nil))
+	for _, f := range alertFaults {
+		t.Run(f.name, func(t *testing.T) {
+			status, err := readLeaderStatus(timeoutContext(t, time.Minute), targets)
+			if err != nil {
+				t.Fatal(err)
+			}
+			id := status.MetadataLeader
+			roles := strings.NewReplacer(
+				"LEADER", fmt.Sprint(id), "NEXT", fmt.Sprint(id%3+1), "PREVIOUS", fmt.Sprint((id+1)%3+1))
+			api := &devCluster{T: t, Faults: c.Faults}
+			apply := func(paths, firing, cleared []string) {
+				start := time.Now()
+				for _, path := range paths {
+					api.post(roles.Replace(path), http.StatusNoContent)
+				}
+				polltest.Eventually(t, alertTimeout, fmt.Sprint("after ", paths), agree(firing, cleared))
+				t.Logf("alerts and status agree %s after %s", time.Since(start).Round(time.Second), paths)
+			}
+			defer apply(f.repair, nil, f.alerts)
+			apply(f.inject, f.alerts, nil)
+			if f.alerts == nil {
+				polltest.Consistently(t, 3*shortenedDuration, "no alert fires", agree(nil, nil))
+			}
+		})
+	}
+}
+
+// checkFaultCoverage fails if the fault API lists an endpoint that alertFaults does not use.
+func checkFaultCoverage(t *testing.T, c *devCluster) {
+	t.Helper()
+	usage, err := fetchBody(timeoutContext(t, time.Minute), c.Faults)
+	endpoints := regexp.MustCompile(`/\w+\?`).FindAllString(string(usage), -1)
+	if len(endpoints) == 0 {
+		t.Fatalf("the fault API lists no endpoints: %v", err)
+	}
+	for _, endpoint := range endpoints {
+		if !strings.Contains(fmt.Sprint(alertFaults), endpoint) {
+			t.Errorf("alertFaults has no case for %s", endpoint)
+		}
+	}
+}
+
+// checkAlerts checks that the given alerts are firing or cleared on all servers, and that the
+// alerts have exactly the problem kinds of the cluster status.
+func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, firing, cleared []string) error {
+	status, err := readLeaderStatus(ctx, nodes)
+	if unreachable := slices.Contains(firing, unreachableAlert); (err != nil) != unreachable {
+		return fmt.Errorf("cluster status returned error %v, but the expected alerts are %q", err, firing)
+	}
+	if status.Healthy != (firing == nil) {
+		return fmt.Errorf("status is healthy=%t with problems %+v", status.Healthy, status.Problems)
+	}
+	wantKinds := map[string]bool{}
+	for _, problem := range status.Problems {
+		wantKinds[problem.Kind] = true
+	}
+	for path, p := range servers {
+		alerts, err := p.series(ctx, firingAlerts)
+		if err != nil {
+			return err
+		}
+		names, kinds := map[string]bool{}, map[string]bool{}
+		for _, labels := range alerts {
+			name := alertName(labels)
+			if slices.Contains(cleared, name) || labels["severity"] == "critical" && !slices.Contains(firing, name) {
+				return fmt.Errorf("%s: unexpected alert %s; status reports %v", path, name, wantKinds)
+			}
+			names[name] = true
+			if kind := labels["kind"]; kind != "" {
+				kinds[kind] = true
+			}
+		}
+		if !maps.Equal(kinds, wantKinds) || slices.ContainsFunc(firing, func(n string) bool { return !names[n] }) {
+			return fmt.Errorf("%s: got alerts %v, want %q and the kinds %v", path, names, firing, wantKinds)
+		}
+	}
+	return nil
+}
+
+// readLeaderStatus returns the status of the metadata leader, whose assessment the nodes export.
+// Without a leader, it returns the status of node 1. nodes lists the HTTP addresses by ID.
+func readLeaderStatus(ctx context.Context, nodes []string) (adminapi.ClusterStatus, error) {
+	status, err := runClusterStatus(ctx, nodes[0])
+	if err != nil || status.MetadataLeader <= 1 {
+		return status, err
+	}
+	return runClusterStatus(ctx, nodes[status.MetadataLeader-1])
+}
+
+func runClusterStatus(ctx context.Context, address string) (status adminapi.ClusterStatus, err error) {
+	bin, err := cluster.Binary()
+	if err != nil {
+		return status, err
+	}
+	// The command also fails if it prints the status of an unhealthy cluster.
+	out, err := exec.CommandContext(ctx, bin, "cluster", "status", "--json", "--address="+address).Output()
+	if json.Unmarshal(out, &status) != nil || status.ClusterID == "" {
+		return status, fmt.Errorf("got output %q and error %v", out, err)
+	}
+	return status, nil
+}
+
+// With unmodified rules, transactions, group joins, a rolling restart and CPU contention fire no
+// critical alert, and do not delay the alert for a stopped consumer.
+func TestObserveHealthyTraffic(t *testing.T) {
+	// TroupeConsumerLagHigh fires when the lag has exceeded lagThreshold for lagDuration.
+	const lagThreshold, lagDuration = 10 * time.Minute, 5 * time.Minute
+	const lagAlert = "TroupeConsumerLagHigh stopped"
+	duration := max(*healthyDuration, lagDuration)
+	receiver, exporter, _ := startCollector(t)
+	exportTelemetry(t, receiver)
+	c := cluster.Start(t, 3, cluster.Set("transaction.state.log.num.partitions", "3"))
+	var targets []string
+	for _, n := range c.Nodes {
+		targets = append(targets, n.MetricsAddr())
+	}
+	rules, _ := readDeployFile(t, "rules.yml")
+	servers := startPrometheusPair(t, rules, exporter, targets)
+	c.CreateTopic("orders", 1, 3)
+	c.CreateTopic("copies", 3, 3)
+	start := time.Now()
+	// A short run backdates the unconsumed record, so that the alert is due at its end.
+	stopConsumer(t, c, "orders", "stopped", start.Add(min(0, duration-lagThreshold-lagDuration)))
+	producers := load.Start(t, c, history.NewRecorder(),
+		load.Config{Topic: "orders", Partitions: 1, Interval: 500 * time.Millisecond})
+	copiers := load.StartCopiers(t, c, load.CopyConfig{From: "orders", To: "copies", Partitions: 3, Copiers: 1})
+	for range *cpuBurners {
+		startBackground(t, t.TempDir(), "sh", "-c", "while kill -0 $PPID; do :; done")
+	}
+
+	noCriticalAlert := paced(func(ctx context.Context) error {
+		for path, p := range servers {
+			names, err := pastAlerts(ctx, p, `alertstate="firing", severity="critical"`)
+			if err != nil || len(names) > 0 {
+				return fmt.Errorf("%s: got alerts %q and error %v", path, names, err)
+			}
+		}
+		return nil
+	})
+	awaitData(t, servers, map[string]string{"assessment": "troupe:cluster_problems:max"})
+	// The restarts occur while the lag alert is pending, and early enough to fire a critical alert.
+	const rounds, firstRestart = 30, 21
+	for round := range rounds {
+		member := c.Client(kgo.ConsumerGroup("visitors"), kgo.ConsumeTopics("orders"))
+		if i := round - firstRestart; i >= 0 && i < len(c.Nodes) {
+			c.Nodes[i].Stop()
+			c.Nodes[i].Restart()
+		}
+		copiers.Wait(1, alertTimeout)
+		consumeAndCommit(t, member)
+		end := start.Add(duration * time.Duration(round+1) / rounds)
+		polltest.Consistently(t, time.Until(end), "no critical alert fires", noCriticalAlert)
+		member.Close()
+		if average, err := os.ReadFile("/proc/loadavg"); err == nil {
+			t.Logf("%s: load average %s", time.Since(start).Round(time.Second), strings.Fields(string(average))[0])
+		}
+	}
+
+	awaitData(t, servers, map[string]string{lagAlert: `ALERTS{alertstate="firing", group="stopped"}`})
+	t.Logf("%s fired within %s", lagAlert, time.Since(start).Round(time.Second))
+	ctx := timeoutContext(t, time.Minute)
+	if err := noCriticalAlert(ctx); err != nil {
+		t.Error(err)
+	}
+	for path, p := range servers {
+		// The other warnings depend on this machine's disk.
+		fired, err := pastAlerts(ctx, p, `alertstate="firing", alertname!~"TroupeSlowSync|TroupeDiskAlmostFull"`)
+		if !slices.Equal(fired, []string{lagAlert}) {
+			t.Errorf("%s: got alerts %q and error %v, want only %s", path, fired, err, lagAlert)
+		}
+		pending, err := pastAlerts(ctx, p, `alertstate="pending"`)
+		t.Logf("%s: alerts that were pending: %q (error %v)", path, pending, err)
+	}
+	producers.StopClean(time.Minute)
+	t.Logf("%d records and %d transactions", producers.Completed(), len(copiers.Stop()))
+}
+
+// pastAlerts returns the names of all alerts that have matched the label matchers.
+func pastAlerts(ctx context.Context, p *prometheus, matchers string) (names []string, err error) {
+	alerts, err := p.series(ctx, "last_over_time(ALERTS{"+matchers+"}[1w])")
+	for _, labels := range alerts {
+		names = append(names, alertName(labels))
+	}
+	return names, err
+}
+
+// stopConsumer creates a group that consumes the first record of an empty topic and then stops. The
+// next record has the given timestamp.
+func stopConsumer(t *testing.T, c *cluster.Cluster, topic, group string, timestamp time.Time) {
+	t.Helper()
+	producer := c.Client()
+	produce(t, producer, &kgo.Record{Topic: topic, Timestamp: timestamp})
+	member := c.Client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic))
+	consumeAndCommit(t, member)
+	member.Close()
+	produce(t, producer, &kgo.Record{Topic: topic, Timestamp: timestamp})
+}
+
+func consumeAndCommit(t *testing.T, member *kgo.Client) {
+	t.Helper()
+	polltest.Eventually(t, alertTimeout, "the member consumes and commits", func(ctx context.Context) error {
+		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
+			return fmt.Errorf("no records: %v", fetches.Err())
+		}
+		return member.CommitUncommittedOffsets(ctx)
+	})
+}
