@@ -45,7 +45,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.Prometheus = c.Prometheus
 	o.ClusterID = func() string { return b.node.Image().ClusterID }
 	o.TopicDefault = b.node.TopicDefault
-	o.IsDown, o.LacksLeader = b.node.IsBrokerDown, b.node.LacksLeader
+	o.IsDown = b.node.IsBrokerDown
 	o.RetainsTraces = b.nodeConfig.TraceBuffer != nil
 	o.SASLListener = b.selectSASLListener()
 	var publicAddrs []string

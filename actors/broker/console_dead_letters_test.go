@@ -138,8 +138,13 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 	checkContains(t, getPage(t, all[0], deadLettersPath), "jobs-1 at 0")
 }
 
-// stubNode implements only Self, which is sufficient for pages that use the Kafka API.
-type stubNode struct{ console.Node }
+// stubNode implements only the methods for pages that use the Kafka API.
+type stubNode struct {
+	console.Node
+	leaderless map[string][]int32
+}
+
+func (n stubNode) LeaderlessPartitions(topic string) []int32 { return n.leaderless[topic] }
 
 func (stubNode) Self() metadata.NodeID { return 1 }
 

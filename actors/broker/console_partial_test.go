@@ -30,8 +30,8 @@ func TestConsoleListsWarnAboutOfflineCoordinator(t *testing.T) {
 	b, _ := startConsoleBroker(t)
 	for name, stateTopic := range map[string]string{"groups": "__consumer_offsets", "transactions": "__transaction_state"} {
 		c := console.New(console.Options{
-			Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: testTimeout,
-			LacksLeader: func(topic string) bool { return topic == stateTopic },
+			Node:    stubNode{leaderless: map[string][]int32{stateTopic: {0}}},
+			Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: testTimeout,
 		})
 		_, page := serveConsoleRequest(c, http.MethodGet, console.Path+name, nil)
 		c.Close()

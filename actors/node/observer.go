@@ -35,7 +35,7 @@ type Monitor interface {
 	Observe(context.Context) *Observation
 	Status() Status
 	CheckReady() error
-	LacksLeader(topic string) bool
+	LeaderlessPartitions(topic string) []int32
 	Health(context.Context) clusterhealth.Cluster
 	Throttled(context.Context) ([]Throttled, error)
 	Trends(ctx context.Context, coordinator metadata.NodeID, groups []lagtrend.Group) []lagtrend.Series

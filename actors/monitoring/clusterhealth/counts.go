@@ -1,5 +1,7 @@
 package clusterhealth
 
+import "github.com/troupe-mq/troupe/raft/metadata"
+
 // CountProblems returns the number of problems of each kind, including zeros. It omits a zero that
 // a missing or incomplete report leaves unconfirmed. Known problems are always counted, so that
 // one unresponsive node cannot hide the problems of other nodes.
@@ -16,16 +18,23 @@ func (c *Cluster) CountProblems() map[Kind]int {
 	return counts
 }
 
+// LeaderlessPartitions returns the sorted indexes of the partitions that lack a leader or a quorum.
+// It requires no reports.
+func (snap Snapshot) LeaderlessPartitions(t *metadata.Topic) (indexes []int32) {
+	for _, part := range t.Partitions {
+		if !snap.leaderWithQuorum(part).Known {
+			indexes = append(indexes, part.Index)
+		}
+	}
+	return indexes
+}
+
 // CountPartitions returns the number of all partitions and of leaderless partitions, as in Assess.
 // It requires no reports.
 func (snap Snapshot) CountPartitions() (total, leaderless int) {
 	for _, t := range snap.Image.Topics {
-		for _, part := range t.Partitions {
-			total++
-			if !snap.leaderWithQuorum(part).Known {
-				leaderless++
-			}
-		}
+		total += len(t.Partitions)
+		leaderless += len(snap.LeaderlessPartitions(t))
 	}
 	return total, leaderless
 }

@@ -31,6 +31,7 @@ import (
 type Node interface {
 	Self() metadata.NodeID
 	Health(context.Context) clusterhealth.Cluster
+	LeaderlessPartitions(topic string) []int32
 	Cluster(context.Context) (node.ClusterStatus, error)
 	Topic(ctx context.Context, topic string) ([]node.ReplicaStatus, error)
 	History(context.Context, history.Query) (reports []history.Report, missing []metadata.NodeID)
@@ -62,8 +63,6 @@ type Options struct {
 	TopicDefault func(name string) string
 	// IsDown reports whether the node that advertises a host:port address has failed. It may be nil.
 	IsDown func(address string) bool
-	// LacksLeader reports whether any partition of a topic has no leader. It may be nil.
-	LacksLeader func(topic string) bool
 	// Prometheus is the base URL of the server that the dashboards query. It may be nil.
 	Prometheus *url.URL
 	// ClusterID returns the ID that labels the cluster's metrics. It is required with Prometheus.

@@ -37,6 +37,8 @@ type fakeNode struct {
 	traces    tracebuffer.Report
 }
 
+func (fakeNode) LeaderlessPartitions(string) []int32 { return nil }
+
 func (n fakeNode) Self() metadata.NodeID                                       { return 1 }
 func (n fakeNode) Health(context.Context) clusterhealth.Cluster                { return n.health }
 func (n fakeNode) Cluster(context.Context) (node.ClusterStatus, error)         { return n.status, n.err }

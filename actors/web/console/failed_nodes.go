@@ -99,7 +99,7 @@ func (c *Console) warnIncompleteList(d *pageData, stateTopic string, err error) 
 	if err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
 		return err
 	}
-	if err == nil && c.options.LacksLeader != nil && c.options.LacksLeader(stateTopic) {
+	if err == nil && len(c.options.Node.LeaderlessPartitions(stateTopic)) > 0 {
 		err = errors.New("a coordinator is unavailable")
 	}
 	d.addWarning("this list may be incomplete", err)

@@ -37,7 +37,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 		func() error { h = c.options.Node.Health(ctx); return nil },
 		func() (err error) {
 			if client, err = c.clientForRequest(r); err == nil {
-				topics, err = client.fetchAllTopicMetadata(ctx)
+				topics, err = c.describeAllTopics(ctx, client)
 			}
 			return err
 		})

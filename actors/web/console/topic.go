@@ -75,7 +75,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
-	d, err := describePathTopic(ctx, client, r)
+	d, err := c.describeTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	if err != nil {
 		return nil, err
 	}
-	d, err := describePathTopic(ctx, client, r)
+	d, err := c.describeTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}

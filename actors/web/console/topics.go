@@ -72,7 +72,7 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 		Internal:      r.FormValue("internal") != "",
 		UnhealthyOnly: r.FormValue("ailing") != "",
 	}
-	all, err := listTopics(ctx, client)
+	all, err := c.listTopics(ctx, client)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 
 // listTopics returns rows, sorted by name, for all topics that the user may describe. It uses only
 // the Metadata API.
-func listTopics(ctx context.Context, client *userClient) ([]topicRow, error) {
-	topics, err := client.fetchAllTopicMetadata(ctx)
+func (c *Console) listTopics(ctx context.Context, client *userClient) ([]topicRow, error) {
+	topics, err := c.describeAllTopics(ctx, client)
 	if err != nil {
 		return nil, err
 	}

@@ -160,7 +160,7 @@ func (o *Observer) sampleLag(ctx context.Context, withTimeLag bool) int64 {
 	led := o.Groups.LedPartitions()
 	listings := o.queryCoordinators(ctx, led, sampleStepTimeout)
 	total, complete := o.publishGroups(ctx, led, listings, withTimeLag)
-	if !complete || o.LacksLeader(metadata.ConsumerOffsets) {
+	if !complete || len(o.LeaderlessPartitions(metadata.ConsumerOffsets)) > 0 {
 		return -1
 	}
 	return total

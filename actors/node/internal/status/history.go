@@ -63,10 +63,12 @@ func (o *Observer) historyReading() history.Reading {
 	}
 }
 
-// LacksLeader reports whether any partition of a topic has no known leader.
-func (o *Observer) LacksLeader(topic string) bool {
-	t := o.nodeCtx.Image().Topics[topic]
-	return t != nil && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
-		return !o.Leaders.LeaderOf(p.RaftGroup).Known
-	})
+// LeaderlessPartitions returns the sorted indexes of a topic's partitions that lack a leader or a
+// quorum. It returns nil for an unknown topic.
+func (o *Observer) LeaderlessPartitions(topic string) []int32 {
+	snap := o.localSnapshot()
+	if t := snap.Image.Topics[topic]; t != nil {
+		return snap.LeaderlessPartitions(t)
+	}
+	return nil
 }
