@@ -104,7 +104,7 @@ var nodeBoard = Board{
 		newPanel("Goroutines", "short",
 			"Goroutines in the process. Connections and active replicas increase the count.",
 			sumBy("instance", `troupe_process_goroutines{instance=~"$node"}`)),
-		newPanel("Trace spans", "cps", "Spans are dropped if the collector is slow or unreachable.",
+		newPanel("Exported spans", "cps", "Spans are dropped if the collector is slow or unreachable.",
 			rateBy("", `troupe_spans_total{instance=~"$node"}`).named("recorded"),
 			rateBy("", `troupe_spans_dropped_total{instance=~"$node"}`).named("dropped")),
 	},
