@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 func TestProblemsMetricOmitsUnknownCounts(t *testing.T) {
@@ -26,6 +27,21 @@ func TestProblemsMetricOmitsUnknownCounts(t *testing.T) {
 	moving := seriesValue(t, f, name, "kind", "moving", "severity", "info", "quorum", "true")
 	if diskLow != 2 || moving != 0 || len(f[name].GetMetric()) != 2 {
 		t.Errorf("got %v, want %v", f[name], o.Cluster.Assessment.Problems)
+	}
+}
+
+func TestUnderReplicatedExcludesMetadataGroup(t *testing.T) {
+	o := newObservation(3)
+	for i := range o.Replicas {
+		r := &o.Replicas[i]
+		r.Status.RaftGroup = metadata.MetaRaftGroup + 1
+		r.Status.Established = true
+		r.Wanted = r.Status.InSync + 1
+	}
+	o.Replicas[0].Status.RaftGroup = metadata.MetaRaftGroup
+	f, _, _ := scrapeMetrics(t, Off, o)
+	if got, want := seriesValue(t, f, "troupe_partitions_under_replicated"), len(o.Replicas)-1; got != float64(want) {
+		t.Errorf("got %g partitions, want %d", got, want)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 var partitionFamilies = []metricFamily{
@@ -49,7 +50,8 @@ var partitionFamilies = []metricFamily{
 func underReplicated(r *scrapeData, p *pointSet) {
 	n := 0
 	for i := range r.Replicas {
-		if s := &r.Replicas[i]; s.Status.Established && s.Status.InSync < s.Wanted {
+		s := &r.Replicas[i]
+		if s.Status.RaftGroup != metadata.MetaRaftGroup && s.Status.Established && s.Status.InSync < s.Wanted {
 			n++
 		}
 	}
