@@ -278,9 +278,12 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 		t.Fatal(err)
 	}
 	compared := regexp.MustCompile(` (==|<|>) [0-9.]+$| unless .*|^absent`)
+	// A comparison with "bool" returns a series if the labels of its operands match. A pool has a
+	// largest user only while it is nearly full.
+	unfiltered := strings.NewReplacer(" > ", " > bool ", `{largest_user!=""}`, "")
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
-			all["rule "+r.Record+r.Alert] = compared.ReplaceAllString(r.Expr, "")
+			all["rule "+r.Record+r.Alert] = unfiltered.Replace(compared.ReplaceAllString(r.Expr, ""))
 		}
 	}
 	return all
