@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -111,4 +112,30 @@ func TestConsoleRequiresRawWhileRegistryIsUnavailable(t *testing.T) {
 	checkProduceForm(t, b, "t", url.Values{"value": {"{}"}, "raw": {"1"}}, "{}")
 	produceRecords(t, client, &kgo.Record{Topic: "t", Value: recordcodec.NewIdentifier(1)})
 	checkContains(t, getPage(t, b, "/console/topics/t/messages?find=x"), "searched without decoding")
+}
+
+func TestConsoleHidesDeletedRecordsOfFirstBatch(t *testing.T) {
+	b, client := startConsoleBrokerWith(t, func(*broker.Config) {}, kgo.ManualFlushing())
+	createTopic(t, client, "t", 1, nil)
+	// The first batch loads the metadata, so that the client cannot split the second.
+	for _, values := range [][]string{{"first"}, {"erased-value", "retained-value"}} {
+		for _, v := range values {
+			client.Produce(t.Context(), &kgo.Record{Topic: "t", Value: []byte(v)}, nil)
+		}
+		if err := client.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var before kadm.Offsets
+	before.AddOffset("t", 0, 2, -1)
+	if deleted, err := kadm.NewClient(client).DeleteRecords(t.Context(), before); err != nil || deleted.Error() != nil {
+		t.Fatal(err, deleted)
+	}
+	for _, query := range []string{"", "from=start", "find=value", "partition=0&from=offset&at=1"} {
+		page := getPage(t, b, "/console/topics/t/messages?"+query)
+		checkContains(t, page, "retained-value")
+		if strings.Contains(page, "erased-value") {
+			t.Errorf("query %q displays a deleted record", query)
+		}
+	}
 }

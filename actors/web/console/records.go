@@ -230,7 +230,8 @@ func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
 
 // fetchRange fetches batches starting at offset. It returns up to maxBuffered matches before offset
 // to, and the range [first, next) that the batches cover. A backward scan also includes the first
-// batch's records before offset. With errScanDeadline, the results cover the completed batches.
+// batch's undeleted records before offset. With errScanDeadline, the results cover the completed
+// batches.
 func (r *recordReader) fetchRange(
 	ctx context.Context, c *cursor, offset, to int64,
 ) (messages []*message, first, next int64, err error) {
@@ -240,7 +241,7 @@ func (r *recordReader) fetchRange(
 	}
 	from, maxSize := offset, int64(targetStepBytes)
 	if r.backward {
-		from, maxSize = 0, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
+		from, maxSize = c.Start, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
 	}
 	got, err := r.client.ReadRange(ctx, adminclient.Range{
 		Partition: c.PartitionDetail, TopicID: r.id, Offset: offset, MaxBytes: int32(maxSize),
