@@ -139,3 +139,14 @@ func TestConsoleHidesDeletedRecordsOfFirstBatch(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleWritesTombstoneOnlyOnRequest(t *testing.T) {
+	b, client := startConsoleBroker(t)
+	createTopic(t, client, "t", 1, nil)
+	for null, want := range map[string]bool{"": false, "1": true} {
+		_, location := submitForm(t, b, "", "/console/topics/t/new", url.Values{"key": {"k"}, "null": {null}}, nil)
+		if got := strings.Contains(getPage(t, b, location), ">null<"); got != want {
+			t.Errorf("null=%q: got tombstone = %t", null, got)
+		}
+	}
+}

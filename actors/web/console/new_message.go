@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -114,7 +114,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	}
 	if r.FormValue("null") == "" {
 		// browsers submit line breaks as CRLF
-		record.Value = bytes.ReplaceAll([]byte(r.FormValue("value")), []byte("\r\n"), []byte("\n"))
+		record.Value = []byte(strings.ReplaceAll(r.FormValue("value"), "\r\n", "\n"))
 	}
 	headers, err := parsePairs("headers", r.FormValue("headers"), ":")
 	if err != nil {
