@@ -93,6 +93,13 @@ func TotalLag(partitions []PartitionLag) (total int64, known int) {
 	return total, known
 }
 
+// CompleteLag returns the total offset lag. ok is false if the lag of any partition is unknown, or if
+// the list is empty.
+func CompleteLag(partitions []PartitionLag) (total int64, ok bool) {
+	total, known := TotalLag(partitions)
+	return total, known > 0 && known == len(partitions)
+}
+
 // MaxTimeLag returns the maximum known time lag. It returns lag.Unknown instead of zero if the time
 // lag of any partition is unknown, or if the list is empty.
 func MaxTimeLag(partitions []PartitionLag, now time.Time) (longest time.Duration) {

@@ -31,6 +31,9 @@ func TestLagsAreUnknownIfOffsetFetchFails(t *testing.T) {
 	if total, known := TotalLag(lags); total != 0 || known != 1 {
 		t.Errorf("got a lag of %d in %d partitions, want 0 in 1", total, known)
 	}
+	if total, ok := CompleteLag(lags); ok {
+		t.Errorf("got a complete lag of %d although one partition is unknown", total)
+	}
 	if got := MaxTimeLag(lags, time.Now()); got != lag.Unknown {
 		t.Errorf("got time lag %v, want unknown", got)
 	}

@@ -115,7 +115,7 @@ func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*g
 	// A user who may not read the topics sees an upper bound. The group page reports the error.
 	_ = c.resolveLag(ctx, client, false, lags...)
 	for _, g := range all {
-		if total, known := adminclient.TotalLag(g.Partitions); known > 0 {
+		if total, ok := adminclient.CompleteLag(g.Partitions); ok {
 			g.Lag = total
 		}
 	}

@@ -32,11 +32,6 @@ func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *to
 		}
 	}
 	c.sumOffsetLag(ctx, client, v.Groups)
-	for _, g := range v.Groups {
-		if _, known := adminclient.TotalLag(g.Partitions); known < len(g.Partitions) {
-			g.Lag = -1
-		}
-	}
 	return err
 }
 

@@ -80,7 +80,7 @@ func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 		s.Notef("the lag of some groups is unknown or inexact (see `troupe group describe`): %s", cause)
 	}
 	for i, name := range names {
-		if total, known := adminclient.TotalLag(lags[name]); known > 0 && known == len(lags[name]) {
+		if total, ok := adminclient.CompleteLag(lags[name]); ok {
 			rows[i].Lag = &total
 		}
 	}
