@@ -16,10 +16,11 @@ groups:
         expr: histogram_quantile(0.99, sum by (le, cluster_id) (rate(troupe_raft_commit_duration_seconds_bucket[1m])))
       - record: troupe:group_lag_records:sum
         expr: sum by (cluster_id, group, topic) (troupe_group_lag_records)
-      - record: troupe:request_errors:ratio1m
+      # rate() misses the first requests with a new error code, so the ratio could exceed 1.
+      - record: troupe:request_errors:ratio3m
         expr: >-
-          sum by (cluster_id, api) (rate(troupe_request_failures_total[1m]))
-          / sum by (cluster_id, api) (rate(troupe_requests_total[1m]))
+          clamp_max(sum by (cluster_id, api) (rate(troupe_request_failures_total[3m]))
+          / sum by (cluster_id, api) (rate(troupe_requests_total[3m])), 1)
       # An isolated node considers all other nodes down, so its view counts only if no node has a quorum.
       - record: troupe:cluster_problems:max
         expr: >-
@@ -173,7 +174,7 @@ groups:
           summary: 'The lag of a group has not been measured for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlagunknown
       - alert: TroupeRequestErrorRateHigh
-        expr: troupe:request_errors:ratio1m > 0.05
+        expr: troupe:request_errors:ratio3m > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:
