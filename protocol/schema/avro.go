@@ -1,8 +1,11 @@
 package schema
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/twmb/avro"
 )
@@ -13,7 +16,7 @@ type avroSchema struct {
 	parser    avroParser // read-only
 	textBytes int        // including references
 
-	// codec compiles the JSON converter on first use. Conversions hold mu because they share budget.
+	// codec compiles the decoder on first use. Conversions hold mu because they share budget.
 	codec  func() (*avro.Schema, error)
 	mu     sync.Mutex
 	budget sizeBudget
@@ -89,67 +92,14 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	return v, nil
 }
 
-// chargeAvroDefault deducts the expanded size of a default. The library fills omitted fields with
-// their own defaults, which can take exponential time.
-func (b *sizeBudget) chargeAvroDefault(t *avroType, v any, depth int) {
-	b.remaining -= 16
-	if b.remaining < 0 || depth > maxJSONDepth {
-		b.remaining = -1
-		return
-	}
-	for _, branch := range t.branches {
-		b.chargeAvroDefault(branch, v, depth+1)
-	}
-	switch v := v.(type) {
-	case string:
-		b.remaining -= len(v)
-	case []any:
-		for i := 0; i < len(v) && t.element != nil; i++ {
-			b.chargeAvroDefault(t.element, v[i], depth+1)
-		}
-	case jsonObject:
-		members := map[string]any{}
-		for _, m := range v {
-			b.remaining -= 16 + len(m.key)
-			members[m.key] = m.value
-			if t.element != nil {
-				b.chargeAvroDefault(t.element, m.value, depth+1)
-			}
-		}
-		for _, f := range t.fields {
-			value, ok := members[f.name]
-			if !ok {
-				value = f.defaultValue
-			}
-			b.chargeAvroDefault(f.typ, value, depth+1)
-		}
-	}
-}
-
 // compileCodec compiles the schema with the Avro library.
 func (s *avroSchema) compileCodec() (*avro.Schema, error) {
 	options := []avro.SchemaOpt{avro.WithLaxNames(func(string) error { return nil })}
-	// Strings and bytes count because FromJSON copies a default for each omitted field.
 	for _, kind := range []string{"record", "array", "map", "enum", "string", "bytes", "fixed"} {
 		options = append(options,
 			avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
 	}
-	// Custom types also disable logical types, of which a four-byte decimal can have 65,536 digits.
-	for _, kind := range []string{"int", "long"} {
-		options = append(options, avro.WithCustomType(avro.CustomType{AvroType: kind}))
-	}
-	defaults := sizeBudget{maxDecodedBytes}
-	for _, t := range s.parser.named {
-		for _, f := range t.fields {
-			defaults.chargeAvroDefault(f.typ, f.defaultValue, 0)
-		}
-	}
-	if defaults.remaining >= 0 {
-		if codec, err := avro.Parse(avroPrinter{named: s.parser.named}.print(s.root), options...); err == nil {
-			return codec, nil
-		}
-	}
-	// Defaults and logical types do not affect the encoding, so omit them if they are unusable.
+	// The library rejects invalid defaults and logical types, which do not affect decoding.
 	return avro.Parse(avroPrinter{named: s.parser.named, encodingOnly: true}.print(s.root), options...)
 }
 
@@ -163,7 +113,6 @@ func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	defer s.mu.Unlock()
 	s.budget.remaining = maxDecodedBytes + len(data)
 	var v any
-	// Tagged unions let the encoder select the branch without trying each type.
 	rest, err := codec.Decode(data, &v, avro.TaggedUnions())
 	if err != nil {
 		return nil, err
@@ -171,21 +120,25 @@ func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	if len(rest) > 0 {
 		return nil, fmt.Errorf("%d trailing bytes after Avro value", len(rest))
 	}
-	return codec.EncodeJSON(v)
+	display := avroDisplay{budget: &s.budget}
+	v = display.value(s.root, v)
+	if display.err != nil {
+		return nil, display.err
+	}
+	return appendJSON(nil, v), nil
 }
 
 // FromJSON implements Schema.
 func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
-	codec, err := s.codec()
+	if !utf8.Valid(text) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8")
+	}
+	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+		return nil, fmt.Errorf("invalid JSON: %w", err)
+	}
+	v, err := decodeOrderedJSON(string(text))
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.budget.remaining = maxDecodedBytes + len(text)
-	var v any
-	if err := codec.DecodeJSON(text, &v, avro.TaggedUnions(), avro.RejectUnknownKeys()); err != nil {
-		return nil, err
-	}
-	return codec.Encode(v)
+	return avroEncoder{budget: &sizeBudget{maxDecodedBytes + len(text)}}.appendValue(nil, s.root, v)
 }

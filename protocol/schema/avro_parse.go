@@ -55,6 +55,9 @@ type avroType struct {
 	positions map[string]int // index of each field, symbol or branch by name
 	element   *avroType      // of an array or map
 	size      int64          // of a fixed type
+
+	decimal    *avroDecimal // nil for other logical types
+	hasDecimal bool         // a branch of the union is a decimal
 }
 
 // String returns the full name of a named type, or the kind of any other type.
@@ -130,6 +133,7 @@ func (p *avroParser) parseUnion(branches []any, namespace string) (*avroType, er
 			return nil, err
 		}
 		t.branches = append(t.branches, branch)
+		t.hasDecimal = t.hasDecimal || branch.decimal != nil
 	}
 	return t, nil
 }
@@ -153,6 +157,7 @@ func (p *avroParser) parseObject(o jsonObject, namespace string) (t *avroType, e
 	}
 	if err == nil && t.name.short == "" {
 		t.properties = withoutReservedKeys(o)
+		t.decimal = parseAvroDecimal(t)
 	}
 	return t, err
 }
@@ -192,6 +197,7 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 		err = p.takeFields(t, &o)
 	}
 	t.properties = withoutReservedKeys(o)
+	t.decimal = parseAvroDecimal(t)
 	if err != nil || previous == nil {
 		return t, err
 	}

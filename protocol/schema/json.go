@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 
@@ -39,12 +40,15 @@ func (jsonSchema) ToJSON(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// FromJSON implements Schema.
+// FromJSON implements Schema. It removes whitespace, but preserves the order of members, so that a
+// displayed key encodes to the bytes that its serializer wrote.
 func (s jsonSchema) FromJSON(text []byte) ([]byte, error) {
 	if err := s.validate(text); err != nil {
 		return nil, err
 	}
-	return text, nil
+	var b bytes.Buffer
+	err := json.Compact(&b, text)
+	return b.Bytes(), err
 }
 
 // unparsedJSONSchema represents a schema from an external registry that Parse rejects, for example

@@ -6,13 +6,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -76,7 +79,31 @@ func (m messageSchema) FromJSON(text []byte) ([]byte, error) {
 	if err := (protojson.UnmarshalOptions{Resolver: &limitedResolver{m.types, 100}}).Unmarshal(text, v); err != nil {
 		return nil, err
 	}
-	return proto.Marshal(v)
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	sortWireFields(data, m.MessageDescriptor, 0)
+	return data, nil
+}
+
+// sortWireFields orders the fields of a valid message by number, in place, as Java and C++ do. Go
+// writes extensions first and oneof fields last.
+func sortWireFields(data []byte, m protoreflect.MessageDescriptor, depth int) {
+	fields := map[protowire.Number][]byte{}
+	for rest := data; len(rest) > 0; {
+		number, _, tagBytes := protowire.ConsumeTag(rest)
+		_, _, size := protowire.ConsumeField(rest)
+		if f := m.Fields().ByNumber(number); f != nil && f.Kind() == protoreflect.MessageKind && depth < maxDepth {
+			nested, _ := protowire.ConsumeBytes(rest[tagBytes:])
+			sortWireFields(nested, f.Message(), depth+1)
+		}
+		fields[number] = append(fields[number], rest[:size]...)
+		rest = rest[size:]
+	}
+	for _, number := range slices.Sorted(maps.Keys(fields)) {
+		data = data[copy(data, fields[number]):]
+	}
 }
 
 // LoadMessage returns the schema of a fully qualified message type. file is either a .proto file,

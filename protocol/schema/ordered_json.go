@@ -42,6 +42,14 @@ func takeAs[T any](o *jsonObject, key string) (T, bool) {
 
 func (o *jsonObject) add(key string, value any) { *o = append(*o, jsonMember{key, value}) }
 
+func (o *jsonObject) byKey() map[string]any {
+	members := make(map[string]any, len(*o))
+	for _, m := range *o {
+		members[m.key] = m.value
+	}
+	return members
+}
+
 // decodeOrderedJSON parses one JSON value. A repeated key replaces the earlier value.
 func decodeOrderedJSON(text string) (any, error) {
 	d := json.NewDecoder(strings.NewReader(text))

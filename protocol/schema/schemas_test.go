@@ -68,7 +68,7 @@ func newTestRegistry(t *testing.T, url string) *Registry {
 
 var wantJSON = map[string]string{
 	"avro": `{"order_id":9007199254740993,"total":{"currency":"EUR","cents":1999},"state":"PAID","note":"für Ä","at":1769860800000,` +
-		`"price":"\u0007\u00cf","labels":{"shop":"north"},"payment":{"number":"DE1"},"raw":"\u0000\u00ff"}`,
+		`"price":19.99,"labels":{"shop":"north"},"payment":{"number":"DE1"},"raw":"\u0000\u00ff"}`,
 	"avro key": `"k1"`,
 	"protobuf": `{"order_id":"9007199254740993","total":{"currency":"EUR","cents":"1999"},"lines":[{"article":"pen","pieces":2}],` +
 		`"state":"PAID","at":"2026-01-31T12:00:00Z","labels":{"shop":"north"}}`,
