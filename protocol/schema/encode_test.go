@@ -68,3 +68,17 @@ func TestAvroRejectsUnrepresentableInput(t *testing.T) {
 		}
 	}
 }
+
+// The display requires the library's union tags to match the parser's branch names.
+func TestAvroDisplaysUnionsWithUnusualNames(t *testing.T) {
+	for _, c := range []struct{ schema, data, display string }{
+		{avroRecord("n.R", field("u", `[{"type":"enum","name":"E","namespace":"","symbols":["A"]}]`)),
+			"\x00\x00", `{"u":"A"}`},
+		{`[{"type":"error","name":"E","fields":[]}]`, "\x00", `{}`},
+		{`[{"type":"long","logicalType":"timestamp-millis"}]`, "\x00\x02", `1`},
+	} {
+		display, err := mustParse(t, "AVRO", c.schema).ToJSON([]byte(c.data))
+		expectError(t, "ToJSON", err, "")
+		expectText(t, string(display), c.display)
+	}
+}
