@@ -145,8 +145,8 @@ func TestConsoleDeleteRecordsIsAuthorizedAndAudited(t *testing.T) {
 	checkAliceAudited(t, file, "Delete")
 }
 
-// checkAliceAudited checks that the audit log contains a denied and an allowed operation of alice on
-// the topic orders.
+// checkAliceAudited checks that the audit log contains a denied and an allowed operation of alice
+// on the topic orders.
 func checkAliceAudited(t *testing.T, file, operation string) {
 	t.Helper()
 	text, err := os.ReadFile(file)

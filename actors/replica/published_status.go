@@ -17,9 +17,9 @@ type publishedStatus struct {
 	ticks  uint64 // value of Actor.ticks
 }
 
-// Status returns the replica's published status without using the mailbox. The role, term and leader
-// are those of the last mailbox batch. The other fields can be one heartbeat interval older, unless
-// the replica is idle.
+// Status returns the replica's published status without using the mailbox. The role, term and
+// leader are those of the last mailbox batch. The other fields can be one heartbeat interval older,
+// unless the replica is idle.
 func (r *Ref) Status() Status {
 	p := &r.published
 	p.mu.Lock()

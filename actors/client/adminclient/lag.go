@@ -93,8 +93,8 @@ func TotalLag(partitions []PartitionLag) (total int64, known int) {
 	return total, known
 }
 
-// CompleteLag returns the total offset lag. ok is false if the lag of any partition is unknown, or if
-// the list is empty.
+// CompleteLag returns the total offset lag. ok is false if the lag of any partition is unknown, or
+// if the list is empty.
 func CompleteLag(partitions []PartitionLag) (total int64, ok bool) {
 	total, known := TotalLag(partitions)
 	return total, known > 0 && known == len(partitions)

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// ErrBeyondLogEnd rejects a trim to an offset after the log end. Clamping the offset would let a typo
-// delete all records.
+// ErrBeyondLogEnd rejects a trim to an offset after the log end. Clamping the offset would let a
+// typo delete all records.
 var ErrBeyondLogEnd = errors.New("offset exceeds the log end offset")
 
 var errTrimUnconfirmed = errors.New("the broker returned no result for the partition")
@@ -37,9 +37,9 @@ func (cl Client) PlanTrim(ctx context.Context, p Position, b Bounds) ([]Target, 
 	return plan, nil
 }
 
-// ApplyTrim deletes the records before the Offset of each target, and stores the resulting log start
-// offset or the failure in the target. If the plan already contains an error, ApplyTrim returns it
-// and deletes nothing.
+// ApplyTrim deletes the records before the Offset of each target, and stores the resulting log
+// start offset or the failure in the target. If the plan already contains an error, ApplyTrim
+// returns it and deletes nothing.
 func (cl Client) ApplyTrim(ctx context.Context, plan []Target) error {
 	offsets := kadm.Offsets{}
 	for _, t := range plan {

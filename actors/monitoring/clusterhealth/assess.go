@@ -120,7 +120,8 @@ type Problem struct {
 	CausedBy []metadata.NodeID
 }
 
-// Assess evaluates the snapshot and returns the cluster health, with problems in the order of Kinds.
+// Assess evaluates the snapshot and returns the cluster health, with problems in the order of
+// Kinds.
 func (snap Snapshot) Assess() Cluster {
 	c := Cluster{
 		ClusterID:  snap.Image.ClusterID,

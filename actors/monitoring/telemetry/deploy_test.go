@@ -127,7 +127,8 @@ func readAlertRules(t *testing.T) (all []alertRule) {
 	return slices.DeleteFunc(all, func(r alertRule) bool { return r.Alert == "" })
 }
 
-// problemAlertPattern extracts the severity and the excluded kind from an alert on cluster problems.
+// problemAlertPattern extracts the severity and the excluded kind from an alert on cluster
+// problems.
 var problemAlertPattern = regexp.MustCompile(`^troupe:cluster_problems:max\{severity="(\w+)"(?:, kind!="(.+)")?\} > 0$`)
 
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {

@@ -45,7 +45,8 @@ func readProblems(r *scrapeData, p *pointSet) {
 	}
 }
 
-// serverFaults are the error codes of valid, correctly routed requests that the cluster could not serve.
+// serverFaults are the error codes of valid, correctly routed requests that the cluster could not
+// serve.
 var serverFaults = []int16{
 	kerr.UnknownServerError.Code, kerr.KafkaStorageError.Code, kerr.RequestTimedOut.Code, kerr.NetworkException.Code,
 	kerr.LeaderNotAvailable.Code, kerr.BrokerNotAvailable.Code, kerr.ReplicaNotAvailable.Code,

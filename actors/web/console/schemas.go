@@ -151,7 +151,8 @@ func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, 
 	return &pageData{Title: p.Name, Section: "schemas", Body: p}, nil
 }
 
-// proposedVersion returns the submitted schema with the type and references of the selected version.
+// proposedVersion returns the submitted schema with the type and references of the selected
+// version.
 func (v *subjectView) proposedVersion(r *http.Request) SchemaVersion {
 	proposed := v.Selected
 	proposed.Text = strings.ReplaceAll(r.PostFormValue("schema"), "\r\n", "\n")

@@ -75,7 +75,8 @@ func (o *Observer) handleAssessment(metadata.NodeID, rpc.Empty) (Assessment, err
 	}), nil
 }
 
-// clusterStats returns without waiting. It requests a new assessment in the background if one is due.
+// clusterStats returns without waiting. It requests a new assessment in the background if one is
+// due.
 func (o *Observer) clusterStats() (s ClusterStats) {
 	s.Partitions, s.Leaderless = o.localSnapshot().CountPartitions()
 	exported, now := o.assessments.exported.Load(), o.nodeCtx.Now()

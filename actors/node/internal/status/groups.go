@@ -58,8 +58,8 @@ type logGrowth struct {
 	at         time.Time // zero until the log has grown
 }
 
-// ConfirmedTimeLag returns the part of the time lag that applies under every offset reset policy, or
-// lag.Unknown. A consumer that starts at the log end commits nothing until a record arrives.
+// ConfirmedTimeLag returns the part of the time lag that applies under every offset reset policy,
+// or lag.Unknown. A consumer that starts at the log end commits nothing until a record arrives.
 func (l *PartitionLag) ConfirmedTimeLag() time.Duration {
 	if l.Uncommitted {
 		return min(l.TimeLag, l.Overdue)
@@ -71,8 +71,8 @@ func comparePartitionLags(a, b PartitionLag) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// update replaces the previous measurement, if any. If withTimeLag is set but the first pending record
-// was not read, it retains the time lag and its measurement time.
+// update replaces the previous measurement, if any. If withTimeLag is set but the first pending
+// record was not read, it retains the time lag and its measurement time.
 func (l *PartitionLag) update(p lag.Partition, now time.Time, withTimeLag bool) {
 	l.Records = p.OffsetLag()
 	if unread := p.NeedsSearch(true); !unread || !withTimeLag || l.measured.IsZero() {
@@ -144,8 +144,8 @@ func (o *Observer) queryCoordinators(ctx context.Context, partitions []int32, ti
 	return responses.Wait(ctx, o.nodeCtx)
 }
 
-// listGroups returns the groups of the local coordinators. It waits for half of observeTimeout, which
-// leaves the rest for querying partition leaders.
+// listGroups returns the groups of the local coordinators. It waits for half of observeTimeout,
+// which leaves the rest for querying partition leaders.
 func (o *Observer) listGroups(ctx context.Context) (all []offsets.GroupStats) {
 	for _, l := range o.queryCoordinators(ctx, o.Groups.LedPartitions(), observeTimeout/2) {
 		all = append(all, l.groups...)

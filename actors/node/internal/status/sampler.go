@@ -74,8 +74,8 @@ func (o *Observer) RunSampler() {
 	}
 }
 
-// takeSample publishes new samples and returns the result of sampleLag. Until the first observation,
-// it measures only the offset lag, which the history needs.
+// takeSample publishes new samples and returns the result of sampleLag. Until the first
+// observation, it measures only the offset lag, which the history needs.
 func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
 	if !o.samples.observed.Load() {
 		return o.sampleLag(ctx, false)
@@ -97,8 +97,8 @@ func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
 	return totalLag
 }
 
-// addSamples copies the latest samples to obs. It requests an early sample for the first observation
-// and for a new group coordinator.
+// addSamples copies the latest samples to obs. It requests an early sample for the first
+// observation and for a new group coordinator.
 func (o *Observer) addSamples(obs *Observation) {
 	now := o.nodeCtx.Now()
 	obs.Groups, obs.GroupsComplete = o.sampledGroups(now)

@@ -12,7 +12,8 @@ import (
 // trendsRPC returns the lag history of groups coordinated by the receiver.
 var trendsRPC = rpc.Method[[]lagtrend.Group, []lagtrend.Series]{Name: "trends"}
 
-// recordLag adds the total offset lag of a completely measured group to its history, and returns it.
+// recordLag adds the total offset lag of a completely measured group to its history, and returns
+// it.
 func (o *Observer) recordLag(g *GroupStats) (total int64) {
 	if len(g.Lags) == 0 {
 		return 0

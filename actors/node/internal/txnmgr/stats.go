@@ -78,7 +78,8 @@ func (m *Manager) Stats() Stats {
 	return r
 }
 
-// Read queries the local coordinators. It omits those that fail or do not respond before ctx is done.
+// Read queries the local coordinators. It omits those that fail or do not respond before ctx is
+// done.
 func (m *Manager) Read(ctx context.Context) OpenStats {
 	responses := nodectx.NewCollector[txn.Stats]()
 	count := m.DoAll(func(_ int64, c *txn.Coordinator) { responses.Add(c.Stats(maxOldestTxns)) },
