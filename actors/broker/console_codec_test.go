@@ -150,3 +150,11 @@ func TestConsoleWritesTombstoneOnlyOnRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleConfirmsWriteWithoutReadPermission(t *testing.T) {
+	b, options := startSecuredBroker(t)
+	allowAlice(t, newSuperUserClient(t, options, "orders"), kadm.OpWrite)
+	_, location := submitForm(t, b, "alice", "/console/topics/orders/new", url.Values{"value": {"v"}}, nil)
+	_, page := getAsUser(t, b, "alice", "secret", location)
+	checkContains(t, page, "The message was written")
+}

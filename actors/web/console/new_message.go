@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
@@ -24,6 +25,7 @@ type produceForm struct {
 	Null, Raw                      bool
 	Schemas                        []fieldSchema
 	OffersRaw                      bool // the topic may have a schema, or a submission failed
+	Produced                       bool // the previous submission succeeded
 }
 
 // fieldSchema describes the schema with which the form encodes the key or the value.
@@ -50,6 +52,7 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 		Null: r.FormValue("null") != "", Raw: r.FormValue("raw") != "",
 	}
 	slices.Sort(p.Partitions)
+	p.Produced = r.Method == http.MethodGet && r.FormValue("produced") != ""
 	p.Schemas, err = c.describeSchemas(ctx, r, d.Topic)
 	p.OffersRaw = len(p.Schemas) > 0 || err != nil || r.Method == http.MethodPost
 	v := &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}
@@ -131,7 +134,18 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	if err := client.Raw.ProduceSync(ctx, record).FirstErr(); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%stopics/%s/%d/%d", Path, url.PathEscape(record.Topic), record.Partition, record.Offset), nil
+	return c.producedRecordURL(r, record), nil
+}
+
+// producedRecordURL returns the record's page, or the form with a confirmation if the user may not
+// read the record. An error page would cause the user to produce a duplicate.
+func (c *Console) producedRecordURL(r *http.Request, record *kgo.Record) string {
+	topicURL := Path + "topics/" + url.PathEscape(record.Topic)
+	caller, err := c.authenticate(r)
+	if err != nil || !c.options.Gate.Allows(caller, authz.Read, authz.Resource{Kind: authz.Topic, Name: record.Topic}) {
+		return topicURL + "/new?produced=1"
+	}
+	return fmt.Sprintf("%s/%d/%d", topicURL, record.Partition, record.Offset)
 }
 
 // anyPartition selects a record's partition by its key.
