@@ -160,7 +160,7 @@ groups:
           summary: 'Leader elections are unusually frequent.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
       - alert: TroupeConsumerLagHigh
-        expr: max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[1m])) > 600
+        expr: max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
         for: 5m
         labels: {severity: warning}
         annotations:
