@@ -1,12 +1,17 @@
 package handler_test
 
 import (
+	"context"
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // groupLag returns the group's lag in the test topic, or nil if it is not yet reported.
@@ -21,6 +26,7 @@ func (c *cluster) groupLag(group string) *node.PartitionLag {
 
 // Records deleted before the group reads them count toward neither offset lag nor time lag.
 func TestGroupLagExcludesDeletedRecords(t *testing.T) {
+	longtest.Require(t) // Lag is sampled every ten seconds.
 	c := newCluster(t, nil)
 	records := newRecords(10)
 	for i := range records {
@@ -45,11 +51,12 @@ func TestGroupLagExcludesDeletedRecords(t *testing.T) {
 	}
 	for _, want := range []struct{ trim, records, hours int64 }{{2, 7, 7}, {8, 2, 2}, {10, 0, 0}} {
 		c.checkDeleteRecords(want.trim, want.trim, 0)
-		lag := c.groupLag("g")
-		for ; lag == nil && c.ctx.Err() == nil; lag = c.groupLag("g") {
-		}
-		if lag == nil || lag.Records != want.records || int64(lag.TimeLag.Hours()) != want.hours {
-			t.Errorf("trimmed to %d: %+v, want %d records of %d hours", want.trim, lag, want.records, want.hours)
-		}
+		polltest.Eventually(t, time.Minute, "the next lag sample", func(context.Context) error {
+			lag := c.groupLag("g")
+			if lag == nil || lag.Records != want.records || int64(lag.TimeLag.Hours()) != want.hours {
+				return fmt.Errorf("trimmed to %d: %+v, want %d records of %d hours", want.trim, lag, want.records, want.hours)
+			}
+			return nil
+		})
 	}
 }
