@@ -42,6 +42,7 @@ var (
 		"actors/broker":                        notSimulated,
 		"actors/web/console":                   notSimulated,
 		"actors/broker/faultinject":            notSimulated,
+		"actors/internal/reqmem":               notSimulated,
 		"actors/web/httpapi":                   notSimulated,
 		"actors/web/httpauth":                  notSimulated,
 		"actors/web/registryapi":               notSimulated,
