@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,12 +19,49 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// fetchSource records the node that last returned records to a client.
-type fetchSource struct{ atomic.Int32 }
+// rackConsumer consumes the topic "t" from the rack of a follower.
+type rackConsumer struct {
+	client   *kgo.Client
+	follower int32
+	source   atomic.Int32 // the node that last returned records
+}
+
+func newRackConsumer(seed, follower *cluster.Node) *rackConsumer {
+	c := &rackConsumer{follower: follower.ID}
+	c.client = seed.Client(kgo.ConsumeTopics("t"), kgo.Rack(fmt.Sprint(follower.ID)), kgo.WithHooks(c))
+	return c
+}
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
-func (s *fetchSource) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, _ kgo.FetchBatchMetrics) {
-	s.Store(b.NodeID)
+func (c *rackConsumer) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32, _ kgo.FetchBatchMetrics) {
+	c.source.Store(b.NodeID)
+}
+
+// awaitSource produces and consumes until the records come from the follower, or from another node.
+func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
+	polltest.Eventually(t, time.Minute, "the consumer changes its replica", func(ctx context.Context) error {
+		err := errors.Join(c.client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), c.client.PollFetches(ctx).Err())
+		if err == nil && (c.source.Load() == c.follower) != isFollower {
+			err = fmt.Errorf("fetched from node %d; the follower is %d", c.source.Load(), c.follower)
+		}
+		return err
+	})
+}
+
+// awaitYieldingNode returns the end of a broken link that yields. The metadata leader does so if
+// its other link was down within the last minute, which includes the start of the cluster.
+func awaitYieldingNode(t *testing.T, a, b *cluster.Node) (yielding *cluster.Node) {
+	yielded := regexp.MustCompile(`event=node\.(impaired|fenced)`)
+	polltest.Eventually(t, time.Minute, "one end of the link yields", func(ctx context.Context) error {
+		for _, n := range []*cluster.Node{a, b} {
+			if n.LogMatches(yielded) && n.Ready(ctx) != nil {
+				yielding = n
+				return nil
+			}
+		}
+		return errors.New("neither node is impaired or fenced")
+	})
+	return yielding
 }
 
 // Clients leave a faulty follower that they can still reach, although the leader epoch is unchanged.
@@ -37,25 +75,22 @@ func TestClientsLeaveFaultyNode(t *testing.T) {
 			faulty, leader := r.Cluster.Node(controller%3+1), r.Cluster.Node((controller+1)%3+1)
 			r.Cluster.CreateTopicAt("t", []int32{leader.ID, faulty.ID, controller})
 			r.Cluster.CreateTopicAt("local", []int32{faulty.ID})
-			var source fetchSource
-			client := leader.Client(kgo.ConsumeTopics("t"), kgo.Rack(fmt.Sprint(faulty.ID)), kgo.WithHooks(&source))
-			awaitSource := func(isFaulty bool) {
-				polltest.Eventually(t, time.Minute, "the consumer changes its replica", func(ctx context.Context) error {
-					err := errors.Join(client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), client.PollFetches(ctx).Err())
-					if err == nil && (source.Load() == faulty.ID) != isFaulty {
-						err = fmt.Errorf("fetched from node %d; the faulty node is %d", source.Load(), faulty.ID)
-					}
-					return err
-				})
-			}
-			awaitSource(true)
-
 			f := &Fault{Kind: kind, Nodes: []int{int(faulty.ID)}}
 			if kind == "partial" {
 				f.Nodes = append(f.Nodes, int(controller))
 			}
+			consumers := map[*cluster.Node]*rackConsumer{}
+			for _, id := range f.Nodes {
+				follower := r.Cluster.Node(int32(id))
+				consumers[follower] = newRackConsumer(leader, follower)
+				consumers[follower].awaitSource(t, true)
+			}
+
 			r.applyFault(f, phaseBegin)
-			awaitSource(false)
+			if kind == "partial" {
+				faulty = awaitYieldingNode(t, faulty, r.Cluster.Node(controller))
+			}
+			consumers[faulty].awaitSource(t, false)
 			if kind == "split" {
 				checkIsolatedNode(t, faulty)
 			}
