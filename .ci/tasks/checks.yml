@@ -3,11 +3,12 @@ version: '3.39'
 
 tasks:
   # The long tests mostly wait, so the lighter suites run concurrently with them. The race detector needs all CPUs
-  # and runs afterwards: otherwise, starved nodes exceed the peer timeout.
+  # and runs afterwards: otherwise, starved nodes exceed the peer timeout. So does Chromium, which aborts its requests
+  # whenever a network fault test adds or removes an interface.
   test:full:suites:
     internal: true
     deps: ['test:long', 'test:full:sequential']
-    cmds: [{task: 'test:race'}]
+    cmds: [{task: 'console:short'}, {task: 'test:race'}]
 
   test:full:sequential:
     internal: true
@@ -19,7 +20,6 @@ tasks:
       - task: e2e:migration
       - task: test:kafka:short
       - task: test:s3
-      - task: console:short
       - task: bench:smoke
 
   require:root:
