@@ -123,13 +123,14 @@ func firstRecord(b batch.Batch, from int64) (next Next) {
 	if b.Count() == 0 {
 		return next
 	}
-	err := b.EachRecordInfo(func(r batch.RecordInfo) bool {
-		if r.Offset >= from {
-			next = Next{Found, r.Offset, r.Timestamp}
+	r := b.NewReader()
+	defer r.Close()
+	for r.Next() {
+		if p := r.Position(); p.Offset >= from {
+			return Next{Found, p.Offset, p.Timestamp}
 		}
-		return r.Offset < from
-	})
-	if err != nil {
+	}
+	if r.Err() != nil {
 		return Next{Found, max(from, b.BaseOffset()), b.MaxTimestamp()}
 	}
 	return next
