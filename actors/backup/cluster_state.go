@@ -24,12 +24,15 @@ type ClusterState struct {
 }
 
 func clusterStateOf(image *metadata.Image) ClusterState {
+	credentials := slices.SortedFunc(maps.Values(image.Credentials), func(a, b metadata.Credential) int {
+		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
+	})
+	for i := range credentials {
+		credentials[i].UserEpoch = 0 // A log index has no meaning in another cluster.
+	}
 	return ClusterState{
 		ACLs: image.ACLs.All(), Quotas: image.Quotas.All(), GroupConfigs: image.GroupConfigs,
-		BrokerConfigs: brokerConfigsOf(image),
-		Credentials: slices.SortedFunc(maps.Values(image.Credentials), func(a, b metadata.Credential) int {
-			return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
-		}),
+		BrokerConfigs: brokerConfigsOf(image), Credentials: credentials,
 	}
 }
 

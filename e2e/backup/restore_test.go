@@ -106,7 +106,12 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 		t.Errorf("the empty log has offsets [%d, %d), want [5, 5)", v.LogStart, v.HighWatermark)
 	}
 	state := func(i *metadata.Image) []any {
-		return []any{i.ACLs, i.Quotas, i.Credentials, i.Topics["table"].Configs}
+		credentials := map[metadata.CredentialKey]metadata.Credential{}
+		for key, credential := range i.Credentials {
+			credential.UserEpoch = 0 // Each cluster assigns its own.
+			credentials[key] = credential
+		}
+		return []any{i.ACLs, i.Quotas, credentials, i.Topics["table"].Configs}
 	}
 	if after := hooks.Node(c.Broker(c.via)).Image(); !reflect.DeepEqual(state(after), state(before)) {
 		t.Errorf("got metadata %+v, want %+v", state(after), state(before))

@@ -20,6 +20,8 @@ type Credential struct {
 	StoredKey  []byte     `json:"StoredKey"`
 	ServerKey  []byte     `json:"ServerKey"`
 	Iterations int        `json:"Iterations"`
+	// UserEpoch is assigned when the credential is applied. See Image.UserEpoch.
+	UserEpoch uint64 `json:"UserEpoch,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }
@@ -72,6 +74,10 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	for _, set := range c.Set {
 		if err := set.Check(); err != nil {
 			return err
+		}
+		set.UserEpoch = i.Index
+		if epoch, exists := i.UserEpoch(set.User); exists {
+			set.UserEpoch = epoch
 		}
 		next[CredentialKey{set.User, set.Mechanism}] = set
 	}
@@ -127,6 +133,18 @@ func (c *Credential) Check() *protocol.Error {
 func (i *Image) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
 	c, ok := i.Credentials[CredentialKey{user, s}]
 	return sasl.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, ok
+}
+
+// UserEpoch returns the log index at which a user was created, and whether the user has any
+// credential. The epoch distinguishes a password change, which preserves it, from a deletion and
+// re-creation, even on a node that received both in one snapshot.
+func (i *Image) UserEpoch(user string) (uint64, bool) {
+	for _, s := range sasl.ScramMechanisms {
+		if c, ok := i.Credentials[CredentialKey{user, s}]; ok {
+			return c.UserEpoch, true
+		}
+	}
+	return 0, false
 }
 
 // sortedCredentials returns all credentials sorted by user and mechanism.

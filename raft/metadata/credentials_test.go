@@ -97,3 +97,41 @@ func TestCredentials(t *testing.T) {
 		t.Errorf("the secret has changed: %v", err)
 	}
 }
+
+func TestUserEpochChangesOnlyOnRecreation(t *testing.T) {
+	key := make([]byte, sasl.ScramSHA512.Size())
+	set256 := []Credential{newCredential("a", 4096)}
+	set512 := []Credential{{
+		User: "a", Mechanism: sasl.ScramSHA512, Salt: key, StoredKey: key, ServerKey: key, Iterations: 4096,
+		UserEpoch: 99, // must be ignored
+	}}
+	delete256, delete512 := []CredentialKey{{"a", sasl.ScramSHA256}}, []CredentialKey{{"a", sasl.ScramSHA512}}
+	m := NewMachine()
+	for n, step := range []struct {
+		name   string
+		change AlterCredentials
+		want   uint64
+	}{
+		{"create", AlterCredentials{Set: set256, Secret: key}, 1},
+		{"change the password", AlterCredentials{Set: []Credential{newCredential("a", 5000)}}, 1},
+		{"add a mechanism", AlterCredentials{Set: set512}, 1},
+		{"delete the first mechanism", AlterCredentials{Delete: delete256}, 1},
+		{"replace the only mechanism", AlterCredentials{Delete: delete512, Set: set256}, 1},
+		{"delete", AlterCredentials{Delete: delete256}, 0},
+		{"re-create", AlterCredentials{Set: set512}, 7},
+	} {
+		data, err := (&Command{AlterCredentials: &step.change}).Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := m.Apply(uint64(n+1), 1, data); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.Restore(m.Snapshot()); err != nil {
+			t.Fatal(err)
+		}
+		if got, exists := m.Image().UserEpoch("a"); got != step.want || exists != (step.want != 0) {
+			t.Errorf("%s: got epoch %d (exists = %t), want %d", step.name, got, exists, step.want)
+		}
+	}
+}
