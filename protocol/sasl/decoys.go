@@ -18,7 +18,6 @@ import (
 type Decoys struct {
 	secret []byte              // key derivation secret
 	scram  [2][]weightedParams // parameter distribution for each of ScramMechanisms
-	plain  []weightedParams    // parameter distribution of the credentials that verify PLAIN passwords
 }
 
 // CredentialParams holds the credential properties that a client can observe or measure.
@@ -60,45 +59,35 @@ func ParamsOf(mechanism Scram, c Credential) CredentialParams {
 	return l
 }
 
-// NewDecoys returns decoys with the same parameter distribution as users, which yields a user name
-// and parameters for each credential. users may be nil.
-func NewDecoys(secret []byte, users iter.Seq2[string, CredentialParams]) *Decoys {
+// NewDecoys returns decoys with the same parameter distribution as users, which yields the
+// parameters of each credential. users may be nil.
+func NewDecoys(secret []byte, users iter.Seq[CredentialParams]) *Decoys {
 	d := &Decoys{secret: secret}
-	counts, plain := map[CredentialParams]int{}, map[string]CredentialParams{}
+	counts := map[CredentialParams]int{}
 	if users == nil {
-		users = func(func(string, CredentialParams) bool) {}
+		users = func(func(CredentialParams) bool) {}
 	}
-	for user, params := range users {
+	for params := range users {
 		counts[params]++
-		// PLAIN uses the lowest mechanism
-		if before, ok := plain[user]; !ok || params.Mechanism < before.Mechanism {
-			plain[user] = params
-		}
 	}
 	for at, mechanism := range ScramMechanisms {
 		d.scram[at] = commonParams(counts, mechanism)
 	}
-	clear(counts)
-	for _, params := range plain {
-		counts[params]++
-	}
-	d.plain = commonParams(counts, 0)
 	return d
 }
 
-// commonParams returns the most frequent parameter sets for a mechanism, or for all mechanisms if
-// it is 0, in deterministic order.
+// commonParams returns the most frequent parameter sets for a mechanism in deterministic order.
 func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weightedParams) {
 	for params, count := range counts {
-		if mechanism == 0 || params.Mechanism == mechanism {
+		if params.Mechanism == mechanism {
 			all = append(all, weightedParams{params, count})
 		}
 	}
 	slices.SortFunc(all, func(a, b weightedParams) int {
-		return cmp.Or(b.count-a.count, int(a.Mechanism-b.Mechanism), a.Iterations-b.Iterations, a.SaltBytes-b.SaltBytes)
+		return cmp.Or(b.count-a.count, a.Iterations-b.Iterations, a.SaltBytes-b.SaltBytes)
 	})
 	if len(all) == 0 {
-		return []weightedParams{{defaultParams(max(mechanism, ScramSHA256)), 1}}
+		return []weightedParams{{defaultParams(mechanism), 1}}
 	}
 	return slices.Clone(all[:min(len(all), maxParamSets)])
 }
@@ -106,12 +95,6 @@ func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weigh
 // Scram returns the decoy of a user for a mechanism.
 func (d *Decoys) Scram(mechanism Scram, user string) Credential {
 	return d.deriveCredential(d.pickParams(d.scram[slices.Index(ScramMechanisms, mechanism)], user), user)
-}
-
-// Plain returns the decoy against which an unknown user's PLAIN password is checked.
-func (d *Decoys) Plain(user string) (Scram, Credential) {
-	params := d.pickParams(d.plain, user)
-	return params.Mechanism, d.deriveCredential(params, user)
 }
 
 // pickParams selects a user's parameters with probability proportional to their frequency. Weighted

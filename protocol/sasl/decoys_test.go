@@ -21,16 +21,13 @@ func TestDecoysMatchUserDistribution(t *testing.T) {
 	add("kafka", 100, []byte(kafka), ScramSHA512, 8192)
 	add("kadm", 300, bytes.Repeat([]byte{200}, 24), ScramSHA512, 4096)
 	add("old", 50, bytes.Repeat([]byte{200}, 16), ScramSHA256, 4096)
-	d, again := NewDecoys([]byte("secret"), maps.All(users)), NewDecoys([]byte("secret"), maps.All(users))
-	other, seen, plain :=
-		NewDecoys([]byte("another secret"), maps.All(users)), map[CredentialParams]int{}, map[Scram]int{}
+	d, again := NewDecoys([]byte("secret"), maps.Values(users)), NewDecoys([]byte("secret"), maps.Values(users))
+	other, seen := NewDecoys([]byte("another secret"), maps.Values(users)), map[CredentialParams]int{}
 	const names = 1000
 	for i := range names {
 		name := fmt.Sprint("somebody", i)
 		c := d.Scram(ScramSHA512, name)
 		seen[ParamsOf(ScramSHA512, c)]++
-		mechanism, _ := d.Plain(name)
-		plain[mechanism]++
 		if same := again.Scram(ScramSHA512, name); !bytes.Equal(same.Salt, c.Salt) || same.Iterations != c.Iterations {
 			t.Fatalf("decoy salt of %s changed from %x to %x", name, c.Salt, same.Salt)
 		}
@@ -41,8 +38,5 @@ func TestDecoysMatchUserDistribution(t *testing.T) {
 	asKafka, asKadm := seen[CredentialParams{ScramSHA512, 8192, 0}], seen[CredentialParams{ScramSHA512, 4096, 24}]
 	if len(seen) != 2 || asKafka < names/5 || asKafka > names/3 || asKadm != names-asKafka {
 		t.Errorf("got %v, want one quarter Kafka-style and the rest kadm-style", seen)
-	}
-	if plain[ScramSHA256] == 0 || plain[ScramSHA512] < plain[ScramSHA256] {
-		t.Errorf("got PLAIN decoy mechanisms %v, want both, mostly SHA-512", plain)
 	}
 }

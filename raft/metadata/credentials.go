@@ -101,10 +101,10 @@ func (i *Image) Decoys() *sasl.Decoys {
 	if !i.HadUsers() {
 		return nil
 	}
-	return sasl.NewDecoys(i.UserSecret, func(yield func(string, sasl.CredentialParams) bool) {
+	return sasl.NewDecoys(i.UserSecret, func(yield func(sasl.CredentialParams) bool) {
 		for key := range i.Credentials {
 			c, _ := i.Credential(key.Mechanism, key.User)
-			if !yield(key.User, sasl.ParamsOf(key.Mechanism, c)) {
+			if !yield(sasl.ParamsOf(key.Mechanism, c)) {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/security/filewatch"
@@ -51,8 +52,8 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password
 	}
 	return func(user, password string) bool {
 		inFile, inSetting := file.Get().matches(user, password), configured.matches(user, password)
-		// Always check every source, so that timing does not reveal whether the user exists.
-		return l.security.verifyScramPassword(user, password) || inFile || inSetting
+		// A failure checks every source, so that timing does not reveal whether the user exists.
+		return inFile || inSetting || l.security.verifyScramPassword(user, password)
 	}, nil
 }
 
@@ -77,17 +78,22 @@ var passwordCheckSlots = preauth.NewFairSemaphore(preauth.HalfCPUs())
 // slot.
 var errClientDisconnected = errors.New("client disconnected before password verification")
 
-// verifyScramPassword checks password against the user's SCRAM credential. For an unknown user, it
-// checks a decoy of equal cost. The caller must hold a slot of passwordCheckSlots.
+// verifyScramPassword reports whether password matches any SCRAM credential of the user. They differ
+// during a rotation. A failure costs one check per mechanism, with decoys for missing credentials,
+// so timing does not reveal whether the user exists. The caller must hold a slot of
+// passwordCheckSlots.
 func (s *Security) verifyScramPassword(user, password string) bool {
-	mech, c := s.decoys().Plain(user)
-	for _, candidate := range sasl.ScramMechanisms {
-		if stored, ok := s.options.Users.Credential(candidate, user); ok {
-			mech, c = candidate, stored
-			break
+	var stored, missing []sasl.Scram
+	for _, mech := range sasl.ScramMechanisms {
+		if _, ok := s.options.Users.Credential(mech, user); ok {
+			stored = append(stored, mech)
+		} else {
+			missing = append(missing, mech)
 		}
 	}
-	return mech.VerifyPassword(c, password)
+	return slices.ContainsFunc(append(stored, missing...), func(mech sasl.Scram) bool {
+		return mech.VerifyPassword(s.credential(mech, user), password)
+	})
 }
 
 // parseUsers builds a password table from files of user:password lines.
