@@ -12,9 +12,10 @@ import (
 
 // avroSchema is a parsed Avro schema.
 type avroSchema struct {
-	root      *avroType
-	parser    avroParser // read-only
-	textBytes int        // including references
+	root        *avroType
+	parser      avroParser // read-only
+	textBytes   int        // including references
+	defaultsErr error      // see Parsed.CheckDefaults
 
 	// codec compiles the decoder on first use. Conversions hold mu because they share budget.
 	codec  func() (*avro.Schema, error)
@@ -33,18 +34,18 @@ func parseAvro(text string, references []Source) (_ typedSchema, err error) {
 		s.textBytes += len(r.Text)
 	}
 	s.root, err = s.parser.parseText(text)
+	if err == nil {
+		s.defaultsErr = checkAvroDefaults(s.parser.declared)
+	}
 	return s, err
 }
 
-// isLocal reports whether the schema itself defines t, as opposed to a reference.
-func (s *avroSchema) isLocal(t *avroType) bool { return t.source == s.parser.source }
-
 func (s *avroSchema) canonical() string {
-	return avroPrinter{named: s.parser.named, define: s.isLocal}.print(s.root)
+	return avroPrinter{named: s.parser.named, define: s.parser.isLocal}.print(s.root)
 }
 
 func (s *avroSchema) normalized() string {
-	return avroPrinter{named: s.parser.named, define: s.isLocal, normalize: true}.print(s.root)
+	return avroPrinter{named: s.parser.named, define: s.parser.isLocal, normalize: true}.print(s.root)
 }
 
 func (s *avroSchema) identity() identity {

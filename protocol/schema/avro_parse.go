@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 )
 
@@ -56,6 +58,8 @@ type avroType struct {
 	element   *avroType      // of an array or map
 	size      int64          // of a fixed type
 
+	definition func() string // caches definitionText; nil until a named type is complete
+
 	decimal    *avroDecimal // nil for other logical types
 	hasDecimal bool         // a branch of the union is a decimal
 }
@@ -90,15 +94,85 @@ type avroField struct {
 type avroParser struct {
 	named  map[avroName]*avroType
 	source int // index of the current text
+
+	declared    map[avroName]*avroType // the named types of the current text, possibly still empty
+	usedForward bool                   // the current text uses a type before its definition
+}
+
+// jsonCommentsAndStrings matches strings, so that it does not find comments within them.
+var jsonCommentsAndStrings = regexp.MustCompile(`//[^\r\n]*|(?s:/\*.*?(?:\*/|$)|"(?:\\.|[^"\\])*"?)`)
+
+// blankJSONComments replaces the comments that Java's parser allows with spaces.
+func blankJSONComments(text string) string {
+	return jsonCommentsAndStrings.ReplaceAllStringFunc(text, func(token string) string {
+		if strings.HasPrefix(token, "//") || token[0] == '/' && strings.HasSuffix(token, "*/") {
+			return strings.Repeat(" ", len(token))
+		}
+		return token
+	})
 }
 
 func (p *avroParser) parseText(text string) (*avroType, error) {
+	p.source++
+	t, err := p.parseDocument(text)
+	if err != nil || !p.usedForward {
+		return t, err
+	}
+	// The nesting limit and derived attributes such as zeroBytes require definitions before uses.
+	text = avroPrinter{named: p.named, define: p.isLocal}.print(t)
+	for name := range p.declared {
+		delete(p.named, name)
+	}
+	return p.parseDocument(text)
+}
+
+// isLocal reports whether the current text defines t, as opposed to a reference.
+func (p *avroParser) isLocal(t *avroType) bool { return t.source == p.source }
+
+func (p *avroParser) parseDocument(text string) (*avroType, error) {
 	v, err := decodeOrderedJSON(text)
+	if err != nil {
+		v, err = decodeOrderedJSON(blankJSONComments(text))
+	}
 	if err != nil {
 		return nil, err
 	}
-	p.source++
+	p.declared, p.usedForward = map[avroName]*avroType{}, false
+	p.declareTypes(v, "")
 	return p.parseType(v, "")
+}
+
+// declareTypes adds the new named types in v to p.declared. parseType reports any errors.
+func (p *avroParser) declareTypes(v any, namespace string) {
+	branches, _ := v.([]any)
+	for _, branch := range branches {
+		p.declareTypes(branch, namespace)
+	}
+	o, _ := v.(jsonObject)
+	switch kind, _ := o.get("type").(string); kind {
+	case "array", "map":
+		p.declareTypes(o.get(avroElementKeys[kind]), namespace)
+	case "record", "error", "enum", "fixed":
+		name := definedName(o, namespace)
+		if checkAvroName(name) == nil && p.named[name] == nil {
+			p.declared[name] = &avroType{kind: kind, name: name}
+		}
+		if fields, _ := o.get("fields").([]any); kind == "record" || kind == "error" {
+			for _, v := range fields {
+				field, _ := v.(jsonObject)
+				p.declareTypes(field.get("type"), name.namespace)
+			}
+		}
+	}
+}
+
+// definedName returns the name of the type that o defines within namespace.
+func definedName(o jsonObject, namespace string) avroName {
+	if explicit, ok := o.get("namespace").(string); ok {
+		namespace = explicit
+	}
+	name, _ := o.get("name").(string)
+	return qualifyAvroName(name, namespace)
 }
 
 func (p *avroParser) parseType(v any, namespace string) (*avroType, error) {
@@ -110,7 +184,11 @@ func (p *avroParser) parseType(v any, namespace string) (*avroType, error) {
 		if t := cmp.Or(p.named[qualifyAvroName(v, namespace)], p.named[avroName{short: v}]); t != nil {
 			return t, nil
 		}
-		return nil, fmt.Errorf("unknown type %.300q: define it before its first use or add a reference", v)
+		if t := p.declared[qualifyAvroName(v, namespace)]; t != nil {
+			p.usedForward = true
+			return t, nil
+		}
+		return nil, fmt.Errorf("unknown type %.300q: define it or add a reference", v)
 	case []any:
 		return p.parseUnion(v, namespace)
 	case jsonObject:
@@ -169,20 +247,20 @@ func withoutReservedKeys(o jsonObject) jsonObject {
 }
 
 func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*avroType, error) {
-	if explicit, ok := takeAs[string](&o, "namespace"); ok {
-		namespace = explicit
+	name := definedName(o, namespace)
+	t, previous := p.declared[name], p.named[name]
+	if t == nil || previous != nil {
+		t = new(avroType)
 	}
-	name, _ := takeAs[string](&o, "name")
-	t := &avroType{kind: kind, name: qualifyAvroName(name, namespace), source: p.source}
+	*t = avroType{kind: kind, name: name, source: p.source}
 	err := cmp.Or(checkAvroName(t.name), t.takeDocAndAliases(&o, t.name.namespace))
 	if err != nil {
 		return nil, err
 	}
-	previous := p.named[t.name]
-	if previous != nil && previous.source == p.source || slices.Contains(avroPrimitives, t.name.String()) {
+	if previous != nil && previous.definition == nil || slices.Contains(avroPrimitives, t.name.String()) {
 		return nil, fmt.Errorf("type %s is already defined", t)
 	}
-	p.named[t.name] = t
+	p.named[name] = cmp.Or(previous, t)
 	switch kind {
 	case "enum":
 		err = t.takeSymbols(&o)
@@ -198,21 +276,21 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 	}
 	t.properties = withoutReservedKeys(o)
 	t.decimal = parseAvroDecimal(t)
+	t.definition = sync.OnceValue(t.definitionText)
 	if err != nil || previous == nil {
 		return t, err
 	}
-	// Generated schemas embed their dependencies, so several texts can define the same type.
-	if p.definitionText(t) != p.definitionText(previous) {
-		return nil, fmt.Errorf("type %s has a different definition in a referenced schema", t)
+	// Generated schemas embed their dependencies, so they can define a type repeatedly.
+	if t.definition() != previous.definition() {
+		return nil, fmt.Errorf("type %s has a different definition in this schema or a reference", t)
 	}
-	p.named[t.name] = previous
 	return previous, nil
 }
 
-// definitionText prints t without the definitions of other named types.
-func (p *avroParser) definitionText(t *avroType) string {
+// definitionText prints t without documentation and the definitions of other named types.
+func (t *avroType) definitionText() string {
 	define := func(u *avroType) bool { return u == t }
-	return avroPrinter{named: p.named, normalize: true, byValue: true, define: define}.print(t)
+	return avroPrinter{normalize: true, byValue: true, comparing: true, define: define}.print(t)
 }
 
 func (t *avroType) takeSymbols(o *jsonObject) error {

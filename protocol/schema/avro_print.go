@@ -15,6 +15,7 @@ type avroPrinter struct {
 	normalize    bool                 // sort properties and aliases
 	byValue      bool                 // use one spelling per number, and omit repeated aliases
 	encodingOnly bool                 // omit defaults, aliases and properties
+	comparing    bool                 // omit documentation, and refer to types by their full names
 	defined      map[*avroType]bool
 }
 
@@ -46,6 +47,9 @@ func (p avroPrinter) typeJSON(t *avroType, namespace string) any {
 
 // reference returns the shortest spelling that resolves to name within namespace.
 func (p avroPrinter) reference(name avroName, namespace string) string {
+	if p.comparing {
+		return name.String()
+	}
 	if name.namespace == namespace && !slices.Contains(avroPrimitives, name.short) ||
 		name.namespace == "" && p.named[avroName{namespace, name.short}] == nil {
 		return name.short
@@ -61,7 +65,7 @@ func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
 	if t.name.namespace != namespace {
 		o.add("namespace", t.name.namespace)
 	}
-	if t.doc != nil {
+	if t.doc != nil && !p.comparing {
 		o.add("doc", *t.doc)
 	}
 	switch t.kind {
@@ -82,15 +86,13 @@ func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
 
 func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 	o := jsonObject{{"name", f.name}, {"type", p.typeJSON(f.typ, namespace)}}
-	if f.doc != nil {
+	if f.doc != nil && !p.comparing {
 		o.add("doc", *f.doc)
 	}
 	if f.hasDefault {
 		value := f.defaultValue
-		if text, ok := value.(string); ok && p.byValue && (f.typ.kind == "float" || f.typ.kind == "double") {
-			if _, err := strconv.ParseFloat(text, 64); err == nil {
-				value = json.Number(text) // Java prints it without the quotes
-			}
+		if p.byValue {
+			value = f.unquotedDefault()
 		}
 		p.addValues(&o, jsonObject{{"default", value}})
 	}

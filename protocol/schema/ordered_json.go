@@ -22,6 +22,16 @@ type jsonMember struct {
 	value any
 }
 
+// get returns the value of a member, or nil.
+func (o *jsonObject) get(key string) any {
+	for _, m := range *o {
+		if m.key == key {
+			return m.value
+		}
+	}
+	return nil
+}
+
 // take removes a member and returns its value.
 func (o *jsonObject) take(key string) (value any, ok bool) {
 	i := slices.IndexFunc(*o, func(m jsonMember) bool { return m.key == key })
