@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -24,9 +26,10 @@ import (
 const (
 	maxDepth             = 100
 	maxSourceTokens      = 400_000
-	maxNameBytes         = 255 // JSON repeats the name for each value
-	maxPackageNameBytes  = 511 // same limit as protoc
-	maxPackageComponents = 32  // the cost of resolving a name is quadratic in this number
+	maxNameBytes         = 255               // JSON repeats the name for each value
+	maxPackageNameBytes  = 511               // same limit as protoc
+	maxPackageComponents = 32                // the cost of resolving a name is quadratic in this number
+	maxImports           = 2 * MaxReferences // per file
 	maxCompiledBytes     = 64 << 20
 	fileOverheadBytes    = 8 << 10 // excludes declarations; the entire cost of a Google import
 	importBytes          = 256     // for each file that is visible to another file
@@ -43,11 +46,14 @@ type fileCompiler struct {
 	rootBytes     int // share of bytes for the declarations of the root file
 	// implicit holds the root file's messages that have no message block. It is nil for a descriptor.
 	implicit messageSet
+
+	hasEscapedEnums bool // in any file
 }
 
-// compileImport compiles a referenced or built-in file unless it is already registered.
+// compileImport compiles a referenced or built-in file unless it is already registered. Like
+// Confluent's registry, it skips an unknown file, which may define only options.
 func (f *fileCompiler) compileImport(path string) error {
-	if _, err := f.registry.FindFileByPath(path); err == nil {
+	if !f.isMissing(path) {
 		return nil
 	}
 	if _, started := f.publicImports[path]; started {
@@ -63,7 +69,7 @@ func (f *fileCompiler) compileImport(path string) error {
 	if !referenced {
 		b, err := confluentProtos.ReadFile(path)
 		if err != nil {
-			return fmt.Errorf("import %q not found: add a reference with that name", path)
+			return f.charge(importBytes + len(path))
 		}
 		text = string(b)
 	}
@@ -84,30 +90,69 @@ func (f *fileCompiler) compileText(
 	if path == rootSchemaPath {
 		f.rootBytes = f.bytes
 	}
-	if hasDuplicates(d.Dependency) || hasDuplicates(d.PublicDependency) {
-		return nil, nil, fmt.Errorf("%s imports a file twice", path)
+	if err := mergeRepeatedImports(d); err != nil {
+		return nil, nil, err
 	}
 	f.publicImports[path] = nil
 	for i, imported := range d.Dependency {
 		if err := f.compileImport(imported); err != nil {
 			return nil, nil, err
 		}
-		if slices.Contains(d.PublicDependency, int32(i)) {
+		if slices.Contains(d.PublicDependency, int32(i)) && !f.isMissing(imported) {
 			f.publicImports[path] = append(f.publicImports[path], imported)
 		}
 	}
-	if len(f.publicImports[path]) != len(d.PublicDependency) {
-		return nil, nil, fmt.Errorf("%s has an invalid public import index", path)
-	}
 	file, err := f.linkFile(d)
 	if err != nil {
+		if i := slices.IndexFunc(d.Dependency, f.isMissing); i >= 0 {
+			err = fmt.Errorf("import %q not found: add a reference with that name: %w", d.Dependency[i], err)
+		}
 		return nil, nil, err
 	}
+	_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error { // never fails
+		f.hasEscapedEnums = f.hasEscapedEnums || strings.Contains(string(d.Name()), escapePrefix)
+		return nil
+	})
 	return d, file, cmp.Or(f.charge(fileOverheadBytes+importBytes*file.Imports().Len()), f.registry.RegisterFile(file))
 }
 
-func hasDuplicates[T cmp.Ordered](items []T) bool {
-	return len(slices.Compact(slices.Sorted(slices.Values(items)))) < len(items)
+func (f *fileCompiler) isMissing(path string) bool {
+	_, err := f.registry.FindFileByPath(path)
+	return err != nil
+}
+
+// mergeRepeatedImports validates the imports of d and retains the first import of each file.
+func mergeRepeatedImports(d *descriptorpb.FileDescriptorProto) error {
+	if len(d.Dependency) > maxImports {
+		return fmt.Errorf("%s has more than %d imports", d.GetName(), maxImports)
+	}
+	if slices.ContainsFunc(d.PublicDependency, func(i int32) bool { return i < 0 || int(i) >= len(d.Dependency) }) {
+		return fmt.Errorf("%s has an invalid public import index", d.GetName())
+	}
+	seen := map[string]bool{}
+	removeImports(d, func(path string) bool {
+		repeated := seen[path]
+		seen[path] = true
+		return repeated
+	})
+	return nil
+}
+
+func removeImports(d *descriptorpb.FileDescriptorProto, remove func(path string) bool) {
+	paths, public := d.Dependency, map[string]bool{}
+	for _, i := range slices.Compact(slices.Sorted(slices.Values(d.PublicDependency))) {
+		public[paths[i]] = true
+	}
+	d.Dependency, d.PublicDependency = nil, nil
+	for _, path := range paths {
+		if remove(path) {
+			continue
+		}
+		if public[path] {
+			d.PublicDependency = append(d.PublicDependency, int32(len(d.Dependency)))
+		}
+		d.Dependency = append(d.Dependency, path)
+	}
 }
 
 // linkFile builds a file whose imports are registered. It replaces public imports with direct
@@ -119,7 +164,7 @@ func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protorefle
 	var add func(paths []string)
 	add = func(paths []string) {
 		for _, path := range paths {
-			if !seen[path] {
+			if !seen[path] && !f.isMissing(path) {
 				seen[path] = true
 				flat.Dependency = append(flat.Dependency, path)
 				add(f.publicImports[path])
@@ -128,6 +173,7 @@ func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protorefle
 	}
 	add(d.Dependency)
 	f.qualifyFieldTypes(flat, seen)
+	f.escapeEnums(flat)
 	file, err := protodesc.NewFile(flat, &f.registry)
 	if err != nil || file.Syntax() != protoreflect.Editions {
 		return file, err
@@ -173,6 +219,9 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 	if err != nil || len(described) == 0 {
 		return f.parse(path, text)
 	}
+	if bytes.Contains(described, []byte(escapePrefix)) {
+		return nil, errReservedText
+	}
 	d = new(descriptorpb.FileDescriptorProto)
 	// The empty resolver leaves custom options encoded, regardless of the packages in the binary.
 	err = proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}.Unmarshal(described, d)
@@ -180,18 +229,30 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 		return nil, err
 	}
 	d.Name, d.SourceCodeInfo = &path, nil
-	return d, f.checkSize(d)
+	// The check must come first, because the conversion builds the full name of each declaration.
+	if err := f.checkSize(d); err != nil {
+		return nil, err
+	}
+	convertPackages(d, escapePackage)
+	return d, checkPackage(d)
 }
 
 func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorProto, error) {
+	if strings.Contains(text, escapePrefix) {
+		return nil, errReservedText
+	}
+	text = quoteBytesDefaults(text)
 	if err := checkSourceLimits(text); err != nil {
 		return nil, err
 	}
-	handler := reporter.NewHandler(reporter.NewReporter(allowMapEntryOption, nil))
-	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		tree, err = parser.Parse(path, strings.NewReader(escapeSourcePackages(text)), reporter.NewHandler(nil))
+	}
 	if err != nil {
 		return nil, err
 	}
+	handler := reporter.NewHandler(reporter.NewReporter(allowJavaSource, nil))
 	parsed, err := parser.ResultFromAST(tree, true, handler)
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // ErrInvalidSource: all errors were allowed
 		return nil, err
@@ -249,9 +310,12 @@ func camelCase(name string) string {
 	return strings.Join(words, "")
 }
 
-// allowMapEntryOption accepts explicit map entry messages, which Confluent's Java library prints.
-func allowMapEntryOption(err reporter.ErrorWithPos) error {
-	if strings.HasSuffix(err.Error(), "map_entry option should not be set explicitly; use map type instead") {
+// allowedErrors matches the parser's errors for source that Confluent's Java library accepts.
+var allowedErrors = regexp.MustCompile(`(map_entry option should not be set explicitly; use map type instead|` +
+	`" was already imported at .*|proto3 requires that first value of enum have numeric value zero)$`)
+
+func allowJavaSource(err reporter.ErrorWithPos) error {
+	if allowedErrors.MatchString(err.Unwrap().Error()) {
 		return nil
 	}
 	return err
@@ -286,16 +350,23 @@ func checkSourceLimits(text string) error {
 	return nil
 }
 
-// checkSize enforces name lengths and adds d to the memory estimate before it is linked.
-func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
+func checkPackage(d *descriptorpb.FileDescriptorProto) error {
 	if len(d.GetPackage()) > maxPackageNameBytes {
 		return fmt.Errorf("package name exceeds %d bytes", maxPackageNameBytes)
 	}
 	if strings.Count(d.GetPackage(), ".") >= maxPackageComponents {
 		return fmt.Errorf("package name has more than %d components", maxPackageComponents)
 	}
+	return nil
+}
+
+// checkSize enforces name lengths and adds d to the memory estimate before it is linked.
+func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
+	if err := checkPackage(d); err != nil {
+		return err
+	}
 	w := sizeEstimate{}
-	w.add(d.ProtoReflect(), len(d.GetPackage()))
+	w.add(d.ProtoReflect(), len(escapePackage(d.GetPackage())))
 	if w.maxNameLen > maxNameBytes {
 		return fmt.Errorf("name exceeds %d bytes", maxNameBytes)
 	}

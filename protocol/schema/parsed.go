@@ -137,7 +137,7 @@ func (p *Parsed) Incompatibilities(writer *Parsed, lenient bool) []string {
 // Validate checks the data that follows the schema ID. Protobuf data starts with message indexes.
 func (p *Parsed) Validate(data []byte) (err error) {
 	defer recoverError(&err)
-	return p.typed.validate(data)
+	return unescapeError(p.typed.validate(data))
 }
 
 // ToJSON implements Schema.

@@ -60,7 +60,7 @@ func TestParseRejectsInvalidSchemas(t *testing.T) {
 		{"PROTOBUF", strings.Repeat(";", maxSourceTokens+1), "tokens"},
 		{"PROTOBUF", "package " + strings.Repeat("a.", maxPackageComponents) + "a;", "components"},
 		{"PROTOBUF", "", "empty"},
-		{"PROTOBUF", `import "testdata/order.proto";`, "not found"},
+		{"PROTOBUF", `import "testdata/order.proto"; message M { optional shop.Order o = 1; }`, "not found"},
 		{"PROTOBUF", `import "default";`, "cycle"},
 		{"PROTOBUF", proto3 + `message M { bool a = 1; bool b = 1; }`, "same tag"},
 	} {

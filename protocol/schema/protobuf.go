@@ -42,7 +42,7 @@ func parseProtobuf(text string, references []Source) (typedSchema, error) {
 	delete(files.texts, rootSchemaPath)
 	d, file, err := files.compileText(rootSchemaPath, text)
 	if err != nil {
-		return nil, err
+		return nil, unescapeError(err)
 	}
 	files.texts = nil
 	s := &protobufSchema{file: file, files: files, types: dynamicpb.NewTypes(&files.registry), text: text}
@@ -77,7 +77,9 @@ func (s *protobufSchema) normalized() string {
 func (s *protobufSchema) format(name string) (string, error) {
 	switch name {
 	case "serialized":
-		return serializeDescriptor(s.descriptor)
+		d := proto.CloneOf(s.descriptor)
+		removeImports(d, s.files.isMissing) // Clients could not link them.
+		return serializeDescriptor(d)
 	case "ignore_extensions":
 		return s.print(withoutExtensions(s.descriptor), printStyle{qualify: true})
 	}
@@ -85,6 +87,8 @@ func (s *protobufSchema) format(name string) (string, error) {
 }
 
 func serializeDescriptor(d *descriptorpb.FileDescriptorProto) (string, error) {
+	d = proto.CloneOf(d)
+	convertPackages(d, unescapeText)
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
 	return base64.StdEncoding.EncodeToString(b), err
 }
@@ -95,7 +99,11 @@ func (s *protobufSchema) ToJSON(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return messageSchema{m, s.types}.ToJSON(data)
+	text, err := messageSchema{m, s.types}.ToJSON(data)
+	if err == nil && s.files.hasEscapedEnums {
+		text = enumConverter(toDeclaredName).convertText(m, text)
+	}
+	return text, err
 }
 
 // FromJSON implements Schema. It encodes the file's first message type.
@@ -104,6 +112,9 @@ func (s *protobufSchema) FromJSON(text []byte) ([]byte, error) {
 	m, _, err := s.selectMessage(indexes)
 	if err != nil {
 		return nil, err
+	}
+	if s.files.hasEscapedEnums {
+		text = enumConverter(toLinkedName).convertText(m, text)
 	}
 	data, err := messageSchema{m, s.types}.FromJSON(text)
 	return slices.Concat(indexes, data), err

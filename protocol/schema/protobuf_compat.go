@@ -20,7 +20,11 @@ func (s *protobufSchema) incompatibilities(writer typedSchema, _ bool) []string 
 		c.reportf("PACKAGE_CHANGED", "the package", "the reader uses %q, but the writer uses %q", r.Package(), w.Package())
 	}
 	c.matchMessages(r.Messages(), w.Messages())
-	return c.run(c.compareMessages)
+	reasons := c.run(c.compareMessages)
+	for i, reason := range reasons {
+		reasons[i] = unescapeText(reason)
+	}
+	return reasons
 }
 
 // elements iterates over a protoreflect list.

@@ -24,6 +24,7 @@ func (s *protobufSchema) inheritedIdentity() identity {
 // Afterwards, d is not a valid descriptor.
 func (s *protobufSchema) identityOf(d *descriptorpb.FileDescriptorProto) identity {
 	s.unifyOptions(d)
+	removeImports(d, s.files.isMissing)
 	d.Dependency, d.PublicDependency = []string{importStatements(d, true)}, nil
 	encode := func(normalize bool) string {
 		forEachDeclaration(d, func(name protoreflect.FullName, m proto.Message) {

@@ -20,6 +20,7 @@ func (s *protobufSchema) describe(
 	source *descriptorpb.FileDescriptorProto, file protoreflect.FileDescriptor,
 ) *descriptorpb.FileDescriptorProto {
 	d := protodesc.ToFileDescriptorProto(file)
+	forEachDeclaration(d, unescapeEnums)
 	visible := map[string]bool{rootSchemaPath: true}
 	for _, path := range d.Dependency {
 		visible[path] = true
@@ -93,7 +94,7 @@ func (s *protobufSchema) setEnumDefault(
 		return false
 	}
 	enum, err := s.types.FindEnumByName(protoreflect.FullName(strings.TrimPrefix(f.GetTypeName(), ".")))
-	if err != nil || enum.Descriptor().Values().ByName(protoreflect.Name(o.GetIdentifierValue())) == nil {
+	if err != nil || findEnumValue(enum.Descriptor(), o.GetIdentifierValue()) == nil {
 		return false
 	}
 	f.DefaultValue = o.IdentifierValue

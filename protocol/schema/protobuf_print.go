@@ -102,7 +102,7 @@ func (s *protobufSchema) print(d *descriptorpb.FileDescriptorProto, style printS
 	if err := printer.PrintProtoFile(file, &out); err != nil {
 		return "", err
 	}
-	return layOutSource(respellForWire(string(out)), importStatements(d, style.sort)), nil
+	return layOutSource(respellForWire(unescapeText(string(out))), importStatements(d, style.sort)), nil
 }
 
 var (
