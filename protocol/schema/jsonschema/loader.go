@@ -105,7 +105,11 @@ func (l *loader) Load(location string) (any, error) {
 		return nil, fmt.Errorf("cannot resolve $ref %.200q; register that schema and add it to the references",
 			displayURL(location))
 	}
-	return l.convert(document, place{location: location + "#"})
+	converted, err := l.convert(document, place{location: location + "#"})
+	if err == nil {
+		repairDocument(document, converted, location)
+	}
+	return converted, err
 }
 
 func (l *loader) compilePattern(source string) (compiler.Regexp, error) {

@@ -115,6 +115,9 @@ func (b *builder) build(s *compiler.Schema) *node {
 	n.condition, n.then, n.otherwise = b.build(s.If), b.build(s.Then), b.build(s.Else)
 	b.buildDynamic(n, s)
 	b.buildScalar(n, s)
+	if enum := source.member("enum"); enum != nil && len(enum.children) == 0 { // see repairLists
+		n.enum = map[string]bool{}
+	}
 	b.buildArray(n, s)
 	b.buildObject(n, s)
 	return n

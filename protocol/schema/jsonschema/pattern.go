@@ -2,9 +2,11 @@ package jsonschema
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -14,7 +16,7 @@ const maxPatternCost = 250_000
 var (
 	errPatternLimit = errors.New("patterns exceed the size limit; use fewer patterns or smaller repetition counts")
 
-	escapeSequence = regexp.MustCompile(`\\u[0-9a-fA-F]{4}|\\.`)
+	escapeSequence = regexp.MustCompile(`\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2})|\\u[0-9a-fA-F]{4}|\\.`)
 	ignoreCaseFlag = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
 	wideRange      = regexp.MustCompile(`-(\\x|[^\x00-\x7f])`)
 )
@@ -29,6 +31,11 @@ type pattern struct {
 // compilePattern compiles source and charges its size to b.
 func compilePattern(source string, b *budget) (*pattern, error) {
 	translated := escapeSequence.ReplaceAllStringFunc(source, func(s string) string {
+		if len(s) == len(`\uD800\uDC00`) {
+			var high, low rune
+			_, _ = fmt.Sscanf(s, `\u%x\u%x`, &high, &low) // escapeSequence has checked the digits.
+			return fmt.Sprintf(`\x{%x}`, utf16.DecodeRune(high, low))
+		}
 		if len(s) == len(`\u0000`) {
 			return `\x{` + s[2:] + `}`
 		}
