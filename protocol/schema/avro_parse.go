@@ -58,7 +58,8 @@ type avroType struct {
 	element   *avroType      // of an array or map
 	size      int64          // of a fixed type
 
-	definition func() string // caches definitionText; nil until a named type is complete
+	definition    func() string // caches definitionText; nil until a named type is complete
+	encodedFields []*avroField  // the fields that can occupy bytes
 
 	decimal    *avroDecimal // nil for other logical types
 	hasDecimal bool         // a branch of the union is a decimal
@@ -330,7 +331,8 @@ func (p *avroParser) takeFields(t *avroType, o *jsonObject) error {
 		}
 		t.fields = append(t.fields, f)
 	}
-	t.zeroBytes = !slices.ContainsFunc(t.fields, func(f *avroField) bool { return !f.typ.zeroBytes })
+	t.encodedFields = slices.DeleteFunc(slices.Clone(t.fields), func(f *avroField) bool { return f.typ.zeroBytes })
+	t.zeroBytes = len(t.encodedFields) == 0
 	return nil
 }
 

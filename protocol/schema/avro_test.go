@@ -86,7 +86,7 @@ func TestAvroValidate(t *testing.T) {
 		{`"int"`, "\x80\x80\x80\x80\x10", "out of range"},
 		{`"double"`, "1234567", "truncated"},
 		{`"bytes"`, "raw", ""},
-		{`{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\x0f\x00", "per byte"},
+		{`{"type":"array","items":"null"}`, "\xfe\xff\xff\xff\x0f\x00", ""},
 	} {
 		expectError(t, c.schema, mustParse(t, "AVRO", c.schema).Validate([]byte(c.data)), c.want)
 	}

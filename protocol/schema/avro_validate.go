@@ -8,13 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Limits on the validation of an Avro value. Records and nulls occupy no bytes, so the size of the
-// data alone does not bound the work.
-const (
-	maxAvroValueDepth = 1000
-	minAvroSteps      = 1024
-	avroStepsPerByte  = 32
-)
+const maxAvroValueDepth = 1000
 
 var (
 	errTruncated    = errors.New("data is truncated or has an invalid length")
@@ -24,6 +18,8 @@ var (
 
 // fieldError names the innermost field that contains invalid data.
 type fieldError struct{ error }
+
+func (e fieldError) Unwrap() error { return e.error }
 
 // inField adds a field name to err unless it already has one.
 func inField(name string, err error) error {
@@ -36,14 +32,14 @@ func inField(name string, err error) error {
 // avroValidator checks encoded data without allocating values.
 type avroValidator struct {
 	data  []byte // unread input
-	steps int64  // remaining
+	steps int    // remaining; records occupy no bytes, so the size of data does not bound the work
 }
 
-func (s *avroSchema) validate(data []byte) error {
+func (s *avroSchema) validate(data []byte, steps int) error {
 	if s.root.kind == "bytes" {
 		return nil // Confluent's serializers write top-level bytes without a length
 	}
-	v := avroValidator{data, minAvroSteps + avroStepsPerByte*int64(len(data))}
+	v := avroValidator{data, steps}
 	if err := v.checkValue(s.root, 0); err != nil {
 		return err
 	}
@@ -57,7 +53,7 @@ func (v *avroValidator) checkValue(t *avroType, depth int) error {
 	v.steps--
 	switch {
 	case v.steps < 0:
-		return fmt.Errorf("data has more than %d values per byte", avroStepsPerByte)
+		return ErrStepLimit
 	case depth > maxAvroValueDepth:
 		return errValueTooDeep
 	case t.zeroBytes:
@@ -71,7 +67,7 @@ func (v *avroValidator) checkValue(t *avroType, depth int) error {
 		}
 		return v.checkValue(t.branches[i], depth)
 	case t.kind == "record":
-		for _, f := range t.fields {
+		for _, f := range t.encodedFields {
 			if err := v.checkValue(f.typ, depth+1); err != nil {
 				return inField(t.String()+"."+f.name, err)
 			}
@@ -120,7 +116,11 @@ func (v *avroValidator) checkBlocks(t *avroType, depth int) error {
 			}
 		}
 		before := len(v.data)
-		for range max(count, -count) {
+		items := max(count, -count)
+		if t.kind == "array" && t.element.zeroBytes {
+			items = 0
+		}
+		for range items {
 			if t.kind == "map" {
 				if err := v.checkBytes(true); err != nil {
 					return err

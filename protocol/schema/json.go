@@ -24,8 +24,11 @@ func (s jsonSchema) canonical() string           { return s.schema.Canonical() }
 func (s jsonSchema) normalized() string          { return s.schema.Normalized() }
 func (s jsonSchema) identity() identity          { return newIdentity(s.schema.Identity()) }
 func (s jsonSchema) memoryBytes() int            { return s.schema.Bytes() }
-func (s jsonSchema) validate(data []byte) error  { return s.schema.Validate(data) }
 func (jsonSchema) format(string) (string, error) { return "", nil }
+
+func (s jsonSchema) validate(data []byte, steps int) error {
+	return s.schema.ValidateWithin(data, steps)
+}
 
 func (s jsonSchema) incompatibilities(writer typedSchema, lenient bool) []string {
 	return s.schema.Incompatibilities(writer.(jsonSchema).schema, lenient)
@@ -43,7 +46,7 @@ func (jsonSchema) ToJSON(data []byte) ([]byte, error) {
 // FromJSON implements Schema. It removes whitespace, but preserves the order of members, so that a
 // displayed key encodes to the bytes that its serializer wrote.
 func (s jsonSchema) FromJSON(text []byte) ([]byte, error) {
-	if err := s.validate(text); err != nil {
+	if err := s.schema.Validate(text); err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer

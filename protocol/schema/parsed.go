@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
+	"github.com/troupe-mq/troupe/protocol/schema/jsonschema"
 )
 
 // Limits on a schema including its transitive references.
@@ -32,7 +33,7 @@ type typedSchema interface {
 	format(name string) (string, error)
 	// incompatibilities requires a writer of the same type.
 	incompatibilities(writer typedSchema, lenient bool) []string
-	validate(data []byte) error
+	validate(data []byte, steps int) error
 	memoryBytes() int
 }
 
@@ -134,10 +135,20 @@ func (p *Parsed) Incompatibilities(writer *Parsed, lenient bool) []string {
 	return p.typed.incompatibilities(writer.typed, lenient)
 }
 
+// MaxValidationSteps is the step limit of Validate.
+const MaxValidationSteps = jsonschema.MaxSteps
+
+// ErrStepLimit means that a validation ended without a result.
+var ErrStepLimit = jsonschema.ErrStepLimit
+
 // Validate checks the data that follows the schema ID. Protobuf data starts with message indexes.
-func (p *Parsed) Validate(data []byte) (err error) {
+func (p *Parsed) Validate(data []byte) error { return p.ValidateWithin(data, MaxValidationSteps) }
+
+// ValidateWithin is like Validate with a lower step limit, at which it returns an error that wraps
+// ErrStepLimit. Besides copies of data, it uses at most about one byte of memory per three steps.
+func (p *Parsed) ValidateWithin(data []byte, steps int) (err error) {
 	defer recoverError(&err)
-	return unescapeError(p.typed.validate(data))
+	return unescapeError(p.typed.validate(data, steps))
 }
 
 // ToJSON implements Schema.

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-func (s *protobufSchema) validate(data []byte) error {
+// validate needs no step limit, because its cost is linear in the size of data.
+func (s *protobufSchema) validate(data []byte, _ int) error {
 	m, data, err := s.selectMessage(data)
 	if err == nil {
 		_, err = checkMessage(m, data, 0, 0)

@@ -17,6 +17,7 @@ type node struct {
 	location   string
 	resource   *resource
 	never      bool // the schema false
+	shared     bool // several keywords can refer to the node
 	hasDefault bool
 	isBytes    bool    // has "connect.type": "bytes"
 	types      typeSet // zero if unspecified
@@ -94,13 +95,18 @@ type builder struct {
 }
 
 func (b *builder) build(s *compiler.Schema) *node {
-	if s == nil || b.nodes[s] != nil {
-		return b.nodes[s]
+	if s == nil {
+		return nil
+	}
+	if n := b.nodes[s]; n != nil {
+		n.shared = true
+		return n
 	}
 	source, owner := b.locate(s.Location)
 	n := &node{
 		location: displayURL(s.Location), resource: owner, never: s.Bool != nil && !*s.Bool,
 		hasDefault: source.member("default") != nil, isBytes: source.stringMember("connect.type") == "bytes",
+		shared: s.DynamicAnchor != "" || s.RecursiveAnchor,
 	}
 	b.nodes[s] = n
 	b.bytes += nodeBytes + len(n.location)

@@ -103,6 +103,7 @@ func (p *pattern) String() string { return p.source }
 
 // MatchString completes the compiler's Regexp interface.
 func (p *pattern) MatchString(s string) bool {
+	const baseSteps, stepsPerByte = 1024, 128
 	m := matcher{budget: budget(baseSteps + stepsPerByte*len(s))}
 	return p.program == nil || m.matches(p, s)
 }

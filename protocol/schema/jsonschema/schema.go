@@ -12,7 +12,7 @@ import (
 type Schema struct {
 	root                  *node
 	canonical, normalized string
-	nodes, bytes          int
+	bytes                 int
 }
 
 // Parse compiles a schema. The default dialect is draft 7. references maps the names of all direct
@@ -53,7 +53,6 @@ func Parse(text string, references map[string]string) (*Schema, error) {
 	}
 	s.canonical = string(document.appendJSON(nil, sourceOrder))
 	s.normalized = string(document.appendJSON(nil, sortedOrder))
-	s.nodes = len(b.nodes)
 	s.bytes = 3*len(text) + b.bytes + 48*int(maxPatternCost-l.patternBudget)
 	for _, reference := range references {
 		s.bytes += len(reference)

@@ -6,31 +6,46 @@ import (
 	"unicode/utf8"
 )
 
-// The step budget of a validation is linear in the sizes of the record and the schema.
+// MaxSteps is the highest step limit of a validation. It corresponds to a few CPU seconds.
+const MaxSteps = 1 << 28
+
 const (
-	baseSteps    = 1024
-	stepsPerNode = 8
-	stepsPerByte = 128
-	maxSteps     = 1 << 26
+	// A step limit also limits the memory for the record's values and for memoized results.
+	stepsPerValue    = MaxSteps / maxValues
+	stepsPerMemoByte = 32
 
 	bytesPerStep = 16   // cost of hashing or comparing text
 	maxRecursion = 4096 // nested subschema evaluations or comparisons
 )
 
-var errValidationLimit = errors.New("validation exceeds the step limit; simplify the schema or send smaller records")
+// ErrStepLimit means that a validation ended without a result.
+var ErrStepLimit = errors.New("validation exceeds the step limit; simplify the schema or send smaller records")
 
-// Validate checks that data is one JSON document that conforms to s. The error describes the first
-// violation. A record is also rejected if its validation exceeds the step limit.
-func (s *Schema) Validate(data []byte) error {
-	root, err := parseJSON(data, false)
+var errRecursionLimit = fmt.Errorf("validation exceeds the limit of %d nested subschemas; check for a $ref cycle",
+	maxRecursion)
+
+// Validate is ValidateWithin with the limit MaxSteps.
+func (s *Schema) Validate(data []byte) error { return s.ValidateWithin(data, MaxSteps) }
+
+// ValidateWithin checks that data is one JSON document that conforms to s. The error describes one
+// violation, or is ErrStepLimit. Besides copies of data, it uses about one byte per three steps.
+func (s *Schema) ValidateWithin(data []byte, steps int) error {
+	root, err := parser{maxValues: steps / stepsPerValue}.parse(data)
+	if err == errTooManyValues && steps < MaxSteps {
+		return ErrStepLimit
+	}
 	if err != nil {
 		return err
 	}
-	var e evaluator
-	e.budget = min(maxSteps, budget(baseSteps+stepsPerNode*s.nodes)+stepsPerByte*budget(len(data)))
+	e := evaluator{scope: new(dynamicScope), memo: memo{minSteps: minMemoSteps, freeBytes: steps / stepsPerMemoByte}}
+	e.budget = budget(steps)
 	valid := e.validate(s.root, root, nil)
-	if e.budget < 0 { // takes precedence, because "not" inverts an aborted evaluation
-		return errValidationLimit
+	// The limits take precedence, because "not" inverts an aborted evaluation.
+	if e.tooDeep {
+		return errRecursionLimit
+	}
+	if e.budget < 0 {
+		return ErrStepLimit
 	}
 	if valid {
 		return nil
@@ -46,7 +61,10 @@ func (s *Schema) Validate(data []byte) error {
 // Keywords that turn a success into a failure do so only if assumptions did not increase.
 type evaluator struct {
 	matcher
-	scope       []*resource // resources of the subschemas being evaluated, outermost first
+	memo        memo
+	scope       *dynamicScope
+	depth       int // of subschema evaluations
+	tooDeep     bool
 	assumptions int
 	failure     failure // the most recent
 	key         []byte
@@ -69,14 +87,23 @@ func (s childSet) add(i int) {
 	}
 }
 
+func (s childSet) addAll(other childSet) {
+	for i, evaluated := range other {
+		if evaluated {
+			s.add(i)
+		}
+	}
+}
+
 func (e *evaluator) fail(n *node, v *value, reason, detail string) bool {
 	e.failure = failure{n, v, reason, detail}
 	return false
 }
 
 // validate reports whether v conforms to n. On success, it adds the evaluated children to outer.
-func (e *evaluator) validate(n *node, v *value, outer childSet) bool {
-	if len(e.scope) > maxRecursion {
+func (e *evaluator) validate(n *node, v *value, outer childSet) (valid bool) {
+	if e.depth > maxRecursion {
+		e.tooDeep = true
 		e.budget = -1
 	}
 	switch {
@@ -91,9 +118,16 @@ func (e *evaluator) validate(n *node, v *value, outer childSet) bool {
 	case n.enum != nil && !n.enum[string(e.equalityKey(v))]:
 		return e.fail(n, v, "is not a permitted enum or const value", "")
 	}
-	e.scope = append(e.scope, n.resource)
-	valid := e.validateKeywords(n, v, outer)
-	e.scope = e.scope[:len(e.scope)-1]
+	enclosing := e.scope
+	e.scope = enclosing.enter(n.resource, &e.budget)
+	e.depth++
+	if n.shared {
+		valid = e.validateShared(n, v, outer)
+	} else {
+		valid = e.validateKeywords(n, v, outer)
+	}
+	e.depth--
+	e.scope = enclosing
 	return valid
 }
 
@@ -128,14 +162,13 @@ func (e *evaluator) validateKeywords(n *node, v *value, outer childSet) bool {
 		!e.validateOneOf(n, v, seen) || !e.validateConditions(n, v, seen) {
 		return false
 	}
-	for i, evaluated := range seen {
-		if !evaluated && unevaluated != nil && !e.validate(unevaluated, &v.children[i], nil) {
+	for i := 0; unevaluated != nil && i < len(seen); i++ {
+		if !seen[i] && !e.validate(unevaluated, &v.children[i], nil) {
 			return false
 		}
-		if evaluated || unevaluated != nil {
-			outer.add(i)
-		}
+		seen.add(i)
 	}
+	outer.addAll(seen)
 	return true
 }
 
@@ -159,14 +192,9 @@ func (e *evaluator) validateAllOf(n *node, v *value, seen childSet) bool {
 			return false
 		}
 	}
-	if n.dynamicAnchor != "" {
-		for _, r := range e.scope {
-			if !e.spend(1 + len(n.dynamicAnchor)/bytesPerStep) {
-				return false
-			}
-			if target := r.dynamicAnchors[n.dynamicAnchor]; target != nil {
-				return e.validate(target, v, seen)
-			}
+	if n.dynamicAnchor != "" && e.spend(1+len(n.dynamicAnchor)/bytesPerStep) {
+		if target := e.scope.anchors[n.dynamicAnchor]; target != nil {
+			return e.validate(target, v, seen)
 		}
 	}
 	return n.dynamicRef == nil || e.validate(n.dynamicRef, v, seen)
@@ -326,7 +354,18 @@ func (e *evaluator) validateObject(n *node, v *value, seen childSet) bool {
 	if !e.validateCount(n, v, len(v.children), n.propertyCount, "Properties") || !e.validateRequired(n, v, n.required) {
 		return false
 	}
+	// Scalars come first, so that a tag rejects an alternative before it descends into the record.
+	const containers = typeArray | typeObject
+	return e.validateMembers(n, v, ^containers, seen) && e.validateMembers(n, v, containers, seen)
+}
+
+// validateMembers checks the members of v that have one of the given types.
+func (e *evaluator) validateMembers(n *node, v *value, types typeSet, seen childSet) bool {
 	for i := range v.children {
+		if v.children[i].kind&types == 0 {
+			e.spend(1)
+			continue
+		}
 		name := v.children[i].name
 		if !e.spend(2+len(name)/bytesPerStep) || !e.validateProperty(n, v, i, seen) ||
 			!e.validateRequired(n, v, n.dependentRequired[name]) {

@@ -46,6 +46,9 @@ var validationCases = []struct{ schema, valid, invalid, want string }{
 		`"list":{"$id":"urn:list","$dynamicAnchor":"T","items":{"$dynamicRef":"#T"}}}}`, `[1]`, `[0]`, "minimum"},
 	{`{` + draft2019 + `"$recursiveAnchor":true,"minimum":1,"$ref":"urn:list","$defs":{` +
 		`"list":{"$id":"urn:list","$recursiveAnchor":true,"items":{"$recursiveRef":"#"}}}}`, `[1]`, `[0]`, "minimum"},
+	// A failed alternative evaluates no properties.
+	{`{` + draft2019 + `"anyOf":[{"properties":{"b":{}}},{"unevaluatedProperties":{"const":1}}],` +
+		`"unevaluatedProperties":false}`, `{"a":1,"b":1}`, `{"a":1,"b":2}`, "unevaluated"},
 
 	// An unsupported pattern never causes a rejection, and the other keywords still apply.
 	{`{"pattern":"^(?!a)","minLength":1}`, `"a"`, `""`, "minLength"},
@@ -69,19 +72,73 @@ func TestValidate(t *testing.T) {
 func TestValidateLimits(t *testing.T) {
 	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
 	for _, tc := range []struct{ schema, record, want string }{
-		{exponential("allOf", `{}`), `1`, "step limit"},
-		{exponential("anyOf", `false`), `1`, "step limit"},
-		{exponential("allOf", `{"uniqueItems":true}`), `[` + list(5000, `@`) + `]`, "step limit"},
-		{`{"not":{"$ref":"#"}}`, `1`, "step limit"},
-		{`{"$ref":"#"}`, `"` + strings.Repeat("a", 1<<20) + `"`, "step limit"},
-		{`{"oneOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, nested(100), "step limit"},
-		{`{"not":{"pattern":"a{1000}b"}}`, `"` + strings.Repeat("a", 10_000) + `"`, "step limit"},
+		{exponential("anyOf", `false`), `1`, "no alternative"},
+		{`{"not":{"$ref":"#"}}`, `1`, "$ref cycle"},
+		{`{"$ref":"#"}`, `"` + strings.Repeat("a", 1<<20) + `"`, "$ref cycle"},
+		{`{"oneOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, nested(100), "no alternative"},
 		{`{}`, nested(maxNesting + 1), "nesting exceeds"},
 		{`{}`, `[` + strings.Repeat("0,", maxValues) + `0]`, "values"},
 	} {
 		err := mustParse(t, tc.schema).Validate([]byte(tc.record))
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%.80s: got %v, want %q", tc.schema, err, tc.want)
+		}
+	}
+}
+
+// taggedTree is a recursive union whose tag sorts after its children.
+func taggedTree(header, tag, recursion string) string {
+	return `{` + header + `"oneOf":[` +
+		list(12, `{"properties":{"type":{"const":`+tag+`},"children":{"items":`+recursion+`}}}`) + `]}`
+}
+
+func TestValidateAcceptsCostlyRecords(t *testing.T) {
+	chain := func(tag string) string {
+		return strings.Repeat(`{"type":`+tag+`,"children":[`, 100) + strings.Repeat(`]}`, 100)
+	}
+	const ref = `{"$ref":"#"}`
+	for name, tc := range map[string]struct{ schema, record string }{
+		"scalar tag":  {taggedTree("", `@`, ref), chain(`1`)},
+		"nested tag":  {taggedTree("", `[@]`, ref), chain(`[1]`)},
+		"full memo":   {taggedTree("", `[@]`, ref), `{"type":[1],"children":[` + list(20, chain(`[1]`)) + `]}`},
+		"unevaluated": {taggedTree(draft2020+`"unevaluatedProperties":false,`, `[@]`, ref), chain(`[1]`)},
+		"dynamic":     {taggedTree(draft2020+`"$dynamicAnchor":"T",`, `[@]`, `{"$dynamicRef":"#T"}`), chain(`[1]`)},
+		"allOf":       {exponential("allOf", `{"uniqueItems":true}`), `[` + list(5000, `@`) + `]`},
+		"wide union":  {`{"items":{"oneOf":[` + list(500, `{"const":@}`) + `]}}`, `[` + list(500, `1`) + `]`},
+		"pattern":     {`{"pattern":"a{1000}$"}`, `"` + strings.Repeat("a", 1000) + `"`},
+	} {
+		s := mustParse(t, tc.schema)
+		if err := s.ValidateWithin([]byte(tc.record), MaxSteps/32); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if err := s.ValidateWithin([]byte(tc.record), 1000); err != ErrStepLimit {
+			t.Errorf("%s: got %v within 1,000 steps, want the step limit", name, err)
+		}
+	}
+}
+
+func TestValidateMemoPreservesContext(t *testing.T) {
+	const a = `{"$ref":"#/$defs/a"}`
+	listOf := func(kind string) string {
+		return `{"$id":"urn:` + kind + `","$ref":"urn:list","$defs":{"t":{"$dynamicAnchor":"T","type":"` + kind + `"}}}`
+	}
+	record := []byte(`[` + list(minMemoSteps, `"x"`) + `,1]`)
+	for name, tc := range map[string]struct{ keywords, definition, want string }{
+		"evaluated items": {
+			`"allOf":[` + a + `,` + list(2, `{"allOf":[`+a+`],"unevaluatedItems":false}`) + `]`, `{"items":{}}`, "",
+		},
+		"assumption": {`"allOf":[` + a + `],"not":` + a, `{"items":{"pattern":"(?=y)"}}`, ""},
+		"failure": {
+			`"allOf":[{"anyOf":[` + a + `,false,true]},` + a + `]`, `{"items":{"type":"string"}}`, "must have type string",
+		},
+		"dynamic scope": {
+			`"allOf":[` + listOf("string") + `,` + listOf("null") + `]`,
+			`{"$id":"urn:list","$dynamicAnchor":"T","contains":{"$dynamicRef":"#T"}}`, "contains",
+		},
+	} {
+		err := mustParse(t, `{`+draft2020+tc.keywords+`,"$defs":{"a":`+tc.definition+`}}`).Validate(record)
+		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+			t.Errorf("%s: got %v, want %q", name, err, tc.want)
 		}
 	}
 }
@@ -103,7 +160,7 @@ func FuzzValidate(f *testing.F) {
 			t.Fatalf("text changed from %s to %s", s.canonical, again.canonical)
 		}
 		got := s.Validate(record)
-		if _, err := parseJSON(record, false); err != nil || errors.Is(got, errValidationLimit) {
+		if _, err := parseJSON(record, false); err != nil || got == ErrStepLimit || got == errRecursionLimit {
 			return
 		}
 		if differs.MatchString(s.canonical) || hugeExponent.Match(record) {

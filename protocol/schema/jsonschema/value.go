@@ -17,6 +17,8 @@ const (
 	maxValues  = 1 << 20
 )
 
+var errTooManyValues = fmt.Errorf("JSON document exceeds the limit of %d values", maxValues)
+
 // typeSet is a set of JSON types.
 type typeSet uint8
 
@@ -78,18 +80,23 @@ type parser struct {
 	sizes           []int32 // child counts of the remaining arrays and objects, in source order
 	unused          []value
 	allowDuplicates bool
+	maxValues       int
 	err             error
 }
 
 // parseJSON parses one document. If allowDuplicates is set, the last member with a given name wins.
 func parseJSON(data []byte, allowDuplicates bool) (*value, error) {
+	return parser{allowDuplicates: allowDuplicates, maxValues: maxValues}.parse(data)
+}
+
+func (p parser) parse(data []byte) (*value, error) {
 	if !json.Valid(data) {
 		return nil, fmt.Errorf("invalid JSON: %w", json.Unmarshal(data, new(json.RawMessage)))
 	}
 	if !utf8.Valid(data) {
 		return nil, errors.New("invalid JSON: text is not UTF-8")
 	}
-	p := parser{rest: string(data), allowDuplicates: allowDuplicates}
+	p.rest = string(data)
 	if err := p.allocate(); err != nil {
 		return nil, err
 	}
@@ -121,8 +128,8 @@ func (p *parser) allocate() error {
 		case ',':
 			p.sizes[open[len(open)-1]]++
 			total++
-			if total > maxValues {
-				return fmt.Errorf("JSON document exceeds the limit of %d values", maxValues)
+			if total > p.maxValues {
+				return errTooManyValues
 			}
 		}
 	}
