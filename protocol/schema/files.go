@@ -30,7 +30,10 @@ const (
 	maxPackageNameBytes  = 511               // same limit as protoc
 	maxPackageComponents = 32                // the cost of resolving a name is quadratic in this number
 	maxImports           = 2 * MaxReferences // per file
+	maxGroups            = 1000              // per file; the printer searches the siblings of each
 	maxCompiledBytes     = 64 << 20
+	nameCopies           = 4       // of a declaration's scope, in its name and in resolved type names
+	declarationBytes     = 1000    // excludes its name
 	fileOverheadBytes    = 8 << 10 // excludes declarations; the entire cost of a Google import
 	importBytes          = 256     // for each file that is visible to another file
 )
@@ -223,6 +226,9 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 		return nil, errReservedText
 	}
 	d = new(descriptorpb.FileDescriptorProto)
+	if countMessages(d.ProtoReflect().Descriptor(), described, 0) > maxDescriptorMessages {
+		return nil, errCompiledTooLarge
+	}
 	// The empty resolver leaves custom options encoded, regardless of the packages in the binary.
 	err = proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}.Unmarshal(described, d)
 	if err != nil {
@@ -245,11 +251,15 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	if err := checkSourceLimits(text); err != nil {
 		return nil, err
 	}
+	text = blankComments(text)
 	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
 		tree, err = parser.Parse(path, strings.NewReader(escapeSourcePackages(text)), reporter.NewHandler(nil))
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := checkSyntaxTree(tree); err != nil {
 		return nil, err
 	}
 	handler := reporter.NewHandler(reporter.NewReporter(allowJavaSource, nil))
@@ -321,9 +331,10 @@ func allowJavaSource(err reporter.ErrorWithPos) error {
 	return err
 }
 
-// commentsAndStrings matches source text in which brackets do not affect nesting.
-var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|` +
-	`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'`)
+// commentsAndStrings matches source text in which brackets do not affect nesting. It also matches
+// unterminated comments and strings, because a search would otherwise scan their text repeatedly.
+var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?(?:\*/|$))|` +
+	`"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?`)
 
 // checkSourceLimits bounds the depth and size of the syntax tree before the parser builds it.
 func checkSourceLimits(text string) error {
@@ -368,7 +379,10 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 	w := sizeEstimate{}
 	w.add(d.ProtoReflect(), len(escapePackage(d.GetPackage())))
 	if w.maxNameLen > maxNameBytes {
-		return fmt.Errorf("name exceeds %d bytes", maxNameBytes)
+		return errNameTooLong
+	}
+	if w.groups > maxGroups {
+		return fmt.Errorf("file has more than %d groups; use nested messages", maxGroups)
 	}
 	return f.charge(w.bytes)
 }
@@ -377,29 +391,38 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 func (f *fileCompiler) charge(bytes int) error {
 	f.bytes += bytes
 	if f.bytes > maxCompiledBytes {
-		return fmt.Errorf("compiled schema and its references exceed %d MiB", maxCompiledBytes>>20)
+		return errCompiledTooLarge
 	}
 	return nil
 }
 
-// sizeEstimate tracks the estimated compiled size of declarations and their maximum name length.
-type sizeEstimate struct{ bytes, maxNameLen int }
+// sizeEstimate tracks the estimated compiled size of declarations and the other limited quantities.
+type sizeEstimate struct{ bytes, maxNameLen, groups int }
 
 // add accounts for a declaration and its children. Each stores its fully qualified name; scope is
-// the length of the enclosing name.
+// the length of the enclosing name. It stops at the limit, because declarations can share children.
 func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
+	if e.bytes > maxCompiledBytes {
+		return
+	}
 	if f := m.Descriptor().Fields().ByName("name"); f != nil && f.Kind() == protoreflect.StringKind {
 		name := len(m.Get(f).String())
 		e.maxNameLen = max(e.maxNameLen, name)
 		scope += name + 1
 	}
-	e.bytes += scope + len(m.GetUnknown()) + 1000
+	field, _ := m.Interface().(*descriptorpb.FieldDescriptorProto)
+	if field.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
+		e.groups++
+	}
+	e.bytes += nameCopies*scope + len(m.GetUnknown()) + declarationBytes
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Kind() == protoreflect.StringKind && !f.IsList():
 			e.bytes += len(v.String())
 		case f.Kind() == protoreflect.BytesKind && !f.IsList():
 			e.bytes += len(v.Bytes())
+		case f.Message() == nil && f.IsList(): // reserved names, for example
+			e.bytes += declarationBytes * v.List().Len()
 		case f.Message() == nil || f.IsMap():
 		case f.IsList():
 			for i := range v.List().Len() {
