@@ -42,7 +42,7 @@ func (b *builder) measurePools() []poolmon.Pool {
 	}
 	levels := slices.Concat(b.producers.Levels(), b.server.Stats().Pools, b.handlers.Levels(), b.meta.Levels())
 	if b.registry != nil {
-		levels = append(levels, b.registry.Level())
+		levels = append(levels, b.registry.Levels()...)
 	}
 	for _, l := range levels {
 		all = append(all, poolmon.Pool{Level: l})

@@ -20,6 +20,14 @@ func (svc *services) SchemaRegistry() (host.Service, *host.Meters) {
 // RegistryStats implements status.Registry.
 func (svc *services) RegistryStats() host.Stats { return svc.schemaMeters.Stats(svc.registry) }
 
+// OverdueSchemaWork implements status.Registry.
+func (svc *services) OverdueSchemaWork() []host.OverdueJob {
+	if svc.registry == nil {
+		return nil
+	}
+	return svc.registry.Overdue()
+}
+
 // initRegistry creates the schema registry, if it is enabled. Every node serves the registry's log,
 // because any node can lead that partition.
 func (b *builder) initRegistry() {

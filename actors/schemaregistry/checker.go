@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
+	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -26,21 +27,29 @@ var (
 var (
 	errStaleState  = errors.New("the state may lack the schema")
 	errNotCompiled = errors.New("the schema is not compiled")
+	errLaneLimit   = errors.New("the record exceeds the limits of its lane")
 )
+
+// retainedDivisor limits the schemas that a scan retains besides those of its current record,
+// relative to the capacity of the cache.
+const retainedDivisor = 4
 
 // recordChecker checks the records of one request against a snapshot. It never blocks.
 type recordChecker struct {
 	state       *registry.State
-	isCurrent   bool             // state includes all changes that preceded the request
-	cache       registry.Formats // fails instead of parsing
+	isCurrent   bool // state includes all changes that preceded the request
 	canDescribe func(topic string) bool
 
-	topic      string
-	policy     *metadata.SchemaPolicy
-	fields     [2]fieldChecker
-	lookups    int // searches of state for this topic
-	compiled   map[*registry.Version]compileResult
-	uncompiled *registry.Version // the cause of errNotCompiled
+	topic   string
+	policy  *metadata.SchemaPolicy
+	fields  [2]fieldChecker
+	lookups int // searches of state for this topic
+
+	// State of the current scan.
+	formats       *formats // never waits
+	maxSteps      int
+	compiled      map[*registry.Version]compileResult
+	compiledBytes int64
 }
 
 // fieldChecker holds the rule for keys or values, and the schemas that have satisfied it.
@@ -51,11 +60,6 @@ type fieldChecker struct {
 	known        map[string]*registry.Version // by identifier; may lack last
 	lastID       recordcodec.Identifier
 	last         *registry.Version
-}
-
-type compileResult struct {
-	schema registry.Compiled
-	err    error
 }
 
 func (c *recordChecker) setTopic(topic string, policy *metadata.SchemaPolicy) {
@@ -84,7 +88,7 @@ func (c *recordChecker) newInspector(maxBytes int, visit func(*[2]batch.Field) b
 	return in
 }
 
-// check returns the record's first violation, errStaleState, errNotCompiled or nil.
+// check returns the record's first violation, errStaleState, errNotCompiled, errLaneLimit or nil.
 func (c *recordChecker) check(record *[2]batch.Field) error {
 	for i := range record {
 		if f := &c.fields[i]; f.RequireID && record[i].Data != nil {
@@ -161,38 +165,54 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 // decode validates data with f.last. Errors reveal parts of the schema, so they require its
 // permission.
 func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
-	compiled, ok := c.compile(f.last, c.cache)
+	compiled, ok := c.compile(f.last)
 	if !ok {
-		c.uncompiled = f.last
 		return errNotCompiled
 	}
 	err := compiled.err
 	if err == nil {
-		err = compiled.schema.Validate(data)
+		err = compiled.schema.ValidateWithin(data, c.maxSteps)
 	}
 	switch {
 	case err == nil:
 		return nil
+	case c.maxSteps < schema.MaxValidationSteps && errors.Is(err, schema.ErrStepLimit):
+		return errLaneLimit
 	case !c.canDescribe(registry.TopicOf(f.last.Subject)):
 		err = errors.New("the details require the Describe permission for its subject")
 	}
 	return fmt.Errorf("the %s does not match schema %v: %.500v", f.name, f.lastID, err)
 }
 
-// compile retains its result for the rest of the request, so that an eviction cannot prevent
-// progress. It returns false if formats has run out of time.
-func (c *recordChecker) compile(v *registry.Version, formats registry.Formats) (compileResult, bool) {
+// compile returns false if the schema is not cached and the scan lacks the memory to parse it. It
+// retains a limited size of results, because a search of the cache hashes the schema's text.
+func (c *recordChecker) compile(v *registry.Version) (compileResult, bool) {
 	r, ok := c.compiled[v]
 	if ok {
 		return r, true
 	}
-	r.schema, r.err = c.state.Compile(v.Subject, v.Schema, formats)
-	if e, ok := errors.AsType[*registry.Error](r.err); ok && e.Code != registry.InvalidSchema {
+	for old, result := range c.compiled {
+		if c.compiledBytes <= c.formats.cache.capacity/retainedDivisor {
+			break
+		}
+		if old != c.fields[0].last && old != c.fields[1].last {
+			c.compiledBytes -= result.bytes()
+			delete(c.compiled, old)
+		}
+	}
+	compiled, err := c.state.Compile(v.Subject, v.Schema, c.formats)
+	if e, ok := errors.AsType[*registry.Error](err); ok && e.Code != registry.InvalidSchema {
 		return r, false
 	}
+	r.schema, _ = compiled.(*schema.Parsed)
+	r.err = err
 	if c.compiled == nil {
 		c.compiled = map[*registry.Version]compileResult{}
 	}
 	c.compiled[v] = r
+	c.compiledBytes += r.bytes()
 	return r, true
 }
+
+// releaseSchemas ends a scan, so that a waiting request retains no evicted schema.
+func (c *recordChecker) releaseSchemas() { c.compiled, c.compiledBytes = nil, 0 }

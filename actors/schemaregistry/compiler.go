@@ -4,80 +4,103 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"math"
-	"sync"
-
-	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"weak"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 const (
-	// cacheDivisor sets the size of the compiled schema cache relative to the registry's capacity.
-	cacheDivisor = 4
-	// cacheEntryBytes is the estimated memory of a cache entry, in addition to its schema.
-	cacheEntryBytes = 256
+	// These divisors set the capacities of the compiled schema cache and of each work pool, relative
+	// to the registry's capacity.
+	cacheDivisor    = 4
+	workPoolDivisor = 2
+
+	// The estimated peak memory of a compilation is minCompileBytes plus a multiple of its text.
+	minCompileBytes  = 1 << 20
+	compileExpansion = 256
+	// maxUnchargedBytes is the size up to which a request uses a cached schema without a slot.
+	maxUnchargedBytes = 1 << 20
 )
 
-// compiler parses, compares and caches schemas.
+var errCheckTimeout = registry.Errorf(registry.Timeout, "Checking the schema timed out; retry the request, delete "+
+	"unused versions or use a compatibility level that is not transitive")
+
+// compiler holds a node's resources for parsing and comparing schemas.
 type compiler struct {
-	runtime  actors.Runtime
-	slot     actors.Semaphore // limits parsing and comparison to one core, and bounds their memory
-	maxBytes int64
-
-	mu    sync.Mutex
-	cache *simplelru.LRU[sourceDigest, *schema.Parsed]
-	bytes int64
+	parse func(schemaType, text string, references []schema.Source) (*schema.Parsed, error)
+	cache *schemaCache
+	pool  *workPool
+	// Validation has its own lane, so that registry requests cannot delay produced records.
+	requestLane, recordLane *lane
 }
-
-// sourceDigest identifies a schema's type, text and references.
-type sourceDigest [sha256.Size]byte
 
 func newCompiler(n host.Node) *compiler {
-	c := &compiler{runtime: n, slot: actors.NewSemaphore(), maxBytes: n.MaxBytes / cacheDivisor}
-	c.cache, _ = simplelru.NewLRU[sourceDigest, *schema.Parsed](math.MaxInt32, nil) // the size is valid
-	return c
-}
-
-func (c *compiler) get(d sourceDigest) (*schema.Parsed, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.cache.Get(d)
-}
-
-// add caches a schema that is not cached yet. The newest schema always fits.
-func (c *compiler) add(d sourceDigest, p *schema.Parsed) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.bytes += int64(cacheEntryBytes + p.Bytes()); c.bytes > c.maxBytes && c.cache.Len() > 0; {
-		_, evicted, _ := c.cache.RemoveOldest()
-		c.bytes -= int64(cacheEntryBytes + evicted.Bytes())
+	pool := &workPool{runtime: n, name: "schema_compilation", capacity: n.MaxBytes / workPoolDivisor}
+	return &compiler{
+		parse: schema.Parse, cache: newSchemaCache(n.MaxBytes / cacheDivisor), pool: pool,
+		requestLane: &lane{pool: pool, slots: 1}, recordLane: &lane{pool: pool, slots: 1},
 	}
-	c.cache.Add(d, p)
 }
 
-// Formats returns the parsers and checkers for one request. They fail with registry.Timeout once
-// ctx is done. A call that has begun is limited by the size and step limits of protocol/schema.
-func (s *Service) Formats(ctx context.Context) registry.Formats { return formats{s.compiler, ctx} }
+// WithFormats calls use with the parsers and checkers for one request of t. They fail with
+// registry.Timeout once ctx is done. Their first expensive call acquires t's compilation slot until
+// use returns, so use must not wait for anything else.
+func (s *Service) WithFormats(ctx context.Context, t fairshare.Tenant, use func(registry.Formats)) {
+	f := &formats{compiler: s.compiler, tenant: t, ctx: ctx}
+	defer f.stopWaiting()
+	use(f)
+}
 
+// formats implements registry.Formats for one request. It is not safe for concurrent use.
 type formats struct {
 	*compiler
-	ctx context.Context
+	tenant fairshare.Tenant
+	// ctx limits the waits for memory. If it is nil, a call that needs more than grantedBytes sets
+	// neededBytes and fails.
+	ctx                       context.Context
+	job                       *job
+	grantedBytes, neededBytes int64
+	comparisons               map[comparison][]string
 }
 
-func (f formats) acquireSlot() error {
-	if f.ctx.Err() != nil || f.runtime.Wait(actors.Forever, f.slot, f.ctx.Done()) != 0 {
-		return registry.Errorf(registry.Timeout, "Checking the schema timed out; retry the request, delete unused "+
-			"versions or use a compatibility level that is not transitive")
+// comparison identifies the arguments of Incompatibilities without retaining the schemas.
+type comparison struct {
+	reader, writer weak.Pointer[schema.Parsed]
+	lenient        bool
+}
+
+// reserve ensures that the request has a slot and the given memory.
+func (f *formats) reserve(bytes int64) error {
+	switch {
+	case f.ctx != nil && f.ctx.Err() != nil:
+		return errCheckTimeout
+	case bytes <= f.grantedBytes:
+		return nil
+	case f.ctx == nil:
+		f.neededBytes = bytes
+		return errCheckTimeout
 	}
+	f.job.release() // a tenant has one slot, so the new job could not start before this
+	f.job = f.requestLane.enqueue(f.tenant, "", bytes)
+	if f.pool.runtime.Wait(actors.Forever, f.job.started, f.ctx.Done()) != 0 {
+		return errCheckTimeout
+	}
+	f.grantedBytes = bytes
 	return nil
 }
 
+// stopWaiting releases the slot. Afterwards, f serves only cached schemas and earlier comparisons.
+func (f *formats) stopWaiting() {
+	f.job.release()
+	*f = formats{compiler: f.compiler, tenant: f.tenant, comparisons: f.comparisons}
+}
+
 // Compile implements registry.Formats.
-func (f formats) Compile(schemaType, text string, references []registry.Source) (registry.Compiled, error) {
+func (f *formats) Compile(schemaType, text string, references []registry.Source) (registry.Compiled, error) {
 	sources, size := make([]schema.Source, 0, len(references)), 0
 	hash := sha256.New()
 	fmt.Fprintf(hash, "%q%d:%s", schemaType, len(text), text)
@@ -90,29 +113,37 @@ func (f formats) Compile(schemaType, text string, references []registry.Source) 
 		fmt.Fprintf(hash, "%q%d:%s", r.Name, len(r.Text), r.Text)
 	}
 	digest := sourceDigest(hash.Sum(nil))
-	if p, ok := f.get(digest); ok {
-		return p, nil
+	r, cached := f.cache.get(digest)
+	// A registry request can print or normalize a cached schema, which costs as much as parsing it.
+	if !cached || f.ctx != nil && r.bytes() > maxUnchargedBytes {
+		if err := f.reserve(minCompileBytes + compileExpansion*int64(len(text)+size)); err != nil {
+			return nil, err
+		}
+		r, cached = f.cache.get(digest)
 	}
-	if err := f.acquireSlot(); err != nil {
-		return nil, err
+	if !cached {
+		r.schema, r.err = f.parse(schemaType, text, sources)
+		f.cache.add(f.tenant, digest, r)
 	}
-	defer f.slot.Release()
-	if p, ok := f.get(digest); ok {
-		return p, nil
+	if r.err != nil {
+		return nil, r.err
 	}
-	p, err := schema.Parse(schemaType, text, sources)
-	if err != nil {
-		return nil, err
-	}
-	f.add(digest, p)
-	return p, nil
+	return r.schema, nil
 }
 
 // Incompatibilities implements registry.Formats.
-func (f formats) Incompatibilities(reader, writer registry.Compiled, lenient bool) ([]string, error) {
-	if err := f.acquireSlot(); err != nil {
+func (f *formats) Incompatibilities(reader, writer registry.Compiled, lenient bool) ([]string, error) {
+	r, w := reader.(*schema.Parsed), writer.(*schema.Parsed)
+	key := comparison{weak.Make(r), weak.Make(w), lenient}
+	if reasons, ok := f.comparisons[key]; ok {
+		return reasons, nil
+	}
+	if err := f.reserve(minCompileBytes); err != nil {
 		return nil, err
 	}
-	defer f.slot.Release()
-	return reader.(*schema.Parsed).Incompatibilities(writer.(*schema.Parsed), lenient), nil
+	if f.comparisons == nil {
+		f.comparisons = map[comparison][]string{}
+	}
+	f.comparisons[key] = r.Incompatibilities(w, lenient)
+	return f.comparisons[key], nil
 }

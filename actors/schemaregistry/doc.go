@@ -6,6 +6,7 @@
 // grown. Only that condition is needed for safety: forwarding avoids conflicts.
 //
 // Produced records are validated against the snapshots, on the goroutine of their connection.
+// Parsing and validation run in work pools, which divide CPU time and memory among tenants.
 //
 // Package actors/web/registryapi authorizes requests and implements the REST API.
 package schemaregistry

@@ -76,25 +76,70 @@ func (s *Service) attempt(ctx context.Context, c registry.Command) outcome {
 	return o
 }
 
+// decision is the result of evaluating a command against a snapshot.
+type decision struct {
+	snapshot *snapshot
+	topic    *metadata.Topic
+	result   registry.Result
+	records  []registry.Record
+	err      error
+}
+
+func (s *Service) decide(c registry.Command, f *formats) decision {
+	d := decision{snapshot: s.published.Load(), topic: s.node.Schemas.Topic()}
+	env := registry.Environment{Formats: f, MaxBytes: s.node.MaxBytes}
+	if d.topic != nil {
+		env.Log = hex.EncodeToString(d.topic.ID[:])
+	}
+	d.result, d.records, d.err = d.snapshot.state.Decide(c, env)
+	return d
+}
+
+// executeLocally parses and compares schemas before it acquires s.writer, because a costly schema
+// would otherwise block the changes of all tenants.
 func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcome {
+	f := &formats{compiler: s.compiler, tenant: c.Caller}
+	defer f.stopWaiting() // releases the slot after a panic
+	for {
+		f.ctx = ctx
+		d := s.decide(c, f)
+		f.stopWaiting()
+		if e, ok := errors.AsType[*registry.Error](d.err); ok && e.Code == registry.Timeout {
+			return failure(e)
+		}
+		o, done := s.commit(ctx, c, d, f)
+		if done {
+			return o
+		}
+	}
+}
+
+// commit applies d if its snapshot is current, and otherwise decides again with the results in f.
+// It has no effect and returns false if that needs another compilation or comparison.
+func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f *formats) (_ outcome, done bool) {
 	if s.node.Wait(actors.Forever, s.writer, ctx.Done()) != 0 {
-		return failure(errors.New("too many changes are in progress"))
+		return failure(errors.New("too many changes are in progress")), true
 	}
 	defer s.writer.Release()
 	if _, err := s.Current(ctx); err != nil {
-		return failure(err)
+		return failure(err), true
 	}
-	current, topic := s.published.Load(), s.node.Schemas.Topic()
-	env := registry.Environment{Formats: s.Formats(ctx), MaxBytes: s.node.MaxBytes}
-	if topic != nil {
-		env.Log = hex.EncodeToString(topic.ID[:])
+	if d.snapshot != s.published.Load() || d.topic != s.node.Schemas.Topic() {
+		d = s.decide(c, f)
 	}
-	result, records, err := current.state.Decide(c, env)
+	if f.neededBytes > 0 {
+		return outcome{}, false
+	}
+	return s.appendDecision(ctx, d), true
+}
+
+func (s *Service) appendDecision(ctx context.Context, d decision) outcome {
+	current, topic := d.snapshot, d.topic
 	switch {
-	case err != nil:
-		return failure(err)
-	case len(records) == 0:
-		return outcome{Result: result}
+	case d.err != nil:
+		return failure(d.err)
+	case len(d.records) == 0:
+		return outcome{Result: d.result}
 	case topic == nil: // Until the first change, a mirror or restore can still create the topic.
 		return s.createTopic(ctx)
 	case topic.Partitions[0].RaftGroup != current.position.RaftGroup:
@@ -103,10 +148,10 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 	if err := s.node.Schemas.CheckWritable(topic); err != nil {
 		return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only: %s", err.Detail))
 	}
-	if err := s.node.Schemas.Append(ctx, current.position, s.buildBatch(records)); err != nil {
+	if err := s.node.Schemas.Append(ctx, current.position, s.buildBatch(d.records)); err != nil {
 		return outcome{Err: unavailable(err), Ambiguous: !errors.As(err, new(host.RejectedError))}
 	}
-	return outcome{Result: result}
+	return outcome{Result: d.result}
 }
 
 // createTopic creates the topic for the next attempt, unless a mirror may still create it.

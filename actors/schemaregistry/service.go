@@ -34,7 +34,8 @@ type Service struct {
 	published atomic.Pointer[snapshot] // never nil
 	wake      chan struct{}            // holds a token while pending may be set
 
-	smallLane, largeLane actors.Semaphore // see newLanes
+	validation *workPool
+	lanes      [numLanes]*lane // of validation
 	// unreachable is set from a validator's failed wait for the log until the next linearizable read.
 	unreachable atomic.Bool
 
@@ -57,7 +58,8 @@ type syncRound struct {
 // New returns a *Service. It has the signature of host.Config.New.
 func New(n host.Node) host.Service {
 	s := &Service{node: n, compiler: newCompiler(n), writer: actors.NewSemaphore(), wake: make(chan struct{}, 1)}
-	s.smallLane, s.largeLane = newLanes(n.MaxBytes)
+	s.validation = &workPool{runtime: n, name: "schema_validation", capacity: n.MaxBytes / workPoolDivisor}
+	s.lanes = newValidationLanes(s.validation)
 	s.published.Store(&snapshot{state: registry.NewState()})
 	return s
 }
@@ -206,7 +208,14 @@ func (s *Service) NumVersions() int { return s.Cached().NumVersions() }
 // CountRequest counts a request of the REST API in the node's metrics.
 func (s *Service) CountRequest(r host.Request) { s.node.Meters.CountRequest(r) }
 
-// Level implements host.Service.
-func (s *Service) Level() fairshare.Level {
-	return s.Cached().Usage().Level("schemas", s.node.MaxBytes)
+// Levels implements host.Service.
+func (s *Service) Levels() []fairshare.Level {
+	return []fairshare.Level{
+		s.Cached().Usage().Level("schemas", s.node.MaxBytes), s.compiler.pool.level(), s.validation.level(),
+	}
+}
+
+// Overdue implements host.Service.
+func (s *Service) Overdue() []host.OverdueJob {
+	return append(s.compiler.pool.overdue(), s.validation.overdue()...)
 }

@@ -1,15 +1,15 @@
 package schemaregistry
 
 import (
-	"context"
 	"errors"
 	"math"
 	"runtime"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -24,28 +24,36 @@ const (
 
 	// maxInlineLookups limits the distinct schemas that are looked up during Batch.Verify.
 	maxInlineLookups = 64
-	// A batch moves to the large lane at a field of smallFieldBytes, or after smallTimeSlice.
+	// smallFieldBytes is the size from which a key or value needs more than the small lane.
 	smallFieldBytes = 32 << 10
-	smallTimeSlice  = 20 * time.Millisecond
-	// largeTimeSlice is the time after which a batch returns to the end of the large lane's queue.
-	largeTimeSlice = 250 * time.Millisecond
-	// largeSlotBytes is the estimated memory for decoding a worst-case record of 1 MiB.
-	largeSlotBytes = 64 << 20
 )
 
-// newLanes returns the counting semaphores that bound the CPU and memory use of validation. The
-// cost of a record is proportional to its size, so expensive batches cannot occupy the small lane
-// for long.
-func newLanes(maxBytes int64) (small, large actors.Semaphore) {
-	newLane := func(slots int) actors.Semaphore {
-		lane := make(actors.Semaphore, max(1, slots))
-		for range cap(lane) {
-			lane.Release()
-		}
-		return lane
-	}
+// A batch starts in the small lane, and moves to the next lane at a record that exceeds a limit. It
+// also leaves the small lane after one time slice. Costly records thus cannot delay cheaper ones.
+const (
+	smallLane = iota
+	mediumLane
+	largeLane
+	numLanes
+)
+
+var laneLimits = [numLanes]struct {
+	fieldBytes, steps int           // per key or value
+	memoryBytes       int64         // estimated from these limits
+	timeSlice         time.Duration // after which the batch queues again
+}{
+	smallLane:  {smallFieldBytes, schema.MaxValidationSteps / 128, 1 << 20, 20 * time.Millisecond},
+	mediumLane: {2 << 20, schema.MaxValidationSteps / 8, 15 << 20, 250 * time.Millisecond},
+	largeLane:  {math.MaxInt, schema.MaxValidationSteps, 128 << 20, 250 * time.Millisecond},
+}
+
+func newValidationLanes(pool *workPool) [numLanes]*lane {
 	cores := runtime.GOMAXPROCS(0)
-	return newLane(max(2, cores)), newLane(min(cores/2, int(maxBytes/largeSlotBytes)))
+	return [numLanes]*lane{
+		smallLane:  {pool: pool, slots: max(2, cores)},
+		mediumLane: {pool: pool, slots: max(1, cores/2)},
+		largeLane:  {pool: pool, slots: max(1, cores/4)},
+	}
 }
 
 var errValidationTimeout = errors.New("validation timed out; send smaller batches or use the validation level id")
@@ -55,6 +63,7 @@ var errValidationTimeout = errors.New("validation timed out; send smaller batche
 // at that record.
 type validator struct {
 	service *Service
+	tenant  fairshare.Tenant
 	checker recordChecker
 	start   time.Time // of the request's first scan
 	syncErr error     // set if the request's wait for the current state failed
@@ -66,18 +75,9 @@ type validator struct {
 }
 
 // NewValidator implements host.Service.
-func (s *Service) NewValidator(canDescribe func(topic string) bool) host.Validator {
-	return &validator{service: s, checker: recordChecker{
-		state: s.Cached(), cache: s.Formats(canceledContext), canDescribe: canDescribe,
-	}}
+func (s *Service) NewValidator(tenant fairshare.Tenant, canDescribe func(topic string) bool) host.Validator {
+	return &validator{service: s, tenant: tenant, checker: recordChecker{state: s.Cached(), canDescribe: canDescribe}}
 }
-
-// canceledContext restricts Formats to its cache.
-var canceledContext = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
 
 // Begin implements host.Validator.
 func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.Inspector {
@@ -98,14 +98,19 @@ func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.In
 
 // Finish implements host.Validator.
 func (v *validator) Finish(b batch.Batch) host.Verdict {
-	for large := false; v.verdict.Err == nil && v.nextIndex() < b.Count() && !v.isReportFull(); {
-		switch err := v.scan(b, large); err {
+	laneIndex, compileBytes := smallLane, int64(0)
+	for v.verdict.Err == nil && v.nextIndex() < b.Count() && !v.isReportFull() {
+		err := v.scan(b, laneIndex, compileBytes)
+		compileBytes = 0
+		switch err {
 		case nil: // the batch or the time slice has ended
-			large = true
+			laneIndex = max(laneIndex, mediumLane)
+		case errLaneLimit:
+			laneIndex++
 		case errStaleState:
 			v.verdict.Err = v.sync()
 		case errNotCompiled:
-			v.verdict.Err = v.compile()
+			compileBytes = v.checker.formats.neededBytes
 		default:
 			v.verdict.Err = err
 		}
@@ -131,28 +136,38 @@ func (v *validator) timeLeft() time.Duration {
 	return limit - now.Sub(v.start)
 }
 
-// scan checks records for one time slice.
-func (v *validator) scan(b batch.Batch, large bool) (interruption error) {
-	node := v.service.node
-	lane, timeSlice, maxBytes := v.service.smallLane, smallTimeSlice, smallFieldBytes
-	if large {
-		lane, timeSlice, maxBytes = v.service.largeLane, largeTimeSlice, math.MaxInt
+// scan checks records for one time slice, within the limits of a lane. If compileBytes is positive,
+// it runs in a compilation slot with that much memory for parsing. It then uses each schema as soon
+// as it is parsed, so that an eviction cannot prevent progress.
+func (v *validator) scan(b batch.Batch, laneIndex int, compileBytes int64) (interruption error) {
+	s, node := v.service, v.service.node
+	lane, limits := s.lanes[laneIndex], laneLimits[laneIndex]
+	if compileBytes > 0 {
+		lane = s.compiler.recordLane
 	}
-	if left := v.timeLeft(); left <= 0 || node.Wait(left, lane, node.Stopping) != 0 {
+	job := lane.enqueue(v.tenant, v.checker.topic, limits.memoryBytes+compileBytes)
+	defer job.release()
+	if left := v.timeLeft(); left <= 0 || node.Wait(left, job.started, node.Stopping) != 0 {
 		return errValidationTimeout
 	}
-	defer lane.Release()
+	v.checker.formats = &formats{compiler: s.compiler, tenant: v.tenant, grantedBytes: compileBytes}
+	v.checker.maxSteps = limits.steps
+	defer v.checker.releaseSchemas()
 	var end time.Time // excludes the time for skipping the checked records
-	inspector := v.checker.newInspector(maxBytes, func(record *[2]batch.Field) bool {
+	inspector := v.checker.newInspector(limits.fieldBytes, func(record *[2]batch.Field) bool {
 		now := node.Now()
 		if end.IsZero() {
-			end = now.Add(timeSlice)
+			end = now.Add(limits.timeSlice)
 		}
-		key, value := &record[0], &record[1]
-		if now.After(end) || max(len(key.Data), len(key.Header), len(value.Data), len(value.Header)) == maxBytes {
+		if now.After(end) {
 			return false
 		}
-		interruption = v.checkRecord(record)
+		key, value := &record[0], &record[1]
+		if max(len(key.Data), len(key.Header), len(value.Data), len(value.Header)) == limits.fieldBytes {
+			interruption = errLaneLimit
+		} else {
+			interruption = v.checkRecord(record)
+		}
 		return interruption == nil && !v.isReportFull()
 	})
 	if err := b.Inspect(v.nextIndex(), &inspector); err != nil {
@@ -161,13 +176,13 @@ func (v *validator) scan(b batch.Batch, large bool) (interruption error) {
 	return interruption
 }
 
-// checkRecord adds the next record to the verdict, unless it returns errStaleState or
-// errNotCompiled.
+// checkRecord adds the next record to the verdict, unless it returns errStaleState, errNotCompiled
+// or errLaneLimit.
 func (v *validator) checkRecord(record *[2]batch.Field) error {
 	switch err := v.checker.check(record); err {
 	case nil:
 		v.verdict.Valid++
-	case errStaleState, errNotCompiled:
+	case errStaleState, errNotCompiled, errLaneLimit:
 		return err
 	default:
 		if v.verdict.Invalid < host.MaxViolations {
@@ -199,14 +214,5 @@ func (v *validator) sync() error {
 		return err
 	}
 	v.checker.state, v.checker.isCurrent = state, true
-	return nil
-}
-
-func (v *validator) compile() error {
-	ctx, cancel := v.service.node.Timeout(v.service.node.Context, v.timeLeft())
-	defer cancel()
-	if _, ok := v.checker.compile(v.checker.uncompiled, v.service.Formats(ctx)); !ok {
-		return errValidationTimeout
-	}
 	return nil
 }

@@ -134,7 +134,7 @@ func TestValidatorVerdicts(t *testing.T) {
 	} {
 		for _, codec := range []int8{0, 4} {
 			b := compressed(t, codec, batch.Record{}, c.record, batch.Record{})
-			v := validate(t, s.NewValidator(ownsTopic), valuePolicy(c.level, c.subjects, "reject"), b)
+			v := validate(t, s.NewValidator(alice, ownsTopic), valuePolicy(c.level, c.subjects, "reject"), b)
 			if v.Err != nil || v.Valid+v.Invalid != 3 || len(v.Violations) != min(1, len(c.want)) ||
 				c.want != "" && (v.Violations[0].Index != 1 || !strings.Contains(v.Violations[0].Reason, c.want)) {
 				t.Errorf("%s, codec %d: got %+v, want violation %q", name, codec, v, c.want)
@@ -158,7 +158,7 @@ func TestValidatorSyncsOncePerRequest(t *testing.T) {
 		for i := range registered + unknown {
 			records = append(records, prefixed(100+i, ""))
 		}
-		request := s.NewValidator(ownsTopic)
+		request := s.NewValidator(alice, ownsTopic)
 		for action, invalid := range map[string]int32{"reject": host.MaxViolations, "report": unknown} {
 			v := validate(t, request, valuePolicy("id", "", action), batch.Build(records))
 			if v.Valid != registered || v.Invalid != invalid || len(v.Violations) != host.MaxViolations || syncs != 1 {
@@ -176,7 +176,7 @@ func TestValidatorWaits(t *testing.T) {
 		serveSyncs(t, s, func() error { return errors.New("no leader") })
 		expect := func(action string, r batch.Record, valid bool, delay time.Duration) {
 			t.Helper()
-			request, start := s.NewValidator(ownsTopic), time.Now()
+			request, start := s.NewValidator(alice, ownsTopic), time.Now()
 			for range 3 {
 				v := validate(t, request, valuePolicy("full", "", action), compressed(t, 0, r))
 				if (v.Valid == 1) != valid || (v.Err == nil) != valid || v.Invalid > 0 || time.Since(start) != delay {
@@ -188,8 +188,10 @@ func TestValidatorWaits(t *testing.T) {
 		expect("reject", large, true, 0)
 		expect("reject", prefixed(99, ""), false, syncTimeout)
 		expect("report", prefixed(99, ""), false, 0)
-		<-s.largeLane
-		<-s.compiler.slot
+		for range s.lanes[mediumLane].slots {
+			s.lanes[mediumLane].enqueue(alice, "t", 0)
+		}
+		s.compiler.recordLane.enqueue(alice, "t", 0)
 		expect("reject", large, false, validationTimeout)
 		expect("report", large, false, reportTimeout)
 		expect("reject", prefixed(avroID, "\x00\x00"), false, validationTimeout)
@@ -213,11 +215,11 @@ func TestValidatorResumesAfterTimeSlice(t *testing.T) {
 	s.node.Runtime = &steppingClock{now: time.Now()}
 	records := slices.Repeat([]batch.Record{prefixed(jsonID, "{}")}, 20_000)
 	records[900] = prefixed(jsonID, "{")
-	v := validate(t, s.NewValidator(ownsTopic), policy, compressed(t, 4, records[:1000]...))
+	v := validate(t, s.NewValidator(alice, ownsTopic), policy, compressed(t, 4, records[:1000]...))
 	if v.Valid != 999 || v.Invalid != 1 || v.Violations[0].Index != 900 {
 		t.Errorf("got %+v, want only record 900 to be invalid", v)
 	}
-	if v = validate(t, s.NewValidator(ownsTopic), policy, batch.Build(records[1000:])); v.Err != errValidationTimeout {
+	if v = validate(t, s.NewValidator(alice, ownsTopic), policy, batch.Build(records[1000:])); v.Err != errValidationTimeout {
 		t.Errorf("got %+v, want a timeout", v)
 	}
 }
@@ -244,7 +246,7 @@ func BenchmarkValidate(b *testing.B) {
 				for b.Loop() {
 					if c.level == "none" {
 						_, _ = records.Verify(batch.VerifyOptions{MaxDecompressedBytes: 32 << 20})
-					} else if v := validate(b, s.NewValidator(ownsTopic), policy, records); v.Valid != count {
+					} else if v := validate(b, s.NewValidator(alice, ownsTopic), policy, records); v.Valid != count {
 						b.Fatalf("%+v", v)
 					}
 				}

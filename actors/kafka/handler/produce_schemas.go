@@ -24,7 +24,7 @@ func (p *produceState) beginSchemaValidation(t *metadata.Topic) *batch.Inspector
 		if service == nil {
 			return nil
 		}
-		p.schemas = service.NewValidator(func(topic string) bool {
+		p.schemas = service.NewValidator(p.call.Tenant, func(topic string) bool {
 			return p.call.isAllowed(authz.Describe, authz.Topic, topic)
 		})
 	}

@@ -113,6 +113,10 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"uploads, backups and object deletions wait until the restarted cluster has confirmed that it owns its objects",
 		"wait for about a minute; if the problem remains, check the node's access to the object store",
 	},
+	SchemaWorkOverdue: {
+		"schema compilation or validation is overdue, so registry requests or validated writes time out",
+		"reduce the load or simplify the schemas of the listed principal; restart the node if a job does not end",
+	},
 	PoolNearlyFull: {
 		"a resource pool is nearly full, so clients may be delayed or rejected",
 		"reduce the usage of its largest user, or raise the limit; most pools are a fraction of the memory setting",

@@ -37,6 +37,7 @@ const (
 	UploadStalled     Kind = "upload-stalled"
 	RemoteReadFailing Kind = "remote-read-failing"
 	WorkSuspended     Kind = "work-suspended"
+	SchemaWorkOverdue Kind = "schema-work-overdue"
 )
 
 // Severity is the urgency of a problem that persists.
@@ -72,6 +73,7 @@ var kinds = []kindInfo{
 	{kind: Restoring, severity: Info},
 	{kind: UnderReplicated, severity: Warning},
 	{kind: Lagging, severity: Warning, reported: true},
+	{kind: SchemaWorkOverdue, severity: Warning, reported: true},
 	{kind: PoolNearlyFull, severity: Warning, harmless: true, reported: true},
 	{kind: RemoteReadFailing, severity: Warning, harmless: true, reported: true},
 	{kind: UploadStalled, severity: Warning, harmless: true, reported: true},
@@ -119,6 +121,7 @@ var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
 	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: ListenerSuspended,
+	CheckingSchemas: SchemaWorkOverdue,
 }
 
 // backgroundPhases lists the stall phases that are reported as WorkSuspended.

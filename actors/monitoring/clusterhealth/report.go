@@ -124,6 +124,8 @@ const (
 	Fenced         Phase = "fenced"
 	RejectingConns Phase = "listener suspended"
 	OutOfSpace     Phase = "out of disk space"
+	// CheckingSchemas means that a schema compilation or a record validation is overdue.
+	CheckingSchemas Phase = "checking schemas"
 	// This background work is suspended or overdue.
 	EnforcingRetention Phase = "retention"
 	ExpiringProducers  Phase = "producer expiration"

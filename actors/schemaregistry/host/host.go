@@ -27,11 +27,13 @@ type Service interface {
 	RegisterRPCs(*rpc.Registry)
 	// Run follows the log until the node stops.
 	Run()
-	// Level measures the memory of the state.
-	Level() fairshare.Level
+	// Levels measures the memory of the state, of compilation and of validation.
+	Levels() []fairshare.Level
+	// Overdue returns the oldest overdue job of each work pool.
+	Overdue() []OverdueJob
 	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
 	NumVersions() int
 	// NewValidator returns the validator for one Produce request. canDescribe reports whether the
 	// client has the Describe permission on a topic resource.
-	NewValidator(canDescribe func(topic string) bool) Validator
+	NewValidator(tenant fairshare.Tenant, canDescribe func(topic string) bool) Validator
 }

@@ -136,7 +136,9 @@ func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reaso
 		}
 		subject, err := r.subjectFor(authz.Describe, proposed)
 		if err == nil {
-			reasons, err = r.state.CheckCompatibility(subject, 0, proposed, r.formats())
+			reasons, err = withFormats(r, func(f registry.Formats) ([]string, error) {
+				return r.state.CheckCompatibility(subject, 0, proposed, f)
+			})
 		}
 		return err
 	})
@@ -186,7 +188,9 @@ func (c *consoleView) Latest(ctx context.Context, subject string) (s *recordcode
 }
 
 func (r *request) recordSchema(v *registry.Version) (*recordcodec.Schema, error) {
-	compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
+	compiled, err := withFormats(r, func(f registry.Formats) (registry.Compiled, error) {
+		return r.state.Compile(v.Subject, v.Schema, f)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,11 @@ func (r *request) findWithFallback(find func() (*registry.Version, error)) (*reg
 	return find()
 }
 
-func (r *request) formats() registry.Formats { return r.service.Formats(r.ctx) }
+// withFormats runs use in the caller's compilation slot. See Service.WithFormats.
+func withFormats[T any](r *request, use func(registry.Formats) (T, error)) (result T, err error) {
+	r.service.WithFormats(r.ctx, r.gate.TenantOf(r.caller), func(f registry.Formats) { result, err = use(f) })
+	return result, err
+}
 
 func (r *request) execute(c registry.Command) (registry.Result, error) {
 	if err := r.admit(); err != nil {

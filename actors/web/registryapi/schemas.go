@@ -27,17 +27,19 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 	if err := r.authorizeReferences(v.Subject, v.References); err != nil {
 		return nil, err
 	}
-	compiled, err := r.state.Compile(v.Subject, v.Schema, r.formats())
-	if err != nil {
-		return nil, err
-	}
-	text, err := compiled.Format(strings.ToLower(format))
-	if err != nil {
-		return nil, registry.Errorf(registry.InvalidSchema, "Cannot convert the schema to format %q: %v", format, err)
-	}
-	formatted := *v
-	formatted.Text = cmp.Or(text, v.Text)
-	return &formatted, nil
+	return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
+		compiled, err := r.state.Compile(v.Subject, v.Schema, f)
+		if err != nil {
+			return nil, err
+		}
+		text, err := compiled.Format(strings.ToLower(format))
+		if err != nil {
+			return nil, registry.Errorf(registry.InvalidSchema, "Cannot convert the schema to format %q: %v", format, err)
+		}
+		formatted := *v
+		formatted.Text = cmp.Or(text, v.Text)
+		return &formatted, nil
+	})
 }
 
 // textOnly reduces the response of an endpoint that returns a version to its text.

@@ -53,7 +53,9 @@ func (r *request) registerVersion(c registry.Command) (*registry.Version, error)
 		if c.Subject, err = r.subjectFor(authz.Write, c.Schema); err != nil {
 			return nil, err
 		}
-		return r.state.FindRegistered(c, r.formats())
+		return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
+			return r.state.FindRegistered(c, f)
+		})
 	})
 	if v == nil && err == nil && c.ID > 0 { // All subjects of a context share its IDs.
 		err = r.authorize(authz.AlterConfigs, authz.ClusterResource)
@@ -77,7 +79,9 @@ func lookUp(r *request) (any, error) {
 			return nil, err
 		}
 		q := registry.Search{Filter: r.filter(), Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header)}
-		return r.state.Lookup(subject, schema, q, r.formats())
+		return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
+			return r.state.Lookup(subject, schema, q, f)
+		})
 	}))
 }
 
@@ -92,7 +96,9 @@ func checkCompatibility(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reasons, err := r.state.CheckCompatibility(subject, number, schema, r.formats())
+	reasons, err := withFormats(r, func(f registry.Formats) ([]string, error) {
+		return r.state.CheckCompatibility(subject, number, schema, f)
+	})
 	body := map[string]any{"is_compatible": len(reasons) == 0}
 	if r.flag("verbose") {
 		body["messages"] = append([]string{}, reasons...)

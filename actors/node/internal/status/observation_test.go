@@ -116,7 +116,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 	return New(nodeCtx, Options{
 		LeaderClient:  NewLeaderClient(nodeCtx, b, b),
 		Mirrors:       noMirrors{},
-		Registry:      noRegistry{},
+		Registry:      stubRegistry{},
 		Leaders:       b,
 		ReplicaMgr:    b,
 		Replicas:      b,
@@ -192,6 +192,7 @@ func TestExpectedISRSizeCountsOnlyVoters(t *testing.T) {
 
 func (stubDeps) Updates() *nodectx.Signal { return &nodectx.Signal{} }
 
-type noRegistry struct{}
+type stubRegistry []host.OverdueJob
 
-func (noRegistry) RegistryStats() host.Stats { return host.Stats{} }
+func (r stubRegistry) OverdueSchemaWork() []host.OverdueJob { return r }
+func (stubRegistry) RegistryStats() host.Stats              { return host.Stats{} }

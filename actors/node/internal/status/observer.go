@@ -101,8 +101,11 @@ type Shares interface {
 // Mirrors provides the statistics of locally led mirror partitions.
 type Mirrors interface{ Stats() []mirror.Stats }
 
-// Registry provides the metrics of the schema registry and of schema validation.
-type Registry interface{ RegistryStats() host.Stats }
+// Registry provides the metrics and the health of the schema registry and of schema validation.
+type Registry interface {
+	RegistryStats() host.Stats
+	OverdueSchemaWork() []host.OverdueJob
+}
 
 // Membership provides the admission state of this node and its peers.
 type Membership interface {

@@ -196,6 +196,11 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 			all = append(all, clusterhealth.Stall{Phase: clusterhealth.PoolFilling, Detail: p.String()})
 		}
 	}
+	for _, j := range o.Registry.OverdueSchemaWork() {
+		all = append(all, clusterhealth.Stall{
+			Phase: clusterhealth.CheckingSchemas, MS: j.Age.Milliseconds(), Detail: j.Describe(o.Pools.TenantName(j.Tenant)),
+		})
+	}
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.BackupFailed, MS: s.AgeMS, Detail: s.Error})
 	} else if len(s.Omitted) > 0 {
