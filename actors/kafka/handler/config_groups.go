@@ -88,6 +88,7 @@ func (c *Call) alterGroupConfigs(
 	if err := c.authorizeDeadLetterChange(set); err != nil {
 		return err
 	}
+	deadletter.RetainSources(c.Cluster.Image().GroupConfigs[id], set, replace)
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
 	if validateOnly {
 		return nil

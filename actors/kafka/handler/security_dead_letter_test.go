@@ -28,6 +28,7 @@ func TestDeadLetterSettingRecordsAuthorizedOwner(t *testing.T) {
 		{alice, topic, new("dlq.a"), nil, byAlice},
 		{mallory, topic, new("dlq.b"), kerr.TopicAuthorizationFailed, byAlice},
 		{mallory, owner, new("dlq.a 10.0.0.1 User:admin"), kerr.InvalidConfig, byAlice},
+		{mallory, "troupe.source.secret", new("dlq.a"), kerr.InvalidConfig, byAlice},
 		{mallory, owner, nil, nil, byAlice},
 		{mallory, topic, nil, nil, ""},
 	} {

@@ -57,6 +57,9 @@ func TestWriterAuthorizesOwners(t *testing.T) {
 			if written != c.written || copied != c.copied {
 				t.Errorf("got written=%t and copied=%t, want %t and %t", written, copied, c.written, c.copied)
 			}
+			if routes := RoutesOf(d.image); (len(routes) > 0) != c.copied {
+				t.Errorf("got routes %v, want a route only for copied records", routes)
+			}
 			if !written && (!errors.Is(d.dropErr, kerr.TopicAuthorizationFailed) || len(d.image.Topics) != 2) {
 				t.Errorf("got %v and %d topics, want a denial and no new topic", d.dropErr, len(d.image.Topics))
 			}

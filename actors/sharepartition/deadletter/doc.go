@@ -5,6 +5,7 @@
 //
 //   - A Request identifies a group and the source records of one partition.
 //   - A Destination is a group's dead-letter configuration.
+//   - Routes link source topics to the dead-letter topics that contain copies of their records.
 //   - A Writer executes one request at a time per destination topic and retries transient errors.
 //
 // # Invariants

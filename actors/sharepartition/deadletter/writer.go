@@ -37,6 +37,8 @@ type Options struct {
 	// Create creates a topic with the default partition count and replication factor. The topic may
 	// already exist.
 	Create func(ctx context.Context, topic string, settings map[string]string) error
+	// Submit commits a metadata command.
+	Submit func(context.Context, metadata.Command) (metadata.Result, error)
 	// Append writes a batch to a partition's local or remote leader.
 	Append func(ctx context.Context, topic string, partition int32, b batch.Batch) error
 }
@@ -240,6 +242,9 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 			protocol.Errorf(kerr.InvalidConfig,
 				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
 				maxHops)
+	}
+	if s.copyRecords { // After the append, a reader could receive a record before access to its schema.
+		w.recordSource(ctx, t, source)
 	}
 	if err := w.options.Append(ctx, to.Name, t.Partition%int32(len(to.Partitions)),
 		batch.Build(s.records)); err != nil {

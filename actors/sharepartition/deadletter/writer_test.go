@@ -77,6 +77,10 @@ func newWriterFixture(t *testing.T) *writerFixture {
 			d.image.Topics[name] = newTopic(name, 3, configs)
 			return nil
 		},
+		Submit: func(_ context.Context, c metadata.Command) (metadata.Result, error) {
+			d.image.GroupConfigs[group] = metadata.MergeConfigs(d.image.GroupConfigs[group], c.AlterGroup.Set, false)
+			return metadata.Result{}, nil
+		},
 		Append: func(_ context.Context, _ string, partition int32, b batch.Batch) error {
 			if len(d.failures) > 0 {
 				err := d.failures[0]

@@ -23,6 +23,8 @@ type Client interface {
 	// CreateTopic creates a topic with the default partition count and replication factor, unless
 	// it exists.
 	CreateTopic(ctx context.Context, topic string, settings map[string]string) error
+	// Submit commits a metadata command.
+	Submit(context.Context, metadata.Command) (metadata.Result, error)
 	// Authorizer returns the current authorizer. The other methods do not check ACLs.
 	Authorizer() authz.Authorizer
 }
@@ -53,6 +55,7 @@ func (m *Manager) newDeadLetterWriter() *deadletter.Writer {
 		Setting:    m.nodeCtx.Setting,
 		Authorizer: m.options.Client.Authorizer,
 		Create:     m.options.Client.CreateTopic,
+		Submit:     m.options.Client.Submit,
 		Append:     m.appendToLeader,
 	})
 }
