@@ -36,9 +36,10 @@ const retainedDivisor = 4
 
 // recordChecker checks the records of one request against a snapshot. It never blocks.
 type recordChecker struct {
-	state       *registry.State
-	isCurrent   bool // state includes all changes that preceded the request
-	canDescribe func(topic string) bool
+	state      *registry.State
+	isCurrent  bool // state includes all changes that preceded the request
+	access     Access
+	revealable map[*registry.Version]bool // results of canReveal
 
 	topic   string
 	policy  *metadata.SchemaPolicy
@@ -178,10 +179,21 @@ func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
 		return nil
 	case c.maxSteps < schema.MaxValidationSteps && errors.Is(err, schema.ErrStepLimit):
 		return errLaneLimit
-	case !c.canDescribe(registry.TopicOf(f.last.Subject)):
-		err = errors.New("the details require the Describe permission for its subject")
+	case !c.canReveal(f.last):
+		err = errors.New("the details require the Describe permission for its subject and references")
 	}
 	return fmt.Errorf("the %s does not match schema %v: %.500v", f.name, f.lastID, err)
+}
+
+// canReveal reports whether the client may read v and its references.
+func (c *recordChecker) canReveal(v *registry.Version) bool {
+	if c.revealable == nil {
+		c.revealable = map[*registry.Version]bool{}
+	}
+	if _, ok := c.revealable[v]; !ok {
+		c.revealable[v] = c.access.FindUnreadable(c.state, v) == nil
+	}
+	return c.revealable[v]
 }
 
 // compile returns false if the schema is not cached and the scan lacks the memory to parse it. It

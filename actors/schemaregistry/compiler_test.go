@@ -63,7 +63,7 @@ func TestStalledCompilationDelaysOnlyItsTenant(t *testing.T) {
 			t.Errorf("registration of another tenant: %v", o.Err)
 		}
 		b := compressed(t, 0, prefixed(jsonID, "{}"))
-		if v := validate(t, s.NewValidator(alice, ownsTopic), valuePolicy("full", "", "reject"), b); v.Valid != 1 {
+		if v := validate(t, newValidator(s), valuePolicy("full", "", "reject"), b); v.Valid != 1 {
 			t.Errorf("record with an uncached schema: %+v", v)
 		}
 	})
@@ -107,7 +107,7 @@ func TestValidatorRetainsFewSchemas(t *testing.T) {
 			addSchema(t, s, "t-value", 100+i, registry.Avro, `"null"`+strings.Repeat(" ", count-i))
 			records = append(records, batch.Record{Key: prefixed(jsonID, "1").Value, Value: prefixed(100+i, "").Value})
 		}
-		request, policy := s.NewValidator(alice, ownsTopic), valuePolicy("full", "t-value", "reject")
+		request, policy := newValidator(s), valuePolicy("full", "t-value", "reject")
 		policy.Key = policy.Value
 		if v := validate(t, request, policy, batch.Build(records)); v.Valid != count {
 			t.Errorf("got %+v, want %d valid records", v, count)
@@ -123,7 +123,7 @@ func TestValidatorMovesCostlyRecordsToLaterLanes(t *testing.T) {
 		for _, values := range []int{10_000, 140_000} {
 			array := "[" + strings.Repeat("0,", values) + "0]"
 			b := compressed(t, 0, prefixed(jsonID, array), prefixed(jsonID, fmt.Sprintf(`{"n":%s}`, array)))
-			v := validate(t, s.NewValidator(alice, ownsTopic), valuePolicy("full", "", "reject"), b)
+			v := validate(t, newValidator(s), valuePolicy("full", "", "reject"), b)
 			if v.Valid != 1 || v.Invalid != 1 || !strings.Contains(v.Violations[0].Reason, "must have type") {
 				t.Errorf("%d values: got %+v, want one valid record and one type violation", values, v)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/schema"
@@ -75,8 +76,8 @@ type validator struct {
 }
 
 // NewValidator implements host.Service.
-func (s *Service) NewValidator(tenant fairshare.Tenant, canDescribe func(topic string) bool) host.Validator {
-	return &validator{service: s, tenant: tenant, checker: recordChecker{state: s.Cached(), canDescribe: canDescribe}}
+func (s *Service) NewValidator(tenant fairshare.Tenant, a authz.Authorizer, c authz.Client) host.Validator {
+	return &validator{service: s, tenant: tenant, checker: recordChecker{state: s.Cached(), access: s.NewAccess(a, c)}}
 }
 
 // Begin implements host.Validator.

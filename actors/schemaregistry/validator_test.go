@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -30,6 +31,7 @@ const (
 // newValidationService returns a service that does not follow a log.
 func newValidationService(t testing.TB) *Service {
 	node := nodectx.New(nodectx.Options{Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler)})
+	node.SetImage(&metadata.Image{})
 	s := New(host.Node{Node: node, MaxBytes: 64 << 20}).(*Service)
 	addSchema(t, s, "t-value", avroID, registry.Avro,
 		`{"type":"record","name":"R","fields":[{"name":"n","type":"int"},{"name":"s","type":"string"}]}`)
@@ -77,7 +79,9 @@ func prefixed(id int, data string) batch.Record {
 	return batch.Record{Value: append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), data...)}
 }
 
-func ownsTopic(topic string) bool { return topic == "t" }
+var ownsTopic = rulesOf(topicACL(authz.Allow, authz.Write, "t"))
+
+func newValidator(s *Service) host.Validator { return s.NewValidator(alice, ownsTopic, aliceClient) }
 
 func validate(t testing.TB, v host.Validator, policy *metadata.SchemaPolicy, b batch.Batch) host.Verdict {
 	if _, err := b.Verify(batch.VerifyOptions{MaxDecompressedBytes: 32 << 20, Inspector: v.Begin("t", policy)}); err != nil {
@@ -134,7 +138,7 @@ func TestValidatorVerdicts(t *testing.T) {
 	} {
 		for _, codec := range []int8{0, 4} {
 			b := compressed(t, codec, batch.Record{}, c.record, batch.Record{})
-			v := validate(t, s.NewValidator(alice, ownsTopic), valuePolicy(c.level, c.subjects, "reject"), b)
+			v := validate(t, newValidator(s), valuePolicy(c.level, c.subjects, "reject"), b)
 			if v.Err != nil || v.Valid+v.Invalid != 3 || len(v.Violations) != min(1, len(c.want)) ||
 				c.want != "" && (v.Violations[0].Index != 1 || !strings.Contains(v.Violations[0].Reason, c.want)) {
 				t.Errorf("%s, codec %d: got %+v, want violation %q", name, codec, v, c.want)
@@ -158,7 +162,7 @@ func TestValidatorSyncsOncePerRequest(t *testing.T) {
 		for i := range registered + unknown {
 			records = append(records, prefixed(100+i, ""))
 		}
-		request := s.NewValidator(alice, ownsTopic)
+		request := newValidator(s)
 		for action, invalid := range map[string]int32{"reject": host.MaxViolations, "report": unknown} {
 			v := validate(t, request, valuePolicy("id", "", action), batch.Build(records))
 			if v.Valid != registered || v.Invalid != invalid || len(v.Violations) != host.MaxViolations || syncs != 1 {
@@ -176,7 +180,7 @@ func TestValidatorWaits(t *testing.T) {
 		serveSyncs(t, s, func() error { return errors.New("no leader") })
 		expect := func(action string, r batch.Record, valid bool, delay time.Duration) {
 			t.Helper()
-			request, start := s.NewValidator(alice, ownsTopic), time.Now()
+			request, start := newValidator(s), time.Now()
 			for range 3 {
 				v := validate(t, request, valuePolicy("full", "", action), compressed(t, 0, r))
 				if (v.Valid == 1) != valid || (v.Err == nil) != valid || v.Invalid > 0 || time.Since(start) != delay {
@@ -215,11 +219,11 @@ func TestValidatorResumesAfterTimeSlice(t *testing.T) {
 	s.node.Runtime = &steppingClock{now: time.Now()}
 	records := slices.Repeat([]batch.Record{prefixed(jsonID, "{}")}, 20_000)
 	records[900] = prefixed(jsonID, "{")
-	v := validate(t, s.NewValidator(alice, ownsTopic), policy, compressed(t, 4, records[:1000]...))
+	v := validate(t, newValidator(s), policy, compressed(t, 4, records[:1000]...))
 	if v.Valid != 999 || v.Invalid != 1 || v.Violations[0].Index != 900 {
 		t.Errorf("got %+v, want only record 900 to be invalid", v)
 	}
-	if v = validate(t, s.NewValidator(alice, ownsTopic), policy, batch.Build(records[1000:])); v.Err != errValidationTimeout {
+	if v = validate(t, newValidator(s), policy, batch.Build(records[1000:])); v.Err != errValidationTimeout {
 		t.Errorf("got %+v, want a timeout", v)
 	}
 }
@@ -246,7 +250,7 @@ func BenchmarkValidate(b *testing.B) {
 				for b.Loop() {
 					if c.level == "none" {
 						_, _ = records.Verify(batch.VerifyOptions{MaxDecompressedBytes: 32 << 20})
-					} else if v := validate(b, s.NewValidator(alice, ownsTopic), policy, records); v.Valid != count {
+					} else if v := validate(b, newValidator(s), policy, records); v.Valid != count {
 						b.Fatalf("%+v", v)
 					}
 				}

@@ -51,26 +51,6 @@ func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, err
 	return compiled, err
 }
 
-// ReferencedSubjects returns the sorted subjects that Compile reads, and those of missing direct
-// references.
-func (s *State) ReferencedSubjects(subject string, references []Reference) (subjects []string) {
-	r := referenceResolver{state: s, seen: map[Reference]bool{}}
-	for _, ref := range references {
-		target := ref.target(ContextOf(subject)).Subject
-		subjects = append(subjects, target)
-		for _, f := range []Filter{Live, All} { // Latest depends on the filter.
-			if v, err := s.Version(target, ref.Version, f); err == nil {
-				r.visits = 0
-				_ = r.resolve("", []Reference{{Subject: target, Version: v.Number}}) // Compile reports the error.
-			}
-		}
-	}
-	for ref := range r.seen {
-		subjects = append(subjects, ref.Subject)
-	}
-	return sortedSet(subjects)
-}
-
 type referenceResolver struct {
 	state   *State
 	seen    map[Reference]bool // with qualified subjects
@@ -152,7 +132,7 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	if err != nil {
 		return nil, err
 	}
-	c.inheritContract(First(s.NewestFirst(subject, Live)), c.config, s.highestVersion(subject)+1)
+	c.inheritContract(First(s.NewestFirst(subject, Live)), c.config, s.nextVersion(subject))
 	return c.incompatibilities(previous)
 }
 

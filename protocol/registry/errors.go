@@ -30,6 +30,7 @@ const (
 	SchemaTooLarge        Code = 42209
 	InvalidRuleSet        Code = 42210
 	ContextNotEmpty       Code = 42211
+	StoreError            Code = 50001
 	Timeout               Code = 50002
 	Unavailable           Code = 50301
 )

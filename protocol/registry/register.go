@@ -45,6 +45,9 @@ func (d *decision) register() (err error) {
 	if context, name := SplitSubject(d.Subject); name == "" || context == globalScope {
 		return Errorf(InvalidSubject, "The subject '%s' is not valid: it is empty or in a reserved context", d.Subject)
 	}
+	if err := d.checkReferenceDigest(); err != nil {
+		return err
+	}
 	latest := First(d.state.NewestFirst(d.Subject, Live))
 	if s := &d.Schema; s.Text == "" && latest != nil && (omitNull(s.Metadata) != nil || omitNull(s.RuleSet) != nil) {
 		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References // only the contract changes
@@ -78,7 +81,7 @@ func (d *decision) addVersion(latest *Version) error {
 	if err != nil {
 		return err
 	}
-	number := d.state.highestVersion(d.Subject) + 1
+	number := d.state.nextVersion(d.Subject)
 	if d.Version > 0 && d.Version != number {
 		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, want %d", d.Version, number)
 	}
@@ -131,7 +134,7 @@ func (d *decision) importVersion() error {
 		v.References = d.Schema.References // in their original order, even if the subject normalizes
 	}
 	if v.Number <= 0 {
-		v.Number = d.state.highestVersion(d.Subject) + 1
+		v.Number = d.state.nextVersion(d.Subject)
 	}
 	if twin := First(d.state.ByID(v.ID, ContextOf(d.Subject))); twin != nil {
 		if !twin.equal(&v.Schema) && !twin.equal(&c.Schema) {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
-	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -24,9 +23,7 @@ func (p *produceState) beginSchemaValidation(t *metadata.Topic) *batch.Inspector
 		if service == nil {
 			return nil
 		}
-		p.schemas = service.NewValidator(p.call.Tenant, func(topic string) bool {
-			return p.call.isAllowed(authz.Describe, authz.Topic, topic)
-		})
+		p.schemas = service.NewValidator(p.call.Tenant, p.call.Cluster.Authorizer(), p.call.From)
 	}
 	return p.schemas.Begin(t.Name, policy)
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
@@ -33,7 +34,7 @@ type Service interface {
 	Overdue() []OverdueJob
 	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
 	NumVersions() int
-	// NewValidator returns the validator for one Produce request. canDescribe reports whether the
-	// client has the Describe permission on a topic resource.
-	NewValidator(tenant fairshare.Tenant, canDescribe func(topic string) bool) Validator
+	// NewValidator returns the validator for one Produce request. Its verdicts omit the details of
+	// schemas that the client may not read.
+	NewValidator(fairshare.Tenant, authz.Authorizer, authz.Client) Validator
 }

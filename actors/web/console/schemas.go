@@ -29,7 +29,8 @@ type Registry interface {
 	Register(context.Context, SchemaVersion) (SchemaVersion, error)
 }
 
-// Subject is a sequence of schema versions with its effective compatibility level and mode.
+// Subject is a sequence of schema versions with its effective compatibility level and mode. These
+// are empty if the caller may read only individual versions.
 type Subject struct {
 	Name, Level, Mode string
 	Versions          []SchemaVersion // newest first; never empty

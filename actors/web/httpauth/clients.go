@@ -61,9 +61,19 @@ func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
 	return v, nil
 }
 
-// Authorize checks an operation on any resource and records the decision in the audit log.
-func (g *Gate) Authorize(r *http.Request, v Caller, o authz.Operation, resource authz.Resource) (denial *Denial) {
-	if !g.Allows(v, o, resource) {
+// AuthorizerFor returns the authorizer that currently applies to the caller.
+func (g *Gate) AuthorizerFor(v Caller) authz.Authorizer {
+	if v.IsAdmin {
+		return authz.AllowAll{}
+	}
+	return g.options.Access()
+}
+
+// Enforce records an authorization decision in the audit log, and returns a denial unless allowed
+// is set.
+func (g *Gate) Enforce(r *http.Request, v Caller, o authz.Operation, resource authz.Resource, allowed bool) *Denial {
+	var denial *Denial
+	if !allowed {
 		denial = newDenial(http.StatusForbidden, "%s is not authorized: requires the %s permission on %s %.200q",
 			v.Principal, o, resource.Kind, resource.Name)
 		if v.Principal == authz.Anonymous {

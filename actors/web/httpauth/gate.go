@@ -232,7 +232,7 @@ var changeRateExceeded = &Denial{
 
 // Allows reports whether the caller may perform the operation on the resource.
 func (g *Gate) Allows(v Caller, o authz.Operation, r authz.Resource) bool {
-	return v.IsAdmin || g.options.Access().Allows(v.Client, o, r)
+	return g.AuthorizerFor(v).Allows(v.Client, o, r)
 }
 
 // hasNoAuthorizer reports whether ACL enforcement is disabled.

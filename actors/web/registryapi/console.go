@@ -31,17 +31,21 @@ type consoleView struct {
 	http    *http.Request
 	caller  httpauth.Caller
 	state   *registry.State // set by the first call that needs the current state
+
+	permissions *schemaregistry.Access // shared by all calls
 }
 
 // serve runs f as an admitted request whose path contains arg.
 func (c *consoleView) serve(ctx context.Context, arg string, f func(*request) error) error {
 	r := &request{handler: c.handler, ctx: ctx, http: c.http, caller: c.caller, args: []string{arg}, state: c.state}
+	r.permissions = c.permissions
 	defer r.releaseSlot()
 	err := cmp.Or(r.service.CheckServing(), r.admit())
 	if err == nil {
 		err = f(r)
 	}
 	c.state = r.state
+	c.permissions = r.permissions
 	if e, ok := errors.AsType[*registry.Error](err); ok {
 		return console.StatusError(e.Code.Status(), e.Message)
 	}
@@ -80,13 +84,20 @@ func (c *consoleView) Subjects(ctx context.Context) (latest []console.SchemaVers
 // Subject implements console.Registry.
 func (c *consoleView) Subject(ctx context.Context, name string) (s console.Subject, err error) {
 	err = c.serve(ctx, name, func(r *request) error {
-		latest, err := r.version(registry.All)
+		latest, err := r.findReadable(func(subject string) (*registry.Version, error) {
+			if v := registry.First(r.readableVersions(subject)); v != nil {
+				return v, nil
+			}
+			return r.state.Version(subject, registry.Latest, registry.All) // reports the missing subject
+		})
 		if err != nil {
 			return err
 		}
 		s.Name = latest.Subject
-		s.Level, s.Mode = r.state.EffectiveConfig(s.Name).Level, string(r.state.EffectiveMode(s.Name))
-		for v := range r.state.NewestFirst(s.Name, registry.All) {
+		if r.access().Allows(authz.Describe, s.Name) {
+			s.Level, s.Mode = r.state.EffectiveConfig(s.Name).Level, string(r.state.EffectiveMode(s.Name))
+		}
+		for v := range r.readableVersions(s.Name) {
 			s.Versions = append(s.Versions, consoleVersion(v))
 		}
 		return nil
@@ -134,12 +145,7 @@ func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reaso
 		if err != nil {
 			return err
 		}
-		subject, err := r.subjectFor(authz.Describe, proposed)
-		if err == nil {
-			reasons, err = withFormats(r, func(f registry.Formats) ([]string, error) {
-				return r.state.CheckCompatibility(subject, 0, proposed, f)
-			})
-		}
+		reasons, err = r.incompatibilities(0, proposed)
 		return err
 	})
 	return reasons, err
@@ -163,7 +169,7 @@ func (c *consoleView) Find(
 		if registry.First(versions) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
 			return recordcodec.ErrNoSchema
 		}
-		v, err := r.firstVisible(versions)
+		v, err := r.firstReadable(versions)
 		if err == nil {
 			s, err = r.recordSchema(v)
 		}
@@ -188,6 +194,9 @@ func (c *consoleView) Latest(ctx context.Context, subject string) (s *recordcode
 }
 
 func (r *request) recordSchema(v *registry.Version) (*recordcodec.Schema, error) {
+	if err := r.authorizeCompilation(v); err != nil {
+		return nil, err
+	}
 	compiled, err := withFormats(r, func(f registry.Formats) (registry.Compiled, error) {
 		return r.state.Compile(v.Subject, v.Schema, f)
 	})

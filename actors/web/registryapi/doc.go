@@ -3,5 +3,6 @@
 // (ADR 34).
 //
 // The route table in handler.go lists the endpoints. A handler obtains a subject only through
-// request.subject or request.scope, and filters versions with request.visible. These authorize it.
+// request.subject or request.scope, a version through request.findReadable or request.firstReadable,
+// and a list through request.visible. These apply the rules of schemaregistry.Access.
 package registryapi

@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
@@ -45,6 +46,8 @@ type request struct {
 	caller   httpauth.Caller
 	state    *registry.State // set by sync, or to the cached state
 	release  func()          // set by admit
+
+	permissions *schemaregistry.Access // set by access
 
 	labels host.Request // of the request counter
 }

@@ -24,7 +24,7 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 	if format == "" || err != nil {
 		return v, err
 	}
-	if err := r.authorizeReferences(v.Subject, v.References); err != nil {
+	if err := r.authorizeCompilation(v); err != nil {
 		return nil, err
 	}
 	return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
@@ -80,11 +80,11 @@ func getByID(r *request) (any, error) {
 		return hint == "" || name == hint
 	}
 	r.state = r.service.Cached()
-	if v, err := r.firstVisible(registry.Where(r.withID(), hasHint)); v != nil {
+	if v, err := r.firstReadable(registry.Where(r.withID(), hasHint)); v != nil {
 		return r.render(v, err)
 	}
 	r.syncIfPossible()
-	return r.render(r.findWithFallback(func() (*registry.Version, error) { return r.firstVisible(r.withID()) }))
+	return r.render(r.findWithFallback(func() (*registry.Version, error) { return r.firstReadable(r.withID()) }))
 }
 
 // getByIDWithMaxID adds the context's highest ID to the response, if the client requests it.
@@ -105,7 +105,7 @@ func getByIDWithMaxID(r *request) (any, error) {
 }
 
 func getByGUID(r *request) (any, error) {
-	return r.render(r.findCached(func() (*registry.Version, error) { return r.firstVisible(r.withGUID()) }))
+	return r.render(r.findCached(func() (*registry.Version, error) { return r.firstReadable(r.withGUID()) }))
 }
 
 // listUsages lists the versions that share an ID or GUID.
@@ -115,7 +115,7 @@ func (r *request) listUsages(
 	if err := r.sync(); err != nil {
 		return nil, err
 	}
-	if _, err := r.firstVisible(all()); err != nil {
+	if _, err := r.firstReadable(all()); err != nil {
 		return nil, err
 	}
 	return page(r, registry.Where(r.visible(all()), f.Matches), project)

@@ -47,24 +47,45 @@ func register(r *request) (any, error) {
 }
 
 // registerVersion authorizes and executes a Register command for the subject in the path. If the
-// schema is already registered, it returns that version.
+// schema is already registered, it returns that version. This requires only permission to read it,
+// because serializers register their schema and its imports at every start.
 func (r *request) registerVersion(c registry.Command) (*registry.Version, error) {
-	v, err := r.findWithFallback(func() (_ *registry.Version, err error) {
-		if c.Subject, err = r.subjectFor(authz.Write, c.Schema); err != nil {
-			return nil, err
-		}
-		return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
+	v, err := r.findWithFallback(func() (*registry.Version, error) {
+		return r.findSubmitted(c.Schema, func(subject string, f registry.Formats) (*registry.Version, error) {
+			c.Subject = subject
 			return r.state.FindRegistered(c, f)
 		})
 	})
-	if v == nil && err == nil && c.ID > 0 { // All subjects of a context share its IDs.
-		err = r.authorize(authz.AlterConfigs, authz.ClusterResource)
-	}
-	if v != nil || err != nil {
+	if v != nil || isTemporary(err) {
 		return v, err
 	}
+	subject, writeErr := r.subject(authz.Write) // Its denial names the permission that an author needs.
+	err = cmp.Or(writeErr, err)
+	if err == nil && c.ID > 0 { // All subjects of a context share its IDs.
+		err = r.authorizeCluster(authz.AlterConfigs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.ReferenceDigest = r.state.ReferenceDigest(subject, c.Schema.References)
 	result, err := r.execute(c)
-	return result.Version, err
+	if err != nil {
+		_, err = r.redactComparison(subject, nil, err)
+		return nil, err
+	}
+	return result.Version, nil
+}
+
+// findSubmitted is like findReadable, but first authorizes the references of a submitted schema.
+func (r *request) findSubmitted(
+	s registry.Schema, find func(subject string, f registry.Formats) (*registry.Version, error),
+) (*registry.Version, error) {
+	return r.findReadable(func(subject string) (*registry.Version, error) {
+		if err := r.authorizeReferences(subject, s.References); err != nil {
+			return nil, err
+		}
+		return withFormats(r, func(f registry.Formats) (*registry.Version, error) { return find(subject, f) })
+	})
 }
 
 func lookUp(r *request) (any, error) {
@@ -73,16 +94,27 @@ func lookUp(r *request) (any, error) {
 	if err := r.readBody(&schema); err != nil {
 		return nil, err
 	}
+	q := registry.Search{Filter: r.filter(), Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header)}
 	return r.render(r.findWithFallback(func() (*registry.Version, error) {
-		subject, err := r.subjectFor(authz.Describe, schema)
-		if err != nil {
-			return nil, err
-		}
-		q := registry.Search{Filter: r.filter(), Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header)}
-		return withFormats(r, func(f registry.Formats) (*registry.Version, error) {
+		return r.findSubmitted(schema, func(subject string, f registry.Formats) (*registry.Version, error) {
 			return r.state.Lookup(subject, schema, q, f)
 		})
 	}))
+}
+
+// incompatibilities authorizes and runs State.CheckCompatibility for the subject in the path.
+func (r *request) incompatibilities(number int32, s registry.Schema) ([]string, error) {
+	subject, err := r.subject(authz.Describe)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.authorizeReferences(subject, s.References); err != nil {
+		return nil, err
+	}
+	reasons, err := withFormats(r, func(f registry.Formats) ([]string, error) {
+		return r.state.CheckCompatibility(subject, number, s, f)
+	})
+	return r.redactComparison(subject, reasons, err)
 }
 
 func checkCompatibility(r *request) (any, error) {
@@ -92,13 +124,7 @@ func checkCompatibility(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	subject, err := r.subjectFor(authz.Describe, schema)
-	if err != nil {
-		return nil, err
-	}
-	reasons, err := withFormats(r, func(f registry.Formats) ([]string, error) {
-		return r.state.CheckCompatibility(subject, number, schema, f)
-	})
+	reasons, err := r.incompatibilities(number, schema)
 	body := map[string]any{"is_compatible": len(reasons) == 0}
 	if r.flag("verbose") {
 		body["messages"] = append([]string{}, reasons...)
@@ -106,7 +132,7 @@ func checkCompatibility(r *request) (any, error) {
 	return body, err
 }
 
-// version returns the version in the path.
+// version returns the version in the path. The caller must be able to describe the whole subject.
 func (r *request) version(f registry.Filter) (*registry.Version, error) {
 	number, err := r.versionNumber()
 	if err != nil {
@@ -122,8 +148,16 @@ func (r *request) version(f registry.Filter) (*registry.Version, error) {
 // getVersion serves a numbered version from the cache during an outage, because deserializers need
 // it to resolve references.
 func getVersion(r *request) (any, error) {
-	find := func() (*registry.Version, error) { return r.version(r.filter()) }
-	if number, _ := r.versionNumber(); number <= 0 {
+	number, err := r.versionNumber()
+	if err != nil {
+		return nil, err
+	}
+	find := func() (*registry.Version, error) {
+		return r.findReadable(func(subject string) (*registry.Version, error) {
+			return r.state.Version(subject, number, r.filter())
+		})
+	}
+	if number == registry.Latest {
 		return r.render(find())
 	}
 	r.syncIfPossible()
