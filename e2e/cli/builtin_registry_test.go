@@ -66,7 +66,7 @@ func TestCommandsFindBuiltInRegistry(t *testing.T) {
 	s := startRegistryShell(t)
 	s.seedRegistry()
 	s.checkCommands(
-		expect{line: "topic create names lists plain -p 1", out: "created"},
+		expect{line: "topic create names lists plain dlq -p 1", out: "created"},
 		expect{line: "registry subject list", out: "names-value"},
 		expect{line: "produce names --schema names-value", in: `"Ann"`, err: "1 record"},
 		expect{line: "produce plain --schema names-value", in: `"Ann"`, err: "1 record"},
@@ -76,6 +76,12 @@ func TestCommandsFindBuiltInRegistry(t *testing.T) {
 	if err := s.client().ProduceSync(t.Context(), &kgo.Record{
 		Topic: "names", Value: []byte("\x06Bob"),
 		Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: append([]byte{1}, guid[:]...)}},
+	}, &kgo.Record{
+		Topic: "dlq", Value: []byte("\x00\x00\x00\x00\x01\x06Eve"),
+		Headers: []kgo.RecordHeader{
+			{Key: "__dlq.errors.group", Value: []byte("g")}, {Key: "__dlq.errors.topic", Value: []byte("names")},
+			{Key: "__dlq.errors.offset", Value: []byte("0")},
+		},
 	}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -84,6 +90,7 @@ func TestCommandsFindBuiltInRegistry(t *testing.T) {
 		"names":                "\"Ann\"\n\"Bob\"\n",
 		"names --raw":          encoded + "\n\x06Bob\n",
 		"names -f %v":          encoded + "\x06Bob",
+		"dlq":                  "\"Eve\"\n",
 		"plain":                encoded + "\n",
 		"plain -f %v --decode": `"Ann"`,
 		"lists -f %v --decode": `["A"]`,

@@ -11,9 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // decodeOptions holds the schema flags of `troupe consume`.
@@ -80,11 +82,23 @@ func (o decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 // decode returns the decoded key and value of r. A result is zero if decoding fails.
 func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value recordcodec.Decoded) {
 	k, v := recordcodec.Fields(r.Topic, adminclient.BatchRecord(r))
-	return d.decodeField(ctx, k, nil), d.decodeField(ctx, v, d.value)
+	var source string
+	if origin, ok := deadletter.ParseOrigin(r); ok && metadata.ValidateTopicName(origin.Topic) == nil {
+		source = origin.Topic
+	}
+	return d.decodeField(ctx, k, source, nil), d.decodeField(ctx, v, source, d.value)
 }
 
-func (d *decoder) decodeField(ctx context.Context, f recordcodec.Field, fallback schema.Schema) recordcodec.Decoded {
+// decodeField uses the subject of source, the origin of a dead-letter record, if f has no subject of
+// its own. A forged origin grants nothing, because the registry authorizes each lookup.
+func (d *decoder) decodeField(
+	ctx context.Context, f recordcodec.Field, source string, fallback schema.Schema,
+) recordcodec.Decoded {
 	out, err := f.Decode(ctx, d.registry)
+	if err == nil && out.JSON == nil && source != "" {
+		f.Topic = source
+		out, err = f.Decode(ctx, d.registry)
+	}
 	if err == nil && out.JSON == nil && f.Data != nil && fallback != nil {
 		out.Format = recordcodec.Protobuf
 		out.JSON, err = fallback.ToJSON(f.Data)
@@ -97,6 +111,9 @@ func (d *decoder) decodeField(ctx context.Context, f recordcodec.Field, fallback
 	}
 	return recordcodec.Decoded{}
 }
+
+// maxCheckedSubjects bounds the cache of subjects, whose names can come from record headers.
+const maxCheckedSubjects = 100_000
 
 // discoveredRegistry finds the cluster's registry when a record first needs it.
 type discoveredRegistry struct {
@@ -116,6 +133,9 @@ func (d *discoveredRegistry) Find(
 		return nil, err
 	}
 	if _, checked := d.subjects[subject]; !checked {
+		if len(d.subjects) == maxCheckedSubjects {
+			clear(d.subjects)
+		}
 		exists, err := registry.HasSubject(ctx, subject)
 		d.subjects[subject] = exists || err != nil // Lookups by ID can still succeed, or else report the error.
 	}
