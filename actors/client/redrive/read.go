@@ -147,26 +147,30 @@ func (e *execution) decodeBatch(
 		}
 	}
 	limit, bytes := cmp.Or(e.MaxHeaders, math.MaxInt-1), 0
-	decodeErr := b.EachWithMaxHeaders(limit+1, func(x batch.Record) bool {
-		if x.Offset < from.Offset {
-			return true
+	records := b.NewReader()
+	defer records.Close()
+	for records.Next() {
+		offset := records.Position().Offset
+		if offset < from.Offset {
+			continue
 		}
-		if x.Offset >= upto || bytes >= maxBufferedBytes {
-			next = min(x.Offset, upto)
-			return false
+		if offset >= upto || bytes >= maxBufferedBytes {
+			return all, min(offset, upto), nil
+		}
+		x, ok := records.Decode(limit + 1)
+		if !ok {
+			break
 		}
 		if len(x.Headers) > limit {
-			next, err = x.Offset, fmt.Errorf("a record has more than %d headers", limit)
-			return false
+			return all, offset, fmt.Errorf("a record has more than %d headers", limit)
 		}
 		all = append(all, copyRecord(x, from))
 		bytes += sizeOf(all[len(all)-1])
-		return true
-	})
-	if decodeErr != nil {
-		return nil, from.Offset, decodeErr
 	}
-	return all, next, err
+	if err := records.Err(); err != nil {
+		return nil, from.Offset, err
+	}
+	return all, next, nil
 }
 
 func copyRecord(x batch.Record, in Position) *kgo.Record {
