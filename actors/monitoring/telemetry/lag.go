@@ -25,7 +25,7 @@ var lagFamilies = []metricFamily{
 			return boolToFloat(l.Uncommitted && l.Records > 0), true
 		})},
 	{"troupe.group.lag_sample_age", gauge, "s", []string{"group"},
-		"Age of the oldest measurement in the group's lag, in seconds. It exceeds 20 only while a coordinator, " +
+		"Age of the oldest measurement in the group's lag, in seconds. It exceeds 20 while a coordinator, " +
 			"partition leader or record is unavailable. The (others) series is the maximum.",
 		func(r *scrapeData, p *pointSet) {
 			for _, g := range r.reportedGroups {

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/backup"
@@ -75,12 +74,10 @@ type Options struct {
 
 // Console is the HTTP handler for Path. Its methods are safe for concurrent use.
 type Console struct {
-	options         Options
-	mux             *http.ServeMux
-	readSlots       chan struct{} // semaphore for requests that read records
-	decompressSlots chan struct{} // semaphore for batch decompression
-	views           viewLimiter
-	largeDownload   atomic.Bool // a download above largeDownloadBytes is in progress
+	options      Options
+	mux          *http.ServeMux
+	redriveSlots chan struct{} // semaphore for batch decompression by redrives
+	views        viewLimiter
 
 	trends lagtrend.History // lag history of recently viewed groups
 
@@ -102,10 +99,6 @@ const Path = "/console/"
 // defaultPageTimeout allows for the time spent on requests to a failed node.
 const defaultPageTimeout = 15 * time.Second
 
-// maxConcurrentReads limits the requests that read records at the same time. Each buffers several
-// megabytes.
-const maxConcurrentReads = 4
-
 //go:embed pages
 var files embed.FS
 
@@ -122,11 +115,10 @@ func New(o Options) *Console {
 	}
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
 	c := &Console{
-		options:         o,
-		mux:             http.NewServeMux(),
-		readSlots:       make(chan struct{}, maxConcurrentReads),
-		decompressSlots: make(chan struct{}, 1),
-		sessions:        map[sessionKey]*session{},
+		options:      o,
+		mux:          http.NewServeMux(),
+		redriveSlots: make(chan struct{}, 1),
+		sessions:     map[sessionKey]*session{},
 	}
 	if o.Prometheus != nil {
 		c.prometheus = promapi.New(o.Prometheus, o.Logger)

@@ -168,6 +168,9 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 	if !access.allowsLabel(q.board.Filter.Label, q.Filter) {
 		return nil, httpError{http.StatusForbidden, "not authorized to describe the selected " + q.board.Filter.Label}
 	}
+	if err := reserveForPage(ctx, reportBytes); err != nil {
+		return nil, err
+	}
 	v := newDashboardView(q)
 	page := &pageData{Title: dashboardTitle(q.board) + " dashboard", Section: "dashboards", Body: v}
 	if q.End == "" {

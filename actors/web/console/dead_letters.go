@@ -75,7 +75,7 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	}
 	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
 	if err == nil {
-		err = c.loadDeadLetters(ctx, client, d, v, p)
+		err = loadDeadLetters(ctx, client, d, v, p)
 	}
 	if httpStatusOf(err) == http.StatusNotFound {
 		err = nil // the topic is created on the first write
@@ -123,7 +123,7 @@ func (v *deadLettersView) openCursors(
 }
 
 // loadDeadLetters reads one page of dead-letter records, oldest first.
-func (c *Console) loadDeadLetters(
+func loadDeadLetters(
 	ctx context.Context, client *userClient, d kadm.TopicDetail, v *pageData, p *deadLettersView,
 ) error {
 	cursors, progressErr, err := p.openCursors(ctx, client, d)
@@ -131,19 +131,18 @@ func (c *Console) loadDeadLetters(
 		return err
 	}
 	v.addWarning("cannot determine which records were already redriven", progressErr)
-	release, err := c.acquireReadSlot(ctx)
+	reader := newRecordReader(client, d)
+	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
+	messages, err := reader.readMerged(ctx, cursors, maxDeadLettersShown)
 	if err != nil {
 		return err
 	}
-	defer release()
-	reader := c.newRecordReader(client, d)
-	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
-	for _, m := range reader.readMerged(ctx, cursors, maxDeadLettersShown) {
+	for _, m := range messages {
 		if l, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
 			p.Rows = append(p.Rows, deadLetterRow{m, l, m.headerValue(deadletter.HeaderMessage)})
 		}
 	}
-	p.Incomplete = v.warnUnreadablePartitions(cursors) > 0
+	p.Incomplete = v.warnUnreadPartitions(cursors) > 0
 	pageEnds := map[int32]int64{}
 	for _, c := range cursors {
 		if errors.Is(c.err, errLeaderUnavailable) {

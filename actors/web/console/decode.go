@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
@@ -27,16 +29,33 @@ func (c *Console) recordSchemas(r *http.Request) (recordcodec.Registry, error) {
 }
 
 // decodeMessages decodes keys and values with the schema registry and adds a warning for the first
-// failure. It can block, so the caller must not hold a read slot or lock.
+// failure. It waits for request memory.
 func (c *Console) decodeMessages(ctx context.Context, r *http.Request, v *pageData, messages ...*message) {
 	registry, firstErr := c.recordSchemas(r)
+	if registry != nil && slices.ContainsFunc(messages, (*message).mayHaveSchema) {
+		release, err := reqmem.Reserve(ctx, conversionBytes)
+		if err != nil {
+			v.addWarning("cannot decode the records", err)
+			return
+		}
+		defer release()
+	}
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
 	topic := r.PathValue("topic")
 	for _, m := range messages {
 		firstErr = cmp.Or(firstErr, m.Key.decode(ctx, registry, topic), m.Value.decode(ctx, registry, topic))
+		reqmem.Adjust(ctx, int64(len(m.Key.Decoded)+len(m.Value.Decoded)))
 	}
 	v.addWarning("cannot decode some records", firstErr)
+}
+
+// mayHaveSchema reports whether the key or value has a schema header or starts like a schema ID.
+func (m *message) mayHaveSchema() bool {
+	return slices.ContainsFunc([]recordcodec.Field{m.Key.stored, m.Value.stored}, func(f recordcodec.Field) bool {
+		id, _ := recordcodec.CutIdentifier(f.Data)
+		return id != nil || f.Header != nil
+	})
 }
 
 // decode sets c.Label and c.Decoded, truncating large output, if the data has a schema.

@@ -14,6 +14,12 @@ const (
 	maxDiffLines = 1000
 )
 
+// diffBytes returns the temporary memory of diffLines.
+func diffBytes(before, after string) int64 {
+	const lineBytes, tableBytes = 16, 2 * (maxDiffLines + 1) * (maxDiffLines + 1)
+	return tableBytes + lineBytes*int64(strings.Count(before, "\n")+strings.Count(after, "\n"))
+}
+
 // diffLines returns the region in which two texts differ, or nil if their lines are equal.
 func diffLines(before, after string) []diffLine {
 	a, b := strings.Split(before, "\n"), strings.Split(after, "\n")

@@ -86,3 +86,25 @@ func (o displayOptions) formatMessage(m *message) {
 		m.Key.stored, m.Value.stored = recordcodec.Fields("", stored) // decode adds the topic
 	}
 }
+
+// Estimated sizes of a message and of each header, without their data.
+const (
+	messageOverheadBytes = 1 << 10
+	headerOverheadBytes  = 256
+)
+
+// maxExcerptBytes returns the maximum size of a message before it is formatted.
+func (o displayOptions) maxExcerptBytes() int {
+	const headerExcerptBytes = 48
+	return messageOverheadBytes + o.maxKeyBytes + o.maxValueBytes +
+		maxRecordHeaderBytes + maxHeadersShown*headerExcerptBytes
+}
+
+// formattedBytes returns the size of m after formatMessage.
+func (m *message) formattedBytes() int {
+	n := messageOverheadBytes + len(m.Key.Text) + len(m.Key.stored.Data) + len(m.Value.Text) + len(m.Value.stored.Data)
+	for _, h := range m.Headers {
+		n += headerOverheadBytes + len(h.Key) + len(h.Value.Text)
+	}
+	return n
+}

@@ -38,11 +38,11 @@ func TestIndentJSONSizeLimit(t *testing.T) {
 	}
 }
 
-func TestDecodeBatchRetainsOnlyNeededRecords(t *testing.T) {
+func TestScanWindowRetainsOnlyNeededRecords(t *testing.T) {
 	b := batch.Build(make([]batch.Record, 1000))
 	for backward, want := range map[bool]int64{false: 10, true: 899} {
-		r := &recordReader{backward: backward, decompressSlots: make(chan struct{}, 1)}
-		got, err := r.decodeBatch(t.Context(), &cursor{}, b, false, 10, 900)
+		r := &recordReader{backward: backward}
+		got, err := r.scanWindow(t.Context(), fetchedBatch{Batch: b}, 10, 900, 1)
 		if err != nil || len(got) != 1 || got[0].Offset != want {
 			t.Errorf("backward=%t: got %d messages and error %v, want only offset %d", backward, len(got), err, want)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -53,6 +54,12 @@ func descriptions(all []*group) []*adminclient.Group {
 // loadGroups fills in the state, members and committed offsets of the groups, and returns the first
 // failure to fetch offsets.
 func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
+	if err := reserveForPage(ctx, reportBytes); err != nil {
+		for _, g := range all {
+			g.Err = err
+		}
+		return err
+	}
 	described := descriptions(all)
 	client.DescribeAnyGroups(ctx, described...)
 	for _, g := range all {
@@ -121,7 +128,7 @@ func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*g
 	}
 }
 
-// resolveLag calls adminclient.Client.ResolveLag within the console's limits on record reads.
+// resolveLag calls adminclient.Client.ResolveLag with memory for one decompressor.
 func (c *Console) resolveLag(
 	ctx context.Context, client *userClient, withTimeLag bool, lags ...[]adminclient.PartitionLag,
 ) error {
@@ -129,12 +136,12 @@ func (c *Console) resolveLag(
 	if !slices.ContainsFunc(slices.Concat(lags...), needsSearch) {
 		return nil
 	}
-	release, err := c.acquireReadSlot(ctx)
+	release, err := reqmem.Reserve(ctx, clientReadBytes)
 	if err != nil {
 		return err
 	}
 	defer release()
-	options := adminclient.LagOptions{TimeLag: withTimeLag, DecompressSlots: c.decompressSlots}
+	options := adminclient.LagOptions{TimeLag: withTimeLag, DecompressSlots: make(chan struct{}, 1)}
 	return client.ResolveLag(ctx, options, lags...)
 }
 

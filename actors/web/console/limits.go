@@ -9,12 +9,9 @@ import (
 	"time"
 )
 
-// Limits on concurrent requests for pages that can be large. Such a request holds memory until its
-// response is sent, so one user with slow connections must not occupy all slots.
-const (
-	maxConcurrentViews        = 6
-	maxConcurrentViewsPerUser = 3
-)
+// maxConcurrentViewsPerUser limits the CPUs that one user's large pages occupy. Request memory
+// limits the pages of all users.
+const maxConcurrentViewsPerUser = 3
 
 var errTooManyViews = httpError{
 	http.StatusServiceUnavailable, "too many concurrent requests for large pages in the console; try again",
@@ -23,7 +20,6 @@ var errTooManyViews = httpError{
 // viewLimiter is a semaphore with a limit per user. The zero value is ready for concurrent use.
 type viewLimiter struct {
 	mu       sync.Mutex
-	total    int
 	byUser   map[string]int
 	released chan struct{} // closed and replaced by each release
 }
@@ -49,10 +45,9 @@ func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool
 	if l.byUser == nil {
 		l.byUser, l.released = map[string]int{}, make(chan struct{})
 	}
-	if l.total >= maxConcurrentViews || l.byUser[user] >= maxConcurrentViewsPerUser {
+	if l.byUser[user] >= maxConcurrentViewsPerUser {
 		return l.released, false
 	}
-	l.total++
 	l.byUser[user]++
 	return nil, true
 }
@@ -60,7 +55,6 @@ func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool
 func (l *viewLimiter) release(user string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.total--
 	l.byUser[user]--
 	if l.byUser[user] == 0 {
 		delete(l.byUser, user)
@@ -70,7 +64,7 @@ func (l *viewLimiter) release(user string) {
 }
 
 // limitViews wraps a handler that expands stored data, such as records, schemas or metrics. A
-// request waits up to the page timeout for a slot.
+// request waits up to the page timeout for a slot and for viewBytes of memory.
 func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
@@ -84,6 +78,10 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		defer c.views.release(ownerOf(caller))
+		if err := reserveForPage(ctx, viewBytes); err != nil {
+			c.renderError(w, r, err)
+			return
+		}
 		next(w, r)
 	}
 }

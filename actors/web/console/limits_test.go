@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 func TestViewLimiterReservesSlotsForOtherUsers(t *testing.T) {
@@ -15,7 +18,7 @@ func TestViewLimiterReservesSlotsForOtherUsers(t *testing.T) {
 	for _, c := range []struct {
 		user  string
 		slots int
-	}{{"a", maxConcurrentViewsPerUser}, {"b", maxConcurrentViews - maxConcurrentViewsPerUser}, {"c", 0}} {
+	}{{"a", maxConcurrentViewsPerUser}, {"b", maxConcurrentViewsPerUser}, {"c", maxConcurrentViewsPerUser}} {
 		for i := range c.slots + 1 {
 			_, ok := l.tryAcquire(c.user)
 			if ok != (i < c.slots) {
@@ -62,8 +65,34 @@ func TestViewsHoldSlotsUntilResponseIsSent(t *testing.T) {
 			t.Errorf("waiting request: got status %d, want 404", code)
 		}
 		synctest.Wait()
-		if c.views.total != 0 || len(c.views.byUser) != 0 {
+		if len(c.views.byUser) != 0 {
 			t.Errorf("idle console holds slots: %v", c.views.byUser)
+		}
+	})
+}
+
+func TestViewsWaitForRequestMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Options{Node: fakeNode{}})
+		defer c.Close()
+		budget := reqmem.NewBudget(viewBytes, nil)
+		get := func(path string) int {
+			ctx, done := budget.Open(t.Context(), fairshare.Tenant{})
+			defer done()
+			w := httptest.NewRecorder()
+			c.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, Path+path, nil))
+			return w.Code
+		}
+		for _, path := range []string{"subject", "group/letters", "topics/t/messages", "traces", "dashboards"} {
+			ctx, done := budget.Open(t.Context(), fairshare.Tenant{})
+			if err := reserveForPage(ctx, 2*viewBytes); err != nil {
+				t.Fatal(err)
+			}
+			exhausted := get(path)
+			time.AfterFunc(time.Second, done)
+			if released := get(path); exhausted != http.StatusServiceUnavailable || released == exhausted {
+				t.Errorf("%s: got status %d without memory and %d after its release", path, exhausted, released)
+			}
 		}
 	})
 }

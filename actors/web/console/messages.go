@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
@@ -158,20 +158,21 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if err != nil {
 		return nil, err
 	}
-	release, err := c.acquireReadSlot(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
 	from := time.Now()
-	reader := c.newRecordReader(client, d)
+	reader := newRecordReader(client, d)
 	reader.backward, reader.matches, reader.display =
 		p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
 	reader.search = newSchemaSearch(registry, d.Topic, p.filter())
-	p.Rows = reader.readMerged(ctx, cursors, p.Count)
-	release()
-	p.Read, p.Bytes, p.Took = reader.records.Load(), reader.bytes.Load(), time.Since(from)
-	v.warnUnreadablePartitions(cursors)
+	reader.parsesJSON = p.Field != ""
+	if p.Rows, err = reader.readMerged(ctx, cursors, p.Count); err != nil {
+		return nil, err
+	}
+	if reader.search != nil {
+		reader.search.schemas.reset(ctx)
+	}
+	p.Read, p.Bytes = reader.records, reader.bytes.Load()
+	p.Took = time.Since(from)
+	v.warnUnreadPartitions(cursors)
 	p.setNextPageURL(cursors, reader.backward)
 	c.decodeMessages(ctx, r, v, p.Rows...)
 	if s := reader.search; s != nil {
@@ -188,17 +189,6 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	return v, nil
 }
 
-// acquireReadSlot waits for one of the maxConcurrentReads slots and returns an idempotent release
-// function.
-func (c *Console) acquireReadSlot(ctx context.Context) (release func(), err error) {
-	select {
-	case c.readSlots <- struct{}{}:
-		return sync.OnceFunc(func() { <-c.readSlots }), nil
-	case <-ctx.Done():
-		return nil, errors.New("too many concurrent record reads in the console; try again")
-	}
-}
-
 // errLeaderUnavailable marks a cursor that could not be positioned.
 var errLeaderUnavailable = errors.New("partition leader is unavailable; try again")
 
@@ -207,8 +197,8 @@ var errLeaderUnavailable = errors.New("partition leader is unavailable; try agai
 func (m *messagesView) openCursors(
 	ctx context.Context, client *userClient, d kadm.TopicDetail,
 ) (cursors []*cursor, err error) {
-	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	if err != nil && len(offsets.ends) == 0 {
+	offsets, err := fetchScanBounds(ctx, client, d.Topic)
+	if err != nil {
 		return nil, err
 	}
 	startOffset, err := m.startOffsetFunc(ctx, client, d.Topic)
@@ -360,23 +350,18 @@ func (c *Console) readMessage(
 	if err != nil {
 		return nil, err
 	}
-	release, err := c.acquireReadSlot(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	reader := c.newRecordReader(client, d)
+	reader := newRecordReader(client, d)
 	reader.display, reader.matches = s, func(x batch.Record) bool {
 		return x.Offset == offset && (matches == nil || matches(x))
 	}
 	if cur.next == offset && offset < cur.End {
-		reader.advanceCursors(ctx, []*cursor{cur})
-		if cur.err != nil {
-			return nil, cur.err
+		if err := reader.readOne(ctx, cur); err != nil {
+			return nil, err
 		}
 		cur.labelUnstableRecords(cur.buffered)
-		if len(cur.buffered) > 0 {
+		if len(cur.buffered) > 0 && cur.buffered[0].Offset == offset {
 			s.formatMessage(cur.buffered[0])
+			reqmem.Adjust(ctx, int64(cur.buffered[0].formattedBytes()))
 			return &messageView{
 				Topic:   d.Topic,
 				message: cur.buffered[0],
@@ -404,10 +389,6 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 	return v, nil
 }
 
-// largeDownloadBytes is the size above which a node serves one download at a time. A value can be
-// as large as a decompressed batch.
-const largeDownloadBytes = 8 << 20
-
 // handleDownload sends a raw key or value as an attachment, so that browsers never render it as
 // HTML.
 func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
@@ -419,28 +400,18 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var data []byte
-	var isLarge, hasSlot bool
-	defer func() {
-		if hasSlot {
-			c.largeDownload.Store(false)
-		}
-	}()
-	_, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
+	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
 		selected := x.Value
 		if part == "key" {
 			selected = x.Key
 		}
-		isLarge = len(selected) > largeDownloadBytes
-		if isLarge {
-			hasSlot = c.largeDownload.CompareAndSwap(false, true)
-		}
-		if hasSlot || !isLarge {
-			data = bytes.Clone(selected)
-		}
+		// The reader has waited for memory for this record, and releases it before the download.
+		reqmem.Adjust(ctx, int64(len(selected)))
+		data = bytes.Clone(selected)
 		return true
 	})
-	if isLarge && !hasSlot {
-		err = httpError{http.StatusServiceUnavailable, "another large download is in progress; try again"}
+	if err == nil && p.Unreadable != "" {
+		err = errors.New(p.Unreadable)
 	}
 	if err != nil {
 		c.renderError(w, r, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
@@ -85,9 +86,14 @@ func (c *Console) encodeRecord(ctx context.Context, r *http.Request, client *use
 		return err
 	}
 	registry, err := c.recordSchemas(r)
+	if err != nil || registry == nil {
+		return err
+	}
+	release, err := reqmem.Reserve(ctx, conversionBytes)
 	if err != nil {
 		return err
 	}
+	defer release()
 	key, value := recordcodec.Fields(record.Topic, adminclient.BatchRecord(record))
 	key.Oversized, value.Oversized = len(key.Data) > maxConvertedBytes, len(value.Data) > maxConvertedBytes
 	if record.Key, err = key.Encode(ctx, registry); err == nil {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -46,30 +47,44 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 		return l, nil // an empty request would list all topics
 	}
 	topics := partitions.Topics()
-	list := func(to *kadm.ListedOffsets, fn func(context.Context, ...string) (kadm.ListedOffsets, error)) func() error {
-		return func() (err error) {
-			*to, err = fn(ctx, topics...)
-			return ignorePartialFailure(err, len(*to))
-		}
-	}
 	windowStart := time.Now().Add(-rateWindow).UnixMilli()
 	err = runConcurrently(
-		list(&l.starts, client.ListStartOffsets),
+		listInto(ctx, &l.starts, client.ListStartOffsets, topics...),
 		func() (err error) {
 			if l.ends, err = client.ListEndOffsets(ctx, topics...); silentNodes(err) != nil {
 				l.incomplete = err
 			}
 			return ignorePartialFailure(err, len(l.ends))
 		},
-		list(&l.stable, client.ListCommittedOffsets),
-		list(&l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		listInto(ctx, &l.stable, client.ListCommittedOffsets, topics...),
+		listInto(ctx, &l.earlier, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 			return client.ListOffsetsAfterMilli(ctx, windowStart, topics...)
-		}),
+		}, topics...),
 		func() (err error) {
 			l.sizes, err = fetchPartitionSizes(ctx, client, partitions)
 			return err
 		})
 	return l, err
+}
+
+// fetchScanBounds queries only the start, stable and end offsets of a topic. It omits unavailable
+// partitions, but fails after a timeout, which does not show that a partition is unavailable.
+func fetchScanBounds(ctx context.Context, client *userClient, topic string) (l logOffsets, _ error) {
+	err := runConcurrently(
+		listInto(ctx, &l.starts, client.ListStartOffsets, topic),
+		listInto(ctx, &l.ends, client.ListEndOffsets, topic),
+		listInto(ctx, &l.stable, client.ListCommittedOffsets, topic))
+	return l, cmp.Or(ctx.Err(), err)
+}
+
+type listOffsetsFunc = func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+// listInto returns a function for runConcurrently that stores the result of list in to.
+func listInto(ctx context.Context, to *kadm.ListedOffsets, list listOffsetsFunc, topics ...string) func() error {
+	return func() (err error) {
+		*to, err = list(ctx, topics...)
+		return ignorePartialFailure(err, len(*to))
+	}
 }
 
 // ignorePartialFailure discards per-broker errors if the request returned any results.

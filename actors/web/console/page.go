@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 )
 
 // pageData is the root object of every page template.
@@ -48,8 +50,8 @@ func (d *pageData) addWarning(summary string, err error) {
 // partitions.
 const maxReadErrorsShown = 5
 
-// warnUnreadablePartitions adds warnings for failed cursors and returns their count.
-func (d *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
+// warnUnreadPartitions adds warnings for failed and postponed cursors and returns their count.
+func (d *pageData) warnUnreadPartitions(cursors []*cursor) (n int) {
 	for _, cur := range cursors {
 		if cur.err == nil {
 			continue
@@ -62,7 +64,11 @@ func (d *pageData) warnUnreadablePartitions(cursors []*cursor) (n int) {
 	if n > maxReadErrorsShown {
 		d.Warnings = append(d.Warnings, pluralize(n-maxReadErrorsShown, "more partition")+" cannot be read")
 	}
-	return n
+	postponed := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return c.postponed == nil })
+	if len(postponed) > 0 {
+		d.addWarning(pluralize(len(postponed), "partition")+" will be read on the next page", postponed[0].postponed)
+	}
+	return n + len(postponed)
 }
 
 // httpError is a request error with an HTTP status code.
@@ -130,6 +136,8 @@ func httpStatusOf(err error) int {
 	switch {
 	case errors.As(err, &httpErr):
 		return httpErr.status
+	case errors.Is(err, reqmem.ErrExhausted):
+		return http.StatusServiceUnavailable
 	case slices.ContainsFunc(authorizationErrors, func(e error) bool { return errors.Is(err, e) }):
 		return http.StatusForbidden
 	case errors.As(err, &kafkaErr) && !kafkaErr.Retriable:

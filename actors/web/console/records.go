@@ -1,60 +1,69 @@
 package console
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
-// Limits on the records that one page scans, regardless of its filter.
+// Limits after which a page starts no further step in a partition that it has already read.
 const (
 	maxScanBytes    = 32 << 20
 	maxScanDuration = 3 * time.Second
 )
 
-// Target and maximum size of one scan step in a partition. A backward scan starts with a single
-// batch, because the record size is not yet known.
+// Size of one scan step in a partition. A backward scan starts with a single batch, because the
+// record size is not yet known, and then grows by the factor stepGrowth.
 const (
-	targetStepBytes = 512 << 10
-	maxStepOffsets  = 20_000
+	minStepBytes   = 32 << 10
+	maxStepBytes   = 512 << 10
+	maxStepOffsets = 20_000
+	stepGrowth     = 8
 )
 
-// maxHeadersShown is the maximum number of headers decoded per record.
-const maxHeadersShown = 100
+// Limits on the partitions that are fetched in parallel. A single batch can exceed the size.
+const (
+	maxConcurrentFetches    = 8
+	maxConcurrentFetchBytes = 8 << 20
+)
 
-// recordReader scans a topic's partitions forward or backward and collects matching records.
+// recordReader scans a topic's partitions forward or backward and collects matching records. It
+// decodes one record at a time and charges its memory to the request.
 type recordReader struct {
-	client          *userClient
-	id              kadm.TopicID
-	backward        bool                    // newest first
-	matches         func(batch.Record) bool // nil matches all records
-	search          *schemaSearch           // if not nil, it replaces matches
-	display         displayOptions          // format and truncation of each record
-	decompressSlots chan struct{}           // semaphore for batch decompression
+	readRange  func(context.Context, adminclient.Range) (adminclient.Read, error)
+	id         kadm.TopicID
+	backward   bool                    // newest first
+	matches    func(batch.Record) bool // nil matches all records; it must not retain the record
+	parsesJSON bool                    // matches has a field condition
+	search     *schemaSearch           // if not nil, it replaces matches
+	display    displayOptions          // format and truncation of each record
 
 	// remainingRows is the number of messages that the page still needs. A cursor buffers at most one
 	// more. That message is never merged, so the cursor stays at the start of the next page.
 	remainingRows int
 
-	deadline       time.Time
-	bytes, records atomic.Int64 // read so far
+	stepBytes     int64 // target size of a step
+	peakStepBytes int64 // size of the largest step so far
+
+	deadline time.Time    // see maxScanDuration
+	bytes    atomic.Int64 // fetched so far
+	records  int64        // decoded so far
 }
 
 // newRecordReader returns a reader whose deadline is maxScanDuration from now.
-func (c *Console) newRecordReader(client *userClient, d kadm.TopicDetail) *recordReader {
+func newRecordReader(client *userClient, d kadm.TopicDetail) *recordReader {
 	return &recordReader{
-		client:          client,
-		id:              d.ID,
-		decompressSlots: c.decompressSlots,
-		deadline:        time.Now().Add(maxScanDuration),
+		readRange: client.ReadRange, id: d.ID, stepBytes: maxStepBytes, deadline: time.Now().Add(maxScanDuration),
 	}
 }
 
@@ -72,7 +81,9 @@ type cursor struct {
 	bytesPerOffset int64       // estimated from the previous step
 	markers        []txnMarker // transaction markers read from the last stable offset on, unordered
 	reachedLogEnd  bool        // the scanned range extends to the log end
-	err            error
+	fetched        bool        // the leader has responded
+	err            error       // why the partition cannot be read
+	postponed      error       // why the rest of the partition is left for the next page; see overloadErrors
 }
 
 func (c *cursor) isExhausted(backward bool) bool {
@@ -98,21 +109,24 @@ func (c *cursor) resumeOffset(backward bool) int64 {
 	return c.buffered[0].Offset
 }
 
-// maxConcurrentFetches is the maximum number of partitions fetched in parallel.
-const maxConcurrentFetches = 8
-
-// readMerged returns up to maxMessages messages from the cursors, merged by timestamp.
-func (r *recordReader) readMerged(ctx context.Context, cursors []*cursor, maxMessages int) (merged []*message) {
-	for len(merged) < maxMessages {
-		empty := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool {
-			return len(c.buffered) > 0 || c.isExhausted(r.backward)
-		})
-		if len(empty) > 0 && !r.isBudgetExhausted() && ctx.Err() == nil {
-			r.remainingRows = maxMessages - len(merged)
-			for chunk := range slices.Chunk(empty, maxConcurrentFetches) {
-				r.advanceCursors(ctx, chunk)
-				r.discardExcess(cursors)
-			}
+// readMerged returns up to maxMessages messages from the cursors, merged by timestamp. It fails
+// only if ctx ends while it waits for memory. The cursors hold the errors of their partitions.
+func (r *recordReader) readMerged(
+	ctx context.Context, cursors []*cursor, maxMessages int,
+) (merged []*message, _ error) {
+	r.remainingRows = maxMessages
+	r.stepBytes = min(max(maxScanBytes/2/int64(max(len(cursors), 1)), minStepBytes), maxStepBytes)
+	// The candidates for the page and the matches of one more step exist at the same time.
+	release, err := reqmem.Reserve(ctx, int64(2*r.maxBuffered()*r.display.maxExcerptBytes()))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	r.readFirstRound(ctx, cursors)
+	mustStop := func() bool { return r.isBudgetExhausted() || ctx.Err() != nil }
+	for r.remainingRows > 0 {
+		if empty := r.emptyCursors(cursors); len(empty) > 0 && !mustStop() {
+			r.readRound(ctx, cursors, empty, mustStop)
 			continue // an empty cursor may yield the next message
 		}
 		first := r.nextInTimeOrder(cursors)
@@ -120,12 +134,109 @@ func (r *recordReader) readMerged(ctx context.Context, cursors []*cursor, maxMes
 			break
 		}
 		r.display.formatMessage(first.buffered[0])
+		if err := reserveForPage(ctx, first.buffered[0].formattedBytes()); err != nil {
+			return nil, err
+		}
 		merged, first.buffered = append(merged, first.buffered[0]), first.buffered[1:]
+		r.remainingRows--
 	}
 	for _, c := range cursors {
 		c.labelUnstableRecords(merged)
 	}
-	return merged
+	return merged, nil
+}
+
+// emptyCursors returns the cursors that need a step before the next message can be merged.
+func (r *recordReader) emptyCursors(cursors []*cursor) []*cursor {
+	return slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool {
+		return len(c.buffered) > 0 || c.postponed != nil || c.isExhausted(r.backward)
+	})
+}
+
+// readFirstRound performs one step on each cursor. The order of the page depends on all partitions,
+// so it ignores the scan limits and can use half of the time that ctx has left.
+func (r *recordReader) readFirstRound(ctx context.Context, cursors []*cursor) {
+	start := time.Now()
+	deadline, hasDeadline := ctx.Deadline()
+	mustStop := func() bool { return ctx.Err() != nil || hasDeadline && time.Since(start) > time.Until(deadline) }
+	pending := r.emptyCursors(cursors)
+	// Vary the order, so that a timeout does not omit the same partitions from every page.
+	rand.Shuffle(len(pending), func(i, j int) { pending[i], pending[j] = pending[j], pending[i] })
+	unread := r.readRound(ctx, cursors, pending, mustStop)
+	for _, c := range unread {
+		c.postponed = context.DeadlineExceeded
+	}
+}
+
+// readRound performs one step on each pending cursor, until mustStop returns true after a step. It
+// returns the cursors that it did not reach.
+func (r *recordReader) readRound(ctx context.Context, all, pending []*cursor, mustStop func() bool) []*cursor {
+	for len(pending) > 0 {
+		n := r.advanceCursors(ctx, all, pending[:min(len(pending), r.fetchConcurrency())], mustStop)
+		pending = pending[n:]
+		if mustStop() {
+			break
+		}
+	}
+	return pending
+}
+
+// fetchConcurrency returns the number of partitions to fetch in parallel. It is low until the size
+// of the topic's batches is known.
+func (r *recordReader) fetchConcurrency() int {
+	if r.peakStepBytes == 0 {
+		return 2
+	}
+	return int(min(max(maxConcurrentFetchBytes/r.peakStepBytes, 1), maxConcurrentFetches))
+}
+
+// advanceCursors fetches a step of each selected cursor concurrently, and scans the steps until
+// mustStop returns true. It returns the number of completed or failed steps, which is at least 1.
+func (r *recordReader) advanceCursors(ctx context.Context, all, selected []*cursor, mustStop func() bool) int {
+	expected := max(r.stepBytes, r.peakStepBytes)
+	release, err := reqmem.Reserve(ctx, int64(len(selected))*expected)
+	if err != nil {
+		selected[0].postponed = err
+		return 1
+	}
+	defer release()
+	steps, errs := make([]fetchedRange, len(selected)), make([]error, len(selected))
+	var group panics.Group
+	for i, c := range selected {
+		group.Go(func() { steps[i], errs[i] = r.fetchStep(ctx, c) })
+	}
+	group.Wait()
+	var excess int64
+	for _, step := range steps {
+		r.peakStepBytes = max(r.peakStepBytes, step.bytes)
+		excess += max(step.bytes-expected, 0)
+	}
+	reqmem.Adjust(ctx, excess)
+	defer reqmem.Adjust(ctx, -excess)
+	scanned := false
+	for i, c := range selected {
+		err := errs[i]
+		if err == nil {
+			if scanned && mustStop() {
+				return i
+			}
+			err = r.scanRange(ctx, c, steps[i])
+			r.discardExcess(all)
+			scanned = true
+		}
+		if isOverloadError(err) || ctx.Err() != nil {
+			c.postponed = err
+		} else {
+			c.err = err
+		}
+	}
+	return len(selected)
+}
+
+// readOne performs a single step, which buffers the first match.
+func (r *recordReader) readOne(ctx context.Context, c *cursor) error {
+	r.advanceCursors(ctx, nil, []*cursor{c}, func() bool { return false })
+	return cmp.Or(c.err, c.postponed)
 }
 
 // discardExcess drops the buffered messages that the page cannot display, so that memory does not
@@ -155,33 +266,6 @@ func (r *recordReader) discardExcess(cursors []*cursor) {
 // maxBuffered returns the maximum number of messages in a cursor.
 func (r *recordReader) maxBuffered() int { return r.remainingRows + 1 }
 
-// appendMatches concatenates messages in offset order, and retains the first maxBuffered in scan
-// order.
-func (r *recordReader) appendMatches(messages, more []*message) []*message {
-	messages = append(messages, more...)
-	excess := max(len(messages)-r.maxBuffered(), 0)
-	if r.backward {
-		return slices.Delete(messages, 0, excess)
-	}
-	return slices.Delete(messages, len(messages)-excess, len(messages))
-}
-
-// advanceCursors performs one scan step on each cursor.
-func (r *recordReader) advanceCursors(ctx context.Context, cursors []*cursor) {
-	for chunk := range slices.Chunk(cursors, maxConcurrentFetches) {
-		funcs := make([]func() error, len(chunk))
-		for i, c := range chunk {
-			funcs[i] = func() error {
-				if err := r.advanceCursor(ctx, c); !errors.Is(err, errScanDeadline) {
-					c.err = err
-				}
-				return nil
-			}
-		}
-		_ = runConcurrently(funcs...) // errors are stored in the cursors
-	}
-}
-
 // nextInTimeOrder returns the cursor whose buffered message comes next, or nil if all buffers are
 // empty.
 func (r *recordReader) nextInTimeOrder(cursors []*cursor) (first *cursor) {
@@ -199,155 +283,4 @@ func (r *recordReader) nextInTimeOrder(cursors []*cursor) (first *cursor) {
 		}
 	}
 	return first
-}
-
-// advanceCursor performs one scan step and buffers the matches.
-func (r *recordReader) advanceCursor(ctx context.Context, c *cursor) error {
-	if !r.backward {
-		all, _, next, err := r.fetchRange(ctx, c, c.next, c.End)
-		c.buffered, c.next, c.reachedLogEnd = append(c.buffered, all...), next, next >= c.End
-		return err
-	}
-	c.reachedLogEnd = c.reachedLogEnd || c.next == c.End
-	from, before := max(c.next-c.step, c.Start), r.bytes.Load()
-	lowest, found := from, []*message(nil)
-	for next := from; next < c.next; {
-		all, first, after, err := r.fetchRange(ctx, c, next, c.next)
-		if err != nil {
-			return err
-		}
-		if r.isBudgetExhausted() && c.step > 1 && after < c.next {
-			return nil // discard the incomplete step; the next page retries with smaller steps
-		}
-		found = r.appendMatches(found, all)
-		lowest, next = min(lowest, first), after
-	}
-	slices.Reverse(found)
-	c.buffered, c.bytesPerOffset = append(c.buffered, found...), (r.bytes.Load()-before)/max(c.next-lowest, 1)+1
-	c.next, c.step = lowest, min(max(targetStepBytes/c.bytesPerOffset, 1), maxStepOffsets, 16*c.step)
-	return nil
-}
-
-// fetchRange fetches batches starting at offset. It returns up to maxBuffered matches before offset
-// to, and the range [first, next) that the batches cover. A backward scan also includes the first
-// batch's undeleted records before offset. With errScanDeadline, the results cover the completed
-// batches.
-func (r *recordReader) fetchRange(
-	ctx context.Context, c *cursor, offset, to int64,
-) (messages []*message, first, next int64, err error) {
-	end, committed := c.End, offset < c.Stable // read_committed reports aborted transactions
-	if committed {
-		end = c.Stable
-	}
-	from, maxSize := offset, int64(targetStepBytes)
-	if r.backward {
-		from, maxSize = c.Start, min(2*c.bytesPerOffset*(to-offset)+1, 2*targetStepBytes)
-	}
-	got, err := r.client.ReadRange(ctx, adminclient.Range{
-		Partition: c.PartitionDetail, TopicID: r.id, Offset: offset, MaxBytes: int32(maxSize),
-		MaxWait: fetchMaxWait, Committed: committed,
-	})
-	if errors.Is(err, kerr.OffsetOutOfRange) && got.LogStartOffset > offset {
-		return nil, offset, min(got.LogStartOffset, end), nil // the log was trimmed concurrently
-	}
-	if err != nil {
-		return nil, offset, offset, err
-	}
-	r.bytes.Add(int64(len(got.RecordBatches)))
-	first, next = offset, offset
-	aborted := newAbortedTxnTracker(got.AbortedTransactions)
-	for _, b := range got.Batches {
-		if m, isMarker := b.Marker(); isMarker {
-			if b.BaseOffset() >= c.Stable {
-				c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
-			}
-			aborted.onMarker(m.ProducerID)
-		} else if !b.Control() && b.BaseOffset() < to && (r.backward || len(messages) < r.maxBuffered()) {
-			decoded, err := r.decodeBatch(ctx, c, b, aborted.isAborted(b), from, to)
-			if errors.Is(err, errScanDeadline) {
-				return messages, first, next, err
-			} else if err != nil {
-				return nil, offset, offset, err
-			}
-			messages = r.appendMatches(messages, decoded)
-		}
-		first, next = min(first, b.BaseOffset()), b.NextOffset()
-	}
-	return messages, first, max(next, offset+1), nil
-}
-
-// fetchMaxWait is the maximum time that a leader may wait for fetch memory or the object store.
-const fetchMaxWait = 2 * time.Second
-
-// decodeBatch returns up to maxBuffered matching records in [from, to), and a placeholder message if
-// decoding fails. Its only errors are errScanDeadline and that of ctx.
-func (r *recordReader) decodeBatch(
-	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
-) (messages []*message, err error) {
-	var scanned int64
-	pass := func() (err error) {
-		messages, scanned, err = r.filterBatch(ctx, c, b, aborted, from, to)
-		return err
-	}
-	if r.search == nil {
-		err = pass()
-	} else {
-		err = r.search.scan(ctx, r.deadline, pass)
-	}
-	r.records.Add(scanned)
-	return messages, err
-}
-
-func (r *recordReader) isMatch(ctx context.Context, x batch.Record) bool {
-	if r.search != nil {
-		return r.search.matches(ctx, x)
-	}
-	return r.matches == nil || r.matches(x)
-}
-
-// filterBatch performs one pass of decodeBatch, and also returns the number of records scanned.
-func (r *recordReader) filterBatch(
-	ctx context.Context, c *cursor, b batch.Batch, aborted bool, from, to int64,
-) (messages []*message, scanned int64, _ error) {
-	select {
-	case r.decompressSlots <- struct{}{}: // a small batch can decompress to a large size
-		defer func() { <-r.decompressSlots }()
-	case <-ctx.Done():
-		return nil, 0, ctx.Err()
-	}
-	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
-	defer cancel()
-	var matches []batch.Record
-	err := b.EachWithMaxHeaders(maxHeadersShown, func(x batch.Record) bool {
-		if x.Offset >= to {
-			return false
-		}
-		scanned++
-		if x.Offset >= from && r.isMatch(ctx, x) {
-			matches = append(matches, x)
-		}
-		if len(matches) > r.maxBuffered() {
-			matches = matches[1:]
-		}
-		return r.backward || len(matches) < r.maxBuffered()
-	})
-	for _, x := range matches {
-		m := r.display.newMessage(x)
-		m.Partition, m.Transactional = c.Partition, b.Transactional()
-		m.Producer, m.Epoch = b.ProducerID(), b.ProducerEpoch()
-		if aborted {
-			m.TxnStatus = TxnAborted
-		}
-		messages = append(messages, m)
-	}
-	if err != nil {
-		messages = append(messages, &message{
-			Partition:  c.Partition,
-			Offset:     b.BaseOffset(),
-			Time:       time.UnixMilli(b.MaxTimestamp()),
-			Unreadable: err.Error(),
-			excerpt:    new(recordExcerpt),
-		})
-	}
-	return messages, scanned, nil
 }

@@ -14,8 +14,9 @@ import (
 func TestDiscardExcessPreservesPage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions := rapid.SliceOf(rapid.SliceOf(rapid.Int64Range(0, 9))).Draw(t, "timestamps")
-		r := &recordReader{backward: rapid.Bool().Draw(t, "backward"), remainingRows: 5}
+		backward := rapid.Bool().Draw(t, "backward")
 		read := func(discard bool) (rows []*message, resume []int64, retained int) {
+			r := &recordReader{backward: backward, remainingRows: 5}
 			var cursors []*cursor
 			for p, timestamps := range partitions {
 				c := &cursor{}
@@ -29,7 +30,10 @@ func TestDiscardExcessPreservesPage(t *testing.T) {
 					r.discardExcess(cursors)
 				}
 			}
-			rows = r.readMerged(t.Context(), cursors, r.remainingRows)
+			rows, err := r.readMerged(t.Context(), cursors, r.remainingRows)
+			if err != nil {
+				t.Fatal(err)
+			}
 			for _, c := range cursors {
 				resume = append(resume, c.resumeOffset(r.backward))
 				for _, m := range c.buffered {

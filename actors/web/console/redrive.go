@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -95,7 +96,7 @@ func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
 		Kafka:           client,
 		Timeout:         clientRetryTimeout * 3 / 2,
 		MaxHeaders:      10 * maxHeadersShown,
-		DecompressSlots: c.decompressSlots,
+		DecompressSlots: c.redriveSlots,
 	}
 }
 
@@ -105,7 +106,7 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	if c.redrives.IsWriting(o.Group) { // the job could redrive the same records
 		return redrive.Result{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
 	}
-	release, err := c.acquireReadSlot(ctx)
+	release, err := reqmem.Reserve(ctx, clientReadBytes)
 	if err != nil {
 		return redrive.Result{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
@@ -56,6 +57,37 @@ const maxIndentedSchemaBytes = 1 << 20
 
 func (v SchemaVersion) displayText() string {
 	return indentJSON([]byte(v.Text), maxIndentedSchemaBytes)
+}
+
+// reserveDisplayText returns displayText and charges it to the request.
+func (v SchemaVersion) reserveDisplayText(ctx context.Context) (string, error) {
+	const maxEscapeFactor = 5 // see escapeControlChars
+	release, err := reqmem.Reserve(ctx, int64(2*(maxIndentedSchemaBytes+maxEscapeFactor*len(v.Text))))
+	if err != nil {
+		return "", err
+	}
+	defer release()
+	text := v.displayText()
+	reqmem.Adjust(ctx, int64(len(text)))
+	return text, nil
+}
+
+// diffVersions compares the displayed texts of two versions within the request's memory.
+func diffVersions(ctx context.Context, before, after SchemaVersion) ([]diffLine, error) {
+	a, err := before.reserveDisplayText(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b, err := after.reserveDisplayText(ctx)
+	if err != nil {
+		return nil, err
+	}
+	release, err := reqmem.Reserve(ctx, diffBytes(a, b))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return diffLines(a, b), nil
 }
 
 var errRegistryDisabled = notFound("this node does not serve the schema registry; set schema.registry.listen")
@@ -132,7 +164,11 @@ func (c *Console) loadSubject(ctx context.Context, r *http.Request) (*subjectVie
 		return nil, nil, err
 	}
 	i, err := s.find(r.FormValue("version"))
-	return &subjectView{Subject: s, Selected: s.Versions[i], Text: s.Versions[i].displayText()}, registry, err
+	if err != nil {
+		return nil, nil, err
+	}
+	text, err := s.Versions[i].reserveDisplayText(ctx)
+	return &subjectView{Subject: s, Selected: s.Versions[i], Text: text}, registry, err
 }
 
 func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -147,7 +183,10 @@ func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, 
 		}
 	}
 	if base >= 0 {
-		p.Base, p.Diff = p.Versions[base].Number, diffLines(p.Versions[base].displayText(), p.Text)
+		p.Base = p.Versions[base].Number
+		if p.Diff, err = diffVersions(ctx, p.Versions[base], p.Selected); err != nil {
+			return nil, err
+		}
 	}
 	return &pageData{Title: p.Name, Section: "schemas", Body: p}, nil
 }
@@ -173,7 +212,10 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 		page.addWarning("cannot check the schema", err)
 		p.Checked = err == nil
 		if p.Checked {
-			p.Base, p.Diff = p.Selected.Number, diffLines(p.Text, proposed.displayText())
+			p.Base = p.Selected.Number
+			if p.Diff, err = diffVersions(ctx, p.Selected, proposed); err != nil {
+				return nil, err
+			}
 		}
 		p.Text = proposed.Text
 	}

@@ -5,19 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
-// schemaSearch applies a filter to the decoded records of one page.
+// schemaSearch applies a filter to the decoded records of one page. It is not safe for concurrent
+// use.
 type schemaSearch struct {
 	topic  string
 	filter recordcodec.Filter
 
-	mu           sync.Mutex // held during scan; the fields below are final after the last scan
 	schemas      schemaCache
 	hasKeySchema bool
 	err          error // why the first undecoded record was compared only as stored
@@ -33,31 +32,11 @@ func newSchemaSearch(registry recordcodec.Finder, topic string, filter recordcod
 	}
 }
 
-// errScanDeadline means that a batch is left for the next page.
-var errScanDeadline = errors.New("the time limit of the search has passed")
+// searchWindowTimeout limits the lookups and conversions for one window of a batch. The remaining
+// records are compared as stored, so that every page advances.
+const searchWindowTimeout = 2 * codecTimeout
 
-// scan calls pass, which filters one batch with s.matches. pass holds the node's only decompression
-// slot and must not wait for the registry, so scan loads missing schemas afterwards and repeats it.
-//
-// Decoding is much slower than fetching, so scan returns errScanDeadline after the deadline. It
-// always completes the first batch that has a schema, so that every page advances.
-func (s *schemaSearch) scan(ctx context.Context, deadline time.Time, pass func() error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.schemas.entries) > 0 && time.Now().After(deadline) {
-		return errScanDeadline
-	}
-	s.schemas.clearIfFull()
-	earlierErr := s.err
-	if err := pass(); err != nil || len(s.schemas.pending) == 0 {
-		return err
-	}
-	s.schemas.loadPending(ctx)
-	s.err = earlierErr
-	return pass()
-}
-
-// matches reports whether r satisfies the filter. The caller must hold s.mu.
+// matches reports whether r satisfies the filter.
 func (s *schemaSearch) matches(ctx context.Context, r batch.Record) bool {
 	key, value := recordcodec.Fields(s.topic, r)
 	decodedKey := s.decode(ctx, key)
@@ -85,18 +64,16 @@ const (
 	maxSchemaCacheBytes = 16 << 20
 	// schemaEntryBytes is the estimated size of a cache entry without its schema.
 	schemaEntryBytes = 512
-	// maxPendingSchemas limits the lookups for one batch.
-	maxPendingSchemas = 16 << 10
 )
 
-var errSchemaNotLoaded = errors.New("a batch refers to too many schemas; use troupe consume --grep")
+var errLookupTimeout = errors.New("schema lookup timed out; use troupe consume --grep")
 
-// schemaCache is a recordcodec.Finder that never blocks. It is not safe for concurrent use.
+// schemaCache is a recordcodec.Finder that charges the schemas that it retains to the request. It
+// is not safe for concurrent use.
 type schemaCache struct {
 	registry recordcodec.Finder
 	entries  map[schemaKey]schemaEntry
-	pending  []schemaKey
-	bytes    int
+	bytes    int64
 }
 
 type schemaKey struct{ id, subject string }
@@ -106,41 +83,37 @@ type schemaEntry struct {
 	err    error
 }
 
-// Find implements recordcodec.Finder. It fails for a new schema until loadPending is called.
-func (c *schemaCache) Find(_ context.Context, id recordcodec.Identifier, subject string) (*recordcodec.Schema, error) {
+// Find implements recordcodec.Finder. It also caches failures, so that an unavailable registry
+// delays a page only once per schema.
+func (c *schemaCache) Find(
+	ctx context.Context, id recordcodec.Identifier, subject string,
+) (*recordcodec.Schema, error) {
 	key := schemaKey{string(id), subject}
 	if e, ok := c.entries[key]; ok {
 		return e.schema, e.err
 	}
-	if len(c.pending) < maxPendingSchemas {
-		c.entries[key] = schemaEntry{err: errSchemaNotLoaded}
-		c.pending = append(c.pending, key)
+	if ctx.Err() != nil {
+		return nil, errLookupTimeout
 	}
-	return nil, errSchemaNotLoaded
-}
-
-// loadPending looks up the schemas that Find has missed, until the cache is full.
-func (c *schemaCache) loadPending(ctx context.Context) {
+	if c.bytes >= maxSchemaCacheBytes {
+		c.reset(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
-	for _, key := range c.pending {
-		if c.bytes >= maxSchemaCacheBytes {
-			break
-		}
-		s, err := c.registry.Find(ctx, recordcodec.Identifier(key.id), key.subject)
-		c.entries[key] = schemaEntry{s, err}
-		c.bytes += schemaEntryBytes
-		if err == nil {
-			c.bytes += s.Bytes
-		}
+	s, err := c.registry.Find(ctx, id, subject)
+	c.entries[key] = schemaEntry{s, err}
+	size := int64(schemaEntryBytes)
+	if err == nil {
+		size += int64(s.Bytes)
 	}
-	c.pending = nil
+	c.bytes += size
+	reqmem.Adjust(ctx, size)
+	return s, err
 }
 
-// clearIfFull ensures that half of the capacity is available for the next batch.
-func (c *schemaCache) clearIfFull() {
-	if c.bytes > maxSchemaCacheBytes/2 {
-		clear(c.entries)
-		c.bytes = 0
-	}
+// reset removes all entries and releases their memory.
+func (c *schemaCache) reset(ctx context.Context) {
+	clear(c.entries)
+	reqmem.Adjust(ctx, -c.bytes)
+	c.bytes = 0
 }

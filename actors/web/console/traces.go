@@ -73,6 +73,9 @@ func (c *Console) tracesPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+	if err := reserveForPage(ctx, reportBytes); err != nil {
+		return nil, err
+	}
 	p := &tracesView{Topic: formText(r, "topic"), Slowest: r.FormValue("order") == "slowest"}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Slowest: p.Slowest}, func(topic string) bool {
 		return strings.Contains(topic, p.Topic) && allows(topic)
@@ -92,6 +95,9 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 	id := parseTraceID(r.PathValue("id"))
 	if id == (tracing.TraceID{}) {
 		return nil, badInput("invalid trace ID: use 32 hexadecimal digits that are not all zero")
+	}
+	if err := reserveForPage(ctx, reportBytes); err != nil {
+		return nil, err
 	}
 	p := &traceView{ID: id.String()}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Trace: id}, allows)
