@@ -63,3 +63,28 @@ func TestResetPreviewCells(t *testing.T) {
 		t.Errorf("got committed and new offsets %q, want %q", got, want)
 	}
 }
+
+func TestUndescribedGroupHasUnknownMembers(t *testing.T) {
+	for _, describeErr := range []error{nil, errNoGroup} {
+		g := &group{Group: adminclient.Group{Err: describeErr}, Lag: -1}
+		detail := &groupView{group: g, Rows: make([]adminclient.PartitionLag, 1)}
+		for _, c := range []struct {
+			template  string
+			body      any
+			noMembers string
+		}{
+			{"groups", &groupsView{Rows: []*group{g}}, `<td class="n">0`},
+			{"group", detail, "members</dt><dd>0"},
+			{"group", detail, "unassigned"},
+			{"group", detail, "None."},
+		} {
+			var page strings.Builder
+			if err := templates()[c.template].Execute(&page, &pageData{Body: c.body}); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Contains(page.String(), c.noMembers); got != (describeErr == nil) {
+				t.Errorf("%s with error %v: page contains %q = %t", c.template, describeErr, c.noMembers, got)
+			}
+		}
+	}
+}
