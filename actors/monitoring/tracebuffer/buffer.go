@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 )
 
-// Capacity of a Buffer. A span uses about 200 bytes, plus its links and client ID.
+// Capacity of a Buffer. A large span counts several times, so a Buffer uses at most about 10 MiB.
 const (
 	maxRecentSpans = 16384
 	maxSlowSpans   = 4096
@@ -26,23 +26,26 @@ const SlowThreshold = 100 * time.Millisecond
 // this node. The zero value is empty. It is safe for concurrent use.
 type Buffer struct {
 	mu         sync.Mutex
-	recent     ring
-	slow       ring                    // spans of slowTraces that recent has evicted
-	slowTraces map[tracing.TraceID]int // number of slow or failed writes in both rings
+	recent     queue
+	slow       queue                   // spans of slowTraces that recent has evicted
+	slowTraces map[tracing.TraceID]int // number of slow or failed writes in both queues
 }
 
-// Add stores a finished span in constant time.
+// Add stores a finished span in amortized constant time.
 func (b *Buffer) Add(s tracing.Span) {
 	s.Delivery = nil // contains group and member names, which topic ACLs do not cover
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.countSlowWrite(&s, 1)
-	evicted := b.recent.push(&s, maxRecentSpans)
-	if evicted != nil && b.slowTraces[evicted.Trace] > 0 {
-		evicted = b.slow.push(evicted, maxSlowSpans)
+	b.recent.push(&s)
+	for b.recent.weight > maxRecentSpans {
+		evicted := b.recent.pop()
+		if b.slowTraces[evicted.Trace] > 0 {
+			b.slow.push(evicted)
+		}
 	}
-	if evicted != nil {
-		b.countSlowWrite(evicted, -1)
+	for b.slow.weight > maxSlowSpans {
+		b.countSlowWrite(b.slow.pop(), -1)
 	}
 }
 
@@ -68,24 +71,31 @@ func duration(s *tracing.Span) time.Duration { return time.Duration(s.Begin.Nano
 func (b *Buffer) snapshot() []*tracing.Span {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, r := &b.slow, &b.recent
-	return slices.Concat(s.spans[s.oldest:], s.spans[:s.oldest], r.spans[r.oldest:], r.spans[:r.oldest])
+	return slices.Concat(b.slow.spans, b.recent.spans)
 }
 
-// ring is a FIFO queue of spans.
-type ring struct {
+// weightOf returns the number of ordinary spans that s counts as. Clients control its size.
+func weightOf(s *tracing.Span) int {
+	const linkBytes, bytesPerSpan = 24, 256
+	return 1 + (linkBytes*cap(s.Links)+len(s.Client)+len(s.Error))/bytesPerSpan
+}
+
+// queue is a FIFO queue of spans.
+type queue struct {
 	spans  []*tracing.Span
-	oldest int // index in spans
+	weight int // sum of weightOf
 }
 
-// push adds s. If the ring already has capacity spans, it removes and returns the oldest.
-func (r *ring) push(s *tracing.Span, capacity int) (evicted *tracing.Span) {
-	if len(r.spans) < capacity {
-		r.spans = append(r.spans, s)
-		return nil
-	}
-	evicted = r.spans[r.oldest]
-	r.spans[r.oldest] = s
-	r.oldest = (r.oldest + 1) % capacity
-	return evicted
+func (q *queue) push(s *tracing.Span) {
+	q.spans = append(q.spans, s)
+	q.weight += weightOf(s)
+}
+
+// pop removes the oldest span. The queue must not be empty.
+func (q *queue) pop() *tracing.Span {
+	s := q.spans[0]
+	q.spans[0] = nil
+	q.spans = q.spans[1:]
+	q.weight -= weightOf(s)
+	return s
 }

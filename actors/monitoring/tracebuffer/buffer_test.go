@@ -1,6 +1,7 @@
 package tracebuffer
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -88,5 +89,20 @@ func TestReadOrdersAndLimitsResults(t *testing.T) {
 		if got := len(read(&b, Query{Record: &at}).Requests); got != want {
 			t.Errorf("record %v has %d writes, want %d", at, got, want)
 		}
+	}
+}
+
+func TestBufferLimitsMemoryOfLinks(t *testing.T) {
+	var b Buffer
+	links := make([]tracing.Context, tracing.MaxLinks)
+	for range maxRecentSpans {
+		s := newWrite(SlowThreshold)
+		s.Links = links
+		b.Add(s)
+	}
+	spans := len(b.snapshot())
+	size := spans * len(links) * int(reflect.TypeFor[tracing.Context]().Size())
+	if size < 4<<20 || size > 5<<20 || len(b.slowTraces) != spans {
+		t.Errorf("got %d spans of %d traces with %d bytes of links, want 4 to 5 MiB", spans, len(b.slowTraces), size)
 	}
 }
