@@ -403,6 +403,8 @@ func (b *builder) initObserver() {
 		Membership:    b.members,
 		HistoryStore:  b.config.History,
 		TraceBuffer:   b.config.TraceBuffer,
+
+		MaxLagSampleBytes: b.config.Memory / lagSampleMemoryDivisor,
 	})
 	b.register(component{
 		name: "status", rpcs: b.observer.RegisterRPCs,

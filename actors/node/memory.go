@@ -22,6 +22,8 @@ const (
 	producerMemoryDivisor = 8
 	// Consumer groups and their offsets.
 	groupMemoryDivisor = 4
+	// The last sample of consumer lag.
+	lagSampleMemoryDivisor = 16
 	// Transactional IDs and their transactions.
 	txnMemoryDivisor = 8
 	// Fetch responses from the sources of mirrors.

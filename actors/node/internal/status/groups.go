@@ -171,9 +171,10 @@ func (o *Observer) sampleLag(ctx context.Context, withTimeLag bool) int64 {
 func (o *Observer) publishGroups(
 	ctx context.Context, led []int32, listings []groupListing, withTimeLag bool,
 ) (totalLag int64, complete bool) {
+	previous, _ := o.samples.groups.load(o.nodeCtx.Now())
+	omitted := limitSample(listings, previous, o.MaxLagSampleBytes)
 	positions := o.measurePositions(ctx, listings, withTimeLag)
 	now := o.nodeCtx.Now()
-	previous, _ := o.samples.groups.load(now)
 	next := make(groupsByCoordinator, len(led))
 	for _, partition := range led {
 		if groups, sampled := previous[partition]; sampled {
@@ -184,7 +185,12 @@ func (o *Observer) publishGroups(
 	for _, l := range listings {
 		groups := make([]GroupStats, len(l.groups))
 		for i, listed := range l.groups {
-			g, measured := positions.updateGroup(previous.find(l.partition, listed.Group), listed, now)
+			before := previous.find(l.partition, listed.Group)
+			g, measured := positions.updateGroup(before, listed, now)
+			if n := omitted[g.Group]; n > 0 {
+				g.Partitions, g.measured = n, cmp.Or(before.measured, now)
+				measured = false
+			}
 			if measured {
 				totalLag += o.recordLag(&g)
 			}

@@ -148,6 +148,8 @@ type Options struct {
 	Workers       []BackgroundWorker
 	HistoryStore  *history.Store      // nil if the console is disabled
 	TraceBuffer   *tracebuffer.Buffer // nil if traces are not retained
+	// MaxLagSampleBytes limits the partition lags of a sample. Zero means no limit.
+	MaxLagSampleBytes int64
 }
 
 // Observer monitors the local node and, through peer reports, the cluster. It is safe for

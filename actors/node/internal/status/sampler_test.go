@@ -111,6 +111,39 @@ func TestLagSampleRetainsUnmeasuredPartitions(t *testing.T) {
 	}
 }
 
+func TestLagSampleOmitsGroupsAboveMemoryLimit(t *testing.T) {
+	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Hour }},
+		leaderTransport(100), stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
+	o.nodeCtx.SetImage(twoPartitionImage())
+	for _, step := range []struct {
+		maxLags      int64
+		active, want string
+	}{{3, "b", "b"}, {3, "", "b"}, {3, "a", "a"}, {4, "", "ab"}} {
+		o.MaxLagSampleBytes = step.maxLags * partitionLagBytes
+		var listing groupListing
+		for _, name := range []string{"a", "b"} {
+			g := twoPartitionGroup()
+			g.Group = name
+			if name == step.active {
+				g.Members = 1
+			}
+			listing.groups = append(listing.groups, g)
+		}
+		_, complete := o.publishGroups(t.Context(), []int32{0}, []groupListing{listing}, true)
+		sample, _ := o.samples.groups.load(time.Now())
+		got, retained := "", 0
+		for _, g := range sample[0] {
+			retained += cap(g.Lags)
+			if g.HasCompleteLag() {
+				got += g.Group
+			}
+		}
+		if got != step.want || retained != 2*len(got) || complete != (got == "ab") {
+			t.Errorf("%+v: got %d lags of groups %q and complete = %t", step, retained, got, complete)
+		}
+	}
+}
+
 func TestLagSampleRetainsUnresponsiveCoordinator(t *testing.T) {
 	o := newTestObserver(scaledTimeoutRuntime{scale: func(time.Duration) time.Duration { return time.Hour }},
 		leaderTransport(100), stubDeps{clusterinfo.LeaderAndISR{Known: true, Node: 2}})
