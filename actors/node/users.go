@@ -31,6 +31,9 @@ func (u *userStore) Credential(s sasl.Scram, user string) (sasl.Credential, bool
 	return u.n.Image().Credential(s, user)
 }
 
+// UserEpoch implements authn.Users.
+func (u *userStore) UserEpoch(user string) (uint64, bool) { return u.n.Image().UserEpoch(user) }
+
 // Decoys implements authn.Users.
 func (u *userStore) Decoys() *sasl.Decoys {
 	image, cached := u.n.Image(), u.decoys.Load()

@@ -67,6 +67,10 @@ func testTokensOfOtherUsers(s shell) {
 		expect{line: "token expire --owner robot --yes", out: "expired"},
 		expect{line: "token list --format json", out: "[]"},
 	)
+	s.checkCommands(
+		expect{line: "user set-password alice", in: "secret\n"},
+		expect{line: "user delete alice --yes", err: "log in as another user", code: 1},
+	)
 	anonymous := shell{t: s.t, cluster: s.cluster}
 	anonymous.checkCommands(
 		expect{line: "user set-password frank", in: "secret\n"},

@@ -91,10 +91,9 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 		}
 	}
 	createToken := func(node *kgo.Broker) error {
-		t.Helper()
 		resp, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(ctx, node)
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -111,8 +110,8 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 		return logIn(t, s.addrs[0], scram.Auth{User: "dave", Pass: "d"}.AsSha256Mechanism()) != nil
 	})
 	for i, node := range open {
-		if err := createToken(node); err != kerr.DelegationTokenRequestNotAllowed {
-			t.Errorf("%d: %v", i, err)
+		if err := createToken(node); err == nil || s.isResponsive(node) {
+			t.Errorf("connection %d: got %v, want a closed connection", i, err)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -64,6 +65,49 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 	polltest.Until(t, "deleted credentials are rejected", func() bool {
 		return errors.Is(logIn(t, addrs[0], deletedAuth, tls), kerr.SaslAuthenticationFailed)
 	})
+}
+
+// Every node closes the idle connections of a deleted user, even if the name is reused immediately.
+// The connections of a user whose password changed remain open.
+func TestUserDeletionClosesConnections(t *testing.T) {
+	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Listener("SASL_PLAINTEXT"))
+	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
+	check := func(all kadm.AlteredUserSCRAMs, err error) {
+		t.Helper()
+		if err := errors.Join(err, all.Error()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setPasswords := func(password string) {
+		check(admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
+			{User: "deleted", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password},
+			{User: "rotated", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password},
+		}))
+	}
+	setPasswords("old")
+	clients := map[string][]*kgo.Client{}
+	for _, address := range c.ListenerAddresses("SASL_PLAINTEXT") {
+		for _, user := range []string{"deleted", "rotated"} {
+			client := c.Client(kgo.SeedBrokers(address), kgo.ConnIdleTimeout(10*time.Minute),
+				kgo.SASL(scram.Auth{User: user, Pass: "old"}.AsSha256Mechanism()))
+			polltest.Until(t, "the user logs in", func() bool { return client.Ping(ctx) == nil })
+			clients[user] = append(clients[user], client)
+		}
+	}
+	check(admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, nil))
+	setPasswords("new")
+	for id := 1; id <= 3; id++ {
+		node := hooks.Node(c.Broker(id))
+		polltest.Until(t, "the connection closes", func() bool { return len(node.Clients("User:deleted", 1)) == 0 })
+		if len(node.Clients("User:rotated", 1)) == 0 {
+			t.Errorf("node %d closed a connection after a password change", id)
+		}
+	}
+	for _, client := range clients["rotated"] {
+		if err := client.Ping(ctx); err != nil {
+			t.Errorf("after a password change: %v", err)
+		}
+	}
 }
 
 // awaitUser waits until every broker reports the user.

@@ -68,6 +68,8 @@ type conn struct {
 	unavailable  atomic.Bool   // a request was rejected with ErrUnavailable
 	// mutedUntil is the end of the current throttle, or nil if the connection is not muted.
 	mutedUntil atomic.Pointer[time.Time]
+	// revocationScans counts the calls of closeRevoked that found the session revoked.
+	revocationScans atomic.Int32
 }
 
 func (s *Server) newConn(listener string, nc net.Conn) *conn {

@@ -253,6 +253,9 @@ func (s *Server) Start() {
 	for i, l := range s.listeners {
 		s.startGoroutine(&s.running, func() { s.accept(s.options.Listeners[i].Name, l) })
 	}
+	if slices.ContainsFunc(s.options.Listeners, s.usesSASL) {
+		s.startGoroutine(&s.running, s.watchRevocations)
+	}
 }
 
 const componentName = "Kafka server"

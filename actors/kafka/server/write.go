@@ -136,6 +136,12 @@ func (w *writer) writeResponses() error {
 				"client", w.c.nc.RemoteAddr(), "listener", w.c.listener, "error", p.rejectErr)
 			return nil
 		}
+		if p.longPoll { // The response can contain records that were written after the revocation.
+			if err := w.c.state.Session.CheckRevoked(); err != nil {
+				w.c.logRevocation(err)
+				return nil
+			}
+		}
 		if p.response != nil {
 			w.encode(p)
 		}

@@ -75,6 +75,14 @@ func (d *delegationTokens) lookupValid(id string) (metadata.Token, bool) {
 	return t, ok && t.IsValidAt(d.clusterTime().UnixMilli())
 }
 
+// account returns the accountCheck of a token.
+func (d *delegationTokens) account(id string) accountCheck {
+	return func() bool {
+		_, valid := d.lookupValid(id)
+		return valid
+	}
+}
+
 // delegationExchange wraps a SCRAM exchange so that a delegation token authenticates as its owner
 // until it expires.
 type delegationExchange struct {

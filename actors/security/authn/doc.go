@@ -13,6 +13,7 @@
 //
 //   - An unauthenticated client may send only ApiVersions and SASL requests, within time and size
 //     limits (see Session.CheckRequest and actors/kafka/server).
+//   - A session ends when its user is deleted, but survives a password change (account.go).
 //   - Passwords, tokens and keys never appear in errors, logs or metrics.
 //   - A wrong password and an unknown user are indistinguishable by message and timing.
 package authn

@@ -28,10 +28,13 @@ type Listener struct {
 	failureDelay       time.Duration // delay before reporting a failed login
 }
 
+// An exchangeFactory starts a SASL exchange. If the exchange succeeds, it has set *account.
+type exchangeFactory func(account *accountCheck) (sasl.Exchange, error)
+
 // mechanism is an enabled SASL mechanism.
 type mechanism struct {
 	name               string
-	newExchange        func() (sasl.Exchange, error)
+	newExchange        exchangeFactory
 	maxSessionLifetime time.Duration // 0 means unlimited
 }
 
@@ -108,9 +111,7 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 	return nil
 }
 
-func (l *Listener) configureMechanism(
-	in listenerSettings, name string,
-) (newExchange func() (sasl.Exchange, error), err error) {
+func (l *Listener) configureMechanism(in listenerSettings, name string) (exchangeFactory, error) {
 	switch name {
 	case sasl.NamePlain:
 		if !l.Protocol.TLS() {

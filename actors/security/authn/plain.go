@@ -26,17 +26,25 @@ func (p passwords) add(user, password string) {
 
 // configurePlain sets up SASL/PLAIN for users from the users file, the JAAS setting and the
 // cluster's SCRAM credentials.
-func (l *Listener) configurePlain(in listenerSettings) (func() (sasl.Exchange, error), error) {
+func (l *Listener) configurePlain(in listenerSettings) (exchangeFactory, error) {
 	text := in.jaasConfig()
 	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain + "; also check sasl.jaas.file")
 	}
-	check, err := l.newPasswordVerifier(in)
-	return func() (sasl.Exchange, error) { return sasl.NewPlain(check), nil }, err
+	verify, err := l.newPasswordVerifier(in)
+	return func(account *accountCheck) (sasl.Exchange, error) {
+		return sasl.NewPlain(func(user, password string) bool {
+			*account = verify(user, password)
+			return *account != nil
+		}), nil
+	}, err
 }
 
-// newPasswordVerifier returns a function that checks a password against all user sources.
-func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password string) bool, error) {
+// A passwordVerifier returns the accountCheck of the source that accepts the password, or nil.
+type passwordVerifier func(user, password string) accountCheck
+
+// newPasswordVerifier returns a verifier for all user sources.
+func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, error) {
 	in = in.forMechanism(sasl.NamePlain)
 	configured, err := parseJAAS(in.jaasConfig())
 	if err != nil {
@@ -50,10 +58,17 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (func(user, password
 	if len(files) > 0 {
 		l.security.watched = append(l.security.watched, file)
 	}
-	return func(user, password string) bool {
-		inFile, inSetting := file.Get().matches(user, password), configured.matches(user, password)
-		// A failure checks every source, so that timing does not reveal whether the user exists.
-		return inFile || inSetting || l.security.verifyScramPassword(user, password)
+	return func(user, password string) accountCheck {
+		scramAccount := l.security.scramAccount(user)
+		switch { // A failure checks every source, so that timing does not reveal whether the user exists.
+		case configured.matches(user, password):
+			return permanentAccount
+		case file.Get().matches(user, password):
+			return func() bool { return len((*file.Get())[user]) > 0 }
+		case l.security.verifyScramPassword(user, password):
+			return scramAccount
+		}
+		return nil
 	}, nil
 }
 

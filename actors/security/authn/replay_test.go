@@ -20,6 +20,8 @@ func (u singleUser) Credential(_ sasl.Scram, user string) (sasl.Credential, bool
 	return u.credential, user == "alice"
 }
 
+func (singleUser) UserEpoch(user string) (uint64, bool) { return 1, user == "alice" }
+
 func newScramListener(t *testing.T) *Listener {
 	t.Helper()
 	salted, err := sasl.ScramSHA256.SaltPassword("secret", []byte("salt"), sasl.MinIterations)

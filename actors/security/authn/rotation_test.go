@@ -11,6 +11,11 @@ import (
 type rotatingUser struct {
 	noUsers
 	credentials map[sasl.Scram]sasl.Credential
+	epoch       uint64
+}
+
+func (u *rotatingUser) UserEpoch(user string) (uint64, bool) {
+	return u.epoch, user == "alice" && len(u.credentials) > 0
 }
 
 func (u *rotatingUser) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {

@@ -4,19 +4,23 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/base64"
+	"strings"
 
 	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
 // configureScram sets up a SCRAM mechanism for cluster users and delegation tokens.
-func (l *Listener) configureScram(s sasl.Scram) func() (sasl.Exchange, error) {
-	return func() (sasl.Exchange, error) {
+func (l *Listener) configureScram(s sasl.Scram) exchangeFactory {
+	return func(account *accountCheck) (sasl.Exchange, error) {
 		e := &revalidatingExchange{security: l.security, mechanism: s}
 		var err error
 		e.Exchange, err = sasl.NewScram(s, func(user string, byToken bool) sasl.Credential {
+			user = strings.Clone(user) // The session must not retain the entire message.
 			if byToken {
+				*account = l.security.delegationTokens.account(user)
 				return l.security.delegationTokens.credential(s, user)
 			}
+			*account = l.security.scramAccount(user)
 			c := l.security.credential(s, user)
 			e.key = c.StoredKey
 			return c
@@ -56,16 +60,6 @@ func (s *Security) credential(mech sasl.Scram, user string) sasl.Credential {
 		return c
 	}
 	return decoy
-}
-
-// hasScramUser reports whether user has a credential for any SCRAM mechanism.
-func (s *Security) hasScramUser(user string) bool {
-	for _, mech := range sasl.ScramMechanisms {
-		if _, ok := s.options.Users.Credential(mech, user); ok {
-			return true
-		}
-	}
-	return false
 }
 
 // decoys returns the cluster's decoy generator, or a process-local generator if the cluster never

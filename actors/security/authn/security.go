@@ -39,6 +39,9 @@ type Options struct {
 type Users interface {
 	// Credential returns the user's credential and whether it exists.
 	Credential(s sasl.Scram, user string) (sasl.Credential, bool)
+	// UserEpoch returns a number that changes only if the user is deleted and re-created, and
+	// whether the user exists.
+	UserEpoch(user string) (uint64, bool)
 	// Decoys returns the generator of fake credentials for unknown users, or nil if no user ever
 	// existed.
 	Decoys() *sasl.Decoys
@@ -55,6 +58,7 @@ type noUsers struct{}
 func (noUsers) Credential(sasl.Scram, string) (sasl.Credential, bool) {
 	return sasl.Credential{}, false
 }
+func (noUsers) UserEpoch(string) (uint64, bool)     { return 0, false }
 func (noUsers) Decoys() *sasl.Decoys                { return nil }
 func (noUsers) Token(string) (metadata.Token, bool) { return metadata.Token{}, false }
 

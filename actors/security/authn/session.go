@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,17 +25,19 @@ type Session struct {
 
 	isDisconnected func() bool // optional; see SetDisconnectProbe
 
-	principal          authz.Principal
-	groups             *string   // see sasl.Identity
-	authenticated      bool      // principal has been verified
-	token              string    // ID of the delegation token used to log in, if any
-	hadScramCredential bool      // the user had a SCRAM credential at login
-	expires            time.Time // reauthentication deadline; zero means none
-	mechanism          string    // SASL mechanism; empty before the handshake
-	exchange           sasl.Exchange
-	claimedUser        string // unverified user name in the current exchange; empty before the first token
-	raw                bool   // tokens have no Kafka request header (SaslHandshake v0)
-	err                error  // if set, all further requests are rejected
+	principal     authz.Principal
+	groups        *string   // see sasl.Identity
+	authenticated bool      // principal has been verified
+	token         string    // ID of the delegation token used to log in, if any
+	expires       time.Time // reauthentication deadline; zero means none
+	mechanism     string    // SASL mechanism; empty before the handshake
+	exchange      sasl.Exchange
+	claimedUser   string // unverified user name in the current exchange; empty before the first token
+	raw           bool   // tokens have no Kafka request header (SaslHandshake v0)
+	err           error  // if set, all further requests are rejected
+
+	account     atomic.Pointer[accountCheck] // of the latest login; nil without SASL authentication
+	nextAccount *accountCheck                // set by the current exchange
 }
 
 // NewSession creates the session of a connection. Closing closed interrupts its blocking calls.
@@ -80,8 +83,7 @@ func (s *Session) AbortExchange() bool {
 // would restore access. So is a user who can have groups, because a token would escape their
 // denials.
 func (s *Session) CanManageTokens() bool {
-	if s == nil || !s.authenticated || s.token != "" || s.groups != nil ||
-		s.hadScramCredential && !s.listener.security.hasScramUser(s.principal.Name) {
+	if s == nil || !s.authenticated || s.token != "" || s.groups != nil || s.CheckRevoked() != nil {
 		return false
 	}
 	return s.listener.Protocol.SASL() || s.principal != authz.Anonymous
@@ -133,12 +135,8 @@ func (s *Session) CheckRequest(key int16) error {
 			kmsg.NameForKey(key), s.listener.Protocol)
 	case !s.expires.IsZero() && s.listener.security.options.Now().After(s.expires):
 		return errors.New("session expired without reauthentication")
-	case s.token != "":
-		if _, ok := s.listener.security.delegationTokens.lookupValid(s.token); !ok {
-			return errors.New("the session's delegation token has expired or was removed")
-		}
 	}
-	return nil
+	return s.CheckRevoked()
 }
 
 // Handshake handles SaslHandshake. It starts an exchange for the requested mechanism and returns
@@ -155,7 +153,8 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 				"must use the original mechanism", mechanism, s.listener.Mechanisms()))
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
-	exchange, err := m.newExchange()
+	s.nextAccount = new(accountCheck)
+	exchange, err := m.newExchange(s.nextAccount)
 	if err != nil {
 		s.err = err
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
@@ -242,7 +241,7 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 		}
 	}
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
-	s.hadScramCredential = s.listener.security.hasScramUser(o.User)
+	s.account.Store(s.nextAccount)
 	s.groups, s.expires = o.Groups, o.Expires
 	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
 	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {

@@ -31,7 +31,9 @@ func TestExpiredSessionAllowsOnlyReauthentication(t *testing.T) {
 		"session expired": func(_ *Session, advanceClock func(time.Duration)) {
 			advanceClock(time.Minute + time.Second)
 		},
-		"delegation token removed": func(s *Session, _ func(time.Duration)) { s.token = "of which nobody knows" },
+		"delegation token removed": func(s *Session, _ func(time.Duration)) {
+			s.account.Store(new(s.listener.security.delegationTokens.account("unknown")))
+		},
 	} {
 		l, advanceClock := newPasswordListener(t)
 		l.findMechanism(sasl.NamePlain).maxSessionLifetime = time.Minute

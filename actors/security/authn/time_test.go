@@ -5,21 +5,22 @@ import (
 	"net/netip"
 	"testing"
 	"time"
-
-	"github.com/troupe-mq/troupe/protocol/sasl"
 )
 
 // Hashing dominates the login time and runs for both known and unknown users, over SASL and HTTP.
 func TestLoginTimingHidesUserExistence(t *testing.T) {
 	l := newScramListener(t)
 	s := l.security
-	verify, err := l.newPasswordVerifier(s.settingsOf(l.Name))
+	newExchange, err := l.configurePlain(s.settingsOf(l.Name))
 	if err != nil {
 		t.Fatal(err)
 	}
 	methods := map[string]func(user string){
-		"PLAIN": func(user string) { _, _, _ = sasl.NewPlain(verify).Step([]byte("\x00" + user + "\x00guess")) },
-		"HTTP":  func(user string) { _, _ = s.Web().AuthenticatePassword(t.Context(), netip.Addr{}, user, "guess") },
+		"PLAIN": func(user string) {
+			exchange, _ := newExchange(new(accountCheck))
+			_, _, _ = exchange.Step([]byte("\x00" + user + "\x00guess"))
+		},
+		"HTTP": func(user string) { _, _ = s.Web().AuthenticatePassword(t.Context(), netip.Addr{}, user, "guess") },
 	}
 	for method, guess := range methods {
 		fastest := map[string]time.Duration{"alice": math.MaxInt64, "mallory": math.MaxInt64}

@@ -34,7 +34,7 @@ type jwtVerifier struct {
 	now         func() time.Time
 }
 
-func (l *Listener) configureOAuthBearer(in listenerSettings) (func() (sasl.Exchange, error), error) {
+func (l *Listener) configureOAuthBearer(in listenerSettings) (exchangeFactory, error) {
 	v := jwtVerifier{
 		audience: in.list("sasl.oauthbearer.expected.audience"), issuer: in.text("sasl.oauthbearer.expected.issuer"),
 		userClaim: in.text("sasl.oauthbearer.sub.claim.name"), now: l.security.options.Now,
@@ -56,7 +56,10 @@ func (l *Listener) configureOAuthBearer(in listenerSettings) (func() (sasl.Excha
 		return nil, err
 	}
 	l.security.jwtVerifiers = append(l.security.jwtVerifiers, &v)
-	return func() (sasl.Exchange, error) { return sasl.NewBearer(v.verify), nil }, nil
+	return func(account *accountCheck) (sasl.Exchange, error) {
+		*account = permanentAccount
+		return sasl.NewBearer(v.verify), nil
+	}, nil
 }
 
 // maxJWTHeaderBytes limits the header, which is decoded before signature verification and can

@@ -121,7 +121,7 @@ func TestTokens(t *testing.T) {
 		return all
 	}
 	login := func(token string) (*sasl.Identity, error) {
-		e, err := s.Listener("SASL_PLAINTEXT").findMechanism("OAUTHBEARER").newExchange()
+		e, err := s.Listener("SASL_PLAINTEXT").findMechanism("OAUTHBEARER").newExchange(new(accountCheck))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -25,7 +25,7 @@ type Web struct {
 	TLS *tls.Config // nil if connections are not encrypted
 
 	listener       *Listener
-	verifyPassword func(user, password string) bool
+	verifyPassword passwordVerifier
 }
 
 // Web returns the node's HTTP authenticator.
@@ -63,7 +63,7 @@ func (w *Web) AuthenticatePassword(
 	}
 	defer release()
 	now := clock()
-	if user == "" || len(user) > sasl.MaxUserNameBytes || !w.verifyPassword(user, password) {
+	if user == "" || len(user) > sasl.MaxUserNameBytes || w.verifyPassword(user, password) == nil {
 		attempts.recordFailure(from, user, now)
 		w.recordOutcome("BASIC", "refused")
 		return authz.Anonymous, sasl.ErrCredentials

@@ -197,8 +197,8 @@ func changePassword(ctx context.Context, client *userClient, r *http.Request) (s
 func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
 	return &adminForm{
 		Title: "Delete user", Subject: r.FormValue("name"), Back: accessURL, Destructive: true,
-		Help: "This deletes the user's SCRAM credentials. ACLs, open connections and delegation tokens remain " +
-			"valid. To also revoke the tokens, run troupe user delete instead.",
+		Help: "This deletes the user's SCRAM credentials and closes its connections. ACLs and delegation tokens " +
+			"remain valid. To also revoke the tokens, run troupe user delete instead.",
 		Fields: []formField{confirmNameField},
 	}, nil
 }

@@ -37,6 +37,16 @@ func ToolFromFlags(c *cobra.Command) *Tool {
 	}
 }
 
+// SASLUser returns the configured SASL user name, or "" if the tool does not use SASL or its settings
+// are invalid.
+func (t *Tool) SASLUser() string {
+	s, err := t.resolveSettings()
+	if err != nil || !s.usesSASL() {
+		return ""
+	}
+	return s["sasl.username"]
+}
+
 // AdminSettings resolves the admin API settings. Non-empty arguments override all other sources.
 func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, error) {
 	s, err := t.resolveSettings()

@@ -147,11 +147,15 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		Long: "Delete the users' SCRAM credentials and expire the delegation tokens that they own " +
 			"or created. Only tokens that you may\n" +
-			"describe (describe_tokens) are expired.",
+			"describe (describe_tokens) are expired. All nodes close the users' connections.",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			users, err := s.Admin.DescribeUserSCRAMs(ctx, args...)
 			if err != nil {
 				return err
+			}
+			if self, listed := users[t.SASLUser()]; listed && self.Err == nil {
+				return cli.Failf("cannot delete %s while logged in as that user, because the connection would close "+
+					"before its delegation tokens are expired: log in as another user", cli.Sanitize(self.User))
 			}
 			var all []cli.Result
 			for _, u := range users.Sorted() {
