@@ -46,6 +46,25 @@ func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 	})
 }
 
+func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
+	b, _ := startSecuredBroker(t, func(c *broker.Config) {
+		delete(c.Settings, "authorizer.class.name")
+		delete(c.Settings, "super.users")
+		c.Listeners = append(c.Listeners, broker.Listener{Name: "PLAINTEXT", Listen: "127.0.0.1:0"})
+		c.HTTPS, c.Console = true, broker.ConsoleOpen
+	})
+	for path, want := range map[string]int{
+		"/metrics": 401, "/admin/node": 401, "/admin/status": 401, "/admin/connections": 401,
+		"/console/": 401, "/console/topics": 401, "/debug/pprof/": 403, "/healthz": 200,
+	} {
+		local, _ := getFromHost(t, b, "127.0.0.1", "", path)
+		remote, _ := getFromHost(t, b, "127.0.0.1", "", path, "X-Forwarded-For", "192.0.2.1")
+		if local != http.StatusOK || remote != want {
+			t.Errorf("%s: got %d locally and %d remotely, want 200 and %d", path, local, remote, want)
+		}
+	}
+}
+
 func TestConsolePrefersFirstEncryptedSASLListener(t *testing.T) {
 	for protocols, want := range map[string]int{
 		"INTERNAL:SASL_SSL,EXTERNAL:SASL_SSL":       0,

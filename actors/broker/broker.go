@@ -138,6 +138,7 @@ func (b *Broker) startHTTP() (err error) {
 
 // gateOptions returns the access control settings that the HTTP servers share.
 func (b *Broker) gateOptions() httpauth.Options {
+	local, remote := b.anonymousKafkaAccess()
 	return httpauth.Options{
 		Token:       b.config.AdminToken,
 		Access:      b.node.Authorizer,
@@ -146,7 +147,8 @@ func (b *Broker) gateOptions() httpauth.Options {
 		Audit:       b.nodeConfig.Audit,
 		Logger:      b.config.Logger,
 
-		RequireAuthentication: b.allListenersAuthenticate(),
+		RequireAuthentication:       !local,
+		RequireRemoteAuthentication: !remote,
 	}
 }
 
@@ -164,14 +166,17 @@ func (b *Broker) failOnPanic(next http.Handler) http.Handler {
 	})
 }
 
-// allListenersAuthenticate reports whether no Kafka listener accepts anonymous clients.
-func (b *Broker) allListenersAuthenticate() bool {
+// anonymousKafkaAccess reports whether any Kafka listener accepts anonymous clients from this
+// machine and from other machines.
+func (b *Broker) anonymousKafkaAccess() (local, remote bool) {
 	for _, l := range b.node.Addresses().Listeners {
 		if !b.node.Security().Listener(l.Name).RequiresAuthentication() {
-			return false
+			_, loopbackOnly := localDialAddress(l)
+			local = true
+			remote = remote || !loopbackOnly
 		}
 	}
-	return true
+	return local, remote
 }
 
 // watchHTTPServer shuts the broker down gracefully if s fails.

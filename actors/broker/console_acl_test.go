@@ -43,7 +43,9 @@ func getFromHost(t *testing.T, b *broker.Broker, host, user, path string, header
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.SetBasicAuth(user, "secret")
+	if user != "" {
+		r.SetBasicAuth(user, "secret")
+	}
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"net"
-	"slices"
 
-	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/actors/web/httpapi"
@@ -45,10 +43,6 @@ func (b *Broker) serveRegistry() error {
 	o := b.gateOptions()
 	o.TokenOptional = true // Applications do not have the admin token.
 	o.Tokens = b.node.Security().Web()
-	o.RequireRemoteAuthentication = !slices.ContainsFunc(b.node.Addresses().Listeners, func(l node.Listener) bool {
-		_, loopbackOnly := localDialAddress(l)
-		return !loopbackOnly && !b.node.Security().Listener(l.Name).RequiresAuthentication()
-	})
 	g := httpauth.New(o)
 	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)
 	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS))

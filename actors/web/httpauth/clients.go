@@ -25,12 +25,7 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 		return anonymousCaller(r), newDenial(http.StatusForbidden, "%s", reason)
 	}
 	v, denial := g.identifyClient(r)
-	switch {
-	case denial != nil || v.IsAdmin || v.Principal != authz.Anonymous:
-	case g.options.RequireRemoteAuthentication && (!isLoopbackRequest(r) || IsForwarded(r)):
-		denial = newDenial(http.StatusUnauthorized,
-			"authentication required, because no Kafka listener accepts anonymous remote clients; log in as a Kafka user")
-	default:
+	if denial == nil && !v.IsAdmin && v.Principal == authz.Anonymous {
 		denial = g.checkDNSRebinding(r)
 	}
 	SetAuditCaller(r, v)

@@ -63,15 +63,16 @@ type Options struct {
 	// RequireAuthentication rejects anonymous callers regardless of ACLs. A Token implies it, unless
 	// TokenOptional is set.
 	RequireAuthentication, TokenOptional bool
+	// RequireRemoteAuthentication rejects anonymous callers on other machines or behind a proxy,
+	// regardless of ACLs.
+	RequireRemoteAuthentication bool
 	// LocalToken, if not nil, is an admin token for programs that can read the node's data
 	// directory.
 	LocalToken *LocalToken
 	// Access returns the current authorizer. If nil, ACLs allow all operations.
 	Access func() authz.Authorizer
-	Users  Users // nil disables password and certificate authentication
-	// Tokens and RequireRemoteAuthentication apply only to AuthenticateClient.
-	Tokens                      Tokens
-	RequireRemoteAuthentication bool // reject anonymous callers on other machines
+	Users  Users  // nil disables password and certificate authentication
+	Tokens Tokens // applies only to AuthenticateClient
 	// HostAliases lists the node's host names other than the machine's own.
 	HostAliases []string
 	Audit       *audit.Log
@@ -180,8 +181,18 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 		return v, newDenial(http.StatusUnauthorized,
 			"authentication required: log in as a Kafka user, or pass the admin token with --token or "+
 				"TROUPE_ADMIN_TOKEN, or as the password of the user %s", tokenUser)
+	case g.rejectsAnonymous(r):
+		return v, newDenial(http.StatusUnauthorized,
+			"authentication required, because no Kafka listener accepts anonymous remote clients; "+
+				"log in as a Kafka user")
 	}
 	return v, nil
+}
+
+// rejectsAnonymous reports whether r needs credentials regardless of ACLs.
+func (g *Gate) rejectsAnonymous(r *http.Request) bool {
+	return g.options.RequireAuthentication ||
+		g.options.RequireRemoteAuthentication && (!isLoopbackRequest(r) || IsForwarded(r))
 }
 
 // verifyToken checks the request's admin token. After too many failures from one source it denies
@@ -244,7 +255,7 @@ func (g *Gate) hasNoAuthorizer() bool {
 // RequireDescribe wraps next to require the Describe permission on the cluster.
 func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if g.hasNoAuthorizer() && !g.options.RequireAuthentication {
+		if g.hasNoAuthorizer() && !g.rejectsAnonymous(r) {
 			g.serveOrDeny(w, r, g.checkDNSRebinding(r), next)
 			return
 		}
@@ -378,7 +389,7 @@ func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
 		bearer += fmt.Sprintf(" token_file=%q", g.options.LocalToken.File)
 	}
 	w.Header().Add("WWW-Authenticate", bearer)
-	if g.options.Users != nil && (g.options.RequireAuthentication || !g.hasNoAuthorizer()) {
+	if g.options.Users != nil && (g.rejectsAnonymous(r) || !g.hasNoAuthorizer()) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	}
 }

@@ -389,6 +389,34 @@ func TestGateRequiresAuthentication(t *testing.T) {
 	}
 }
 
+// The permissions of anonymous local clients do not extend to remote or proxied callers.
+func TestGateRequiresRemoteAuthentication(t *testing.T) {
+	permissive := func() authz.Authorizer { return authz.NewRules(authz.Settings{AllowEveryone: true}) }
+	open := New(Options{RequireRemoteAuthentication: true, Users: fakeUsers{}})
+	withACLs := New(Options{RequireRemoteAuthentication: true, Users: fakeUsers{}, Access: permissive})
+	remote := func(r *http.Request) { r.RemoteAddr, r.TLS = "192.0.2.1:4", &tls.ConnectionState{} }
+	for name, policy := range map[string]func(http.HandlerFunc) http.HandlerFunc{
+		"describe": open.RequireDescribe, "describe with ACLs": withACLs.RequireDescribe,
+		"alter with ACLs": withACLs.RequireAlter,
+	} {
+		for _, tc := range []struct {
+			caller string
+			change func(*http.Request)
+			want   int
+		}{
+			{"local", func(*http.Request) {}, 200},
+			{"remote", remote, 401},
+			{"proxied", func(r *http.Request) { r.Header.Set("Via", "proxy") }, 401},
+			{"remote user", func(r *http.Request) { remote(r); r.SetBasicAuth("admin", "secret") }, 200},
+			{"wrong password", func(r *http.Request) { remote(r); r.SetBasicAuth("admin", "guess") }, 401},
+		} {
+			if got := sendRequest(policy, tc.change).StatusCode; got != tc.want {
+				t.Errorf("%s, %s: got %d, want %d", name, tc.caller, got, tc.want)
+			}
+		}
+	}
+}
+
 func TestFailedLoginsAreLoggedWithRateLimit(t *testing.T) {
 	var out strings.Builder
 	g := New(Options{Token: "token", Users: fakeUsers{}, Logger: slog.New(slog.NewTextHandler(&out, nil))})
