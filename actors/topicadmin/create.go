@@ -29,6 +29,9 @@ type NewTopic struct {
 	// AllowConflicts accepts settings that are valid individually but contradict each other. A change
 	// of the broker defaults can leave a topic in this state, and its backup must remain restorable.
 	AllowConflicts bool
+	// AllowCustomLayout lets a system topic differ from the broker settings. Set it only for a caller
+	// that may change broker settings. The topic policy still applies.
+	AllowCustomLayout bool
 	// TargetReplicas is the replication factor that the topic reaches as nodes join, or 0. If Replicas
 	// is -1, it overrides the broker default.
 	TargetReplicas int
@@ -69,10 +72,11 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := checkSchemaValidation(c, nil, n.Configs); err != nil && n.Mirror == nil && n.RestoredFrom == "" {
 		return err
 	}
+	layoutErr := n.checkSystemLayout(c) // applies to the request, which resolveCounts overwrites
 	if err := n.resolveCounts(c); err != nil {
 		return err
 	}
-	if err := n.checkSchemas(c); err != nil {
+	if err := cmp.Or(n.checkSchemas(c), layoutErr); err != nil {
 		return err
 	}
 	if err := c.Image().ValidatePlacement(n.Placement, n.Replicas); err != nil {
@@ -81,7 +85,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := n.checkPolicy(c); err != nil {
 		return err
 	}
-	if n.internal && n.Partitions <= internalPartitions(c, n.Name) {
+	if l, _ := systemLayout(c, n.Name); n.internal && n.Partitions <= l.partitions {
 		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}
 	return n.Budget.reserveReplicas(c, n.Partitions*n.Replicas)
@@ -107,7 +111,7 @@ func (n *NewTopic) resolveCounts(c Cluster) error {
 		n.Partitions = int(c.Setting("num.partitions").Int())
 	}
 	if n.Replicas == -1 {
-		n.useDefaultReplicationFactor(c, "default.replication.factor")
+		n.useDefaultReplicationFactor(c)
 	}
 	if n.TargetReplicas > 0 && (n.internal || n.Name == metadata.Schemas) {
 		// Clients cannot see why such a topic is missing, so it starts without the cordoned nodes.
@@ -140,10 +144,10 @@ func (n *NewTopic) raiseTwoReplicas(c Cluster) {
 	}
 }
 
-// useDefaultReplicationFactor takes the target replication factor from the named setting, unless it
+// useDefaultReplicationFactor takes the target replication factor from the broker default, unless it
 // is already set. The initial factor is capped at the node count, and grows as nodes join.
-func (n *NewTopic) useDefaultReplicationFactor(c Cluster, name string) {
-	n.TargetReplicas = cmp.Or(n.TargetReplicas, int(c.Setting(name).Int()))
+func (n *NewTopic) useDefaultReplicationFactor(c Cluster) {
+	n.TargetReplicas = cmp.Or(n.TargetReplicas, int(c.Setting("default.replication.factor").Int()))
 	n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
 }
 

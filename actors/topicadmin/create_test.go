@@ -83,7 +83,7 @@ func TestCreateReservedAndExistingNames(t *testing.T) {
 		{metadata.ConsumerOffsets, 5, 3, "", kerr.TopicAlreadyExists},
 		{metadata.TransactionState, -1, -1, "", nil},
 	} {
-		n := NewTopic{Name: tc.name, Partitions: tc.partitions, Replicas: tc.replicas}
+		n := NewTopic{Name: tc.name, Partitions: tc.partitions, Replicas: tc.replicas, AllowCustomLayout: true}
 		if tc.policy != "" {
 			n.Configs = map[string]string{"cleanup.policy": tc.policy}
 		}

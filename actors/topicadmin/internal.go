@@ -2,6 +2,7 @@ package topicadmin
 
 import (
 	"context"
+	"maps"
 
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -21,11 +22,6 @@ var internalTopics = map[string]string{
 // IsInternal reports whether name is reserved for a topic that stores coordinator state.
 func IsInternal(name string) bool { return internalTopics[name] != "" }
 
-// internalPartitions returns the configured partition count of an internal topic.
-func internalPartitions(c Cluster, name string) int {
-	return int(c.Setting(internalTopics[name] + ".num.partitions").Int())
-}
-
 // ApplyInternalDefaults prepares a request for an internal topic: it marks the topic as internal and
 // fills in the omitted values. It does nothing for other topics.
 func (n *NewTopic) ApplyInternalDefaults(c Cluster) {
@@ -33,14 +29,14 @@ func (n *NewTopic) ApplyInternalDefaults(c Cluster) {
 	if !n.internal {
 		return
 	}
-	if _, set := n.Configs["cleanup.policy"]; !set {
-		n.Configs = metadata.MergeConfigs(n.Configs, map[string]*string{"cleanup.policy": new("compact")}, false)
-	}
+	l, _ := systemLayout(c, n.Name)
+	maps.Copy(l.configs, n.Configs)
+	n.Configs = l.configs
 	if n.Partitions == -1 {
-		n.Partitions = internalPartitions(c, n.Name)
+		n.Partitions = l.partitions
 	}
 	if n.Replicas == -1 && n.Placement == nil {
-		n.useDefaultReplicationFactor(c, internalTopics[n.Name]+".replication.factor")
+		n.TargetReplicas = l.replicas
 	}
 }
 

@@ -44,7 +44,7 @@ func (q quantity) check(c Cluster, topic string, before, after int64) *protocol.
 			"specify %s %d, or have an administrator change the policy", topic, bound, q, q, value, relation, limit)
 	}
 	switch low, high := q.limits(c); {
-	case after == absent || isExempt(c, topic):
+	case after == absent || isExempt(c, topic) || q.isSystemValue(c, topic, after):
 	case after < low && (before == absent || after < before):
 		return violation("min", "at least", low)
 	case high != absent && after > max(high, before):
@@ -54,7 +54,15 @@ func (q quantity) check(c Cluster, topic string, before, after int64) *protocol.
 }
 
 func isExempt(c Cluster, topic string) bool {
-	return IsInternal(topic) || topic == metadata.Schemas || c.Setting("topic.policy.exempt.pattern").Matches(topic)
+	return c.Setting("topic.policy.exempt.pattern").Matches(topic)
+}
+
+// isSystemValue reports whether the broker would itself create the topic with this value. The
+// policy must not prevent that.
+func (q quantity) isSystemValue(c Cluster, topic string, value int64) bool {
+	l, ok := systemLayout(c, topic)
+	return ok && (q == partitionCount && value == int64(l.partitions) ||
+		q == replicationFactor && l.hasReplicas(c, int(value)))
 }
 
 // checkPolicy applies the topic policy to a topic whose counts are resolved. Mirrors and restores
@@ -63,7 +71,8 @@ func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 	if n.Mirror != nil || n.RestoredFrom != "" || isExempt(c, n.Name) {
 		return nil
 	}
-	if pattern := c.Setting("topic.policy.name.pattern"); pattern.Text() != "" && !pattern.Matches(n.Name) {
+	_, reserved := systemLayout(c, n.Name)
+	if pattern := c.Setting("topic.policy.name.pattern"); !reserved && pattern.Text() != "" && !pattern.Matches(n.Name) {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"topic %q violates topic.policy.name.pattern: choose a name that matches %s", n.Name, pattern.Text())
 	}

@@ -13,11 +13,9 @@ import (
 // factor of the consumer offsets. Unlike an internal topic, it is mirrored and restored record by
 // record.
 func EnsureSchemas(ctx context.Context, c Cluster) error {
+	l, _ := systemLayout(c, metadata.Schemas)
 	return ignoreExists(Create(ctx, c, NewTopic{
-		Name: metadata.Schemas, Partitions: 1, Replicas: -1,
-		TargetReplicas: int(c.Setting("offsets.topic.replication.factor").Int()),
-		// Every node replays the topic at startup, so compaction must start early.
-		Configs: map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"},
+		Name: metadata.Schemas, Partitions: l.partitions, Replicas: -1, TargetReplicas: l.replicas, Configs: l.configs,
 	}))
 }
 

@@ -170,6 +170,18 @@ type configChange struct {
 	replace, validateOnly bool
 }
 
+// alterTopicConfigs changes the settings of a topic on which the client has AlterConfigs. A system
+// topic also requires that permission on the cluster, because a wildcard ACL for topics matches it.
+func (c *Call) alterTopicConfigs(
+	ctx context.Context, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
+) error {
+	if topicadmin.IsSystem(c.Cluster.Image(), t.Name) && c.AuthorizeCluster(authz.AlterConfigs) != nil {
+		return protocol.Errorf(kerr.ClusterAuthorizationFailed,
+			"topic %s serves all clients: changing its settings requires AlterConfigs on the cluster", t.Name)
+	}
+	return topicadmin.AlterConfigs(ctx, c.Cluster, t, change, validateOnly)
+}
+
 // applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
 func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
 	if !utf8.ValidString(name) &&
@@ -202,7 +214,7 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 	}
 	command := metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
 	if target.topic != nil {
-		return topicadmin.AlterConfigs(ctx, c.Cluster, target.topic, command, a.validateOnly)
+		return c.alterTopicConfigs(ctx, target.topic, command, a.validateOnly)
 	}
 	for name, value := range a.set {
 		if err := checkBrokerSetting(name, value); err != nil {

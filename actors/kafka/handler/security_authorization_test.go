@@ -472,6 +472,43 @@ func TestAuthorizedLookupsDoNotAllocate(t *testing.T) {
 	}
 }
 
+// topicAdminCluster grants every permission except AlterConfigs on the cluster.
+type topicAdminCluster struct{ Cluster }
+
+func (topicAdminCluster) Authorizer() authz.Authorizer {
+	return authorizerFunc(func(p Permission) bool {
+		return p != Permission{authz.AlterConfigs, authz.ClusterResource.Kind}
+	})
+}
+
+func TestInternalTopicLayoutRequiresClusterPermission(t *testing.T) {
+	admin := &limitedCluster{newFakeCluster(t, 3), 1000}
+	admin.mustSubmit(t, metadata.Command{CreateTopic: &metadata.CreateTopic{
+		Name: metadata.ShareGroupState, ID: metadata.TopicID{2}, Internal: true, Placement: [][]metadata.NodeID{{1}},
+	}})
+	client := topicAdminCluster{admin}
+	create := func(c Cluster, r *kmsg.CreateTopicsRequest) int16 {
+		return callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r).Topics[0].ErrorCode
+	}
+	alter := func(c Cluster, topic string) int16 {
+		r := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "cleanup.policy", Value: new("compact")}},
+		}}}
+		return callHandler[*kmsg.AlterConfigsResponse](t, c, alterConfigs, r).Resources[0].ErrorCode
+	}
+	custom := createTopicsRequest([]string{metadata.TransactionState}, 2, 1)
+	got := []int16{
+		create(client, custom), create(admin, custom),
+		create(client, createTopicsRequest([]string{metadata.ConsumerOffsets}, 50, 3)),
+		alter(client, metadata.ShareGroupState), alter(admin, metadata.ShareGroupState), alter(client, "t"),
+	}
+	want := []int16{kerr.PolicyViolation.Code, 0, 0, kerr.ClusterAuthorizationFailed.Code, 0, 0}
+	if !slices.Equal(got, want) {
+		t.Errorf("got error codes %v, want %v", got, want)
+	}
+}
+
 // Adding an internal topic would let a client write transaction markers to it.
 func TestAddPartitionsToTxnRejectsInternalTopics(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}

@@ -124,6 +124,7 @@ func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, valida
 		}
 	}
 	n.ApplyInternalDefaults(c.Cluster)
+	n.AllowCustomLayout = topicadmin.IsSystem(c.Cluster.Image(), n.Name) && c.isAllowedOnCluster(authz.AlterConfigs)
 	if err := n.Plan(c.Cluster); err != nil || validateOnly {
 		return id, err
 	}
