@@ -73,7 +73,8 @@ func DescribeError(err error, message string) string {
 		if hint := errorHints[coded]; hint != "" {
 			text += " (" + hint + ")"
 		} else if coded == kerr.PolicyViolation && message == "" {
-			text += " (the topics of a mirror and of the schema registry are read-only: see `troupe mirror list`)"
+			text += " (if the topic does not exist, `troupe topic create` shows the rule that prevents its creation; " +
+				"the topics of a mirror and of the schema registry are read-only)"
 		}
 	case strings.Contains(text, "request key is unknown"), strings.Contains(text, "broker is too old"):
 		text = "the cluster does not support this request; it may be running an older version"

@@ -280,6 +280,9 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	if errors.Is(failed, kerr.InvalidRecord) {
 		failed = errors.New(r.topic.explainInvalidRecord(r.errAt))
 	}
+	if errors.Is(failed, kerr.PolicyViolation) {
+		failed = r.topic.explainPolicyViolation(context.WithoutCancel(ctx), s) // The failure canceled ctx.
+	}
 	failed = cmp.Or(failed, sourceErr)
 	if failed != nil {
 		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic.name), r.n, cli.DescribeError(failed, ""))

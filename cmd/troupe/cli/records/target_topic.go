@@ -45,6 +45,23 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 	return t
 }
 
+// explainPolicyViolation returns the cause of a POLICY_VIOLATION. A Metadata response has no error
+// message, so it validates an explicit creation to learn why the automatic creation failed.
+func (t targetTopic) explainPolicyViolation(ctx context.Context, s *cli.Session) error {
+	if !t.missing {
+		return errors.New(cli.DescribeError(kerr.PolicyViolation,
+			"the topics of a mirror and of the schema registry are read-only: see `troupe mirror list`"))
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
+	defer cancel()
+	all, err := s.Admin.ValidateCreateTopics(ctx, -1, -1, nil, t.name)
+	if err != nil || !errors.Is(all[t.name].Err, kerr.PolicyViolation) {
+		return kerr.PolicyViolation
+	}
+	return errors.New(cli.DescribeError(kerr.PolicyViolation,
+		"the topic cannot be created automatically: "+all[t.name].ErrMessage))
+}
+
 // explainInvalidRecord lists the topic's requirements for records. franz-go discards the indexes
 // and reasons in the broker's response, so only first, the input position of the batch, is known.
 func (t targetTopic) explainInvalidRecord(first int) string {
