@@ -1,9 +1,12 @@
 package broker_test
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/storage/memory"
@@ -62,6 +65,28 @@ func TestLoopbackListenerDoesNotOpenHTTPToRemoteCallers(t *testing.T) {
 		if local != http.StatusOK || remote != want {
 			t.Errorf("%s: got %d locally and %d remotely, want 200 and %d", path, local, remote, want)
 		}
+	}
+}
+
+// A cached console session must not reconnect with a mechanism that no longer has its password.
+func TestConsoleSessionFollowsCredentialChanges(t *testing.T) {
+	b, options := startSecuredBroker(t, func(c *broker.Config) {
+		c.Settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
+	})
+	admin := kadm.NewClient(newSuperUserClient(t, options, "t"))
+	check := func(all kadm.AlteredUserSCRAMs, err error) {
+		t.Helper()
+		if err := errors.Join(err, all.Error()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		check(admin.AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: "bob", Mechanism: m, Iterations: 4096, Password: "secret"}}))
+		if code, page := getAsUser(t, b, "bob", "secret", "/console/topics"); code != http.StatusOK {
+			t.Errorf("%s: got %d, want 200: %s", m, code, page)
+		}
+		check(admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "bob", Mechanism: m}}, nil))
 	}
 }
 

@@ -122,8 +122,9 @@ func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SA
 	listener := b.node.Security().Listener(l.Name)
 	local, _ := localDialAddress(l)
 	return &console.SASLListener{
-		Brokers:    []string{advertised},
-		Mechanisms: listener.MechanismsFor,
+		Brokers:            []string{advertised},
+		Mechanisms:         listener.MechanismsFor,
+		CredentialsVersion: listener.CredentialsVersion,
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			// VerifyConnection replaces the default verification.
 			tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}

@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -165,4 +166,15 @@ func (l *Listener) MechanismsFor(user string) []string {
 		first = append(first, name)
 	}
 	return append(first, last...)
+}
+
+// CredentialsVersion returns a value that changes with any SCRAM credential of user. It must not be
+// sent to clients.
+func (l *Listener) CredentialsVersion(user string) string {
+	digest := sha256.New()
+	for _, s := range sasl.ScramMechanisms {
+		c, _ := l.security.options.Users.Credential(s, user)
+		digest.Write(c.StoredKey)
+	}
+	return string(digest.Sum(nil))
 }

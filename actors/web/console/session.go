@@ -31,6 +31,9 @@ type SASLListener struct {
 	Brokers    []string // host:port
 	Dial       func(ctx context.Context, network, address string) (net.Conn, error)
 	Mechanisms func(user string) []string // enabled SASL mechanisms, in order of preference
+	// CredentialsVersion changes with a user's credentials. A cached session must then be replaced,
+	// because its password may now be valid only for another mechanism.
+	CredentialsVersion func(user string) string
 }
 
 // AcceptsPasswords reports whether l enables a mechanism that the console can use.
@@ -275,7 +278,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
 		}
 	}
-	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password)), candidates)
+	version := c.options.SASLListener.CredentialsVersion(name)
+	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password, version)), candidates)
 }
 
 func newSASLMechanism(mechanismName, user, password string) sasl.Mechanism {
