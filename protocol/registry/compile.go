@@ -40,11 +40,11 @@ const maxReferenceVisits = 10_000
 // Compile parses a schema together with its references, which are relative to the context of
 // subject. It fails with InvalidSchema or an error of f.
 func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, error) {
-	r := referenceResolver{state: s, seen: map[Reference]bool{}}
-	if err := r.resolve(ContextOf(subject), schema.References); err != nil {
+	sources, err := s.resolveReferences(subject, schema.References)
+	if err != nil {
 		return nil, err
 	}
-	compiled, err := f.Compile(schema.Type, schema.Text, r.sources)
+	compiled, err := f.Compile(schema.Type, schema.Text, sources)
 	if err != nil && !errors.As(err, new(*Error)) {
 		err = Errorf(InvalidSchema, "Invalid %.20s schema: %v", schema.Type, err)
 	}
@@ -53,7 +53,7 @@ func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, err
 
 type referenceResolver struct {
 	state   *State
-	seen    map[Reference]bool // with qualified subjects
+	seen    map[string]bool // reference names
 	visits  int
 	sources []Source
 }
@@ -68,17 +68,34 @@ func (r *referenceResolver) resolve(context string, references []Reference) erro
 		if v == nil {
 			return missingReference(ref)
 		}
-		ref.Subject = v.Subject
-		if r.seen[ref] {
+		if r.seen[ref.Name] {
 			continue
 		}
-		r.seen[ref] = true
+		r.seen[ref.Name] = true
 		if err := r.resolve(v.context, v.References); err != nil {
 			return err
 		}
 		r.sources = append(r.sources, Source{ref.Name, v.Text})
 	}
 	return nil
+}
+
+// resolveReferences returns the transitive references in dependency order. As in Confluent's
+// libraries, the first reference with a name applies, in depth-first order.
+func (s *State) resolveReferences(subject string, references []Reference) ([]Source, error) {
+	r := referenceResolver{state: s, seen: map[string]bool{}}
+	err := r.resolve(ContextOf(subject), references)
+	return r.sources, err
+}
+
+// resolveEqually reports whether two orders of a subject's references select the same schemas.
+func (s *State) resolveEqually(subject string, a, b []Reference) bool {
+	resolve := func(references []Reference) []Source {
+		sources, _ := s.resolveReferences(subject, references) // Compile reports the error.
+		slices.SortFunc(sources, func(x, y Source) int { return strings.Compare(x.Name, y.Name) })
+		return sources
+	}
+	return slices.Equal(a, b) || slices.Equal(resolve(a), resolve(b))
 }
 
 func missingReference(r Reference) error {

@@ -49,7 +49,10 @@ func (s *State) newCandidate(
 	}
 	c.Text = c.compiled.Canonical()
 	if c.normalize {
-		c.Text, c.References = c.compiled.Normalized(), sortReferences(c.References)
+		c.Text = c.compiled.Normalized()
+		if sorted := sortReferences(c.References); s.resolveEqually(subject, sorted, c.References) {
+			c.References = sorted
+		}
 	}
 	return c, nil
 }
@@ -140,7 +143,9 @@ func (c *candidate) findEquivalent(q Search) (*Version, error) {
 		if err != nil {
 			return nil, err
 		}
-		if d := max(c.compareStructure(stored), c.compareIndexes(stored, q)); d < minDistance {
+		d := max(c.compareStructure(stored), c.compareIndexes(stored, q))
+		// Only the fingerprint of an Avro schema covers its references.
+		if d < minDistance && (c.Type == Avro || c.state.resolveEqually(c.subject, c.References, v.References)) {
 			closest, minDistance = v, d
 		}
 		if minDistance == sameStructure {

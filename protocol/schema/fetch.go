@@ -14,8 +14,8 @@ import (
 // schemaFetcher downloads one schema and its transitive references.
 type schemaFetcher struct {
 	*Registry
-	seen  map[sr.SchemaReference]bool
-	parts []Source // in dependency order
+	seen  map[string]bool // reference names; the first reference with a name applies
+	parts []Source        // in dependency order
 	size  int
 }
 
@@ -65,7 +65,7 @@ func (f *schemaFetcher) fetchWithReferences(
 ) (sr.Schema, error) {
 	s, err := f.fetchOne(ctx, request)
 	if err == nil {
-		f.seen = map[sr.SchemaReference]bool{}
+		f.seen = map[string]bool{}
 		err = f.fetchReferences(ctx, s)
 	}
 	return s.Schema, err
@@ -79,10 +79,10 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 		if !contextPrefix.MatchString(one.Subject) {
 			one.Subject = contextPrefix.FindString(parent.Subject) + one.Subject
 		}
-		if f.seen[one] {
+		if f.seen[one.Name] {
 			continue
 		}
-		f.seen[one] = true
+		f.seen[one.Name] = true
 		if len(f.seen) > MaxReferences {
 			return errTooManyReferences
 		}

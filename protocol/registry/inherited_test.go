@@ -1,0 +1,47 @@
+package registry
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestFirstReferenceWithNameApplies(t *testing.T) {
+	for _, c := range []struct{ schemaType, older, newer, user, root, data string }{
+		{
+			Avro, `{"type":"enum","name":"Unit","symbols":["A"]}`, `{"type":"enum","name":"Unit","symbols":["A","B"]}`,
+			`{"type":"record","name":"Line","fields":[{"name":"u","type":"Unit"}]}`, `"Line"`, "\x02",
+		},
+		{
+			Protobuf, `message Unit { required bool b = 1; }`, `message Unit { optional bool b = 1; }`,
+			`import public "Unit";`, `import "Line"; message M { optional Unit u = 1; }`, "\x00\x0a\x00",
+		},
+		{JSON, `{"enum":[1]}`, `{"enum":[1,2]}`, `{"$ref":"Unit"}`, `{"$ref":"Line"}`, "2"},
+	} {
+		for _, normalize := range []bool{false, true} {
+			t.Run(fmt.Sprint(c.schemaType, "/", normalize), func(t *testing.T) {
+				l := newParsingLog(t)
+				l.expect(0, Command{Operation: SetConfig, Config: Config{Level: "NONE", Normalize: &normalize}})
+				register := func(subject, text string, references ...Reference) *Version {
+					r := registration(subject, text, references...)
+					r.Schema.Type = c.schemaType
+					return l.expect(0, r)
+				}
+				register("unit", c.older)
+				register("line", c.user, Reference{"Unit", "unit", 1})
+				register("unit", c.newer)
+				references := []Reference{{"Unit", "unit", 2}, {"Line", "line", 1}}
+				for _, usesNewer := range []bool{true, false} {
+					compiled, err := l.Compile("s", register("s", c.root, references...).Schema, l.env.Formats)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if err := compiled.Validate([]byte(c.data)); (err == nil) != usesNewer {
+						t.Errorf("references %v: got error %v for data of version 2", references, err)
+					}
+					slices.Reverse(references)
+				}
+			})
+		}
+	}
+}
