@@ -58,7 +58,8 @@ func (s shell) seedRegistry() {
 		`POST /subjects/:.eu:z%2Fz/versions {"id":2,"version":3,`+enum+`}`,
 		`POST /subjects/:.eu:lists-value/versions {"id":1,`+array+`}`,
 		"DELETE /mode", "DELETE /mode/:.eu:", "DELETE /subjects/old", "DELETE /subjects/z%2Fz",
-		`PUT /config {"compatibility":"FULL"}`, `PUT /config/:.eu: {"compatibility":"FORWARD"}`,
+		`PUT /config {"compatibility":"FULL","validateNewSchemas":false}`,
+		`PUT /config/:.eu: {"compatibility":"FORWARD"}`,
 		`PUT /config/names-value {"compatibility":"NONE","normalize":true}`, `PUT /mode/names-value {"mode":"READONLY"}`)
 }
 
@@ -144,7 +145,7 @@ func TestRegistryImportRejectsConflicts(t *testing.T) {
 	before := destination.callRegistry(state...)
 	for _, want := range []string{
 		`ID 1 in context "." already identifies`, `"old" version 1 has a different schema`,
-		"differs in the settings [compatibilityLevel]", `context ".eu" has the mode READONLY`,
+		"differs in the settings [compatibilityLevel validateNewSchemas]", `context ".eu" has the mode READONLY`,
 	} {
 		destination.checkCommands(expect{
 			line: "registry import --from " + source.cluster.RegistryURLs()[0], err: want, code: 1,

@@ -28,6 +28,7 @@ type Compiled interface {
 	InheritedIdentity() (plain, normalized [sha256.Size]byte)
 	MessageIndexes() (indexes [sha256.Size]byte, ambiguous bool)
 	WithProducerIndexes(countFields, countEntries bool) (string, error)
+	CheckDefaults() error
 	Format(name string) (string, error)
 	Validate(data []byte) error
 	ToJSON(data []byte) ([]byte, error)
@@ -149,8 +150,23 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkDefaults(); err != nil {
+		return nil, err
+	}
 	c.inheritContract(First(s.NewestFirst(subject, Live)), c.config, s.nextVersion(subject))
 	return c.incompatibilities(previous)
+}
+
+// checkDefaults applies Config.ValidateNewSchemas.
+func (c *candidate) checkDefaults() error {
+	if enabled := c.config.ValidateNewSchemas; enabled != nil && !*enabled {
+		return nil
+	}
+	if err := c.compiled.CheckDefaults(); err != nil {
+		return Errorf(InvalidSchema, "Invalid %s schema: %v; correct it, or set validateNewSchemas to false in the "+
+			"subject's configuration", c.Type, err)
+	}
+	return nil
 }
 
 // incompatibilities checks the candidate against previous, which is in descending order. It stops

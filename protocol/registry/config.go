@@ -12,6 +12,8 @@ type Config struct {
 	// Alias names the subject that serves this subject's requests. It is not inherited.
 	Alias     *string `json:"alias,omitempty"`
 	Normalize *bool   `json:"normalize,omitempty"`
+	// ValidateNewSchemas rejects new versions with invalid Avro defaults. It is true by default.
+	ValidateNewSchemas *bool `json:"validateNewSchemas,omitempty"`
 	// ValidateFields enables a check of reserved field names that Troupe lacks, so it cannot be set
 	// to true.
 	ValidateFields *bool  `json:"validateFields,omitempty"`
@@ -40,16 +42,17 @@ func (c Config) inherit(parent Config) Config {
 		return own
 	}
 	return Config{
-		Alias:            c.Alias,
-		Normalize:        cmp.Or(c.Normalize, parent.Normalize),
-		ValidateFields:   cmp.Or(c.ValidateFields, parent.ValidateFields),
-		Level:            strings.ToUpper(cmp.Or(c.Level, parent.Level)),
-		Policy:           strings.ToUpper(cmp.Or(c.Policy, parent.Policy)),
-		Group:            cmp.Or(c.Group, parent.Group),
-		DefaultMetadata:  orParent(c.DefaultMetadata, parent.DefaultMetadata),
-		OverrideMetadata: orParent(c.OverrideMetadata, parent.OverrideMetadata),
-		DefaultRuleSet:   orParent(c.DefaultRuleSet, parent.DefaultRuleSet),
-		OverrideRuleSet:  orParent(c.OverrideRuleSet, parent.OverrideRuleSet),
+		Alias:              c.Alias,
+		Normalize:          cmp.Or(c.Normalize, parent.Normalize),
+		ValidateNewSchemas: cmp.Or(c.ValidateNewSchemas, parent.ValidateNewSchemas),
+		ValidateFields:     cmp.Or(c.ValidateFields, parent.ValidateFields),
+		Level:              strings.ToUpper(cmp.Or(c.Level, parent.Level)),
+		Policy:             strings.ToUpper(cmp.Or(c.Policy, parent.Policy)),
+		Group:              cmp.Or(c.Group, parent.Group),
+		DefaultMetadata:    orParent(c.DefaultMetadata, parent.DefaultMetadata),
+		OverrideMetadata:   orParent(c.OverrideMetadata, parent.OverrideMetadata),
+		DefaultRuleSet:     orParent(c.DefaultRuleSet, parent.DefaultRuleSet),
+		OverrideRuleSet:    orParent(c.OverrideRuleSet, parent.OverrideRuleSet),
 	}
 }
 

@@ -45,3 +45,19 @@ func TestFirstReferenceWithNameApplies(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidDefaultRejectedOnlyInNewVersions(t *testing.T) {
+	const text = `{"type":"record","name":"R","fields":[{"name":"f","type":"string","default":null}]}`
+	l := newParsingLog(t)
+	l.expect(InvalidSchema, registration("s", text))
+	if _, err := l.CheckCompatibility("s", 0, Schema{Text: text}, l.env.Formats); err == nil {
+		t.Error("the compatibility check accepts a schema that a registration rejects")
+	}
+	l.append(Record{Key: []byte(`{"keytype":"CONFIG","magic":0}`), Value: []byte(`{"validateNewSchemas":false}`)})
+	id := l.expect(0, registration("s", text)).ID
+	l.expect(0, Command{Operation: DeleteConfig})
+	l.expect(InvalidSchema, registration("other", text))
+	l.expect(0, registration("s", text+" "))
+	l.expectLookup(id, registration("s", text+" "))
+	l.expect(0, registration("user", `["R"]`, Reference{"R", "s", 1}))
+}

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"crypto/md5"
 	"errors"
 	"hash/crc32"
@@ -86,7 +87,7 @@ func (d *decision) addVersion(latest *Version) error {
 		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, want %d", d.Version, number)
 	}
 	c.inheritContract(latest, c.config, number)
-	if err := checkContract(c.Metadata, c.RuleSet); err != nil {
+	if err := cmp.Or(checkContract(c.Metadata, c.RuleSet), c.checkDefaults()); err != nil {
 		return err
 	}
 	reasons, err := c.incompatibilities(slices.Collect(d.state.NewestFirst(d.Subject, Live)))

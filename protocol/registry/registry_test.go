@@ -24,6 +24,8 @@ type wordSchema struct {
 
 func (wordSchema) WithProducerIndexes(bool, bool) (string, error) { return "", nil }
 
+func (wordSchema) CheckDefaults() error { return nil }
+
 func (s wordSchema) Canonical() string  { return strings.Join(s.words, " ") }
 func (s wordSchema) Normalized() string { return strings.Join(sortedSet(s.words), " ") }
 

@@ -172,7 +172,8 @@ func (p *importPlan) planConfig(scope string, shared bool) {
 	}
 	differing := jsonFields(config)
 	maps.DeleteFunc(differing, func(name string, want any) bool {
-		return reflect.DeepEqual(want, have[name]) || want == false && have[name] == nil && isContextScope(scope)
+		isDefault := want == (name == "validateNewSchemas") // The other flags are false by default.
+		return reflect.DeepEqual(want, have[name]) || isDefault && have[name] == nil && isContextScope(scope)
 	})
 	if len(differing) == 0 {
 		return
