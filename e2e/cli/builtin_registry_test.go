@@ -156,6 +156,18 @@ func TestRegistryImportRejectsConflicts(t *testing.T) {
 	}
 }
 
+func TestRegistryImportCopiesUnusableVersions(t *testing.T) {
+	source, destination := startRegistryShell(t), startRegistryShell(t)
+	source.callRegistry(`PUT /mode {"mode":"IMPORT"}`, `POST /subjects/a/versions {"id":5,"schema":"{ ? }"}`,
+		`POST /subjects/b/versions {"id":6,"schema":"\"R\"","references":[{"name":"R","subject":"r","version":1}]}`)
+	command := "registry import --from " + source.cluster.RegistryURLs()[0]
+	destination.checkCommands(expect{line: command, out: "2 2 0 0 verified", err: `warning: subject "a" version 1`})
+
+	unrelated := startRegistryShell(t)
+	unrelated.callRegistry(`POST /subjects/r/versions {"schema":"\"int\""}`)
+	unrelated.checkCommands(expect{line: command, err: "exists only in the destination", code: 1})
+}
+
 func TestRegistryImportWithholdsCredentials(t *testing.T) {
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if user, _, _ := r.BasicAuth(); user != "reader" {

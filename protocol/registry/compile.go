@@ -119,13 +119,19 @@ func fingerprintOf(c Compiled) *fingerprint {
 
 // storedFingerprint returns the zero fingerprint for text that only another registry could parse.
 func (s *State) storedFingerprint(v *Version, f Formats) (*fingerprint, error) {
+	stored, err := s.compileFingerprint(v, f)
+	if isInvalidSchema(err) {
+		return new(fingerprint), nil
+	}
+	return stored, err
+}
+
+func (s *State) compileFingerprint(v *Version, f Formats) (*fingerprint, error) {
 	if cached := v.fingerprint.Load(); cached != nil {
 		return cached, nil
 	}
 	compiled, err := s.Compile(v.Subject, v.Schema, f)
-	if e, ok := errors.AsType[*Error](err); ok && e.Code == InvalidSchema {
-		return new(fingerprint), nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	v.fingerprint.Store(fingerprintOf(compiled))
@@ -187,6 +193,10 @@ func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 
 func (c *candidate) compareWith(v *Version, direction string) (reasons []string, err error) {
 	old, err := c.state.Compile(v.Subject, v.Schema, c.formats)
+	if isInvalidSchema(err) {
+		return nil, Errorf(InvalidSchema, "Cannot compare the schema with version %d; soft-delete that version, or "+
+			"set the subject's compatibility level to NONE: %v", v.Number, err)
+	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, Errorf(e.Code, "Cannot compare the schema with version %d: %v", v.Number, e)
 	}

@@ -61,3 +61,48 @@ func TestInvalidDefaultRejectedOnlyInNewVersions(t *testing.T) {
 	l.expectLookup(id, registration("s", text+" "))
 	l.expect(0, registration("user", `["R"]`, Reference{"R", "s", 1}))
 }
+
+func TestImportRetainsUnusableVersions(t *testing.T) {
+	l := newParsingLog(t)
+	l.expect(0, Command{Operation: SetMode, Mode: Import})
+	for _, s := range []Schema{
+		{}, {Type: "XML", Text: "<a/>"}, {Text: "?", References: []Reference{{"R", "absent", Latest}}},
+	} {
+		l.expect(InvalidSchema, Command{Operation: Register, Subject: "s", ID: 1, Schema: s})
+	}
+	for i, c := range []Command{
+		registration("a", ` {"type": "unknown"}`),
+		registration("b", `"R"`, Reference{"R", "absent", 1}),
+		registration("c", ` "int"`),
+	} {
+		c.ID = int32(i + 1)
+		if v := l.expect(0, c); v.Text != c.Schema.Text || !slices.Equal(v.References, c.Schema.References) {
+			t.Errorf("stored %v, want %v", v.Schema, c.Schema)
+		}
+		l.expectLookup(c.ID, c)
+	}
+	l.expect(0, Command{Operation: DeleteMode})
+	l.expect(InvalidSchema, registration("a", `"int"`))
+	l.expect(0, Command{Operation: DeleteVersion, Subject: "a", Version: 1})
+	l.expect(0, registration("a", `"int"`))
+
+	for _, c := range []struct {
+		formats Formats
+		want    string
+	}{
+		{expiredFormats{}, "schema versions;"},
+		{l.env.Formats, `subject "a" version 1;subject "b" version 1;`},
+	} {
+		got := ""
+		l.ReviewVersions(c.formats, func(subject, _ string) { got += subject + ";" })
+		if got != c.want {
+			t.Errorf("the review lists %s, want %s", got, c.want)
+		}
+	}
+}
+
+type expiredFormats struct{ Formats }
+
+func (expiredFormats) Compile(string, string, []Source) (Compiled, error) {
+	return nil, Errorf(Timeout, "timed out")
+}

@@ -122,12 +122,28 @@ func (s *State) guidFor(schema *Schema) uuid.UUID {
 	}
 }
 
-func (d *decision) importVersion() error {
+// canonicalImport returns the schema that a registration would store. A schema that does not compile
+// remains unchanged, because records contain its ID and their clients may be able to parse it.
+func (d *decision) canonicalImport() (Schema, error) {
 	c, err := d.state.newCandidate(d.Subject, d.Schema, Search{}, All, d.Formats)
+	if err == nil {
+		return c.Schema, nil
+	}
+	s := d.Schema.withDefaults()
+	if !isInvalidSchema(err) || !slices.Contains([]string{Avro, Protobuf, JSON}, s.Type) ||
+		strings.TrimSpace(s.Text) == "" ||
+		slices.ContainsFunc(s.References, func(r Reference) bool { return r.Version < 1 }) {
+		return Schema{}, err
+	}
+	return s, checkContract(s.Metadata, s.RuleSet)
+}
+
+func (d *decision) importVersion() error {
+	canonical, err := d.canonicalImport()
 	if err != nil {
 		return err
 	}
-	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: c.Schema}
+	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: canonical}
 	if !d.Schema.isDescriptor() {
 		v.Text = d.Schema.Text
 	}
@@ -138,7 +154,7 @@ func (d *decision) importVersion() error {
 		v.Number = d.state.nextVersion(d.Subject)
 	}
 	if twin := First(d.state.ByID(v.ID, ContextOf(d.Subject))); twin != nil {
-		if !twin.equal(&v.Schema) && !twin.equal(&c.Schema) {
+		if !twin.equal(&v.Schema) && !twin.equal(&canonical) {
 			return Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: it identifies a different "+
 				"schema; import into another context", v.ID)
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	model "github.com/troupe-mq/troupe/protocol/registry"
-	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 // importPlan lists the changes after which the destination contains the source. It depends only on
@@ -97,15 +96,17 @@ func (p *importPlan) planVersion(v *storedVersion) {
 		return
 	}
 	p.visited[v.versionKey] = true
+	existing := p.destination.versions[v.versionKey]
 	for _, r := range v.References {
 		if target := p.source.versions[v.resolve(r)]; target != nil {
 			p.planVersion(target)
 			if target.deleted && !v.deleted {
 				p.conflictf("%s references the deleted %s", v, target)
 			}
+		} else if other := p.destination.versions[v.resolve(r)]; other != nil && existing == nil {
+			p.conflictf("%s references %s, which exists only in the destination", v, other)
 		}
 	}
-	existing := p.destination.versions[v.versionKey]
 	switch {
 	case existing == nil:
 		p.planRegistration(v)
@@ -131,38 +132,8 @@ func (p *importPlan) planRegistration(v *storedVersion) {
 			p.conflictf("%s: %s already identifies the different schema of %s", v, name, other)
 		}
 	}
-	references, err := p.appendReferences(nil, v, map[model.Reference]bool{})
-	if err == nil {
-		_, err = schema.Parse(v.Type, v.Text, references)
-	}
-	if err != nil {
-		p.conflictf("%s is invalid: %.300v", v, err)
-	}
 	p.register = append(p.register, v)
 	p.markWritten(v.Subject)
-}
-
-// appendReferences appends the transitive references of v in dependency order.
-func (p *importPlan) appendReferences(
-	all []schema.Source, v *storedVersion, seen map[model.Reference]bool,
-) (_ []schema.Source, err error) {
-	for _, r := range v.References {
-		key := v.resolve(r)
-		r.Subject = key.Subject
-		if seen[r] {
-			continue
-		}
-		seen[r] = true
-		target := p.source.versions[key]
-		if target == nil {
-			return nil, fmt.Errorf("the source lacks the referenced %s", key)
-		}
-		if all, err = p.appendReferences(all, target, seen); err != nil {
-			return nil, err
-		}
-		all = append(all, schema.Source{Name: r.Name, Text: target.Text})
-	}
-	return all, nil
 }
 
 func (p *importPlan) planConfig(scope string, shared bool) {

@@ -1,0 +1,38 @@
+package registry
+
+import (
+	"errors"
+	"fmt"
+)
+
+func isInvalidSchema(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code == InvalidSchema
+}
+
+// StateOf returns a state that contains only the given versions of another registry.
+func StateOf(versions []*Version) (*State, error) {
+	s := NewState()
+	for _, v := range versions {
+		if err := s.Apply(v.record()); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// ReviewVersions reports each version that does not compile, including soft-deleted versions. If f
+// times out, it reports that the review is incomplete. A later call skips the versions that compiled.
+func (s *State) ReviewVersions(f Formats, report func(subject, detail string)) {
+	remaining := s.NumVersions()
+	for v := range s.bySubject.Scan {
+		if _, err := s.compileFingerprint(v, f); isInvalidSchema(err) {
+			report(fmt.Sprintf("subject %.200q version %d", v.Subject, v.Number),
+				fmt.Sprintf("Troupe serves its text, but cannot compare it or decode its records: %.300v", err))
+		} else if err != nil {
+			report("schema versions", fmt.Sprintf("%d were not checked in time: run `troupe mirror check`", remaining))
+			return
+		}
+		remaining--
+	}
+}
