@@ -90,6 +90,7 @@ type Console struct {
 
 	mu       sync.Mutex
 	sessions map[sessionKey]*session
+	uses     uint64 // number of session lookups, which orders sessions for eviction
 	closed   bool
 }
 

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -92,6 +94,7 @@ func (c *userClient) refreshMetadata(ctx context.Context, topics ...string) erro
 type session struct {
 	client    *kgo.Client
 	idleTimer *time.Timer // closes the session after sessionIdleTimeout
+	lastUse   uint64      // value of Console.uses
 }
 
 func (s *session) close() {
@@ -99,13 +102,18 @@ func (s *session) close() {
 	s.client.Close()
 }
 
-// sessionKey is an HMAC of a user's credentials. It is zero for the anonymous session.
-type sessionKey [sha256.Size]byte
+// sessionKey identifies a session. It is zero for the anonymous session.
+type sessionKey struct {
+	principal authz.Principal
+	// credentials is an HMAC of the password, which the client needs for each new connection.
+	credentials [sha256.Size]byte
+}
 
-// Limits on cached sessions.
+// Limits on cached sessions. An eviction costs the user only a new Kafka login.
 const (
-	maxSessions        = 100
-	sessionIdleTimeout = 10 * time.Minute
+	maxSessions             = 100
+	maxSessionsPerPrincipal = 2 // for the old and the new password during a rotation
+	sessionIdleTimeout      = 10 * time.Minute
 )
 
 // authenticate returns the request's caller, or an error that is safe to display.
@@ -279,7 +287,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 		}
 	}
 	version := c.options.SASLListener.CredentialsVersion(name)
-	return c.getOrCreateSession(r.Context(), sessionKey(c.computeHMAC("visitor", name, password, version)), candidates)
+	key := sessionKey{caller.Principal, [sha256.Size]byte(c.computeHMAC("visitor", name, password, version))}
+	return c.getOrCreateSession(r.Context(), key, candidates)
 }
 
 func newSASLMechanism(mechanismName, user, password string) sasl.Mechanism {
@@ -324,32 +333,50 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 // loadOrStoreSession returns the cached client for key. If the key has no session, it stores
 // client, or returns nil if client is nil. It closes a client that it does not store.
 func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userClient, error) {
+	unused := client
+	defer func() { // runs without the lock, because Close can wait for a broker
+		if unused != nil {
+			unused.Close()
+		}
+	}()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := c.sessions[key]
-	var err error
 	switch {
 	case c.closed:
-		err = errors.New("this node is stopping")
+		return nil, errors.New("this node is stopping")
 	case v == nil && client == nil:
 		return nil, nil
-	case v == nil && len(c.sessions) >= maxSessions:
-		err = httpError{http.StatusServiceUnavailable, "too many console sessions on this node; try another node"}
 	case v == nil:
+		unused = c.evictSessionLocked(key.principal)
 		v = &session{client: client}
 		v.idleTimer = time.AfterFunc(sessionIdleTimeout,
 			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
 		c.sessions[key] = v
-		return newUserClient(client), nil
 	}
-	if client != nil {
-		client.Close() // rejected, or a concurrent request stored a client first
-	}
-	if err != nil {
-		return nil, err
-	}
+	c.uses++
+	v.lastUse = c.uses
 	v.idleTimer.Reset(sessionIdleTimeout)
 	return newUserClient(v.client), nil
+}
+
+// evictSessionLocked removes the least recently used session of p or of the node, if a new session
+// of p would exceed the respective limit. It returns the client to close, or nil.
+func (c *Console) evictSessionLocked(p authz.Principal) *kgo.Client {
+	candidates := slices.Collect(maps.Keys(c.sessions))
+	own := slices.DeleteFunc(slices.Clone(candidates), func(k sessionKey) bool { return k.principal != p })
+	if len(own) >= maxSessionsPerPrincipal {
+		candidates = own
+	} else if len(candidates) < maxSessions {
+		return nil
+	}
+	key := slices.MinFunc(candidates, func(a, b sessionKey) int {
+		return cmp.Compare(c.sessions[a].lastUse, c.sessions[b].lastUse)
+	})
+	victim := c.sessions[key]
+	victim.idleTimer.Stop()
+	delete(c.sessions, key)
+	return victim.client
 }
 
 func (c *Console) expireSession(key sessionKey, v *session) {

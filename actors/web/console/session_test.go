@@ -7,7 +7,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -40,5 +43,40 @@ func TestAuditSkipsHiddenPageSections(t *testing.T) {
 		if text, err := os.ReadFile(file); err != nil || bytes.Count(text, []byte("\n")) != c.lines {
 			t.Errorf("%s: unexpected audit log %s (%v)", name, text, err)
 		}
+	}
+}
+
+func TestSessionsAreEvictedByPrincipal(t *testing.T) {
+	c := New(Options{})
+	defer c.Close()
+	use := func(user string, password byte) *kgo.Client {
+		client, err := kgo.NewClient()
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored, err := c.loadOrStoreSession(sessionKey{authz.Principal{Name: user}, [32]byte{password}}, client)
+		if err != nil {
+			t.Fatalf("session of %s: %v", user, err)
+		}
+		return stored.Raw
+	}
+	isOpen := func(client *kgo.Client) bool { return client.Context().Err() == nil }
+	active, idle := use("active", 0), use("idle", 0)
+	for spelling := range byte(maxSessions) {
+		use("guest", spelling)
+	}
+	if len(c.sessions) != 2+maxSessionsPerPrincipal {
+		t.Fatalf("three principals have %d sessions", len(c.sessions))
+	}
+	for i := range maxSessions - len(c.sessions) {
+		use(strconv.Itoa(i), 0)
+	}
+	if use("active", 0) != active || !isOpen(idle) {
+		t.Fatal("a session was evicted within the limit")
+	}
+	use("new", 0)
+	if len(c.sessions) != maxSessions || !isOpen(active) || isOpen(idle) {
+		t.Errorf("%d sessions; the active one is open: %t, the idle one: %t",
+			len(c.sessions), isOpen(active), isOpen(idle))
 	}
 }
