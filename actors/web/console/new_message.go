@@ -81,10 +81,7 @@ func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic st
 }
 
 // encodeRecord replaces the key and value of record if the topic has schemas for them.
-func (c *Console) encodeRecord(ctx context.Context, r *http.Request, client *userClient, record *kgo.Record) error {
-	if _, err := describePathTopic(ctx, client, r); err != nil {
-		return err
-	}
+func (c *Console) encodeRecord(ctx context.Context, r *http.Request, record *kgo.Record) error {
 	registry, err := c.recordSchemas(r)
 	if err != nil || registry == nil {
 		return err
@@ -132,8 +129,12 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
+	// The session's client retains every topic that it produces to, even if it does not exist.
+	if _, err := describePathTopic(ctx, client, r); err != nil {
+		return "", err
+	}
 	if r.FormValue("raw") == "" {
-		if err := c.encodeRecord(ctx, r, client, record); err != nil {
+		if err := c.encodeRecord(ctx, r, record); err != nil {
 			return "", err
 		}
 	}
