@@ -79,6 +79,8 @@ type Server interface {
 	Stats() server.Stats
 	// Clients returns up to limit connections that match filter. See server.Server.
 	Clients(filter string, limit int) []server.Client
+	// HTTPMemory returns the budgets that share the request memory. See server.Server.
+	HTTPMemory() server.HTTPMemory
 	// CloseConnections disconnects all clients, which may then reconnect.
 	CloseConnections()
 	Close() error

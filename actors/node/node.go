@@ -102,6 +102,9 @@ func (n *Node) Clients(filter string, limit int) []server.Client {
 	return n.server.Clients(filter, limit)
 }
 
+// HTTPMemory returns the memory budgets for the node's HTTP servers.
+func (n *Node) HTTPMemory() server.HTTPMemory { return n.server.HTTPMemory() }
+
 // Store returns the node's store for inspection. The caller must not write to it.
 func (n *Node) Store() storage.Store { return n.store }
 

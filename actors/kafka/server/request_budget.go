@@ -28,6 +28,7 @@ type requestBudget struct {
 
 	mu              sync.Mutex
 	usage           fairshare.Usage
+	httpUsage       fairshare.Usage            // the part of usage that HTTP requests hold
 	overLimit       *requestGrant              // the request allowed to exceed the limit
 	secondOverLimit *requestGrant              // like overLimit, for another tenant
 	changed         chan struct{}              // closed when memory is released; nil without waiters
@@ -193,14 +194,20 @@ func (g *requestGrant) release() {
 
 // notifyReleased wakes all waiters after c released memory. The caller must hold b.mu.
 func (b *requestBudget) notifyReleased(c *requestGrant) {
+	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
+	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
+		l.overLimit = nil
+	}
+	b.wakeWaiters()
+}
+
+// wakeWaiters frees the over-limit slots that are no longer needed and wakes all waiters. The
+// caller must hold b.mu.
+func (b *requestBudget) wakeWaiters() {
 	for _, slot := range [...]**requestGrant{&b.overLimit, &b.secondOverLimit} {
 		if holder := *slot; holder != nil && (holder.bytes == 0 || holder.tenantLoad() <= b.limit) {
 			*slot = nil
 		}
-	}
-	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
-	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
-		l.overLimit = nil
 	}
 	if b.changed != nil {
 		close(b.changed)
@@ -252,9 +259,9 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	}
 }
 
-// inUse returns the number of acquired bytes.
+// inUse returns the bytes that Kafka requests have acquired.
 func (b *requestBudget) inUse() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.usage.Total()
+	return b.usage.Total() - b.httpUsage.Total()
 }

@@ -179,6 +179,7 @@ type Server struct {
 	handshakes     *preauth.FairSemaphore // limits concurrent TLS handshake work
 	responseBudget *responseBudget
 	backlogBudget  backlogBudget
+	httpMemory     HTTPMemory
 	metrics        serverMetrics
 	listeners      []net.Listener
 	connectionRate *rate.Limiter  // shared by all listeners
@@ -229,6 +230,7 @@ func Listen(o Options) (*Server, error) {
 		slowCheckInterval: o.SlowCheckInterval,
 		counters:          o.Counters,
 	}
+	s.httpMemory = HTTPMemory{Login: s.preauthBudget.newHTTPBudget(), Requests: s.budget.newHTTPBudget()}
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
 		if err != nil {

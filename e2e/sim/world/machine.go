@@ -122,6 +122,9 @@ func (s simServer) Stats() (none server.Stats) { return none }
 // Clients implements node.Server: simulated clients have no connections.
 func (s simServer) Clients(string, int) []server.Client { return nil }
 
+// HTTPMemory implements node.Server. Simulated nodes do not serve HTTP.
+func (s simServer) HTTPMemory() server.HTTPMemory { return server.HTTPMemory{} }
+
 // CloseConnections implements node.Server: simulated clients have no connections.
 func (s simServer) CloseConnections() {}
 
