@@ -131,7 +131,7 @@ func (b *Broker) startHTTP() (err error) {
 		Gate:          g,
 		Console:       b.openConsole(g),
 		Faults:        b.hooks.FaultHandler,
-	}))), b.httpTLS(b.config.HTTPS))
+	}))), b.httpTLS(b.config.HTTPS), b.node.HTTPMemory())
 	panics.Go("HTTP server", b.fail, func() { b.watchHTTPServer(b.http) })
 	return nil
 }

@@ -45,7 +45,7 @@ func (b *Broker) serveRegistry() error {
 	o.Tokens = b.node.Security().Web()
 	g := httpauth.New(o)
 	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)
-	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS))
+	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS), b.node.HTTPMemory())
 	panics.Go("schema registry server", b.fail, func() { b.watchHTTPServer(b.registry) })
 	return nil
 }

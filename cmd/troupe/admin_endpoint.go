@@ -181,7 +181,7 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 	message := cmp.Or(strings.TrimSpace(string(cli.EscapeControlChars(body))), resp.Status)
 	switch resp.StatusCode {
 	case http.StatusBadRequest:
-		if strings.HasPrefix(message, "Client sent an HTTP request to an HTTPS server") { // sent by net/http
+		if strings.HasPrefix(message, "Client sent an HTTP request to an HTTPS server") { // see httpapi
 			return errHTTPSRequired
 		}
 	case http.StatusMethodNotAllowed:

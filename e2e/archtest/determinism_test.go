@@ -45,6 +45,7 @@ var (
 		"actors/internal/reqmem":               notSimulated,
 		"actors/web/httpapi":                   notSimulated,
 		"actors/web/httpauth":                  notSimulated,
+		"actors/web/internal/httplimit":        notSimulated,
 		"actors/web/registryapi":               notSimulated,
 		"actors/monitoring/telemetry":          notSimulated,
 		"actors/monitoring/telemetry/forward":  notSimulated,

@@ -5,6 +5,8 @@ import (
 	"crypto/hmac"
 	"net/http"
 	"strings"
+
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // adminForm is the template data for an administrative form. Forms are submitted through the Kafka
@@ -73,8 +75,8 @@ func (c *Console) registerAdminAction(a adminAction) {
 		}
 		return a.submit(ctx, client, r)
 	}
-	c.mux.HandleFunc("GET "+Path+a.path, c.pageHandler("form", page))
-	c.mux.HandleFunc("POST "+Path+a.path, c.formHandler("form", page, submit))
+	c.handle("GET "+Path+a.path, c.pageHandler("form", page))
+	c.handle("POST "+Path+a.path, c.formHandler("form", page, submit))
 }
 
 func formText(r *http.Request, name string) string { return strings.TrimSpace(r.FormValue(name)) }
@@ -123,7 +125,7 @@ func (c *Console) logoutPage(context.Context, *http.Request) (*pageData, error) 
 // handleLogout rejects the credentials for which the form was rendered, which removes them from the
 // browser's Basic authentication cache. The browser repeats the request if another user logs in.
 func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	r.Body = http.MaxBytesReader(w, r.Body, httplimit.MaxUnauthenticatedBodyBytes)
 	if !hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
 		http.Redirect(w, r, Path+"login", http.StatusSeeOther)
 		return

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/actors/web/internal/promapi"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -75,7 +76,7 @@ type Options struct {
 // Console is the HTTP handler for Path. Its methods are safe for concurrent use.
 type Console struct {
 	options      Options
-	mux          *http.ServeMux
+	mux          *httplimit.Mux
 	redriveSlots chan struct{} // semaphore for batch decompression by redrives
 	views        viewLimiter
 
@@ -117,7 +118,7 @@ func New(o Options) *Console {
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
 	c := &Console{
 		options:      o,
-		mux:          http.NewServeMux(),
+		mux:          new(httplimit.Mux),
 		redriveSlots: make(chan struct{}, 1),
 		sessions:     map[sessionKey]*session{},
 	}
@@ -129,34 +130,37 @@ func New(o Options) *Console {
 	return c
 }
 
+// Routes returns the http.ServeMux patterns of all pages, forms and assets.
+func Routes() []string { return New(Options{}).mux.Patterns() }
+
 func (c *Console) registerRoutes() {
-	c.mux.HandleFunc("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
-	c.mux.HandleFunc("GET "+Path+"dashboards", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
-	c.mux.HandleFunc("GET "+Path+"dashboards/{name}", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
-	c.mux.HandleFunc("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/messages", c.limitViews(c.pageHandler("messages", c.messagesPage)))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}", c.pageHandler("partition", c.partitionPage))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}",
+	c.handle("GET "+Path+"{$}", c.pageHandler("cluster", c.clusterPage))
+	c.handle("GET "+Path+"dashboards", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
+	c.handle("GET "+Path+"dashboards/{name}", c.limitViews(c.pageHandler("dashboard", c.dashboardPage)))
+	c.handle("GET "+Path+"topics", c.pageHandler("topics", c.topicsPage))
+	c.handle("GET "+Path+"topics/{topic}", c.pageHandler("topic", c.topicPage))
+	c.handle("GET "+Path+"topics/{topic}/messages", c.limitViews(c.pageHandler("messages", c.messagesPage)))
+	c.handle("GET "+Path+"topics/{topic}/{partition}", c.pageHandler("partition", c.partitionPage))
+	c.handle("GET "+Path+"topics/{topic}/{partition}/{offset}",
 		c.limitViews(c.pageHandler("message", c.messagePage)))
-	c.mux.HandleFunc("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.limitViews(c.handleDownload))
-	c.mux.HandleFunc("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
+	c.handle("GET "+Path+"topics/{topic}/{partition}/{offset}/{part}", c.limitViews(c.handleDownload))
+	c.handle("GET "+Path+"groups", c.pageHandler("groups", c.groupsPage))
 	// Group IDs can contain any character, so they are passed as a query parameter.
-	c.mux.HandleFunc("GET "+Path+"group", c.pageHandler("group", c.groupPage))
-	c.mux.HandleFunc("GET "+Path+"schemas", c.pageHandler("schemas", c.schemasPage))
-	c.mux.HandleFunc("GET "+Path+"subject", c.limitViews(c.pageHandler("subject", c.subjectPage)))
-	c.mux.HandleFunc("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
-	c.mux.HandleFunc("GET "+Path+"access", c.pageHandler("access", c.accessPage))
-	c.mux.HandleFunc("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
-	c.mux.HandleFunc("GET "+Path+"mirrors", c.pageHandler("mirrors", c.mirrorsPage))
-	c.mux.HandleFunc("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
-	c.mux.HandleFunc("GET "+Path+"login", c.handleLogin)
-	c.mux.HandleFunc("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
-	c.mux.HandleFunc("POST "+Path+"logout", c.handleLogout)
-	c.mux.HandleFunc("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
-	c.mux.HandleFunc("GET "+Path+"traces", c.limitViews(c.pageHandler("traces", c.tracesPage)))
-	c.mux.HandleFunc("GET "+Path+"traces/{id}", c.limitViews(c.pageHandler("trace", c.tracePage)))
-	c.mux.HandleFunc("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
+	c.handle("GET "+Path+"group", c.pageHandler("group", c.groupPage))
+	c.handle("GET "+Path+"schemas", c.pageHandler("schemas", c.schemasPage))
+	c.handle("GET "+Path+"subject", c.limitViews(c.pageHandler("subject", c.subjectPage)))
+	c.handle("GET "+Path+"transactions", c.pageHandler("transactions", c.transactionsPage))
+	c.handle("GET "+Path+"access", c.pageHandler("access", c.accessPage))
+	c.handle("GET "+Path+"quotas", c.pageHandler("quotas", c.quotasPage))
+	c.handle("GET "+Path+"mirrors", c.pageHandler("mirrors", c.mirrorsPage))
+	c.handle("GET "+Path+"nodes/{node}", c.pageHandler("node", c.nodePage))
+	c.handle("GET "+Path+"login", c.handleLogin)
+	c.handle("GET "+Path+"logout", c.pageHandler("form", c.logoutPage))
+	c.handle("POST "+Path+"logout", c.handleLogout)
+	c.handle("GET "+Path+"events", c.pageHandler("events", c.eventsPage))
+	c.handle("GET "+Path+"traces", c.limitViews(c.pageHandler("traces", c.tracesPage)))
+	c.handle("GET "+Path+"traces/{id}", c.limitViews(c.pageHandler("trace", c.tracePage)))
+	c.handle("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
 	for _, a := range adminActions {
 		c.registerAdminAction(a)
 	}
@@ -180,13 +184,13 @@ func (c *Console) registerRoutes() {
 		if form.limited {
 			get, post = c.limitViews(get), c.limitViews(post)
 		}
-		c.mux.HandleFunc("GET "+Path+form.path, get)
-		c.mux.HandleFunc("POST "+Path+form.path, post)
+		c.handle("GET "+Path+form.path, get)
+		c.handle("POST "+Path+form.path, post)
 	}
 	c.mux.HandleFunc("GET "+Path+"style.css", assetHandler("style.css", "text/css; charset=utf-8"))
 	c.mux.HandleFunc("GET "+Path+"script.js", assetHandler("script.js", "text/javascript; charset=utf-8"))
 	c.mux.HandleFunc("GET "+Path+"icon.svg", assetHandler("icon.svg", "image/svg+xml"))
-	c.mux.HandleFunc("GET "+Path, c.pageHandler("cluster", func(context.Context, *http.Request) (*pageData, error) {
+	c.handle("GET "+Path, c.pageHandler("cluster", func(context.Context, *http.Request) (*pageData, error) {
 		return nil, notFound("page not found")
 	}))
 }

@@ -38,7 +38,9 @@ func (c *Console) formHandler(
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+		if !c.bufferLargeForm(ctx, w, r) {
+			return
+		}
 		if err := r.ParseForm(); err != nil {
 			c.renderError(w, r, badInput(err.Error()))
 			return

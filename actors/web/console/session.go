@@ -118,6 +118,9 @@ const (
 
 // authenticate returns the request's caller, or an error that is safe to display.
 func (c *Console) authenticate(r *http.Request) (httpauth.Caller, error) {
+	if l, ok := r.Context().Value(loginKey{}).(login); ok {
+		return l.caller, l.err
+	}
 	v, denied := c.options.Gate.Authenticate(r)
 	if denied != nil {
 		return v, httpError{denied.Code, denied.Reason}

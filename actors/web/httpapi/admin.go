@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/node/recovery"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -40,7 +41,7 @@ type ClusterAdmin interface {
 const adminTimeout = 30 * time.Second
 
 // registerAdminRoutes adds the endpoints for `troupe cluster` and `troupe topic`.
-func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+func registerAdminRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/status",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
 			return toClusterStatus(n.Health(ctx)), nil
@@ -90,7 +91,7 @@ func registerAdminRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
 	registerDecommissionPlanRoute(m, n, g)
 }
 
-func registerTopicRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+func registerTopicRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/topic",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			replicas, err := n.Topic(ctx, r.FormValue("topic"))
@@ -149,7 +150,7 @@ func pinnedPartitions(image *metadata.Image) []adminapi.PinnedPartition {
 
 // registerMembershipRoutes adds the endpoints that decommission and replace nodes and report
 // reassignment progress.
-func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/moves",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
 			status, err := n.Cluster(ctx)
@@ -185,7 +186,7 @@ func registerMembershipRoutes(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate
 
 // registerReplacementPlanRoute adds the endpoint that previews the impact of declaring a node's
 // disk lost.
-func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+func registerReplacementPlanRoute(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/replace",
 		g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
@@ -198,7 +199,7 @@ func registerReplacementPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.
 }
 
 // registerDecommissionPlanRoute adds the endpoint that validates a decommission without starting it.
-func registerDecommissionPlanRoute(m *http.ServeMux, n ClusterAdmin, g *httpauth.Gate) {
+func registerDecommissionPlanRoute(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/decommission",
 		g.RequireDescribe(jsonHandler(func(_ context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)

@@ -14,13 +14,14 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // registerBackupRoutes adds the endpoints for `troupe backup`. Verification changes no topic, but
 // requires ALTER because it downloads the entire backup.
-func registerBackupRoutes(m *http.ServeMux, n ClusterAdmin, s backup.Service, g *httpauth.Gate) {
+func registerBackupRoutes(m *httplimit.Mux, n ClusterAdmin, s backup.Service, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/backups",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			form, listPoints := &backupForm{Request: r}, s.List

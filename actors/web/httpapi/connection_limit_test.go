@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // The tests in this file need more than 1,024 file descriptors.
@@ -26,7 +28,7 @@ func TestConnectionLimitEvictsOldest(t *testing.T) {
 			first = c
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(headerTimeout / 2)) // before the header timeout closes it
+	first.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout / 2)) // before the header timeout closes it
 	if _, err := first.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("read from oldest connection: got %v, want EOF", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -59,19 +60,26 @@ type Options struct {
 //   - /debug/pprof: CPU and memory profiles
 //
 // /debug and GET /log/level accept only local requests that may describe the cluster.
-func Handler(o Options) http.Handler {
+func Handler(o Options) http.Handler { return newMux(o) }
+
+// Routes returns the http.ServeMux patterns of a production node, without those of the console.
+func Routes() []string {
+	return newMux(Options{Metrics: http.NotFoundHandler(), Level: new(slog.LevelVar)}).Patterns()
+}
+
+func newMux(o Options) *httplimit.Mux {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Gate == nil {
 		o.Gate = httpauth.New(httpauth.Options{})
 	}
-	m, n, g := http.NewServeMux(), o.Node, o.Gate
-	metrics := o.Metrics.ServeHTTP
-	if !o.PublicMetrics {
-		metrics = g.RequireDescribe(metrics)
+	m, n, g := new(httplimit.Mux), o.Node, o.Gate
+	guardMetrics := g.RequireDescribe
+	if o.PublicMetrics {
+		guardMetrics = httpauth.AllowAnonymous
 	}
-	m.HandleFunc("GET /metrics", metrics)
+	m.HandleFunc("GET /metrics", guardMetrics(o.Metrics.ServeHTTP))
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", readinessHandler(n))
 	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
@@ -85,9 +93,9 @@ func Handler(o Options) http.Handler {
 	home := "/admin/status"
 	if o.Console != nil {
 		home = "/console/"
-		m.Handle(home, o.Console)
+		m.HandleFunc(home, o.Console.ServeHTTP)
 	}
-	m.Handle("GET /{$}", http.RedirectHandler(home, http.StatusFound))
+	m.HandleFunc("GET /{$}", http.RedirectHandler(home, http.StatusFound).ServeHTTP)
 	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connectionsHandler(n)))
 	if o.Faults != nil {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
@@ -100,7 +108,7 @@ func Handler(o Options) http.Handler {
 }
 
 // registerDebugRoutes adds the local-only diagnostic endpoints.
-func registerDebugRoutes(m *http.ServeMux, n Node, g *httpauth.Gate) {
+func registerDebugRoutes(m *httplimit.Mux, n Node, g *httpauth.Gate) {
 	m.HandleFunc("GET /debug/replica", g.RequireLocalDescribe(replicaDigestHandler(n)))
 	m.HandleFunc("GET /debug/storage", g.RequireLocalDescribe(func(w http.ResponseWriter, r *http.Request) {
 		ServeVerification(r.Context(), w, n.Store())

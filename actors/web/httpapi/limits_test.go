@@ -15,13 +15,15 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // startEchoServer starts a server that echoes request bodies and returns its address.
 func startEchoServer(t *testing.T) string {
 	t.Helper()
 	s := newTestServer(t)
-	s.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }), nil)
+	s.Serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }),
+		nil, newMemory())
 	t.Cleanup(func() { _ = s.Close() })
 	return s.Address().String()
 }
@@ -50,6 +52,8 @@ func TestHeaderSizeLimit(t *testing.T) {
 
 // Oversized and incomplete bodies are rejected.
 func TestBodySizeAndTimeLimits(t *testing.T) {
+	t.Parallel()
+	const maxBodyBytes = httplimit.MaxUnauthenticatedBodyBytes
 	addr := startEchoServer(t)
 	for size, want := range map[int]int{
 		10:               http.StatusOK,
@@ -64,21 +68,7 @@ func TestBodySizeAndTimeLimits(t *testing.T) {
 			t.Errorf("%d-byte body: unexpected status %d with %d bytes", size, resp.StatusCode, len(body))
 		}
 	}
-	for size, want := range map[int]int{
-		maxFormBytes: http.StatusOK, maxFormBytes + 1: http.StatusRequestEntityTooLarge,
-	} {
-		resp, err := http.Post("http://"+addr+"/console/topics",
-			"text/plain", strings.NewReader(strings.Repeat("x", size)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if resp.Body.Close(); resp.StatusCode != want {
-			t.Errorf("%d-byte form: unexpected status %d", size, resp.StatusCode)
-		}
-	}
-	s := httptest.NewServer(bufferRequestBody(http.NotFoundHandler(), 50*time.Millisecond))
-	defer s.Close()
-	c, err := net.Dial("tcp", s.Listener.Addr().String())
+	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +91,7 @@ func startTLSServer(t *testing.T, log slog.Handler) (*Server, func() (*tls.Conn,
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), certSource.TLS)
+	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), certSource.TLS, newMemory())
 	t.Cleanup(func() { _ = s.Close() })
 	return s, func() (*tls.Conn, error) {
 		return tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.Address().String(),

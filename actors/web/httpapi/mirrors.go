@@ -7,11 +7,12 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // registerMirrorRoutes adds the endpoints for `troupe mirror`.
-func registerMirrorRoutes(m *http.ServeMux, a mirror.Admin, g *httpauth.Gate) {
+func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/mirrors", g.RequireDescribe(jsonHandler(
 		func(ctx context.Context, _ *http.Request) (any, error) {
 			all, err := a.List(ctx)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // maxRecording is the maximum duration of a CPU profile or an execution trace.
@@ -21,7 +22,7 @@ const maxRecording = time.Hour
 // registerProfileRoutes adds the local-only endpoints for "go tool pprof" and "go tool trace". It does
 // not use net/http/pprof, because importing that package registers unprotected handlers on the
 // http.DefaultServeMux of an embedding application. It omits cmdline, because flags can contain secrets.
-func registerProfileRoutes(m *http.ServeMux, g *httpauth.Gate) {
+func registerProfileRoutes(m *httplimit.Mux, g *httpauth.Gate) {
 	for path, handler := range map[string]http.HandlerFunc{
 		"{$}":     listProfiles,
 		"{name}":  serveProfile,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -23,9 +24,6 @@ type Server struct {
 	done     chan struct{}      // closed when serving stops
 	err      error              // nil after Close; set before done is closed
 }
-
-// headerTimeout limits the time to read a request's headers and, separately, its body.
-const headerTimeout = 5 * time.Second
 
 // closeGrace is the maximum time that Close waits for in-flight requests.
 const closeGrace = time.Second
@@ -46,7 +44,7 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 		cancel: cancel,
 		done:   make(chan struct{}),
 	}
-	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
+	s.http.ReadHeaderTimeout, s.http.IdleTimeout = httplimit.ReadTimeout, idleTimeout
 	s.http.MaxHeaderBytes = maxHeaderBytes
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
 	s.http.ErrorLog = slog.NewLogLogger(&serverLogHandler{Handler: log.Handler()}, slog.LevelWarn)
@@ -57,19 +55,20 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 func (s *Server) Address() net.Addr { return s.listener.Addr() }
 
 // Serve serves requests in a new goroutine until Close. It uses TLS if tlsConfig is not nil.
-func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config) {
-	s.ServeStreaming(bufferRequestBody(h, headerTimeout), tlsConfig)
+func (s *Server) Serve(h http.Handler, tlsConfig *tls.Config, memory server.HTTPMemory) {
+	s.ServeStreaming(bufferRequestBody(h), tlsConfig, memory)
 }
 
-// ServeStreaming is like Serve, but h must limit the size and duration of the request bodies that
-// it reads.
-func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config) {
-	s.http.Handler = h
-	listener := net.Listener(s.listener)
+// ServeStreaming is like Serve, but h must read request bodies with httplimit.ReadBody.
+func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config, memory server.HTTPMemory) {
+	s.http.Handler = chargeRequests(h, memory.Requests)
+	s.http.ConnState = releaseWhenIdle
+	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return c.(*meteredConn).openAccount(ctx, memory.Login)
+	}
 	if tlsConfig != nil {
-		listener = tls.NewListener(listener, tlsConfig)
+		s.listener.tls, s.listener.log = tlsConfig, s.http.ErrorLog
 		s.listener.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
-		s.http.ConnState = endHandshakeOnRequest
 	}
 	finish := func(err error) {
 		if !errors.Is(err, http.ErrServerClosed) {
@@ -77,7 +76,7 @@ func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config) {
 		}
 		close(s.done)
 	}
-	panics.Go("HTTP server", finish, func() { finish(s.http.Serve(listener)) })
+	panics.Go("HTTP server", finish, func() { finish(s.http.Serve(s.listener)) })
 }
 
 // Done returns a channel that is closed when the server stops.

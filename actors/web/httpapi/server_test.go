@@ -24,7 +24,7 @@ func TestCloseCancelsRequests(t *testing.T) {
 		close(begun)
 		<-r.Context().Done()
 		close(ended)
-	}), nil)
+	}), nil, newMemory())
 	go http.Get("http://" + s.Address().String()) // the result is irrelevant
 	<-begun
 	if err := s.Close(); err != nil {
@@ -51,7 +51,7 @@ func TestCloseCancelsRequests(t *testing.T) {
 // A listener failure stops the server and is reported by Err.
 func TestServerReportsListenerFailure(t *testing.T) {
 	s := newTestServer(t)
-	s.Serve(http.NotFoundHandler(), nil)
+	s.Serve(http.NotFoundHandler(), nil, newMemory())
 	s.listener.Close()
 	<-s.Done()
 	if s.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
@@ -27,6 +28,9 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 	v, denial := g.identifyClient(r)
 	if denial == nil && !v.IsAdmin && v.Principal == authz.Anonymous {
 		denial = g.checkDNSRebinding(r)
+	}
+	if denial == nil {
+		reqmem.SetTenant(r.Context(), g.TenantOf(v))
 	}
 	SetAuditCaller(r, v)
 	return v, denial
@@ -79,7 +83,7 @@ func (g *Gate) Enforce(r *http.Request, v Caller, o authz.Operation, resource au
 	return denial
 }
 
-// TenantOf returns the tenant to which the caller's stored objects are charged.
+// TenantOf returns the tenant to which the caller's requests and stored objects are charged.
 func (g *Gate) TenantOf(v Caller) fairshare.Tenant {
 	if v.IsAdmin {
 		return fairshare.Tenant{ID: fairshare.IDOf(adminPrincipal.String()), Admin: true}

@@ -27,8 +27,10 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // Rate limit for mutating requests, shared by all callers. It is ample for operators and scripts
@@ -128,12 +130,15 @@ func anonymousCaller(r *http.Request) Caller {
 
 // Authenticate identifies the caller by admin token, password or client certificate. A request
 // without credentials is anonymous, or denied if authentication is required. Invalid credentials
-// are denied, never treated as anonymous.
+// are denied, never treated as anonymous. The request's memory is then charged to the caller.
 func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 	v, denial := g.identifyCaller(r)
 	hasCredentials := r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0
 	if denial != nil && hasCredentials {
 		g.logFailedLogin(r, denial)
+	}
+	if denial == nil {
+		reqmem.SetTenant(r.Context(), g.TenantOf(v))
 	}
 	return v, denial
 }
@@ -252,11 +257,13 @@ func (g *Gate) hasNoAuthorizer() bool {
 	return open
 }
 
-// RequireDescribe wraps next to require the Describe permission on the cluster.
+// RequireDescribe wraps next to require the Describe permission on the cluster. Responses grow with
+// the cluster, so it also limits each caller's concurrent calls of next.
 func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
+	slots := httplimit.NewSlots()
 	return func(w http.ResponseWriter, r *http.Request) {
 		if g.hasNoAuthorizer() && !g.rejectsAnonymous(r) {
-			g.serveOrDeny(w, r, g.checkDNSRebinding(r), next)
+			g.serveOrDeny(w, r, g.checkDNSRebinding(r), withSlot(slots, anonymousCaller(r), next))
 			return
 		}
 		v, denial := g.Authenticate(r)
@@ -267,7 +274,7 @@ func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 			denial = g.checkDNSRebinding(r)
 		}
 		g.AuditDecision(r, v, authz.Describe, denial)
-		g.serveOrDeny(w, r, denial, next)
+		g.serveOrDeny(w, r, denial, withSlot(slots, v, next))
 	}
 }
 

@@ -13,13 +13,14 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
 func newConsole(s host.Service, g *httpauth.Gate) console.OpenRegistry {
-	h := &handler{service: s.(*schemaregistry.Service), gate: g, admission: newAdmission()}
+	h := &handler{service: s.(*schemaregistry.Service), gate: g, admission: httplimit.NewSlots()}
 	return func(r *http.Request, caller httpauth.Caller) console.Registry {
 		return &consoleView{handler: h, http: r, caller: caller}
 	}

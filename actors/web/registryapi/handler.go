@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/registry"
 )
 
@@ -24,7 +25,7 @@ func Hook(listen string) *hooks.Registry {
 		Listen: listen, NewService: schemaregistry.New,
 		NewConsole: newConsole,
 		NewHandler: func(s host.Service, g *httpauth.Gate) http.Handler {
-			return &handler{service: s.(*schemaregistry.Service), gate: g, admission: newAdmission()}
+			return &handler{service: s.(*schemaregistry.Service), gate: g, admission: httplimit.NewSlots()}
 		},
 	}
 }
@@ -79,6 +80,16 @@ var routes = []route{
 	{"GET", "", constant(struct{}{})},
 }
 
+// Routes returns the method and path of each endpoint. In a path, * matches one segment.
+func Routes() (patterns []string) {
+	for _, r := range routes {
+		patterns = append(patterns, r.pattern())
+	}
+	return patterns
+}
+
+func (r route) pattern() string { return r.method + " /" + r.path }
+
 // unsupportedAPIs maps the first segment of a path to the feature that Troupe lacks.
 var unsupportedAPIs = map[string]string{
 	"associations": "associations; name the subjects after their topics",
@@ -99,7 +110,7 @@ func unsupported(feature string) func(*request) (any, error) {
 type handler struct {
 	service   *schemaregistry.Service
 	gate      *httpauth.Gate
-	admission *admission
+	admission *httplimit.Slots
 }
 
 // ServeHTTP implements http.Handler.
@@ -131,7 +142,7 @@ func (r *request) dispatch() (any, error) {
 	status := http.StatusNotFound
 	for _, route := range routes {
 		if args, ok := match(route.path, path); ok && route.method == r.http.Method {
-			r.args, r.labels.Route = args, route.method+" /"+route.path
+			r.args, r.labels.Route = args, route.pattern()
 			return route.serve(r)
 		} else if ok {
 			status = http.StatusMethodNotAllowed

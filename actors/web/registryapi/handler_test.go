@@ -3,14 +3,11 @@ package registryapi
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
@@ -63,33 +60,6 @@ func FuzzAPI(f *testing.F) {
 		}
 		if after, _ := service.Current(t.Context()); after.Usage().Total() != before.Usage().Total() {
 			t.Errorf("%s %s changed the state despite %s", route.method, path, w.Body)
-		}
-	})
-}
-
-func TestAdmissionIsolatesClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := newAdmission()
-		var releases []func()
-		admits := func(client string) bool {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			release, err := a.acquire(ctx, client)
-			if err == nil {
-				releases = append(releases, release)
-			}
-			return err == nil
-		}
-		for admits("busy") {
-		}
-		busy := len(releases)
-		for admits(fmt.Sprint(len(releases))) {
-		}
-		for _, release := range releases {
-			release()
-		}
-		if busy != maxRequestsPerClient || len(releases) != maxRequests || len(a.clients) != 0 {
-			t.Errorf("admitted %d requests of one client and %d in total; %d clients remain", busy, len(releases), len(a.clients))
 		}
 	})
 }

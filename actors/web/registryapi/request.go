@@ -3,31 +3,20 @@ package registryapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"io"
 	"iter"
-	"mime"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
-	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/protocol/registry"
 )
 
 const (
-	// maxBodyBytes allows for whitespace and comments, which are not stored.
-	maxBodyBytes = 2 * registry.MaxRecordBytes
-	bodyTimeout  = 5 * time.Second
 	// largeResponseBytes is the schema size above which a response counts as expensive.
 	largeResponseBytes = 32 << 10
 	// cacheFallbackDelay is the wait for the current state before a lookup tries the cached state.
@@ -52,16 +41,18 @@ type request struct {
 	labels host.Request // of the request counter
 }
 
-// admit waits until the request may use significant CPU time or memory.
+var errBusy = registry.Errorf(http.StatusTooManyRequests, "Too many concurrent requests; retry later")
+
+// admit waits until the request may use significant CPU time or memory: for a body, a change, a
+// list or a large response.
 func (r *request) admit() (err error) {
 	if r.release == nil {
-		client := r.caller.Principal.String()
-		if r.caller.Principal == authz.Anonymous {
-			client = preauth.SourcePrefix(r.caller.Host).String()
-		}
-		r.release, err = r.admission.acquire(r.ctx, client)
+		r.release, err = r.admission.Acquire(r.ctx, r.caller.LimitKey())
 	}
-	return err
+	if err != nil {
+		return errBusy
+	}
+	return nil
 }
 
 func (r *request) releaseSlot() {
@@ -125,42 +116,6 @@ func (r *request) execute(c registry.Command) (registry.Result, error) {
 		r.gate.LogRegistryChange(r.http, r.caller, string(c.Operation), c.Subject)
 	}
 	return result, err
-}
-
-var requestTypes = []string{
-	"", contentType, "application/vnd.schemaregistry+json", "application/json", "application/octet-stream",
-}
-
-var (
-	errBodyTooLarge = registry.Errorf(registry.SchemaTooLarge, "The request exceeds %d KiB", maxBodyBytes>>10)
-	errBodyNotUTF8  = registry.Errorf(registry.BadRequest, "The request body is not valid UTF-8")
-)
-
-// readBody decodes the JSON body into v.
-func (r *request) readBody(v any) error {
-	if mediaType, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); !slices.Contains(requestTypes, mediaType) {
-		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: use application/json")
-	}
-	if err := r.admit(); err != nil {
-		return err
-	}
-	control := http.NewResponseController(r.response)
-	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // unsupported only for in-process requests
-	body, err := io.ReadAll(http.MaxBytesReader(r.response, r.http.Body, maxBodyBytes))
-	switch {
-	case errors.As(err, new(*http.MaxBytesError)):
-		return errBodyTooLarge
-	case err != nil:
-		return registry.Errorf(registry.BadRequest, "Cannot read the request body: %v", err)
-	}
-	_ = control.SetReadDeadline(time.Time{})
-	if !utf8.Valid(body) {
-		return errBodyNotUTF8
-	}
-	if err := json.Unmarshal(body, v); err != nil {
-		return registry.Errorf(registry.BadRequest, "Invalid JSON in the request body: %v", err)
-	}
-	return nil
 }
 
 func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }

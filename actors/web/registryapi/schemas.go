@@ -18,7 +18,7 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 		return nil, err
 	}
 	format := r.query.Get("format")
-	if format != "" || len(v.Text)+len(v.Metadata)+len(v.RuleSet) > largeResponseBytes {
+	if format != "" || responseBytes(v) > largeResponseBytes {
 		err = r.admit()
 	}
 	if format == "" || err != nil {
@@ -40,6 +40,15 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 		formatted.Text = cmp.Or(text, v.Text)
 		return &formatted, nil
 	})
+}
+
+// responseBytes estimates the size of v in JSON.
+func responseBytes(v *registry.Version) int {
+	n := len(v.Text) + len(v.Metadata) + len(v.RuleSet)
+	for _, ref := range v.References {
+		n += len(`{"name":"","subject":"","version":1},`) + len(ref.Name) + len(ref.Subject)
+	}
+	return n
 }
 
 // textOnly reduces the response of an endpoint that returns a version to its text.

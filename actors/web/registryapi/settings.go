@@ -26,6 +26,9 @@ func (r *request) changeScope(c registry.Command) (_ registry.Result, err error)
 
 func getConfig(r *request) (any, error) {
 	scope, inherit, err := r.readScope()
+	if err == nil {
+		err = r.admit() // Default metadata and rules can be large.
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,145 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
+	"github.com/troupe-mq/troupe/protocol/fairshare"
+)
+
+// meteredConn charges request headers to the source address before net/http parses them, because
+// short fields expand about 16-fold. Only the 4 KiB that net/http buffers after a request escape
+// the charge. It needs the plaintext, so it also performs the TLS handshake instead of net/http.
+type meteredConn struct {
+	net.Conn // raw, or a *tls.Conn that wraps it
+	raw      *limitedConn
+
+	login     context.Context      // has the connection's account, and ends when it closes
+	tlsState  *tls.ConnectionState // set by the first Read
+	inHandler atomic.Bool          // the headers of the current request are complete
+}
+
+type connKey struct{}
+
+func connOf(r *http.Request) *meteredConn { return r.Context().Value(connKey{}).(*meteredConn) }
+
+// openAccount returns the parent context of the connection's requests. Closing the connection
+// cancels it, so that the connection limit also bounds the waiting requests.
+func (c *meteredConn) openAccount(ctx context.Context, login *reqmem.Budget) context.Context {
+	source := preauth.SourcePrefix(preauth.AddressOf(c))
+	ctx, c.raw.cancel = context.WithCancel(ctx)
+	ctx, closeAccount := login.Open(ctx, fairshare.Tenant{ID: fairshare.IDOf(source.String())})
+	c.login, c.raw.closeAccount = ctx, closeAccount
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// Read implements net.Conn. It reports its own failures as io.EOF, for which net/http closes the
+// connection without a response.
+func (c *meteredConn) Read(b []byte) (int, error) {
+	if encrypted, ok := c.Conn.(*tls.Conn); ok && c.tlsState == nil && !c.handshake(encrypted) {
+		return 0, io.EOF
+	}
+	n, readErr := c.Conn.Read(b)
+	if n == 0 || c.inHandler.Load() {
+		return n, readErr
+	}
+	ctx, cancel := context.WithTimeout(c.login, httplimit.ReadTimeout)
+	defer cancel()
+	_, err := reqmem.Reserve(ctx, httplimit.FieldMemory(b[:n]))
+	if err != nil {
+		_ = c.raw.Close() // a later Read must not continue after the discarded bytes
+		return 0, io.EOF
+	}
+	return n, readErr
+}
+
+// handshake reports whether the TLS handshake succeeded. If so, it restarts the header timeout.
+func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
+	err := encrypted.HandshakeContext(c.login)
+	c.raw.Conn.(*preauth.Handshake).End()
+	if err == nil {
+		c.tlsState = new(encrypted.ConnectionState())
+		return c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) == nil
+	}
+	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
+		_, _ = io.WriteString(c.raw, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
+	}
+	c.raw.listener.log.Printf("%s from %s: %v", handshakeErrorPrefix, c.RemoteAddr(), err)
+	return false
+}
+
+// releaseWhenIdle releases the login memory of a connection's completed request.
+func releaseWhenIdle(conn net.Conn, state http.ConnState) {
+	if c := conn.(*meteredConn); state == http.StateIdle {
+		reqmem.Adjust(c.login, math.MinInt64)
+		c.inHandler.Store(false)
+	}
+}
+
+// chargeRequests gives each request an account in budget. It belongs to the anonymous principal
+// until httpauth.Gate identifies the caller.
+func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := connOf(r)
+		c.inHandler.Store(true)
+		if r.ContentLength != 0 { // net/http discards a body that the handler does not read
+			_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout))
+		}
+		if len(r.Header)+len(r.Trailer) > maxHeaderFields {
+			http.Error(w, fmt.Sprintf("request has more than %d header fields", maxHeaderFields),
+				http.StatusRequestHeaderFieldsTooLarge)
+			return
+		}
+		ctx, closeAccount := budget.Open(r.Context(), fairshare.Tenant{})
+		defer closeAccount()
+		r = r.WithContext(ctx)
+		r.TLS = c.tlsState
+		next.ServeHTTP(&meteredWriter{ResponseWriter: w, account: ctx}, r)
+	})
+}
+
+// responseCopies is the number of copies of a response in memory: the data and its encoding.
+const responseCopies = 2
+
+// meteredWriter charges response data until the connection has accepted it.
+type meteredWriter struct {
+	http.ResponseWriter
+	account context.Context
+}
+
+// Write implements http.ResponseWriter.
+func (w *meteredWriter) Write(b []byte) (int, error) {
+	n := int64(len(b)) * responseCopies
+	reqmem.Adjust(w.account, n)
+	defer reqmem.Adjust(w.account, -n)
+	return w.ResponseWriter.Write(b)
+}
+
+// Unwrap supports http.ResponseController.
+func (w *meteredWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// bufferRequestBody reads the request body into the connection's login memory before calling next.
+// The console reads a larger form itself, after authentication.
+func bufferRequestBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		const limit = httplimit.MaxUnauthenticatedBodyBytes
+		ctx, cancel := context.WithTimeout(connOf(r).login, httplimit.ReadTimeout)
+		defer cancel()
+		isLargeForm := r.ContentLength > limit && strings.HasPrefix(r.URL.Path, "/console/")
+		if r.ContentLength == 0 || isLargeForm || httplimit.BufferForm(ctx, w, r, limit) {
+			next.ServeHTTP(w, r)
+		}
+	})
+}

@@ -1,0 +1,73 @@
+package httplimit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+)
+
+const (
+	// MaxUnauthenticatedBodyBytes is the largest body that a server reads before authentication.
+	MaxUnauthenticatedBodyBytes = 64 << 10
+	// ReadTimeout limits the time to receive a request's headers and, separately, its body.
+	ReadTimeout = 5 * time.Second
+	// fieldBytes estimates the memory of a parsed header field or parameter, without its text.
+	fieldBytes = 96
+	// maxFormFields is the number of parameters or multipart headers above which net/http fails.
+	maxFormFields = 10_000
+)
+
+// FieldMemory estimates the bytes to which headers, a query or a form expand when parsed.
+func FieldMemory(text []byte) int64 {
+	fields := bytes.Count(text, []byte("\n")) + bytes.Count(text, []byte("&"))
+	return int64(2*len(text) + min(fields, maxFormFields)*fieldBytes)
+}
+
+// ReadBody reads the body of r within ReadTimeout and charges it to the account of ctx. It returns
+// an *http.MaxBytesError if the body exceeds limit bytes, and reqmem.ErrExhausted if ctx ends while
+// it waits for memory.
+func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	size := r.ContentLength
+	if size < 0 || size > limit {
+		size = limit
+	}
+	_, err := reqmem.Reserve(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(ReadTimeout)) // unsupported only for in-process requests
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err != nil {
+		return nil, err
+	}
+	_ = control.SetReadDeadline(time.Time{})
+	reqmem.Adjust(ctx, int64(len(body))-size)
+	return body, nil
+}
+
+// BufferForm replaces the body of r with the result of ReadBody, and reserves the memory to parse
+// it. If it fails, it responds with an error and returns false.
+func BufferForm(ctx context.Context, w http.ResponseWriter, r *http.Request, limit int64) bool {
+	body, err := ReadBody(ctx, w, r, limit)
+	if err == nil {
+		_, err = reqmem.Reserve(ctx, FieldMemory(body))
+	}
+	status := http.StatusBadRequest
+	switch {
+	case err == nil:
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		return true
+	case errors.Is(err, reqmem.ErrExhausted):
+		status = http.StatusServiceUnavailable
+	case errors.As(err, new(*http.MaxBytesError)):
+		status = http.StatusRequestEntityTooLarge
+	}
+	http.Error(w, "cannot read request body: "+err.Error(), status)
+	return false
+}

@@ -1,0 +1,3 @@
+// Package httplimit contains the resource limits that the admin API, the console and the schema
+// registry share (ADR 21).
+package httplimit

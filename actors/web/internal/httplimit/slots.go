@@ -1,0 +1,65 @@
+package httplimit
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// The number of concurrent requests that one Slots admits.
+const (
+	MaxRequests          = 16
+	MaxRequestsPerClient = 4
+)
+
+// ErrBusy means that a request's context ended while it waited for a slot.
+var ErrBusy = errors.New("too many concurrent requests; retry later")
+
+// Slots limits concurrent requests whose cost is unknown in advance. Further requests wait. It is
+// safe for concurrent use.
+type Slots struct {
+	total *semaphore.Weighted
+
+	mu      sync.Mutex
+	clients map[string]*clientSlots // only clients with a running or waiting request
+}
+
+type clientSlots struct {
+	*semaphore.Weighted
+	requests int
+}
+
+// NewSlots returns MaxRequests free slots.
+func NewSlots() *Slots {
+	return &Slots{total: semaphore.NewWeighted(MaxRequests), clients: map[string]*clientSlots{}}
+}
+
+// Acquire waits for a slot, or returns ErrBusy when ctx ends.
+func (s *Slots) Acquire(ctx context.Context, client string) (release func(), err error) {
+	own := s.count(client, 1)
+	if own.Acquire(ctx, 1) == nil {
+		if s.total.Acquire(ctx, 1) == nil {
+			return func() { s.total.Release(1); own.Release(1); s.count(client, -1) }, nil
+		}
+		own.Release(1)
+	}
+	s.count(client, -1)
+	return nil, ErrBusy
+}
+
+func (s *Slots) count(client string, delta int) *clientSlots {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.clients[client]
+	if own == nil {
+		own = &clientSlots{Weighted: semaphore.NewWeighted(MaxRequestsPerClient)}
+		s.clients[client] = own
+	}
+	own.requests += delta
+	if own.requests == 0 {
+		delete(s.clients, client)
+	}
+	return own
+}
