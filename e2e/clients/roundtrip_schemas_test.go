@@ -78,6 +78,9 @@ func (g schemaGenerator) message(syntax, scope, name string, depth int) string {
 		"enum Kind { NONE = 0; SOME = 1; }",
 		"reserved 20 to 30, 10;",
 	}
+	if syntax == "proto2" { // Wire prints this default without quotes.
+		parts = append(parts, `optional bytes tag = 6 [default = "`+g.pick("abc", "", "a b", `\001\377`)+`"];`)
+	}
 	sample := fmt.Sprintf(`"rate":%d.25,"money":{"amount":2.5}`, g.IntN(1000))
 	for i, field := range []string{"labels", "prices"}[:g.IntN(3)] {
 		parts = append(parts, fmt.Sprintf("map<string, .common.Money> %s = %d;", field, 4+i))
