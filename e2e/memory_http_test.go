@@ -281,6 +281,7 @@ func (s *httpSite) hostileRequests(r httpRoute) (requests []string) {
 		small = "token=" + s.csrfToken + "&value=[]&schema=" + url.QueryEscape(objects(1000))
 		quotes := strings.Repeat("'", 300_000)
 		bodies = []string{
+			"token=other", // Logout responds to a valid token with 401.
 			small + numbered(9000, "&%x"),
 			"token=" + s.csrfToken + "&schema=" + quotes + "&value=" + quotes + "&settings=" + quotes,
 		}
