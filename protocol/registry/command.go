@@ -12,6 +12,7 @@ type Operation string
 // Operations.
 const (
 	Register      Operation = "register"
+	Merge         Operation = "merge"
 	DeleteVersion Operation = "delete_version"
 	DeleteSubject Operation = "delete_subject"
 	DeleteContext Operation = "delete_context"
@@ -23,6 +24,7 @@ const (
 
 var operations = map[Operation]func(*decision) error{
 	Register:      (*decision).register,
+	Merge:         (*decision).merge,
 	DeleteVersion: (*decision).deleteVersion,
 	DeleteSubject: (*decision).deleteSubject,
 	DeleteContext: (*decision).deleteContext,
@@ -33,7 +35,9 @@ var operations = map[Operation]func(*decision) error{
 }
 
 // Idempotent reports whether a command may be repeated after an attempt whose outcome is unknown.
-func (o Operation) Idempotent() bool { return o == Register || o == SetConfig || o == SetMode }
+func (o Operation) Idempotent() bool {
+	return o == Register || o == Merge || o == SetConfig || o == SetMode
+}
 
 // Command is an authorized request to change the registry. Nodes forward it as JSON.
 type Command struct {
@@ -57,6 +61,8 @@ type Command struct {
 	// SkipIDs, when DeleteMode ends the import of a context, skips the IDs that the source may not
 	// have listed.
 	SkipIDs bool `json:"skipIds,omitzero"`
+	// Merge applies to that operation, which also requires Version, Schema and ID.
+	Merge MergeOptions `json:"merge,omitzero"`
 }
 
 // Result is the outcome of a Command.
@@ -65,6 +71,8 @@ type Result struct {
 	Deleted []int32  `json:"deleted,omitzero"` // numbers of the deleted versions
 	Config  Config   `json:"config,omitzero"`  // the stored or deleted configuration
 	Mode    Mode     `json:"mode,omitzero"`    // the deleted mode
+
+	Merged MergeEffect `json:"merged,omitzero"`
 }
 
 // Environment holds the inputs of a decision other than the state and the command.

@@ -13,5 +13,5 @@
 //   - Stored text never changes, because its GUID is a digest of that text.
 //   - Apply compiles nothing: compaction can put a reference after the schema that uses it.
 //
-// Start with state.go, and then read register.go.
+// Start with state.go, and then read register.go. Recovery uses origin.go and merge.go.
 package registry

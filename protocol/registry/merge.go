@@ -1,0 +1,89 @@
+package registry
+
+import (
+	"cmp"
+
+	"github.com/google/uuid"
+)
+
+// MergeOptions are the parameters of a Merge command in addition to the version.
+type MergeOptions struct {
+	Deleted bool `json:"deleted,omitzero"` // the version is soft-deleted in its origin
+	// NewSubject means that an earlier command of the same merge created the subject.
+	NewSubject bool `json:"newSubject,omitzero"`
+	// Related means that one registry is a copy of the other, so that an ID that this registry has
+	// permanently deleted identified the same schema.
+	Related bool `json:"related,omitzero"`
+}
+
+// MergeEffect describes the change that a Merge command made. It is empty if the version existed.
+type MergeEffect string
+
+// Effects of a Merge command.
+const (
+	AddedSubject MergeEffect = "subject"
+	AddedVersion MergeEffect = "version"
+)
+
+// merge adds a version of another registry, unless the subject already has its ID. It fails with
+// IDMismatch if the ID has, or may have had, another meaning.
+func (d *decision) merge() error {
+	context, name := SplitSubject(d.Subject)
+	if name == "" || context == globalScope || d.ID < 0 || d.Version < 1 {
+		return Errorf(InvalidSubject, "Cannot merge version %d of subject '%s' with ID %d", d.Version, d.Subject, d.ID)
+	}
+	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: d.Schema.withDefaults()}
+	if err := d.identifyMerged(v); err != nil {
+		return err
+	}
+	d.result.Version = d.state.ByIDInSubject(v.ID, v.Subject)
+	if same := d.state.versionAt(v.key()); same != nil && same.ID == v.ID {
+		d.result.Version = same
+	}
+	if d.result.Version != nil {
+		return nil
+	}
+	if err := cmp.Or(d.checkWritable(), d.checkReferenceDigest()); err != nil {
+		return err
+	}
+	for _, r := range v.References {
+		if d.state.versionAt(r.target(context)) == nil {
+			return missingReference(r)
+		}
+	}
+	d.placeMerged(v)
+	d.SkipIDs = v.ID > d.highestID().ID // The origin may have assigned the following IDs too.
+	return d.writeVersion(v)
+}
+
+// identifyMerged checks the ID of v, and replaces its GUID if that identifies another schema.
+func (d *decision) identifyMerged(v *Version) error {
+	context := ContextOf(v.Subject)
+	twin, withGUID := First(d.state.ByID(v.ID, context)), First(d.state.ByGUID(v.GUID))
+	switch {
+	case twin != nil && !twin.equal(&v.Schema):
+		return Errorf(IDMismatch, "ID %d identifies a different schema in this registry", v.ID)
+	case twin != nil:
+		v.GUID = twin.GUID
+	case !d.Merge.Related && v.ID <= d.state.HighestDeletedID(context):
+		return Errorf(IDMismatch, "ID %d may belong to a schema that this registry has permanently deleted", v.ID)
+	case v.GUID == uuid.Nil, withGUID != nil && !withGUID.equal(&v.Schema):
+		v.GUID = d.state.guidFor(&v.Schema)
+	}
+	return nil
+}
+
+// placeMerged gives v an unused number. In an existing subject, v is soft-deleted: it then decodes
+// and validates records, but does not become the latest version without a compatibility check.
+func (d *decision) placeMerged(v *Version) {
+	highest := d.state.highestVersion(v.Subject)
+	v.Deleted = d.Merge.Deleted || highest > 0 && !d.Merge.NewSubject
+	// A dangling reference would otherwise be bound to v.
+	for v.Number > 0 && (d.state.versionAt(v.key()) != nil || First(d.state.Referrers(v, All)) != nil) {
+		v.Number = max(v.Number, highest) + 1
+	}
+	d.result.Merged = AddedVersion
+	if highest == 0 {
+		d.result.Merged = AddedSubject
+	}
+}
