@@ -4,13 +4,10 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
-	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -156,14 +153,10 @@ func (s *Service) appendDecision(ctx context.Context, d decision) outcome {
 
 // createTopic creates the topic for the next attempt, unless a mirror may still create it.
 func (s *Service) createTopic(ctx context.Context) outcome {
-	mirrors := s.node.Image().Mirrors
-	for _, name := range slices.Sorted(maps.Keys(mirrors)) {
-		selector, err := source.NewSelector(mirrors[name].Options)
-		if err == nil && selector.MatchesTopic(metadata.Schemas) && !mirrors[name].IsCutOver(metadata.Schemas) {
-			return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only, because mirror "+
-				"%q selects the _schemas topic: use the source's registry, promote the mirror, or exclude the topic "+
-				"with `troupe mirror update %[1]s --exclude-topics`", name))
-		}
+	if name := supplyingMirror(s.node.Image()); name != "" {
+		return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only, because mirror "+
+			"%q selects the _schemas topic: use the source's registry, promote the mirror, or exclude the topic "+
+			"with `troupe mirror update %[1]s --exclude-topics`", name))
 	}
 	return failure(errors.Join(errors.New("the _schemas topic does not exist yet"), s.node.Schemas.Create(ctx)))
 }

@@ -67,7 +67,7 @@ type validator struct {
 	tenant  fairshare.Tenant
 	checker recordChecker
 	start   time.Time // of the request's first scan
-	syncErr error     // set if the request's wait for the current state failed
+	syncErr error     // set if the request's wait did not obtain all schemas
 
 	// State of the current batch.
 	reportOnly bool
@@ -208,12 +208,14 @@ func (v *validator) sync() error {
 	}
 	ctx, cancel := s.node.Timeout(s.node.Context, syncTimeout)
 	defer cancel()
+	incomplete := s.CheckComplete() // After the read, a promotion could hide that it was incomplete.
 	state, err := s.Current(ctx)
 	v.syncErr = err
 	if err != nil {
 		s.unreachable.Store(true)
 		return err
 	}
-	v.checker.state, v.checker.isCurrent = state, true
+	v.syncErr = incomplete
+	v.checker.state, v.checker.isCurrent = state, incomplete == nil
 	return nil
 }

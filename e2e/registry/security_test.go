@@ -66,6 +66,7 @@ func TestAuthorizationBySubject(t *testing.T) {
 		{shop, "GET /subjects/shop.alias/versions/1", "", 403},
 		{shop, "PUT /mode/shop.c", `{"mode":"IMPORT"}`, 200},
 		{shop, "POST /subjects/shop.c/versions", `{"schema":"\"long\"","id":2147483647}`, 403},
+		{shop, "POST /subjects/shop.m/merge", `{"schema":{"schema":"\"long\""},"id":77,"version":1}`, 403},
 		{shop, "PUT /config", `{"compatibility":"NONE"}`, 403},
 		{shop, "DELETE /subjects/shop.a-value", "", 403},
 		{as(token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC)), "GET /schemas/ids/2", "", 200},

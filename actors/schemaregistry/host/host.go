@@ -1,10 +1,13 @@
 package host
 
 import (
+	"context"
+
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 // Config enables the registry on a node.
@@ -32,6 +35,12 @@ type Service interface {
 	Levels() []fairshare.Level
 	// Overdue returns the oldest overdue job of each work pool.
 	Overdue() []OverdueJob
+	// Merge adds the missing schemas of another registry with their IDs, and can be repeated. After
+	// an error, the report describes the completed part.
+	Merge(context.Context, MergeRequest) (MergeReport, error)
+	// Knows reports, without blocking, whether the node has the schema of a record. subject is the
+	// default subject of the record's topic.
+	Knows(id recordcodec.Identifier, subject string) bool
 	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
 	NumVersions() int
 	// NewValidator returns the validator for one Produce request. Its verdicts omit the details of

@@ -172,6 +172,9 @@ func (r *request) firstReadable(all iter.Seq[*registry.Version]) (*registry.Vers
 		return v, r.enforceRead(v.Subject, true)
 	}
 	if registry.First(all) == nil {
+		if err := r.service.CheckComplete(); err != nil {
+			return nil, err
+		}
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema %s not found", r.args[0])
 	}
 	if err := r.admit(); err != nil {

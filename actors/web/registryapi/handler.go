@@ -49,6 +49,7 @@ var routes = []route{
 	{"GET", "subjects", listSubjects},
 	{"POST", "subjects/*", lookUp},
 	{"DELETE", "subjects/*", deleteSubject},
+	{"POST", "subjects/*/merge", merge},
 	{"GET", "subjects/*/metadata", getByMetadata},
 	{"GET", "subjects/*/versions", listVersions},
 	{"POST", "subjects/*/versions", register},
