@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
@@ -277,4 +278,8 @@ func (c *fakeCluster) RestoreGroup(_ context.Context, r GroupRequest) error {
 
 func (c *fakeCluster) RestoreShare(context.Context, sharestate.Key, sharedelivery.Snapshot) error {
 	return nil
+}
+
+func (c *fakeCluster) MergeSchemas(_ context.Context, r host.MergeRequest) (host.MergeReport, error) {
+	return host.MergeReport{}, r.Read(func([]byte) error { return c.before("merge", 0) })
 }

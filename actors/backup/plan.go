@@ -46,7 +46,8 @@ const (
 	ActionVerify Action = "verify"
 	ActionCreate Action = "create"
 	ActionResume Action = "resume"
-	ActionSkip   Action = "skip" // the topic exists
+	ActionSkip   Action = "skip"  // the topic exists
+	ActionMerge  Action = "merge" // add the missing schemas to the existing registry
 )
 
 // Report is the result of an operation, or its plan in a dry run.
@@ -288,6 +289,9 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 			return fmt.Errorf("cannot restore topic %q: %w", t.Name, err)
 		}
 		plan.report.Topics = append(plan.report.Topics, TopicReport{t.Name, action, t.Partitions, c.Bytes()})
+		if action == ActionMerge {
+			continue
+		}
 		if action != ActionSkip {
 			plan.topics = append(plan.topics, t)
 			plan.report.Warnings = append(plan.report.Warnings, topicWarnings(plan, t)...)
@@ -372,6 +376,8 @@ func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, plan 
 			}
 		}
 		return ActionResume, nil
+	case plan.mergesRegistry():
+		return ActionMerge, nil
 	case req.SkipExisting:
 		return ActionSkip, nil
 	case existing.Restoring:

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
@@ -32,6 +33,8 @@ type Target interface {
 	Import(context.Context, ImportRequest) (int64, error)
 	RestoreGroup(context.Context, GroupRequest) error
 	RestoreShare(context.Context, sharestate.Key, sharedelivery.Snapshot) error
+	// MergeSchemas calls host.Service.Merge.
+	MergeSchemas(context.Context, host.MergeRequest) (host.MergeReport, error)
 }
 
 // ImportRequest is one step of a partition's restore. At most one of Adopt, Segments and Finish is
@@ -84,6 +87,10 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	}
 	plan, err := r.plan(ctx, p, req, image)
 	if err != nil || req.DryRun {
+		return plan.report, err
+	}
+	// The schemas come first, so that a conflict leaves no incomplete topic.
+	if err := r.mergeSchemas(ctx, plan, progress); err != nil || plan.mergesRegistry() {
 		return plan.report, err
 	}
 	var ownerID string // needed only for tiered segments

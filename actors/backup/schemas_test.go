@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -94,4 +95,29 @@ func TestInterruptedRestoreWithSchemasResumes(t *testing.T) {
 	_, err = target.restore(req)
 	noError(t, err)
 	wantSameLog(t, target.log(metadata.Schemas, 0), c.log(metadata.Schemas, 0))
+}
+
+func TestRestoreWithoutSchemasRequiresConfirmation(t *testing.T) {
+	c, _ := newSource(t, 3)
+	c.enableRegistry()
+	c.addTopic(schemasTopic)
+	c.log(metadata.Schemas, 0).produce(1)
+	req := RestoreRequest{Selector: Selector{Point: c.create().ID, Topic: "t"}, NewName: "copy"}
+	c.hook = func(operation string, _ storage.RaftGroupID) error {
+		if operation == "merge" {
+			return errInjected
+		}
+		return nil
+	}
+	_, err := c.restore(req)
+	wantError(t, err, "add --yes")
+	if c.meta.Image().Topics["copy"] != nil {
+		t.Error("the rejected restore created its topic")
+	}
+	req.Confirmed = true
+	report, err := c.restore(req)
+	noError(t, err)
+	if !strings.Contains(strings.Join(report.Warnings, "; "), "may lack their schemas") {
+		t.Errorf("got warnings %q, want the failed merge", report.Warnings)
+	}
 }

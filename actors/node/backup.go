@@ -27,6 +27,7 @@ func (b *builder) newBackupManager() *manager.Manager {
 		Replicas:     b.replicas,
 		Shares:       b.shares,
 		Space:        b.space,
+		Registry:     b.registryService,
 	})
 }
 

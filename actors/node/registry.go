@@ -17,6 +17,9 @@ func (svc *services) SchemaRegistry() (host.Service, *host.Meters) {
 	return svc.registry, &svc.schemaMeters
 }
 
+// registryService is the host.Provider for the components that are created before the registry.
+func (svc *services) registryService() host.Service { return svc.registry }
+
 // RegistryStats implements status.Registry.
 func (svc *services) RegistryStats() host.Stats { return svc.schemaMeters.Stats(svc.registry) }
 

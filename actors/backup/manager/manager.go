@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -44,6 +45,7 @@ type Options struct {
 	Replicas     Replicas
 	Shares       Shares
 	Space        Space
+	Registry     host.Provider
 }
 
 // Markers tracks the transaction markers that the local coordinators have requested.

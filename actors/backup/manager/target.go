@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
@@ -178,6 +179,10 @@ func (t target) RestoreShare(ctx context.Context, key sharestate.Key, s sharedel
 			t.m.options.Shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) { done(err) })
 		})
 	})
+}
+
+func (t target) MergeSchemas(ctx context.Context, r host.MergeRequest) (host.MergeReport, error) {
+	return t.m.options.Registry.Merge(ctx, r)
 }
 
 // restoringTopic returns a topic that is being restored. A missing topic is a transient error,
