@@ -21,6 +21,7 @@
 //   - faults.go: conditions that stop a partition
 //   - syncer.go, offsets.go: topics, settings and group offsets
 //   - acls.go: ACLs, which must precede the data that they protect
+//   - schema_barrier.go, schema_merge.go: schemas, which must precede the records that use them
 //   - shares.go: the start offsets of share groups
 //   - promote.go, cutover.go: promotion, and the comparison and copies that precede it
 //   - admin.go, status.go, rpc.go: administration and status

@@ -39,6 +39,7 @@ func (k fetcherKey) compare(other fetcherKey) int {
 type fetcher struct {
 	*run
 	acls      *aclBarrier
+	schemas   *schemaBarrier
 	client    source.Remote
 	lastBytes int // received in the latest round
 	// round is the context of the latest round. It ends after the fetched batches are committed.
@@ -80,6 +81,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		return // The results can contain records that were written after a pause.
 	}
 	now := f.node.Now()
+	f.schemas.withhold(ctx, tasks, results)
 	f.readTombstoneRetention(ctx, tasks, results, now)
 	aclErr := f.approve(ctx, tasks, results, now)
 	for i, result := range results {

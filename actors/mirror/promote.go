@@ -30,7 +30,7 @@ const limitOffsetsTimeout = 5 * time.Second
 // PromoteOptions configures Admin.Promote.
 type PromoteOptions struct {
 	DryRun bool
-	// Force fails over without contacting the source.
+	// Force fails over even if the source is unavailable.
 	Force bool
 	// QuietMS is the time for which the source must receive no writes. It is raised to
 	// MinQuietPeriod.
@@ -100,9 +100,8 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	} else if p.mirror.Recopies > 0 {
 		status.Sync.Problems = append(status.Sync.Problems, p.limitOffsets(ctx, topics)...)
 	}
-	if checkRegistry(p.node.Image(), p.mirror) == errRegistryConflict {
-		status.Differences.Addf(diff.Incomplete, false, "topic "+metadata.Schemas,
-			"was not copied: do not decode the mirrored records with this cluster's schema registry")
+	if p.Force && err == nil {
+		status.Differences = append(status.Differences, p.mergeSchemas(ctx)...)
 	}
 	for i := range status.Partitions {
 		part := &status.Partitions[i]

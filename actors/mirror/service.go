@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -41,6 +42,7 @@ type Options struct {
 	Groups   *coordinator.Host[*group.Coordinator]
 	Shares   Shares
 	Dial     source.Dialer
+	Registry host.Provider
 	// LeadersChanged fires after a local replica becomes a leader, and when a new leader is announced.
 	LeadersChanged *nodectx.Signal
 	// HasSpace reports whether a node's disk can receive mirrored records.

@@ -96,13 +96,18 @@ func checkRegistry(image *metadata.Image, m *metadata.Mirror) error {
 	selector, _ := source.NewSelector(m.Options) // Create and Update validated the patterns.
 	switch t := image.Topics[metadata.Schemas]; {
 	case !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) || m.IsCutOver(metadata.Schemas):
-	case t != nil && t.Mirror != nil && image.Mirrors[t.Mirror.Name].SourceClusterID == m.SourceClusterID:
+	case t != nil && hasSameSource(image, t, m):
 	case !selector.MatchesTopic(metadata.Schemas):
 		return errRegistryUnselected
 	case t != nil:
 		return errRegistryConflict
 	}
 	return nil
+}
+
+// hasSameSource reports whether any mirror has copied t from the source of m.
+func hasSameSource(image *metadata.Image, t *metadata.Topic, m *metadata.Mirror) bool {
+	return t.Mirror != nil && image.Mirrors[t.Mirror.Name].SourceClusterID == m.SourceClusterID
 }
 
 // syncTopics copies the ACLs, creates the selected topics, and updates the partition counts and

@@ -48,6 +48,7 @@ type task struct {
 	// The source's ACLs were checked at approvedAt for the records below approvedEnd.
 	approvedEnd int64
 	approvedAt  time.Time
+	schemas     schemaApproval
 	// notBefore delays the task until a layout has been requested after this time.
 	notBefore    time.Time
 	failed       bool // the current operation failed, so the task must back off
@@ -124,6 +125,9 @@ func (w *worker) dispatchCopies(now time.Time) {
 			stale = true
 		case w.route(t):
 			key := fetcherKey{t.leader.Address, int(t.group % fetchersPerBroker)}
+			if t.name == metadata.Schemas { // The rounds of the other fetchers wait for this topic.
+				key.slot = fetchersPerBroker
+			}
 			ready[key] = append(ready[key], t)
 		}
 	}
@@ -266,7 +270,7 @@ func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
 		return nil, stopf("the topics are on more than %d source brokers: divide them among several mirrors",
 			maxFetchers/fetchersPerBroker)
 	}
-	f := &fetcher{run: w.run, acls: w.acls}
+	f := &fetcher{run: w.run, acls: w.acls, schemas: w.schemas}
 	client, err := w.dial(source.DialOptions{Source: w.mirror.Source, Leader: key.address, AdmitFetch: f.reserveMemory})
 	if err != nil {
 		return nil, err

@@ -20,10 +20,11 @@ const (
 // operation runs as a node task and sends its result to the mailbox.
 type worker struct {
 	*run
-	// syncer and acls are nil unless the mirror is running, because no other state may contact the
-	// source.
-	syncer *syncer
-	acls   *aclBarrier
+	// syncer and the barriers are nil unless the mirror is running, because the worker may contact
+	// the source in no other state.
+	syncer  *syncer
+	acls    *aclBarrier
+	schemas *schemaBarrier
 
 	tasks    []*task // sorted by partition
 	fetchers map[fetcherKey]*fetcher
@@ -80,6 +81,7 @@ func (r *run) spawnWorker(name string) (err error) {
 			return err
 		}
 		w.acls = &aclBarrier{syncer: w.syncer, running: actors.NewSemaphore()}
+		w.schemas = &schemaBarrier{run: r, client: w.syncer.client, selector: w.syncer.selector}
 	}
 	if r.address, err = r.options.Host.Spawn(name, w); err != nil {
 		r.cancel()

@@ -15,6 +15,7 @@ func (b *builder) newMirrorService() *mirror.Service {
 		Groups:         b.groups,
 		Shares:         b.shares,
 		Dial:           b.env.DialMirror,
+		Registry:       b.registryService,
 		LeadersChanged: b.leaders.Updates(),
 		HasSpace:       b.space.HasImportSpace,
 		MemoryBytes:    b.config.Memory / mirrorMemoryDivisor,

@@ -71,7 +71,7 @@ type MirrorRecopy struct {
 // MirrorPromotion is the request body of POST /admin/mirror/promote.
 type MirrorPromotion struct {
 	DryRun  bool     `json:"dry_run"`
-	Force   bool     `json:"force"`    // fail over without contacting the source
+	Force   bool     `json:"force"`    // fail over even if the source is unavailable
 	QuietMS int64    `json:"quiet_ms"` // time for which the source must receive no writes
 	Topics  string   `json:"topics"`   // regular expression; empty promotes the whole mirror
 	Accept  []string `json:"accept"`   // kinds of differences that do not block

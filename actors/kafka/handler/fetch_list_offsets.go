@@ -1,6 +1,8 @@
 package handler
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -87,6 +89,8 @@ func listOffsets(c *Call) {
 						request.Version, p.Timestamp)
 				} else if l, rejected := lookup(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); rejected != nil {
 					err = rejected
+				} else if p.Timestamp == latestOffset && isDeposedRegistryLeader(c, l) {
+					err = errNotLeader(l.partition)
 				} else {
 					resolve := func() {
 						part.ErrorCode = protocol.Code(lookupOffset(c, l.view, p.Timestamp,
@@ -106,6 +110,24 @@ func listOffsets(c *Call) {
 		actors.RunInBatches(c.Cluster.Runtime(), len(remote), maxRemoteLookups, func(i int) { remote[i]() })
 		c.Respond(r)
 	})
+}
+
+// confirmTimeout limits the wait of isDeposedRegistryLeader.
+const confirmTimeout = 5 * time.Second
+
+// isDeposedRegistryLeader reports whether l leads the registry's log without the confirmation of a
+// quorum. A mirror that received an outdated end offset would copy records before their schemas.
+func isDeposedRegistryLeader(c *Call, l localPartition) bool {
+	if l.view.Role != replica.Leader || !c.Cluster.Image().RegistryOwns(l.topic.Name) {
+		return false
+	}
+	var rejection *protocol.Error
+	done := make(chan struct{})
+	l.ref.Send(&replica.ConfirmLeadership{Epoch: l.view.Epoch, Done: func(err *protocol.Error) {
+		rejection = err
+		close(done)
+	}})
+	return c.Cluster.Runtime().Wait(confirmTimeout, done, c.Connection.Closed) != 0 || rejection != nil
 }
 
 // searchesRemoteLog reports whether a lookup may wait for the object store.

@@ -29,6 +29,8 @@ const (
 
 	// Settings are users, quotas and group settings. They are always informational.
 	Settings = "settings"
+	// MergedSchemas were added to the registry after a failover. They are always informational.
+	MergedSchemas = "merged-schemas"
 )
 
 // Acceptable lists the kinds that an operator can accept.
