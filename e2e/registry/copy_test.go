@@ -90,11 +90,22 @@ func TestMirrorPromotionAndFailback(t *testing.T) {
 	b.wantError(errorOf(b.admin.DeleteTopic(b.ctx, metadata.Schemas)), kerr.PolicyViolation)
 
 	t.Cleanup(a.Close) // The leak check of b would otherwise see the fetches of a.
-	a.check(errorOf(migration.Failback{
+	failback := migration.Failback{
 		Name: mirrorName, Cutover: cutover, Primary: metadata.MirrorSource{Brokers: b.Addresses()},
 		Admin: a.node().Mirrors(), Local: source.Client{Client: a.Client()}, SaveDir: t.TempDir(),
-	}.Run(a.ctx)))
-	a.awaitSubjects(`["new","total"]`)
+		Registry: newClients(t, b.Cluster)[0],
+	}
+	if plan, err := failback.Plan(a.ctx); err != nil || len(plan.Schemas) != 1 || plan.Schemas[0].Conflict {
+		t.Fatalf("got schemas %v (%v), want one to merge", plan.Schemas, err)
+	}
+	b.check(b.expect(1, "PUT /mode", `{"mode":"READONLY"}`, "READONLY"))
+	if _, err := failback.Run(a.ctx); !strings.Contains(fmt.Sprint(err), "read-only mode") {
+		t.Fatalf("got error %v, want the failed merge", err)
+	}
+	b.check(b.expect(1, "PUT /mode", `{"mode":"READWRITE"}`, "READWRITE"))
+	a.check(errorOf(failback.Run(a.ctx)))
+	b.check(b.expect(1, "GET /schemas/ids/2", "", "late"))
+	a.awaitSubjects(`["late","new","total"]`)
 	a.checkOrder(version)
 }
 

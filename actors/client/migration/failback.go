@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
@@ -27,6 +28,9 @@ type Failback struct {
 	Local   source.Client         // of the former source
 	// SaveDir receives the divergent records. If it is empty, divergence is an error.
 	SaveDir string
+	// Registry is the primary's built-in registry, which receives the schemas that it lacks. If it is
+	// nil, those schemas are reported as conflicts.
+	Registry *sr.Client
 }
 
 // ErrDiverged reports divergent records that cannot be saved.
@@ -53,6 +57,9 @@ func (f Failback) Run(ctx context.Context) (Report, error) {
 		}
 	}
 	r, err := s.report(ctx, diverged)
+	if err == nil { // The deletion of _schemas would leave nothing to merge.
+		r.Schemas, err = f.mergeSchemas(ctx, s, r, false)
+	}
 	if err == nil && len(diverged) > 0 {
 		err = f.saveAndDelete(ctx, s, r)
 	}

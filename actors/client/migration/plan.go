@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/protocol/registry"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
@@ -22,6 +23,8 @@ type Report struct {
 	// Offsets are deleted with the divergent topics. Only the offsets of the new primary return.
 	Offsets []GroupOffset  `json:"deleted_offsets"`
 	Skipped []SkippedTopic `json:"skipped"`
+	// Schemas lists the local schemas that the new primary lacked.
+	Schemas []registry.Merged `json:"schemas,omitempty"`
 }
 
 // Divergence describes a local partition that differs from the new primary.
@@ -105,7 +108,11 @@ func (f Failback) Plan(ctx context.Context) (Report, error) {
 			}
 		}
 	}
-	return s.report(ctx, diverged)
+	r, err := s.report(ctx, diverged)
+	if err == nil {
+		r.Schemas, err = f.mergeSchemas(ctx, s, r, true)
+	}
+	return r, err
 }
 
 // survey checks the cutover report against both clusters. It changes nothing.

@@ -138,6 +138,9 @@ func (s settings) addPairs(all []string) error {
 // resolveSettings merges flags, environment variables and the profile, in that order of precedence.
 // It then resolves config provider placeholders.
 func (t *Tool) resolveSettings() (settings, error) {
+	if t.resolved != nil {
+		return maps.Clone(t.resolved), nil
+	}
 	s := settings{"bootstrap.servers": defaultBrokers}
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -32,30 +34,53 @@ func (f *SourceFlags) IsSet() bool { return f.brokers != "" || f.profile != "" |
 
 // Resolve returns the connection settings, including the content of the files that they refer to.
 func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
+	s, err := f.resolveSettings()
+	if err != nil {
+		return none, err
+	}
+	return s.mirrorSource()
+}
+
+// BuiltInRegistry returns a client for the source's built-in registry, or ErrNoRegistry. It uses
+// only the source's credentials. The caller must close the client.
+func (f *SourceFlags) BuiltInRegistry(ctx context.Context, t *Tool) (*schema.Client, error) {
+	const maxResponseBytes = 8 << 20
+	s, err := f.resolveSettings()
+	if err != nil {
+		return nil, err
+	}
+	o, err := (&Tool{Version: t.Version, Timeout: defaultTimeout, resolved: s}).discoverRegistry(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return schema.NewClient(*o, maxResponseBytes)
+}
+
+func (f *SourceFlags) resolveSettings() (settings, error) {
 	s, flags := settings{}, settings{}
 	if f.profile != "" {
 		if err := s.applyProfile(f.profile); err != nil {
-			return none, err
+			return nil, err
 		}
 	}
 	if err := flags.addPairs(f.set); err != nil {
-		return none, fmt.Errorf("--source-opt: %w", err)
+		return nil, fmt.Errorf("--source-opt: %w", err)
 	}
 	s.override(flags)
 	s["bootstrap.servers"] = cmp.Or(f.brokers, s["bootstrap.servers"])
 	if s["bootstrap.servers"] == "" {
-		return none, errors.New("specify the source cluster with --source or --source-profile")
+		return nil, errors.New("specify the source cluster with --source or --source-profile")
 	}
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
-		return none, fmt.Errorf("source connection settings: %w", err)
+		return nil, fmt.Errorf("source connection settings: %w", err)
 	}
 	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"] == "" && s.mechanism() != "OAUTHBEARER" {
-		return none, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
+		return nil, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
 	}
 	if _, err := s.clientOptions(""); err != nil {
-		return none, fmt.Errorf("source connection settings: %w", err)
+		return nil, fmt.Errorf("source connection settings: %w", err)
 	}
-	return s.mirrorSource()
+	return s, nil
 }
 
 func (s settings) mirrorSource() (metadata.MirrorSource, error) {

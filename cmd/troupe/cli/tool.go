@@ -22,6 +22,8 @@ type Tool struct {
 	set     []string // name=value
 	format  string
 	Timeout time.Duration
+	// resolved, if set, replaces the profile, the environment and the flags.
+	resolved settings
 }
 
 const defaultTimeout = 30 * time.Second

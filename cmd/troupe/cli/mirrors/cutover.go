@@ -81,7 +81,7 @@ func addTopicsFlag(c *cobra.Command, pattern *string) {
 func (e *Env) FailoverCommand(confirm func(*cobra.Command) (bool, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use: "failover NAME", Short: "Make the topics writable without the source, which can lose data",
-		Long: `Permanently make the topics of the mirror writable without contacting the source. Records that were not
+		Long: `Permanently make the topics of the mirror writable, even if the source is down. Records that were not
 copied are lost, and open transactions are aborted. Each topic becomes writable once all of its
 partitions have a leader. The result lists each partition's first missing offset (END) and each aborted
 transaction. If the command is interrupted, run it again.`,
@@ -173,6 +173,13 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 		}
 		defer local.Close()
 		f.Name, f.Admin, f.Local = name, e.Admin, source.Client{Client: local}
+		switch registry, err := flags.BuiltInRegistry(ctx, e.Tool); {
+		case err == nil:
+			defer registry.Close()
+			f.Registry = registry.Client
+		case !errors.Is(err, cli.ErrNoRegistry):
+			return err
+		}
 		r, err := f.Plan(ctx)
 		switch {
 		case err != nil:
@@ -191,7 +198,8 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 			p.Notef("skipped topics remain unchanged and are not mirrored; save their records before you delete them")
 		}
 		return errors.Join(p.PrintSections(r, "", cli.Section{Name: "diverged", Rows: r.Diverged},
-			cli.Section{Name: "deleted-offsets", Rows: r.Offsets}, cli.Section{Name: "skipped", Rows: r.Skipped}), err)
+			cli.Section{Name: "deleted-offsets", Rows: r.Offsets}, cli.Section{Name: "skipped", Rows: r.Skipped},
+			cli.Section{Name: "schemas", Rows: r.Schemas}), err)
 	})
 	return c
 }
