@@ -9,10 +9,19 @@ import (
 )
 
 func TestCombinedScenario(t *testing.T) {
+	runCombined(t, "combined", 4, "backups", "topic restores", "disk copies", "mirror audits", "promoted topics")
+}
+
+func TestCombinedScenarioWithSchemas(t *testing.T) {
+	runCombined(t, "combined-schemas", 2, "mirrored schemas", "restored schemas")
+}
+
+// runCombined checks that the runs pass, are deterministic and complete the wanted operations.
+func runCombined(t *testing.T, scenario string, seeds uint64, wanted ...string) {
 	longtest.Require(t)
 	outcomes := make(map[string]int)
-	for seed := range seedCount(4) {
-		o := world.Options{Seed: seed, Scenario: "combined", Duration: 3 * time.Minute}
+	for seed := range seedCount(seeds) {
+		o := world.Options{Seed: seed, Scenario: scenario, Duration: 3 * time.Minute}
 		r := Run(o)
 		for _, v := range r.Violations {
 			t.Errorf("seed %d: %v", seed, v)
@@ -25,7 +34,7 @@ func TestCombinedScenario(t *testing.T) {
 		}
 	}
 	t.Log(outcomes)
-	for _, name := range []string{"backups", "topic restores", "disk copies", "mirror audits", "promoted topics"} {
+	for _, name := range wanted {
 		if outcomes[name] == 0 {
 			t.Errorf("the runs completed no %s", name)
 		}

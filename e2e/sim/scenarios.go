@@ -191,6 +191,10 @@ var Scenarios = []Scenario{
 		sizes: []int{5, 3}, duration: 180 * 24 * time.Hour, run: combined.RunAging, actors: combined.AgingActorNames(),
 	},
 	registryScenario,
+	{
+		Name: "combined-schemas", Description: "the combined scenario with a schema for every record",
+		minNodes: 1, maxNodes: 3, run: combined.RunWithSchemas, actors: combined.SchemaActorNames(),
+	},
 }
 
 // repeatWorkload returns n identical workloads with distinct names.
@@ -208,7 +212,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 9
+	explicitOnlyScenarios = 10
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -81,6 +81,9 @@ func (s *scenario) createTopic() {
 	s.eventually("create a topic", func() error {
 		return s.primary.createTopic(t.name, len(t.logs), t.replicas, configs)
 	})
+	if s.hasRegistry() {
+		s.eventually("register a schema", func() error { return s.registerSchema(t) })
+	}
 	t.secret = s.OneIn(2)
 	if t.secret {
 		s.sleepUpTo(5 * time.Second)

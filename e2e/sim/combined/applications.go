@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/protocol/recordcodec"
 )
 
 const (
@@ -71,6 +72,10 @@ func (s *scenario) newRecord(l *log, commit *attempt, u update) (*record, batch.
 		encoded.Value = make([]byte, largeRecordBytes)
 	default:
 		encoded.Value = make([]byte, s.RandIntN(200))
+	}
+	if all := l.topic.schemas; len(all) > 0 && !r.tombstone {
+		r.schema = all[len(all)-1]
+		encoded.Value = append(recordcodec.NewIdentifier(int(r.schema.ID)), encoded.Value...)
 	}
 	return r, encoded
 }

@@ -158,6 +158,9 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 		s.ReportViolation(world.VerifiedResults, "the time %s selects the later point %s", selector.Before, point.ID)
 	}
 	into, name := pick(s, []*cluster{s.primary, s.standby}), fmt.Sprint("restored", s.nextID())
+	if s.hasRegistry() { // The standby's registry belongs to the mirror.
+		into = s.primary
+	}
 	request := backup.RestoreRequest{Selector: backup.Selector{Point: point.ID, Topic: t.name}, NewName: name}
 	request.Confirmed = true // The original's ACLs do not apply to the new name.
 	stopConsumer := s.consumeDuringRestore(into, name, t)
@@ -240,6 +243,7 @@ func (s *scenario) checkRestored(
 			s.ReportViolation(world.VerifiedResults, "%s, restored from %s as %s on %s: %v",
 				l, report.Point.ID, name, on.Name, err)
 		}
+		s.checkRestoredSchemas(on, name, read[l], e, report)
 	}
 }
 

@@ -6,6 +6,8 @@
 // removals were requested. It decides which contents an application may observe in a topic, in its
 // mirror and in its restored copies. All observations use the Kafka protocol.
 //
+// RunWithSchemas (schemas.go) adds the schema registry.
+//
 // RunAging (aging*.go) uses the same clusters and model for months of operation with default
 // settings. It also verifies that data is removed in time.
 //

@@ -57,6 +57,9 @@ func (s *scenario) createMirror() {
 	if s.OneIn(4) {
 		o.ReplicationFactor = 1
 	}
+	if s.hasRegistry() {
+		o.Topics += "|" + metadata.Schemas
+	}
 	s.mirrorCreated = true
 	s.eventually("create the mirror", func() error { return s.standby.createMirror(o) })
 	s.tracef("created the mirror: %+v", o)
@@ -73,6 +76,13 @@ func (s *scenario) resetStandby() {
 		if isOriginal(t) {
 			s.eventually("delete a topic", func() error { return s.standby.deleteTopic(t.name) })
 		}
+	}
+	if s.hasRegistry() {
+		s.eventually("delete the registry", func() error {
+			// This fails if an earlier attempt has deleted the topic.
+			_ = s.standby.configure(metadata.Schemas, map[string]string{"troupe.registry.deletable": "true"})
+			return s.standby.deleteTopic(metadata.Schemas)
+		})
 	}
 	s.eventually("delete the mirror", s.standby.deleteMirror)
 	s.await(func() bool { return s.healthyFor() > settleTime })
@@ -104,6 +114,7 @@ func (s *scenario) repairMirror() {
 	for _, p := range status.Partitions {
 		switch {
 		case topicState(status, p.Topic) != mirror.TopicMirroring:
+		case p.Topic == metadata.Schemas: // A recopy would remove the schemas of copied records.
 		case p.State == mirror.Stopped && s.isDeletedOriginal(p.Topic):
 			s.tracef("delete the stopped %s: %v", p.Topic, s.standby.deleteTopic(p.Topic))
 		case p.State == mirror.Stopped && !strings.Contains(p.Error, "ACL"), s.OneIn(30) && !s.stopping:
@@ -120,9 +131,13 @@ func (s *scenario) isDeletedOriginal(name string) bool {
 
 // repairACLs protects the topics that would be public, and makes the ACLs of users equal.
 func (s *scenario) repairACLs(problems string) {
+	names := []string{metadata.Schemas}
 	for _, t := range s.liveTopics(isMirrored) {
-		if strings.Contains(problems, strconv.Quote(t.name)+" has no ACLs") {
-			a := topicACL(t.name, "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow)
+		names = append(names, t.name)
+	}
+	for _, name := range names {
+		if strings.Contains(problems, strconv.Quote(name)+" has no ACLs") {
+			a := topicACL(name, "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow)
 			s.acls = append(s.acls, a)
 			s.tracef("create ACL %v: %v", a, s.primary.createACL(a))
 		}
@@ -151,6 +166,7 @@ func (s *scenario) auditMirror() {
 	if err != nil {
 		return
 	}
+	s.checkMirroredSchemas(l, c)
 	// A promotion whose response was lost can take effect at any time, and appends abort markers.
 	status, _ := s.standby.mirrorStatus()
 	for _, p := range status.Partitions {
@@ -250,6 +266,7 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 		if err != nil {
 			s.ReportViolation(world.VerifiedResults, "%s after its promotion with %+v: %v", l, o, err)
 		}
+		s.checkMirroredSchemas(l, c)
 	}
 	if t.secret {
 		s.intrude(s.standby, t)

@@ -27,6 +27,7 @@ type record struct {
 	tombstone bool
 	offset    int64    // noOffset until it is acknowledged or read
 	commit    *attempt // of its transaction; nil if there is none
+	schema    *schema  // nil if the value has no schema ID
 }
 
 // visibility returns the request that makes the record visible to consumers.
@@ -56,6 +57,7 @@ type topic struct {
 	name    string
 	cluster *cluster
 	logs    []*log
+	schemas []*schema // new records use the last
 	removals
 	replicas int
 	secret   bool // the intruder was denied before the first write

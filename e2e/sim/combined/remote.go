@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,8 +86,13 @@ func (r *remote) EpochEnds(
 	return all
 }
 
+// Fetch delays some responses with schemas, so that records can overtake them.
 func (r *remote) Fetch(ctx context.Context, positions []source.Position, o source.FetchOptions) []source.Fetched {
-	return source.Fetch(ctx, r.leader, positions, o)
+	results := source.Fetch(ctx, r.leader, positions, o)
+	if s := r.scenario; positions[0].Topic == metadata.Schemas && len(results[0].Batches) > 0 && s.OneIn(3) {
+		world.Runtime{Process: r.client.process}.Wait(1+s.RandDuration(3*time.Second), ctx.Done())
+	}
+	return results
 }
 
 // ListGroups queries the brokers that the cluster reports.

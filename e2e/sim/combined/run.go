@@ -145,7 +145,7 @@ func (s *scenario) commonSettings() map[string]string {
 // addCluster returns a cluster that is not started.
 func (s *scenario) addCluster(name string, nodes int, settings map[string]string) *cluster {
 	c := newCluster(s.NewCluster(name, nodes, settings))
-	c.ExactClocks = s.ExactClocks
+	c.ExactClocks, c.Registry = s.ExactClocks, s.Registry
 	s.clusters = append(s.clusters, c)
 	return c
 }
@@ -159,7 +159,11 @@ func (s *scenario) direct() {
 	s.createTopic()
 	s.createTopic()
 	stop := make(chan struct{})
-	for i, a := range allActors {
+	actors := allActors
+	if s.hasRegistry() {
+		actors = append(slices.Clip(actors), schemaActor)
+	}
+	for i, a := range actors {
 		if !s.IsExcluded(-1 - i) {
 			s.running++
 			s.spawn(func() { s.repeat(a, stop) })

@@ -29,4 +29,27 @@ var registryMutants = []Mutant{
 				`,
 		}},
 	},
+	{
+		Name:        "mirror-copies-without-schemas",
+		Description: "a mirror copies records before their schemas",
+		Scenario:    "combined-schemas",
+		MaxSeeds:    20,
+		KnownSeed:   1,
+		Patches: []Patch{{
+			File: "actors/mirror/schema_barrier.go",
+			Old:  `if !b.isRequired() {`,
+			New:  `if !b.isRequired() || mutant.Enabled("mirror-copies-without-schemas") {`,
+		}},
+	},
+	{
+		Name:        "restore-omits-schemas",
+		Description: "a restore does not merge the schemas of its topics",
+		Scenario:    "combined-schemas",
+		MaxSeeds:    20,
+		Patches: []Patch{{
+			File: "actors/backup/schemas.go",
+			Old:  `if !plan.mergesRegistry() &&`,
+			New:  `if mutant.Enabled("restore-omits-schemas") || !plan.mergesRegistry() &&`,
+		}},
+	},
 }
