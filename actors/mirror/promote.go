@@ -27,6 +27,9 @@ const releaseTimeout = 20 * time.Second
 // limitOffsetsTimeout prevents an unavailable coordinator from withholding the report of a failover.
 const limitOffsetsTimeout = 5 * time.Second
 
+// reviewTimeout limits the compilation of the mirrored schemas.
+const reviewTimeout = 5 * time.Second
+
 // PromoteOptions configures Admin.Promote.
 type PromoteOptions struct {
 	DryRun bool
@@ -68,7 +71,7 @@ func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (S
 	case planned && m.State == metadata.MirrorPaused:
 		return Status{}, invalidf("mirror %q is paused: resume it, or fail over", name)
 	case planned:
-		return p.runPlanned(ctx)
+		return p.runAndReview(ctx)
 	case o.DryRun:
 		return p.status(ctx), nil
 	}
@@ -136,6 +139,26 @@ func (p promotion) limitOffsets(ctx context.Context, topics []*metadata.Topic) [
 		s.report(diff.GroupSubject(id), errors.New("its offset exceeds the copied records: reset it to END"))
 	}
 	return s.status.Problems
+}
+
+// runAndReview adds the registry's review of the mirrored schemas to the result of runPlanned. The
+// review follows the cutover, so that it does not delay the producers.
+func (p promotion) runAndReview(ctx context.Context) (Status, error) {
+	status, err := p.runPlanned(ctx)
+	if err != nil || !p.DryRun && len(status.Blockers) > 0 {
+		return status, err
+	}
+	isSchemas := func(t *metadata.Topic) bool { return t.Name == metadata.Schemas }
+	registry := p.options.Registry()
+	if registry == nil || !slices.ContainsFunc(p.node.Image().MirrorTopics(p.mirror.Name), isSchemas) {
+		return status, nil
+	}
+	ctx, cancel := p.node.Timeout(ctx, reviewTimeout)
+	defer cancel()
+	var notes diff.List
+	registry.Review(ctx, notes.NoteInheritedSchema)
+	status.Differences = append(status.Differences, notes.Resolve(nil)...)
+	return status, nil
 }
 
 func (p promotion) runPlanned(ctx context.Context) (Status, error) {

@@ -202,6 +202,16 @@ func (s *Service) CheckServing() error {
 	return nil
 }
 
+// Review implements host.Service.
+func (s *Service) Review(ctx context.Context, report func(subject, detail string)) {
+	state, err := s.Current(ctx)
+	if err != nil {
+		report("schema versions", "were not checked: "+err.Error())
+		return
+	}
+	s.WithFormats(ctx, fairshare.Tenant{Admin: true}, func(f registry.Formats) { state.Review(f, report) })
+}
+
 // NumVersions implements host.Service.
 func (s *Service) NumVersions() int { return s.Cached().NumVersions() }
 

@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 func isInvalidSchema(err error) bool {
@@ -35,4 +36,19 @@ func (s *State) ReviewVersions(f Formats, report func(subject, detail string)) {
 		}
 		remaining--
 	}
+}
+
+// Review reports how Troupe would serve this log differently from the registry that wrote it. In
+// addition to ReviewVersions, it reports a default compatibility level that the log lacks.
+func (s *State) Review(f Formats, report func(subject, detail string)) {
+	hasLevel := slices.ContainsFunc(enclosingScopes(""), func(scope string) bool {
+		c, _ := s.Config(scope)
+		return c.Level != ""
+	})
+	fromTroupe := slices.ContainsFunc(s.highestIDs.Values(), func(h highestID) bool { return h.Log != "" })
+	if !hasLevel && !fromTroupe && s.NumVersions() > 0 {
+		report("default compatibility level", "is not stored in _schemas, so Troupe uses "+defaultLevel+
+			": if the source registry's configuration file sets another level, store it with PUT /config")
+	}
+	s.ReviewVersions(f, report)
 }

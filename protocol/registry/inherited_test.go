@@ -106,3 +106,26 @@ type expiredFormats struct{ Formats }
 func (expiredFormats) Compile(string, string, []Source) (Compiled, error) {
 	return nil, Errorf(Timeout, "timed out")
 }
+
+func TestReviewReportsMissingDefaultLevel(t *testing.T) {
+	level := func(scope string) Record {
+		return newRecord(key{Type: keyConfig, Subject: scope}, Config{Level: "FULL"})
+	}
+	for name, c := range map[string]struct {
+		change func(*testLog)
+		want   int
+	}{
+		"subject level":     {func(l *testLog) { l.append(level("s")) }, 1},
+		"default level":     {func(l *testLog) { l.append(level("")) }, 0},
+		"global level":      {func(l *testLog) { l.append(level(globalScope)) }, 0},
+		"written by Troupe": {func(l *testLog) { l.expect(0, registration("other", "b")) }, 0},
+	} {
+		l, got := newTestLog(t), 0
+		l.append((&Version{Subject: "s", Number: 1, ID: 1, Schema: Schema{Text: "a"}}).record())
+		c.change(l)
+		l.Review(l.env.Formats, func(string, string) { got++ })
+		if got != c.want {
+			t.Errorf("%s: got %d reports, want %d", name, got, c.want)
+		}
+	}
+}

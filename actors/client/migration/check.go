@@ -115,6 +115,9 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 	from := reader.Source(ctx)
 	from.Logs, _ = reader.Logs(ctx) // checkRecords has reported the error.
 	i.Groups, i.Differences = len(from.Groups), predictDifferences(from, selector, names, o)
+	if slices.Contains(names, metadata.Schemas) {
+		i.Differences = append(i.Differences, reviewSchemas(ctx, c)...)
+	}
 	if from.ACLsUnknown && o.ACLs {
 		i.blockf("cluster", "--acls requires Describe on the cluster")
 	}

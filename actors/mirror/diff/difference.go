@@ -31,6 +31,9 @@ const (
 	Settings = "settings"
 	// MergedSchemas were added to the registry after a failover. They are always informational.
 	MergedSchemas = "merged-schemas"
+	// InheritedSchemas are the versions and settings of a registry that the built-in registry cannot
+	// use. They are always informational.
+	InheritedSchemas = "inherited-schemas"
 )
 
 // Acceptable lists the kinds that an operator can accept.
@@ -67,6 +70,11 @@ type List []Difference
 // Addf appends a difference.
 func (l *List) Addf(kind string, blocking bool, subject, format string, args ...any) {
 	*l = append(*l, Difference{Kind: kind, Blocking: blocking, Subject: subject, Detail: fmt.Sprintf(format, args...)})
+}
+
+// NoteInheritedSchema appends a difference of the kind InheritedSchemas.
+func (l *List) NoteInheritedSchema(subject, detail string) {
+	l.Addf(InheritedSchemas, false, subject, "%s", detail)
 }
 
 // Blocking returns the blocking differences.

@@ -41,6 +41,9 @@ type Service interface {
 	// Knows reports, without blocking, whether the node has the schema of a record. subject is the
 	// default subject of the record's topic.
 	Knows(id recordcodec.Identifier, subject string) bool
+	// Review reports the inherited versions and settings that the registry cannot use. If ctx ends
+	// first, it reports that the review is incomplete.
+	Review(ctx context.Context, report func(subject, detail string))
 	// NumVersions counts the versions of all subjects, including the soft-deleted versions.
 	NumVersions() int
 	// NewValidator returns the validator for one Produce request. Its verdicts omit the details of
