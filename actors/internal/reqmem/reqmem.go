@@ -38,6 +38,7 @@ type Budget struct {
 	mu        sync.Mutex
 	usage     fairshare.Usage
 	overLimit []*account    // requests that may exceed the limit; at most one per tenant
+	waiting   []*account    // one entry per waiting reservation
 	released  chan struct{} // closed when memory is released; nil without waiters
 }
 
@@ -103,9 +104,7 @@ func Reserve(ctx context.Context, n int64) (release func(), err error) {
 		return func() {}, nil
 	}
 	for retry := a.tryAdd(n); retry != nil; retry = a.tryAdd(n) {
-		select {
-		case <-retry:
-		case <-ctx.Done():
+		if !a.wait(ctx, retry) {
 			return func() {}, ErrExhausted
 		}
 	}
@@ -119,6 +118,41 @@ func Adjust(ctx context.Context, n int64) {
 		a.budget.mu.Lock()
 		defer a.budget.mu.Unlock()
 		a.addLocked(max(n, -a.bytes))
+	}
+}
+
+// BlocksOthers reports whether the request is above its limit while another request waits for its
+// turn to exceed the limit. Requests within their limit never prevent progress.
+func BlocksOthers(ctx context.Context) bool {
+	a, ok := ctx.Value(accountKey{}).(*account)
+	if !ok {
+		return false
+	}
+	b := a.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Contains(b.overLimit, a) && slices.ContainsFunc(b.waiting, func(w *account) bool {
+		return w.tenant.ID == a.tenant.ID || !b.isOverLimitLocked(w.tenant)
+	})
+}
+
+// wait reports whether retry was closed before ctx ended.
+func (a *account) wait(ctx context.Context, retry <-chan struct{}) bool {
+	b := a.budget
+	b.mu.Lock()
+	b.waiting = append(b.waiting, a)
+	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		i := slices.Index(b.waiting, a)
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+	}()
+	select {
+	case <-retry:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -145,9 +179,13 @@ func (a *account) fitsLocked(n int64) bool {
 	return a.budget.usage.Load(a.tenant, a.budget.capacity)+n <= a.budget.capacity
 }
 
+func (b *Budget) isOverLimitLocked(t fairshare.Tenant) bool {
+	return slices.ContainsFunc(b.overLimit, func(h *account) bool { return h.tenant.ID == t.ID })
+}
+
 func (a *account) mayExceedLocked() bool {
 	holders := a.budget.overLimit
-	if slices.ContainsFunc(holders, func(h *account) bool { return h.tenant.ID == a.tenant.ID }) {
+	if a.budget.isOverLimitLocked(a.tenant) {
 		return false
 	}
 	return len(holders) < maxOverLimit || a.tenant.Admin && len(holders) == maxOverLimit

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -83,4 +84,30 @@ func TestAccountReleasesOnce(t *testing.T) {
 	if err != nil || used[2] != 0 {
 		t.Errorf("closed account: usage %v, error %v", used, err)
 	}
+}
+
+func TestBlocksOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(capacity, nil)
+		reserve := func(id fairshare.ID) (context.Context, func()) {
+			ctx, cancel := context.WithCancel(t.Context())
+			ctx, _ = b.Open(ctx, fairshare.Tenant{ID: id})
+			go func() { _, _ = Reserve(ctx, capacity) }()
+			synctest.Wait()
+			return ctx, cancel
+		}
+		withinLimit, _ := reserve(1)
+		first, _ := reserve(1)
+		second, _ := reserve(2)
+		for waiter, want := range map[fairshare.ID][3]bool{
+			1: {false, true, false}, 2: {false, false, true}, 3: {false, true, true},
+		} {
+			_, cancel := reserve(waiter)
+			got := [3]bool{BlocksOthers(withinLimit), BlocksOthers(first), BlocksOthers(second)}
+			if got != want {
+				t.Errorf("tenant %d waits: got %v, want %v", waiter, got, want)
+			}
+			cancel()
+		}
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
 // maxConcurrentViewsPerUser limits the CPUs that one user's large pages occupy. Request memory
@@ -21,11 +23,16 @@ var errTooManyViews = httpError{
 type viewLimiter struct {
 	mu       sync.Mutex
 	byUser   map[string]int
+	waiting  []string      // the user of each waiting request
 	released chan struct{} // closed and replaced by each release
 }
 
 // acquire waits for a slot. It returns errTooManyViews if ctx ends first.
 func (l *viewLimiter) acquire(ctx context.Context, user string) error {
+	l.mu.Lock()
+	l.waiting = append(l.waiting, user)
+	l.mu.Unlock()
+	defer l.endWait(user)
 	for {
 		released, ok := l.tryAcquire(user)
 		if ok {
@@ -37,6 +44,19 @@ func (l *viewLimiter) acquire(ctx context.Context, user string) error {
 			return errTooManyViews
 		}
 	}
+}
+
+func (l *viewLimiter) endWait(user string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.Index(l.waiting, user)
+	l.waiting = slices.Delete(l.waiting, i, i+1)
+}
+
+func (l *viewLimiter) hasWaiters(user string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.byUser[user] >= maxConcurrentViewsPerUser && slices.Contains(l.waiting, user)
 }
 
 func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool) {
@@ -78,6 +98,8 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		defer c.views.release(ownerOf(caller))
+		endHold := httplimit.Hold(ctx, func() bool { return c.views.hasWaiters(ownerOf(caller)) })
+		defer endHold()
 		if err := reserveForPage(ctx, viewBytes); err != nil {
 			c.renderError(w, r, err)
 			return

@@ -89,7 +89,7 @@ func releaseWhenIdle(conn net.Conn, state http.ConnState) {
 }
 
 // chargeRequests gives each request an account in budget. It belongs to the anonymous principal
-// until httpauth.Gate identifies the caller.
+// until httpauth.Gate identifies the caller. A slow client is disconnected if it blocks others.
 func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := connOf(r)
@@ -104,6 +104,8 @@ func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
 		}
 		ctx, closeAccount := budget.Open(r.Context(), fairshare.Tenant{})
 		defer closeAccount()
+		ctx, stop := httplimit.WatchClient(ctx, func() { _ = c.raw.Close() })
+		defer stop()
 		r = r.WithContext(ctx)
 		r.TLS = c.tlsState
 		next.ServeHTTP(&meteredWriter{ResponseWriter: w, account: ctx}, r)
@@ -124,7 +126,13 @@ func (w *meteredWriter) Write(b []byte) (int, error) {
 	n := int64(len(b)) * responseCopies
 	reqmem.Adjust(w.account, n)
 	defer reqmem.Adjust(w.account, -n)
-	return w.ResponseWriter.Write(b)
+	for total := 0; ; {
+		written, err := httplimit.Transfer(w.account, w.ResponseWriter.Write, b[total:])
+		total += written
+		if err != nil || total == len(b) {
+			return total, err
+		}
+	}
 }
 
 // Unwrap supports http.ResponseController.

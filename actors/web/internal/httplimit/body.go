@@ -42,13 +42,24 @@ func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(ReadTimeout)) // unsupported only for in-process requests
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	body, err := io.ReadAll(&bodyReader{ctx: ctx, body: http.MaxBytesReader(w, r.Body, limit)})
 	if err != nil {
 		return nil, err
 	}
 	_ = control.SetReadDeadline(time.Time{})
 	reqmem.Adjust(ctx, int64(len(body))-size)
 	return body, nil
+}
+
+// bodyReader applies the time limits to a request body.
+type bodyReader struct {
+	ctx  context.Context
+	body io.Reader
+}
+
+// Read implements io.Reader.
+func (r *bodyReader) Read(b []byte) (int, error) {
+	return Transfer(r.ctx, r.body.Read, b)
 }
 
 // BufferForm replaces the body of r with the result of ReadBody, and reserves the memory to parse

@@ -36,17 +36,29 @@ func NewSlots() *Slots {
 	return &Slots{total: semaphore.NewWeighted(MaxRequests), clients: map[string]*clientSlots{}}
 }
 
-// Acquire waits for a slot, or returns ErrBusy when ctx ends.
+// Acquire waits for a slot, or returns ErrBusy when ctx ends. It records the slot with Hold.
 func (s *Slots) Acquire(ctx context.Context, client string) (release func(), err error) {
 	own := s.count(client, 1)
 	if own.Acquire(ctx, 1) == nil {
 		if s.total.Acquire(ctx, 1) == nil {
-			return func() { s.total.Release(1); own.Release(1); s.count(client, -1) }, nil
+			endHold := Hold(ctx, func() bool { return s.hasWaiters(own) })
+			return func() { endHold(); s.total.Release(1); own.Release(1); s.count(client, -1) }, nil
 		}
 		own.Release(1)
 	}
 	s.count(client, -1)
 	return nil, ErrBusy
+}
+
+// hasWaiters reports whether a waiting request could use one of the slots that own holds.
+func (s *Slots) hasWaiters(own *clientSlots) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	demand := 0
+	for _, c := range s.clients {
+		demand += min(c.requests, MaxRequestsPerClient)
+	}
+	return own.requests > MaxRequestsPerClient || demand > MaxRequests
 }
 
 func (s *Slots) count(client string, delta int) *clientSlots {
