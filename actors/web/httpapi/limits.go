@@ -11,16 +11,18 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
+	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Resource limits for HTTP connections. They apply before authentication.
 const (
-	maxConnections  = 512
-	writeTimeout    = 30 * time.Second
-	idleTimeout     = 2 * time.Minute
-	maxHeaderBytes  = 64 << 10 // browsers send the cookies of every service on the host
-	maxHeaderFields = 200      // distinct names
+	maxConnections   = 512
+	writeTimeout     = 30 * time.Second
+	handshakeTimeout = time.Minute // includes the waits for a handshake slot
+	idleTimeout      = 2 * time.Minute
+	maxHeaderBytes   = 64 << 10 // browsers send the cookies of every service on the host
+	maxHeaderFields  = 200      // distinct names
 )
 
 // limitedListener allows at most maxConnections. When full, it evicts a connection from the address
@@ -37,7 +39,8 @@ type limitedListener struct {
 // limitedConn is a connection of a limitedListener. Each write must complete within writeTimeout.
 type limitedConn struct {
 	net.Conn
-	listener *limitedListener
+	listener    *limitedListener
+	inHandshake bool // accessed only by the reader
 
 	cancel, closeAccount func() // set by meteredConn.openAccount before the next Accept
 }
@@ -82,6 +85,15 @@ func (h *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
 		})
 	}
 	return nil
+}
+
+// Read implements net.Conn. Each read of a TLS handshake has its own deadline, so that the wait for
+// a handshake slot does not count against the client.
+func (c *limitedConn) Read(b []byte) (int, error) {
+	if c.inHandshake {
+		_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) // the read reports a closed connection
+	}
+	return c.Conn.Read(b)
 }
 
 // Write implements net.Conn.

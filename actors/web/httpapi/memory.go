@@ -67,7 +67,11 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 
 // handshake reports whether the TLS handshake succeeded. If so, it restarts the header timeout.
 func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
-	err := encrypted.HandshakeContext(c.login)
+	ctx, cancel := context.WithTimeout(c.login, handshakeTimeout)
+	defer cancel()
+	c.raw.inHandshake = true
+	err := encrypted.HandshakeContext(ctx)
+	c.raw.inHandshake = false
 	c.raw.Conn.(*preauth.Handshake).End()
 	if err == nil {
 		c.tlsState = new(encrypted.ConnectionState())

@@ -5,13 +5,17 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
 
@@ -138,5 +142,33 @@ func TestSlowClientsYieldToWaitingRequests(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestHandshakeReadTimeoutExcludesQueueing(t *testing.T) {
+	certSource := httptest.NewTLSServer(nil)
+	certSource.Close()
+	for queued, want := range map[time.Duration]int{
+		handshakeTimeout - time.Second: http.StatusOK, handshakeTimeout + time.Second: 0,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, l := servePipes(t, certSource.TLS, func(http.ResponseWriter, *http.Request) {})
+			start := time.Now()
+			_, _ = io.ReadAll(l.dial())
+			if waited := time.Since(start); waited != httplimit.ReadTimeout {
+				t.Errorf("a silent client was disconnected after %v, want %v", waited, httplimit.ReadTimeout)
+			}
+			for range preauth.HalfCPUs() {
+				s.listener.handshakes.Acquire(netip.Addr{}, nil)
+			}
+			time.AfterFunc(queued, s.listener.handshakes.Release)
+			raw := l.dial()
+			defer raw.Close()
+			c := tls.Client(raw, &tls.Config{InsecureSkipVerify: true})
+			_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+			if got := readStatus(c); got != want {
+				t.Errorf("queued for %v: got status %d, want %d", queued, got, want)
+			}
+		})
 	}
 }
