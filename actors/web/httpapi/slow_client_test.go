@@ -172,3 +172,26 @@ func TestHandshakeReadTimeoutExcludesQueueing(t *testing.T) {
 		})
 	}
 }
+
+func TestBodyTimeoutDependsOnRate(t *testing.T) {
+	const rate = httplimit.MinBodyBytesPerSecond
+	for name, tc := range map[string]struct {
+		size     int
+		interval time.Duration
+		want     int
+	}{
+		"minimum rate":  {rate, time.Second, http.StatusOK},
+		"half the rate": {rate / 2, time.Second, http.StatusBadRequest},
+		"long pauses":   {10 * rate, httplimit.ReadTimeout + time.Second, http.StatusBadRequest},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, l := servePipes(t, nil, holdingHandler(0))
+			c := l.post("/?small", 30*rate)
+			defer c.Close()
+			go repeatTransfer(t.Context(), c.Write, tc.size, tc.interval)
+			if got := readStatus(c); got != tc.want {
+				t.Errorf("%s: got status %d, want %d", name, got, tc.want)
+			}
+		})
+	}
+}

@@ -14,8 +14,11 @@ import (
 const (
 	// MaxUnauthenticatedBodyBytes is the largest body that a server reads before authentication.
 	MaxUnauthenticatedBodyBytes = 64 << 10
-	// ReadTimeout limits the time to receive a request's headers and, separately, its body.
+	// ReadTimeout limits the time to receive a request's headers, and the time by which its body can
+	// fall behind MinBodyBytesPerSecond.
 	ReadTimeout = 5 * time.Second
+	// MinBodyBytesPerSecond is the lowest sustained rate of a request body.
+	MinBodyBytesPerSecond = 16 << 10
 	// fieldBytes estimates the memory of a parsed header field or parameter, without its text.
 	fieldBytes = 96
 	// maxFormFields is the number of parameters or multipart headers above which net/http fails.
@@ -28,9 +31,9 @@ func FieldMemory(text []byte) int64 {
 	return int64(2*len(text) + min(fields, maxFormFields)*fieldBytes)
 }
 
-// ReadBody reads the body of r within ReadTimeout and charges it to the account of ctx. It returns
-// an *http.MaxBytesError if the body exceeds limit bytes, and reqmem.ErrExhausted if ctx ends while
-// it waits for memory.
+// ReadBody reads the body of r and charges it to the account of ctx. It fails if the client is too
+// slow; see ReadTimeout. It returns an *http.MaxBytesError if the body exceeds limit bytes, and
+// reqmem.ErrExhausted if ctx ends while it waits for memory.
 func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	size := r.ContentLength
 	if size < 0 || size > limit {
@@ -41,8 +44,9 @@ func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit
 		return nil, err
 	}
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(ReadTimeout)) // unsupported only for in-process requests
-	body, err := io.ReadAll(&bodyReader{ctx: ctx, body: http.MaxBytesReader(w, r.Body, limit)})
+	body, err := io.ReadAll(&bodyReader{
+		ctx: ctx, body: http.MaxBytesReader(w, r.Body, limit), control: control,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -53,13 +57,19 @@ func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit
 
 // bodyReader applies the time limits to a request body.
 type bodyReader struct {
-	ctx  context.Context
-	body io.Reader
+	ctx     context.Context
+	body    io.Reader
+	control *http.ResponseController
+	lag     time.Duration // behind MinBodyBytesPerSecond; never negative
 }
 
 // Read implements io.Reader.
 func (r *bodyReader) Read(b []byte) (int, error) {
-	return Transfer(r.ctx, r.body.Read, b)
+	start := time.Now()
+	_ = r.control.SetReadDeadline(start.Add(ReadTimeout - r.lag)) // unsupported only for in-process requests
+	n, err := Transfer(r.ctx, r.body.Read, b)
+	r.lag = max(r.lag+time.Since(start)-time.Duration(n)*time.Second/MinBodyBytesPerSecond, 0)
+	return n, err
 }
 
 // BufferForm replaces the body of r with the result of ReadBody, and reserves the memory to parse
