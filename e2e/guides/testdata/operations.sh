@@ -52,6 +52,8 @@ check_data
 # Security
 @run security --mechanism SCRAM-SHA-256
 @run security set-password billing <
+echo bob-password | troupe user create bob
+@run security user delete bob
 @run security token create
 @run security token expire
 @run security acl create
