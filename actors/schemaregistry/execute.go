@@ -84,7 +84,7 @@ type decision struct {
 
 func (s *Service) decide(c registry.Command, f *formats) decision {
 	d := decision{snapshot: s.published.Load(), topic: s.node.Schemas.Topic()}
-	env := registry.Environment{Formats: f, MaxBytes: s.node.MaxBytes}
+	env := registry.Environment{Formats: f, MaxBytes: s.node.MaxBytes, ForeignIDs: hasMirrored(s.node.Image())}
 	if d.topic != nil {
 		env.Log = hex.EncodeToString(d.topic.ID[:])
 	}

@@ -90,3 +90,13 @@ func supplyingMirror(image *metadata.Image) string {
 	}
 	return ""
 }
+
+// hasMirrored reports whether the cluster has a mirror, or a topic that a mirror has promoted.
+func hasMirrored(image *metadata.Image) bool {
+	for _, t := range image.Topics {
+		if t.WasMirrored {
+			return true
+		}
+	}
+	return len(image.Mirrors) > 0
+}

@@ -114,3 +114,28 @@ func TestFailoverMergesUncopiedSchemas(t *testing.T) {
 	b.purge("copied")
 	failOver(`["late"]`)
 }
+
+// failOverOrders mirrors only the topic "orders", and fails over.
+func (s *site) failOverOrders(from *site, exclude string) {
+	s.t.Helper()
+	s.check(s.node().Mirrors().Create(s.ctx, mirrorName, mirror.Definition{
+		Source:  &metadata.MirrorSource{Brokers: from.Addresses()},
+		Options: &metadata.MirrorOptions{Topics: "orders", ExcludeTopics: exclude, SyncIntervalMS: 100},
+	}))
+	s.awaitCopy("orders", 1, "")
+	s.eventually("the mirror has failed over", func() error { return s.failOver("") })
+}
+
+func (s *site) failOver(topics string) error {
+	return errorOf(s.node().Mirrors().Promote(s.ctx, mirrorName, mirror.PromoteOptions{Force: true, Topics: topics}))
+}
+
+func TestIDsOfUncopiedRegistryAreNotReused(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, registrytest.Enable()), startSite(t, registrytest.Enable())
+	a.writeOrder()
+	b.failOverOrders(a, metadata.Schemas)
+	b.check(b.node().Mirrors().Delete(b.ctx, mirrorName))
+	b.registerAfterGap("own")
+	b.awaitSubjects(`["own"]`)
+}

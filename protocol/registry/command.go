@@ -80,6 +80,8 @@ type Environment struct {
 	Formats Formats
 	// Log identifies the topic. It must differ in a mirrored or restored copy.
 	Log string
+	// ForeignIDs is set if the cluster's records can contain IDs that another registry assigned.
+	ForeignIDs bool
 	// MaxBytes is the capacity for State.Usage, which the tenants share (ADR 21).
 	MaxBytes int64
 }

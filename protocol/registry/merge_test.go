@@ -145,3 +145,16 @@ func TestMergeRespectsModeAndCapacity(t *testing.T) {
 		t.Error("loaded an origin that exceeds the capacity")
 	}
 }
+
+func TestForeignIDsAreSkippedOncePerContext(t *testing.T) {
+	l := newTestLog(t)
+	l.expect(0, registration("own", "o"))
+	l.env.ForeignIDs = true
+	for _, context := range []string{"", ":.empty:"} {
+		first := l.expect(0, registration(context+"a", "a"))
+		l.compactAndReplay()
+		if next := l.expect(0, registration(context+"b", "b")); first.ID <= inheritedIDGap || next.ID != first.ID+1 {
+			t.Errorf("context %q: got IDs %d and %d, want consecutive IDs after a gap", context, first.ID, next.ID)
+		}
+	}
+}

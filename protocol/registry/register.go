@@ -183,7 +183,7 @@ func (d *decision) writeVersion(v *Version) error {
 	if _, exists := d.state.objectAt(keyContext, context); !exists && context != "" {
 		d.write(key{Type: keyContext, Subject: context}, contextValue{defaultTenant, ContextName(context)})
 	}
-	if highest, _ := d.state.highestIDs.Get(context); highest.Log != d.Log || d.SkipIDs {
+	if highest, _ := d.state.highestIDs.Get(context); highest != d.highestID() || d.SkipIDs {
 		d.persistHighestID(v.ID)
 	}
 	v.owner = d.Caller.ID
@@ -205,7 +205,7 @@ func (d *decision) highestID() highestID {
 		})
 	}
 	highest.Log = d.Log
-	if inherited {
+	if inherited || d.ForeignIDs && !highest.Inherited {
 		highest.skip()
 	}
 	return highest

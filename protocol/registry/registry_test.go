@@ -59,7 +59,7 @@ type testLog struct {
 }
 
 func newTestLog(t rapid.TB) *testLog {
-	return &testLog{State: NewState(), t: t, env: Environment{wordFormats{}, "log", 1 << 20}}
+	return &testLog{State: NewState(), t: t, env: Environment{Formats: wordFormats{}, Log: "log", MaxBytes: 1 << 20}}
 }
 
 func (l *testLog) append(records ...Record) {

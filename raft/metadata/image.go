@@ -166,6 +166,8 @@ type Topic struct {
 	Mirror *TopicMirror `json:"Mirror,omitempty"`
 	// Cutover is set by the latest AttachTopic, and remains after the mirror is deleted.
 	Cutover *Cutover `json:"Cutover,omitempty"`
+	// WasMirrored is set once a mirror of the topic has been deleted.
+	WasMirrored bool `json:"WasMirrored,omitempty"`
 
 	Unknown Unknown `json:"-"`
 

@@ -362,6 +362,7 @@ func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicM
 	for _, t := range i.MirrorTopics(name) {
 		updated := *t
 		updated.Mirror = update(*t.Mirror)
+		updated.WasMirrored = t.WasMirrored || updated.Mirror == nil
 		i.Topics[t.Name], i.ByID[t.ID] = &updated, &updated
 	}
 }
