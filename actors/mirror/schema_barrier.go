@@ -240,6 +240,8 @@ func (b *schemaBarrier) check() error {
 	}
 	t := b.node.Image().Topics[metadata.Schemas]
 	switch {
+	case checkRegistryVisible(layout) != nil:
+		return errRegistryHidden
 	case lacksRegistry(layout) && (t == nil || !t.Mirror.Active()):
 		return nil
 	case t == nil || t.Mirror == nil:
@@ -256,10 +258,19 @@ func (b *schemaBarrier) check() error {
 	return b.awaitCopy(ctx, t, end.Offset)
 }
 
-// lacksRegistry reports whether the source has no _schemas topic that the mirror may describe.
+// lacksRegistry reports whether the source has no _schemas topic. l must have requested it.
 func lacksRegistry(l source.Layout) bool {
 	t, listed := l.Topics[metadata.Schemas]
-	return !listed || errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.TopicAuthorizationFailed)
+	return !listed || errors.Is(t.Err, kerr.UnknownTopicOrPartition)
+}
+
+// checkRegistryVisible fails if the source hides whether it has a _schemas topic. l must
+// have requested it.
+func checkRegistryVisible(l source.Layout) error {
+	if errors.Is(l.Topics[metadata.Schemas].Err, kerr.TopicAuthorizationFailed) {
+		return errRegistryHidden
+	}
+	return nil
 }
 
 // awaitCopy waits until the local topic t has copied the source's records below end.

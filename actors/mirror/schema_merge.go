@@ -16,12 +16,12 @@ import (
 const mergeTimeout = 10 * time.Second
 
 // mergeSchemas adds the source's uncopied schemas to the registry after a failover, if the source
-// responds. It does nothing while _schemas is still mirrored.
+// responds. It does nothing while _schemas is excluded or still mirrored.
 func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 	image := p.node.Image()
 	selector, _ := source.NewSelector(p.mirror.Options) // Create and Update validated the patterns.
 	t, subject := image.Topics[metadata.Schemas], "topic "+metadata.Schemas
-	if !image.RegistryOwns(metadata.Schemas) || !selector.MatchesTopic(metadata.Schemas) ||
+	if !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) ||
 		t == nil && !p.selected(metadata.Schemas) || t != nil && t.Mirror.Active() {
 		return nil
 	}
@@ -56,7 +56,8 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 	}
 	defer client.Close()
 	layout, err := client.Layout(ctx, []string{metadata.Schemas})
-	if err := cmp.Or(err, checkCluster(p.mirror, layout)); err != nil || lacksRegistry(layout) {
+	err = cmp.Or(err, checkCluster(p.mirror, layout), checkRegistryVisible(layout))
+	if err != nil || lacksRegistry(layout) {
 		return none, err
 	}
 	leader, err := layout.Locate(schemasKey)

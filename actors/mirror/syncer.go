@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,6 +91,21 @@ var errRegistryConflict = errors.New("this cluster has its own schema registry, 
 var errRegistryUnselected = errors.New("the source has a schema registry, and this cluster's registry can assign " +
 	"its IDs to other schemas: select the topic with `troupe mirror update --topics`, or confirm with --exclude-topics")
 
+var errRegistryHidden = errors.New("the source denies access, so it may have schemas that are not copied: grant " +
+	"Read and DescribeConfigs to the mirror's user, or exclude the topic with `troupe mirror update --exclude-topics`")
+
+// probeRegistry fails if the source may hide schemas that the local registry needs. A list of all
+// topics omits the unauthorized ones.
+func (s *syncer) probeRegistry(ctx context.Context, image *metadata.Image) error {
+	t := image.Topics[metadata.Schemas]
+	if !image.RegistryOwns(metadata.Schemas) || s.selector.Excludes(metadata.Schemas) ||
+		s.layout.IsUserTopic(metadata.Schemas) || t != nil && hasSameSource(image, t, s.mirror) {
+		return nil
+	}
+	layout, err := s.client.Layout(ctx, []string{metadata.Schemas})
+	return cmp.Or(err, checkRegistryVisible(layout))
+}
+
 // checkRegistry returns an error if the source's _schemas topic will not become the built-in
 // registry's log, unless the operator has excluded it.
 func checkRegistry(image *metadata.Image, m *metadata.Mirror) error {
@@ -125,6 +141,7 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	if registryErr != nil && s.layout.IsUserTopic(metadata.Schemas) { // affects the records of every topic
 		s.report("topic "+metadata.Schemas, registryErr)
 	}
+	s.report("topic "+metadata.Schemas, s.probeRegistry(ctx, image))
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {

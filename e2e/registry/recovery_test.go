@@ -139,3 +139,13 @@ func TestIDsOfUncopiedRegistryAreNotReused(t *testing.T) {
 	b.registerAfterGap("own")
 	b.awaitSubjects(`["own"]`)
 }
+
+func TestFailoverMergesUnselectedRegistry(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, registrytest.Enable()), startSite(t, registrytest.Enable())
+	a.writeOrder()
+	b.failOverOrders(a, "")
+	b.eventually("the schema is merged", func() error {
+		return errors.Join(b.failOver(""), b.expect(1, "GET /schemas/ids/1", "", "total"))
+	})
+}
