@@ -87,7 +87,8 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 			return errTooManyReferences
 		}
 		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
-			return f.client.SchemaByVersion(ctx, one.Subject, one.Version)
+			// A soft-deleted version still decodes records.
+			return f.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), one.Subject, one.Version)
 		})
 		if err == nil {
 			err = f.fetchReferences(ctx, s)
