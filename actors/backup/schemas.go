@@ -124,7 +124,7 @@ func (r *Restorer) mergeFrom(ctx context.Context, plan *restorePlan, p *Point, s
 		return nil
 	}
 	report, err := r.Target.MergeSchemas(ctx, host.MergeRequest{
-		Subjects: subjects, Related: isRelated(plan.image.Topics[metadata.Schemas], t.topicID()),
+		Subjects: subjects, Related: isRelated(plan.image.Topics[metadata.Schemas], t.topicID()), Restore: true,
 		Read: func(load func([]byte) error) error { return r.readLog(ctx, t.Partitions[0], load) },
 	})
 	if len(report.Added) > 0 {

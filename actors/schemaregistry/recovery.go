@@ -15,6 +15,7 @@ import (
 // Merge implements host.Service.
 func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (report host.MergeReport, _ error) {
 	origin := registry.NewOrigin(r.From)
+	origin.Restore = r.Restore
 	if err := r.Read(func(batches []byte) error { return origin.Load(batches, s.node.MaxBytes) }); err != nil {
 		return report, err
 	}

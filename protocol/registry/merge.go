@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -9,14 +10,18 @@ import (
 // MergeOptions are the parameters of a Merge command in addition to the version.
 type MergeOptions struct {
 	Deleted bool `json:"deleted,omitzero"` // the version is soft-deleted in its origin
-	// NewSubject means that an earlier command of the same merge created the subject.
+	// NewSubject means that an earlier command of the same merge created or undeleted the subject.
 	NewSubject bool `json:"newSubject,omitzero"`
 	// Related means that one registry is a copy of the other, so that an ID that this registry has
 	// permanently deleted identified the same schema.
 	Related bool `json:"related,omitzero"`
+	// Restore reverts this registry's deletions. See Origin.Restore.
+	Restore bool `json:"restore,omitzero"`
+	// History identifies the newest versions of the subject in the origin.
+	History []uuid.UUID `json:"history,omitzero"`
 }
 
-// MergeEffect describes the change that a Merge command made. It is empty if the version existed.
+// MergeEffect describes the change that a Merge command made. It is empty if nothing changed.
 type MergeEffect string
 
 // Effects of a Merge command.
@@ -41,7 +46,7 @@ func (d *decision) merge() error {
 		d.result.Version = same
 	}
 	if d.result.Version != nil {
-		return nil
+		return d.undelete(*d.result.Version)
 	}
 	if err := cmp.Or(d.checkWritable(), d.checkReferenceDigest()); err != nil {
 		return err
@@ -65,7 +70,7 @@ func (d *decision) identifyMerged(v *Version) error {
 		return Errorf(IDMismatch, "ID %d identifies a different schema in this registry", v.ID)
 	case twin != nil:
 		v.GUID = twin.GUID
-	case !d.Merge.Related && v.ID <= d.state.HighestDeletedID(context):
+	case !d.Merge.Related && d.mayHavePurged(v):
 		return Errorf(IDMismatch, "ID %d may belong to a schema that this registry has permanently deleted", v.ID)
 	case v.GUID == uuid.Nil, withGUID != nil && !withGUID.equal(&v.Schema):
 		v.GUID = d.state.guidFor(&v.Schema)
@@ -73,17 +78,47 @@ func (d *decision) identifyMerged(v *Version) error {
 	return nil
 }
 
-// placeMerged gives v an unused number. In an existing subject, v is soft-deleted: it then decodes
-// and validates records, but does not become the latest version without a compatibility check.
+// undelete makes an existing version live if a restore finds its whole subject soft-deleted.
+func (d *decision) undelete(v Version) error {
+	if !d.Merge.Restore || !v.Deleted || d.Merge.Deleted ||
+		!d.Merge.NewSubject && First(d.state.NewestFirst(v.Subject, Live)) != nil {
+		return nil
+	}
+	v.Deleted = false
+	d.records = append(d.records, v.record())
+	d.result = Result{Version: &v, Merged: AddedSubject}
+	return cmp.Or(d.checkWritable(), d.checkReferenceDigest())
+}
+
+// placeMerged gives v an unused number, and decides whether it is soft-deleted. Such a version
+// decodes and validates records, but does not become the latest without a compatibility check.
 func (d *decision) placeMerged(v *Version) {
-	highest := d.state.highestVersion(v.Subject)
-	v.Deleted = d.Merge.Deleted || highest > 0 && !d.Merge.NewSubject
+	highest, latest := d.state.highestVersion(v.Subject), First(d.state.NewestFirst(v.Subject, Live))
 	// A dangling reference would otherwise be bound to v.
 	for v.Number > 0 && (d.state.versionAt(v.key()) != nil || First(d.state.Referrers(v, All)) != nil) {
 		v.Number = max(v.Number, highest) + 1
 	}
+	v.Deleted = d.Merge.Deleted || !d.Merge.Restore && d.mayHavePurged(v) || highest > 0 && d.diverges(v, latest)
 	d.result.Merged = AddedVersion
-	if highest == 0 {
+	if highest == 0 || latest == nil && !v.Deleted {
 		d.result.Merged = AddedSubject
 	}
+}
+
+// mayHavePurged reports whether this registry may have permanently deleted the ID of v.
+func (d *decision) mayHavePurged(v *Version) bool {
+	context := ContextOf(v.Subject)
+	return v.ID <= d.state.HighestDeletedID(context) && First(d.state.ByID(v.ID, context)) == nil
+}
+
+// diverges reports whether the existing subject of v has changed independently of the origin.
+// Otherwise, the origin's compatibility checks apply. latest is nil if the subject is soft-deleted.
+func (d *decision) diverges(v, latest *Version) bool {
+	switch {
+	case d.Merge.NewSubject:
+		return v.Number != d.Version
+	case latest == nil:
+		return !d.Merge.Restore
+	}
+	return v.Number != d.Version || !slices.Contains(d.Merge.History, latest.GUID)
 }

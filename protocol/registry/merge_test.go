@@ -69,6 +69,7 @@ func TestMergeRestoresSelectedSubjectsAndReferences(t *testing.T) {
 	l.expect(0, registration(":.c:t-value", "d"))
 	l.expect(0, registration("secret", "s"))
 	o := l.asOrigin(0)
+	o.Restore = true
 	for _, subject := range []string{"t-value", "common", "secret"} {
 		l.purgeSubject(subject)
 	}
@@ -156,5 +157,43 @@ func TestForeignIDsAreSkippedOncePerContext(t *testing.T) {
 		if next := l.expect(0, registration(context+"b", "b")); first.ID <= inheritedIDGap || next.ID != first.ID+1 {
 			t.Errorf("context %q: got IDs %d and %d, want consecutive IDs after a gap", context, first.ID, next.ID)
 		}
+	}
+}
+
+func TestMergeExtendsUnchangedSubject(t *testing.T) {
+	east := newTestLog(t)
+	east.expect(0, registration("s", "a"))
+	unchanged, changed, deleted := east.fork(), east.fork(), east.fork()
+	changed.expect(0, registration("s", "a west"))
+	deleted.expect(0, Command{Operation: DeleteSubject, Subject: "s"})
+	east.expect(0, registration("s", "a b"))
+	east.expect(0, registration("s", "a b c"))
+	o := east.asOrigin(unchanged.end)
+	unchanged.expectMerge(o, o.SelectAll(), true, "s/3 false merged as version 3", "s/2 false merged as version 2")
+	unchanged.purgeSubject("s")
+	for _, l := range []*testLog{changed, deleted, unchanged} {
+		l.expectMerge(o, o.SelectAll(), true, "s/3 false merged as the soft-", "s/2 false merged as the soft-")
+	}
+}
+
+func TestRestoreRecoversLatestVersionsOfDeletedSubjects(t *testing.T) {
+	for _, permanent := range []bool{false, true} {
+		l := newTestLog(t)
+		l.expect(0, registration("common", "a"))
+		l.expect(0, registration("common", "a b"))
+		l.expect(0, registration("s", "s", Reference{"c", "common", 1}))
+		o := l.asOrigin(0)
+		o.Restore = true
+		for _, subject := range []string{"s", "common"} {
+			if permanent {
+				l.purgeSubject(subject)
+			} else {
+				l.expect(0, Command{Operation: DeleteSubject, Subject: subject})
+			}
+		}
+		l.expectMerge(o, o.Select("s", ""), true, "common/1 false merged as version 1",
+			"s/1 false merged as version 1", "common/2 false merged as version 2")
+		l.expect(0, Command{Operation: DeleteVersion, Subject: "common", Version: 2})
+		l.expectMerge(o, o.SelectAll(), true) // A subject that is in use retains its deletions.
 	}
 }

@@ -7,13 +7,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
+
+// maxHistory limits MergeOptions.History. A subject that lags further counts as divergent.
+const maxHistory = 100
 
 // Origin is the state of another registry's log, from which a recovery merges the missing schemas.
 // It is not safe for concurrent use.
 type Origin struct {
 	*State
+	// Restore marks a backup, whose merge also recovers the subjects that the destination has deleted.
+	Restore bool
+
 	from   int64
 	copied *State // the state before offset from; nil until the log reaches that offset
 }
@@ -99,15 +107,17 @@ func (m Merged) String() string {
 type Executor func(Command) (Result, error)
 
 // MergeInto adds the selected versions and their references to a registry, with their original IDs.
-// It changes no existing version, so it can be repeated after an error. Conflicts are part of the
+// It replaces no existing schema, so it can be repeated after an error. Conflicts are part of the
 // result. See MergeOptions for related.
 func (o *Origin) MergeInto(execute Executor, selected []Selected, related bool) ([]Merged, error) {
 	m := merger{
-		origin: o, execute: execute, related: related,
+		origin: o, execute: execute, related: related, pending: slices.Clone(selected),
 		numbers: make(map[Selected]int32), created: make(map[string]bool),
 	}
 	// The newest versions come first, so that an interruption cannot leave an old one as the latest.
-	for _, s := range slices.Backward(selected) {
+	for len(m.pending) > 0 {
+		s := m.pending[len(m.pending)-1]
+		m.pending = m.pending[:len(m.pending)-1]
 		if _, err := m.merge(s); err != nil {
 			return m.report, err
 		}
@@ -120,6 +130,7 @@ type merger struct {
 	origin  *Origin
 	execute Executor
 	related bool
+	pending []Selected         // a stack
 	numbers map[Selected]int32 // results of merge
 	created map[string]bool    // subjects
 	report  []Merged
@@ -145,7 +156,10 @@ func (m *merger) merge(s Selected) (int32, error) {
 		}
 		c.Schema.References[i].Version = number
 	}
-	c.Merge = MergeOptions{Deleted: v.Deleted, NewSubject: m.created[s.Subject], Related: m.related}
+	c.Merge = MergeOptions{
+		Deleted: v.Deleted, NewSubject: m.created[s.Subject], Related: m.related,
+		Restore: m.origin.Restore, History: m.origin.history(v.Subject),
+	}
 	result, err := m.execute(c)
 	if e, ok := errors.AsType[*Error](err); ok && slices.Contains(conflictCodes, e.Code) {
 		m.reportf(s, true, "not merged: %v", e)
@@ -155,6 +169,16 @@ func (m *merger) merge(s Selected) (int32, error) {
 	}
 	m.record(s, result)
 	return m.numbers[s], nil
+}
+
+func (o *Origin) history(subject string) (guids []uuid.UUID) {
+	for v := range o.NewestFirst(subject, All) {
+		guids = append(guids, v.GUID)
+		if len(guids) == maxHistory {
+			break
+		}
+	}
+	return guids
 }
 
 // conflictCodes are the errors that repeating a merge cannot resolve.
@@ -171,6 +195,10 @@ func (m *merger) record(s Selected, r Result) {
 	m.numbers[s] = r.Version.Number
 	if r.Merged == AddedSubject {
 		m.created[s.Subject] = true
+		// A referenced version would otherwise become the latest version of its subject.
+		if latest := First(m.origin.NewestFirst(s.Version.Subject, Live)); latest != nil && !r.Version.Deleted {
+			m.pending = append(m.pending, Selected{latest, s.Subject})
+		}
 	}
 	switch {
 	case r.Version.GUID != s.Version.GUID:

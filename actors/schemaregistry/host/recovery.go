@@ -14,6 +14,8 @@ type MergeRequest struct {
 	From     int64
 	// Related is set if one of the two logs is a copy of the other.
 	Related bool
+	// Restore also recovers the selected subjects that the local registry has deleted.
+	Restore bool
 }
 
 // MergedSubject selects a subject, or a prefix that ends with an asterisk.
