@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -30,11 +31,15 @@ const (
 	maxSchemaWait = time.Second
 	// The interval at which a check reads the local log end doubles from minSchemaPoll.
 	minSchemaPoll = 10 * time.Millisecond
+	// importCheckInterval limits the reads of source schemas that await an import.
+	importCheckInterval = time.Second
 )
 
 var (
-	schemasKey    = source.Key{Topic: metadata.Schemas}
-	errSchemasLag = errors.New("its copy lags behind the source")
+	schemasKey     = source.Key{Topic: metadata.Schemas}
+	errSchemasLag  = errors.New("its copy lags behind the source")
+	errNotImported = stopf("it changed on the source after its promotion: run `troupe registry import`, " +
+		"or exclude it with `troupe mirror update --exclude-topics`")
 )
 
 // schemaBarrier runs the checks of one worker, one at a time. It numbers them from 1, and is safe
@@ -48,6 +53,8 @@ type schemaBarrier struct {
 	// The local log of copiedGroup has reached copiedEnd. The running check owns both.
 	copiedGroup storage.RaftGroupID
 	copiedEnd   int64
+
+	nextImportCheck time.Time // owned by the running check
 
 	mu                       sync.Mutex
 	requested, begun, passed int64
@@ -255,7 +262,7 @@ func (b *schemaBarrier) check() error {
 	if end.Err != nil {
 		return end.Err
 	}
-	return b.awaitCopy(ctx, t, end.Offset)
+	return b.awaitCopy(ctx, t, leader, end.Offset)
 }
 
 // lacksRegistry reports whether the source has no _schemas topic. l must have requested it.
@@ -274,7 +281,7 @@ func checkRegistryVisible(l source.Layout) error {
 }
 
 // awaitCopy waits until the local topic t has copied the source's records below end.
-func (b *schemaBarrier) awaitCopy(ctx context.Context, t *metadata.Topic, end int64) error {
+func (b *schemaBarrier) awaitCopy(ctx context.Context, t *metadata.Topic, leader source.Partition, end int64) error {
 	if b.copiedGroup == t.Partitions[0].RaftGroup && b.copiedEnd == end {
 		return nil
 	}
@@ -286,14 +293,38 @@ func (b *schemaBarrier) awaitCopy(ctx context.Context, t *metadata.Topic, end in
 			b.copiedGroup, b.copiedEnd = t.Partitions[0].RaftGroup, end
 			return nil
 		case p.State == Promoted:
-			return stopf("it changed on the source after its promotion: run `troupe registry import`, " +
-				"or exclude it with `troupe mirror update --exclude-topics`")
+			err := b.checkImported(ctx, leader, p)
+			if err == nil {
+				b.copiedGroup, b.copiedEnd = t.Partitions[0].RaftGroup, end
+			}
+			return err
 		case p.State != Copying && p.State != Starting:
 			return fmt.Errorf("its copy is %s: see `troupe mirror status %s`", p.State, t.Mirror.Name)
 		case !b.sleep(ctx, interval):
 			return errSchemasLag
 		}
 	}
+}
+
+// checkImported fails unless the registry has the schemas that the source added after the promotion
+// of its copy.
+func (b *schemaBarrier) checkImported(ctx context.Context, leader source.Partition, copied PartitionStatus) error {
+	if b.node.Now().Before(b.nextImportCheck) {
+		return errNotImported
+	}
+	from := copied.End
+	if copied.Diverged {
+		from = 0
+	}
+	report, err := b.options.Registry.Merge(ctx, host.MergeRequest{
+		Subjects: []host.MergedSubject{}, // only counts the missing versions
+		Read:     func(load func([]byte) error) error { return b.readSource(ctx, b.mirror, leader, from, load) },
+	})
+	if report.Missing > 0 {
+		b.nextImportCheck = b.node.Now().Add(importCheckInterval)
+		return errNotImported
+	}
+	return err
 }
 
 // schemasStatus requests the status of the mirrored _schemas topic t from its leader.

@@ -64,7 +64,9 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 	if err != nil {
 		return none, err
 	}
-	r := host.MergeRequest{Read: func(load func([]byte) error) error { return p.readSource(ctx, leader, load) }}
+	r := host.MergeRequest{
+		Read: func(load func([]byte) error) error { return p.readSource(ctx, p.mirror, leader, 0, load) },
+	}
 	if copied != nil && checkTopic(copied, layout) == nil {
 		status, err := p.schemasStatus(ctx, copied)
 		if err != nil {
@@ -77,12 +79,14 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 	return p.options.Registry.Merge(ctx, r)
 }
 
-// readSource passes all batches of a source partition to load.
-func (p promotion) readSource(ctx context.Context, leader source.Partition, load func([]byte) error) error {
+// readSource passes the batches of a source partition to load, beginning at offset from.
+func (s *Service) readSource(
+	ctx context.Context, m *metadata.Mirror, leader source.Partition, from int64, load func([]byte) error,
+) error {
 	options := source.FetchOptions{
-		MaxBytes: maxFetchBytes, MaxBatchBytes: p.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait,
+		MaxBytes: maxFetchBytes, MaxBatchBytes: s.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait,
 	}
-	client, err := p.dial(source.DialOptions{Source: p.mirror.Source, Leader: leader.Address})
+	client, err := s.dial(source.DialOptions{Source: m.Source, Leader: leader.Address})
 	if err != nil {
 		return err
 	}
@@ -91,7 +95,7 @@ func (p promotion) readSource(ctx context.Context, leader source.Partition, load
 	if start.Err != nil {
 		return start.Err
 	}
-	for offset := start.Offset; ctx.Err() == nil; {
+	for offset := max(from, start.Offset); ctx.Err() == nil; {
 		f := client.Fetch(ctx, []source.Position{{Partition: leader, Offset: offset}}, options)[0]
 		if errors.Is(f.Err, source.ErrThrottled) {
 			continue

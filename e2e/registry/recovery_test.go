@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // withSchema returns an Avro int with a schema ID.
@@ -148,4 +149,22 @@ func TestFailoverMergesUnselectedRegistry(t *testing.T) {
 	b.eventually("the schema is merged", func() error {
 		return errors.Join(b.failOver(""), b.expect(1, "GET /schemas/ids/1", "", "total"))
 	})
+}
+
+func TestMirrorResumesOncePromotedRegistryHasSchemas(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	a, b := startSite(t, registrytest.Enable()), startSite(t, registrytest.Enable())
+	a.writeOrder()
+	a.CreateTopic("other", 1)
+	b.mirrorFrom(a)
+	b.awaitSubjects(`["total"]`)
+	b.eventually("the registry is promoted", func() error { return b.failOver(metadata.Schemas) })
+	a.register("late", `"id":2,`)
+	a.check(a.produce("other", withSchema(99))) // only resembles a record with a schema
+	b.awaitCopy("other", 0, "troupe registry import")
+	b.eventually("the schema is merged", func() error {
+		return errors.Join(b.failOver(metadata.Schemas), b.expect(1, "GET /schemas/ids/2", "", "late"))
+	})
+	b.awaitCopy("other", 1, "")
 }
