@@ -28,11 +28,21 @@ var (
 	errStaleState  = errors.New("the state may lack the schema")
 	errNotCompiled = errors.New("the schema is not compiled")
 	errLaneLimit   = errors.New("the record exceeds the limits of its lane")
+	errDeferred    = errors.New("the schema is not in the working set")
 )
 
-// retainedDivisor limits the schemas that a scan retains besides those of its current record,
-// relative to the capacity of the cache.
-const retainedDivisor = 4
+// workingSetDivisor sets the size at which a working set is full, relative to the capacity of the
+// cache.
+const workingSetDivisor = 4
+
+// workingSet holds the schemas that one pass over a batch uses. Records with other schemas wait for
+// a later pass, so that schemas which exceed the cache together are not compiled for each record.
+type workingSet struct {
+	// A result is nil unless the current scan has used it.
+	results map[*registry.Version]*compileResult
+	bytes   int64
+	isFull  bool // changes only between records, so that every pass checks at least one
+}
 
 // recordChecker checks the records of one request against a snapshot. It never blocks.
 type recordChecker struct {
@@ -46,11 +56,11 @@ type recordChecker struct {
 	fields  [2]fieldChecker
 	lookups int // searches of state for this topic
 
+	schemas workingSet
+
 	// State of the current scan.
-	formats       *formats // never waits
-	maxSteps      int
-	compiled      map[*registry.Version]compileResult
-	compiledBytes int64
+	formats  *formats // never waits
+	maxSteps int
 }
 
 // fieldChecker holds the rule for keys or values, and the schemas that have satisfied it.
@@ -89,7 +99,8 @@ func (c *recordChecker) newInspector(maxBytes int, visit func(*[2]batch.Field) b
 	return in
 }
 
-// check returns the record's first violation, errStaleState, errNotCompiled, errLaneLimit or nil.
+// check returns the record's first violation, errStaleState, errNotCompiled, errLaneLimit,
+// errDeferred or nil.
 func (c *recordChecker) check(record *[2]batch.Field) error {
 	for i := range record {
 		if f := &c.fields[i]; f.RequireID && record[i].Data != nil {
@@ -166,11 +177,11 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 // decode validates data with f.last. Errors reveal parts of the schema, so they require its
 // permission.
 func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
-	compiled, ok := c.compile(f.last)
-	if !ok {
-		return errNotCompiled
+	compiled, err := c.compile(f.last)
+	if err != nil {
+		return err
 	}
-	err := compiled.err
+	err = compiled.err
 	if err == nil {
 		err = compiled.schema.ValidateWithin(data, c.maxSteps)
 	}
@@ -196,35 +207,41 @@ func (c *recordChecker) canReveal(v *registry.Version) bool {
 	return c.revealable[v]
 }
 
-// compile returns false if the schema is not cached and the scan lacks the memory to parse it. It
-// retains a limited size of results, because a search of the cache hashes the schema's text.
-func (c *recordChecker) compile(v *registry.Version) (compileResult, bool) {
-	r, ok := c.compiled[v]
-	if ok {
-		return r, true
+// compile adds v to the working set, or returns errDeferred if that is full. It returns
+// errNotCompiled if the schema is not cached and the scan lacks the memory to parse it.
+func (c *recordChecker) compile(v *registry.Version) (*compileResult, error) {
+	set := &c.schemas
+	r, isMember := set.results[v]
+	if r != nil {
+		return r, nil
 	}
-	for old, result := range c.compiled {
-		if c.compiledBytes <= c.formats.cache.capacity/retainedDivisor {
-			break
-		}
-		if old != c.fields[0].last && old != c.fields[1].last {
-			c.compiledBytes -= result.bytes()
-			delete(c.compiled, old)
-		}
+	if !isMember && set.isFull {
+		return nil, errDeferred
 	}
 	compiled, err := c.state.Compile(v.Subject, v.Schema, c.formats)
 	if e, ok := errors.AsType[*registry.Error](err); ok && e.Code != registry.InvalidSchema {
-		return r, false
+		return nil, errNotCompiled
 	}
+	r = &compileResult{err: err}
 	r.schema, _ = compiled.(*schema.Parsed)
-	r.err = err
-	if c.compiled == nil {
-		c.compiled = map[*registry.Version]compileResult{}
+	if set.results == nil {
+		set.results = map[*registry.Version]*compileResult{}
 	}
-	c.compiled[v] = r
-	c.compiledBytes += r.bytes()
-	return r, true
+	set.results[v] = r
+	if !isMember {
+		set.bytes += r.bytes()
+	}
+	return r, nil
+}
+
+// finishRecord must follow the verdict on each record of a scan.
+func (c *recordChecker) finishRecord() {
+	c.schemas.isFull = c.schemas.bytes > c.formats.cache.capacity/workingSetDivisor
 }
 
 // releaseSchemas ends a scan, so that a waiting request retains no evicted schema.
-func (c *recordChecker) releaseSchemas() { c.compiled, c.compiledBytes = nil, 0 }
+func (c *recordChecker) releaseSchemas() {
+	for v := range c.schemas.results {
+		c.schemas.results[v] = nil
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 	"weak"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -115,6 +116,35 @@ func TestValidatorRetainsFewSchemas(t *testing.T) {
 		expectLive(1)
 		runtime.KeepAlive(request)
 	})
+}
+
+func TestValidatorCompilesInterleavedSchemasOnce(t *testing.T) {
+	const schemas, count = 10, 700 // each pass spans several time slices
+	for _, capacity := range []int64{1, 8 << 10, 1 << 20} {
+		s, parses := newValidationService(t), 0
+		s.node.Runtime = &steppingClock{now: time.Now()}
+		s.compiler.cache.capacity = capacity
+		afterParse(s, func(*schema.Parsed) { parses++ })
+		for i := range schemas {
+			addSchema(t, s, "t-value", 100+i, registry.Avro, `"null"`+strings.Repeat(" ", i))
+		}
+		var records []batch.Record
+		for i := range count {
+			records = append(records, prefixed(100+i%schemas, ""))
+		}
+		want := []int32{9, 15, 300, count - 1}
+		for _, i := range want {
+			records[i].Value = append(records[i].Value, "excess"...)
+		}
+		v := validate(t, newValidator(s), valuePolicy("full", "", "reject"), compressed(t, 4, records...))
+		hasIndex := func(v host.Violation, i int32) bool { return v.Index == i }
+		if v.Err != nil || int(v.Valid) != count-len(want) || !slices.EqualFunc(v.Violations, want, hasIndex) {
+			t.Errorf("capacity %d: got %+v, want only records %v to be invalid", capacity, v, want)
+		}
+		if parses != schemas {
+			t.Errorf("capacity %d: got %d compilations, want %d", capacity, parses, schemas)
+		}
+	}
 }
 
 func TestValidatorMovesCostlyRecordsToLaterLanes(t *testing.T) {

@@ -1,9 +1,11 @@
 package schemaregistry
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -61,7 +63,7 @@ var errValidationTimeout = errors.New("validation timed out; send smaller batche
 
 // validator implements host.Validator. It scans a batch until a record needs a newer state, a
 // compiled schema or another time slice. It then releases its slot and buffers, waits, and resumes
-// at that record.
+// at that record. A batch whose schemas exceed one workingSet takes several passes.
 type validator struct {
 	service *Service
 	tenant  fairshare.Tenant
@@ -72,6 +74,8 @@ type validator struct {
 	// State of the current batch.
 	reportOnly bool
 	inspector  batch.Inspector
+	laneIndex  int
+	cursor     batchCursor
 	verdict    host.Verdict
 }
 
@@ -99,15 +103,28 @@ func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.In
 
 // Finish implements host.Validator.
 func (v *validator) Finish(b batch.Batch) host.Verdict {
-	laneIndex, compileBytes := smallLane, int64(0)
-	for v.verdict.Err == nil && v.nextIndex() < b.Count() && !v.isReportFull() {
-		err := v.scan(b, laneIndex, compileBytes)
+	v.laneIndex = smallLane
+	v.cursor = newBatchCursor(v.verdict.Valid, b.Count())
+	for v.shouldContinue() {
+		v.runPass(b)
+		v.cursor.rewind()
+	}
+	slices.SortFunc(v.verdict.Violations, func(a, b host.Violation) int { return cmp.Compare(a.Index, b.Index) })
+	return v.verdict
+}
+
+// runPass checks the remaining records whose schemas fit in one working set.
+func (v *validator) runPass(b batch.Batch) {
+	v.checker.schemas = workingSet{}
+	var compileBytes int64
+	for v.shouldContinue() {
+		err := v.scan(b, compileBytes)
 		compileBytes = 0
 		switch err {
-		case nil: // the batch or the time slice has ended
-			laneIndex = max(laneIndex, mediumLane)
+		case nil: // the pass or the time slice has ended
+			v.laneIndex = max(v.laneIndex, mediumLane)
 		case errLaneLimit:
-			laneIndex++
+			v.laneIndex++
 		case errStaleState:
 			v.verdict.Err = v.sync()
 		case errNotCompiled:
@@ -116,10 +133,11 @@ func (v *validator) Finish(b batch.Batch) host.Verdict {
 			v.verdict.Err = err
 		}
 	}
-	return v.verdict
 }
 
-func (v *validator) nextIndex() int32 { return v.verdict.Valid + v.verdict.Invalid }
+func (v *validator) shouldContinue() bool {
+	return v.verdict.Err == nil && !v.cursor.isAtEnd() && !v.isReportFull()
+}
 
 // isReportFull reports whether further records cannot change the response.
 func (v *validator) isReportFull() bool {
@@ -140,9 +158,9 @@ func (v *validator) timeLeft() time.Duration {
 // scan checks records for one time slice, within the limits of a lane. If compileBytes is positive,
 // it runs in a compilation slot with that much memory for parsing. It then uses each schema as soon
 // as it is parsed, so that an eviction cannot prevent progress.
-func (v *validator) scan(b batch.Batch, laneIndex int, compileBytes int64) (interruption error) {
+func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error) {
 	s, node := v.service, v.service.node
-	lane, limits := s.lanes[laneIndex], laneLimits[laneIndex]
+	lane, limits := s.lanes[v.laneIndex], laneLimits[v.laneIndex]
 	if compileBytes > 0 {
 		lane = s.compiler.recordLane
 	}
@@ -156,6 +174,10 @@ func (v *validator) scan(b batch.Batch, laneIndex int, compileBytes int64) (inte
 	defer v.checker.releaseSchemas()
 	var end time.Time // excludes the time for skipping the checked records
 	inspector := v.checker.newInspector(limits.fieldBytes, func(record *[2]batch.Field) bool {
+		if v.cursor.isChecked() {
+			v.cursor.finishRecord()
+			return true
+		}
 		now := node.Now()
 		if end.IsZero() {
 			end = now.Add(limits.timeSlice)
@@ -171,26 +193,31 @@ func (v *validator) scan(b batch.Batch, laneIndex int, compileBytes int64) (inte
 		}
 		return interruption == nil && !v.isReportFull()
 	})
-	if err := b.Inspect(v.nextIndex(), &inspector); err != nil {
+	if err := b.Inspect(v.cursor.next, &inspector); err != nil {
 		return err
 	}
 	return interruption
 }
 
-// checkRecord adds the next record to the verdict, unless it returns errStaleState, errNotCompiled
-// or errLaneLimit.
+// checkRecord adds the next record to the verdict or defers it, unless it returns errStaleState,
+// errNotCompiled or errLaneLimit.
 func (v *validator) checkRecord(record *[2]batch.Field) error {
 	switch err := v.checker.check(record); err {
 	case nil:
 		v.verdict.Valid++
+	case errDeferred:
+		v.cursor.deferRecord()
+		return nil
 	case errStaleState, errNotCompiled, errLaneLimit:
 		return err
 	default:
 		if v.verdict.Invalid < host.MaxViolations {
-			v.verdict.Violations = append(v.verdict.Violations, host.Violation{Index: v.nextIndex(), Reason: err.Error()})
+			v.verdict.Violations = append(v.verdict.Violations, host.Violation{Index: v.cursor.next, Reason: err.Error()})
 		}
 		v.verdict.Invalid++
 	}
+	v.cursor.finishRecord()
+	v.checker.finishRecord()
 	return nil
 }
 

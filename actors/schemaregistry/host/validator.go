@@ -22,7 +22,7 @@ const MaxViolations = 100
 // Verdict is the result of validating a batch.
 type Verdict struct {
 	Valid, Invalid int32       // record counts; the remaining records were not checked
-	Violations     []Violation // the first invalid records
+	Violations     []Violation // at most MaxViolations, in the order of the batch
 	Err            error       // the temporary condition that ended the validation early, if any
 }
 
