@@ -29,7 +29,8 @@ func (i *Image) CheckNewTopicName(name string, internal bool) *protocol.Error {
 	if err := ValidateTopicName(name); err != nil {
 		return err
 	}
-	if other := i.findCollidingTopic(name); other != "" && !internal {
+	// A client's topic must not prevent the creation of a topic that serves all clients.
+	if other := i.findCollidingTopic(name); other != "" && !internal && name != Schemas {
 		return protocol.Errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
 	}
 	return nil

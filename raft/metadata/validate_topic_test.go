@@ -41,7 +41,7 @@ func TestPlacementRejectsIneligibleNodes(t *testing.T) {
 	}
 }
 
-// As in Kafka, topic names that collide in metric names are rejected. Internal topics are exempt.
+// As in Kafka, topic names that collide in metric names are rejected. System topics are exempt.
 func TestTopicNameCollision(t *testing.T) {
 	h := newFixture(t, 3)
 	h.mustApply(createTopicCommand("a.b_c", 2, []NodeID{1}))
@@ -54,6 +54,8 @@ func TestTopicNameCollision(t *testing.T) {
 	for at, name := range []string{"a-b_c", "a.b_cd", "abc", "a.b"} {
 		h.mustApply(createTopicCommand(name, byte(10+at), []NodeID{1}))
 	}
+	h.mustApply(createTopicCommand(".schemas", 18, []NodeID{1}))
+	h.mustApply(createTopicCommand(Schemas, 19, []NodeID{1}))
 	h.mustApply(createTopicCommand("..consumer_offsets", 20, []NodeID{1}))
 	h.mustApply(Command{
 		CreateTopic: &CreateTopic{Name: ConsumerOffsets, ID: TopicID{21}, Internal: true, Placement: [][]NodeID{{1}}},
