@@ -60,11 +60,27 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 	if !b.spend(programSize(parsed)) {
 		return nil, errPatternLimit
 	}
+	trimLeadingRepeats(parsed)
 	if p.program, err = syntax.Compile(parsed.Simplify()); err != nil {
 		return nil, err
 	}
 	p.anchored = p.program.StartCond()&syntax.EmptyBeginText != 0
 	return p, nil
+}
+
+// trimLeadingRepeats replaces x{n,m} at the start of an unanchored expression with x{n}. A search
+// accepts the same strings, but no longer tracks m partial matches at each position.
+func trimLeadingRepeats(re *syntax.Regexp) {
+	switch re.Op {
+	case syntax.OpRepeat:
+		re.Max = re.Min
+	case syntax.OpConcat, syntax.OpCapture:
+		trimLeadingRepeats(re.Sub[0])
+	case syntax.OpAlternate:
+		for _, sub := range re.Sub {
+			trimLeadingRepeats(sub)
+		}
+	}
 }
 
 // isUnsupportedSyntax reports whether the rejected expression may be valid in ECMAScript or Java.
