@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // Administrative forms require confirmation and the user's own permissions. e2e/console checks their effects.
@@ -54,6 +55,27 @@ func TestConsoleAdminFormsRequireConfirmationAndACLs(t *testing.T) {
 	expect("admin", "access/delete-acl?"+acl+"any", "confirm=on", http.StatusBadRequest)
 	expect("alice", "group/delete?name=g", "confirm=g", http.StatusForbidden)
 	expect("alice", "logout", "", http.StatusUnauthorized)
+}
+
+func TestConsoleRevokesTokensOfDeletedUser(t *testing.T) {
+	b, options := startSecuredBroker(t, func(c *broker.Config) { c.Settings[configdef.TokenSecret] = "key" })
+	admin := kadm.NewClient(newSuperUserClient(t, options, "orders"))
+	alice := kadm.Principal{Type: "User", Name: "alice"}
+	for _, token := range []kadm.CreateDelegationToken{{Owner: &alice}, {Renewers: []kadm.Principal{alice}}} {
+		if _, err := admin.CreateDelegationToken(t.Context(), token); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]int{"admin": http.StatusBadRequest, "alice": http.StatusSeeOther} {
+		fields := url.Values{"name": {name}, "confirm": {name}}
+		if got, _ := submitForm(t, b, "admin", "/console/access/delete-user", fields, nil); got != want {
+			t.Errorf("deleting %s: got status %d, want %d", name, got, want)
+		}
+	}
+	tokens, err := admin.DescribeDelegationTokens(t.Context())
+	if err != nil || len(tokens) != 1 || tokens[0].Owner == alice {
+		t.Errorf("got tokens %v and error %v, want only the token that alice could renew", tokens, err)
+	}
 }
 
 func TestConsoleLinksTopicsAndGroups(t *testing.T) {

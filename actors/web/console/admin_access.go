@@ -197,8 +197,8 @@ func changePassword(ctx context.Context, client *userClient, r *http.Request) (s
 func deleteUserForm(_ context.Context, _ *userClient, r *http.Request) (*adminForm, error) {
 	return &adminForm{
 		Title: "Delete user", Subject: r.FormValue("name"), Back: accessURL, Destructive: true,
-		Help: "This deletes the user's SCRAM credentials and closes its connections. ACLs and delegation tokens " +
-			"remain valid. To also revoke the tokens, run troupe user delete instead.",
+		Help: "This deletes the user's SCRAM credentials and closes its connections. If you are logged in as a " +
+			"Kafka user, it also revokes the user's delegation tokens that you may describe. ACLs remain.",
 		Fields: []formField{confirmNameField},
 	}, nil
 }
@@ -210,6 +210,10 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 	if err != nil {
 		return "", err
 	}
+	if client.principal == (authz.Principal{Type: "User", Name: name}) {
+		return "", badInput("cannot delete your own user, because the connection would close before its " +
+			"delegation tokens are revoked: log in as another user")
+	}
 	for _, c := range credentials {
 		results, err := client.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
 		err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage))
@@ -217,5 +221,23 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 			return "", err
 		}
 	}
+	// Do this last, because the user can create tokens until it is deleted.
+	if err := revokeUserTokens(ctx, client, name); err != nil {
+		return "", httpError{httpStatusOf(err), "deleted the user, but failed to revoke its delegation tokens (" +
+			formatError(err) + "): run troupe token expire --owner NAME"}
+	}
 	return accessURL, nil
+}
+
+// revokeUserTokens revokes the tokens of the named user that the client may describe.
+func revokeUserTokens(ctx context.Context, client *userClient, name string) error {
+	held, _, err := client.UserTokens(ctx, kadm.Principal{Type: "User", Name: name})
+	// An anonymous client receives the second error even if tokens are disabled.
+	if errors.Is(err, kerr.DelegationTokenAuthDisabled) || errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
+		return nil
+	}
+	for _, token := range held {
+		err = cmp.Or(err, client.RevokeToken(ctx, token))
+	}
+	return err
 }

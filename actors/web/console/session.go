@@ -47,7 +47,8 @@ func (l *SASLListener) AcceptsPasswords() bool {
 // userClient is a Kafka client that acts on behalf of a console user.
 type userClient struct {
 	adminclient.Client
-	owner string // see ownerOf
+	owner     string // see ownerOf
+	principal authz.Principal
 
 	topicDefault func(name string) string // see Options.TopicDefault
 }
@@ -206,6 +207,7 @@ func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
 	client, err := c.clientForCaller(caller, r)
 	if err == nil {
 		client.owner = ownerOf(caller)
+		client.principal = caller.Principal
 		client.topicDefault = c.options.TopicDefault
 	}
 	return client, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
-	"github.com/troupe-mq/troupe/protocol"
 )
 
 // TokenCommand returns `troupe token`.
@@ -232,23 +230,20 @@ func expireToken(ctx context.Context, s *cli.Session, a *cli.Approval, d kadm.De
 	if a.PlanOnly() {
 		return "would be expired", nil
 	}
-	_, err := s.Admin.ExpireDelegationToken(ctx, d.HMAC, protocol.ForceExpireTokenMS*time.Millisecond)
-	return "expired", err
+	return "expired", s.Admin.RevokeToken(ctx, d)
 }
 
-// expireUserTokens expires the tokens that users own or created, since a creator also knows the
-// secret. Tokens that they can only renew belong to another user and only cause a warning.
+// expireUserTokens expires the tokens that users hold, and warns of those that they can only renew.
 func expireUserTokens(
 	ctx context.Context, s *cli.Session, a *cli.Approval, users []kadm.Principal,
 ) ([]cli.Result, error) {
-	all, err := s.Admin.DescribeDelegationTokens(ctx, users...)
+	held, renewable, err := s.Admin.UserTokens(ctx, users...)
+	for _, d := range renewable {
+		s.Notef("token %s of %s was not expired, but the user is a renewer and may know its secret",
+			cli.Sanitize(d.TokenID), cli.Sanitize(formatPrincipal(d.Owner)))
+	}
 	var results []cli.Result
-	for _, d := range all {
-		if !slices.Contains(users, d.Owner) && !slices.Contains(users, d.TokenRequesterPrincipal) {
-			s.Notef("token %s of %s was not expired, but the user is a renewer and may know its secret",
-				cli.Sanitize(d.TokenID), cli.Sanitize(formatPrincipal(d.Owner)))
-			continue
-		}
+	for _, d := range held {
 		action, err := expireToken(ctx, s, a, d)
 		results = append(results, cli.NewResult(d.TokenID, action, err, ""))
 	}
