@@ -339,7 +339,8 @@ var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?(?:\*/|$))|` +
 // checkSourceLimits bounds the depth and size of the syntax tree before the parser builds it.
 func checkSourceLimits(text string) error {
 	depth, tokens, inWord := 0, 0, false
-	for _, c := range commentsAndStrings.ReplaceAllString(text, `"`) {
+	text = commentsAndStrings.ReplaceAllString(text, `"`)
+	for _, c := range text {
 		switch c {
 		case '{', '<', '[', '(':
 			depth++
@@ -358,7 +359,7 @@ func checkSourceLimits(text string) error {
 	if tokens > maxSourceTokens {
 		return fmt.Errorf("schema has more than %d tokens", maxSourceTokens)
 	}
-	return nil
+	return checkOptionFields(text)
 }
 
 func checkPackage(d *descriptorpb.FileDescriptorProto) error {
@@ -384,6 +385,9 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 	if w.groups > maxGroups {
 		return fmt.Errorf("file has more than %d groups; use nested messages", maxGroups)
 	}
+	if w.optionMessages > maxOptionMessages {
+		return fmt.Errorf("file has more than %d messages in option values; split it", maxOptionMessages)
+	}
 	return f.charge(w.bytes)
 }
 
@@ -397,7 +401,7 @@ func (f *fileCompiler) charge(bytes int) error {
 }
 
 // sizeEstimate tracks the estimated compiled size of declarations and the other limited quantities.
-type sizeEstimate struct{ bytes, maxNameLen, groups int }
+type sizeEstimate struct{ bytes, maxNameLen, groups, optionMessages int }
 
 // add accounts for a declaration and its children. Each stores its fully qualified name; scope is
 // the length of the enclosing name. It stops at the limit, because declarations can share children.
@@ -414,6 +418,7 @@ func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
 	if field.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
 		e.groups++
 	}
+	e.optionMessages += countOptionMessages(m)
 	e.bytes += nameCopies*scope + len(m.GetUnknown()) + declarationBytes
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {

@@ -8,6 +8,7 @@ import (
 	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 )
 
 // The Protobuf libraries cannot be interrupted. The functions in this file remove or reject the
@@ -19,6 +20,18 @@ const maxDescriptorMessages = maxCompiledBytes / 512
 
 // maxScannedColumns limits the sum of the column numbers that the parser computes.
 const maxScannedColumns = 1 << 26
+
+// maxRepeatedOptionBytes limits the text that a file gains when each range of an extensions
+// statement receives a copy of the statement's options.
+const maxRepeatedOptionBytes = 16 << 10
+
+// maxOptionMessages limits the messages in a file's option values. Each occupies as little as two
+// bytes, but more than a kilobyte while it is interpreted or printed.
+const maxOptionMessages = 25_000
+
+// maxOptionFields limits the fields in one option value. The parser's stack grows by about a
+// kilobyte for each.
+const maxOptionFields = 25_000
 
 var (
 	errNameTooLong      = fmt.Errorf("name exceeds %d bytes", maxNameBytes)
@@ -42,10 +55,41 @@ func blankComments(text string) string {
 	})
 }
 
+// checkOptionFields enforces maxOptionFields. In text, a quote must replace each comment and
+// string.
+func checkOptionFields(text string) error {
+	var depth, fields int // of the current option value
+	var previous rune
+	for _, c := range text {
+		switch {
+		case c <= ' ' || c == '"':
+			continue
+		case depth == 0:
+			if previous == '=' && c == '{' {
+				depth, fields = 1, 0
+			}
+		case c == ':':
+			fields++
+		case strings.ContainsRune("{<[", c):
+			depth++
+			if previous != ':' {
+				fields++
+			}
+		case strings.ContainsRune("}>]", c):
+			depth--
+		}
+		if fields > maxOptionFields {
+			return fmt.Errorf("option value has more than %d fields", maxOptionFields)
+		}
+		previous = c
+	}
+	return nil
+}
+
 // checkSyntaxTree must precede the conversion of tree to a descriptor, which repeats the names of a
 // scope for each declaration, and the options of an extensions statement for each range.
 func checkSyntaxTree(tree *ast.FileNode) error {
-	rangeOptions, columns := 0, 0
+	repeatedBytes, columns := 0, 0
 	// The parser scans the line of each import and reserved name to compute its position.
 	chargePositions := func(statement ast.CompositeNode) error {
 		for _, n := range statement.Children() {
@@ -73,9 +117,11 @@ func checkSyntaxTree(tree *ast.FileNode) error {
 		DoVisitMessageNode: func(n *ast.MessageNode) error { return checkFieldNames(tree, n.Decls) },
 		DoVisitGroupNode:   func(n *ast.GroupNode) error { return checkFieldNames(tree, n.Decls) },
 		DoVisitExtensionRangeNode: func(n *ast.ExtensionRangeNode) error {
-			rangeOptions += len(n.Ranges) * len(n.Options.GetElements())
-			if rangeOptions > maxCompiledBytes/declarationBytes {
-				return errCompiledTooLarge
+			if n.Options != nil {
+				repeatedBytes += (len(n.Ranges) - 1) * len(tree.NodeInfo(n.Options).RawText())
+			}
+			if repeatedBytes > maxRepeatedOptionBytes {
+				return errors.New("too many extension ranges share their options; use one statement per range")
 			}
 			return nil
 		},
@@ -114,4 +160,51 @@ func countMessages(m protoreflect.MessageDescriptor, data []byte, depth int) int
 		data = data[size:]
 	}
 	return count
+}
+
+// countOptionMessages returns an upper bound for the messages in the custom option values that m
+// holds directly, as text or encoded. Their types are unknown before linking.
+func countOptionMessages(m protoreflect.Message) int {
+	option, _ := m.Interface().(*descriptorpb.UninterpretedOption)
+	text := option.GetAggregateValue()
+	encoded, _ := countUntypedMessages(m.GetUnknown(), 0)
+	return encoded + strings.Count(text, "{") + strings.Count(text, "<")
+}
+
+// countUntypedMessages counts the nested values in data that could be messages, and reports whether
+// data itself could be one.
+func countUntypedMessages(data []byte, depth int) (count int, isMessage bool) {
+	openGroups := 0
+	for len(data) > 0 && depth <= maxDepth {
+		number, wire, size := protowire.ConsumeTag(data)
+		if size < 0 {
+			break
+		}
+		data = data[size:]
+		switch wire {
+		case protowire.StartGroupType:
+			openGroups++
+			continue
+		case protowire.EndGroupType:
+			if openGroups == 0 {
+				return count, false
+			}
+			openGroups--
+			count++
+			continue
+		case protowire.BytesType:
+			value, n := protowire.ConsumeBytes(data)
+			nested, ok := countUntypedMessages(value, depth+1)
+			count += nested
+			if ok && n > 0 {
+				count++
+			}
+		}
+		size = protowire.ConsumeFieldValue(number, wire, data)
+		if size < 0 {
+			return count, false
+		}
+		data = data[size:]
+	}
+	return count, len(data) == 0
 }

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/types/descriptorpb"
 )
 
 // Without its check, each input takes quadratic time or allocates hundreds of megabytes.
@@ -14,10 +16,13 @@ func TestProtobufRejectsExpandingInputEarly(t *testing.T) {
 	longLine := proto3 + strings.Repeat("\t", 20_000)
 	for name, c := range map[string]struct{ text, want string }{
 		"shared options": {
-			"message A{extensions " + numbered(2000, "@", ",") + "[" + numbered(2000, "(a)=1", ",") + "];}", "MiB",
+			"message A{extensions " + numbered(2000, "@", ",") + "[" + numbered(2000, "(a)=1", ",") + "];}", "share",
 		},
 		"shared option name": {
-			"message A{extensions " + numbered(2000, "@", ",") + "[" + numbered(2000, "(a)", ".") + "=1];}", "MiB",
+			"message A{extensions " + numbered(2000, "@", ",") + "[" + numbered(2000, "(a)", ".") + "=1];}", "share",
+		},
+		"shared option value": {
+			"message A{extensions " + numbered(200, "@", ",") + "[(a)={" + numbered(200, "r:@", " ") + "}];}", "share",
 		},
 		"long message name": {proto3 + "message " + strings.Repeat("A", 100_000) + fields, "name exceeds"},
 		"equal field names": {proto3 + "message A{" + numbered(1500, "optional int32 a=@;", "") + "}", "already declared"},
@@ -33,6 +38,43 @@ func TestProtobufRejectsExpandingInputEarly(t *testing.T) {
 		expectError(t, name, err, c.want)
 		if n := after.TotalAlloc - before.TotalAlloc; n > maxAllocatedBytes {
 			t.Errorf("%s: allocated %d MiB", name, n>>20)
+		}
+	}
+}
+
+func TestProtobufAcceptsSharedRangeOptions(t *testing.T) {
+	if _, err := Parse("PROTOBUF", "message A{extensions "+numbered(100, "@", ",")+"[(a)={r:1}];}", nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestProtobufLimitsMessagesInOptionValues(t *testing.T) {
+	for _, count := range []int{maxOptionMessages, maxOptionMessages + 1} {
+		check := func(unit string, options *descriptorpb.FileOptions) {
+			err := new(fileCompiler).checkSize(&descriptorpb.FileDescriptorProto{Options: options})
+			if (err != nil) != (count > maxOptionMessages) {
+				t.Errorf("%d times %q: got error %v", count, unit, err)
+			}
+		}
+		for _, unit := range []string{"r{}", "r<>"} {
+			values := []*descriptorpb.UninterpretedOption{{AggregateValue: new(strings.Repeat(unit, count))}}
+			check(unit, &descriptorpb.FileOptions{UninterpretedOption: values})
+		}
+		for _, unit := range []string{"\x0a\x00", "\x0b\x0c", "\x0a\x06\x0a\x04text"} {
+			options := new(descriptorpb.FileOptions)
+			options.ProtoReflect().SetUnknown([]byte(strings.Repeat(unit, count)))
+			check(unit, options)
+		}
+	}
+}
+
+func TestProtobufLimitsOptionFieldsBeforeParsing(t *testing.T) {
+	for _, field := range []string{"r{}", "r:<>", "r[]", "r:1 "} {
+		for _, count := range []int{maxOptionFields, maxOptionFields + 1} {
+			err := checkSourceLimits("option (a)={r:1}; option (b) = /**/ {" + strings.Repeat(field, count) + "};")
+			if (err != nil) != (count > maxOptionFields) {
+				t.Errorf("%d times %q: got error %v", count, field, err)
+			}
 		}
 	}
 }
