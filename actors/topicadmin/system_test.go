@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func (c *fakeCluster) enableRegistry(t *testing.T) {
-	c.mustSubmit(t, metadata.Command{RegisterNode: &metadata.RegisterNode{
+func (f *fakeCluster) enableRegistry(t *testing.T) {
+	f.mustSubmit(t, metadata.Command{RegisterNode: &metadata.RegisterNode{
 		Node: metadata.Node{ID: 9, Incarnation: 9, Features: metadata.Features, RegistryURL: "http://n9"},
 	}})
 }
