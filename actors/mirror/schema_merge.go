@@ -31,7 +31,7 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 	report, err := p.mergeFromSource(ctx, t)
 	if err != nil {
 		found.Addf(diff.Incomplete, false, subject, "the source may have schemas that were not copied; to merge "+
-			"them, repeat the failover when it is available, or fail back: %s", describe(err))
+			"them, fail back when it is available: %s", describe(err))
 	}
 	if checkRegistry(image, p.mirror) == errRegistryConflict && (err != nil || len(report.Conflicts) > 0) {
 		found.Addf(diff.Incomplete, false, subject,

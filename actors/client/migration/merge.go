@@ -39,8 +39,7 @@ func (f Failback) mergeSchemas(ctx context.Context, s survey, r Report, dryRun b
 	}
 	merged, err := local.MergeInto(primary.SkipPresent(execute), local.SelectAll(), shared >= 0)
 	if err != nil {
-		err = fmt.Errorf("add this cluster's schemas to the promoted cluster: %w; correct this, or merge them by "+
-			"repeating `troupe mirror failover %s` on that cluster, and then repeat the command", err, f.Cutover.Name)
+		err = fmt.Errorf("add this cluster's schemas to the promoted cluster: %w; correct this and retry", err)
 	}
 	return merged, err
 }
