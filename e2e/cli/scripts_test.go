@@ -11,6 +11,12 @@ import (
 // runbooks expect.
 func testKafkaScripts(s shell) {
 	s.checkCommands(
+		expect{line: "kafka-broker-api-versions.sh", out: "isFenced: false) -> ( Produce(0): "},
+		expect{line: "kafka-cluster cluster-id", out: "Cluster ID: "},
+		expect{line: "kafka-cluster unregister", err: "troupe cluster decommission", code: 2},
+		expect{line: "kafka-metadata-quorum describe --status", out: `CurrentVoters: [{"id": `},
+		expect{line: "kafka-metadata-quorum describe --replication", out: "Leader"},
+
 		expect{
 			line: "kafka-topics --create --topic book-1 --partitions 2 --replication-factor 3 --config retention.ms=1000",
 			out:  "Created topic book-1.",

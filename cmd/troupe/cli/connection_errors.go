@@ -17,6 +17,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 )
 
+// ErrUnreachable indicates that Tool.Dial received no response from any bootstrap server.
+var ErrUnreachable = errors.New("network error: cannot connect to any broker")
+
 // TLSRemedy returns the remedy for a failed TLS handshake, or "" if err is not a TLS error.
 func TLSRemedy(err error) string {
 	var op *net.OpError
@@ -55,7 +58,7 @@ func (s settings) connectError(err error) error {
 			remedy = "specify brokers with --bootstrap-server host:port, TROUPE_BROKERS or a profile, or run " +
 				"`troupe dev` to start a local cluster"
 		}
-		return Failf("network error: cannot connect to any broker at %s: %v\n%s", servers, err, remedy)
+		return Failf("%w at %s: %v\n%s", ErrUnreachable, servers, err, remedy)
 	case !s.usesSASL() && strings.Contains(cause, "SASL"): // kgo.ErrFirstReadEOF has no accessor for its kind.
 		return Failf("authentication required at %s: %s\nset sasl.username and its password, or select a profile",
 			servers, cause)

@@ -30,8 +30,9 @@ func Commands(version string) []*cobra.Command {
 		newConsoleProducerCommand, newConsoleConsumerCommand,
 		adaptCommand(streams.NewResetCommand), adaptCommand(perftest.NewProducerCommand),
 		adaptCommand(perftest.NewConsumerCommand),
+		newAPIVersionsCommand, newClusterCommand, newMetadataQuorumCommand,
 	} {
-		s := &script{Client: javacompat.Client{Version: version}}
+		s := &script{Client: javacompat.Client{Version: version, StartupWait: requestTimeout}}
 		c := newCommand(s)
 		c.Aliases = []string{c.Name() + ".sh"}
 		if c.Args == nil {

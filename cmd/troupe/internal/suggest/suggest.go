@@ -8,9 +8,7 @@ import "strings"
 var Equivalents = map[string]string{
 	"kafka-avro-console-consumer":        "consume --registry",
 	"kafka-avro-console-producer":        "produce --registry",
-	"kafka-broker-api-versions":          "broker apis",
 	"kafka-client-metrics":               "config describe client-metrics",
-	"kafka-cluster":                      "broker list",
 	"kafka-console-share-consumer":       "consume --share-group",
 	"kafka-delegation-tokens":            "token",
 	"kafka-delete-records":               "topic trim",
@@ -21,7 +19,6 @@ var Equivalents = map[string]string{
 	"kafka-json-schema-console-producer": "produce --registry",
 	"kafka-leader-election":              "topic elect",
 	"kafka-log-dirs":                     "broker storage",
-	"kafka-metadata-quorum":              "broker quorum",
 	"kafka-protobuf-console-consumer":    "consume --registry",
 	"kafka-protobuf-console-producer":    "produce --registry",
 	"kafka-reassign-partitions":          "topic move",

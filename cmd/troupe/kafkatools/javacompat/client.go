@@ -2,11 +2,13 @@ package javacompat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/magiconair/properties"
 	"github.com/spf13/pflag"
@@ -24,6 +26,10 @@ type Client struct {
 	File             string   // path of the client properties file
 	property         []string // name=value overrides for File
 	LegacyProperties []string // overrides given through pre-4.2 flag names
+
+	// StartupWait limits the time for which Connect retries while no broker is reachable. Topic creation
+	// steps depend on it when they start together with the broker.
+	StartupWait time.Duration
 
 	flags *pflag.FlagSet
 }
@@ -50,7 +56,26 @@ func (c *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
-	return t.Dial(ctx, more...)
+	return retryUnreachable(ctx, c.StartupWait, func() (*kgo.Client, error) { return t.Dial(ctx, more...) })
+}
+
+const reconnectBackoff = 250 * time.Millisecond
+
+// retryUnreachable repeats dial for up to wait while no broker responds. It returns the last result.
+func retryUnreachable(ctx context.Context, wait time.Duration, dial func() (*kgo.Client, error)) (*kgo.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		client, err := dial()
+		if !errors.Is(err, cli.ErrUnreachable) {
+			return client, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(reconnectBackoff):
+		}
+	}
 }
 
 // ParsePairs parses name=value arguments. flag names the flag in errors, which omit a malformed
