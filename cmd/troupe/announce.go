@@ -38,6 +38,9 @@ func formatLogAttr(_ []string, a slog.Attr) slog.Attr {
 // announceReady reports the addresses of a ready node. On a terminal it also prints example
 // commands.
 func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
+	if c.KafkaImage {
+		defer printKafkaReadyLines(os.Stdout, c.NodeID)
+	}
 	kafka := make([]string, len(addrs.Kafka))
 	for i, l := range addrs.Kafka {
 		kafka[i] = l.Advertised

@@ -83,13 +83,15 @@ func serverCommand() *cobra.Command {
 // disable fault injection.
 func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	var file string
-	var check bool
+	var check, kafkaImage bool
 	var set []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
 	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"),
 		"path to troupe.yaml or a Kafka server.properties file")
 	c.Flags().BoolVar(&check, "check-config", false,
 		"validate and print the effective configuration, then exit (code 78 if invalid)")
+	c.Flags().BoolVar(&kafkaImage, "kafka-image", false,
+		"use the KAFKA_* variables, files and defaults of Kafka's container images")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
@@ -103,6 +105,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		}
 		cfg, err := config.Load(config.Sources{
 			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
+			KafkaImage: currentKafkaImage(kafkaImage),
 		})
 		warnings := io.Discard // A starting node logs the same warnings.
 		if check {

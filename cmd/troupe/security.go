@@ -27,8 +27,12 @@ func checkSecurity(c *config.Config, warnings io.Writer) error {
 		Clients: fmt.Sprintf(insecureClientListenerHelp, c.NodeID),
 		Peers:   fmt.Sprintf(insecurePeerListenerHelp, c.NodeID),
 	})
-	for _, w := range insecure {
-		fmt.Fprintln(warnings, "warning:", w)
+	if c.WarnInsecure { // The broker then skips its own check, which would log these warnings.
+		c.Warnings = append(c.Warnings, insecure...)
+	} else {
+		for _, w := range insecure {
+			fmt.Fprintln(warnings, "warning:", w)
+		}
 	}
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	_, auditErr := auditOptions(c)

@@ -197,7 +197,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		Listeners: listeners,
 		Control:   broker.Endpoint{Listen: c.ControlListen, Advertised: c.ControlAdvertised},
 		Bulk:      broker.Endpoint{Listen: c.BulkListen, Advertised: c.BulkAdvertised},
-		Insecure:  c.Insecure,
+		Insecure:  c.Insecure || c.WarnInsecure,
 		Peers:     peers,
 		Join:      c.Join,
 		Settings:  c.Kafka,

@@ -21,6 +21,7 @@ type Listeners struct {
 	Control, Bulk   string // listen addresses, as host:port
 	PeerTLSRequired bool   // peers must present a certificate
 	AllowInsecure   bool   // security.insecure
+	WarnOnly        bool   // treat a new node like an existing node
 }
 
 // Remedies list the ways to resolve an insecure client or peer listener, one per line, in the terms of
@@ -52,7 +53,7 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 			continue
 		}
 		problem := "no authentication on externally reachable " + strings.Join(kind.insecure, " and ")
-		if isNewDataDir(o.DataDir) {
+		if !l.WarnOnly && isNewDataDir(o.DataDir) {
 			err = errors.Join(err, fmt.Errorf("%s: %s.%s To start a new node, do one of the following:\n%s",
 				kind.name, problem, kind.risk, kind.remedy))
 		} else {

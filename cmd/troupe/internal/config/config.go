@@ -32,7 +32,7 @@ type PeerTLS struct{ Certificate, CAFile, Stage, KeyPassword string }
 // AllListeners describes the client and peer listeners for the startup checks.
 func (c *Config) AllListeners() startup.Listeners {
 	all := startup.Listeners{
-		Control: c.ControlListen, Bulk: c.BulkListen, AllowInsecure: c.Insecure,
+		Control: c.ControlListen, Bulk: c.BulkListen, AllowInsecure: c.Insecure, WarnOnly: c.WarnInsecure,
 		PeerTLSRequired: c.PeerTLS.Certificate != "" && c.PeerTLS.Stage == "required",
 	}
 	for _, l := range c.Listeners {
@@ -94,6 +94,10 @@ type Config struct {
 	Memory                          int64 // in bytes; 0 if unknown
 	Telemetry                       Telemetry
 	Kafka                           map[string]string // explicitly configured Kafka broker settings
+
+	KafkaImage   bool // the node replaces a Kafka container and prints Kafka's readiness lines
+	WarnInsecure bool // listeners without authentication cause only a warning, even on a new node
+
 	// Warnings describes settings that were ignored, translated or deprecated.
 	Warnings  []string
 	effective map[string]string

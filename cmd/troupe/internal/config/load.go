@@ -37,6 +37,9 @@ type Sources struct {
 	Set     []string          // name=value, as given to --set
 	Catalog Catalog
 
+	// KafkaImage, if not nil, enables the KAFKA_* variables, files and defaults of Kafka's images.
+	KafkaImage *KafkaImage
+
 	// KeepPlaceholders leaves placeholders unresolved, for tools that run without the node's secrets.
 	// The resulting Config is only suitable for printing.
 	KeepPlaceholders bool
@@ -46,21 +49,33 @@ type Sources struct {
 // problem per line.
 func Load(s Sources) (*Config, error) {
 	r := newResolver(s)
-	r.loadEnviron(s.Environ)
+	environ := s.Environ
+	if s.KafkaImage != nil {
+		environ = slices.DeleteFunc(slices.Clone(environ), needsTranslation) // loadKafkaImage reads them.
+	}
+	r.loadEnviron(environ)
 	for _, name := range sortedKeys(s.Flags) {
 		r.set(name, s.Flags[name], "flag --"+name)
 	}
 	r.loadSetFlags(s.Set)
 	// The file has the lowest precedence, but is read last because its translation may need
 	// providers that the other sources declare.
-	switch {
-	case isProperties(s.File):
-		r.loadProperties(s.File)
-	case s.File != "":
+	if s.File != "" && !isProperties(s.File) {
 		r.loadYAML(s.File)
+	}
+	if s.KafkaImage != nil {
+		r.loadKafkaImage(s)
+	} else {
+		r.warnKafkaVariables(s.Environ)
+		if isProperties(s.File) {
+			r.loadProperties(s.File)
+		}
 	}
 	r.expandAll(s.KeepPlaceholders)
 	c := r.resolve()
+	c.KafkaImage = s.KafkaImage != nil
+	c.WarnInsecure = c.KafkaImage && r.sources["security.insecure"] == ""
+	r.checkKafkaData(c.DataDir)
 	r.checkAdminToken(s.File)
 	r.checkListenerPrefixes()
 	r.warnUnused()

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -90,6 +92,21 @@ func (r *resolver) checkLogDirs() {
 	default:
 		r.addErrorf("%s: log.dirs: a node has one data directory: set data.dir instead, and combine several "+
 			"disks with RAID or LVM", source)
+	}
+}
+
+// checkKafkaData rejects a new node's data directory if Kafka has used it. The node would otherwise
+// start without the topics that the operator expects.
+func (r *resolver) checkKafkaData(dir string) {
+	if hasState := r.catalog.HasClusterState; dir == "" || hasState != nil && hasState(dir) {
+		return
+	}
+	for _, name := range []string{"meta.properties", "__cluster_metadata-0", "recovery-point-offset-checkpoint"} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			r.addErrorf("%s contains Kafka's data (%s), which Troupe cannot read and has not modified: use an "+
+				"empty volume or directory. To copy the topics, see %smigration.md", dir, name, guidesURL)
+			return
+		}
 	}
 }
 
