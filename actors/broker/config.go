@@ -32,6 +32,11 @@ type Config struct {
 	// Peers are the initial members of the cluster by node ID, including this node. If Peers and Join
 	// are empty, the broker forms a single-node cluster.
 	Peers map[int32]Peer
+	// DisableBootstrap makes the node fail instead of forming a new cluster.
+	DisableBootstrap bool
+	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
+	// once all its partitions have an in-sync majority on other nodes.
+	AutoReplaceDisk bool
 	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A
 	// broker in Peers bootstraps a cluster only after all of them have reported an empty data directory.
 	Join []string
@@ -181,6 +186,8 @@ func (b *Broker) newNodeConfig() node.Config {
 		Fatal:  b.handleFatalError,
 
 		RebuildBytesPerSecond: c.RebuildBytesPerSecond,
+		DisableBootstrap:      c.DisableBootstrap,
+		AutoReplaceDisk:       c.AutoReplaceDisk,
 	}
 	for _, l := range c.Listeners {
 		n.Listeners = append(n.Listeners, node.Listener(l))

@@ -244,7 +244,9 @@ func (b *builder) initMembership() error {
 		Writer:   b.writer,
 		Metadata: b.meta,
 
-		ErasureDeadline: b.config.Disk.ErasureDeadline,
+		ErasureDeadline:  b.config.Disk.ErasureDeadline,
+		DisableBootstrap: b.config.DisableBootstrap,
+		AutoReplaceDisk:  b.config.AutoReplaceDisk,
 	})
 	b.register(component{
 		name: "membership", rpcs: b.members.RegisterRPCs,

@@ -51,6 +51,11 @@ type Config struct {
 	// Peers are the initial cluster members, including this node. If empty, the node bootstraps a
 	// single-node cluster.
 	Peers map[metadata.NodeID]transport.Address
+	// DisableBootstrap makes the node fail instead of forming a new cluster.
+	DisableBootstrap bool
+	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
+	// once all its partitions have an in-sync majority on other nodes.
+	AutoReplaceDisk bool
 	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A node
 	// in Peers bootstraps a cluster only after all of them have reported a new disk.
 	Join     []string

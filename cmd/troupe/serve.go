@@ -212,6 +212,8 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 			DisableExtents:      !c.ExtentsEnabled,
 			ErasureDeadline:     c.ErasureDeadline,
 		},
+		DisableBootstrap:      !c.BootstrapEnabled,
+		AutoReplaceDisk:       c.AutoReplaceDisk,
 		RebuildBytesPerSecond: c.RebuildBytes,
 		MemoryLimit:           c.Memory,
 		Logger:                log,

@@ -29,6 +29,20 @@ type joinRequest struct {
 	// LostMetaReplica, if nonzero, requests a replacement for this unusable metadata replica. The ID
 	// prevents a delayed request from replacing its successor.
 	LostMetaReplica storage.ReplicaID `json:"LostMetaReplica,omitempty"`
+	// ReplaceDisk requests that this empty disk replaces the node's registered disk, if it has one.
+	ReplaceDisk bool `json:"ReplaceDisk,omitempty"`
+}
+
+// declaresLost reports whether the request declares the disk of the registered node lost.
+// registered is nil for a new node.
+func (r joinRequest) declaresLost(registered *metadata.Node) bool {
+	switch {
+	case registered == nil || registered.State == metadata.Replacing:
+		return false
+	case r.ReplaceDisk:
+		return registered.Incarnation != r.Node.Incarnation
+	}
+	return r.RetiredIncarnation != 0 && r.RetiredIncarnation == registered.Incarnation
 }
 
 // joinResponse contains the information that a node needs to start replicating the metadata.
@@ -99,13 +113,16 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 // retry.
 func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
 	i := m.nodeCtx.Image()
-	if existing := i.Nodes[req.Node.ID]; existing != nil && existing.Incarnation == req.RetiredIncarnation &&
-		req.RetiredIncarnation != 0 && existing.State != metadata.Replacing {
+	if existing := i.Nodes[req.Node.ID]; req.declaresLost(existing) {
+		if req.ReplaceDisk && !m.respondsAt(existing.Control, req.Node.Incarnation) {
+			return nil, fmt.Sprintf("the empty node does not respond at %s, where node %d is registered: check "+
+				"node.id, or run troupe cluster replace %[2]d if its address has changed", existing.Control, existing.ID)
+		}
 		if reason := m.DiskLossBlocker(req.Node.ID); reason != "" {
 			return nil, reason
 		}
 		commands = append(commands, metadata.Command{
-			ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: req.RetiredIncarnation},
+			ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: existing.Incarnation},
 		})
 	}
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
@@ -116,6 +133,13 @@ func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Comman
 		})
 	}
 	return commands, ""
+}
+
+// respondsAt reports whether the node at a control address has the given disk. It prevents a
+// duplicate node ID or a delayed join request from replacing a disk that is in use.
+func (m *Manager) respondsAt(address string, incarnation uint64) bool {
+	other, err := m.handshakeAddress(address, m.newHandshake())
+	return err == nil && other.Incarnation == incarnation
 }
 
 // joinCluster requests admission, applies the response and returns this node's metadata replica.
@@ -152,6 +176,7 @@ func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
 		LostMetaReplica:    lost,
+		ReplaceDisk:        m.AutoReplaceDisk && id.BootstrapMembers == nil && id.RetiredIncarnation == 0,
 	}
 }
 
@@ -165,7 +190,7 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 	}
 	req := m.newJoinRequest(lost)
 	reported := m.nodeCtx.Now()
-	if req.RetiredIncarnation != 0 && req.BootstrapMembers == nil &&
+	if (req.RetiredIncarnation != 0 || req.ReplaceDisk) && req.BootstrapMembers == nil &&
 		m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
 		return joinResponse{}, context.Canceled
 	}

@@ -39,6 +39,7 @@ type handshake struct {
 // bootstrapDecision is the result of decideBootstrap.
 type bootstrapDecision struct {
 	bootstrap      bool
+	clusterExists  bool // a responder has bootstrapped or joined
 	initialMembers map[metadata.NodeID]uint64
 	missing        []metadata.NodeID // expected nodes that have not reported a new disk
 	missingSeeds   []string          // join addresses that have not reported a new disk
@@ -105,6 +106,7 @@ func decideBootstrapWithSeeds(
 		clusterExists = clusterExists || resp.BootstrapMembers != nil
 	}
 	d, err := decideBootstrap(self, expected, responses)
+	d.clusterExists = clusterExists
 	if !clusterExists && len(missing) > 0 {
 		d.bootstrap, d.missingSeeds = false, missing
 	}

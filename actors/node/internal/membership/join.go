@@ -19,6 +19,10 @@ const (
 	waitLogInterval        = 5 * time.Second        // interval between log messages about a continuing wait
 )
 
+var errBootstrapDisabled = errors.New("cannot form a new cluster, because bootstrap.enabled is false, and this " +
+	"node and all nodes in peers and join have empty data directories: restore a directory, add a surviving node " +
+	"to join, or enable the setting if all data is lost")
+
 // Start blocks until the local metadata replica can be opened. A new node first bootstraps the
 // cluster if that is safe, and joins it otherwise.
 func (m *Manager) Start() error {
@@ -98,6 +102,9 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
+		if d.bootstrap && m.DisableBootstrap && !d.clusterExists {
+			return nil, errBootstrapDisabled
+		}
 		if d.bootstrap {
 			m.bootstrapHandshakes.Store(&responses)
 			return d.initialMembers, nil
@@ -153,11 +160,7 @@ func (m *Manager) handshakeSeeds() map[string]*handshake {
 	for _, address := range m.Join {
 		responses[address] = nil
 		calls = append(calls, func() {
-			ctx, end := m.seedTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
-			defer end()
-			resp, err := handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
-				return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
-			})
+			resp, err := m.handshakeAddress(address, self)
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -167,6 +170,14 @@ func (m *Manager) handshakeSeeds() map[string]*handshake {
 	}
 	actors.RunConcurrently(m.nodeCtx, calls...)
 	return responses
+}
+
+func (m *Manager) handshakeAddress(address string, self handshake) (handshake, error) {
+	ctx, end := m.seedTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
+	defer end()
+	return handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
+		return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
+	})
 }
 
 // handshakeRPC exchanges node and cluster identities.

@@ -34,6 +34,10 @@ type Options struct {
 	Metadata *metaclient.Client
 	// ErasureDeadline limits the retention of quarantined stores. 0 means no limit.
 	ErasureDeadline time.Duration
+	// DisableBootstrap prevents an empty disk from forming a new cluster.
+	DisableBootstrap bool
+	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
+	AutoReplaceDisk bool
 }
 
 // Manager manages this node's cluster membership. Its methods are safe for concurrent use unless
@@ -50,7 +54,7 @@ type Manager struct {
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
 
 	handshakeTimeouts adaptiveTimeouts[metadata.NodeID]
-	seedTimeouts      adaptiveTimeouts[string] // for handshakes, by join address
+	seedTimeouts      adaptiveTimeouts[string] // for handshakes, by control address
 	joinTimeouts      adaptiveTimeouts[int]    // by index in seeds
 
 	recordMu      sync.Mutex // serializes updates of the node record

@@ -58,8 +58,8 @@ func QuarantineStore(
 	return nil
 }
 
-// rejoinDelay is the wait before a node with a retired disk requests to join. It lets leaders
-// detect that they have lost their quorum.
+// rejoinDelay is the wait before a node with a retired or lost disk requests to join. It lets
+// leaders detect that they have lost their quorum.
 const rejoinDelay = 2 * time.Second
 
 const quarantineCheckInterval = 5 * time.Second // interval of PruneQuarantinedStores

@@ -86,6 +86,8 @@ type Config struct {
 	DiskFreePercent                 float64
 	DiskSlowSync                    time.Duration
 	ExtentsEnabled                  bool
+	BootstrapEnabled                bool
+	AutoReplaceDisk                 bool
 	ErasureDeadline                 time.Duration
 	ScrubInterval                   time.Duration
 	ScrubBytes, RebuildBytes        int64 // rate limits in bytes per second
@@ -160,6 +162,8 @@ func (r *resolver) resolve() *Config {
 	c.DiskBallastBytes, _ = strconv.ParseInt(v["disk.ballast.bytes"], 10, 64)
 	c.DiskSlowSync, _ = time.ParseDuration(v["disk.slow.sync.threshold"])
 	c.ExtentsEnabled = v["disk.extents.enabled"] == "true"
+	c.BootstrapEnabled = v["bootstrap.enabled"] == "true"
+	c.AutoReplaceDisk = v["disk.auto.replace.enabled"] == "true"
 	c.ErasureDeadline, _ = time.ParseDuration(v["disk.erasure.deadline"])
 	c.ScrubInterval, _ = time.ParseDuration(v["disk.scrub.interval"])
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)

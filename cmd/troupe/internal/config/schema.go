@@ -62,6 +62,11 @@ var Settings = []Setting{
 			"after every address has reported an empty data directory, so list all added nodes there. All nodes " +
 			"can share one configuration. An existing member needs it only if it has lost its " +
 			"cluster metadata."},
+	{Name: "bootstrap.enabled", Group: "Cluster", Default: "true",
+		Doc: "Whether this node may form a new cluster if it and all nodes in peers and join have empty data " +
+			"directories. If false, it fails instead. Disable it after the cluster has formed, so that lost " +
+			"or unmounted disks cannot cause a second cluster.",
+		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "peer.tls.stage", Group: "Cluster", Default: "required",
 		Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
 			"and plaintext, connect with plaintext), offered (accept both, connect with TLS) or " +
@@ -163,6 +168,11 @@ var Settings = []Setting{
 	{Name: "disk.extents.enabled", Group: "Disk", Default: "true",
 		Doc: "Whether bulk appends, of at least 64 KiB to one partition, are stored in extent files. If " +
 			"false, all records are stored in Badger, and existing extents are moved there in the background.",
+		validate: oneOf("true", "false"), ignoreCase: true},
+	{Name: "disk.auto.replace.enabled", Group: "Disk", Default: "false",
+		Doc: "Whether a member that starts with an empty data directory at its registered control address " +
+			"rejoins without `troupe cluster replace`. It waits until all its partitions have an in-sync " +
+			"majority on other nodes. Its previous directory can then never rejoin.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "disk.erasure.deadline", Group: "Disk", Default: formatDuration(startup.DefaultErasureDeadline),
 		Doc: "Time within which deleted records are removed from the files in data.dir; at least 10s. " +
