@@ -756,6 +756,30 @@ paths:
           content:
             text/plain: {schema: {type: string}}
         default: {$ref: "#/components/responses/Error"}
+  /disruption/restart:
+    get:
+      operationId: checkAnyRestart
+      summary: Check that any one node can be stopped safely (status 503 if not)
+      security: []
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /disruption/scale-down:
+    get:
+      operationId: checkScaleDown
+      summary: Check that all members have an ID below replicas (status 409 if not, 503 if this node is not ready)
+      security: []
+      parameters:
+        - {name: replicas, in: query, required: true, schema: {type: integer}, example: 3}
+      responses:
+        "200":
+          description: Success.
+          content:
+            text/plain: {schema: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /admin/node:
     get:
       operationId: getNodeStatus

@@ -52,6 +52,7 @@ type Options struct {
 // Handler returns a node's HTTP endpoints:
 //   - /metrics: Prometheus metrics
 //   - /healthz and /readyz: liveness and readiness
+//   - /disruption: whether an orchestrator may stop or delete nodes
 //   - /admin: cluster administration
 //   - /log/level: the current log level
 //   - /debug/replica: the digest of one replica
@@ -100,6 +101,7 @@ func newMux(o Options) *httplimit.Mux {
 	if o.Faults != nil {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
+	registerDisruptionRoutes(m, n)
 	registerAdminRoutes(m, n, g)
 	registerMirrorRoutes(m, o.Mirrors, g)
 	registerDebugRoutes(m, n, g)
