@@ -61,7 +61,7 @@ func rootCommand() *cobra.Command {
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), versionLine()) },
 	})
-	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()))
+	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()), kubernetesCommand())
 	c.SetFlagErrorFunc(suggestFlag)
 	normalizeFlagHelp(c)
 	return c

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+const disruptionCheckTimeout = 10 * time.Second
+
+// kubernetesCommand returns the commands of the Helm chart's helper pods (ADR 32).
+func kubernetesCommand() *cobra.Command {
+	c := &cobra.Command{Use: "kubernetes", Short: "Run the helpers of the Helm chart", Hidden: true}
+	c.AddCommand(&cobra.Command{
+		Use: "eviction-guard LISTEN URL", Args: cobra.ExactArgs(2),
+		Short: "Serve a readiness probe that succeeds while any one node can be stopped",
+		RunE: func(c *cobra.Command, args []string) error {
+			return serveEvictionGuard(c.Context(), args[0], args[1])
+		},
+	}, &cobra.Command{
+		Use: "check-scale REPLICAS", Args: cobra.ExactArgs(1),
+		Short: "Check that scaling from $CURRENT_REPLICAS removes no member of the cluster at $CURRENT_URL",
+		RunE: func(c *cobra.Command, args []string) error {
+			return checkScale(c.Context(), os.Getenv("CURRENT_URL"), os.Getenv("CURRENT_REPLICAS"), args[0])
+		},
+	})
+	return c
+}
+
+// serveEvictionGuard serves the guard's probe until the process receives a stop signal.
+func serveEvictionGuard(ctx context.Context, listen, clusterURL string) error {
+	ctx, stop := signal.NotifyContext(ctx, stopSignals()...)
+	defer stop()
+	s := &http.Server{Addr: listen, Handler: evictionGuardHandler(clusterURL), ReadTimeout: disruptionCheckTimeout}
+	context.AfterFunc(ctx, func() { _ = s.Close() }) // The process exits even if this fails.
+	err := s.ListenAndServe()
+	if ctx.Err() != nil {
+		return nil
+	}
+	return runtimeError{err}
+}
+
+func evictionGuardHandler(clusterURL string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := checkDisruption(r.Context(), clusterURL+"/disruption/restart"); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	}
+}
+
+// checkScale returns an error if changing the number of pods could remove a member. current is empty
+// before the installation. Only a decrease needs the cluster, so an upgrade can repair an outage.
+func checkScale(ctx context.Context, clusterURL, current, desired string) error {
+	if current == "" {
+		return nil
+	}
+	from, fromErr := strconv.Atoi(current)
+	to, toErr := strconv.Atoi(desired)
+	if fromErr != nil || toErr != nil {
+		return fmt.Errorf("replicas must be integers, got %q and %q", current, desired)
+	}
+	if to >= from {
+		return nil
+	}
+	if err := checkDisruption(ctx, clusterURL+"/disruption/scale-down?replicas="+desired); err != nil {
+		return runtimeError{fmt.Errorf("cannot lower replicas from %d to %d: %w", from, to, err)}
+	}
+	return nil
+}
+
+// checkDisruption returns nil if url responds with 200. Like the kubelet's probes, it sends no
+// credentials and does not verify the certificate.
+func checkDisruption(ctx context.Context, url string) error {
+	ctx, cancel := context.WithTimeout(ctx, disruptionCheckTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
+	resp, err := sendOnce(transport, r)
+	if err != nil {
+		return fmt.Errorf("no ready node responded: %w", err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes)) // The status suffices.
+		return fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))
+	}
+	return nil
+}
