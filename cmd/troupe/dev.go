@@ -170,10 +170,11 @@ func (f *devFlags) run(c *cobra.Command) error {
 		return err
 	}
 	if f.ports == "auto" {
-		base, err := dev.FindFreeBasePort(f.Nodes)
+		base, release, err := dev.ReservePorts(f.Nodes)
 		if err != nil {
 			return runtimeError{err}
 		}
+		defer release()
 		f.BasePort = base
 		if !c.Flags().Changed("data") {
 			if f.Dir, err = os.MkdirTemp("", "troupe-dev-"); err != nil {
