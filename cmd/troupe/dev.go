@@ -203,6 +203,7 @@ func (f *devFlags) run(c *cobra.Command) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if f.untilStdin {
+		signal.Ignore(syscall.SIGPIPE) // Stop the nodes and delete the data even if the parent has exited.
 		go func() {
 			_, _ = io.Copy(io.Discard, c.InOrStdin()) // Stop on EOF or any read error.
 			signals <- os.Interrupt
