@@ -114,7 +114,9 @@ func devNodeCommand() *cobra.Command {
 	var release string
 	var blocked []string
 	c := nodeCommand(func() (f *faultinject.Faults, err error) {
-		f = &faultinject.Faults{Drops: &faultinject.Drops{}, Token: os.Getenv(dev.FaultTokenEnv)}
+		f = &faultinject.Faults{
+			Drops: &faultinject.Drops{}, ExemptClientID: dev.ClientID, Token: os.Getenv(dev.FaultTokenEnv),
+		}
 		peers, err := faultinject.ParseNodeIDs(blocked)
 		if err != nil {
 			return nil, fmt.Errorf("--blocked-peer: %w", err)

@@ -40,6 +40,12 @@ func (d *Drops) add(key int16, delta dropCounts) {
 	d.pending[key].responses += delta.responses
 }
 
+func (d *Drops) cancelAll() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clear(d.pending)
+}
+
 // dropAction specifies whether to drop a request, its response or neither.
 type dropAction uint8
 

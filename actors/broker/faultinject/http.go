@@ -14,15 +14,16 @@ import (
 )
 
 // Handler returns POST endpoints that set faults: /slow?by=300ms, /disk?full=true,
-// /drop?api=Produce&next=1&what=response and /cut?from=2&from=3. The caller is responsible for
-// authorization.
+// /drop?api=Produce&next=1&what=response and /cut?from=2&from=3. /reset undoes the first three.
+// The caller is responsible for authorization.
 func (f *Faults) Handler() http.Handler {
 	m := http.NewServeMux()
 	for path, handle := range map[string]func(*http.Request) error{
-		"/slow": f.handleDelay,
-		"/disk": f.handleDiskFull,
-		"/drop": f.handleDrop,
-		"/cut":  f.handleBlockPeers,
+		"/slow":  f.handleDelay,
+		"/disk":  f.handleDiskFull,
+		"/drop":  f.handleDrop,
+		"/reset": f.handleReset,
+		"/cut":   f.handleBlockPeers,
 	} {
 		m.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := handle(r); err != nil {
@@ -47,6 +48,16 @@ func RequireToken(token string, next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+func (f *Faults) handleReset(r *http.Request) error {
+	f.SetResponseDelay(0)
+	f.Drops.cancelAll()
+	wasFull := f.diskFull.Swap(false)
+	if wasFull {
+		f.waitForDiskCheck(r.Context())
+	}
+	return nil
 }
 
 func (f *Faults) handleDelay(r *http.Request) error {

@@ -47,4 +47,8 @@ func TestHandler(t *testing.T) {
 	if blocked := f.blocklist.blockedPeers(); len(blocked) != 2 || !f.blocklist.isBlocked(3) {
 		t.Errorf("got blocked peers %v, want [2 3]", blocked)
 	}
+	f.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/reset", nil))
+	if f.responseDelay.Load() != 0 || f.diskFull.Load() || f.Drops.Remaining(int16(kmsg.Produce)) != 0 {
+		t.Error("a fault remains after /reset")
+	}
 }

@@ -18,7 +18,8 @@ import (
 // /readyz, because it still serves reads.
 func (c *cluster) checkDiskSpace(nodes []Node) error {
 	for _, n := range nodes {
-		status, err := fetchNodeStatus(c.context, n)
+		var status adminapi.NodeStatus
+		err := queryAdminAPI(c.context, n, "node", &status)
 		if err != nil {
 			c.out.print(fmt.Sprintf("cannot check the free disk space of node %d: %v\n", n.ID, err))
 		} else if status.DiskState != diskspace.OK.String() {
@@ -30,28 +31,28 @@ func (c *cluster) checkDiskSpace(nodes []Node) error {
 	return nil
 }
 
-// fetchNodeStatus queries a ready node with its local token, which works in every security mode.
-func fetchNodeStatus(ctx context.Context, n Node) (status adminapi.NodeStatus, _ error) {
+// queryAdminAPI decodes a ready node's response to GET /admin/PATH into result. It uses the local
+// token, which works in every security mode.
+func queryAdminAPI(ctx context.Context, n Node, path string, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	token, err := os.ReadFile(filepath.Join(n.Dir, httpauth.LocalTokenFile))
 	if err != nil {
-		return status, err
+		return err
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		fmt.Sprintf("http://127.0.0.1:%d/admin/node", n.Port+httpPortOffset), nil)
+		fmt.Sprintf("http://127.0.0.1:%d/admin/%s", n.Port+httpPortOffset, path), nil)
 	if err != nil {
-		return status, err
+		return err
 	}
 	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return status, err
+		return err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return status, fmt.Errorf("GET %s: %s", r.URL, resp.Status)
+		return fmt.Errorf("GET %s: %s", r.URL, resp.Status)
 	}
-	err = json.NewDecoder(resp.Body).Decode(&status)
-	return status, err
+	return json.NewDecoder(resp.Body).Decode(result)
 }

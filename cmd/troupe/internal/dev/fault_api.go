@@ -45,6 +45,7 @@ var faultHandlers = map[string]func(*cluster, Node, url.Values) error{
 	"kill":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).kill) },
 	"stop":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).stop) },
 	"restart":   func(c *cluster, n Node, _ url.Values) error { return c.restart(n) },
+	"leader":    (*cluster).moveLeader,
 	"partition": (*cluster).partitionNode,
 	"isolate":   func(c *cluster, n Node, _ url.Values) error { return c.setBlocked(n, c.nodes, true) },
 	"heal":      func(c *cluster, n Node, _ url.Values) error { return c.setBlocked(n, c.nodes, false) },
@@ -66,6 +67,9 @@ curl -X POST 'http://%[1]s/slow?node=2&by=300ms'        # delay every response; 
 curl -X POST 'http://%[1]s/disk?node=2&full=true'       # simulate a full disk; false resets
 curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1'              # drop the next request on each node
 curl -X POST 'http://%[1]s/drop?node=all&api=Produce&next=1&what=response'  # process the request but drop the response
+curl 'http://%[1]s/leader?topic=orders&partition=0'                       # wait for a leader and print its ID
+curl -X POST 'http://%[1]s/leader?topic=orders&partition=0&node=2'        # transfer the leadership
+curl -X POST 'http://%[1]s/reset'                       # undo all faults and wait for recovery
 `
 
 // serveFaultAPI starts the fault injection HTTP server and returns a function that stops it.
@@ -78,6 +82,8 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	m.HandleFunc("GET /{$}", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
 	}))
+	m.HandleFunc("GET /leader", httpauth.RequireLocal(c.handleGetLeader))
+	m.HandleFunc("POST /reset", httpauth.RequireLocal(c.handleReset))
 	for name, fault := range faultHandlers {
 		m.HandleFunc("POST /"+name, httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) {
 			targets, err := selectNodes(nodes, "node", r.FormValue("node"))
@@ -96,6 +102,33 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
 	return func() { _ = s.Close() }, nil
+}
+
+func (c *cluster) handleGetLeader(w http.ResponseWriter, r *http.Request) {
+	p, err := parsePartition(r.URL.Query())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+	defer cancel()
+	m, err := c.awaitLeader(ctx, p)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprintf(w, `{"node":%d}`+"\n", m.Leader)
+}
+
+func (c *cluster) handleReset(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+	defer cancel()
+	if err := c.reset(ctx); err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	w.WriteHeader(http.StatusNoContent)
 }
 
 // selectNodes parses a request parameter that contains a node ID or "all".

@@ -91,7 +91,7 @@ func (c *cluster) tryPushBlockedPeers(ctx context.Context, n Node) error {
 		for _, id := range c.blocked.forNode(n) {
 			q.Add("from", strconv.Itoa(id))
 		}
-		running = !c.children[n.ID].hasExited() && !c.children[n.ID].paused.Load()
+		running = c.children[n.ID].isResponsive()
 		return nil
 	})
 	if err != nil || !running {

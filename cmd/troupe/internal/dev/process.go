@@ -95,6 +95,9 @@ func (p *nodeProcess) hasExited() bool {
 	}
 }
 
+// isResponsive reports whether the process has neither exited nor been paused.
+func (p *nodeProcess) isResponsive() bool { return !p.hasExited() && !p.paused.Load() }
+
 // pauseTimeout limits the wait for a process to stop. A thread that takes longer is blocked in the
 // kernel, for example on disk I/O, and stops before it returns to user space.
 const pauseTimeout = 10 * time.Second

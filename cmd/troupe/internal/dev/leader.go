@@ -1,0 +1,182 @@
+package dev
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ClientID identifies the fault API's own Kafka requests, which nodes neither drop nor delay.
+const ClientID = "troupe-dev-faults"
+
+type (
+	topicPartition struct {
+		topic string
+		index int32
+	}
+	partitionMetadata = kmsg.MetadataResponseTopicPartition
+)
+
+func (p topicPartition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.index) }
+
+// parsePartition parses the request parameters "topic" and "partition".
+func parsePartition(q url.Values) (topicPartition, error) {
+	index, err := strconv.ParseUint(q.Get("partition"), 10, 31)
+	if err != nil || q.Get("topic") == "" {
+		return topicPartition{}, fmt.Errorf("specify a topic and a partition number, got topic=%q and partition=%q",
+			q.Get("topic"), q.Get("partition"))
+	}
+	return topicPartition{q.Get("topic"), int32(index)}, nil
+}
+
+// awaitLeader returns the partition's metadata when it has a leader. It fails immediately if the
+// partition does not exist.
+func (c *cluster) awaitLeader(ctx context.Context, p topicPartition) (m partitionMetadata, _ error) {
+	var notFound error
+	err := retry(ctx, func() (err error) {
+		m, err = c.findLeader(ctx, p)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			notFound = fmt.Errorf("partition %s does not exist", p)
+			return nil
+		}
+		return err
+	})
+	return m, cmp.Or(notFound, err)
+}
+
+// findLeader returns metadata with the leader that a majority of the nodes reports and can reach.
+// Reports alone are insufficient, because nodes name a failed leader until they detect the failure.
+func (c *cluster) findLeader(ctx context.Context, p topicPartition) (partitionMetadata, error) {
+	reachable, err := c.reachableNodes()
+	if err != nil {
+		return partitionMetadata{}, err
+	}
+	votes, notFound := map[int32]int{}, 0
+	var lastErr error
+	for id, peers := range reachable {
+		m, err := c.describePartition(ctx, c.nodes[id-1], p)
+		switch {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			notFound++
+			if notFound == len(reachable) { // Some nodes may not have applied a new topic yet.
+				return m, err
+			}
+		case err != nil:
+			lastErr = err
+		case slices.Contains(peers, int(m.Leader)):
+			votes[m.Leader]++
+			if votes[m.Leader] > len(c.nodes)/2 {
+				return m, nil
+			}
+		}
+	}
+	return partitionMetadata{}, errors.Join(fmt.Errorf("no majority of the nodes reaches a leader of %s", p), lastErr)
+}
+
+// reachableNodes maps each running node's ID to the running nodes that it reaches, including itself.
+func (c *cluster) reachableNodes() (map[int][]int, error) {
+	reachable := map[int][]int{}
+	err := c.runOnEventLoop(func() error {
+		for from, a := range c.children {
+			for to, b := range c.children {
+				if a.isResponsive() && b.isResponsive() && !c.blocked[from][to] {
+					reachable[from] = append(reachable[from], to)
+				}
+			}
+		}
+		return nil
+	})
+	return reachable, err
+}
+
+// describePartition returns n's metadata for the partition.
+func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartition) (m partitionMetadata, _ error) {
+	client, err := c.newKafkaClient(n)
+	if err != nil {
+		return m, err
+	}
+	defer client.Close()
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &p.topic}}}
+	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return m, err
+	}
+	for _, t := range resp.Topics {
+		for _, m := range t.Partitions {
+			if m.Partition == p.index {
+				return m, nil
+			}
+		}
+		err = kerr.ErrorForCode(t.ErrorCode)
+	}
+	return m, cmp.Or[error](err, kerr.UnknownTopicOrPartition)
+}
+
+func (c *cluster) newKafkaClient(n Node) (*kgo.Client, error) {
+	opts, err := c.options.Secure.adminOptions()
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(n.kafkaAddress()), kgo.ClientID(ClientID))...)
+}
+
+// moveLeader makes n the leader of the partition in q, and waits for the transfer.
+func (c *cluster) moveLeader(n Node, q url.Values) error {
+	p, err := parsePartition(q)
+	if err != nil {
+		return err
+	}
+	if q.Get("node") == "all" {
+		return errors.New("a partition has only one leader: specify a node ID")
+	}
+	if _, err := c.runningProcess(n); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.context, readyTimeout)
+	defer cancel()
+	client, err := c.newKafkaClient(n)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	admin, id := kadm.NewClient(client), int32(n.ID)
+	if err := c.setPreferredLeader(ctx, admin, p, id); err != nil {
+		return err
+	}
+	return retry(ctx, func() error {
+		m, err := c.findLeader(ctx, p)
+		if err != nil || m.Leader == id {
+			return err
+		}
+		elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{p.topic: {p.index: {}}})
+		return cmp.Or(err, elected[p.topic][p.index].Err, fmt.Errorf("node %d still leads %s", m.Leader, p))
+	})
+}
+
+// setPreferredLeader moves a node to the front of the partition's replicas, so that leader
+// balancing does not undo a transfer to it.
+func (c *cluster) setPreferredLeader(ctx context.Context, admin *kadm.Client, p topicPartition, id int32) error {
+	m, err := c.awaitLeader(ctx, p)
+	if err != nil {
+		return err
+	}
+	at := slices.Index(m.Replicas, id)
+	if at < 0 {
+		return fmt.Errorf("no replica of %s: specify one of the nodes %v", p, m.Replicas)
+	}
+	m.Replicas[0], m.Replicas[at] = id, m.Replicas[0]
+	resp, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{p.topic: {p.index: m.Replicas}})
+	if err := cmp.Or(err, resp.Error()); err != nil {
+		return fmt.Errorf("reorder the replicas of %s: %w", p, err)
+	}
+	return nil
+}

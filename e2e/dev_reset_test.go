@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+)
+
+// leader returns the leader of orders-0 according to the fault API.
+func (c *devCluster) leader() int {
+	c.Helper()
+	resp, err := http.Get(c.Faults + "/leader?topic=orders&partition=0")
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var leader struct{ Node int }
+	if err := json.NewDecoder(resp.Body).Decode(&leader); err != nil {
+		c.Fatalf("%s: %v", resp.Status, err)
+	}
+	return leader.Node
+}
+
+func TestDevResetAndLeaderSelection(t *testing.T) {
+	longtest.Require(t)
+	s := startDevCluster(t, "--topic", "orders:1")
+	s.post("/drop?node=all&api=Metadata&next=100000", 204) // The fault API's requests are exempt.
+	target := s.leader()%3 + 1
+	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", target), 204)
+	checkEqual(t, "leader after the transfer", s.leader(), target)
+	for _, invalid := range []string{"partition=1&node=1", "partition=0&node=all", "node=1"} {
+		s.post("/leader?topic=orders&"+invalid, 409)
+	}
+	s.post(fmt.Sprintf("/pause?node=%d", target), 204)
+	successor := s.leader()
+	if successor == target {
+		t.Fatalf("paused node %d is reported as the leader", target)
+	}
+	s.post(fmt.Sprintf("/kill?node=%d", successor), 204)
+	s.post("/isolate?node=all", 204)
+
+	s.post("/reset", 204)
+	topics, err := kadm.NewClient(s.client()).ListTopics(timeoutContext(t, time.Minute), "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkEqual(t, "offline replicas after the reset", len(topics["orders"].Partitions[0].OfflineReplicas), 0)
+	if _, err := s.produceOne(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+}
