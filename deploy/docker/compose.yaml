@@ -3,8 +3,8 @@
 # disabled, so ports are published only on the loopback interface. The console is at http://localhost:9094.
 x-node: &node
   build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
-  image: troupe
-  restart: on-failure
+  image: ${TROUPE_IMAGE:-troupe}
+  restart: unless-stopped
   stop_grace_period: 20s
 
 x-settings: &settings
