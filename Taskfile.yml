@@ -130,7 +130,7 @@ tasks:
     cmds: ['.ci/observe {{.CLI_ARGS}}']
 
   release:
-    desc: Build archives, packages, SBOMs, the Helm chart and the image in dist (-- linux_amd64 selects one target)
+    desc: Build archives, packages, SBOMs, the Helm chart and the images in dist (-- linux_amd64 selects one target)
     cmds: ['.ci/release/build {{.CLI_ARGS}}']
 
   more:

@@ -1,12 +1,13 @@
 package main
 
 import (
-	"bytes"
-	"encoding/pem"
+	"cmp"
+	"encoding/json"
 	"fmt"
-	"io"
+	"maps"
 	"os"
 	"path"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -17,122 +18,194 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
-	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// Except for the licenses, the image has the files and settings of deploy/docker/Dockerfile.
 const (
-	repository = "ghcr.io/troupe-mq/troupe"
-	userID     = 65532
-	licenseDir = "usr/share/licenses/troupe/"
+	registry   = "ghcr.io/troupe-mq/"
+	packageDir = ".task/debian" // downloads of deploy/docker/fetch-packages.sh
 )
 
-// writeImage writes an OCI layout archive with one image for each Linux binary.
-func writeImage(version, commit string, artifacts []artifact) error {
-	slices.SortStableFunc(artifacts, func(a, b artifact) int { return strings.Compare(a.Goarch, b.Goarch) })
-	var images []mutate.IndexAddendum
+// variant describes an image (ADR 35). Its settings must match deploy/docker/Dockerfile.
+type variant struct {
+	name       string // argument of deploy/docker/rootfs.sh
+	repository string
+	userID     int
+	config     v1.Config
+}
+
+var healthCommand = []string{"CMD", "troupe", "cluster", "ready"}
+
+var variants = []variant{{
+	name: "minimal", repository: "troupe", userID: 65532,
+	config: v1.Config{
+		Entrypoint:   []string{"troupe"},
+		Cmd:          []string{"server"},
+		Env:          []string{"PATH=/usr/bin", "HOME=/home/troupe", "TROUPE_DATA_DIR=/var/lib/troupe"},
+		WorkingDir:   "/home/troupe",
+		Volumes:      map[string]struct{}{"/var/lib/troupe": {}},
+		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "9093/tcp": {}, "9094/tcp": {}, "9095/tcp": {}},
+		Healthcheck: &v1.HealthConfig{
+			Test: healthCommand, Interval: 5 * time.Second, Timeout: 3 * time.Second, StartPeriod: 30 * time.Second,
+		},
+	},
+}, {
+	name: "kafka", repository: "troupe-kafka", userID: 1000,
+	config: v1.Config{
+		Cmd: []string{"/etc/kafka/docker/run"},
+		Env: []string{
+			"PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin", "HOME=/home/appuser", "TROUPE_ADMIN_ADDRESS=127.0.0.1:9694",
+		},
+		WorkingDir:   "/home/appuser",
+		Volumes:      map[string]struct{}{"/var/lib/kafka/data": {}},
+		ExposedPorts: map[string]struct{}{"9092/tcp": {}},
+		// There is no timeout, because a health check in a Compose file would inherit it.
+		Healthcheck: &v1.HealthConfig{Test: healthCommand, Interval: 2 * time.Second, StartPeriod: time.Minute},
+	},
+}}
+
+// imageBuild holds the inputs of the images.
+type imageBuild struct {
+	version, commit string
+	binaries        map[string]string // paths by architecture
+	licenses        []string          // paths
+}
+
+// writeReleaseImages adds the images of the Linux binaries to dist. It also adds the source code
+// of the shell, as its licenses require.
+func writeReleaseImages(version, commit string, artifacts []artifact) error {
+	build := imageBuild{
+		version: version, commit: commit, binaries: map[string]string{},
+		licenses: []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"},
+	}
 	for _, a := range artifacts {
-		if a.Type != "Binary" || a.Name != "troupe" || a.Goos != "linux" {
-			continue
+		if a.Type == "Binary" && a.Name == "troupe" && a.Goos == "linux" {
+			build.binaries[a.Goarch] = a.Path
 		}
-		image, err := newImage(a, version, commit)
+	}
+	if len(build.binaries) == 0 {
+		return nil
+	}
+	if err := build.writeArchives(writeArtifact); err != nil {
+		return err
+	}
+	files, err := readTree(packageDir, "")
+	if err != nil {
+		return err
+	}
+	sources, err := encodeTar(slices.DeleteFunc(files, func(f file) bool { return strings.HasSuffix(f.name, ".deb") }))
+	if err != nil {
+		return err
+	}
+	return writeArtifact("troupe-kafka_"+version+"_sources.tar", sources)
+}
+
+// writeTestImages writes the images of a binary for this machine's architecture to dir.
+func writeTestImages(binary, version, dir string) error {
+	build := imageBuild{version: version, binaries: map[string]string{runtime.GOARCH: binary}}
+	return build.writeArchives(func(name string, data []byte) error {
+		return os.WriteFile(path.Join(dir, name), data, 0o644)
+	})
+}
+
+// writeArchives calls write with one archive per variant, which contains all architectures.
+func (b imageBuild) writeArchives(write func(name string, data []byte) error) error {
+	if err := runScript("deploy/docker/fetch-packages.sh", packageDir); err != nil {
+		return err
+	}
+	images := map[string][]v1.Image{}
+	for _, arch := range slices.Sorted(maps.Keys(b.binaries)) {
+		binary, err := newBinaryLayer(b.binaries[arch], b.licenses)
 		if err != nil {
 			return err
 		}
-		platform := &v1.Platform{OS: a.Goos, Architecture: a.Goarch}
-		images = append(images, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
+		for _, v := range variants {
+			image, err := b.newImage(v, arch, binary)
+			if err != nil {
+				return err
+			}
+			images[v.name] = append(images[v.name], image)
+		}
 	}
-	dir, err := os.MkdirTemp("", "troupe-image")
-	if err != nil {
-		return err
+	for _, v := range variants {
+		archive, err := encodeImages(registry+v.repository, b.version, images[v.name])
+		if err != nil {
+			return err
+		}
+		if err := write(v.repository+"_"+b.version+"_image.tar", archive); err != nil {
+			return err
+		}
 	}
-	defer os.RemoveAll(dir)
-	if _, err := layout.Write(dir, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{
-		Add: mutate.AppendManifests(empty.Index, images...),
-		Descriptor: v1.Descriptor{Annotations: map[string]string{
-			"org.opencontainers.image.ref.name": version, "io.containerd.image.name": repository + ":" + version,
-		}},
-	})); err != nil {
-		return err
-	}
-	files, err := readTree(dir, "")
-	if err != nil {
-		return err
-	}
-	archive, err := encodeTar(files)
-	if err != nil {
-		return err
-	}
-	return writeArtifact("troupe_"+version+"_image.tar", archive)
+	return nil
 }
 
-func newImage(binary artifact, version, commit string) (v1.Image, error) {
-	layer, err := newLayer(binary.Path)
+func (b imageBuild) newImage(v variant, arch string, binary v1.Layer) (v1.Image, error) {
+	layer, err := newVariantLayer(v, arch)
 	if err != nil {
 		return nil, err
 	}
+	config := v.config
+	config.User = fmt.Sprintf("%d:%[1]d", v.userID)
+	config.Labels = map[string]string{
+		"org.opencontainers.image.source":   "https://github.com/troupe-mq/troupe",
+		"org.opencontainers.image.version":  b.version,
+		"org.opencontainers.image.revision": b.commit,
+	}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err := mutate.ConfigFile(base, &v1.ConfigFile{
-		OS: binary.Goos, Architecture: binary.Goarch, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{
-			User:       fmt.Sprintf("%d:%[1]d", userID),
-			Entrypoint: []string{"/troupe"},
-			Cmd:        []string{"server"},
-			Env:        []string{"TROUPE_DATA_DIR=/var/lib/troupe"},
-			Volumes:    map[string]struct{}{"/var/lib/troupe": {}},
-			ExposedPorts: map[string]struct{}{
-				"9092/tcp": {}, "9093/tcp": {}, "9094/tcp": {}, "9095/tcp": {},
-			},
-			Healthcheck: &v1.HealthConfig{
-				Test:     []string{"CMD", "/troupe", "cluster", "ready"},
-				Interval: 5 * time.Second, Timeout: 3 * time.Second, StartPeriod: 30 * time.Second,
-			},
-			Labels: map[string]string{
-				"org.opencontainers.image.source":   "https://github.com/troupe-mq/troupe",
-				"org.opencontainers.image.version":  version,
-				"org.opencontainers.image.revision": commit,
-			},
-		},
+		OS: "linux", Architecture: arch, RootFS: v1.RootFS{Type: "layers"}, Config: config,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return mutate.AppendLayers(image, layer)
+	return mutate.AppendLayers(image, binary, layer)
 }
 
-func newLayer(binaryPath string) (v1.Layer, error) {
-	binary, err := os.ReadFile(binaryPath)
-	if err != nil {
-		return nil, err
-	}
-	var certificates []byte
-	for root := range bundle.Roots() {
-		if root.Constraint == nil { // PEM cannot express a partial distrust.
-			certificates = append(certificates, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
-		}
-	}
-	var files []file
-	for _, dir := range []string{
-		"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/share/", "usr/share/licenses/", licenseDir, "var/", "var/lib/",
-	} {
-		files = append(files, file{name: dir, mode: 0o755})
-	}
-	for _, name := range []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"} {
-		text, err := os.ReadFile(name)
-		if err != nil {
+// encodeImages returns an OCI layout archive. The archive also has the manifest.json that Docker's
+// classic image store requires. That store has one architecture per tag, so the tags of all images
+// but the first end with the architecture.
+func encodeImages(repository, tag string, images []v1.Image) ([]byte, error) {
+	name := repository + ":" + tag
+	var index v1.ImageIndex = empty.Index
+	var classic tarball.Manifest
+	for i, image := range images {
+		config, configErr := image.ConfigFile()
+		manifest, manifestErr := image.Manifest()
+		if err := cmp.Or(configErr, manifestErr); err != nil {
 			return nil, err
 		}
-		files = append(files, file{name: licenseDir + path.Base(name), mode: 0o644, data: text})
+		index = mutate.AppendManifests(index,
+			mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: config.Platform()}})
+		entry := tarball.Descriptor{Config: blobPath(manifest.Config), RepoTags: []string{name}}
+		if i > 0 {
+			entry.RepoTags[0] += "-" + config.Architecture
+		}
+		for _, layer := range manifest.Layers {
+			entry.Layers = append(entry.Layers, blobPath(layer))
+		}
+		classic = append(classic, entry)
 	}
-	archive, err := encodeTar(append(files,
-		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: certificates},
-		file{name: "tmp/", mode: 0o755, owner: userID},
-		file{name: "var/lib/troupe/", mode: 0o755, owner: userID},
-		file{name: "troupe", mode: 0o755, data: binary},
-	))
+	dir, err := os.MkdirTemp("", "troupe-image")
 	if err != nil {
 		return nil, err
 	}
-	return tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(archive)), nil },
-		tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
+	defer os.RemoveAll(dir)
+	if _, err := layout.Write(dir, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{
+		Add: index,
+		Descriptor: v1.Descriptor{Annotations: map[string]string{
+			"org.opencontainers.image.ref.name": tag, "io.containerd.image.name": name,
+		}},
+	})); err != nil {
+		return nil, err
+	}
+	files, err := readTree(dir, "")
+	if err != nil {
+		return nil, err
+	}
+	manifest, err := json.Marshal(classic)
+	if err != nil {
+		return nil, err
+	}
+	return encodeTar(append(files, file{name: "manifest.json", mode: 0o644, data: manifest}))
 }
+
+func blobPath(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }

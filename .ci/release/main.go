@@ -1,6 +1,8 @@
-// Command release adds the OCI image and the Helm chart to the artifacts that GoReleaser has built
+// Command release adds the OCI images and the Helm chart to the artifacts that GoReleaser has built
 // in dist. Its output depends only on those binaries and the repository. Run it from the repository
 // root.
+//
+// "release images BINARY VERSION DIR" instead writes only the images of one binary, for tests.
 package main
 
 import (
@@ -20,13 +22,19 @@ import (
 )
 
 func main() {
+	if len(os.Args) == 5 && os.Args[1] == "images" {
+		if err := writeTestImages(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+			log.Fatalf("build the images: %v", err)
+		}
+		return
+	}
 	var release struct{ Version, Commit string }
 	var artifacts []artifact
 	if err := cmp.Or(readJSON("dist/metadata.json", &release), readJSON("dist/artifacts.json", &artifacts)); err != nil {
 		log.Fatalf("read GoReleaser's output: %v", err)
 	}
-	if err := writeImage(release.Version, release.Commit, artifacts); err != nil {
-		log.Fatalf("build the image: %v", err)
+	if err := writeReleaseImages(release.Version, release.Commit, artifacts); err != nil {
+		log.Fatalf("build the images: %v", err)
 	}
 	if err := writeChart(release.Version); err != nil {
 		log.Fatalf("package the Helm chart: %v", err)
@@ -82,6 +90,7 @@ type file struct {
 	mode  int64
 	owner int
 	data  []byte
+	link  string // target of a symbolic link
 }
 
 // readTree returns the files in dir in lexical order. It follows symbolic links to files.
@@ -102,7 +111,12 @@ func encodeTar(files []file) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, f := range files {
-		err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data))})
+		header := &tar.Header{Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data))}
+		if f.link != "" {
+			header.Typeflag = tar.TypeSymlink
+			header.Linkname = f.link
+		}
+		err := w.WriteHeader(header)
 		if err == nil {
 			_, err = w.Write(f.data)
 		}

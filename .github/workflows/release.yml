@@ -47,6 +47,7 @@ jobs:
             fi
           done
       - run: ./task vulncheck:current
+      - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
       - name: Build and check the artifacts
         run: ./task release && sudo .ci/release/check
       - name: Create a draft release
@@ -68,17 +69,22 @@ jobs:
     env:
       GH_TOKEN: ${{ secrets.GITHUB_TOKEN }}
     steps:
-      - name: Download the released image and Helm chart
+      - name: Download the released images and Helm chart
         run: |
           gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" \
             --pattern '*_image.tar' --pattern '*.tgz' --pattern checksums.txt
           sha256sum --check --ignore-missing checksums.txt
-      - name: Push the image
+      - name: Push the images
         run: |
           version="${GITHUB_REF_NAME#v}"
           skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           skopeo copy --all "oci-archive:troupe_${version}_image.tar" \
             "docker://ghcr.io/troupe-mq/troupe:$version"
+          # Testcontainers reads the tag as a version of Confluent Platform (ADR 35).
+          for tag in "$version" "8.$version"; do
+            skopeo copy --all "oci-archive:troupe-kafka_${version}_image.tar" \
+              "docker://ghcr.io/troupe-mq/troupe-kafka:$tag"
+          done
       - name: Push the Helm chart
         run: |
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"

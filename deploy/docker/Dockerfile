@@ -1,28 +1,49 @@
-# The image contains the binary, CA certificates and a /tmp directory for `troupe storage`. Build it
-# from the repository root:
+# Build the minimal image or the Kafka-compatible image from the repository root:
 #   docker build -f deploy/docker/Dockerfile -t troupe .
+#   docker build -f deploy/docker/Dockerfile --target kafka -t troupe-kafka:8.0.1.0 .
+# .ci/release/image.go builds the release images with the same settings.
 FROM --platform=$BUILDPLATFORM golang:1.27 AS base
-RUN mkdir -p /out/data /out/tmp
+WORKDIR /src
 
 FROM base AS build
-WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -tags cloud,disable_grpc_modules \
-    -ldflags="-s -w" -o /$TARGETARCH/troupe ./cmd/troupe
+    -ldflags="-s -w" -o /out/usr/bin/troupe ./cmd/troupe
+RUN install -D -m 644 -t /out/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt
 
-FROM scratch
+FROM base AS kafka-files
+COPY deploy/docker .
 ARG TARGETARCH
-COPY --from=base /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
-COPY --from=build /$TARGETARCH/troupe /troupe
-COPY --from=base --chown=65532:65532 /out/tmp /tmp
-COPY --from=base --chown=65532:65532 /out/data /var/lib/troupe
+# --update selects Debian's current packages, because its mirrors delete the pinned versions.
+RUN ./fetch-packages.sh /packages --update && ./rootfs.sh /out kafka $TARGETARCH /packages && \
+    find /out ! -type l -perm -g+w -exec chown 1000:1000 {} +
+
+FROM base AS minimal-files
+COPY deploy/docker .
+RUN ./rootfs.sh /out minimal && find /out ! -type l -perm -g+w -exec chown 65532:65532 {} +
+
+FROM scratch AS kafka
+COPY --from=build /out /
+COPY --from=kafka-files /out /
+USER 1000:1000
+ENV PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin HOME=/home/appuser TROUPE_ADMIN_ADDRESS=127.0.0.1:9694
+WORKDIR /home/appuser
+VOLUME /var/lib/kafka/data
+EXPOSE 9092
+HEALTHCHECK --interval=2s --start-period=60s CMD ["troupe", "cluster", "ready"]
+CMD ["/etc/kafka/docker/run"]
+
+FROM scratch AS minimal
+COPY --from=build /out /
+COPY --from=minimal-files /out /
 USER 65532:65532
-ENV TROUPE_DATA_DIR=/var/lib/troupe
+ENV PATH=/usr/bin HOME=/home/troupe TROUPE_DATA_DIR=/var/lib/troupe
+WORKDIR /home/troupe
 VOLUME /var/lib/troupe
 EXPOSE 9092 9093 9094 9095
-HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD ["/troupe", "cluster", "ready"]
-ENTRYPOINT ["/troupe"]
+HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD ["troupe", "cluster", "ready"]
+ENTRYPOINT ["troupe"]
 CMD ["server"]
