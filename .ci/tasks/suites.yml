@@ -121,6 +121,27 @@ tasks:
     summary: Run and time the README quick start in empty home directories with the latest clients
     cmds: ['go test -tags quickstart -count=1 -timeout 30m -v ./e2e/quickstart {{.CLI_ARGS}}']
 
+  e2e:containers:
+    summary: Test the images with Docker, Compose and Testcontainers (requires root or E2E_DOCKER_HOST; E2E_IMAGES=dist)
+    cmds:
+      - e2e/containers/testdata/install.sh
+      - task: e2e:containers:images
+      - |
+        launcher=env
+        if [ -z "$E2E_DOCKER_HOST" ]; then
+          .ci/sandbox/install
+          launcher="'$PWD/.ci/sandbox/sandbox' run '$PWD/.ci/sandbox/docker'"
+        fi
+        E2E_IMAGES=$(realpath "${E2E_IMAGES:-.task/containers/images}") \
+          go test -tags containers -exec "$launcher" -count=1 -vet=off -timeout 40m -v ./e2e/containers {{.CLI_ARGS}}
+
+  e2e:containers:images:
+    internal: true
+    status: ['[ -n "$E2E_IMAGES" ]']
+    cmds:
+      - task: console:binary
+      - .ci/release/images "${E2E_BIN:-bin/troupe}" 0.0.0 .task/containers/images
+
   e2e:observe:
     summary: Check dashboards, alerts and traces with Prometheus, a Collector and Zipkin (requires Java and Maven)
     deps: [binary, 'observe:tools']

@@ -19,7 +19,26 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "suites=$(.ci/nightly --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+        run: echo "suites=$(.ci/nightly --list | jq -Rnc '[inputs] - ["containers"]')" >> "$GITHUB_OUTPUT"
+
+  # The sandbox requires cgroup v1, so this suite uses the runner's Docker engine.
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      E2E_DOCKER_HOST: unix:///var/run/docker.sock
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
+      - run: ./task test:nightly -- containers
+      - name: Build the Dockerfile, whose base image the sandbox cannot pull
+        run: for target in minimal kafka; do docker build -f deploy/docker/Dockerfile --target "$target" .; done
 
   suite:
     name: ${{ matrix.suite }}

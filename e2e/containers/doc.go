@@ -1,0 +1,3 @@
+// Package containers tests the container images with Docker, Compose and the Kafka modules of
+// Testcontainers (ADR 35). Run it with ./task e2e:containers.
+package containers

@@ -1,0 +1,112 @@
+//go:build containers
+
+package containers
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestImagesAcceptAnyUser(t *testing.T) {
+	for _, image := range []string{minimalImage, kafkaImage} {
+		for _, user := range []string{"", "1000", "1000660000:0", "4321:4321"} {
+			t.Run(image+"/user="+user, func(t *testing.T) {
+				t.Parallel()
+				c := start(t, "--user="+user, insecure, image)
+				c.awaitHealthy(t)
+				c.exec(t, "troupe", "profile", "set", "local", "bootstrap.servers=127.0.0.1:9092")
+				c.exec(t, "troupe", "--profile", "local", "produce", "orders", "hello")
+				requireContains(t, c.exec(t, "/troupe", "consume", "orders", "--exit"), "hello")
+			})
+		}
+	}
+}
+
+func TestImagesStopGracefullyWithReadOnlyRoot(t *testing.T) {
+	for _, image := range []string{minimalImage, kafkaImage} {
+		t.Run(image, func(t *testing.T) {
+			t.Parallel()
+			c := start(t, "--read-only", "--cap-drop=all", insecure, image)
+			c.awaitHealthy(t)
+			run(t, "docker", "kill", "--signal=TERM", string(c))
+			if code := run(t, "docker", "wait", string(c)); code != "0" {
+				t.Errorf("exit code = %s, want 0", code)
+			}
+		})
+	}
+}
+
+func TestMinimalImageDoesNotApplyKafkaVariables(t *testing.T) {
+	const listeners = "--env=KAFKA_LISTENERS=PLAINTEXT://:9092"
+	start(t, listeners, minimalImage).requireFailure(t, "no authentication", "security.insecure")
+	c := start(t, listeners, insecure, minimalImage)
+	c.awaitHealthy(t)
+	requireContains(t, c.logs(t), "ignoring Kafka's variables")
+}
+
+func TestKafkaImageExposesNoHTTPPort(t *testing.T) {
+	c := start(t, kafkaImage)
+	c.awaitHealthy(t)
+	requireContains(t, c.logs(t), "no authentication on externally reachable")
+	c.exec(t, "bash", "-c", `: </dev/tcp/$(hostname -i)/9092 && wget -qO- http://127.0.0.1:9694/readyz`)
+	c.exec(t, "bash", "-c", `! (: </dev/tcp/$(hostname -i)/9694)`)
+}
+
+func TestKafkaImageRejectsUnsupportedDeployments(t *testing.T) {
+	for variable, message := range map[string]string{
+		"KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181": "does not use ZooKeeper",
+		"KAFKA_ZOOKEEPER_CONNECT=localhost:2181": "does not use ZooKeeper", // not the embedded one
+		"KAFKA_PROCESS_ROLES=controller":         "no dedicated controllers",
+	} {
+		t.Run(variable, func(t *testing.T) { start(t, "--env", variable, kafkaImage).requireFailure(t, message) })
+	}
+}
+
+func TestKafkaImageLeavesKafkaDataUnchanged(t *testing.T) {
+	const list = "ls -lAR --full-time /var/lib/kafka/data; stat -c %a /var/lib/kafka/data"
+	owner := start(t, "--no-healthcheck", kafkaImage, "sleep", "3600")
+	before := owner.exec(t, "sh", "-ec", `cd /var/lib/kafka/data; mkdir __cluster_metadata-0
+		printf 'version=1\nnode.id=1\ncluster.id=4L6g3nShT-eMCtK--X86sw\n' >meta.properties; `+list)
+	start(t, "--volumes-from", string(owner), kafkaImage).requireFailure(t, "contains Kafka's data", "migration.md")
+	if after := owner.exec(t, "sh", "-ec", list); after != before {
+		t.Errorf("volume changed from\n%s\nto\n%s", before, after)
+	}
+}
+
+func TestKafkaImageScripts(t *testing.T) {
+	c := start(t, kafkaImage, "sh", "-ec", `kafka-storage format -t "$(kafka-storage random-uuid)" \
+		--add-scram 'SCRAM-SHA-512=[name=alice,password=long-enough-secret]'; exec /etc/confluent/docker/run`)
+	c.awaitHealthy(t)
+	requireContains(t, c.exec(t, "troupe", "user", "list"), "alice")
+	if id := c.exec(t, "kafka-storage", "random-uuid"); len(id) != 22 {
+		t.Errorf("random-uuid printed %q, want 22 characters", id)
+	}
+
+	scripts := regexp.MustCompile(`(?m)^  (kafka-\S+)`).FindAllStringSubmatch(c.exec(t, "troupe", "--help"), -1)
+	if len(scripts) == 0 {
+		t.Fatal("the help lists no Kafka scripts")
+	}
+	for _, script := range scripts {
+		requireContains(t, c.exec(t, "/opt/kafka/bin/"+script[1]+".sh", "--help"), script[1])
+	}
+
+	for _, check := range []string{
+		"nc -z localhost PORT",
+		"nc -vz -w 1 localhost PORT",
+		"echo >/dev/tcp/localhost/PORT",
+		"kafka-broker-api-versions --bootstrap-server localhost:PORT",
+		"cub kafka-ready -b localhost:PORT 1 10",
+	} {
+		c.exec(t, "sh", "-c", strings.Replace(check, "PORT", "9092", 1))
+		c.exec(t, "sh", "-c", "! ("+strings.Replace(check, "PORT", "9", 1)+")")
+	}
+	c.exec(t, "sh", "-c", "! cub kafka-ready -b localhost:9092 2 2")
+}
+
+func TestKafkaImageContainsShellLicenses(t *testing.T) {
+	run(t, "docker", "run", "--rm", kafkaImage, "bash", "-ec", `cd /usr/share
+		for f in licenses/{bash,busybox,glibc}/copyright common-licenses/{GPL-2,GPL-3,LGPL-2.1}; do
+			grep -qi 'General Public' $f
+		done`)
+}
