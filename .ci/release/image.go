@@ -75,7 +75,7 @@ type imageBuild struct {
 func writeReleaseImages(version, commit string, artifacts []artifact) error {
 	build := imageBuild{
 		version: version, commit: commit, binaries: map[string]string{},
-		licenses: []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"},
+		licenses: releaseLicenses,
 	}
 	for _, a := range artifacts {
 		if a.Type == "Binary" && a.Name == "troupe" && a.Goos == "linux" {

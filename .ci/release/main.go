@@ -1,8 +1,9 @@
-// Command release adds the OCI images and the Helm chart to the artifacts that GoReleaser has built
-// in dist. Its output depends only on those binaries and the repository. Run it from the repository
-// root.
+// Command release adds the OCI images, the Helm chart, the wheels and the npm package to the
+// artifacts that GoReleaser has built in dist. Its output depends only on those binaries and the
+// repository. Run it from the repository root.
 //
-// "release images BINARY VERSION DIR" instead writes only the images of one binary, for tests.
+// For tests, "release images BINARY VERSION DIR" instead writes only the images of one binary, and
+// "release fixtures BINARY VERSION DIR" writes only its wheel and npm package.
 package main
 
 import (
@@ -21,10 +22,19 @@ import (
 	"strings"
 )
 
+// releaseLicenses lists the files that accompany every released binary.
+var releaseLicenses = []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"}
+
 func main() {
 	if len(os.Args) == 5 && os.Args[1] == "images" {
 		if err := writeTestImages(os.Args[2], os.Args[3], os.Args[4]); err != nil {
 			log.Fatalf("build the images: %v", err)
+		}
+		return
+	}
+	if len(os.Args) == 5 && os.Args[1] == "fixtures" {
+		if err := writeTestFixtures(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+			log.Fatalf("package the test fixtures: %v", err)
 		}
 		return
 	}
@@ -38,6 +48,9 @@ func main() {
 	}
 	if err := writeChart(release.Version); err != nil {
 		log.Fatalf("package the Helm chart: %v", err)
+	}
+	if err := writeReleaseFixtures(release.Version, artifacts); err != nil {
+		log.Fatalf("package the test fixtures: %v", err)
 	}
 }
 
@@ -70,18 +83,11 @@ func writeChart(version string) error {
 			files[i].data = append(files[i].data, line...)
 		}
 	}
-	archive, err := encodeTar(files)
+	archive, err := encodeTarGzip(files)
 	if err != nil {
 		return err
 	}
-	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	_, err = w.Write(archive)
-	err = errors.Join(err, w.Close())
-	if err != nil {
-		return err
-	}
-	return writeArtifact("troupe-"+version+".tgz", b.Bytes())
+	return writeArtifact("troupe-"+version+".tgz", archive)
 }
 
 // file is an archive entry. The name of a directory ends with a slash.
@@ -125,6 +131,18 @@ func encodeTar(files []file) ([]byte, error) {
 		}
 	}
 	err := w.Close()
+	return b.Bytes(), err
+}
+
+func encodeTarGzip(files []file) ([]byte, error) {
+	archive, err := encodeTar(files)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err = w.Write(archive)
+	err = errors.Join(err, w.Close())
 	return b.Bytes(), err
 }
 

@@ -210,8 +210,12 @@ tasks:
         go test -tags helm -count=1 -vet=off -timeout 30m -v ./e2e/helm
 
   test:release:
-    summary: Build the release artifacts and run release:check (requires root and jq)
-    cmds: [{task: release}, {task: 'release:check'}]
+    summary: Build the release artifacts and run release:check and release:fixtures
+    cmds: [{task: release}, {task: 'release:check'}, {task: 'release:fixtures'}]
+
+  release:fixtures:
+    summary: Install and test the wheel and the npm package from dist (requires Python and Node.js)
+    cmds: [e2e/fixtures/check dist]
 
   release:chart:
     summary: Lint and render the Helm chart
