@@ -12,6 +12,7 @@ import (
 )
 
 // TestExamples runs a copy of each test framework example. Each example starts its own cluster.
+// It uses the sources of the troupe-mq packages; e2e/fixtures tests the built packages.
 func TestExamples(t *testing.T) {
 	binary, err := cluster.Binary()
 	if err != nil {
@@ -21,10 +22,14 @@ func TestExamples(t *testing.T) {
 	for name, run := range map[string]func(t *testing.T, dir string) *exec.Cmd{
 		"pytest": func(t *testing.T, dir string) *exec.Cmd {
 			python := installVirtualenv(t, "pytest", requirePython(t), "pytest==8.4.1", confluentPackage)
-			return exec.Command(python, "-m", "pytest", "-q", "-p", "no:cacheprovider", dir)
+			copyDir(t, "../../deploy/fixtures/python", dir)
+			cmd := exec.Command(python, "-m", "pytest", "-q", "-p", "troupe_mq.pytest_plugin")
+			cmd.Dir = dir
+			return cmd
 		},
 		"node": func(t *testing.T, dir string) *exec.Cmd {
 			node, modules := installKafkaJS(t)
+			copyDir(t, "../../deploy/fixtures/node", filepath.Join(dir, "node_modules", "troupe-mq"))
 			cmd := exec.Command(node, "--test", filepath.Join(dir, "orders.test.js"))
 			cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
 			return cmd
@@ -41,14 +46,19 @@ func TestExamples(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(filepath.Join("examples", name))); err != nil {
-				t.Fatal(err)
-			}
+			copyDir(t, filepath.Join("examples", name), dir)
 			cmd := run(t, dir)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
 		})
+	}
+}
+
+func copyDir(t *testing.T, from, to string) {
+	t.Helper()
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		t.Fatal(err)
 	}
 }
 

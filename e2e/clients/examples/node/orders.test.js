@@ -2,31 +2,31 @@
 const assert = require('node:assert')
 const { after, before, test } = require('node:test')
 const { Kafka, logLevel } = require('kafkajs')
-const cluster = require('./cluster')
+const troupe = require('troupe-mq') // To install it, see docs/guides/testing.md.
 
-let kafka
-before(async () => { kafka = await cluster.start() })
-after(() => kafka.stop())
+let cluster
+before(async () => { cluster = await troupe.start({ topics: { orders: 6 } }) })
+after(() => cluster.stop())
 
-test('orders survive a broker crash', async () => {
-  const client = new Kafka({ brokers: kafka.brokers, logLevel: logLevel.NOTHING })
+test('orders survive a broker crash', () => cluster.run(async () => {
+  const client = new Kafka({ brokers: cluster.brokers, logLevel: logLevel.NOTHING })
   const orders = Array.from({ length: 10 }, (_, n) => `order ${n}`)
   const producer = client.producer()
   await producer.connect()
   await producer.send({ topic: 'orders', messages: orders.map((value) => ({ key: value, value })) })
   await producer.disconnect()
 
-  await kafka.injectFault('kill?node=2')
+  await cluster.kill(await cluster.leaderOf('orders', 0))
 
   const consumer = client.consumer({ groupId: 'billing' })
   await consumer.connect()
   await consumer.subscribe({ topic: 'orders', fromBeginning: true })
-  const came = new Set()
+  const received = new Set()
   await new Promise((resolve) => consumer.run({
     eachMessage: async ({ message }) => {
-      if (came.add(message.value.toString()).size === orders.length) resolve()
+      if (received.add(message.value.toString()).size === orders.length) resolve()
     },
   }))
   await consumer.disconnect()
-  assert.deepStrictEqual([...came].sort(), orders)
-})
+  assert.deepStrictEqual([...received].sort(), orders)
+}))
