@@ -185,6 +185,9 @@ func serverHelp() string {
 only), HTTP on 9094 and data in ./data. A new node fails to start if an externally reachable listener has no
 authentication, unless security.insecure is true.
 
+If a client listener uses a default peer or HTTP port, that endpoint moves to the first unassigned port from the first
+listener's port + 4. Ports in the peers setting never move.
+
 Each setting is available as a flag, an environment variable (TROUPE_NODE_ID for node.id) and a troupe.yaml key,
 in that order of precedence.
 

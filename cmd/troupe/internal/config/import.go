@@ -132,24 +132,22 @@ func (r *resolver) discardControllers() bool {
 	return true
 }
 
-// moveHTTPPort sets metrics.listen if a Kafka listener uses its default port.
+// moveHTTPPort sets metrics.listen explicitly if a Kafka listener displaces its default port.
 func (r *resolver) moveHTTPPort(source string) {
-	var hosts []string
-	var ports []int
+	var c Config
 	for _, item := range splitList(r.values["listeners"]) {
 		if _, host, port, err := parseListener(item); err == nil {
-			hosts, ports = append(hosts, host), append(ports, port)
+			c.Listeners = append(c.Listeners, Listener{Listen: joinHostPort(host, port)})
 		}
 	}
-	if len(ports) == 0 || r.values["metrics.listen"] != "" || !slices.Contains(ports, ports[0]+2) {
+	if len(c.Listeners) == 0 || r.values["metrics.listen"] != "" {
 		return
 	}
-	port := ports[0] + 4 // after the default bulk port
-	for slices.Contains(ports, port) {
-		port++
+	host, base, _ := splitAddress(c.Listeners[0].Listen)
+	if port := r.defaultPort(&c, host, base, 2); port != base+2 {
+		r.set("metrics.listen", joinHostPort(host, port), source)
+		r.warnf("metrics.listen uses port %d because a listener uses %d; set admin.url in CLI profiles", port, base+2)
 	}
-	r.set("metrics.listen", joinHostPort(hosts[0], port), source)
-	r.warnf("metrics.listen uses port %d because a listener uses %d; set admin.url in CLI profiles", port, ports[0]+2)
 }
 
 // checkImportedSecurity records the security problems that are evident without the node's key files.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -75,14 +76,47 @@ func (r *resolver) resolveEndpoints(c *Config) {
 		peerHost = "127.0.0.1" // A single node accepts no remote peer connections.
 	}
 	self := c.Peers[c.NodeID]
-	c.ControlListen, c.ControlAdvertised = r.resolvePeerEndpoint(c, "control", peerHost, port+1, self.Control)
-	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost, port+3, self.Bulk)
-	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen", joinHostPort(host, port+2))
+	c.ControlListen, c.ControlAdvertised = r.resolvePeerEndpoint(c, "control", peerHost,
+		r.defaultPort(c, peerHost, port, 1), self.Control)
+	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost,
+		r.defaultPort(c, peerHost, port, 3), self.Bulk)
+	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen", joinHostPort(host, r.defaultPort(c, host, port, 2)))
 	if s := &c.RegistryServer; r.values["schema.registry.listen"] != "" {
 		s.Listen, s.HTTPS = r.resolveHTTPAddress("schema.registry.listen", joinHostPort(host, defaultRegistryPort))
 		s.AdvertisedURL = r.values["schema.registry.advertised.url"]
 	}
 	r.checkPortConflicts(c)
+}
+
+// sparePortOffset is the first offset from the Kafka port that is not the default of an endpoint.
+const sparePortOffset = 4
+
+// defaultPort returns base+offset, unless a client listener uses that port on host. It then returns
+// the first spare port that no setting uses. The result depends only on the configuration.
+func (r *resolver) defaultPort(c *Config, host string, base, offset int) int {
+	port := base + offset
+	conflicts := func(address string) bool { return addressesConflict(address, joinHostPort(host, port)) }
+	var used []string
+	for _, l := range c.Listeners {
+		used = append(used, l.Listen)
+	}
+	if !slices.ContainsFunc(used, conflicts) {
+		return port
+	}
+	for _, name := range []string{"control.listen", "bulk.listen", "metrics.listen", "schema.registry.listen"} {
+		address, _ := cutHTTPScheme(r.values[name])
+		used = append(used, address)
+	}
+	port = base + sparePortOffset
+	for slices.ContainsFunc(used, conflicts) {
+		port++
+	}
+	return port
+}
+
+// cutHTTPScheme removes an optional http:// or https:// prefix.
+func cutHTTPScheme(value string) (address string, https bool) {
+	return strings.CutPrefix(strings.TrimPrefix(value, "http://"), "https://")
 }
 
 // defaultRegistryPort applies if schema.registry.listen contains only a scheme.
@@ -91,7 +125,7 @@ const defaultRegistryPort = 8081
 // resolveHTTPAddress is like resolveAddress for a setting with an optional http:// or https://
 // prefix.
 func (r *resolver) resolveHTTPAddress(name, def string) (address string, https bool) {
-	r.values[name], https = strings.CutPrefix(strings.TrimPrefix(r.values[name], "http://"), "https://")
+	r.values[name], https = cutHTTPScheme(r.values[name])
 	address, _ = r.resolveAddress(name, def)
 	if https {
 		r.values[name] = "https://" + address
