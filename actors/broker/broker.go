@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -171,9 +172,8 @@ func (b *Broker) failOnPanic(next http.Handler) http.Handler {
 func (b *Broker) anonymousKafkaAccess() (local, remote bool) {
 	for _, l := range b.node.Addresses().Listeners {
 		if !b.node.Security().Listener(l.Name).RequiresAuthentication() {
-			_, loopbackOnly := localDialAddress(l)
 			local = true
-			remote = remote || !loopbackOnly
+			remote = remote || !startup.IsLoopback(l.Listen)
 		}
 	}
 	return local, remote

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/netip"
 
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/actors/security/certs"
@@ -48,24 +48,16 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.IsDown = b.node.IsBrokerDown
 	o.RetainsTraces = b.nodeConfig.TraceBuffer != nil
 	o.SASLListener = b.selectSASLListener()
-	var publicAddrs []string
-	for _, l := range b.node.Addresses().Listeners {
-		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
-		if err != nil || p != authn.Plaintext {
-			continue
-		}
-		address, loopbackOnly := localDialAddress(l)
-		o.Brokers = append(o.Brokers, address)
-		if !loopbackOnly {
-			publicAddrs = append(publicAddrs, address)
-		}
+	listener := b.selectPlaintextListener(true)
+	open := c.Console == ConsoleOpen && listener != nil && c.AdminToken == ""
+	if !open { // Otherwise, remote users must get only the access that a public listener provides.
+		listener = b.selectPlaintextListener(false)
 	}
-	open := c.Console == ConsoleOpen && len(publicAddrs) > 0 && c.AdminToken == ""
-	if open {
-		// Remote users get only the access that a public listener provides. Use the first, because
-		// later listeners can advertise addresses that this node cannot reach, as in a container.
-		o.Brokers = publicAddrs[:1]
-	} else if c.Console == ConsoleOpen {
+	if listener != nil {
+		local := startup.LocalAddress(listener.Listen)
+		o.Brokers, o.LocalAddresses = []string{local}, map[string]string{listener.Advertised: local}
+	}
+	if !open && c.Console == ConsoleOpen {
 		c.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
 			"set metrics.listen to an https:// address")
@@ -87,15 +79,21 @@ func (b *Broker) advertisedHosts() (hosts []string) {
 	return hosts
 }
 
-// localDialAddress returns the address at which this process can dial l, and whether l is bound to
-// a loopback address.
-func localDialAddress(l node.Listener) (address string, loopbackOnly bool) {
-	host, port, _ := net.SplitHostPort(l.Listen) // a bound address is always valid
-	ip, err := netip.ParseAddr(host)
-	if err == nil && ip.IsUnspecified() {
-		return net.JoinHostPort("localhost", port), false
+// selectPlaintextListener returns the listener for anonymous console users, or nil if none qualifies.
+// It prefers the first listener without a port mapping, because later listeners often advertise
+// external addresses that this node cannot reach.
+func (b *Broker) selectPlaintextListener(publicOnly bool) (fallback *ListenerAddress) {
+	for _, l := range b.Addresses().Kafka {
+		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
+		switch {
+		case err != nil || p != authn.Plaintext || publicOnly && startup.IsLoopback(l.Listen):
+		case !startup.IsPortMapped(l.Listen, l.Advertised):
+			return &l
+		case fallback == nil:
+			fallback = &l
+		}
 	}
-	return l.Listen, err == nil && ip.IsLoopback()
+	return fallback
 }
 
 // selectSASLListener returns the listener for console logins, or nil if no listener uses SASL. It
@@ -120,7 +118,7 @@ func (b *Broker) selectSASLListener() (best *console.SASLListener) {
 // nodes.
 func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SASLListener {
 	listener := b.node.Security().Listener(l.Name)
-	local, _ := localDialAddress(l)
+	local := startup.LocalAddress(l.Listen)
 	return &console.SASLListener{
 		Brokers:            []string{advertised},
 		Mechanisms:         listener.MechanismsFor,

@@ -121,6 +121,23 @@ func TestConsoleOverviewPages(t *testing.T) {
 	checkContains(t, page, " B</tr>")
 }
 
+func TestConsoleReadsRecordsBehindPortMapping(t *testing.T) {
+	b := startSingleBroker(t, memory.New(), func(c *broker.Config) {
+		c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedPort: 1}}
+	})
+	defer stopBrokers(t, b)
+	client, err := kgo.NewClient(kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, b.Addresses().Kafka[0].Listen)
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	createTopic(t, client, "orders", 1, nil)
+	produceRecords(t, client, &kgo.Record{Topic: "orders", Value: []byte("first-order")})
+	checkContains(t, getPage(t, b, "/console/topics/orders/messages"), "first-order")
+}
+
 // recordPositions returns the partition-offset of each record on a messages page, in page order.
 func recordPositions(page string) (all []string) {
 	for _, row := range regexp.MustCompile(`<tr id="r([0-9]+-[0-9]+)"`).FindAllStringSubmatch(page, -1) {

@@ -91,6 +91,20 @@ func IsLoopback(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
+// LocalAddress returns the address at which a local process reaches a bound host:port address.
+func LocalAddress(bound string) string {
+	host, port, _ := net.SplitHostPort(bound)
+	if net.ParseIP(host).IsUnspecified() {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return bound
+}
+
+// IsPortMapped reports whether a listener appears to serve the host of a container: it accepts remote
+// connections, but advertises a loopback address. A client inside the container cannot reach the
+// other nodes through such a listener.
+func IsPortMapped(bound, advertised string) bool { return !IsLoopback(bound) && IsLoopback(advertised) }
+
 // CheckListenerPrefix returns an error if setting has the prefix listener.name.NAME for an undeclared
 // listener, because a misspelled name could leave a listener unprotected. Each item of listeners is
 // NAME or NAME://host:port. A name in protocolMap also counts as declared, because nodes with different

@@ -275,7 +275,7 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 		}
 		return c.getOrCreateSession(r.Context(), sessionKey{},
 			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),
-				kgo.Dialer(c.avoidFailedNodes(new(net.Dialer).DialContext)))})
+				kgo.Dialer(c.avoidFailedNodes(c.dialPlaintext)))})
 	}
 	if c.options.SASLListener == nil {
 		return nil, httpError{
@@ -294,6 +294,10 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	version := c.options.SASLListener.CredentialsVersion(name)
 	key := sessionKey{caller.Principal, [sha256.Size]byte(c.computeHMAC("visitor", name, password, version))}
 	return c.getOrCreateSession(r.Context(), key, candidates)
+}
+
+func (c *Console) dialPlaintext(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, cmp.Or(c.options.LocalAddresses[address], address))
 }
 
 func newSASLMechanism(mechanismName, user, password string) sasl.Mechanism {
