@@ -102,6 +102,8 @@ func runBroker(
 	if err != nil {
 		return false, runtimeError{err}
 	}
+	withdraw := publishEndpoints(c, b.Addresses(), log)
+	defer withdraw()
 	notifySystemd(log, daemon.SdNotifyReady+"\nSTATUS=joining the cluster and starting replicas")
 	announceCtx, cancelAnnounce := context.WithCancel(ctx)
 	defer cancelAnnounce()

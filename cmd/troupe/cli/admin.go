@@ -67,6 +67,15 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 		}
 	}
 	s["admin.url"] = cmp.Or(address, s["admin.url"])
+	if s["admin.url"] == "" {
+		node, err := t.findLocalNode()
+		if err != nil {
+			return a, err
+		}
+		if node != nil {
+			s["admin.url"] = node.HTTP
+		}
+	}
 	a.Addresses, err = s.adminAddresses()
 	return a, err
 }

@@ -135,13 +135,22 @@ func (s settings) addPairs(all []string) error {
 	return nil
 }
 
-// resolveSettings merges flags, environment variables and the profile, in that order of precedence.
-// It then resolves config provider placeholders.
+// resolveSettings returns configuredSettings with the default bootstrap server.
 func (t *Tool) resolveSettings() (settings, error) {
+	s, err := t.configuredSettings()
+	if _, configured := s["bootstrap.servers"]; err == nil && !configured {
+		s["bootstrap.servers"] = defaultBrokers
+	}
+	return s, err
+}
+
+// configuredSettings merges flags, environment variables and the profile, in that order of
+// precedence. It then resolves config provider placeholders.
+func (t *Tool) configuredSettings() (settings, error) {
 	if t.resolved != nil {
 		return maps.Clone(t.resolved), nil
 	}
-	s := settings{"bootstrap.servers": defaultBrokers}
+	s := settings{}
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err
 	}
@@ -180,7 +189,8 @@ func environmentSettings() settings {
 // override applies settings with higher precedence. New bootstrap servers discard the inherited
 // admin.url, which may belong to a different cluster.
 func (s settings) override(other settings) {
-	if servers := other["bootstrap.servers"]; servers != "" && servers != s["bootstrap.servers"] {
+	inherited := cmp.Or(s["bootstrap.servers"], defaultBrokers)
+	if servers := other["bootstrap.servers"]; servers != "" && servers != inherited {
 		delete(s, "admin.url")
 	}
 	for _, name := range []string{"sasl.password", "sasl.oauthbearer.client.secret"} {

@@ -115,6 +115,11 @@ func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
+	local, err := t.useLocalNode(set)
+	if err != nil {
+		return nil, err
+	}
+	opts = append(opts, local...)
 	if err := kgo.ValidateOpts(opts...); err != nil {
 		return nil, err
 	}

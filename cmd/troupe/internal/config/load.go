@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/localnode"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -214,6 +215,7 @@ func (r *resolver) loadEnviron(environ []string) {
 		"TROUPE_CONFIG":        "",
 		"TROUPE_BROKERS":       "",
 		"TROUPE_PROFILE":       "",
+		localnode.FileEnv:      "",
 		"TROUPE_PROFILES":      "",
 		"TROUPE_ADMIN_ADDRESS": "",
 		"TROUPE_ADMIN_CA":      "",
