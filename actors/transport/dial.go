@@ -2,14 +2,34 @@ package transport
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"net"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
-func dialPeer(ctx context.Context, address string) (net.Conn, error) {
-	return dialStaggered(ctx, redialInterval, func(ctx context.Context) (net.Conn, error) {
-		return peerDialer.DialContext(ctx, "tcp", address)
-	})
+// lookupLogInterval is the minimum time between a dialer's log messages about failed name lookups.
+const lookupLogInterval = 10 * time.Second
+
+// newPeerDialer returns a gRPC dialer that logs failed name lookups. gRPC retries them silently, so
+// a misspelled name would be indistinguishable from a stopped node.
+func newPeerDialer(
+	log *slog.Logger, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) func(context.Context, string) (net.Conn, error) {
+	throttle := rate.Sometimes{Interval: lookupLogInterval}
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return dialStaggered(ctx, redialInterval, func(ctx context.Context) (net.Conn, error) {
+			conn, err := dial(ctx, "tcp", address)
+			if errors.As(err, new(*net.DNSError)) && !errors.Is(ctx.Err(), context.Canceled) {
+				throttle.Do(func() {
+					log.Warn("cannot connect to peer: name lookup failed", "address", address, "error", err)
+				})
+			}
+			return conn, err
+		})
+	}
 }
 
 // dialStaggered starts a connection attempt every interval and returns the first result. Earlier

@@ -3,7 +3,9 @@ package transport
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,24 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
+
+func TestPeerDialerLogsFailedLookups(t *testing.T) {
+	for cause, want := range map[error]int{&net.DNSError{Name: "typo", Err: "no such host"}: 1, io.EOF: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			dial := newPeerDialer(slog.New(slog.NewTextHandler(&log, nil)),
+				func(context.Context, string, string) (net.Conn, error) { return nil, &net.OpError{Err: cause} })
+			for range 3 {
+				if _, err := dial(t.Context(), "typo:9093"); err == nil {
+					t.Fatal("dial succeeded")
+				}
+			}
+			if got := strings.Count(log.String(), cause.Error()); got != want {
+				t.Errorf("logged %q %d times, want %d", cause, got, want)
+			}
+		})
+	}
+}
 
 func TestDialStaggered(t *testing.T) {
 	for _, c := range []struct{ partition, setup, want time.Duration }{

@@ -73,7 +73,8 @@ func newRemoteConfig(
 	}
 	dial := []grpc.DialOption{
 		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
-		grpc.WithStreamInterceptor(conns.interceptStream), grpc.WithContextDialer(dialPeer),
+		grpc.WithStreamInterceptor(conns.interceptStream),
+		grpc.WithContextDialer(newPeerDialer(in.log, peerDialer.DialContext)),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialTimeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
 		}}),
