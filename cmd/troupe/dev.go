@@ -16,9 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/badger/files"
@@ -140,6 +142,9 @@ func (f *devFlags) resolveOptions() (err error) {
 	}
 	if f.Memory, err = config.MemoryPerNode(f.memory, f.Nodes); err != nil {
 		return fmt.Errorf("--memory = %q: %w", f.memory, err)
+	}
+	if err := resources.CheckMemory(f.Memory*int64(f.Nodes), startup.MachineMemory()); err != nil {
+		return fmt.Errorf("--nodes %d: %w", f.Nodes, err)
 	}
 	if f.Topics, err = dev.ParseTopics(f.topics); err != nil {
 		return fmt.Errorf("--topic: %w", err)

@@ -10,7 +10,9 @@ import (
 func TestExitCodeSeparatesConfigurationErrorsFromCrashes(t *testing.T) {
 	server := "server --listeners=PLAINTEXT://127.0.0.1:9092 --data.dir=" + t.TempDir()
 	for line, want := range map[string]int{
-		server + " --node.id=x":                         78,
+		server + " --node.id=x": 78,
+		server + " --security.insecure=true --disk.free.min.bytes=1000000000000000000": 78,
+
 		server + " --node.id=x --check-config":          78,
 		server + " --unknown-flag":                      78,
 		server + " --set=object.store.url=ftp://bucket": 78,

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
@@ -26,6 +27,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft"
@@ -38,6 +40,11 @@ import (
 func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
+	}
+	if f == nil { // `troupe dev` checks the resources of the whole cluster.
+		if err := checkResources(c); err != nil {
+			return err
+		}
 	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals()...)
@@ -90,6 +97,16 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		}
 		log.Warn("restarting node to replace its metadata, which is from a later backup than the cluster's metadata")
 	}
+}
+
+// checkResources returns an error if the memory limit or a new node's volume is too small. An existing
+// node starts on any volume, because it can still serve reads.
+func checkResources(c *config.Config) error {
+	err := resources.CheckMemory(c.Memory, startup.MachineMemory())
+	if startup.IsNewDataDir(c.DataDir) {
+		err = errors.Join(err, resources.CheckVolume(c.DataDir, c.DiskFreeBytes, c.DiskBallastBytes))
+	}
+	return err
 }
 
 // runBroker runs a broker until it stops. restart is true if its metadata replica diverged from the

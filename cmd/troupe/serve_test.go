@@ -1,6 +1,9 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -24,5 +27,21 @@ func TestDiskSettingsOfZeroAreDisabled(t *testing.T) {
 	}
 	if got := brokerConfig(c, nil).Disk; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestSmallVolumeRejectsOnlyNewNode(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("nodes do not run on Windows")
+	}
+	c := &config.Config{DataDir: t.TempDir(), DiskFreeBytes: 1 << 60}
+	if checkResources(c) == nil {
+		t.Error("a new node was accepted")
+	}
+	if err := os.Mkdir(filepath.Join(c.DataDir, "store"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := checkResources(c); err != nil {
+		t.Errorf("existing node: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 			continue
 		}
 		problem := "no authentication on externally reachable " + strings.Join(kind.insecure, " and ")
-		if !l.WarnOnly && isNewDataDir(o.DataDir) {
+		if !l.WarnOnly && IsNewDataDir(o.DataDir) {
 			err = errors.Join(err, fmt.Errorf("%s: %s.%s To start a new node, do one of the following:\n%s",
 				kind.name, problem, kind.risk, kind.remedy))
 		} else {
@@ -124,9 +124,9 @@ func CheckListenerPrefix(setting string, listeners []string, protocolMap string)
 		"correct or remove it", setting)
 }
 
-// isNewDataDir reports whether dir contains neither a store nor a quarantined store. It returns
+// IsNewDataDir reports whether dir contains neither a store nor a quarantined store. It returns
 // false for an unreadable directory, which is reported when the store is opened.
-func isNewDataDir(dir string) bool {
+func IsNewDataDir(dir string) bool {
 	found, err := os.ReadDir(dir)
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
