@@ -72,7 +72,13 @@ The cluster stops when the test closes standard input or exits.`,
   troupe dev --nodes 1 --sasl --as-version 3.9
   troupe dev --nodes 1 --ports auto --print json --until-stdin-closes --topic orders:6`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return l.run(c) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			err := l.run(c)
+			if errors.As(err, new(runtimeError)) {
+				return errors.Join(err, resources.CheckWritable(l.Dir))
+			}
+			return err
+		},
 	}
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")

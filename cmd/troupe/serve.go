@@ -117,7 +117,7 @@ func runBroker(
 	log := settings.Logger
 	b, err := broker.Start(ctx, settings)
 	if err != nil {
-		return false, runtimeError{err}
+		return false, runtimeError{errors.Join(err, resources.CheckWritable(c.DataDir))}
 	}
 	withdraw := publishEndpoints(c, b.Addresses(), log)
 	defer withdraw()
