@@ -39,6 +39,7 @@ type devFlags struct {
 	fresh, untilStdin    bool
 	secure, verbose      bool
 	security             dev.SecurityOptions
+	listen               string
 	memory, ports, print string
 	topics               []string
 }
@@ -84,6 +85,8 @@ The cluster stops when the test closes standard input or exits.`,
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&l.BasePort, "base-port", devBasePort,
 		"Kafka port of the first node; increases by 10 for each additional node")
+	f.StringVar(&l.listen, "listen", "127.0.0.1",
+		"set to 0.0.0.0 in a container; without --sasl, any host that reaches the ports can read and modify all data")
 	f.StringVar(&l.ports,
 		"ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
 	f.StringVar(&l.print,
@@ -169,6 +172,10 @@ func (f *devFlags) resolveOptions() (err error) {
 		return fmt.Errorf("--print must be text or json, got %q", f.print)
 	}
 	f.Out, f.Color = out, useColor(out)
+	f.Expose = f.listen == "0.0.0.0"
+	if !f.Expose && f.listen != "127.0.0.1" {
+		return fmt.Errorf("--listen must be 127.0.0.1 or 0.0.0.0, got %q", f.listen)
+	}
 	if f.ports != "" && f.ports != "auto" {
 		return fmt.Errorf("--ports must be auto, got %q; use --base-port to select specific ports", f.ports)
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	Registry bool
 	// RegistryPort, if set and free, replaces the first node's registry port.
 	RegistryPort int
+	// Expose binds the Kafka, HTTP and registry ports on all interfaces.
+	Expose bool
 }
 
 // Node is the configuration of one node.
@@ -144,15 +146,15 @@ func (o *Options) nodeConfigs() []Node {
 			Port:    port,
 			Dir:     filepath.Join(o.Dir, fmt.Sprintf("node-%d", i+1)),
 			Bucket:  o.bucketURL(),
-			Set:     o.Set,
 			Memory:  o.Memory,
 			Release: o.Release,
 		}
 		all[i].RegistryURL = o.registryURL(all[i])
 		if o.Secure != nil {
-			all[i].Set = append(o.Secure.nodeSettings(port), o.Set...)
+			all[i].Set = o.Secure.nodeSettings(port)
 			all[i].faultToken = o.Secure.faultToken()
 		}
+		all[i].Set = slices.Concat(all[i].Set, o.exposeSettings(all[i]), o.Set)
 		peers = append(peers, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port+1))
 	}
 	for i := range all {
