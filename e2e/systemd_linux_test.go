@@ -6,13 +6,14 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-func TestSystemdReceivesStartupProgress(t *testing.T) {
+func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
 	address := fmt.Sprintf("@troupe-notify-%d", os.Getpid())
 	systemd, err := net.ListenPacket("unixgram", address)
 	if err != nil {
@@ -22,8 +23,6 @@ func TestSystemdReceivesStartupProgress(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", address)
 	port := cluster.FreeRange(t, 4)
 	server := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", port))
-	defer server.waitExit(time.Minute, -1) // before its directory is removed
-	defer server.cmd.Process.Kill()
 	if err := systemd.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
@@ -39,4 +38,13 @@ func TestSystemdReceivesStartupProgress(t *testing.T) {
 	if !want.MatchString(got) {
 		t.Errorf("got notifications:\n%swant a match of %s", got, want)
 	}
+
+	// The node logs only the first signal that stops it.
+	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGTERM} {
+		if err := server.cmd.Process.Signal(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	server.waitOutput(`"signal":"terminated"`, time.Minute)
+	server.waitExit(time.Minute, 0)
 }

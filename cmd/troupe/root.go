@@ -192,5 +192,5 @@ Each setting is available as a flag, an environment variable (TROUPE_NODE_ID for
 in that order of precedence.
 
 On SIGTERM, SIGINT or SIGHUP, the node transfers leadership and shuts down. A second signal forces an immediate exit
-with code 1. SIGHUP is ignored under nohup.`
+with code 1. SIGHUP is ignored under nohup and in a systemd service of Type=notify.`
 }

@@ -47,6 +47,10 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		}
 	}
 	signals := make(chan os.Signal, 2)
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		// A service has no terminal, so the sender expects a reload. systemd would not restart the node.
+		signal.Ignore(syscall.SIGHUP)
+	}
 	signal.Notify(signals, stopSignals()...)
 	signal.Ignore(syscall.SIGPIPE) // The node outlives the reader of its log.
 	stderr, level := newStderrQueue(c)
