@@ -28,7 +28,7 @@ func TestExitCodeSeparatesConfigurationErrorsFromCrashes(t *testing.T) {
 	}
 }
 
-func TestSystemdUnitRestartsUnlessConfigurationIsInvalid(t *testing.T) {
+func TestSystemdUnitRestartPolicyAndSandbox(t *testing.T) {
 	unit, err := os.ReadFile("../../deploy/packages/troupe.service")
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +36,9 @@ func TestSystemdUnitRestartsUnlessConfigurationIsInvalid(t *testing.T) {
 	for text, want := range map[string]bool{
 		"\nRestart=on-failure\n":          true,
 		"\nRestartPreventExitStatus=78\n": true,
+		"\nProtectSystem=strict\n":        true,
+		"\nPrivateTmp=":                   false, // deletes a data.dir under /tmp
+		"\nProcSubset=":                   false, // hides /proc/meminfo
 		"\nExecStartPre=":                 false, // RestartPreventExitStatus does not apply to this command.
 	} {
 		if got := strings.Contains(string(unit), text); got != want {
