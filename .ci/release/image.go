@@ -53,7 +53,8 @@ var variants = []variant{{
 	config: v1.Config{
 		Cmd: []string{"/etc/kafka/docker/run"},
 		Env: []string{
-			"PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin", "HOME=/home/appuser", "TROUPE_ADMIN_ADDRESS=127.0.0.1:9694",
+			"PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin", "HOME=/home/appuser",
+			"TROUPE_ENDPOINTS_FILE=/dev/shm/troupe-endpoints.json", // writable even with a read-only root
 		},
 		WorkingDir:   "/home/appuser",
 		Volumes:      map[string]struct{}{"/var/lib/kafka/data": {}},

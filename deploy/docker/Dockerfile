@@ -29,7 +29,7 @@ FROM scratch AS kafka
 COPY --from=build /out /
 COPY --from=kafka-files /out /
 USER 1000:1000
-ENV PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin HOME=/home/appuser TROUPE_ADMIN_ADDRESS=127.0.0.1:9694
+ENV PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin HOME=/home/appuser TROUPE_ENDPOINTS_FILE=/dev/shm/troupe-endpoints.json
 WORKDIR /home/appuser
 VOLUME /var/lib/kafka/data
 EXPOSE 9092
