@@ -57,6 +57,10 @@ func TestComposeClusterSurvivesRestarts(t *testing.T) {
 	compose("down")
 	compose(up...)
 	requireRecords(t, "localhost:9092", "a", "b", "c", "d")
+	inside := strings.Fields(compose("exec", "-T", "node1", "troupe", "consume", "orders", "--exit"))
+	if len(inside) != 4 {
+		t.Errorf("consumed %q inside a container, want 4 records", inside)
+	}
 
 	t.Run("engine restart", func(t *testing.T) {
 		if !inSandbox() {
