@@ -80,7 +80,8 @@ func (r *resolver) resolveEndpoints(c *Config) {
 		r.defaultPort(c, peerHost, port, 1), self.Control)
 	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost,
 		r.defaultPort(c, peerHost, port, 3), self.Bulk)
-	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen", joinHostPort(host, r.defaultPort(c, host, port, 2)))
+	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen",
+		joinHostPort(host, r.defaultPort(c, host, port, 2)))
 	if s := &c.RegistryServer; r.values["schema.registry.listen"] != "" {
 		s.Listen, s.HTTPS = r.resolveHTTPAddress("schema.registry.listen", joinHostPort(host, defaultRegistryPort))
 		s.AdvertisedURL = r.values["schema.registry.advertised.url"]
