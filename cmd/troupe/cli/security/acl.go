@@ -57,61 +57,63 @@ func (r aclRow) sortKey() []string {
 
 func lowerName(v interface{ String() string }) string { return strings.ToLower(v.String()) }
 
-// aclFlags holds the flags that describe the ACLs to create or match.
-type aclFlags struct {
-	allow, deny, hosts, topics, groups, txns, users, tokens, operations []string
+// ACLSpec describes the ACLs to create or match. It is set from flags or decoded from YAML.
+type ACLSpec struct {
+	Allow, Deny, Hosts, Operations []string
+	Topics, Groups, Users, Tokens  []string
+	Txns                           []string `yaml:"transactionalIds"`
 
-	cluster, prefixed bool
+	Cluster, Prefixed bool
 }
 
-func (a *aclFlags) addFlags(c *cobra.Command) {
+func (a *ACLSpec) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringSliceVar(&a.allow, "allow", nil,
+	f.StringSliceVar(&a.Allow, "allow", nil,
 		"allowed principals; alice is short for User:alice, and * matches all users")
-	f.StringSliceVar(&a.deny, "deny", nil, "denied principals; deny takes precedence over allow")
-	f.StringSliceVar(&a.hosts, "host", nil, "client IP addresses (default: any)")
-	f.StringSliceVar(&a.operations, "operation", nil,
+	f.StringSliceVar(&a.Deny, "deny", nil, "denied principals; deny takes precedence over allow")
+	f.StringSliceVar(&a.Hosts, "host", nil, "client IP addresses (default: any)")
+	f.StringSliceVar(&a.Operations, "operation", nil,
 		"all, read, write, create, delete, alter, describe, cluster_action, describe_configs, alter_configs, idempotent_write, create_tokens or describe_tokens")
-	f.StringSliceVar(&a.topics, "topic", nil, "topic names; * matches all topics")
-	f.StringSliceVar(&a.groups, "group", nil, "consumer group IDs")
-	f.StringSliceVar(&a.txns, "transactional-id", nil, "transactional IDs")
-	f.StringSliceVar(&a.users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
-	f.StringSliceVar(&a.tokens, "token", nil, "delegation token IDs, for the describe operation")
-	f.BoolVar(&a.cluster, "cluster", false, "select the cluster resource")
-	f.BoolVar(&a.prefixed, "prefixed", false, "treat resource names as prefixes")
+	f.StringSliceVar(&a.Topics, "topic", nil, "topic names; * matches all topics")
+	f.StringSliceVar(&a.Groups, "group", nil, "consumer group IDs")
+	f.StringSliceVar(&a.Txns, "transactional-id", nil, "transactional IDs")
+	f.StringSliceVar(&a.Users, "user", nil, "user resources, for the create_tokens and describe_tokens operations")
+	f.StringSliceVar(&a.Tokens, "token", nil, "delegation token IDs, for the describe operation")
+	f.BoolVar(&a.Cluster, "cluster", false, "select the cluster resource")
+	f.BoolVar(&a.Prefixed, "prefixed", false, "treat resource names as prefixes")
 }
 
 // toSet converts the flags to an ACL set, leaving unspecified fields empty.
-func (a *aclFlags) toSet() (s acls.Set, err error) {
-	if err := acls.CheckNonEmpty(a.allow, a.deny, a.hosts, a.topics, a.groups, a.txns, a.users, a.tokens); err != nil {
+func (a *ACLSpec) toSet() (s acls.Set, err error) {
+	if err := acls.CheckNonEmpty(a.Allow, a.Deny, a.Hosts, a.Topics, a.Groups, a.Txns, a.Users, a.Tokens); err != nil {
 		return s, err
 	}
-	for _, name := range a.operations {
+	for _, name := range a.Operations {
 		o, err := kmsg.ParseACLOperation(name)
 		if err != nil {
 			return s, cli.Usagef("--operation: unknown operation %q", name)
 		}
 		s.Operations = append(s.Operations, o)
 	}
-	users := principalNames(a.users)
-	if i := slices.Index(a.users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
+	users := principalNames(a.Users)
+	if i := slices.Index(a.Users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
 		users[i] = "*"
 	}
 	s.Resources = slices.Concat(
-		acls.Resources(kmsg.ACLResourceTypeTopic, a.topics), acls.Resources(kmsg.ACLResourceTypeGroup, a.groups),
-		acls.Resources(kmsg.ACLResourceTypeTransactionalId, a.txns), acls.Resources(kmsg.ACLResourceTypeUser, users),
-		acls.Resources(kmsg.ACLResourceTypeDelegationToken, a.tokens),
+		acls.Resources(kmsg.ACLResourceTypeTopic, a.Topics), acls.Resources(kmsg.ACLResourceTypeGroup, a.Groups),
+		acls.Resources(kmsg.ACLResourceTypeTransactionalId, a.Txns), acls.Resources(kmsg.ACLResourceTypeUser, users),
+		acls.Resources(kmsg.ACLResourceTypeDelegationToken, a.Tokens),
 	)
-	if a.cluster {
+	if a.Cluster {
 		s.Resources = append(s.Resources, acls.ClusterResource)
 	}
-	if len(a.allow) > 0 {
-		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(a.allow), a.hosts)
+	if len(a.Allow) > 0 {
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(a.Allow), a.Hosts)
 	}
-	if len(a.deny) > 0 {
-		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(a.deny), a.hosts)...)
+	if len(a.Deny) > 0 {
+		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(a.Deny), a.Hosts)...)
 	}
-	if a.prefixed {
+	if a.Prefixed {
 		s.Pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
 	return s, nil
@@ -129,10 +131,10 @@ func principalNames(names []string) (all []string) {
 	return all
 }
 
-// aclsToCreate validates the flags and returns the ACLs, defaulting to any host and literal names.
-func (a *aclFlags) aclsToCreate() ([]acls.ACL, error) {
-	if len(a.hosts) == 0 {
-		a.hosts = []string{"*"}
+// ACLs validates the spec and returns the ACLs, defaulting to any host and literal names.
+func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
+	if len(a.Hosts) == 0 {
+		a.Hosts = []string{"*"}
 	}
 	s, err := a.toSet()
 	if err != nil {
@@ -147,15 +149,15 @@ func (a *aclFlags) aclsToCreate() ([]acls.ACL, error) {
 }
 
 // toFilters converts the flags to ACL filters in which unspecified fields match anything.
-func (a *aclFlags) toFilters() ([]acls.ACL, error) {
+func (a *ACLSpec) toFilters() ([]acls.ACL, error) {
 	s, err := a.toSet()
 	if len(s.Subjects) == 0 {
-		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, a.hosts)
+		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAny, nil, a.Hosts)
 	}
 	return s.ACLs(), err
 }
 
-func findACLRows(ctx context.Context, s *cli.Session, r *aclFlags) (rows []aclRow, err error) {
+func findACLRows(ctx context.Context, s *cli.Session, r *ACLSpec) (rows []aclRow, err error) {
 	filters, err := r.toFilters()
 	if err != nil {
 		return nil, err
@@ -169,7 +171,7 @@ func findACLRows(ctx context.Context, s *cli.Session, r *aclFlags) (rows []aclRo
 }
 
 func aclListCommand(t *cli.Tool) *cobra.Command {
-	r := &aclFlags{}
+	r := &ACLSpec{}
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls", "describe"},
@@ -188,14 +190,14 @@ func aclListCommand(t *cli.Tool) *cobra.Command {
 }
 
 func aclCreateCommand(t *cli.Tool) *cobra.Command {
-	r := &aclFlags{}
+	r := &ACLSpec{}
 	c := &cobra.Command{
 		Use:     "create",
 		Short:   "Create an ACL for each combination of principal, host, resource and operation",
 		Args:    cobra.NoArgs,
 		Example: "  troupe acl create --allow alice --operation read,describe --topic orders --group billing",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
-			all, err := r.aclsToCreate()
+			all, err := r.ACLs()
 			if err != nil {
 				return err
 			}
@@ -228,7 +230,7 @@ func printACLResults(s *cli.Session, results []acls.Result) error {
 }
 
 func aclDeleteCommand(t *cli.Tool) *cobra.Command {
-	r, a := &aclFlags{}, cli.Approval{}
+	r, a := &ACLSpec{}, cli.Approval{}
 	c := &cobra.Command{
 		Use: "delete", Aliases: []string{"rm"}, Short: "Delete ACLs that match the given filters", Args: cobra.NoArgs,
 		Example: "  troupe acl delete --allow alice            # preview the matching ACLs\n  troupe acl delete --allow alice --yes",

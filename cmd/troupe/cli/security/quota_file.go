@@ -18,8 +18,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// quotaSet contains quota values by entity and quota name.
-type quotaSet map[quotaKey]quota
+// QuotaSet contains quota values by entity and quota name.
+type QuotaSet map[quotaKey]quota
 
 // quotaKey identifies one quota of one entity.
 type quotaKey struct{ entity, name string }
@@ -76,12 +76,12 @@ type fileValue struct {
 
 // parseQuotas parses the list printed by `quota list --format json` or the object printed by `rpk
 // cluster quotas describe`, as JSON or YAML.
-func parseQuotas(text []byte) (quotaSet, error) {
+func parseQuotas(text []byte) (QuotaSet, error) {
 	entries, err := decodeQuotas(text)
 	if err != nil {
 		return nil, err
 	}
-	all := quotaSet{}
+	all := QuotaSet{}
 	for i, w := range entries {
 		if err := all.add(w); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
@@ -155,7 +155,7 @@ func (r quotaRow) toFileEntry() (w fileEntry) {
 }
 
 // add adds the quotas in w. Entity types and quota names are validated by the cluster.
-func (s quotaSet) add(w fileEntry) error {
+func (s QuotaSet) add(w fileEntry) error {
 	e, err := w.toEntity()
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ func TestParseQuotas(t *testing.T) {
 	} {
 		all, err := parseQuotas([]byte(text))
 		got := ""
-		for _, c := range diffQuotas(nil, all, false) {
+		for _, c := range DiffQuotas(nil, all, false) {
 			got += fmt.Sprintf("%s %s=%v;", entityKey(c.components), c.Quota, *c.New)
 		}
 		if err != nil || got != want {
@@ -56,7 +56,7 @@ func TestParseQuotasRejectsInvalidInput(t *testing.T) {
 func TestDiffQuotasNormalizesIPAddresses(t *testing.T) {
 	now, err := parseQuotas([]byte(`[{entity: "ip=2001:db8::1", quotas: [a=1]}]`))
 	wanted, wantedErr := parseQuotas([]byte(`[{entity: "ip=2001:DB8:0:0:0:0:0:1", quotas: [a=1]}]`))
-	if changes := diffQuotas(now, wanted, true); err != nil || wantedErr != nil || len(changes) > 0 {
+	if changes := DiffQuotas(now, wanted, true); err != nil || wantedErr != nil || len(changes) > 0 {
 		t.Errorf("%+v, %v, %v", changes, err, wantedErr)
 	}
 }

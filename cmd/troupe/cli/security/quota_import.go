@@ -17,7 +17,7 @@ import (
 type quotaImporter struct {
 	cli.Approval
 	replace bool
-	wanted  quotaSet
+	wanted  QuotaSet
 }
 
 func quotaImportCommand(t *cli.Tool) *cobra.Command {
@@ -47,7 +47,7 @@ Use rpk's format if an entity name contains ",user=", ",client-id=" or ",ip=".`,
 	return c
 }
 
-func readQuotas(name string, in io.Reader) (quotaSet, error) {
+func readQuotas(name string, in io.Reader) (QuotaSet, error) {
 	text, err := cli.ReadInput(name, in, cli.MaxListFileBytes)
 	if err != nil {
 		return nil, err
@@ -55,8 +55,8 @@ func readQuotas(name string, in io.Reader) (quotaSet, error) {
 	return parseQuotas(text)
 }
 
-// quotaChange is a planned change to one quota.
-type quotaChange struct {
+// QuotaChange is a planned change to one quota.
+type QuotaChange struct {
 	Entity string   `json:"entity"`
 	Quota  string   `json:"quota"`
 	Old    *float64 `json:"old"` // nil if the quota is new
@@ -67,29 +67,29 @@ type quotaChange struct {
 }
 
 func (im *quotaImporter) run(ctx context.Context, s *cli.Session, _ []string) error {
-	current, err := currentQuotas(ctx, s)
+	current, err := CurrentQuotas(ctx, s)
 	if err != nil {
 		return err
 	}
-	changes := diffQuotas(current, im.wanted, im.replace)
+	changes := DiffQuotas(current, im.wanted, im.replace)
 	if len(changes) == 0 {
 		s.Notef("nothing to change: the cluster already has these quotas")
 		return s.PrintRows(changes)
 	}
 	// Validate first, because Kafka applies the valid entries of a partly invalid request.
-	if err := submitChanges(ctx, s.Admin.ValidateAlterClientQuotas, changes); err != nil {
+	if err := SubmitQuotas(ctx, s.Admin.ValidateAlterClientQuotas, changes); err != nil {
 		return errors.Join(s.PrintRows(changes), err, cli.Failf("nothing was changed"))
 	}
 	if im.PlanOnly() {
 		return errors.Join(s.PrintRows(changes), im.FinishPlan())
 	}
-	err = submitChanges(ctx, s.Admin.AlterClientQuotas, changes)
+	err = SubmitQuotas(ctx, s.Admin.AlterClientQuotas, changes)
 	return errors.Join(s.PrintRows(changes), err)
 }
 
-func currentQuotas(ctx context.Context, s *cli.Session) (quotaSet, error) {
+func CurrentQuotas(ctx context.Context, s *cli.Session) (QuotaSet, error) {
 	described, err := s.Admin.DescribeClientQuotas(ctx, false, nil)
-	all := quotaSet{}
+	all := QuotaSet{}
 	for _, q := range described {
 		for _, v := range q.Values {
 			all[quotaKey{entityKey(q.Entity), v.Key}] = quota{sortedEntity(q.Entity), v.Value}
@@ -98,11 +98,11 @@ func currentQuotas(ctx context.Context, s *cli.Session) (quotaSet, error) {
 	return all, err
 }
 
-// diffQuotas returns the changes from current to wanted, sorted by entity. It includes deletions
+// DiffQuotas returns the changes from current to wanted, sorted by entity. It includes deletions
 // only if replace is set.
-func diffQuotas(current, wanted quotaSet, replace bool) (all []quotaChange) {
+func DiffQuotas(current, wanted QuotaSet, replace bool) (all []QuotaChange) {
 	for key, q := range wanted {
-		c := quotaChange{Entity: entityName(q.entity), Quota: key.name, New: &q.value, components: q.entity}
+		c := QuotaChange{Entity: entityName(q.entity), Quota: key.name, New: &q.value, components: q.entity}
 		if old, ok := current[key]; ok {
 			c.Old = &old.value
 		}
@@ -112,19 +112,19 @@ func diffQuotas(current, wanted quotaSet, replace bool) (all []quotaChange) {
 	}
 	for key, q := range current {
 		if _, retained := wanted[key]; replace && !retained {
-			all = append(all, quotaChange{
+			all = append(all, QuotaChange{
 				Entity: entityName(q.entity), Quota: key.name, Old: &q.value, components: q.entity,
 			})
 		}
 	}
-	slices.SortFunc(all, func(a, b quotaChange) int {
+	slices.SortFunc(all, func(a, b QuotaChange) int {
 		return cmp.Or(cmp.Compare(entityKey(a.components), entityKey(b.components)), cmp.Compare(a.Quota, b.Quota))
 	})
 	return all
 }
 
 // alterEntries groups sorted changes into one entry per entity, because Kafka rejects duplicates.
-func alterEntries(changes []quotaChange) (all []kadm.AlterClientQuotaEntry) {
+func alterEntries(changes []QuotaChange) (all []kadm.AlterClientQuotaEntry) {
 	for i, c := range changes {
 		if i == 0 || entityKey(c.components) != entityKey(changes[i-1].components) {
 			all = append(all, kadm.AlterClientQuotaEntry{Entity: c.components})
@@ -137,11 +137,11 @@ func alterEntries(changes []quotaChange) (all []kadm.AlterClientQuotaEntry) {
 	return all
 }
 
-// quotaAlterer is a kadm.Client method that applies or validates quota changes.
-type quotaAlterer func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error)
+// QuotaAlterer is a kadm.Client method that applies or validates quota changes.
+type QuotaAlterer func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error)
 
-// submitChanges sends changes through alter and records each rejection in the change's Error field.
-func submitChanges(ctx context.Context, alter quotaAlterer, changes []quotaChange) error {
+// SubmitQuotas sends changes through alter and records each rejection in the change's Error field.
+func SubmitQuotas(ctx context.Context, alter QuotaAlterer, changes []QuotaChange) error {
 	responses, err := alter(ctx, alterEntries(changes))
 	if err != nil {
 		return cli.CommandError(err)

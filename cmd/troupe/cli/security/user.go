@@ -59,9 +59,9 @@ func userListCommand(t *cli.Tool) *cobra.Command {
 	}
 }
 
-// defaultIterations is the default SCRAM iteration count, which determines the cost of guessing
+// DefaultIterations is the default SCRAM iteration count, which determines the cost of guessing
 // passwords from stolen credentials.
-const defaultIterations = 8192
+const DefaultIterations = 8192
 
 func userCreateCommand(t *cli.Tool) *cobra.Command {
 	var mechanism string
@@ -104,7 +104,7 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 	a.AddConditionalFlags(c, "if the user exists")
 	c.Flags().StringVar(&mechanism,
 		"mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
-	c.Flags().Int32Var(&iterations, "iterations", defaultIterations,
+	c.Flags().Int32Var(&iterations, "iterations", DefaultIterations,
 		fmt.Sprintf("SCRAM iteration count, %d to %d; if omitted, a higher existing count is preserved",
 			sasl.MinIterations, sasl.MaxIterations))
 	return c
@@ -160,13 +160,13 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 			var all []cli.Result
 			for _, u := range users.Sorted() {
 				if u.Err == nil && !a.PlanOnly() {
-					all = append(all, deleteUser(ctx, s, u))
+					all = append(all, DeleteUser(ctx, s, u))
 				} else {
 					all = append(all, cli.NewResult(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
 			// Do this last, because users can create tokens until they are deleted.
-			tokens, err := expireDeletedUserTokens(ctx, s, &a, all)
+			tokens, err := ExpireDeletedUserTokens(ctx, s, &a, all)
 			all = append(all, tokens...)
 			if a.PlanOnly() {
 				return errors.Join(s.PrintResults(all), err, a.FinishPlan())
@@ -178,9 +178,9 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// expireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
+// ExpireDeletedUserTokens expires, or plans to expire, the delegation tokens of the successfully
 // deleted users.
-func expireDeletedUserTokens(
+func ExpireDeletedUserTokens(
 	ctx context.Context, s *cli.Session, a *cli.Approval, users []cli.Result,
 ) ([]cli.Result, error) {
 	var deleted []kadm.Principal
@@ -207,9 +207,9 @@ func expireDeletedUserTokens(
 	return nil, cli.Failf("failed to list delegation tokens (%s): %s", cli.DescribeError(err, ""), hint)
 }
 
-// deleteUser deletes one credential per request, because Kafka rejects duplicate users in a
+// DeleteUser deletes one credential per request, because Kafka rejects duplicate users in a
 // request.
-func deleteUser(ctx context.Context, s *cli.Session, u kadm.DescribedUserSCRAM) cli.Result {
+func DeleteUser(ctx context.Context, s *cli.Session, u kadm.DescribedUserSCRAM) cli.Result {
 	for _, c := range u.CredInfos {
 		deleted, err := s.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: u.User, Mechanism: c.Mechanism}}, nil)
 		err = cmp.Or(err, deleted[u.User].Err)

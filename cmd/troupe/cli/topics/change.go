@@ -42,7 +42,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			noteIneffectiveSettings(s, "topic", changes)
+			NoteIneffectiveSettings(s, "topic", changes)
 			for _, c := range changes {
 				configs[c.Name] = c.Value
 			}
@@ -205,7 +205,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 				return err
 			}
 			if !deleteRemote && !a.DryRun() {
-				if err := checkOfflineTieredTopics(ctx, s, args); err != nil {
+				if err := CheckOfflineTieredTopics(ctx, s, args); err != nil {
 					return err
 				}
 			}
@@ -230,9 +230,9 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// checkOfflineTieredTopics rejects the deletion of a tiered topic with an offline partition. Deleting
+// CheckOfflineTieredTopics rejects the deletion of a tiered topic with an offline partition. Deleting
 // a topic is the usual way to discard a lost partition, but its history in the bucket is intact.
-func checkOfflineTieredTopics(ctx context.Context, s *cli.Session, names []string) error {
+func CheckOfflineTieredTopics(ctx context.Context, s *cli.Session, names []string) error {
 	details, err := s.Admin.ListTopicsWithInternal(ctx, names...)
 	if offline := offlineTopics(details); err == nil && len(offline) > 0 {
 		var configs kadm.ResourceConfigs

@@ -240,7 +240,7 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	if len(all) == 0 {
 		return cli.Usagef("nothing to alter: specify --set name=value or --unset name")
 	}
-	noteIneffectiveSettings(s, kind, all)
+	NoteIneffectiveSettings(s, kind, all)
 	a := f.approval
 	if a.PlanOnly() {
 		destructive, err := warnAboutRetention(ctx, s, kind, names, all)
@@ -257,9 +257,9 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	return a.FinishPlan()
 }
 
-// noteIneffectiveSettings reports the settings that Troupe accepts only for compatibility. The note
+// NoteIneffectiveSettings reports the settings that Troupe accepts only for compatibility. The note
 // names Troupe, because the command also works with Kafka.
-func noteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterConfig) {
+func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterConfig) {
 	lookup := configdef.Topic
 	if kind == "broker" {
 		lookup = configdef.Broker

@@ -18,7 +18,7 @@ import (
 func warnAboutRetention(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
 ) (found bool, err error) {
-	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return canDeleteRecords(c, "") }) {
+	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return CanDeleteRecords(c, "") }) {
 		return false, nil
 	}
 	resources, err := describeConfigs(ctx, s, kind, names)
@@ -28,7 +28,7 @@ func warnAboutRetention(
 			current[c.Key] = c.MaybeValue()
 		}
 		for _, c := range changes {
-			if canDeleteRecords(c, current[c.Name]) {
+			if CanDeleteRecords(c, current[c.Name]) {
 				found = true
 				s.Notef("%s: this change of %s (currently %s) can delete existing records",
 					cli.Sanitize(cmp.Or(r.Name, "all")), c.Name, cli.Sanitize(cmp.Or(current[c.Name], "not set")))
@@ -38,10 +38,10 @@ func warnAboutRetention(
 	return found, err
 }
 
-// canDeleteRecords reports whether a change can lower a retention limit, add a cleanup policy or
+// CanDeleteRecords reports whether a change can lower a retention limit, add a cleanup policy or
 // disable tiered storage. It assumes so if the change restores a default, or if current is empty
 // because the value is unknown.
-func canDeleteRecords(c kadm.AlterConfig, current string) bool {
+func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
 	switch strings.TrimPrefix(c.Name, "log.") {
 	case "retention.ms", "retention.bytes":
 		if c.Value == nil {

@@ -15,7 +15,7 @@ func TestCanDeleteRecords(t *testing.T) {
 		{"remote.storage.enable=TRUE", "true", false}, {"local.retention.ms=1", "2", false},
 	} {
 		changes, err := ParseConfigChanges([]string{test.change}, nil)
-		if err != nil || canDeleteRecords(changes[0], test.current) != test.want {
+		if err != nil || CanDeleteRecords(changes[0], test.current) != test.want {
 			t.Errorf("wrong result for %+v (error %v)", test, err)
 		}
 	}
