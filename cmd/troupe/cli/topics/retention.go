@@ -38,12 +38,12 @@ func warnAboutRetention(
 	return found, err
 }
 
-// CanDeleteRecords reports whether a change can lower a retention limit, add a cleanup policy or
-// disable tiered storage. It assumes so if the change restores a default, or if current is empty
-// because the value is unknown.
+// CanDeleteRecords reports whether a change can lower a retention limit or the minimum compaction
+// lag, add a cleanup policy or disable tiered storage. It assumes so if the change restores a
+// default, or if current is empty because the value is unknown.
 func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
-	switch strings.TrimPrefix(c.Name, "log.") {
-	case "retention.ms", "retention.bytes":
+	switch strings.TrimPrefix(strings.TrimPrefix(c.Name, "log."), "cleaner.") {
+	case "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
 		if c.Value == nil {
 			return true
 		}

@@ -13,6 +13,8 @@ func TestCanDeleteRecords(t *testing.T) {
 		{"cleanup.policy+=delete", "compact", true}, {"cleanup.policy-=delete", "", false},
 		{"remote.storage.enable=false", "true", true}, {"remote.storage.enable=false", "false", false},
 		{"remote.storage.enable=TRUE", "true", false}, {"local.retention.ms=1", "2", false},
+		{"delete.retention.ms=1", "2", true}, {"log.cleaner.min.compaction.lag.ms=1", "2", true},
+		{"min.compaction.lag.ms=1", "0", false},
 	} {
 		changes, err := ParseConfigChanges([]string{test.change}, nil)
 		if err != nil || CanDeleteRecords(changes[0], test.current) != test.want {
