@@ -115,6 +115,7 @@ The cluster stops when the test closes standard input or exits.`,
 	f.StringVar(&l.memory, "memory", "",
 		"memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
 	f.StringArrayVar(&l.Set, "set", nil, "broker setting for every node, as name=value")
+	l.File.AddFlags(c)
 	c.AddCommand(devNodeCommand())
 	return c
 }
@@ -157,6 +158,9 @@ func (f *devFlags) resolveOptions() (err error) {
 	}
 	if f.Topics, err = dev.ParseTopics(f.topics); err != nil {
 		return fmt.Errorf("--topic: %w", err)
+	}
+	if err := f.File.Check(); err != nil {
+		return err
 	}
 	if f.Release != "" {
 		if _, err := faultinject.ParseRelease(f.Release); err != nil {

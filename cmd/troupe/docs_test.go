@@ -107,7 +107,8 @@ const clientConventions = "- **Exit codes**: 0 for success, 1 for failure (inclu
 	"default format is a table. `-o json` (`--format json`) prints JSON with 64-bit " +
 	"integer offsets. `-o awk` prints tab-separated rows without a header.\n" +
 	"- **Destructive operations** require `--yes`. Without it, the command prints a plan, " +
-	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0.\n" +
+	"changes nothing and exits with code 1. `--dry-run` prints the plan and exits with code 0. " +
+	"`troupe apply` uses `--allow` instead of `--yes`.\n" +
 	"- **Bootstrap servers**, in order of precedence: `--brokers`, `TROUPE_BROKERS`, the " +
 	"profile (`troupe profile --help`), `127.0.0.1:9092`. Set TLS, SASL and other options " +
 	"with `-X name=value`. `--bootstrap-server` is an alias for `--brokers`.\n" +

@@ -93,6 +93,8 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	c.Flags().BoolVar(&kafkaImage, "kafka-image", false,
 		"use the KAFKA_* variables, files and defaults of Kafka's container images")
 	c.Flags().StringArrayVar(&set, "set", nil, "broker setting, as name=value")
+	var startup startupFile
+	startup.AddFlags(c)
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
 	}
@@ -115,7 +117,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 			err = checkSecurity(cfg, warnings)
 		}
 		if err == nil {
-			err = checkObjectStoreURLs(cfg)
+			err = errors.Join(checkObjectStoreURLs(cfg), startup.Check())
 		}
 		if err == nil && check {
 			err = checkDataFormat(cfg)
@@ -134,7 +136,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := serve(c.Context(), cfg, f); err != nil {
+		if err := serve(c.Context(), cfg, f, &startup); err != nil {
 			return serveError{err}
 		}
 		return nil

@@ -37,7 +37,7 @@ import (
 
 // serve runs a node until it receives a signal, fails or is removed from the cluster. f is nil
 // except under `troupe dev`.
-func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
+func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *startupFile) error {
 	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
 	}
@@ -73,6 +73,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
 	internal.ExternalRegistry = newExternalRegistry(c, log)
+	internal.CheckReady = file.checkApplied
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryapi.Hook(s.Listen)
@@ -95,7 +96,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults) error {
 		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
 	}
 	for {
-		restart, err := runBroker(ctx, c, settings, stderr, signals)
+		restart, err := runBroker(ctx, c, settings, stderr, signals, file)
 		if !restart {
 			return err
 		}
@@ -117,6 +118,7 @@ func checkResources(c *config.Config) error {
 // cluster after a restore. The replica is then durably quarantined, and the next start replaces it.
 func runBroker(
 	ctx context.Context, c *config.Config, settings broker.Config, stderr *logqueue.Queue, signals <-chan os.Signal,
+	file *startupFile,
 ) (restart bool, err error) {
 	log := settings.Logger
 	b, err := broker.Start(ctx, settings)
@@ -131,6 +133,7 @@ func runBroker(
 	go func() {
 		select {
 		case <-b.Ready():
+			file.run(announceCtx, b, c.Kafka, log)
 			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
 			if awaitReadiness(announceCtx, b.CheckReady) {
 				notifySystemd(log, "STATUS=started")

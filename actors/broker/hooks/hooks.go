@@ -31,6 +31,9 @@ type Options struct {
 	LogQueue *logqueue.Queue
 	// OnStartupProgress sets the field of node.Config.
 	OnStartupProgress func(status string)
+	// CheckReady, if not nil, is an additional condition for Broker.CheckReady and /readyz. It must
+	// be safe for concurrent use.
+	CheckReady func() error
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
 	Registry     *Registry // nil disables the schema registry

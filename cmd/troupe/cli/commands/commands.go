@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/brokers"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/groups"
@@ -22,6 +23,7 @@ func All(version string) []*cobra.Command {
 		topics.TopicCommand(t), records.ProduceCommand(t), records.ConsumeCommand(t), groups.Command(t),
 		topics.ConfigCommand(t), brokers.Command(t), txn.Command(t), security.ACLCommand(t), security.UserCommand(t),
 		security.TokenCommand(t), security.QuotaCommand(t), explain.TopCommand(t), explain.Command(t),
+		apply.Command(t),
 	}
 	for _, c := range all {
 		t.AddFlags(c)

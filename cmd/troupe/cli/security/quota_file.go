@@ -154,6 +154,30 @@ func (r quotaRow) toFileEntry() (w fileEntry) {
 	return w
 }
 
+// QuotaSpec contains the quotas of one entity, which is selected as in `troupe quota alter`.
+type QuotaSpec struct {
+	User, IP *string
+	ClientID *string `yaml:"clientId"`
+	Limits   map[string]string
+}
+
+// AddSpec adds the quotas in q. It rejects an empty entity, invalid numbers and duplicates.
+func (s QuotaSet) AddSpec(q QuotaSpec) error {
+	if len(q.Limits) == 0 {
+		return errors.New("limits must contain at least one quota")
+	}
+	var w fileEntry
+	for kind, name := range map[string]*string{"user": q.User, "client-id": q.ClientID, "ip": q.IP} {
+		if name != nil {
+			w.Entity = append(w.Entity, fileComponent{kind, *name})
+		}
+	}
+	for key, value := range q.Limits {
+		w.Values = append(w.Values, fileValue{Key: key, Value: json.Number(value)})
+	}
+	return s.add(w)
+}
+
 // add adds the quotas in w. Entity types and quota names are validated by the cluster.
 func (s QuotaSet) add(w fileEntry) error {
 	e, err := w.toEntity()

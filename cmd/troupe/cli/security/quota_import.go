@@ -87,6 +87,7 @@ func (im *quotaImporter) run(ctx context.Context, s *cli.Session, _ []string) er
 	return errors.Join(s.PrintRows(changes), err)
 }
 
+// CurrentQuotas returns all quotas of the cluster.
 func CurrentQuotas(ctx context.Context, s *cli.Session) (QuotaSet, error) {
 	described, err := s.Admin.DescribeClientQuotas(ctx, false, nil)
 	all := QuotaSet{}

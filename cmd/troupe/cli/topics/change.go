@@ -230,8 +230,9 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 	return c
 }
 
-// CheckOfflineTieredTopics rejects the deletion of a tiered topic with an offline partition. Deleting
-// a topic is the usual way to discard a lost partition, but its history in the bucket is intact.
+// CheckOfflineTieredTopics rejects the deletion of a tiered topic with an offline partition.
+// Deleting a topic is the usual way to discard a lost partition, but its history in the bucket is
+// intact.
 func CheckOfflineTieredTopics(ctx context.Context, s *cli.Session, names []string) error {
 	details, err := s.Admin.ListTopicsWithInternal(ctx, names...)
 	if offline := offlineTopics(details); err == nil && len(offline) > 0 {

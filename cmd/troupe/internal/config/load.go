@@ -213,6 +213,8 @@ func (r *resolver) loadEnviron(environ []string) {
 	// These variables configure CLI commands and are not node settings.
 	names := map[string]string{
 		"TROUPE_CONFIG":        "",
+		"TROUPE_APPLY":         "",
+		"TROUPE_APPLY_ALLOW":   "",
 		"TROUPE_BROKERS":       "",
 		"TROUPE_PROFILE":       "",
 		localnode.FileEnv:      "",

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -37,6 +38,8 @@ type Options struct {
 	Ready  io.Writer
 	Topics []Topic      // created before readiness is reported
 	Secure *Credentials // nil for plaintext listeners
+	// File is applied before Topics are created.
+	File apply.Startup
 	// Release is the Kafka release whose API versions the nodes advertise. Empty means the latest.
 	Release string
 	// Color enables a different log prefix color for each node.

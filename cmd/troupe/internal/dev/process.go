@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
 )
 
 // nodeProcess is the child process of one node.
@@ -32,6 +34,7 @@ const maxRecentLines = 10
 func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*nodeProcess, error) {
 	c := &nodeProcess{node: n, cmd: exec.Command(o.Binary, o.Args(n)...), exited: make(chan struct{})}
 	c.cmd.Env = append(c.cmd.Environ(), FaultTokenEnv+"="+n.faultToken)
+	c.cmd.Env = append(c.cmd.Env, apply.FileEnv+"=") // Only this process applies the file.
 	c.cmd.SysProcAttr = childAttributes()
 	r, w := io.Pipe()
 	c.cmd.Stdout, c.cmd.Stderr = w, w

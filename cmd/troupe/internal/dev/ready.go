@@ -52,7 +52,8 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
 
-// prepare waits until clients can write to all nodes, and creates the initial topics.
+// prepare waits until clients can write to all nodes, applies the file and creates the initial
+// topics.
 func (c *cluster) prepare(nodes []Node) error {
 	opts, err := c.options.Secure.adminOptions()
 	if err != nil {
@@ -69,6 +70,9 @@ func (c *cluster) prepare(nodes []Node) error {
 		if err := awaitLogin(c.context, nodes, opts); err != nil {
 			c.out.print(fmt.Sprintf("cannot log in as the first user in %s: %v\n", s.path(usersFile), err))
 		}
+	}
+	if err := c.applyFile(nodes[0]); err != nil {
+		return err
 	}
 	return createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...)
 }

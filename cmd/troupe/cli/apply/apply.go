@@ -1,0 +1,156 @@
+// Package apply brings topics, users, ACLs and quotas to the state in a YAML file. It compares the
+// cluster with the file, validates all changes, checks that their risks are allowed, submits them
+// and verifies the result. It stores no state, so a repeated run completes an interrupted run.
+package apply
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+)
+
+const (
+	minRetryDelay = 50 * time.Millisecond
+	maxRetryDelay = 2 * time.Second
+)
+
+// applier holds the options of one invocation.
+type applier struct {
+	tool         *cli.Tool
+	clientOpts   []kgo.Opt
+	path         string
+	prune, allow []string
+	allowFlag    string // name of the flag that sets allow
+	dryRun       bool
+	wait         time.Duration
+}
+
+// Command returns `troupe apply`.
+func Command(t *cli.Tool) *cobra.Command {
+	a := &applier{tool: t, allowFlag: "--allow"}
+	c := &cobra.Command{
+		Use: "apply -f FILE", Short: "Apply the topics, users, ACLs and quotas in a YAML file", Args: cobra.NoArgs,
+		Long: `Bring the cluster to the state in a file and print the differences. All changes are validated first.
+Resources that the file omits are preserved unless you pass --prune.
+
+  topics: [{name: orders, partitions: 6, replicas: 3, configs: {retention.ms: 86400000}}]
+  users:  [{name: alice, passwordFile: alice.txt}, {name: bob, passwordEnv: BOB_PASSWORD}]
+  acls:   [{allow: [alice], operations: [read], topics: [orders], groups: [billing]}]
+  quotas: [{user: alice, limits: {consumer_byte_rate: 1048576}}]
+
+Nothing is changed unless --allow lists every risk of the plan:
+
+  data-loss    delete a topic, lower its retention, add a cleanup policy or disable tiered storage
+  access-loss  delete a user or ACL, replace a password, add a Deny ACL or the first ACL of an open resource
+  lockout      replace your own password, or remove permissions that you need to apply the file`,
+		Example: `  troupe apply -f cluster.yaml --dry-run
+  troupe apply -f cluster.yaml
+  troupe apply -f cluster.yaml --prune users,acls --allow access-loss`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			format, err := cli.OutputFormat(c)
+			if err != nil {
+				return err
+			}
+			f, err := a.load(c.InOrStdin())
+			if err != nil {
+				return err
+			}
+			return a.run(cli.SignalContext(c), c, format, f)
+		},
+	}
+	f := c.Flags()
+	f.StringVarP(&a.path, "file", "f", "", "YAML file with the desired state, or - for standard input")
+	f.BoolVar(&a.dryRun, "dry-run", false, "validate and print the changes without applying them")
+	f.StringSliceVar(&a.prune, "prune", nil, "kinds to delete if not in the file: topics, configs, users, acls, quotas")
+	f.StringSliceVar(&a.allow, "allow", nil, "risks to accept: data-loss, access-loss, lockout")
+	f.DurationVar(&a.wait, "wait", 0, "time during which to retry failures, for a cluster that is still starting")
+	_ = c.MarkFlagRequired("file") // The flag exists.
+	return c
+}
+
+// load validates the options and reads the file.
+func (a *applier) load(in io.Reader) (*file, error) {
+	for _, risk := range a.allow {
+		if !slices.Contains([]string{dataLoss, accessLoss, lockout}, risk) {
+			return nil, cli.Usagef("%s accepts data-loss, access-loss and lockout, got %q", a.allowFlag, risk)
+		}
+	}
+	f, err := loadFile(a.path, in)
+	if err != nil {
+		return nil, err
+	}
+	return f, f.checkPrune(a.prune)
+}
+
+// run applies f, retrying for a.wait, and prints the changes to the output of c.
+func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *file) error {
+	out, deadline := cli.NewPrinter(c, format), time.Now().Add(a.wait)
+	var changes []change
+	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+		p := &plan{file: f, prune: a.prune, replaceUncomparable: slices.Contains(a.allow, accessLoss)}
+		err := a.attempt(ctx, c, p)
+		changes = slices.DeleteFunc(changes, func(earlier change) bool { return earlier.Status != "applied" })
+		changes = append(changes, p.changes()...)
+		isRetriable := errors.As(err, new(cli.Failure)) && !errors.As(err, new(permanentError))
+		if isRetriable && time.Now().Before(deadline) && sleep(ctx, delay) {
+			out.Notef("retrying after error: %v", err)
+			continue
+		}
+		if len(changes) > 0 || out.JSON {
+			err = errors.Join(err, cli.CommandError(out.PrintRows(changes)))
+		}
+		for _, w := range p.warnings {
+			out.Notef("warning: %s", cli.Sanitize(w))
+		}
+		if err == nil && len(changes) == 0 {
+			out.Notef("nothing to change")
+		}
+		return err
+	}
+}
+
+// attempt connects, then builds and executes p within the tool's timeout.
+func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.tool.Timeout)
+	defer cancel()
+	if p.session, err = a.tool.Connect(ctx, c, a.clientOpts...); err != nil {
+		return err
+	}
+	defer p.session.Client.Close()
+	if err = p.build(ctx); err == nil {
+		err = p.validate(ctx)
+	}
+	if err != nil {
+		return errors.Join(err, cli.Failf("this plan was not applied"))
+	}
+	if risks := p.risksExcept(a.allow); risks != "" {
+		if !a.dryRun {
+			return rejectf("this plan was not applied: it requires %s %s", a.allowFlag, risks)
+		}
+		p.warnf("this plan requires %s %s", a.allowFlag, risks)
+	}
+	if a.dryRun {
+		return nil
+	}
+	if err := p.execute(ctx); err != nil {
+		return err
+	}
+	return p.verify(ctx)
+}
+
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,197 @@
+package apply
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/security"
+	"github.com/troupe-mq/troupe/raft/metadata"
+)
+
+const maxFileBytes = 16 << 20
+
+// file is the desired state. A nil section is absent from the input.
+type file struct {
+	Topics []topic
+	Users  []user
+	ACLs   []security.ACLSpec
+	Quotas []security.QuotaSpec
+
+	acls   []acls.ACL // expanded from ACLs; may contain duplicates
+	quotas security.QuotaSet
+}
+
+type topic struct {
+	Name       string
+	Partitions *int32 // nil selects the default, or retains the current count
+	Replicas   *int16
+	Configs    map[string]*string
+}
+
+type user struct {
+	Name         string
+	PasswordFile *string   `yaml:"passwordFile"`
+	PasswordEnv  *string   `yaml:"passwordEnv"`
+	Inline       yaml.Node `yaml:"password"` // decoded only to reject it with a remedy
+
+	password string // empty if the file does not manage the password
+}
+
+// loadFile reads and validates the named file, or in if name is "-", and reads its passwords.
+func loadFile(name string, in io.Reader) (*file, error) {
+	f := &file{quotas: security.QuotaSet{}}
+	text, err := cli.ReadInput(name, in, maxFileBytes)
+	if err == nil {
+		err = f.decode(text)
+	}
+	if err == nil {
+		err = f.resolve(filepath.Dir(name))
+	}
+	if err != nil {
+		return nil, cli.Usagef("%s: %s", cli.IfElse(name == "-", "standard input", name),
+			cli.EscapeControlChars([]byte(err.Error())))
+	}
+	return f, nil
+}
+
+// quotedValue matches the input that the YAML decoder quotes in errors, which may be a password.
+var quotedValue = regexp.MustCompile("(?s) `.*?` into")
+
+// decode rejects unknown fields and extra documents, because pruning would delete their resources.
+func (f *file) decode(text []byte) error {
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	d.KnownFields(true)
+	if err := d.Decode(f); err != nil && !errors.Is(err, io.EOF) {
+		return errors.New(quotedValue.ReplaceAllString(err.Error(), " into"))
+	}
+	if f.Topics == nil && f.Users == nil && f.ACLs == nil && f.Quotas == nil {
+		return errors.New("expected at least one of the sections topics, users, acls and quotas")
+	}
+	if !errors.Is(d.Decode(new(any)), io.EOF) {
+		return errors.New("expected a single YAML document")
+	}
+	return nil
+}
+
+// resolve validates all entries and sets the derived fields. Password files are relative to dir.
+func (f *file) resolve(dir string) error {
+	var errs []error
+	check := func(section string, i int, err error) {
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s entry %d: %w", section, i+1, err))
+		}
+	}
+	seen := map[[2]string]bool{}
+	checkUnique := func(section string, i int, name string) {
+		if seen[[2]string{section, name}] {
+			check(section, i, fmt.Errorf("duplicate name %q", name))
+		}
+		seen[[2]string{section, name}] = true
+	}
+	for i, t := range f.Topics {
+		checkUnique("topics", i, t.Name)
+		check("topics", i, t.validate())
+	}
+	for i := range f.Users {
+		checkUnique("users", i, f.Users[i].Name)
+		check("users", i, f.Users[i].resolve(dir))
+	}
+	for i, spec := range f.ACLs {
+		check("acls", i, f.addACLs(spec))
+	}
+	for i, spec := range f.Quotas {
+		check("quotas", i, f.quotas.AddSpec(spec))
+	}
+	return errors.Join(errs...)
+}
+
+func (t topic) validate() error {
+	if err := metadata.ValidateTopicName(t.Name); err != nil {
+		return err
+	}
+	if t.Partitions != nil && *t.Partitions < 1 || t.Replicas != nil && *t.Replicas < 1 {
+		return errors.New("partitions and replicas must be at least 1: omit them to use the defaults")
+	}
+	for name, value := range t.Configs {
+		if value == nil {
+			return fmt.Errorf("%s has no value", name)
+		}
+	}
+	return nil
+}
+
+// resolve validates u and reads its password. Errors omit the variable name and the path, which may
+// be a misplaced password.
+func (u *user) resolve(dir string) error {
+	switch {
+	case u.Name == "" || len(u.Name) > metadata.MaxUserBytes:
+		return fmt.Errorf("name must have 1 to %d bytes", metadata.MaxUserBytes)
+	case !u.Inline.IsZero():
+		return errors.New("the file must not contain passwords: use passwordFile or passwordEnv")
+	case u.PasswordFile != nil && u.PasswordEnv != nil:
+		return errors.New("specify either passwordFile or passwordEnv")
+	case u.PasswordEnv != nil:
+		u.password = os.Getenv(*u.PasswordEnv)
+	case u.PasswordFile != nil:
+		path := cli.IfElse(filepath.IsAbs(*u.PasswordFile), "", dir+string(filepath.Separator)) + *u.PasswordFile
+		text, err := cli.ReadInput(path, nil, maxFileBytes)
+		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+			err = pathErr.Err
+		}
+		if err != nil {
+			return fmt.Errorf("cannot read the passwordFile of %q: %w", u.Name, err)
+		}
+		u.password = strings.TrimRight(string(text), "\r\n")
+	default:
+		return nil
+	}
+	if u.password == "" {
+		return fmt.Errorf("the password of %q is empty: check its file or environment variable", u.Name)
+	}
+	return nil
+}
+
+// addACLs applies the broker's validation locally, because CreateAcls has no validate-only mode.
+func (f *file) addACLs(spec security.ACLSpec) error {
+	all, err := spec.ACLs()
+	if err != nil {
+		return err
+	}
+	for _, a := range all {
+		if err := authz.CheckACL(toMetadataACL(a)); err != nil {
+			return err
+		}
+	}
+	if len(f.acls)+len(all) > metadata.MaxACLs {
+		return fmt.Errorf("the file expands to more than %d ACLs: use prefixed patterns", metadata.MaxACLs)
+	}
+	f.acls = append(f.acls, all...)
+	return nil
+}
+
+// checkPrune requires a section for each pruned kind, so that the wrong file deletes nothing.
+func (f *file) checkPrune(kinds []string) error {
+	hasSection := map[string]bool{
+		"topics": f.Topics != nil, "configs": f.Topics != nil, "users": f.Users != nil, "acls": f.ACLs != nil,
+		"quotas": f.Quotas != nil,
+	}
+	for _, kind := range kinds {
+		if present, known := hasSection[kind]; !known {
+			return cli.Usagef("--prune accepts topics, configs, users, acls and quotas, got %q", kind)
+		} else if !present {
+			return cli.Usagef("--prune %s requires its section in the file; write [] for an empty section", kind)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/security"
+)
+
+// Risks that the operator must allow explicitly.
+const (
+	dataLoss   = "data-loss"
+	accessLoss = "access-loss"
+	lockout    = "lockout"
+)
+
+// change is one difference between the cluster and the file. It never contains a password.
+type change struct {
+	Action   string   `json:"action"` // create, update or delete
+	Kind     string   `json:"kind"`
+	Name     string   `json:"name"`
+	Status   string   `json:"status"` // planned, applied or failed
+	Requires []string `json:"requires,omitempty"`
+	Detail   string   `json:"detail,omitempty"`
+}
+
+func newChange(action, kind, name, detail string, requires ...string) change {
+	return change{Action: action, Kind: kind, Name: name, Status: "planned", Requires: requires, Detail: detail}
+}
+
+// phase orders the steps. Deletions follow additions, so that a failed addition deletes nothing.
+// Steps that can lock out the caller are last, because later requests would fail.
+type phase int
+
+const (
+	phaseAdd phase = iota
+	phaseDelete
+	phaseLockout
+	phaseOwnPassword
+)
+
+// step is a set of changes that are submitted together.
+type step struct {
+	phase   phase
+	changes []change
+	submit  func(ctx context.Context, validateOnly bool) error
+}
+
+// permanentError is a failure that waiting for the cluster cannot resolve.
+type permanentError struct{ error }
+
+func rejectf(format string, args ...any) error {
+	return cli.Failure{Err: permanentError{fmt.Errorf(format, args...)}}
+}
+
+// resourceError describes the error of one resource in a response. It returns nil if err is nil.
+func resourceError(name string, err error, message string) error {
+	failure := cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, message)})
+	if errors.Is(err, kerr.InvalidConfig) {
+		return rejectf("%w", failure)
+	}
+	return failure
+}
+
+// plan contains the steps that bring a cluster to the state in a file.
+type plan struct {
+	session *cli.Session
+	file    *file
+	prune   []string
+	// replaceUncomparable replaces the passwords that cannot be compared.
+	replaceUncomparable bool
+
+	steps    []step
+	warnings []string
+}
+
+// build compares the cluster with the file. ACLs precede users, so that a new user cannot log in
+// before its Deny ACLs exist.
+func (p *plan) build(ctx context.Context) error {
+	for _, diff := range []func(context.Context) error{p.diffTopics, p.diffQuotas, p.diffACLs, p.diffUsers} {
+		if err := diff(ctx); err != nil {
+			return p.session.CommandError(err)
+		}
+	}
+	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.phase, b.phase) })
+	return nil
+}
+
+// addStep adds a step unless it has no changes.
+func (p *plan) addStep(at phase, changes []change, submit func(ctx context.Context, validateOnly bool) error) {
+	if len(changes) > 0 {
+		p.steps = append(p.steps, step{at, changes, submit})
+	}
+}
+
+// addSecurityStep adds a step for users or ACLs. Their requests have no validate-only mode, so the
+// validation checks only the caller's permission.
+func (p *plan) addSecurityStep(at phase, changes []change, submit func(context.Context) error) {
+	p.addStep(at, changes, func(ctx context.Context, validateOnly bool) error {
+		if !validateOnly {
+			return submit(ctx)
+		}
+		req := kmsg.NewPtrDescribeClusterRequest()
+		req.IncludeClusterAuthorizedOperations = true
+		resp, err := req.RequestWith(ctx, p.session.Client)
+		if err == nil {
+			err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err == nil && !slices.Contains(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kadm.OpAlter) {
+			return rejectf("%s: changing users and ACLs requires Alter on the cluster", cli.Sanitize(changes[0].Name))
+		}
+		return err
+	})
+}
+
+func (p *plan) prunes(kind string) bool { return slices.Contains(p.prune, kind) }
+
+func (p *plan) warnf(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *plan) changes() (all []change) {
+	for _, s := range p.steps {
+		all = append(all, s.changes...)
+	}
+	return all
+}
+
+// risksExcept returns the plan's risks that are not in allowed, separated by commas.
+func (p *plan) risksExcept(allowed []string) string {
+	var all []string
+	for _, c := range p.changes() {
+		all = append(all, c.Requires...)
+	}
+	all = slices.DeleteFunc(all, func(risk string) bool { return slices.Contains(allowed, risk) })
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ",")
+}
+
+// validate returns the errors of all steps without changing the cluster.
+func (p *plan) validate(ctx context.Context) error {
+	var errs []error
+	for _, s := range p.steps {
+		errs = append(errs, p.session.CommandError(s.submit(ctx, true)))
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// execute submits the steps until one fails, and updates the status of their changes.
+func (p *plan) execute(ctx context.Context) error {
+	for _, s := range p.steps {
+		err := s.submit(ctx, false)
+		for i := range s.changes {
+			s.changes[i].Status = cli.IfElse(err == nil, "applied", "failed")
+		}
+		if err != nil {
+			return errors.Join(p.session.CommandError(err),
+				cli.Failf("the file may be partly applied: correct the cause and apply it again"))
+		}
+	}
+	return nil
+}
+
+// verify waits until a new comparison finds no differences.
+func (p *plan) verify(ctx context.Context) error {
+	if len(p.steps) == 0 {
+		return nil
+	}
+	if p.steps[len(p.steps)-1].phase >= phaseLockout {
+		p.warnf("the result was not verified, because the caller may have lost its access")
+		return nil
+	}
+	var failure error
+	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+		next := plan{session: p.session, file: p.file, prune: p.prune}
+		err := next.build(ctx)
+		if remaining := next.changes(); err == nil && len(remaining) > 0 {
+			err = fmt.Errorf("%s %s still differs", remaining[0].Kind, cli.Sanitize(remaining[0].Name))
+		}
+		if err == nil {
+			return nil
+		}
+		if failure == nil || ctx.Err() == nil { // An earlier error is more specific than the timeout.
+			failure = err
+		}
+		if !sleep(ctx, delay) {
+			return cli.Failf("the cluster accepted the changes, but their verification failed: %w", failure)
+		}
+	}
+}
+
+func (p *plan) diffQuotas(ctx context.Context) error {
+	if len(p.file.quotas) == 0 && !p.prunes("quotas") {
+		return nil
+	}
+	current, err := security.CurrentQuotas(ctx, p.session)
+	if err != nil {
+		return err
+	}
+	all := security.DiffQuotas(current, p.file.quotas, p.prunes("quotas"))
+	var changes []change
+	for _, q := range all {
+		action := cli.IfElse(q.Old == nil, "create", cli.IfElse(q.New == nil, "delete", "update"))
+		changes = append(changes, newChange(action, "quota", q.Entity, transition(q.Quota, q.Old, q.New)))
+	}
+	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
+		if validateOnly {
+			return security.SubmitQuotas(ctx, p.session.Admin.ValidateAlterClientQuotas, all)
+		}
+		return security.SubmitQuotas(ctx, p.session.Admin.AlterClientQuotas, all)
+	})
+	return nil
+}
+
+// transition formats the change of a value. nil represents the default.
+func transition[T any](name string, from, to *T) string {
+	format := func(v *T) string { return cli.IfElse(v == nil, "default", cli.FormatCell(v)) }
+	return name + ": " + format(from) + " -> " + format(to)
+}

@@ -1,0 +1,215 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+)
+
+func (p *plan) diffTopics(ctx context.Context) error {
+	if len(p.file.Topics) == 0 && !p.prunes("topics") {
+		return nil
+	}
+	// WithAuthorizedOps also bypasses the client's metadata cache.
+	current, err := p.session.Admin.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
+	if err != nil {
+		return err
+	}
+	var missing []topic
+	existing := map[string]topic{}
+	for _, t := range p.file.Topics {
+		if current.Has(t.Name) {
+			existing[t.Name] = t
+		} else {
+			missing = append(missing, t)
+		}
+	}
+	p.createTopics(missing)
+	configs, err := p.session.Admin.DescribeTopicConfigs(ctx, slices.Sorted(maps.Keys(existing))...)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, c := range configs {
+		if err := cmp.Or(c.Err, current[c.Name].Err); err != nil {
+			return resourceError(c.Name, err, c.ErrMessage)
+		}
+		p.diffConfigs(existing[c.Name], c.Configs)
+		errs = append(errs, p.diffLayout(existing[c.Name], current[c.Name].Partitions))
+	}
+	for _, d := range current.Sorted() {
+		// Only some system topics have the internal flag; _schemas does not.
+		isSystem := d.IsInternal || strings.HasPrefix(d.Topic, "_")
+		if _, listed := existing[d.Topic]; p.prunes("topics") && !listed && !isSystem {
+			p.deleteTopic(d)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// createTopics uses one request, so that the cluster validates the total number of replicas.
+func (p *plan) createTopics(all []topic) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	var changes []change
+	var names []string
+	var settings []kadm.AlterConfig
+	for _, t := range all {
+		entry := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: -1, ReplicationFactor: -1}
+		var details []string
+		if t.Partitions != nil {
+			entry.NumPartitions = *t.Partitions
+			details = append(details, fmt.Sprint("partitions=", *t.Partitions))
+		}
+		if t.Replicas != nil {
+			entry.ReplicationFactor = *t.Replicas
+			details = append(details, fmt.Sprint("replicas=", *t.Replicas))
+		}
+		for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
+			value := t.Configs[name]
+			entry.Configs = append(entry.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: value})
+			settings = append(settings, kadm.AlterConfig{Name: name, Value: value})
+			details = append(details, name+"="+*value)
+		}
+		req.Topics = append(req.Topics, entry)
+		names = append(names, t.Name)
+		changes = append(changes, newChange("create", "topic", t.Name, strings.Join(details, " ")))
+	}
+	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
+		req.ValidateOnly = validateOnly
+		err := p.submitCreateTopics(ctx, req)
+		if validateOnly {
+			topics.NoteIneffectiveSettings(p.session, "topic", settings)
+		} else if err == nil {
+			p.session.AwaitTopicLeaders(ctx, names)
+		}
+		return err
+	})
+}
+
+func (p *plan) submitCreateTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) error {
+	resp, err := req.RequestWith(ctx, p.session.Client)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, t := range resp.Topics {
+		message := *cmp.Or(t.ErrorMessage, new(""))
+		errs = append(errs, resourceError(t.Topic, kerr.ErrorForCode(t.ErrorCode), message))
+		if t.ErrorCode == 0 && message != "" && req.ValidateOnly {
+			p.warnf("%s: %s", t.Topic, strings.TrimPrefix(message, "Warning: "))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// diffConfigs changes a topic's settings in one request, because they can depend on each other.
+func (p *plan) diffConfigs(t topic, described []kadm.Config) {
+	current, wanted := map[string]kadm.Config{}, map[string]*string{}
+	for _, c := range described {
+		current[c.Key] = c
+		d := configdef.Topic(c.Key)
+		isTemporary := d != nil && d.Copy.Restore == configdef.OmitTemporary // such as a replication throttle
+		if p.prunes("configs") && c.Source == kmsg.ConfigSourceDynamicTopicConfig && !isTemporary {
+			wanted[c.Key] = nil
+		}
+	}
+	maps.Copy(wanted, t.Configs)
+	var alters []kadm.AlterConfig
+	var changes []change
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		old, alter := current[name], kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: wanted[name]}
+		if alter.Value == nil {
+			alter.Op = kadm.DeleteConfig
+		} else if old.Source == kmsg.ConfigSourceDynamicTopicConfig && isSameValue(old, *alter.Value) {
+			continue
+		}
+		c := newChange("update", "topic", t.Name, transition(name, old.Value, alter.Value))
+		if topics.CanDeleteRecords(alter, old.MaybeValue()) {
+			c.Requires = []string{dataLoss}
+		}
+		alters, changes = append(alters, alter), append(changes, c)
+	}
+	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
+		submit := p.session.Admin.AlterTopicConfigs
+		if validateOnly {
+			submit = p.session.Admin.ValidateAlterTopicConfigs
+			topics.NoteIneffectiveSettings(p.session, "topic", alters)
+		}
+		all, err := submit(ctx, alters, t.Name)
+		if err != nil {
+			return err
+		}
+		r, err := all.On(t.Name, nil)
+		return resourceError(t.Name, cmp.Or(err, r.Err), r.ErrMessage)
+	})
+}
+
+// isSameValue compares parsed values, because brokers normalize the text.
+func isSameValue(c kadm.Config, wanted string) bool {
+	a, errA := configdef.ParseTopic(c.Key, c.MaybeValue())
+	b, errB := configdef.ParseTopic(c.Key, wanted)
+	switch {
+	case errA != nil || errB != nil:
+		return c.MaybeValue() == wanted
+	case configdef.Topic(c.Key).Type == kmsg.ConfigTypeDouble:
+		return a.Float() == b.Float()
+	}
+	return a.Text() == b.Text()
+}
+
+// diffLayout adds partitions. A different replication factor causes only a warning, because the
+// cluster adjusts the requested factor and adds replicas during a reassignment.
+func (p *plan) diffLayout(t topic, current kadm.PartitionDetails) error {
+	if t.Replicas != nil && int(*t.Replicas) != current.NumReplicas() {
+		p.warnf("topic %s has replication factor %d: to change it, run `troupe topic move %[1]s --replicas %[3]d`",
+			t.Name, current.NumReplicas(), *t.Replicas)
+	}
+	count := int32(len(current))
+	if t.Partitions == nil || *t.Partitions == count {
+		return nil
+	}
+	if *t.Partitions < count {
+		return rejectf("topic %s has %d partitions, which cannot be reduced to %d: correct the file",
+			t.Name, count, *t.Partitions)
+	}
+	c := newChange("update", "topic", t.Name,
+		transition("partitions", &count, t.Partitions)+" (changes the key-to-partition mapping)")
+	p.addStep(phaseAdd, []change{c}, func(ctx context.Context, validateOnly bool) error {
+		submit := p.session.Admin.UpdatePartitions
+		if validateOnly {
+			submit = p.session.Admin.ValidateUpdatePartitions
+		}
+		all, err := submit(ctx, int(*t.Partitions), t.Name)
+		return resourceError(t.Name, cmp.Or(err, all[t.Name].Err), all[t.Name].ErrMessage)
+	})
+	return nil
+}
+
+func (p *plan) deleteTopic(d kadm.TopicDetail) {
+	c := newChange("delete", "topic", d.Topic, fmt.Sprint("partitions=", len(d.Partitions)), dataLoss)
+	p.addStep(phaseDelete, []change{c}, func(ctx context.Context, validateOnly bool) error {
+		if !validateOnly {
+			r, err := p.session.Admin.DeleteTopic(ctx, d.Topic)
+			return resourceError(d.Topic, err, r.ErrMessage)
+		}
+		if !slices.Contains(d.AuthorizedOperations, kadm.OpDelete) {
+			return rejectf("deleting topic %s requires Delete on the topic", cli.Sanitize(d.Topic))
+		}
+		if err := topics.CheckOfflineTieredTopics(ctx, p.session, []string{d.Topic}); err != nil {
+			return fmt.Errorf("%w (see `troupe topic delete`)", err)
+		}
+		return nil
+	})
+}

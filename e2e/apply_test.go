@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+)
+
+func writeApplyFile(t *testing.T, dir, text string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, "apply.yaml"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
+	longtest.Require(t)
+	dir, port := t.TempDir(), cluster.FreeRange(t, 4)
+	address := fmt.Sprintf("127.0.0.1:%d", port)
+	// As with a container's port mapping, the node cannot reach its advertised address.
+	args := []string{
+		"server", "--apply=apply.yaml", "--listeners=PLAINTEXT://" + address,
+		"--advertised.listeners=PLAINTEXT://127.0.0.1:1",
+	}
+	writeApplyFile(t, dir, "topic: []")
+	startProcess(t, dir, args...).waitExit(time.Minute, 78)
+
+	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]")
+	server := startProcess(t, dir, args...)
+	server.waitOutput("INVALID_REPLICATION_FACTOR", time.Minute)
+	startProcess(t, dir, "cluster", "ready", "-b", address).waitExit(time.Minute, 1)
+	if strings.Contains(server.output(), "ready for clients") {
+		t.Error("the node announced readiness before it applied the file")
+	}
+	writeApplyFile(t, dir, "topics: [{name: orders}]")
+	server.waitOutput("create  topic  orders  applied", time.Minute)
+	waitReady(t, port)
+	server.cmd.Process.Kill()
+	server.waitExit(time.Minute, -1)
+}
+
+func TestApplyWaitsForDevCluster(t *testing.T) {
+	longtest.Require(t)
+	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
+	// This file is valid only after the cluster has applied its own file.
+	client := t.TempDir()
+	writeApplyFile(t, client, "{topics: [{name: orders, partitions: 2}], users: [{name: bob}]}")
+	waiting := startProcess(t, client, "apply", "-f", "apply.yaml", "--wait=5m", "-b", fmt.Sprint("127.0.0.1:", port))
+	waiting.waitOutput("retrying after error", time.Minute)
+
+	writeApplyFile(t, dir, "{topics: [{name: orders, partitions: 2}], users: [{name: bob, passwordEnv: PATH}]}")
+	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--apply=apply.yaml")
+	dev.waitOutput("ready in", 2*time.Minute)
+	if before, _, _ := strings.Cut(dev.output(), "ready in"); !strings.Contains(before, "orders  applied") {
+		t.Error("the cluster announced readiness before it applied the file")
+	}
+	waiting.waitExit(time.Minute, 0)
+	dev.cmd.Process.Signal(os.Interrupt)
+	dev.waitExit(time.Minute, 0)
+}
