@@ -29,7 +29,10 @@ has 'peer.tls.certificate:' "$out"
 has 'memory: "1GiB"' "$out"
 out=$(render)
 has 'peers: "0@orders-troupe-0.orders-troupe-peers.shop.svc.cluster.local:9093/9095,1@' "$out"
-has 'maxUnavailable: 1' "$out"
+has 'minAvailable: 3' "$out"
+has 'disk.auto.replace.enabled: "true"' "$out"
+has 'bootstrap.enabled: "true"' "$out"
+has 'kind: NetworkPolicy' "$out"
 has 'security.insecure: "true"' "$out"
 has 'metrics.listen: ":9094"' "$out"
 has 'path: /healthz, port: http, scheme: HTTP}' "$out"
@@ -52,6 +55,17 @@ has 'name: registry, containerPort: 8081' "$out"
 has 'port: 8081, targetPort: registry' "$out"
 has 'schema.registry.listen: ":8081"' "$(render --set schemaRegistry.enabled=true)"
 expect_rejected 'only over TLS' --set schemaRegistry.enabled=true,security=SASL_PLAINTEXT,sasl.secretName=users
+out=$(render --set evictionGuard.enabled=false,bootstrap=false,settings.'disk\.auto\.replace\.enabled'=false)
+has 'minAvailable: 2' "$out"
+has 'bootstrap.enabled: "false"' "$out"
+has 'disk.auto.replace.enabled: "false"' "$out"
+has 'from: [{"podSelector":{}}]' "$(render --set-json 'networkPolicy.clients=[{"podSelector":{}}]')"
+has 'storage: 3Gi' "$(render --set storage.size=3Gi)"
+has 'storage: 1Gi' "$(render --set 'storage.size=1Gi,settings.disk\.free\.min\.bytes=1048576')"
+# Sensitive values must appear only in Secrets.
+out=$(render --set 'settings.admin\.token=hunter2,apply.resources.users[0].password=hunter2,apply.prune={acls,users}')
+has '--prune=acls,users' "$out"
+has '[Secret]' "[$(awk '/^kind:/ {kind = $2} /hunter2/ {print kind}' <<<"$out" | sort -u)]"
 # Helm parses numbers in values files differently from --set.
 out=$(render -f <(printf 'settings: {whole: 1048576, part: 0.25, word: 1GiB, switch: true, text: "9223372036854775807"}'))
 has 'whole: "1048576"' "$out"
@@ -65,6 +79,8 @@ while IFS='|' read -r message values; do
 done <<END
 at least initialMembers|replicas=2
 initialMembers|initialMembers=2
+at least 3Gi|storage.size=2Gi
+at least 3Gi|storage.size=3000Mi
 nonsense|nonsense=1
 memory|resources.limits.memory=2GB
 secretName|tls.secretName=Bad_Name
@@ -80,6 +96,9 @@ managed by the chart|podLabels.app\.kubernetes\.io/name=x
 clients are not authenticated|insecure=false
 clients are not authenticated|$secure,security=SSL
 peers are not authenticated|$secure,peerTLS.secretName=
+peers are not authenticated|$secure,peerTLS.stage=offered
+requires credentials|$secure,apply.resources.topics[0].name=orders
+requires security|cli.secretName=login
 requires a certificate|$secure,tls.secretName=
 requires users|$secure,sasl.secretName=
 requires security|sasl.secretName=users

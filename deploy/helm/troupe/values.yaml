@@ -2,10 +2,11 @@
 
 # Number of brokers. Increasing it does not restart existing brokers. Decommission brokers before decreasing it.
 replicas: 3
-# Helm revision that may decrease replicas. A rejected upgrade prints the number.
-confirmScaleDownAtRevision: 0
 # Number of nodes that bootstrap the cluster: 1, 3 or 5. Do not change it after installation.
 initialMembers: 3
+# Whether brokers form a new cluster if all their volumes are empty: true, false or auto. auto is true until a helm
+# upgrade finds a ready broker. With Argo CD or helm template, set it to false after the installation.
+bootstrap: auto
 
 image:
   repository: ghcr.io/troupe-mq/troupe # until the first release, set this to an image that you built
@@ -22,7 +23,7 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 2Gi}   # the node's memory budget is a third of this; mapped files use the rest
 
-# Node settings for troupe.yaml (docs/reference/configuration.md). Example:
+# Node settings for troupe.yaml (docs/reference/configuration.md), stored in a Secret. Example:
 #   default.replication.factor: "3"
 settings: {}
 
@@ -53,6 +54,39 @@ env: []
 # The certificate needs the URI SAN troupe://CLUSTER/node/* (docs/guides/security.md).
 peerTLS:
   secretName: ""
+  stage: required    # on a running release, upgrade to accepted, then offered, then required
+
+# Credentials for the CLI in the broker pods and for apply: a Secret with the keys username and password for SASL, or
+# tls.crt and tls.key for SSL.
+cli:
+  secretName: ""
+
+# Run troupe apply after each installation, upgrade and rollback.
+apply:
+  resources: {}      # the file's contents: topics, users, acls and quotas
+  prune: []          # values of --prune
+  allow: []          # values of --allow
+  secrets: []        # Secrets to mount at /etc/troupe/secrets/NAME for passwordFile
+  env: []            # variables for passwordEnv, and TROUPE_X_ client options
+
+# Reject evictions unless troupe cluster can-restart succeeds for every broker. A partition with fewer than three
+# replicas then blocks node drains. Without the guard, an eviction requires only that all other brokers are ready.
+evictionGuard:
+  enabled: true
+
+# Pods of the eviction guard and the Jobs.
+helpers:
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 256Mi}
+  podAnnotations: {}
+
+# Only brokers can reach the peer ports. clients and http are lists of NetworkPolicy peers; empty allows all sources.
+networkPolicy:
+  enabled: true
+  clients: []        # internal Kafka listener and schema registry
+  http: []           # metrics, admin API and console
+  extraIngress: []   # additional rules, such as for extraContainers
 
 # TLS for the metrics, status and admin endpoints, required for HTTP user authentication. The Secret
 # must contain tls.crt, tls.key and ca.crt (cert-manager format). The certificate must include

@@ -59,3 +59,86 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- .repository }}:{{ .tag | default $.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
 {{- end }}
 {{- end }}
+
+{{- define "troupe.serviceHost" -}}
+{{ include "troupe.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "troupe.url" -}}
+{{ include "troupe.scheme" . | lower }}://{{ include "troupe.serviceHost" . }}:9094
+{{- end }}
+
+{{- /* peerTLS.stage, or "disabled" without a peer certificate. */ -}}
+{{- define "troupe.peerStage" -}}
+{{- if or (include "troupe.peerSecret" .) (contains "peer.tls.certificate" (include "troupe.userSettingNames" .)) }}
+{{- .Values.peerTLS.stage }}
+{{- else }}disabled{{ end }}
+{{- end }}
+
+{{- /* The value of bootstrap.enabled. "auto" is false from the first upgrade that finds a ready broker. */ -}}
+{{- define "troupe.bootstrap" -}}
+{{- if kindIs "bool" .Values.bootstrap }}{{ .Values.bootstrap }}
+{{- else }}
+{{- $name := include "troupe.name" . }}
+{{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 }}
+{{- $current := lookup "v1" "Secret" .Release.Namespace (print $name "-config") | dig "data" "bootstrap" "" | b64dec }}
+{{- and (not $ready) (ne $current "false") }}
+{{- end }}
+{{- end }}
+
+{{- /* The CLI's variables, followed by ENV, which takes precedence. The argument is (list $ HOST ENV). */ -}}
+{{- define "troupe.cliEnv" -}}
+{{- $root := first . }}
+{{- $v := $root.Values }}
+{{- $all := dict "BOOTSTRAP_SERVERS" (dict "value" (print (index . 1) ":9092"))
+  "SECURITY_PROTOCOL" (dict "value" $v.security) }}
+{{- if and (hasSuffix "SSL" $v.security) (include "troupe.clientSecret" $root) }}
+{{- $_ := set $all "SSL_CA_LOCATION" (dict "value" "/etc/troupe/client/ca.crt") }}
+{{- end }}
+{{- if and $v.cli.secretName (hasPrefix "SASL" $v.security) }}
+{{- $username := dict "secretKeyRef" (dict "name" $v.cli.secretName "key" "username") }}
+{{- $_ := set $all "SASL_USERNAME" (dict "valueFrom" $username) }}
+{{- $_ := set $all "SASL_PASSWORD_FILE" (dict "value" "/etc/troupe/cli/password") }}
+{{- else if $v.cli.secretName }}
+{{- $_ := set $all "SSL_CERTIFICATE_LOCATION" (dict "value" "/etc/troupe/cli/tls.crt") }}
+{{- $_ := set $all "SSL_KEY_LOCATION" (dict "value" "/etc/troupe/cli/tls.key") }}
+{{- end }}
+{{- range last . }}
+{{- if hasPrefix "TROUPE_X_" .name }}{{ $_ := unset $all (trimPrefix "TROUPE_X_" .name) }}{{ end }}
+{{- end }}
+{{- $env := list }}
+{{- range $name, $source := $all }}{{ $env = append $env (set $source "name" (print "TROUPE_X_" $name)) }}{{ end }}
+{{- concat $env (last . | default list) | toYaml }}
+{{- end }}
+
+{{- /*
+The pod template of a helper. The argument is (list $ COMPONENT). It ends inside the container, so that the caller can
+add fields. The name label differs from that of the brokers, or the Services would select the pod.
+*/ -}}
+{{- define "troupe.helperPod" -}}
+{{- $root := first . }}
+{{- $v := $root.Values -}}
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ $root.Chart.Name }}-{{ last . }}
+    app.kubernetes.io/instance: {{ $root.Release.Name }}
+    {{- with $v.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  annotations: {{ toJson $v.helpers.podAnnotations }}
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext: {{ toJson $v.podSecurityContext }}
+  {{- range $field, $value := pick $v "imagePullSecrets" "nodeSelector" "priorityClassName" "serviceAccountName"
+    "tolerations" }}
+  {{- if $value }}
+  {{ $field }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
+  containers:
+    - name: troupe
+      image: {{ include "troupe.image" $root | quote }}
+      imagePullPolicy: {{ $v.image.pullPolicy }}
+      resources: {{ toJson $v.helpers.resources }}
+      securityContext: {{ toJson $v.securityContext }}
+      terminationMessagePolicy: FallbackToLogsOnError
+{{- end }}

@@ -1,6 +1,9 @@
-{{- /* The settings that all brokers share: the chart's security settings, merged with .Values.settings. */ -}}
+{{- /* The settings that all brokers share: the chart's defaults, merged with .Values.settings. */ -}}
 {{- define "troupe.settings" -}}
 {{- $chart := dict }}
+{{- if not (hasKey .Values.settings "disk.auto.replace.enabled") }}
+{{- $_ := set $chart "disk.auto.replace.enabled" true }}
+{{- end }}
 {{- if include "troupe.clientSecret" . }}
 {{- $_ := set $chart "ssl.keystore.type" "PEM" }}
 {{- $_ := set $chart "ssl.keystore.location" "/etc/troupe/client/tls.crt,/etc/troupe/client/tls.key" }}
@@ -86,6 +89,7 @@ advertised.listeners: "{{ $v.security }}://{{ $host }}:9092"
 peer.tls.certificate: /etc/troupe/tls/tls.crt,/etc/troupe/tls/tls.key
 peer.tls.ca: /etc/troupe/tls/ca.crt
 {{- end }}
+peer.tls.stage: {{ $v.peerTLS.stage }}
 {{- include "troupe.settings" $root }}
 {{- end }}
 

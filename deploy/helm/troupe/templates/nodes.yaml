@@ -1,6 +1,6 @@
 {{- /* Secret names by directory in /etc/troupe. */ -}}
 {{- $secrets := dict "tls" (include "troupe.peerSecret" .) "https" (include "troupe.httpSecret" .)
-  "client" (include "troupe.clientSecret" .) "sasl" .Values.sasl.secretName -}}
+  "client" (include "troupe.clientSecret" .) "sasl" .Values.sasl.secretName "cli" .Values.cli.secretName -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,6 +8,7 @@ metadata:
   labels: {{- include "troupe.labels" . | nindent 4 }}
   annotations: # compared with the values during upgrades
     troupe-mq/initial-members: {{ quote .Values.initialMembers }}
+    troupe-mq/peer-tls-stage: {{ include "troupe.peerStage" . }}
     troupe-mq/storage-size: {{ quote .Values.storage.size }}
 spec:
   serviceName: {{ include "troupe.name" . }}-peers
@@ -79,11 +80,13 @@ spec:
             - name: TROUPE_BROKER_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ .Values.rackAwareness.podLabel }}']"}}
             {{- end }}
+            # Commands in the pod need no credentials for the admin API, but only on the loopback address.
+            - {name: TROUPE_ADMIN_ADDRESS, value: "{{ include "troupe.scheme" . | lower }}://localhost:9094"}
             {{- if $secrets.https }}
-            - {name: TROUPE_ADMIN_ADDRESS, value: "https://localhost:9094"} # for commands in the pod
             - {name: TROUPE_ADMIN_CA, value: /etc/troupe/https/ca.crt}
             {{- end }}
-            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- $host := print "$(POD)." (include "troupe.domain" .) }}
+            {{- include "troupe.cliEnv" (list . $host .Values.env) | nindent 12 }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: control, containerPort: 9093}
@@ -95,7 +98,7 @@ spec:
             {{- if .Values.external.enabled }}
             - {name: external, containerPort: 9096}
             {{- end }}
-          # The health checks are the only HTTP endpoints that never require authentication.
+          # The health checks never require authentication.
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ include "troupe.scheme" . }}}
             periodSeconds: 2
@@ -129,7 +132,7 @@ spec:
       volumes:
         - {name: tmp, emptyDir: {}}
         - name: settings
-          configMap: {name: {{ include "troupe.name" . }}}
+          secret: {secretName: {{ include "troupe.name" . }}-config}
         {{- range $dir, $secret := $secrets }}
         {{- if $secret }}
         - name: {{ $dir }}

@@ -7,9 +7,16 @@
 {{- fail "replicas must be at least initialMembers" }}
 {{- end }}
 
+{{- $gibPerUnit := dict "k" 9.3e-7 "Ki" 9.54e-7 "M" 9.3e-4 "Mi" 9.77e-4 "G" 0.93 "Gi" 1 }}
+{{- with get $gibPerUnit (regexFind "[A-Za-z]+" $v.storage.size) }}
+{{- if and (lt (mulf . (regexFind "[0-9.]+" $v.storage.size)) 3.0) (not (contains "disk.free.min.bytes" $names)) }}
+{{- fail "storage.size must be at least 3Gi, unless you lower disk.free.min.bytes in settings" }}
+{{- end }}
+{{- end }}
+
 {{- $managed := list "node.id" "broker.id" "data.dir" "peers" "join" "listeners" "advertised.listeners"
   "listener.security.protocol.map" "control.listen" "control.advertised" "bulk.listen" "bulk.advertised"
-  "metrics.listen" "schema.registry.listen" "security.insecure" }}
+  "metrics.listen" "schema.registry.listen" "security.insecure" "bootstrap.enabled" "peer.tls.stage" }}
 {{- if $v.rackAwareness.enabled }}{{ $managed = append $managed "broker.rack" }}{{ end }}
 {{- if $v.superUsers }}{{ $managed = concat $managed (list "super.users" "authorizer.class.name") }}{{ end }}
 {{- if $v.sasl.secretName }}{{ $managed = append $managed "sasl.scram.bootstrap.users.file" }}{{ end }}
@@ -32,8 +39,10 @@
 {{- fail (print "clients are not authenticated: set security to SASL_SSL, or to SSL with ssl.client.auth: required "
   "in settings, or set insecure=true") }}
 {{- end }}
-{{- if not (or $v.insecure (include "troupe.peerSecret" .) (contains "peer.tls.certificate" $names)) }}
-{{- fail "peers are not authenticated: set peerTLS.secretName, certManager.enabled=true or insecure=true" }}
+{{- $stage := include "troupe.peerStage" . }}
+{{- if not (or $v.insecure (eq $stage "required")) }}
+{{- fail (print "peers are not authenticated: set peerTLS.secretName or certManager.enabled=true, with "
+  "peerTLS.stage=required, or set insecure=true") }}
 {{- end }}
 {{- if and (hasSuffix "SSL" $v.security) (not (include "troupe.clientSecret" .))
   (not (contains "ssl.keystore." $names)) }}
@@ -53,6 +62,12 @@
 {{- end }}
 {{- if and $v.certManager.enabled (not $v.certManager.issuerRef.name) }}
 {{- fail "certManager.enabled requires certManager.issuerRef.name" }}
+{{- end }}
+{{- if and $v.cli.secretName (eq $v.security "PLAINTEXT") }}
+{{- fail "cli.secretName requires security to be SASL_SSL, SASL_PLAINTEXT or SSL" }}
+{{- end }}
+{{- if and $v.apply.resources (or $sasl $mtls) (not (or $v.cli.secretName $v.apply.env)) }}
+{{- fail "apply.resources requires credentials: set cli.secretName, or TROUPE_X_ variables in apply.env" }}
 {{- end }}
 
 {{- if $v.external.enabled }}
@@ -95,8 +110,21 @@
 {{- if ne (dig "annotations" "troupe-mq/storage-size" $v.storage.size .metadata) $v.storage.size }}
 {{- fail "storage.size cannot change in place: see \"Expand the volumes\" in docs/guides/kubernetes.md" }}
 {{- end }}
-{{- if and (lt $replicas (int .spec.replicas)) (ne (int $v.confirmScaleDownAtRevision) $.Release.Revision) }}
-{{- fail (printf "decommission the brokers with ID %d and above first, then set confirmScaleDownAtRevision=%d"
-  $replicas $.Release.Revision) }}
+{{- $order := dict "disabled" 0 "accepted" 1 "offered" 2 "required" 3 }}
+{{- $current := dig "annotations" "troupe-mq/peer-tls-stage" $stage .metadata }}
+{{- $step := sub (get $order $stage) (get $order $current) }}
+{{- if and (or (gt $step 1) (lt $step -1)) (gt (max .spec.replicas $replicas) 1) }}
+{{- fail (printf "peer.tls.stage cannot change from %s to %s, because the brokers would be disconnected: %s"
+  $current $stage "upgrade once for each peerTLS.stage (accepted, offered, required)") }}
 {{- end }}
+{{- $rolledOut := and (eq (int .status.observedGeneration) (int .metadata.generation))
+  (eq (int .status.updatedReplicas) (int .spec.replicas)) }}
+{{- if and (gt $step 0) (not $rolledOut) }}
+{{- fail (printf "peerTLS.stage cannot advance until the rollout of stage %s is complete" $current) }}
+{{- end }}
+{{- end }}
+{{- $claim := printf "data-%s-%d" (include "troupe.name" .) $replicas }}
+{{- if and .Release.IsInstall (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
+{{- fail (print "an earlier installation had more brokers: raise replicas, or delete the claim " $claim
+  " if its broker was decommissioned") }}
 {{- end }}
