@@ -200,14 +200,20 @@ tasks:
     deps: [binary]
     cmds: ['go run ./e2e/bench soak {{.CLI_ARGS}}']
 
-  e2e:helm:
-    summary: Install, scale and upgrade the Helm chart on a real kube-apiserver (requires root and micromamba)
-    deps: ['require:root', 'console:binary', 'helm:tools']
+  e2e:kubernetes:
+    summary: Operate the Helm chart under load on Kubernetes in a sandbox (requires root and micromamba)
+    deps: ['require:root', 'console:binary', 'kubernetes:tools']
+    vars: {DIR: '{{.ROOT_DIR}}/.task/kubernetes'}
     cmds:
-      - deploy/helm/check.sh .task/kubernetes/bin/helm
+      - .ci/sandbox/install
+      - deploy/helm/check.sh "{{.DIR}}/bin/helm"
+      - .ci/release/images "${E2E_BIN:-bin/troupe}" 0.0.1 "{{.DIR}}"
+      - go build -buildvcs=false -ldflags "-X main.sourceRevision=upgraded" -o "{{.DIR}}/troupe" ./cmd/troupe
+      - .ci/release/images "{{.DIR}}/troupe" 0.0.2 "{{.DIR}}"
       - >-
-        PATH="$PWD/.task/kubernetes/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
-        go test -tags helm -count=1 -vet=off -timeout 30m -v ./e2e/helm
+        PATH="{{.DIR}}/bin:$PATH" go test -tags helm -count=1 -vet=off -timeout 60m -v
+        -exec "$PWD/.ci/sandbox/sandbox run $PWD/.ci/sandbox/kubernetes" ./e2e/helm
+        -image "{{.DIR}}/troupe_0.0.1_image.tar" -upgrade-image "{{.DIR}}/troupe_0.0.2_image.tar" {{.CLI_ARGS}}
 
   test:release:
     summary: Build the release artifacts and run release:check and release:fixtures

@@ -24,9 +24,12 @@ tasks:
     dir: '{{.ROOT_DIR}}/e2e/kafkasuite'
     cmds: ['go test -tags kafka -vet=off -timeout 20m -run TestKafkaSuite -dry-run -tests subset:short']
 
-  helm:tools:
-    summary: Install Helm, etcd and the Kubernetes control plane in .task/kubernetes (requires micromamba)
-    vars: {PACKAGES: etcd=3.4.16 kubernetes-server=1.34.3 kubernetes-helm=4.2.0}
+  kubernetes:tools:
+    summary: Install Kubernetes, Helm, etcd and CoreDNS in .task/kubernetes (requires micromamba)
+    vars:
+      PACKAGES: >-
+        coredns=1.8.4 etcd=3.4.16 kubernetes-helm=4.2.0
+        kubernetes-client=1.34.3 kubernetes-node=1.34.3 kubernetes-server=1.34.3
     status: ['grep -qsxF "{{.PACKAGES}}" .task/kubernetes/installed']
     cmds:
       - micromamba create -qy -p "$PWD/.task/kubernetes" -c conda-forge {{.PACKAGES}}

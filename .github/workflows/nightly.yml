@@ -18,8 +18,9 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      # The kubernetes suite needs the sandbox, which cannot run on these cgroup v2 hosts.
       - id: list
-        run: echo "suites=$(.ci/nightly --list | jq -Rnc '[inputs] - ["containers"]')" >> "$GITHUB_OUTPUT"
+        run: echo "suites=$(.ci/nightly --list | jq -Rnc '[inputs] - ["containers", "kubernetes"]')" >> "$GITHUB_OUTPUT"
 
   # The sandbox requires cgroup v1, so this suite uses the runner's Docker engine.
   containers:

@@ -1,6 +1,7 @@
 # Switches to node ports and client certificates from existing Secrets.
 security: SSL
 sasl: {secretName: ""}
+cli: {secretName: client}
 certManager: {enabled: false}
 tls: {secretName: orders-troupe-tls}
 peerTLS: {secretName: orders-troupe-peer-tls}

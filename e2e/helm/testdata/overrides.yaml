@@ -1,10 +1,5 @@
 # Applied after the YAML examples in docs/guides/kubernetes.md.
 rackAwareness: {customLabeling: true} # the test enables the feature gate
-settings:
-  memory: 256MiB
-  disk.free.min.percent: 0
-  disk.free.min.bytes: 1048576
-  disk.ballast.bytes: 0
 podLabels: {team: orders}
 priorityClassName: system-cluster-critical
 affinity:
