@@ -85,8 +85,8 @@ func (t *topicRestore) subjects() (all []host.MergedSubject) {
 	return all
 }
 
-// mergeSchemas adds the schemas of the restored topics to the target's registry. After a conflict or
-// failure, only a confirmed restore continues.
+// mergeSchemas adds the schemas of the restored topics to the target's registry. After a conflict
+// or failure, only a confirmed restore continues.
 func (r *Restorer) mergeSchemas(ctx context.Context, plan *restorePlan, progress *Tracker) error {
 	if !plan.mergesRegistry() && !plan.usesLocalRegistry() {
 		return nil

@@ -79,9 +79,9 @@ func (b *Broker) advertisedHosts() (hosts []string) {
 	return hosts
 }
 
-// selectPlaintextListener returns the listener for anonymous console users, or nil if none qualifies.
-// It prefers the first listener without a port mapping, because later listeners often advertise
-// external addresses that this node cannot reach.
+// selectPlaintextListener returns the listener for anonymous console users, or nil if none
+// qualifies. It prefers the first listener without a port mapping, because later listeners often
+// advertise external addresses that this node cannot reach.
 func (b *Broker) selectPlaintextListener(publicOnly bool) (fallback *ListenerAddress) {
 	for _, l := range b.Addresses().Kafka {
 		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])

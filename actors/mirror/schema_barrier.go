@@ -122,8 +122,8 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 	}
 }
 
-// truncate ends f before its first unapproved batch with an unknown schema. If no batch remains, the
-// task fails with cause.
+// truncate ends f before its first unapproved batch with an unknown schema. If no batch remains,
+// the task fails with cause.
 func (b *schemaBarrier) truncate(t *task, f *source.Fetched, cause error) {
 	size, next := 0, t.fetchOffset()
 	for one, rest, ok := batch.Next(f.Batches); ok; one, rest, ok = batch.Next(rest) {

@@ -46,7 +46,8 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 	return found.Resolve(nil)
 }
 
-// mergeFromSource merges the schemas that follow the promoted copy, or all schemas if copied is nil.
+// mergeFromSource merges the schemas that follow the promoted copy, or all schemas if copied is
+// nil.
 func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) (none host.MergeReport, _ error) {
 	ctx, cancel := p.node.Timeout(ctx, mergeTimeout)
 	defer cancel()

@@ -144,8 +144,8 @@ func (n *NewTopic) raiseTwoReplicas(c Cluster) {
 	}
 }
 
-// useDefaultReplicationFactor takes the target replication factor from the broker default, unless it
-// is already set. The initial factor is capped at the node count, and grows as nodes join.
+// useDefaultReplicationFactor takes the target replication factor from the broker default, unless
+// it is already set. The initial factor is capped at the node count, and grows as nodes join.
 func (n *NewTopic) useDefaultReplicationFactor(c Cluster) {
 	n.TargetReplicas = cmp.Or(n.TargetReplicas, int(c.Setting("default.replication.factor").Int()))
 	n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))

@@ -57,8 +57,9 @@ func evictionGuardHandler(clusterURL string) http.HandlerFunc {
 	}
 }
 
-// checkScale returns an error if changing the number of pods could remove a member. current is empty
-// before the installation. Only a decrease needs the cluster, so an upgrade can repair an outage.
+// checkScale returns an error if changing the number of pods could remove a member. current is
+// empty before the installation. Only a decrease needs the cluster, so an upgrade can repair an
+// outage.
 func checkScale(ctx context.Context, clusterURL, current, desired string) error {
 	if current == "" {
 		return nil

@@ -104,8 +104,8 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	}
 }
 
-// checkResources returns an error if the memory limit or a new node's volume is too small. An existing
-// node starts on any volume, because it can still serve reads.
+// checkResources returns an error if the memory limit or a new node's volume is too small. An
+// existing node starts on any volume, because it can still serve reads.
 func checkResources(c *config.Config) error {
 	err := resources.CheckMemory(c.Memory, startup.MachineMemory())
 	if startup.IsNewDataDir(c.DataDir) {

@@ -23,7 +23,8 @@ func StateOf(versions []*Version) (*State, error) {
 }
 
 // ReviewVersions reports each version that does not compile, including soft-deleted versions. If f
-// times out, it reports that the review is incomplete. A later call skips the versions that compiled.
+// times out, it reports that the review is incomplete. A later call skips the versions that
+// compiled.
 func (s *State) ReviewVersions(f Formats, report func(subject, detail string)) {
 	remaining := s.NumVersions()
 	for v := range s.bySubject.Scan {

@@ -122,8 +122,9 @@ func (s *State) guidFor(schema *Schema) uuid.UUID {
 	}
 }
 
-// canonicalImport returns the schema that a registration would store. A schema that does not compile
-// remains unchanged, because records contain its ID and their clients may be able to parse it.
+// canonicalImport returns the schema that a registration would store. A schema that does not
+// compile remains unchanged, because records contain its ID and their clients may be able to parse
+// it.
 func (d *decision) canonicalImport() (Schema, error) {
 	c, err := d.state.newCandidate(d.Subject, d.Schema, Search{}, All, d.Formats)
 	if err == nil {

@@ -36,7 +36,8 @@ func checkAvroDefaults(types map[avroName]*avroType) error {
 	return nil
 }
 
-// unquotedDefault returns the default as Java reads it: a floating-point field can quote its number.
+// unquotedDefault returns the default as Java reads it: a floating-point field can quote its
+// number.
 func (f *avroField) unquotedDefault() any {
 	if text, ok := f.defaultValue.(string); ok && (f.typ.kind == "float" || f.typ.kind == "double") {
 		if _, err := strconv.ParseFloat(text, 64); err == nil {

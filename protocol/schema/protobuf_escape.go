@@ -97,8 +97,8 @@ func convertPackages(d *descriptorpb.FileDescriptorProto, convert func(string) s
 	})
 }
 
-// unquotedBytesDefault matches a bytes field in the layout of Confluent's Java library, which prints
-// the default without quotes. The group is the value.
+// unquotedBytesDefault matches a bytes field in the layout of Confluent's Java library, which
+// prints the default without quotes. The group is the value.
 var unquotedBytesDefault = regexp.MustCompile(
 	`(?m)^ *(?:optional |required )?bytes \w+ = \d+ \[(?:(?:\n.*[^;\n])*?\n *)?default = ` +
 		`([^\s"'/].*?|)(?:\];$|,$|\n *\];)`)
@@ -120,8 +120,8 @@ func quoteBytesDefaults(text string) string {
 	return out.String()
 }
 
-// quoteBytes returns a string literal. value has escape sequences if Java read it from a descriptor,
-// and otherwise one character per byte.
+// quoteBytes returns a string literal. value has escape sequences if Java read it from a
+// descriptor, and otherwise one character per byte.
 func quoteBytes(value string) string {
 	var out strings.Builder
 	for _, r := range strings.ReplaceAll(value, `\"`, `"`) {

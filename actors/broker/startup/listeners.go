@@ -100,9 +100,9 @@ func LocalAddress(bound string) string {
 	return bound
 }
 
-// IsPortMapped reports whether a listener appears to serve the host of a container: it accepts remote
-// connections, but advertises a loopback address. A client inside the container cannot reach the
-// other nodes through such a listener.
+// IsPortMapped reports whether a listener appears to serve the host of a container: it accepts
+// remote connections, but advertises a loopback address. A client inside the container cannot reach
+// the other nodes through such a listener.
 func IsPortMapped(bound, advertised string) bool { return !IsLoopback(bound) && IsLoopback(advertised) }
 
 // CheckListenerPrefix returns an error if setting has the prefix listener.name.NAME for an undeclared

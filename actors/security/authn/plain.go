@@ -93,9 +93,9 @@ var passwordCheckSlots = preauth.NewFairSemaphore(preauth.HalfCPUs())
 // slot.
 var errClientDisconnected = errors.New("client disconnected before password verification")
 
-// verifyScramPassword reports whether password matches any SCRAM credential of the user. They differ
-// during a rotation. A failure costs one check per mechanism, with decoys for missing credentials,
-// so timing does not reveal whether the user exists. The caller must hold a slot of
+// verifyScramPassword reports whether password matches any SCRAM credential of the user. They
+// differ during a rotation. A failure costs one check per mechanism, with decoys for missing
+// credentials, so timing does not reveal whether the user exists. The caller must hold a slot of
 // passwordCheckSlots.
 func (s *Security) verifyScramPassword(user, password string) bool {
 	var stored, missing []sasl.Scram

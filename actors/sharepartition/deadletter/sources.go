@@ -14,8 +14,8 @@ import (
 
 const (
 	// sourcePrefix and a topic name form a hidden group config entry. Its value is the dead-letter
-	// topic to which the group has copied that topic's records. Unlike the record headers, it cannot be
-	// forged by a client.
+	// topic to which the group has copied that topic's records. Unlike the record headers, it cannot
+	// be forged by a client.
 	sourcePrefix = "troupe.source."
 	// maxSources limits these entries per group.
 	maxSources = 1000
@@ -62,8 +62,8 @@ func (r Routes) Destinations(a authz.Authorizer, source string, isExcluded func(
 
 func (d Destination) hasOwners() bool { return d.topicOwner != nil && d.copyOwner != nil }
 
-// RetainSources extends a validated change of the group configs before, so that the recorded sources
-// remain exactly as long as their dead-letter topic is configured.
+// RetainSources extends a validated change of the group configs before, so that the recorded
+// sources remain exactly as long as their dead-letter topic is configured.
 func RetainSources(before map[string]string, set map[string]*string, replace bool) {
 	destination := metadata.MergeConfigs(before, set, replace)[configdef.DeadLetterTopic]
 	for name, topic := range before {

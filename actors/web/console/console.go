@@ -48,8 +48,9 @@ type Options struct {
 	// Brokers lists the host:port addresses of unauthenticated Kafka listeners. If it is empty,
 	// anonymous users can see only the state that Node provides.
 	Brokers []string
-	// LocalAddresses maps the advertised addresses of those listeners to the addresses that the console
-	// dials instead. A port mapping can make a node's advertised address unreachable from the node.
+	// LocalAddresses maps the advertised addresses of those listeners to the addresses that the
+	// console dials instead. A port mapping can make a node's advertised address unreachable from the
+	// node.
 	LocalAddresses map[string]string
 	// SASLListener is the Kafka listener for password logins, or nil.
 	SASLListener *SASLListener

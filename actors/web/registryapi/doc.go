@@ -3,6 +3,7 @@
 // (ADR 34).
 //
 // The route table in handler.go lists the endpoints. A handler obtains a subject only through
-// request.subject or request.scope, a version through request.findReadable or request.firstReadable,
-// and a list through request.visible. These apply the rules of schemaregistry.Access.
+// request.subject or request.scope, a version through request.findReadable or
+// request.firstReadable, and a list through request.visible. These apply the rules of
+// schemaregistry.Access.
 package registryapi

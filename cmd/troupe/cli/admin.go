@@ -37,8 +37,8 @@ func ToolFromFlags(c *cobra.Command) *Tool {
 	}
 }
 
-// SASLUser returns the configured SASL user name, or "" if the tool does not use SASL or its settings
-// are invalid.
+// SASLUser returns the configured SASL user name, or "" if the tool does not use SASL or its
+// settings are invalid.
 func (t *Tool) SASLUser() string {
 	s, err := t.resolveSettings()
 	if err != nil || !s.usesSASL() {

@@ -13,9 +13,9 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/localnode"
 )
 
-// findLocalNode returns the endpoints of the node that shares this command's environment. It returns
-// nil if bootstrap servers are configured or no endpoints file exists. An unusable file is an error,
-// because the default ports may belong to another process.
+// findLocalNode returns the endpoints of the node that shares this command's environment. It
+// returns nil if bootstrap servers are configured or no endpoints file exists. An unusable file is
+// an error, because the default ports may belong to another process.
 func (t *Tool) findLocalNode() (*localnode.Endpoints, error) {
 	s, err := t.configuredSettings()
 	if _, configured := s["bootstrap.servers"]; err != nil || configured {

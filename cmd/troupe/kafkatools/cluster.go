@@ -25,8 +25,9 @@ func newAPIVersionsCommand(s *script) *cobra.Command {
 	}
 }
 
-// printAPIVersions lists an unreachable broker without failing, as Kafka's script does. Health checks
-// depend on this, because a container often cannot reach the addresses that are advertised to its host.
+// printAPIVersions lists an unreachable broker without failing, as Kafka's script does. Health
+// checks depend on this, because a container often cannot reach the addresses that are advertised
+// to its host.
 func printAPIVersions(ctx context.Context, r *session) error {
 	cluster, err := r.describeCluster(ctx)
 	if err != nil {
@@ -135,7 +136,8 @@ func newMetadataQuorumCommand(s *script) *cobra.Command {
 	return c
 }
 
-// describeQuorum returns the state of the metadata quorum and its leader. It fails without a leader.
+// describeQuorum returns the state of the metadata quorum and its leader. It fails without a
+// leader.
 func (sess *session) describeQuorum(ctx context.Context) (quorum quorumState, leader replicaState, err error) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{

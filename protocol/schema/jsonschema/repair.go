@@ -62,8 +62,8 @@ func inSourceOrder(v *value) []value {
 	})
 }
 
-// repairID removes a pointer from the identifier of a schema, and ensures that a repeated identifier
-// selects its first schema. It returns the base URL within the schema.
+// repairID removes a pointer from the identifier of a schema, and ensures that a repeated
+// identifier selects its first schema. It returns the base URL within the schema.
 func (r repairer) repairID(object map[string]any, base string) string {
 	id, ok := object[r.idKeyword].(string)
 	if !ok || r.refHidesID && object["$ref"] != nil {
@@ -85,8 +85,8 @@ func (r repairer) repairID(object map[string]any, base string) string {
 	return base
 }
 
-// repairLists removes repeated items, empty lists and the annotation "examples" unless it is a list.
-// The builder restores an empty enum, which accepts no value.
+// repairLists removes repeated items, empty lists and the annotation "examples" unless it is a
+// list. The builder restores an empty enum, which accepts no value.
 func repairLists(v *value, object map[string]any) {
 	if _, ok := object["examples"].([]any); !ok {
 		delete(object, "examples")

@@ -89,8 +89,8 @@ func (d *decoder) decode(ctx context.Context, r *kgo.Record) (key, value recordc
 	return d.decodeField(ctx, k, source, nil), d.decodeField(ctx, v, source, d.value)
 }
 
-// decodeField uses the subject of source, the origin of a dead-letter record, if f has no subject of
-// its own. A forged origin grants nothing, because the registry authorizes each lookup.
+// decodeField uses the subject of source, the origin of a dead-letter record, if f has no subject
+// of its own. A forged origin grants nothing, because the registry authorizes each lookup.
 func (d *decoder) decodeField(
 	ctx context.Context, f recordcodec.Field, source string, fallback schema.Schema,
 ) recordcodec.Decoded {

@@ -195,8 +195,8 @@ func (l *imageLoader) translateSecretFiles() {
 	}
 }
 
-// translateJVMOptions uses the JAAS file in KAFKA_OPTS. The warning omits the other options, because
-// they can contain passwords.
+// translateJVMOptions uses the JAAS file in KAFKA_OPTS. The warning omits the other options,
+// because they can contain passwords.
 func (l *imageLoader) translateJVMOptions() {
 	options := strings.Fields(l.pending["opts"])
 	for _, option := range options {

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// imageHTTPAddress is local, because a Kafka configuration never asks for an admin API or a console.
+	// imageHTTPAddress is local, because a Kafka configuration never asks for an admin API or a
+	// console.
 	imageHTTPAddress = "127.0.0.1:9694"
 
 	// imageBulkOffset is the distance from the controller port to the bulk port. It is fixed because a
@@ -80,8 +81,8 @@ func (l *imageLoader) controllerListener() (name, host string, port int) {
 	return "", "", 0
 }
 
-// completeListeners derives listeners and advertised.listeners from each other, as Kafka's images do.
-// resolveListeners reports the malformed items.
+// completeListeners derives listeners and advertised.listeners from each other, as Kafka's images
+// do. resolveListeners reports the malformed items.
 func (l *imageLoader) completeListeners() {
 	advertised := splitList(strings.ReplaceAll(l.values["advertised.listeners"], "://:", "://"+l.Hostname+":"))
 	var names, wildcards []string
@@ -104,8 +105,8 @@ func (l *imageLoader) completeListeners() {
 	l.values["advertised.listeners"] = strings.Join(advertised, ",")
 }
 
-// assignEndpoints sets the defaults of the control, bulk and HTTP addresses. The controller listener
-// becomes the control listener.
+// assignEndpoints sets the defaults of the control, bulk and HTTP addresses. The controller
+// listener becomes the control listener.
 func (l *imageLoader) assignEndpoints() {
 	l.setDefault("metrics.listen", imageHTTPAddress)
 	name, host, port := l.controllerListener()
@@ -146,8 +147,9 @@ func (l *imageLoader) addBulkPorts() {
 	l.set("peers", strings.Join(voters, ","), l.label("controller.quorum.voters"))
 }
 
-// checkControllerSecurity prevents a secured controller listener from becoming an open peer listener.
-// Without a controller listener, the first client listener determines the expected security.
+// checkControllerSecurity prevents a secured controller listener from becoming an open peer
+// listener. Without a controller listener, the first client listener determines the expected
+// security.
 func (l *imageLoader) checkControllerSecurity(listener string) {
 	if listener == "" {
 		listener, _, _ = strings.Cut(strings.TrimSpace(l.values["listeners"]), ":")

@@ -19,8 +19,8 @@ var imageCatalog = Catalog{
 	},
 }
 
-// combinedNode is the second of three combined KRaft nodes. A client listener uses Troupe's usual bulk
-// port.
+// combinedNode is the second of three combined KRaft nodes. A client listener uses Troupe's usual
+// bulk port.
 var combinedNode = []string{
 	"KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
 	"KAFKA_CONTROLLER_QUORUM_VOTERS=1@k1:9093,2@k2:9093,3@k3:9094",

@@ -6,7 +6,8 @@ import (
 )
 
 // exposeSettings returns the name=value settings that bind the client ports of n on all interfaces.
-// Peers and advertised addresses stay on loopback, so a container must publish the same port numbers.
+// Peers and advertised addresses stay on loopback, so a container must publish the same port
+// numbers.
 func (o *Options) exposeSettings(n Node) []string {
 	if !o.Expose {
 		return nil

@@ -82,7 +82,8 @@ func (c *cluster) findLeader(ctx context.Context, p topicPartition) (partitionMe
 	return partitionMetadata{}, errors.Join(fmt.Errorf("no majority of the nodes reaches a leader of %s", p), lastErr)
 }
 
-// reachableNodes maps each running node's ID to the running nodes that it reaches, including itself.
+// reachableNodes maps each running node's ID to the running nodes that it reaches, including
+// itself.
 func (c *cluster) reachableNodes() (map[int][]int, error) {
 	reachable := map[int][]int{}
 	err := c.runOnEventLoop(func() error {

@@ -11,8 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// CheckMemory returns an error if the memory budget exceeds limit. Both are in bytes. A limit of 0 is
-// unknown.
+// CheckMemory returns an error if the memory budget exceeds limit. Both are in bytes. A limit of 0
+// is unknown.
 func CheckMemory(budget, limit int64) error {
 	if limit == 0 || budget <= limit {
 		return nil
@@ -22,8 +22,8 @@ func CheckMemory(budget, limit int64) error {
 }
 
 // CheckVolume returns an error if the file system of dir is so small that no deletion would let a
-// node resume writes. reserve is disk.free.min.bytes and ballast is disk.ballast.bytes. dir need not
-// exist.
+// node resume writes. reserve is disk.free.min.bytes and ballast is disk.ballast.bytes. dir need
+// not exist.
 func CheckVolume(dir string, reserve, ballast int64) error {
 	return checkVolumeSize(dir, files.DiskSpace(existingAncestor(dir)).Total, reserve, ballast)
 }

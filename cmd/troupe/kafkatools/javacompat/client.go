@@ -27,8 +27,8 @@ type Client struct {
 	property         []string // name=value overrides for File
 	LegacyProperties []string // overrides given through pre-4.2 flag names
 
-	// StartupWait limits the time for which Connect retries while no broker is reachable. Topic creation
-	// steps depend on it when they start together with the broker.
+	// StartupWait limits the time for which Connect retries while no broker is reachable. Topic
+	// creation steps depend on it when they start together with the broker.
 	StartupWait time.Duration
 
 	flags *pflag.FlagSet
@@ -61,7 +61,8 @@ func (c *Client) Connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, err
 
 const reconnectBackoff = 250 * time.Millisecond
 
-// retryUnreachable repeats dial for up to wait while no broker responds. It returns the last result.
+// retryUnreachable repeats dial for up to wait while no broker responds. It returns the last
+// result.
 func retryUnreachable(ctx context.Context, wait time.Duration, dial func() (*kgo.Client, error)) (*kgo.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
