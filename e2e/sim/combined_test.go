@@ -9,16 +9,17 @@ import (
 )
 
 func TestCombinedScenario(t *testing.T) {
+	longtest.Require(t)
 	runCombined(t, "combined", 4, "backups", "topic restores", "disk copies", "mirror audits", "promoted topics")
 }
 
 func TestCombinedScenarioWithSchemas(t *testing.T) {
+	longtest.Require(t)
 	runCombined(t, "combined-schemas", 2, "mirrored schemas", "restored schemas")
 }
 
 // runCombined checks that the runs pass, are deterministic and complete the wanted operations.
 func runCombined(t *testing.T, scenario string, seeds uint64, wanted ...string) {
-	longtest.Require(t)
 	outcomes := make(map[string]int)
 	for seed := range seedCount(seeds) {
 		o := world.Options{Seed: seed, Scenario: scenario, Duration: 3 * time.Minute}
