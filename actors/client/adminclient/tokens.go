@@ -13,10 +13,10 @@ import (
 // UserTokens lists the users' delegation tokens that the client may describe. To revoke the users'
 // access, revoke held: the tokens that they own or created, since a creator also knows the secret.
 // The tokens that they can only renew belong to other users.
-func (a Client) UserTokens(
+func (cl Client) UserTokens(
 	ctx context.Context, users ...kadm.Principal,
 ) (held, renewable []kadm.DelegationToken, err error) {
-	all, err := a.DescribeDelegationTokens(ctx, users...)
+	all, err := cl.DescribeDelegationTokens(ctx, users...)
 	for _, t := range all {
 		if slices.Contains(users, t.Owner) || slices.Contains(users, t.TokenRequesterPrincipal) {
 			held = append(held, t)
@@ -28,7 +28,7 @@ func (a Client) UserTokens(
 }
 
 // RevokeToken expires t immediately. Another user's token requires Alter on the cluster.
-func (a Client) RevokeToken(ctx context.Context, t kadm.DelegationToken) error {
-	_, err := a.ExpireDelegationToken(ctx, t.HMAC, protocol.ForceExpireTokenMS*time.Millisecond)
+func (cl Client) RevokeToken(ctx context.Context, t kadm.DelegationToken) error {
+	_, err := cl.ExpireDelegationToken(ctx, t.HMAC, protocol.ForceExpireTokenMS*time.Millisecond)
 	return err
 }
