@@ -60,7 +60,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	if !open && c.Console == ConsoleOpen {
 		c.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
-			"set metrics.listen to an https:// address")
+			"set http.listen to an https:// address")
 	}
 	o.Schemas = b.hooks.ExternalRegistry
 	if h := b.hooks.Registry; h != nil {

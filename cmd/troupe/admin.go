@@ -39,7 +39,7 @@ type requestBody struct {
 func (a *adminClient) addFlags(c *cobra.Command) {
 	// Environment values may be secret, so they must not become flag defaults, which --help prints.
 	c.PersistentFlags().StringVar(&a.address,
-		"address", "", "HTTP address (metrics.listen) of a node (env TROUPE_ADMIN_ADDRESS; default: the "+
+		"address", "", "HTTP address (http.listen) of a node (env TROUPE_ADMIN_ADDRESS; default: the "+
 			"profile's admin.url, or the bootstrap servers with port + 2)")
 	c.PersistentFlags().StringVar(&a.token,
 		"token", "", "admin API bearer token (env TROUPE_ADMIN_TOKEN); on the node's machine, defaults to "+

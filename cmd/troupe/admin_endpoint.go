@@ -167,12 +167,12 @@ func pinnedTransport(peer netip.AddrPort, base *http.Transport) *http.Transport 
 func (e *adminEndpoint) transportError(err error) error {
 	remedy := cli.TLSRemedy(err)
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		remedy = "set metrics.listen to an https:// address on the node, or use an http:// address without a login"
+		remedy = "set http.listen to an https:// address on the node, or use an http:// address without a login"
 	}
 	if remedy != "" {
 		return fmt.Errorf("TLS handshake with %s failed: %w (%s)", e.url.Redacted(), err, remedy)
 	}
-	return fmt.Errorf("network error: %w at %s (set --address or admin.url to a node's metrics.listen address): %w",
+	return fmt.Errorf("network error: %w at %s (set --address or admin.url to a node's http.listen address): %w",
 		errNoResponse, e.url.Redacted(), err)
 }
 
@@ -190,7 +190,7 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 		switch {
 		case resp.Request.Header.Get("Authorization") != "":
 		case e.settings.Token+e.settings.Password != "":
-			message += " (credentials were not sent, because the node's metrics.listen does not use https://)"
+			message += " (credentials were not sent, because the node's http.listen does not use https://)"
 		case e.settings.User != "":
 			message += " (no password is configured: set TROUPE_X_SASL_PASSWORD or sasl.password.file)"
 		}

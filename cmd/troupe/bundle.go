@@ -83,7 +83,7 @@ Profiles are available only from nodes on this machine. Review the bundle before
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.Flags().StringSliceVar(&nodes, "node", nil,
-		"HTTP addresses (metrics.listen) of the nodes to collect from; overrides --address")
+		"HTTP addresses (http.listen) of the nodes to collect from; overrides --address")
 	c.Flags().StringVarP(&output,
 		"output", "o", "", "output file, or - for standard output (default: troupe-bundle-TIME.tar.gz)")
 	c.Flags().StringVar(&file, "config", "", "troupe.yaml to include, with passwords redacted")

@@ -19,7 +19,7 @@ func clusterCommand() *cobra.Command {
 		Short: "Inspect and manage a running cluster",
 		Long: `Inspect and manage a running cluster through the HTTP admin API of any node.
 The commands use the addresses and credentials of your profile (see "troupe profile --help"). Remote logins require
-an https:// address in metrics.listen. On a node's machine, root and the node's user need no credentials.`,
+an https:// address in http.listen. On a node's machine, root and the node's user need no credentials.`,
 	}
 	a.addFlags(c)
 	a.addConnectionFlags(c)

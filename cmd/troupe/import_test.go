@@ -17,7 +17,7 @@ func TestImportReportsUnresolvedPoints(t *testing.T) {
 		{dedicated, "# TODO: set peer.tls.certificate", `peers: "TODO"`},
 		{"zookeeper.connect=z:2181", "# TODO: peers", `peers: "TODO"`},
 		{"controller.quorum.voters=${env:MISSING}", "# TODO: peers", `peers: "TODO"`},
-		{"listeners=PLAINTEXT://:9092,SSL://:9094", `metrics.listen: ":9096"`, ""},
+		{"listeners=PLAINTEXT://:9092,SSL://:9094", `http.listen: ":9096"`, ""},
 		{"listeners=PLAINTEXT://:9092,SSL://:9093", "SSL://:9093", ""},
 		{"listeners=PLAINTEXT://:9092\nbulk.listen=:9093", "# TODO: default: control.listen", "same port"},
 		{"ssl.keystore.location=/k.jks", "--check-config\n\nssl.keystore.location: \"/k.jks\"", ""},

@@ -59,7 +59,7 @@ The network test requires --brokers or --profile, and the clock test requires --
 	f.StringVar(&dir, "dir", ".", "directory on the disk to test")
 	f.StringVar(&bucket, "object-store", "", "URL of a bucket to test (default $TROUPE_OBJECT_STORE_URL)")
 	a.addConnectionFlags(c)
-	f.StringSliceVar(&nodes, "address", nil, "HTTP addresses (metrics.listen) of the nodes for the clock skew test")
+	f.StringSliceVar(&nodes, "address", nil, "HTTP addresses (http.listen) of the nodes for the clock skew test")
 	a.addCAFlag(f)
 	addFormatFlags(c, &asJSON)
 	return c

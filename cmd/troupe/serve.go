@@ -243,7 +243,7 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 		RebuildBytesPerSecond: c.RebuildBytes,
 		MemoryLimit:           c.Memory,
 		Logger:                log,
-		HTTP:                  c.MetricsListen,
+		HTTP:                  c.HTTPListen,
 		HTTPS:                 c.HTTPS,
 		Prometheus:            c.Prometheus,
 		AdminToken:            c.AdminToken,

@@ -29,11 +29,11 @@ Print the result for each replica. Exit with code 0 if the data is intact and 1 
 
 Use --dir for a stopped node or --address for a running node. The data directory is never modified.
 Offline verification copies a few MiB to TMPDIR.`,
-		Example: "  troupe storage verify --dir ./data\n  troupe storage verify --address 127.0.0.1:9094   # a running node's metrics.listen, on its own machine",
+		Example: "  troupe storage verify --dir ./data\n  troupe storage verify --address 127.0.0.1:9094   # a running node's http.listen, on its own machine",
 		Args:    cobra.NoArgs,
 	}
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
-	c.Flags().StringVar(&node.address, "address", "", "HTTP address (metrics.listen) of a running node")
+	c.Flags().StringVar(&node.address, "address", "", "HTTP address (http.listen) of a running node")
 	node.addCAFlag(c.Flags())
 	node.addConnectionFlags(c)
 	onlineFlags := []string{"address", "profile", "brokers", "bootstrap-server"}

@@ -11,7 +11,7 @@ x-settings: &settings
   TROUPE_SECURITY_INSECURE: "true"
   TROUPE_PEERS: 1@node1:9093,2@node2:9093,3@node3:9093
   TROUPE_CONTROL_LISTEN: :9093
-  TROUPE_METRICS_LISTEN: :9094
+  TROUPE_HTTP_LISTEN: :9094
   TROUPE_BULK_LISTEN: :9095
   # The host's browser is a remote client. The console reaches the other nodes through the first listener.
   TROUPE_CONSOLE_ENABLED: "true"

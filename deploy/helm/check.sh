@@ -34,7 +34,7 @@ has 'disk.auto.replace.enabled: "true"' "$out"
 has 'bootstrap.enabled: "true"' "$out"
 has 'kind: NetworkPolicy' "$out"
 has 'security.insecure: "true"' "$out"
-has 'metrics.listen: ":9094"' "$out"
+has 'http.listen: ":9094"' "$out"
 has 'path: /healthz, port: http, scheme: HTTP}' "$out"
 # After scaling, the initial member must know the added brokers, and must not restart.
 out=$(render --set initialMembers=1,replicas=3)
@@ -43,7 +43,7 @@ has "join: \"orders-troupe-1.$domain:9093,orders-troupe-2.$domain:9093\"" "$(gre
 checksum=$(render --set initialMembers=1,replicas=1 | grep checksum/settings)
 has "$checksum" "$out"
 out=$(render --set httpTLS.secretName=web --set settings.'ssl\.client\.auth'=required)
-has 'metrics.listen: "https://:9094"' "$out"
+has 'http.listen: "https://:9094"' "$out"
 has 'path: /readyz, port: http, scheme: HTTPS}' "$out"
 has 'prometheus.io/scheme: https' "$out"
 has 'mountPath: /etc/troupe/https}' "$out"
@@ -89,7 +89,7 @@ nodePortRange|$node_port,external.baseNodePort=32767
 nodePortRange|$node_port,external.baseNodePort=9092
 tag|image.tag=latest
 superUsers|superUsers={admin}
-managed by the chart|settings.metrics\.listen=:80
+managed by the chart|settings.http\.listen=:80
 managed by the chart|settings.advertised\.listeners=x
 managed by the chart|env[0].name=TROUPE_ADVERTISED_LISTENERS
 managed by the chart|podLabels.app\.kubernetes\.io/name=x

@@ -3,7 +3,7 @@ info:
   title: Troupe admin API
   version: unreleased
   description: |
-    Every node serves this API at `metrics.listen`. Use the Kafka protocol to manage topics, groups, users and ACLs.
+    Every node serves this API at `http.listen`. Use the Kafka protocol to manage topics, groups, users and ACLs.
 
     With an authorizer, GET requests require Describe on the cluster, and changes require Alter. Remote requests with
     credentials require HTTPS. The security guide describes when anonymous requests are allowed. Changes take effect

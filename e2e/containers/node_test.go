@@ -45,7 +45,7 @@ func TestNodeWithMappedPortServesCLIAndConsole(t *testing.T) {
 			address := freeAddress(t)
 			c := start(t, insecure, "--publish", address+":9092", "--publish=127.0.0.1::8080",
 				"--env=TROUPE_LISTENERS=PLAINTEXT://:9092", "--env=TROUPE_ADVERTISED_LISTENERS=PLAINTEXT://"+address,
-				"--env=TROUPE_METRICS_LISTEN=:8080", "--env=TROUPE_CONSOLE_ENABLED=true", image)
+				"--env=TROUPE_HTTP_LISTEN=:8080", "--env=TROUPE_CONSOLE_ENABLED=true", image)
 			c.awaitHealthy(t)
 			produce(t, address, "hello")
 			requireContains(t, c.exec(t, "troupe", "consume", "orders", "--exit"), "hello")

@@ -47,7 +47,7 @@ func detectWrongProtocol(head []byte) string {
 	}
 	for method := range strings.FieldsSeq("GET HEAD POST PUT PATCH DELETE OPTIONS CONNECT PRI") {
 		if strings.HasPrefix(method+" ", string(head)) {
-			return "received HTTP on a Kafka listener: metrics and health checks are served at metrics.listen"
+			return "received HTTP on a Kafka listener: metrics and health checks are served at http.listen"
 		}
 	}
 	if string(head) == "SSH-" {

@@ -165,7 +165,7 @@ func (e *environment) selectsOTLP(signal string) (selected bool) {
 			selected = true
 		case "none":
 		case "prometheus":
-			e.warn(name, "prometheus has no effect; metrics.listen always serves /metrics")
+			e.warn(name, "prometheus has no effect; http.listen always serves /metrics")
 		default:
 			e.warn(name, "only otlp and none are supported")
 		}

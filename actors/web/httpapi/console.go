@@ -59,8 +59,8 @@ func isAnonymousProxied(r *http.Request) bool {
 
 // remoteAccessHelp explains how to access the console from another machine.
 const remoteAccessHelp = `To access the console remotely, use one of these options:
-- Run ssh -L 9094:localhost:9094 HOST (with the port of metrics.listen), then open http://localhost:9094/.
-- Set metrics.listen to an https:// address and log in.
+- Run ssh -L 9094:localhost:9094 HOST (with the port of http.listen), then open http://localhost:9094/.
+- Set http.listen to an https:// address and log in.
 - Use a reverse proxy on the node's machine and log in at ` + loginPath + `.
 - If Kafka clients do not authenticate and admin.token is not set, set console.enabled=true to allow anonymous access.
 `

@@ -164,7 +164,7 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 	case credentials != "" && r.TLS == nil && !isLoopbackRequest(r):
 		return v, newDenial(http.StatusForbidden,
 			"credentials were sent unencrypted; remote authentication requires TLS (set "+
-				"metrics.listen to an https:// address)")
+				"http.listen to an https:// address)")
 	case basic && user != tokenUser && g.options.Users != nil:
 		p, err := g.options.Users.AuthenticatePassword(r.Context(), v.Host, user, password)
 		if err != nil {

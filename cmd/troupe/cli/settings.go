@@ -54,7 +54,7 @@ var knownSettings = []setting{
 	{"sasl.oauthbearer.scope", "", "space-separated OAuth scopes to request"},
 	{"sasl.oauthbearer.extensions", "", "comma-separated SASL extensions for OAUTHBEARER, as name=value"},
 	{"admin.url", "admin.hosts",
-		"comma-separated admin API addresses (metrics.listen); default: bootstrap.servers with port + 2"},
+		"comma-separated admin API addresses (http.listen); default: bootstrap.servers with port + 2"},
 	{"admin.token", "", "admin API bearer token; default: log in with the SASL password or client certificate"},
 	{"schema.registry.url", "registry.hosts",
 		"schema registry URL for consume, produce and registry; default: the cluster's built-in registry"},

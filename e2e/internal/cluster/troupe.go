@@ -46,7 +46,7 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		"--advertised.listeners=" + listeners,
 		"--control.listen=" + n.addrForPort(n.Ports.Control),
 		"--bulk.listen=" + n.addrForPort(n.Ports.Bulk),
-		"--metrics.listen=" + n.metricsListenAddr(),
+		"--http.listen=" + n.httpListenAddr(),
 		"--log.format=text",
 		// Disk-full tests override these thresholds.
 		"--disk.free.min.bytes=0", "--disk.free.min.percent=0", "--disk.ballast.bytes=0",
@@ -98,9 +98,9 @@ func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, pa
 	return r, nil
 }
 
-// metricsListenAddr returns the HTTP listen address. A node on a separate machine listens on all
+// httpListenAddr returns the HTTP listen address. A node on a separate machine listens on all
 // interfaces.
-func (n *Node) metricsListenAddr() string {
+func (n *Node) httpListenAddr() string {
 	if n.machine == nil {
 		return address(n.Ports.Metrics)
 	}

@@ -68,8 +68,8 @@ type Config struct {
 	Listeners                        []Listener
 	ControlListen, ControlAdvertised string
 	BulkListen, BulkAdvertised       string
-	MetricsListen                    string
-	HTTPS                            bool // serve MetricsListen over TLS
+	HTTPListen                       string
+	HTTPS                            bool // serve HTTPListen over TLS
 	// allow externally reachable listeners without authentication
 	Insecure               bool
 	AdminToken             string   // empty if no token is configured

@@ -132,7 +132,7 @@ func (r *resolver) discardControllers() bool {
 	return true
 }
 
-// moveHTTPPort sets metrics.listen explicitly if a Kafka listener displaces its default port.
+// moveHTTPPort sets http.listen explicitly if a Kafka listener displaces its default port.
 func (r *resolver) moveHTTPPort(source string) {
 	var c Config
 	for _, item := range splitList(r.values["listeners"]) {
@@ -140,13 +140,13 @@ func (r *resolver) moveHTTPPort(source string) {
 			c.Listeners = append(c.Listeners, Listener{Listen: joinHostPort(host, port)})
 		}
 	}
-	if len(c.Listeners) == 0 || r.values["metrics.listen"] != "" {
+	if len(c.Listeners) == 0 || r.values["http.listen"] != "" {
 		return
 	}
 	host, base, _ := splitAddress(c.Listeners[0].Listen)
 	if port := r.defaultPort(&c, host, base, 2); port != base+2 {
-		r.set("metrics.listen", joinHostPort(host, port), source)
-		r.warnf("metrics.listen uses port %d because a listener uses %d; set admin.url in CLI profiles", port, base+2)
+		r.set("http.listen", joinHostPort(host, port), source)
+		r.warnf("http.listen uses port %d because a listener uses %d; set admin.url in CLI profiles", port, base+2)
 	}
 }
 

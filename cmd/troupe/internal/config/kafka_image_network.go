@@ -108,7 +108,7 @@ func (l *imageLoader) completeListeners() {
 // assignEndpoints sets the defaults of the control, bulk and HTTP addresses. The controller
 // listener becomes the control listener.
 func (l *imageLoader) assignEndpoints() {
-	l.setDefault("metrics.listen", imageHTTPAddress)
+	l.setDefault("http.listen", imageHTTPAddress)
 	name, host, port := l.controllerListener()
 	if l.values["peers"]+l.values["join"] == "" {
 		host = "127.0.0.1" // A single node accepts no remote peer connections.

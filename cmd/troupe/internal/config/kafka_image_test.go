@@ -44,10 +44,10 @@ func TestKafkaImageTranslation(t *testing.T) {
 	}{
 		"no variables": {want: values{
 			"listeners": "PLAINTEXT://:9092", "advertised.listeners": "", "data.dir": "/var/lib/kafka/data",
-			"control.listen": "127.0.0.1:9093", "metrics.listen": "127.0.0.1:9694",
+			"control.listen": "127.0.0.1:9093", "http.listen": "127.0.0.1:9694",
 		}},
 		"three combined nodes": {environ: combinedNode, want: values{
-			"node.id": "2", "listeners": "INTERNAL://:9092,HOST://:9095", "metrics.listen": "127.0.0.1:9694",
+			"node.id": "2", "listeners": "INTERNAL://:9092,HOST://:9095", "http.listen": "127.0.0.1:9694",
 			"peers":          "1@k1:9093/9593,2@k2:9093/9593,3@k3:9094/9594",
 			"control.listen": "k2:9093", "bulk.listen": "k2:9593", "bulk.advertised": "k2:9593",
 		}},
@@ -78,12 +78,12 @@ func TestKafkaImageTranslation(t *testing.T) {
 				"listeners=A://:9092,C://:9093\ncontroller.listener.names=C\n" +
 				"controller.quorum.bootstrap.servers=box:9093"},
 			environ: []string{
-				"TROUPE_NODE_ID=4", "TROUPE_LOG_DIRS=/b", "TROUPE_METRICS_LISTEN=:9694",
+				"TROUPE_NODE_ID=4", "TROUPE_LOG_DIRS=/b", "TROUPE_HTTP_LISTEN=:9694",
 				"KAFKA_NUM_PARTITIONS=3", "KAFKA_NODE_ID=3", "KAFKA_LOG_DIRS=/a",
 			},
 			want: values{
 				"broker.rack": "file", "num.partitions": "3", "node.id": "4", "data.dir": "/b",
-				"metrics.listen": ":9694",
+				"http.listen": ":9694",
 			},
 		},
 		"security": {

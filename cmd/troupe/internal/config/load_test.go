@@ -200,7 +200,7 @@ func TestDefaultPortsDerivedFromListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.ControlListen != "127.0.0.1:9093" || c.BulkListen != "127.0.0.1:9095" || c.MetricsListen != ":9094" {
+	if c.ControlListen != "127.0.0.1:9093" || c.BulkListen != "127.0.0.1:9095" || c.HTTPListen != ":9094" {
 		t.Errorf("%+v", c)
 	}
 	if l := c.Listeners[0]; l.AdvertisedHost != "localhost" || l.AdvertisedPort != 9092 {
@@ -224,7 +224,7 @@ func TestLoadRejectsInvalidPorts(t *testing.T) {
 	}{
 		{map[string]string{"listeners": "PLAINTEXT://:65534"}, []string{
 			`bulk.listen: cannot derive a port from the first listener (port of "127.0.0.1:65537" must be 1 to 65535): set bulk.listen`,
-			`metrics.listen: cannot derive a port from the first listener (port of ":65536" must be 1 to 65535): set metrics.listen`,
+			`http.listen: cannot derive a port from the first listener (port of ":65536" must be 1 to 65535): set http.listen`,
 		}},
 		{map[string]string{"bulk.listen": ":0"}, []string{
 			`flag --bulk.listen: bulk.listen: port of ":0" must be 1 to 65535`,
@@ -232,12 +232,12 @@ func TestLoadRejectsInvalidPorts(t *testing.T) {
 		{map[string]string{"bulk.listen": ":9093"}, []string{
 			`control.listen: "127.0.0.1:9093" and bulk.listen ":9093" use the same port`,
 		}},
-		{map[string]string{"metrics.listen": "10.0.0.1:9092"}, []string{
-			`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
+		{map[string]string{"http.listen": "10.0.0.1:9092"}, []string{
+			`flag --http.listen: http.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
 		}},
-		{map[string]string{"metrics.listen": "127.0.0.2:9093"}, nil},
-		{map[string]string{"metrics.listen": "https://10.0.0.1:9092"}, []string{
-			`flag --metrics.listen: metrics.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
+		{map[string]string{"http.listen": "127.0.0.2:9093"}, nil},
+		{map[string]string{"http.listen": "https://10.0.0.1:9092"}, []string{
+			`flag --http.listen: http.listen: "10.0.0.1:9092" and listeners ":9092" use the same port`,
 		}},
 	} {
 		_, err := Load(Sources{Flags: c.flags})
@@ -293,7 +293,7 @@ func TestIPv6Listeners(t *testing.T) {
 	}
 	l := c.Listeners[0]
 	if l.Listen != "[::1]:7000" || l.AdvertisedHost != "::1" || c.ControlListen != "[::1]:7001" ||
-		c.MetricsListen != "[::1]:7002" {
+		c.HTTPListen != "[::1]:7002" {
 		t.Errorf("%+v", c)
 	}
 	for _, bad := range []string{"PLAINTEXT://::1:7000", "PLAINTEXT://[zz::1]:7000", "PLAINTEXT://[::1]"} {
@@ -341,14 +341,14 @@ func TestMetricsOverTLS(t *testing.T) {
 		"http://:7000":  ":7000",
 		":7000":         ":7000",
 	} {
-		c, err := Load(Sources{Flags: map[string]string{"metrics.listen": listen}})
+		c, err := Load(Sources{Flags: map[string]string{"http.listen": listen}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		secure := strings.HasPrefix(listen, "https")
-		if shown := c.effective["metrics.listen"]; c.MetricsListen != want || c.HTTPS != secure ||
+		if shown := c.effective["http.listen"]; c.HTTPListen != want || c.HTTPS != secure ||
 			strings.HasPrefix(shown, "https://") != secure {
-			t.Errorf("%s: %s, encrypted %v, shown as %s", listen, c.MetricsListen, c.HTTPS, shown)
+			t.Errorf("%s: %s, encrypted %v, shown as %s", listen, c.HTTPListen, c.HTTPS, shown)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (r *resolver) resolveEndpoints(c *Config) {
 		r.defaultPort(c, peerHost, port, 1), self.Control)
 	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost,
 		r.defaultPort(c, peerHost, port, 3), self.Bulk)
-	c.MetricsListen, c.HTTPS = r.resolveHTTPAddress("metrics.listen",
+	c.HTTPListen, c.HTTPS = r.resolveHTTPAddress("http.listen",
 		joinHostPort(host, r.defaultPort(c, host, port, 2)))
 	if s := &c.RegistryServer; r.values["schema.registry.listen"] != "" {
 		s.Listen, s.HTTPS = r.resolveHTTPAddress("schema.registry.listen", joinHostPort(host, defaultRegistryPort))
@@ -104,7 +104,7 @@ func (r *resolver) defaultPort(c *Config, host string, base, offset int) int {
 	if !slices.ContainsFunc(used, conflicts) {
 		return port
 	}
-	for _, name := range []string{"control.listen", "bulk.listen", "metrics.listen", "schema.registry.listen"} {
+	for _, name := range []string{"control.listen", "bulk.listen", "http.listen", "schema.registry.listen"} {
 		address, _ := cutHTTPScheme(r.values[name])
 		used = append(used, address)
 	}
@@ -173,7 +173,7 @@ func (r *resolver) resolveAddress(name, def string) (string, bool) {
 func (r *resolver) checkPortConflicts(c *Config) {
 	type binding struct{ setting, address string }
 	bindings := []binding{
-		{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"metrics.listen", c.MetricsListen},
+		{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"http.listen", c.HTTPListen},
 		{"schema.registry.listen", c.RegistryServer.Listen},
 	}
 	for _, l := range c.Listeners {

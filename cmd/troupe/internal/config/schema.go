@@ -102,7 +102,7 @@ var Settings = []Setting{
 		Doc: "Snapshot and log transfer address advertised to other nodes. Defaults to this node's " +
 			"entry in peers, or else to bulk.listen with a wildcard host replaced as for " +
 			"advertised.listeners."},
-	{Name: "metrics.listen", Group: "Network",
+	{Name: "http.listen", Group: "Network",
 		Doc: "HTTP listen address for /metrics, /healthz, /readyz, the admin API and the " +
 			"console. Defaults to the first listener's host and port + 2. With an authorizer, " +
 			"/metrics and the admin API require Describe on the cluster. Expensive endpoints are " +
@@ -110,7 +110,7 @@ var Settings = []Setting{
 			"https://host:port to enable TLS with ssl.keystore.location or " +
 			"listener.name.https.ssl.keystore.location."},
 	{Name: "console.enabled", Group: "Network", Default: "auto",
-		Doc: "Access to the web console at metrics.listen. auto allows local browsers and users " +
+		Doc: "Access to the web console at http.listen. auto allows local browsers and users " +
 			"who log in over TLS. true also allows anonymous remote access if remote Kafka " +
 			"clients can connect without authentication and admin.token is empty. false disables the console.",
 		validate: oneOf("auto", "true", "false"), ignoreCase: true},
@@ -121,7 +121,7 @@ var Settings = []Setting{
 		validate: httpURLValidator("http://localhost:9090")},
 	{Name: "schema.registry.listen", Group: "Network",
 		Doc: "Listen address of the built-in schema registry, such as :8081. Use https://host:port to enable " +
-			"TLS with the same certificate as metrics.listen. If empty, this node does not serve the registry. " +
+			"TLS with the same certificate as http.listen. If empty, this node does not serve the registry. " +
 			"While any node serves it, clients cannot write to the _schemas topic."},
 	{Name: "schema.registry.advertised.url", Group: "Network",
 		Doc: "URL at which the CLI finds this node's built-in schema registry. Defaults to the port of " +

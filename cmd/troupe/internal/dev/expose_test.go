@@ -20,7 +20,7 @@ func TestExposeBindsOnlyClientPorts(t *testing.T) {
 		}
 		for want, got := range map[string]string{
 			host + ":9102": c.Listeners[0].Listen, "127.0.0.1": c.Listeners[0].AdvertisedHost,
-			host + ":9104": c.MetricsListen, host + ":9106": c.RegistryServer.Listen,
+			host + ":9104": c.HTTPListen, host + ":9106": c.RegistryServer.Listen,
 			"127.0.0.1:9103": c.ControlListen, "127.0.0.1:9105": c.BulkListen,
 		} {
 			if got != want {

@@ -62,11 +62,11 @@ var Equivalents = map[string]string{
 
 // Inapplicable maps Kafka scripts that do not apply to Troupe to an explanation.
 var Inapplicable = map[string]string{
-	"kafka-jmx": "Troupe has no JVM; scrape /metrics at the metrics.listen address",
+	"kafka-jmx": "Troupe has no JVM; scrape /metrics at the http.listen address",
 	"kafka-metadata-shell": "Troupe does not use Kafka's metadata files; query a running cluster with `troupe " +
 		"topic describe`, `config describe`, `acl list` or `broker list`",
 	"kafka-replica-verification": "Raft keeps replicas consistent; to verify, compare the /debug/replica digests at " +
-		"each node's metrics.listen address",
+		"each node's http.listen address",
 	"kafka-server-stop": "send SIGTERM to transfer leadership and stop a node",
 	"kafka-storage":     "storage does not need formatting; `troupe server` creates its data directory",
 }

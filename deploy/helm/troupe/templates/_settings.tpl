@@ -71,7 +71,7 @@ control.listen: ":9093"
 control.advertised: "{{ $host }}:9093"
 bulk.listen: ":9095"
 bulk.advertised: "{{ $host }}:9095"
-metrics.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:9094"
+http.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:9094"
 {{- if $v.schemaRegistry.enabled }}
 schema.registry.listen: "{{ if include "troupe.httpSecret" $root }}https://{{ end }}:8081"
 {{- end }}
