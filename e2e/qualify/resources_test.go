@@ -5,7 +5,10 @@ package qualify
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
+	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
@@ -13,6 +16,12 @@ import (
 // maxGrowth limits the ratio of the median usage in the last and the second quarter of a process's
 // samples. The first quarter is the warm-up.
 const maxGrowth = 1.25
+
+// trendNode is the ID of the node that the faults do not restart until near the end.
+const trendNode = 1
+
+// remoteCacheMiB is the documented limit of the remote read cache.
+const remoteCacheMiB = nodeMemoryMiB / 16
 
 // resource is a quantity that must remain bounded on each node.
 type resource struct {
@@ -22,8 +31,12 @@ type resource struct {
 }
 
 var (
-	// At this load, the remote read cache is about half full after an hour.
-	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, nodeMemoryMiB / 4}
+	// The reads between faults fill the cache throughout the run.
+	remoteCache = resource{"Remote read cache, MiB", remoteCacheMiB, remoteCacheMiB}
+	// The live heap reveals small leaks, because it contains neither that cache nor garbage.
+	liveHeap = resource{"Live heap without the remote read cache, MiB", nodeMemoryMiB / 4, 6}
+	// The garbage collector allows one byte of garbage for each cached byte.
+	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, 2 * remoteCacheMiB}
 	goroutines  = resource{"Goroutines", 1000, 50}
 	descriptors = resource{"File descriptors", 300, 25}
 )
@@ -40,27 +53,57 @@ type series struct {
 
 func (s *site) sampleResources() {
 	for _, n := range s.Nodes {
-		var m cluster.Metrics
-		s.r.await("read the metrics", func(ctx context.Context) (err error) {
-			m, err = n.Metrics(ctx)
-			return err
-		})
+		m := s.readMetrics(n)
 		used, err := cluster.AnonymousMemory(n.Pid())
 		s.r.must("read the memory usage", err)
 		s.addSample(n, memory, int(used>>20))
 		s.addSample(n, goroutines, int(m.Value("go_goroutines")))
 		s.addSample(n, descriptors, int(m.Value("process_open_fds")))
 	}
+	s.sampleHeap(s.Node(trendNode))
+}
+
+func (s *site) readMetrics(n *cluster.Node) (m cluster.Metrics) {
+	s.r.await("read the metrics", func(ctx context.Context) (err error) {
+		m, err = n.Metrics(ctx)
+		return err
+	})
+	return m
+}
+
+// sampleHeap samples the live heap and the remote read cache, and saves a heap profile with the
+// application logs.
+func (s *site) sampleHeap(n *cluster.Node) {
+	for range 2 { // The second collection frees the unused buffers of each sync.Pool.
+		s.r.await("collect garbage", func(ctx context.Context) error {
+			_, err := n.Get(ctx, "/debug/pprof/threadcreate?gc=1&debug=1") // the cheapest profile
+			return err
+		})
+	}
+	m := s.readMetrics(n)
+	// The heap size includes the garbage of the scrape, but the collector's target does not.
+	live := m.Value("go_memstats_next_gc_bytes") / (1 + m.Value("go_gc_gogc_percent")/100)
+	cached := m.Value("troupe_tiering_cache_size_bytes")
+	s.addSample(n, remoteCache, int(cached)>>20)
+	s.addSample(n, liveHeap, int(live-cached)>>20)
+
+	profile, err := n.Get(s.r.Context(), "/debug/pprof/heap")
+	if err != nil { // It can time out on an overloaded machine.
+		s.r.Logf("%s: skipping a heap profile: %v", s.name, err)
+		return
+	}
+	name := fmt.Sprintf("%s-heap-%04.0fs.pprof", s.name, time.Since(s.r.report.start).Seconds())
+	s.r.must("save the heap profile", os.WriteFile(s.r.path(name), profile, 0o600))
 }
 
 func (s *site) addSample(n *cluster.Node, r resource, value int) {
 	node := fmt.Sprint(s.name, " ", n.ID)
-	if value <= 0 {
+	if value <= 0 && r != remoteCache {
 		s.r.Fatalf("%s: %s is not reported", node, r.name)
 	}
 	usage := s.r.report.usage[r.name+node]
 	if usage == nil {
-		usage = &series{resource: r, node: node, firstPID: n.Pid(), trend: n.ID == 1}
+		usage = &series{resource: r, node: node, firstPID: n.Pid(), trend: n.ID == trendNode}
 		s.r.report.usage[r.name+node] = usage
 	}
 	usage.peak = max(usage.peak, value)
@@ -82,15 +125,46 @@ func (s *series) medians() (medians []int) {
 	return medians
 }
 
-func (s *series) growthLimit() int { return int(maxGrowth*float64(s.medians()[1])) + s.slack }
+func (s *series) growthLimit() int {
+	return min(int(maxGrowth*float64(s.medians()[1]))+s.slack, s.limit)
+}
+
+// check returns an error if the usage exceeded its limit or grew too much.
+func (s *series) check() error {
+	if s.peak > s.limit {
+		return fmt.Errorf("%s reached %d, want at most %d", s.name, s.peak, s.limit)
+	}
+	if m := s.medians(); m != nil && m[3] > s.growthLimit() {
+		return fmt.Errorf("%s grew from %d to %d, want at most %d", s.name, m[1], m[3], s.growthLimit())
+	}
+	return nil
+}
 
 func (r *run) checkResources() {
 	for _, s := range r.report.usage {
-		if s.peak > s.limit {
-			r.Errorf("%s: %s reached %d, want at most %d", s.node, s.name, s.peak, s.limit)
+		if err := s.check(); err != nil {
+			r.Errorf("%s: %v", s.node, err)
 		}
-		if m := s.medians(); m != nil && m[3] > s.growthLimit() {
-			r.Errorf("%s: %s grew from %d to %d, want at most %d", s.node, s.name, m[1], m[3], s.growthLimit())
+	}
+}
+
+func TestResourceCheckDistinguishesLeaksFromCaching(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		resource resource
+		samples  []int
+		wantErr  bool
+	}{
+		{"heap warms up", liveHeap, []int{18, 24, 28, 32}, false},
+		{"heap leaks 8 MiB per quarter", liveHeap, []int{24, 32, 40, 48}, true},
+		{"cache fills", remoteCache, []int{0, 0, 16, 32}, false},
+		{"cache exceeds its limit", remoteCache, []int{9, 17, 25, 33}, true},
+		{"memory follows the cache", memory, []int{55, 55, 87, 119}, false},
+		{"memory outgrows the cache", memory, []int{55, 55, 100, 145}, true},
+	} {
+		s := series{resource: c.resource, samples: c.samples, peak: slices.Max(c.samples), trend: true}
+		if err := s.check(); (err != nil) != c.wantErr {
+			t.Errorf("%s: got error %v, want an error: %t", c.name, err, c.wantErr)
 		}
 	}
 }
