@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -81,6 +83,32 @@ func (f *file) decode(text []byte) error {
 	if !errors.Is(d.Decode(new(any)), io.EOF) {
 		return errors.New("expected a single YAML document")
 	}
+	var sections map[string]yaml.Node
+	errs := []error{yaml.Unmarshal(text, &sections)}
+	for _, name := range slices.Sorted(maps.Keys(sections)) {
+		errs = append(errs, checkValues(new(sections[name])))
+	}
+	return errors.Join(errs...)
+}
+
+// checkValues rejects the values in n that the decoder would drop or round. A dropped value can
+// extend an ACL or a quota to all clients.
+func checkValues(n *yaml.Node) error {
+	for i, value := range n.Content {
+		name := "an entry"
+		if n.Kind == yaml.MappingNode && i%2 == 1 {
+			name = n.Content[i-1].Value
+		}
+		switch tag := value.ShortTag(); {
+		case tag == "!!null":
+			return fmt.Errorf("line %d: %s has no value", value.Line, name)
+		case tag == "!!float" && (name == "partitions" || name == "replicas"):
+			return fmt.Errorf("line %d: %s must be an integer", value.Line, name)
+		}
+		if err := checkValues(value); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -92,19 +120,20 @@ func (f *file) resolve(dir string) error {
 			errs = append(errs, fmt.Errorf("%s entry %d: %w", section, i+1, err))
 		}
 	}
-	seen := map[[2]string]bool{}
-	checkUnique := func(section string, i int, name string) {
-		if seen[[2]string{section, name}] {
-			check(section, i, fmt.Errorf("duplicate name %q", name))
+	seen := map[[2]string]string{}
+	checkUnique := func(section string, i int, name, key string) {
+		if earlier, ok := seen[[2]string{section, key}]; ok {
+			check(section, i, fmt.Errorf("duplicate name: %q collides with %q", name, earlier))
 		}
-		seen[[2]string{section, name}] = true
+		seen[[2]string{section, key}] = name
 	}
 	for i, t := range f.Topics {
-		checkUnique("topics", i, t.Name)
+		// A validate-only request detects collisions only with existing topics.
+		checkUnique("topics", i, t.Name, strings.ReplaceAll(t.Name, ".", "_"))
 		check("topics", i, t.validate())
 	}
 	for i := range f.Users {
-		checkUnique("users", i, f.Users[i].Name)
+		checkUnique("users", i, f.Users[i].Name, f.Users[i].Name)
 		check("users", i, f.Users[i].resolve(dir))
 	}
 	for i, spec := range f.ACLs {
@@ -122,11 +151,6 @@ func (t topic) validate() error {
 	}
 	if t.Partitions != nil && *t.Partitions < 1 || t.Replicas != nil && *t.Replicas < 1 {
 		return errors.New("partitions and replicas must be at least 1: omit them to use the defaults")
-	}
-	for name, value := range t.Configs {
-		if value == nil {
-			return fmt.Errorf("%s has no value", name)
-		}
 	}
 	return nil
 }
@@ -164,6 +188,9 @@ func (u *user) resolve(dir string) error {
 
 // addACLs applies the broker's validation locally, because CreateAcls has no validate-only mode.
 func (f *file) addACLs(spec security.ACLSpec) error {
+	if spec.Hosts != nil && len(spec.Hosts) == 0 {
+		return errors.New("hosts is empty: list an address, or omit the field to select all addresses")
+	}
 	all, err := spec.ACLs()
 	if err != nil {
 		return err
