@@ -60,6 +60,9 @@ quotas: [{user: u, clientId: <default>, limits: {producer_byte_rate: 1024}}]`
 		expect{line: "quota list --format json", out: "[]"},
 		expect{line: "config describe topic a --defaults", out: "retention.ms 604800000"},
 		expectApplied("topics: [{name: _system}, {name: a, partitions: 3}]"),
+
+		expect{line: applyStdin, in: "topics: [{name: k, configs: {cleanup.policy: compact}}]", out: "applied"},
+		expectRisks("", "topics: [{name: k, partitions: 9}]", "data-loss"),
 	)
 }
 

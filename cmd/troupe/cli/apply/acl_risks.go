@@ -29,9 +29,9 @@ type aclDiff struct {
 // changes returns one change for each added and each removed ACL.
 func (d aclDiff) changes(f *file) (creations, deletions []change) {
 	endangered := d.endangeredResources(f)
-	protected := patternSet{}
-	for _, a := range d.current {
-		protected[pattern{a.Resource, a.Pattern}] = true
+	before, after := patternsOf(d.current), patternsOf(d.result())
+	isOpen := func(protected patternSet, a acls.ACL) bool {
+		return (d.settings.AllowEveryone || d.settings.hidden) && !protected.covers(pattern{a.Resource, a.Pattern})
 	}
 	risks := func(a acls.ACL, affectsCaller bool) []string {
 		if affectsCaller && slices.ContainsFunc(endangered, patternSet{{a.Resource, a.Pattern}: true}.covers) {
@@ -41,7 +41,7 @@ func (d aclDiff) changes(f *file) (creations, deletions []change) {
 	}
 	for _, a := range d.added {
 		c := newChange("create", "acl", a.Principal, describeACL(a))
-		if (d.settings.AllowEveryone || d.settings.hidden) && !protected.covers(pattern{a.Resource, a.Pattern}) {
+		if isOpen(before, a) {
 			c.Detail += " (first ACL: denies all other access)"
 			c.Requires = risks(a, true)
 		} else if a.Permission == kmsg.ACLPermissionTypeDeny {
@@ -51,10 +51,20 @@ func (d aclDiff) changes(f *file) (creations, deletions []change) {
 	}
 	for _, a := range d.removed {
 		required := risks(a, a.Permission == kmsg.ACLPermissionTypeAllow && d.mayApplyToCaller(a))
-		deletions = append(deletions, newChange("delete", "acl", a.Principal, describeACL(a), required...))
+		c := newChange("delete", "acl", a.Principal, describeACL(a), required...)
+		if isOpen(after, a) {
+			c.Detail += " (last ACL: allows all access)"
+		}
+		if isOpen(after, a) || a.Permission == kmsg.ACLPermissionTypeDeny {
+			c.Requires = append(c.Requires, accessGain)
+		}
+		deletions = append(deletions, c)
 	}
 	return creations, deletions
 }
+
+// result returns the ACLs after the changes.
+func (d aclDiff) result() []acls.ACL { return append(subtract(d.current, d.removed), d.added...) }
 
 func (d aclDiff) mayApplyToCaller(a acls.ACL) bool {
 	return d.caller == "" || a.Principal == "User:*" || a.Principal == "User:"+d.caller ||
@@ -66,7 +76,7 @@ func (d aclDiff) mayApplyToCaller(a acls.ACL) bool {
 // change with the worst case afterward.
 func (d aclDiff) endangeredResources(f *file) (all []pattern) {
 	before := d.rules(d.current, kmsg.ACLPermissionTypeAllow)
-	after := d.rules(append(subtract(d.current, d.removed), d.added...), kmsg.ACLPermissionTypeDeny)
+	after := d.rules(d.result(), kmsg.ACLPermissionTypeDeny)
 	client := authz.Client{Principal: authz.Principal{Type: "User", Name: d.caller}}
 	check := func(r acls.Resource, operations ...authz.Operation) {
 		resource := authz.Resource{Kind: authz.Kind(r.Kind), Name: r.Name}
@@ -124,6 +134,14 @@ type pattern struct {
 }
 
 type patternSet map[pattern]bool
+
+func patternsOf(all []acls.ACL) patternSet {
+	s := patternSet{}
+	for _, a := range all {
+		s[pattern{a.Resource, a.Pattern}] = true
+	}
+	return s
+}
 
 // covers reports whether one pattern in s selects every resource that p selects.
 func (s patternSet) covers(p pattern) bool {

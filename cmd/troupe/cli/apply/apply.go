@@ -47,8 +47,10 @@ Resources that the file omits are preserved unless you pass --prune.
 
 Nothing is changed unless --allow lists every risk of the plan:
 
-  data-loss    delete a topic, lower its retention, add a cleanup policy or disable tiered storage
+  data-loss    delete a topic, lower its retention, add a cleanup policy, disable tiered storage
+               or add partitions to a compacted topic
   access-loss  delete a user or ACL, replace a password, add a Deny ACL or the first ACL of an open resource
+  access-gain  delete a Deny ACL, or the last ACL of a resource that then becomes open
   lockout      replace your own password, or remove permissions that you need to apply the file`,
 		Example: `  troupe apply -f cluster.yaml --dry-run
   troupe apply -f cluster.yaml
@@ -69,7 +71,7 @@ Nothing is changed unless --allow lists every risk of the plan:
 	f.StringVarP(&a.path, "file", "f", "", "YAML file with the desired state, or - for standard input")
 	f.BoolVar(&a.dryRun, "dry-run", false, "validate and print the changes without applying them")
 	f.StringSliceVar(&a.prune, "prune", nil, "kinds to delete if not in the file: topics, configs, users, acls, quotas")
-	f.StringSliceVar(&a.allow, "allow", nil, "risks to accept: data-loss, access-loss, lockout")
+	f.StringSliceVar(&a.allow, "allow", nil, "risks to accept: data-loss, access-loss, access-gain, lockout")
 	f.DurationVar(&a.wait, "wait", 0, "time during which to retry failures, for a cluster that is still starting")
 	_ = c.MarkFlagRequired("file") // The flag exists.
 	return c
@@ -78,8 +80,9 @@ Nothing is changed unless --allow lists every risk of the plan:
 // load validates the options and reads the file.
 func (a *applier) load(in io.Reader) (*file, error) {
 	for _, risk := range a.allow {
-		if !slices.Contains([]string{dataLoss, accessLoss, lockout}, risk) {
-			return nil, cli.Usagef("%s accepts data-loss, access-loss and lockout, got %q", a.allowFlag, risk)
+		if !slices.Contains([]string{dataLoss, accessLoss, accessGain, lockout}, risk) {
+			return nil, cli.Usagef("%s accepts data-loss, access-loss, access-gain and lockout, got %q",
+				a.allowFlag, risk)
 		}
 	}
 	f, err := loadFile(a.path, in)

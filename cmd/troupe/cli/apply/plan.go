@@ -20,6 +20,7 @@ import (
 const (
 	dataLoss   = "data-loss"
 	accessLoss = "access-loss"
+	accessGain = "access-gain"
 	lockout    = "lockout"
 )
 

@@ -27,7 +27,7 @@ func (s *Startup) AddFlags(c *cobra.Command) {
 		"file to apply before reporting readiness (env TROUPE_APPLY; see troupe apply --help)")
 	c.Flags().StringSliceVar(&s.allow, "apply-allow",
 		strings.Fields(strings.ReplaceAll(os.Getenv("TROUPE_APPLY_ALLOW"), ",", " ")),
-		"risks to accept for --apply: data-loss, access-loss, lockout (env TROUPE_APPLY_ALLOW)")
+		"risks to accept for --apply: data-loss, access-loss, access-gain, lockout (env TROUPE_APPLY_ALLOW)")
 }
 
 // Check validates the flags and the file, if any, without a cluster.

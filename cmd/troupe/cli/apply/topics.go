@@ -47,7 +47,7 @@ func (p *plan) diffTopics(ctx context.Context) error {
 			return resourceError(c.Name, err, c.ErrMessage)
 		}
 		p.diffConfigs(existing[c.Name], c.Configs)
-		errs = append(errs, p.diffLayout(existing[c.Name], current[c.Name].Partitions))
+		errs = append(errs, p.diffLayout(existing[c.Name], current[c.Name].Partitions, c.Configs))
 	}
 	for _, d := range current.Sorted() {
 		// Only some system topics have the internal flag; _schemas does not.
@@ -171,7 +171,7 @@ func isSameValue(c kadm.Config, wanted string) bool {
 
 // diffLayout adds partitions. A different replication factor causes only a warning, because the
 // cluster adjusts the requested factor and adds replicas during a reassignment.
-func (p *plan) diffLayout(t topic, current kadm.PartitionDetails) error {
+func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm.Config) error {
 	if t.Replicas != nil && int(*t.Replicas) != current.NumReplicas() {
 		p.warnf("topic %s has replication factor %d: to change it, run `troupe topic move %[1]s --replicas %[3]d`",
 			t.Name, current.NumReplicas(), *t.Replicas)
@@ -186,6 +186,10 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails) error {
 	}
 	c := newChange("update", "topic", t.Name,
 		transition("partitions", &count, t.Partitions)+" (changes the key-to-partition mapping)")
+	if slices.ContainsFunc(configs, enablesCompaction) {
+		c.Detail += "; updates and tombstones no longer replace existing records"
+		c.Requires = []string{dataLoss}
+	}
 	p.addStep(phaseAdd, []change{c}, func(ctx context.Context, validateOnly bool) error {
 		submit := p.session.Admin.UpdatePartitions
 		if validateOnly {
@@ -195,6 +199,10 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails) error {
 		return resourceError(t.Name, cmp.Or(err, all[t.Name].Err), all[t.Name].ErrMessage)
 	})
 	return nil
+}
+
+func enablesCompaction(c kadm.Config) bool {
+	return c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact")
 }
 
 func (p *plan) deleteTopic(d kadm.TopicDetail) {
