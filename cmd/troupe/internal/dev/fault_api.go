@@ -44,7 +44,7 @@ var faultHandlers = map[string]func(*cluster, Node, url.Values) error{
 	"resume":    func(c *cluster, n Node, _ url.Values) error { return c.resume(n) },
 	"kill":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).kill) },
 	"stop":      func(c *cluster, n Node, _ url.Values) error { return c.takeDown(n, (*nodeProcess).stop) },
-	"restart":   func(c *cluster, n Node, _ url.Values) error { return c.restart(n) },
+	"restart":   (*cluster).restart,
 	"leader":    (*cluster).moveLeader,
 	"partition": (*cluster).partitionNode,
 	"isolate":   func(c *cluster, n Node, _ url.Values) error { return c.setBlocked(n, c.nodes, true) },
@@ -226,27 +226,40 @@ func (c *cluster) takeDown(n Node, end func(*nodeProcess)) error {
 	return err
 }
 
-// restart stops a node if necessary, starts it and waits for readiness. A partitioned node may
-// never become ready, so in that case restart only waits for its HTTP listener.
-func (c *cluster) restart(n Node) error {
+// restart stops a node if necessary, starts it and waits for readiness. A node that is partitioned
+// or has no majority may never become ready, so restart then only waits for its HTTP listener.
+func (c *cluster) restart(n Node, q url.Values) error {
 	if err := c.takeDown(n, (*nodeProcess).stop); err != nil {
 		return err
 	}
-	partitioned := false
+	canBecomeReady := false
 	err := c.runOnEventLoop(func() error {
 		if !c.down[n.ID] {
 			return errors.New("node was started by a concurrent request")
 		}
-		c.down[n.ID], partitioned = false, len(c.blocked.forNode(n)) > 0
+		c.down[n.ID] = false
+		canBecomeReady = len(c.blocked.forNode(n)) == 0 && (q.Get("node") == "all" || c.hasMajorityWith(n))
 		return c.startNode(n)
 	})
 	if err != nil {
 		return err
 	}
-	if partitioned {
+	if !canBecomeReady {
 		return c.pushBlockedPeers(n)
 	}
 	return awaitReady(c.context, []Node{n})
+}
+
+// hasMajorityWith reports whether n and the responsive nodes form a majority. It must run on the
+// event loop.
+func (c *cluster) hasMajorityWith(n Node) bool {
+	count := 0
+	for id, process := range c.children {
+		if id == n.ID || process.isResponsive() {
+			count++
+		}
+	}
+	return count > len(c.nodes)/2
 }
 
 // forwardFault returns a handler that forwards the named fault to the node's own HTTP API.
