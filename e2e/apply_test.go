@@ -8,8 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func writeApplyFile(t *testing.T, dir, text string) {
@@ -38,9 +42,14 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 	if strings.Contains(server.output(), "ready for clients") {
 		t.Error("the node announced readiness before it applied the file")
 	}
+	client := newClient(t, port, kgo.RequestRetries(0))
+	if client.Ping(t.Context()) == nil {
+		t.Error("the node served a client before it applied the file")
+	}
 	writeApplyFile(t, dir, "topics: [{name: orders}]")
 	server.waitOutput("create  topic  orders  applied", time.Minute)
 	waitReady(t, port)
+	polltest.Eventually(t, time.Minute, "node serves clients", client.Ping)
 	server.cmd.Process.Kill()
 	server.waitExit(time.Minute, -1)
 }
@@ -63,4 +72,48 @@ func TestApplyWaitsForDevCluster(t *testing.T) {
 	waiting.waitExit(time.Minute, 0)
 	dev.cmd.Process.Signal(os.Interrupt)
 	dev.waitExit(time.Minute, 0)
+}
+
+func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
+	longtest.Require(t)
+	dir, port := t.TempDir(), cluster.FreeRange(t, 4)
+	withServer := func(file string, wantUsers int, then func(*kadm.Client)) {
+		t.Helper()
+		writeApplyFile(t, dir, file)
+		server := startProcess(t, dir, "server", "--apply=apply.yaml",
+			fmt.Sprint("--listeners=PLAINTEXT://127.0.0.1:", port))
+		server.waitOutput("ready for clients", 2*time.Minute)
+		admin := kadm.NewClient(newClient(t, port))
+		if users, err := admin.DescribeUserSCRAMs(t.Context()); err != nil || len(users) != wantUsers {
+			t.Fatalf("%s: got users %v, error %v, want %d users", file, users, err, wantUsers)
+		}
+		then(admin)
+		server.cmd.Process.Kill()
+		server.waitExit(time.Minute, -1)
+	}
+	const file = "{topics: [{name: orders, partitions: 1}], users: [{name: bob, passwordEnv: PATH}]}"
+	withServer(file, 1, func(admin *kadm.Client) {
+		startProcess(t, dir, "user", "delete", "bob", "--yes", "-b", fmt.Sprint("127.0.0.1:", port)).
+			waitExit(time.Minute, 0)
+		if r, err := admin.UpdatePartitions(t.Context(), 2, "orders"); err != nil || r.Error() != nil {
+			t.Fatal(r, err)
+		}
+		// This request replaces all cluster-wide settings.
+		if r, err := admin.AlterBrokerConfigsState(t.Context(), nil); err != nil || r[0].Err != nil {
+			t.Fatal(r, err)
+		}
+	})
+	withServer(strings.Replace(file, "bob", "eve", 1), 1, func(*kadm.Client) {})
+	withServer(file, 1, func(*kadm.Client) {})
+}
+
+func TestApplyRejectsPasswordsOfDevUsers(t *testing.T) {
+	longtest.Require(t)
+	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
+	writeApplyFile(t, dir, "users: [{name: alice, passwordEnv: PATH}]")
+	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--sasl", "--apply=apply.yaml")
+	dev.waitExit(time.Minute, 1)
+	if !strings.Contains(dev.output(), `generates the password of "alice"`) {
+		t.Error("the error does not explain the conflict")
+	}
 }

@@ -73,7 +73,6 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
 	internal.ExternalRegistry = newExternalRegistry(c, log)
-	internal.CheckReady = file.checkApplied
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryapi.Hook(s.Listen)
@@ -84,6 +83,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }
 	if f != nil {
 		internal.Env, internal.FaultHandler = new(f.WrapEnv(node.DefaultEnv())), f.Handler()
+	}
+	if err := file.install(internal); err != nil {
+		return err
 	}
 	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {
@@ -125,6 +127,7 @@ func runBroker(
 	if err != nil {
 		return false, runtimeError{errors.Join(err, resources.CheckWritable(c.DataDir))}
 	}
+	file.node.Store(hooks.Node(b))
 	withdraw := publishEndpoints(c, b.Addresses(), log)
 	defer withdraw()
 	notifySystemd(log, daemon.SdNotifyReady+"\nSTATUS=joining the cluster and starting replicas")

@@ -145,3 +145,22 @@ func TestApplyThroughOwnListener(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyIfChanged(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	s := shell{t: t, cluster: troupetest.Start(t)}
+	const (
+		line   = applyStdin + "--if-changed job "
+		first  = "quotas: [{user: u, limits: {producer_byte_rate: 1}}]"
+		second = "quotas: [{user: u, limits: {producer_byte_rate: 2}}]"
+	)
+	s.checkCommands(
+		expect{line: line + "--dry-run", in: first, out: "planned"},
+		expect{line: line, in: first, out: "default -> 1"},
+		expect{line: applyStdin, in: second, out: "1 -> 2"},
+		expect{line: line, in: first, err: "already applied"},
+		expectApplied(second),
+		expect{line: line, in: second, err: "nothing to change"},
+		expect{line: line, in: first, out: "2 -> 1"}, // a rollback
+	)
+}

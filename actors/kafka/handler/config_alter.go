@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol"
@@ -228,7 +230,22 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		return err
 	}
 	command.Node = &target.node
+	if a.replace {
+		command.Set = withAppliedFiles(a.set, c.Cluster.Image().NodeConfigs[target.node])
+	}
 	return c.commitBrokerChange(ctx, &command, a)
+}
+
+// withAppliedFiles returns a copy of set that retains the applied files in before. Otherwise, a
+// restart after an AlterConfigs request would apply a file again and restore revoked access.
+func withAppliedFiles(set map[string]*string, before map[string]string) map[string]*string {
+	all := maps.Collect(maps.All(set))
+	for name, value := range before {
+		if strings.HasPrefix(name, clusterinfo.AppliedFilePrefix) {
+			all[name] = &value
+		}
+	}
+	return all
 }
 
 // commitBrokerChange validates the affected TLS stores, and commits command unless a.validateOnly

@@ -1,12 +1,15 @@
 // Package apply brings topics, users, ACLs and quotas to the state in a YAML file. It compares the
 // cluster with the file, validates all changes, checks that their risks are allowed, submits them
-// and verifies the result. It stores no state, so a repeated run completes an interrupted run.
+// and verifies the result. A repeated run completes an interrupted run.
 package apply
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"time"
 
@@ -30,7 +33,11 @@ type applier struct {
 	allowFlag    string // name of the flag that sets allow
 	dryRun       bool
 	wait         time.Duration
+	ifChanged    string // name of the History; empty applies the file unconditionally
+	atStartup    bool
 }
+
+var historyName = regexp.MustCompile(`^[a-z0-9-]{0,64}$`)
 
 // Command returns `troupe apply`.
 func Command(t *cli.Tool) *cobra.Command {
@@ -72,6 +79,7 @@ Nothing is changed unless --allow lists every risk of the plan:
 	f.BoolVar(&a.dryRun, "dry-run", false, "validate and print the changes without applying them")
 	f.StringSliceVar(&a.prune, "prune", nil, "kinds to delete if not in the file: topics, configs, users, acls, quotas")
 	f.StringSliceVar(&a.allow, "allow", nil, "risks to accept: data-loss, access-loss, access-gain, lockout")
+	f.StringVar(&a.ifChanged, "if-changed", "", "skip the file if it is unchanged since the last run with this `name`")
 	f.DurationVar(&a.wait, "wait", 0, "time during which to retry failures, for a cluster that is still starting")
 	_ = c.MarkFlagRequired("file") // The flag exists.
 	return c
@@ -85,10 +93,14 @@ func (a *applier) load(in io.Reader) (*file, error) {
 				a.allowFlag, risk)
 		}
 	}
+	if !historyName.MatchString(a.ifChanged) {
+		return nil, cli.Usagef("--if-changed accepts up to 64 lowercase letters, digits and hyphens")
+	}
 	f, err := loadFile(a.path, in)
 	if err != nil {
 		return nil, err
 	}
+	f.digest = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q%s", a.prune, f.text)))
 	return f, f.checkPrune(a.prune)
 }
 
@@ -98,6 +110,7 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 	var changes []change
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		p := &plan{file: f, prune: a.prune, replaceUncomparable: slices.Contains(a.allow, accessLoss)}
+		p.allowMorePartitions = a.atStartup
 		err := a.attempt(ctx, c, p)
 		changes = slices.DeleteFunc(changes, func(earlier change) bool { return earlier.Status != "applied" })
 		changes = append(changes, p.changes()...)
@@ -127,7 +140,32 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 		return err
 	}
 	defer p.session.Client.Close()
-	if err = p.build(ctx); err == nil {
+	if a.ifChanged == "" {
+		return a.reconcile(ctx, p)
+	}
+	record, err := p.diffHistory(ctx, History{Name: a.ifChanged, Size: 1})
+	if err != nil {
+		return p.session.CommandError(err)
+	}
+	if record == nil {
+		p.session.Notef("skipped the file and its passwords, because it was already applied")
+		return nil
+	}
+	if err := a.reconcile(ctx, p); err != nil || a.dryRun {
+		return err
+	}
+	err = recordError(p.session.Admin.AlterBrokerConfigs(ctx, record))
+	if err != nil && p.mayLockOut() { // A retry would also fail.
+		p.warnf("the next run will apply the file again: %v", err)
+		return nil
+	}
+	return p.session.CommandError(err)
+}
+
+// reconcile builds, validates, executes and verifies p.
+func (a *applier) reconcile(ctx context.Context, p *plan) error {
+	err := p.build(ctx)
+	if err == nil {
 		err = p.validate(ctx)
 	}
 	if err != nil {

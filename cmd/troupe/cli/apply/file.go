@@ -32,6 +32,8 @@ type file struct {
 
 	acls   []acls.ACL // expanded from ACLs; may contain duplicates
 	quotas security.QuotaSet
+	text   []byte
+	digest string // identifies text and the pruned kinds, but not the passwords
 }
 
 type topic struct {
@@ -55,6 +57,7 @@ func loadFile(name string, in io.Reader) (*file, error) {
 	f := &file{quotas: security.QuotaSet{}}
 	text, err := cli.ReadInput(name, in, maxFileBytes)
 	if err == nil {
+		f.text = text
 		err = f.decode(text)
 	}
 	if err == nil {

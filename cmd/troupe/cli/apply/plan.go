@@ -79,6 +79,8 @@ type plan struct {
 	prune   []string
 	// replaceUncomparable replaces the passwords that cannot be compared.
 	replaceUncomparable bool
+	// allowMorePartitions accepts topics that have more partitions than the file specifies.
+	allowMorePartitions bool
 
 	steps    []step
 	warnings []string
@@ -174,18 +176,22 @@ func (p *plan) execute(ctx context.Context) error {
 	return nil
 }
 
+func (p *plan) mayLockOut() bool {
+	return slices.ContainsFunc(p.steps, func(s step) bool { return s.phase >= phaseLockout })
+}
+
 // verify waits until a new comparison finds no differences.
 func (p *plan) verify(ctx context.Context) error {
 	if len(p.steps) == 0 {
 		return nil
 	}
-	if p.steps[len(p.steps)-1].phase >= phaseLockout {
+	if p.mayLockOut() {
 		p.warnf("the result was not verified, because the caller may have lost its access")
 		return nil
 	}
 	var failure error
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
-		next := plan{session: p.session, file: p.file, prune: p.prune}
+		next := plan{session: p.session, file: p.file, prune: p.prune, allowMorePartitions: p.allowMorePartitions}
 		err := next.build(ctx)
 		if remaining := next.changes(); err == nil && len(remaining) > 0 {
 			err = fmt.Errorf("%s %s still differs", remaining[0].Kind, cli.Sanitize(remaining[0].Name))

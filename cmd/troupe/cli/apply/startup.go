@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,7 @@ type Startup struct {
 // AddFlags adds --apply and --apply-allow to c.
 func (s *Startup) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&s.Path, "apply", os.Getenv(FileEnv),
-		"file to apply before reporting readiness (env TROUPE_APPLY; see troupe apply --help)")
+		"file to apply once before serving clients (env TROUPE_APPLY; see troupe apply --help)")
 	c.Flags().StringSliceVar(&s.allow, "apply-allow",
 		strings.Fields(strings.ReplaceAll(os.Getenv("TROUPE_APPLY_ALLOW"), ",", " ")),
 		"risks to accept for --apply: data-loss, access-loss, access-gain, lockout (env TROUPE_APPLY_ALLOW)")
@@ -35,31 +36,49 @@ func (s *Startup) Check() error {
 	if s.Path == "" {
 		return nil
 	}
-	_, _, err := s.load()
+	_, err := s.Load()
 	return err
 }
 
-func (s *Startup) load() (*applier, *file, error) {
-	if s.Path == "-" {
-		return nil, nil, cli.Usagef("--apply requires a file instead of standard input")
-	}
-	a := &applier{path: s.Path, allow: s.allow, allowFlag: "--apply-allow"}
-	f, err := a.load(nil)
-	return a, f, err
+// StartupFile is the validated content of a Startup's file.
+type StartupFile struct {
+	applier applier
+	file    *file
 }
 
-// Apply reads the file and makes one attempt to apply it. It returns the output of `troupe apply`,
-// also after an error.
-func (s *Startup) Apply(ctx context.Context, t *cli.Tool, opts ...kgo.Opt) (output string, err error) {
-	a, f, err := s.load()
-	if err != nil {
-		return "", err
+// Load reads and validates the file and its passwords.
+func (s *Startup) Load() (*StartupFile, error) {
+	if s.Path == "-" {
+		return nil, cli.Usagef("--apply requires a file instead of standard input")
 	}
+	a := applier{path: s.Path, allow: s.allow, allowFlag: "--apply-allow", atStartup: true}
+	f, err := a.load(nil)
+	if err != nil {
+		return nil, err
+	}
+	return &StartupFile{a, f}, nil
+}
+
+// Digest identifies the file's text in a History.
+func (s *StartupFile) Digest() string { return s.file.digest }
+
+// SetsPassword reports whether the file specifies a password for the named user.
+func (s *StartupFile) SetsPassword(name string) bool {
+	return slices.ContainsFunc(s.file.Users, func(u user) bool { return u.Name == name && u.password != "" })
+}
+
+// Apply makes one attempt to apply the file. ifChanged is the value of --if-changed, or empty. It
+// returns the output of `troupe apply`, also after an error.
+func (s *StartupFile) Apply(
+	ctx context.Context, t *cli.Tool, ifChanged string, opts ...kgo.Opt,
+) (output string, err error) {
+	a := s.applier
 	a.tool, a.clientOpts = t, opts
+	a.ifChanged = ifChanged
 	var text strings.Builder
 	streams := &cobra.Command{}
 	streams.SetOut(&text)
 	streams.SetErr(&text)
-	err = a.run(ctx, streams, "text", f)
+	err = a.run(ctx, streams, "text", s.file)
 	return text.String(), err
 }

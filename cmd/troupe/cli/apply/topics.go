@@ -180,6 +180,10 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm
 	if t.Partitions == nil || *t.Partitions == count {
 		return nil
 	}
+	if *t.Partitions < count && p.allowMorePartitions {
+		p.warnf("topic %s has %d partitions instead of %d: correct the file", t.Name, count, *t.Partitions)
+		return nil
+	}
 	if *t.Partitions < count {
 		return rejectf("topic %s has %d partitions, which cannot be reduced to %d: correct the file",
 			t.Name, count, *t.Partitions)

@@ -110,7 +110,9 @@ func compareCredential(ctx context.Context, admin *kgo.Client, c kadm.UpsertSCRA
 	if c.Mechanism == kadm.ScramSha256 {
 		mechanism = auth.AsSha256Mechanism()
 	}
-	client, err := kgo.NewClient(kgo.SASL(mechanism), kgo.ClientID("troupe-apply-password-check"),
+	// A starting node admits clients by the prefix of their ID.
+	id := admin.OptValue(kgo.ClientID).(string) + "-apply-password-check"
+	client, err := kgo.NewClient(kgo.SASL(mechanism), kgo.ClientID(id),
 		kgo.SeedBrokers(admin.OptValue(kgo.SeedBrokers).([]string)[0]),
 		kgo.Dialer(admin.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))))
 	if err != nil {

@@ -69,7 +69,8 @@ type Node struct {
 	Release      string
 	BlockedPeers []int // IDs of the peers that are unreachable at startup
 
-	faultToken string // see Credentials.faultToken
+	faultToken  string // see Credentials.faultToken
+	pendingFile string // see PendingFileEnv
 }
 
 // Each node uses portsPerNode consecutive ports. The ranges start portStride apart.

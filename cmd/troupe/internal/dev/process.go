@@ -33,7 +33,7 @@ const maxRecentLines = 10
 // startProcess starts a node. If it exits unexpectedly, the process is sent on died.
 func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*nodeProcess, error) {
 	c := &nodeProcess{node: n, cmd: exec.Command(o.Binary, o.Args(n)...), exited: make(chan struct{})}
-	c.cmd.Env = append(c.cmd.Environ(), FaultTokenEnv+"="+n.faultToken)
+	c.cmd.Env = append(c.cmd.Environ(), FaultTokenEnv+"="+n.faultToken, PendingFileEnv+"="+n.pendingFile)
 	c.cmd.Env = append(c.cmd.Env, apply.FileEnv+"=") // Only this process applies the file.
 	c.cmd.SysProcAttr = childAttributes()
 	r, w := io.Pipe()

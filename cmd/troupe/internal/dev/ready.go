@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,13 +67,22 @@ func (c *cluster) prepare(nodes []Node) error {
 		return err
 	}
 	if s := c.options.Secure; s != nil && s.options.SASL {
+		loginOpts := opts
+		if c.file != nil {
+			loginOpts = append(slices.Clone(opts), kgo.ClientID(c.file.Digest()))
+		}
 		// This is not fatal, because the password may have been changed in an earlier run.
-		if err := awaitLogin(c.context, nodes, opts); err != nil {
+		if err := awaitLogin(c.context, nodes, loginOpts); err != nil {
 			c.out.print(fmt.Sprintf("cannot log in as the first user in %s: %v\n", s.path(usersFile), err))
 		}
 	}
-	if err := c.applyFile(nodes[0]); err != nil {
-		return err
+	if c.file != nil {
+		if err := c.applyFile(nodes[0]); err != nil {
+			return err
+		}
+		if err := awaitLogin(c.context, nodes, opts); err != nil {
+			return fmt.Errorf("connect after applying %s: %w", c.options.File.Path, err)
+		}
 	}
 	return createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...)
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/apply"
 )
 
 const (
@@ -20,6 +22,7 @@ const (
 // cluster supervises the node processes. Its mutable state is owned by the goroutine of Run.
 type cluster struct {
 	options    Options
+	file       *apply.StartupFile // nil without Options.File
 	nodes      []Node
 	out        *logMux
 	died       chan *nodeProcess
@@ -82,6 +85,9 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 		requests:   make(chan func()),
 		done:       make(chan struct{}),
 	}
+	if err := c.loadFile(); err != nil {
+		return err
+	}
 	defer c.killAll()
 	defer close(c.done)
 	defer func() { c.stopDemo() }()
@@ -133,6 +139,9 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 
 func (c *cluster) startNode(n Node) error {
 	n.BlockedPeers = c.blocked.forNode(n)
+	if c.file != nil && !c.ready {
+		n.pendingFile = c.file.Digest()
+	}
 	started, err := startProcess(c.options, n, c.out, c.died)
 	if err == nil {
 		c.children[n.ID] = started
