@@ -61,9 +61,10 @@ peerTLS:
 cli:
   secretName: ""
 
-# Run troupe apply after each installation, upgrade and rollback.
+# Run troupe apply after an installation, and after an upgrade or rollback that changes resources, revision or prune.
 apply:
   resources: {}      # the file's contents: topics, users, acls and quotas
+  revision: 0        # increase to apply unchanged resources again, for example after a password change
   prune: []          # values of --prune
   allow: []          # values of --allow
   secrets: []        # Secrets to mount at /etc/troupe/secrets/NAME for passwordFile

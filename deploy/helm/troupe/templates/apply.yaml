@@ -14,7 +14,7 @@ metadata:
   labels: {{- include "troupe.labels" . | nindent 4 }}
 stringData:
   {{- /* toYaml can format large integers with an exponent. */}}
-  resources.yaml: {{ toJson .Values.apply.resources | quote }}
+  resources.yaml: {{ printf "%s # revision %d" (toJson .Values.apply.resources) (int .Values.apply.revision) | quote }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -32,6 +32,7 @@ spec:
           args:
             - apply
             - -f=/etc/troupe/apply/resources.yaml
+            - --if-changed=helm
             - --wait=4m
             {{- range $flag, $values := pick .Values.apply "allow" "prune" }}
             {{- if $values }}
