@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/badger"
 )
 
 // runCheckConfig runs 'troupe server --check-config' and returns its combined output.
@@ -35,6 +38,35 @@ func TestCheckConfigRejectsWhatTheBuildCannotOpen(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want %q", arg, err, want)
 		}
+	}
+}
+
+// Only a new node could form a separate cluster, so a member needs neither peers nor join.
+func TestCheckConfigRequiresPeersOnlyOnNewNode(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(t.TempDir(), "server.properties")
+	const properties = "node.id=1\nprocess.roles=broker\ncontroller.quorum.voters=9@controller:9093\n"
+	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"--config=" + file, "--data.dir=" + dir, "--listeners=PLAINTEXT://127.0.0.1:9092"}
+	store, err := badger.Open(badger.Options{Dir: filepath.Join(dir, "store"), Fatal: func(err error) { t.Error(err) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+
+	if err := store.WriteNode(storage.Node{NodeID: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := runCheckConfig(t, args...); err == nil || !strings.Contains(err.Error(), "initial members") {
+		t.Errorf("node that has not joined: got error %v, want a request for the initial members", err)
+	}
+	if err := store.WriteNode(storage.Node{NodeID: 1, ClusterID: "cluster"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := runCheckConfig(t, args...); err != nil {
+		t.Errorf("member: %v", err)
 	}
 }
 

@@ -149,8 +149,9 @@ func (s *Store) repairIdentityFile() error {
 	return s.updateIdentityFile(n)
 }
 
-// Exists reports whether dir contains a node's store, which may be corrupt.
-func Exists(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, identityName))
-	return err == nil
+// HasClusterID reports whether the store in dir belongs to a node that has bootstrapped or joined a
+// cluster. It does not open the store, and returns false if the node's identity is unreadable.
+func HasClusterID(dir string) bool {
+	n, err := readIdentity(dir)
+	return err == nil && n.ClusterID != ""
 }
