@@ -35,8 +35,8 @@ snapshot: {version_template: "{{ .Env.NEXT_VERSION }}-SNAPSHOT-{{ .ShortCommit }
 checksum: {name_template: checksums.txt}
 sboms:
   - artifacts: binary # list only the linked modules
-    cmd: cyclonedx-gomod
-    args: [bin, -json, -std, -noserial, -notimestamp, -output, $document, $artifact]
+    cmd: release # .ci/release; runs in dist
+    args: [sbom, $artifact, ../.task/package-docs/THIRD_PARTY_NOTICES, $document]
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
 nfpms:
   - formats: [deb, rpm]

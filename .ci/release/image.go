@@ -71,8 +71,8 @@ type imageBuild struct {
 	licenses        []string          // paths
 }
 
-// writeReleaseImages adds the images of the Linux binaries to dist. It also adds the source code
-// of the shell, as its licenses require.
+// writeReleaseImages adds the images of the Linux binaries to dist. It also adds the shell's SBOM
+// and, as its licenses require, its source code.
 func writeReleaseImages(version, commit string, artifacts []artifact) error {
 	build := imageBuild{
 		version: version, commit: commit, binaries: map[string]string{},
@@ -87,6 +87,9 @@ func writeReleaseImages(version, commit string, artifacts []artifact) error {
 		return nil
 	}
 	if err := build.writeArchives(writeArtifact); err != nil {
+		return err
+	}
+	if err := writeShellSBOM(version); err != nil {
 		return err
 	}
 	files, err := readTree(packageDir, "")

@@ -2,6 +2,8 @@
 // artifacts that GoReleaser has built in dist. Its output depends only on those binaries and the
 // repository. Run it from the repository root.
 //
+// GoReleaser runs "release sbom BINARY NOTICES DOCUMENT" to write the SBOM of each binary.
+//
 // For tests, "release images BINARY VERSION DIR" instead writes only the images of one binary, and
 // "release fixtures BINARY VERSION DIR" writes only its wheel and npm package.
 package main
@@ -26,6 +28,12 @@ import (
 var releaseLicenses = []string{"LICENSE", ".task/package-docs/THIRD_PARTY_NOTICES"}
 
 func main() {
+	if len(os.Args) == 5 && os.Args[1] == "sbom" {
+		if err := writeBinarySBOM(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+			log.Fatalf("write the SBOM: %v", err)
+		}
+		return
+	}
 	if len(os.Args) == 5 && os.Args[1] == "images" {
 		if err := writeTestImages(os.Args[2], os.Args[3], os.Args[4]); err != nil {
 			log.Fatalf("build the images: %v", err)
