@@ -74,6 +74,18 @@ func TestKafkaImageLeavesKafkaDataUnchanged(t *testing.T) {
 	}
 }
 
+func TestKafkaImageUsesOrRejectsParentVolume(t *testing.T) {
+	start(t, "--volume=/var/lib/kafka", kafkaImage).requireFailure(t, "would store no data")
+
+	owner := start(t, "--no-healthcheck", "--volume=/tmp", kafkaImage, "sleep", "3600")
+	volume := "--volume=" + owner.inspect(t, `{{range .Mounts}}{{if eq .Destination "/tmp"}}{{.Name}}{{end}}{{end}}`)
+	owner.exec(t, "touch", "/tmp/kraft-combined-logs/meta.properties")
+	start(t, volume+":/tmp", kafkaImage).requireFailure(t, "contains Kafka's data")
+	owner.exec(t, "rm", "/tmp/kraft-combined-logs/meta.properties")
+	start(t, volume+":/tmp", kafkaImage).awaitHealthy(t)
+	owner.exec(t, "test", "-d", "/tmp/kafka-logs/store")
+}
+
 func TestKafkaImageScripts(t *testing.T) {
 	c := start(t, kafkaImage, "sh", "-ec", `kafka-storage format -t "$(kafka-storage random-uuid)" \
 		--add-scram 'SCRAM-SHA-512=[name=alice,password=long-enough-secret]'; exec /etc/confluent/docker/run`)

@@ -58,7 +58,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 			r.sources[name] = "variable " + variable
 		}
 	}
-	l.setDefault("data.dir", l.defaultDataDir())
+	l.resolveDataDir()
 	l.checkRoles()
 	l.completeListeners()
 	l.assignEndpoints()
@@ -281,18 +281,6 @@ func (r *resolver) warnList(text string, names []string) {
 	if len(names) > 0 {
 		r.warnf("%s: %s", text, strings.Join(names, ", "))
 	}
-}
-
-// defaultDataDir returns a default directory of apache/kafka if a volume is mounted on it, and that
-// of cp-kafka otherwise.
-func (l *imageLoader) defaultDataDir() string {
-	mounts, _ := fs.ReadFile(l.Root, "proc/self/mounts") // It exists in every Linux container.
-	for _, dir := range []string{"/tmp/kafka-logs", "/tmp/kraft-combined-logs"} {
-		if strings.Contains(string(mounts), " "+dir+" ") {
-			return dir
-		}
-	}
-	return "/var/lib/kafka/data"
 }
 
 // warnKafkaVariables reports the KAFKA_* broker settings of a node that does not read them.

@@ -69,10 +69,6 @@ func TestKafkaImageTranslation(t *testing.T) {
 				"listeners": "A://:29092,B://:9092", "advertised.listeners": "A://kafka:29092,B://box:9092",
 			},
 		},
-		"volume on a default directory": {
-			files: values{"proc/self/mounts": "a /tmp/kafka-logs2 ext4 rw\nb /tmp/kraft-combined-logs ext4 rw\n"},
-			want:  values{"data.dir": "/tmp/kraft-combined-logs"},
-		},
 		"precedence": {
 			files: values{mountedProperties: "num.partitions=2\nnode.id=2\nbroker.rack=file\n" +
 				"listeners=A://:9092,C://:9093\ncontroller.listener.names=C\n" +

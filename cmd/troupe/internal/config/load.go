@@ -30,6 +30,10 @@ func isSecret(name string) bool { return configdef.VisibilityOf(name) == configd
 
 func (c Catalog) isKnown(name string) bool { return c.Known != nil && c.Known(name) }
 
+func (c Catalog) isMember(dir string) bool {
+	return c.HasClusterState != nil && c.HasClusterState(dir)
+}
+
 // Sources contains the inputs to Load.
 type Sources struct {
 	File    string            // optional path to troupe.yaml or server.properties

@@ -3,9 +3,9 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -98,11 +98,15 @@ func (r *resolver) checkLogDirs() {
 // checkKafkaData rejects a new node's data directory if Kafka has used it. The node would otherwise
 // start without the topics that the operator expects.
 func (r *resolver) checkKafkaData(dir string) {
-	if hasState := r.catalog.HasClusterState; dir == "" || hasState != nil && hasState(dir) {
-		return
+	if dir != "" && !r.catalog.isMember(dir) {
+		r.rejectKafkaFiles(os.DirFS(dir), dir)
 	}
+}
+
+// rejectKafkaFiles adds an error if files, the contents of dir, include Kafka's data.
+func (r *resolver) rejectKafkaFiles(files fs.FS, dir string) {
 	for _, name := range []string{"meta.properties", "__cluster_metadata-0", "recovery-point-offset-checkpoint"} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+		if _, err := fs.Lstat(files, name); err == nil {
 			r.addErrorf("%s contains Kafka's data (%s), which Troupe cannot read and has not modified: use an "+
 				"empty volume or directory. To copy the topics, see %smigration.md", dir, name, guidesURL)
 			return
@@ -126,8 +130,7 @@ func (r *resolver) translateQuorumVoters(values map[string]string, voters, path 
 // server.properties describes a multi-node cluster without identifying the initial members.
 // Existing members are exempt because they do not bootstrap.
 func (r *resolver) checkPeersConfigured(c *Config) {
-	if hasState := r.catalog.HasClusterState; r.controllers != "" && c.isSingleNode() &&
-		(hasState == nil || !hasState(c.DataDir)) {
+	if r.controllers != "" && c.isSingleNode() && !r.catalog.isMember(c.DataDir) {
 		r.addErrorf("the configuration describes a multi-node cluster (controllers: %s) but not its "+
 			"initial members: set peers=1@host:port,2@host:port,… to bootstrap a cluster, or "+
 			"join=host:port to join an existing cluster", r.controllers)
