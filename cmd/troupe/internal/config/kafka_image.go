@@ -40,11 +40,15 @@ type imageLoader struct {
 	KafkaImage
 	pending   map[string]string // values to import, by setting name
 	variables map[string]string // variable that set a value, by setting name; absent for a file
+
+	hasClusterID bool // whether CLUSTER_ID is set
 }
 
 // loadKafkaImage merges the Kafka configuration of a container, which has the lowest precedence.
 func (r *resolver) loadKafkaImage(s Sources) {
-	l := &imageLoader{r, *s.KafkaImage, map[string]string{}, map[string]string{}}
+	l := &imageLoader{
+		resolver: r, KafkaImage: *s.KafkaImage, pending: map[string]string{}, variables: map[string]string{},
+	}
 	l.readFile(s.File)
 	l.readVariables(s.Environ)
 	l.rejectOtherDeployments()
@@ -108,6 +112,7 @@ func (l *imageLoader) readVariables(environ []string) {
 		name := settingOfVariable(variable, "KAFKA_")
 		switch {
 		case variable == "CLUSTER_ID":
+			l.hasClusterID = value != ""
 			l.warnf("CLUSTER_ID has no effect: each Troupe cluster generates a unique ID")
 		case needsTranslation(variable):
 			name = settingOfVariable(variable, "TROUPE_")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/broker/startup"
@@ -53,6 +54,30 @@ func (l *imageLoader) checkRoles() {
 	case len(voters) == 0 && len(servers) > 0 && !l.isOnlyServer(servers):
 		l.addErrorf("%s does not identify the initial members: %s",
 			l.label("controller.quorum.bootstrap.servers"), listVotersRemedy)
+	case len(voters)+len(servers) == 0:
+		l.checkStandalone()
+	}
+}
+
+// checkStandalone rejects a node without voters if other settings describe a cluster member. Kafka
+// always requires a quorum, but the Testcontainers modules for ZooKeeper configure none.
+func (l *imageLoader) checkStandalone() {
+	var evidence []string
+	if l.properties["process.roles"] != "" {
+		evidence = append(evidence, l.label("process.roles"))
+	}
+	if l.hasClusterID && l.properties["node.id"] != "" {
+		evidence = append(evidence, "CLUSTER_ID")
+	}
+	for _, name := range sortedKeys(l.properties) {
+		n, _ := strconv.Atoi(strings.TrimSpace(l.properties[name])) // validateAll reports the error.
+		if n > 1 && strings.HasSuffix(name, ".replication.factor") {
+			evidence = append(evidence, l.label(name))
+		}
+	}
+	if len(evidence) > 0 {
+		l.addErrorf("the configuration has %s but no voters, so each broker would form its own cluster: %s",
+			strings.Join(evidence, ", "), listVotersRemedy)
 	}
 }
 
