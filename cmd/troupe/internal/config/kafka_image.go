@@ -7,11 +7,13 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/magiconair/properties"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
@@ -56,6 +58,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l.translateJVMOptions()
 	l.translateLogLevel()
 	l.discardIneffective()
+	l.limitMessageSize()
 	r.applyProperties(l.pending, imageSource)
 	for name, variable := range l.variables {
 		if r.sources[name] == imageSource {
@@ -222,6 +225,16 @@ func (l *imageLoader) translateLogLevel() {
 	if level := log4jLevels[strings.ToUpper(l.pending[name])]; level != "" && l.sources["log.level"] == "" {
 		l.set("log.level", level, l.label(name))
 		delete(l.pending, name)
+	}
+}
+
+// limitMessageSize lowers message.max.bytes to the supported maximum. Compose files often use a
+// large value to disable the limit.
+func (l *imageLoader) limitMessageSize() {
+	const name = "message.max.bytes"
+	if n, err := strconv.ParseInt(strings.TrimSpace(l.pending[name]), 10, 32); err == nil && n > batch.MaxBytes {
+		l.warnf("%s exceeds Troupe's maximum batch size: using %d", l.label(name), batch.MaxBytes)
+		l.pending[name] = strconv.Itoa(batch.MaxBytes)
 	}
 }
 

@@ -141,6 +141,19 @@ func TestKafkaImageReportsEveryIneffectiveVariable(t *testing.T) {
 	}
 }
 
+func TestKafkaImageLimitsMessageSize(t *testing.T) {
+	const limit = "62914536"
+	for value, warnings := range map[string]int{limit: 0, "62914537": 1, "2147483647": 1} {
+		c, err := loadImage(nil, "KAFKA_MESSAGE_MAX_BYTES="+value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Kafka["message.max.bytes"]; got != limit || len(c.Warnings) != warnings {
+			t.Errorf("%s: got %s and warnings %q, want %s and %d warnings", value, got, c.Warnings, limit, warnings)
+		}
+	}
+}
+
 func TestKafkaImageRejections(t *testing.T) {
 	secured := strings.Join(combinedNode, " ") + " KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SASL_SSL"
 	for _, test := range [][2]string{
