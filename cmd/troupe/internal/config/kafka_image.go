@@ -260,6 +260,10 @@ func (l *imageLoader) discardIneffective() {
 			continue
 		case resemblesSecuritySetting(name) && !serviceVariable.MatchString(l.variables[name]):
 			l.rejectSecuritySetting(name, cmp.Or(l.variables[name], imageSource))
+			if strings.HasPrefix(l.variables[name], "KAFKA_LISTENER_NAME_") {
+				l.addErrorf("in a variable name, write an underscore as __ and a hyphen as ___, as in " +
+					"KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG")
+			}
 		default:
 			unknown = append(unknown, l.label(name))
 		}

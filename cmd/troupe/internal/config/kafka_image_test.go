@@ -174,6 +174,7 @@ func TestKafkaImageRejections(t *testing.T) {
 		{"KAFKA_DEFAULT_REPLICATION_FACTOR=3 TROUPE_JOIN=b:9093", ""},
 		{"KAFKA_CFG_LISTENERS=SASL_SSL://:9092", "rename them to KAFKA_*"},
 		{"KAFKA_SSL_CLIENT_AUTHENTICATION=hunter2", "KAFKA_SSL_CLIENT_AUTHENTICATION: unsupported security"},
+		{"KAFKA_LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG=hunter2", "write an underscore as __"},
 		{"KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_SSL_KEY_CREDENTIALS must name a password file"},
 		{`KAFKA_SSL_KEY_PASSWORD=hunter2\uX`, "KAFKA_SSL_KEY_PASSWORD is not a valid properties value"},
 		{"KAFKA_NODE_ID=x", "variable KAFKA_NODE_ID: node.id"},
