@@ -206,13 +206,11 @@ func (l *imageLoader) translateSecretFiles() {
 // translateJVMOptions uses the JAAS file in KAFKA_OPTS. The warning omits the other options,
 // because they can contain passwords.
 func (l *imageLoader) translateJVMOptions() {
-	options := strings.Fields(l.pending["opts"])
-	for _, option := range options {
-		if file, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-Djava.security.auth.login.config="); ok {
-			l.replace("opts", "sasl.jaas.file", file)
-			if len(options) > 1 {
-				l.warnf("KAFKA_OPTS: options other than java.security.auth.login.config have no effect")
-			}
+	options := l.pending["opts"]
+	if file := configprovider.JAASFile(options); file != "" {
+		l.replace("opts", "sasl.jaas.file", file)
+		if len(strings.Fields(options)) > 1 {
+			l.warnf("KAFKA_OPTS: options other than java.security.auth.login.config have no effect")
 		}
 	}
 }

@@ -140,6 +140,9 @@ func (c *Client) ConnectionSettings() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := java.loadJAASFile(configprovider.JAASFile(os.Getenv("KAFKA_OPTS"))); err != nil {
+		return nil, cli.UsageError(fmt.Errorf("read the JAAS file in KAFKA_OPTS: %w", err))
+	}
 	set, err := translateConnectionSettings(java)
 	if err != nil {
 		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
@@ -212,6 +215,24 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 	}
 	slices.Sort(set)
 	return set, nil
+}
+
+// loadJAASFile sets sasl.jaas.config to the file's KafkaClient section if s selects SASL without
+// credentials. It does nothing if path is empty.
+func (s Settings) loadJAASFile(path string) error {
+	if path == "" || !strings.HasPrefix(strings.ToUpper(s["security.protocol"]), "SASL_") ||
+		s["sasl.jaas.config"]+s["sasl.username"]+s["sasl.oauthbearer.token"] != "" {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	sections, err := jaas.SplitFile(string(text))
+	if section, ok := sections["KafkaClient"]; ok {
+		s["sasl.jaas.config"] = section
+	}
+	return err
 }
 
 // credentialsFromJAAS converts a JAAS configuration to SASL client settings.

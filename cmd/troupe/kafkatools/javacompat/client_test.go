@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,5 +42,26 @@ func TestConnectWaitsOnlyForUnreachableBroker(t *testing.T) {
 				t.Errorf("got %v after %v, want %v after %v", err, time.Since(start), test.wantErr, test.wantWait)
 			}
 		})
+	}
+}
+
+func TestJAASFileProvidesDefaultCredentials(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const text = `KafkaServer { Plain required username="server" password="a"; };
+		KafkaClient { Plain required username="client" password="b"; };`
+	if err := os.WriteFile("jaas.conf", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config=jaas.conf")
+	for properties, want := range map[string]bool{
+		"security.protocol=SASL_SSL": true,
+		"security.protocol=SSL":      false,
+
+		`security.protocol=SASL_SSL,sasl.jaas.config=Plain required username="other";`: false,
+	} {
+		set, err := (&Client{property: strings.Split(properties, ",")}).ConnectionSettings()
+		if err != nil || slices.Contains(set, "sasl.username=client") != want {
+			t.Errorf("%s: got %q and error %v, want the file's user: %t", properties, set, err, want)
+		}
 	}
 }
