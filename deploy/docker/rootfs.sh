@@ -69,7 +69,7 @@ minimal) add_writable home/troupe var/lib/troupe ;;
 kafka)
 	add_shell
 	add_kafka_scripts
-	add_writable home/appuser var/lib/kafka{,/data} tmp/{kafka-logs,kraft-combined-logs}
+	add_writable home/appuser var/lib/kafka{,/data} var/log/kafka tmp/{kafka-logs,kraft-combined-logs}
 	install -d -m 775 etc/kafka/secrets mnt/shared/config
 	printf '%s\n' root:x:0:0::/:/bin/bash appuser:x:1000:1000::/home/appuser:/bin/bash >etc/passwd
 	printf '%s\n' root:x:0: appuser:x:1000: >etc/group

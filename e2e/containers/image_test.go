@@ -116,6 +116,20 @@ func TestKafkaImageScripts(t *testing.T) {
 	c.exec(t, "sh", "-c", "! cub kafka-ready -b localhost:9092 2 2")
 }
 
+func TestKafkaImageServerStartScript(t *testing.T) {
+	c := start(t, kafkaImage, "bash", "-ec", `
+		printf '%s=2000000000\n' {message,fetch,replica.fetch,socket.request}.max.bytes >server.properties
+		exec kafka-server-start.sh server.properties --override log.dirs=/var/log/kafka`)
+	c.awaitHealthy(t)
+	requireContains(t, c.logs(t), "message.max.bytes exceeds")
+	c.exec(t, "troupe", "produce", "orders", "hello")
+	c.exec(t, "test", "-d", "/var/log/kafka/store")
+	c.exec(t, "sh", "-c", "pgrep troupe && ! pgrep java")
+	if ids := c.exec(t, "pgrep", "-f", "kafka-image"); ids != "1" {
+		t.Errorf("pgrep printed %q, want 1", ids)
+	}
+}
+
 func TestKafkaImageContainsShellLicenses(t *testing.T) {
 	run(t, "docker", "run", "--rm", kafkaImage, "bash", "-ec", `cd /usr/share
 		for f in licenses/{bash,busybox,glibc}/copyright common-licenses/{GPL-2,GPL-3,LGPL-2.1}; do
