@@ -67,6 +67,7 @@ out=$(render --set 'settings.admin\.token=hunter2,apply.resources.users[0].passw
 has '--prune=acls,users' "$out"
 has '--if-changed=helm' "$out"
 has '# revision 2' "$(render --set 'apply.resources.topics[0].name=orders,apply.revision=2')"
+has '[post-install,post-upgrade]' "[$(sed -n 's/.*hook: post-/post-/p' <<<"$out")]"
 has '[Secret]' "[$(awk '/^kind:/ {kind = $2} /hunter2/ {print kind}' <<<"$out" | sort -u)]"
 # Helm parses numbers in values files differently from --set.
 out=$(render -f <(printf 'settings: {whole: 1048576, part: 0.25, word: 1GiB, switch: true, text: "9223372036854775807"}'))

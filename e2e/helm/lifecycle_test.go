@@ -152,3 +152,11 @@ func TestPeerTLSOnRunningRelease(t *testing.T) {
 	}
 	l.verify()
 }
+
+func TestRollbackDoesNotApply(t *testing.T) {
+	r := newRelease(t, "--set=insecure=true,initialMembers=1,replicas=1")
+	r.upgrade("--set=apply.resources.topics[0].name=orders,apply.prune={topics},apply.allow={data-loss}", 1)
+	r.upgrade("--set=apply.resources.topics[1].name=payments", 0)
+	r.check(r.helm("rollback", "orders", "1", "--wait"))
+	r.kubectl(inPod(0, "topic describe payments"))
+}

@@ -61,7 +61,7 @@ peerTLS:
 cli:
   secretName: ""
 
-# Run troupe apply after an installation, and after an upgrade or rollback that changes resources, revision or prune.
+# Run troupe apply after an installation, and after an upgrade that changes resources, revision or prune.
 apply:
   resources: {}      # the file's contents: topics, users, acls and quotas
   revision: 0        # increase to apply unchanged resources again, for example after a password change

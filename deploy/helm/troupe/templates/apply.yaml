@@ -22,7 +22,8 @@ metadata:
   name: {{ $name }}
   labels: {{- include "troupe.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
+    # Not after a rollback, because an old revision's prune and allow would delete newer resources.
+    helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-failed
 spec:
