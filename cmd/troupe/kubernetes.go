@@ -5,11 +5,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"os"
 	"os/signal"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +42,8 @@ func kubernetesCommand() *cobra.Command {
 func serveEvictionGuard(ctx context.Context, listen, clusterURL string) error {
 	ctx, stop := signal.NotifyContext(ctx, stopSignals()...)
 	defer stop()
-	s := &http.Server{Addr: listen, Handler: evictionGuardHandler(clusterURL), ReadTimeout: disruptionCheckTimeout}
+	handler := evictionGuardHandler(clusterURL, slog.Default())
+	s := &http.Server{Addr: listen, Handler: handler, ReadTimeout: disruptionCheckTimeout}
 	context.AfterFunc(ctx, func() { _ = s.Close() }) // The process exits even if this fails.
 	err := s.ListenAndServe()
 	if ctx.Err() != nil {
@@ -49,10 +52,22 @@ func serveEvictionGuard(ctx context.Context, listen, clusterURL string) error {
 	return runtimeError{err}
 }
 
-func evictionGuardHandler(clusterURL string) http.HandlerFunc {
+// evictionGuardHandler logs each change of its result, because the kubelet discards the body.
+func evictionGuardHandler(clusterURL string, log *slog.Logger) http.HandlerFunc {
+	var lastReason atomic.Value
 	return func(w http.ResponseWriter, r *http.Request) {
+		reason := ""
 		if err := checkDisruption(r.Context(), clusterURL+"/disruption/restart"); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			reason = err.Error()
+			http.Error(w, reason, http.StatusServiceUnavailable)
+		}
+		previous := lastReason.Swap(reason)
+		switch reason {
+		case previous:
+		case "":
+			log.Info("evictions are allowed")
+		default:
+			log.Warn("evictions are blocked", "reason", reason)
 		}
 	}
 }

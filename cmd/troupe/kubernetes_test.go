@@ -1,8 +1,10 @@
 package main
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 )
 
@@ -17,7 +19,14 @@ func TestKubernetesHelpersFailClosed(t *testing.T) {
 	defer s.Close()
 	for url, safe := range map[string]bool{s.URL + "/safe": true, s.URL: false, "http://127.0.0.1:0": false} {
 		w := httptest.NewRecorder()
-		evictionGuardHandler(url)(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		var log strings.Builder
+		guard := evictionGuardHandler(url, slog.New(slog.NewTextHandler(&log, nil)))
+		for range 2 {
+			guard(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		}
+		if got := log.String(); strings.Count(got, "\n") != 1 || strings.Contains(got, "reason=") == safe {
+			t.Errorf("%s: the guard logged %q, want one line, with a reason only if it blocks evictions", url, got)
+		}
 		if (w.Code == http.StatusOK) != safe {
 			t.Errorf("%s: the guard responded with status %d, want success=%t", url, w.Code, safe)
 		}

@@ -118,6 +118,7 @@ func TestOnlyReplicaBlocksEvictionAndRejoin(t *testing.T) {
 	r.awaitOutput("get pdb/orders-troupe -o jsonpath={.status.disruptionsAllowed}", "0")
 	r.upgrade("--set=helpers.podAnnotations.replaces=guard", 0)
 	r.expectError(r.evict(2, ""), budgetViolation)
+	r.awaitOutput("logs -l app.kubernetes.io/component=eviction-guard", "node 2 (its only replica")
 
 	r.loseVolume(2)
 	r.awaitUnready(2, "no in-sync majority on other nodes for one-0")

@@ -1,11 +1,15 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -29,50 +33,54 @@ type restartCheck struct {
 	cluster ClusterAdmin
 
 	semaphore actors.Semaphore // guards the fields below
-	safe      bool
+	result    error
 	expires   time.Time
 }
 
 func (c *restartCheck) serve(w http.ResponseWriter, r *http.Request) {
-	if !c.isSafe(r.Context()) {
-		http.Error(w, "at least one node should not be stopped now; see troupe cluster can-restart",
-			http.StatusServiceUnavailable)
+	if err := c.check(r.Context()); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	fmt.Fprintln(w, "any one node can be stopped")
 }
 
-// isSafe returns a recent result, or false if ctx is done first.
-func (c *restartCheck) isSafe(ctx context.Context) bool {
+// check returns a recent result, or an error if ctx is done first.
+func (c *restartCheck) check(ctx context.Context) error {
 	select {
 	case <-c.semaphore:
 		defer c.semaphore.Release()
 	case <-ctx.Done():
-		return false
+		return ctx.Err()
 	}
 	if !time.Now().Before(c.expires) {
-		c.safe = c.checkAllNodes()
+		c.result = c.checkAllNodes()
 		c.expires = time.Now().Add(restartCheckTTL)
 	}
-	return c.safe
+	return c.result
 }
 
-// checkAllNodes runs the checks concurrently, so that they share the health reports.
-func (c *restartCheck) checkAllNodes() bool {
+// checkAllNodes runs the checks concurrently, so that they share the health reports. It returns
+// the first reason of the lowest blocked node, without the partition name.
+func (c *restartCheck) checkAllNodes() error {
 	ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 	defer cancel()
-	nodes := c.cluster.Image().Nodes
-	var blocked atomic.Bool
+	nodes := slices.Sorted(maps.Keys(c.cluster.Image().Nodes))
+	if len(nodes) == 0 {
+		return errors.New("this node has no cluster metadata")
+	}
+	errs := make([]error, len(nodes))
 	var checks panics.Group
-	for id := range nodes {
+	for i, id := range nodes {
 		checks.Go(func() {
-			if len(c.cluster.StopBlockers(ctx, id)) > 0 {
-				blocked.Store(true)
+			if blockers := c.cluster.StopBlockers(ctx, id); len(blockers) > 0 {
+				_, reason, _ := strings.Cut(blockers[0], ": ")
+				errs[i] = fmt.Errorf("a partition depends on node %d (%s); see troupe cluster can-restart %[1]d", id, reason)
 			}
 		})
 	}
 	checks.Wait()
-	return len(nodes) > 0 && !blocked.Load()
+	return cmp.Or(errs...)
 }
 
 // scaleDownHandler responds with 200 if a StatefulSet of ?replicas pods contains all members, and

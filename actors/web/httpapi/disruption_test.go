@@ -56,6 +56,10 @@ func TestDisruptionRestart(t *testing.T) {
 		n.members[2] = []string{"payroll-0: its only replica is on this node"}
 		check("cached", restartCheckTTL-1, http.StatusOK)
 		check("one node is needed", 1, http.StatusServiceUnavailable)
+		const want = "node 2 (its only replica is on this node)"
+		if got := sendLocalRequest(h, "GET", "/disruption/restart").Body.String(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	})
 }
 

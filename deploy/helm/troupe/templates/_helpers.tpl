@@ -122,7 +122,8 @@ metadata:
   labels:
     app.kubernetes.io/name: {{ $root.Chart.Name }}-{{ last . }}
     app.kubernetes.io/instance: {{ $root.Release.Name }}
-    {{- with $v.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+    app.kubernetes.io/component: {{ ternary "eviction-guard" (last .) (hasPrefix "guard" (last .)) }}
+    {{- with omit $v.podLabels "app.kubernetes.io/component" }}{{ toYaml . | nindent 4 }}{{ end }}
   annotations: {{ toJson $v.helpers.podAnnotations }}
 spec:
   automountServiceAccountToken: false
