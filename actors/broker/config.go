@@ -186,6 +186,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		Fatal:  b.handleFatalError,
 
 		RebuildBytesPerSecond: c.RebuildBytesPerSecond,
+		ClaimBootstrap:        b.hooks.ClaimBootstrap,
 		DisableBootstrap:      c.DisableBootstrap,
 		AutoReplaceDisk:       c.AutoReplaceDisk,
 	}

@@ -245,6 +245,7 @@ func (b *builder) initMembership() error {
 		Metadata: b.meta,
 
 		ErasureDeadline:  b.config.Disk.ErasureDeadline,
+		ClaimBootstrap:   b.config.ClaimBootstrap,
 		DisableBootstrap: b.config.DisableBootstrap,
 		AutoReplaceDisk:  b.config.AutoReplaceDisk,
 	})

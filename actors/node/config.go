@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"runtime/pprof"
 	"slices"
@@ -53,6 +54,9 @@ type Config struct {
 	Peers map[metadata.NodeID]transport.Address
 	// DisableBootstrap makes the node fail instead of forming a new cluster.
 	DisableBootstrap bool
+	// ClaimBootstrap, if not nil, durably records the initial members' disks outside the cluster. It
+	// must fail if a different value is recorded. A new cluster forms only if it succeeds.
+	ClaimBootstrap func(ctx context.Context, disks string) error
 	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
 	// once all its partitions have an in-sync majority on other nodes.
 	AutoReplaceDisk bool

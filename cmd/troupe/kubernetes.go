@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
 )
 
 const disruptionCheckTimeout = 10 * time.Second
@@ -36,6 +38,21 @@ func kubernetesCommand() *cobra.Command {
 		},
 	})
 	return c
+}
+
+// kubernetesBootstrapClaim returns the ClaimBootstrap hook in a pod of the Helm chart, or nil.
+func kubernetesBootstrapClaim() func(context.Context, string) error {
+	name := os.Getenv("KUBERNETES_BOOTSTRAP_CONFIGMAP")
+	if name == "" {
+		return nil
+	}
+	return func(ctx context.Context, disks string) error {
+		client, err := kubernetes.InCluster()
+		if err != nil {
+			return err
+		}
+		return client.ClaimBootstrap(ctx, name, disks)
+	}
 }
 
 // serveEvictionGuard serves the guard's probe until the process receives a stop signal.

@@ -73,6 +73,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
 	internal.ExternalRegistry = newExternalRegistry(c, log)
+	internal.ClaimBootstrap = kubernetesBootstrapClaim()
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryapi.Hook(s.Listen)

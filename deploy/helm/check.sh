@@ -31,7 +31,8 @@ out=$(render)
 has 'peers: "0@orders-troupe-0.orders-troupe-peers.shop.svc.cluster.local:9093/9095,1@' "$out"
 has 'minAvailable: 3' "$out"
 has 'disk.auto.replace.enabled: "true"' "$out"
-has 'bootstrap.enabled: "true"' "$out"
+has 'KUBERNETES_BOOTSTRAP_CONFIGMAP, value: orders-troupe-bootstrap}' "$out"
+has '"resourceNames":["orders-troupe-bootstrap"],"resources":["configmaps"],"verbs":["create","patch"]' "$out"
 has 'kind: NetworkPolicy' "$out"
 has 'security.insecure: "true"' "$out"
 has 'http.listen: ":9094"' "$out"
@@ -55,9 +56,9 @@ has 'name: registry, containerPort: 8081' "$out"
 has 'port: 8081, targetPort: registry' "$out"
 has 'schema.registry.listen: ":8081"' "$(render --set schemaRegistry.enabled=true)"
 expect_rejected 'only over TLS' --set schemaRegistry.enabled=true,security=SASL_PLAINTEXT,sasl.secretName=users
-out=$(render --set evictionGuard.enabled=false,bootstrap=false,settings.'disk\.auto\.replace\.enabled'=false)
+out=$(render --set evictionGuard.enabled=false,serviceAccountName=own,settings.'disk\.auto\.replace\.enabled'=false)
 has 'minAvailable: 2' "$out"
-has 'bootstrap.enabled: "false"' "$out"
+has 'subjects: [{kind: ServiceAccount, name: own}]' "$out"
 has 'disk.auto.replace.enabled: "false"' "$out"
 has 'from: [{"podSelector":{}}]' "$(render --set-json 'networkPolicy.clients=[{"podSelector":{}}]')"
 has 'storage: 3Gi' "$(render --set storage.size=3Gi)"

@@ -134,7 +134,7 @@ func TestForcedScaleDownFormsNoSecondCluster(t *testing.T) {
 	r.awaitEvictable()
 	r.check(r.tryUpgrade("--set=replicas=1", "--no-hooks"))
 	r.loseVolume(0)
-	r.awaitOutput("logs orders-troupe-0", "bootstrap.enabled is false")
+	r.awaitOutput("logs orders-troupe-0", "has already formed a cluster")
 	r.check(r.helm("uninstall", "orders", "--wait", "--cascade=foreground"))
 	r.expectError(r.tryUpgrade("--set=replicas=1"), "earlier installation had more brokers")
 	r.upgrade("--set=replicas=3", 3)
@@ -160,4 +160,20 @@ func TestRollbackDoesNotApply(t *testing.T) {
 	r.upgrade("--set=apply.resources.topics[1].name=payments", 0)
 	r.check(r.helm("rollback", "orders", "1", "--wait"))
 	r.kubectl(inPod(0, "topic describe payments"))
+}
+
+func TestReleaseBootstrapsOnce(t *testing.T) {
+	r := newRelease(t)
+	r.upgrade("--set=insecure=true,initialMembers=1,replicas=1", 1)
+	const record = "configmap/orders-troupe-bootstrap"
+	disks := r.kubectl("get -o jsonpath={.data.disks} " + record)
+	r.kubectl("delete " + record + " pod/orders-troupe-0")
+	r.awaitOutput("get -o jsonpath={.data.disks} "+record, disks)
+
+	r.check(r.helm("uninstall", "orders", "--wait", "--cascade=foreground"))
+	r.kubectl("delete pvc -l app.kubernetes.io/name=troupe,app.kubernetes.io/instance=orders")
+	r.check(r.tryUpgrade("--set=replicas=1", "--no-hooks"))
+	r.awaitOutput("logs orders-troupe-0", "kubectl delete configmap orders-troupe-bootstrap")
+	r.kubectl("delete " + record)
+	r.awaitOutput(inPod(0, "cluster ready"))
 }

@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
@@ -29,6 +30,8 @@ type Options struct {
 	// LogQueue, if not nil, is the queue that the broker flushes and monitors. The broker then calls
 	// Config.Logger directly, so that logger must not block.
 	LogQueue *logqueue.Queue
+	// ClaimBootstrap sets the field of node.Config.
+	ClaimBootstrap func(ctx context.Context, disks string) error
 	// OnStartupProgress sets the field of node.Config.
 	OnStartupProgress func(status string)
 	// CheckReady, if not nil, is an additional condition for Broker.CheckReady and /readyz. It must

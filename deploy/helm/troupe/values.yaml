@@ -4,9 +4,6 @@
 replicas: 3
 # Number of nodes that bootstrap the cluster: 1, 3 or 5. Do not change it after installation.
 initialMembers: 3
-# Whether brokers form a new cluster if all their volumes are empty: true, false or auto. auto is true until a helm
-# upgrade finds a ready broker. With Argo CD or helm template, set it to false after the installation.
-bootstrap: auto
 
 image:
   repository: ghcr.io/troupe-mq/troupe # until the first release, set this to an image that you built
@@ -134,7 +131,7 @@ prometheusRule:
   labels: {}
 
 clusterDomain: cluster.local
-serviceAccountName: ""
+serviceAccountName: ""  # an existing account for all pods, to which the chart binds its Roles
 priorityClassName: ""
 terminationGracePeriodSeconds: 30  # must exceed shutdown.timeout (10s) to allow leadership transfer
 podSecurityContext:

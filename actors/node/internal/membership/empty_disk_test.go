@@ -97,3 +97,29 @@ func TestBootstrapDisabled(t *testing.T) {
 		}
 	}
 }
+
+func TestBootstrapRequiresClaim(t *testing.T) {
+	errClaimed := errors.New("already claimed")
+	claim := func(_ context.Context, disks string) error {
+		if disks != "1:a" {
+			return errClaimed
+		}
+		return nil
+	}
+	for name, c := range map[string]struct {
+		disk    uint64
+		members incarnations // of the seed's cluster
+		want    error
+	}{
+		"claimed with this disk":        {10, nil, nil},
+		"claimed with a lost disk":      {11, nil, errClaimed},
+		"cluster formed with this disk": {11, incarnations{1: 11}, nil},
+		"cluster survived a lost disk":  {11, incarnations{1: 10}, errForeignDisk{1, 2}},
+	} {
+		m := newManagerWithPeer(storage.Node{NodeID: 1, Incarnation: c.disk},
+			handshake{Node: 2, BootstrapMembers: c.members}, Options{Join: []string{"a"}, ClaimBootstrap: claim})
+		if _, err := m.agreeOnInitialMembers(); !errors.Is(err, c.want) {
+			t.Errorf("%s: got error %v, want %v", name, err, c.want)
+		}
+	}
+}

@@ -3,6 +3,10 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -45,7 +49,41 @@ func (m *Manager) Start() error {
 			return err
 		}
 	}
+	if m.ClaimBootstrap != nil {
+		m.nodeCtx.StartTask(m.restoreBootstrapClaim)
+	}
 	return nil
+}
+
+// authorizeBootstrap returns nil if the given disks may form a new cluster.
+func (m *Manager) authorizeBootstrap(initialMembers map[metadata.NodeID]uint64) error {
+	switch {
+	case m.DisableBootstrap:
+		return errBootstrapDisabled
+	case m.ClaimBootstrap == nil:
+		return nil
+	}
+	if err := m.ClaimBootstrap(m.nodeCtx.Context, formatDisks(initialMembers)); err != nil {
+		return fmt.Errorf("cannot form a new cluster: %w", err)
+	}
+	return nil
+}
+
+// restoreBootstrapClaim repeats the claim of an existing cluster, in case its record was deleted or
+// the disks were moved. A member does not depend on the result.
+func (m *Manager) restoreBootstrapClaim() {
+	if err := m.ClaimBootstrap(m.nodeCtx.Context, formatDisks(m.nodeCtx.Identity().BootstrapMembers)); err != nil {
+		m.nodeCtx.Log.Warn("failed to confirm the cluster's bootstrap record", "error", err)
+	}
+}
+
+// formatDisks returns the canonical form of the nodes' incarnations. Bootstrap claims persist it.
+func formatDisks(incarnations map[metadata.NodeID]uint64) string {
+	var all []string
+	for _, n := range slices.Sorted(maps.Keys(incarnations)) {
+		all = append(all, fmt.Sprintf("%d:%x", n, incarnations[n]))
+	}
+	return strings.Join(all, ",")
 }
 
 // isJoinOnly reports whether the node is configured to join a cluster and never to bootstrap it.
@@ -102,8 +140,10 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
-		if d.bootstrap && m.DisableBootstrap && !d.clusterExists {
-			return nil, errBootstrapDisabled
+		if d.bootstrap && !d.clusterExists {
+			if err := m.authorizeBootstrap(d.initialMembers); err != nil {
+				return nil, err
+			}
 		}
 		if d.bootstrap {
 			m.bootstrapHandshakes.Store(&responses)

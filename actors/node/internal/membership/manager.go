@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -36,6 +37,8 @@ type Options struct {
 	ErasureDeadline time.Duration
 	// DisableBootstrap prevents an empty disk from forming a new cluster.
 	DisableBootstrap bool
+	// ClaimBootstrap is described in node.Config.
+	ClaimBootstrap func(ctx context.Context, disks string) error
 	// AutoReplaceDisk lets an empty disk replace the registered disk once DiskLossBlocker allows it.
 	AutoReplaceDisk bool
 }

@@ -75,15 +75,30 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- else }}disabled{{ end }}
 {{- end }}
 
-{{- /* The value of bootstrap.enabled. "auto" is false from the first upgrade that finds a ready broker. */ -}}
-{{- define "troupe.bootstrap" -}}
-{{- if kindIs "bool" .Values.bootstrap }}{{ .Values.bootstrap }}
-{{- else }}
-{{- $name := include "troupe.name" . }}
-{{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 }}
-{{- $current := lookup "v1" "Secret" .Release.Namespace (print $name "-config") | dig "data" "bootstrap" "" | b64dec }}
-{{- and (not $ready) (ne $current "false") }}
-{{- end }}
+{{- /*
+A Role with one rule, bound to serviceAccountName or to a new ServiceAccount. The argument is
+(list $ NAME ANNOTATIONS RULE).
+*/ -}}
+{{- define "troupe.rbac" -}}
+{{- $root := first . }}
+{{- $name := index . 1 }}
+{{- $metadata := dict "name" $name "labels" (include "troupe.labels" $root | fromYaml) "annotations" (index . 2) }}
+{{- if not $root.Values.serviceAccountName -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- toYaml $metadata | nindent 2 }}
+---
+{{ end -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- toYaml $metadata | nindent 2 }}
+rules: [{{ set (last .) "apiGroups" (list "") | toJson }}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- toYaml $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $root.Values.serviceAccountName | default $name }}}]
 {{- end }}
 
 {{- /* The CLI's variables, followed by ENV, which takes precedence. The argument is (list $ HOST ENV). */ -}}

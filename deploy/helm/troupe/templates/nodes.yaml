@@ -28,10 +28,8 @@ spec:
         {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ . }}
-      {{- end }}
-      automountServiceAccountToken: false
+      serviceAccountName: {{ .Values.serviceAccountName | default (include "troupe.name" .) }}
+      automountServiceAccountToken: true
       enableServiceLinks: false
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
@@ -75,6 +73,7 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: KUBERNETES_BOOTSTRAP_CONFIGMAP, value: {{ include "troupe.name" . }}-bootstrap}
             - {name: TROUPE_DATA_DIR, value: /var/lib/troupe/data} # overrides the image's variable
             {{- if .Values.rackAwareness.enabled }}
             - name: TROUPE_BROKER_RACK
