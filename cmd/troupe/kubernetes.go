@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,13 +29,7 @@ func kubernetesCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			return serveEvictionGuard(c.Context(), args[0], args[1])
 		},
-	}, &cobra.Command{
-		Use: "check-scale REPLICAS", Args: cobra.ExactArgs(1),
-		Short: "Check that scaling from $CURRENT_REPLICAS removes no member of the cluster at $CURRENT_URL",
-		RunE: func(c *cobra.Command, args []string) error {
-			return checkScale(c.Context(), os.Getenv("CURRENT_URL"), os.Getenv("CURRENT_REPLICAS"), args[0])
-		},
-	})
+	}, checkUpgradeCommand())
 	return c
 }
 
@@ -87,27 +80,6 @@ func evictionGuardHandler(clusterURL string, log *slog.Logger) http.HandlerFunc 
 			log.Warn("evictions are blocked", "reason", reason)
 		}
 	}
-}
-
-// checkScale returns an error if changing the number of pods could remove a member. current is
-// empty before the installation. Only a decrease needs the cluster, so an upgrade can repair an
-// outage.
-func checkScale(ctx context.Context, clusterURL, current, desired string) error {
-	if current == "" {
-		return nil
-	}
-	from, fromErr := strconv.Atoi(current)
-	to, toErr := strconv.Atoi(desired)
-	if fromErr != nil || toErr != nil {
-		return fmt.Errorf("replicas must be integers, got %q and %q", current, desired)
-	}
-	if to >= from {
-		return nil
-	}
-	if err := checkDisruption(ctx, clusterURL+"/disruption/scale-down?replicas="+desired); err != nil {
-		return runtimeError{fmt.Errorf("cannot lower replicas from %d to %d: %w", from, to, err)}
-	}
-	return nil
 }
 
 // checkDisruption returns nil if url responds with 200. Like the kubelet's probes, it sends no

@@ -4,8 +4,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/kubernetes"
 )
 
 func TestKubernetesHelpersFailClosed(t *testing.T) {
@@ -30,10 +35,40 @@ func TestKubernetesHelpersFailClosed(t *testing.T) {
 		if (w.Code == http.StatusOK) != safe {
 			t.Errorf("%s: the guard responded with status %d, want success=%t", url, w.Code, safe)
 		}
-		for current, want := range map[string]bool{"": true, "1": true, "3": true, "4": safe, "10": safe, "x": false} {
-			if err := checkScale(t.Context(), url, current, "3"); (err == nil) != want {
-				t.Errorf("%s: scaling from %q to 3: got error %v, want success=%t", url, current, err, want)
+		for from, want := range map[int]bool{1: true, 3: true, 4: safe, 10: safe} {
+			u := upgradeCheck{clusterURL: url, rollout: kubernetes.Rollout{From: from, To: 3}}
+			if err := u.checkScale(t.Context()); (err == nil) != want {
+				t.Errorf("%s: scaling from %d to 3: got error %v, want success=%t", url, from, err, want)
 			}
+		}
+		restart := kubernetes.Rollout{From: 3, To: 3, Ready: map[int]kubernetes.Revision{2: {Checksum: "old"}}}
+		for _, allow := range []bool{false, true} {
+			u := upgradeCheck{clusterURL: url, rollout: restart, allowUnsafeRestart: allow}
+			if err := u.checkRestart(t.Context(), time.Time{}); (err == nil) != (safe || allow) {
+				t.Errorf("%s: restart with allowUnsafeRestart=%t: got error %v", url, allow, err)
+			}
+		}
+	}
+}
+
+func TestKubernetesUpgradeValidatesSettings(t *testing.T) {
+	for settings, valid := range map[string]bool{
+		"log.retention.hours: 1":                            true,
+		"log.retention.hourz: 1":                            false,
+		"log.retention.hours: x":                            false,
+		"audit.allowed.operations: x":                       false,
+		"object.store.url: unknown://bucket":                false,
+		"object.store.url: ${env:URL}":                      true,
+		"audit.allowed.operations: ${env:OPERATIONS}":       true,
+		"ssl.keystore.location: /missing":                   true,
+		"admin.token: ${env:TOKEN}\nlog.retention.hours: x": false,
+	} {
+		file := filepath.Join(t.TempDir(), "troupe.yaml")
+		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := checkSettingsWithoutFiles(file, nil); (err == nil) != valid {
+			t.Errorf("%s: got error %v, want valid=%t", settings, err, valid)
 		}
 	}
 }

@@ -41,8 +41,15 @@ has 'path: /healthz, port: http, scheme: HTTP}' "$out"
 out=$(render --set initialMembers=1,replicas=3)
 domain=orders-troupe-peers.shop.svc.cluster.local
 has "join: \"orders-troupe-1.$domain:9093,orders-troupe-2.$domain:9093\"" "$(grep -A1 'troupe-0.yaml' <<<"$out")"
-checksum=$(render --set initialMembers=1,replicas=1 | grep checksum/settings)
-has "$checksum" "$out"
+checksum=$(render --set initialMembers=1,replicas=1 | awk -F'"' '/checksum\/pod/ {print $2}')
+has "checksum/pod: \"$checksum\"" "$out"
+has "--checksum=$checksum" "$out"
+# The hook receives its inputs without lookup, and does not depend on the brokers' Secrets.
+out=$(render --show-only templates/check-upgrade.yaml --set "$secure,settings.memory=1GiB" \
+	--set 'env[0].name=TROUPE_ADMIN_TOKEN,env[0].valueFrom.secretKeyRef.name=token')
+has '--peer-tls-stage=required' "$out"
+has 'memory: "1GiB"' "$out"
+has '{env:TROUPE_ADMIN_TOKEN}' "$out"
 out=$(render --set httpTLS.secretName=web --set settings.'ssl\.client\.auth'=required)
 has 'http.listen: "https://:9094"' "$out"
 has 'path: /readyz, port: http, scheme: HTTPS}' "$out"

@@ -60,11 +60,11 @@ func TestLifecycleUnderLoad(t *testing.T) {
 	r.upgrade("--set=replicas=5", 2)
 	r.awaitOutput(inPod(0, "cluster moves"), "moving 0, planned 0")
 
-	r.expectError(r.helm("rollback", "orders", "2"), "check-scale")
+	r.expectError(r.helm("rollback", "orders", "2"), "cannot lower replicas")
 	r.check(r.helm("rollback", "orders")) // Helm has left the release in the state pending-rollback.
 	for _, id := range []int{3, 4} {
-		r.expectError(r.tryUpgrade("--set=replicas=3"), "check-scale")
-		r.awaitOutput("logs job/orders-troupe-check-scale", "troupe cluster decommission")
+		r.expectError(r.tryUpgrade("--set=replicas=3"), "cannot lower replicas")
+		r.awaitOutput("logs job/orders-troupe-check", "troupe cluster decommission")
 		r.awaitOutput("get statefulset/orders-troupe -o jsonpath={.spec.replicas}", "5")
 		r.kubectl(inPod(0, fmt.Sprint("cluster decommission --yes --wait ", id)))
 	}
@@ -176,4 +176,27 @@ func TestReleaseBootstrapsOnce(t *testing.T) {
 	r.awaitOutput("logs orders-troupe-0", "kubectl delete configmap orders-troupe-bootstrap")
 	r.kubectl("delete " + record)
 	r.awaitOutput(inPod(0, "cluster ready"))
+}
+
+func TestUpgradeChecksAllowRepair(t *testing.T) {
+	r := newRelease(t)
+	r.upgrade("--set=insecure=true", 3)
+	r.expectError(r.tryUpgrade(`--set=settings.log\.retention\.hourz=1`), "log.retention.hourz")
+
+	// The hook cannot detect a missing Secret, so the rollout stops at broker 2.
+	r.check(r.tryUpgrade("--set=secrets={missing}"))
+	r.awaitOutput("get pod/orders-troupe-2 -o jsonpath={.status.phase}", "Pending")
+	r.upgrade("--set=secrets={orders-troupe-config}", 3)
+
+	r.kubectl("scale statefulset/orders-troupe --replicas=1")
+	r.kubectl("wait --for=delete --timeout=5m pod/orders-troupe-1 pod/orders-troupe-2")
+	r.check(r.tryUpgrade("--set=replicas=3", "--force-conflicts", "--wait"))
+	r.awaitEvictable()
+
+	// Broker 0 cannot rejoin, so the restart of broker 2 would leave no quorum.
+	r.kubectl(inPod(0, "kafka-topics --bootstrap-server localhost:9092 --create --topic one --replica-assignment 0"))
+	r.loseVolume(0)
+	r.awaitUnready(0, "no in-sync majority")
+	r.expectError(r.tryUpgrade("--set=podLabels.restart=now"), "cannot restart the brokers safely")
+	r.check(r.tryUpgrade("--set=podLabels.restart=now,allowUnsafeRestart=true"))
 }

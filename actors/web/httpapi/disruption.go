@@ -75,7 +75,8 @@ func (c *restartCheck) checkAllNodes() error {
 		checks.Go(func() {
 			if blockers := c.cluster.StopBlockers(ctx, id); len(blockers) > 0 {
 				_, reason, _ := strings.Cut(blockers[0], ": ")
-				errs[i] = fmt.Errorf("a partition depends on node %d (%s); see troupe cluster can-restart %[1]d", id, reason)
+				errs[i] = fmt.Errorf("a partition depends on node %d (%s); see troupe cluster can-restart %[1]d",
+					id, reason)
 			}
 		})
 	}

@@ -72,6 +72,9 @@ apply:
 evictionGuard:
   enabled: true
 
+# Let an upgrade restart the brokers although troupe cluster can-restart fails. Partitions can then be unavailable.
+allowUnsafeRestart: false
+
 # Pods of the eviction guard and the Jobs.
 helpers:
   resources:

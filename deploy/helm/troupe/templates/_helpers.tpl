@@ -141,7 +141,7 @@ metadata:
     {{- with omit $v.podLabels "app.kubernetes.io/component" }}{{ toYaml . | nindent 4 }}{{ end }}
   annotations: {{ toJson $v.helpers.podAnnotations }}
 spec:
-  automountServiceAccountToken: false
+  automountServiceAccountToken: {{ eq (last .) "check" }}
   enableServiceLinks: false
   securityContext: {{ toJson $v.podSecurityContext }}
   {{- range $field, $value := pick $v "imagePullSecrets" "nodeSelector" "priorityClassName" "serviceAccountName"

@@ -1,26 +1,14 @@
+{{- /* The pod template. The upgrade hook compares its checksum with those of the running pods. */ -}}
+{{- define "troupe.brokerPod" -}}
 {{- /* Secret names by directory in /etc/troupe. */ -}}
 {{- $secrets := dict "tls" (include "troupe.peerSecret" .) "https" (include "troupe.httpSecret" .)
-  "client" (include "troupe.clientSecret" .) "sasl" .Values.sasl.secretName "cli" .Values.cli.secretName -}}
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  name: {{ include "troupe.name" . }}
-  labels: {{- include "troupe.labels" . | nindent 4 }}
-  annotations: # compared with the values during upgrades
-    troupe-mq/initial-members: {{ quote .Values.initialMembers }}
-    troupe-mq/peer-tls-stage: {{ include "troupe.peerStage" . }}
-    troupe-mq/storage-size: {{ quote .Values.storage.size }}
-spec:
-  serviceName: {{ include "troupe.name" . }}-peers
-  replicas: {{ .Values.replicas }}
-  podManagementPolicy: Parallel # the initial members must start together to bootstrap
-  selector:
-    matchLabels: {{- include "troupe.selector" . | nindent 6 }}
-  template: # must not depend on replicas, or scaling would restart every broker
+  "client" (include "troupe.clientSecret" .) "sasl" .Values.sasl.secretName "cli" .Values.cli.secretName }}
     metadata:
       labels: {{- include "troupe.labels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
+        troupe-mq/peer-tls-stage: {{ include "troupe.peerStage" . }}
+        checksum/pod: POD_CHECKSUM
         checksum/settings: {{ include "troupe.brokerConfig" (list . 0) | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- if and $secrets.https (not (hasKey .Values.podAnnotations "prometheus.io/scheme")) }}
@@ -143,6 +131,24 @@ spec:
           secret: {secretName: {{ quote $secret }}}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- end }}
+{{- $pod := include "troupe.brokerPod" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "troupe.name" . }}
+  labels: {{- include "troupe.labels" . | nindent 4 }}
+  annotations: # compared with the values during upgrades
+    troupe-mq/initial-members: {{ quote .Values.initialMembers }}
+    troupe-mq/storage-size: {{ quote .Values.storage.size }}
+spec:
+  serviceName: {{ include "troupe.name" . }}-peers
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel # the initial members must start together to bootstrap
+  selector:
+    matchLabels: {{- include "troupe.selector" . | nindent 6 }}
+  template: # must not depend on replicas, or scaling would restart every broker
+    {{- replace "POD_CHECKSUM" (sha256sum $pod | quote) $pod }}
   volumeClaimTemplates:
     - metadata:
         name: data

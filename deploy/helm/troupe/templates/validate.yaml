@@ -110,18 +110,6 @@
 {{- if ne (dig "annotations" "troupe-mq/storage-size" $v.storage.size .metadata) $v.storage.size }}
 {{- fail "storage.size cannot change in place: see \"Expand the volumes\" in docs/guides/kubernetes.md" }}
 {{- end }}
-{{- $order := dict "disabled" 0 "accepted" 1 "offered" 2 "required" 3 }}
-{{- $current := dig "annotations" "troupe-mq/peer-tls-stage" $stage .metadata }}
-{{- $step := sub (get $order $stage) (get $order $current) }}
-{{- if and (or (gt $step 1) (lt $step -1)) (gt (max .spec.replicas $replicas) 1) }}
-{{- fail (printf "peer.tls.stage cannot change from %s to %s, because the brokers would be disconnected: %s"
-  $current $stage "upgrade once for each peerTLS.stage (accepted, offered, required)") }}
-{{- end }}
-{{- $rolledOut := and (eq (int .status.observedGeneration) (int .metadata.generation))
-  (eq (int .status.updatedReplicas) (int .spec.replicas)) }}
-{{- if and (gt $step 0) (not $rolledOut) }}
-{{- fail (printf "peerTLS.stage cannot advance until the rollout of stage %s is complete" $current) }}
-{{- end }}
 {{- end }}
 {{- $claim := printf "data-%s-%d" (include "troupe.name" .) $replicas }}
 {{- if and .Release.IsInstall (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim) }}
