@@ -169,7 +169,7 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 		err = p.validate(ctx)
 	}
 	if err != nil {
-		return errors.Join(err, cli.Failf("this plan was not applied"))
+		return errors.Join(err, cli.Failf("the plan was not applied in this attempt"))
 	}
 	if risks := p.risksExcept(a.allow); risks != "" {
 		if !a.dryRun {
