@@ -233,6 +233,13 @@ func (r *release) upgrade(value string, wantNewPods int) {
 	}
 }
 
+// uninstall waits for the pods itself, because Helm's --wait can fail while they are terminating.
+func (r *release) uninstall() {
+	r.t.Helper()
+	r.check(r.helm("uninstall", "orders"))
+	r.awaitOutput("get pods -l app.kubernetes.io/name=troupe", "No resources found")
+}
+
 func (r *release) podUIDs() (all []string) {
 	type pod struct{ Metadata struct{ UID string } }
 	for _, p := range list[pod](r, coreAPI+"pods?labelSelector=app.kubernetes.io/name=troupe") {

@@ -135,7 +135,7 @@ func TestForcedScaleDownFormsNoSecondCluster(t *testing.T) {
 	r.check(r.tryUpgrade("--set=replicas=1", "--no-hooks"))
 	r.loseVolume(0)
 	r.awaitOutput("logs orders-troupe-0", "has already formed a cluster")
-	r.check(r.helm("uninstall", "orders", "--wait", "--cascade=foreground"))
+	r.uninstall()
 	r.expectError(r.tryUpgrade("--set=replicas=1"), "earlier installation had more brokers")
 	r.upgrade("--set=replicas=3", 3)
 	l.verify()
@@ -170,7 +170,7 @@ func TestReleaseBootstrapsOnce(t *testing.T) {
 	r.kubectl("delete " + record + " pod/orders-troupe-0")
 	r.awaitOutput("get -o jsonpath={.data.disks} "+record, disks)
 
-	r.check(r.helm("uninstall", "orders", "--wait", "--cascade=foreground"))
+	r.uninstall()
 	r.kubectl("delete pvc -l app.kubernetes.io/name=troupe,app.kubernetes.io/instance=orders")
 	r.check(r.tryUpgrade("--set=replicas=1", "--no-hooks"))
 	r.awaitOutput("logs orders-troupe-0", "kubectl delete configmap orders-troupe-bootstrap")
