@@ -116,9 +116,13 @@ var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)`), Replacement: "$2, $1"},
 }
 
-// readOnlyCommand matches commands that are safe to retry. A Kafka broker applies controller
-// changes asynchronously, so these are retried for up to propagationTimeout.
 var readOnlyCommand = regexp.MustCompile(` --(describe|list)\b`)
+
+// mayBeStale reports whether a command changed nothing and may have read outdated state. Kafka
+// updates its caches asynchronously, so such commands are retried for up to propagationTimeout.
+func mayBeStale(command, output string) bool {
+	return readOnlyCommand.MatchString(command) || strings.Contains(output, "DelegationTokenNotFoundException")
+}
 
 const propagationTimeout = 10 * time.Second
 
@@ -198,8 +202,7 @@ func TestToolOutputMatchesKafka(t *testing.T) {
 		}
 		total++
 		got, want := troupe.runNormalized(line), kafka.runNormalized(line)
-		for began := time.Now(); got != want && readOnlyCommand.MatchString(line) &&
-			time.Since(began) < propagationTimeout; {
+		for began := time.Now(); got != want && mayBeStale(line, want) && time.Since(began) < propagationTimeout; {
 			want = kafka.runNormalized(line)
 		}
 		if got != want {
