@@ -86,7 +86,7 @@ func recordRaftTrace(t *testing.T, seed uint64) []traceLine {
 		}
 	}
 	defer func() { raft.Trace = nil }()
-	if r := Run(world.Options{Seed: seed, Duration: 6 * time.Second}); len(r.Violations) > 0 {
+	if r := Run(world.Options{Seed: seed, Scenario: "basic", Duration: 6 * time.Second}); len(r.Violations) > 0 {
 		t.Errorf("seed %d: %v", seed, r.Violations)
 	}
 	return adaptTraceToSpec(all)
