@@ -123,7 +123,13 @@ func (s *sequence) compareLogs(pause func()) {
 	for _, p := range s.topics() {
 		s.read(p, readCommitted)
 	}
-	compareQuery(s, "last stable offset", func(p *topic) offsetResult { return p.listOffset(latest, readCommitted) })
+	compareQuery(s, "last stable offset", func(p *topic) offsetResult {
+		result := p.listOffset(latest, readCommitted)
+		if p == s.kafka { // Kafka returns the start of a batch even if the log starts inside it.
+			result.offset = max(result.offset, p.offset(earliest))
+		}
+		return result
+	})
 }
 
 func attributes(r *kgo.Record) string {
