@@ -41,8 +41,8 @@ const (
 // errFilePending omits the cause, because /readyz is public.
 var errFilePending = errors.New("the file in --apply or TROUPE_APPLY is not applied yet: see the node's log")
 
-// startupFile applies the file of `troupe server --apply` once per cluster, and rejects clients until
-// then. Under `troupe dev`, the parent process applies the file, and Path is empty.
+// startupFile applies the file of `troupe server --apply` once per cluster, and rejects clients
+// until then. Under `troupe dev`, the parent process applies the file, and Path is empty.
 type startupFile struct {
 	apply.Startup
 	history  apply.History
@@ -166,8 +166,8 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 	log.Info("skipped startup file and its passwords, because it was already applied", "file", f.Path)
 }
 
-// attempt applies and records the file. It accesses the history directly, so that a restart does not
-// depend on credentials or permissions that may have changed.
+// attempt applies and records the file. It accesses the history directly, so that a restart does
+// not depend on credentials or permissions that may have changed.
 func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings map[string]string) (string, error) {
 	file, err := f.reload()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 )
 
 // History identifies the files that were most recently applied to a cluster. Each file is a
-// cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGEST. The name contains all data,
-// because brokers hide the values of unknown settings.
+// cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGEST. The name contains all
+// data, because brokers hide the values of unknown settings.
 type History struct {
 	Name string
 	Size int // maximum number of files
