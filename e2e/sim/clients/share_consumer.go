@@ -33,7 +33,7 @@ func RunShareConsumer(c *Client) {
 		}
 		for rounds := 5 + c.World.RandIntN(40); rounds > 0 && !c.World.Stopping; rounds-- {
 			if c.World.jobs.configured && s.heartbeat() {
-				s.poll()
+				s.pollRandomPartition()
 			}
 			c.SleepUpTo(c.World.ThinkTime())
 		}
@@ -86,15 +86,41 @@ func (s *shareConsumer) heartbeat() bool {
 	return len(s.assignment) > 0
 }
 
-// poll acquires records from a random assigned partition and acknowledges them. It returns the
-// number of records.
-func (s *shareConsumer) poll() int {
+// assignedPartitions returns the member's partitions of jobsTopic. If it finds none, it refreshes
+// the metadata, because the topic ID may be unknown.
+func (s *shareConsumer) assignedPartitions() []int32 {
 	all := s.assignment[s.TopicIDs[jobsTopic]]
 	if len(all) == 0 {
 		s.RefreshMetadata()
-		return 0
 	}
-	p := Partition{jobsTopic, all[s.World.RandIntN(len(all))]}
+	return all
+}
+
+// pollRandomPartition polls one of the assigned partitions.
+func (s *shareConsumer) pollRandomPartition() {
+	if all := s.assignedPartitions(); len(all) > 0 {
+		s.poll(Partition{jobsTopic, all[s.World.RandIntN(len(all))]})
+	}
+}
+
+// drain polls each assigned partition until it returns no records. A backlog can require hundreds
+// of polls, because a remote fetch returns only one segment.
+func (s *shareConsumer) drain() {
+	if !s.heartbeat() {
+		return
+	}
+	for _, n := range s.assignedPartitions() {
+		for s.poll(Partition{jobsTopic, n}) > 0 {
+			if !s.heartbeat() {
+				return
+			}
+		}
+	}
+}
+
+// poll acquires records from the leader of p and acknowledges them. It returns the number of
+// records.
+func (s *shareConsumer) poll(p Partition) int {
 	maxRecords := 1 + s.World.RandIntN(6)
 	if s.acceptAll {
 		maxRecords = 1000

@@ -190,10 +190,7 @@ func (ld *Load) CheckShareGroup() {
 		ld.Spawn("last", func(c *Client) {
 			s := &shareConsumer{Client: c, id: c.name, session: make(map[metadata.NodeID]int32), acceptAll: true}
 			for reason = s.describeUnprocessed(); reason != ""; reason = s.describeUnprocessed() {
-				// Drain the backlog before the next check. A remote fetch returns only one segment.
-				for more := true; more; {
-					more = s.heartbeat() && s.poll() > 0
-				}
+				s.drain()
 				c.SleepUpTo(time.Second)
 			}
 			s.leave(true)
