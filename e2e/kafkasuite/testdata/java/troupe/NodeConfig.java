@@ -73,7 +73,7 @@ final class NodeConfig {
 
         // The log directory itself is already formatted for Kafka.
         settings.put("data.dir", Path.of(broker.logDirs().get(0), "troupe").toString());
-        for (var name : List.of("control", "bulk", "metrics")) {
+        for (var name : List.of("control", "bulk", "http")) {
             settings.put(name + ".listen", node.address(name));
         }
         settings.putAll(Map.of("memory", "1GiB", "log.format", "text",
