@@ -34,8 +34,6 @@ const (
 	// maxApplyOutage is the time after which a node serves clients although it cannot apply a changed
 	// file. There is no limit for a cluster's first file, because no earlier ACLs protect the cluster.
 	maxApplyOutage = 10 * time.Second
-	// startupHistorySize exceeds 1, because a node can restart with an outdated file.
-	startupHistorySize = 32
 )
 
 // errFilePending omits the cause, because /readyz is public.
@@ -64,7 +62,7 @@ func (f *startupFile) install(o *hooks.Options) error {
 		if _, err := f.reload(); err != nil {
 			return err
 		}
-		f.history, f.clientID = apply.History{Name: "startup", Size: startupHistorySize}, "troupe-"+rand.Text()
+		f.history, f.clientID = apply.History{Name: "startup", Size: apply.HistorySize}, "troupe-"+rand.Text()
 		o.CheckReady = f.checkApplied
 	default:
 		return nil

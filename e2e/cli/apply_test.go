@@ -164,3 +164,22 @@ func TestApplyIfChanged(t *testing.T) {
 		expect{line: line, in: first, out: "2 -> 1"}, // a rollback
 	)
 }
+
+func TestApplyRevertRequiresNewConfirmation(t *testing.T) {
+	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
+	s := shell{t: t, cluster: troupetest.Start(t)}
+	const (
+		line   = applyStdin + "--if-changed job --prune topics --allow data-loss "
+		first  = "topics: [{name: orders}]"
+		second = "topics: [{name: orders}, {name: payments}]"
+	)
+	s.checkCommands(
+		expect{line: line, in: first, out: "orders"},
+		expect{line: line, in: second, out: "payments"},
+		expect{line: line + "--dry-run", in: first, out: "planned", err: "reverts to an earlier version"},
+		expect{line: line, in: first, out: "planned", err: "reverts to an earlier version", code: 1},
+		expectApplied(second),
+		expect{line: line, in: first + " # confirmed", out: "applied"},
+		expect{line: line, in: second, out: "payments"}, // a revert without risks
+	)
+}

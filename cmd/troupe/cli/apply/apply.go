@@ -143,7 +143,11 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 	if a.ifChanged == "" {
 		return a.reconcile(ctx, p)
 	}
-	record, err := p.diffHistory(ctx, History{Name: a.ifChanged, Size: 1})
+	history := History{Name: a.ifChanged, Size: HistorySize}
+	if a.atStartup {
+		history.Size = 1 // Starting nodes admit clients as soon as the history contains their file.
+	}
+	record, err := p.diffHistory(ctx, history)
 	if err != nil {
 		return p.session.CommandError(err)
 	}
@@ -171,11 +175,11 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 	if err != nil {
 		return errors.Join(err, cli.Failf("the plan was not applied in this attempt"))
 	}
-	if risks := p.risksExcept(a.allow); risks != "" {
+	if missing := a.missingConfirmation(p); missing != "" {
 		if !a.dryRun {
-			return rejectf("this plan was not applied: it requires %s %s", a.allowFlag, risks)
+			return rejectf("this plan was not applied: it requires %s", missing)
 		}
-		p.warnf("this plan requires %s %s", a.allowFlag, risks)
+		p.warnf("this plan requires %s", missing)
 	}
 	if a.dryRun {
 		return nil
@@ -184,6 +188,19 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 		return err
 	}
 	return p.verify(ctx)
+}
+
+// missingConfirmation describes how to confirm the risks of p. It returns "" if p can be executed.
+func (a *applier) missingConfirmation(p *plan) string {
+	if risks := p.risksExcept(a.allow); risks != "" {
+		return a.allowFlag + " " + risks
+	}
+	// Reverting a deployment also restores its old flags, which did not refer to newer resources.
+	if risks := p.risksExcept(nil); risks != "" && p.isRevert {
+		return "a new confirmation of " + risks + ", because the file reverts to an earlier version; " +
+			"change a comment in the file, or apply.revision in the Helm chart"
+	}
+	return ""
 }
 
 // sleep waits for d. It returns false if ctx is done first.

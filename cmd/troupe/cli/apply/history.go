@@ -12,6 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
+// HistorySize is the number of files that a History needs to recognize an outdated file.
+const HistorySize = 32
+
 // History identifies the files that were most recently applied to a cluster. Each file is a
 // cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGEST. The name contains all
 // data, because brokers hide the values of unknown settings.
@@ -38,6 +41,12 @@ func (h History) Contains(settings map[string]string, digest string) bool {
 	return slices.ContainsFunc(h.Entries(settings), func(s string) bool { return strings.HasSuffix(s, "."+digest) })
 }
 
+// isLatest reports whether the file with the given digest was applied last.
+func (h History) isLatest(settings map[string]string, digest string) bool {
+	entries := h.Entries(settings)
+	return len(entries) > 0 && strings.HasSuffix(entries[len(entries)-1], "."+digest)
+}
+
 // Add returns the changes to settings that record a file and evict the oldest files. A nil value
 // deletes a setting.
 func (h History) Add(settings map[string]string, digest string) map[string]*string {
@@ -53,7 +62,8 @@ func (h History) Add(settings map[string]string, digest string) map[string]*stri
 	return changes
 }
 
-// diffHistory returns the validated changes that add the file to h, or nil if h contains it.
+// diffHistory returns the validated changes that add the file to h, or nil if it is the latest
+// file in h. It sets p.isRevert.
 func (p *plan) diffHistory(ctx context.Context, h History) (alters []kadm.AlterConfig, err error) {
 	all, err := p.session.Admin.DescribeBrokerConfigs(ctx)
 	if err != nil {
@@ -67,9 +77,10 @@ func (p *plan) diffHistory(ctx context.Context, h History) (alters []kadm.AlterC
 	for _, c := range described.Configs {
 		settings[c.Key] = c.MaybeValue()
 	}
-	if h.Contains(settings, p.file.digest) {
+	if h.isLatest(settings, p.file.digest) {
 		return nil, nil
 	}
+	p.isRevert = h.Contains(settings, p.file.digest)
 	for name, value := range h.Add(settings, p.file.digest) {
 		alter := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value}
 		if value == nil {
