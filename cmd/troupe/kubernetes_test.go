@@ -42,10 +42,10 @@ func TestKubernetesHelpersFailClosed(t *testing.T) {
 			}
 		}
 		restart := kubernetes.Rollout{From: 3, To: 3, Ready: map[int]kubernetes.Revision{2: {Checksum: "old"}}}
-		for _, allow := range []bool{false, true} {
+		for allow, want := range map[string]bool{"": safe, "true": safe, restart.ID(): true} {
 			u := upgradeCheck{clusterURL: url, rollout: restart, allowUnsafeRestart: allow}
-			if err := u.checkRestart(t.Context(), time.Time{}); (err == nil) != (safe || allow) {
-				t.Errorf("%s: restart with allowUnsafeRestart=%t: got error %v", url, allow, err)
+			if err := u.checkRestart(t.Context(), time.Time{}); (err == nil) != want {
+				t.Errorf("%s: restart with allowUnsafeRestart=%q: got error %v", url, allow, err)
 			}
 		}
 	}

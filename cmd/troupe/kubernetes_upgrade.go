@@ -22,7 +22,7 @@ const upgradeRestartWait = 20 * time.Second
 type upgradeCheck struct {
 	rollout                          kubernetes.Rollout
 	clusterURL, configFile, selector string
-	allowUnsafeRestart               bool
+	allowUnsafeRestart               string // a rollout ID
 }
 
 func checkUpgradeCommand() *cobra.Command {
@@ -42,7 +42,7 @@ func checkUpgradeCommand() *cobra.Command {
 	c.Flags().StringVar(&u.rollout.Target.PeerTLSStage, "peer-tls-stage", "", "new peer.tls.stage, or disabled")
 	c.Flags().StringVar(&u.configFile, "config", "", "new configuration file of one broker")
 	c.Flags().StringVar(&u.selector, "selector", "", "label selector of the broker pods")
-	c.Flags().BoolVar(&u.allowUnsafeRestart, "allow-unsafe-restart", false, "do not require can-restart to succeed")
+	c.Flags().StringVar(&u.allowUnsafeRestart, "allow-unsafe-restart", "", "ID of a rollout that ignores can-restart")
 	return c
 }
 
@@ -99,7 +99,7 @@ func (u *upgradeCheck) checkScale(ctx context.Context) error {
 
 // checkRestart returns an error if the rollout requires can-restart, and it fails until deadline.
 func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) error {
-	if u.allowUnsafeRestart || !u.rollout.NeedsRestartCheck() {
+	if u.allowUnsafeRestart == u.rollout.ID() || !u.rollout.NeedsRestartCheck() {
 		return nil
 	}
 	for {
@@ -108,8 +108,8 @@ func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) err
 			return nil
 		}
 		if !time.Now().Before(deadline) {
-			return fmt.Errorf("cannot restart the brokers safely: %w; retry later, or accept an outage by upgrading "+
-				"with allowUnsafeRestart=true", err)
+			return fmt.Errorf("cannot restart the brokers safely: %w; retry later, or accept an outage by repeating "+
+				"this upgrade with allowUnsafeRestart=%s", err, u.rollout.ID())
 		}
 		select {
 		case <-time.After(canRestartPollInterval):

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -197,6 +198,9 @@ func TestUpgradeChecksAllowRepair(t *testing.T) {
 	r.kubectl(inPod(0, "kafka-topics --bootstrap-server localhost:9092 --create --topic one --replica-assignment 0"))
 	r.loseVolume(0)
 	r.awaitUnready(0, "no in-sync majority")
-	r.expectError(r.tryUpgrade("--set=podLabels.restart=now"), "cannot restart the brokers safely")
-	r.check(r.tryUpgrade("--set=podLabels.restart=now,allowUnsafeRestart=true"))
+	rejection := r.tryUpgrade("--set=podLabels.restart=now")
+	r.expectError(rejection, "cannot restart the brokers safely")
+	confirmation := regexp.MustCompile(`allowUnsafeRestart=rollout-\w+`).FindString(rejection.Error())
+	r.expectError(r.tryUpgrade("--set=podLabels.restart=later,"+confirmation), "cannot restart the brokers safely")
+	r.check(r.tryUpgrade("--set=podLabels.restart=now," + confirmation))
 }

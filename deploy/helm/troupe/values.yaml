@@ -72,8 +72,9 @@ apply:
 evictionGuard:
   enabled: true
 
-# Let an upgrade restart the brokers although troupe cluster can-restart fails. Partitions can then be unavailable.
-allowUnsafeRestart: false
+# Let one upgrade restart the brokers although troupe cluster can-restart fails. Partitions can then be unavailable.
+# The value is the rollout ID in the error of the rejected upgrade.
+allowUnsafeRestart: ""
 
 # Pods of the eviction guard and the Jobs.
 helpers:

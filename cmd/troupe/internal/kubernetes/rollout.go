@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -79,6 +80,20 @@ func (r Rollout) CheckPeerTLS() error {
 		}
 	}
 	return nil
+}
+
+// ID identifies the change from the pod templates of the ready brokers to the target. A
+// confirmation that names it does not apply to later upgrades or rollbacks.
+func (r Rollout) ID() string {
+	var replaced []string
+	for _, current := range r.Ready {
+		if current != r.Target {
+			replaced = append(replaced, current.Checksum)
+		}
+	}
+	slices.Sort(replaced)
+	change := fmt.Appendf(nil, "%q%s", slices.Compact(replaced), r.Target.Checksum)
+	return fmt.Sprintf("rollout-%.4x", sha256.Sum256(change))
 }
 
 // NeedsRestartCheck reports whether the rollout may start only if can-restart succeeds.

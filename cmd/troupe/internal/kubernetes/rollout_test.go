@@ -76,3 +76,20 @@ func TestRolloutCheckPeerTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestRolloutIDIdentifiesOneChange(t *testing.T) {
+	id := func(target string, ready ...string) string {
+		r := Rollout{Target: Revision{Checksum: target}, Ready: map[int]Revision{}}
+		for i, checksum := range ready {
+			r.Ready[i] = Revision{Checksum: checksum}
+		}
+		return r.ID()
+	}
+	confirmed := id("b", "a", "a")
+	if id("b", "a") != confirmed || id("b", "a", "a", "b") != confirmed {
+		t.Error("the ID depends on readiness or progress")
+	}
+	if id("c", "a", "a") == confirmed || id("b", "c", "c") == confirmed {
+		t.Error("the ID also matches another upgrade or a rollback")
+	}
+}
