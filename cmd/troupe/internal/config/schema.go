@@ -71,7 +71,7 @@ var Settings = []Setting{
 		Doc: "TLS enforcement between nodes when peer.tls.certificate is set: accepted (accept TLS " +
 			"and plaintext, connect with plaintext), offered (accept both, connect with TLS) or " +
 			"required (TLS only). To enable TLS on a running cluster, roll out each stage to all " +
-			"nodes in that order.", validate: oneOf("required", "offered", "accepted")},
+			"nodes in that order.", validate: oneOf(PeerTLSStages...)},
 	{Name: "peer.tls.certificate", Group: "Cluster",
 		Doc: "PEM file with this node's certificate and private key for mutual TLS (mTLS) between " +
 			"nodes, or two comma-separated files. Create it with `troupe tls node`. Reloaded on " +
@@ -308,3 +308,6 @@ func Find(name string) (Setting, bool) {
 	}
 	return Setting{}, false
 }
+
+// PeerTLSStages lists the values of peer.tls.stage, strictest first. It must not be modified.
+var PeerTLSStages = []string{"required", "offered", "accepted"}

@@ -9,13 +9,15 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+
+	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
 
 // minFaultTolerantReplicas is the size of the smallest cluster that can restart without an outage.
 const minFaultTolerantReplicas = 3
 
 // peerTLSStages is ordered. Only brokers in equal or adjacent stages can communicate.
-var peerTLSStages = []string{"disabled", "accepted", "offered", "required"}
+var peerTLSStages = slices.Concat(config.PeerTLSStages, []string{"disabled"})
 
 // Revision contains the annotations with which the chart describes a pod template.
 type Revision struct {
