@@ -5,9 +5,7 @@ package apply
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -100,7 +98,10 @@ func (a *applier) load(in io.Reader) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.digest = fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q%s", a.prune, f.text)))
+	f.version, err = newVersion(f.text, a.prune)
+	if err != nil {
+		return nil, cli.Usagef("%s: %v", a.path, err)
+	}
 	return f, f.checkPrune(a.prune)
 }
 
@@ -196,9 +197,9 @@ func (a *applier) missingConfirmation(p *plan) string {
 		return a.allowFlag + " " + risks
 	}
 	// Reverting a deployment also restores its old flags, which did not refer to newer resources.
-	if risks := p.risksExcept(nil); risks != "" && p.isRevert {
+	if risks := p.risksExcept(nil); risks != "" && p.isUnconfirmedRevert {
 		return "a new confirmation of " + risks + ", because the file reverts to an earlier version; " +
-			"change a comment in the file, or apply.revision in the Helm chart"
+			"add a new comment to the file, or set a new apply.revision in the Helm chart"
 	}
 	return ""
 }

@@ -30,10 +30,10 @@ type file struct {
 	ACLs   []security.ACLSpec
 	Quotas []security.QuotaSpec
 
-	acls   []acls.ACL // expanded from ACLs; may contain duplicates
-	quotas security.QuotaSet
-	text   []byte
-	digest string // identifies text and the pruned kinds, but not the passwords
+	acls    []acls.ACL // expanded from ACLs; may contain duplicates
+	quotas  security.QuotaSet
+	text    []byte
+	version version
 }
 
 type topic struct {

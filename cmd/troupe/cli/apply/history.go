@@ -16,7 +16,7 @@ import (
 const HistorySize = 32
 
 // History identifies the files that were most recently applied to a cluster. Each file is a
-// cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGEST. The name contains all
+// cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGESTS. The name contains all
 // data, because brokers hide the values of unknown settings.
 type History struct {
 	Name string
@@ -36,20 +36,31 @@ func (h History) Entries(settings map[string]string) (names []string) {
 	return names
 }
 
-// Contains reports whether settings record the file with the given digest.
+// Contains reports whether settings record a file with the given digest.
 func (h History) Contains(settings map[string]string, digest string) bool {
-	return slices.ContainsFunc(h.Entries(settings), func(s string) bool { return strings.HasSuffix(s, "."+digest) })
+	return slices.ContainsFunc(h.Entries(settings), func(entry string) bool { return hasDigest(entry, digest) })
 }
 
-// isLatest reports whether the file with the given digest was applied last.
+func hasDigest(entry, digest string) bool { return strings.Contains(entry+".", "."+digest+".") }
+
 func (h History) isLatest(settings map[string]string, digest string) bool {
 	entries := h.Entries(settings)
-	return len(entries) > 0 && strings.HasSuffix(entries[len(entries)-1], "."+digest)
+	return len(entries) > 0 && hasDigest(entries[len(entries)-1], digest)
+}
+
+// isUnchanged reports whether v repeats the latest run.
+func (h History) isUnchanged(settings map[string]string, v version) bool {
+	return h.isLatest(settings, v.text) && h.isLatest(settings, v.prune)
+}
+
+// isUnconfirmedRevert reports whether v returns to earlier resources without a new comment.
+func (h History) isUnconfirmedRevert(settings map[string]string, v version) bool {
+	return h.Contains(settings, v.resources) && !h.isLatest(settings, v.resources) && h.Contains(settings, v.comments)
 }
 
 // Add returns the changes to settings that record a file and evict the oldest files. A nil value
 // deletes a setting.
-func (h History) Add(settings map[string]string, digest string) map[string]*string {
+func (h History) Add(settings map[string]string, digests ...string) map[string]*string {
 	changes, entries := map[string]*string{}, h.Entries(settings)
 	var last int
 	for i, name := range entries {
@@ -58,13 +69,23 @@ func (h History) Add(settings map[string]string, digest string) map[string]*stri
 			changes[name] = nil
 		}
 	}
-	changes[fmt.Sprintf("%s%08d.%s", h.prefix(), last+1, digest)] = new("true")
+	changes[fmt.Sprintf("%s%08d.%s", h.prefix(), last+1, strings.Join(digests, "."))] = new("true")
 	return changes
 }
 
-// diffHistory returns the validated changes that add the file to h, or nil if it is the latest
-// file in h. It sets p.isRevert.
-func (p *plan) diffHistory(ctx context.Context, h History) (alters []kadm.AlterConfig, err error) {
+// alterations converts the result of History.Add for IncrementalAlterConfigs.
+func alterations(changes map[string]*string) (alters []kadm.AlterConfig) {
+	for name, value := range changes {
+		alter := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value}
+		if value == nil {
+			alter.Op = kadm.DeleteConfig
+		}
+		alters = append(alters, alter)
+	}
+	return alters
+}
+
+func (p *plan) clusterSettings(ctx context.Context) (map[string]string, error) {
 	all, err := p.session.Admin.DescribeBrokerConfigs(ctx)
 	if err != nil {
 		return nil, err
@@ -77,17 +98,18 @@ func (p *plan) diffHistory(ctx context.Context, h History) (alters []kadm.AlterC
 	for _, c := range described.Configs {
 		settings[c.Key] = c.MaybeValue()
 	}
-	if h.isLatest(settings, p.file.digest) {
-		return nil, nil
+	return settings, nil
+}
+
+// diffHistory returns the validated changes that add the file to h, or nil if it is unchanged. It
+// sets p.isUnconfirmedRevert.
+func (p *plan) diffHistory(ctx context.Context, h History) ([]kadm.AlterConfig, error) {
+	settings, err := p.clusterSettings(ctx)
+	if err != nil || h.isUnchanged(settings, p.file.version) {
+		return nil, err
 	}
-	p.isRevert = h.Contains(settings, p.file.digest)
-	for name, value := range h.Add(settings, p.file.digest) {
-		alter := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value}
-		if value == nil {
-			alter.Op = kadm.DeleteConfig
-		}
-		alters = append(alters, alter)
-	}
+	p.isUnconfirmedRevert = h.isUnconfirmedRevert(settings, p.file.version)
+	alters := alterations(h.Add(settings, p.file.version.digests()...))
 	return alters, recordError(p.session.Admin.ValidateAlterBrokerConfigs(ctx, alters))
 }
 

@@ -23,3 +23,37 @@ func TestHistoryRetainsLatestFiles(t *testing.T) {
 		t.Errorf("%s is missing from %v", stored, settings)
 	}
 }
+
+func TestHistoryRecognizesReverts(t *testing.T) {
+	const one, two = `{"topics":[{"name":"a"}]}`, `{"topics":[{"name":"a"},{"name":"b"}]}`
+	parse := func(text string, prune ...string) version {
+		v, err := newVersion([]byte(text), prune)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+	h := History{"helm", HistorySize}
+	var settings map[string]string
+	for _, text := range []string{one + " # revision 0", two + " # revision 0", two + " # revision 1"} {
+		settings = metadata.MergeConfigs(settings, h.Add(settings, parse(text).digests()...), false)
+	}
+	for name, c := range map[string]struct {
+		version           version
+		unchanged, revert bool
+	}{
+		"latest":                     {version: parse(two + " # revision 1"), unchanged: true},
+		"latest with prune":          {version: parse(two+" # revision 1", "topics")},
+		"new resources":              {version: parse("topics: [] # revision 1")},
+		"revert":                     {version: parse(one + " # revision 0"), revert: true},
+		"revert with prune":          {version: parse(one+" # revision 0", "topics"), revert: true},
+		"revert with a used comment": {version: parse(one + " # revision 1"), revert: true},
+		"reformatted revert":         {version: parse("# revision 0\ntopics:\n- name: a"), revert: true},
+		"confirmed revert":           {version: parse(one + " # revision 2")},
+	} {
+		unchanged, revert := h.isUnchanged(settings, c.version), h.isUnconfirmedRevert(settings, c.version)
+		if unchanged != c.unchanged || revert != c.revert {
+			t.Errorf("%s: got unchanged=%t revert=%t, want %t and %t", name, unchanged, revert, c.unchanged, c.revert)
+		}
+	}
+}

@@ -81,8 +81,8 @@ type plan struct {
 	replaceUncomparable bool
 	// allowMorePartitions accepts topics that have more partitions than the file specifies.
 	allowMorePartitions bool
-	// isRevert is true if the file was applied before and another file has replaced it.
-	isRevert bool
+	// isUnconfirmedRevert rejects all risks, even if they are allowed.
+	isUnconfirmedRevert bool
 
 	steps    []step
 	warnings []string

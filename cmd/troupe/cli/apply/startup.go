@@ -60,7 +60,7 @@ func (s *Startup) Load() (*StartupFile, error) {
 }
 
 // Digest identifies the file's text in a History.
-func (s *StartupFile) Digest() string { return s.file.digest }
+func (s *StartupFile) Digest() string { return s.file.version.text }
 
 // SetsPassword reports whether the file specifies a password for the named user.
 func (s *StartupFile) SetsPassword(name string) bool {
