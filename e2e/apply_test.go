@@ -91,10 +91,13 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 		server.cmd.Process.Kill()
 		server.waitExit(time.Minute, -1)
 	}
+	run := func(args ...string) {
+		t.Helper()
+		startProcess(t, dir, append(args, "-b", fmt.Sprint("127.0.0.1:", port))...).waitExit(time.Minute, 0)
+	}
 	const file = "{topics: [{name: orders, partitions: 1}], users: [{name: bob, passwordEnv: PATH}]}"
 	withServer(file, 1, func(admin *kadm.Client) {
-		startProcess(t, dir, "user", "delete", "bob", "--yes", "-b", fmt.Sprint("127.0.0.1:", port)).
-			waitExit(time.Minute, 0)
+		run("user", "delete", "bob", "--yes")
 		if r, err := admin.UpdatePartitions(t.Context(), 2, "orders"); err != nil || r.Error() != nil {
 			t.Fatal(r, err)
 		}
@@ -104,7 +107,13 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 		}
 	})
 	withServer(strings.Replace(file, "bob", "eve", 1), 1, func(*kadm.Client) {})
-	withServer(file, 1, func(*kadm.Client) {})
+	const edited = "users: [{name: carol, passwordEnv: PATH}]"
+	withServer(file, 1, func(*kadm.Client) {
+		writeApplyFile(t, dir, edited)
+		run("apply", "-f", "apply.yaml")
+		run("user", "delete", "carol", "--yes")
+	})
+	withServer(edited, 1, func(*kadm.Client) {})
 }
 
 func TestApplyRejectsPasswordsOfDevUsers(t *testing.T) {

@@ -62,7 +62,7 @@ func (f *startupFile) install(o *hooks.Options) error {
 		if _, err := f.reload(); err != nil {
 			return err
 		}
-		f.history, f.clientID = apply.History{Name: "startup", Size: apply.HistorySize}, "troupe-"+rand.Text()
+		f.history, f.clientID = apply.StartupHistory, "troupe-"+rand.Text()
 		o.CheckReady = f.checkApplied
 	default:
 		return nil
@@ -180,6 +180,14 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 	if err := commit(metadata.BarrierCommand()); err != nil || f.isApplied() {
 		return "", err
 	}
+	record := func() error {
+		changes := f.history.Add(f.clusterSettings(), file.Digest())
+		alter := &metadata.AlterConfigs{Node: new(metadata.DefaultNode), Set: changes}
+		return commit(metadata.Command{AlterConfigs: alter})
+	}
+	if apply.ManualHistory.Contains(f.clusterSettings(), file.Digest()) {
+		return "none, because troupe apply has already applied the file", record()
+	}
 	tool, opts, err := newOwnListenerTool(b, settings)
 	if err != nil {
 		return "", err
@@ -188,9 +196,7 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 	if err != nil || f.isApplied() {
 		return output, err
 	}
-	record := f.history.Add(f.clusterSettings(), file.Digest())
-	alter := &metadata.AlterConfigs{Node: new(metadata.DefaultNode), Set: record}
-	return output, commit(metadata.Command{AlterConfigs: alter})
+	return output, record()
 }
 
 func newOwnListenerTool(b *broker.Broker, settings map[string]string) (*cli.Tool, []kgo.Opt, error) {

@@ -94,6 +94,9 @@ func (a *applier) load(in io.Reader) (*file, error) {
 	if !historyName.MatchString(a.ifChanged) {
 		return nil, cli.Usagef("--if-changed accepts up to 64 lowercase letters, digits and hyphens")
 	}
+	if a.ifChanged == StartupHistory.Name || a.ifChanged == ManualHistory.Name {
+		return nil, cli.Usagef("--if-changed: %q is reserved; choose another name", a.ifChanged)
+	}
 	f, err := loadFile(a.path, in)
 	if err != nil {
 		return nil, err
@@ -144,7 +147,7 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 	if a.ifChanged == "" {
 		return a.reconcile(ctx, p)
 	}
-	history := History{Name: a.ifChanged, Size: HistorySize}
+	history := History{Name: a.ifChanged, Size: historySize}
 	if a.atStartup {
 		history.Size = 1 // Starting nodes admit clients as soon as the history contains their file.
 	}
@@ -188,7 +191,11 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 	if err := p.execute(ctx); err != nil {
 		return err
 	}
-	return p.verify(ctx)
+	if err := p.verify(ctx); err != nil || a.atStartup {
+		return err
+	}
+	p.recordForStartup(ctx)
+	return nil
 }
 
 // missingConfirmation describes how to confirm the risks of p. It returns "" if p can be executed.

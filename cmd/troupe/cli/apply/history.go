@@ -12,8 +12,16 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
 )
 
-// HistorySize is the number of files that a History needs to recognize an outdated file.
-const HistorySize = 32
+// historySize is the number of files that a History retains to recognize an outdated file.
+const historySize = 32
+
+var (
+	// StartupHistory contains the files of `troupe server --apply`.
+	StartupHistory = History{Name: "startup", Size: historySize}
+	// ManualHistory contains the files of `troupe apply` in a cluster that has a startup file. It is
+	// separate, so that unrelated files cannot evict a startup file.
+	ManualHistory = History{Name: "startup-manual", Size: historySize}
+)
 
 // History identifies the files that were most recently applied to a cluster. Each file is a
 // cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGESTS. The name contains all
@@ -111,6 +119,20 @@ func (p *plan) diffHistory(ctx context.Context, h History) ([]kadm.AlterConfig, 
 	p.isUnconfirmedRevert = h.isUnconfirmedRevert(settings, p.file.version)
 	alters := alterations(h.Add(settings, p.file.version.digests()...))
 	return alters, recordError(p.session.Admin.ValidateAlterBrokerConfigs(ctx, alters))
+}
+
+// recordForStartup prevents a node that restarts with the same file from undoing later changes.
+// It does not return errors, because applying a file requires no access to broker settings.
+func (p *plan) recordForStartup(ctx context.Context) {
+	digest := p.file.version.text
+	settings, err := p.clusterSettings(ctx)
+	if err != nil || len(StartupHistory.Entries(settings)) == 0 || ManualHistory.Contains(settings, digest) {
+		return
+	}
+	err = recordError(p.session.Admin.AlterBrokerConfigs(ctx, alterations(ManualHistory.Add(settings, digest))))
+	if err != nil {
+		p.warnf("a node that restarts with this file in --apply will apply it again: %v", err)
+	}
 }
 
 func recordError(all kadm.AlterConfigsResponses, err error) error {

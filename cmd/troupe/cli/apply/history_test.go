@@ -33,7 +33,7 @@ func TestHistoryRecognizesReverts(t *testing.T) {
 		}
 		return v
 	}
-	h := History{"helm", HistorySize}
+	h := History{"helm", historySize}
 	var settings map[string]string
 	for _, text := range []string{one + " # revision 0", two + " # revision 0", two + " # revision 1"} {
 		settings = metadata.MergeConfigs(settings, h.Add(settings, parse(text).digests()...), false)
