@@ -63,6 +63,7 @@ var alertFaults = []alertFault{
 	// Clients retry these faults, and the cluster remains healthy.
 	{"slow and dropped responses", []string{"/slow?node=3&by=300ms", "/drop?node=all&api=Produce&next=2&what=response"},
 		[]string{"/slow?node=3&by=0s"}, nil},
+	{"leadership transfer", []string{"/leader?topic=orders&partition=0&node=2"}, []string{"/reset"}, nil},
 	{"full disk", []string{"/disk?node=3&full=true"}, []string{"/disk?node=3&full=false"},
 		[]string{"TroupeProblemCritical disk-low", "TroupeDiskAlmostFull"}},
 	{"kill", []string{"/kill?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
