@@ -11,7 +11,7 @@ type Chunk struct {
 	RaftGroup   storage.RaftGroupID
 	To          storage.ReplicaID // requesting replica
 	Stream      uint64            // stream ID from the request
-	Seq         uint64            // sequence number within the stream
+	Seq         uint64            // sequence number, counted from the request's Seq
 	Unavailable bool              // the source cannot serve the requested range
 	First       uint64            // index of the first entry
 	// Entries are consecutive. The slice is non-empty unless Unavailable is set.

@@ -24,7 +24,7 @@ type logDownload struct {
 	pendingWrites int              // chunks submitted but not yet durable
 	maxChunkBytes int64            // entry data of the largest chunk so far; 0 before the first
 	stream        uint64
-	seq           uint64 // sequence number of the next chunk
+	seq           uint64 // sequence number of the next chunk; continues across streams
 	grantedCredit uint64 // credit in this stream's last request
 	requestDue    bool   // send a request even without new credit
 
@@ -124,7 +124,6 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 func (d *logDownload) restartStream(after storage.Position) {
 	d.lastReceived, d.received = after, nil
 	d.stream++
-	d.seq = 0
 	d.grantedCredit = 0
 	d.requestDue = true
 	d.idleTicks = 0
@@ -144,12 +143,19 @@ func (d *logDownload) retry(stored storage.LogRange) {
 	}
 }
 
+// continuesWith reports whether c is the next chunk, regardless of its stream. If a retry
+// invalidated the chunks in flight, a latency above chunkTimeoutTicks would prevent all progress.
+func (d *logDownload) continuesWith(c *Chunk) bool {
+	return !c.Unavailable && c.Seq == d.seq && c.First == d.lastReceived.Index+1 &&
+		d.lastReceived.Index+uint64(len(c.Entries)) <= d.target.Index
+}
+
 // ReceiveChunk accepts a chunk of the active download and ignores stale chunks. It returns
 // storage.ErrCorrupt if the entries are inconsistent with the snapshot.
 func (r *Replica) ReceiveChunk(c *Chunk) error {
 	p := &r.download
 	switch {
-	case p.snapshot == nil || c.Stream != p.stream || c.Seq < p.seq:
+	case p.snapshot == nil || c.Seq < p.seq || c.Stream != p.stream && !p.continuesWith(c):
 		return nil
 	case c.Unavailable:
 		p.snapshot, p.received = nil, nil

@@ -196,6 +196,26 @@ func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
 	w.waitForCatchUp(leader, lagging)
 }
 
+// On a congested connection, every chunk arrives after its request has timed out.
+func TestDownloadAcceptsLateChunks(t *testing.T) {
+	for _, delay := range []int{chunkTimeoutTicks - 5, chunkTimeoutTicks + 5, 2 * pinTimeoutTicks} {
+		t.Run(fmt.Sprint(delay), func(t *testing.T) {
+			w, leader, lagging := newGroupWithLaggingMember(t, 200)
+			now, due := 0, map[int][]packet{}
+			w.holdChunk = func(c *Chunk) { due[now+delay] = append(due[now+delay], packet{c.To, c}) }
+			for ; w.downloads == 0; now++ {
+				if now > 50*delay {
+					t.Fatalf("download stalled at %+v", w.storedState(lagging).Next)
+				}
+				w.network = append(w.network, due[now]...)
+				w.advanceTicks(1)
+			}
+			w.holdChunk = nil
+			w.waitForCatchUp(leader, lagging)
+		})
+	}
+}
+
 // A throttled download outlasts its retry limit and the timeout of its pin.
 func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)

@@ -110,11 +110,12 @@ type simGroup struct {
 	compact            bool
 	members            []*member
 	network            []packet
-	dropChunkRequests  bool     // stalls all downloads
-	meanDowntimeSteps  int      // mean steps until a crashed member restarts
-	chunkRequests      int      // total sent
-	downloads          int      // total completed
-	acked              []uint64 // values acknowledged by a leader
+	holdChunk          func(*Chunk) // if not nil, receives chunks instead of the network
+	dropChunkRequests  bool         // stalls all downloads
+	meanDowntimeSteps  int          // mean steps until a crashed member restarts
+	chunkRequests      int          // total sent
+	downloads          int          // total completed
+	acked              []uint64     // values acknowledged by a leader
 	next               uint64
 	deferredHeartbeats int                                     // total deferred
 	pending            map[storage.ReplicaID]map[uint64]uint64 // by leader and index: proposed values
@@ -361,6 +362,10 @@ func (g *simGroup) receivePacket(to *member, payload any) error {
 			}
 			if c.Unavailable {
 				to.replica.ReportSnapshot(c.To, false)
+			}
+			if g.holdChunk != nil {
+				g.holdChunk(c)
+				continue
 			}
 			g.network = append(g.network, packet{c.To, c})
 		}
