@@ -18,8 +18,8 @@ const historySize = 32
 var (
 	// StartupHistory contains the files of `troupe server --apply`.
 	StartupHistory = History{Name: "startup", Size: historySize}
-	// ManualHistory contains the files of `troupe apply` in a cluster that has a startup file. It is
-	// separate, so that unrelated files cannot evict a startup file.
+	// ManualHistory contains the files of `troupe apply` in a cluster that has a startup file. It
+	// is separate, so that unrelated files cannot evict a startup file.
 	ManualHistory = History{Name: "startup-manual", Size: historySize}
 )
 
