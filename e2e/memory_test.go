@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -204,6 +205,9 @@ func TestMemoryUnderSaturatingLoad(t *testing.T) {
 	c := startMemoryLimitedCluster(t)
 	c.CreateTopicAt("t", slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 6)...)
 	c.CreateTopicAt("own", slices.Repeat([][]int32{{3, 1, 2}}, 4)...)
+	for _, topic := range []string{"t", "own"} { // with E2E_LONG, a fast disk would receive over 40 GB
+		alterTopicConfig(t, c, topic, map[string]string{"retention.bytes": strconv.Itoa(64 * mib)})
+	}
 	f, own := startSaturatingLoad(t, c, "t", 3), startSaturatingLoad(t, c, "own", 1)
 	f.requireProgress()
 	own.wait(50, 30*time.Second)
