@@ -7,6 +7,7 @@ package storage
 
 import (
 	"errors"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -152,6 +153,13 @@ var ErrNotFound = errors.New("storage: not found")
 // ErrCorrupt indicates that stored data failed verification. The affected replica must be
 // quarantined.
 var ErrCorrupt = errors.New("storage: corrupt")
+
+// ReadRetryDelay is the delay before a read that failed with an I/O error is repeated.
+const ReadRetryDelay = 5 * time.Second
+
+// IsReadIOError reports whether err is an ErrCorrupt that was caused by EIO. Such an error can be
+// transient, so it counts as corruption only if it recurs after ReadRetryDelay.
+func IsReadIOError(err error) bool { return errors.Is(err, ErrCorrupt) && errors.Is(err, syscall.EIO) }
 
 // ErrOutOfRange is returned for entries outside (State.Start, State.Last].
 var ErrOutOfRange = errors.New("storage: index out of range")

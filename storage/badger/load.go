@@ -145,7 +145,7 @@ func (l *loader) loadRecord(item *badger.Item) {
 	}
 	value, err := valueOf(item)
 	if err != nil {
-		l.markSuspect(r, fmt.Errorf("%w: replica record: %v", storage.ErrCorrupt, err))
+		l.markSuspect(r, fmt.Errorf("%w: replica record: %w", storage.ErrCorrupt, err))
 		return
 	}
 	h, err := decodeRecord(value)

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,9 @@ type Options struct {
 	// MergeDelay is the minimum age at which small packs are merged into full packs. It defaults to one
 	// minute.
 	MergeDelay time.Duration
+	// ReadRetryDelay is the time for which Open waits after a read error. It defaults to
+	// storage.ReadRetryDelay.
+	ReadRetryDelay time.Duration
 	// Irreplaceable is set if no other node can rebuild the store. Open then corrects single-bit errors
 	// in tables, and fails after lost writes, which leaves the store as it is for salvage.
 	Irreplaceable bool
@@ -65,6 +69,7 @@ type Options struct {
 	readOnly bool // Dir is a shadow directory created by Inspect
 
 	progress *openProgress // set by Open
+	canRetry bool          // set during the first attempt of Open
 
 	// Tests set these to control the index scan.
 	inlineIndexKeys int64
@@ -121,6 +126,7 @@ func (o *Options) setDefaults() {
 	if o.MergeDelay == 0 {
 		o.MergeDelay = defaultMergeDelay
 	}
+	o.ReadRetryDelay = cmp.Or(o.ReadRetryDelay, storage.ReadRetryDelay)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -99,8 +99,8 @@ func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err err
 // corruptFileErrorf returns the ErrCorrupt error for a file whose corruption makes the store
 // unreadable.
 func corruptFileErrorf(file, format string, args ...any) error {
-	return fmt.Errorf("%w: %s is corrupt (%s); the store is unreadable",
-		storage.ErrCorrupt, file, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s is corrupt (%w); the store is unreadable",
+		storage.ErrCorrupt, file, fmt.Errorf(format, args...))
 }
 
 // fileReadError classifies a file read failure as transient or as corruption.
@@ -109,7 +109,7 @@ func fileReadError(path string, err error) error {
 	if errors.Is(err, errTransient) {
 		return err
 	}
-	return corruptFileErrorf(filepath.Base(path), "%v", err)
+	return corruptFileErrorf(filepath.Base(path), "%w", err)
 }
 
 // checkManifest validates the manifest and returns its table IDs. Badger would treat a record with
@@ -132,9 +132,9 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	m, end, err := badger.ReplayManifestFile(f, 0, o)
+	m, end, err := replayManifest(f, o)
 	if err != nil {
-		return nil, corruptFileErrorf(badger.ManifestFilename, "%v", err)
+		return nil, fileReadError(path, err)
 	}
 	tail := make([]byte, 0, 1<<10)
 	if _, err = f.Seek(end, io.SeekStart); err == nil {
@@ -147,6 +147,20 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 		return nil, corruptFileErrorf(badger.ManifestFilename, "record at byte %d has an invalid length", end)
 	}
 	return slices.Sorted(maps.Keys(m.Tables)), nil
+}
+
+// replayManifest is like badger.ReplayManifestFile, which reports a failed read of the header as an
+// invalid header. After any error it therefore checks that the file is readable, and tries again.
+func replayManifest(f *os.File, o badger.Options) (m badger.Manifest, end int64, err error) {
+	if m, end, err = badger.ReplayManifestFile(f, 0, o); err == nil {
+		return m, end, nil
+	}
+	_, readErr := os.ReadFile(f.Name())
+	_, seekErr := f.Seek(0, io.SeekStart)
+	if err := errors.Join(readErr, seekErr); err != nil {
+		return m, 0, err
+	}
+	return badger.ReplayManifestFile(f, 0, o)
 }
 
 // containsCompleteRecord reports whether the manifest tail that Badger would truncate starts with a

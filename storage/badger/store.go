@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -82,6 +83,7 @@ var (
 // Open opens or creates the store in o.Dir and verifies every replica. It may leave the index of
 // old entries to a background scan (see IndexCorruptions). The caller must close the store.
 //
+// An I/O error counts as corruption only if a second attempt after o.ReadRetryDelay also gets one.
 // If the store is too corrupt to read, the error wraps a *storage.UnreadableError. With an
 // unsupported Badger version or store format (see CheckFormat), Open does not modify the directory.
 func Open(o Options) (*Store, error) {
@@ -93,8 +95,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
 	}
 	o.progress = newOpenProgress(o.Logger, o.OnProgress)
-	o.progress.startStep("checking the store files", 0)
-	s, err := o.open()
+	s, err := o.openWithRetry()
 	if errors.Is(err, storage.ErrCorrupt) {
 		node, identityErr := readIdentity(o.Dir)
 		return nil, fmt.Errorf("storage/badger: open: %w",
@@ -106,7 +107,24 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
+// openWithRetry starts again once after a read error, so that a short outage of the disk quarantines
+// neither the store nor a replica.
+func (o *Options) openWithRetry() (*Store, error) {
+	o.canRetry = true
+	s, err := o.open()
+	if !storage.IsReadIOError(err) {
+		return s, err
+	}
+	o.Logger.Warn("disk read failed while opening the store; retrying",
+		"dir", o.Dir, "delay", o.ReadRetryDelay, "error", err)
+	o.progress.startStep("waiting to retry a failed read", 0)
+	time.Sleep(o.ReadRetryDelay) //nolint:forbidigo // no event signals the end of a disk outage
+	o.canRetry = false
+	return o.open()
+}
+
 func (o *Options) open() (*Store, error) {
+	o.progress.startStep("checking the store files", 0)
 	if err := cmp.Or(CheckFormat(o.Dir), checkSalvageFinished(o.Dir)); err != nil {
 		return nil, err
 	}
@@ -167,7 +185,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	if err != nil {
 		return nil, recorded, err
 	}
-	if recorded.known && !recorded.closed {
+	if recorded.known && !recorded.closed && o.canRetry { // the first attempt clears the marker
 		o.Logger.Warn("previous shutdown was unclean; recovering the store", "event", "node.unclean_shutdown",
 			"dir", o.Dir)
 	}
@@ -256,6 +274,9 @@ func (s *Store) loadAll(recorded floorState) error {
 	if err == nil {
 		err = s.load()
 	}
+	if err == nil && s.options.canRetry {
+		err = s.findReadIOError()
+	}
 	// Check the version only after a complete load. After lost writes, the check marks only loaded replicas
 	// suspect and then removes the evidence of the loss.
 	if err == nil {
@@ -264,6 +285,16 @@ func (s *Store) loadAll(recorded floorState) error {
 	}
 	s.log.loaded.Store(true)
 	return cmp.Or(s.log.err(), err)
+}
+
+// findReadIOError returns an I/O error that made a replica suspect, or nil.
+func (s *Store) findReadIOError() error {
+	for _, cause := range s.suspect {
+		if storage.IsReadIOError(cause) {
+			return cause
+		}
+	}
+	return nil
 }
 
 // Repairs describes the corruption that Open repaired without data loss.

@@ -27,7 +27,7 @@ func checkTables(dir string, listed []uint64, progress *openProgress) (newest ui
 			return 0, err
 		}
 		if err != nil {
-			return 0, corruptFileErrorf("table "+filepath.Base(f), "%v", err)
+			return 0, corruptFileErrorf("table "+filepath.Base(f), "%w", err)
 		}
 		newest = max(newest, version)
 		progress.advance(1)
@@ -96,7 +96,7 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 		}
 		if checkErr != nil &&
 			slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
-			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%v", checkErr))
+			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%w", checkErr))
 		}
 		bytes += int64(t.OnDiskSize)
 	}

@@ -97,6 +97,7 @@ func openInChild(dir string, done uint64, exitOnError func(error)) *Store {
 		Logger:          slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Fatal:           exitOnError,
 		ExtentFileBytes: 64 << 20,
+		ReadRetryDelay:  time.Millisecond,
 		DisableExtents:  done < extentsStep,
 	})
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -158,6 +159,13 @@ func (f fault) String() string {
 	}
 	return strings.ReplaceAll(name, " ", "_")
 }
+
+func (f fault) isRead() bool {
+	return strings.HasPrefix(f.kind, "read ") || strings.HasPrefix(f.kind, "pread ")
+}
+
+// isPersistentReadError reports whether the store may treat f as corruption.
+func (f fault) isPersistentReadError() bool { return f.isRead() && f.always }
 
 var digits = regexp.MustCompile(`[0-9]+`)
 
@@ -288,7 +296,7 @@ func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
 	if r.hung {
 		t.Error("child timed out")
 	}
-	if len(r.corruptions) > 0 && !strings.HasPrefix(f.kind, "read ") {
+	if len(r.corruptions) > 0 && !f.isPersistentReadError() {
 		t.Errorf("child reported corruption: %s", r.corruptions)
 	}
 	if err := verifyAcked(t, dir, r.acked); err != nil {
@@ -363,12 +371,50 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 			t.Run(f.String()+"_and_"+second.String(), func(t *testing.T) {
 				t.Parallel()
 				dir := copyDir(t, left)
-				if r := runFaultChild(t, dir, acked, acked, second); r.hung ||
-					len(r.corruptions) > 0 && !strings.HasPrefix(second.kind, "read ") {
+				if r := runFaultChild(t, dir, acked, acked, second); r.hung || len(r.corruptions) > 0 {
 					t.Errorf("hung: %v; corruption: %v", r.hung, r.corruptions)
 				}
 				if err := verifyAcked(t, dir, acked); err != nil {
 					t.Errorf("store lost writes acknowledged up to step %d: %v", acked, err)
+				}
+			})
+		}
+	}
+}
+
+// newStoreWithUnflushedWrites returns a crash image whose replicas have entries in tables, the value log and the WAL.
+func newStoreWithUnflushedWrites(t *testing.T) (dir string) {
+	t.Helper()
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, unflushedEntryBytes)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(testOptions(t, dirOf(s)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	appendToAll(t, s, states, unflushedEntryBytes)
+	return crashImage(t, s)
+}
+
+const unflushedEntryBytes = 5000
+
+// No single failed read during startup is corruption.
+func TestOpenRetriesReadErrors(t *testing.T) {
+	longtest.Require(t)
+	image := newStoreWithUnflushedWrites(t)
+	want, _ := openAndVerify(t, copyDir(t, image), unflushedEntryBytes)
+	for kind, n := range runFaultChild(t, copyDir(t, image), 1, 1, fault{}).counts {
+		for f := (fault{kind: kind, number: 1, errno: unix.EIO}); f.isRead() && f.number <= n; f.number++ {
+			t.Run(f.String(), func(t *testing.T) {
+				dir := copyDir(t, image)
+				if r := runFaultChild(t, dir, 1, 1, f); r.hung || len(r.corruptions) > 0 {
+					t.Errorf("hung: %v, corruption: %v", r.hung, r.corruptions)
+				}
+				if got, suspect := openAndVerify(t, dir, unflushedEntryBytes); !slices.Equal(got, want) || suspect > 0 {
+					t.Errorf("got last indexes %v and %d suspect replicas, want %v and none", got, suspect, want)
 				}
 			})
 		}
@@ -400,7 +446,7 @@ func TestOpenWithUnreadableLogTail(t *testing.T) {
 		{log, false, false},
 		// This startup fails after marking the store open.
 		{fault{kind: "open N.vlog", number: 1, errno: unix.EMFILE}, true, false}, {log, false, false},
-		{fault{kind: "read N.vlog", number: 1, errno: unix.EIO}, true, true}, {},
+		{fault{kind: "read N.vlog", number: 1, always: true, errno: unix.EIO}, true, true}, {},
 	} {
 		r := runFaultChild(t, dir, 1, 1, c.fault)
 		if ended := strings.Contains(r.stderr, "ended:"); r.hung || ended != c.exits ||

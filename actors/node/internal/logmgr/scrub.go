@@ -109,6 +109,11 @@ func (mgr *Manager) scrubTables() {
 		return
 	}
 	bytes, err := t.CheckTables()
+	if storage.IsReadIOError(err) {
+		mgr.nodeCtx.Log.Warn("disk read failed while verifying the tables; retrying", "error", err)
+		mgr.nodeCtx.Sleep(storage.ReadRetryDelay)
+		bytes, err = t.CheckTables()
+	}
 	mgr.scrubbed.bytes.Add(bytes)
 	if err == nil || mgr.nodeCtx.Stopped() {
 		return

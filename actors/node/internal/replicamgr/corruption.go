@@ -3,7 +3,6 @@ package replicamgr
 import (
 	"errors"
 	"fmt"
-	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -50,7 +49,7 @@ func (s checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, erro
 // checkReadError returns the error to report to a reader. A first EIO is transient and schedules
 // retry, which repeats the read.
 func (s checkedStore) checkReadError(r storage.ReplicaID, err error, retry func() error) error {
-	if errors.Is(err, storage.ErrCorrupt) && errors.Is(err, syscall.EIO) && !s.mgr.hasFailedRetry(r, retry) {
+	if storage.IsReadIOError(err) && !s.mgr.hasFailedRetry(r, retry) {
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
 	return s.mgr.classifyReadError(r, err, retry)

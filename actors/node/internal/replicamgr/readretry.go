@@ -3,7 +3,6 @@ package replicamgr
 import (
 	"errors"
 	"sync"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -15,9 +14,6 @@ import (
 // Read errors can be transient, for example with a weak sector or a storage path failover.
 // Quarantine is permanent, and with shared storage it could affect all replicas of a partition
 // simultaneously. A failed read is therefore retried before it counts as corruption.
-
-// readRetryDelay is the delay before a failed read is retried.
-const readRetryDelay = 5 * time.Second
 
 // readRetry tracks the retry of a replica's failed read.
 type readRetry struct {
@@ -77,7 +73,7 @@ func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
 }
 
 // hasFailedRetry reports whether a completed retry has confirmed corruption. If no retry exists, it
-// schedules read after readRetryDelay, and the replica is notified if that fails.
+// schedules read after storage.ReadRetryDelay, and the replica is notified if that fails.
 func (mgr *Manager) hasFailedRetry(r storage.ReplicaID, read func() error) bool {
 	m, created := mgr.readRetries.getOrCreate(r)
 	if created {
@@ -92,7 +88,7 @@ func (mgr *Manager) hasFailedRetry(r storage.ReplicaID, read func() error) bool 
 }
 
 func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
-	mgr.nodeCtx.Sleep(readRetryDelay)
+	mgr.nodeCtx.Sleep(storage.ReadRetryDelay)
 	if mgr.nodeCtx.Stopped() {
 		return
 	}
