@@ -1,7 +1,10 @@
 package logmgr
 
 import (
+	"errors"
+	"log/slog"
 	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -71,5 +74,34 @@ func TestScrubCompletesDespiteRestarts(t *testing.T) {
 	n.clock.now = start.AddDate(-1, 0, 0)
 	if stats = n.runUntilCrash(90 * time.Minute); stats.Passes != 1 || stats.Bytes < l.ref.View().Written() {
 		t.Errorf("after the clock moved back: got %+v, want one pass over the entire log", stats)
+	}
+}
+
+// diskWithOutage fails table reads until the virtual time recoversAt.
+type diskWithOutage struct {
+	storage.Store
+	clock      *fakeClockRuntime
+	recoversAt time.Time
+}
+
+func (d diskWithOutage) CheckTables() (int64, error) {
+	if d.clock.now.Before(d.recoversAt) {
+		return 0, errors.Join(storage.ErrCorrupt, syscall.EIO)
+	}
+	return 0, nil
+}
+
+func (*scrubbedNode) DiskLossBlocker(storage.NodeID) string { return "the node has the only copy" }
+
+func TestTableScrubRetriesReadError(t *testing.T) {
+	for outage, want := range map[time.Duration]int64{4 * time.Second: 0, 6 * time.Second: 1} {
+		n := &scrubbedNode{clock: fakeClockRuntime{after: func() {}}}
+		disk := diskWithOutage{clock: &n.clock, recoversAt: n.clock.now.Add(outage)}
+		log := slog.New(slog.DiscardHandler)
+		mgr := New(nodectx.New(nodectx.Options{ID: 1, Runtime: &n.clock, Log: log}), Options{Membership: n, Disk: disk})
+		mgr.scrubTables()
+		if got := mgr.ScrubStats().Corruptions; got != want {
+			t.Errorf("outage of %v: got %d corruptions, want %d", outage, got, want)
+		}
 	}
 }
