@@ -100,7 +100,7 @@ func (l *loader) readLost() error {
 // checkUnreplayed keeps the replicas suspect whose WAL records were skipped. Otherwise, restoring a corrupt
 // file would return them to service without these writes (invariant 6), and free their staged packs.
 func (s *Store) checkUnreplayed() error {
-	versions, err := s.options.WAL.RetainedVersions()
+	versions, err := s.options.WAL.SkippedVersions()
 	if err != nil {
 		return err
 	}

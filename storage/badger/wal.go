@@ -21,9 +21,9 @@ type WAL interface {
 	Scan(from uint64) (recovered, maxSeen uint64, err error)
 	// StagedPacks returns the packs to which the replayable records refer, after Scan.
 	StagedPacks() []StagedPack
-	// RetainedVersions returns the version of each replica's last write in the segments that an earlier
-	// Open could not replay completely.
-	RetainedVersions() (map[storage.ReplicaID]uint64, error)
+	// SkippedVersions returns the version of each replica's last write that an earlier Open did not
+	// replay, because the replica was suspect.
+	SkippedVersions() (map[storage.ReplicaID]uint64, error)
 }
 
 func (o *Options) walFiles() []string {

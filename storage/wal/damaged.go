@@ -14,25 +14,64 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// unreplayedPrefix starts the names of former segments that hold writes of suspect replicas.
-const unreplayedPrefix = "unreplayed-"
+const (
+	// unreplayedPrefix starts the names of former segments that hold writes of suspect replicas, and of
+	// the marker files.
+	unreplayedPrefix = "unreplayed-"
+	// markerFormat names an empty file after a replica and the version of its last skipped write.
+	markerFormat = unreplayedPrefix + "replica-%d-version-%d"
+)
 
-// retainUnreplayed renames the segments if they hold writes of suspect replicas. Replay skips these
-// writes, so reusing the segments could destroy their only copy (invariant 24). All other writes must
-// have been flushed.
-func (s *Store) retainUnreplayed() error {
-	suspect := s.SuspectReplicas()
+// markSkipped durably records which replicas the replay will skip. It must precede the replay, after
+// which a replica that becomes readable again would appear complete (invariant 6).
+func (s *Store) markSkipped(l *recoveredLog) error {
+	suspect, skipped := s.SuspectReplicas(), make(map[storage.ReplicaID]uint64)
 	if len(suspect) == 0 {
 		return nil
 	}
-	records, err := readIntactRecords(s.dir, "wal-?.log")
-	isSuspect := func(a storage.Append) bool { return suspect[a.State.Replica] != nil }
-	i := slices.IndexFunc(records, func(r badger.WALRecord) bool { return slices.ContainsFunc(r.Appends, isSuspect) })
-	if err != nil || i < 0 {
+	for _, r := range l.records {
+		w, _ := decodeBatch(r.body) // replay reports the error
+		for _, a := range w.appends {
+			if suspect[a.State.Replica] != nil {
+				skipped[a.State.Replica] = r.number
+			}
+		}
+	}
+	for r, version := range skipped {
+		if err := os.WriteFile(filepath.Join(s.dir, fmt.Sprintf(markerFormat, r, version)), nil, 0o600); err != nil {
+			return err
+		}
+	}
+	return files.SyncDir(s.dir)
+}
+
+// SkippedVersions implements badger.WAL.
+func (l *recoveredLog) SkippedVersions() (map[storage.ReplicaID]uint64, error) {
+	paths, err := files.List(l.dir, unreplayedPrefix+"*")
+	versions := make(map[storage.ReplicaID]uint64)
+	for _, path := range paths {
+		var r storage.ReplicaID
+		var version uint64
+		if _, err := fmt.Sscanf(filepath.Base(path), markerFormat, &r, &version); err == nil {
+			versions[r] = max(versions[r], version)
+		}
+	}
+	return versions, err
+}
+
+// retainUnreplayed renames the segments if they may hold writes of suspect replicas. Replay skips these
+// writes, so reusing the segments could destroy their only copy (invariant 24). All other writes must
+// have been flushed.
+func (s *Store) retainUnreplayed() error {
+	if !s.mayHoldSuspectWrites() {
+		return nil
+	}
+	earlier, err := files.List(s.dir, unreplayedPrefix+"*")
+	if err != nil {
 		return err
 	}
 	for _, name := range segmentNames {
-		retained := fmt.Sprintf("%s%d-%s", unreplayedPrefix, records[i].Version, name)
+		retained := fmt.Sprintf("%s%d-%s", unreplayedPrefix, len(earlier), name) // unique until all are erased
 		err := os.Rename(filepath.Join(s.dir, name), filepath.Join(s.dir, retained))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -41,19 +80,21 @@ func (s *Store) retainUnreplayed() error {
 	return files.SyncDir(s.dir)
 }
 
-// RetainedVersions implements badger.WAL.
-func (l *recoveredLog) RetainedVersions() (map[storage.ReplicaID]uint64, error) {
-	records, err := readIntactRecords(l.dir, unreplayedPrefix+"*")
-	versions := make(map[storage.ReplicaID]uint64)
-	for _, r := range records {
-		for _, a := range r.Appends {
-			versions[a.State.Replica] = r.Version
-		}
+// mayHoldSuspectWrites reports whether a replica is suspect, and the segments hold one of its writes
+// or are unreadable.
+func (s *Store) mayHoldSuspectWrites() bool {
+	suspect := s.SuspectReplicas()
+	if len(suspect) == 0 {
+		return false
 	}
-	return versions, err
+	_, records, err := readSegments(s.dir)
+	return err != nil || slices.ContainsFunc(records, func(r record) bool {
+		w, _ := decodeBatch(r.body) // salvage cannot use an invalid record either
+		return slices.ContainsFunc(w.appends, func(a storage.Append) bool { return suspect[a.State.Replica] != nil })
+	})
 }
 
-// eraseUnreplayed deletes the retained segments once no replica is suspect.
+// eraseUnreplayed deletes the retained segments and the markers once no replica is suspect.
 func (s *Store) eraseUnreplayed() error {
 	if len(s.SuspectReplicas()) > 0 {
 		return nil
@@ -70,13 +111,13 @@ func (s *Store) eraseUnreplayed() error {
 func OpenDamaged(dir string, onRead func(bytes int)) (*badger.DamagedStore, error) {
 	return badger.OpenDamaged(badger.DamagedOptions{
 		Dir: dir, OnRead: onRead, WAL: &recoveredLog{dir: dir},
-		WALRecords: func() ([]badger.WALRecord, error) { return readIntactRecords(dir, "*wal-?.log") },
+		WALRecords: func() ([]badger.WALRecord, error) { return readIntactRecords(dir) },
 	})
 }
 
-// readIntactRecords returns the records in the matching segments, in order.
-func readIntactRecords(dir, pattern string) (all []badger.WALRecord, _ error) {
-	paths, err := files.List(dir, pattern)
+// readIntactRecords returns the records in the current and retained segments, in order.
+func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
+	paths, err := files.List(dir, "*wal-?.log")
 	if err != nil {
 		return nil, err
 	}

@@ -124,6 +124,9 @@ func (s *Store) replayAndFlush(f *recoveredLog) error {
 	if s.base.LostWrites() || len(f.records) == 0 {
 		return nil
 	}
+	if err := s.markSkipped(f); err != nil {
+		return err
+	}
 	flush := func() error { return s.writeThrough(writeBatch{}, blockWAL) }
 	if err := s.replay(f, flush); err != nil || s.active.isEmpty() {
 		return err

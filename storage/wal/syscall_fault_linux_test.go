@@ -25,6 +25,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
@@ -382,7 +383,8 @@ func TestSyscallFailureDuringOpen(t *testing.T) {
 	}
 }
 
-// newStoreWithUnflushedWrites returns a crash image whose replicas have entries in tables, the value log and the WAL.
+// newStoreWithUnflushedWrites returns a crash image with a table, and with entries of each replica in
+// the value log and the WAL.
 func newStoreWithUnflushedWrites(t *testing.T) (dir string) {
 	t.Helper()
 	s, states := newTestStore(t)
@@ -418,6 +420,31 @@ func TestOpenRetriesReadErrors(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A replica whose WAL records were skipped stays suspect after it becomes readable, even if a second
+// fault affects the retention of these records.
+func TestSkippedWritesSurviveSecondFault(t *testing.T) {
+	image := newStoreWithUnflushedWrites(t)
+	for _, f := range []fault{
+		{kind: "rename unreplayed-N-wal-N.log", number: 1, errno: unix.ENOSPC},
+		{kind: "read wal-N.log", number: 5, always: true, errno: unix.EIO}, // after the scan
+	} {
+		t.Run(f.String(), func(t *testing.T) {
+			dir := copyDir(t, image)
+			toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 1")
+			if r := runFaultChild(t, dir, 1, 1, f); r.counts[f.kind] < f.number {
+				t.Fatalf("the fault did not occur: %v", r.counts)
+			}
+			toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 1")
+			if got, suspect := openAndVerify(t, dir, unflushedEntryBytes); suspect != 1 {
+				t.Errorf("got last indexes %v and %d suspect replicas, want 1", got, suspect)
+			}
+			if files.SizeOf(dir, unreplayedPrefix+"*") == 0 {
+				t.Error("the segments were not retained")
+			}
+		})
 	}
 }
 
