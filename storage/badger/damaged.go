@@ -113,6 +113,9 @@ func (d *DamagedStore) load() error {
 	for _, r := range d.Removed {
 		delete(d.Replicas, r)
 	}
+	if err := d.checkSkipped(); err != nil {
+		return err
+	}
 	if incomplete || slices.ContainsFunc(slices.Collect(maps.Values(d.Replicas)), (*DamagedReplica).hasLostWrites) {
 		if err := d.searchDataFiles(); err != nil {
 			return err
@@ -142,6 +145,19 @@ func (d *DamagedStore) checkVersions(records []WALRecord) error {
 	if !floor.known {
 		d.addProblemf(floorName, "missing or corrupt, so the loss of recent writes is undetectable")
 		d.lostUpTo = math.MaxUint64
+	}
+	return err
+}
+
+// checkSkipped finds the replicas whose skipped writes are missing from the retained WAL segments. The
+// index has passed their versions, so checkVersions sees no gap.
+func (d *DamagedStore) checkSkipped() error {
+	skipped, err := d.options.WAL.Skipped()
+	for id, writes := range skipped {
+		if r := d.Replicas[id]; r != nil && r.recordVersion < writes.Version && r.walAppends < writes.Appends {
+			d.addProblemf("retained WAL segments", "writes of quarantined replicas are missing or unreadable")
+			r.skippedLostUpTo = writes.Version
+		}
 	}
 	return err
 }

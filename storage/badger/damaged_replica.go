@@ -37,6 +37,9 @@ type DamagedReplica struct {
 	stateVersion  uint64 // transaction that wrote State
 	packs         []foundPack
 	walCheckpoint *storage.Checkpoint
+
+	walAppends      int    // appends that follow the record
+	skippedLostUpTo uint64 // latest of its skipped writes if any of them is missing, or 0
 }
 
 // foundPack is a source of consecutive entries.
@@ -63,6 +66,7 @@ func (r *DamagedReplica) replay(version uint64, a *storage.Append, staged []Stag
 		return
 	}
 	r.State, r.stateVersion = a.State, version
+	r.walAppends++
 	r.walCheckpoint = cmp.Or(a.Checkpoint, r.walCheckpoint)
 	for entries, inExtent := range SplitStaged(a.Entries, staged) {
 		p := foundPack{walVersion: version, entries: entries}
@@ -76,8 +80,11 @@ func (r *DamagedReplica) replay(version uint64, a *storage.Append, staged []Stag
 
 // hasLostWrites reports whether the replica record may be older than a write that is not in the WAL.
 func (r *DamagedReplica) hasLostWrites() bool {
-	return r.isRecordUnreliable() || r.recordVersion < r.store.lostUpTo
+	return r.isRecordUnreliable() || r.recordVersion < r.lostUpTo()
 }
+
+// lostUpTo returns the latest transaction that the replica may lack, or 0.
+func (r *DamagedReplica) lostUpTo() uint64 { return max(r.store.lostUpTo, r.skippedLostUpTo) }
 
 // isRecordUnreliable reports whether the record is missing, quarantined or possibly not the latest.
 func (r *DamagedReplica) isRecordUnreliable() bool {
@@ -88,7 +95,7 @@ func (r *DamagedReplica) isRecordUnreliable() bool {
 // finish determines the log bounds and selects the packs, once all are known.
 func (r *DamagedReplica) finish() {
 	r.Inferred = r.hasLostWrites()
-	r.EndUnknown = r.isRecordUnreliable() || r.stateVersion < r.store.lostUpTo
+	r.EndUnknown = r.isRecordUnreliable() || r.stateVersion < r.lostUpTo()
 	s := &r.State
 	if r.stateVersion == 0 && len(r.packs) > 0 {
 		s.Generation = slices.MaxFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.to, b.to) }).generation

@@ -100,13 +100,13 @@ func (l *loader) readLost() error {
 // checkUnreplayed keeps the replicas suspect whose WAL records were skipped. Otherwise, restoring a corrupt
 // file would return them to service without these writes (invariant 6), and free their staged packs.
 func (s *Store) checkUnreplayed() error {
-	versions, err := s.options.WAL.SkippedVersions()
+	skipped, err := s.options.WAL.Skipped()
 	if err != nil {
 		return err
 	}
 	return s.view(s.version, func(txn *badger.Txn) error {
-		for r, version := range versions {
-			if item, err := txn.Get(replicaKey('H', r)); err != nil || item.Version() < version {
+		for r, writes := range skipped {
+			if item, err := txn.Get(replicaKey('H', r)); err != nil || item.Version() < writes.Version {
 				s.markSuspect(r, fmt.Errorf("%w: an earlier startup could not replay its WAL records", storage.ErrCorrupt))
 			}
 		}

@@ -21,9 +21,14 @@ type WAL interface {
 	Scan(from uint64) (recovered, maxSeen uint64, err error)
 	// StagedPacks returns the packs to which the replayable records refer, after Scan.
 	StagedPacks() []StagedPack
-	// SkippedVersions returns the version of each replica's last write that an earlier Open did not
-	// replay, because the replica was suspect.
-	SkippedVersions() (map[storage.ReplicaID]uint64, error)
+	// Skipped returns the writes that an earlier Open did not replay, because their replica was suspect.
+	Skipped() (map[storage.ReplicaID]SkippedWrites, error)
+}
+
+// SkippedWrites describes the appends of one replica that exist only in retained WAL segments.
+type SkippedWrites struct {
+	Appends int
+	Version uint64 // of the last append
 }
 
 func (o *Options) walFiles() []string {

@@ -18,45 +18,48 @@ const (
 	// unreplayedPrefix starts the names of former segments that hold writes of suspect replicas, and of
 	// the marker files.
 	unreplayedPrefix = "unreplayed-"
-	// markerFormat names an empty file after a replica and the version of its last skipped write.
-	markerFormat = unreplayedPrefix + "replica-%d-version-%d"
+	// markerFormat names an empty file after a replica and its badger.SkippedWrites.
+	markerFormat = unreplayedPrefix + "replica-%d-version-%d-appends-%d"
 )
 
 // markSkipped durably records which replicas the replay will skip. It must precede the replay, after
 // which a replica that becomes readable again would appear complete (invariant 6).
 func (s *Store) markSkipped(l *recoveredLog) error {
-	suspect, skipped := s.SuspectReplicas(), make(map[storage.ReplicaID]uint64)
+	suspect, skipped := s.SuspectReplicas(), make(map[storage.ReplicaID]badger.SkippedWrites)
 	if len(suspect) == 0 {
 		return nil
 	}
 	for _, r := range l.records {
 		w, _ := decodeBatch(r.body) // replay reports the error
 		for _, a := range w.appends {
-			if suspect[a.State.Replica] != nil {
-				skipped[a.State.Replica] = r.number
+			if id := a.State.Replica; suspect[id] != nil {
+				skipped[id] = badger.SkippedWrites{Appends: skipped[id].Appends + 1, Version: r.number}
 			}
 		}
 	}
-	for r, version := range skipped {
-		if err := os.WriteFile(filepath.Join(s.dir, fmt.Sprintf(markerFormat, r, version)), nil, 0o600); err != nil {
+	for r, w := range skipped {
+		name := fmt.Sprintf(markerFormat, r, w.Version, w.Appends)
+		if err := os.WriteFile(filepath.Join(s.dir, name), nil, 0o600); err != nil {
 			return err
 		}
 	}
 	return files.SyncDir(s.dir)
 }
 
-// SkippedVersions implements badger.WAL.
-func (l *recoveredLog) SkippedVersions() (map[storage.ReplicaID]uint64, error) {
+// Skipped implements badger.WAL.
+func (l *recoveredLog) Skipped() (map[storage.ReplicaID]badger.SkippedWrites, error) {
 	paths, err := files.List(l.dir, unreplayedPrefix+"*")
-	versions := make(map[storage.ReplicaID]uint64)
+	skipped := make(map[storage.ReplicaID]badger.SkippedWrites)
 	for _, path := range paths {
 		var r storage.ReplicaID
-		var version uint64
-		if _, err := fmt.Sscanf(filepath.Base(path), markerFormat, &r, &version); err == nil {
-			versions[r] = max(versions[r], version)
+		var w badger.SkippedWrites
+		_, parseErr := fmt.Sscanf(filepath.Base(path), markerFormat, &r, &w.Version, &w.Appends)
+		// A replay that resumes after a crash creates another marker, for the remaining appends.
+		if parseErr == nil && w.Appends > skipped[r].Appends {
+			skipped[r] = w
 		}
 	}
-	return versions, err
+	return skipped, err
 }
 
 // retainUnreplayed renames the segments if they may hold writes of suspect replicas. Replay skips these

@@ -119,6 +119,34 @@ func TestSkippedWALRecordsRemainUntilReplicaIsRemoved(t *testing.T) {
 	}
 }
 
+func TestSalvageDetectsLossOfSkippedWrites(t *testing.T) {
+	s, states := newTestStore(t)
+	appendToAll(t, s, states, 100)
+	if err := s.WriteNode(storage.Node{NodeID: 3, Incarnation: 8}); err != nil { // flushes the WAL
+		t.Fatal(err)
+	}
+	for range 2 {
+		appendToAll(t, s, states, 100)
+	}
+	dir := crashImage(t, s)
+	toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
+	openAndVerify(t, dir, 100)
+	toggleBitAfter(t, dir, "*.vlog", "replica 1, entry 11")
+	for corrupt, want := range map[string]string{"entry 12": "[11 13]", "entry 13": "[11 12]"} {
+		toggleBitAfter(t, dir, unreplayedPrefix+"*", corrupt)
+		expectSalvageable(t, dir, want, corrupt == "entry 13")
+		d, err := OpenDamaged(dir, func(int) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Close(); err != nil || !d.Replicas[1].Inferred || d.Replicas[2].Inferred || len(d.Problems()) != 1 {
+			t.Errorf("%s: got problems %q, %v; want a loss in replica 1 only", corrupt, d.Problems(), err)
+		}
+		toggleBitAfter(t, dir, unreplayedPrefix+"*", corrupt)
+	}
+	expectSalvageable(t, dir, "[11 12 13]", false)
+}
+
 func TestCloseReturnsAfterCorruptValueHeader(t *testing.T) {
 	s, states := newTestStore(t)
 	c := &storage.Checkpoint{Position: states[0].Last, Conf: &raftpb.ConfState{}, Machine: make([]byte, 1000)}
