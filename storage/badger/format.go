@@ -22,7 +22,7 @@ import (
 // The format is recorded in two places that can be read without opening Badger, which modifies the
 // directory: the Format field of the NODE file, and the name of an empty marker file. Either is
 // sufficient, so a corrupt store is still recognized. Neither representation may ever change.
-const storeFormat = 9
+const storeFormat = 10
 
 // formatMarkerPrefix is followed by the format in the name of the marker file.
 const formatMarkerPrefix = "FORMAT-"

@@ -45,13 +45,13 @@ func TestUnsupportedFormatIsRejectedUnchanged(t *testing.T) {
 		node   []byte
 		want   string
 	}{
-		"older":                   {"", sealedIdentity(storeFormat - 1), "older build in format 8"},
+		"older":                   {"", sealedIdentity(storeFormat - 1), "older build in format 9"},
 		"no NODE":                 {"", nil, "does not record its format"},
 		"corrupt NODE":            {"", corrupt, "does not record its format"},
 		"newer with other fields": {"", retyped, "newer build in format 99"},
-		"newer with corrupt NODE": {newerMarker, corrupt, "newer build in format 10"},
-		"only marker upgraded":    {newerMarker, sealedIdentity(storeFormat), "newer build in format 10"},
-		"only NODE upgraded":      {formatMarker, sealedIdentity(storeFormat + 1), "newer build in format 10"},
+		"newer with corrupt NODE": {newerMarker, corrupt, "newer build in format 11"},
+		"only marker upgraded":    {newerMarker, sealedIdentity(storeFormat), "newer build in format 11"},
+		"only NODE upgraded":      {formatMarker, sealedIdentity(storeFormat + 1), "newer build in format 11"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := replaceFormat(t, c.marker, c.node)
