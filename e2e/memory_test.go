@@ -39,7 +39,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
-	c := cluster.New(t, 3)
+	c := cluster.New(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args(fmt.Sprintf("--memory=%d", memoryLimit))
