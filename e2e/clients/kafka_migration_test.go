@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -276,7 +275,7 @@ func (m *kafkaMigration) startWordCount(c *cluster.Cluster) *clientProcess {
 	args := []string{"words", "count", "words.in", "words.out", m.TempDir(), "classic",
 		"transaction.timeout.ms=30000", "consumer.session.timeout.ms=20000", "commit.interval.ms=1000"}
 	if c == m.from {
-		args = append(args, regexp.MustCompile(`repartition\.purge[\w.=]+`).FindString(m.steps[4]),
+		args = append(args,
 			"bootstrap.servers="+strings.Join(m.secured, ","), "security.protocol=SASL_SSL", "ssl.truststore.type=PEM",
 			"ssl.truststore.location="+m.path("old-ca.pem"), "sasl.mechanism=SCRAM-SHA-512",
 			`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="app" `+
