@@ -71,7 +71,8 @@ func testStreamsScaleOut(t *testing.T, c *cluster.Cluster) {
 		t.Errorf("with warm-up: %d tasks moved and restored %d records, want moves with little restoration",
 			moved, restored)
 	}
-	if moved, restored := scaleOutStreams(t, c, "cold", "0"); moved == 0 || restored < scaleWords/2 {
+	const minTaskRecords = scaleWords / partitions * 9 / 10 // hashing divides the words unevenly
+	if moved, restored := scaleOutStreams(t, c, "cold", "0"); moved == 0 || restored < moved*minTaskRecords {
 		t.Errorf("without warm-up: %d tasks moved and restored %d records, want moves with full restoration",
 			moved, restored)
 	}
