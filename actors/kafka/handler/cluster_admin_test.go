@@ -283,6 +283,29 @@ func TestElectLeaders(t *testing.T) {
 	}
 }
 
+// catchingUpCluster adds node 1 to the ISR of t-0 when a handler waits for a change.
+type catchingUpCluster struct{ *fakeCluster }
+
+func (c catchingUpCluster) setInSync(nodes ...metadata.NodeID) {
+	c.leaders[c.Image().Partition("t", 0).RaftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: nodes}
+}
+
+func (c catchingUpCluster) AwaitLeaderships(ctx context.Context, ok func() bool) error {
+	if !ok() {
+		c.setInSync(1, 2, 3)
+	}
+	return c.fakeCluster.AwaitLeaderships(ctx, ok)
+}
+
+func TestElectLeadersWaitsForNewReplica(t *testing.T) {
+	c := catchingUpCluster{newFakeCluster(t, 3)}
+	c.setInSync(2, 3)
+	r := callHandler[*kmsg.ElectLeadersResponse](t, c, electLeaders, kmsg.NewPtrElectLeadersRequest())
+	if !slices.Equal(c.transfers, []metadata.NodeID{1}) {
+		t.Errorf("got transfers to %v and response %+v, want a transfer to node 1", c.transfers, r)
+	}
+}
+
 func TestMetadataVoters(t *testing.T) {
 	o := newFakeCluster(t, 4)
 	ctx := context.Background()

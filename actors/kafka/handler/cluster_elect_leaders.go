@@ -42,6 +42,11 @@ func electLeaders(c *Call) {
 			requested = requested[:0]
 			requested = append(requested, mergeElectionPartitions(request.Topics)...)
 		}
+		if request.ElectionType != uncleanElection {
+			// A lagging replica must leave time for the other elections.
+			timeout := min(inSyncWaitTimeout, time.Duration(request.TimeoutMillis)*time.Millisecond/2)
+			awaitPreferredInSync(ctx, c.Cluster, requested, timeout)
+		}
 		var tasks []func()
 		outcomes := make([][]error, len(requested))
 		for i, t := range requested {
@@ -150,6 +155,28 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 		return unavailable("is not in sync")
 	}
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
+}
+
+// inSyncWaitTimeout is the maximum time that one request waits for preferred replicas to join the ISR.
+const inSyncWaitTimeout = time.Second
+
+// awaitPreferredInSync waits briefly until the live preferred replicas are in sync. A new partition
+// starts with a full ISR in Kafka, but here only a majority may have replicated its first entry.
+func awaitPreferredInSync(ctx context.Context, c Cluster, requested []topicPartitions, timeout time.Duration) {
+	ctx, cancel := c.Runtime().Timeout(ctx, timeout)
+	defer cancel()
+	for _, t := range requested {
+		for _, n := range t.partitions {
+			p := c.Image().Partition(t.topic, n)
+			if p == nil || !c.Alive(p.Replicas[0].Node) {
+				continue
+			}
+			inSync := func() bool { return slices.Contains(c.Leadership(p.RaftGroup).InSync, p.Replicas[0].Node) }
+			if c.AwaitLeaderships(ctx, inSync) != nil {
+				return // electLeader reports the replicas that still lag
+			}
+		}
+	}
 }
 
 // leaderWaitTimeout is the maximum time to wait for a Raft election in progress.
