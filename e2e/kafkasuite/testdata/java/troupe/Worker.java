@@ -74,7 +74,9 @@ public final class Worker implements TestExecutionListener {
         boolean started = TroupeCluster.all().stream().anyMatch(TroupeCluster::hasStarted);
         var crashes = List.copyOf(TroupeCluster.all()).stream().flatMap(c -> c.close().stream()).toList();
         String name = id.getDisplayName();
-        Throwable failure = result.getThrowable().orElse(UnmetRequirement.LATEST.getAndSet(null));
+        // Brokers start concurrently, so one can still throw after its test has failed. That is no further invocation.
+        Throwable caught = UnmetRequirement.LATEST.getAndSet(null);
+        Throwable failure = result.getThrowable().orElse(id.isTest() ? caught : null);
         if (!crashes.isEmpty()) {
             result.getThrowable().ifPresent(Throwable::printStackTrace);
             report(name, "failed", crashes.get(0), "");
