@@ -47,8 +47,9 @@ func TestKafkaTransactions(t *testing.T) {
 	}
 
 	expect([]string{"till-1", "CompleteCommit", "till-2", "Ongoing"}, "list")
-	if out := expect([]string{"till-2"}, "list", "--duration-filter", "1"); strings.Contains(out, "till-1") {
-		t.Errorf("duration filter matched a completed transaction: %s", out)
+	expect([]string{"till-1", "till-2"}, "list", "--duration-filter", "1") // as in Kafka, regardless of the state
+	if out := expect(nil, "list", "--duration-filter", "3600000"); strings.Contains(out, "till-") {
+		t.Errorf("duration filter matched a recent transaction: %s", out)
 	}
 	if out := expect([]string{"till-1"}, "list", "--transactional-id-pattern", ".*-1"); strings.Contains(out,
 		"till-2") {
