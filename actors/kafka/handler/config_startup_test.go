@@ -12,3 +12,12 @@ func TestStartupSettingsRejectDynamicChanges(t *testing.T) {
 		}
 	}
 }
+
+// Kafka changes these settings at run time, and librdkafka's admin test relies on that.
+func TestUnusedSASLSettingsAcceptDynamicChanges(t *testing.T) {
+	for _, name := range []string{"sasl.kerberos.min.time.before.relogin", "sasl.login.refresh.buffer.seconds"} {
+		if err := checkBrokerSetting(name, new("58")); err != nil {
+			t.Errorf("setting %s: %v", name, err)
+		}
+	}
+}
