@@ -166,9 +166,13 @@ func awaitPreferredInSync(ctx context.Context, c Cluster, requested []topicParti
 	ctx, cancel := c.Runtime().Timeout(ctx, timeout)
 	defer cancel()
 	for _, t := range requested {
+		topic, unknown := topicByName(c.Image(), t.topic)
+		if unknown != nil {
+			continue
+		}
 		for _, n := range t.partitions {
-			p := c.Image().Partition(t.topic, n)
-			if p == nil || !c.Alive(p.Replicas[0].Node) {
+			p, unknown := partitionOf(topic, n)
+			if unknown != nil || !c.Alive(p.Replicas[0].Node) {
 				continue
 			}
 			inSync := func() bool { return slices.Contains(c.Leadership(p.RaftGroup).InSync, p.Replicas[0].Node) }
