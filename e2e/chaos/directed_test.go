@@ -49,6 +49,17 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 	r.stopAndVerify(l)
 }
 
+// The harness starts a node only once after a crash, so the full-disk fault must leave space for a startup.
+func TestNodeRestartsDuringFullDiskFault(t *testing.T) {
+	hosts.Require(t)
+	r := Start(t, Config{})
+	r.applyFault(&Fault{Kind: "full-disk", Nodes: []int{1}}, phaseBegin)
+	r.node(1).Kill()
+	r.node(1).Start()
+	r.Cluster.WaitReady()
+	r.applyFault(&Fault{Kind: "full-disk", Nodes: []int{1}}, phaseEnd)
+}
+
 // waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
 func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()

@@ -100,8 +100,10 @@ func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
 		}
 		r.thaw(n) // filling a frozen disk would block
 		if disk := r.lab.Host(n).Disk; w == phaseBegin {
+			rootOnly, err := disk.RootOnlyBytes()
+			r.must(fmt.Sprintf("measure the disk of node %d", n), err)
 			r.must(fmt.Sprintf("fill the disk of node %d", n),
-				disk.Fill(reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
+				disk.Fill(rootOnly+reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
 		} else if r.diskFullCount[n] == 0 {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}

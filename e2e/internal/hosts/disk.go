@@ -248,3 +248,12 @@ func removeStaleDisks() {
 		_ = os.RemoveAll(dir)
 	}
 }
+
+// RootOnlyBytes returns the part of FreeBytes that is reserved for root. Nodes do not count it as free.
+func (d *Disk) RootOnlyBytes() (int64, error) {
+	var s unix.Statfs_t
+	if err := unix.Statfs(d.Dir, &s); err != nil {
+		return 0, err
+	}
+	return int64(s.Bfree-s.Bavail) * s.Bsize, nil
+}
