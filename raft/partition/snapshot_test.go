@@ -126,12 +126,16 @@ func FuzzAppend(f *testing.F) {
 	for _, data := range newPopulatedReplica(f).log {
 		f.Add(data)
 	}
+	f.Add(append([]byte{KindCompactionEnd, entryVersion}, make([]byte, HeaderBytes-2)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		p := New(Limits{})
 		if p.Append(1, 1, data) != nil {
 			return
 		}
-		if _, err := p.Apply(1, 1, data); err != nil || p.HighWatermark() < 0 {
+		// Only Apply can check a compaction entry, because it depends on the applied state.
+		h, _, _ := ParseHeader(data)
+		mayFail := h.Kind == KindRetained || h.Kind == KindCompactionEnd
+		if _, err := p.Apply(1, 1, data); err != nil && !mayFail || p.HighWatermark() < 0 {
 			t.Fatalf("apply accepted entry: %v, high watermark %d", err, p.HighWatermark())
 		}
 	})
