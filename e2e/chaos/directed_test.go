@@ -49,7 +49,8 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 	r.stopAndVerify(l)
 }
 
-// The harness starts a node only once after a crash, so the full-disk fault must leave space for a startup.
+// The harness starts a node only once after a crash, so the full-disk fault must leave space for
+// a startup.
 func TestNodeRestartsDuringFullDiskFault(t *testing.T) {
 	hosts.Require(t)
 	r := Start(t, Config{})

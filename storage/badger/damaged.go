@@ -149,8 +149,8 @@ func (d *DamagedStore) checkVersions(records []WALRecord) error {
 	return err
 }
 
-// checkSkipped finds the replicas whose skipped writes are missing from the retained WAL segments. The
-// index has passed their versions, so checkVersions sees no gap.
+// checkSkipped finds the replicas whose skipped writes are missing from the retained WAL segments.
+// The index has passed their versions, so checkVersions sees no gap.
 func (d *DamagedStore) checkSkipped() error {
 	skipped, err := d.options.WAL.Skipped()
 	for id, writes := range skipped {

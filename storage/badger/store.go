@@ -107,8 +107,8 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// openWithRetry starts again once after a read error, so that a short outage of the disk quarantines
-// neither the store nor a replica.
+// openWithRetry starts again once after a read error, so that a short outage of the disk
+// quarantines neither the store nor a replica.
 func (o *Options) openWithRetry() (*Store, error) {
 	o.canRetry = true
 	s, err := o.open()

@@ -157,7 +157,7 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
 }
 
-// inSyncWaitTimeout is the maximum time that one request waits for preferred replicas to join the ISR.
+// inSyncWaitTimeout limits a request's wait for preferred replicas to join the ISR.
 const inSyncWaitTimeout = time.Second
 
 // awaitPreferredInSync waits briefly until the live preferred replicas are in sync. A new partition

@@ -249,7 +249,8 @@ func removeStaleDisks() {
 	}
 }
 
-// RootOnlyBytes returns the part of FreeBytes that is reserved for root. Nodes do not count it as free.
+// RootOnlyBytes returns the part of FreeBytes that is reserved for root. Nodes do not count it as
+// free.
 func (d *Disk) RootOnlyBytes() (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(d.Dir, &s); err != nil {
