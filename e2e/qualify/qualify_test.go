@@ -51,6 +51,7 @@ func TestQualification(t *testing.T) {
 		cluster.Set("backup.enable", "true"), cluster.Set("backup.interval.ms", "20000"))
 	standby := r.startSite("standby", allUsers)
 	primary.createResources()
+	primary.fillRemoteCache()
 	standby.configureShareGroup()
 	standby.admin(append(primary.clientFlags("--source-opt", mirrorUser), "mirror", "create", mirrorName, "--acls")...)
 

@@ -139,7 +139,7 @@ func (r *report) renderSummary(m *markdown, failed bool) {
 func (r *report) renderResources(m *markdown) {
 	m.paragraph("## Resources")
 	m.paragraph("Each node is sampled after each fault. The medians cover one uninterrupted process of node 1.")
-	m.paragraph("Anonymous memory grows by about twice the size of the remote read cache until that cache is full.\n" +
+	m.paragraph("The primary's remote read cache is full from the start, and costs twice its size in memory.\n" +
 		"A leak appears in the live heap.")
 	m.header("Resource", "Node", "Maximum", "Limit", "Median by quarter", "Limit of the last quarter")
 	for _, key := range slices.Sorted(maps.Keys(r.usage)) {

@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/load"
 )
 
 // maxGrowth limits the ratio of the median usage in the last and the second quarter of a process's
@@ -23,6 +26,8 @@ const trendNode = 1
 // remoteCacheMiB is the documented limit of the remote read cache.
 const remoteCacheMiB = nodeMemoryMiB / 16
 
+const remoteCacheMetric = "troupe_tiering_cache_size_bytes"
+
 // resource is a quantity that must remain bounded on each node.
 type resource struct {
 	name  string
@@ -31,12 +36,12 @@ type resource struct {
 }
 
 var (
-	// The reads between faults fill the cache throughout the run.
-	remoteCache = resource{"Remote read cache, MiB", remoteCacheMiB, remoteCacheMiB}
+	// The cache is full before the first sample.
+	remoteCache = resource{"Remote read cache, MiB", remoteCacheMiB, 0}
 	// The live heap reveals small leaks, because it contains neither that cache nor garbage.
 	liveHeap = resource{"Live heap without the remote read cache, MiB", nodeMemoryMiB / 4, 6}
-	// The garbage collector allows one byte of garbage for each cached byte.
-	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, 2 * remoteCacheMiB}
+	// Badger's memtable becomes resident as it fills.
+	memory      = resource{"Anonymous memory, MiB", nodeMemoryMiB, 10}
 	goroutines  = resource{"Goroutines", 1000, 50}
 	descriptors = resource{"File descriptors", 300, 25}
 )
@@ -49,6 +54,33 @@ type series struct {
 	samples  []int // only of the first process
 	peak     int   // of all processes
 	trend    bool  // the first process runs long enough to show a leak
+}
+
+// fillRemoteCache fills the remote read cache of trendNode. The workload alone would take hours to
+// fill it, and that growth would hide a leak.
+func (s *site) fillRemoteCache() {
+	const recordsPerMiB = 4
+	const count = remoteCacheMiB * recordsPerMiB // per partition, because any node can lead it
+	s.createTieredTopic(archiveTopic)
+	producer := s.Client(login(appUser), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer producer.Close()
+	ctx, cancel := context.WithTimeout(s.r.Context(), waitTimeout)
+	defer cancel()
+	for i := range int32(count * partitions) {
+		record := &kgo.Record{Topic: archiveTopic, Partition: i % partitions, Value: make([]byte, 1<<20/recordsPerMiB)}
+		s.r.must("produce to "+archiveTopic, producer.ProduceSync(ctx, record).FirstErr())
+	}
+	s.awaitTiered(archiveTopic, count)
+	s.r.await("fill the remote read cache", func(context.Context) error {
+		load.ReadAll(s.r, s.Cluster, archiveTopic)
+		const want = remoteCacheMiB * 13 / 16 // blocks can use seven eighths of the cache
+		if got := int(s.readMetrics(s.Node(trendNode)).Value(remoteCacheMetric)) >> 20; got < want {
+			return fmt.Errorf("cache size is %d MiB, want at least %d MiB", got, want)
+		}
+		return nil
+	})
+	s.r.logEvent("%s: filled the remote read cache", s.name)
 }
 
 func (s *site) sampleResources() {
@@ -83,7 +115,7 @@ func (s *site) sampleHeap(n *cluster.Node) {
 	m := s.readMetrics(n)
 	// The heap size includes the garbage of the scrape, but the collector's target does not.
 	live := m.Value("go_memstats_next_gc_bytes") / (1 + m.Value("go_gc_gogc_percent")/100)
-	cached := m.Value("troupe_tiering_cache_size_bytes")
+	cached := m.Value(remoteCacheMetric)
 	s.addSample(n, remoteCache, int(cached)>>20)
 	s.addSample(n, liveHeap, int(live-cached)>>20)
 
@@ -157,10 +189,10 @@ func TestResourceCheckDistinguishesLeaksFromCaching(t *testing.T) {
 	}{
 		{"heap warms up", liveHeap, []int{18, 24, 28, 32}, false},
 		{"heap leaks 8 MiB per quarter", liveHeap, []int{24, 32, 40, 48}, true},
-		{"cache fills", remoteCache, []int{0, 0, 16, 32}, false},
-		{"cache exceeds its limit", remoteCache, []int{9, 17, 25, 33}, true},
-		{"memory follows the cache", memory, []int{55, 55, 87, 119}, false},
-		{"memory outgrows the cache", memory, []int{55, 55, 100, 145}, true},
+		{"cache remains full", remoteCache, []int{27, 28, 30, 32}, false},
+		{"cache exceeds its limit", remoteCache, []int{28, 30, 32, 33}, true},
+		{"memory levels off", memory, []int{55, 75, 85, 87}, false},
+		{"memory grows steadily", memory, []int{55, 72, 89, 106}, true},
 	} {
 		s := series{resource: c.resource, samples: c.samples, peak: slices.Max(c.samples), trend: true}
 		if err := s.check(); (err != nil) != c.wantErr {

@@ -35,12 +35,13 @@ const (
 	guestUser  = "guest"  // has no ACLs
 	password   = "qualification"
 
-	ordersTopic = "app.public.orders"
-	totalsTopic = "app.totals"
-	jobsTopic   = "app.jobs"
-	eventsTopic = "app.events"
-	shareGroup  = "app.workers"
-	mirrorName  = "primary"
+	ordersTopic  = "app.public.orders"
+	totalsTopic  = "app.totals"
+	jobsTopic    = "app.jobs"
+	eventsTopic  = "app.events"
+	archiveTopic = "app.archive"
+	shareGroup   = "app.workers"
+	mirrorName   = "primary"
 
 	nodes         = 3
 	partitions    = 3
@@ -169,12 +170,16 @@ func (s *site) createResources() {
 		s.runClientCommand("acl create --allow=" + acl)
 	}
 	for _, topic := range []string{ordersTopic, totalsTopic, jobsTopic, eventsTopic} {
-		s.CreateTopic(topic, partitions, nodes)
-		s.runClientCommand("topic alter " + topic +
-			" --set=remote.storage.enable=true --set=segment.ms=20000 --set=local.retention.ms=20000")
+		s.createTieredTopic(topic)
 	}
 	s.runClientCommand("topic alter " + jobsTopic + " --set=troupe.value.schema.validation=full")
 	s.configureShareGroup()
+}
+
+func (s *site) createTieredTopic(topic string) {
+	s.CreateTopic(topic, partitions, nodes)
+	s.runClientCommand("topic alter " + topic +
+		" --set=remote.storage.enable=true --set=segment.ms=20000 --set=local.retention.ms=20000")
 }
 
 // configureShareGroup starts the group at the earliest offset, so that lost state causes
@@ -258,14 +263,14 @@ func (s *site) checkRejections() {
 	}
 }
 
-// awaitTiered waits until each partition has records that exist only in the bucket. It returns the
-// first local offsets.
-func (s *site) awaitTiered(topic string) (starts map[int32]kadm.ListedOffset) {
+// awaitTiered waits until each partition has at least count offsets that exist only in the bucket.
+// It returns the first local offsets.
+func (s *site) awaitTiered(topic string, count int64) (starts map[int32]kadm.ListedOffset) {
 	s.r.await(s.name+": wait for tiered records of "+topic, func(ctx context.Context) error {
 		all, err := s.Admin().ListLocalLogStartOffsets(ctx, topic)
 		starts = all[topic]
 		for p := range int32(partitions) {
-			if err == nil && starts[p].Offset <= 0 {
+			if err == nil && starts[p].Offset < count {
 				err = fmt.Errorf("local log start is %+v", starts[p])
 			}
 		}

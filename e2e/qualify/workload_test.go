@@ -83,7 +83,7 @@ func (w *workload) awaitAbove(application string, position func() int64, start i
 // readRemote reads a random record that exists only in the bucket, and adds it to the history.
 func (w *workload) readRemote() {
 	p := history.Partition{Topic: eventsTopic, Index: rand.Int32N(partitions)}
-	offset := rand.Int64N(w.awaitTiered(p.Topic)[p.Index].Offset)
+	offset := rand.Int64N(w.awaitTiered(p.Topic, 1)[p.Index].Offset)
 	client := w.Client(login(appUser),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{p.Topic: {p.Index: kgo.NewOffset().At(offset)}}))
 	defer client.Close()
@@ -115,7 +115,7 @@ func (w *workload) verifyResults(s *site) {
 	s.checkRejections()
 	var remote int64
 	for _, topic := range []string{ordersTopic, totalsTopic, jobsTopic, eventsTopic} {
-		for _, start := range s.awaitTiered(topic) {
+		for _, start := range s.awaitTiered(topic, 1) {
 			remote += start.Offset
 		}
 	}
