@@ -42,7 +42,8 @@ to recover the partitions.`,
 			}
 			printRecoveryPlan(c.OutOrStdout(), p)
 			if len(p.Steps) == 0 {
-				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum")}
+				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum; " +
+					"if all replicas of a partition are quarantined, run troupe salvage")}
 			}
 			if apply, err := approval.confirm(c, true, "Type %q to continue"); !apply {
 				return err

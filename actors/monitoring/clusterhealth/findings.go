@@ -90,7 +90,8 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	NoCluster: {"this node is not a cluster member", "check its peers or join setting, and start the other nodes"},
 	OutOfService: {
 		"replicas are quarantined",
-		"check the disk; a replica is rebuilt automatically if its partition has a quorum, otherwise run troupe salvage",
+		"check the disk; a replica is rebuilt automatically if its partition has a quorum; " +
+			"otherwise run troupe salvage, and then troupe cluster recover if the partition remains offline",
 	},
 	NodeUnresponsive: {"a node is connected but unresponsive", "check the node for CPU overload or a paused process"},
 	BackupFailing:    {"backups are failing", "resolve the reported error, then run troupe backup create"},
