@@ -48,13 +48,22 @@ func (p *Plan) Report() string {
 	for _, r := range p.replicas {
 		count[r.action]++
 	}
+	noLoss := "\nNo records are lost.\n"
+	if len(p.leftToPeers) > 0 {
+		noLoss = "\nThe salvaged replicas lose no records.\n"
+	}
 	report := fmt.Sprintf("Replicas of node %d in %s: %d intact, %d to rewrite, %d unusable.\n",
 		p.store.Node.NodeID, p.storeDir, count[copyLog], count[rewriteLog], count[quarantine]) +
 		formatSection("Corrupt files", p.store.Problems()) +
-		formatSection("Not salvaged, because other nodes have copies from which to rebuild them", p.leftToPeers) +
-		cmp.Or(formatSection("Lost", p.Losses), "\nNo records are lost.\n") +
+		formatSection("Not salvaged; other nodes must rebuild these replicas", p.leftToPeers) +
+		cmp.Or(formatSection("Lost", p.Losses), noLoss) +
 		formatSection("Stale state", p.StaleState)
-	if p.rewound { // last, because the sections can have a line for each partition
+	// The warnings come last, because the sections can have a line for each partition.
+	if len(p.leftToPeers) > 0 {
+		report += "\nWarning: some replicas were not salvaged, and their copies on other nodes were not checked.\n" +
+			"Keep the old directory until these partitions have leaders.\n"
+	}
+	if p.rewound {
 		report += "\nWarning: revoked access may be restored. Review the ACLs, users and tokens before clients connect.\n"
 	}
 	return report
