@@ -100,6 +100,7 @@ tokens --create --max-life-time-period 3600000
 tokens --describe
 tokens --expire --expiry-time-period -2 --hmac HMAC
 tokens --describe
+tokens --expire --expiry-time-period -2 --hmac HMAC
 tokens --renew --renew-time-period -1 --hmac HMAC
 `
 
@@ -116,12 +117,14 @@ var masks = []javatools.Mask{
 	{Pattern: regexp.MustCompile(`(SCRAM-SHA-512=\S+), (SCRAM-SHA-256=\S+)`), Replacement: "$2, $1"},
 }
 
-var readOnlyCommand = regexp.MustCompile(` --(describe|list)\b`)
+// repeatableCommand matches reads and token deletions. A repeated deletion waits for the cache of
+// Kafka's controller, which would otherwise renew the deleted token.
+var repeatableCommand = regexp.MustCompile(` --(describe\b|list\b|expiry-time-period -)`)
 
-// mayBeStale reports whether a command changed nothing and may have read outdated state. Kafka
+// mayBeStale reports whether a command can be repeated and may have read outdated state. Kafka
 // updates its caches asynchronously, so such commands are retried for up to propagationTimeout.
 func mayBeStale(command, output string) bool {
-	return readOnlyCommand.MatchString(command) || strings.Contains(output, "DelegationTokenNotFoundException")
+	return repeatableCommand.MatchString(command) || strings.Contains(output, "DelegationTokenNotFoundException")
 }
 
 const propagationTimeout = 10 * time.Second
