@@ -159,6 +159,36 @@ func TestRestoreShareGroup(t *testing.T) {
 	accept(3, 4)
 }
 
+// A share group that has not fetched has assigned partitions, but no state in the share coordinator.
+func TestRestoreShareGroupWithoutOffsets(t *testing.T) {
+	bucket := newBucket(t)
+	c := start(t, bucket, 1, troupetest.Topic("jobs", 1))
+	member := c.Client()
+	heartbeat := kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "m", SubscribedTopicNames: []string{"jobs"}}
+	polltest.Until(t, "an assignment", func() bool {
+		resp, err := heartbeat.RequestWith(c.ctx, member)
+		c.check(err)
+		heartbeat.MemberEpoch = resp.MemberEpoch
+		return resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0
+	})
+	p := c.createPoint()
+	c.Close()
+	c = start(t, bucket, 1)
+	c.check(c.restore(backup.Selector{Point: p.ID}, ""))
+
+	describe := kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}},
+	}
+	resp, err := describe.RequestWith(c.ctx, c.Client())
+	c.check(err)
+	c.check(kerr.ErrorForCode(resp.Groups[0].ErrorCode))
+	if got := resp.Groups[0].Topics[0].Partitions[0]; got.ErrorCode != 0 || got.StartOffset != -1 {
+		t.Fatalf("got start offset %d (%v), want -1", got.StartOffset, kerr.ErrorForCode(got.ErrorCode))
+	}
+	deleted, err := c.admin.DeleteGroup(c.ctx, "workers")
+	c.check(err, deleted.Err)
+}
+
 func TestRestoreTieredTopicAdoptsSegments(t *testing.T) {
 	bucket := newBucket(t)
 	c := start(t, bucket, 1, troupetest.Setting("remote.log.manager.task.interval.ms", "50"))

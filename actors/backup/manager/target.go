@@ -158,6 +158,12 @@ func (t target) internalTopic(ctx context.Context, name string) (*metadata.Topic
 
 func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
 	return t.retry(ctx, r.Topic, func(*metadata.Topic) error {
+		// Describing or deleting a share group needs the share coordinators, even without offsets.
+		if len(r.SharePartitions) > 0 {
+			if _, err := t.internalTopic(ctx, metadata.ShareGroupState); err != nil {
+				return err
+			}
+		}
 		topic, err := t.internalTopic(ctx, metadata.ConsumerOffsets)
 		if err == nil {
 			p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
