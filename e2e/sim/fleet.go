@@ -225,8 +225,10 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	if o.Operations > 0 {
 		flags = fmt.Sprintf("--operations %d", o.Operations)
 	}
-	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --exclude %s --trace\n",
-		o.Seed, report.Nodes, flags, joinInts(minimal.Exclude))
+	if len(minimal.Exclude) > 0 {
+		flags += " --exclude " + joinInts(minimal.Exclude)
+	}
+	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --trace\n", o.Seed, report.Nodes, flags)
 	return r
 }
 
