@@ -68,6 +68,25 @@ func Recover(dir string) (reverted bool, err error) {
 	if rewritten {
 		before = old
 	}
+	if reverted, err = needsRevert(dir, before, now, rewritten); err != nil {
+		return false, err
+	}
+	if reverted {
+		if err := appendChange(manifest, now, before); err != nil {
+			return false, err
+		}
+		before, now = now, before
+	}
+	// Badger reuses the IDs above its highest live table. An empty change prevents the next Recover
+	// from mistaking a new file for a table that the last change removed.
+	if before.maxID() > now.maxID() {
+		err = appendChange(manifest, now, now)
+	}
+	return reverted, err
+}
+
+// needsRevert reports whether the change from before to now is unverified and loses data.
+func needsRevert(dir string, before, now tableSet, rewritten bool) (bool, error) {
 	if inputsExist, err := before.without(now).allFilesExist(dir); err != nil || !inputsExist {
 		return false, err // inputs are truncated and deleted only after verification
 	}
@@ -80,10 +99,35 @@ func Recover(dir string) (reverted bool, err error) {
 			return false, err
 		}
 	}
-	if _, err := manifest.Seek(0, io.SeekEnd); err != nil {
-		return false, err
+	return true, nil
+}
+
+// appendChange discards a torn last record, and then durably changes the manifest's table set.
+func appendChange(manifest *os.File, from, to tableSet) error {
+	end, err := manifest.Seek(fileHeaderBytes, io.SeekStart)
+	for err == nil {
+		if _, err = readChangeSet(manifest); err == nil {
+			end, err = manifest.Seek(0, io.SeekCurrent)
+		}
 	}
-	return true, revertChange(manifest, before, now)
+	if !errors.Is(err, io.EOF) {
+		return err
+	}
+	if err := manifest.Truncate(end); err != nil {
+		return err
+	}
+	if _, err := manifest.Seek(end, io.SeekStart); err != nil {
+		return err
+	}
+	return revertChange(manifest, to, from)
+}
+
+// maxID returns the highest table ID, or 0 if t is empty.
+func (t tableSet) maxID() (highest uint64) {
+	for id := range t {
+		highest = max(highest, id)
+	}
+	return highest
 }
 
 // tablesBeforeRewrite returns the tables in the backup manifest, or nil if no rewrite awaits
