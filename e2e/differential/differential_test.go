@@ -88,6 +88,8 @@ func startCluster(t *testing.T, flavor cluster.Flavor, controllers int, override
 		// A new transaction coordinator can repeat a marker, which would shift the later offsets.
 		cluster.Set("auto.leader.rebalance.enable", "false"),
 		cluster.Set("log.retention.check.interval.ms", "500"),
+		// The clusters would delete a group without offsets at different times.
+		cluster.Set("offsets.retention.check.interval.ms", "86400000"),
 		cluster.Set("log.cleaner.backoff.ms", "100"),
 		cluster.Set("transaction.state.log.num.partitions", "3"),
 		cluster.Set("share.coordinator.state.topic.num.partitions", "1"),
