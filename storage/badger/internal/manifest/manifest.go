@@ -31,6 +31,10 @@ const (
 	recordHeaderBytes = 8
 )
 
+// emptyChangeBody distinguishes an empty change from zeros. It encodes the value 1 in the protobuf
+// field 15, which Badger ignores.
+const emptyChangeBody = "\x78\x01"
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // readManifest returns the manifest's tables before and after its last change.
@@ -47,6 +51,9 @@ func readManifest(manifest io.ReaderAt) (before, now tableSet, err error) {
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("read Badger manifest: %w", err)
+		}
+		if proto.Size(changes) == 0 {
+			continue // After a power loss, an unwritten record can read as zeros.
 		}
 		before.apply(last)
 		last = changes
@@ -104,6 +111,9 @@ func revertChange(manifest *os.File, before, now tableSet) error {
 	}
 	for id := range now.without(before) {
 		changes.Changes = append(changes.Changes, &pb.ManifestChange{Id: id, Op: pb.ManifestChange_DELETE})
+	}
+	if len(changes.Changes) == 0 {
+		changes.ProtoReflect().SetUnknown([]byte(emptyChangeBody))
 	}
 	body, err := proto.Marshal(changes)
 	if err != nil {

@@ -41,6 +41,7 @@ func TestRecoverIgnoresReusedTableID(t *testing.T) {
 		{"reverted by the watcher", true, nil, flushed},
 		{"reverted at startup", false, nil, flushed},
 		{"torn revert", false, []byte{0, 0, 0, 9, 1}, flushed},
+		{"unwritten revert", false, make([]byte, 20), flushed},
 		{"unwritten table", true, nil, make([]byte, len(flushed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
