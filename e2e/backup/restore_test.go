@@ -159,7 +159,7 @@ func TestRestoreShareGroup(t *testing.T) {
 	accept(3, 4)
 }
 
-// A share group that has not fetched has assigned partitions, but no state in the share coordinator.
+// A share group that has not fetched has assigned partitions, but no share coordinator state.
 func TestRestoreShareGroupWithoutOffsets(t *testing.T) {
 	bucket := newBucket(t)
 	c := start(t, bucket, 1, troupetest.Topic("jobs", 1))

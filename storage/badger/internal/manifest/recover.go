@@ -45,8 +45,8 @@ func linkBackup(dir string) error {
 }
 
 // Recover verifies the last manifest change if all tables that it removed still exist, because the
-// process may have exited before the check. It reverts a change that loses data. No process may
-// have dir open.
+// process may have exited before the check. It reverts a change that loses data, and may append an
+// empty change even if it reverts nothing. No process may have dir open.
 func Recover(dir string) (reverted bool, err error) {
 	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
