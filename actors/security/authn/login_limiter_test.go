@@ -57,13 +57,28 @@ func (l *Listener) tryPlainLogin(t *testing.T, from, user, password string) erro
 	return err
 }
 
+// usersInOtherBuckets returns n user names that do not share a bucket with user. The hash seed is
+// random, so one in usersPerAddress fixed names would.
+func (l *loginLimiter) usersInOtherBuckets(user string, n int) (others []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	from := netip.IPv4Unspecified() // the user hash does not depend on the address
+	for i := 0; len(others) < n; i++ {
+		if other := fmt.Sprint("user", i); l.origins(from, other) != l.origins(from, user) {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
 // Repeated failures throttle one user without affecting other users at the address.
 func TestLoginLimiterIsolatesUsers(t *testing.T) {
 	l, advanceClock := newPasswordListener(t)
 	const nat = "192.0.2.1"
+	attacker := l.security.loginLimiter.usersInOtherBuckets("alice", 1)[0]
 	checked := 0
 	for range 3 * userFailureBurst {
-		if err := l.tryPlainLogin(t, nat, "mallory", "guess"); errors.Is(err, sasl.ErrCredentials) {
+		if err := l.tryPlainLogin(t, nat, attacker, "guess"); errors.Is(err, sasl.ErrCredentials) {
 			checked++
 		}
 	}
@@ -73,11 +88,11 @@ func TestLoginLimiterIsolatesUsers(t *testing.T) {
 	if err := l.tryPlainLogin(t, nat, "alice", "secret"); err != nil {
 		t.Errorf("other user at the same address: %v", err)
 	}
-	if err := l.tryPlainLogin(t, "198.51.100.1", "mallory", "guess"); !errors.Is(err, sasl.ErrCredentials) {
+	if err := l.tryPlainLogin(t, "198.51.100.1", attacker, "guess"); !errors.Is(err, sasl.ErrCredentials) {
 		t.Errorf("same user at another address: got %v, want ErrCredentials", err)
 	}
 	advanceClock(time.Second)
-	for checked = 0; l.tryPlainLogin(t, nat, "mallory", "guess") != errTooManyFailures; checked++ {
+	for checked = 0; l.tryPlainLogin(t, nat, attacker, "guess") != errTooManyFailures; checked++ {
 	}
 	if checked != userFailuresPerSecond {
 		t.Errorf("got %d checked attempts after one second, want %d", checked, userFailuresPerSecond)
@@ -101,17 +116,11 @@ func TestLoginLimiterExemptsKnownUserFromAddressLimit(t *testing.T) {
 	}
 	advanceClock(24 * time.Hour)
 	checked := true
-	for i := range 4 * addressFailureBurst {
-		checked = guess(fmt.Sprint("user", i))
+	for _, user := range attempts.usersInOtherBuckets("alice", 4*addressFailureBurst) {
+		checked = guess(user)
 	}
 	if checked {
 		t.Fatal("address limit not enforced")
-	}
-	advanceClock(userFailureBurst / userFailuresPerSecond * time.Second / 2) // some names hash to alice's bucket
-	for i := range 4 * addressFailureBurst {
-		if user := fmt.Sprint("user", i%10); attempts.origins(from, user) != attempts.origins(from, "alice") {
-			guess(user)
-		}
 	}
 	if err := l.tryPlainLogin(t, nat, "alice", "secret"); err != nil {
 		t.Errorf("previously authenticated user: %v", err)
