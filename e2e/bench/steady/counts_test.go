@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/volume"
@@ -18,21 +19,24 @@ type bounds struct{ min, max float64 }
 var countBounds = []struct {
 	workload   string
 	operations int
+	latency    time.Duration // of each volume request
 	want       map[string]bounds
 }{
-	{"idempotent", 200, map[string]bounds{ // each replica writes one block, and at least two do so immediately
+	{"idempotent", 200, 0, map[string]bounds{ // each replica writes one block, and at least two do so immediately
 		costWrites: {2, 4}, costWrittenKiB: {8, 18}, costFlushes: {2, 4},
 		costAllocations: {100, 600}, costAllocatedKiB: {3, 52},
 	}},
-	{"store", 16, map[string]bounds{ // 2 MiB, usually in two group commits
-		costWrites: {8, 22}, costWrittenKiB: {2048, 3000}, costFlushes: {1, 9},
+	// The latency lets the remaining partitions queue during the first group commit. Without it,
+	// goroutine scheduling determines the number of group commits.
+	{"store", 16, 5 * time.Millisecond, map[string]bounds{ // 2 MiB in two group commits
+		costWrites: {8, 22}, costWrittenKiB: {2048, 3000}, costFlushes: {1, 6.25},
 		costAllocations: {100, 2300}, costAllocatedKiB: {16, 10_000},
 	}},
-	{"tail300", 200, map[string]bounds{
+	{"tail300", 200, 0, map[string]bounds{
 		costWrites: {1, 1.25}, costFlushes: {1, 1.25},
 		costAllocations: {50, 320}, costAllocatedKiB: {1, 30},
 	}},
-	{"cold", 1, map[string]bounds{ // 32 MiB
+	{"cold", 1, 0, map[string]bounds{ // 32 MiB
 		costReads: {120, 300}, costReadKiB: {30_000, 42_000}, costAllocations: {100, 36_000},
 	}},
 }
@@ -46,9 +50,9 @@ const (
 )
 
 func TestOperationCountsStayWithinBounds(t *testing.T) {
-	o := &options{Volume: &volume.Model{}}
 	for _, c := range countBounds {
 		t.Run(c.workload, func(t *testing.T) {
+			o := &options{Volume: &volume.Model{Latency: c.latency}}
 			var lowest costs
 			measure := func(h *Host) error {
 				// Buffer sizes follow the memory budget, whose default depends on the machine.
