@@ -44,8 +44,17 @@ func TestClientMetrics(t *testing.T) {
 	}
 
 	c.CreateTopic("sold", 1, 1)
-	j.produceRecords(t, "sold", 10)
-	polltest.Eventually(t, 30*time.Second, "the producer's metrics arrive", func(context.Context) error {
+	// A producer that exits before it has received the subscription pushes nothing, so its input stays open.
+	producer := j.toolCommand(kafkaConsoleProducer, "--topic", "sold")
+	input, err := producer.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	startClient(t, producer)
+	if _, err := fmt.Fprintln(input, "value"); err != nil {
+		t.Fatal(err)
+	}
+	polltest.Eventually(t, time.Minute, "the producer's metrics arrive", func(context.Context) error {
 		for _, metric := range receiver.ClientMetrics() {
 			if strings.HasPrefix(metric.Name, "org.apache.kafka.producer.") &&
 				metric.Resource["client_id"] == "console-producer" &&
