@@ -44,21 +44,18 @@ tasks:
     cmds: ['.ci/test {{.CLI_ARGS}}']
 
   setup:
-    desc: Install the system packages and tools for test:full (runs apt-get; requires micromamba)
+    desc: Install the system packages and tools for test:full (runs apt-get)
     cmds:
       - .ci/system-packages install
       - task: site:tools
       - task: console:tools
       - task: test:kafka:tools
-      - task: s3:tools
 
   test:full:
-    desc: Run the remaining checks (lint, race detector, long tests, disk faults, clients, browser; requires root)
+    desc: Run the checks for every commit (lint, race detector, long tests, disk faults, clients, browser; requires root)
     cmds:
       - task: require:root
       - .ci/system-packages check
-      - task: build # before the concurrent suites, because test:s3 needs the full binary
-      - task: lint
       - task: test:full:suites
       - {cmd: 'echo "test:full: all suites passed"', silent: true}
 
@@ -67,13 +64,14 @@ tasks:
     silent: true
     cmds: ['.ci/nightly {{.CLI_ARGS}}']
 
+  # The linter has a low priority, because test:full runs it concurrently with tests.
   lint:
     desc: Run golangci-lint
     cmds:
       - >-
         cd .ci/lint && ../go-build golangci-lint -o ../../.task/bin/
         github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-      - .task/bin/golangci-lint run {{.CLI_ARGS}}
+      - nice .task/bin/golangci-lint run {{.CLI_ARGS}}
 
   sim:
     desc: Run the deterministic simulator on all CPUs (-- --hours 10, -- --seed 7 --trace)

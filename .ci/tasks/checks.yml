@@ -8,19 +8,15 @@ tasks:
   test:full:suites:
     internal: true
     deps: ['test:long', 'test:full:sequential']
-    cmds: [{task: 'console:short'}, {task: 'test:race'}]
+    cmds: [{task: 'console:short'}, {task: 'test:race:short'}]
 
   test:full:sequential:
     internal: true
     cmds:
+      - task: lint
       - task: site
-      - task: vulncheck
       - task: e2e:examples
-      - task: e2e:serializers
-      - task: e2e:migration
       - task: test:kafka:short
-      - task: test:s3
-      - task: bench:smoke
 
   require:root:
     internal: true
@@ -28,10 +24,10 @@ tasks:
       - sh: '[ "$(uname -s)" = Linux ] && [ "$(id -u)" = 0 ]'
         msg: The disk and network fault tests require root on Linux. "./task test" runs without root.
 
-  test:race:
-    summary: Run the unit tests and 20 in-process clusters with the race detector (-- -tags long,root adds long tests)
+  test:race:short:
+    summary: Run 20 in-process clusters and the tests of the write path with the race detector
     cmds:
-      - CGO_ENABLED=1 go test -race -vet=off -timeout 20m {{.CLI_ARGS}} $(go list ./... | grep -v /e2e)
+      - CGO_ENABLED=1 go test -race -vet=off ./actors ./actors/groupcommit ./actors/replica ./actors/transport
       - CGO_ENABLED=1 go test -race -tags long -vet=off -run '^TestConcurrentClusters$' ./e2e/troupetest
 
   # sim:mutants runs the skipped test, which checks the simulator instead of the broker.
@@ -57,11 +53,6 @@ tasks:
         go test -tags clients -count=1 -vet=off -timeout 20m
         -run 'TestClients/readme|TestExamples/(pytest|node|junit)|TestClientTableUpToDate' ./e2e/clients
 
-  e2e:serializers:
-    summary: Test the schema registry with Confluent's Python and Node.js serializers and with franz-go
-    deps: [binary]
-    cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run TestSerializers ./e2e/clients']
-
   # One worker, because starting a JVM costs as much CPU time as ten tests.
   test:kafka:short:
     summary: Run the short subset of Apache Kafka's integration tests
@@ -72,67 +63,12 @@ tasks:
         go test -tags kafka -vet=off -timeout 20m
         -tests subset:short -workers 1 -output .task/kafkasuite/short
 
-  test:s3:
-    summary: Repeat the object store tests against a real S3 server, with injected faults
-    deps: [build, 's3:tools']
-    cmds:
-      - >-
-        PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="$PWD/bin/troupe"
-        go test -tags s3,cloud,disable_grpc_modules -count=1 -vet=off -timeout 20m
-        ./e2e/tiering ./e2e/backup ./actors/mirror/source/awsidentity {{.CLI_ARGS}}
-
   console:short:
     summary: Check each console page once in Chromium and save screenshots in .task/console/shots
     deps: ['console:binary', 'console:tools']
     cmds:
       - rm -rf .task/console/shots
       - SCREENSHOTS=.task/console/shots node e2e/console/check.mjs --short
-
-  bench:smoke:
-    summary: Run the benchmarks briefly to check that they work
-    deps: [binary]
-    cmds:
-      - >-
-        go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./protocol/registry ./raft ./storage/badger
-        $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
-      - go run ./e2e/bench --window 500ms --windows 1 --rates 1000
-
-  # The pinned database makes the result depend only on the commit.
-  vulncheck:
-    summary: Scan the dependencies for known vulnerabilities using the pinned database
-    cmds:
-      - go build -C .ci/vulndb -o ../../.task/bin/ golang.org/x/vulndb/cmd/indexdb
-      - >-
-        [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
-        -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
-      - task: vulncheck:scan
-        vars: {DATABASE: 'file://{{.ROOT_DIR}}/.task/vulndb', TOOLCHAIN: {sh: go env GOTOOLCHAIN}}
-
-  vulncheck:current:
-    summary: Scan the dependencies and the release toolchain using the current database (-- -db URL selects a mirror)
-    cmds:
-      - task: vulncheck:scan
-        vars:
-          DATABASE: https://vuln.go.dev
-          TOOLCHAIN: {sh: 'cat "{{.ROOT_DIR}}/.ci/release/toolchain"'}
-          REPORT_FLAGS: -fail-on-stdlib
-
-  vulncheck:scan:
-    internal: true
-    cmds:
-      - go build -C .ci/vulndb -o ../../.task/bin/ .
-      - GOTOOLCHAIN={{.TOOLCHAIN}} go build -C .ci/tools -o ../../.task/bin/ golang.org/x/vuln/cmd/govulncheck
-      # govulncheck takes the language version from the go command on PATH, and ignores GOTOOLCHAIN.
-      - >-
-        PATH="$(GOTOOLCHAIN={{.TOOLCHAIN}} go env GOROOT)/bin:$PATH" GOTOOLCHAIN={{.TOOLCHAIN}}
-        .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "{{.DATABASE}}" -format json
-        {{.CLI_ARGS}} ./cmd/troupe > .task/vulncheck.json
-      - .task/bin/vulndb {{.REPORT_FLAGS}} < .task/vulncheck.json
-
-  release:check:
-    summary: Install the Debian package and run the image from dist, in isolation (requires root and jq)
-    deps: ['require:root']
-    cmds: [.ci/release/check]
 
   site:
     summary: Build the documentation site in .task/site and fail on broken links

@@ -228,3 +228,69 @@ tasks:
     cmds:
       - go build -C .ci/release -o ../../.task/bin/ helm.sh/helm/v3/cmd/helm
       - deploy/helm/check.sh .task/bin/helm
+
+  test:race:
+    summary: Run all unit tests and 20 in-process clusters with the race detector (-- -tags long,root adds long tests)
+    cmds:
+      - CGO_ENABLED=1 go test -race -vet=off -timeout 20m {{.CLI_ARGS}} $(go list ./... | grep -v /e2e)
+      - task: test:race:short
+
+  e2e:serializers:
+    summary: Test the schema registry with Confluent's Python and Node.js serializers and with franz-go
+    deps: [binary]
+    cmds: ['go test -tags clients -count=1 -vet=off -timeout 20m -run TestSerializers ./e2e/clients']
+
+  test:s3:
+    summary: Repeat the object store tests against a real S3 server, with injected faults (requires micromamba)
+    deps: [build, 's3:tools']
+    cmds:
+      - >-
+        PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="$PWD/bin/troupe"
+        go test -tags s3,cloud,disable_grpc_modules -count=1 -vet=off -timeout 20m
+        ./e2e/tiering ./e2e/backup ./actors/mirror/source/awsidentity {{.CLI_ARGS}}
+
+  bench:smoke:
+    summary: Run the benchmarks briefly to check that they work
+    deps: [binary]
+    cmds:
+      - >-
+        go test -short -vet=off -run '^$' -bench . -benchtime 1x ./protocol/batch ./protocol/registry ./raft ./storage/badger
+        $(grep -rl '^func Benchmark' --include='*_test.go' ./actors | sed 's,/[^/]*$,,' | sort -u)
+      - go run ./e2e/bench --window 500ms --windows 1 --rates 1000
+
+  # The pinned database makes the result depend only on the commit.
+  vulncheck:
+    summary: Scan the dependencies for known vulnerabilities using the pinned database
+    cmds:
+      - go build -C .ci/vulndb -o ../../.task/bin/ golang.org/x/vulndb/cmd/indexdb
+      - >-
+        [ .task/vulndb/index/db.json -nt .ci/vulndb/go.mod ] || .task/bin/indexdb -out .task/vulndb
+        -vulns "$(go list -C .ci/vulndb -m -f '{{`{{.Dir}}`}}' golang.org/x/vulndb)/data/osv"
+      - task: vulncheck:scan
+        vars: {DATABASE: 'file://{{.ROOT_DIR}}/.task/vulndb', TOOLCHAIN: {sh: go env GOTOOLCHAIN}}
+
+  vulncheck:current:
+    summary: Scan the dependencies and the release toolchain using the current database (-- -db URL selects a mirror)
+    cmds:
+      - task: vulncheck:scan
+        vars:
+          DATABASE: https://vuln.go.dev
+          TOOLCHAIN: {sh: 'cat "{{.ROOT_DIR}}/.ci/release/toolchain"'}
+          REPORT_FLAGS: -fail-on-stdlib
+
+  vulncheck:scan:
+    internal: true
+    cmds:
+      - go build -C .ci/vulndb -o ../../.task/bin/ .
+      - GOTOOLCHAIN={{.TOOLCHAIN}} go build -C .ci/tools -o ../../.task/bin/ golang.org/x/vuln/cmd/govulncheck
+      # govulncheck takes the language version from the go command on PATH, and ignores GOTOOLCHAIN.
+      - >-
+        PATH="$(GOTOOLCHAIN={{.TOOLCHAIN}} go env GOROOT)/bin:$PATH" GOTOOLCHAIN={{.TOOLCHAIN}}
+        .task/bin/govulncheck -tags cloud,disable_grpc_modules -db "{{.DATABASE}}" -format json
+        {{.CLI_ARGS}} ./cmd/troupe > .task/vulncheck.json
+      - .task/bin/vulndb {{.REPORT_FLAGS}} < .task/vulncheck.json
+
+  release:check:
+    summary: Install the Debian package and run the image from dist, in isolation (requires root and jq)
+    deps: ['require:root']
+    cmds: [.ci/release/check]

@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [lint, test]
+        task: [lint, test, "test:race"]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -51,6 +51,5 @@ jobs:
           persist-credentials: false
       - name: Make root the owner of the checkout, as Git requires
         run: chown -R root:root .
-      - uses: mamba-org/setup-micromamba@v2
       - run: ./task setup
       - run: ./task test:full

@@ -23,6 +23,8 @@ var tasksWithoutTier = map[string]string{
 	"setup":              notSuite,
 	"setup:wine":         notSuite,
 	"test:kafka:tools":   notSuite,
+	"e2e:migration":      partOfClients,
+	"e2e:serializers":    partOfClients,
 	"bench:builds":       needsIdleMachine,
 	"bench:core":         needsIdleMachine,
 	"bench:kafka":        needsIdleMachine,
@@ -32,6 +34,7 @@ var tasksWithoutTier = map[string]string{
 
 const (
 	notSuite         = "it is not a test suite"
+	partOfClients    = "e2e:clients runs its tests"
 	needsIdleMachine = "it is a measurement that needs an idle machine"
 )
 
