@@ -6,9 +6,14 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export WINEPREFIX=$PWD/.task/wine WINEDEBUG=-all
 mkdir -p "$WINEPREFIX"
 
+# Wine's background processes inherit the output of the first program, and go test fails if that output stays open
+# after the test. Start them in advance, and keep them running until the end.
+wineserver --persistent </dev/null >/dev/null 2>&1
+trap 'wineserver --kill && wineserver --wait' EXIT
+wineboot </dev/null >"$WINEPREFIX/boot.log" 2>&1 || { cat "$WINEPREFIX/boot.log" >&2 && exit 1; }
+
 # The Go runtime needs ProcessPrng for random numbers. Forward it to the advapi32 equivalent.
 library=$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll
-[ -d "$WINEPREFIX/drive_c" ] || wineboot --init
 if [ ! -f "$library" ]; then
   printf 'LIBRARY bcryptprimitives\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n' > "$WINEPREFIX/random.def"
   x86_64-w64-mingw32-ld --shared -e 0 -o "$library" "$WINEPREFIX/random.def"
@@ -24,4 +29,4 @@ func init() { windows.TestDeleteatFallback = true }
 GO
 printf '{"Replace": {"%s": "%s"}}\n' "$(go env GOROOT)/src/testing/wine.go" "$WINEPREFIX/delete.go" > "$WINEPREFIX/overlay.json"
 
-GOOS=windows exec go test -overlay "$WINEPREFIX/overlay.json" -exec wine -count=1 -timeout 10m "$@"
+GOOS=windows go test -overlay "$WINEPREFIX/overlay.json" -exec wine -count=1 -timeout 10m "$@"
