@@ -55,3 +55,20 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// The transfer starts while the paused node is still the metadata leader, so the first attempt fails.
+func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
+	longtest.Require(t)
+	s := startDevCluster(t, "--topic", "orders:1")
+	metadata, err := kadm.NewClient(s.client()).BrokerMetadata(timeoutContext(t, time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	controller := int(metadata.Controller)
+	source := controller%3 + 1
+	target := source%3 + 1
+	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", source), 204)
+	s.post(fmt.Sprintf("/pause?node=%d", controller), 204)
+	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", target), 204)
+	checkEqual(t, "leader after the transfer", s.leader(), target)
+}

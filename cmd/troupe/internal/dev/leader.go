@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -144,40 +145,47 @@ func (c *cluster) moveLeader(n Node, q url.Values) error {
 	}
 	ctx, cancel := context.WithTimeout(c.context, readyTimeout)
 	defer cancel()
+	m, err := c.awaitLeader(ctx, p)
+	if err != nil {
+		return err
+	}
+	id := int32(n.ID)
+	if !slices.Contains(m.Replicas, id) {
+		return fmt.Errorf("no replica of %s: specify one of the nodes %v", p, m.Replicas)
+	}
+	// Both admin requests can fail while the metadata leader changes, which is common after a fault.
+	return retry(ctx, func() error {
+		m, err := c.findLeader(ctx, p)
+		if err != nil || m.Leader == id && m.Replicas[0] == id {
+			return err
+		}
+		return cmp.Or(c.requestLeadership(ctx, n, p, m.Replicas), fmt.Errorf("node %d still leads %s", m.Leader, p))
+	})
+}
+
+// leadershipRequestTimeout limits the wait for a paused metadata leader, which never responds.
+const leadershipRequestTimeout = 3 * time.Second
+
+// requestLeadership starts a leadership transfer to n. It first moves n to the front of the
+// partition's replicas, so that leader balancing does not undo the transfer.
+func (c *cluster) requestLeadership(ctx context.Context, n Node, p topicPartition, replicas []int32) error {
+	ctx, cancel := context.WithTimeout(ctx, leadershipRequestTimeout)
+	defer cancel()
+	// An existing client would keep sending its requests to the previous metadata leader.
 	client, err := c.newKafkaClient(n)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	admin, id := kadm.NewClient(client), int32(n.ID)
-	if err := c.setPreferredLeader(ctx, admin, p, id); err != nil {
-		return err
-	}
-	return retry(ctx, func() error {
-		m, err := c.findLeader(ctx, p)
-		if err != nil || m.Leader == id {
-			return err
+	admin := kadm.NewClient(client)
+	if at := slices.Index(replicas, int32(n.ID)); at > 0 {
+		reordered := slices.Clone(replicas)
+		reordered[0], reordered[at] = reordered[at], reordered[0]
+		resp, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{p.topic: {p.index: reordered}})
+		if err := cmp.Or(err, resp.Error()); err != nil {
+			return fmt.Errorf("reorder the replicas of %s: %w", p, err)
 		}
-		elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{p.topic: {p.index: {}}})
-		return cmp.Or(err, elected[p.topic][p.index].Err, fmt.Errorf("node %d still leads %s", m.Leader, p))
-	})
-}
-
-// setPreferredLeader moves a node to the front of the partition's replicas, so that leader
-// balancing does not undo a transfer to it.
-func (c *cluster) setPreferredLeader(ctx context.Context, admin *kadm.Client, p topicPartition, id int32) error {
-	m, err := c.awaitLeader(ctx, p)
-	if err != nil {
-		return err
 	}
-	at := slices.Index(m.Replicas, id)
-	if at < 0 {
-		return fmt.Errorf("no replica of %s: specify one of the nodes %v", p, m.Replicas)
-	}
-	m.Replicas[0], m.Replicas[at] = id, m.Replicas[0]
-	resp, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{p.topic: {p.index: m.Replicas}})
-	if err := cmp.Or(err, resp.Error()); err != nil {
-		return fmt.Errorf("reorder the replicas of %s: %w", p, err)
-	}
-	return nil
+	elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{p.topic: {p.index: {}}})
+	return cmp.Or(err, elected[p.topic][p.index].Err)
 }
