@@ -122,6 +122,19 @@ func TestApplyUsersAndACLs(t *testing.T) {
 		expect{line: applyStdin + "--prune users,acls", in: own + "\n" + admin, err: "nothing to change"})
 }
 
+// A topic that the caller may not describe is missing from the list, so the plan tries to create it.
+func TestApplyExplainsHiddenTopic(t *testing.T) {
+	longtest.Require(t)
+	s := shell{t: t, cluster: troupetest.Start(t,
+		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
+		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))}
+	const file = "{topics: [{name: secret}], acls: [{allow: [billing], operations: [read], topics: [secret]}]}"
+	s.checkCommands(
+		expect{line: applyStdin + "--allow access-loss,lockout", in: file, out: "secret applied", err: "not verified"},
+		expect{line: applyStdin, in: file, out: "secret planned", err: "Describe permission", code: 1},
+	)
+}
+
 // A node that applies a file at startup also receives the requests that are meant for other nodes.
 func TestApplyThroughOwnListener(t *testing.T) {
 	longtest.Require(t)

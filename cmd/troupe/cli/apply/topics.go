@@ -105,6 +105,11 @@ func (p *plan) submitCreateTopics(ctx context.Context, req *kmsg.CreateTopicsReq
 	}
 	var errs []error
 	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.TopicAlreadyExists.Code {
+			errs = append(errs, cli.Failf("%s: the topic exists, but the cluster did not list it: grant your user "+
+				"the Describe permission on it, or apply the file again if the topic was just created", t.Topic))
+			continue
+		}
 		message := *cmp.Or(t.ErrorMessage, new(""))
 		errs = append(errs, resourceError(t.Topic, kerr.ErrorForCode(t.ErrorCode), message))
 		if t.ErrorCode == 0 && message != "" && req.ValidateOnly {
