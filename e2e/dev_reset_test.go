@@ -56,7 +56,7 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 	}
 }
 
-// The transfer starts while the paused node is still the metadata leader, so the first attempt fails.
+// The paused node is still the metadata leader when the transfer starts, so an attempt fails.
 func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	longtest.Require(t)
 	s := startDevCluster(t, "--topic", "orders:1")

@@ -122,7 +122,7 @@ func TestApplyUsersAndACLs(t *testing.T) {
 		expect{line: applyStdin + "--prune users,acls", in: own + "\n" + admin, err: "nothing to change"})
 }
 
-// A topic that the caller may not describe is missing from the list, so the plan tries to create it.
+// A topic that the caller may not describe is not listed, so the plan tries to create it.
 func TestApplyExplainsHiddenTopic(t *testing.T) {
 	longtest.Require(t)
 	s := shell{t: t, cluster: troupetest.Start(t,

@@ -44,7 +44,7 @@ func TestClientMetrics(t *testing.T) {
 	}
 
 	c.CreateTopic("sold", 1, 1)
-	// A producer that exits before it has received the subscription pushes nothing, so its input stays open.
+	// The input stays open, because the producer pushes nothing until it has the subscription.
 	producer := j.toolCommand(kafkaConsoleProducer, "--topic", "sold")
 	input, err := producer.StdinPipe()
 	if err != nil {
