@@ -38,11 +38,10 @@ tasks:
       E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'
       TROUPETEST_CHECK_LEAKS: '1' # check every in-process cluster for leaked resources
     cmds:
-      - .ci/long-tests > .task/long-tests.txt
+      - .ci/select-tests long > .task/long-tests.txt
       - >-
         go test -tags long,root -count=1 -vet=off -p 2 -timeout 40m -skip TestMutantsAreDetected
-        -run "^($(cut -d ' ' -f 2 .task/long-tests.txt | paste -sd '|' -))\$"
-        ./e2e $(cut -d ' ' -f 1 .task/long-tests.txt | uniq)
+        $(cat .task/long-tests.txt)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
   e2e:examples:

@@ -6,7 +6,7 @@ import "testing"
 
 // Require skips the test unless it was built with the "long" tag. Use it for tests that are slow,
 // open more than 1,024 files or need a tool other than Go. Call it directly from the test function:
-// .ci/long-tests selects the tests for "task test:long" by searching for this call.
+// .ci/select-tests selects the tests for "task test:long" by searching for this call.
 func Require(t *testing.T) {
 	t.Helper()
 	if !Enabled {
