@@ -49,7 +49,7 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 	writeApplyFile(t, dir, "topics: [{name: orders}]")
 	server.waitOutput("create  topic  orders  applied", time.Minute)
 	waitReady(t, port)
-	polltest.Eventually(t, time.Minute, "node serves clients", client.Ping)
+	polltest.Within(t, time.Minute, "node serves clients", client.Ping)
 	server.cmd.Process.Kill()
 	server.waitExit(time.Minute, -1)
 }

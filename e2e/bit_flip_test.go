@@ -54,7 +54,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
 	r.stopAndVerify()
 	for _, n := range r.c.Nodes {
-		polltest.Eventually(t, 30*time.Second, "at most one quarantined store is retained",
+		polltest.Within(t, 30*time.Second, "at most one quarantined store is retained",
 			func(context.Context) error {
 				if kept := n.QuarantinedStores(); len(kept) > 1 {
 					return fmt.Errorf("node %d retains %v", n.ID, kept)

@@ -32,7 +32,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	c.WaitReady()
 	c.CreateTopic("orders", 3, 3)
 	waitBalanced(t, first, 1, 2, 3)
-	polltest.Eventually(t, cluster.ReadyTimeout, "the added nodes are voters", func(context.Context) error {
+	polltest.Within(t, cluster.ReadyTimeout, "the added nodes are voters", func(context.Context) error {
 		if out, code := runAdminCommand(t, added[0], "cluster", "can-restart", "1"); code != 0 {
 			return errors.New(out)
 		}
@@ -45,7 +45,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	first.Wipe()
 	first.Start()
 	waiting := regexp.MustCompile("waiting for nodes to form the cluster.*" + addresses[1])
-	polltest.Eventually(t, cluster.ReadyTimeout, "node 1 waits for the added nodes", func(ctx context.Context) error {
+	polltest.Within(t, cluster.ReadyTimeout, "node 1 waits for the added nodes", func(ctx context.Context) error {
 		if first.Ready(ctx) == nil {
 			t.Fatal("node 1 formed a second cluster")
 		}

@@ -20,7 +20,7 @@ func TestConsoleShowsNoLeaderAfterQuorumLoss(t *testing.T) {
 	c.CreateTopicAt("pair", []int32{1, 2})
 	awaitPages := func(leaderless bool) {
 		for path, text := range map[string]string{"/console/topics": "1 leaderless", "/console/topics/pair": `bad">none<`} {
-			polltest.Eventually(t, time.Minute, path+" agrees with the status", func(ctx context.Context) error {
+			polltest.Within(t, time.Minute, path+" agrees with the status", func(ctx context.Context) error {
 				page, err := c.Node(3).Get(ctx, path)
 				if err == nil && strings.Contains(string(page), text) != leaderless {
 					return fmt.Errorf("want leaderless = %t, got %s", leaderless, page)

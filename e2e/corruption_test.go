@@ -95,7 +95,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitRepaired()
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
-	polltest.Eventually(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
+	polltest.Within(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
 		m, err := r.victim.Metrics(ctx)
 		if err == nil && m.Value("troupe_storage_quarantined_stores") != 1 {
 			err = fmt.Errorf("%v stores", m.Value("troupe_storage_quarantined_stores"))
@@ -123,7 +123,7 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	}
 	runAdminCommand(t, n, "storage", "verify")
 	r.waitLogMatch("the only copy of a log is corrupt")
-	polltest.Eventually(t, repairTimeout, "the status names the cause", func(context.Context) error {
+	polltest.Within(t, repairTimeout, "the status names the cause", func(context.Context) error {
 		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "troupe salvage") {
 			return errors.New(out)
 		}

@@ -68,7 +68,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 	dead := c.Node(4)
 	dead.Kill()
 	// Retry, because the dead node may have been the metadata leader.
-	polltest.Eventually(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4", "--yes"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
@@ -113,7 +113,7 @@ func TestDecommissionCancelled(t *testing.T) {
 	}
 	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
-	polltest.Eventually(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
+	polltest.Within(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ func TestDecommissionCancelled(t *testing.T) {
 // the current and highest observed counts.
 func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remaining, initial int) {
 	t.Helper()
-	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
+	polltest.Within(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
 		func(ctx context.Context) error {
 			body, err := observer.Get(ctx, "/admin/moves")
 			if err != nil {

@@ -75,7 +75,7 @@ func (zeroReader) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 // waitDisk waits until the node reports one of the given disk states.
 func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...string) {
 	t.Helper()
-	polltest.Eventually(t, timeout, fmt.Sprintf("the disk of node %d is %v", n.ID, levels),
+	polltest.Within(t, timeout, fmt.Sprintf("the disk of node %d is %v", n.ID, levels),
 		func(ctx context.Context) error {
 			s, err := n.Status(ctx)
 			if err != nil {
@@ -94,7 +94,7 @@ func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...st
 // start on a full disk.
 func waitBallast(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	polltest.Eventually(t, time.Minute, "ballast file is allocated", func(context.Context) error {
+	polltest.Within(t, time.Minute, "ballast file is allocated", func(context.Context) error {
 		info, err := os.Stat(ballastPath(n))
 		if err == nil && info.Size() < ballastMiB*mib {
 			err = fmt.Errorf("ballast file has %d bytes", info.Size())
@@ -202,7 +202,7 @@ func TestAllDisksFill(t *testing.T) {
 		kgo.ProduceRequestTimeout(5*time.Second))
 	// The first node to run out of space transfers its leaderships, which may still be in progress.
 	var produceErr error
-	polltest.Eventually(t, 60*time.Second, "a response from the leader", func(ctx context.Context) error {
+	polltest.Within(t, 60*time.Second, "a response from the leader", func(ctx context.Context) error {
 		produceErr = once.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
 		if errors.Is(produceErr, kerr.NotLeaderForPartition) || errors.Is(produceErr, kerr.LeaderNotAvailable) ||
 			errors.Is(produceErr, context.DeadlineExceeded) {
@@ -215,7 +215,7 @@ func TestAllDisksFill(t *testing.T) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}
 	// Writes that were accepted before the disks filled may still commit.
-	polltest.Eventually(t, 60*time.Second, "the log stops growing", func(context.Context) error {
+	polltest.Within(t, 60*time.Second, "the log stops growing", func(context.Context) error {
 		before := c.EndOffset("t", 0)
 		got := int64(len(readLog(t, c, "t")))
 		if got < before {

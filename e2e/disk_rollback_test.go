@@ -68,7 +68,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	c.Nodes[1].Start()
 	c.WaitReady()
 	c.Nodes[2].Start()
-	polltest.Eventually(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
 		if !c.Nodes[2].LogMatches(regexp.MustCompile("restarting node to replace its metadata")) {
 			return errors.New("no restart was logged")
 		}

@@ -56,7 +56,7 @@ func requireNeverReady(t *testing.T, n *cluster.Node) {
 func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Controller()
-	polltest.Eventually(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
+	polltest.Within(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
 		var first string
 		for _, n := range c.Nodes {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())

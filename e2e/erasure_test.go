@@ -82,7 +82,7 @@ func testErasure(t *testing.T, extents bool) {
 		return nil
 	}
 	// The margin allows for slow machines, and for compaction and retention to start.
-	polltest.Eventually(t, 3*erasureDeadline, "deleted records are erased", erased)
+	polltest.Within(t, 3*erasureDeadline, "deleted records are erased", erased)
 
 	restart(!extents)
 	if err := erased(t.Context()); err != nil {

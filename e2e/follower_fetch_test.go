@@ -171,7 +171,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 	produce(t, c.Client(manualPartitioner()), records...)
 	c.WaitReplicas("followed", 0, 10)
 	for _, n := range c.Nodes {
-		polltest.Eventually(t, 20*time.Second, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
+		polltest.Within(t, 20*time.Second, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
 			p, err := n.Fetch(ctx, "followed", 0, 0)
 			if err == nil && (p.HighWatermark != 10 || len(p.RecordBatches) == 0 || p.PreferredReadReplica != -1) {
 				return fmt.Errorf("high watermark %d, %d bytes, preferred %d",

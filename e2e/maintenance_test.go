@@ -53,7 +53,7 @@ func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 
 func waitHealthy(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	polltest.Eventually(t, 45*time.Second, "a healthy cluster", func(context.Context) error {
+	polltest.Within(t, 45*time.Second, "a healthy cluster", func(context.Context) error {
 		if c := clusterHealth(t, n); !c.Healthy {
 			return fmt.Errorf("%+v", c.Problems)
 		}
@@ -64,7 +64,7 @@ func waitHealthy(t *testing.T, n *cluster.Node) {
 // waitSafeToRestart polls observer until `troupe cluster can-restart` succeeds for n.
 func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 	t.Helper()
-	polltest.Eventually(t, 45*time.Second, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
+	polltest.Within(t, 45*time.Second, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
 		if out, code := runAdminCommand(t, observer, "cluster", "can-restart", fmt.Sprint(n.ID)); code != 0 {
 			return fmt.Errorf("%s", out)
 		}
@@ -169,13 +169,13 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 		}
 		return nil
 	}
-	polltest.Eventually(t, 20*time.Second, "node leads no partitions", checkNoLeaders)
+	polltest.Within(t, 20*time.Second, "node leads no partitions", checkNoLeaders)
 	waitSafeToRestart(t, c.Node(3), n)
 	n.Stop()
 	n.Restart()
 	c.WaitInSync("nine")
 	polltest.Consistently(t, 4*time.Second, "node leads no partitions after the restart", checkNoLeaders)
-	polltest.Eventually(t, 20*time.Second, "status is healthy and reports maintenance", func(context.Context) error {
+	polltest.Within(t, 20*time.Second, "status is healthy and reports maintenance", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 ||
 			!strings.Contains(out, "maintenance") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)
@@ -196,7 +196,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	waitHealthy(t, c.Node(1))
 	c.Node(3).Kill()
-	polltest.Eventually(t, 20*time.Second, "can-restart rejects a second node", func(context.Context) error {
+	polltest.Within(t, 20*time.Second, "can-restart rejects a second node", func(context.Context) error {
 		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
 		if code != 1 ||
 			!strings.Contains(out,
@@ -207,7 +207,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 		return nil
 	})
 	c.Node(2).Kill()
-	polltest.Eventually(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealth(t, c.Node(1))
 		reported := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
 			return p.Kind == string(clusterhealth.Waiting) && p.Partition == "nine-4" &&

@@ -226,7 +226,7 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = -1, 5000, append(req.Topics, one)
 	var resp *kmsg.ProduceResponse
-	polltest.Eventually(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
+	polltest.Within(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
 		resp, err = req.RequestWith(ctx, n.Broker())
 		return err
 	})

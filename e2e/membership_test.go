@@ -35,7 +35,7 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s adminapi.Moves, err error) {
 // preferred leader counts differ by at most one.
 func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
-	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
+	polltest.Within(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
 		func(context.Context) error {
 			s, err := clusterMoves(t, observer)
 			if err != nil {
@@ -148,7 +148,7 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 	t.Helper()
 	observer := c.Node(nodes[0])
 	waitBalanced(t, observer, nodes...)
-	polltest.Eventually(t, 30*time.Second, "every topic is balanced", func(ctx context.Context) error {
+	polltest.Within(t, 30*time.Second, "every topic is balanced", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, observer.Broker())
 		if err != nil {
 			return err
@@ -178,7 +178,7 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 // remaining partition counts.
 func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
-	polltest.Eventually(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
+	polltest.Within(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
 		var s adminapi.Moves
 		body, err := observer.Get(ctx, "/admin/moves") // The CLI is too slow to observe a short drain.
 		if err = errors.Join(err, json.Unmarshal(body, &s)); err != nil {

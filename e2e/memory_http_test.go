@@ -104,7 +104,7 @@ func startHTTPSite(t *testing.T) *httpSite {
 		"--listeners="+listeners, "--advertised.listeners="+listeners)
 	n.Restart()
 	c.CreateTopic("bystander", 1, 1)
-	polltest.Eventually(t, time.Minute, "the hostile user logs in", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the hostile user logs in", func(context.Context) error {
 		status, page := s.send(s.admin, rawRequest("hostile", "GET /console/new-topic", ""))
 		token := regexp.MustCompile(`name="token" value="(\w+)"`).FindStringSubmatch(page)
 		if status != http.StatusOK || token == nil {
@@ -211,7 +211,7 @@ func (s *httpSite) storeFixtures() {
 }
 
 func (s *httpSite) createGroup(ctx context.Context, client *kgo.Client, name string) {
-	polltest.Eventually(s.t, time.Minute, "offsets are committed", func(ctx context.Context) error {
+	polltest.Within(s.t, time.Minute, "offsets are committed", func(ctx context.Context) error {
 		return s.cluster.Admin().CommitAllOffsets(ctx, name, kadm.OffsetsList{{Topic: name}}.Offsets())
 	})
 	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -349,7 +349,7 @@ func (s *httpSite) require(address, user, target, body string) string {
 func (s *httpSite) reachesHandler(r httpRoute, requests []string) bool {
 	var statuses []int
 	for _, request := range requests {
-		polltest.Eventually(s.t, 2*time.Minute, "the rate limit admits "+r.pattern, func(context.Context) error {
+		polltest.Within(s.t, 2*time.Minute, "the rate limit admits "+r.pattern, func(context.Context) error {
 			status, text := s.send(r.address, request)
 			if status == http.StatusTooManyRequests {
 				return errors.New(text)

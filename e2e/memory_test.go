@@ -138,7 +138,7 @@ func (l *saturatingLoad) onProduced(r *kgo.Record, err error) {
 func (l *saturatingLoad) wait(n int64, limit time.Duration) {
 	l.t.Helper()
 	want := l.acked.Load() + n
-	polltest.Eventually(l.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
+	polltest.Within(l.t, limit, fmt.Sprintf("%d more records acknowledged", n), func(context.Context) error {
 		if got := l.acked.Load(); got < want {
 			return fmt.Errorf("%d of %d", got, want)
 		}
@@ -163,7 +163,7 @@ func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 		l.t.Fatalf("%d records of %s failed, the first: %v", len(l.errs), l.topic, l.errs[0])
 	}
 	var ends kadm.ListedOffsets
-	polltest.Eventually(l.t, time.Minute, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
+	polltest.Within(l.t, time.Minute, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
 		if ends, err = c.Admin().ListEndOffsets(ctx, l.topic); err == nil {
 			err = ends.Error()
 		}

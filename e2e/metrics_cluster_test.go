@@ -21,7 +21,7 @@ import (
 // waitSameValue waits until n and other report the same value for a partition metric.
 func (pm *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 	pm.t.Helper()
-	polltest.Eventually(pm.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
+	polltest.Within(pm.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
 		if got, want := pm.value(n, name), pm.value(other, name); got != want {
 			return fmt.Errorf("got %g, but node %d reports %g", got, other.ID, want)
 		}
@@ -50,7 +50,7 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
 	live := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
-		polltest.Eventually(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
+		polltest.Within(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
@@ -158,7 +158,7 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Eventually(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
+	polltest.Within(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
 		at, err := removed.Metrics(ctx)
 		if err == nil && at.Has("troupe_raft_cluster_size", m.labels...) {
 			err = fmt.Errorf("node %d still exports its metrics", removed.ID)
@@ -224,7 +224,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 	begin := time.Now()
 	for i := range 30 {
 		topic := fmt.Sprintf("many-%d", i)
-		polltest.Eventually(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
+		polltest.Within(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
 			r, err := c.Admin().CreateTopic(ctx, 100, int16(nodes), nil, topic)
 			// An earlier attempt may have succeeded after timing out.
 			if err = errors.Join(err, r.Err); errors.Is(err, kerr.TopicAlreadyExists) {
@@ -233,7 +233,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 			return err
 		})
 	}
-	polltest.Eventually(t, 5*time.Minute, "every partition has its leader and followers",
+	polltest.Within(t, 5*time.Minute, "every partition has its leader and followers",
 		func(ctx context.Context) error {
 			leaders, followers := 0.0, 0.0
 			for _, n := range c.Nodes {

@@ -79,7 +79,7 @@ func (pm *partitionMetrics) waitEqual(
 	n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64),
 ) {
 	pm.t.Helper()
-	polltest.Eventually(pm.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
+	polltest.Within(pm.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -134,7 +134,7 @@ func (pm *partitionMetrics) checkPeerMetrics(
 			name := "troupe_peer_" + unit + "_received_total"
 			var delta float64
 			// Wait for the next heartbeat.
-			polltest.Eventually(t, 20*time.Second, unit+" received for traffic class "+class,
+			polltest.Within(t, 20*time.Second, unit+" received for traffic class "+class,
 				func(context.Context) error {
 					if delta = pm.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
 						return fmt.Errorf("%g, want %g", delta, minimum)
@@ -193,7 +193,7 @@ func (pm *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node
 	if _, err := last.Write([]byte("GET / HTTP/1.1\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Eventually(t, 30*time.Second, "connections are counted", func(ctx context.Context) error {
+	polltest.Within(t, 30*time.Second, "connections are counted", func(ctx context.Context) error {
 		m, err := n.Metrics(ctx)
 		if err != nil {
 			return err

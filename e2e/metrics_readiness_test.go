@@ -63,7 +63,7 @@ func (pm *partitionMetrics) sumOverNodes(name string, labels ...string) (sum flo
 func (pm *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
 	pm.t.Helper()
 	labels = append(labels, pm.labels...)
-	polltest.Eventually(pm.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
+	polltest.Within(pm.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -91,7 +91,7 @@ func TestMetricsMatchWorkload(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("told", []int32{1, 2, 3})
 	w := newPartitionMetrics(t, c, "told")
-	polltest.Eventually(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
 		if l := c.Leader("told", 0); l.ID != 1 {
 			return fmt.Errorf("leader is node %d", l.ID)
 		}
@@ -169,14 +169,14 @@ func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
 	})
 	// An entry is the record batch and 24 bytes; each went to two followers.
 	bytes := 2 * (delta("troupe_produce_bytes_total", pm.labels...) + 10*24)
-	polltest.Eventually(t, 30*time.Second, "all entries are sent", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "all entries are sent", func(context.Context) error {
 		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes ||
 			withEntries == 20 && samples == 10 && got != bytes {
 			return fmt.Errorf("%g bytes of appends, want %g", got, bytes)
 		}
 		return nil
 	})
-	polltest.Eventually(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
+	polltest.Within(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
 		sent := delta("troupe_raft_append_entries_sent_total", pm.labels...)
 		received := 0.0
 		for _, n := range pm.c.Nodes[1:] {
@@ -250,7 +250,7 @@ func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	ctx := timeoutContext(t, 30*time.Second)
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: pm.topic, Partition: 0, At: 4, LeaderEpoch: -1})
-	polltest.Eventually(t, 30*time.Second, "an offset is committed", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "an offset is committed", func(context.Context) error {
 		_, err := admin.CommitOffsets(ctx, "slow", offsets)
 		return err
 	})
@@ -258,7 +258,7 @@ func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
 	consumer.Close() // Later subtests count fetched bytes.
 	labels := append([]string{"group", "slow"}, pm.labels...)
-	polltest.Eventually(t, time.Minute, "the group's coordinator shows its lag", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the group's coordinator shows its lag", func(ctx context.Context) error {
 		exporters := 0
 		for _, n := range pm.c.Nodes {
 			m, err := n.Metrics(ctx)
@@ -290,7 +290,7 @@ func (pm *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 		produce(t, cl, &kgo.Record{Topic: pm.topic, Partition: 0, Value: large})
 	}
 	for _, n := range pm.c.Nodes {
-		polltest.Eventually(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n),
+		polltest.Within(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n),
 			func(context.Context) error {
 				taken := pm.value(n, "troupe_raft_snapshots_total")
 				// A snapshot is persisted with the next write. A follower that received all entries in
@@ -421,7 +421,7 @@ func TestReadiness(t *testing.T) {
 	skipUnlessTroupe(t, c)
 	alone := c.Node(1)
 	alone.Start()
-	polltest.Eventually(t, 20*time.Second, "node without peers is healthy but not ready",
+	polltest.Within(t, 20*time.Second, "node without peers is healthy but not ready",
 		func(ctx context.Context) error {
 			if _, err := alone.Get(ctx, "/healthz"); err != nil {
 				return err

@@ -103,7 +103,7 @@ func TestObserveFaultAlerts(t *testing.T) {
 		})
 	}
 	awaitData(t, servers, map[string]string{"assessment": "troupe:cluster_problems:max"})
-	polltest.Eventually(t, alertTimeout, "the cluster is healthy", agree(nil, nil))
+	polltest.Within(t, alertTimeout, "the cluster is healthy", agree(nil, nil))
 	for _, f := range alertFaults {
 		t.Run(f.name, func(t *testing.T) {
 			status, err := readLeaderStatus(timeoutContext(t, time.Minute), targets)
@@ -119,7 +119,7 @@ func TestObserveFaultAlerts(t *testing.T) {
 				for _, path := range paths {
 					api.post(roles.Replace(path), http.StatusNoContent)
 				}
-				polltest.Eventually(t, alertTimeout, fmt.Sprint("after ", paths), agree(firing, cleared))
+				polltest.Within(t, alertTimeout, fmt.Sprint("after ", paths), agree(firing, cleared))
 				t.Logf("alerts and status agree %s after %s", time.Since(start).Round(time.Second), paths)
 			}
 			defer apply(f.repair, nil, f.alerts)
@@ -304,7 +304,7 @@ func stopConsumer(t *testing.T, c *cluster.Cluster, topic, group string, timesta
 
 func consumeAndCommit(t *testing.T, member *kgo.Client) {
 	t.Helper()
-	polltest.Eventually(t, alertTimeout, "the member consumes and commits", func(ctx context.Context) error {
+	polltest.Within(t, alertTimeout, "the member consumes and commits", func(ctx context.Context) error {
 		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
 			return fmt.Errorf("no records: %v", fetches.Err())
 		}

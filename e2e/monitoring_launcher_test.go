@@ -73,7 +73,7 @@ func (l launcher) waitStopped(code int, output ...string) {
 	for _, text := range output {
 		l.waitOutput(text, time.Second)
 	}
-	polltest.Eventually(l.t, time.Minute, "all descendants exit", func(context.Context) error {
+	polltest.Within(l.t, time.Minute, "all descendants exit", func(context.Context) error {
 		pgrep := exec.Command("pgrep", "-a", "--runstates=D,R,S,T", "--session", fmt.Sprint(l.cmd.Process.Pid))
 		if out, err := pgrep.Output(); pgrep.ProcessState.ExitCode() != 1 { // 1 means no match
 			return fmt.Errorf("pgrep returned %v:\n%s", err, out)

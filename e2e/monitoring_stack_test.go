@@ -315,7 +315,7 @@ func TestObserve(t *testing.T) {
 	waitSeries := func(name, expr string, ok func(series int) bool) {
 		t.Helper()
 		for path, p := range servers {
-			polltest.Eventually(t, 90*time.Second, path+": "+name, paced(func(ctx context.Context) error {
+			polltest.Within(t, 90*time.Second, path+": "+name, paced(func(ctx context.Context) error {
 				n, err := p.query(ctx, expr)
 				if err == nil && !ok(n) {
 					err = fmt.Errorf("got %d series for %s", n, expr)
@@ -328,7 +328,7 @@ func TestObserve(t *testing.T) {
 	waitSeries("all nodes report", `count by (instance) (troupe_build_info{cluster_id!=""})`,
 		func(n int) bool { return n == 3 })
 	c.CreateTopic("observed", 3, 3)
-	polltest.Eventually(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
+	polltest.Within(t, 30*time.Second, "the cluster is healthy", func(ctx context.Context) error {
 		status, err := c.Node(1).Get(ctx, "/admin/status")
 		if err == nil && !strings.Contains(string(status), `"healthy": true`) {
 			err = fmt.Errorf("%s", status)
@@ -368,7 +368,7 @@ func TestObserve(t *testing.T) {
 func awaitData(t *testing.T, servers map[string]*prometheus, queries map[string]string) {
 	t.Helper()
 	passed := map[string]bool{}
-	polltest.Eventually(t, 90*time.Second, "all queries return data", paced(func(ctx context.Context) error {
+	polltest.Within(t, 90*time.Second, "all queries return data", paced(func(ctx context.Context) error {
 		var errs []error
 		for path, p := range servers {
 			for name, expr := range queries {
@@ -413,7 +413,7 @@ func exerciseOptionalFeatures(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(err)
 	}
 	member := c.Client(kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
-	polltest.Eventually(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the share group receives a record", func(ctx context.Context) error {
 		if fetches := member.PollFetches(ctx); fetches.NumRecords() == 0 {
 			return fmt.Errorf("no records: %v", fetches.Err())
 		}
@@ -443,7 +443,7 @@ func exerciseRegistry(t *testing.T, c *cluster.Cluster, address string) {
 func checkCollectedLogs(t *testing.T, log, clusterID string) {
 	t.Helper()
 	pattern := regexp.MustCompile(`troupe.cluster.id: Str\(` + clusterID + `\)\n( +-> .*\n)*ScopeLogs`)
-	polltest.Eventually(t, 30*time.Second, "the collector wrote logs", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "the collector wrote logs", func(context.Context) error {
 		text, err := os.ReadFile(log)
 		if err == nil && !pattern.Match(text) {
 			err = fmt.Errorf("no match for %s", pattern)
@@ -491,7 +491,7 @@ func checkCollectedTrace(t *testing.T, c *cluster.Cluster, log string) {
 		t.Fatalf("fetched %v", got)
 	}
 	var got otlp.Trace
-	polltest.Eventually(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "the collector wrote the trace", func(context.Context) error {
 		got = readTrace(t, log, trace)
 		if len(got.Named("replicate")) != 2 || len(got.Named("produce")) != 1 {
 			return fmt.Errorf("%d spans", len(got))

@@ -35,7 +35,7 @@ func startZipkin(t *testing.T) string {
 	startBackground(t, t.TempDir(), "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-jar", jar,
 		"--armeria.ports[0].ip=127.0.0.1", "--armeria.ports[0].port="+port, "--armeria.ports[0].protocols[0]=http")
 	url := "http://127.0.0.1:" + port
-	polltest.Eventually(t, launcherTimeout, "Zipkin is ready", func(ctx context.Context) error {
+	polltest.Within(t, launcherTimeout, "Zipkin is ready", func(ctx context.Context) error {
 		_, err := fetchBody(ctx, url+"/health")
 		return err
 	})
@@ -98,7 +98,7 @@ func TestObserveZipkinMatchesConsole(t *testing.T) {
 	trace, _, header := traceparent(true)
 	produce(t, newClient(t, port), &kgo.Record{Topic: "traced", Headers: []kgo.RecordHeader{header}})
 
-	polltest.Eventually(t, time.Minute, "both viewers show the trace", paced(func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "both viewers show the trace", paced(func(ctx context.Context) error {
 		want, err := readZipkinTrace(ctx, zipkin+"/api/v2/trace/"+trace)
 		if err != nil {
 			return err

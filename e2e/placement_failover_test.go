@@ -25,7 +25,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
 			for _, n := range c.Nodes {
-				polltest.Eventually(t, time.Second,
+				polltest.Within(t, time.Second,
 					fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
 					func(ctx context.Context) error { _, err := n.Topic(ctx, topic); return err })
 			}
@@ -135,7 +135,7 @@ func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, vict
 		replicas = 2 // Kafka does not assign replicas to offline brokers.
 	}
 	for _, n := range c.Running() {
-		polltest.Eventually(t, 20*time.Second, "a topic is created", func(context.Context) error {
+		polltest.Within(t, 20*time.Second, "a topic is created", func(context.Context) error {
 			return tryCreate(n, fmt.Sprintf("%s.while.down.at%d", topic, n.ID), replicas)
 		})
 	}

@@ -69,7 +69,7 @@ func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 // waitReplica waits until a node's replica of partition 0 has the given role and is in sync.
 func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	t.Helper()
-	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
+	polltest.Within(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
 		func(context.Context) error {
 			out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
 			var all []adminapi.Replica

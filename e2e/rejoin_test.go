@@ -154,7 +154,7 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 // waitRestored waits until n has installed at least the given number of snapshots.
 func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	t.Helper()
-	polltest.Eventually(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
+	polltest.Within(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
 		s, err := n.Status(ctx)
 		if err == nil && s.SnapshotsInstalled < times {
 			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.SnapshotsInstalled, times)
@@ -176,7 +176,7 @@ func (r *rejoinFixture) killVictimAndRun(do func()) {
 func (r *rejoinFixture) waitLogMatch(pattern string) {
 	r.t.Helper()
 	want := regexp.MustCompile(pattern)
-	polltest.Eventually(r.t, 30*time.Second, "expected log message", func(context.Context) error {
+	polltest.Within(r.t, 30*time.Second, "expected log message", func(context.Context) error {
 		if !r.victim.LogMatches(want) {
 			return fmt.Errorf("node %d: no line with %q", r.victim.ID, pattern)
 		}
@@ -190,7 +190,7 @@ const repairTimeout = 3 * time.Minute
 // waitRepaired waits until the victim hosts all of its replicas and none is quarantined.
 func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
-	polltest.Eventually(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
+	polltest.Within(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
 		if err == nil && (s.QuarantinedReplicas > 0 || s.Replicas < 4) { // __meta and three partitions
 			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
@@ -202,7 +202,7 @@ func (r *rejoinFixture) waitRepaired() {
 // waitStorageVerified waits until `troupe storage verify` passes on the victim.
 func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
-	polltest.Eventually(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
+	polltest.Within(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
 		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 ||
 			strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)

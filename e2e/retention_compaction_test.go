@@ -74,7 +74,7 @@ func waitLogStartOffset(
 	t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool,
 ) (start int64) {
 	t.Helper()
-	polltest.Eventually(t, 30*time.Second, description, func(ctx context.Context) (err error) {
+	polltest.Within(t, 30*time.Second, description, func(ctx context.Context) (err error) {
 		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
 			err = fmt.Errorf("%s starts at %d", topic, start)
 		}
@@ -258,7 +258,7 @@ func TestCompaction(t *testing.T) {
 	}
 	waitCompacted := func(limit int, description string, ok func([]*kgo.Record) error) {
 		t.Helper()
-		polltest.Eventually(t, 30*time.Second, description, func(context.Context) error {
+		polltest.Within(t, 30*time.Second, description, func(context.Context) error {
 			// Each attempt advances the log end offset.
 			r := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
 			produce(t, codecs[0], r)
@@ -313,7 +313,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		}
 	}
 	commit(100)
-	polltest.Eventually(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
 		if got := readLog(t, c, "__consumer_offsets"); len(got) > 500 {
 			return fmt.Errorf("%d of %d records remain", len(got), c.EndOffset("__consumer_offsets", 0))
@@ -324,7 +324,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		n := c.Leader("__consumer_offsets", 0)
 		n.Kill()
 		c.WaitLeaders("__consumer_offsets")
-		polltest.Eventually(t, 30*time.Second, "the group is loaded", func(ctx context.Context) error {
+		polltest.Within(t, 30*time.Second, "the group is loaded", func(ctx context.Context) error {
 			got, err := c.Admin().FetchOffsets(ctx, "g")
 			if err != nil {
 				return err

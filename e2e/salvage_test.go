@@ -75,7 +75,7 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 // waitForOffsets waits until a node's replica has records at exactly the given offsets.
 func waitForOffsets(t *testing.T, n *cluster.Node, topic, want string) {
 	t.Helper()
-	polltest.Eventually(t, repairTimeout, topic+" has the offsets "+want, func(ctx context.Context) error {
+	polltest.Within(t, repairTimeout, topic+" has the offsets "+want, func(ctx context.Context) error {
 		resp, err := n.Fetch(ctx, topic, 0, 0)
 		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &resp, kgo.DefaultDecompressor(), nil)
 		var offsets []int64

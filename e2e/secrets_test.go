@@ -167,7 +167,7 @@ func (l saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client
 func (l saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
 	t.Helper()
 	client := l.client(t, mechanism)
-	polltest.Eventually(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
+	polltest.Within(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
 	return kadm.NewClient(client)
 }
 
@@ -354,7 +354,7 @@ func TestSecretsNeverExposed(t *testing.T) {
 	bearers, delegated, basic := useBearers(t, d, output, tokens), useDelegation(t, d, output), useHTTP(t, n, output)
 	output.add("DescribeConfigs", useAdminAPIs(t, n))
 	for _, path := range diagnosticPaths {
-		polltest.Eventually(t, time.Minute, path, func(ctx context.Context) error {
+		polltest.Within(t, time.Minute, path, func(ctx context.Context) error {
 			body, err := getWithAdminToken(ctx, n, path)
 			output.add(path, string(body))
 			return err

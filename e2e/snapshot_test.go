@@ -27,7 +27,7 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 // type per partition.
 func expectSnapshotMessages(t *testing.T, messageType string, nodes ...*cluster.Node) {
 	t.Helper()
-	polltest.Eventually(t, 30*time.Second, "snapshot messages are counted", func(ctx context.Context) error {
+	polltest.Within(t, 30*time.Second, "snapshot messages are counted", func(ctx context.Context) error {
 		var total float64
 		for _, n := range nodes {
 			m, err := n.Metrics(ctx)

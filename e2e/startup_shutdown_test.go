@@ -83,7 +83,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
 
 func (p *process) waitOutput(text string, limit time.Duration) {
 	p.t.Helper()
-	polltest.Eventually(p.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
+	polltest.Within(p.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
 		if out := p.output(); !strings.Contains(out, text) {
 			return fmt.Errorf("got output:\n%s", out)
 		}
@@ -129,7 +129,7 @@ func (p *process) nodePID(node int) (pid int) {
 // waitReady waits for readiness of the node with the given Kafka port.
 func waitReady(t *testing.T, port int) {
 	t.Helper()
-	polltest.Eventually(t, 30*time.Second, "node is ready", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "node is ready", func(context.Context) error {
 		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/readyz", port+2))
 		if err != nil {
 			return err
@@ -273,7 +273,7 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
 	}
-	polltest.Eventually(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
+	polltest.Within(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		if err != nil {
 			return err
@@ -338,7 +338,7 @@ func TestLocalCluster(t *testing.T) {
 	}
 	tracesURL := fmt.Sprintf("http://127.0.0.1:%d/console/traces", base+2)
 	r.waitOutput(tracesURL, 30*time.Second)
-	polltest.Eventually(t, time.Minute, "the console lists a sample trace", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the console lists a sample trace", func(context.Context) error {
 		resp, err := http.Get(tracesURL)
 		if err != nil {
 			return err

@@ -54,7 +54,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	if _, err := c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "goes"); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Eventually(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
+	polltest.Within(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
 		if now := diskUsage(t, c.Node(1).Data()); now > full/3 {
 			return fmt.Errorf("disk usage is %d MiB, was %d MiB", now/mib, full/mib)
 		}

@@ -63,7 +63,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 
 	var got, read otlp.Trace
-	polltest.Eventually(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
+	polltest.Within(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
 		got, read = receiver.Trace(trace), receiver.Linked(trace)
 		if n := len(read.Named("fetch")); n != 1 {
 			return fmt.Errorf("%d fetch spans link to the trace, want 1", n)
@@ -119,14 +119,14 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 		"troupe.requests":             3,
 		"troupe.build.info":           3,
 	} {
-		polltest.Eventually(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
+		polltest.Within(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
 				return fmt.Errorf("%d nodes report the metric", n)
 			}
 			return nil
 		})
 	}
-	polltest.Eventually(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
+	polltest.Within(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
 		if n := receiver.NodesLogging(); n != 3 {
 			return fmt.Errorf("%d nodes export logs", n)
 		}
@@ -198,7 +198,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 
 	member, accepted := c.Client(kgo.ConsumeTopics("shared"), kgo.ShareGroup("crew")), 0
-	polltest.Eventually(t, 30*time.Second, "member accepts two records, one after redelivery",
+	polltest.Within(t, 30*time.Second, "member accepts two records, one after redelivery",
 		func(ctx context.Context) error {
 			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 				switch {
@@ -223,7 +223,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 	for value, want := range want {
 		var tree strings.Builder
-		polltest.Eventually(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
+		polltest.Within(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
 			got := receiver.Linked(traces[value])
 			tree.Reset()
 			got.Print(&tree)

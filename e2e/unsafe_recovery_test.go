@@ -44,7 +44,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	polltest.Eventually(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
+	polltest.Within(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
 		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 {
 			return fmt.Errorf("%+v", h)
 		}
@@ -86,7 +86,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 // record survives a restart.
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	polltest.Eventually(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
+	polltest.Within(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
 		// gone-0 remains leaderless.
 		if h := clusterHealth(t, survivor); h.MetadataLeader != int32(survivor.ID) ||
 			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {

@@ -136,7 +136,7 @@ func writeFixture(t *testing.T, archive string) {
 			t.Fatal(err)
 		}
 	}
-	polltest.Eventually(t, time.Minute, "the tiered record leaves the disk", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the tiered record leaves the disk", func(ctx context.Context) error {
 		if offsets, err := n.admin.ListLocalLogStartOffsets(ctx, "tiered"); offsets["tiered"][0].Offset != 1 {
 			return fmt.Errorf("local start offsets are %v (error: %v)", offsets, err)
 		}

@@ -48,7 +48,7 @@ func (r *Run) startStandby(parent string) []cluster.Option {
 func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 	r.t.Helper()
 	now := time.Now().UnixMilli()
-	polltest.Eventually(r.t, recoveryTimeout, "wait for a complete restore point", func(ctx context.Context) error {
+	polltest.Within(r.t, recoveryTimeout, "wait for a complete restore point", func(ctx context.Context) error {
 		body, err := r.node(1).Get(ctx, "/admin/backups")
 		if err != nil {
 			return err

@@ -64,7 +64,7 @@ func TestNodeRestartsDuringFullDiskFault(t *testing.T) {
 // waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
 func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()
-	polltest.Eventually(r.t, recoveryTimeout,
+	polltest.Within(r.t, recoveryTimeout,
 		fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
 			for _, n := range r.Cluster.Nodes {
 				if int(n.ID) == old {
@@ -104,7 +104,7 @@ func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 	for _, n := range r.Cluster.Nodes {
 		n.ExpectCrash() // a node may exit when it detects the data loss
 	}
-	polltest.Eventually(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
+	polltest.Within(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
 		// Nodes that are waiting to rejoin do not respond.
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

@@ -40,7 +40,7 @@ func (r *Run) runPersistentFault(f *Fault) {
 	start := time.Now()
 	r.must(fmt.Sprintf("write during %s", f), r.awaitWrites(witness, topic, f.Duration))
 	r.t.Logf("  all writes succeeded %s after the fault began", time.Since(start).Round(10*time.Millisecond))
-	polltest.Eventually(r.t, recoveryTimeout, "the status reflects the fault", func(ctx context.Context) error {
+	polltest.Within(r.t, recoveryTimeout, "the status reflects the fault", func(ctx context.Context) error {
 		return r.checkStatus(ctx, f, witness, topic)
 	})
 	polltest.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {

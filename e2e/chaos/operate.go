@@ -137,7 +137,7 @@ func (r *Run) join(number int) {
 // decommission drains and removes a node, and waits for its process to exit.
 func (r *Run) decommission(number int) {
 	r.t.Helper()
-	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
+	polltest.Within(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
 		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number),
 			"--yes")
 		return err
@@ -149,7 +149,7 @@ func (r *Run) decommission(number int) {
 
 func (r *Run) waitUntilSafeToStop(number int) {
 	r.t.Helper()
-	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number),
+	polltest.Within(r.t, stabilizeTimeout, fmt.Sprintf("node %d can be stopped", number),
 		func(ctx context.Context) error {
 			_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "can-restart", fmt.Sprint(number))
 			return err
@@ -172,7 +172,7 @@ func (r *Run) runningNodeExcept(exclude int) *cluster.Node {
 // election.
 func (r *Run) runClusterCommand(args ...string) {
 	r.t.Helper()
-	polltest.Eventually(r.t, stabilizeTimeout, fmt.Sprint(args), func(ctx context.Context) error {
+	polltest.Within(r.t, stabilizeTimeout, fmt.Sprint(args), func(ctx context.Context) error {
 		_, err := r.runningNodeExcept(0).RunAdminCommand(ctx, append([]string{"cluster"}, args...)...)
 		return err
 	})
@@ -186,7 +186,7 @@ func (r *Run) reassign(topic string, op opsplan.Operation) {
 		to[i] = int32(n)
 	}
 	req.Assign(topic, op.Partition, to)
-	polltest.Eventually(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
+	polltest.Within(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
 		resp, err := r.Cluster.Admin().AlterPartitionAssignments(ctx, req)
 		return errors.Join(err, resp.Error())
 	})
@@ -227,7 +227,7 @@ func (r *Run) waitUntilBalanced() {
 
 func (r *Run) waitForHealth(description string, ok func(adminapi.ClusterStatus) error) {
 	r.t.Helper()
-	polltest.Eventually(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
+	polltest.Within(r.t, stabilizeTimeout, description, func(ctx context.Context) error {
 		h, err := r.runningNodeExcept(0).Health(ctx)
 		if err != nil {
 			return err

@@ -39,7 +39,7 @@ func (c *rackConsumer) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32,
 
 // awaitSource produces and consumes until the records come from the follower, or from another node.
 func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
-	polltest.Eventually(t, time.Minute, "the consumer changes its replica", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the consumer changes its replica", func(ctx context.Context) error {
 		err := errors.Join(c.client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), c.client.PollFetches(ctx).Err())
 		if err == nil && (c.source.Load() == c.follower) != isFollower {
 			err = fmt.Errorf("fetched from node %d; the follower is %d", c.source.Load(), c.follower)
@@ -52,7 +52,7 @@ func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
 // its other link was down within the last minute, which includes the start of the cluster.
 func awaitYieldingNode(t *testing.T, a, b *cluster.Node) (yielding *cluster.Node) {
 	yielded := regexp.MustCompile(`event=node\.(impaired|fenced)`)
-	polltest.Eventually(t, time.Minute, "one end of the link yields", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "one end of the link yields", func(ctx context.Context) error {
 		for _, n := range []*cluster.Node{a, b} {
 			if n.LogMatches(yielded) && n.Ready(ctx) != nil {
 				yielding = n
@@ -103,7 +103,7 @@ func TestClientsLeaveFaultyNode(t *testing.T) {
 // checkIsolatedNode verifies that the node disconnects a client that waits for a leader, but still
 // serves its unreplicated partition.
 func checkIsolatedNode(t *testing.T, n *cluster.Node) {
-	polltest.Eventually(t, time.Minute, "the node closes the connection", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the node closes the connection", func(ctx context.Context) error {
 		if _, err := n.Broker().Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil || ctx.Err() != nil {
 			return errors.New("the connection is open")
 		}

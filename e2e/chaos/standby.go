@@ -26,7 +26,7 @@ const maxViolations = 20
 // leaders can still move after the faults.
 func (r *Run) runCommand(c *cluster.Cluster, args ...string) (out string) {
 	r.t.Helper()
-	polltest.Eventually(r.t, checkTimeout, "run a command", func(ctx context.Context) (err error) {
+	polltest.Within(r.t, checkTimeout, "run a command", func(ctx context.Context) (err error) {
 		if out, err = c.Node(1).RunAdminCommand(ctx, args...); err != nil {
 			r.t.Logf("  %v", err)
 		}
@@ -110,7 +110,7 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 			load.ReadAll(r.t, r.standby, topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	}
 	for key := range c.Offsets {
-		polltest.Eventually(r.t, checkTimeout, "fetch the offsets of "+key.Group, func(ctx context.Context) error {
+		polltest.Within(r.t, checkTimeout, "fetch the offsets of "+key.Group, func(ctx context.Context) error {
 			all, err := r.standby.Admin().FetchOffsets(ctx, key.Group)
 			o, _ := all.Lookup(key.Partition.Topic, key.Partition.Index)
 			c.Offsets[key] = max(o.At, 0)

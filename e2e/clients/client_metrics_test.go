@@ -54,7 +54,7 @@ func TestClientMetrics(t *testing.T) {
 	if _, err := fmt.Fprintln(input, "value"); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Eventually(t, time.Minute, "the producer's metrics arrive", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the producer's metrics arrive", func(context.Context) error {
 		for _, metric := range receiver.ClientMetrics() {
 			if strings.HasPrefix(metric.Name, "org.apache.kafka.producer.") &&
 				metric.Resource["client_id"] == "console-producer" &&

@@ -47,7 +47,7 @@ func testConnect(t *testing.T, c *cluster.Cluster) {
 			t.Fatal(err)
 		}
 		m := startClient(t, j.javaCommand(classes, "org.apache.kafka.connect.cli.ConnectDistributed", settings))
-		polltest.Eventually(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
+		polltest.Within(t, 3*waitTimeout, "the worker accepts the connector", func(ctx context.Context) error {
 			if m.hasExited() {
 				t.Fatalf("worker exited: %s", m)
 			}

@@ -122,7 +122,7 @@ func checkConsumerGroupAssigned(ctx context.Context, c *cluster.Cluster, group s
 // of them.
 func waitForMembers(t *testing.T, c *cluster.Cluster, group string, members []*clientProcess) {
 	t.Helper()
-	polltest.Eventually(t, waitTimeout, "two members with partitions in "+group, func(ctx context.Context) error {
+	polltest.Within(t, waitTimeout, "two members with partitions in "+group, func(ctx context.Context) error {
 		for _, m := range members {
 			if m.hasExited() {
 				t.Fatalf("consumer exited: %s", m)
@@ -155,7 +155,7 @@ func waitForRecords(t *testing.T, members []*clientProcess, n int) {
 	var before int
 	for {
 		var now int
-		polltest.Eventually(t, waitTimeout, fmt.Sprintf("%d records", n), func(context.Context) error {
+		polltest.Within(t, waitTimeout, fmt.Sprintf("%d records", n), func(context.Context) error {
 			now = 0
 			for _, m := range members {
 				now += len(m.records())

@@ -54,7 +54,7 @@ func startSecureDev(t *testing.T, dir string) (log string) {
 func waitForLine(t *testing.T, log, pattern string) (found []string) {
 	t.Helper()
 	line := regexp.MustCompile(`(?m)^ *` + pattern + `\n`)
-	polltest.Eventually(t, commandTimeout, pattern, func(context.Context) error {
+	polltest.Within(t, commandTimeout, pattern, func(context.Context) error {
 		output, err := os.ReadFile(log)
 		if found = line.FindStringSubmatch(string(output)); found == nil {
 			return errors.Join(errors.New("no matching line in output"), err)

@@ -128,7 +128,7 @@ func (m *kafkaMigration) check(err error) {
 
 func (m *kafkaMigration) eventually(description string, check func(context.Context) error) {
 	m.Helper()
-	polltest.Eventually(m.T, 6*waitTimeout, description, check)
+	polltest.Within(m.T, 6*waitTimeout, description, check)
 }
 
 // appClient returns a Kafka client of the user app.

@@ -161,7 +161,7 @@ func compareConsumers(t *testing.T, source, destination *exec.Cmd, committed []*
 // awaitCommitted waits until a consumer has received the committed records, and returns all of its
 // records, grouped by partition.
 func awaitCommitted(t *testing.T, consumer *clientProcess, committed []*kgo.Record) (got []record) {
-	polltest.Eventually(t, 3*waitTimeout, "the consumer reads all records", func(context.Context) error {
+	polltest.Within(t, 3*waitTimeout, "the consumer reads all records", func(context.Context) error {
 		got = slices.Clone(consumer.records())
 		for _, c := range committed {
 			matches := func(r record) bool { return r.partition == c.Partition && r.offset == c.Offset }

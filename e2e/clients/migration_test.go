@@ -63,7 +63,7 @@ func (g *migratingGroup) run(t *testing.T) {
 		g.waitStable(t, step.kind)
 	}
 	written := end()
-	polltest.Eventually(t, waitTimeout, fmt.Sprintf("%d records", written), func(context.Context) error {
+	polltest.Within(t, waitTimeout, fmt.Sprintf("%d records", written), func(context.Context) error {
 		if read := len(g.deliveryCounts()); read < written {
 			return fmt.Errorf("consumed %d records", read)
 		}
@@ -96,7 +96,7 @@ func (g *migratingGroup) startMember(t *testing.T, i int, protocol string) {
 func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 	t.Helper()
 	var before [len(g.members)]int
-	polltest.Eventually(t, waitTimeout, "a stable group of type "+kind, func(ctx context.Context) error {
+	polltest.Within(t, waitTimeout, "a stable group of type "+kind, func(ctx context.Context) error {
 		g.requireRunning(t)
 		groups, err := g.Admin().ListGroupsByType(ctx, []string{kind})
 		if state := groups[g.group].State; err != nil || state != "Stable" {
@@ -109,7 +109,7 @@ func (g *migratingGroup) waitStable(t *testing.T, kind string) {
 		}
 		return nil
 	})
-	polltest.Eventually(t, waitTimeout, "both members to read", func(context.Context) error {
+	polltest.Within(t, waitTimeout, "both members to read", func(context.Context) error {
 		g.requireRunning(t)
 		for i, m := range g.members {
 			if len(m.records()) == before[i] {

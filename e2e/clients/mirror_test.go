@@ -52,7 +52,7 @@ func TestMirrorMaker(t *testing.T) {
 	for p := range int32(partitions) {
 		offsets.AddOffset(topic, p, done, -1)
 	}
-	polltest.Eventually(t, waitTimeout, "the group's offsets", func(ctx context.Context) error {
+	polltest.Within(t, waitTimeout, "the group's offsets", func(ctx context.Context) error {
 		return old.Admin().CommitAllOffsets(ctx, group, offsets) // fails until Kafka has a coordinator
 	})
 	auditor := kadm.NewACLs().Topics(topic).Allow("User:auditor").Operations(kadm.OpRead).ResourcePatternType(
@@ -69,7 +69,7 @@ func TestMirrorMaker(t *testing.T) {
 		formatByPartition(readCommitted(t, old, topic, all)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got mirrored records\n%.2000v\nwant\n%.2000v", got, want)
 	}
-	polltest.Eventually(t, waitTimeout, "mirrored offsets, topic configuration and ACL",
+	polltest.Within(t, waitTimeout, "mirrored offsets, topic configuration and ACL",
 		func(ctx context.Context) error {
 			return errors.Join(checkMirroredOffsets(ctx, c, group, offsets),
 				checkMirroredRetention(ctx, c, topic, retention), checkMirroredACL(ctx, c, auditor))

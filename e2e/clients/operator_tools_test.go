@@ -96,7 +96,7 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	file := writeReassignmentPlan(t, "moved", []int32{4, 2, 3}, []int32{2, 1, 4})
 	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file,
 		"--throttle", "50000000"), "Successfully started partition reassignments for moved-0,moved-1")
-	polltest.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
+	polltest.Within(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition moved-0 is completed.") ||
 			!strings.Contains(out, "Reassignment of partition moved-1 is completed.") {
@@ -183,7 +183,7 @@ func testQuorum(t *testing.T, j jvm) {
 	// Removing a follower from the voters promotes the observer.
 	mustRun(t, j.toolCommand(kafkaQuorum, "remove-controller", "--controller-id", voter,
 		"--controller-directory-id", directory), "")
-	polltest.Eventually(t, 60*time.Second, "the observer is promoted to voter", func(context.Context) error {
+	polltest.Within(t, 60*time.Second, "the observer is promoted to voter", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaQuorum, "describe", "--replication"), "")
 		if err != nil {
 			return err

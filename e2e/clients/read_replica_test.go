@@ -50,7 +50,7 @@ func TestReadReplicaWithKafkaTools(t *testing.T) {
 	file := writeReassignmentPlan(t, "read", []int32{2, 1, 3, 4})
 	j.expectOutput(t, j.toolCommand(kafkaReassign, "--execute", "--reassignment-json-file", file),
 		"Successfully started partition reassignment")
-	polltest.Eventually(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
+	polltest.Within(t, 120*time.Second, "the reassignment is complete", func(context.Context) error {
 		out, err := runCommand(j.toolCommand(kafkaReassign, "--verify", "--reassignment-json-file", file), "")
 		if err != nil || !strings.Contains(out, "Reassignment of partition read-0 is completed.") {
 			return fmt.Errorf("%v: %s", err, out)
@@ -90,7 +90,7 @@ func runAdminCommand(t *testing.T, c *cluster.Cluster, args ...string) string {
 // waitForReadReplica waits until the topic's only read replica is on nodeID and in sync.
 func waitForReadReplica(t *testing.T, c *cluster.Cluster, topic string, nodeID int32) {
 	t.Helper()
-	polltest.Eventually(t, 60*time.Second, fmt.Sprintf("read replica on node %d", nodeID), func(context.Context) error {
+	polltest.Within(t, 60*time.Second, fmt.Sprintf("read replica on node %d", nodeID), func(context.Context) error {
 		var all []adminapi.Replica
 		if err := json.Unmarshal([]byte(runAdminCommand(t, c, "topic", "describe", topic, "--json")),
 			&all); err != nil {

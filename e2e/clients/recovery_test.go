@@ -169,7 +169,7 @@ func (r *recoveryRun) startCluster(flavor cluster.Flavor, f recoveryFault) {
 		}
 	})
 	for _, n := range c.Nodes {
-		polltest.Eventually(r.t, 5*time.Minute, "the node is ready", n.Ready)
+		polltest.Within(r.t, 5*time.Minute, "the node is ready", n.Ready)
 	}
 	c.CreateTopicAt("in", assignment...)
 	c.CreateTopicAt("out", assignment...)
@@ -198,7 +198,7 @@ func (r *recoveryRun) newClient(row recoveryRow, target *cluster.Node) *recovery
 	for i := range r.cluster.Nodes {
 		names = append(names, fmt.Sprintf("%s-%d-%d", row.role.action, len(r.clients), i))
 	}
-	polltest.Eventually(r.t, 2*time.Minute, "find an ID that the target coordinates", func(ctx context.Context) error {
+	polltest.Within(r.t, 2*time.Minute, "find an ID that the target coordinates", func(ctx context.Context) error {
 		for _, found := range find(ctx, names...) {
 			if found.Err == nil && found.NodeID == target.ID {
 				c.name = found.Name
@@ -238,7 +238,7 @@ func (r *recoveryRun) startClients(f recoveryFault, drivers map[string]*exec.Cmd
 	for range 2 { // In the second round, rack-aware consumers have moved to their followers.
 		pace(r.t.Context(), maxNormalGap)
 		waiting := slices.Clone(r.clients)
-		polltest.Eventually(r.t, 3*time.Minute, "all clients make progress", func(context.Context) error {
+		polltest.Within(r.t, 3*time.Minute, "all clients make progress", func(context.Context) error {
 			waiting = slices.DeleteFunc(waiting, func(c *recoveryClient) bool { return c.currentGap() <= maxNormalGap })
 			if len(waiting) > 0 {
 				return fmt.Errorf("%s is stalled", waiting[0])

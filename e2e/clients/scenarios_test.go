@@ -137,7 +137,7 @@ func testGroupCoordinatorCrash(t *testing.T, c *troupetest.Cluster, cl client) {
 	killed := c.CoordinatorOf("g")
 	c.Kill(killed)
 	mustRun(t, cl.produce(scenarioTopic, "none"), formatProducerInput(sent[recordsPerCodec:]))
-	polltest.Eventually(t, waitTimeout, "the remaining records are consumed", func(context.Context) error {
+	polltest.Within(t, waitTimeout, "the remaining records are consumed", func(context.Context) error {
 		read := map[string]bool{} // uncommitted records may be redelivered
 		for _, r := range m.records() {
 			read[r.key+r.value] = true

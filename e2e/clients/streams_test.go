@@ -120,7 +120,7 @@ func scaleOutStreams(t *testing.T, c *cluster.Cluster, name, warmups string) (mo
 func waitStreamsBalanced(t *testing.T, c *cluster.Cluster, app string, instances int) {
 	t.Helper()
 	client := c.Client()
-	polltest.Eventually(t, 3*waitTimeout, app, func(ctx context.Context) error {
+	polltest.Within(t, 3*waitTimeout, app, func(ctx context.Context) error {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = []string{app}
 		coordinator := kadm.NewClient(client).FindGroupCoordinators(ctx, app)[app]

@@ -37,7 +37,7 @@ func testVerifiableConsumers(t *testing.T, c *cluster.Cluster) {
 		}
 		produceNumbered(t, c, topic, part, strconv.Itoa)
 		for kind, m := range readers {
-			polltest.Eventually(t, waitTimeout, kind+" group to consume all records", func(context.Context) error {
+			polltest.Within(t, waitTimeout, kind+" group to consume all records", func(context.Context) error {
 				if n := checkConsumerEvents(t, kind, m); n < part*int(id+1) {
 					return fmt.Errorf("%d of %d records: %.4000s", n, part*(id+1), m)
 				}

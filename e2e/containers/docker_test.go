@@ -159,7 +159,7 @@ func (c container) awaitHealthy(t *testing.T) {
 	var state string
 	pace := time.NewTicker(time.Second) // each attempt starts a process
 	defer pace.Stop()
-	polltest.Eventually(t, timeout, "health check result", func(context.Context) error {
+	polltest.Within(t, timeout, "health check result", func(context.Context) error {
 		<-pace.C
 		state = c.inspect(t, "{{.State.Status}} {{.State.Health.Status}}")
 		if state == "running starting" {

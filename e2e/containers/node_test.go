@@ -77,7 +77,7 @@ func TestNodeRejectsSmallVolume(t *testing.T) {
 
 func TestNodeLogsFailedPeerLookup(t *testing.T) {
 	c := start(t, insecure, "--network=none", "--env=TROUPE_PEERS=1@localhost:9093,2@typo.invalid:9093", minimalImage)
-	polltest.Eventually(t, timeout, "logged lookup error", func(context.Context) error {
+	polltest.Within(t, timeout, "logged lookup error", func(context.Context) error {
 		_, err := try("sh", "-c", "docker logs "+string(c)+" 2>&1 | grep 'lookup typo.invalid'")
 		return err
 	})

@@ -71,7 +71,7 @@ func (w workload) setMinISR(topic, value string) {
 func (w workload) addReadReplicas(topic string) {
 	w.c.CreateTopicAt(topic, []int32{3})
 	w.must(w.c.Node(1).RunAdminCommand(w.t.Context(), "topic", "alter", topic, "--read-replicas", "2"))
-	polltest.Eventually(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
+	polltest.Within(w.t, time.Minute, "the read replicas are added", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
 		if h.Partitions.ReadReplicas != 2 || h.Partitions.Moving > 0 {
 			return fmt.Errorf("%+v (%v)", h.Partitions, err)
@@ -137,7 +137,7 @@ func (w workload) measureClientFaults(s *score) {
 }
 
 func (w workload) measureNodeFailures(s *score) {
-	polltest.Eventually(w.t, time.Minute, "the transaction is old enough for status", func(ctx context.Context) error {
+	polltest.Within(w.t, time.Minute, "the transaction is old enough for status", func(ctx context.Context) error {
 		h, err := w.c.Node(1).Health(ctx)
 		if !slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool { return p.Partition == "blocked-0" }) {
 			return fmt.Errorf("%+v (%v)", h.Problems, err)

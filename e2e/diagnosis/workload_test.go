@@ -70,7 +70,7 @@ func (w workload) consume(group, topic string, rate int, options ...kgo.Opt) {
 }
 
 func (w workload) awaitStable(groups ...string) {
-	polltest.Eventually(w.t, time.Minute, "groups are stable", func(ctx context.Context) error {
+	polltest.Within(w.t, time.Minute, "groups are stable", func(ctx context.Context) error {
 		stable, err := w.c.Admin().ListGroups(ctx, "Stable")
 		for _, group := range groups {
 			if _, ok := stable[group]; !ok {

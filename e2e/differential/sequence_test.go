@@ -76,7 +76,7 @@ func compare[R comparable](s *sequence, description string, operation func(*topi
 // compareQuery requires equal results unless the clusters have removed different records.
 func compareQuery[R comparable](s *sequence, description string, query func(*topic) R) {
 	s.t.Helper()
-	polltest.Eventually(s.t, timeout, description, func(context.Context) error {
+	polltest.Within(s.t, timeout, description, func(context.Context) error {
 		want, got := query(s.kafka), query(s.troupe)
 		if got == want {
 			return nil
@@ -148,7 +148,7 @@ func (s *sequence) compareCommittedOffsets() {
 }
 
 func (s *sequence) compareReassignments() {
-	polltest.Eventually(s.t, timeout, "list reassignments", func(context.Context) error {
+	polltest.Within(s.t, timeout, "list reassignments", func(context.Context) error {
 		if want, got := s.kafka.reassignment(), s.troupe.reassignment(); got != want {
 			return fmt.Errorf("got %q from Troupe and %q from Kafka", got, want)
 		}

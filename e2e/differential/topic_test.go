@@ -99,7 +99,7 @@ func createTopic(t *testing.T, c *cluster.Cluster, name string, replicas []int32
 
 func (p *topic) await(description string, check func(context.Context) error) {
 	p.t.Helper()
-	polltest.Eventually(p.t, timeout, p.cluster.Flavor()+": "+description, check)
+	polltest.Within(p.t, timeout, p.cluster.Flavor()+": "+description, check)
 }
 
 func (p *topic) require(code errorCode) {

@@ -37,7 +37,7 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 		t.Fatal("first member received no assignment")
 	}
 	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.ServerSideBalancer())
-	polltest.Eventually(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
+	polltest.Within(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == clusterhealth.ConsumersBlocked &&

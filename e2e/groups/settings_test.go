@@ -35,7 +35,7 @@ func TestSettingsAffectHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 	share := &kmsg.ShareGroupHeartbeatRequest{GroupID: "share", MemberID: member, SubscribedTopicNames: []string{"t"}}
-	polltest.Eventually(t, time.Minute, "the configured heartbeat interval", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the configured heartbeat interval", func(ctx context.Context) error {
 		r, err := share.RequestWith(ctx, client)
 		if err != nil {
 			return err

@@ -122,7 +122,7 @@ func (r *release) eventually(description string, check func() error) {
 	r.t.Helper()
 	r.t.Log(time.Now().Format(time.TimeOnly), description)
 	tick := time.Tick(2 * time.Second)
-	polltest.Eventually(r.t, timeout, description, func(context.Context) error {
+	polltest.Within(r.t, timeout, description, func(context.Context) error {
 		err := check()
 		if err != nil {
 			<-tick

@@ -51,7 +51,7 @@ func errOf[T any](_ T, err error) error { return err }
 
 func (s *site) eventually(description string, check func() error) {
 	s.t.Helper()
-	polltest.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
+	polltest.Within(s.t, time.Minute, description, func(context.Context) error { return check() })
 }
 
 func (s *site) mirrors() mirror.Admin { return hooks.Node(s.Broker(1)).Mirrors() }

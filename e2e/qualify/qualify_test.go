@@ -145,7 +145,7 @@ func (r *run) must(operation string, err error) {
 
 func (r *run) await(operation string, check func(context.Context) error) {
 	r.Helper()
-	polltest.Eventually(r, waitTimeout, operation, check)
+	polltest.Within(r, waitTimeout, operation, check)
 }
 
 // logEvent prints progress and adds it to the report's timeline.

@@ -53,7 +53,7 @@ func (s *site) wantError(got, want error) {
 
 func (s *site) eventually(description string, check func() error) {
 	s.t.Helper()
-	polltest.Eventually(s.t, time.Minute, description, func(context.Context) error { return check() })
+	polltest.Within(s.t, time.Minute, description, func(context.Context) error { return check() })
 }
 
 // expect sends a request to a node's registry. It returns an error unless the response contains

@@ -34,7 +34,7 @@ func TestCopyOfRunningClusterDeletesNoObjects(t *testing.T) {
 		return keys
 	}
 	awaitSegments := func(n int) {
-		polltest.Eventually(t, timeout, fmt.Sprint(n, " segments exist"), func(context.Context) error {
+		polltest.Within(t, timeout, fmt.Sprint(n, " segments exist"), func(context.Context) error {
 			if got := segments(); len(got) != n {
 				return fmt.Errorf("segments: %v", got)
 			}
@@ -64,7 +64,7 @@ func TestCopyOfRunningClusterDeletesNoObjects(t *testing.T) {
 	clone.Node(1).Start()
 	clone.WaitReady()
 	deleteTopic(clone, "shared")
-	polltest.Eventually(t, time.Minute, "the copy takes a new owner ID", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the copy takes a new owner ID", func(context.Context) error {
 		if got := segments(); !slices.Equal(got, want) {
 			t.Fatalf("the original's segments changed from %v to %v", want, got)
 		}

@@ -103,7 +103,7 @@ func (f *fixture) produce(client *kgo.Client, n int) {
 
 func (f *fixture) eventually(description string, check func(context.Context) error) {
 	f.t.Helper()
-	polltest.Eventually(f.t, timeout, description, check)
+	polltest.Within(f.t, timeout, description, check)
 }
 
 func (f *fixture) awaitOffset(timestamp, want int64) {

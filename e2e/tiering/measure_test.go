@@ -142,7 +142,7 @@ func TestMeasureIdleRequests(t *testing.T) {
 	c := startMeasurement(t)
 	c.newDataset(topic, partitions, "remote.storage.enable=true local.retention.ms=1").produce(5, nil)
 	requests, changed := 0, time.Now()
-	polltest.Eventually(t, timeout, "the requests cease", func(context.Context) error {
+	polltest.Within(t, timeout, "the requests cease", func(context.Context) error {
 		if n := c.server.Requests(); n != requests {
 			requests, changed = n, time.Now()
 		}

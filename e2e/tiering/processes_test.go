@@ -90,7 +90,7 @@ type dataset struct {
 }
 
 func (p *processes) newDataset(topic string, partitions int, settings string) *dataset {
-	polltest.Eventually(p.t, timeout, "create "+topic, func(ctx context.Context) error {
+	polltest.Within(p.t, timeout, "create "+topic, func(ctx context.Context) error {
 		_, err := p.Admin().CreateTopic(ctx, int32(partitions), nodes, parseSettings(settings), topic)
 		return err
 	})
@@ -132,7 +132,7 @@ func (d *dataset) produce(megabytes int, progress func(mb int)) {
 // awaitUploads waits until the local logs have shrunk to about their retention size.
 func (d *dataset) awaitUploads() {
 	want := int64(d.records/d.partitions - 2*localMB*recordsPerMB)
-	polltest.Eventually(d.c.t, timeout, "the records leave the nodes", func(ctx context.Context) error {
+	polltest.Within(d.c.t, timeout, "the records leave the nodes", func(ctx context.Context) error {
 		starts, err := d.c.Admin().ListLocalLogStartOffsets(ctx, d.topic)
 		for _, o := range starts[d.topic] {
 			if o.Offset < want {
@@ -184,7 +184,7 @@ func (d *dataset) consume(t *testing.T, records int) {
 
 // runAdmin repeats a troupe command against node 1 until it succeeds.
 func (p *processes) runAdmin(command string) {
-	polltest.Eventually(p.t, timeout, command, func(ctx context.Context) error {
+	polltest.Within(p.t, timeout, command, func(ctx context.Context) error {
 		_, err := p.Node(1).RunAdminCommand(ctx, strings.Fields(command)...)
 		return err
 	})

@@ -112,7 +112,7 @@ func TestVolumeFillsDisksDuringOutage(t *testing.T) {
 	operator.Go(func() {
 		defer c.server.Inject(0)
 		t.Run("outage", func(t *testing.T) {
-			polltest.Eventually(t, timeout, "the stall and the low disk are reported", func(ctx context.Context) error {
+			polltest.Within(t, timeout, "the stall and the low disk are reported", func(ctx context.Context) error {
 				if !n.LogMatches(regexp.MustCompile("disk is nearly full")) {
 					return fmt.Errorf("node %d has free space", n.ID)
 				}
@@ -146,7 +146,7 @@ func TestVolumeFullFollowerRecovers(t *testing.T) {
 	c := startOnDisks(t, [nodes]int64{1200, 1200, 600})
 	d := c.newDataset(topic, 4, tiered)
 	awaitLog := func(pattern string) {
-		polltest.Eventually(t, timeout, "node 3 reports its disk state", func(context.Context) error {
+		polltest.Within(t, timeout, "node 3 reports its disk state", func(context.Context) error {
 			if !c.Node(3).LogMatches(regexp.MustCompile(pattern)) {
 				return fmt.Errorf("%q is not logged", pattern)
 			}

@@ -29,7 +29,7 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.InjectHangingTransaction("t", 0, 4711)
-	polltest.Eventually(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
+	polltest.Within(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == clusterhealth.ConsumersBlocked && x.Partition == "t-0" &&

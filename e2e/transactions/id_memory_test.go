@@ -100,7 +100,7 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	}
 	c.Node(3).Kill()
 	for _, n := range c.Running() {
-		polltest.Eventually(t, time.Minute, "transactional IDs exceed their memory limit",
+		polltest.Within(t, time.Minute, "transactional IDs exceed their memory limit",
 			func(ctx context.Context) error {
 				m, err := n.Metrics(ctx)
 				if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemoryLimit {
@@ -121,7 +121,7 @@ func checkPoolWarning(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	warning := regexp.MustCompile(`pool.*transactions.*User:ANONYMOUS, transactional ID`)
 	series := regexp.MustCompile(`troupe_pool_usage\{.*largest_user="User:ANONYMOUS, .*pool="transactions"`)
-	polltest.Eventually(t, time.Minute, "the full pool is reported", func(ctx context.Context) error {
+	polltest.Within(t, time.Minute, "the full pool is reported", func(ctx context.Context) error {
 		if !n.LogMatches(warning) {
 			return errors.New("the log has no warning")
 		}

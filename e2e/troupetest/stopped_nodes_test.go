@@ -30,7 +30,7 @@ func TestRetentionContinuesWithStoppedNodes(t *testing.T) {
 	c.Kill(4)
 	produce(t, c.Client(), "t", 0, 10)
 	admin := c.Admin()
-	polltest.Eventually(t, 30*time.Second, "the records expire", func(ctx context.Context) error {
+	polltest.Within(t, 30*time.Second, "the records expire", func(ctx context.Context) error {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if o, _ := all.Lookup("t", 0); err == nil && o.Offset != 10 {
 			return fmt.Errorf("got log start offset %d, want 10", o.Offset)

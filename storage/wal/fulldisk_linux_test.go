@@ -74,7 +74,7 @@ func (s *smallStore) whileBlocked(write func() error, f func()) {
 	s.t.Helper()
 	free, result := smalldisk.Fill(s.t, s.disk), make(chan error, 1)
 	go func() { result <- write() }()
-	polltest.Eventually(s.t, time.Minute, "the write waits for space", func(context.Context) error {
+	polltest.Within(s.t, time.Minute, "the write waits for space", func(context.Context) error {
 		if !s.base.SpaceGuard().IsBlocked() && len(result) == 0 {
 			return errors.New("the write is running")
 		}

@@ -111,7 +111,7 @@ func TestRequestIsChargedUntilResponseIsRead(t *testing.T) {
 		t.Errorf("charged %d bytes for the form and %d for the response", memory.Login.Used(), memory.Requests.Used())
 	}
 	_, _ = io.Copy(io.Discard, resp.Body)
-	polltest.Eventually(t, time.Minute, "the idle connection holds no memory", func(context.Context) error {
+	polltest.Within(t, time.Minute, "the idle connection holds no memory", func(context.Context) error {
 		if used := memory.Login.Used() + memory.Requests.Used(); used != 0 {
 			return fmt.Errorf("%d bytes", used)
 		}

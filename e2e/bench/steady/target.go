@@ -164,7 +164,7 @@ var errPending = errors.New("still in progress")
 
 // eventually polls until f succeeds.
 func (t *target) eventually(timeout time.Duration, operation string, f func(context.Context) error) {
-	polltest.Eventually(t, timeout, operation, func(ctx context.Context) error {
+	polltest.Within(t, timeout, operation, func(ctx context.Context) error {
 		t.check(t.ctx.Err(), operation)
 		return f(ctx)
 	})

@@ -273,7 +273,7 @@ func (n *Node) Pause() {
 	n.t.Helper()
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
-	polltest.Eventually(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID),
+	polltest.Within(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID),
 		func(context.Context) error {
 			return checkThreadsStopped(n.Pid())
 		})

@@ -108,7 +108,7 @@ func (c *Cluster) WaitTopic(
 ) kmsg.MetadataResponseTopic {
 	c.t.Helper()
 	var agreed kmsg.MetadataResponseTopic
-	polltest.Eventually(c.t, convergenceTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+	polltest.Within(c.t, convergenceTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
 		if agreed, err = c.consistentTopicMetadata(ctx, topic); err != nil {
 			return err
 		}
@@ -217,7 +217,7 @@ func (c *Cluster) Controller() *Node {
 		return c.kafkaController()
 	}
 	var id int32
-	polltest.Eventually(c.t, convergenceTimeout, "wait for metadata leader", func(ctx context.Context) error {
+	polltest.Within(c.t, convergenceTimeout, "wait for metadata leader", func(ctx context.Context) error {
 		for i, n := range c.Running() {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
 			if err != nil {
@@ -241,7 +241,7 @@ func (c *Cluster) Controller() *Node {
 func (c *Cluster) kafkaController() *Node {
 	c.t.Helper()
 	var id int32
-	polltest.Eventually(c.t, convergenceTimeout, "wait for quorum leader", func(ctx context.Context) error {
+	polltest.Within(c.t, convergenceTimeout, "wait for quorum leader", func(ctx context.Context) error {
 		t, p := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
 		t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
 		req := kmsg.NewPtrDescribeQuorumRequest()
@@ -266,7 +266,7 @@ func (c *Cluster) kafkaController() *Node {
 func (c *Cluster) EndOffset(topic string, partition int32) int64 {
 	c.t.Helper()
 	var end kadm.ListedOffset
-	polltest.Eventually(c.t, convergenceTimeout, "list end offset of "+topic, func(ctx context.Context) error {
+	polltest.Within(c.t, convergenceTimeout, "list end offset of "+topic, func(ctx context.Context) error {
 		l, err := c.Admin().ListEndOffsets(ctx, topic)
 		if err != nil {
 			return err

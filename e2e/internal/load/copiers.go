@@ -215,7 +215,7 @@ func (c *Copiers) Wait(n int, timeout time.Duration) {
 			return c.mu.committed[name], c.mu.last[name]
 		}
 		have, _ := count()
-		polltest.Eventually(c.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
+		polltest.Within(c.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
 			func(context.Context) error {
 				if got, last := count(); got < have+n {
 					return fmt.Errorf("got %d commits, want %d; last session error: %v", got-have, n, last)

@@ -18,9 +18,9 @@ import (
 func (c *Copiers) Check(timeout time.Duration) TxnCounts {
 	c.t.Helper()
 	all := c.Stop()
-	polltest.Eventually(c.t, timeout, "wait for transactions to complete", c.checkNoOpenTransactions)
+	polltest.Within(c.t, timeout, "wait for transactions to complete", c.checkNoOpenTransactions)
 	offsets := make(map[string]int64)
-	polltest.Eventually(c.t, timeout, "fetch group offsets for "+c.cfg.To, func(ctx context.Context) error {
+	polltest.Within(c.t, timeout, "fetch group offsets for "+c.cfg.To, func(ctx context.Context) error {
 		return c.fetchGroupOffsets(ctx, offsets)
 	})
 	final := ReadAll(c.t, c.c, c.cfg.To, kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -196,7 +196,7 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 	g.mu.Lock()
 	want := count() + more
 	g.mu.Unlock()
-	polltest.Eventually(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
+	polltest.Within(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
 		func(context.Context) error {
 			g.mu.Lock()
 			defer g.mu.Unlock()
@@ -212,7 +212,7 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 	g.t.Helper()
 	h := rec.History()
-	polltest.Eventually(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
+	polltest.Within(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, s := range h.Sends {
@@ -223,7 +223,7 @@ func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 		}
 		return nil
 	})
-	polltest.Eventually(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
+	polltest.Within(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
 }
 
 func (g *Group) checkAllCommitted(ctx context.Context) error {

@@ -145,7 +145,7 @@ func (p *Producers) Completed() int {
 func (p *Producers) Wait(n int, timeout time.Duration) {
 	p.t.Helper()
 	want := p.Completed() + n
-	polltest.Eventually(p.t, timeout, fmt.Sprintf("wait for %d more sends to complete", n),
+	polltest.Within(p.t, timeout, fmt.Sprintf("wait for %d more sends to complete", n),
 		func(context.Context) error {
 			if got := p.Completed(); got < want {
 				return fmt.Errorf("got %d completed sends, want %d; first error: %w", got, want, p.firstErr())

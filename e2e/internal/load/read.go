@@ -53,7 +53,7 @@ func listOffsetsWithRetry(
 	t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error),
 ) (offsets kadm.ListedOffsets) {
 	t.Helper()
-	polltest.Eventually(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+	polltest.Within(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
 		if offsets, err = list(ctx); err == nil {
 			err = offsets.Error()
 		}

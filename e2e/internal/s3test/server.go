@@ -65,7 +65,7 @@ func Start(t testing.TB) *Server {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	polltest.Eventually(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
+	polltest.Within(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
 		if _, err := client.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: new(bucketName)}); err != nil {
 			if _, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new(bucketName)}); err != nil {
 				return err

@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// untilTimeout is long enough for an overloaded machine.
-	untilTimeout = time.Minute
 	// maxInterval is short enough for one-second assertions, with negligible CPU cost.
 	maxInterval = 25 * time.Millisecond
 	// maxSlowInterval limits the longer pause after a slow check. Without that pause, a check that
@@ -18,10 +16,10 @@ const (
 	maxSlowInterval = 150 * time.Millisecond
 )
 
-// Until polls condition and fails the test if it is still false after one minute.
+// Until polls condition and fails the test if it is still false after HangTimeout.
 func Until(t testing.TB, description string, condition func() bool) {
 	t.Helper()
-	Eventually(t, untilTimeout, description, func(context.Context) error {
+	Eventually(t, description, func(context.Context) error {
 		if !condition() {
 			return errors.New("condition not met")
 		}
@@ -29,16 +27,23 @@ func Until(t testing.TB, description string, condition func() bool) {
 	})
 }
 
-// Eventually calls check until it returns nil. On timeout it cancels the context and fails the test
-// with the last error.
-func Eventually(t testing.TB, timeout time.Duration, description string, check func(context.Context) error) {
+// Eventually calls check until it returns nil. After HangTimeout, it cancels the context and fails
+// the test with the last error.
+func Eventually(t testing.TB, description string, check func(context.Context) error) {
+	t.Helper()
+	Within(t, HangTimeout, description, check)
+}
+
+// Within is like Eventually with a different timeout. Outside the nightly suites, the timeout must
+// derive from HangTimeout or LatencyBound.
+func Within(t testing.TB, timeout time.Duration, description string, check func(context.Context) error) {
 	t.Helper()
 	if err := Poll(timeout, check); err != nil {
 		t.Fatalf("%s: %v", description, err)
 	}
 }
 
-// Poll is like Eventually but returns the error, so any goroutine may call it.
+// Poll is like Within but returns the error, so any goroutine may call it.
 func Poll(timeout time.Duration, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -154,7 +154,7 @@ func (n *testNode) fetch(t *testing.T, at position) (result kgo.FetchPartition, 
 	p.FetchOffset, p.PartitionMaxBytes = at.offset, 1<<20
 	req.IsolationLevel = 1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: at.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	polltest.Eventually(t, timeout, "fetch from "+at.topic, func(ctx context.Context) error {
+	polltest.Within(t, timeout, "fetch from "+at.topic, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, n.client.SeedBrokers()[0])
 		if err != nil {
 			return err
@@ -202,7 +202,7 @@ func newFixture(t *testing.T, extents bool, trims int) *fixture {
 			}
 		}
 		// The files are as after a crash if two successive copies are equal.
-		polltest.Eventually(t, timeout, "a consistent copy", func(context.Context) error {
+		polltest.Within(t, timeout, "a consistent copy", func(context.Context) error {
 			previous := f.crashed
 			if f.crashed, err = readImage(dir); err == nil && !reflect.DeepEqual(previous, f.crashed) {
 				return errors.New("the files changed")
@@ -241,7 +241,7 @@ func (f *fixture) writeRound(t *testing.T, n *testNode, round int) {
 		produce(txn, "txn", i, 1000, i%2 == 1)
 		must(t, txn.EndTransaction(ctx, i%2 == 1))
 	}
-	polltest.Eventually(t, timeout, "the last marker", func(context.Context) error {
+	polltest.Within(t, timeout, "the last marker", func(context.Context) error {
 		if result, _ := n.fetch(t, position{"txn", f.ends["txn"] - 1}); len(result.Records) == 0 {
 			return errors.New("the transaction is open")
 		}

@@ -1,0 +1,53 @@
+package polltest
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+)
+
+// HangTimeout is the deadline for anything that a test expects to happen. It only detects hangs, so
+// it is far longer than any step takes on an overloaded machine.
+//
+// To check that an operation does not wait for one of Troupe's timeouts, set that timeout to more
+// than HangTimeout.
+const HangTimeout = 3 * time.Minute
+
+// Context returns a context that is canceled after HangTimeout, or when the test function returns.
+func Context(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), HangTimeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Deadline returns the time at which an operation that starts now has hung. Use it for sockets.
+func Deadline() time.Time {
+	return time.Now().Add(HangTimeout)
+}
+
+// Receive returns the next value from ch, or the zero value if ch is closed. It fails the test after
+// HangTimeout, so only the test's goroutine may call it.
+func Receive[T any](t testing.TB, description string, ch <-chan T) T {
+	t.Helper()
+
+	var value T
+	select {
+	case value = <-ch:
+	case <-time.After(HangTimeout):
+		t.Fatalf("%s: timed out after %s", description, HangTimeout)
+	}
+	return value
+}
+
+// LatencyBound returns bound in "./task test:latency", which runs one test at a time on an idle
+// machine. Elsewhere, it returns HangTimeout, so that the test checks everything except the speed.
+//
+// Call it directly from the test function: .ci/select-tests finds the tests of that suite by
+// searching for this call.
+func LatencyBound(bound time.Duration) time.Duration {
+	if os.Getenv("E2E_LATENCY") == "1" {
+		return bound
+	}
+	return max(bound, HangTimeout)
+}
