@@ -73,7 +73,12 @@ linters:
             - pkg: github.com/spf13/cobra
               desc: parse flags in cmd and pass the values as options
         testing:
-          files: [$all, "!$test", "!${base-path}/e2e/**", "!${base-path}/storage/storagetest/**"]
+          files:
+            - $all
+            - "!$test"
+            - "!${base-path}/actors/client/clienttest/**"
+            - "!${base-path}/e2e/**"
+            - "!${base-path}/storage/storagetest/**"
           deny:
             - pkg: testing
               desc: production code must not depend on test packages

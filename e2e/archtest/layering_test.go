@@ -128,7 +128,7 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 	isProduction := func(f sourceFile) bool { return !within(f.dir, "e2e") }
 	for _, f := range transitiveFiles(t, isProduction, "cmd/troupe") {
 		for _, dir := range f.moduleImports() {
-			if within(dir, "e2e", "storage/storagetest") {
+			if within(dir, "e2e", "storage/storagetest", "actors/client/clienttest") {
 				t.Errorf("%s imports %s, which links test code into cmd/troupe", f.path, dir)
 			}
 		}
