@@ -60,12 +60,18 @@ type Telemetry struct {
 	export   exportConfig
 	resource *nodeResource
 	producer *metricProducer
-	metrics  *metric.MeterProvider
+	metrics  sdkProvider
 	handler  http.Handler
 	spans    *spanPipeline       // nil without an endpoint
 	tracer   *tracing.Tracer     // nil without an endpoint or buffer
 	buffer   *tracebuffer.Buffer // nil without BufferTraces
 	clients  *forward.Forwarder  // nil without an endpoint
+}
+
+// sdkProvider is the SDK's MeterProvider or TracerProvider. A field of either type would make every
+// package that imports the broker compile the SDK's generic code again.
+type sdkProvider interface {
+	Shutdown(context.Context) error
 }
 
 // maxConcurrentScrapes bounds memory use, because each scrape buffers all metrics until the client

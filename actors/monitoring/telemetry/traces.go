@@ -23,7 +23,7 @@ import (
 type spanPipeline struct {
 	queue    chan tracing.Span
 	done     chan struct{}
-	provider *sdk.TracerProvider
+	provider sdkProvider
 	tracer   trace.Tracer
 	abortCtx context.Context // canceled to abandon pending exports
 	abort    context.CancelFunc
@@ -41,9 +41,10 @@ func newSpanPipeline(e sdk.SpanExporter, r *nodeResource, fatal func(error)) *sp
 		batching = append(batching, sdk.WithBatchTimeout(time.Second))
 	}
 	e = dropCountingExporter{resourceSpanExporter{e, r}, d}
-	d.provider = sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
+	provider := sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
 		sdk.WithIDGenerator(presetIDGenerator{}))
-	d.tracer = d.provider.Tracer("troupe")
+	d.provider = provider
+	d.tracer = provider.Tracer("troupe")
 	panics.Go("trace export", fatal, d.run)
 	return d
 }
