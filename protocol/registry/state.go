@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,15 +19,15 @@ import (
 // to readers. All methods other than Apply and Snapshot are safe for concurrent use on a snapshot.
 type State struct {
 	// The three indexes contain the same versions, including the soft-deleted versions.
-	bySubject, byID, byGUID *btree.BTreeG[*Version]
+	bySubject, byID, byGUID treeSet[*Version]
 
-	references *btree.BTreeG[referenceEdge]
-	objects    *btree.BTreeG[object]
-	highestIDs *btree.Map[string, highestID]   // by context; IDs never decrease
-	usage      *btree.Map[fairshare.ID, int64] // estimated bytes by owner
+	references treeSet[referenceEdge]
+	objects    treeSet[object]
+	highestIDs treeMap[string, highestID]   // by context; IDs never decrease
+	usage      treeMap[fairshare.ID, int64] // estimated bytes by owner
 	// spellings lists the other encodings of a key that have a value in the log. Each needs a
 	// tombstone.
-	spellings *btree.Map[string, []string]
+	spellings treeMap[string, []string]
 }
 
 type referenceEdge struct{ target, source key }
@@ -46,18 +45,18 @@ type object struct {
 // NewState returns the state of an empty log.
 func NewState() *State {
 	return &State{
-		bySubject: newTree(compareBySubject),
-		byID:      newTree(compareByID),
-		byGUID: newTree(func(a, b *Version) int {
+		bySubject: newTreeSet(compareBySubject),
+		byID:      newTreeSet(compareByID),
+		byGUID: newTreeSet(func(a, b *Version) int {
 			if c := bytes.Compare(a.GUID[:], b.GUID[:]); c != 0 {
 				return c
 			}
 			return compareByID(a, b)
 		}),
-		references: newTree(func(a, b referenceEdge) int {
+		references: newTreeSet(func(a, b referenceEdge) int {
 			return cmp.Or(a.target.compare(b.target), a.source.compare(b.source))
 		}),
-		objects:    newTree(func(a, b object) int { return a.compare(b.key) }),
+		objects:    newTreeSet(func(a, b object) int { return a.compare(b.key) }),
 		highestIDs: new(btree.Map[string, highestID]),
 		usage:      new(btree.Map[fairshare.ID, int64]),
 		spellings:  new(btree.Map[string, []string]),
@@ -77,22 +76,17 @@ func (k key) compare(other key) int {
 		cmp.Compare(k.Version, other.Version))
 }
 
-func newTree[T any](compare func(a, b T) int) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
-}
-
-// ascend yields the items from pivot until inRange returns false.
-func ascend[T any](tree *btree.BTreeG[T], pivot T, inRange func(T) bool) iter.Seq[T] {
-	return func(yield func(T) bool) {
-		tree.Ascend(pivot, func(item T) bool { return inRange(item) && yield(item) })
-	}
-}
-
 // Snapshot returns an independent copy in constant time.
 func (s *State) Snapshot() *State {
 	return &State{
-		s.bySubject.Copy(), s.byID.Copy(), s.byGUID.Copy(), s.references.Copy(), s.objects.Copy(),
-		s.highestIDs.Copy(), s.usage.Copy(), s.spellings.Copy(),
+		bySubject:  cloneSet(s.bySubject),
+		byID:       cloneSet(s.byID),
+		byGUID:     cloneSet(s.byGUID),
+		references: cloneSet(s.references),
+		objects:    cloneSet(s.objects),
+		highestIDs: cloneMap(s.highestIDs),
+		usage:      cloneMap(s.usage),
+		spellings:  cloneMap(s.spellings),
 	}
 }
 
