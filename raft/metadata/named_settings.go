@@ -65,7 +65,7 @@ func (g *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	all := withAlteredConfigs(i.GroupConfigs, g.Group, &AlterConfigs{Set: g.Set, Replace: g.Replace})
 	i.GroupConfigs = all
-	i.groupValues = i.groupValues.with(g.Group, configdef.Group, all[g.Group])
+	i.groupValues = withParsed(i.groupValues, g.Group, configdef.Group, all[g.Group])
 	return nil
 }
 

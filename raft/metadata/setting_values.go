@@ -10,6 +10,9 @@ import (
 
 // parsedConfigs caches the parsed settings of nodes or groups. It is derived state: snapshots store
 // the original text. An empty cache is nil, so that applied and restored images compare equal.
+//
+// It has functions instead of methods, because every package that uses Image would compile the
+// methods of a generic type again.
 type parsedConfigs[K comparable] map[K]configdef.Values
 
 // definitions looks up the settings of one resource type.
@@ -17,13 +20,13 @@ type definitions = func(name string) *configdef.Setting
 
 func parseConfigs[K comparable](lookup definitions, all map[K]map[string]string) (p parsedConfigs[K]) {
 	for key, configs := range all {
-		p = p.put(key, configdef.StoredValues(lookup, configs))
+		p = putParsed(p, key, configdef.StoredValues(lookup, configs))
 	}
 	return p
 }
 
-// put modifies p in place and returns the resulting cache. Nil values remove the entry.
-func (p parsedConfigs[K]) put(key K, values configdef.Values) parsedConfigs[K] {
+// putParsed modifies p in place and returns the resulting cache. Nil values remove the entry.
+func putParsed[K comparable](p parsedConfigs[K], key K, values configdef.Values) parsedConfigs[K] {
 	switch {
 	case values == nil:
 		delete(p, key)
@@ -38,13 +41,14 @@ func (p parsedConfigs[K]) put(key K, values configdef.Values) parsedConfigs[K] {
 	return p
 }
 
-// with returns a copy of p in which the entry for key is parsed from configs.
-func (p parsedConfigs[K]) with(key K, lookup definitions, configs map[string]string) parsedConfigs[K] {
-	return maps.Clone(p).put(key, configdef.StoredValues(lookup, configs))
+// withParsed returns a copy of p in which the entry for key is parsed from configs.
+func withParsed[K comparable](p parsedConfigs[K], key K, lookup definitions, configs map[string]string) parsedConfigs[K] {
+	return putParsed(maps.Clone(p), key, configdef.StoredValues(lookup, configs))
 }
 
-// get returns the values for key. An image that no Machine built has no cache and is parsed on demand.
-func (p parsedConfigs[K]) get(key K, lookup definitions, all map[K]map[string]string) configdef.Values {
+// getParsed returns the values for key. An image that no Machine built has no cache and is parsed
+// on demand.
+func getParsed[K comparable](p parsedConfigs[K], key K, lookup definitions, all map[K]map[string]string) configdef.Values {
 	if values, ok := p[key]; ok {
 		return values
 	}
@@ -53,7 +57,7 @@ func (p parsedConfigs[K]) get(key K, lookup definitions, all map[K]map[string]st
 
 // GroupOverride returns a group's own value for a setting, or false if the group does not set it.
 func (i *Image) GroupOverride(group, name string) (configdef.Value, bool) {
-	v, ok := i.groupValues.get(group, configdef.Group, i.GroupConfigs)[name]
+	v, ok := getParsed(i.groupValues, group, configdef.Group, i.GroupConfigs)[name]
 	return v, ok
 }
 

@@ -138,7 +138,7 @@ func (l LocalConfig) maxBatchBytes() int64 {
 // of precedence. It returns false if none is set.
 func (l LocalConfig) ExplicitSetting(i *Image, name string) (configdef.Value, bool) {
 	for _, node := range [...]NodeID{l.Node, DefaultNode} {
-		if v, ok := i.nodeValues.get(node, configdef.Broker, i.NodeConfigs)[name]; ok {
+		if v, ok := getParsed(i.nodeValues, node, configdef.Broker, i.NodeConfigs)[name]; ok {
 			return v, true
 		}
 	}
@@ -247,7 +247,7 @@ func (i *Image) setNodeConfigs(node NodeID, configs map[string]string) {
 	if configs == nil {
 		delete(i.NodeConfigs, node)
 	}
-	i.nodeValues = i.nodeValues.with(node, configdef.Broker, configs)
+	i.nodeValues = withParsed(i.nodeValues, node, configdef.Broker, configs)
 	if node == DefaultNode || node == i.local.Node {
 		i.resolveAllSettings()
 	}
