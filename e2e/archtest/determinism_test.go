@@ -2,7 +2,6 @@ package archtest
 
 import (
 	"go/ast"
-	"go/types"
 	"maps"
 	"slices"
 	"strings"
@@ -174,7 +173,7 @@ func TestNoBareTimerReceive(t *testing.T) {
 				statements = n.Body
 			}
 			for _, s := range statements {
-				if e, ok := s.(*ast.ExprStmt); ok && strings.HasPrefix(types.ExprString(e.X), "<-time.After(") {
+				if e, ok := s.(*ast.ExprStmt); ok && strings.HasPrefix(sourceText(e.X), "<-time.After(") {
 					t.Errorf("%s: use polltest or a select with cancellation instead of sleeping", position(s))
 				}
 			}

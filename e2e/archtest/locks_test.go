@@ -2,7 +2,6 @@ package archtest
 
 import (
 	"go/ast"
-	"go/types"
 	"slices"
 	"testing"
 )
@@ -126,5 +125,5 @@ func methodCall(stmt ast.Stmt) (receiver, method string) {
 	if !ok {
 		return "", ""
 	}
-	return types.ExprString(sel.X), sel.Sel.Name
+	return sourceText(sel.X), sel.Sel.Name
 }

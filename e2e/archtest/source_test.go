@@ -3,6 +3,7 @@ package archtest
 import (
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
 	"io/fs"
 	"os"
@@ -164,6 +165,13 @@ func parseSnippet(t *testing.T, source string) *ast.File {
 }
 
 func position(n ast.Node) token.Position { return fileSet.Position(n.Pos()) }
+
+// sourceText formats an expression.
+func sourceText(e ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, fileSet, e) // a Builder never fails
+	return text.String()
+}
 
 // lastName returns "b" for the expressions a.b and b, and "" for any other expression.
 func lastName(e ast.Expr) string {
