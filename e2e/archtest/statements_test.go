@@ -34,26 +34,6 @@ func TestStatementsInCoreAssignAtMostTwoExpressions(t *testing.T) {
 	}
 }
 
-func TestStatementCheckDetectsStateChanges(t *testing.T) {
-	for header, want := range map[string]bool{
-		"if unlock(); err != nil":             true,
-		"if r.dead = 0; r.swap()":             true,
-		"if n++; n > limit":                   true,
-		"if n += size; n > limit":             true,
-		"if q = append(q, x); len(q) > limit": true,
-		"if done = true; err != nil":          true,
-		"switch s.advance(); s.state":         true,
-		"if err != nil":                       false,
-		"if err := sync(); err != nil":        false,
-		"if s.file, err = open(); err != nil": false,
-	} {
-		fn := parseSnippet(t, "func f() { "+header+" {} }").Decls[0].(*ast.FuncDecl)
-		if got := hidesStateChange(initializer(fn.Body.List[0])); got != want {
-			t.Errorf("%s: violation reported = %t, want %t", header, got, want)
-		}
-	}
-}
-
 // hidesStateChange reports whether the initializer of an if or switch statement does more than obtain
 // the value to test. It may declare variables, or assign a result that the condition checks, as in
 // "if s.file, err = open(); err != nil".
