@@ -113,7 +113,7 @@ tasks:
     desc: Test unmodified Kafka clients in several languages against a local cluster
     deps: [binary]
     cmds:
-      - go test -tags clients -p 1 -timeout 2h -v ./e2e/clients/...
+      - go test -tags clients -count=1 -p 1 -timeout 2h -v ./e2e/clients/...
       - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
 
   bench:

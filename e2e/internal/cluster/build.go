@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,9 @@ import (
 
 // Binary builds the server once per process and returns its path. E2E_BIN selects a prebuilt
 // binary, and E2E_RACE=1 enables the race detector.
+//
+// The test package does not import the server, so Binary also tells Go's test cache that the result
+// depends on it. The cache ignores files outside the module: pass -count=1 if E2E_BIN names one.
 func Binary() (string, error) { return buildCurrent() }
 
 var buildCurrent = sync.OnceValues(func() (string, error) { return build("troupe") })
@@ -22,7 +26,7 @@ func NextBinary() (string, error) { return buildNext() }
 
 var buildNext = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("E2E_BIN_NEXT"); path != "" {
-		return filepath.Abs(path)
+		return usePrebuilt(path)
 	}
 	return build("troupe-next", "-tags", "troupe_next")
 })
@@ -31,12 +35,16 @@ var buildNext = sync.OnceValues(func() (string, error) {
 // compiled packages. The Taskfile disables cgo, as in a release.
 func build(name string, flags ...string) (string, error) {
 	if path := os.Getenv("E2E_BIN"); path != "" && len(flags) == 0 {
-		return filepath.Abs(path)
+		return usePrebuilt(path)
 	}
 	root, err := Root()
 	if err != nil {
 		return "", err
 	}
+	if err := dependOnSources(root); err != nil {
+		return "", fmt.Errorf("list the server's source files: %w", err)
+	}
+
 	if os.Getenv("E2E_RACE") == "1" {
 		name, flags = name+"-race", append(flags, "-race")
 	}
@@ -53,6 +61,30 @@ func build(name string, flags ...string) (string, error) {
 		return "", fmt.Errorf("go build ./cmd/troupe: %w\n%s", err, out)
 	}
 	return path, os.Rename(tmpPath, path)
+}
+
+// usePrebuilt returns the absolute path of an existing binary. The test cache records the call to
+// os.Stat, and repeats the test if the size or the modification time changes.
+func usePrebuilt(path string) (string, error) {
+	if _, err := os.Stat(path); err != nil {
+		return "", fmt.Errorf("find the prebuilt server: %w", err)
+	}
+	return filepath.Abs(path)
+}
+
+// dependOnSources makes the test cache repeat the test after a change to the server's source. The
+// cache cannot see the files that "go build" reads, but it records the entries of each directory that
+// the test itself lists.
+func dependOnSources(root string) error {
+	for _, name := range []string{"go.mod", "actors", "cmd", "protocol", "raft", "storage"} {
+		err := filepath.WalkDir(filepath.Join(root, name), func(_ string, _ fs.DirEntry, err error) error {
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Root returns the module's root directory.
