@@ -32,6 +32,8 @@ jobs:
           check-latest: true
           # The linters need a separate build cache.
           cache-dependency-path: ${{ matrix.task == 'lint' && '.ci/lint/go.sum' || 'go.sum' }}
+      - name: Discard the test results in the restored cache
+        run: go clean -testcache
       - run: ./task ${{ matrix.task }}
       - if: matrix.task == 'lint'
         run: go tool -C .ci/lint actionlint

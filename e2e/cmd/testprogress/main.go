@@ -1,0 +1,64 @@
+// Command testprogress runs "go test" for "./task test" and reports each package when it finishes.
+//
+// Usage:
+//
+//	testprogress PACKAGE_COUNT [go test arguments]
+//
+// "go test" prints its results in the order in which the packages start. The slowest packages start
+// first, so it would be silent for most of the run. This command reads the JSON events instead,
+// which arrive without that delay. It uses only the standard library, so that it adds nothing to a
+// new user's first build.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"time"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// run returns an error if "go test" fails. The result does not depend on how its output is parsed.
+func run(args []string) error {
+	if len(args) == 0 {
+		return errors.New("usage: testprogress PACKAGE_COUNT [go test arguments]")
+	}
+	total, err := strconv.Atoi(args[0])
+	if err != nil {
+		return fmt.Errorf("invalid package count: %w", err)
+	}
+	testArgs := args[1:]
+
+	goTest := exec.Command("go", append([]string{"test", "-json"}, testArgs...)...)
+	goTest.Stderr = os.Stderr
+	events, err := goTest.StdoutPipe()
+	if err != nil {
+		return err
+	}
+
+	start := time.Now()
+	if err := goTest.Start(); err != nil {
+		return err
+	}
+
+	report := newReport(total, slices.Contains(testArgs, "-v"))
+	report.read(events)
+	err = goTest.Wait()
+	report.printSummary()
+
+	elapsed := time.Since(start).Round(time.Second)
+	if err != nil {
+		return fmt.Errorf("the tests failed after %s: go test: %w", elapsed, err)
+	}
+	fmt.Printf("The tests passed after %s.\n", elapsed)
+	return nil
+}
