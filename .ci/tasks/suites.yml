@@ -13,6 +13,20 @@ tasks:
     status: ['[ -n "$E2E_BIN" ]']
     cmds: [{task: binary}]
 
+  test:load:
+    summary: Run the tests of "./task test" beside two busy loops per CPU (BUSY_LOOPS=8 sets their number)
+    cmds: ['BUSY_LOOPS={{.BUSY_LOOPS}} .ci/test-under-load {{.CLI_ARGS}}']
+
+  test:latency:
+    summary: Check the latency bounds of the tests, one test at a time (requires root and an idle machine)
+    deps: ['require:root', binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe', E2E_LATENCY: '1'}
+    cmds:
+      - mkdir -p .task && .ci/select-tests latency > .task/latency-tests.txt
+      - >-
+        go test -tags long,root -count=1 -vet=off -p 1 -parallel 1 -timeout 40m
+        $(cat .task/latency-tests.txt) {{.CLI_ARGS}}
+
   e2e:diagnosis:
     summary: Inject faults and measure the accuracy of explain, cluster status and the console
     deps: [binary]
