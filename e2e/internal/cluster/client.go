@@ -18,8 +18,8 @@ func (n *Node) Broker() *kgo.Broker {
 		cl, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions),
 			kgo.RequestRetries(0),
-			kgo.DialTimeout(time.Second), kgo.RetryTimeout(5 * time.Second),
-			kgo.RequestTimeoutOverhead(5 * time.Second),
+			kgo.DialTimeout(n.requestTimeout(time.Second)), kgo.RetryTimeout(5 * time.Second),
+			kgo.RequestTimeoutOverhead(n.requestTimeout(5 * time.Second)),
 		}, n.c.credentials...)...)
 		if err != nil {
 			n.t.Fatal(err)

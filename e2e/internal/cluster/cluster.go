@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -33,7 +32,8 @@ type Cluster struct {
 	machine  func(id int32) Machine // nil runs all nodes on the local host
 	cleanups []func()               // called after all nodes have stopped
 
-	credentials []kgo.Opt // TLS and SASL options of every client
+	credentials    []kgo.Opt // TLS and SASL options of every client
+	tolerateStalls bool      // see TolerateStalls
 
 	once  sync.Once
 	admin *kadm.Client
@@ -199,7 +199,7 @@ func (c *Cluster) WaitReady() {
 // WaitReady waits until the node is ready for clients.
 func (n *Node) WaitReady() {
 	n.t.Helper()
-	err := polltest.Poll(ReadyTimeout, func(ctx context.Context) error {
+	err := polltest.Poll(n.c.Timeout(ReadyTimeout), func(ctx context.Context) error {
 		if !n.Running() {
 			n.t.Fatalf("node %d exited before becoming ready; log:\n%s", n.ID, n.Tail(30))
 		}
@@ -261,7 +261,7 @@ func (c *Cluster) shutdown() {
 func (n *Node) killForCleanup() {
 	n.process.exitExpected = true
 	_ = n.process.cmd.Process.Kill()
-	n.process.wait(10 * time.Second)
+	n.process.wait(n.c.Timeout(10 * time.Second))
 }
 
 // checkExitAndLog fails the test if the process exited unexpectedly or any run logged a crash.
@@ -297,7 +297,7 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 
 func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	cl, err := kgo.NewClient(slices.Concat(ClientOptions(seeds...), options, c.credentials)...)
+	cl, err := kgo.NewClient(c.clientOptions(seeds, options...)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -307,7 +307,7 @@ func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 
 // Session returns a transactional consume-transform-produce session. The caller must close it.
 func (c *Cluster) Session(options ...kgo.Opt) (*kgo.GroupTransactSession, error) {
-	return kgo.NewGroupTransactSession(slices.Concat(ClientOptions(c.Seeds()...), options, c.credentials)...)
+	return kgo.NewGroupTransactSession(c.clientOptions(c.Seeds(), options...)...)
 }
 
 // ClientOptions returns options for fast leader discovery.
@@ -326,7 +326,7 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 func (c *Cluster) Admin() *kadm.Client {
 	c.t.Helper()
 	c.once.Do(func() {
-		cl, err := kgo.NewClient(slices.Concat(ClientOptions(c.Seeds()...), c.credentials)...)
+		cl, err := kgo.NewClient(c.clientOptions(c.Seeds())...)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -23,11 +23,11 @@ func (c *Cluster) checkForLeaks() {
 		if n.process.paused || n.process.exitExpected {
 			continue
 		}
-		if err := polltest.Poll(drainTimeout, n.checkInFlightCounters); err != nil {
+		if err := polltest.Poll(c.Timeout(drainTimeout), n.checkInFlightCounters); err != nil {
 			c.t.Errorf("node %d has a nonzero in-flight counter after all clients closed: %v", n.ID, err)
 		}
 	}
-	if err := polltest.Poll(drainTimeout, c.checkIdle); err != nil {
+	if err := polltest.Poll(c.Timeout(drainTimeout), c.checkIdle); err != nil {
 		c.t.Errorf("node did not become idle after all clients closed: %v", err)
 	}
 }

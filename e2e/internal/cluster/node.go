@@ -187,7 +187,7 @@ func (n *Node) environment() []string {
 // Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	n.t.Helper()
-	n.signalAndWait(syscall.SIGKILL, 10*time.Second)
+	n.signalAndWait(syscall.SIGKILL, n.c.Timeout(10*time.Second))
 }
 
 // ExpectCrash allows the current process to crash, for example after its disk is removed.
@@ -218,10 +218,10 @@ func (n *Node) Crash() {
 	}
 }
 
-// Stop sends SIGTERM. The process must exit with code 0 within 15 seconds.
+// Stop sends SIGTERM. The process must exit with code 0 within 15 seconds (see Cluster.Timeout).
 func (n *Node) Stop() {
 	n.t.Helper()
-	n.signalAndWait(syscall.SIGTERM, 15*time.Second)
+	n.signalAndWait(syscall.SIGTERM, n.c.Timeout(15*time.Second))
 	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 &&
 		!(n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)) {
 		n.t.Errorf("node %d exited with code %d after SIGTERM, want 0", n.ID, code)
@@ -273,7 +273,7 @@ func (n *Node) Pause() {
 	n.t.Helper()
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
-	polltest.Within(n.t, 30*time.Second, fmt.Sprintf("wait for node %d to pause", n.ID),
+	polltest.Eventually(n.t, fmt.Sprintf("wait for node %d to pause", n.ID),
 		func(context.Context) error {
 			return checkThreadsStopped(n.Pid())
 		})

@@ -25,13 +25,7 @@ const maxInitialPartitions = 9_999
 // sync.
 func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), convergenceTimeout)
-	defer cancel()
-	if r, err := c.Admin().CreateTopic(ctx, min(partitions, maxInitialPartitions), replicas, nil, topic); err != nil ||
-		r.Err != nil {
-		c.t.Fatalf("create topic %s: %v", topic, errors.Join(err, r.Err))
-	}
-	c.WaitInSync(topic)
+	c.CreateTopicWithConfig(topic, min(partitions, maxInitialPartitions), replicas, nil)
 	if partitions > maxInitialPartitions {
 		c.growTopic(topic, int(partitions))
 	}
@@ -40,7 +34,7 @@ func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 // growTopic increases the partition count and waits until all nodes report the partitions in sync.
 func (c *Cluster) growTopic(topic string, partitions int) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), convergenceTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout(convergenceTimeout))
 	defer cancel()
 	r, err := c.Admin().UpdatePartitions(ctx, partitions, topic)
 	if err := errors.Join(err, r.Error()); err != nil {
@@ -68,14 +62,70 @@ func (c *Cluster) CreateTopicAt(topic string, assignment ...[]int32) {
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 30_000, append(req.Topics, t)
-	resp, err := req.RequestWith(context.Background(), c.Client())
-	if err != nil {
-		c.t.Fatalf("create topic %s: %v", topic, err)
-	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
-		c.t.Fatalf("create topic %s at %v: %v", topic, assignment, err)
-	}
+
+	client := c.Client()
+	c.createAndWait(topic, func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	})
+}
+
+// CreateTopicWithConfig is like CreateTopic with configuration overrides, for up to 9,999
+// partitions.
+func (c *Cluster) CreateTopicWithConfig(topic string, partitions int32, replicas int16, configs map[string]*string) {
+	c.t.Helper()
+	c.createAndWait(topic, func(ctx context.Context) error {
+		_, err := c.Admin().CreateTopic(ctx, partitions, replicas, configs, topic)
+		return err
+	})
+}
+
+// createAndWait calls create and waits until all running nodes report the topic in sync.
+func (c *Cluster) createAndWait(topic string, create func(context.Context) error) {
+	c.t.Helper()
+
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), "create topic "+topic, func(ctx context.Context) error {
+		err := create(ctx)
+		switch {
+		case c.tolerateStalls && errors.Is(err, kerr.TopicAlreadyExists):
+			return nil // An attempt that an election interrupted has taken effect.
+		case c.tolerateStalls && kerr.IsRetriable(err):
+			return err
+		case err != nil:
+			c.t.Fatalf("create topic %s: %v", topic, err)
+		}
+		return nil
+	})
+
 	c.WaitInSync(topic)
+}
+
+// WaitMetadata waits until all running Troupe nodes have applied every metadata change that was
+// acknowledged before the call.
+func (c *Cluster) WaitMetadata() {
+	c.t.Helper()
+
+	appliedIndex := func(n *Node) float64 {
+		m, err := n.Metrics(context.Background())
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		return m.Value("troupe_metadata_index")
+	}
+
+	var latest float64
+	for _, n := range c.Running() {
+		latest = max(latest, appliedIndex(n))
+	}
+
+	for _, n := range c.Running() {
+		polltest.Until(c.t, fmt.Sprintf("node %d applies metadata index %.0f", n.ID, latest), func() bool {
+			return appliedIndex(n) >= latest
+		})
+	}
 }
 
 // Topic returns this node's metadata for a topic, or an error if the topic is unknown.
@@ -108,7 +158,7 @@ func (c *Cluster) WaitTopic(
 ) kmsg.MetadataResponseTopic {
 	c.t.Helper()
 	var agreed kmsg.MetadataResponseTopic
-	polltest.Within(c.t, convergenceTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), description+" of "+topic, func(ctx context.Context) (err error) {
 		if agreed, err = c.consistentTopicMetadata(ctx, topic); err != nil {
 			return err
 		}
@@ -217,7 +267,7 @@ func (c *Cluster) Controller() *Node {
 		return c.kafkaController()
 	}
 	var id int32
-	polltest.Within(c.t, convergenceTimeout, "wait for metadata leader", func(ctx context.Context) error {
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), "wait for metadata leader", func(ctx context.Context) error {
 		for i, n := range c.Running() {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
 			if err != nil {
@@ -241,7 +291,7 @@ func (c *Cluster) Controller() *Node {
 func (c *Cluster) kafkaController() *Node {
 	c.t.Helper()
 	var id int32
-	polltest.Within(c.t, convergenceTimeout, "wait for quorum leader", func(ctx context.Context) error {
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), "wait for quorum leader", func(ctx context.Context) error {
 		t, p := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
 		t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
 		req := kmsg.NewPtrDescribeQuorumRequest()
@@ -266,7 +316,7 @@ func (c *Cluster) kafkaController() *Node {
 func (c *Cluster) EndOffset(topic string, partition int32) int64 {
 	c.t.Helper()
 	var end kadm.ListedOffset
-	polltest.Within(c.t, convergenceTimeout, "list end offset of "+topic, func(ctx context.Context) error {
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), "list end offset of "+topic, func(ctx context.Context) error {
 		l, err := c.Admin().ListEndOffsets(ctx, topic)
 		if err != nil {
 			return err

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Troupe is the Flavor that runs the troupe binary.
@@ -57,6 +58,9 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	case len(c.peers) > 1:
 		args = append(args, "--peers="+n.peerList())
 	}
+	if c.tolerateStalls {
+		args = append(args, "--shutdown.timeout="+polltest.HangTimeout.String())
+	}
 	for name, value := range c.settings {
 		args = append(args, "--set="+name+"="+value)
 	}
@@ -85,7 +89,7 @@ func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, pa
 	}
 	q := url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(partition))}}
 	// The node hashes the whole log, and continues after a timeout, so early retries would slow each other down.
-	body, err := n.getWithTimeout(ctx, "/debug/replica?"+q.Encode(), verifyTimeout)
+	body, err := n.getWithTimeout(ctx, "/debug/replica?"+q.Encode(), n.c.Timeout(verifyTimeout))
 	if err != nil {
 		return Replica{}, err
 	}
@@ -126,7 +130,7 @@ func (n *Node) httpClient() *http.Client {
 // Get sends an HTTP GET request to the node. A status other than 200 produces an error that
 // includes the body.
 func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
-	return n.getWithTimeout(ctx, path, 5*time.Second)
+	return n.getWithTimeout(ctx, path, n.requestTimeout(5*time.Second))
 }
 
 func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Duration) ([]byte, error) {

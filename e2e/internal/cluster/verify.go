@@ -28,7 +28,7 @@ func (c *Cluster) Verify() {
 		}
 	}
 	c.WaitReady()
-	polltest.Within(c.t, verifyTimeout, "replicas are identical", func(ctx context.Context) error {
+	polltest.Within(c.t, c.Timeout(verifyTimeout), "replicas are identical", func(ctx context.Context) error {
 		topics, err := c.Admin().ListTopicsWithInternal(ctx)
 		if err != nil {
 			return err
@@ -69,7 +69,7 @@ func (n *Node) Replica(ctx context.Context, topic string, partition int32) (Repl
 // watermark.
 func (c *Cluster) WaitReplicas(topic string, partition int32, highWatermark int64) {
 	c.t.Helper()
-	polltest.Within(c.t, verifyTimeout, fmt.Sprintf("replicas of %s/%d", topic, partition),
+	polltest.Within(c.t, c.Timeout(verifyTimeout), fmt.Sprintf("replicas of %s/%d", topic, partition),
 		func(ctx context.Context) error {
 			topics, err := c.Admin().ListTopics(ctx, topic)
 			if err != nil {

@@ -128,7 +128,7 @@ func (g *Group) recordConsumed(records []*kgo.Record) {
 // commit commits the records' offsets and records them if acknowledged. After a failure, such as a
 // rebalance or coordinator crash, the partition's next owner commits again.
 func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
-	ctx, cancel := context.WithTimeout(g.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(g.ctx, g.c.Timeout(5*time.Second))
 	defer cancel()
 	ends := map[int32]int64{}
 	for _, r := range records {

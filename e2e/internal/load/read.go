@@ -22,12 +22,12 @@ const readTimeout = 2 * time.Minute
 // markers.
 func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt) []history.ConsumedRecord {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout(readTimeout))
 	defer cancel()
-	starts := listOffsetsWithRetry(t, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) {
+	starts := listOffsetsWithRetry(t, c, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) {
 		return c.Admin().ListStartOffsets(ctx, topic)
 	})
-	ends := listOffsetsWithRetry(t, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) {
+	ends := listOffsetsWithRetry(t, c, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) {
 		return c.Admin().ListEndOffsets(ctx, topic)
 	})
 	from, remaining := map[int32]kgo.Offset{}, map[int32]int64{}
@@ -50,10 +50,11 @@ func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt)
 
 // listOffsetsWithRetry retries until all partitions respond, since elections may be in progress.
 func listOffsetsWithRetry(
-	t testing.TB, topic, description string, list func(context.Context) (kadm.ListedOffsets, error),
+	t testing.TB, c *cluster.Cluster, topic, description string,
+	list func(context.Context) (kadm.ListedOffsets, error),
 ) (offsets kadm.ListedOffsets) {
 	t.Helper()
-	polltest.Within(t, readTimeout, description+" of "+topic, func(ctx context.Context) (err error) {
+	polltest.Within(t, c.Timeout(readTimeout), description+" of "+topic, func(ctx context.Context) (err error) {
 		if offsets, err = list(ctx); err == nil {
 			err = offsets.Error()
 		}
