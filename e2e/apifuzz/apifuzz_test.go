@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"reflect"
-	"strconv"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/apifuzz/validreq"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // TestExtremeRequests sends a random sample of the cases. E2E_SEED repeats a sample; the standalone
@@ -23,14 +23,15 @@ func TestExtremeRequests(t *testing.T) {
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
-	seed := rand.Uint64()
-	if s, err := strconv.ParseUint(os.Getenv("E2E_SEED"), 10, 64); err == nil {
-		seed = s
+	seed := longtest.Seed(t)
+
+	// The standalone fuzzer limits latency to one second.
+	limits := Limits{
+		MaxLatency:     polltest.LatencyBound(20 * time.Second),
+		Memory:         MemoryLimit * 5 / 4,
+		ReleaseTimeout: polltest.HangTimeout,
 	}
-	t.Logf("E2E_SEED=%d", seed)
-	// Allow for a loaded machine. The standalone fuzzer limits latency to one second.
-	limits := Limits{MaxLatency: 20 * time.Second, Memory: MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
-	report, err := Run(t.Context(), StartNode(t), limits, Plan{
+	report, err := Run(t.Context(), StartNode(t, cluster.TolerateStalls()), limits, Plan{
 		Seed: seed, Cases: 3000, Duration: time.Minute, Clients: 4, Logf: t.Logf,
 	})
 	t.Logf("%+v", report)
@@ -43,8 +44,10 @@ func TestExtremeRequests(t *testing.T) {
 // be rejected regardless of their values.
 func TestValidRequestsSucceed(t *testing.T) {
 	longtest.Require(t)
-	h := validreq.New(t.Context(), StartNode(t).Address, "0")
+	h := validreq.New(t.Context(), StartNode(t, cluster.TolerateStalls()).Address, "0")
 	defer h.Close()
+	h.Timeout = polltest.HangTimeout
+
 	for _, s := range requestShapes() {
 		began := time.Now()
 		r, err := h.BuildRequest(s.key, s.version, s.variant)

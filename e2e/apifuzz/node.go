@@ -26,13 +26,13 @@ const (
 
 // StartNode starts a resource-limited node. It enables the authorizer, SASL and delegation tokens
 // so that every API is functional.
-func StartNode(t testing.TB) Target {
+func StartNode(t testing.TB, options ...cluster.Option) Target {
 	t.Helper()
-	c := cluster.New(t, 1, cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
+	options = append(options, cluster.NoVerify(), cluster.Set("authorizer.class.name", configdef.StandardAuthorizer),
 		cluster.Set("super.users", "User:ANONYMOUS;User:"+validreq.User),
 		cluster.Set("sasl.enabled.mechanisms", "PLAIN"),
 		cluster.Set(configdef.TokenSecret, "secret"))
-	n := c.Nodes[0]
+	n := cluster.New(t, 1, options...).Node(1)
 	users := filepath.Join(filepath.Dir(n.Dir), "users")
 	if err := os.WriteFile(users, []byte(validreq.User+":"+validreq.Password+"\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ import (
 
 // startStandby creates the bucket and the standby, which can read it. It returns the options that
 // make the cluster under test back up continuously.
-func (r *Run) startStandby(parent string) []cluster.Option {
+func (r *Run) startStandby(parent string, options ...cluster.Option) []cluster.Option {
 	r.t.Helper()
 	dir, err := os.MkdirTemp(parent, "troupe-bucket-")
 	r.must("create the bucket", err)
@@ -31,7 +31,7 @@ func (r *Run) startStandby(parent string) []cluster.Option {
 		r.must("delete the bucket", os.RemoveAll(dir))
 	})
 	url := objstore.FileURL(dir)
-	r.standby = cluster.Start(r.t, standbyNodes, cluster.Set("backup.source.url", url))
+	r.standby = cluster.Start(r.t, standbyNodes, append(options, cluster.Set("backup.source.url", url))...)
 	return []cluster.Option{
 		cluster.Set("object.store.url", url),
 		cluster.Set("backup.enable", "true"),
@@ -48,7 +48,7 @@ func (r *Run) startStandby(parent string) []cluster.Option {
 func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 	r.t.Helper()
 	now := time.Now().UnixMilli()
-	polltest.Within(r.t, recoveryTimeout, "wait for a complete restore point", func(ctx context.Context) error {
+	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "wait for a complete restore point", func(ctx context.Context) error {
 		body, err := r.node(1).Get(ctx, "/admin/backups")
 		if err != nil {
 			return err

@@ -9,13 +9,15 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // TestFaults injects each fault type once, then random combinations.
 func TestFaults(t *testing.T) {
 	hosts.Require(t)
-	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: Names()}
-	r := Start(t, Config{})
+	plan := Plan{Seed: longtest.Seed(t), Nodes: 3, Kinds: Names()}
+	r := startTest(t, Config{})
 	r.Episode(t.Context(), plan.SingleFaultRounds(0))
 	full := regexp.MustCompile("disk is (nearly )?full")
 	if !slices.ContainsFunc(r.Cluster.Nodes, func(n *cluster.Node) bool { return n.LogMatches(full) }) {
@@ -27,8 +29,8 @@ func TestFaults(t *testing.T) {
 // All nodes lose power at a random moment, twice.
 func TestPowerLoss(t *testing.T) {
 	hosts.Require(t)
-	plan := Plan{Seed: seed(t), Nodes: 3}
-	r := Start(t, Config{})
+	plan := Plan{Seed: longtest.Seed(t), Nodes: 3}
+	r := startTest(t, Config{})
 	r.Episode(t.Context(), plan.PowerLosses(0, 2))
 }
 
@@ -36,6 +38,6 @@ func TestPowerLoss(t *testing.T) {
 // "task chaos -- --liveness 15s" check the actual bound.
 func TestPersistentFaults(t *testing.T) {
 	hosts.Require(t)
-	plan := Plan{Seed: seed(t), Nodes: 3, Kinds: []string{"stuck-disk", "partial"}}
-	Start(t, Config{}).Episode(t.Context(), plan.Persistent(0, recoveryTimeout))
+	plan := Plan{Seed: longtest.Seed(t), Nodes: 3, Kinds: []string{"stuck-disk", "partial"}}
+	startTest(t, Config{}).Episode(t.Context(), plan.Persistent(0, polltest.HangTimeout))
 }

@@ -25,7 +25,7 @@ import (
 // history check reports a Minority violation for an invalid acknowledgement.
 func TestNoAcksWithoutQuorum(t *testing.T) {
 	hosts.Require(t)
-	r := Start(t, Config{})
+	r := startTest(t, Config{})
 	r.episodes++
 	r.rec = history.NewRecorder()
 	l := r.startWorkload("directed")
@@ -34,8 +34,8 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 	leader := int(r.Cluster.Leader(l.topics[2], 0).ID)
 	r.withFault(Fault{Kind: "split", Nodes: []int{leader}}, func() {
 		r.waitForNewLeader(l.topics[2], leader)
-		l.idempotent.Wait(200, recoveryTimeout)
-		l.plain.Wait(20, recoveryTimeout)
+		l.idempotent.Wait(200, polltest.HangTimeout)
+		l.plain.Wait(20, polltest.HangTimeout)
 	})
 	r.waitForProgress(l)
 
@@ -53,7 +53,7 @@ func TestNoAcksWithoutQuorum(t *testing.T) {
 // a startup.
 func TestNodeRestartsDuringFullDiskFault(t *testing.T) {
 	hosts.Require(t)
-	r := Start(t, Config{})
+	r := startTest(t, Config{})
 	r.applyFault(&Fault{Kind: "full-disk", Nodes: []int{1}}, phaseBegin)
 	r.node(1).Kill()
 	r.node(1).Start()
@@ -64,7 +64,7 @@ func TestNodeRestartsDuringFullDiskFault(t *testing.T) {
 // waitForNewLeader waits until a node other than old reports itself as leader of partition 0.
 func (r *Run) waitForNewLeader(topic string, old int) {
 	r.t.Helper()
-	polltest.Within(r.t, recoveryTimeout,
+	polltest.Eventually(r.t,
 		fmt.Sprintf("wait for leadership of %s/0 to move from node %d", topic, old), func(ctx context.Context) error {
 			for _, n := range r.Cluster.Nodes {
 				if int(n.ID) == old {
@@ -90,7 +90,7 @@ var quarantineLogPattern = regexp.MustCompile("quarantined corrupt store")
 func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 	hosts.Require(t)
 	const topic, records = "lied", 200
-	r := Start(t, Config{disableSync: true})
+	r := startTest(t, Config{disableSync: true})
 	r.Cluster.CreateTopic(topic, 1, replicas)
 	producer := r.Cluster.Client(kgo.DefaultProduceTopic(topic))
 	for i := range records {
@@ -104,7 +104,7 @@ func TestPowerLossWithoutSyncLosesData(t *testing.T) {
 	for _, n := range r.Cluster.Nodes {
 		n.ExpectCrash() // a node may exit when it detects the data loss
 	}
-	polltest.Within(t, recoveryTimeout, "wait for evidence of data loss", func(ctx context.Context) error {
+	polltest.Eventually(t, "wait for evidence of data loss", func(ctx context.Context) error {
 		// Nodes that are waiting to rejoin do not respond.
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

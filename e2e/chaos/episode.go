@@ -109,11 +109,11 @@ func (r *Run) startWorkload(name string) *workload {
 func (r *Run) waitForProgress(l *workload) {
 	r.t.Helper()
 	r.Cluster.WaitReady()
-	l.idempotent.Wait(50, recoveryTimeout)
-	l.plain.Wait(20, recoveryTimeout)
-	l.group.Wait(50, recoveryTimeout)
-	l.group.WaitCommits(2, recoveryTimeout)
-	l.copiers.Wait(2, recoveryTimeout)
+	l.idempotent.Wait(50, r.Cluster.Timeout(recoveryTimeout))
+	l.plain.Wait(20, r.Cluster.Timeout(recoveryTimeout))
+	l.group.Wait(50, r.Cluster.Timeout(recoveryTimeout))
+	l.group.WaitCommits(2, r.Cluster.Timeout(recoveryTimeout))
+	l.copiers.Wait(2, r.Cluster.Timeout(recoveryTimeout))
 }
 
 // stopAndVerify stops the workload, verifies the episode and deletes its topics.
@@ -122,17 +122,17 @@ func (r *Run) stopAndVerify(l *workload) {
 	for _, topic := range append(l.topics, l.copies) {
 		r.Cluster.WaitInSync(topic)
 	}
-	l.idempotent.StopClean(recoveryTimeout)
-	l.source.StopClean(recoveryTimeout)
-	if errs := l.plain.Stop(recoveryTimeout); len(errs) > 0 {
+	l.idempotent.StopClean(r.Cluster.Timeout(recoveryTimeout))
+	l.source.StopClean(r.Cluster.Timeout(recoveryTimeout))
+	if errs := l.plain.Stop(r.Cluster.Timeout(recoveryTimeout)); len(errs) > 0 {
 		r.t.Logf("  %d records of the plain producer failed, the first: %v", len(errs), errs[0])
 	}
-	l.group.WaitAll(r.rec, checkTimeout)
+	l.group.WaitAll(r.rec, r.Cluster.Timeout(checkTimeout))
 	l.group.Stop()
 	for _, stop := range l.stop {
 		stop()
 	}
-	counts := l.copiers.Check(checkTimeout)
+	counts := l.copiers.Check(r.Cluster.Timeout(checkTimeout))
 	r.Transactions.Add(counts)
 	if !counts.HasCommitsInBothVersions() {
 		r.t.Errorf("got %s, want commits with both transaction versions", counts)
@@ -141,7 +141,7 @@ func (r *Run) stopAndVerify(l *workload) {
 	h := r.rec.History()
 	for i := range int32(probePartitions) {
 		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i},
-			checkTimeout); err != nil {
+			r.Cluster.Timeout(checkTimeout)); err != nil {
 			r.t.Error(err)
 		}
 	}
@@ -152,7 +152,7 @@ func (r *Run) stopAndVerify(l *workload) {
 	if r.standby != nil {
 		r.verifyCopies(l, final)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.Cluster.Timeout(recoveryTimeout))
 	defer cancel()
 	_, err := r.Cluster.Admin().DeleteTopics(ctx, append(l.topics, l.copies)...)
 	r.must("delete the episode's topics", err)

@@ -33,14 +33,14 @@ func (r *Run) runPersistentFault(f *Fault) {
 	witness := r.Cluster.Nodes[slices.IndexFunc(r.Cluster.Nodes, func(n *cluster.Node) bool {
 		return !slices.Contains(f.Nodes, int(n.ID))
 	})]
-	r.must("write before the fault", r.awaitWrites(witness, topic, recoveryTimeout))
+	r.must("write before the fault", r.awaitWrites(witness, topic, r.Cluster.Timeout(recoveryTimeout)))
 
 	r.applyFault(f, phaseBegin)
 	r.beginQuorumLosses()
 	start := time.Now()
 	r.must(fmt.Sprintf("write during %s", f), r.awaitWrites(witness, topic, f.Duration))
 	r.t.Logf("  all writes succeeded %s after the fault began", time.Since(start).Round(10*time.Millisecond))
-	polltest.Within(r.t, recoveryTimeout, "the status reflects the fault", func(ctx context.Context) error {
+	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "the status reflects the fault", func(ctx context.Context) error {
 		return r.checkStatus(ctx, f, witness, topic)
 	})
 	polltest.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {
@@ -50,7 +50,7 @@ func (r *Run) runPersistentFault(f *Fault) {
 	r.applyFault(f, phaseEnd)
 
 	r.Cluster.WaitReady()
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.Cluster.Timeout(recoveryTimeout))
 	defer cancel()
 	_, err := r.Cluster.Admin().DeleteTopics(ctx, topic)
 	r.must("delete the liveness topic", err)

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +38,7 @@ func (c *rackConsumer) OnFetchBatchRead(b kgo.BrokerMetadata, _ string, _ int32,
 
 // awaitSource produces and consumes until the records come from the follower, or from another node.
 func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
-	polltest.Within(t, time.Minute, "the consumer changes its replica", func(ctx context.Context) error {
+	polltest.Eventually(t, "the consumer changes its replica", func(ctx context.Context) error {
 		err := errors.Join(c.client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), c.client.PollFetches(ctx).Err())
 		if err == nil && (c.source.Load() == c.follower) != isFollower {
 			err = fmt.Errorf("fetched from node %d; the follower is %d", c.source.Load(), c.follower)
@@ -52,7 +51,7 @@ func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
 // its other link was down within the last minute, which includes the start of the cluster.
 func awaitYieldingNode(t *testing.T, a, b *cluster.Node) (yielding *cluster.Node) {
 	yielded := regexp.MustCompile(`event=node\.(impaired|fenced)`)
-	polltest.Within(t, time.Minute, "one end of the link yields", func(ctx context.Context) error {
+	polltest.Eventually(t, "one end of the link yields", func(ctx context.Context) error {
 		for _, n := range []*cluster.Node{a, b} {
 			if n.LogMatches(yielded) && n.Ready(ctx) != nil {
 				yielding = n
@@ -69,7 +68,7 @@ func TestClientsLeaveFaultyNode(t *testing.T) {
 	hosts.Require(t)
 	for _, kind := range []string{"split", "partial", "stuck-disk"} {
 		t.Run(kind, func(t *testing.T) {
-			r := Start(t, Config{racks: true})
+			r := startTest(t, Config{racks: true})
 			t.Parallel()
 			controller := r.Cluster.Controller().ID
 			faulty, leader := r.Cluster.Node(controller%3+1), r.Cluster.Node((controller+1)%3+1)
@@ -103,14 +102,13 @@ func TestClientsLeaveFaultyNode(t *testing.T) {
 // checkIsolatedNode verifies that the node disconnects a client that waits for a leader, but still
 // serves its unreplicated partition.
 func checkIsolatedNode(t *testing.T, n *cluster.Node) {
-	polltest.Within(t, time.Minute, "the node closes the connection", func(ctx context.Context) error {
+	polltest.Eventually(t, "the node closes the connection", func(ctx context.Context) error {
 		if _, err := n.Broker().Request(ctx, kmsg.NewPtrMetadataRequest()); err == nil || ctx.Err() != nil {
 			return errors.New("the connection is open")
 		}
 		return nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if err := n.Client(kgo.DisableIdempotentWrite()).ProduceSync(ctx, &kgo.Record{Topic: "local"}).FirstErr(); err != nil {
 		t.Errorf("produce to the unreplicated partition: %v", err)
 	}

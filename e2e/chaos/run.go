@@ -54,8 +54,11 @@ func Start(t testing.TB, cfg Config) *Run {
 		diskFullCount: map[int]int{},
 	}
 	var options []cluster.Option
+	if cfg.tolerateStalls {
+		options = append(options, cluster.TolerateStalls())
+	}
 	if cfg.Standby {
-		options = r.startStandby(cfg.Dir)
+		options = append(options, r.startStandby(cfg.Dir, options...)...)
 	}
 	for name, value := range cfg.Settings {
 		options = append(options, cluster.Set(name, value))

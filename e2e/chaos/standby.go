@@ -26,7 +26,7 @@ const maxViolations = 20
 // leaders can still move after the faults.
 func (r *Run) runCommand(c *cluster.Cluster, args ...string) (out string) {
 	r.t.Helper()
-	polltest.Within(r.t, checkTimeout, "run a command", func(ctx context.Context) (err error) {
+	polltest.Within(r.t, r.Cluster.Timeout(checkTimeout), "run a command", func(ctx context.Context) (err error) {
 		if out, err = c.Node(1).RunAdminCommand(ctx, args...); err != nil {
 			r.t.Logf("  %v", err)
 		}
@@ -110,7 +110,7 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 			load.ReadAll(r.t, r.standby, topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	}
 	for key := range c.Offsets {
-		polltest.Within(r.t, checkTimeout, "fetch the offsets of "+key.Group, func(ctx context.Context) error {
+		polltest.Within(r.t, r.Cluster.Timeout(checkTimeout), "fetch the offsets of "+key.Group, func(ctx context.Context) error {
 			all, err := r.standby.Admin().FetchOffsets(ctx, key.Group)
 			o, _ := all.Lookup(key.Partition.Topic, key.Partition.Index)
 			c.Offsets[key] = max(o.At, 0)
@@ -127,7 +127,7 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 	r.t.Logf("%s: %d topics, %d of %d records, %d group offsets",
 		name, len(c.Topics), len(c.Records), len(final), len(c.Offsets))
 	r.standby.Verify()
-	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.Cluster.Timeout(recoveryTimeout))
 	defer cancel()
 	deleted, err := r.standby.Admin().DeleteTopics(ctx, c.Topics...)
 	r.must("delete the topics of the "+name, errors.Join(err, deleted.Error()))

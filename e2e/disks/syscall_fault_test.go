@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -69,7 +70,7 @@ func (i *faultInjector) start(cmd *exec.Cmd) error {
 // then verifies the acknowledged records and returns the call counts.
 func (f syscallFault) checkDurability(t *testing.T) map[string]int {
 	t.Helper()
-	c := cluster.New(t, 1, cluster.NoVerify())
+	c := cluster.New(t, 1, cluster.NoVerify(), cluster.TolerateStalls())
 	n := c.Nodes[0]
 	m := &faultInjector{syscallFault: f, dir: n.Data(), counts: map[string]int{}}
 	n.SetStartFunc(m.start)
@@ -84,9 +85,9 @@ func (f syscallFault) checkDurability(t *testing.T) map[string]int {
 		if n.Running() {
 			_ = syscall.Kill(n.Pid(), syscall.SIGTERM)
 		}
-		n.WaitExit(30 * time.Second)
+		n.WaitExit(polltest.HangTimeout)
 	}
-	n.WaitExit(30 * time.Second)
+	n.WaitExit(polltest.HangTimeout)
 	n.SetStartFunc(nil)
 	n.Start()
 	n.WaitReady()
@@ -111,7 +112,7 @@ func (f syscallFault) checkDurability(t *testing.T) map[string]int {
 func waitReady(n *cluster.Node) bool {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
-	for begin := time.Now(); n.Running() && time.Since(begin) < time.Minute; <-ticker.C {
+	for begin := time.Now(); n.Running() && time.Since(begin) < polltest.HangTimeout; <-ticker.C {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, err := n.Get(ctx, "/readyz")
 		cancel()
@@ -160,7 +161,10 @@ func TestNodeDurableAfterSyscallFailure(t *testing.T) {
 		t.Run("none", func(t *testing.T) { all = sampleFaults(syscallFault{}.checkDurability(t)) })
 	}
 	for _, r := range all {
-		t.Run(r.String(), func(t *testing.T) { r.checkDurability(t) })
+		t.Run(r.String(), func(t *testing.T) {
+			t.Parallel()
+			r.checkDurability(t)
+		})
 	}
 }
 

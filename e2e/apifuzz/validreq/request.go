@@ -16,15 +16,16 @@ import (
 // requests.
 const requestTimeout = 10 * time.Second
 
-// Do sends a valid request and retries retriable errors for up to requestTimeout. Errors in ignored
-// count as success.
+// Do sends a valid request and retries retriable errors for up to requestTimeout, or Timeout if
+// that is longer. Errors in ignored count as success.
 func (c *Client) Do(r kmsg.Request, ignored ...error) (kmsg.Response, error) {
+	retryFor := max(requestTimeout, c.Timeout)
 	for began := time.Now(); ; c.backOff() {
 		resp, err := c.DoOnce(r)
 		if slices.ContainsFunc(ignored, func(target error) bool { return errors.Is(err, target) }) {
 			return resp, nil
 		}
-		if err == nil || !kerr.IsRetriable(err) || time.Since(began) > requestTimeout || c.ctx.Err() != nil {
+		if err == nil || !kerr.IsRetriable(err) || time.Since(began) > retryFor || c.ctx.Err() != nil {
 			return resp, err
 		}
 	}

@@ -28,14 +28,14 @@ func TestIdleCheckDetectsBusyLoop(t *testing.T) {
 		used, err := CPUTime(pid)
 		return 10 * used, err
 	}
-	polltest.Within(t, time.Minute, "detect busy loop", func(context.Context) error {
+	polltest.Eventually(t, "detect busy loop", func(context.Context) error {
 		if checkProcessesIdle(scaled, os.Getpid()) == nil {
 			return errors.New("process is reported as idle")
 		}
 		return nil
 	})
 	stop()
-	polltest.Within(t, time.Minute, "wait for process to become idle", func(context.Context) error {
+	polltest.Eventually(t, "wait for process to become idle", func(context.Context) error {
 		return checkProcessesIdle(scaled, os.Getpid())
 	})
 }
@@ -43,7 +43,7 @@ func TestIdleCheckDetectsBusyLoop(t *testing.T) {
 func TestProcessUsingOneCPUIsBusy(t *testing.T) {
 	start := time.Now()
 	oneCPU := func(int) (time.Duration, error) { return time.Since(start), nil }
-	polltest.Within(t, time.Minute, "process is reported as busy", func(context.Context) error {
+	polltest.Eventually(t, "process is reported as busy", func(context.Context) error {
 		if checkProcessesIdle(oneCPU, 1) == nil {
 			return errors.New("process is reported as idle")
 		}

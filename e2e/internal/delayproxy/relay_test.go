@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startEchoServer runs a TCP echo server for the duration of the test and returns its address.
@@ -42,7 +44,7 @@ func dialThroughRelay(t *testing.T, delay time.Duration) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if err := c.SetDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := c.SetDeadline(polltest.Deadline()); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -54,7 +56,7 @@ func TestRelayDelayAccuracy(t *testing.T) {
 	const delay, tolerance = 5 * time.Millisecond, 300 * time.Microsecond
 	c := dialThroughRelay(t, delay)
 	fastest := time.Hour
-	for i := 0; i < 50 || fastest > 2*(delay+tolerance); i++ {
+	for i := 0; i < 50 || fastest > polltest.LatencyBound(2*(delay+tolerance)); i++ {
 		begin := time.Now()
 		if _, err := c.Write([]byte{1}); err != nil {
 			t.Fatalf("fastest of %d round trips took %v: %v", i, fastest, err)

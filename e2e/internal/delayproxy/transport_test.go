@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A peer connection must deliver its full send window without waiting for acknowledgements. A
@@ -43,7 +44,7 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 			select {
 			case k := <-arrived:
 				got += k
-			case <-time.After(30 * time.Second):
+			case <-time.After(polltest.HangTimeout):
 				t.Fatalf("%d of %d messages arrived", got, n)
 			}
 		}
@@ -84,7 +85,7 @@ func connectPair(t *testing.T, blockAcks *atomic.Bool, second transport.Receiver
 	nodes[1].SetPeer(1, addrs[0])
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for timeout := time.After(30 * time.Second); !nodes[0].Up(2) || !nodes[1].Up(1); {
+	for timeout := time.After(polltest.HangTimeout); !nodes[0].Up(2) || !nodes[1].Up(1); {
 		select {
 		case <-tick.C:
 		case <-timeout:

@@ -3,9 +3,9 @@ package history
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // send returns a Send with the given times in milliseconds. A negative offset means an unknown
@@ -76,7 +76,7 @@ func TestLinearizable(t *testing.T) {
 			observations{{0, 2, at(0), at(1)}}, finalLog([]int32{1}, "a"), false},
 	} {
 		h := History{Sends: test.sends, Watermarks: map[Partition][]OffsetObservation{p0: test.reads}}
-		if err := Linearizable(h, test.final, p0, time.Minute); (err == nil) != test.want {
+		if err := Linearizable(h, test.final, p0, polltest.HangTimeout); (err == nil) != test.want {
 			t.Errorf("%s: %v, want linearizable %t", test.name, err, test.want)
 		}
 	}
@@ -103,12 +103,12 @@ func TestLinearizableLargeHistory(t *testing.T) {
 		reads = append(reads, OffsetObservation{int64(i), int32((i - 1) / 100), at(2*i - 3), at(2*i + 18)})
 	}
 	h.Watermarks = map[Partition][]OffsetObservation{p0: reads}
-	if err := Linearizable(h, final, p0, time.Minute); err != nil {
+	if err := Linearizable(h, final, p0, polltest.HangTimeout); err != nil {
 		t.Fatal(err)
 	}
 	stale := len(reads) / 2
 	reads[stale].Offset -= 30
-	if err := Linearizable(h, final, p0, time.Minute); err == nil {
+	if err := Linearizable(h, final, p0, polltest.HangTimeout); err == nil {
 		t.Fatal("read that is stale by 30 records was not detected")
 	} else {
 		t.Log(err)

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // peer is a UDP socket on a host, or in the test process for host 0.
@@ -53,7 +55,7 @@ func (p peer) receive(limit time.Duration) (string, error) {
 
 func (p peer) expectMessage(text string) {
 	p.t.Helper()
-	if got, err := p.receive(10 * time.Second); err != nil || got != text {
+	if got, err := p.receive(polltest.HangTimeout); err != nil || got != text {
 		p.t.Fatalf("received %q (%v), want %q", got, err, text)
 	}
 }
@@ -104,7 +106,7 @@ func TestPacketLossRate(t *testing.T) {
 		one.send(two, "x")
 	}
 	got := 0
-	for deadline := time.Now().Add(10 * time.Second); got+int(l.Network.Lost(Path{1, 2})) < sent &&
+	for deadline := polltest.Deadline(); got+int(l.Network.Lost(Path{1, 2})) < sent &&
 		time.Now().Before(deadline); {
 		if _, err := two.receive(100 * time.Millisecond); err == nil {
 			got++

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startBroker starts a broker that exports to receiver, if non-empty, and returns its address.
@@ -43,7 +44,7 @@ func startBroker(t *testing.T, receiver string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), polltest.HangTimeout)
 		defer cancel()
 		if err := b.Stop(ctx); err != nil {
 			t.Error(err)
@@ -51,7 +52,7 @@ func startBroker(t *testing.T, receiver string) string {
 	})
 	select {
 	case <-b.Ready():
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("the broker is not ready")
 	}
 	return b.Addresses().Kafka[0].Advertised
@@ -90,7 +91,7 @@ const set = kmsg.IncrementalAlterConfigOpSet
 // waitForClientMetric returns the first matching client metric.
 func waitForClientMetric(t *testing.T, r *otlp.Receiver, matches func(otlp.ClientMetric) bool) otlp.ClientMetric {
 	t.Helper()
-	timeout, tick := time.After(time.Minute), time.NewTicker(20*time.Millisecond)
+	timeout, tick := time.After(polltest.HangTimeout), time.NewTicker(20*time.Millisecond)
 	defer tick.Stop()
 	for {
 		for _, one := range r.ClientMetrics() {
