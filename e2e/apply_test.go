@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,12 +32,12 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 		"--advertised.listeners=PLAINTEXT://127.0.0.1:1",
 	}
 	writeApplyFile(t, dir, "topic: []")
-	startProcess(t, dir, args...).waitExit(time.Minute, 78)
+	startProcess(t, dir, args...).waitExit(78)
 
 	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]")
 	server := startProcess(t, dir, args...)
-	server.waitOutput("INVALID_REPLICATION_FACTOR", time.Minute)
-	startProcess(t, dir, "cluster", "ready", "-b", address).waitExit(time.Minute, 1)
+	server.waitOutput("INVALID_REPLICATION_FACTOR")
+	startProcess(t, dir, "cluster", "ready", "-b", address).waitExit(1)
 	if strings.Contains(server.output(), "ready for clients") {
 		t.Error("the node announced readiness before it applied the file")
 	}
@@ -47,11 +46,11 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 		t.Error("the node served a client before it applied the file")
 	}
 	writeApplyFile(t, dir, "topics: [{name: orders}]")
-	server.waitOutput("create  topic  orders  applied", time.Minute)
+	server.waitOutput("create  topic  orders  applied")
 	waitReady(t, port)
-	polltest.Within(t, time.Minute, "node serves clients", client.Ping)
+	polltest.Eventually(t, "node serves clients", client.Ping)
 	server.cmd.Process.Kill()
-	server.waitExit(time.Minute, -1)
+	server.waitExit(-1)
 }
 
 func TestApplyWaitsForDevCluster(t *testing.T) {
@@ -61,17 +60,17 @@ func TestApplyWaitsForDevCluster(t *testing.T) {
 	client := t.TempDir()
 	writeApplyFile(t, client, "{topics: [{name: orders, partitions: 2}], users: [{name: bob}]}")
 	waiting := startProcess(t, client, "apply", "-f", "apply.yaml", "--wait=5m", "-b", fmt.Sprint("127.0.0.1:", port))
-	waiting.waitOutput("retrying after error", time.Minute)
+	waiting.waitOutput("retrying after error")
 
 	writeApplyFile(t, dir, "{topics: [{name: orders, partitions: 2}], users: [{name: bob, passwordEnv: PATH}]}")
 	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--apply=apply.yaml")
-	dev.waitOutput("ready in", 2*time.Minute)
+	dev.waitOutput("ready in")
 	if before, _, _ := strings.Cut(dev.output(), "ready in"); !strings.Contains(before, "orders  applied") {
 		t.Error("the cluster announced readiness before it applied the file")
 	}
-	waiting.waitExit(time.Minute, 0)
+	waiting.waitExit(0)
 	dev.cmd.Process.Signal(os.Interrupt)
-	dev.waitExit(time.Minute, 0)
+	dev.waitExit(0)
 }
 
 func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
@@ -82,18 +81,18 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 		writeApplyFile(t, dir, file)
 		server := startProcess(t, dir, "server", "--apply=apply.yaml",
 			fmt.Sprint("--listeners=PLAINTEXT://127.0.0.1:", port))
-		server.waitOutput("ready for clients", 2*time.Minute)
+		server.waitOutput("ready for clients")
 		admin := kadm.NewClient(newClient(t, port))
 		if users, err := admin.DescribeUserSCRAMs(t.Context()); err != nil || len(users) != wantUsers {
 			t.Fatalf("%s: got users %v, error %v, want %d users", file, users, err, wantUsers)
 		}
 		then(admin)
 		server.cmd.Process.Kill()
-		server.waitExit(time.Minute, -1)
+		server.waitExit(-1)
 	}
 	run := func(args ...string) {
 		t.Helper()
-		startProcess(t, dir, append(args, "-b", fmt.Sprint("127.0.0.1:", port))...).waitExit(time.Minute, 0)
+		startProcess(t, dir, append(args, "-b", fmt.Sprint("127.0.0.1:", port))...).waitExit(0)
 	}
 	const file = "{topics: [{name: orders, partitions: 1}], users: [{name: bob, passwordEnv: PATH}]}"
 	withServer(file, 1, func(admin *kadm.Client) {
@@ -121,7 +120,7 @@ func TestApplyRejectsPasswordsOfDevUsers(t *testing.T) {
 	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
 	writeApplyFile(t, dir, "users: [{name: alice, passwordEnv: PATH}]")
 	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--sasl", "--apply=apply.yaml")
-	dev.waitExit(time.Minute, 1)
+	dev.waitExit(1)
 	if !strings.Contains(dev.output(), `generates the password of "alice"`) {
 		t.Error("the error does not explain the conflict")
 	}

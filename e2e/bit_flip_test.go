@@ -29,7 +29,7 @@ func TestBitFlipsHeal(t *testing.T) {
 			rounds = append(rounds, []string{"*"})
 		}
 	}
-	random := newSeededRand(t)
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	r := startRejoin(t)
 	if len(rounds) > 2 {
 		// Reduce the load, because the last round rebuilds the data from all rounds.
@@ -54,7 +54,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	t.Logf("%d bits flipped in %d rounds: %v", flips, len(rounds), outcomes)
 	r.stopAndVerify()
 	for _, n := range r.c.Nodes {
-		polltest.Within(t, 30*time.Second, "at most one quarantined store is retained",
+		polltest.Eventually(t, "at most one quarantined store is retained",
 			func(context.Context) error {
 				if kept := n.QuarantinedStores(); len(kept) > 1 {
 					return fmt.Errorf("node %d retains %v", n.ID, kept)
@@ -77,7 +77,7 @@ func (r *rejoinFixture) flipBitsAndRecover(random *rand.Rand, patterns []string)
 	} else {
 		r.victim.Kill()
 	}
-	r.load.Wait(100, 30*time.Second)
+	r.load.Wait(100, polltest.HangTimeout)
 	for _, p := range patterns {
 		locations = append(locations, r.victim.Flip(random, p).String())
 	}

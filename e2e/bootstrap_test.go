@@ -17,7 +17,7 @@ import (
 func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	c := cluster.New(t, 1)
+	c := newCluster(t, 1)
 	skipUnlessTroupe(t, c)
 	first := c.Node(1)
 	added := []*cluster.Node{c.Add(), c.Add()}
@@ -32,7 +32,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	c.WaitReady()
 	c.CreateTopic("orders", 3, 3)
 	waitBalanced(t, first, 1, 2, 3)
-	polltest.Within(t, cluster.ReadyTimeout, "the added nodes are voters", func(context.Context) error {
+	polltest.Eventually(t, "the added nodes are voters", func(context.Context) error {
 		if out, code := runAdminCommand(t, added[0], "cluster", "can-restart", "1"); code != 0 {
 			return errors.New(out)
 		}
@@ -45,7 +45,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	first.Wipe()
 	first.Start()
 	waiting := regexp.MustCompile("waiting for nodes to form the cluster.*" + addresses[1])
-	polltest.Within(t, cluster.ReadyTimeout, "node 1 waits for the added nodes", func(ctx context.Context) error {
+	polltest.Eventually(t, "node 1 waits for the added nodes", func(ctx context.Context) error {
 		if first.Ready(ctx) == nil {
 			t.Fatal("node 1 formed a second cluster")
 		}
@@ -58,7 +58,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	for _, n := range added {
 		n.Start()
 	}
-	if code, out := first.WaitExit(cluster.ReadyTimeout); code != 1 || !strings.Contains(out, "cluster replace 1") {
+	if code, out := first.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "cluster replace 1") {
 		t.Fatalf("got exit code %d, want 1 and the remedy:\n%s", code, out)
 	}
 	added[0].WaitReady()

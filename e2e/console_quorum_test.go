@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -15,12 +13,12 @@ import (
 // The former leader survives, so the node without a replica retains its announcement.
 func TestConsoleShowsNoLeaderAfterQuorumLoss(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("pair", []int32{1, 2})
 	awaitPages := func(leaderless bool) {
 		for path, text := range map[string]string{"/console/topics": "1 leaderless", "/console/topics/pair": `bad">none<`} {
-			polltest.Within(t, time.Minute, path+" agrees with the status", func(ctx context.Context) error {
+			polltest.Eventually(t, path+" agrees with the status", func(ctx context.Context) error {
 				page, err := c.Node(3).Get(ctx, path)
 				if err == nil && strings.Contains(string(page), text) != leaderless {
 					return fmt.Errorf("want leaderless = %t, got %s", leaderless, page)

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
@@ -58,7 +57,7 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 // SSTable then crashes the node, which repairs itself on restart.
 func TestScrubDetectsColdCorruption(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.New(t, 3)
+	c := newCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args("--disk.scrub.interval=1s", "--disk.scrub.bytes.per.second=0")
@@ -75,7 +74,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitRepaired()
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
-	m, err := r.victim.Metrics(timeoutContext(t, 20*time.Second))
+	m, err := r.victim.Metrics(polltest.Context(t))
 	if err != nil || m.Value("troupe_scrub_corruptions_total") < 1 || m.Value("troupe_scrub_bytes_total") < 300_000 {
 		t.Errorf("unexpected scrub metrics: %v corrupt replicas, %v bytes read, error %v",
 			m.Value("troupe_scrub_corruptions_total"), m.Value("troupe_scrub_bytes_total"), err)
@@ -87,7 +86,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.WaitInSync(rejoinTopic)
 	r.victim.ExpectCrash()
 	t.Logf("flipped %s", r.victim.Flip(rand.New(rand.NewPCG(1, 1)), "*.sst"))
-	if code, out := r.victim.WaitExit(30 * time.Second); code == 0 {
+	if code, out := r.victim.WaitExit(polltest.HangTimeout); code == 0 {
 		t.Fatalf("exit code 0\n%s", out)
 	}
 	r.victim.Restart()
@@ -95,7 +94,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	r.waitRepaired()
 	r.waitStorageVerified()
 	c.WaitInSync(rejoinTopic)
-	polltest.Within(t, 20*time.Second, "metrics report the quarantined store", func(ctx context.Context) error {
+	polltest.Eventually(t, "metrics report the quarantined store", func(ctx context.Context) error {
 		m, err := r.victim.Metrics(ctx)
 		if err == nil && m.Value("troupe_storage_quarantined_stores") != 1 {
 			err = fmt.Errorf("%v stores", m.Value("troupe_storage_quarantined_stores"))
@@ -107,7 +106,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 // A partition's only replica cannot be rebuilt, so it is not quarantined and restoring its files repairs it.
 func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 1)
+	c := startCluster(t, 1)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 1)
 	n := c.Node(1)
@@ -123,7 +122,7 @@ func TestOnlyReplicaRecoversAfterFilesAreRestored(t *testing.T) {
 	}
 	runAdminCommand(t, n, "storage", "verify")
 	r.waitLogMatch("the only copy of a log is corrupt")
-	polltest.Within(t, repairTimeout, "the status names the cause", func(context.Context) error {
+	polltest.Eventually(t, "the status names the cause", func(context.Context) error {
 		if out, _ := runAdminCommand(t, n, "cluster", "status"); !strings.Contains(out, "troupe salvage") {
 			return errors.New(out)
 		}

@@ -33,18 +33,18 @@ func startWorkload(t *testing.T, c *cluster.Cluster, topic string) *workload {
 	c.CreateTopic(topic, 6, 3)
 	w := &workload{c: c, topic: topic, rec: history.NewRecorder()}
 	w.producers = load.Start(t, c, w.rec, load.Config{Topic: topic, Partitions: 6, Producers: 2})
-	w.group = load.StartGroup(t, c, w.rec, load.GroupConfig{Group: topic, Topic: topic, Members: 2})
+	w.group = startStableGroup(t, c, w.rec, topic)
 	w.unwatch = load.Watch(t, c, w.rec, topic)
-	w.producers.Wait(100, 30*time.Second)
-	w.group.Wait(100, 30*time.Second)
+	w.producers.Wait(100, polltest.HangTimeout)
+	w.group.Wait(100, polltest.HangTimeout)
 	return w
 }
 
 // finish stops the workload and checks for client errors and lost records.
 func (w *workload) finish(t *testing.T) {
 	t.Helper()
-	w.producers.Wait(50, 30*time.Second)
-	w.producers.StopClean(60 * time.Second)
+	w.producers.Wait(50, polltest.HangTimeout)
+	w.producers.StopClean(polltest.HangTimeout)
 	w.group.WaitAll(w.rec, 60*time.Second)
 	w.group.Stop()
 	for _, err := range w.group.Errs() {
@@ -60,7 +60,7 @@ func (w *workload) finish(t *testing.T) {
 // cannot rejoin with its old identity.
 func TestDecommissionDeadNode(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 4)
+	c := startCluster(t, 4)
 	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "buried")
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
@@ -68,7 +68,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 	dead := c.Node(4)
 	dead.Kill()
 	// Retry, because the dead node may have been the metadata leader.
-	polltest.Within(t, 30*time.Second, "decommission of node 4 is accepted", func(context.Context) error {
+	polltest.Eventually(t, "decommission of node 4 is accepted", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "4", "--yes"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}
@@ -84,7 +84,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 	}
 
 	dead.Start()
-	if code, out := dead.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
+	if code, out := dead.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("removed node 4 exited with code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	w.finish(t)
@@ -93,7 +93,7 @@ func TestDecommissionDeadNode(t *testing.T) {
 // Cancelling a partial decommission restores the node's share of replicas and leaders.
 func TestDecommissionCancelled(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 4)
+	c := startCluster(t, 4)
 	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "kept")
 	c.CreateTopic("many", 42, 3) // Exceed the concurrent move limit so that a partial state is observable.
@@ -113,7 +113,7 @@ func TestDecommissionCancelled(t *testing.T) {
 	}
 	t.Logf("cancelled when node 2 had %d of %d partitions left", remaining, initial)
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
-	polltest.Within(t, 60*time.Second, "node 2 leads again", func(ctx context.Context) error {
+	polltest.Eventually(t, "node 2 leads again", func(ctx context.Context) error {
 		h, err := c.Node(1).Health(ctx)
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ func TestDecommissionCancelled(t *testing.T) {
 // the current and highest observed counts.
 func waitPartlyDrained(t *testing.T, observer *cluster.Node, id int32) (remaining, initial int) {
 	t.Helper()
-	polltest.Within(t, 60*time.Second, fmt.Sprintf("node %d is partly drained", id),
+	polltest.Eventually(t, fmt.Sprintf("node %d is partly drained", id),
 		func(ctx context.Context) error {
 			body, err := observer.Get(ctx, "/admin/moves")
 			if err != nil {

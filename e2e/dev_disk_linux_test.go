@@ -4,9 +4,9 @@ package e2e
 
 import (
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/hosts"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A development cluster requires an absolute amount of free space, not a percentage. It accepts
@@ -21,7 +21,7 @@ func TestLocalClusterOnNearlyFullDisk(t *testing.T) {
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--data", disk.Dir)
 	s.post("/disk?node=1&full=true", 204)
 	s.post("/disk?node=1&full=false", 204)
-	if _, err := s.produceOne(time.Minute); err != nil {
+	if _, err := s.produceOne(polltest.HangTimeout); err != nil {
 		t.Error(err)
 	}
 }

@@ -16,8 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // devCluster controls a `troupe dev` process through its language-independent interfaces.
@@ -76,7 +78,7 @@ func startDevCluster(t *testing.T, args ...string) *devCluster {
 // post calls the fault API and checks the status code. headers alternates between names and values.
 func (c *devCluster) post(path string, want int, headers ...string) {
 	c.Helper()
-	r, err := http.NewRequestWithContext(timeoutContext(c.T, time.Minute), http.MethodPost, c.Faults+path, nil)
+	r, err := http.NewRequestWithContext(polltest.Context(c.T), http.MethodPost, c.Faults+path, nil)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -102,12 +104,7 @@ func (c *devCluster) client(opts ...kgo.Opt) *kgo.Client {
 		opts = append(opts, kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true}),
 			kgo.SASL(scram.Auth{User: c.Secure.User, Pass: c.Secure.Password}.AsSha512Mechanism()))
 	}
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Brokers...))...)
-	if err != nil {
-		c.Fatal(err)
-	}
-	c.Cleanup(client.Close)
-	return client
+	return clienttest.New(c.T, c.Brokers, opts...)
 }
 
 // produceOne produces a record and returns the latency and the error.
@@ -124,11 +121,11 @@ func (c *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 // The HTTP fault API injects node faults and rejects unauthenticated and cross-site requests.
 func TestLocalClusterFaultInjection(t *testing.T) {
 	longtest.Require(t)
-	const long, delay = time.Minute, 200 * time.Millisecond
+	const delay = 200 * time.Millisecond
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
 	mustProduce := func() {
 		t.Helper()
-		if _, err := s.produceOne(long); err != nil {
+		if _, err := s.produceOne(polltest.HangTimeout); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,7 +136,7 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	}
 	mustProduce()
 	s.post("/slow?node=1&by="+delay.String(), 204)
-	if took, err := s.produceOne(long); err != nil || took < delay {
+	if took, err := s.produceOne(polltest.HangTimeout); err != nil || took < delay {
 		t.Errorf("produce took %s, want at least %s: %v", took, delay, err)
 	}
 	s.post("/slow?node=1&by=0s", 204)
@@ -169,7 +166,7 @@ func TestLocalClusterFaultInjection(t *testing.T) {
 	s.post("/kill?node=1", 403, "Origin", "https://evil.example")
 	s.post("/kill?node=1", 403, "Sec-Fetch-Site", "cross-site")
 
-	all, err := kadm.NewClient(s.client()).ApiVersions(timeoutContext(t, long))
+	all, err := kadm.NewClient(s.client()).ApiVersions(polltest.Context(t))
 	if broker := all[1]; err != nil || broker.VersionGuess() != "v3.9" {
 		t.Errorf("got Kafka version %s, want v3.9: %v", broker.VersionGuess(), err)
 	}
@@ -183,7 +180,7 @@ func TestDevFailsBelowDiskReserve(t *testing.T) {
 	t.Parallel()
 	p := startProcess(t, t.TempDir(), "dev", "--nodes", "1", "--sasl", "--ports", "auto",
 		"--set", "disk.free.min.bytes=1000000000000000000")
-	p.waitExit(2*time.Minute, 1)
-	p.waitOutput("node 1 rejects writes", time.Minute)
-	p.waitOutput("--set disk.free.min.bytes=", time.Minute)
+	p.waitExit(1)
+	p.waitOutput("node 1 rejects writes")
+	p.waitOutput("--set disk.free.min.bytes=")
 }

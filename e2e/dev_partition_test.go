@@ -38,7 +38,7 @@ func (c *devCluster) reachableNodes(ctx context.Context, node int) (ids []int32,
 // waitReachable waits until node reports exactly the given brokers.
 func (c *devCluster) waitReachable(node int, want ...int32) {
 	c.Helper()
-	polltest.Within(c.T, time.Minute, fmt.Sprintf("node %d reaches %v", node, want),
+	polltest.Eventually(c.T, fmt.Sprintf("node %d reaches %v", node, want),
 		func(ctx context.Context) error {
 			got, err := c.reachableNodes(ctx, node)
 			if err == nil && !slices.Equal(got, want) {
@@ -52,7 +52,7 @@ func (c *devCluster) waitReachable(node int, want ...int32) {
 // cluster ID.
 func (c *devCluster) waitMetricLines(node int, lines ...string) {
 	c.Helper()
-	polltest.Within(c.T, time.Minute, fmt.Sprintf("node %d exports %q", node, lines),
+	polltest.Eventually(c.T, fmt.Sprintf("node %d exports %q", node, lines),
 		func(ctx context.Context) error {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Nodes[node-1].HTTP+"/metrics", nil)
 			if err != nil {
@@ -79,7 +79,7 @@ func TestLocalClusterNetworkPartitions(t *testing.T) {
 	s := startDevCluster(t, "--nodes", "3", "--topic", "orders:1")
 	mustProduce := func() {
 		t.Helper()
-		if _, err := s.produceOne(time.Minute); err != nil {
+		if _, err := s.produceOne(polltest.HangTimeout); err != nil {
 			t.Fatal(err)
 		}
 	}

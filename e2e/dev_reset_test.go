@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // leader returns the leader of orders-0 according to the fault API.
@@ -46,12 +46,12 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 	s.post("/isolate?node=all", 204)
 
 	s.post("/reset", 204)
-	topics, err := kadm.NewClient(s.client()).ListTopics(timeoutContext(t, time.Minute), "orders")
+	topics, err := kadm.NewClient(s.client()).ListTopics(polltest.Context(t), "orders")
 	if err != nil {
 		t.Fatal(err)
 	}
 	checkEqual(t, "offline replicas after the reset", len(topics["orders"].Partitions[0].OfflineReplicas), 0)
-	if _, err := s.produceOne(time.Minute); err != nil {
+	if _, err := s.produceOne(polltest.HangTimeout); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -60,7 +60,7 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	longtest.Require(t)
 	s := startDevCluster(t, "--topic", "orders:1")
-	metadata, err := kadm.NewClient(s.client()).BrokerMetadata(timeoutContext(t, time.Minute))
+	metadata, err := kadm.NewClient(s.client()).BrokerMetadata(polltest.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}

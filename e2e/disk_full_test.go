@@ -73,9 +73,9 @@ type zeroReader struct{}
 func (zeroReader) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
 // waitDisk waits until the node reports one of the given disk states.
-func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...string) {
+func waitDisk(t *testing.T, n *cluster.Node, levels ...string) {
 	t.Helper()
-	polltest.Within(t, timeout, fmt.Sprintf("the disk of node %d is %v", n.ID, levels),
+	polltest.Eventually(t, fmt.Sprintf("the disk of node %d is %v", n.ID, levels),
 		func(ctx context.Context) error {
 			s, err := n.Status(ctx)
 			if err != nil {
@@ -94,7 +94,7 @@ func waitDisk(t *testing.T, n *cluster.Node, timeout time.Duration, levels ...st
 // start on a full disk.
 func waitBallast(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	polltest.Within(t, time.Minute, "ballast file is allocated", func(context.Context) error {
+	polltest.Eventually(t, "ballast file is allocated", func(context.Context) error {
 		info, err := os.Stat(ballastPath(n))
 		if err == nil && info.Size() < ballastMiB*mib {
 			err = fmt.Errorf("ballast file has %d bytes", info.Size())
@@ -117,7 +117,7 @@ func diskFillingLoad(partitions int32) load.Config {
 // any writes. It can restart on a completely full disk. When space is freed, it catches up and
 // regains leadership without losing acknowledged records.
 func TestOneDiskFills(t *testing.T) {
-	c := cluster.New(t, 3)
+	c := newCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	n := c.Node(1)
 	mountSmallDisk(t, n, 224, 224) // The filler must be large enough for the backlog, even on a slow machine.
@@ -129,7 +129,7 @@ func TestOneDiskFills(t *testing.T) {
 	c.CreateTopic("t", 3, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, diskFillingLoad(3))
-	waitDisk(t, n, 60*time.Second, "low", "full")
+	waitDisk(t, n, "low", "full")
 	c.WaitTopic("t", "leadership moved off the full node", func(topic kmsg.MetadataResponseTopic) error {
 		for _, p := range topic.Partitions {
 			if p.Leader == n.ID {
@@ -138,8 +138,8 @@ func TestOneDiskFills(t *testing.T) {
 		}
 		return nil
 	})
-	waitDisk(t, n, 60*time.Second, "full")
-	producers.Wait(100, 30*time.Second) // The remaining nodes accept writes.
+	waitDisk(t, n, "full")
+	producers.Wait(100, polltest.HangTimeout) // The remaining nodes accept writes.
 	if !n.Running() {
 		t.Fatalf("node %d exited when its disk filled", n.ID)
 	}
@@ -151,7 +151,7 @@ func TestOneDiskFills(t *testing.T) {
 		}
 		return nil
 	})
-	producers.StopClean(60 * time.Second)
+	producers.StopClean(polltest.HangTimeout)
 	n.Kill()
 	resizeFiller(t, n, 1<<40) // Use all remaining space.
 	if _, err := os.Stat(ballastPath(n)); err != nil {
@@ -159,9 +159,9 @@ func TestOneDiskFills(t *testing.T) {
 	}
 	n.Start()
 	// A status response shows that the node started. It cannot be ready until it catches up.
-	waitDisk(t, n, 30*time.Second, "full")
+	waitDisk(t, n, "full")
 	resizeFiller(t, n, 0)
-	waitDisk(t, n, 60*time.Second, "ok")
+	waitDisk(t, n, "ok")
 	n.WaitReady()
 	c.WaitInSync("t")
 	waitLeadersOnAllNodes(t, c, "t")
@@ -185,7 +185,7 @@ func waitLeadersOnAllNodes(t *testing.T, c *cluster.Cluster, topic string) {
 // When all disks are low on space, writes fail with a retriable error and reads continue. Writes
 // resume after retention frees space.
 func TestAllDisksFill(t *testing.T) {
-	c := cluster.New(t, 3, withFrequentCleanup()...)
+	c := newCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		mountSmallDisk(t, n, 320, 0)
@@ -196,13 +196,13 @@ func TestAllDisksFill(t *testing.T) {
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, diskFillingLoad(1))
 	for _, n := range c.Nodes {
-		waitDisk(t, n, 60*time.Second, "low", "full")
+		waitDisk(t, n, "low", "full")
 	}
 	once := c.Client(manualPartitioner(), kgo.RecordRetries(0), kgo.DisableIdempotentWrite(),
-		kgo.ProduceRequestTimeout(5*time.Second))
+		kgo.ProduceRequestTimeout(polltest.HangTimeout))
 	// The first node to run out of space transfers its leaderships, which may still be in progress.
 	var produceErr error
-	polltest.Within(t, 60*time.Second, "a response from the leader", func(ctx context.Context) error {
+	polltest.Eventually(t, "a response from the leader", func(ctx context.Context) error {
 		produceErr = once.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("no")}).FirstErr()
 		if errors.Is(produceErr, kerr.NotLeaderForPartition) || errors.Is(produceErr, kerr.LeaderNotAvailable) ||
 			errors.Is(produceErr, context.DeadlineExceeded) {
@@ -215,7 +215,7 @@ func TestAllDisksFill(t *testing.T) {
 		t.Fatalf("produce without disk space: got %v, want retriable KAFKA_STORAGE_ERROR", produceErr)
 	}
 	// Writes that were accepted before the disks filled may still commit.
-	polltest.Within(t, 60*time.Second, "the log stops growing", func(context.Context) error {
+	polltest.Eventually(t, "the log stops growing", func(context.Context) error {
 		before := c.EndOffset("t", 0)
 		got := int64(len(readLog(t, c, "t")))
 		if got < before {
@@ -229,10 +229,10 @@ func TestAllDisksFill(t *testing.T) {
 	completed := producers.Completed()
 	alterTopicConfig(t, c, "t", map[string]string{"retention.bytes": strconv.Itoa(16 * mib)})
 	for _, n := range c.Nodes {
-		waitDisk(t, n, 90*time.Second, "ok")
+		waitDisk(t, n, "ok")
 	}
-	producers.Wait(100, 60*time.Second)
-	if errs := producers.Stop(60 * time.Second); len(errs) > 0 {
+	producers.Wait(100, polltest.HangTimeout)
+	if errs := producers.Stop(polltest.HangTimeout); len(errs) > 0 {
 		t.Fatalf("%d writes failed despite retries; first error: %v", len(errs), errs[0])
 	}
 	if producers.Completed() <= completed {
@@ -247,7 +247,7 @@ func checkTrimmed(t *testing.T, c *cluster.Cluster, rec *history.Recorder) {
 	seen := map[int64]string{}
 	got := readLog(t, c, "t")
 	// the log may have been trimmed while it was read
-	start, err := logStartOffset(timeoutContext(t, 30*time.Second), c, "t")
+	start, err := logStartOffset(polltest.Context(t), c, "t")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"regexp"
 	"testing"
-	"time"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -22,7 +20,7 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 	restore := r.victim.Snapshot()
 	// Allow time for peers to persist the victim's progress. The load is at most 1,500 records per
 	// second.
-	r.load.Wait(6000, 60*time.Second)
+	r.load.Wait(6000, polltest.HangTimeout)
 	for _, n := range r.c.Nodes {
 		n.Kill()
 	}
@@ -43,7 +41,7 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 // node must replace its metadata without exiting.
 func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("before", 1, 3)
 	var restores []func()
 	for i, n := range c.Nodes {
@@ -68,7 +66,7 @@ func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	c.Nodes[1].Start()
 	c.WaitReady()
 	c.Nodes[2].Start()
-	polltest.Within(t, time.Minute, "the node replaces its metadata", func(context.Context) error {
+	polltest.Eventually(t, "the node replaces its metadata", func(context.Context) error {
 		if !c.Nodes[2].LogMatches(regexp.MustCompile("restarting node to replace its metadata")) {
 			return errors.New("no restart was logged")
 		}

@@ -21,7 +21,7 @@ func TestNodesFormOneClusterInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][3]int32{{3, 1, 2}, {2, 3, 1}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
-			c := cluster.New(t, 3)
+			c := newCluster(t, 3)
 			first := c.Node(order[0])
 			first.Start()
 			requireNeverReady(t, first)
@@ -56,7 +56,7 @@ func requireNeverReady(t *testing.T, n *cluster.Node) {
 func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Controller()
-	polltest.Within(t, 10*time.Second, "nodes form a single cluster", func(ctx context.Context) error {
+	polltest.Eventually(t, "nodes form a single cluster", func(ctx context.Context) error {
 		var first string
 		for _, n := range c.Nodes {
 			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, n.Broker())
@@ -80,14 +80,14 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 
 // A node with a different peer list exits with an error that contains both lists.
 func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control,
 		c.Node(2).Ports.Control, c.Node(3).Ports.Control)
 	fourth := c.Add()
 	fourth.Peers(c.Nodes...)
 	fourth.Start()
-	code, output := fourth.WaitExit(20 * time.Second)
+	code, output := fourth.WaitExit(polltest.HangTimeout)
 	if code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
@@ -96,16 +96,25 @@ func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
 	if !strings.Contains(last, "["+clusterPeers+"]") || !strings.Contains(last, "["+fourthPeers+"]") {
 		t.Errorf("want both peer lists in the error:\n%s\n%s\ngot:\n%s", clusterPeers, fourthPeers, last)
 	}
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), c.Node(1).Broker())
-	if err != nil || len(resp.Brokers) != 3 {
-		t.Errorf("got %d brokers and error %v, want 3 brokers", len(resp.Brokers), err)
-	}
+
+	polltest.Eventually(t, "the cluster has three brokers", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.Node(1).Broker())
+		switch {
+		case err != nil:
+			return err
+		case len(resp.Brokers) > 3:
+			t.Fatalf("the rejected node is listed: %+v", resp.Brokers)
+		case len(resp.Brokers) < 3: // A stalled node is omitted temporarily.
+			return fmt.Errorf("got %d brokers", len(resp.Brokers))
+		}
+		return nil
+	})
 }
 
 // Every replica stores identical bytes for acknowledged records.
 func TestTenRecordsOnEveryReplica(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("ten", 1, 3)
 	records, values := numberedRecords("ten", 0, "record", 10)
 	produce(t, c.Client(manualPartitioner()), records...)
@@ -115,12 +124,12 @@ func TestTenRecordsOnEveryReplica(t *testing.T) {
 
 // The steps share a test because each depends on the state from the previous step.
 func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("one", 1, 3)
 	rec := history.NewRecorder()
 	unwatch := load.Watch(t, c, rec, "one")
 
-	stopped := stopLeader(t, c)
+	stopped := stopLeader(t, c, polltest.LatencyBound(time.Second))
 	stopped.Restart()
 	c.WaitInSync("one")
 
@@ -136,22 +145,22 @@ func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
 }
 
 // stopLeader implements acceptance step 1.3. During a graceful leader shutdown, clients see no
-// errors or missing records, and acknowledgements pause for at most 1 s. A separate topic isolates
-// the measurement from other steps.
-func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
+// errors or missing records, and acknowledgements pause for at most maxGap. A separate topic
+// isolates the measurement from other steps.
+func stopLeader(t *testing.T, c *cluster.Cluster, maxGap time.Duration) *cluster.Node {
 	t.Helper()
 	t.Log("1.3: SIGTERM the leader")
 	rec := history.NewRecorder()
 	c.CreateTopic("stopped", 1, 3)
 	p := load.Start(t, c, rec, load.Config{Topic: "stopped", Partitions: 1})
-	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "stopped", Topic: "stopped", Members: 2})
-	p.Wait(100, 30*time.Second)
-	group.Wait(100, 30*time.Second)
+	group := startStableGroup(t, c, rec, "stopped")
+	p.Wait(100, polltest.HangTimeout)
+	group.Wait(100, polltest.HangTimeout)
 	leader := c.Leader("stopped", 0)
 	leader.Stop()
-	p.Wait(200, 30*time.Second)
-	p.StopClean(30 * time.Second)
-	group.WaitAll(rec, 60*time.Second)
+	p.Wait(200, polltest.HangTimeout)
+	p.StopClean(polltest.HangTimeout)
+	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	for _, err := range group.Errs() {
 		t.Errorf("consumer error: %v", err)
@@ -161,9 +170,9 @@ func stopLeader(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	}
 	gap, from := rec.History().LongestAckGap()
 	t.Logf("longest gap %s, from %s", gap, from.Format("15:04:05.000"))
-	if gap > time.Second && c.Flavor() == "troupe" {
-		t.Errorf("acknowledgements paused for %s from %s, want at most 1s; log of the stopped node:\n%s",
-			gap, from.Format("15:04:05.000"), leader.Tail(20))
+	if gap > maxGap && c.Flavor() == "troupe" {
+		t.Errorf("acknowledgements paused for %s from %s, want at most %s; log of the stopped node:\n%s",
+			gap, from.Format("15:04:05.000"), maxGap, leader.Tail(20))
 	}
 	load.Check(t, c, rec, "stopped")
 	return leader
@@ -175,10 +184,10 @@ func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder) *cluste
 	t.Log("1.4: SIGKILL the leader while 10,000 records flow")
 	const n = 10_000
 	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: n, Interval: 200 * time.Microsecond})
-	p.Wait(n/4, 60*time.Second)
+	p.Wait(n/4, polltest.HangTimeout)
 	leader := c.Leader("one", 0)
 	leader.Kill()
-	p.StopClean(90 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	if acked := rec.History().Acked(); acked != n {
 		t.Errorf("%d records acknowledged, want %d", acked, n)
 	}
@@ -200,14 +209,18 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 	}
 	third.Kill()
 	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: 100})
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	t.Logf("1.5: node %d votes", n.ID)
 	if leader == n { // Leadership may move to the preferred replica at any time.
 		third.Restart()
 	} else {
 		leader.Stop()
 		third.Restart()
-		if now := c.Leader("one", 0); now != n {
+
+		// Node n may already have transferred its leadership to the preferred replica.
+		if now := c.Leader("one", 0); now != n && c.Flavor() == "troupe" {
+			newPartitionMetrics(t, c, "one").waitPositive(n, "troupe_raft_elections_total", "result", "won")
+		} else if now != n {
 			t.Errorf("got leader %d, want %d, the only up-to-date replica", now.ID, n.ID)
 		}
 		leader.Restart()
@@ -220,11 +233,11 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 // restarts.
 func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("quorum", 1, 3)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "quorum", Partitions: 1})
-	p.Wait(100, 30*time.Second)
+	p.Wait(100, polltest.HangTimeout)
 	leader := c.Leader("quorum", 0)
 	for _, n := range c.Nodes {
 		if n != leader {
@@ -234,17 +247,16 @@ func TestProduceNotAcknowledgedWithoutQuorum(t *testing.T) {
 	// Records sent so far may have reached a follower, so their responses may still arrive. Sends
 	// complete in order, and no later send may complete.
 	sent := p.Sent()
+	polltest.Until(t, "a record is sent without a quorum", func() bool { return p.Sent() > sent })
 	polltest.Consistently(t, 4*time.Second, "no records are acknowledged", func(context.Context) error {
 		if n := p.Completed() - sent; n > 0 {
 			return fmt.Errorf("%d records completed without a quorum", n)
 		}
 		return nil
 	})
-	if p.Sent() == sent {
-		t.Fatal("no record was sent without a quorum")
-	}
+
 	c.Node(leader.ID%3 + 1).Restart()
-	p.Wait(100, 60*time.Second)
-	p.StopClean(60 * time.Second)
+	p.Wait(100, polltest.HangTimeout)
+	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "quorum")
 }

@@ -34,13 +34,15 @@ func TestDeletedRecordsLeaveDataDirectory(t *testing.T) {
 	for _, extents := range []bool{true, false} {
 		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
 			t.Parallel()
-			testErasure(t, extents)
+
+			// The margin allows for compaction and retention to start.
+			testErasure(t, extents, polltest.LatencyBound(3*erasureDeadline))
 		})
 	}
 }
 
-func testErasure(t *testing.T, extents bool) {
-	c := cluster.New(t, 3, withFrequentCleanup()...)
+func testErasure(t *testing.T, extents bool, limit time.Duration) {
+	c := newCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c)
 	restart := func(extents bool) {
 		for _, n := range c.Running() {
@@ -81,8 +83,7 @@ func testErasure(t *testing.T, extents bool) {
 		}
 		return nil
 	}
-	// The margin allows for slow machines, and for compaction and retention to start.
-	polltest.Within(t, 3*erasureDeadline, "deleted records are erased", erased)
+	polltest.Within(t, limit, "deleted records are erased", erased)
 
 	restart(!extents)
 	if err := erased(t.Context()); err != nil {
@@ -118,7 +119,7 @@ func produceMarked(t *testing.T, cl *kgo.Client, topic, marker string) (values [
 // deleteMarked starts a different kind of deletion on each topic.
 func deleteMarked(t *testing.T, c *cluster.Cluster, trimOffset int64) {
 	t.Helper()
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	if _, err := c.Admin().DeleteTopic(ctx, "deleted"); err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func (f *fetchByteCounter) bytesFrom(n int32) int {
 // startRackCluster starts 3+extraNodes nodes in racks a, b, c and so on.
 func startRackCluster(t *testing.T, extraNodes int) *cluster.Cluster {
 	t.Helper()
-	c := cluster.New(t, 3+extraNodes)
+	c := newCluster(t, 3+extraNodes)
 	skipUnlessTroupe(t, c)
 	for i, n := range c.Nodes {
 		n.Args("--broker.rack=" + string(rune('a'+i)))
@@ -74,7 +74,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 		Interval:   time.Millisecond,
 		Options:    uncompressed,
 	})
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	c.WaitReplicas("near", 0, n)
 
 	var from fetchByteCounter
@@ -83,7 +83,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	var seen []string
 	read := func(upto int) {
 		t.Helper()
-		ctx := timeoutContext(t, 60*time.Second)
+		ctx := polltest.Context(t)
 		for len(seen) < upto {
 			fetches := consumer.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
@@ -108,7 +108,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 	})
 	before := from.bytesFrom(2)
 	read(2 * n)
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	if more := from.bytesFrom(2) - before; more < n*size {
 		t.Errorf("fetched only %d bytes of new records from the local rack", more)
 	}
@@ -133,7 +133,7 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	consumer := c.Client(kgo.SeedBrokers(c.Node(1).Addr()), kgo.ConsumeTopics("outlived"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("b"),
 		kgo.RecheckPreferredReplicaInterval(2*time.Second), kgo.WithHooks(&from))
-	ctx := timeoutContext(t, 90*time.Second)
+	ctx := polltest.Context(t)
 	next := int64(0)
 	pollUntil := func(done func() bool) {
 		t.Helper()
@@ -155,7 +155,7 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	c.Node(2).Kill()
 	killed := next
 	pollUntil(func() bool { return next >= killed+300 })
-	p.StopClean(30 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	c.Node(2).Restart()
 	load.Check(t, c, rec, "outlived")
 }
@@ -171,7 +171,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 	produce(t, c.Client(manualPartitioner()), records...)
 	c.WaitReplicas("followed", 0, 10)
 	for _, n := range c.Nodes {
-		polltest.Within(t, 20*time.Second, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
+		polltest.Eventually(t, fmt.Sprintf("node %d serves", n.ID), func(ctx context.Context) error {
 			p, err := n.Fetch(ctx, "followed", 0, 0)
 			if err == nil && (p.HighWatermark != 10 || len(p.RecordBatches) == 0 || p.PreferredReadReplica != -1) {
 				return fmt.Errorf("high watermark %d, %d bytes, preferred %d",
@@ -179,7 +179,7 @@ func TestFollowersServeCommittedRecords(t *testing.T) {
 			}
 			return err
 		})
-		if _, err := n.Fetch(timeoutContext(t, 10*time.Second), "followed", 0, 11); err == nil {
+		if _, err := n.Fetch(polltest.Context(t), "followed", 0, 11); err == nil {
 			t.Errorf("node %d: fetch at offset 11 succeeded, want an error", n.ID)
 		}
 	}

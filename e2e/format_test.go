@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest"
@@ -37,18 +36,18 @@ func TestUnsupportedDataDirectoryIsRejectedUnchanged(t *testing.T) {
 			append(dev, "--secure"),
 		} {
 			p := startProcess(t, t.TempDir(), args...)
-			p.waitExit(time.Minute, 1)
-			p.waitOutput("unsupported data directory format", time.Minute)
+			p.waitExit(1)
+			p.waitOutput("unsupported data directory format")
 			if args[0] == "dev" {
-				p.waitOutput("./task run-cluster -- --fresh", time.Minute)
+				p.waitOutput("./task run-cluster -- --fresh")
 			}
 		}
 	})
 	p := startProcess(t, t.TempDir(), append(dev, "--fresh")...)
-	p.waitOutput("deleting "+filepath.Join(data, "bucket"), time.Minute)
-	p.waitOutput("ready in", time.Minute)
+	p.waitOutput("deleting " + filepath.Join(data, "bucket"))
+	p.waitOutput("ready in")
 	p.cmd.Process.Signal(os.Interrupt)
-	p.waitExit(time.Minute, 0)
+	p.waitExit(0)
 	if _, err := os.Stat(filepath.Join(data, savedCopy)); err != nil {
 		t.Errorf("--fresh deleted a copy of a node directory: %v", err)
 	}

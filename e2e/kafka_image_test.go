@@ -6,14 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The Testcontainers modules open a PLAINTEXT listener on all interfaces and wait for one of these
 // lines.
 func TestKafkaImagePrintsReadinessLines(t *testing.T) {
-	n := cluster.New(t, 1).Node(1)
+	n := newCluster(t, 1).Node(1)
 	n.Args("--kafka-image", "--log.level=warn", fmt.Sprintf("--listeners=PLAINTEXT://:%d", n.Ports.Kafka))
 	n.Start()
 	n.WaitReady()

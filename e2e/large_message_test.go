@@ -5,16 +5,16 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A 50 MB record is replicated by appends and to a follower that was down, and survives a leader crash.
 func TestLargeMessageOnThreeNodes(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, cluster.Set("message.max.bytes", "52428800"), cluster.Set("memory", "1GiB"))
+	c := startCluster(t, 3, cluster.Set("message.max.bytes", "52428800"), cluster.Set("memory", "1GiB"))
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("large", 1, 3)
 	c.WaitInSync("large")
@@ -24,8 +24,8 @@ func TestLargeMessageOnThreeNodes(t *testing.T) {
 	}
 	run := func(input []byte, args ...string) []byte {
 		t.Helper()
-		command := exec.CommandContext(timeoutContext(t, 3*time.Minute), bin,
-			append(args, "--timeout=2m", "-b", c.Running()[0].Addr())...)
+		command := exec.CommandContext(polltest.Context(t), bin,
+			append(args, "--timeout="+polltest.HangTimeout.String(), "-b", c.Running()[0].Addr())...)
 		command.Stdin, command.Stderr = bytes.NewReader(input), t.Output()
 		out, err := command.Output()
 		if err != nil {

@@ -31,7 +31,7 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(timeoutContext(t, 60*time.Second), bin,
+	cmd := exec.CommandContext(polltest.Context(t), bin,
 		append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
@@ -53,7 +53,7 @@ func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 
 func waitHealthy(t *testing.T, n *cluster.Node) {
 	t.Helper()
-	polltest.Within(t, 45*time.Second, "a healthy cluster", func(context.Context) error {
+	polltest.Eventually(t, "a healthy cluster", func(context.Context) error {
 		if c := clusterHealth(t, n); !c.Healthy {
 			return fmt.Errorf("%+v", c.Problems)
 		}
@@ -64,7 +64,7 @@ func waitHealthy(t *testing.T, n *cluster.Node) {
 // waitSafeToRestart polls observer until `troupe cluster can-restart` succeeds for n.
 func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 	t.Helper()
-	polltest.Within(t, 45*time.Second, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
+	polltest.Eventually(t, fmt.Sprintf("node %d can be stopped", n.ID), func(context.Context) error {
 		if out, code := runAdminCommand(t, observer, "cluster", "can-restart", fmt.Sprint(n.ID)); code != 0 {
 			return fmt.Errorf("%s", out)
 		}
@@ -76,7 +76,7 @@ func waitSafeToRestart(t *testing.T, observer, n *cluster.Node) {
 // retries.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, topic := range []string{"rolled", "rolled.plain"} {
 		c.CreateTopic(topic, 3, 3)
@@ -84,23 +84,23 @@ func TestRollingRestart(t *testing.T) {
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "rolled", Partitions: 3, Producers: 2})
 	plain := load.Start(t, c, rec, load.Config{Topic: "rolled.plain", Partitions: 3, NonIdempotent: true})
-	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "rolled", Topic: "rolled", Members: 2})
+	group := startStableGroup(t, c, rec, "rolled")
 	unwatch := load.Watch(t, c, rec, "rolled")
-	producers.Wait(100, 30*time.Second)
-	group.Wait(100, 30*time.Second)
+	producers.Wait(100, polltest.HangTimeout)
+	group.Wait(100, polltest.HangTimeout)
 
 	for _, n := range c.Nodes {
 		waitSafeToRestart(t, c.Node(n.ID%3+1), n)
-		n.Stop()
-		checkLeadershipDrain(t, n)
+		stopWithin(t, n, polltest.LatencyBound(10*time.Second))
+		checkLeadershipDrain(t, n, polltest.LatencyBound(5*time.Second), polltest.LatencyBound(7500*time.Millisecond))
 		n.Restart()
-		producers.Wait(50, 30*time.Second)
+		producers.Wait(50, polltest.HangTimeout)
 	}
 
 	c.WaitInSync("rolled")
-	producers.StopClean(60 * time.Second)
-	plain.StopClean(60 * time.Second)
-	group.WaitAll(rec, 60*time.Second)
+	producers.StopClean(polltest.HangTimeout)
+	plain.StopClean(polltest.HangTimeout)
+	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	for _, err := range group.Errs() {
 		t.Errorf("consumer error: %v", err)
@@ -115,9 +115,8 @@ var drainSummaryPattern = regexp.MustCompile(
 	`leadership drain finished.* transferred=(\d+) max_duration=(\S+) elapsed=(\S+) remaining=(\d+)`)
 
 // checkLeadershipDrain checks the drain summary of a stopped node. Every leadership must be
-// transferred. A transfer normally takes well under 100 ms; the limits allow one election timeout
-// on a loaded machine.
-func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
+// transferred. A transfer normally takes well under 100 ms; the limits allow one election timeout.
+func checkLeadershipDrain(t *testing.T, n *cluster.Node, maxTransfer, maxDrain time.Duration) {
 	t.Helper()
 	found := n.LastLogMatch(drainSummaryPattern)
 	if found == nil {
@@ -127,7 +126,7 @@ func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
 	t.Logf("node %d transferred %s leaderships in %s (slowest %s)", n.ID, found[1], found[3], found[2])
 	longest, err := time.ParseDuration(found[2])
 	took, err2 := time.ParseDuration(found[3])
-	if err := errors.Join(err, err2); err != nil || longest > 5*time.Second || took > 7500*time.Millisecond ||
+	if err := errors.Join(err, err2); err != nil || longest > maxTransfer || took > maxDrain ||
 		found[1] == "0" || found[4] != "0" {
 		t.Errorf("node %d: %s (%v)", n.ID, found[0], err)
 	}
@@ -137,7 +136,7 @@ func checkLeadershipDrain(t *testing.T, n *cluster.Node) {
 // diagnosis of quorum loss.
 func TestClusterStatusAndMaintenance(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("nine", 9, 3)
 	waitNinePartitionsBalanced(t, c)
@@ -157,7 +156,7 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 	n := c.Node(2)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "nine", Partitions: 9})
-	producers.Wait(100, 30*time.Second)
+	producers.Wait(100, polltest.HangTimeout)
 	if out, code := runAdminCommand(t, c.Node(3), "cluster", "maintenance", "on", "2"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
@@ -169,13 +168,13 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 		}
 		return nil
 	}
-	polltest.Within(t, 20*time.Second, "node leads no partitions", checkNoLeaders)
+	polltest.Eventually(t, "node leads no partitions", checkNoLeaders)
 	waitSafeToRestart(t, c.Node(3), n)
 	n.Stop()
 	n.Restart()
 	c.WaitInSync("nine")
 	polltest.Consistently(t, 4*time.Second, "node leads no partitions after the restart", checkNoLeaders)
-	polltest.Within(t, 20*time.Second, "status is healthy and reports maintenance", func(context.Context) error {
+	polltest.Eventually(t, "status is healthy and reports maintenance", func(context.Context) error {
 		if out, code := runAdminCommand(t, c.Node(1), "cluster", "status"); code != 0 ||
 			!strings.Contains(out, "maintenance") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)
@@ -186,7 +185,7 @@ func testMaintenanceMode(t *testing.T, c *cluster.Cluster) {
 		t.Fatalf("exit code %d: %s", code, out)
 	}
 	waitNinePartitionsBalanced(t, c)
-	producers.StopClean(30 * time.Second)
+	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "nine")
 }
 
@@ -196,7 +195,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	waitHealthy(t, c.Node(1))
 	c.Node(3).Kill()
-	polltest.Within(t, 20*time.Second, "can-restart rejects a second node", func(context.Context) error {
+	polltest.Eventually(t, "can-restart rejects a second node", func(context.Context) error {
 		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
 		if code != 1 ||
 			!strings.Contains(out,
@@ -207,7 +206,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 		return nil
 	})
 	c.Node(2).Kill()
-	polltest.Within(t, 30*time.Second, "status reports the stalled partition", func(context.Context) error {
+	polltest.Eventually(t, "status reports the stalled partition", func(context.Context) error {
 		h := clusterHealth(t, c.Node(1))
 		reported := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
 			return p.Kind == string(clusterhealth.Waiting) && p.Partition == "nine-4" &&

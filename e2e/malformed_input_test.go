@@ -32,13 +32,13 @@ import (
 // disconnects, and do not affect a concurrent producer.
 func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	longtest.Require(t)
-	random := newSeededRand(t)
-	c := cluster.Start(t, 3)
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("good", 3, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "good", Partitions: 3})
-	producers.Wait(50, 30*time.Second)
+	producers.Wait(50, polltest.HangTimeout)
 	before := residentBytes(t, c.Nodes[0])
 
 	for i := range 3000 {
@@ -52,8 +52,8 @@ func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 		t.Errorf("malformed input increased the memory usage of node 1 by %d MiB", grown>>20)
 	}
 	c.Nodes[0].WaitForLog(t, `client=127\.0\.0\.1:\d+`)
-	producers.Wait(50, 30*time.Second)
-	producers.StopClean(30 * time.Second)
+	producers.Wait(50, polltest.HangTimeout)
+	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "good")
 }
 
@@ -92,12 +92,12 @@ func corruptFrame(random *rand.Rand, frame []byte) []byte {
 // sendRaw writes b to a node, half-closes the connection and reads until the node closes it.
 func sendRaw(t *testing.T, n *cluster.Node, b []byte) {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
+	conn, err := net.DialTimeout("tcp", n.Addr(), polltest.HangTimeout)
 	if err != nil {
 		t.Fatalf("node %d: %v", n.ID, err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	conn.SetDeadline(polltest.Deadline())
 	if _, err := conn.Write(b); err != nil {
 		return // The node may already have closed the connection.
 	}
@@ -112,7 +112,7 @@ func sendRaw(t *testing.T, n *cluster.Node, b []byte) {
 func sendPartialLargeFrames(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for range 200 {
-		conn, err := net.DialTimeout("tcp", n.Addr(), 10*time.Second)
+		conn, err := net.DialTimeout("tcp", n.Addr(), polltest.HangTimeout)
 		if err != nil {
 			t.Fatalf("node %d: %v", n.ID, err)
 		}
@@ -120,7 +120,7 @@ func sendPartialLargeFrames(t *testing.T, n *cluster.Node) {
 		conn.Write([]byte{0x06, 0x40, 0, 0, 0, 0, 0, 9}) // 100 MiB of a produce request
 	}
 	// A response to a later request indicates that the node is reading the partial frames.
-	_, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
+	_, err := kmsg.NewPtrMetadataRequest().RequestWith(polltest.Context(t), n.Broker())
 	if err != nil {
 		t.Errorf("node %d: %v", n.ID, err)
 	}
@@ -148,7 +148,7 @@ func residentBytes(t *testing.T, n *cluster.Node) int64 {
 // Malformed batches are rejected with Kafka's error codes, logged with the client address and not
 // appended.
 func TestMalformedBatchesRejected(t *testing.T) {
-	c := cluster.Start(t, 1)
+	c := startCluster(t, 1)
 	c.CreateTopic("refuse", 1, 1)
 	good := batch.Build([]batch.Record{{Value: []byte("value"), Timestamp: time.Now().UnixMilli()}})
 	changed := func(change func(b []byte)) []byte {
@@ -217,16 +217,16 @@ func produceBytes(t *testing.T, n *cluster.Node, topic string, records []byte) e
 	t.Helper()
 	p := kmsg.NewProduceRequestTopicPartition()
 	p.Records = records
-	known, err := n.Topic(timeoutContext(t, 10*time.Second), topic)
+	known, err := n.Topic(polltest.Context(t), topic)
 	if err != nil {
 		t.Fatal(err)
 	}
 	one := kmsg.NewProduceRequestTopic()
 	one.Topic, one.TopicID, one.Partitions = topic, known.TopicID, append(one.Partitions, p)
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis, req.Topics = -1, 5000, append(req.Topics, one)
+	req.Acks, req.TimeoutMillis, req.Topics = -1, hangTimeoutMillis, append(req.Topics, one)
 	var resp *kmsg.ProduceResponse
-	polltest.Within(t, 20*time.Second, "Produce response", func(ctx context.Context) (err error) {
+	polltest.Eventually(t, "Produce response", func(ctx context.Context) (err error) {
 		resp, err = req.RequestWith(ctx, n.Broker())
 		return err
 	})

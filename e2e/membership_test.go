@@ -35,7 +35,7 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s adminapi.Moves, err error) {
 // preferred leader counts differ by at most one.
 func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
-	polltest.Within(t, 90*time.Second, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
+	polltest.Eventually(t, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
 		func(context.Context) error {
 			s, err := clusterMoves(t, observer)
 			if err != nil {
@@ -59,7 +59,7 @@ func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 // with visible progress. The removed node exits and cannot rejoin with its old data.
 func TestAddAndDecommissionNodes(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
@@ -68,7 +68,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "moved", Topic: "moved", Members: 2})
 	unwatch := load.Watch(t, c, rec, "moved")
-	producers.Wait(500, 30*time.Second)
+	producers.Wait(500, polltest.HangTimeout)
 
 	fourth := c.Add()
 	fourth.Join(c.Node(1))
@@ -85,18 +85,18 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	if len(seen) < 2 || seen[0] < 2 {
 		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
-	if code, out := leaving.WaitExit(30 * time.Second); code != 0 ||
+	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 0 ||
 		!strings.Contains(out, "removed from the cluster") {
 		t.Fatalf("node 2 exited with code %d, want 0 and a removal message:\n%s", code, out)
 	}
 	waitBalanced(t, c.Node(1), 1, 3, 4)
 
 	leaving.Start()
-	if code, out := leaving.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
+	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("removed node 2 exited with code %d, want 1 and an identity error:\n%s", code, out)
 	}
-	producers.StopClean(60 * time.Second)
-	group.WaitAll(rec, 60*time.Second)
+	producers.StopClean(polltest.HangTimeout)
+	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	unwatch()
 	gap, _ := rec.History().LongestAckGap()
@@ -109,7 +109,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 func TestResizeBalancesEveryTopic(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("busy", 6, 3)
 	c.CreateTopic("idle", 7, 3)
@@ -118,7 +118,7 @@ func TestResizeBalancesEveryTopic(t *testing.T) {
 	producers := load.Start(t, c, rec, load.Config{
 		Topic: "busy", Partitions: 6, Producers: 2, Interval: 5 * time.Millisecond, Linger: backgroundLinger,
 	})
-	producers.Wait(200, 30*time.Second)
+	producers.Wait(200, polltest.HangTimeout)
 	waitTopicsBalanced(t, c, 1, 2, 3)
 
 	for _, nodes := range [][]int32{{1, 2, 3, 4}, {1, 2, 3, 4, 5, 6}} {
@@ -136,10 +136,10 @@ func TestResizeBalancesEveryTopic(t *testing.T) {
 			t.Fatalf("decommission node %d: %s", id, out)
 		}
 		watchDecommission(t, c.Node(1), id)
-		c.Node(id).WaitExit(30 * time.Second)
+		c.Node(id).WaitExit(polltest.HangTimeout)
 	}
 	waitTopicsBalanced(t, c, 1, 5, 6)
-	producers.StopClean(60 * time.Second)
+	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "busy")
 }
 
@@ -148,7 +148,7 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 	t.Helper()
 	observer := c.Node(nodes[0])
 	waitBalanced(t, observer, nodes...)
-	polltest.Within(t, 30*time.Second, "every topic is balanced", func(ctx context.Context) error {
+	polltest.Eventually(t, "every topic is balanced", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, observer.Broker())
 		if err != nil {
 			return err
@@ -178,7 +178,7 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 // remaining partition counts.
 func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
-	polltest.Within(t, 90*time.Second, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
+	polltest.Eventually(t, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
 		var s adminapi.Moves
 		body, err := observer.Get(ctx, "/admin/moves") // The CLI is too slow to observe a short drain.
 		if err = errors.Join(err, json.Unmarshal(body, &s)); err != nil {
@@ -200,12 +200,12 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 // Invalid membership operations have no effect and report a remedy.
 func TestReplaceNodeWithLostDisk(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Producers: 2})
-	producers.Wait(200, 30*time.Second)
+	producers.Wait(200, polltest.HangTimeout)
 
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "3", "--yes"); code != 1 ||
 		!strings.Contains(out, "add a node first") {
@@ -215,7 +215,7 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	duplicate.Join(c.Node(1))
 	duplicate.Args("--node.id=2")
 	duplicate.Start()
-	if code, out := duplicate.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "node id 2 is taken") {
+	if code, out := duplicate.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "node id 2 is taken") {
 		t.Errorf("node with a duplicate ID: got exit code %d, want 1:\n%s", code, out)
 	}
 
@@ -225,7 +225,7 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "troupe cluster replace 3") {
+	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "troupe cluster replace 3") {
 		t.Fatalf("node with an empty disk: got exit code %d, want 1:\n%s", code, out)
 	}
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3", "--yes"); code != 0 {
@@ -234,19 +234,19 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	third.Start()
 	c.WaitReady()
 	waitBalanced(t, c.Node(1), 1, 2, 3)
-	producers.StopClean(60 * time.Second)
+	producers.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 }
 
 // A node with data from one cluster cannot join a different cluster.
 func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
-	target, other := cluster.Start(t, 1), cluster.Start(t, 1, cluster.NoVerify())
+	target, other := startCluster(t, 1), startCluster(t, 1, cluster.NoVerify())
 	skipUnlessTroupe(t, target)
 	foreignNode := other.Node(1)
 	foreignNode.Stop()
 	foreignNode.Join(target.Node(1))
 	foreignNode.Start()
-	if code, out := foreignNode.WaitExit(30 * time.Second); code != 1 ||
+	if code, out := foreignNode.WaitExit(polltest.HangTimeout); code != 1 ||
 		!strings.Contains(out, "belongs to another cluster") {
 		t.Fatalf("got exit code %d, want 1 and a cluster mismatch error:\n%s", code, out)
 	}

@@ -20,13 +20,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpapi"
 	"github.com/troupe-mq/troupe/actors/web/registryapi"
@@ -89,7 +89,7 @@ func startHTTPSite(t *testing.T) *httpSite {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
 	users := filepath.Join(t.TempDir(), "users")
-	c := cluster.New(t, 1, cluster.NoVerify(), cluster.Set("sasl.scram.bootstrap.users.file", users),
+	c := newCluster(t, 1, cluster.NoVerify(), cluster.Set("sasl.scram.bootstrap.users.file", users),
 		cluster.Set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"), cluster.Set("super.users", "User:ANONYMOUS"))
 	skipUnlessTroupe(t, c)
@@ -104,7 +104,7 @@ func startHTTPSite(t *testing.T) *httpSite {
 		"--listeners="+listeners, "--advertised.listeners="+listeners)
 	n.Restart()
 	c.CreateTopic("bystander", 1, 1)
-	polltest.Within(t, time.Minute, "the hostile user logs in", func(context.Context) error {
+	polltest.Eventually(t, "the hostile user logs in", func(context.Context) error {
 		status, page := s.send(s.admin, rawRequest("hostile", "GET /console/new-topic", ""))
 		token := regexp.MustCompile(`name="token" value="(\w+)"`).FindStringSubmatch(page)
 		if status != http.StatusOK || token == nil {
@@ -156,7 +156,7 @@ func (s *httpSite) storeFixtures() {
 	nested := func(depth int) string {
 		return strings.Repeat("[", depth) + strings.Repeat("0,", 20_000) + "0" + strings.Repeat("]", depth)
 	}
-	ctx := timeoutContext(s.t, 2*time.Minute)
+	ctx := polltest.Context(s.t)
 	producer := s.cluster.Client(kgo.ProducerBatchMaxBytes(16*mib), kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(1<<20), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	for _, f := range []struct {
@@ -211,7 +211,7 @@ func (s *httpSite) storeFixtures() {
 }
 
 func (s *httpSite) createGroup(ctx context.Context, client *kgo.Client, name string) {
-	polltest.Within(s.t, time.Minute, "offsets are committed", func(ctx context.Context) error {
+	polltest.Eventually(s.t, "offsets are committed", func(ctx context.Context) error {
 		return s.cluster.Admin().CommitAllOffsets(ctx, name, kadm.OffsetsList{{Topic: name}}.Offsets())
 	})
 	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
@@ -315,9 +315,9 @@ func rawRequest(user, target, body string) string {
 
 // dial sends request in the background, because the node may not read all of it.
 func (s *httpSite) dial(address, request string) net.Conn {
-	conn, err := net.DialTimeout("tcp", address, time.Minute)
+	conn, err := net.DialTimeout("tcp", address, polltest.HangTimeout)
 	s.check(err)
-	s.check(conn.SetDeadline(time.Now().Add(2 * time.Minute)))
+	s.check(conn.SetDeadline(polltest.Deadline()))
 	go func() { _, _ = io.WriteString(conn, request) }()
 	return conn
 }
@@ -349,7 +349,7 @@ func (s *httpSite) require(address, user, target, body string) string {
 func (s *httpSite) reachesHandler(r httpRoute, requests []string) bool {
 	var statuses []int
 	for _, request := range requests {
-		polltest.Within(s.t, 2*time.Minute, "the rate limit admits "+r.pattern, func(context.Context) error {
+		polltest.Eventually(s.t, "the rate limit admits "+r.pattern, func(context.Context) error {
 			status, text := s.send(r.address, request)
 			if status == http.StatusTooManyRequests {
 				return errors.New(text)
@@ -384,7 +384,7 @@ func (s *httpSite) checkBystander() {
 	}
 	s.require(s.registry, "bystander", fmt.Sprintf("POST /subjects/bystander%d/versions", s.checks),
 		registrationBody("AVRO", fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, s.checks)))
-	client, err := kgo.NewClient(append(cluster.ClientOptions(s.sasl), kgo.DisableClientMetrics(),
+	client, err := kgo.NewClient(append(clienttest.Options(s.sasl), kgo.DisableClientMetrics(),
 		kgo.SASL(scram.Auth{User: "bystander", Pass: httpPassword}.AsSha512Mechanism()))...)
 	s.check(err)
 	defer client.Close()

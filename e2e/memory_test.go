@@ -39,7 +39,7 @@ func startMemoryLimitedCluster(t *testing.T) *cluster.Cluster {
 	if _, err := cluster.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skipf("process memory statistics are unavailable: %v", err)
 	}
-	c := cluster.New(t, 3, withFrequentCleanup()...)
+	c := newCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args(fmt.Sprintf("--memory=%d", memoryLimit))
@@ -153,7 +153,7 @@ func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 	l.stop()
 	l.done.Wait()
 	for _, cl := range l.clients {
-		if err := cl.Flush(timeoutContext(l.t, 2*time.Minute)); err != nil {
+		if err := cl.Flush(polltest.Context(l.t)); err != nil {
 			l.t.Fatalf("flush records for %s: %v", l.topic, err)
 		}
 	}
@@ -163,7 +163,7 @@ func (l *saturatingLoad) stopAndVerify(c *cluster.Cluster) {
 		l.t.Fatalf("%d records of %s failed, the first: %v", len(l.errs), l.topic, l.errs[0])
 	}
 	var ends kadm.ListedOffsets
-	polltest.Within(l.t, time.Minute, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
+	polltest.Eventually(l.t, "end offsets of "+l.topic, func(ctx context.Context) (err error) {
 		if ends, err = c.Admin().ListEndOffsets(ctx, l.topic); err == nil {
 			err = ends.Error()
 		}
@@ -189,10 +189,10 @@ const (
 )
 
 // requireProgress checks that acknowledgements continue throughout one load phase.
-func (l *saturatingLoad) requireProgress() {
+func (l *saturatingLoad) requireProgress(maxStall time.Duration) {
 	l.t.Helper()
 	for end := time.Now().Add(testDuration(saturationDuration, saturationShortDuration)); time.Now().Before(end); {
-		l.wait(50, 30*time.Second)
+		l.wait(50, maxStall)
 	}
 }
 
@@ -208,15 +208,16 @@ func TestMemoryUnderSaturatingLoad(t *testing.T) {
 	for _, topic := range []string{"t", "own"} { // with E2E_LONG, a fast disk would receive over 40 GB
 		alterTopicConfig(t, c, topic, map[string]string{"retention.bytes": strconv.Itoa(64 * mib)})
 	}
+	maxStall := polltest.LatencyBound(30 * time.Second)
 	f, own := startSaturatingLoad(t, c, "t", 3), startSaturatingLoad(t, c, "own", 1)
-	f.requireProgress()
-	own.wait(50, 30*time.Second)
+	f.requireProgress(maxStall)
+	own.wait(50, polltest.HangTimeout)
 	slow := c.Node(3)
 	slow.Pause()
-	f.requireProgress()
+	f.requireProgress(maxStall)
 	slow.Resume()
-	f.requireProgress()
-	own.wait(50, 30*time.Second)
+	f.requireProgress(maxStall)
+	own.wait(50, polltest.HangTimeout)
 	own.stop()
 	for _, f := range []*saturatingLoad{f, own} {
 		f.stopAndVerify(c)
@@ -228,7 +229,7 @@ func TestMemoryUnderSaturatingLoad(t *testing.T) {
 func writeRequest(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 	t.Helper()
 	r.SetVersion(version)
-	nc.SetWriteDeadline(time.Now().Add(30 * time.Second))
+	nc.SetWriteDeadline(polltest.Deadline())
 	if _, err := nc.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, r,
 		1)); err != nil {
 		t.Fatal(err)
@@ -238,7 +239,7 @@ func writeRequest(t *testing.T, nc net.Conn, r kmsg.Request, version int16) {
 // discardResponse reads the next response and returns its size in bytes.
 func discardResponse(t *testing.T, nc net.Conn) int {
 	t.Helper()
-	nc.SetReadDeadline(time.Now().Add(30 * time.Second))
+	nc.SetReadDeadline(polltest.Deadline())
 	var size [4]byte
 	if _, err := io.ReadFull(nc, size[:]); err != nil {
 		t.Fatal(err)
@@ -254,7 +255,7 @@ func openConnections(t *testing.T, n *cluster.Node, count int) []net.Conn {
 	t.Helper()
 	all := make([]net.Conn, count)
 	for i := range all {
-		nc, err := net.DialTimeout("tcp", n.Addr(), 30*time.Second)
+		nc, err := net.DialTimeout("tcp", n.Addr(), polltest.HangTimeout)
 		if err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
@@ -272,7 +273,7 @@ func TestMemoryWithManyConnections(t *testing.T) {
 	c.CreateTopic("t", 16, 3)
 	all := openConnections(t, c.Node(1), 5000)
 	f := startSaturatingLoad(t, c, "t", 1)
-	f.wait(50, 30*time.Second)
+	f.wait(50, polltest.HangTimeout)
 	for range 3 {
 		for _, nc := range all {
 			writeRequest(t, nc, kmsg.NewPtrMetadataRequest(), 12)
@@ -283,7 +284,7 @@ func TestMemoryWithManyConnections(t *testing.T) {
 			}
 		}
 	}
-	f.wait(50, 30*time.Second)
+	f.wait(50, polltest.HangTimeout)
 	f.stopAndVerify(c)
 }
 
@@ -309,7 +310,7 @@ func TestMemoryWithStalledConsumers(t *testing.T) {
 	c := startMemoryLimitedCluster(t)
 	c.CreateTopic("t", 16, 3)
 	f := startSaturatingLoad(t, c, "t", 2)
-	f.wait(3000, 60*time.Second)
+	f.wait(3000, polltest.HangTimeout)
 	f.stopAndVerify(c)
 	for _, n := range c.Nodes {
 		for _, nc := range openConnections(t, n, 100) {
@@ -318,16 +319,18 @@ func TestMemoryWithStalledConsumers(t *testing.T) {
 			}
 		}
 	}
-	readAll(t, c, "t", f.acked.Load())
+	readAll(t, c, "t", f.acked.Load(), polltest.LatencyBound(time.Minute))
 	more := startSaturatingLoad(t, c, "t", 1)
-	more.wait(50, 30*time.Second)
+	more.wait(50, polltest.HangTimeout)
 }
 
 // readAll consumes the given number of records from the start of a topic.
-func readAll(t *testing.T, c *cluster.Cluster, topic string, records int64) {
+func readAll(t *testing.T, c *cluster.Cluster, topic string, records int64, limit time.Duration) {
 	t.Helper()
 	cl := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx := timeoutContext(t, 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+
 	for n := int64(0); n < records; {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err0(); err != nil {

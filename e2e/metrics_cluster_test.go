@@ -21,7 +21,7 @@ import (
 // waitSameValue waits until n and other report the same value for a partition metric.
 func (pm *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 	pm.t.Helper()
-	polltest.Within(pm.t, 45*time.Second, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
+	polltest.Eventually(pm.t, fmt.Sprintf("%s at node %d", name, n.ID), func(ctx context.Context) error {
 		if got, want := pm.value(n, name), pm.value(other, name); got != want {
 			return fmt.Errorf("got %g, but node %d reports %g", got, other.ID, want)
 		}
@@ -33,7 +33,7 @@ func (pm *partitionMetrics) waitSameValue(n, other *cluster.Node, name string) {
 // new topic avoids a rebalance, which could move the monitored partition's leadership off node 1.
 func (pm *partitionMetrics) nodesByLeaderCount(t *testing.T) []int32 {
 	t.Helper()
-	all, err := pm.c.Admin().ListTopicsWithInternal(timeoutContext(t, 10*time.Second))
+	all, err := pm.c.Admin().ListTopicsWithInternal(polltest.Context(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 	const sent, slack = 8 * 512 << 10, 128 << 10
 	live := func(n *cluster.Node, minBytes, maxBytes float64) {
 		t.Helper()
-		polltest.Within(t, 30*time.Second, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
+		polltest.Eventually(t, "live bytes at node "+nodeLabel(n), func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
 				return err
@@ -81,7 +81,7 @@ func (pm *partitionMetrics) testStorageMetrics(t *testing.T) {
 		}
 	}
 	pm.checkCacheMetrics(t, cl)
-	if _, err := pm.c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "stored"); err != nil {
+	if _, err := pm.c.Admin().DeleteTopics(polltest.Context(t), "stored"); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range pm.c.Nodes {
@@ -124,7 +124,7 @@ func (pm *partitionMetrics) checkCacheMetrics(t *testing.T, cl *kgo.Client) {
 // fetchBatch fetches one batch and requires at least size bytes.
 func (pm *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic string, offset int64, size int) {
 	t.Helper()
-	known, err := n.Topic(timeoutContext(t, 10*time.Second), topic)
+	known, err := n.Topic(polltest.Context(t), topic)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func (pm *partitionMetrics) fetchBatch(t *testing.T, n *cluster.Node, topic stri
 	reqTopic.Topic, reqTopic.TopicID, reqTopic.Partitions = topic, known.TopicID, append(reqTopic.Partitions, p)
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes, req.Topics = 1, 1, append(req.Topics, reqTopic)
-	resp, err := req.RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
+	resp, err := req.RequestWith(polltest.Context(t), n.Broker())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,11 +154,11 @@ func (pm *partitionMetrics) testReassignmentMetrics(t *testing.T) {
 	checkEqual(t, "initial configuration changes", m.value(leader, "troupe_raft_config_changes_total"), 0)
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("moved", 0, []int32{leader.ID, added.ID})
-	resp, err := pm.c.Admin().AlterPartitionAssignments(timeoutContext(t, 30*time.Second), req)
+	resp, err := pm.c.Admin().AlterPartitionAssignments(polltest.Context(t), req)
 	if err = errors.Join(err, resp.Error()); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Within(t, 45*time.Second, "the replaced replica is removed", func(ctx context.Context) error {
+	polltest.Eventually(t, "the replaced replica is removed", func(ctx context.Context) error {
 		at, err := removed.Metrics(ctx)
 		if err == nil && at.Has("troupe_raft_cluster_size", m.labels...) {
 			err = fmt.Errorf("node %d still exports its metrics", removed.ID)
@@ -189,7 +189,7 @@ func (pm *partitionMetrics) testRPCTimeoutMetrics(t *testing.T) {
 	reqTopic.Topic, reqTopic.NumPartitions, reqTopic.ReplicationFactor = "unanswered", 1, 2
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, reqTopic)
-	resp, err := req.RequestWith(timeoutContext(t, 15*time.Second), caller.Broker())
+	resp, err := req.RequestWith(polltest.Context(t), caller.Broker())
 	if err != nil {
 		t.Error(err)
 	} else {
@@ -219,12 +219,12 @@ func TestMetricsOfThreeThousandPartitions(t *testing.T) {
 // testScrapeAtScale creates 3,000 partitions replicated on every node and checks the size and
 // latency of /metrics.
 func testScrapeAtScale(t *testing.T, nodes int) {
-	c := cluster.Start(t, nodes, cluster.NoVerify())
+	c := startCluster(t, nodes, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	begin := time.Now()
 	for i := range 30 {
 		topic := fmt.Sprintf("many-%d", i)
-		polltest.Within(t, 2*time.Minute, topic+" is created", func(ctx context.Context) error {
+		polltest.Eventually(t, topic+" is created", func(ctx context.Context) error {
 			r, err := c.Admin().CreateTopic(ctx, 100, int16(nodes), nil, topic)
 			// An earlier attempt may have succeeded after timing out.
 			if err = errors.Join(err, r.Err); errors.Is(err, kerr.TopicAlreadyExists) {
@@ -233,7 +233,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 			return err
 		})
 	}
-	polltest.Within(t, 5*time.Minute, "every partition has its leader and followers",
+	polltest.Within(t, 2*polltest.HangTimeout, "every partition has its leader and followers",
 		func(ctx context.Context) error {
 			leaders, followers := 0.0, 0.0
 			for _, n := range c.Nodes {
@@ -254,7 +254,7 @@ func testScrapeAtScale(t *testing.T, nodes int) {
 		fastest := time.Hour // Use the best of five to reduce noise from other processes.
 		for range 5 {
 			begin := time.Now()
-			text, err := n.Get(timeoutContext(t, 20*time.Second), "/metrics")
+			text, err := n.Get(polltest.Context(t), "/metrics")
 			took := time.Since(begin)
 			if err != nil {
 				t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -79,7 +78,7 @@ func (pm *partitionMetrics) waitEqual(
 	n *cluster.Node, description string, evaluate func(cluster.Metrics) (got, want float64),
 ) {
 	pm.t.Helper()
-	polltest.Within(pm.t, 30*time.Second, fmt.Sprintf("%s at node %d", description, n.ID),
+	polltest.Eventually(pm.t, fmt.Sprintf("%s at node %d", description, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -134,7 +133,7 @@ func (pm *partitionMetrics) checkPeerMetrics(
 			name := "troupe_peer_" + unit + "_received_total"
 			var delta float64
 			// Wait for the next heartbeat.
-			polltest.Within(t, 20*time.Second, unit+" received for traffic class "+class,
+			polltest.Eventually(t, unit+" received for traffic class "+class,
 				func(context.Context) error {
 					if delta = pm.scrape(n).Value(name, from...) - baseline.Value(name, from...); delta < minimum {
 						return fmt.Errorf("%g, want %g", delta, minimum)
@@ -193,7 +192,7 @@ func (pm *partitionMetrics) checkConnectionMetrics(t *testing.T, n *cluster.Node
 	if _, err := last.Write([]byte("GET / HTTP/1.1\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Within(t, 30*time.Second, "connections are counted", func(ctx context.Context) error {
+	polltest.Eventually(t, "connections are counted", func(ctx context.Context) error {
 		m, err := n.Metrics(ctx)
 		if err != nil {
 			return err

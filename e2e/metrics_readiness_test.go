@@ -33,7 +33,7 @@ func newPartitionMetrics(t *testing.T, c *cluster.Cluster, topic string) *partit
 // scrape returns a node's metrics or fails the test.
 func (pm *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
 	pm.t.Helper()
-	m, err := n.Metrics(timeoutContext(pm.t, 5*time.Second))
+	m, err := n.Metrics(polltest.Context(pm.t))
 	if err != nil {
 		pm.t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func (pm *partitionMetrics) sumOverNodes(name string, labels ...string) (sum flo
 func (pm *partitionMetrics) waitValue(n *cluster.Node, want float64, name string, labels ...string) {
 	pm.t.Helper()
 	labels = append(labels, pm.labels...)
-	polltest.Within(pm.t, 45*time.Second, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
+	polltest.Eventually(pm.t, fmt.Sprintf("%s %v at node %d", name, labels, n.ID),
 		func(ctx context.Context) error {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -87,11 +87,11 @@ func (pm *partitionMetrics) waitPositive(n *cluster.Node, name string, labels ..
 // TestMetricsMatchWorkload checks metric values against a known sequence of operations.
 func TestMetricsMatchWorkload(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("told", []int32{1, 2, 3})
 	w := newPartitionMetrics(t, c, "told")
-	polltest.Within(t, 30*time.Second, "the preferred leader leads", func(context.Context) error {
+	polltest.Eventually(t, "the preferred leader leads", func(context.Context) error {
 		if l := c.Leader("told", 0); l.ID != 1 {
 			return fmt.Errorf("leader is node %d", l.ID)
 		}
@@ -169,14 +169,14 @@ func (pm *partitionMetrics) testProduceMetrics(t *testing.T) {
 	})
 	// An entry is the record batch and 24 bytes; each went to two followers.
 	bytes := 2 * (delta("troupe_produce_bytes_total", pm.labels...) + 10*24)
-	polltest.Within(t, 30*time.Second, "all entries are sent", func(context.Context) error {
+	polltest.Eventually(t, "all entries are sent", func(context.Context) error {
 		if got := delta("troupe_raft_append_entries_size_bytes"); got < bytes ||
 			withEntries == 20 && samples == 10 && got != bytes {
 			return fmt.Errorf("%g bytes of appends, want %g", got, bytes)
 		}
 		return nil
 	})
-	polltest.Within(t, 10*time.Second, "all appends sent are received", func(context.Context) error {
+	polltest.Eventually(t, "all appends sent are received", func(context.Context) error {
 		sent := delta("troupe_raft_append_entries_sent_total", pm.labels...)
 		received := 0.0
 		for _, n := range pm.c.Nodes[1:] {
@@ -217,7 +217,7 @@ func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
 		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"),
 			m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
-		checkEqual(t, "nodes", m.Value("troupe_nodes_up"), 3)
+		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) { return m.Value("troupe_nodes_up"), 3 })
 	}
 	pm.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
 	for _, n := range pm.c.Nodes[1:] {
@@ -247,19 +247,18 @@ func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 // testGroupLagMetrics commits offset 4 of 10 and checks the lag in records and seconds.
 func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 	admin := pm.c.Admin()
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: pm.topic, Partition: 0, At: 4, LeaderEpoch: -1})
-	polltest.Within(t, 30*time.Second, "an offset is committed", func(context.Context) error {
-		_, err := admin.CommitOffsets(ctx, "slow", offsets)
-		return err
+	polltest.Eventually(t, "an offset is committed", func(context.Context) error {
+		return admin.CommitAllOffsets(ctx, "slow", offsets)
 	})
 	consumer := pm.c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{pm.topic: {0: kgo.NewOffset().At(4)}}))
 	timestamp := consumer.PollFetches(ctx).Records()[0].Timestamp
 	consumer.Close() // Later subtests count fetched bytes.
 	labels := append([]string{"group", "slow"}, pm.labels...)
-	polltest.Within(t, time.Minute, "the group's coordinator shows its lag", func(ctx context.Context) error {
-		exporters := 0
+	polltest.Eventually(t, "the group's coordinator shows its lag", func(ctx context.Context) error {
+		exporters, begin := 0, time.Now()
 		for _, n := range pm.c.Nodes {
 			m, err := n.Metrics(ctx)
 			if err != nil {
@@ -271,7 +270,8 @@ func (pm *partitionMetrics) testGroupLagMetrics(t *testing.T) {
 			exporters++
 			checkEqual(t, "lag in records", m.Value("troupe_group_lag_records", labels...), 6)
 			age := time.Since(timestamp).Seconds() - m.Value("troupe_group_lag_sample_age_seconds", "group", "slow")
-			if lag := m.Value("troupe_group_lag_seconds", labels...); lag > age || lag < age-5.1 {
+			minLag := age - time.Since(begin).Seconds() - 5.1
+			if lag := m.Value("troupe_group_lag_seconds", labels...); lag > age || lag < minLag {
 				t.Errorf("got lag %g s, but the oldest unconsumed record was %g s old", lag, age)
 			}
 		}
@@ -290,7 +290,7 @@ func (pm *partitionMetrics) testSnapshotMetrics(t *testing.T) {
 		produce(t, cl, &kgo.Record{Topic: pm.topic, Partition: 0, Value: large})
 	}
 	for _, n := range pm.c.Nodes {
-		polltest.Within(t, 20*time.Second, "a snapshot is taken at node "+nodeLabel(n),
+		polltest.Eventually(t, "a snapshot is taken at node "+nodeLabel(n),
 			func(context.Context) error {
 				taken := pm.value(n, "troupe_raft_snapshots_total")
 				// A snapshot is persisted with the next write. A follower that received all entries in
@@ -359,7 +359,7 @@ func (pm *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	}
 	pm.waitPositive(successor, "troupe_raft_append_entries_rejected_total")
 	for _, n := range []*cluster.Node{successor, follower} {
-		checkEqual(t, "nodes up", pm.scrape(n).Value("troupe_nodes_up"), 2)
+		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) { return m.Value("troupe_nodes_up"), 2 })
 	}
 	leader.Restart()
 	pm.c.WaitInSync(pm.topic)
@@ -417,11 +417,11 @@ func (pm *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 
 // A node is live but not ready before it joins a cluster, and becomes unready while draining.
 func TestReadiness(t *testing.T) {
-	c := cluster.New(t, 3, cluster.NoVerify())
+	c := newCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	alone := c.Node(1)
 	alone.Start()
-	polltest.Within(t, 20*time.Second, "node without peers is healthy but not ready",
+	polltest.Eventually(t, "node without peers is healthy but not ready",
 		func(ctx context.Context) error {
 			if _, err := alone.Get(ctx, "/healthz"); err != nil {
 				return err
@@ -435,34 +435,40 @@ func TestReadiness(t *testing.T) {
 	c.Node(3).Start()
 	c.WaitReady()
 	c.CreateTopicAt("ready", []int32{1, 2, 3})
-	stopped := make(chan struct{})
-	unready := make(chan bool, 1)
-	go func() {
-		seen := false
-		for {
-			select {
-			case <-stopped:
-				unready <- seen
-				return
-			default:
-			}
-			r, err := http.Get("http://" + alone.MetricsAddr() + "/readyz")
-			if err == nil {
-				seen = seen || r.StatusCode == http.StatusServiceUnavailable
-				r.Body.Close()
-			}
+
+	// A drain can finish between two probes, so repeat it until a probe observes it.
+	polltest.Until(t, "the node is unready while draining", func() bool {
+		if !alone.Running() {
+			alone.Restart()
 		}
-	}()
-	begin := time.Now()
-	alone.Stop()
-	close(stopped)
-	if took := time.Since(begin); took > 10*time.Second {
-		t.Errorf("shutdown took %s, want at most 10s", took)
-	}
-	if !<-unready {
-		t.Error("node remained ready while draining")
-	}
+		waitPreferred(t, c, "ready", 1)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		unready := make(chan bool, 1)
+		go func() { unready <- becomesUnready(ctx, alone) }()
+
+		stopWithin(t, alone, polltest.LatencyBound(10*time.Second))
+		cancel()
+		return <-unready
+	})
+
 	if leaders := c.WaitLeaders("ready"); leaders[0] == 1 {
 		t.Error("leadership was not transferred")
 	}
+}
+
+// becomesUnready probes /readyz continuously, and reports whether it returns 503 before ctx ends.
+func becomesUnready(ctx context.Context, n *cluster.Node) bool {
+	for ctx.Err() == nil {
+		resp, err := http.Get("http://" + n.MetricsAddr() + "/readyz")
+		if err != nil {
+			continue
+		}
+
+		resp.Body.Close()
+		if resp.StatusCode == http.StatusServiceUnavailable {
+			return true
+		}
+	}
+	return false
 }

@@ -69,9 +69,9 @@ func installTools(t *testing.T) string {
 // waitStopped checks the exit code and the output, and that no descendant is still running.
 func (l launcher) waitStopped(code int, output ...string) {
 	l.t.Helper()
-	l.waitExit(launcherTimeout, code)
+	l.waitExitWithin(launcherTimeout, code)
 	for _, text := range output {
-		l.waitOutput(text, time.Second)
+		l.waitOutputWithin(text, time.Second)
 	}
 	polltest.Within(l.t, time.Minute, "all descendants exit", func(context.Context) error {
 		pgrep := exec.Command("pgrep", "-a", "--runstates=D,R,S,T", "--session", fmt.Sprint(l.cmd.Process.Pid))
@@ -88,7 +88,7 @@ func TestObserveLauncherShowsDashboards(t *testing.T) {
 		defer busy.Close()
 	}
 	l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
-	l.waitOutput("Ctrl-C", launcherTimeout)
+	l.waitOutputWithin("Ctrl-C", launcherTimeout)
 	urls := regexp.MustCompile(`http://\S+`).FindAllString(l.output(), -1)
 	port := regexp.MustCompile(`Port 9090 is in use; using port (\d+)`).FindStringSubmatch(l.output())
 	if len(urls) != 1 || port == nil {
@@ -144,7 +144,7 @@ func TestObserveLauncherFailures(t *testing.T) {
 		t.Run(signal.String(), func(t *testing.T) {
 			installTools(t)
 			l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
-			l.waitOutput("Waiting for the first metrics", launcherTimeout)
+			l.waitOutputWithin("Waiting for the first metrics", launcherTimeout)
 			_ = l.cmd.Process.Signal(signal)
 			l.waitStopped(code)
 		})

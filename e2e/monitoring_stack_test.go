@@ -563,3 +563,11 @@ func readTrace(t *testing.T, log, id string) (all otlp.Trace) {
 	slices.SortFunc(all, func(a, b otlp.Span) int { return a.Begin.Compare(b.Begin) })
 	return all
 }
+
+// timeoutContext returns a context that is cancelled after d or during test cleanup.
+func timeoutContext(t *testing.T, d time.Duration) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	t.Cleanup(cancel)
+	return ctx
+}

@@ -94,7 +94,7 @@ func TestObserveZipkinMatchesConsole(t *testing.T) {
 	installTools(t)
 	port := cluster.FreeRange(t, 30)
 	l := startLauncher(t, port, "--topic=traced:1")
-	l.waitOutput("Dashboards:", launcherTimeout)
+	l.waitOutputWithin("Dashboards:", launcherTimeout)
 	trace, _, header := traceparent(true)
 	produce(t, newClient(t, port), &kgo.Record{Topic: "traced", Headers: []kgo.RecordHeader{header}})
 

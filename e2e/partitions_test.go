@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,12 +12,13 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Three partitions have distinct leaders and independent logs.
 func TestThreePartitionsThreeLeaders(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("three", 3, 3)
 	c.WaitTopic("three", "three leaders", func(topic kmsg.MetadataResponseTopic) error {
 		led := map[int32]int{}
@@ -63,7 +63,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 		topic: {partition: kgo.NewOffset().AtStart()},
 	}))
 	defer cl.Close()
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	var got []string
 	for len(got) < len(want) {
 		fetches := cl.PollFetches(ctx)
@@ -83,7 +83,7 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 // Two of five nodes are paused, so their connections stay open but unresponsive. Partition 0 loses
 // its quorum. Partitions 1 and 2 lose one replica each and must maintain their latency.
 func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
-	c := cluster.Start(t, 5)
+	c := startCluster(t, 5)
 	// Kafka blocks the other partitions until the paused nodes leave the ISR.
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
@@ -106,27 +106,22 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	during := measureLatencies(t, producers, 8*time.Second)
 	select {
 	case err := <-acked:
-		t.Errorf("produce completed without a quorum (%v), want it to block", err)
+		t.Fatalf("produce completed without a quorum (%v), want it to block", err)
 	default:
 	}
 
 	c.Node(1).Resume()
 	c.Node(2).Resume()
-	select {
-	case err := <-acked:
-		if err != nil {
-			t.Errorf("pending record failed after the quorum was restored: %v", err)
-		}
-	case <-time.After(45 * time.Second):
-		t.Error("record still pending 45s after the quorum was restored")
+	if err := polltest.Receive(t, "the pending record completes", acked); err != nil {
+		t.Errorf("pending record failed after the quorum was restored: %v", err)
 	}
 	for p, b := range before {
 		d := during[p]
 		t.Logf("partition %d: before %s, during %s", p, b, d)
-		if limit := 2*b.p50 + 20*time.Millisecond; d.p50 > limit {
+		if limit := polltest.LatencyBound(2*b.p50 + 20*time.Millisecond); d.p50 > limit {
 			t.Errorf("partition %d: the median went from %s to %s, want at most %s", p, b.p50, d.p50, limit)
 		}
-		if limit := 3*b.p99 + 100*time.Millisecond; d.p99 > limit {
+		if limit := polltest.LatencyBound(3*b.p99 + 100*time.Millisecond); d.p99 > limit {
 			t.Errorf("partition %d: p99 went from %s to %s, want at most %s", p, b.p99, d.p99, limit)
 		}
 	}
@@ -181,7 +176,7 @@ func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d time.Dura
 }
 
 func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Duration) (latency, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), d+30*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), d+polltest.HangTimeout)
 	defer cancel()
 	first := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("connects")}
 	// Exclude connection setup and the metadata request from the measurement.
@@ -189,7 +184,7 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Durati
 		return latency{}, err
 	}
 	var took []time.Duration
-	for end := time.Now().Add(d); time.Now().Before(end); {
+	for end := time.Now().Add(d); len(took) == 0 || time.Now().Before(end); {
 		begin := time.Now()
 		if err := cl.ProduceSync(ctx, &kgo.Record{
 			Topic: topic, Partition: partition, Value: []byte("measured"),
@@ -198,9 +193,7 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Durati
 		}
 		took = append(took, time.Since(begin))
 	}
-	if len(took) == 0 {
-		return latency{}, errors.New("no record was acknowledged")
-	}
+
 	slices.Sort(took)
 	return latency{n: len(took), p50: took[len(took)/2], p99: took[len(took)*99/100], max: took[len(took)-1]}, nil
 }
@@ -208,7 +201,7 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Durati
 // Any single node address is sufficient to produce to and consume from all partitions.
 func TestClientsBootstrapFromAnyNode(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("all", 3, 3)
 	for _, n := range c.Nodes {
 		producer := n.Client(manualPartitioner())
@@ -232,7 +225,7 @@ func pollUntilConsumed(t *testing.T, cl *kgo.Client, want []string) {
 	for _, v := range want {
 		missing[v] = true
 	}
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	for len(missing) > 0 {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {

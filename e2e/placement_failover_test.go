@@ -17,7 +17,7 @@ import (
 
 // A topic created at any node is listed at every node within a second.
 func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	var created []string
 	for round := range 3 {
 		for _, at := range c.Nodes {
@@ -25,7 +25,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 			createAt(t, at, topic, 3)
 			created = append(created, topic)
 			for _, n := range c.Nodes {
-				polltest.Within(t, time.Second,
+				polltest.Within(t, polltest.LatencyBound(time.Second),
 					fmt.Sprintf("%s created on node %d is listed by node %d", topic, at.ID, n.ID),
 					func(ctx context.Context) error { _, err := n.Topic(ctx, topic); return err })
 			}
@@ -33,7 +33,7 @@ func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		all := kmsg.NewPtrMetadataRequest() // without a list: every topic
-		resp, err := all.RequestWith(timeoutContext(t, 10*time.Second), n.Broker())
+		resp, err := all.RequestWith(polltest.Context(t), n.Broker())
 		if err != nil || len(resp.Topics) != len(created) {
 			t.Errorf("node %d lists %d topics (%v), want %d", n.ID, len(resp.Topics), err, len(created))
 		}
@@ -49,12 +49,17 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 	spec := kmsg.NewCreateTopicsRequestTopic()
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, 1, replicas
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 10_000, append(req.Topics, spec)
-	resp, err := req.RequestWith(timeoutContext(t, 15*time.Second), n.Broker())
+	req.TimeoutMillis, req.Topics = hangTimeoutMillis, append(req.Topics, spec)
+	resp, err := req.RequestWith(polltest.Context(t), n.Broker())
 	if err != nil {
 		t.Fatalf("create %s at node %d: %v", topic, n.ID, err)
 	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+
+	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	if kerr.IsRetriable(err) { // An election interrupted the request.
+		err = polltest.Poll(polltest.HangTimeout, func(context.Context) error { return tryCreate(n, topic, replicas) })
+	}
+	if err != nil {
 		t.Fatalf("create %s at node %d: %v", topic, n.ID, err)
 	}
 }
@@ -62,7 +67,7 @@ func createAt(t *testing.T, n *cluster.Node, topic string, replicas int16) {
 // Nine partitions are distributed evenly, and leadership rebalances automatically after a restart.
 func TestPartitionsBalancedAfterRestart(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("nine", 9, 3)
 	waitNinePartitionsBalanced(t, c)
 	for _, kill := range []bool{false, true} {
@@ -104,30 +109,29 @@ func waitNinePartitionsBalanced(t *testing.T, c *cluster.Cluster) {
 // the metadata leader.
 func TestOneNodeKilled(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	c.CreateTopic("life", 3, 3)
-	for _, victim := range []struct {
+	for i, victim := range []struct {
 		name string
 		pick func() *cluster.Node
 	}{
 		{"a node that does not lead __meta", func() *cluster.Node { return c.Node(c.Controller().ID%3 + 1) }},
 		{"the leader of __meta", c.Controller},
 	} {
-		checkAvailableAfterKill(t, c, victim.name, victim.pick())
+		checkAvailableAfterKill(t, c, fmt.Sprint("life", i), victim.name, victim.pick())
 	}
 }
 
-func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, victim *cluster.Node) {
+func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, topic, name string, victim *cluster.Node) {
 	t.Helper()
 	t.Logf("killed: %s, node %d", name, victim.ID)
 	rec := history.NewRecorder()
-	topic := fmt.Sprintf("life%d", victim.ID)
 	c.CreateTopic(topic, 3, 3)
 	producers := load.Start(t, c, rec, load.Config{Topic: topic, Partitions: 3, Linger: backgroundLinger})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: topic, Topic: topic, Members: 2})
 	unwatch := load.Watch(t, c, rec, topic)
-	producers.Wait(100, 30*time.Second)
-	group.Wait(100, 30*time.Second)
+	producers.Wait(100, polltest.HangTimeout)
+	group.Wait(100, polltest.HangTimeout)
 
 	victim.Kill()
 	replicas := int16(3)
@@ -135,18 +139,18 @@ func checkAvailableAfterKill(t *testing.T, c *cluster.Cluster, name string, vict
 		replicas = 2 // Kafka does not assign replicas to offline brokers.
 	}
 	for _, n := range c.Running() {
-		polltest.Within(t, 20*time.Second, "a topic is created", func(context.Context) error {
+		polltest.Eventually(t, "a topic is created", func(context.Context) error {
 			return tryCreate(n, fmt.Sprintf("%s.while.down.at%d", topic, n.ID), replicas)
 		})
 	}
-	producers.Wait(200, 40*time.Second)
-	group.Wait(200, 60*time.Second)
-	group.WaitCommits(2, 60*time.Second)
+	producers.Wait(200, polltest.HangTimeout)
+	group.Wait(200, polltest.HangTimeout)
+	group.WaitCommits(2, polltest.HangTimeout)
 
 	victim.Restart()
 	c.WaitInSync(topic)
-	producers.StopClean(30 * time.Second)
-	group.WaitAll(rec, 60*time.Second)
+	producers.StopClean(polltest.HangTimeout)
+	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	unwatch()
 	load.Check(t, c, rec, topic)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Interval between kills, and the test duration with and without E2E_LONG.
@@ -25,8 +25,8 @@ const (
 // runs for three minutes; E2E_SEED repeats a schedule.
 func TestKillsUnderLoad(t *testing.T) {
 	longtest.Require(t)
-	random := newSeededRand(t)
-	c := cluster.Start(t, 3)
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+	c := startCluster(t, 3)
 	rec := history.NewRecorder()
 	for _, topic := range []string{"idempotent", "plain"} {
 		c.CreateTopic(topic, 3, 3)
@@ -37,17 +37,17 @@ func TestKillsUnderLoad(t *testing.T) {
 	plain := load.Start(t, c, rec, load.Config{Topic: "plain", Partitions: 3, NonIdempotent: true})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "kills", Topic: "idempotent", Members: 2})
 	unwatch := load.Watch(t, c, rec, "idempotent")
-	producers.Wait(300, 30*time.Second)
+	producers.Wait(300, polltest.HangTimeout)
 
 	kills := killRandomly(c, random, testDuration(killTestDuration, killTestShortDuration))
 
 	c.WaitReady()
 	c.WaitInSync("idempotent")
-	producers.StopClean(60 * time.Second)
-	if errs := plain.Stop(60 * time.Second); len(errs) > 0 {
+	producers.StopClean(polltest.HangTimeout)
+	if errs := plain.Stop(polltest.HangTimeout); len(errs) > 0 {
 		t.Logf("%d records of the plain producer failed, the first: %v", len(errs), errs[0])
 	}
-	group.WaitAll(rec, 60*time.Second)
+	group.WaitAll(rec, polltest.HangTimeout)
 	group.Stop()
 	unwatch()
 	gap, _ := rec.History().LongestAckGap()
@@ -80,15 +80,4 @@ func testDuration(full, short time.Duration) time.Duration {
 		return full
 	}
 	return short
-}
-
-// newSeededRand returns a generator seeded from E2E_SEED or the clock, and logs the seed.
-func newSeededRand(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed, err := strconv.ParseUint(os.Getenv("E2E_SEED"), 10, 64)
-	if err != nil {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("E2E_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -29,7 +29,7 @@ func TestReadReplicas(t *testing.T) {
 	waitPreferred(t, c, "read", 1)
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "read", Partitions: 1})
-	p.Wait(100, 30*time.Second)
+	p.Wait(100, polltest.HangTimeout)
 	if out, code := runAdminCommand(t, c.Node(2), "topic", "alter", "read", "--read-replicas", "2"); code == 0 ||
 		!strings.Contains(out, "at most 1 read replicas are possible, requested 2") {
 		t.Errorf("two read replicas with one spare node: got exit code %d, want rejection: %s", code, out)
@@ -43,10 +43,10 @@ func TestReadReplicas(t *testing.T) {
 
 	reader := c.Node(4)
 	reader.Pause()
-	p.Wait(300, 20*time.Second)
+	p.Wait(300, polltest.LatencyBound(20*time.Second))
 	reader.Resume()
 	waitReplica(t, c, 4, "reader")
-	p.StopClean(30 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "read")
 	checkReadReplicaNotInQuorum(t, c)
 
@@ -69,7 +69,7 @@ func matchReplicas(want string) func(kmsg.MetadataResponseTopic) error {
 // waitReplica waits until a node's replica of partition 0 has the given role and is in sync.
 func waitReplica(t *testing.T, c *cluster.Cluster, nodeID int32, role string) {
 	t.Helper()
-	polltest.Within(t, 60*time.Second, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
+	polltest.Eventually(t, fmt.Sprintf("node %d is a %s in sync", nodeID, role),
 		func(context.Context) error {
 			out, _ := runAdminCommand(t, c.Node(2), "topic", "describe", "read", "--json")
 			var all []adminapi.Replica
@@ -91,7 +91,7 @@ func checkReadReplicaServesRack(t *testing.T, c *cluster.Cluster) {
 	consumer := c.Client(kgo.ConsumeTopics("read"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("d"),
 		kgo.WithHooks(&from))
 	defer consumer.Close()
-	ctx := timeoutContext(t, 60*time.Second)
+	ctx := polltest.Context(t)
 	for n := 0; n < 100 || from.bytesFrom(4) == 0; {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -123,7 +123,7 @@ func checkReadReplicaNotInQuorum(t *testing.T, c *cluster.Cluster) {
 	})
 	c.Node(2).Restart()
 	c.Node(3).Restart()
-	if err := <-acked; err != nil {
+	if err := polltest.Receive(t, "the pending record completes", acked); err != nil {
 		t.Errorf("record failed after the quorum was restored: %v", err)
 	}
 	c.WaitInSync("read")

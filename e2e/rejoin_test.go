@@ -2,8 +2,8 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +37,7 @@ const rejoinTopic = "rejoin"
 
 func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 	t.Helper()
-	c := cluster.Start(t, 3, options...)
+	c := startCluster(t, 3, options...)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic(rejoinTopic, 3, 3)
 	return &rejoinFixture{
@@ -53,7 +53,7 @@ func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 func (r *rejoinFixture) prefill(n int) {
 	r.t.Helper()
 	cl := r.c.Client(manualPartitioner(), noCompression)
-	ctx := timeoutContext(r.t, 60*time.Second)
+	ctx := polltest.Context(r.t)
 	var records []*kgo.Record
 	for i := range 3 * n {
 		value := fmt.Sprintf("filling-%d %s", i, strings.Repeat("x", 1000))
@@ -69,7 +69,7 @@ func (r *rejoinFixture) writeExtent() {
 	r.t.Helper()
 	r.c.CreateTopic("bulk", 1, 3)
 	record := &kgo.Record{Topic: "bulk", Value: []byte(strings.Repeat("x", 200_000))}
-	if err := r.c.Client(noCompression).ProduceSync(timeoutContext(r.t, time.Minute), record).FirstErr(); err != nil {
+	if err := r.c.Client(noCompression).ProduceSync(polltest.Context(r.t), record).FirstErr(); err != nil {
 		r.t.Fatalf("write a bulk append: %v", err)
 	}
 }
@@ -77,13 +77,13 @@ func (r *rejoinFixture) writeExtent() {
 // startLoad starts the producers and returns their starting offset in each partition.
 func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 	r.t.Helper()
-	starts, err := r.c.Admin().ListEndOffsets(timeoutContext(r.t, 20*time.Second), rejoinTopic)
-	if err == nil {
-		err = starts.Error()
-	}
-	if err != nil {
-		r.t.Fatalf("get end offset of %s: %v", rejoinTopic, err)
-	}
+
+	var starts kadm.ListedOffsets
+	polltest.Eventually(r.t, "list the end offsets", func(ctx context.Context) (err error) {
+		starts, err = r.c.Admin().ListEndOffsets(ctx, rejoinTopic)
+		return errors.Join(err, starts.Error())
+	})
+
 	r.load = load.Start(r.t, r.c, r.rec, load.Config{
 		Topic:      rejoinTopic,
 		Partitions: 3,
@@ -93,7 +93,7 @@ func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 		Size:       1000,
 		Options:    []kgo.Opt{noCompression},
 	})
-	r.load.Wait(500, 30*time.Second)
+	r.load.Wait(500, polltest.HangTimeout)
 	return starts
 }
 
@@ -110,8 +110,8 @@ func (r *rejoinFixture) stopAndVerify() {
 	r.t.Helper()
 	r.c.WaitReady()
 	r.c.WaitInSync(rejoinTopic)
-	r.load.Wait(300, 30*time.Second)
-	r.load.StopClean(30 * time.Second)
+	r.load.Wait(300, polltest.HangTimeout)
+	r.load.StopClean(polltest.HangTimeout)
 	r.stopWatch()
 	load.Check(r.t, r.c, r.rec, rejoinTopic)
 }
@@ -123,7 +123,7 @@ func TestRejoinAfterBriefOutage(t *testing.T) {
 	r.startLoad()
 	r.startWatch()
 	r.victim.Kill()
-	r.load.Wait(500, 30*time.Second)
+	r.load.Wait(500, polltest.HangTimeout)
 	r.victim.Restart()
 	r.stopAndVerify()
 }
@@ -137,16 +137,13 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 	r.victim.Kill()
 	r.prefill(2500)
 	starts := r.startLoad()
-	r.load.Wait(2500, 60*time.Second)
-	deleted, err := r.c.Admin().DeleteRecords(timeoutContext(t, 20*time.Second), starts.Offsets())
-	if err == nil {
-		err = deleted.Error()
-	}
-	if err != nil {
-		t.Fatalf("delete records: %v", err)
-	}
+	r.load.Wait(2500, polltest.HangTimeout)
+	polltest.Eventually(t, "delete records", func(ctx context.Context) error {
+		deleted, err := r.c.Admin().DeleteRecords(ctx, starts.Offsets())
+		return errors.Join(err, deleted.Error())
+	})
 	r.startWatch()
-	r.load.Wait(4000, 60*time.Second) // Each replica writes a checkpoint and trims its log.
+	r.load.Wait(4000, polltest.HangTimeout) // Each replica writes a checkpoint and trims its log.
 	r.victim.Restart()
 	waitRestored(t, r.victim, 3)
 }
@@ -154,7 +151,7 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 // waitRestored waits until n has installed at least the given number of snapshots.
 func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 	t.Helper()
-	polltest.Within(t, 60*time.Second, "replicas are restored by snapshots", func(ctx context.Context) error {
+	polltest.Eventually(t, "replicas are restored by snapshots", func(ctx context.Context) error {
 		s, err := n.Status(ctx)
 		if err == nil && s.SnapshotsInstalled < times {
 			err = fmt.Errorf("node %d restored %d replicas, want %d", n.ID, s.SnapshotsInstalled, times)
@@ -168,29 +165,20 @@ func waitRestored(t *testing.T, n *cluster.Node, times int64) {
 func (r *rejoinFixture) killVictimAndRun(do func()) {
 	r.t.Helper()
 	r.victim.Kill()
-	r.load.Wait(300, 30*time.Second)
+	r.load.Wait(300, polltest.HangTimeout)
 	do()
 }
 
 // waitLogMatch waits until the victim's log matches the regular expression.
 func (r *rejoinFixture) waitLogMatch(pattern string) {
 	r.t.Helper()
-	want := regexp.MustCompile(pattern)
-	polltest.Within(r.t, 30*time.Second, "expected log message", func(context.Context) error {
-		if !r.victim.LogMatches(want) {
-			return fmt.Errorf("node %d: no line with %q", r.victim.ID, pattern)
-		}
-		return nil
-	})
+	r.victim.WaitForLog(r.t, pattern)
 }
-
-// repairTimeout allows for copying all of a node's data on a loaded machine.
-const repairTimeout = 3 * time.Minute
 
 // waitRepaired waits until the victim hosts all of its replicas and none is quarantined.
 func (r *rejoinFixture) waitRepaired() {
 	r.t.Helper()
-	polltest.Within(r.t, repairTimeout, "every replica is in service again", func(ctx context.Context) error {
+	polltest.Eventually(r.t, "every replica is in service again", func(ctx context.Context) error {
 		s, err := r.victim.Status(ctx)
 		if err == nil && (s.QuarantinedReplicas > 0 || s.Replicas < 4) { // __meta and three partitions
 			err = fmt.Errorf("node %d: %+v", r.victim.ID, s)
@@ -202,7 +190,7 @@ func (r *rejoinFixture) waitRepaired() {
 // waitStorageVerified waits until `troupe storage verify` passes on the victim.
 func (r *rejoinFixture) waitStorageVerified() {
 	r.t.Helper()
-	polltest.Within(r.t, repairTimeout, "troupe storage verify passes", func(context.Context) error {
+	polltest.Eventually(r.t, "troupe storage verify passes", func(context.Context) error {
 		if out, code := runAdminCommand(r.t, r.victim, "storage", "verify"); code != 0 ||
 			strings.Count(out, ": OK") < 4 {
 			return fmt.Errorf("node %d: exit code %d\n%s", r.victim.ID, code, out)
@@ -270,7 +258,7 @@ func TestRejoinWithOlderDisk(t *testing.T) {
 	r.killVictimAndRun(func() { restore = r.victim.Backup() })
 	r.victim.Restart()
 	r.c.WaitInSync(rejoinTopic)
-	r.load.Wait(500, 30*time.Second)
+	r.load.Wait(500, polltest.HangTimeout)
 	r.killVictimAndRun(restore)
 	r.victim.Restart()
 	r.waitLogMatch("data directory was rolled back")

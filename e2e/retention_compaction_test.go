@@ -33,30 +33,25 @@ func createTopicWithConfig(t *testing.T, c *cluster.Cluster, topic string, setti
 	for name, value := range settings {
 		configs[name] = &value
 	}
-	created, err := c.Admin().CreateTopic(timeoutContext(t, 20*time.Second), 1, 3, configs, topic)
-	if err == nil {
-		err = created.Err
-	}
-	if err != nil {
-		t.Fatalf("create %s: %v", topic, err)
-	}
-	c.WaitInSync(topic)
+	c.CreateTopicWithConfig(topic, 1, 3, configs)
 }
 
-// alterTopicConfig sets topic configuration overrides.
+// alterTopicConfig sets topic configuration overrides, and waits until all nodes have applied them.
 func alterTopicConfig(t *testing.T, c *cluster.Cluster, topic string, settings map[string]string) {
 	t.Helper()
 	var all []kadm.AlterConfig
 	for name, value := range settings {
 		all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
 	}
-	altered, err := c.Admin().AlterTopicConfigs(timeoutContext(t, 10*time.Second), all, topic)
-	if err == nil {
-		err = altered[0].Err
-	}
-	if err != nil {
-		t.Fatalf("alter %s: %v", topic, err)
-	}
+
+	polltest.Eventually(t, "alter "+topic, func(ctx context.Context) error {
+		altered, err := c.Admin().AlterTopicConfigs(ctx, all, topic)
+		if err != nil {
+			return err
+		}
+		return altered[0].Err
+	})
+	c.WaitMetadata()
 }
 
 // logStartOffset returns the earliest offset of partition 0, as reported by ListOffsets.
@@ -74,7 +69,7 @@ func waitLogStartOffset(
 	t *testing.T, c *cluster.Cluster, topic, description string, ok func(int64) bool,
 ) (start int64) {
 	t.Helper()
-	polltest.Within(t, 30*time.Second, description, func(ctx context.Context) (err error) {
+	polltest.Eventually(t, description, func(ctx context.Context) (err error) {
 		if start, err = logStartOffset(ctx, c, topic); err == nil && !ok(start) {
 			err = fmt.Errorf("%s starts at %d", topic, start)
 		}
@@ -87,7 +82,7 @@ func waitLogStartOffset(
 // Fetching a deleted offset returns OFFSET_OUT_OF_RANGE.
 func TestRetention(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, withFrequentCleanup()...)
+	c := startCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka deletes whole segments only
 	const size, keep = 16 << 10, 1 << 20
 	createTopicWithConfig(t, c, "bytes", map[string]string{"retention.bytes": strconv.Itoa(keep)})
@@ -100,7 +95,7 @@ func TestRetention(t *testing.T) {
 	waitLogStartOffset(t, c, "bytes", "old records are deleted", func(at int64) bool { return at >= start })
 	leader := c.Leader("bytes", 0)
 	for _, at := range []int64{0, start - 1} {
-		if _, err := leader.Fetch(timeoutContext(t, 5*time.Second), "bytes", 0, at); !errors.Is(err,
+		if _, err := leader.Fetch(polltest.Context(t), "bytes", 0, at); !errors.Is(err,
 			kerr.OffsetOutOfRange) {
 			t.Fatalf("fetch at offset %d with log start offset %d: got %v, want OFFSET_OUT_OF_RANGE", at, start, err)
 		}
@@ -127,7 +122,7 @@ func TestRetention(t *testing.T) {
 	killed := c.Leader("time", 0)
 	killed.Kill()
 	c.WaitLeaders("time")
-	alterTopicConfig(t, c, "time", map[string]string{"retention.ms": "60000"})
+	alterTopicConfig(t, c, "time", map[string]string{"retention.ms": "1800000"})
 	waitLogStartOffset(t, c, "time", "all records expire", func(at int64) bool { return at == 20 })
 	produce(t, cl, &kgo.Record{Topic: "time", Value: []byte("young")})
 	killed.Restart()
@@ -140,7 +135,7 @@ func TestRetention(t *testing.T) {
 func readLog(t *testing.T, c *cluster.Cluster, topic string) (all []*kgo.Record) {
 	t.Helper()
 	end := c.EndOffset(topic, 0)
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	start, err := logStartOffset(ctx, c, topic)
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +199,7 @@ func (m *compactionModel) check(got []*kgo.Record) error {
 // its order. Expired tombstones are removed, and replicas remain identical.
 func TestCompaction(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, withFrequentCleanup()...)
+	c := startCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
 	createTopicWithConfig(t, c, "table", map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.3",
@@ -231,7 +226,7 @@ func TestCompaction(t *testing.T) {
 			}
 			records = append(records, r)
 		}
-		if err := codecs[round%5].ProduceSync(timeoutContext(t, 30*time.Second), records...).FirstErr(); err != nil {
+		if err := codecs[round%5].ProduceSync(polltest.Context(t), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		for _, r := range records {
@@ -258,7 +253,7 @@ func TestCompaction(t *testing.T) {
 	}
 	waitCompacted := func(limit int, description string, ok func([]*kgo.Record) error) {
 		t.Helper()
-		polltest.Within(t, 30*time.Second, description, func(context.Context) error {
+		polltest.Eventually(t, description, func(context.Context) error {
 			// Each attempt advances the log end offset.
 			r := &kgo.Record{Topic: "table", Key: []byte("filler"), Value: make([]byte, 8<<10)}
 			produce(t, codecs[0], r)
@@ -282,7 +277,7 @@ func TestCompaction(t *testing.T) {
 		return nil
 	})
 	unkeyed := &kgo.Record{Topic: "table", Value: []byte("without a key")}
-	if err := codecs[0].ProduceSync(timeoutContext(t, 10*time.Second), unkeyed).FirstErr(); !errors.Is(err,
+	if err := codecs[0].ProduceSync(polltest.Context(t), unkeyed).FirstErr(); !errors.Is(err,
 		kerr.InvalidRecord) {
 		t.Fatalf("record without a key: got %v, want INVALID_RECORD", err)
 	}
@@ -294,7 +289,7 @@ func TestCompaction(t *testing.T) {
 // Committed offsets survive compaction of __consumer_offsets followed by coordinator failover.
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"),
+	c := startCluster(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"),
 		cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("t", 10, 3)
@@ -307,13 +302,13 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 				want[p] += int64(p) + 1
 				offsets.AddOffset("t", p, want[p], -1)
 			}
-			if _, err := c.Admin().CommitOffsets(timeoutContext(t, 20*time.Second), "g", offsets); err != nil {
+			if _, err := c.Admin().CommitOffsets(polltest.Context(t), "g", offsets); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	commit(100)
-	polltest.Within(t, 30*time.Second, "__consumer_offsets is compacted", func(context.Context) error {
+	polltest.Eventually(t, "__consumer_offsets is compacted", func(context.Context) error {
 		commit(1)
 		if got := readLog(t, c, "__consumer_offsets"); len(got) > 500 {
 			return fmt.Errorf("%d of %d records remain", len(got), c.EndOffset("__consumer_offsets", 0))
@@ -324,7 +319,7 @@ func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 		n := c.Leader("__consumer_offsets", 0)
 		n.Kill()
 		c.WaitLeaders("__consumer_offsets")
-		polltest.Within(t, 30*time.Second, "the group is loaded", func(ctx context.Context) error {
+		polltest.Eventually(t, "the group is loaded", func(ctx context.Context) error {
 			got, err := c.Admin().FetchOffsets(ctx, "g")
 			if err != nil {
 				return err

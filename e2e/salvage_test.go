@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -22,12 +21,12 @@ import (
 // the replicated partition, including the corrupt record.
 func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 3)
+	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("single", []int32{3})
 	c.CreateTopicAt("triple", []int32{3, 1, 2})
 	c.CreateTopicAt("corrupt-command", []int32{1})
-	ctx, producer, n := timeoutContext(t, 3*time.Minute), c.Client(noCompression), c.Node(3)
+	ctx, producer, n := polltest.Context(t), c.Client(noCompression), c.Node(3)
 	for i := range 6 {
 		topic := []string{"single", "triple"}[i%2]
 		r := &kgo.Record{Topic: topic, Key: []byte("k"), Value: fmt.Appendf(nil, "%s record %-200d", topic, i/2)}
@@ -75,7 +74,7 @@ func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 // waitForOffsets waits until a node's replica has records at exactly the given offsets.
 func waitForOffsets(t *testing.T, n *cluster.Node, topic, want string) {
 	t.Helper()
-	polltest.Within(t, repairTimeout, topic+" has the offsets "+want, func(ctx context.Context) error {
+	polltest.Eventually(t, topic+" has the offsets "+want, func(ctx context.Context) error {
 		resp, err := n.Fetch(ctx, topic, 0, 0)
 		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &resp, kgo.DefaultDecompressor(), nil)
 		var offsets []int64

@@ -167,14 +167,14 @@ func (l saslListener) client(t *testing.T, mechanism sasl.Mechanism) *kgo.Client
 func (l saslListener) mustAuthenticate(t *testing.T, mechanism sasl.Mechanism) *kadm.Client {
 	t.Helper()
 	client := l.client(t, mechanism)
-	polltest.Within(t, time.Minute, "a login by "+mechanism.Name(), client.Ping)
+	polltest.Eventually(t, "a login by "+mechanism.Name(), client.Ping)
 	return kadm.NewClient(client)
 }
 
 // mustReject checks that authentication fails and returns the error text.
 func (l saslListener) mustReject(t *testing.T, mechanism sasl.Mechanism) string {
 	t.Helper()
-	err := l.client(t, mechanism).Ping(timeoutContext(t, time.Minute))
+	err := l.client(t, mechanism).Ping(polltest.Context(t))
 	if err == nil {
 		t.Errorf("%s accepted invalid credentials", mechanism.Name())
 	}
@@ -186,7 +186,7 @@ func usePasswords(t *testing.T, d saslListener, output *capturedOutput) {
 	t.Helper()
 	d.mustAuthenticate(t, scram.Auth{User: "root", Pass: secretMarker}.AsSha256Mechanism())
 	bob := d.mustAuthenticate(t, plain.Auth{User: "bob", Pass: secretMarker}.AsMechanism())
-	if _, err := bob.CreateTopic(timeoutContext(t, time.Minute), 1, 1, nil, "bobs"); !errors.Is(err,
+	if _, err := bob.CreateTopic(polltest.Context(t), 1, 1, nil, "bobs"); !errors.Is(err,
 		kerr.TopicAuthorizationFailed) {
 		t.Errorf("create topic without ACLs: got %v, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
@@ -214,7 +214,7 @@ func useBearers(t *testing.T, d saslListener, output *capturedOutput, tokens *oa
 // active so that later checks can detect leaks.
 func useDelegation(t *testing.T, d saslListener, output *capturedOutput) kadm.DelegationToken {
 	t.Helper()
-	ctx, alice := timeoutContext(t, time.Minute),
+	ctx, alice := polltest.Context(t),
 		d.mustAuthenticate(t, plain.Auth{User: "alice", Pass: secretMarker}.AsMechanism())
 	token, err := alice.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: time.Hour})
 	if err != nil {
@@ -242,7 +242,7 @@ func useHTTP(t *testing.T, n *cluster.Node, output *capturedOutput) string {
 		"Bearer " + secretMarker + "-token": 200,
 		"Bearer " + secretMarker:            401,
 	} {
-		r, err := http.NewRequestWithContext(timeoutContext(t, time.Minute), http.MethodGet,
+		r, err := http.NewRequestWithContext(polltest.Context(t), http.MethodGet,
 			"http://"+n.MetricsAddr()+"/admin/node", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -282,7 +282,7 @@ func getWithAdminToken(ctx context.Context, n *cluster.Node, path string) ([]byt
 // useAdminAPIs sets a password, produces a record and returns the broker's DescribeConfigs output.
 func useAdminAPIs(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	ctx, admin := timeoutContext(t, time.Minute), kadm.NewClient(n.Client())
+	ctx, admin := polltest.Context(t), kadm.NewClient(n.Client())
 	set := []kadm.UpsertSCRAM{{User: "carol", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: secretMarker}}
 	if done, err := admin.AlterUserSCRAMs(ctx, nil, set); err != nil || done.Error() != nil {
 		t.Error(err, done.Error())
@@ -335,7 +335,7 @@ func TestSecretsNeverExposed(t *testing.T) {
 	output := &capturedOutput{all: make(map[string]string)}
 	collector := httptest.NewServer(output)
 	defer collector.Close()
-	c := cluster.New(t, 1, cluster.NoVerify())
+	c := newCluster(t, 1, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	n, dir, port, tokens := c.Node(1), t.TempDir(), cluster.FreeRange(t, 2), oauthserver.Start(t)
 	file, keys := writeConfigWithSecrets(t, dir, collector.URL, tokens)
@@ -354,7 +354,7 @@ func TestSecretsNeverExposed(t *testing.T) {
 	bearers, delegated, basic := useBearers(t, d, output, tokens), useDelegation(t, d, output), useHTTP(t, n, output)
 	output.add("DescribeConfigs", useAdminAPIs(t, n))
 	for _, path := range diagnosticPaths {
-		polltest.Within(t, time.Minute, path, func(ctx context.Context) error {
+		polltest.Eventually(t, path, func(ctx context.Context) error {
 			body, err := getWithAdminToken(ctx, n, path)
 			output.add(path, string(body))
 			return err

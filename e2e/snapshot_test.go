@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -27,7 +26,7 @@ func TestSnapshotDeliveredByProtoactorRemoting(t *testing.T) {
 // type per partition.
 func expectSnapshotMessages(t *testing.T, messageType string, nodes ...*cluster.Node) {
 	t.Helper()
-	polltest.Within(t, 30*time.Second, "snapshot messages are counted", func(ctx context.Context) error {
+	polltest.Eventually(t, "snapshot messages are counted", func(ctx context.Context) error {
 		var total float64
 		for _, n := range nodes {
 			m, err := n.Metrics(ctx)

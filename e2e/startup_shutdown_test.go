@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -58,7 +59,13 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startCommand(t, dir, exec.Command(bin, args...))
+
+	cmd := exec.Command(bin, args...)
+	if args[0] == "server" {
+		// With the default timeout, a stall during shutdown would change the exit code.
+		cmd.Env = append(os.Environ(), "TROUPE_SHUTDOWN_TIMEOUT="+polltest.HangTimeout.String())
+	}
+	return startCommand(t, dir, cmd)
 }
 
 // startCommand is like startProcess for any program.
@@ -67,7 +74,7 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
 	r := &process{t: t, cmd: cmd, done: make(chan error, 1)}
 	r.cmd.Dir, r.cmd.Stdout, r.cmd.Stderr = dir, r, r
 	// The result must not depend on the free space of this machine's disk.
-	r.cmd.Env = append(os.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
+	r.cmd.Env = append(r.cmd.Environ(), "TROUPE_DISK_FREE_MIN_PERCENT=0", "TROUPE_DISK_FREE_MIN_BYTES=0")
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +88,12 @@ func startCommand(t *testing.T, dir string, cmd *exec.Cmd) *process {
 	return r
 }
 
-func (p *process) waitOutput(text string, limit time.Duration) {
+func (p *process) waitOutput(text string) {
+	p.t.Helper()
+	p.waitOutputWithin(text, polltest.HangTimeout)
+}
+
+func (p *process) waitOutputWithin(text string, limit time.Duration) {
 	p.t.Helper()
 	polltest.Within(p.t, limit, fmt.Sprintf("output contains %q", text), func(context.Context) error {
 		if out := p.output(); !strings.Contains(out, text) {
@@ -92,7 +104,12 @@ func (p *process) waitOutput(text string, limit time.Duration) {
 }
 
 // waitExit waits for the process to exit and checks its exit code.
-func (p *process) waitExit(limit time.Duration, want int) {
+func (p *process) waitExit(want int) {
+	p.t.Helper()
+	p.waitExitWithin(polltest.HangTimeout, want)
+}
+
+func (p *process) waitExitWithin(limit time.Duration, want int) {
 	p.t.Helper()
 	select {
 	case <-p.done:
@@ -129,7 +146,7 @@ func (p *process) nodePID(node int) (pid int) {
 // waitReady waits for readiness of the node with the given Kafka port.
 func waitReady(t *testing.T, port int) {
 	t.Helper()
-	polltest.Within(t, 30*time.Second, "node is ready", func(context.Context) error {
+	polltest.Eventually(t, "node is ready", func(context.Context) error {
 		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/readyz", port+2))
 		if err != nil {
 			return err
@@ -144,13 +161,8 @@ func waitReady(t *testing.T, port int) {
 
 func newClient(t *testing.T, port int, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append(cluster.ClientOptions(fmt.Sprintf("127.0.0.1:%d", port)),
-		append(options, kgo.AllowAutoTopicCreation())...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
+	seed := fmt.Sprintf("127.0.0.1:%d", port)
+	return clienttest.New(t, []string{seed}, append(options, kgo.AllowAutoTopicCreation())...)
 }
 
 // produceAt produces records with a temporary client. A long-lived client would recreate the topic
@@ -167,7 +179,7 @@ func consumeValues(t *testing.T, port int, topic string, n int) (got []string) {
 	t.Helper()
 	cl := newClient(t, port, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer cl.Close()
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	for len(got) < n && ctx.Err() == nil {
 		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
@@ -184,8 +196,8 @@ func TestStandaloneServer(t *testing.T) {
 	}
 	dir := t.TempDir()
 	insecure := startProcess(t, dir, "server")
-	insecure.waitExit(10*time.Second, 78)
-	insecure.waitOutput("security.insecure: true", time.Second)
+	insecure.waitExit(78)
+	insecure.waitOutput("security.insecure: true")
 	for round, args := range [][]string{{"server", "--listeners=PLAINTEXT://localhost:9092"}, {"server"}} {
 		r := startProcess(t, dir, args...)
 		records, _ := numberedRecords("greetings", 0, fmt.Sprint(round), 2)
@@ -195,7 +207,7 @@ func TestStandaloneServer(t *testing.T) {
 			t.Errorf("round %d: read %q", round, got)
 		}
 		r.cmd.Process.Signal(syscall.SIGTERM)
-		r.waitExit(10*time.Second, 0)
+		r.waitExit(0)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "data")); err != nil {
 		t.Error(err)
@@ -216,15 +228,15 @@ func TestSecondSignalForcesExit(t *testing.T) {
 		"--otlp.endpoint=http://"+collector.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
 	waitReady(t, base)
 	r.cmd.Process.Signal(syscall.SIGTERM)
-	r.waitOutput("leadership drain finished", 20*time.Second)
+	r.waitOutput("leadership drain finished")
 	select {
 	case <-r.done:
 		t.Fatalf("node exited without waiting for the collector:\n%s", r.output())
 	default:
 	}
 	r.cmd.Process.Signal(syscall.SIGTERM)
-	r.waitExit(20*time.Second, 1)
-	r.waitOutput("received second signal; exiting immediately", time.Second)
+	r.waitExit(1)
+	r.waitOutput("received second signal; exiting immediately")
 }
 
 // leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
@@ -269,11 +281,11 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 	spec := kmsg.NewCreateTopicsRequestTopic()
 	spec.Topic, spec.NumPartitions, spec.ReplicationFactor = topic, partitions, 3
 	req.Topics = append(req.Topics, spec)
-	resp, err := req.RequestWith(timeoutContext(t, 20*time.Second), cl)
+	resp, err := req.RequestWith(polltest.Context(t), cl)
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%s was not created: %+v, %v", topic, resp, err)
 	}
-	polltest.Within(t, 20*time.Second, "every partition has a leader", func(ctx context.Context) error {
+	polltest.Eventually(t, "every partition has a leader", func(ctx context.Context) error {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		if err != nil {
 			return err
@@ -308,27 +320,27 @@ func TestLocalCluster(t *testing.T) {
 		return startProcess(t, dir, append([]string{"dev", "--base-port", fmt.Sprint(base)}, args...)...)
 	}
 	r := local("--verbose")
-	r.waitOutput("ready in", 30*time.Second)
-	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base), time.Second)
-	r.waitOutput("node-3 ", time.Second)
+	r.waitOutput("ready in")
+	r.waitOutput(fmt.Sprintf("kcat -b 127.0.0.1:%d", base))
+	r.waitOutput("node-3 ")
 	records, want := numberedRecords("local", 0, "kept", 3)
 	produceAt(t, base, records)
 	r.signal(2, syscall.SIGKILL)
-	r.waitOutput("node 2 exited unexpectedly (signal: killed)", 10*time.Second)
+	r.waitOutput("node 2 exited unexpectedly (signal: killed)")
 	waitReady(t, base+10)
 	killListener(t, base+10)
-	r.waitOutput("node 2 exited unexpectedly (signal: killed); restarting in 4s", 10*time.Second)
+	r.waitOutput("node 2 exited unexpectedly (signal: killed); restarting in 4s")
 	waitReady(t, base+10)
 	createReplicatedTopic(t, base, "spread", 60)
 	r.cmd.Process.Signal(os.Interrupt)
-	r.waitExit(20*time.Second, 0)
+	r.waitExit(0)
 	if transfers := r.leadershipTransfers(); transfers > 60 {
 		t.Errorf("got %d leadership transfers during cluster shutdown, want at most one for each of 60 partitions",
 			transfers)
 	}
 
 	r = local("--demo")
-	r.waitOutput(fmt.Sprintf("Web console: http://127.0.0.1:%d/console/", base+2), 30*time.Second)
+	r.waitOutput(fmt.Sprintf("Web console: http://127.0.0.1:%d/console/", base+2))
 	if got := consumeValues(t, base, "demo-payments", 1); len(got) == 0 ||
 		!strings.HasPrefix(got[0], "\x00\x00\x00\x00\x02") {
 		t.Errorf("got demo payments %q, want schema ID 2", got)
@@ -337,8 +349,8 @@ func TestLocalCluster(t *testing.T) {
 		t.Errorf("got %d sample records, want at least one and no node logs in the output:\n%s", len(got), r.output())
 	}
 	tracesURL := fmt.Sprintf("http://127.0.0.1:%d/console/traces", base+2)
-	r.waitOutput(tracesURL, 30*time.Second)
-	polltest.Within(t, time.Minute, "the console lists a sample trace", func(context.Context) error {
+	r.waitOutput(tracesURL)
+	polltest.Eventually(t, "the console lists a sample trace", func(context.Context) error {
 		resp, err := http.Get(tracesURL)
 		if err != nil {
 			return err
@@ -353,20 +365,20 @@ func TestLocalCluster(t *testing.T) {
 		t.Errorf("after a restart %q, want %q", got, want)
 	}
 	r.cmd.Process.Signal(os.Interrupt)
-	r.waitExit(20*time.Second, 0)
+	r.waitExit(0)
 
 	r = local("--fresh", "--nodes", "5")
-	r.waitOutput("ready in", 30*time.Second)
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(timeoutContext(t, 10*time.Second), newClient(t, base))
+	r.waitOutput("ready in")
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(polltest.Context(t), newClient(t, base))
 	if err != nil || len(resp.Brokers) != 5 || len(resp.Topics) != 0 {
 		t.Errorf("got %d nodes, %d topics and error %v, want 5 nodes and no topics",
 			len(resp.Brokers), len(resp.Topics), err)
 	}
 	r.signal(2, syscall.SIGSTOP) // Block the graceful shutdown.
 	r.cmd.Process.Signal(os.Interrupt)
-	r.waitOutput("stopping: transferring partition leadership", 20*time.Second)
+	r.waitOutput("stopping: transferring partition leadership")
 	r.cmd.Process.Signal(os.Interrupt)
-	r.waitExit(20*time.Second, 1)
+	r.waitExit(1)
 	for n := range 5 {
 		if err := syscall.Kill(r.nodePID(n+1), 0); !errors.Is(err, syscall.ESRCH) {
 			t.Errorf("node %d is still running after the second Ctrl-C: %v", n+1, err)
@@ -381,7 +393,7 @@ func TestLocalClusterForPrograms(t *testing.T) {
 	if len(c.Brokers) != 1 {
 		t.Errorf("got brokers %v, want one", c.Brokers)
 	}
-	topics, err := kadm.NewClient(c.client()).ListTopics(timeoutContext(t, 30*time.Second))
+	topics, err := kadm.NewClient(c.client()).ListTopics(polltest.Context(t))
 	if err != nil || len(topics["orders"].Partitions) != 6 {
 		t.Errorf("%+v, %v", topics, err)
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
@@ -23,7 +23,7 @@ func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", address)
 	port := cluster.FreeRange(t, 4)
 	server := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", port))
-	if err := systemd.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
+	if err := systemd.SetReadDeadline(polltest.Deadline()); err != nil {
 		t.Fatal(err)
 	}
 	got, message := "", make([]byte, 4096)
@@ -45,6 +45,6 @@ func TestSystemdServiceReportsProgressAndIgnoresHangup(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	server.waitOutput(`"signal":"terminated"`, time.Minute)
-	server.waitExit(time.Minute, 0)
+	server.waitOutput(`"signal":"terminated"`)
+	server.waitExit(0)
 }

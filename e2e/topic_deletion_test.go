@@ -6,11 +6,9 @@ import (
 	"io/fs"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -18,7 +16,7 @@ import (
 // Deleting a topic reclaims its disk space without affecting another topic.
 func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	longtest.Require(t)
-	c := cluster.Start(t, 1)
+	c := startCluster(t, 1)
 	skipUnlessTroupe(t, c) // Kafka waits for file.delete.delay.ms
 	c.CreateTopic("stays", 1, 1)
 	c.CreateTopic("goes", 3, 1)
@@ -33,7 +31,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 			values = append(values, fmt.Sprint("value ", i))
 			all = append(all, &kgo.Record{Topic: "stays", Value: []byte(values[len(values)-1])})
 		}
-		if err := cl.ProduceSync(timeoutContext(t, 30*time.Second), all...).FirstErr(); err != nil {
+		if err := cl.ProduceSync(polltest.Context(t), all...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -42,7 +40,7 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 		t.Fatalf("invalid test setup: disk usage is only %d MiB", full/mib)
 	}
 	storageMetrics := func() (live, reclaimed int64) {
-		m, err := c.Node(1).Metrics(timeoutContext(t, 10*time.Second))
+		m, err := c.Node(1).Metrics(polltest.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,19 +49,22 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	if live, reclaimed := storageMetrics(); live < 450*mib || live > 460*mib || reclaimed != 0 {
 		t.Errorf("got %d MiB live and %d MiB reclaimed, want 450 and 0", live/mib, reclaimed/mib)
 	}
-	if _, err := c.Admin().DeleteTopics(timeoutContext(t, 20*time.Second), "goes"); err != nil {
+	if _, err := c.Admin().DeleteTopics(polltest.Context(t), "goes"); err != nil {
 		t.Fatal(err)
 	}
-	polltest.Within(t, 60*time.Second, "disk space is reclaimed", func(context.Context) error {
+	polltest.Eventually(t, "disk space is reclaimed", func(context.Context) error {
 		if now := diskUsage(t, c.Node(1).Data()); now > full/3 {
 			return fmt.Errorf("disk usage is %d MiB, was %d MiB", now/mib, full/mib)
 		}
 		return nil
 	})
-	if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
-		t.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
-			live, reclaimed/mib, full/mib)
-	}
+	polltest.Eventually(t, "the metrics report the deletion", func(context.Context) error {
+		if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
+			return fmt.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
+				live, reclaimed/mib, full/mib)
+		}
+		return nil
+	})
 	wantExactly(t, c, "stays", 0, values)
 }
 

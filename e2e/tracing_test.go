@@ -35,7 +35,7 @@ func traceparent(sampled bool) (trace, span string, header kgo.RecordHeader) {
 // and metrics are exported over OTLP.
 func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	receiver := otlp.Listen(t)
-	c := cluster.New(t, 3)
+	c := newCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
 		n.Args("--otlp.endpoint", receiver.URL(), "--otlp.metrics.interval", "1s")
@@ -43,6 +43,7 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	}
 	c.WaitReady()
 	c.CreateTopicAt("traced", []int32{1, 2, 3})
+	waitPreferred(t, c, "traced", 1)
 	cl := c.Client(manualPartitioner(), kgo.DisableIdempotentWrite())
 	produce(t, cl, &kgo.Record{Topic: "traced", Value: []byte("without")})
 	_, _, unsampled := traceparent(false)
@@ -57,13 +58,13 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 	took := time.Since(begin)
 	consumer := c.Client(kgo.ClientID("reader"),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"traced": {0: kgo.NewOffset().At(2)}}))
-	if got := consumer.PollFetches(timeoutContext(t, 10*time.Second)).Records(); len(got) != 1 ||
+	if got := consumer.PollFetches(polltest.Context(t)).Records(); len(got) != 1 ||
 		string(got[0].Value) != "sampled" {
 		t.Fatalf("fetched %v", got)
 	}
 
 	var got, read otlp.Trace
-	polltest.Within(t, 20*time.Second, "the whole trace arrives", func(context.Context) error {
+	polltest.Eventually(t, "the whole trace arrives", func(context.Context) error {
 		got, read = receiver.Trace(trace), receiver.Linked(trace)
 		if n := len(read.Named("fetch")); n != 1 {
 			return fmt.Errorf("%d fetch spans link to the trace, want 1", n)
@@ -119,14 +120,14 @@ func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
 		"troupe.requests":             3,
 		"troupe.build.info":           3,
 	} {
-		polltest.Within(t, 10*time.Second, name+" is pushed by all nodes", func(context.Context) error {
+		polltest.Eventually(t, name+" is pushed by all nodes", func(context.Context) error {
 			if n := receiver.NodesReporting(name); n != want {
 				return fmt.Errorf("%d nodes report the metric", n)
 			}
 			return nil
 		})
 	}
-	polltest.Within(t, 30*time.Second, "all nodes export logs", func(context.Context) error {
+	polltest.Eventually(t, "all nodes export logs", func(context.Context) error {
 		if n := receiver.NodesLogging(); n != 3 {
 			return fmt.Errorf("%d nodes export logs", n)
 		}
@@ -179,7 +180,7 @@ func checkParents(t *testing.T, got otlp.Trace) {
 func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	longtest.Require(t)
 	receiver := otlp.Listen(t)
-	c := cluster.New(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
+	c := newCluster(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
 		cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {
@@ -198,7 +199,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 
 	member, accepted := c.Client(kgo.ConsumeTopics("shared"), kgo.ShareGroup("crew")), 0
-	polltest.Within(t, 30*time.Second, "member accepts two records, one after redelivery",
+	polltest.Eventually(t, "member accepts two records, one after redelivery",
 		func(ctx context.Context) error {
 			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 				switch {
@@ -223,7 +224,7 @@ func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	}
 	for value, want := range want {
 		var tree strings.Builder
-		polltest.Within(t, 30*time.Second, "complete trace for record "+value, func(context.Context) error {
+		polltest.Eventually(t, "complete trace for record "+value, func(context.Context) error {
 			got := receiver.Linked(traces[value])
 			tree.Reset()
 			got.Print(&tree)
@@ -262,8 +263,9 @@ func configureGroup(t *testing.T, c *cluster.Cluster, group string, pairs ...str
 		resource.Configs = append(resource.Configs, set)
 	}
 	r.Resources = append(r.Resources, resource)
-	got, err := r.RequestWith(timeoutContext(t, 30*time.Second), c.Client())
+	got, err := r.RequestWith(polltest.Context(t), c.Client())
 	if err != nil || got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%v, %+v", err, got)
 	}
+	c.WaitMetadata()
 }

@@ -23,13 +23,13 @@ import (
 // record. The lost nodes then rejoin with empty disks.
 func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3, cluster.NoVerify())
+	c := startCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	c.CreateTopicAt("gone", []int32{3})
 	rec := history.NewRecorder()
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Limit: 300})
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	for partition := range int32(3) {
 		c.WaitReplicas("kept", partition, 100)
 	}
@@ -44,7 +44,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	polltest.Within(t, 20*time.Second, "surviving node has no leader", func(context.Context) error {
+	polltest.Eventually(t, "surviving node has no leader", func(context.Context) error {
 		if h := clusterHealth(t, survivor); h.MetadataLeader != -1 || h.Partitions.Leaderless != 4 {
 			return fmt.Errorf("%+v", h)
 		}
@@ -86,7 +86,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 // record survives a restart.
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	polltest.Within(t, 20*time.Second, "all partitions have leaders again", func(context.Context) error {
+	polltest.Eventually(t, "all partitions have leaders again", func(context.Context) error {
 		// gone-0 remains leaderless.
 		if h := clusterHealth(t, survivor); h.MetadataLeader != int32(survivor.ID) ||
 			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
@@ -100,7 +100,7 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 		Limit:      300,
 		Options:    []kgo.Opt{kgo.SeedBrokers(survivor.Addr())},
 	})
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	createAt(t, survivor, "after", 1)
 	survivor.Stop()
@@ -120,12 +120,9 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 // producerID requests a new producer ID from a node.
 func producerID(t *testing.T, at *cluster.Node) int64 {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(at.Addr()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := at.Client()
 	defer client.Close()
-	r, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(timeoutContext(t, 20*time.Second), client)
+	r, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(polltest.Context(t), client)
 	if err != nil || r.ErrorCode != 0 {
 		t.Fatal(err, r)
 	}
@@ -136,7 +133,7 @@ func producerID(t *testing.T, at *cluster.Node) int64 {
 // with an empty disk. The rebuilt nodes must then tolerate the survivor's failure.
 func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	ctx := timeoutContext(t, 60*time.Second)
+	ctx := polltest.Context(t)
 	if _, err := c.Admin().DeleteTopic(ctx, "gone"); err != nil { // This topic is unrecoverable.
 		t.Fatal(err)
 	}
@@ -146,7 +143,7 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(30 * time.Second); code != 1 || !strings.Contains(out, "under its old identity") {
+	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
 		t.Errorf("node 3 with its old disk: got exit code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	if err := os.RemoveAll(third.Data()); err != nil {
@@ -166,12 +163,12 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 		return nil
 	})
 	waitHealthy(t, survivor)
-	p.Wait(100, 30*time.Second)
+	p.Wait(100, polltest.HangTimeout)
 
 	survivor.Kill()
-	p.Wait(100, 60*time.Second)
+	p.Wait(100, polltest.HangTimeout)
 	survivor.Restart()
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	c.Verify()
 	if h := clusterHealth(t, c.Node(3)); len(h.Recoveries) != 1 {

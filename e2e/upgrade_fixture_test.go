@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -71,7 +70,7 @@ type fixtureNode struct {
 
 // startFixtureNode starts a cluster of one node in which nothing expires.
 func startFixtureNode(t *testing.T, dir, data string) fixtureNode {
-	c := cluster.New(t, 1, cluster.NoVerify(), cluster.Set("object.store.url", "file://"+dir+"/bucket"),
+	c := newCluster(t, 1, cluster.NoVerify(), cluster.Set("object.store.url", "file://"+dir+"/bucket"),
 		cluster.Set("log.retention.ms", "-1"), cluster.Set("offsets.retention.minutes", "2147483647"),
 		cluster.Set("remote.log.manager.task.interval.ms", "100"), cluster.Set("log.retention.check.interval.ms", "100"),
 		cluster.Set("transaction.state.log.num.partitions", "1"), cluster.Set("super.users", "User:ANONYMOUS"),
@@ -85,7 +84,13 @@ func startFixtureNode(t *testing.T, dir, data string) fixtureNode {
 
 func (n fixtureNode) run(command string) string {
 	n.t.Helper()
-	out, err := n.Troupe(strings.Fields(fmt.Sprint(command, " --brokers 127.0.0.1:", n.Ports.Kafka))...)
+
+	args := append(strings.Fields(command), "--brokers", n.Addr())
+	if args[0] != "backup" { // These commands have no such flag.
+		args = append(args, "--timeout", polltest.HangTimeout.String())
+	}
+
+	out, err := n.Troupe(args...)
 	if err != nil {
 		n.t.Fatalf("troupe %.100s: %v: %s", command, err, out)
 	}
@@ -136,7 +141,7 @@ func writeFixture(t *testing.T, archive string) {
 			t.Fatal(err)
 		}
 	}
-	polltest.Within(t, time.Minute, "the tiered record leaves the disk", func(ctx context.Context) error {
+	polltest.Eventually(t, "the tiered record leaves the disk", func(ctx context.Context) error {
 		if offsets, err := n.admin.ListLocalLogStartOffsets(ctx, "tiered"); offsets["tiered"][0].Offset != 1 {
 			return fmt.Errorf("local start offsets are %v (error: %v)", offsets, err)
 		}

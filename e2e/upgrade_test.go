@@ -31,7 +31,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cluster.Start(t, 3, cluster.NoVerify())
+	c := startCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
 	rec := history.NewRecorder()
@@ -46,7 +46,7 @@ func TestRollingUpgradeAndRollback(t *testing.T) {
 		}
 	}
 	checkRaisedLevelLocksOutBuild(t, c.Node(1), current, next)
-	p.StopClean(60 * time.Second)
+	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	reregistration := regexp.MustCompile("node registration is incomplete")
 	for _, n := range c.Nodes {
@@ -67,7 +67,7 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 		r.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
 			{Feature: "troupe.version", MaxVersionLevel: level, UpgradeType: upgradeType},
 		}
-		resp, err := r.RequestWith(timeoutContext(t, 30*time.Second), n.Broker())
+		resp, err := r.RequestWith(polltest.Context(t), n.Broker())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 	n.Stop()
 	n.UseBinary(current)
 	n.Start()
-	if code, out := n.WaitExit(30 * time.Second); code == 0 || !strings.Contains(out, "a build that supports 2") {
+	if code, out := n.WaitExit(polltest.HangTimeout); code == 0 || !strings.Contains(out, "a build that supports 2") {
 		t.Errorf("got exit code %d, want an unsupported level error: %s", code, out)
 	}
 	n.UseBinary(next)
@@ -90,7 +90,7 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 func checkMetadataStable(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	index := func() float64 {
-		m, err := c.Node(1).Metrics(timeoutContext(t, 10*time.Second))
+		m, err := c.Node(1).Metrics(polltest.Context(t))
 		if err != nil {
 			t.Fatal(err)
 		}

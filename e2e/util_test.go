@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -15,9 +14,12 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const mib = 1 << 20
+
+const hangTimeoutMillis = int32(polltest.HangTimeout / time.Millisecond)
 
 // backgroundLinger batches a load that runs during slow cluster operations.
 const backgroundLinger = 50 * time.Millisecond
@@ -33,18 +35,32 @@ func skipUnlessTroupe(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// timeoutContext returns a context that is cancelled after d or during test cleanup.
-func timeoutContext(t *testing.T, d time.Duration) context.Context {
+// newCluster is cluster.New for a test that does not depend on the machine's speed.
+func newCluster(t *testing.T, nodes int, options ...cluster.Option) *cluster.Cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
+	return cluster.New(t, nodes, append(options, cluster.TolerateStalls())...)
+}
+
+// startCluster is like newCluster, but also starts the nodes and waits until they are ready.
+func startCluster(t *testing.T, nodes int, options ...cluster.Option) *cluster.Cluster {
+	t.Helper()
+	return cluster.Start(t, nodes, append(options, cluster.TolerateStalls())...)
+}
+
+// startStableGroup starts two consumers for a test that expects no consumer errors. Their sessions
+// survive a stall, but an abandoned session still expires before the test's deadline.
+func startStableGroup(t *testing.T, c *cluster.Cluster, rec *history.Recorder, topic string) *load.Group {
+	t.Helper()
+	return load.StartGroup(t, c, rec, load.GroupConfig{
+		Group: topic, Topic: topic, Members: 2,
+		Options: []kgo.Opt{kgo.SessionTimeout(polltest.HangTimeout / 3)},
+	})
 }
 
 // produce sends the records sequentially and fails the test on any error.
 func produce(t *testing.T, cl *kgo.Client, records ...*kgo.Record) {
 	t.Helper()
-	ctx := timeoutContext(t, 30*time.Second)
+	ctx := polltest.Context(t)
 	for _, r := range records {
 		if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
 			t.Fatalf("produce %q to %s/%d: %v", r.Value, r.Topic, r.Partition, err)
@@ -93,3 +109,14 @@ func checkEqual[N comparable](t *testing.T, description string, got, want N) {
 
 // nodeLabel returns a node's ID as a metric label value.
 func nodeLabel(n *cluster.Node) string { return strconv.Itoa(int(n.ID)) }
+
+// stopWithin stops a node gracefully and checks the duration of its shutdown.
+func stopWithin(t *testing.T, n *cluster.Node, limit time.Duration) {
+	t.Helper()
+
+	begin := time.Now()
+	n.Stop()
+	if took := time.Since(begin); took > limit {
+		t.Errorf("the shutdown of node %d took %s, want at most %s", n.ID, took, limit)
+	}
+}
