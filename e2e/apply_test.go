@@ -24,6 +24,8 @@ func writeApplyFile(t *testing.T, dir, text string) {
 
 func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	dir, port := t.TempDir(), cluster.FreeRange(t, 4)
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	// As with a container's port mapping, the node cannot reach its advertised address.
@@ -55,6 +57,8 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 
 func TestApplyWaitsForDevCluster(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
 	// This file is valid only after the cluster has applied its own file.
 	client := t.TempDir()
@@ -75,6 +79,8 @@ func TestApplyWaitsForDevCluster(t *testing.T) {
 
 func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	dir, port := t.TempDir(), cluster.FreeRange(t, 4)
 	withServer := func(file string, wantUsers int, then func(*kadm.Client)) {
 		t.Helper()
@@ -117,6 +123,8 @@ func TestApplyAtServerRestartPreservesLaterChanges(t *testing.T) {
 
 func TestApplyRejectsPasswordsOfDevUsers(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	dir, port := t.TempDir(), cluster.FreeRange(t, 6)
 	writeApplyFile(t, dir, "users: [{name: alice, passwordEnv: PATH}]")
 	dev := startProcess(t, dir, "dev", "--nodes=1", fmt.Sprint("--base-port=", port), "--sasl", "--apply=apply.yaml")

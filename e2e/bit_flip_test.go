@@ -22,6 +22,8 @@ const longFlips = 100
 // for a total of 100.
 func TestBitFlipsHeal(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	rounds := [][]string{{"*.sst", "MANIFEST"}, {"*.vlog", "extents/*", "KEYREGISTRY", "*"}}
 	flips := 6
 	if os.Getenv("E2E_LONG") != "" {

@@ -13,6 +13,8 @@ import (
 // The former leader survives, so the node without a replica retains its announcement.
 func TestConsoleShowsNoLeaderAfterQuorumLoss(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("pair", []int32{1, 2})

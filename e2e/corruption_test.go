@@ -22,6 +22,8 @@ import (
 // quarantined stores are repaired.
 func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	random := rand.New(rand.NewPCG(1, 1))
 	r := startRejoin(t)
 	r.startLoad()
@@ -57,6 +59,8 @@ func TestCorruptMajorityWaitsForRepair(t *testing.T) {
 // SSTable then crashes the node, which repairs itself on restart.
 func TestScrubDetectsColdCorruption(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := newCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	for _, n := range c.Nodes {

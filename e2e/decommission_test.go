@@ -60,6 +60,8 @@ func (w *workload) finish(t *testing.T) {
 // cannot rejoin with its old identity.
 func TestDecommissionDeadNode(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 4)
 	skipUnlessTroupe(t, c)
 	w := startWorkload(t, c, "buried")

@@ -13,6 +13,8 @@ import (
 // writes on a large disk that is 97% full, including after an injected disk-full fault.
 func TestLocalClusterOnNearlyFullDisk(t *testing.T) {
 	hosts.Require(t)
+	t.Parallel()
+
 	const size, reserved, free = 100 << 30, 5 << 30, 3 << 30 // ext4 reserves 5% for root.
 	disk := hosts.NewStandaloneDisk(t, "ext4", size)         // The image is sparse.
 	if err := disk.Fill(reserved + free); err != nil {

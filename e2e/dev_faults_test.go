@@ -121,6 +121,8 @@ func (c *devCluster) produceOne(timeout time.Duration) (time.Duration, error) {
 // The HTTP fault API injects node faults and rejects unauthenticated and cross-site requests.
 func TestLocalClusterFaultInjection(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	const delay = 200 * time.Millisecond
 	s := startDevCluster(t, "--nodes", "1", "--topic", "orders:1", "--as-version", "3.9", "--tls", "--sasl")
 	mustProduce := func() {

@@ -76,6 +76,8 @@ func (c *devCluster) waitMetricLines(node int, lines ...string) {
 // The fault API creates and heals network partitions, including while nodes are paused or
 // restarted.
 func TestLocalClusterNetworkPartitions(t *testing.T) {
+	t.Parallel()
+
 	s := startDevCluster(t, "--nodes", "3", "--topic", "orders:1")
 	mustProduce := func() {
 		t.Helper()

@@ -29,6 +29,8 @@ func (c *devCluster) leader() int {
 
 func TestDevResetAndLeaderSelection(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	s := startDevCluster(t, "--topic", "orders:1")
 	s.post("/drop?node=all&api=Metadata&next=100000", 204) // The fault API's requests are exempt.
 	target := s.leader()%3 + 1
@@ -59,6 +61,8 @@ func TestDevResetAndLeaderSelection(t *testing.T) {
 // The paused node is still the metadata leader when the transfer starts, so an attempt fails.
 func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	s := startDevCluster(t, "--topic", "orders:1")
 	metadata, err := kadm.NewClient(s.client()).BrokerMetadata(polltest.Context(t))
 	if err != nil {

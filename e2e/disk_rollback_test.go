@@ -14,6 +14,8 @@ import (
 // rollback from their persisted state.
 func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	r := startRejoin(t)
 	r.startLoad()
 	r.startWatch()
@@ -41,6 +43,8 @@ func TestDiskRollbackDetectedAfterFullClusterCrash(t *testing.T) {
 // node must replace its metadata without exiting.
 func TestRestoreReplacesDivergedMetadataWithoutExit(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("before", 1, 3)
 	var restores []func()

@@ -67,8 +67,9 @@
 //
 // # Build tags
 //
-// Tests without a build tag need only Go and run as an ordinary user. Tests that assert latency run
-// sequentially. These tags enable more tests:
+// Tests without a build tag need only Go and run as an ordinary user. Tests run in parallel unless
+// they saturate the machine, set environment variables or must interrupt an operation. Latency
+// bounds apply only with E2E_LATENCY=1 (see polltest.LatencyBound). These tags enable more tests:
 //
 //	long            slow or resource-intensive tests (see storage/storagetest/longtest)
 //	root            tests that create network namespaces or mount file systems (Linux)

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -80,6 +81,8 @@ func requireSingleCluster(t *testing.T, c *cluster.Cluster) {
 
 // A node with a different peer list exits with an error that contains both lists.
 func TestBootstrapRejectsDifferentPeerList(t *testing.T) {
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	clusterPeers := fmt.Sprintf("1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", c.Node(1).Ports.Control,
@@ -124,16 +127,21 @@ func TestTenRecordsOnEveryReplica(t *testing.T) {
 
 // The steps share a test because each depends on the state from the previous step.
 func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	c.CreateTopic("one", 1, 3)
 	rec := history.NewRecorder()
 	unwatch := load.Watch(t, c, rec, "one")
 
-	stopped := stopLeader(t, c, polltest.LatencyBound(time.Second))
+	// The short run sends the same records in fewer requests.
+	linger, burst := longtest.Size(backgroundLinger, 0), longtest.Size(50, 1)
+
+	stopped := stopLeader(t, c, linger, polltest.LatencyBound(time.Second))
 	stopped.Restart()
 	c.WaitInSync("one")
 
-	killed := killLeader(t, c, rec)
+	killed := killLeader(t, c, rec, burst)
 	killed.Restart()
 	c.WaitInSync("one")
 
@@ -147,12 +155,12 @@ func TestLeaderShutdownCrashAndRejoin(t *testing.T) {
 // stopLeader implements acceptance step 1.3. During a graceful leader shutdown, clients see no
 // errors or missing records, and acknowledgements pause for at most maxGap. A separate topic
 // isolates the measurement from other steps.
-func stopLeader(t *testing.T, c *cluster.Cluster, maxGap time.Duration) *cluster.Node {
+func stopLeader(t *testing.T, c *cluster.Cluster, linger, maxGap time.Duration) *cluster.Node {
 	t.Helper()
 	t.Log("1.3: SIGTERM the leader")
 	rec := history.NewRecorder()
 	c.CreateTopic("stopped", 1, 3)
-	p := load.Start(t, c, rec, load.Config{Topic: "stopped", Partitions: 1})
+	p := load.Start(t, c, rec, load.Config{Topic: "stopped", Partitions: 1, Linger: linger})
 	group := startStableGroup(t, c, rec, "stopped")
 	p.Wait(100, polltest.HangTimeout)
 	group.Wait(100, polltest.HangTimeout)
@@ -179,12 +187,14 @@ func stopLeader(t *testing.T, c *cluster.Cluster, maxGap time.Duration) *cluster
 }
 
 // killLeader implements acceptance step 1.4: a leader crash neither loses nor duplicates records.
-func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder) *cluster.Node {
+func killLeader(t *testing.T, c *cluster.Cluster, rec *history.Recorder, burst int) *cluster.Node {
 	t.Helper()
 	t.Log("1.4: SIGKILL the leader while 10,000 records flow")
 	const n = 10_000
-	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: n, Interval: 200 * time.Microsecond})
-	p.Wait(n/4, polltest.HangTimeout)
+	p := load.Start(t, c, rec, load.Config{
+		Topic: "one", Partitions: 1, Limit: n, Interval: time.Duration(burst) * 200 * time.Microsecond, Burst: burst,
+	})
+	polltest.Until(t, "a quarter of the records complete", func() bool { return p.Completed() >= n/4 })
 	leader := c.Leader("one", 0)
 	leader.Kill()
 	p.StopClean(polltest.HangTimeout)
@@ -208,7 +218,7 @@ func checkVotesAndLeads(t *testing.T, c *cluster.Cluster, rec *history.Recorder,
 		third = c.Node(leader.ID%3 + 1)
 	}
 	third.Kill()
-	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: 100})
+	p := load.Start(t, c, rec, load.Config{Topic: "one", Partitions: 1, Limit: 100, Burst: 10})
 	p.StopClean(polltest.HangTimeout)
 	t.Logf("1.5: node %d votes", n.ID)
 	if leader == n { // Leadership may move to the preferred replica at any time.

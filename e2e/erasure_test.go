@@ -31,6 +31,8 @@ const (
 // survive a crash and a change of the storage mode.
 func TestDeletedRecordsLeaveDataDirectory(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	for _, extents := range []bool{true, false} {
 		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
 			t.Parallel()

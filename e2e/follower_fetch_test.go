@@ -59,6 +59,8 @@ func startRackCluster(t *testing.T, extraNodes int) *cluster.Cluster {
 // (KIP-392).
 func TestConsumersReadInTheirRack(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("near", []int32{1, 2, 3})
 	waitPreferred(t, c, "near", 1)
@@ -124,6 +126,8 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 // the dead node.
 func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("outlived", []int32{1, 2, 3})
 	waitPreferred(t, c, "outlived", 1)
@@ -164,6 +168,8 @@ func TestConsumerFallsBackFromDeadFollower(t *testing.T) {
 // consumer.
 func TestFollowersServeCommittedRecords(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startRackCluster(t, 0)
 	c.CreateTopicAt("followed", []int32{1, 2, 3})
 	waitPreferred(t, c, "followed", 1)

@@ -12,6 +12,8 @@ import (
 // The Testcontainers modules open a PLAINTEXT listener on all interfaces and wait for one of these
 // lines.
 func TestKafkaImagePrintsReadinessLines(t *testing.T) {
+	t.Parallel()
+
 	n := newCluster(t, 1).Node(1)
 	n.Args("--kafka-image", "--log.level=warn", fmt.Sprintf("--listeners=PLAINTEXT://:%d", n.Ports.Kafka))
 	n.Start()

@@ -40,8 +40,19 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// clusterHealth returns the output of `troupe cluster status --json` for n.
+// clusterHealth returns n's view of the cluster. It starts no process, so it is suitable for polling.
 func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
+	t.Helper()
+
+	health, err := n.Health(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return health
+}
+
+// clusterHealthFromCLI returns the output of `troupe cluster status --json` for n.
+func clusterHealthFromCLI(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 	t.Helper()
 	out, _ := runAdminCommand(t, n, "cluster", "status", "--json")
 	var c adminapi.ClusterStatus
@@ -82,8 +93,11 @@ func TestRollingRestart(t *testing.T) {
 		c.CreateTopic(topic, 3, 3)
 	}
 	rec := history.NewRecorder()
-	producers := load.Start(t, c, rec, load.Config{Topic: "rolled", Partitions: 3, Producers: 2})
-	plain := load.Start(t, c, rec, load.Config{Topic: "rolled.plain", Partitions: 3, NonIdempotent: true})
+	linger := longtest.Size(2*backgroundLinger, 0)
+	producers := load.Start(t, c, rec, load.Config{Topic: "rolled", Partitions: 3, Producers: 2, Linger: linger})
+	plain := load.Start(t, c, rec, load.Config{
+		Topic: "rolled.plain", Partitions: 3, NonIdempotent: true, Linger: linger,
+	})
 	group := startStableGroup(t, c, rec, "rolled")
 	unwatch := load.Watch(t, c, rec, "rolled")
 	producers.Wait(100, polltest.HangTimeout)
@@ -136,6 +150,8 @@ func checkLeadershipDrain(t *testing.T, n *cluster.Node, maxTransfer, maxDrain t
 // diagnosis of quorum loss.
 func TestClusterStatusAndMaintenance(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("nine", 9, 3)
@@ -207,7 +223,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 	})
 	c.Node(2).Kill()
 	polltest.Eventually(t, "status reports the stalled partition", func(context.Context) error {
-		h := clusterHealth(t, c.Node(1))
+		h := clusterHealthFromCLI(t, c.Node(1))
 		reported := slices.ContainsFunc(h.Problems, func(p adminapi.Problem) bool {
 			return p.Kind == string(clusterhealth.Waiting) && p.Partition == "nine-4" &&
 				p.Reason == "waiting for quorum: nodes [2 3], which are down" &&

@@ -32,6 +32,8 @@ import (
 // disconnects, and do not affect a concurrent producer.
 func TestMalformedFramesDoNotAffectOtherClients(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
@@ -148,6 +150,8 @@ func residentBytes(t *testing.T, n *cluster.Node) int64 {
 // Malformed batches are rejected with Kafka's error codes, logged with the client address and not
 // appended.
 func TestMalformedBatchesRejected(t *testing.T) {
+	t.Parallel()
+
 	c := startCluster(t, 1)
 	c.CreateTopic("refuse", 1, 1)
 	good := batch.Build([]batch.Record{{Value: []byte("value"), Timestamp: time.Now().UnixMilli()}})

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -36,8 +35,8 @@ func clusterMoves(t *testing.T, n *cluster.Node) (s adminapi.Moves, err error) {
 func waitBalanced(t *testing.T, observer *cluster.Node, nodes ...int32) {
 	t.Helper()
 	polltest.Eventually(t, fmt.Sprintf("replicas and leaders spread over nodes %v", nodes),
-		func(context.Context) error {
-			s, err := clusterMoves(t, observer)
+		func(ctx context.Context) error {
+			s, err := observer.Moves(ctx)
 			if err != nil {
 				return err
 			}
@@ -64,7 +63,7 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{
-		Topic: "moved", Partitions: 6, Producers: 2, Interval: 2 * time.Millisecond, Linger: backgroundLinger,
+		Topic: "moved", Partitions: 6, Producers: 2, Interval: 100 * time.Millisecond, Burst: 50, Linger: time.Millisecond,
 	})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "moved", Topic: "moved", Members: 2})
 	unwatch := load.Watch(t, c, rec, "moved")
@@ -90,6 +89,13 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 		t.Fatalf("node 2 exited with code %d, want 0 and a removal message:\n%s", code, out)
 	}
 	waitBalanced(t, c.Node(1), 1, 3, 4)
+	polltest.Eventually(t, "the CLI reports the finished moves", func(context.Context) error {
+		s, err := clusterMoves(t, c.Node(1))
+		if err == nil && (len(s.Nodes) != 3 || len(s.Running)+len(s.Planned) > 0) {
+			err = fmt.Errorf("got %+v", s)
+		}
+		return err
+	})
 
 	leaving.Start()
 	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
@@ -179,9 +185,8 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
 	t.Helper()
 	polltest.Eventually(t, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
-		var s adminapi.Moves
-		body, err := observer.Get(ctx, "/admin/moves") // The CLI is too slow to observe a short drain.
-		if err = errors.Join(err, json.Unmarshal(body, &s)); err != nil {
+		s, err := observer.Moves(ctx) // The CLI is too slow to observe a short drain.
+		if err != nil {
 			return err
 		}
 		at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
@@ -200,6 +205,8 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 // Invalid membership operations have no effect and report a remedy.
 func TestReplaceNodeWithLostDisk(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopic("kept", 3, 3)
@@ -240,6 +247,8 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 
 // A node with data from one cluster cannot join a different cluster.
 func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
+	t.Parallel()
+
 	target, other := startCluster(t, 1), startCluster(t, 1, cluster.NoVerify())
 	skipUnlessTroupe(t, target)
 	foreignNode := other.Node(1)

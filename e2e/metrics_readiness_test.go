@@ -43,7 +43,12 @@ func (pm *partitionMetrics) scrape(n *cluster.Node) cluster.Metrics {
 // value returns a partition metric from n and fails the test if it is missing.
 func (pm *partitionMetrics) value(n *cluster.Node, name string, labels ...string) float64 {
 	pm.t.Helper()
-	m := pm.scrape(n)
+	return pm.valueIn(pm.scrape(n), n, name, labels...)
+}
+
+// valueIn is like value for an existing scrape of n.
+func (pm *partitionMetrics) valueIn(m cluster.Metrics, n *cluster.Node, name string, labels ...string) float64 {
+	pm.t.Helper()
 	if labels = append(labels, pm.labels...); !m.Has(name, labels...) {
 		pm.t.Fatalf("node %d does not export %s %v", n.ID, name, labels)
 	}
@@ -202,17 +207,20 @@ func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 	for _, n := range pm.c.Nodes {
 		pm.waitValue(n, commit, "troupe_raft_commit_index")
 		pm.waitValue(n, commit, "troupe_raft_last_applied")
-		checkEqual(t, "term", pm.value(n, "troupe_raft_current_term"), pm.value(leader, "troupe_raft_current_term"))
-		checkEqual(t, "state of node "+nodeLabel(n), pm.value(n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
+
+		m, atLeader := pm.scrape(n), pm.scrape(leader)
+		checkEqual(t, "term", pm.valueIn(m, n, "troupe_raft_current_term"),
+			pm.valueIn(atLeader, leader, "troupe_raft_current_term"))
+		checkEqual(t, "state of node "+nodeLabel(n), pm.valueIn(m, n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
 			states[n.ID])
-		checkEqual(t, "entries", pm.value(n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
-		checkEqual(t, "bytes", pm.value(n, "troupe_raft_log_size_bytes"),
-			pm.scrape(leader).Value("troupe_produce_bytes_total", pm.labels...))
-		checkEqual(t, "members", pm.value(n, "troupe_raft_cluster_size"), 3)
-		checkEqual(t, "quorum", pm.value(n, "troupe_raft_quorum_size"), 2)
-		checkEqual(t, "high watermark", pm.value(n, "troupe_partition_high_watermark"), 10)
-		checkEqual(t, "configuration changes", pm.value(n, "troupe_raft_config_changes_total"), 0)
-		m := pm.scrape(n)
+		checkEqual(t, "entries", pm.valueIn(m, n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
+		checkEqual(t, "bytes", pm.valueIn(m, n, "troupe_raft_log_size_bytes"),
+			atLeader.Value("troupe_produce_bytes_total", pm.labels...))
+		checkEqual(t, "members", pm.valueIn(m, n, "troupe_raft_cluster_size"), 3)
+		checkEqual(t, "quorum", pm.valueIn(m, n, "troupe_raft_quorum_size"), 2)
+		checkEqual(t, "high watermark", pm.valueIn(m, n, "troupe_partition_high_watermark"), 10)
+		checkEqual(t, "configuration changes", pm.valueIn(m, n, "troupe_raft_config_changes_total"), 0)
+
 		// Each node hosts the partition and the metadata Raft group.
 		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
 		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"),
@@ -417,6 +425,8 @@ func (pm *partitionMetrics) testMetadataSnapshotMetrics(t *testing.T) {
 
 // A node is live but not ready before it joins a cluster, and becomes unready while draining.
 func TestReadiness(t *testing.T) {
+	t.Parallel()
+
 	c := newCluster(t, 3, cluster.NoVerify())
 	skipUnlessTroupe(t, c)
 	alone := c.Node(1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/load"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -83,6 +84,8 @@ func wantAssigned(t *testing.T, c *cluster.Cluster, topic string, partition int3
 // Two of five nodes are paused, so their connections stay open but unresponsive. Partition 0 loses
 // its quorum. Partitions 1 and 2 lose one replica each and must maintain their latency.
 func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
+	t.Parallel()
+
 	c := startCluster(t, 5)
 	// Kafka blocks the other partitions until the paused nodes leave the ISR.
 	skipUnlessTroupe(t, c)
@@ -95,7 +98,10 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	for _, p := range []int32{1, 2} {
 		producers[p] = c.Client(manualPartitioner(), seeds, kgo.ProducerLinger(0))
 	}
-	before := measureLatencies(t, producers, 4*time.Second)
+
+	// The full run needs enough samples for a 99th percentile, and therefore does not pause.
+	pause := longtest.Size(50*time.Millisecond, 0)
+	before := measureLatencies(t, producers, longtest.Size(200*time.Millisecond, 4*time.Second), pause)
 
 	c.Node(1).Pause()
 	c.Node(2).Pause()
@@ -103,7 +109,7 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	acked := make(chan error, 1)
 	cut.Produce(context.Background(), &kgo.Record{Topic: "isolated", Value: []byte("cut")},
 		func(_ *kgo.Record, err error) { acked <- err })
-	during := measureLatencies(t, producers, 8*time.Second)
+	during := measureLatencies(t, producers, longtest.Size(3*time.Second, 8*time.Second), pause)
 	select {
 	case err := <-acked:
 		t.Fatalf("produce completed without a quorum (%v), want it to block", err)
@@ -150,7 +156,7 @@ func (l latency) String() string {
 }
 
 // measureLatencies runs one sequential producer per partition concurrently for duration d.
-func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d time.Duration) map[int32]latency {
+func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d, pause time.Duration) map[int32]latency {
 	t.Helper()
 	type result struct {
 		partition int32
@@ -160,7 +166,7 @@ func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d time.Dura
 	results := make(chan result, len(producers))
 	for p, cl := range producers {
 		go func() {
-			l, err := measureLatency(cl, "isolated", p, d)
+			l, err := measureLatency(cl, "isolated", p, d, pause)
 			results <- result{p, l, err}
 		}()
 	}
@@ -175,7 +181,7 @@ func measureLatencies(t *testing.T, producers map[int32]*kgo.Client, d time.Dura
 	return all
 }
 
-func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Duration) (latency, error) {
+func measureLatency(cl *kgo.Client, topic string, partition int32, d, pause time.Duration) (latency, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), d+polltest.HangTimeout)
 	defer cancel()
 	first := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("connects")}
@@ -192,6 +198,7 @@ func measureLatency(cl *kgo.Client, topic string, partition int32, d time.Durati
 			return latency{}, err
 		}
 		took = append(took, time.Since(begin))
+		time.Sleep(pause) //nolint:forbidigo // limits the request rate
 	}
 
 	slices.Sort(took)

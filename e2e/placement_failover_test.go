@@ -17,6 +17,8 @@ import (
 
 // A topic created at any node is listed at every node within a second.
 func TestTopicMetadataPropagatesWithinOneSecond(t *testing.T) {
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	var created []string
 	for round := range 3 {

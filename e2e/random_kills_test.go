@@ -25,6 +25,8 @@ const (
 // runs for three minutes; E2E_SEED repeats a schedule.
 func TestKillsUnderLoad(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	c := startCluster(t, 3)
 	rec := history.NewRecorder()

@@ -24,6 +24,8 @@ import (
 // nor counts toward the quorum until it is promoted.
 func TestReadReplicas(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startRackCluster(t, 1)
 	c.CreateTopicAt("read", []int32{1, 2, 3})
 	waitPreferred(t, c, "read", 1)

@@ -24,7 +24,7 @@ type rejoinFixture struct {
 	c               *cluster.Cluster
 	rec             *history.Recorder
 	victim          *cluster.Node
-	produceInterval time.Duration // per-producer delay between records
+	produceInterval time.Duration // average per-producer delay between records
 	load            *load.Producers
 	stopWatch       func()
 }
@@ -34,6 +34,9 @@ var noCompression = kgo.ProducerBatchCompression(kgo.NoCompression())
 
 // rejoinTopic has three partitions, each replicated on every node.
 const rejoinTopic = "rejoin"
+
+// rejoinBurst is the number of records that a producer sends per wakeup, which saves CPU time.
+const rejoinBurst = 15
 
 func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 	t.Helper()
@@ -88,7 +91,8 @@ func (r *rejoinFixture) startLoad() kadm.ListedOffsets {
 		Topic:      rejoinTopic,
 		Partitions: 3,
 		Producers:  3,
-		Interval:   r.produceInterval,
+		Interval:   rejoinBurst * r.produceInterval,
+		Burst:      rejoinBurst,
 		Linger:     backgroundLinger,
 		Size:       1000,
 		Options:    []kgo.Opt{noCompression},

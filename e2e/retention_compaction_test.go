@@ -82,6 +82,8 @@ func waitLogStartOffset(
 // Fetching a deleted offset returns OFFSET_OUT_OF_RANGE.
 func TestRetention(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka deletes whole segments only
 	const size, keep = 16 << 10, 1 << 20
@@ -199,6 +201,8 @@ func (m *compactionModel) check(got []*kgo.Record) error {
 // its order. Expired tombstones are removed, and replicas remain identical.
 func TestCompaction(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3, withFrequentCleanup()...)
 	skipUnlessTroupe(t, c) // Kafka's log cleaner is too slow for these timeouts.
 	createTopicWithConfig(t, c, "table", map[string]string{
@@ -289,6 +293,8 @@ func TestCompaction(t *testing.T) {
 // Committed offsets survive compaction of __consumer_offsets followed by coordinator failover.
 func TestCommittedOffsetsSurviveCompaction(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3, withFrequentCleanup(cluster.Set("log.segment.bytes", "2000"),
 		cluster.Set("log.cleaner.min.cleanable.ratio", "0.01"), cluster.Set("offsets.topic.num.partitions", "1"))...)
 	skipUnlessTroupe(t, c)

@@ -21,6 +21,8 @@ import (
 // the replicated partition, including the corrupt record.
 func TestSalvageNeverOverridesHealthyReplica(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	c := startCluster(t, 3)
 	skipUnlessTroupe(t, c)
 	c.CreateTopicAt("single", []int32{3})

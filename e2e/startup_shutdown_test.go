@@ -191,6 +191,8 @@ func consumeValues(t *testing.T, port int, topic string, n int) (got []string) {
 // data allows it, so that an upgrade does not lock out clients.
 func TestStandaloneServer(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	if err := checkPortsFree(9092, 9093, 9094, 9095); err != nil {
 		t.Skip(err)
 	}
@@ -217,6 +219,8 @@ func TestStandaloneServer(t *testing.T) {
 // The first signal starts a graceful shutdown, which an unresponsive OTLP collector blocks. The
 // second signal forces an immediate exit.
 func TestSecondSignalForcesExit(t *testing.T) {
+	t.Parallel()
+
 	collector, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -314,6 +318,8 @@ func checkPortsFree(ports ...int) error {
 // forced shutdown, data persistence, --fresh and --nodes.
 func TestLocalCluster(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	base := cluster.FreeRange(t, 50)
 	dir := t.TempDir()
 	local := func(args ...string) *process {
@@ -389,6 +395,8 @@ func TestLocalCluster(t *testing.T) {
 // A parent process reads the cluster addresses from one JSON line and stops the cluster by closing
 // its standard input. No files remain.
 func TestLocalClusterForPrograms(t *testing.T) {
+	t.Parallel()
+
 	c := startDevCluster(t, "--nodes", "1", "--topic", "orders:6")
 	if len(c.Brokers) != 1 {
 		t.Errorf("got brokers %v, want one", c.Brokers)

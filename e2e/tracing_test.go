@@ -34,6 +34,8 @@ func traceparent(sampled bool) (trace, span string, header kgo.RecordHeader) {
 // A single trace covers produce and replication on three nodes, and the fetch links to it. Traces
 // and metrics are exported over OTLP.
 func TestTraceCoversProduceReplicationAndFetch(t *testing.T) {
+	t.Parallel()
+
 	receiver := otlp.Listen(t)
 	c := newCluster(t, 3)
 	skipUnlessTroupe(t, c)
@@ -179,6 +181,8 @@ func checkParents(t *testing.T, got otlp.Trace) {
 // Every share group delivery has a trace that includes its outcome and links to the write.
 func TestTraceCoversShareGroupDeliveries(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	receiver := otlp.Listen(t)
 	c := newCluster(t, 3, cluster.Set("share.coordinator.state.topic.num.partitions", "3"),
 		cluster.Set("errors.deadletterqueue.auto.create.topics.enable", "true"))

@@ -28,7 +28,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 	c.CreateTopic("kept", 3, 3)
 	c.CreateTopicAt("gone", []int32{3})
 	rec := history.NewRecorder()
-	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Limit: 300})
+	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Limit: 300, Burst: 30})
 	p.StopClean(polltest.HangTimeout)
 	for partition := range int32(3) {
 		c.WaitReplicas("kept", partition, 100)
@@ -98,6 +98,7 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 		Topic:      "kept",
 		Partitions: 3,
 		Limit:      300,
+		Burst:      30,
 		Options:    []kgo.Opt{kgo.SeedBrokers(survivor.Addr())},
 	})
 	p.StopClean(polltest.HangTimeout)
@@ -171,7 +172,7 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 	p.StopClean(polltest.HangTimeout)
 	load.Check(t, c, rec, "kept")
 	c.Verify()
-	if h := clusterHealth(t, c.Node(3)); len(h.Recoveries) != 1 {
+	if h := clusterHealthFromCLI(t, c.Node(3)); len(h.Recoveries) != 1 {
 		t.Errorf("node 3: got recovery records %+v, want one", h.Recoveries)
 	}
 }

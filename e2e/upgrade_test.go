@@ -23,6 +23,8 @@ import (
 // without repeated registration or data loss.
 func TestRollingUpgradeAndRollback(t *testing.T) {
 	longtest.Require(t)
+	t.Parallel()
+
 	next, err := cluster.NextBinary()
 	if err != nil {
 		t.Fatal(err)

@@ -41,6 +41,11 @@ func (n *Node) Status(ctx context.Context) (adminapi.NodeStatus, error) {
 	return getJSON[adminapi.NodeStatus](ctx, n, "/admin/node")
 }
 
+// Moves returns the reassignments and node loads reported by /admin/moves.
+func (n *Node) Moves(ctx context.Context) (adminapi.Moves, error) {
+	return getJSON[adminapi.Moves](ctx, n, "/admin/moves")
+}
+
 func getJSON[T any](ctx context.Context, n *Node, path string) (v T, err error) {
 	body, err := n.Get(ctx, path)
 	if err != nil {

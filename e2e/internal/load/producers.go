@@ -21,7 +21,8 @@ type Config struct {
 	Topic         string
 	Partitions    int32         // written round-robin
 	Producers     int           // number of clients; default 1
-	Interval      time.Duration // time between records per producer; default 5 ms
+	Interval      time.Duration // time between bursts per producer; default 5 ms
+	Burst         int           // records per interval; default 1
 	Linger        time.Duration // batching delay, which reduces the CPU cost of the load
 	Limit         int           // records per producer; 0 is unlimited
 	Size          int           // minimum value size in bytes
@@ -54,6 +55,9 @@ func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) 
 	t.Helper()
 	if cfg.Producers == 0 {
 		cfg.Producers = 1
+	}
+	if cfg.Burst == 0 {
+		cfg.Burst = 1
 	}
 	if cfg.Interval == 0 {
 		cfg.Interval = 5 * time.Millisecond
@@ -90,10 +94,12 @@ func (p *Producers) run(ctx context.Context, cl *kgo.Client, name string) {
 	tick := time.NewTicker(p.cfg.Interval)
 	defer tick.Stop()
 	for i := 0; p.cfg.Limit == 0 || i < p.cfg.Limit; i++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
+		if i%p.cfg.Burst == 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+			}
 		}
 		p.send(ctx, cl, name, i)
 	}
