@@ -76,7 +76,8 @@ func TestDecommissionDeadNode(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("observed partition counts while node 4 drained: %v", watchDecommission(t, c.Node(1), 4))
+	seen, _ := watchDecommission(t, c.Node(1), 4)
+	t.Logf("observed partition counts while node 4 drained: %v", seen)
 	waitBalanced(t, c.Node(1), 1, 2, 3)
 	waitHealthy(t, c.Node(1))
 	for _, n := range clusterHealth(t, c.Node(1)).Nodes {

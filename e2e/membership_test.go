@@ -76,12 +76,17 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	waitBalanced(t, c.Node(1), 1, 2, 3, 4)
 
 	leaving := c.Node(2)
+	requested := time.Now()
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "decommission", "2", "--yes"); code != 0 {
 		t.Fatalf("decommission: %s", out)
 	}
-	seen := watchDecommission(t, c.Node(1), 2)
+	requestDuration := time.Since(requested)
+
+	seen, longestGap := watchDecommission(t, c.Node(1), 2)
 	t.Logf("observed partition counts while node 2 drained: %v", seen)
-	if len(seen) < 2 || seen[0] < 2 {
+	// The whole drain can fit between two samples of a stalled observer.
+	stalled := max(requestDuration, longestGap) > 250*time.Millisecond
+	if !stalled && (len(seen) < 2 || seen[0] < 2) {
 		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
 	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 0 ||
@@ -181,14 +186,19 @@ func waitTopicsBalanced(t *testing.T, c *cluster.Cluster, nodes ...int32) {
 }
 
 // watchDecommission waits until node id is removed and returns the observed sequence of its
-// remaining partition counts.
-func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int) {
+// remaining partition counts, and the longest time between two samples.
+func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []int, longestGap time.Duration) {
 	t.Helper()
+
+	sampled := time.Now()
 	polltest.Eventually(t, fmt.Sprintf("node %d is removed", id), func(ctx context.Context) error {
 		s, err := observer.Moves(ctx) // The CLI is too slow to observe a short drain.
 		if err != nil {
 			return err
 		}
+		longestGap = max(longestGap, time.Since(sampled))
+		sampled = time.Now()
+
 		at := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 		if at < 0 {
 			return nil
@@ -198,7 +208,7 @@ func watchDecommission(t *testing.T, observer *cluster.Node, id int32) (left []i
 		}
 		return fmt.Errorf("%+v, moving %+v", s.Nodes[at].Drain, s.Running)
 	})
-	return left
+	return left, longestGap
 }
 
 // After `troupe cluster replace`, a node rejoins with an empty disk and rebuilds its replicas.

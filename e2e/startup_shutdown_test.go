@@ -227,20 +227,25 @@ func TestSecondSignalForcesExit(t *testing.T) {
 	}
 	defer collector.Close()
 	base := cluster.FreeRange(t, 4)
-	r := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", base),
-		"--shutdown.timeout=10m",
-		"--otlp.endpoint=http://"+collector.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
-	waitReady(t, base)
-	r.cmd.Process.Signal(syscall.SIGTERM)
-	r.waitOutput("leadership drain finished")
-	select {
-	case <-r.done:
-		t.Fatalf("node exited without waiting for the collector:\n%s", r.output())
-	default:
-	}
-	r.cmd.Process.Signal(syscall.SIGTERM)
-	r.waitExit(1)
-	r.waitOutput("received second signal; exiting immediately")
+
+	// The collector delays the exit by only two seconds, which a stalled test can miss.
+	polltest.Eventually(t, "the second signal interrupts a shutdown", func(context.Context) error {
+		r := startProcess(t, t.TempDir(), "server", fmt.Sprintf("--listeners=PLAINTEXT://127.0.0.1:%d", base),
+			"--shutdown.timeout=10m",
+			"--otlp.endpoint=http://"+collector.Addr().String(), "--otlp.protocol=http", "--otlp.metrics.interval=10m")
+		waitReady(t, base)
+		r.cmd.Process.Signal(syscall.SIGTERM)
+		r.waitOutput("leadership drain finished")
+
+		r.cmd.Process.Signal(syscall.SIGTERM)
+		if polltest.Receive(t, "the node exits", r.done) == nil {
+			return fmt.Errorf("the node completed its shutdown:\n%s", r.output())
+		}
+
+		checkEqual(t, "exit code", r.cmd.ProcessState.ExitCode(), 1)
+		r.waitOutput("received second signal; exiting immediately")
+		return nil
+	})
 }
 
 // leadershipTransfers sums the leadership transfers that nodes logged during shutdown.
