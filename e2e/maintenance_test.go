@@ -40,7 +40,7 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// clusterHealth returns n's view of the cluster. It starts no process, so it is suitable for polling.
+// clusterHealth returns n's view of the cluster. It starts no process, so polling it is cheap.
 func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 	t.Helper()
 

@@ -63,7 +63,8 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	c.CreateTopic("moved", 6, 3)
 	rec := history.NewRecorder()
 	producers := load.Start(t, c, rec, load.Config{
-		Topic: "moved", Partitions: 6, Producers: 2, Interval: 100 * time.Millisecond, Burst: 50, Linger: time.Millisecond,
+		Topic: "moved", Partitions: 6, Producers: 2, Interval: 100 * time.Millisecond, Burst: 50,
+		Linger: time.Millisecond,
 	})
 	group := load.StartGroup(t, c, rec, load.GroupConfig{Group: "moved", Topic: "moved", Members: 2})
 	unwatch := load.Watch(t, c, rec, "moved")
@@ -103,7 +104,8 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	})
 
 	leaving.Start()
-	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
+	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 1 ||
+		!strings.Contains(out, "under its old identity") {
 		t.Errorf("removed node 2 exited with code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	producers.StopClean(polltest.HangTimeout)
@@ -232,7 +234,8 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	duplicate.Join(c.Node(1))
 	duplicate.Args("--node.id=2")
 	duplicate.Start()
-	if code, out := duplicate.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "node id 2 is taken") {
+	if code, out := duplicate.WaitExit(polltest.HangTimeout); code != 1 ||
+		!strings.Contains(out, "node id 2 is taken") {
 		t.Errorf("node with a duplicate ID: got exit code %d, want 1:\n%s", code, out)
 	}
 
@@ -242,7 +245,8 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "troupe cluster replace 3") {
+	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 ||
+		!strings.Contains(out, "troupe cluster replace 3") {
 		t.Fatalf("node with an empty disk: got exit code %d, want 1:\n%s", code, out)
 	}
 	if out, code := runAdminCommand(t, c.Node(1), "cluster", "replace", "3", "--yes"); code != 0 {

@@ -211,7 +211,8 @@ func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		m, atLeader := pm.scrape(n), pm.scrape(leader)
 		checkEqual(t, "term", pm.valueIn(m, n, "troupe_raft_current_term"),
 			pm.valueIn(atLeader, leader, "troupe_raft_current_term"))
-		checkEqual(t, "state of node "+nodeLabel(n), pm.valueIn(m, n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
+		checkEqual(t, "state of node "+nodeLabel(n),
+			pm.valueIn(m, n, "troupe_raft_node_state", "node_id", nodeLabel(n)),
 			states[n.ID])
 		checkEqual(t, "entries", pm.valueIn(m, n, "troupe_raft_log_size_entries"), commit-bootstrapIndex)
 		checkEqual(t, "bytes", pm.valueIn(m, n, "troupe_raft_log_size_bytes"),
@@ -225,7 +226,9 @@ func (pm *partitionMetrics) testSteadyStateMetrics(t *testing.T) {
 		checkEqual(t, "roles", m.Value("troupe_raft_leader_count")+m.Value("troupe_raft_follower_count"), 2)
 		checkEqual(t, "leaders", m.Value("troupe_raft_leader_count"),
 			m.Value("troupe_metadata_leader")+map[bool]float64{true: 1}[n.ID == 1])
-		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) { return m.Value("troupe_nodes_up"), 3 })
+		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) {
+			return m.Value("troupe_nodes_up"), 3
+		})
 	}
 	pm.waitValue(leader, 3, "troupe_raft_isr_size") // A follower may lag by one heartbeat.
 	for _, n := range pm.c.Nodes[1:] {
@@ -367,7 +370,9 @@ func (pm *partitionMetrics) testLagAndElectionMetrics(t *testing.T) {
 	}
 	pm.waitPositive(successor, "troupe_raft_append_entries_rejected_total")
 	for _, n := range []*cluster.Node{successor, follower} {
-		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) { return m.Value("troupe_nodes_up"), 2 })
+		pm.waitEqual(n, "nodes up", func(m cluster.Metrics) (got, want float64) {
+			return m.Value("troupe_nodes_up"), 2
+		})
 	}
 	leader.Restart()
 	pm.c.WaitInSync(pm.topic)

@@ -60,7 +60,8 @@ func TestTopicDeletionReclaimsDiskSpace(t *testing.T) {
 	})
 	polltest.Eventually(t, "the metrics report the deletion", func(context.Context) error {
 		if live, reclaimed := storageMetrics(); live > mib || reclaimed < full/2 || reclaimed > full {
-			return fmt.Errorf("got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
+			return fmt.Errorf(
+				"got %d live bytes and %d of %d MiB reclaimed, want at most 1 MiB live and at least half reclaimed",
 				live, reclaimed/mib, full/mib)
 		}
 		return nil

@@ -144,7 +144,8 @@ func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, su
 		t.Fatal(err)
 	}
 	third.Start()
-	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 || !strings.Contains(out, "under its old identity") {
+	if code, out := third.WaitExit(polltest.HangTimeout); code != 1 ||
+		!strings.Contains(out, "under its old identity") {
 		t.Errorf("node 3 with its old disk: got exit code %d, want 1 and an identity error:\n%s", code, out)
 	}
 	if err := os.RemoveAll(third.Data()); err != nil {

@@ -48,22 +48,23 @@ func (r *Run) startStandby(parent string, options ...cluster.Option) []cluster.O
 func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 	r.t.Helper()
 	now := time.Now().UnixMilli()
-	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "wait for a complete restore point", func(ctx context.Context) error {
-		body, err := r.node(1).Get(ctx, "/admin/backups")
-		if err != nil {
-			return err
-		}
-		var list adminapi.BackupList
-		r.must("decode the backup list", json.Unmarshal(body, &list))
-		points = list.Points
-		if slices.ContainsFunc(points, func(p adminapi.RestorePoint) bool { return p.ClusterID != list.ClusterID }) {
-			r.t.Fatalf("the cluster took the new owner ID %s, although it was not copied", list.ClusterID)
-		}
-		if n := len(points); n < 2 || points[n-2].TimeMS <= now || points[n-1].Partial {
-			return fmt.Errorf("backup status: %+v", list.Status)
-		}
-		return nil
-	})
+	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "wait for a complete restore point",
+		func(ctx context.Context) error {
+			body, err := r.node(1).Get(ctx, "/admin/backups")
+			if err != nil {
+				return err
+			}
+			var list adminapi.BackupList
+			r.must("decode the backup list", json.Unmarshal(body, &list))
+			points = list.Points
+			if slices.ContainsFunc(points, func(p adminapi.RestorePoint) bool { return p.ClusterID != list.ClusterID }) {
+				r.t.Fatalf("the cluster took the new owner ID %s, although it was not copied", list.ClusterID)
+			}
+			if n := len(points); n < 2 || points[n-2].TimeMS <= now || points[n-1].Partial {
+				return fmt.Errorf("backup status: %+v", list.Status)
+			}
+			return nil
+		})
 	return points
 }
 

@@ -40,9 +40,10 @@ func (r *Run) runPersistentFault(f *Fault) {
 	start := time.Now()
 	r.must(fmt.Sprintf("write during %s", f), r.awaitWrites(witness, topic, f.Duration))
 	r.t.Logf("  all writes succeeded %s after the fault began", time.Since(start).Round(10*time.Millisecond))
-	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "the status reflects the fault", func(ctx context.Context) error {
-		return r.checkStatus(ctx, f, witness, topic)
-	})
+	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "the status reflects the fault",
+		func(ctx context.Context) error {
+			return r.checkStatus(ctx, f, witness, topic)
+		})
 	polltest.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {
 		return checkEvicted(f, witness, topic)
 	})

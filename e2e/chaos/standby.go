@@ -110,12 +110,13 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 			load.ReadAll(r.t, r.standby, topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	}
 	for key := range c.Offsets {
-		polltest.Within(r.t, r.Cluster.Timeout(checkTimeout), "fetch the offsets of "+key.Group, func(ctx context.Context) error {
-			all, err := r.standby.Admin().FetchOffsets(ctx, key.Group)
-			o, _ := all.Lookup(key.Partition.Topic, key.Partition.Index)
-			c.Offsets[key] = max(o.At, 0)
-			return errors.Join(err, all.Error())
-		})
+		polltest.Within(r.t, r.Cluster.Timeout(checkTimeout), "fetch the offsets of "+key.Group,
+			func(ctx context.Context) error {
+				all, err := r.standby.Admin().FetchOffsets(ctx, key.Group)
+				o, _ := all.Lookup(key.Partition.Topic, key.Partition.Index)
+				c.Offsets[key] = max(o.At, 0)
+				return errors.Join(err, all.Error())
+			})
 	}
 	violations := history.CheckCopy(c, r.rec.History(), l.copiers.Stop(), final)
 	for _, v := range violations[:min(len(violations), maxViolations)] {

@@ -158,12 +158,13 @@ func (c *Cluster) WaitTopic(
 ) kmsg.MetadataResponseTopic {
 	c.t.Helper()
 	var agreed kmsg.MetadataResponseTopic
-	polltest.Within(c.t, c.Timeout(convergenceTimeout), description+" of "+topic, func(ctx context.Context) (err error) {
-		if agreed, err = c.consistentTopicMetadata(ctx, topic); err != nil {
-			return err
-		}
-		return ok(agreed)
-	})
+	polltest.Within(c.t, c.Timeout(convergenceTimeout), description+" of "+topic,
+		func(ctx context.Context) (err error) {
+			if agreed, err = c.consistentTopicMetadata(ctx, topic); err != nil {
+				return err
+			}
+			return ok(agreed)
+		})
 	return agreed
 }
 
