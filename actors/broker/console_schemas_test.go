@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Records with a registered schema are shown both decoded and raw. If the registry does not
@@ -68,7 +69,7 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 		checkContains(t, getPage(t, b, "/console/topics/t/messages"), "&lt;b&gt;hi", "schema registry is unreachable",
 			"later")
 	}
-	if took := time.Since(start); took > 30*time.Second {
+	if took := time.Since(start); took > polltest.LatencyBound(30*time.Second) {
 		t.Errorf("three pages took %v, want at most 30s", took)
 	}
 	if n := requests.Load(); n != 2 {

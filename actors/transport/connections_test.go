@@ -77,11 +77,11 @@ func TestDisconnectDoesNotBlockOnStalledPeer(t *testing.T) {
 	d, addresses := newBlockedConns(t, 3)
 	begin := time.Now()
 	d.disconnect(addresses[0], func(bool) {})
-	if elapsed := time.Since(begin); elapsed > 2*time.Second {
+	if elapsed := time.Since(begin); elapsed > polltest.LatencyBound(2*time.Second) {
 		t.Errorf("disconnect took %v, want at most 2s", elapsed)
 	}
 	d.close()
-	if elapsed := time.Since(begin); elapsed > 9*time.Second {
+	if elapsed := time.Since(begin); elapsed > polltest.LatencyBound(9*time.Second) {
 		t.Errorf("close took %v, want at most 9s", elapsed)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -83,31 +84,33 @@ func (q quotaCluster) Quotas() *quota.Manager { return q.tracker }
 // Requests over the mutation quota are rejected if their version supports KIP-599, and are
 // otherwise throttled.
 func TestMutationQuotaThrottlesOrRejects(t *testing.T) {
-	c := quotaCluster{newACLCluster(t), quota.NewManager()}
-	r := kmsg.NewPtrAlterClientQuotasRequest()
-	r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
-	callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
-	create := func(version int16) (*kmsg.CreateTopicsResponse, error) {
-		p := server.NewPending()
-		body := kmsg.NewPtrCreateTopicsRequest()
-		body.Version = version
-		call := &Call{Request: &server.Request{Body: body}, Cluster: c, pending: p}
-		call.From.Principal.Name = "u"
-		var err error
-		call.handleWithQuotas(c.Image().Quotas, func(*Call) {
-			err = call.chargeMutationQuota(15, 6)
-			call.Respond(body.ResponseKind())
-		})
-		return p.Response().(*kmsg.CreateTopicsResponse), err
-	}
-	for i, version := range []int16{6, 6, 5, 5} {
-		got, err := create(version)
-		wait := time.Duration(got.ThrottleMillis) * time.Millisecond
-		if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (i == 1) ||
-			wait < 4*time.Second {
-			t.Errorf("request %d: unexpected error %v or throttle time %v", i, err, wait)
+	synctest.Test(t, func(t *testing.T) {
+		c := quotaCluster{newACLCluster(t), quota.NewManager()}
+		r := kmsg.NewPtrAlterClientQuotasRequest()
+		r.Entries = []kmsg.AlterClientQuotasRequestEntry{quotaEntry("user", nil, "controller_mutation_rate", 1)}
+		callHandler[*kmsg.AlterClientQuotasResponse](t, c, alterClientQuotas, r)
+		create := func(version int16) (*kmsg.CreateTopicsResponse, error) {
+			p := server.NewPending()
+			body := kmsg.NewPtrCreateTopicsRequest()
+			body.Version = version
+			call := &Call{Request: &server.Request{Body: body}, Cluster: c, pending: p}
+			call.From.Principal.Name = "u"
+			var err error
+			call.handleWithQuotas(c.Image().Quotas, func(*Call) {
+				err = call.chargeMutationQuota(15, 6)
+				call.Respond(body.ResponseKind())
+			})
+			return p.Response().(*kmsg.CreateTopicsResponse), err
 		}
-	}
+		for i, version := range []int16{6, 6, 5, 5} {
+			got, err := create(version)
+			wait := time.Duration(got.ThrottleMillis) * time.Millisecond
+			if rejected := protocol.Code(err) == kerr.ThrottlingQuotaExceeded.Code; rejected != (i == 1) ||
+				wait < 4*time.Second {
+				t.Errorf("request %d: unexpected error %v or throttle time %v", i, err, wait)
+			}
+		}
+	})
 }
 
 // Unauthenticated clients share one principal, so a quota would let one client block all logins.

@@ -49,7 +49,9 @@ func TestDelayedLoginDetectsDisconnect(t *testing.T) {
 		c.send(encode(handshake, 0, 1))
 		c.receive()
 		c.send(append(binary.BigEndian.AppendUint32(nil, uint32(len(token))), token...))
-		c.SetReadDeadline(time.Now().Add(15 * time.Second)) // below the maximum login delay
+
+		// The bound is below the maximum login delay, which would also end the login.
+		c.SetReadDeadline(time.Now().Add(polltest.LatencyBound(15 * time.Second)))
 		return c
 	}
 	abandoned := login()

@@ -109,7 +109,7 @@ func TestSlowReadersDoNotStarveFastReader(t *testing.T) {
 	})
 	quick := dial(t, address)
 	for i := range 10 {
-		quick.SetDeadline(time.Now().Add(time.Second))
+		quick.SetDeadline(time.Now().Add(polltest.LatencyBound(time.Second)))
 		quick.send(fetch)
 		if _, response := quick.receive(); len(response) < minResponseBytes {
 			t.Fatalf("response %d: got %d bytes, want at least minResponseBytes", i, len(response))

@@ -50,15 +50,20 @@ func TestSlowSenderDoesNotBlockClients(t *testing.T) {
 	sendPartialRequest(slow, 64*mib, 3*mib)
 	closed := trickle(t, slow)
 	polltest.Until(t, "partial request received", func() bool { return s.budget.inUse() > 3*mib })
+
+	// After maxReceiveTime, the server would close the sender regardless of its rate.
+	deadline := time.Now().Add(polltest.LatencyBound(maxReceiveTime * 2 / 3))
+
 	small := dial(t, address)
 	small.send(encode(kmsg.NewPtrMetadataRequest(), 12, 1)) // uses the reserve
 	small.receive()
 	large := dial(t, address)
+	large.SetDeadline(deadline)
 	large.send(encodeProduce(3 * mib))
 	large.receive()
 	select {
 	case <-closed:
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Until(deadline)):
 		t.Fatal("slow sender was not closed despite waiters")
 	}
 	polltest.Until(t, "memory released and close logged", func() bool {

@@ -73,8 +73,14 @@ func TestThrottleEndsOnClose(t *testing.T) {
 			if len(handled) > 0 && hold == 0 {
 				t.Error("request dispatched on a muted connection")
 			}
+
+			// The throttle would also end by itself after maxThrottleTime.
+			bound, start := polltest.LatencyBound(maxThrottleTime/2), time.Now()
 			s.Close()
 			awaitWaitCount(t, counters, 0)
+			if took := time.Since(start); took > bound {
+				t.Errorf("the throttle ended after %s, want at most %s", took, bound)
+			}
 		})
 	}
 }

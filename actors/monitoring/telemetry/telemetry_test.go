@@ -26,6 +26,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // staticSource always returns the same observation.
@@ -370,7 +371,7 @@ func TestScrapeSizeWithManyPartitions(t *testing.T) {
 	longtest.Require(t)
 	f, bytes, took := scrapeMetrics(t, Auto, newObservation(3000))
 	t.Logf("3,000 partitions: %d bytes in %s", bytes, took)
-	if bytes > 5<<20 || took > time.Second {
+	if bytes > 5<<20 || took > polltest.LatencyBound(time.Second) {
 		t.Errorf("/metrics with 3,000 partitions has %d bytes after %s, want less than 5 MB and a second", bytes, took)
 	}
 	if got := seriesValue(t, f, "troupe_raft_leader_count"); got != 1000 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The tests in this file need more than 1,024 file descriptors.
@@ -28,7 +29,9 @@ func TestConnectionLimitEvictsOldest(t *testing.T) {
 			first = c
 		}
 	}
-	first.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout / 2)) // before the header timeout closes it
+
+	// The bound is below the header timeout, which would also close the connection.
+	first.SetReadDeadline(time.Now().Add(polltest.LatencyBound(httplimit.ReadTimeout / 2)))
 	if _, err := first.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("read from oldest connection: got %v, want EOF", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
@@ -147,27 +148,29 @@ func TestObserveCountsRejectedPeers(t *testing.T) {
 
 // An unresponsive node exhausts the report timeout, but not the timeout of the later RPCs.
 func TestSnapshotIncludesBlockedGroupsDespiteUnresponsiveNode(t *testing.T) {
-	scale := func(d time.Duration) time.Duration { return d / 4 }
-	o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{
-		handle: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
-			switch {
-			case to == 3:
-				<-ctx.Done()
-			case kind == reportRPC.Name:
-				return metadata.Marshal(clusterhealth.Report{
-					Node:     to,
-					Blockers: []clusterhealth.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}},
-				})
-			case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
-				return metadata.Marshal([]clusterhealth.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
-			}
-			return nil, context.DeadlineExceeded
-		},
-	}, stubDeps{})
-	o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
-	if p := o.buildSnapshot(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
-		t.Errorf("got %d reports and blocked groups %v, want one of each", len(p.Reports), p.BlockedGroups)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		scale := func(d time.Duration) time.Duration { return d / 4 }
+		o := newTestObserver(scaledTimeoutRuntime{scale: scale}, funcTransport{
+			handle: func(ctx context.Context, to metadata.NodeID, kind string, _ []byte) ([]byte, error) {
+				switch {
+				case to == 3:
+					<-ctx.Done()
+				case kind == reportRPC.Name:
+					return metadata.Marshal(clusterhealth.Report{
+						Node:     to,
+						Blockers: []clusterhealth.Blocker{{RaftGroup: 300, RaftGroups: []storage.RaftGroupID{300}}},
+					})
+				case kind == blockedGroupsRPC.Name && ctx.Err() == nil:
+					return metadata.Marshal([]clusterhealth.BlockedGroup{{RaftGroup: 300, Group: "waits"}})
+				}
+				return nil, context.DeadlineExceeded
+			},
+		}, stubDeps{})
+		o.nodeCtx.SetImage(&metadata.Image{Nodes: map[metadata.NodeID]*metadata.Node{2: {}, 3: {}}})
+		if p := o.buildSnapshot(t.Context()); len(p.Reports) != 1 || len(p.BlockedGroups) != 1 {
+			t.Errorf("got %d reports and blocked groups %v, want one of each", len(p.Reports), p.BlockedGroups)
+		}
+	})
 }
 
 // Learners are never in the ISR and must not count as missing from it.
