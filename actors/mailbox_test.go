@@ -97,7 +97,7 @@ func TestMailboxLosesNoWakeup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limit := time.After(30 * time.Second)
+	limit := time.After(polltest.HangTimeout)
 	for n := range 20_000 {
 		a.Send(n)
 		select {

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Continuously busy actors do not starve another actor, even if they outnumber the CPUs.
@@ -37,7 +39,7 @@ func TestBusyActorsDoNotStarveOtherActors(t *testing.T) {
 	idle.Send(1)
 	select {
 	case <-seen:
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("actor was starved by busy actors")
 	}
 	stop.Store(true)

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -178,11 +177,7 @@ func TestStopCompletesIfStoppedPanics(t *testing.T) {
 	if got := <-panics; got != "boom" {
 		t.Errorf("Fatal got %v, want boom", got)
 	}
-	select {
-	case <-ended:
-	case <-time.After(20 * time.Second):
-		t.Fatal("timed out waiting for the Stop callback")
-	}
+	polltest.Receive(t, "waiting for the Stop callback", ended)
 	var responses atomic.Int64
 	a.Send(&countingRequest{&responses})
 	polltest.Until(t, "OnUndelivered", func() bool { return responses.Load() == 1 })

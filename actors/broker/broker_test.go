@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startSingleBroker starts a single-node cluster on store s and waits until it is ready.
@@ -59,14 +60,14 @@ func TestBrokerStopsAfterStoreFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), polltest.HangTimeout)
 		acknowledged := make(chan error, 1)
 		go func() {
 			acknowledged <- client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr()
 		}()
 		select {
 		case <-b.Done():
-		case <-time.After(testTimeout):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("broker did not stop after the store failed")
 		}
 		if !errors.Is(b.Err(), cause) || fatalCalls.Load() != 1 {
@@ -181,8 +182,7 @@ func TestBrokerRestartRetainsData(t *testing.T) {
 	b := startSingleBroker(t, s, nil)
 	cluster := hooks.Node(b).Image().ClusterID
 	produceAndConsume(t, b)
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if err := b.Kill(ctx); err != nil {
 		t.Error(err)
 	}

@@ -16,10 +16,11 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// testTimeout limits every wait. It allows for a machine that is busy with other tests.
-const testTimeout = 2 * time.Minute
+// hangTimeoutMillis is the timeout of requests that must not time out.
+const hangTimeoutMillis = int32(polltest.HangTimeout / time.Millisecond)
 
 // newConfig returns a broker configuration that uses ephemeral ports and reserves no disk space.
 func newConfig(id metadata.NodeID, dir string) broker.Config {
@@ -59,7 +60,7 @@ func waitReady(t testing.TB, brokers ...*broker.Broker) {
 		case <-b.Ready():
 		case <-b.Done():
 			t.Fatalf("broker stopped before becoming ready: %v", b.Err())
-		case <-time.After(testTimeout):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("timed out waiting for broker to become ready")
 		}
 	}
@@ -69,7 +70,7 @@ func waitReady(t testing.TB, brokers ...*broker.Broker) {
 func stopBrokers(t testing.TB, brokers ...*broker.Broker) {
 	t.Helper()
 	for _, b := range brokers {
-		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), polltest.HangTimeout)
 		if err := b.Stop(ctx); err != nil {
 			t.Error(err)
 		}
@@ -81,8 +82,7 @@ func stopBrokers(t testing.TB, brokers ...*broker.Broker) {
 // it.
 func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	var seeds []string
 	for _, b := range brokers {
 		seeds = append(seeds, b.Addresses().Kafka[0].Advertised)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Pages allocate little for topics that they do not display. Allocation is a proxy for the latency
@@ -25,7 +26,7 @@ func TestConsoleAllocationsPerTopic(t *testing.T) {
 		}
 	}
 	c.createTopicsUpTo(t, c.topics+extraTopics)
-	deadline := time.Now().Add(testTimeout) // new replicas become idle after a few heartbeats
+	deadline := polltest.Deadline() // new replicas become idle after a few heartbeats
 	for i, page := range pageAllocationBudgets {
 		perTopic := int64(math.MaxInt64)
 		for tries := 0; perTopic > page.bytes && (tries < 10 || time.Now().Before(deadline)); tries++ {

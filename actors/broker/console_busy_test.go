@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestConsoleReadsManyBusyPartitions(t *testing.T) {
@@ -32,7 +33,7 @@ func TestConsoleReadsManyBusyPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := console.New(console.Options{
-		Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: testTimeout,
+		Node: stubNode{}, Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: polltest.HangTimeout,
 	})
 	defer c.Close()
 	check := func(from string) {

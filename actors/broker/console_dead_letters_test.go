@@ -93,7 +93,7 @@ func createTopicOnNodes(t *testing.T, client *kgo.Client, name string, nodes ...
 		a.Partition, a.Replicas = int32(i), []int32{n}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, a)
 	}
-	r.Topics, r.TimeoutMillis = append(r.Topics, topic), int32(testTimeout.Milliseconds())
+	r.Topics, r.TimeoutMillis = append(r.Topics, topic), hangTimeoutMillis
 	resp, err := r.RequestWith(t.Context(), client)
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(resp, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/redrive"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Any producer to the dead-letter topic can forge its headers. A redrive must not write to a topic
@@ -64,7 +65,7 @@ func TestRedriveVerifiesCopiesWithACLs(t *testing.T) {
 		{99, "no source", []string{"jobs"}, 1},
 	} {
 		produceRecords(t, client, newDeadLetter("jobs", 0, c.offset, []byte(c.value)))
-		out, err := redrive.Client{Kafka: client, Timeout: testTimeout}.Run(t.Context(), redrive.Request{
+		out, err := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}.Run(t.Context(), redrive.Request{
 			Group: "crew", DeadLetterTopic: "dlq.jobs", TrustedTopics: c.trusted,
 			Spans: []redrive.Span{{From: int64(i), Upto: int64(i) + 1}},
 		}, nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestConsoleListsWarnAboutFailedNode(t *testing.T) {
@@ -17,7 +18,7 @@ func TestConsoleListsWarnAboutFailedNode(t *testing.T) {
 	seed := "[::ffff:127.0.0.1]" + advertised[strings.LastIndex(advertised, ":"):]
 	for _, name := range []string{"groups", "transactions"} {
 		c := console.New(console.Options{
-			Node: stubNode{}, Brokers: []string{seed}, PageTimeout: testTimeout,
+			Node: stubNode{}, Brokers: []string{seed}, PageTimeout: polltest.HangTimeout,
 			IsDown: func(address string) bool { return address == advertised },
 		})
 		_, page := serveConsoleRequest(c, http.MethodGet, console.Path+name, nil)
@@ -31,7 +32,7 @@ func TestConsoleListsWarnAboutOfflineCoordinator(t *testing.T) {
 	for name, stateTopic := range map[string]string{"groups": "__consumer_offsets", "transactions": "__transaction_state"} {
 		c := console.New(console.Options{
 			Node:    stubNode{leaderless: map[string][]int32{stateTopic: {0}}},
-			Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: testTimeout,
+			Brokers: []string{b.Addresses().Kafka[0].Advertised}, PageTimeout: polltest.HangTimeout,
 		})
 		_, page := serveConsoleRequest(c, http.MethodGet, console.Path+name, nil)
 		c.Close()

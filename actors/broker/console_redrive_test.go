@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/client/redrive"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const redrivePath = "/console/group/redrive?name=crew"
@@ -67,13 +69,15 @@ func submitRedriveAndWait(t *testing.T, b *broker.Broker, form, wantText string)
 	if code != http.StatusSeeOther {
 		t.Fatalf("%s: %d", form, code)
 	}
-	for deadline := time.Now().Add(testTimeout); ; {
-		if page := getPage(t, b, to); strings.Contains(page, wantText) {
-			return page
-		} else if time.Now().After(deadline) {
-			t.Fatalf("%s: timed out waiting for page to contain %q: %s", form, wantText, page)
+
+	var page string
+	polltest.Eventually(t, form, func(context.Context) error {
+		if page = getPage(t, b, to); !strings.Contains(page, wantText) {
+			return fmt.Errorf("page does not contain %q: %s", wantText, page)
 		}
-	}
+		return nil
+	})
+	return page
 }
 
 // A redrive job supports dry runs, filters and rate limits. A stopped and restarted job redrives
@@ -131,7 +135,7 @@ func TestRedriveContinuesWithUnblockedPartitions(t *testing.T) {
 		Spans:           []redrive.Span{{Partition: 0, Upto: 6}, {Partition: 1, Upto: 4}},
 	}
 	for _, written := range []int64{7, 0} {
-		out, err := redrive.Client{Kafka: client, Timeout: testTimeout}.Run(t.Context(), request, nil)
+		out, err := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}.Run(t.Context(), request, nil)
 		if err != nil || out.Written != written || out.Next[0] != 4 || out.Next[1] != 4 || len(out.Failures) != 1 ||
 			out.Failures[0].Err != redrive.ErrNoTopic {
 			t.Errorf("%+v, %v; want %d written", out, err, written)
@@ -168,7 +172,7 @@ func TestRedriveRetriesRejectedRecordAlone(t *testing.T) {
 		Spans:           []redrive.Span{{Upto: 2}},
 	}
 	for range 3 {
-		if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request,
+		if out, err := (redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}).Run(t.Context(), request,
 			nil); err != nil || len(out.Failures) != 1 {
 			t.Fatalf("%+v, %v", out, err)
 		}
@@ -194,7 +198,7 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 		CommitProgress:  true,
 		Spans:           []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}},
 	}
-	if out, err := (redrive.Client{Kafka: client, Timeout: testTimeout}).Run(t.Context(), request, nil); err == nil ||
+	if out, err := (redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}).Run(t.Context(), request, nil); err == nil ||
 		out.Written != 1 {
 		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // getPage returns the body at path and fails the test unless the status is 200.
@@ -245,15 +246,13 @@ func TestConsoleLabelsTransactionalRecords(t *testing.T) {
 	produceRecords(t, plain, &kgo.Record{Topic: "t"})
 	end := func(want ...string) { // markers are written after the EndTxn response
 		t.Helper()
-		for begin := time.Now(); ; {
+		polltest.Eventually(t, "transaction labels", func(context.Context) error {
 			got := transactionLabels(getPage(t, b, "/console/topics/t/messages"))
-			if slices.Equal(got, want) {
-				return
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("got %q, want %q", got, want)
 			}
-			if time.Since(begin) > testTimeout/4 {
-				t.Fatalf("got labels %q, want %q", got, want)
-			}
-		}
+			return nil
+		})
 	}
 	end("", "aborted", "")
 	if err := two.BeginTransaction(); err != nil {
@@ -347,19 +346,15 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 // sendHeartbeat retries a group heartbeat until it succeeds.
 func sendHeartbeat(t *testing.T, client *kgo.Client, r kmsg.Request) {
 	t.Helper()
-	for begin := time.Now(); ; <-time.After(10 * time.Millisecond) {
-		resp, err := client.Broker(1).Request(t.Context(), r)
+	polltest.Eventually(t, "group heartbeat", func(ctx context.Context) error {
+		resp, err := client.Broker(1).Request(ctx, r)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int()
-		if code == 0 {
-			return
-		}
-		if time.Since(begin) > testTimeout {
-			t.Fatalf("group heartbeat failed: %v", kerr.ErrorForCode(int16(code)))
-		}
-	}
+		return kerr.ErrorForCode(int16(code))
+	})
 }
 
 // Share and streams groups are shown with their types. A group without offsets shows no lag,
@@ -375,7 +370,7 @@ func TestConsoleShowsAllGroupTypes(t *testing.T) {
 	process := "one"
 	streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	streams.Group, streams.MemberID, streams.ProcessID, streams.RebalanceTimeoutMillis =
-		"counting", "one", &process, 10_000
+		"counting", "one", &process, hangTimeoutMillis
 	streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks =
 		[]kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	streams.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
@@ -385,8 +380,8 @@ func TestConsoleShowsAllGroupTypes(t *testing.T) {
 	}
 	sendHeartbeat(t, client, streams)
 	idle := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	idle.Group, idle.MemberID, idle.RebalanceTimeoutMillis, idle.SubscribedTopicNames, idle.Topics =
-		"idle", "AAAAAAAAAAAAAAAAAAAAAg", 10_000, []string{"nothing"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	idle.Group, idle.MemberID, idle.RebalanceTimeoutMillis = "idle", "AAAAAAAAAAAAAAAAAAAAAg", hangTimeoutMillis
+	idle.SubscribedTopicNames, idle.Topics = []string{"nothing"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	sendHeartbeat(t, client, idle)
 
 	page := getPage(t, b, "/console/groups")

@@ -27,7 +27,7 @@ func tracePath(trace int) string { return fmt.Sprintf("/console/traces/%032x", t
 // awaitRequests polls a page until it lists n requests. A span ends after its response is sent.
 func awaitRequests(t *testing.T, n int, get func() string) (page string) {
 	t.Helper()
-	polltest.Within(t, testTimeout, "the requests are listed", func(context.Context) error {
+	polltest.Eventually(t, "the requests are listed", func(context.Context) error {
 		page = get()
 		if got := strings.Count(page, "#s"); got < n {
 			return fmt.Errorf("got %d requests, want %d", got, n)

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newLeakCheck records the current goroutines and file descriptors. The returned function fails the
@@ -23,7 +24,7 @@ func newLeakCheck(t *testing.T) func() {
 	return func() {
 		t.Helper()
 		err := goleak.Find(running) // retries internally
-		for deadline := time.Now().Add(20 * time.Second); err != nil &&
+		for deadline := polltest.Deadline(); err != nil &&
 			time.Now().Before(deadline); err = goleak.Find(running) {
 			runtime.Gosched()
 		}
@@ -31,7 +32,7 @@ func newLeakCheck(t *testing.T) func() {
 			t.Errorf("leaked goroutines: %v", err)
 		}
 		current := openDescriptors(t)
-		for deadline := time.Now().Add(20 * time.Second); len(current) > len(open) &&
+		for deadline := polltest.Deadline(); len(current) > len(open) &&
 			time.Now().Before(deadline); current = openDescriptors(t) {
 			runtime.Gosched()
 		}

@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -12,19 +11,19 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // consumeInGroup joins a consumer group and waits for a record of topic t.
 func consumeInGroup(t *testing.T, b *broker.Broker) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
-		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.RebalanceTimeout(2*testTimeout))
+		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.RebalanceTimeout(2*polltest.HangTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	fetched := client.PollRecords(ctx, 1)
 	for errors.Is(fetched.Err(), kerr.UnknownMemberID) { // The client rejoins after a failover during its first join.
 		fetched = client.PollRecords(ctx, 1)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/panics"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // trigger panics once after it is armed.
@@ -116,7 +117,7 @@ func TestPanicStopsBrokerWithError(t *testing.T) {
 			}
 			select {
 			case <-b.Done():
-			case <-time.After(testTimeout):
+			case <-time.After(polltest.HangTimeout):
 				t.Fatal("the broker did not stop")
 			}
 			if e, ok := errors.AsType[*panics.Error](b.Stop(t.Context())); !ok || e.Value != "injected" {
@@ -143,7 +144,7 @@ func TestPanicInLogHandlerStopsBrokerWithError(t *testing.T) {
 	}
 	select {
 	case <-b.Done():
-	case <-time.After(testTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("the broker did not stop")
 	}
 	if e, ok := errors.AsType[*panics.Error](b.Err()); !ok || e.Value != "injected" {

@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestIdleTimeoutSettingClosesConnection(t *testing.T) {
@@ -23,7 +23,7 @@ func TestIdleTimeoutSettingClosesConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(testTimeout))
+	conn.SetDeadline(polltest.Deadline())
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("got %v, want EOF", err)
 	}
@@ -35,8 +35,7 @@ func TestTransactionMaxTimeoutSettingRejectsProducer(t *testing.T) {
 			"transaction.max.timeout.ms": "5000", "transaction.state.log.num.partitions": "1",
 		}
 	}, kgo.TransactionalID("a"), kgo.TransactionTimeout(6*time.Second))
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if _, _, err := client.ProducerID(ctx); !errors.Is(err, kerr.InvalidTransactionTimeout) {
 		t.Errorf("got %v, want INVALID_TRANSACTION_TIMEOUT", err)
 	}

@@ -41,7 +41,7 @@ func startClusterInRacks(t *testing.T, racks string, network *transport.Network)
 }
 
 func killBrokers(t *testing.T, brokers ...*broker.Broker) {
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), polltest.HangTimeout)
 	defer cancel()
 	for _, b := range brokers {
 		if err := b.Kill(ctx); err != nil {

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 var (
@@ -169,11 +169,7 @@ func TestTenantIsolationLoadQueue(t *testing.T) {
 		t.Errorf("got %v with a full queue, want COORDINATOR_LOAD_IN_PROGRESS", err)
 	}
 	close(load)
-	select {
-	case <-ran:
-	case <-time.After(time.Minute):
-		t.Fatal("timed out waiting for the load")
-	}
+	polltest.Receive(t, "waiting for the load", ran)
 	commitOffset(t, host, 1)
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // stubNode hosts single-replica Raft groups and discards outgoing messages.
@@ -123,7 +124,7 @@ func (n *testNode) openLeader(topic string, raftGroup storage.RaftGroupID, repli
 		default:
 		}
 	})()
-	for limit := time.After(20 * time.Second); ref.View().Role != replica.Leader; {
+	for limit := time.After(polltest.HangTimeout); ref.View().Role != replica.Leader; {
 		select {
 		case <-changed:
 		case <-limit:
@@ -169,7 +170,7 @@ func runCommand(t *testing.T, c *Host[*group.Coordinator], run Command[*group.Co
 	select {
 	case err := <-outcome:
 		return err
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the command")
 		return nil
 	}
@@ -196,7 +197,7 @@ func commitOffset(t *testing.T, c *Host[*group.Coordinator], at int64) {
 		if code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the commit response")
 	}
 }
@@ -236,7 +237,7 @@ func TestStoppedCoordinatorReloads(t *testing.T) {
 	c := o.newHost()
 	commitOffset(t, c, 5)
 	c.StopCoordinator(raftGroup)
-	for limit := time.Now().Add(20 * time.Second); ; { // Retry until the old actor releases its name.
+	for limit := polltest.Deadline(); ; { // Retry until the old actor releases its name.
 		outcome := runCommand(t, c, func(int64, *group.Coordinator) {})
 		if outcome == nil {
 			break

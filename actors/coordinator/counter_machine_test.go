@@ -144,7 +144,6 @@ func (c *counters) Abandon(cause *kerr.Error) {
 const (
 	toyTopic                 = "__counters"
 	toyRaftGroup, toyReplica = storage.RaftGroupID(301), storage.ReplicaID(2 << 33)
-	responseTimeout          = 20 * time.Second
 )
 
 // hostCounters starts a Host for counters on l.
@@ -189,7 +188,7 @@ func incrementCounter(t *testing.T, h *Host[*counters], key string, n int64) int
 			t.Fatal(o.err)
 		}
 		return o.count
-	case <-time.After(responseTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the response")
 		return 0
 	}
@@ -234,7 +233,7 @@ func TestHostRunsCustomStateMachine(t *testing.T) {
 	}
 	toys.Close()
 	toys = hostCounters(o.testNode, ref, time.Millisecond)
-	for end := time.Now().Add(responseTimeout); ; {
+	for end := polltest.Deadline(); ; {
 		if got := incrementCounter(t, toys, "a", 1); got == 1 {
 			break // retention deleted the previous count
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Pending transactional offsets survive a restart, and the partition's last stable offset tracks
@@ -48,7 +49,7 @@ func mustEndTransaction(t *testing.T, c *Host[*group.Coordinator], m batch.Marke
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for EndTransaction")
 	}
 }
@@ -79,7 +80,7 @@ func commitInTransaction(t *testing.T, c *Host[*group.Coordinator], at int64) {
 		if code != 0 {
 			t.Fatal(kerr.ErrorForCode(code))
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the commit response")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // offsetClock advances both the wall and monotonic clocks by an adjustable offset.
@@ -50,11 +51,7 @@ func TestSlowBatchDoesNotExpireMember(t *testing.T) {
 		}, rejection)
 		clock.offset.Add(int64(60 * time.Second))
 	}, rejection)
-	select {
-	case <-processed:
-	case <-time.After(responseTimeout):
-		t.Fatal("timed out waiting for the heartbeat")
-	}
+	polltest.Receive(t, "waiting for the heartbeat", processed)
 	if expired.Load() {
 		t.Error("member expired despite a queued heartbeat")
 	}
@@ -94,7 +91,7 @@ func TestClockJumpDoesNotExtendSession(t *testing.T) {
 		if ms > session+minClockJumpMillis {
 			t.Errorf("remaining session = %d ms, want at most %d", ms, session)
 		}
-	case <-time.After(responseTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the command")
 	}
 }

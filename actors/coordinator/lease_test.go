@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // manualClock is a runtime whose time is advanced by the test.
@@ -29,7 +30,7 @@ func readWithoutWrite(t *testing.T, h *Host[*counters]) *kerr.Error {
 	select {
 	case err := <-results:
 		return err
-	case <-time.After(responseTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the response")
 		return nil
 	}

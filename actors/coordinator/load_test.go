@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // fixedLog returns the same chunks for every read.
@@ -40,7 +41,7 @@ func TestReplayLogFailsWithoutProgress(t *testing.T) {
 			if (err != nil) != c.failed {
 				t.Errorf("%s: %v", name, err)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatalf("%s: load timed out", name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // StartCoordinators loads state without a request, and AfterBatch receives the leader epoch.
@@ -39,7 +40,7 @@ func TestStartCoordinators(t *testing.T) {
 		if epoch != ref.View().Epoch {
 			t.Errorf("in epoch %d, want %d", epoch, ref.View().Epoch)
 		}
-	case <-time.After(responseTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the coordinator to load")
 	}
 	h.Close()

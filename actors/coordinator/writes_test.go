@@ -63,7 +63,7 @@ func TestLargeWriteBatchIsSplit(t *testing.T) {
 			if code != 0 {
 				t.Fatal(kerr.ErrorForCode(code))
 			}
-		case <-time.After(time.Minute):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("timed out waiting for commit responses")
 		}
 	}
@@ -149,7 +149,7 @@ func TestRequestsCompleteDuringStop(t *testing.T) {
 				}, func(*protocol.Error) { close(responded) })
 				select {
 				case <-responded:
-				case <-time.After(time.Minute):
+				case <-time.After(polltest.HangTimeout):
 					t.Errorf("group %d: request %d timed out", g, i)
 					return
 				}
@@ -183,7 +183,7 @@ func TestOffsetsExpireWithoutTraffic(t *testing.T) {
 	o.retentionInterval, o.retention = 10*time.Millisecond, 1
 	c := o.newHost()
 	before := o.ref.View().HighWatermark
-	for limit := time.After(20 * time.Second); o.ref.View().HighWatermark == before; {
+	for limit := time.After(polltest.HangTimeout); o.ref.View().HighWatermark == before; {
 		select {
 		case <-limit:
 			t.Fatal("timed out waiting for retention")
@@ -240,7 +240,7 @@ func TestOffsetExpirationRequiresCurrentMetadata(t *testing.T) {
 	c := o.newHost()
 	commitOffset(t, c, 5)
 	failures.Store(0)
-	for deadline := time.After(20 * time.Second); committedOffset(t, c) == 5; current.Store(failures.Load() > 20) {
+	for deadline := time.After(polltest.HangTimeout); committedOffset(t, c) == 5; current.Store(failures.Load() > 20) {
 		select {
 		case <-deadline:
 			t.Fatal("the offset did not expire")
@@ -302,7 +302,7 @@ func TestAbandonedLoadReleasesMemory(t *testing.T) {
 	c.StopCoordinator(raftGroup)
 	<-rejection
 	if load(); c.Bytes() != 0 {
-		for end := time.Now().Add(20 * time.Second); c.Bytes() != 0; runtime.Wait(time.Millisecond) {
+		for end := polltest.Deadline(); c.Bytes() != 0; runtime.Wait(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("leaked %d bytes", c.Bytes())
 			}

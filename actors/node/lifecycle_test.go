@@ -98,7 +98,8 @@ func TestPanicInAnyComponentStopsNode(t *testing.T) {
 					requirePanicError(t, n.Stop(), c.name)
 				} else {
 					<-n.local.nodeCtx.Failed
-					n.lifecycle.closeTimeout = time.Minute // a clean stop must not depend on the machine's speed
+					// A clean stop must not depend on the machine's speed.
+					n.lifecycle.closeTimeout = polltest.HangTimeout
 					if err := n.Stop(); err != nil {
 						t.Error(err)
 					}

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
@@ -46,8 +47,8 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 	}
 	select {
 	case <-n.Ready():
-	case <-time.After(time.Minute):
-		t.Error("node not ready after one minute")
+	case <-time.After(polltest.HangTimeout):
+		t.Error("timed out waiting for the node to become ready")
 	}
 	responses := make(chan error, 104)
 	reply := func(_ []byte, err error) { responses <- err }
@@ -64,11 +65,7 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 		t.Error(err)
 	}
 	for range 100 {
-		select {
-		case <-responses:
-		case <-time.After(time.Minute):
-			t.Fatal("timed out waiting for an RPC response")
-		}
+		polltest.Receive(t, "waiting for an RPC response", responses)
 	}
 	sendRPCs(1) // no task may start after Stop
 	for range 4 {
@@ -77,12 +74,12 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 			if !errors.Is(err, nodectx.ErrStopping) {
 				t.Errorf("stopped node returned %v, want ErrStopping", err)
 			}
-		case <-time.After(time.Minute):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("timed out waiting for an RPC response")
 		}
 	}
 	remaining := moduleGoroutines()
-	for deadline := time.Now().Add(20 * time.Second); len(remaining) > before &&
+	for deadline := polltest.Deadline(); len(remaining) > before &&
 		time.Now().Before(deadline); remaining = moduleGoroutines() {
 		time.Sleep(20 * time.Millisecond) //nolint:forbidigo // library goroutines exit shortly after Stop
 	}

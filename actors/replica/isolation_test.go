@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // blockingStore is a store whose log reads call onRead first, if it is set.
@@ -77,7 +78,7 @@ func TestBlockedReplicasDoNotDelayOtherReplicas(t *testing.T) {
 		spawn(fmt.Sprint("blocked-", i), n)
 		n.ref.Send(&Step{Message: response})
 	}
-	deadline := time.After(time.Minute)
+	deadline := time.After(polltest.HangTimeout)
 	for i := range blockedReplicas {
 		select {
 		case <-reading:

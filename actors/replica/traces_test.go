@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newRecordingTracer returns a tracer and a function that lists its spans.
@@ -172,7 +173,7 @@ func TestWriteTimingConcurrentAccess(t *testing.T) {
 	a.State = storage.State{RaftGroup: 7, Replica: 2, Start: at, Last: storage.Position{Index: 11, Term: 5}}
 	a.Entries[0].Term = new(uint64(5))
 	j.WriteAll([]groupcommit.Write{{Append: *a, Times: follower.timingForWrite(a)}})
-	for deadline := time.Now().Add(time.Minute); len(seen()) == 0 && time.Now().Before(deadline); {
+	for deadline := polltest.Deadline(); len(seen()) == 0 && time.Now().Before(deadline); {
 		follower.onWriteDurable()
 	}
 	if got := spanNames(seen()); !slices.Equal(got, []string{"receive", "replicate", "append", "sync"}) {

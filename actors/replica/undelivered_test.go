@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // requestBuilders maps each request type name to a constructor that takes a completion callback.
@@ -143,7 +144,7 @@ func TestRequestsCompleteOnceDuringStop(t *testing.T) {
 		}
 		return ""
 	}
-	for deadline := time.Now().Add(time.Minute); firstIncomplete() != ""; <-time.After(time.Millisecond) {
+	for deadline := polltest.Deadline(); firstIncomplete() != ""; <-time.After(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s did not complete exactly once", firstIncomplete())
 		}

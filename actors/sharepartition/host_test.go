@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // stubNode hosts a single-replica Raft group and discards outgoing messages.
@@ -61,8 +62,6 @@ type testHost struct {
 
 	onStateWrite atomic.Pointer[func()] // called after each state write
 }
-
-const testTimeout = 20 * time.Second
 
 func newTestHost(t *testing.T) *testHost {
 	store := memory.New()
@@ -147,11 +146,11 @@ func (h *testHost) waitFor(what string, watch func(func()) func(), condition fun
 		default:
 		}
 	})()
-	for limit := time.After(testTimeout); !condition(); {
+	for limit := time.After(polltest.HangTimeout); !condition(); {
 		select {
 		case <-changed:
 		case <-limit:
-			h.Fatalf("condition not met within %v: %s", testTimeout, what)
+			h.Fatalf("condition not met within %v: %s", polltest.HangTimeout, what)
 		}
 	}
 }
@@ -228,7 +227,7 @@ func (h *testHost) join(member string) {
 func (h *testHost) awaitLoaded(member string) {
 	h.Helper()
 	none := func() error { return h.sendAcks(member, nil) }
-	for limit := time.Now().Add(testTimeout); none() != nil; {
+	for limit := polltest.Deadline(); none() != nil; {
 		if time.Now().After(limit) {
 			h.Fatal("timed out waiting for the state to load")
 		}
@@ -333,7 +332,7 @@ func TestFetchReturnsEmptyWhileLoading(t *testing.T) {
 	select {
 	case got := <-result:
 		d.checkBatches("fetch while loading", got.Acquired)
-	case <-time.After(testTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("fetch blocked on the state load")
 	}
 	d.RemoveMember("g", "a")
@@ -470,7 +469,7 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 			if b, err := o.Read(want.First); err != nil || b.Count() != 4 {
 				t.Errorf("Read = %v, %v; want 4 records", b, err)
 			}
-		case <-time.After(testTimeout):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatalf("timed out waiting for a dead-letter request for %+v", want)
 		}
 	}
@@ -489,7 +488,7 @@ func TestDeadLetterWriteRequested(t *testing.T) {
 	select {
 	case done := <-d.deadLetterCallbacks:
 		done(2)
-	case <-time.After(testTimeout):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("no dead-letter write in flight")
 	}
 	expectRequest(sharedelivery.Batch{First: 2, Last: 2})

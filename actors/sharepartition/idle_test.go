@@ -3,6 +3,8 @@ package sharepartition
 import (
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The actor of an unused partition stops once its records are acknowledged, even if the member
@@ -36,7 +38,7 @@ func TestUnusedActorStops(t *testing.T) {
 // awaitActorCount waits until want actors are running.
 func (h *testHost) awaitActorCount(what string, want int) {
 	h.Helper()
-	tick, limit := time.Tick(time.Millisecond), time.After(testTimeout)
+	tick, limit := time.Tick(time.Millisecond), time.After(polltest.HangTimeout)
 	for {
 		h.mu.Lock()
 		got := len(h.running)

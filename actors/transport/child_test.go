@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // childEnv runs the test binary as a node. Its value is "id control bulk window", followed by "id
@@ -127,15 +128,15 @@ func (c *child) runCommand(line []string) string {
 	case "exchanged": // peer class
 		fmt.Sscan(line[1], &a)
 		return c.trafficStats(metadata.NodeID(a), line[2])
-	case "ask": // to kind size milliseconds
-		fmt.Sscan(line[1]+" "+line[3]+" "+line[4], &a, &b, &d)
-		return c.runEchoCall(b, time.Duration(d)*time.Millisecond,
+	case "ask": // to kind size [milliseconds]
+		fmt.Sscan(line[1]+" "+line[3], &a, &b)
+		return c.runEchoCall(b, parseCallTimeout(line[4:]),
 			func(ctx context.Context, body []byte) ([]byte, error) {
 				return c.transport.Call(ctx, metadata.NodeID(a), line[2], body)
 			})
-	case "askat": // address kind size milliseconds
-		fmt.Sscan(line[3]+" "+line[4], &b, &d)
-		return c.runEchoCall(b, time.Duration(d)*time.Millisecond,
+	case "askat": // address kind size [milliseconds]
+		fmt.Sscan(line[3], &b)
+		return c.runEchoCall(b, parseCallTimeout(line[4:]),
 			func(ctx context.Context, body []byte) ([]byte, error) {
 				return c.transport.CallAddress(ctx, line[1], line[2], body)
 			})
@@ -226,6 +227,17 @@ func (c *child) trafficStats(with metadata.NodeID, class string) string {
 		}
 	}
 	return "0 0 0 0"
+}
+
+// parseCallTimeout parses an optional timeout in milliseconds. The default only detects hangs.
+func parseCallTimeout(args []string) time.Duration {
+	if len(args) == 0 {
+		return polltest.HangTimeout
+	}
+
+	var ms int
+	fmt.Sscan(args[0], &ms)
+	return time.Duration(ms) * time.Millisecond
 }
 
 func (c *child) runEchoCall(

@@ -88,5 +88,5 @@ func TestPeersConnectDespiteSlowSetup(t *testing.T) {
 	}()
 	a.SetPeer(2, Address{Control: proxy.Addr().String(), Bulk: b.address.Bulk})
 	b.SetPeer(1, a.address)
-	polltest.Until(t, "an RPC succeeds", func() bool { return echoSucceeds(a, b) })
+	polltest.Until(t, "an RPC succeeds", func() bool { return tryEcho(a, b) })
 }

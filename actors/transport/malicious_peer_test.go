@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Malicious input must not crash the node or disrupt its peer connections.
@@ -27,7 +27,7 @@ func TestTransportSurvivesMaliciousClient(t *testing.T) {
 		defer conn.Close()
 		sendMaliciousMessages(t, remote.NewRemotingClient(conn))
 	}
-	if got := a.runCommand("ask 2 echo 100 2000"); got != "ok" {
+	if got := a.runCommand("ask 2 echo 100"); got != "ok" {
 		t.Errorf("RPC after malicious input: got %s, want ok", got)
 	}
 	sendUntilDelivered(t, a, b, 10, mebi)
@@ -36,7 +36,7 @@ func TestTransportSurvivesMaliciousClient(t *testing.T) {
 
 func sendMaliciousMessages(t *testing.T, c remote.RemotingClient) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.HangTimeout)
 	defer cancel()
 	if _, err := c.ListProcesses(ctx, &remote.ListProcessesRequest{}); status.Code(err) != codes.Unimplemented {
 		t.Errorf("ListProcesses: got %v, want Unimplemented", err)

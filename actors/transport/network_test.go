@@ -1,8 +1,8 @@
 package transport
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // channelReceiver is a Receiver that forwards events to channels.
@@ -55,16 +56,11 @@ func (r *channelReceiver) Unreachable(_ storage.RaftGroupID, to storage.ReplicaI
 	r.unreachable <- to
 }
 
-// expectValue requires want to be the next value received, within five seconds.
+// expectValue requires want to be the next value received.
 func expectValue[T comparable](t *testing.T, from chan T, want T) {
 	t.Helper()
-	select {
-	case got := <-from:
-		if got != want {
-			t.Fatalf("got %v, want %v", got, want)
-		}
-	case <-time.After(5 * time.Second):
-		t.Fatalf("timed out waiting for %v", want)
+	if got := polltest.Receive(t, fmt.Sprint("waiting for ", want), from); got != want {
+		t.Fatalf("got %v, want %v", got, want)
 	}
 }
 
@@ -117,8 +113,7 @@ func TestNetwork(t *testing.T) {
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if got, err := a.Call(ctx, 2, "echo", []byte("x")); err != nil || string(got) != "x" {
 		t.Fatalf("%q, %v", got, err)
 	}

@@ -27,7 +27,7 @@ func TestCanceledRPCIsNotSent(t *testing.T) {
 	b.run()
 	t.Cleanup(b.kill)
 	// Delivery is ordered, so any canceled requests would arrive first.
-	if got := a.runCommand("askat %s echo 10 5000", b.address.Control); got != "ok" {
+	if got := a.runCommand("askat %s echo 10", b.address.Control); got != "ok" {
 		t.Fatal(got)
 	}
 	if got := b.runCommand("asked"); got != "1" {
@@ -52,7 +52,7 @@ func TestOnePongWaitsForAConnection(t *testing.T) {
 	restarted := &nodeProcess{t: t, id: 2, address: Address{freePort(t), freePort(t)}, initialPeers: []*nodeProcess{a}}
 	b.runCommand("pings %s 100 %s", a.address.Control, restarted.address.Control)
 	// Success implies that a processed the pings.
-	if got := b.runCommand("askat %s echo 10 5000", a.address.Control); got != "ok" {
+	if got := b.runCommand("askat %s echo 10", a.address.Control); got != "ok" {
 		t.Fatal(got)
 	}
 	b.kill()

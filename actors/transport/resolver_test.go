@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Every dial must resolve the host name. gRPC's resolver would cache a restarted node's old address
@@ -40,7 +42,7 @@ func TestDialResolvesNameEachAttempt(t *testing.T) {
 			if address != "no.such.host.invalid:7" {
 				t.Fatalf("dialed %q, want the unresolved name", address)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("timed out waiting for a dial")
 		}
 	}

@@ -57,7 +57,7 @@ func (n *snapshotNode) expect(t *testing.T, want string) {
 		if got != want {
 			t.Fatalf("received %q, want %q", got, want)
 		}
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatalf("timed out waiting for %q", want)
 	}
 }

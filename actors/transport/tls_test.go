@@ -139,8 +139,14 @@ func connectPeers(a, b *tlsNode) {
 	b.SetPeer(a.options.Self, a.address)
 }
 
-func echoSucceeds(a, b *tlsNode) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+// echoSucceeds sends one RPC that is expected to succeed.
+func echoSucceeds(a, b *tlsNode) bool { return echoWithin(a, b, polltest.HangTimeout) }
+
+// tryEcho is for retry loops, in which a reconnect can lose the request.
+func tryEcho(a, b *tlsNode) bool { return echoWithin(a, b, 5*time.Second) }
+
+func echoWithin(a, b *tlsNode, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	response, err := a.Call(ctx, b.options.Self, "echo", []byte("hello"))
 	return err == nil && string(response) == "hello"
@@ -217,7 +223,7 @@ func TestCARotation(t *testing.T) {
 	}
 	polltest.Until(t, "the node with the old certificate is disconnected", func() bool { return !a.Up(3) })
 	polltest.Until(t, "the rotated nodes connect", func() bool {
-		return up() && echoSucceeds(a, b) && echoSucceeds(b, a)
+		return up() && tryEcho(a, b) && tryEcho(b, a)
 	})
 }
 
@@ -237,7 +243,7 @@ func TestTLSMigrationStages(t *testing.T) {
 		a, b := startSecure(t, 1, pair[0]), startSecure(t, 2, pair[1])
 		connectPeers(a, b)
 		polltest.Until(t, description+" connect", func() bool {
-			return a.Up(2) && b.Up(1) && echoSucceeds(a, b) && echoSucceeds(b, a)
+			return a.Up(2) && b.Up(1) && tryEcho(a, b) && tryEcho(b, a)
 		})
 		a.Stop()
 		b.Stop()
@@ -278,7 +284,7 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetReadDeadline(time.Now().Add(time.Minute))
+		c.SetReadDeadline(polltest.Deadline())
 		go func() {
 			_, err := c.Read(make([]byte, 1))
 			ended <- err
@@ -345,7 +351,7 @@ func TestCloseUntrustedConnsDoesNotBlock(t *testing.T) {
 	}()
 	select {
 	case <-reviewed:
-	case <-time.After(10 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("closeUntrustedConns blocked")
 	}
 	close(read)

@@ -50,7 +50,7 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 	a, b := startPair(t, 0)
 	sendUntilDelivered(t, a, b, 20, 1000)
 	for range 50 {
-		if got := a.runCommand("ask 2 echo 1000 2000") + a.runCommand("askat %s echo 1000 2000",
+		if got := a.runCommand("ask 2 echo 1000") + a.runCommand("askat %s echo 1000",
 			b.address.Control); got != "okok" {
 			t.Fatal(got)
 		}
@@ -80,28 +80,28 @@ func TestTrafficStatsMatchOnBothPeers(t *testing.T) {
 func TestCall(t *testing.T) {
 	a, b := startPair(t, 0)
 	for _, c := range []struct{ command, want string }{
-		{"ask 2 echo 0 2000", "ok"},
-		{"ask 2 echo 4194304 30000", "ok"},
-		{"ask 2 refuse 10 2000", "refused not here"},
+		{"ask 2 echo 0", "ok"},
+		{"ask 2 echo 4194304", "ok"},
+		{"ask 2 refuse 10", "refused not here"},
 		{"ask 2 nothing 10 50", "timeout"},
 		{"ask 2 late 10 50", "timeout"},
-		{"ask 2 late 10 2000", "ok"},
-		{"ask 9 echo 10 50", "error"},
+		{"ask 2 late 10", "ok"},
+		{"ask 9 echo 10", "error"},
 	} {
 		if got := a.runCommand("%s", c.command); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
 	}
 	for _, c := range []struct{ command, want string }{
-		{"askat " + b.address.Control + " echo 100 2000", "ok"},
-		{"askat " + b.address.Control + " refuse 100 2000", "refused not here"},
+		{"askat " + b.address.Control + " echo 100", "ok"},
+		{"askat " + b.address.Control + " refuse 100", "refused not here"},
 		{"askat " + freePort(t) + " echo 100 50", "timeout"},
 	} {
 		if got := a.runCommand("%s", c.command); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
 	}
-	if got := b.runCommand("ask 1 echo 100 2000"); got != "ok" {
+	if got := b.runCommand("ask 1 echo 100"); got != "ok" {
 		t.Errorf("reverse RPC: got %s, want ok", got)
 	}
 }

@@ -96,7 +96,7 @@ func TestTenantIsolationReplicas(t *testing.T) {
 		created := 0
 		for ; created < 100; created++ {
 			r := createTopicsRequest([]string{fmt.Sprint(i, "-", created)}, 1, 1)
-			r.ValidateOnly, r.TimeoutMillis = false, 60_000
+			r.ValidateOnly, r.TimeoutMillis = false, hangTimeoutMillis
 			if callHandler[*kmsg.CreateTopicsResponse](t, c, handle, r).Topics[0].ErrorCode != 0 {
 				break
 			}

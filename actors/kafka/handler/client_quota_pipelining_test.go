@@ -6,12 +6,12 @@ import (
 	"math"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A pipelined Produce request is not processed until the previous request's throttle time has
@@ -35,14 +35,14 @@ func TestProduceQuotaDelaysPipelinedRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(30 * time.Second))
+	conn.SetDeadline(polltest.Deadline())
 	var pipelined []byte
 	for _, records := range [][]byte{first, second} {
 		r, topic, partition :=
 			kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 		topic.Topic, partition.Records = c.topic, records
 		topic.Partitions = append(topic.Partitions, partition)
-		r.Version, r.Acks, r.TimeoutMillis, r.Topics = 8, -1, 10_000, append(r.Topics, topic)
+		r.Version, r.Acks, r.TimeoutMillis, r.Topics = 8, -1, hangTimeoutMillis, append(r.Topics, topic)
 		pipelined = append(pipelined, kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)).AppendRequest(nil, r, 0)...)
 	}
 	if _, err := conn.Write(pipelined); err != nil {

@@ -3,11 +3,11 @@ package handler
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The software name is retained until the connection closes, and an unauthenticated client could
@@ -21,11 +21,7 @@ func TestClientSoftwareNameTruncated(t *testing.T) {
 		Cluster: &limitedCluster{newFakeCluster(t, 3), 1000},
 		pending: p,
 	})
-	select {
-	case <-p.Ready():
-	case <-time.After(time.Minute):
-		t.Fatal("timed out waiting for the response")
-	}
+	polltest.Receive(t, "waiting for the response", p.Ready())
 	if n := len(connection.SoftwareName) + len(connection.SoftwareVersion); n > 510 || n == 0 {
 		t.Errorf("retained %d bytes, want 1 to 510", n)
 	}

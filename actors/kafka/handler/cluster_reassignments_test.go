@@ -81,7 +81,7 @@ func TestReassignmentDistinguishesNullFromEmptyReplicas(t *testing.T) {
 	for want, replicas := range map[*kerr.Error][]int32{
 		kerr.NoReassignmentInProgress: nil, kerr.InvalidReplicaAssignment: {},
 	} {
-		r := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000}
+		r := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: hangTimeoutMillis}
 		r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
 		}}

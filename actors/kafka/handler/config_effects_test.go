@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // addUnreachableReplica raises the topic's replication factor to 2 with a replica that never joins the ISR.
@@ -50,7 +51,7 @@ func TestConnectionLimitChangesAtRunTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	conn.SetDeadline(polltest.Deadline())
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("connection from a blocked address: got %v, want EOF", err)
 	}

@@ -45,7 +45,7 @@ func TestStaticSettingsAffectHandlers(t *testing.T) {
 		t.Errorf("got %d partitions in the first page, want 2", n)
 	}
 	deleted := callHandler[*kmsg.DeleteTopicsResponse](t, c, deleteTopics,
-		&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"wide"}, TimeoutMillis: 60_000})
+		&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"wide"}, TimeoutMillis: hangTimeoutMillis})
 	if err := kerr.ErrorForCode(deleted.Topics[0].ErrorCode); err != kerr.TopicDeletionDisabled {
 		t.Errorf("got %v, want TOPIC_DELETION_DISABLED", err)
 	}

@@ -34,7 +34,7 @@ func TestFetchReturnsDivergingEpoch(t *testing.T) {
 		{offset: 2, last: epoch + 1, code: kerr.OffsetOutOfRange.Code, divergingEpoch: -1, end: -1},
 	} {
 		r, topic, partition := c.fetchRequest(12, want.offset)
-		r.MaxWaitMillis, r.MinBytes, partition.LastFetchedEpoch = 30_000, 1, want.last
+		r.MaxWaitMillis, r.MinBytes, partition.LastFetchedEpoch = longPollMillis, 1, want.last
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
 		got := sendRequest[*kmsg.FetchResponse](c, r).Topics[0].Partitions[0]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startIdleFetch starts a fetch of partitions that receive no records. The returned channel
@@ -61,7 +62,7 @@ func TestFetchWaitersEvictLargestConnection(t *testing.T) {
 		if elapsed < minEvictedFetchDuration {
 			t.Errorf("evicted fetch returned after %s, want at least minEvictedFetchDuration", elapsed)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("no fetch of the largest connection was evicted")
 	}
 	close(greedy)

@@ -29,7 +29,7 @@ func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
-		conn.SetDeadline(time.Now().Add(30 * time.Second))
+		conn.SetDeadline(polltest.Deadline())
 		return conn
 	}
 	fetch := func(conn net.Conn, id, epoch int32, wait time.Duration) chan *kmsg.FetchResponse {
@@ -68,7 +68,7 @@ func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 	}
 	two.Close()
 	// The connection that owns the session is now closed.
-	for end := time.Now().Add(20 * time.Second); ; {
+	for end := polltest.Deadline(); ; {
 		if r := <-fetch(one, id, 3, 0); r.ErrorCode == kerr.FetchSessionIDNotFound.Code {
 			return
 		} else if r.ErrorCode == 0 {
@@ -76,7 +76,7 @@ func TestFetchSupersededByNextSessionEpoch(t *testing.T) {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatal("session still exists 20 s after its connection closed")
+			t.Fatal("session still exists after its connection closed")
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (c *cluster) pipelineFetches(all ...fetchSpec) (conn net.Conn, requests []*
 		c.Fatal(err)
 	}
 	c.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(30 * time.Second))
+	conn.SetDeadline(polltest.Deadline())
 	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("pipeline"))
 	var text []byte
 	for i, one := range all {

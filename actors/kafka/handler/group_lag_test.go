@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,7 +50,7 @@ func TestGroupLagExcludesDeletedRecords(t *testing.T) {
 	}
 	for _, want := range []struct{ trim, records, hours int64 }{{2, 7, 7}, {8, 2, 2}, {10, 0, 0}} {
 		c.checkDeleteRecords(want.trim, want.trim, 0)
-		polltest.Within(t, time.Minute, "the next lag sample", func(context.Context) error {
+		polltest.Eventually(t, "the next lag sample", func(context.Context) error {
 			lag := c.groupLag("g")
 			if lag == nil || lag.Records != want.records || int64(lag.TimeLag.Hours()) != want.hours {
 				return fmt.Errorf("trimmed to %d: %+v, want %d records of %d hours", want.trim, lag, want.records, want.hours)

@@ -75,6 +75,7 @@ func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 	s, err := server.Listen(server.Options{
 		Listeners: []server.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0"}}, Handler: members,
 		Logger: slog.New(slog.DiscardHandler), InFlightBytes: memoryLimit, CloseGrace: time.Millisecond,
+		StallTimeout: time.Hour, // must not be what releases the memory
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +89,7 @@ func TestWaitingSyncGroupReleasesRequestMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
-		c.SetDeadline(time.Now().Add(20 * time.Second))
+		c.SetDeadline(polltest.Deadline())
 		r.SetVersion(version)
 		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)); err != nil {
 			t.Fatal(err)

@@ -1,10 +1,8 @@
 package handler_test
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,9 +61,7 @@ func TestAlterConfigsRejectsOversizedValue(t *testing.T) {
 		strings.Repeat("\x01", 7<<20)); got != kerr.InvalidConfig {
 		t.Errorf("7 MiB value: got %v, want INVALID_CONFIG", got)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := c.ProduceSync(ctx, &kgo.Record{Topic: c.topic, Value: []byte("after")}).FirstErr(); err != nil {
+	if err := c.ProduceSync(c.ctx, &kgo.Record{Topic: c.topic, Value: []byte("after")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }

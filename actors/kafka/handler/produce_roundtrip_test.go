@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
@@ -45,17 +46,13 @@ func startNode(t testing.TB) (*node.Node, string) {
 	}
 	t.Cleanup(func() { n.Stop() })
 	t.Cleanup(func() { assertNothingInFlight(t, n) })
-	select {
-	case <-n.Ready():
-	case <-time.After(20 * time.Second):
-		t.Fatal("the node is not ready within 20 s")
-	}
+	polltest.Receive(t, "the node is ready", n.Ready())
 	return n, n.Addresses().Listeners[0].Listen
 }
 
-// assertNothingInFlight waits up to 20 s for the node's in-flight counters to reach zero.
+// assertNothingInFlight waits for the node's in-flight counters to reach zero.
 func assertNothingInFlight(t testing.TB, n *node.Node) {
-	for end := time.Now().Add(20 * time.Second); n.Status().InFlight.Outstanding() != "" &&
+	for end := polltest.Deadline(); n.Status().InFlight.Outstanding() != "" &&
 		!t.Failed(); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Errorf("in-flight counters are nonzero after all clients disconnected: %s",
@@ -63,6 +60,13 @@ func assertNothingInFlight(t testing.TB, n *node.Node) {
 		}
 	}
 }
+
+// hangTimeoutMillis is the timeout of requests that must not time out.
+const hangTimeoutMillis = int32(polltest.HangTimeout / time.Millisecond)
+
+// longPollMillis is the maximum wait of fetches that must return early. It exceeds
+// polltest.HangTimeout, so a fetch that waits for it fails the test.
+const longPollMillis = int32(time.Hour / time.Millisecond)
 
 // cluster is a test fixture with a running node, a client and a single-partition topic.
 type cluster struct {
@@ -79,9 +83,7 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	t.Helper()
 	c := &cluster{T: t, topic: "t"}
 	c.node, c.address = startNode(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	t.Cleanup(cancel)
-	c.ctx = ctx
+	c.ctx = polltest.Context(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
@@ -97,7 +99,8 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 		topic.Configs = append(topic.Configs, config)
 	}
 	create.Topics = append(create.Topics, topic)
-	created, err := create.RequestWith(ctx, client)
+	create.TimeoutMillis = hangTimeoutMillis
+	created, err := create.RequestWith(c.ctx, client)
 	if err != nil || created.Topics[0].ErrorCode != 0 {
 		t.Fatalf("create the topic: %v %+v", err, created)
 	}
@@ -131,7 +134,7 @@ func (c *cluster) produce(version int16, acks int16, records []byte) kmsg.Produc
 	for {
 		r, topic, partition :=
 			kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-		r.Version, r.Acks, r.TimeoutMillis = version, acks, 10_000
+		r.Version, r.Acks, r.TimeoutMillis = version, acks, hangTimeoutMillis
 		topic.Topic, topic.TopicID = c.topic, c.id
 		partition.Records = records
 		topic.Partitions = append(topic.Partitions, partition)
@@ -234,7 +237,7 @@ func TestFetchWithBacklogDoesNotWait(t *testing.T) {
 			t.Fatalf("%+v", p)
 		}
 	}
-	for offset, wait := range []time.Duration{10 * time.Second, 10 * time.Second, 100 * time.Millisecond} {
+	for offset, wait := range []time.Duration{time.Hour, time.Hour, 100 * time.Millisecond} {
 		r, topic, partition := c.fetchRequest(12, int64(offset))
 		r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(wait.Milliseconds()), 1<<20, 50<<20
 		topic.Partitions = append(topic.Partitions, partition)
@@ -256,7 +259,7 @@ func TestFetchWaitsForRecords(t *testing.T) {
 	got := make(chan kmsg.FetchResponseTopicPartition, 1)
 	go func() {
 		r, topic, partition := c.fetchRequest(12, 1)
-		r.MaxWaitMillis = 20_000
+		r.MaxWaitMillis = longPollMillis
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
 		response, err := c.Broker(1).Request(c.ctx, fixedVersionRequest{r, 12})
@@ -473,7 +476,7 @@ func TestAcks0(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(20 * time.Second))
+	conn.SetDeadline(polltest.Deadline())
 	send := func(r kmsg.Request, version int16) {
 		t.Helper()
 		r.SetVersion(version)
@@ -557,7 +560,7 @@ func (c *cluster) checkDeleteRecords(offset, low int64, code int16) {
 	c.Helper()
 	r, topic, partition := kmsg.NewPtrDeleteRecordsRequest(), kmsg.NewDeleteRecordsRequestTopic(),
 		kmsg.NewDeleteRecordsRequestTopicPartition()
-	r.Version, r.TimeoutMillis, topic.Topic, partition.Offset = 2, 10_000, c.topic, offset
+	r.Version, r.TimeoutMillis, topic.Topic, partition.Offset = 2, hangTimeoutMillis, c.topic, offset
 	topic.Partitions = append(topic.Partitions, partition)
 	r.Topics = append(r.Topics, topic)
 	got := sendRequest[*kmsg.DeleteRecordsResponse](c, r).Topics[0].Partitions[0]

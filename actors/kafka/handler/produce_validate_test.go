@@ -207,7 +207,7 @@ func TestProduceLimitsRecordErrors(t *testing.T) {
 		t.Fatalf("got %d record errors, want 6000", len(got.ErrorRecords))
 	}
 	r, topic := kmsg.NewPtrProduceRequest(), kmsg.NewProduceRequestTopic()
-	r.Version, r.Acks, r.TimeoutMillis, topic.Topic = 9, -1, 10_000, c.topic
+	r.Version, r.Acks, r.TimeoutMillis, topic.Topic = 9, -1, hangTimeoutMillis, c.topic
 	for range 100 {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Records: bad})
 	}

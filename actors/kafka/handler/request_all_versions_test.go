@@ -7,12 +7,12 @@ import (
 	"net"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/kafka/handler"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Every supported API version returns a correctly encoded response with the right correlation ID,
@@ -33,7 +33,7 @@ func TestAllAPIVersionsRespond(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Minute))
+	conn.SetDeadline(polltest.Deadline())
 	correlation := int32(0) // number of requests sent
 	for _, known := range handler.APIs() {
 		key := known.Key

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // runtimeOnlyCluster is a Cluster that implements only Runtime.
@@ -80,7 +81,7 @@ func TestAwaitRecordsEndsUnderBackpressure(t *testing.T) {
 		if reason != wakeTimeout {
 			t.Errorf("got reason %d, want wakeTimeout", reason)
 		}
-	case <-time.After(20 * time.Second):
-		t.Error("awaitRecords did not return within 20 s")
+	case <-time.After(polltest.HangTimeout):
+		t.Error("awaitRecords did not return")
 	}
 }

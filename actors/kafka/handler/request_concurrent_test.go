@@ -24,7 +24,7 @@ func concurrentTopicNames(kind string) (names []string) {
 func setupCreatePartitions(t *testing.T, c *limitedCluster, more int32) *kmsg.CreatePartitionsRequest {
 	t.Helper()
 	r := kmsg.NewPtrCreatePartitionsRequest()
-	r.Version, r.TimeoutMillis = 3, 20_000
+	r.Version, r.TimeoutMillis = 3, hangTimeoutMillis
 	for i, name := range concurrentTopicNames("grows") {
 		c.mustSubmit(t, metadata.Command{
 			CreateTopic: &metadata.CreateTopic{
@@ -90,7 +90,7 @@ func TestConcurrentCreationBalancesLeaders(t *testing.T) {
 	callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, grow)
 	assertBalanced("partitions for each topic")
 	r := createTopicsRequest(concurrentTopicNames("new"), 1, 1)
-	r.ValidateOnly, r.TimeoutMillis = false, 20_000
+	r.ValidateOnly, r.TimeoutMillis = false, hangTimeoutMillis
 	callHandler[*kmsg.CreateTopicsResponse](t, c, createTopics, r)
 	assertBalanced("new topics")
 }
@@ -102,7 +102,7 @@ func TestRejectedTopicDoesNotConsumeBudget(t *testing.T) {
 		CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
 	})
 	r := kmsg.NewPtrCreatePartitionsRequest()
-	r.TimeoutMillis, r.ValidateOnly = 1000, true
+	r.TimeoutMillis, r.ValidateOnly = hangTimeoutMillis, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 20_001}, {Topic: "u", Count: 2}}
 	for range 50 {
 		slices.Reverse(r.Topics) // The processing order is nondeterministic.

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // lookupCountingCluster counts replica lookups and share state commands.
@@ -82,8 +83,8 @@ func TestDuplicatePartitionsQueriedOnce(t *testing.T) {
 		}, p)
 		select {
 		case <-p.Ready():
-		case <-time.After(time.Minute):
-			t.Fatalf("%T: no response within a minute", r)
+		case <-time.After(polltest.HangTimeout):
+			t.Fatalf("%T: timed out waiting for the response", r)
 		}
 		if max(c.replicas, c.states) != 1 {
 			t.Errorf("%T: got %d replica lookups and %d state commands, want a maximum of exactly 1",
@@ -110,11 +111,7 @@ func TestListOffsetsStopsOnDisconnect(t *testing.T) {
 		Cluster: c,
 		pending: p,
 	})
-	select {
-	case <-p.Ready():
-	case <-time.After(time.Minute):
-		t.Fatal("no response within a minute")
-	}
+	polltest.Receive(t, "waiting for the response", p.Ready())
 	if c.replicas != 0 {
 		t.Error("replica was queried after the connection closed")
 	}

@@ -94,7 +94,7 @@ func TestPartitionsAreDescribedInPages(t *testing.T) {
 	more := kmsg.NewPtrCreatePartitionsRequest()
 	wanted := kmsg.NewCreatePartitionsRequestTopic()
 	wanted.Topic, wanted.Count = c.topic, 5
-	more.Topics, more.TimeoutMillis = append(more.Topics, wanted), 10_000
+	more.Topics, more.TimeoutMillis = append(more.Topics, wanted), hangTimeoutMillis
 	if got := mustRequest[*kmsg.CreatePartitionsResponse](c, more); got.Topics[0].ErrorCode != 0 {
 		t.Fatalf("%+v", got)
 	}

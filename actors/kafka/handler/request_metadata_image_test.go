@@ -55,7 +55,7 @@ func TestProduceAndFetchUseSingleImage(t *testing.T) {
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version, fetch.MaxBytes, fetch.SessionEpoch = 12, 1<<20, -1
 	produce := kmsg.NewPtrProduceRequest()
-	produce.Version, produce.Acks, produce.TimeoutMillis = 9, -1, 1000
+	produce.Version, produce.Acks, produce.TimeoutMillis = 9, -1, hangTimeoutMillis
 	for _, name := range []string{"t", "u"} {
 		fetchTopic, produceTopic := kmsg.NewFetchRequestTopic(), kmsg.NewProduceRequestTopic()
 		fetchTopic.Topic, produceTopic.Topic = name, name

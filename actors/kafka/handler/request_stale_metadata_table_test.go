@@ -59,7 +59,7 @@ func registerNodeCommand(id metadata.NodeID, level int16) metadata.Command {
 
 // dependentRequests returns the test cases, which require a cluster from newUpgradingCluster.
 func dependentRequests() []dependentRequest {
-	const ms = 10_000
+	const ms = hangTimeoutMillis
 	createNew := metadata.Command{
 		CreateTopic: &metadata.CreateTopic{Name: "new", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
 	}

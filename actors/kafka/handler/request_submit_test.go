@@ -61,7 +61,7 @@ func TestReassignmentsRunConcurrentlyAndSkipNoops(t *testing.T) {
 		},
 	})
 	r, topic := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewAlterPartitionAssignmentsRequestTopic()
-	r.TimeoutMillis, topic.Topic = 20_000, "many"
+	r.TimeoutMillis, topic.Topic = hangTimeoutMillis, "many"
 	for i := range int32(parts * maxRequestConcurrency) {
 		p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 		p.Partition, p.Replicas = i, []int32{2}
@@ -169,7 +169,7 @@ func TestDuplicateResourcesRejected(t *testing.T) {
 	c := &limitedCluster{newFakeCluster(t, 3), 1000}
 	deletes, more := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewPtrCreatePartitionsRequest()
 	set, change := kmsg.NewPtrAlterConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
-	deletes.Version, deletes.TimeoutMillis, more.TimeoutMillis = 6, 1000, 1000
+	deletes.Version, deletes.TimeoutMillis, more.TimeoutMillis = 6, hangTimeoutMillis, hangTimeoutMillis
 	for n := range int32(2) {
 		deletes.Topics = append(deletes.Topics, kmsg.DeleteTopicsRequestTopic{Topic: kmsg.StringPtr("t")})
 		more.Topics = append(more.Topics, kmsg.CreatePartitionsRequestTopic{Topic: "t", Count: n + 2})
@@ -207,7 +207,7 @@ func TestCreatePartitionsLimitSpansTopics(t *testing.T) {
 		CreateTopic: &metadata.CreateTopic{Name: "u", ID: metadata.TopicID{2}, Placement: singleNodePlacement(1, 1)},
 	})
 	r := kmsg.NewPtrCreatePartitionsRequest()
-	r.TimeoutMillis, r.ValidateOnly = 1000, true
+	r.TimeoutMillis, r.ValidateOnly = hangTimeoutMillis, true
 	r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 5002}, {Topic: "u", Count: 5002}}
 	rejected := 0
 	for _, topic := range callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r).Topics {

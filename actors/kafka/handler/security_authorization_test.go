@@ -30,6 +30,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // authorizerFunc grants the permissions for which it returns true, and the permissions that they
@@ -213,7 +214,7 @@ func requestForAllPermissions(a *API) kmsg.Request {
 			}}
 	case *kmsg.CreateTopicsRequest:
 		r.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: 1, ReplicationFactor: 1}}
-		r.TimeoutMillis = 1000
+		r.TimeoutMillis = hangTimeoutMillis
 	case *kmsg.CreatePartitionsRequest:
 		r.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}
 	case *kmsg.UnregisterBrokerRequest:
@@ -297,8 +298,8 @@ func dispatchWithAudit(
 	}, p)
 	select {
 	case <-p.Ready():
-	case <-time.After(time.Minute):
-		t.Fatalf("%s: no response within a minute", a.Key.Name())
+	case <-time.After(polltest.HangTimeout):
+		t.Fatalf("%s: timed out waiting for the response", a.Key.Name())
 	}
 	return p.Response(), c, groups
 }

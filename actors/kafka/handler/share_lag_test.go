@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // remoteLeaderCluster is a cluster in which the share group's partitions are on other nodes.
@@ -57,11 +57,7 @@ func TestShareGroupLagWithRemoteLeader(t *testing.T) {
 		NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{
 			Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{},
 		}, p)
-		select {
-		case <-p.Ready():
-		case <-time.After(time.Minute):
-			t.Fatal("no response within a minute")
-		}
+		polltest.Receive(t, "waiting for the response", p.Ready())
 		topics := p.Response().(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics
 		if len(topics) != 1 {
 			t.Fatalf("got topics %+v, want only the existing topic", topics)

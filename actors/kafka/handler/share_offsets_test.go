@@ -3,7 +3,6 @@ package handler
 import (
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/protocol/coordination/group"
 	sharegroup "github.com/troupe-mq/troupe/protocol/coordination/group/share"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Deleting offsets that do not exist returns Kafka's messages, which kafka-share-groups prints.
@@ -26,11 +26,7 @@ func TestDeleteShareGroupOffsetsErrorMessages(t *testing.T) {
 	NewTable(c, groups, nil, c, slog.New(slog.DiscardHandler)).Handle(&server.Request{
 		Body: r, Client: fakeAddr("10.0.0.1:1"), Connection: &server.Connection{},
 	}, p)
-	select {
-	case <-p.Ready():
-	case <-time.After(time.Minute):
-		t.Fatal("no response within a minute")
-	}
+	polltest.Receive(t, "waiting for the response", p.Ready())
 	got := p.Response().(*kmsg.DeleteShareGroupOffsetsResponse).Topics
 	for i, want := range []string{
 		"There is no offset information to delete.", "This server does not host this topic-partition.",

@@ -75,7 +75,7 @@ func TestCreatePartitionsValidationErrors(t *testing.T) {
 			{2, []int32{1, 2, 4}, kerr.InvalidReplicaAssignment, "node 4 is draining"},
 		} {
 			r := kmsg.NewPtrCreatePartitionsRequest()
-			r.Version, r.TimeoutMillis, r.ValidateOnly = 3, 1000, validate
+			r.Version, r.TimeoutMillis, r.ValidateOnly = 3, hangTimeoutMillis, validate
 			more := kmsg.NewCreatePartitionsRequestTopic()
 			more.Topic, more.Count = "t", tc.count
 			if tc.nodes != nil {

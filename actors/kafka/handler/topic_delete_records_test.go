@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // deleteRecords sends a DeleteRecords request that trims partition i to offsets[i].
@@ -37,7 +38,7 @@ func TestDeleteRecordsRejectsCompactedAndInternalTopics(t *testing.T) {
 			batch.Build([]batch.Record{{Key: []byte("k"), Value: []byte("v")}})); p.ErrorCode != 0 {
 			t.Fatalf("%+v", p)
 		}
-		got := c.deleteRecords(c.topic, 10_000, -1).Topics[0].Partitions[0]
+		got := c.deleteRecords(c.topic, hangTimeoutMillis, -1).Topics[0].Partitions[0]
 		if got.ErrorCode != want.code || got.ErrorCode == 0 && got.LowWatermark != 1 ||
 			got.ErrorCode != 0 && got.LowWatermark != -1 {
 			t.Errorf("%s: %+v, want %v", want.policy, got, kerr.ErrorForCode(want.code))
@@ -48,7 +49,7 @@ func TestDeleteRecordsRejectsCompactedAndInternalTopics(t *testing.T) {
 	find.Version, find.CoordinatorKey = 2, "g" // Creates __consumer_offsets.
 	for sendRequest[*kmsg.FindCoordinatorResponse](c, find).ErrorCode != 0 && c.ctx.Err() == nil {
 	}
-	for _, p := range c.deleteRecords("__consumer_offsets", 10_000, -1, -1, -1).Topics[0].Partitions {
+	for _, p := range c.deleteRecords("__consumer_offsets", hangTimeoutMillis, -1, -1, -1).Topics[0].Partitions {
 		if p.ErrorCode != kerr.InvalidTopicException.Code || p.LowWatermark != -1 {
 			t.Errorf("__consumer_offsets: %+v", p)
 		}
@@ -69,7 +70,7 @@ func TestDeleteRecordsWithoutATimeout(t *testing.T) {
 		}
 	}
 	r := kmsg.NewPtrDeleteRecordsRequest()
-	r.Version, r.TimeoutMillis = 2, 1000
+	r.Version, r.TimeoutMillis = 2, hangTimeoutMillis
 	for _, offset := range []int64{7, 4, 5} {
 		t := kmsg.NewDeleteRecordsRequestTopic()
 		t.Topic, t.Partitions =
@@ -101,7 +102,7 @@ func TestDeleteRecordsReleasesMemory(t *testing.T) {
 	for range 60 {
 		c.deleteRecords(c.topic, math.MaxInt32, offsets...)
 	}
-	for end := time.Now().Add(20 * time.Second); heap()-before > 40<<20; {
+	for end := polltest.Deadline(); heap()-before > 40<<20; {
 		if time.Now().After(end) {
 			t.Fatalf("%d MiB are still held", (heap()-before)>>20)
 		}

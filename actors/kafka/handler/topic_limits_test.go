@@ -18,7 +18,11 @@ import (
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
+
+// hangTimeoutMillis is the timeout of requests that must not time out.
+const hangTimeoutMillis = int32(polltest.HangTimeout / time.Millisecond)
 
 // limitedCluster is a fakeCluster with default settings and a per-node replica limit.
 type limitedCluster struct {
@@ -61,8 +65,8 @@ func callHandler[R kmsg.Response](t *testing.T, c Cluster, handle func(*Call), b
 	select {
 	case <-p.Ready():
 		return p.Response().(R)
-	case <-time.After(time.Minute):
-		t.Fatalf("%T: no response within a minute", body)
+	case <-time.After(polltest.HangTimeout):
+		t.Fatalf("%T: timed out waiting for the response", body)
 		panic("not reached")
 	}
 }
@@ -76,7 +80,7 @@ func (a fakeAddr) String() string  { return string(a) }
 // createTopicsRequest returns a validate-only request for topics with n partitions each.
 func createTopicsRequest(names []string, n int32, replicas int16) *kmsg.CreateTopicsRequest {
 	r := kmsg.NewPtrCreateTopicsRequest()
-	r.Version, r.TimeoutMillis, r.ValidateOnly = 7, 1000, true
+	r.Version, r.TimeoutMillis, r.ValidateOnly = 7, hangTimeoutMillis, true
 	for _, name := range names {
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = name, n, replicas
@@ -110,7 +114,7 @@ func TestPartitionLimitsCheckedBeforePlacement(t *testing.T) {
 		}
 	}
 	grow := kmsg.NewPtrCreatePartitionsRequest()
-	grow.Version, grow.TimeoutMillis, grow.ValidateOnly = 3, 1000, true
+	grow.Version, grow.TimeoutMillis, grow.ValidateOnly = 3, hangTimeoutMillis, true
 	more := kmsg.NewCreatePartitionsRequestTopic()
 	more.Topic = "t"
 	for count, text := range map[int32]string{1<<31 - 1: "per request", 1001: "memory", 1000: ""} {
@@ -145,7 +149,7 @@ func TestDuplicateRequestEntriesHandledOnce(t *testing.T) {
 	topics := kmsg.NewPtrMetadataRequest()
 	topics.Version = 12
 	elect := kmsg.NewPtrElectLeadersRequest()
-	elect.Version, elect.TimeoutMillis = 2, 1000
+	elect.Version, elect.TimeoutMillis = 2, hangTimeoutMillis
 	for range times {
 		resource := kmsg.NewDescribeConfigsRequestResource()
 		resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, "t"

@@ -55,7 +55,7 @@ func createWith(n topicadmin.NewTopic) topicPath {
 var creationPaths = map[string]topicPath{
 	"CreateTopics": func(t *testing.T, c Cluster, change topicChange) error {
 		r := createTopicsRequest([]string{change.name}, change.partitions, -1)
-		r.ValidateOnly, r.TimeoutMillis = false, 20_000
+		r.ValidateOnly, r.TimeoutMillis = false, hangTimeoutMillis
 		for name, value := range change.configs {
 			r.Topics[0].Configs = append(r.Topics[0].Configs,
 				kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
@@ -103,13 +103,13 @@ var alterationPaths = map[string]topicPath{
 var growthPaths = map[string]topicPath{
 	"CreatePartitions": func(t *testing.T, c Cluster, _ topicChange) error {
 		r := &kmsg.CreatePartitionsRequest{
-			TimeoutMillis: 20_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}},
+			TimeoutMillis: hangTimeoutMillis, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}},
 		}
 		resp := callHandler[*kmsg.CreatePartitionsResponse](t, c, createPartitions, r)
 		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	},
 	"AlterPartitionAssignments": func(t *testing.T, c Cluster, _ topicChange) error {
-		r := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 20_000}
+		r := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: hangTimeoutMillis}
 		r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 			Topic:      "t",
 			Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2, 3, 4}}},

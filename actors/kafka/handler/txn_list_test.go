@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // txnCoordinators runs commands on several transaction coordinators, on the caller's goroutine.
@@ -120,7 +121,7 @@ func TestListTransactionsSharesMemoryLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(time.Minute))
+		c.SetDeadline(polltest.Deadline())
 		if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrListTransactionsRequest(),
 			1)); err != nil {
 			t.Fatal(err)

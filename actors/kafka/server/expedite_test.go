@@ -76,7 +76,7 @@ func requirePipelining(t *testing.T, address string, produced chan *Pending) {
 		select {
 		case p := <-produced:
 			all = append(all, p)
-		case <-time.After(20 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatalf("got %d concurrent requests, want %d", len(all), n)
 		}
 	}

@@ -61,7 +61,6 @@ func TestResponseBudgetBoundsUnreadResponses(t *testing.T) {
 	}
 	polltest.Until(t, "response budget under pressure", s.responseBudget.isUnderPressure)
 	reads := dial(t, address)
-	reads.SetDeadline(time.Now().Add(time.Minute))
 	for range 10 {
 		reads.send(fetch)
 		if _, response := reads.receive(); len(response) < minResponseBytes {
@@ -354,7 +353,6 @@ func TestStalledReadersDoNotStarveFastReader(t *testing.T) {
 	})
 	quick := dial(t, address)
 	for i := range 10 {
-		quick.SetDeadline(time.Now().Add(10 * time.Second))
 		quick.send(fetch)
 		if _, response := quick.receive(); len(response) < minResponseBytes {
 			t.Fatalf("response %d: got %d bytes, want at least minResponseBytes", i, len(response))

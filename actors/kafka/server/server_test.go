@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"io"
 	"log/slog"
@@ -69,6 +70,12 @@ func startServer(t testing.TB, o Options, handle func(*Request, *Pending)) (*Ser
 		o.Counters = &inflight.Counters{}
 	}
 	o.Handler, o.Logger = fakeHandler{handle}, slog.New(slog.NewTextHandler(l, nil))
+
+	// The defaults are below polltest.HangTimeout. They could close a connection on a slow machine,
+	// or in place of the mechanism under test.
+	o.LoginTimeout = cmp.Or(o.LoginTimeout, time.Hour)
+	o.StallTimeout = cmp.Or(o.StallTimeout, time.Hour)
+
 	s, err := Listen(o)
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +91,7 @@ func startServer(t testing.TB, o Options, handle func(*Request, *Pending)) (*Ser
 func (s *Server) closeAndCheckLeaks(t testing.TB, l *inflight.Counters) {
 	s.Close()
 	var open inflight.Snapshot
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); <-time.After(time.Millisecond) {
+	for end := polltest.Deadline(); time.Now().Before(end); <-time.After(time.Millisecond) {
 		if open = l.Read(); open["requests"] > 0 {
 			open["requests"], open["request_bytes"] = 0, 0 // a test may leave requests unresolved
 		}
@@ -110,7 +117,7 @@ func dial(t *testing.T, address string) client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(20 * time.Second))
+	c.SetDeadline(polltest.Deadline())
 	return client{t, c}
 }
 
@@ -153,7 +160,7 @@ func (c client) awaitClose() int64 {
 // isClosed reports whether the server has closed the connection. No response may be pending.
 func (c client) isClosed() bool {
 	c.SetReadDeadline(time.Now().Add(time.Millisecond))
-	defer c.SetReadDeadline(time.Now().Add(20 * time.Second))
+	defer c.SetReadDeadline(polltest.Deadline())
 	_, err := c.Read(make([]byte, 1))
 	return !os.IsTimeout(err)
 }
@@ -354,7 +361,7 @@ func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 
 func TestCloseDrainsPendingResponses(t *testing.T) {
 	got := make(chan *Pending, 1)
-	s, address, _ := startServer(t, Options{CloseGrace: 20 * time.Second}, func(_ *Request, p *Pending) { got <- p })
+	s, address, _ := startServer(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { got <- p })
 	c := dial(t, address)
 	c.send(encode(kmsg.NewPtrMetadataRequest(), 12, 5))
 	p := <-got

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A long poll would otherwise consume the entire grace period.
@@ -31,7 +33,7 @@ func TestCloseDoesNotWaitForLongPolls(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("Close blocked on long polls")
 	}
 	never.Resolve(nil)

@@ -10,6 +10,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // failingExporter fails every export, either immediately or by hanging.
@@ -40,7 +41,7 @@ func TestSpanPipelineCountsDrops(t *testing.T) {
 		if hangs && d.dropped.Load() == 0 {
 			t.Error("no spans were dropped while the exporter hung")
 		}
-		timeout := time.Minute
+		timeout := polltest.HangTimeout
 		if hangs {
 			timeout = time.Millisecond
 		}
@@ -49,7 +50,7 @@ func TestSpanPipelineCountsDrops(t *testing.T) {
 		cancel()
 		select {
 		case <-d.done:
-		case <-time.After(time.Minute):
+		case <-time.After(polltest.HangTimeout):
 			t.Fatal("export goroutine is still running after shutdown")
 		}
 		if n := d.dropped.Load(); !hangs && n != many {

@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newRemoteLog returns a log without local records. Each segment has two records, and a page lists
@@ -47,7 +48,7 @@ func newRemoteLog(t *testing.T, timestamps ...int64) (*Log, *objstore.Memory) {
 			Runtime: actors.Goroutines{}, Context: t.Context(), Go: func(f func()) bool { go f(); return true },
 			Bucket: bucket, Logger: slog.New(slog.DiscardHandler), MaxBytes: 1 << 20,
 			Limits: func() remotecache.Limits {
-				return remotecache.Limits{Loads: 4, BytesPerSecond: math.MaxInt64, WaitTimeout: time.Minute}
+				return remotecache.Limits{Loads: 4, BytesPerSecond: math.MaxInt64, WaitTimeout: polltest.HangTimeout}
 			},
 		}),
 	}}, bucket

@@ -18,6 +18,8 @@ import (
 
 	"github.com/youmark/pkcs8"
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testCerts is a broker key and certificate with a dedicated CA.
@@ -276,7 +278,7 @@ func checkServedChain(t *testing.T, config *tls.Config, m testCerts) {
 	}()
 	pool := x509.NewCertPool()
 	pool.AddCert(m.authority.Certificate)
-	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", l.Addr().String(),
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: polltest.HangTimeout}, "tcp", l.Addr().String(),
 		&tls.Config{RootCAs: pool, ServerName: "localhost"})
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // immediateTimers is a runtime whose timers fire immediately.
@@ -272,7 +273,7 @@ func TestWriterIsolatesStalledTopic(t *testing.T) {
 		if to != "dlq.other" {
 			t.Errorf("got completion for %s, want dlq.other", to)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("timed out waiting for the write to dlq.other")
 	}
 	close(stuck)

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/dashboards"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // fakePrometheus returns the same series for every query, with one sample at the end of the range.
@@ -52,7 +52,7 @@ func newDashboardConsole(t *testing.T, p fakePrometheus, access authz.Authorizer
 	server := httptest.NewServer(p)
 	t.Cleanup(server.Close)
 	c := New(Options{
-		Node: fakeNode{}, ClusterID: func() string { return "ours" }, PageTimeout: time.Minute,
+		Node: fakeNode{}, ClusterID: func() string { return "ours" }, PageTimeout: polltest.HangTimeout,
 		Prometheus: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()},
 		Gate:       httpauth.New(httpauth.Options{Access: func() authz.Authorizer { return access }}),
 	})

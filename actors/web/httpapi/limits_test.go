@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startEchoServer starts a server that echoes request bodies and returns its address.
@@ -73,7 +74,7 @@ func TestBodySizeAndTimeLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(time.Minute))
+	c.SetDeadline(polltest.Deadline())
 	if _, err := io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\nhello"); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func startTLSServer(t *testing.T, log slog.Handler) (*Server, func() (*tls.Conn,
 	s.Serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), certSource.TLS, newMemory())
 	t.Cleanup(func() { _ = s.Close() })
 	return s, func() (*tls.Conn, error) {
-		return tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.Address().String(),
+		return tls.DialWithDialer(&net.Dialer{Timeout: polltest.HangTimeout}, "tcp", s.Address().String(),
 			&tls.Config{InsecureSkipVerify: true})
 	}
 }
@@ -107,7 +108,7 @@ func TestHandshakeLimitDoesNotBlockRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(time.Minute))
+	conn.SetDeadline(polltest.Deadline())
 	responses := bufio.NewReader(conn)
 	roundTrip := func() {
 		// ReadResponse reports failures
@@ -145,7 +146,7 @@ func TestStalledLogDoesNotBlockHandshakes(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(30 * time.Second))
+		c.SetDeadline(polltest.Deadline())
 		_, _ = io.WriteString(c, "no TLS") // the read reports failures
 		if _, err := io.ReadAll(c); os.IsTimeout(err) {
 			t.Fatal("non-TLS connection was not closed")

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
@@ -111,7 +110,7 @@ func TestRequestIsChargedUntilResponseIsRead(t *testing.T) {
 		t.Errorf("charged %d bytes for the form and %d for the response", memory.Login.Used(), memory.Requests.Used())
 	}
 	_, _ = io.Copy(io.Discard, resp.Body)
-	polltest.Within(t, time.Minute, "the idle connection holds no memory", func(context.Context) error {
+	polltest.Eventually(t, "the idle connection holds no memory", func(context.Context) error {
 		if used := memory.Login.Used() + memory.Requests.Used(); used != 0 {
 			return fmt.Errorf("%d bytes", used)
 		}

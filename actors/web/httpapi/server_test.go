@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func newTestServer(t *testing.T) *Server {
@@ -33,7 +35,7 @@ func TestCloseCancelsRequests(t *testing.T) {
 	<-ended
 	select {
 	case <-s.Done():
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("server did not stop after Close")
 	}
 	if s.Err() != nil {

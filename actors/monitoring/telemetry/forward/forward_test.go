@@ -20,6 +20,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // receivedExport is one request that a test collector received.
@@ -68,7 +69,7 @@ func startCollectors(t *testing.T) (received chan receivedExport, endpoints map[
 
 func shutdownForwarder(t *testing.T, f *Forwarder) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), polltest.HangTimeout)
 	defer cancel()
 	if err := f.Shutdown(ctx); err != nil {
 		t.Error(err)
@@ -92,7 +93,7 @@ func TestForwarderExportsMetrics(t *testing.T) {
 				attrs["client_id"] != "shop" || attrs["troupe.node.id"] != "7" {
 				t.Errorf("%s: %+v", protocol, got)
 			}
-		case <-time.After(time.Minute):
+		case <-time.After(polltest.HangTimeout):
 			t.Errorf("%s: timed out waiting for export", protocol)
 		}
 		shutdownForwarder(t, f)
@@ -148,7 +149,7 @@ func TestForwarderRetriesTransientFailure(t *testing.T) {
 	}
 	select {
 	case <-got:
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("timed out waiting for export")
 	}
 	shutdownForwarder(t, f)

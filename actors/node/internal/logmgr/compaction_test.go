@@ -23,6 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testLeader is a leader and sole voter, with another member on node 2. Its actor processes
@@ -238,7 +239,7 @@ func TestInternalTopicCompactionNotBlockedByUserTopics(t *testing.T) {
 	s[0].onSend = func(any) {
 		select {
 		case <-cleaned:
-		case <-time.After(10 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Error("internal topic compaction was blocked by a user topic")
 		}
 		u.nodeCtx.Stop()

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/diskspace"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // failingTransport records each reported level and then fails the RPC.
@@ -56,7 +57,7 @@ func TestSpaceMonitorResendsOKLevel(t *testing.T) {
 			if level != want {
 				t.Errorf("sent level %v, want %v", level, want)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Errorf("timed out waiting for a report of level %v", want)
 		}
 		disk.SetCapacity(4 * mark)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/groupcommit"
@@ -14,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // stuckWriter never completes a write, like a writer whose store has failed.
@@ -34,11 +34,7 @@ func TestFlushWritesExitsOnNodeFailure(t *testing.T) {
 	})
 	nodeCtx.ReportFatal(errors.New("injected disk failure"))
 	go func() { nodeCtx.WaitForTasks(); close(ended) }()
-	select {
-	case <-ended:
-	case <-time.After(time.Minute):
-		t.Fatal("timed out waiting for the task to exit")
-	}
+	polltest.Receive(t, "waiting for the task to exit", ended)
 }
 
 // failingMembership is a Membership whose MetaState always fails.

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // leaderFunc implements LeaderTracker with a function.
@@ -121,7 +122,7 @@ func (s *testSender) await(t *testing.T) *pendingTxn {
 	select {
 	case e := <-s.completed:
 		return e
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for a transaction to complete")
 		return nil
 	}
