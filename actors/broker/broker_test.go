@@ -56,10 +56,7 @@ func TestBrokerStopsAfterStoreFailure(t *testing.T) {
 		}
 		cause := errors.New("injected disk failure")
 		s.FailWrites(cause)
-		client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.AllowAutoTopicCreation())
-		if err != nil {
-			t.Fatal(err)
-		}
+		client := newClient(t, b, kgo.AllowAutoTopicCreation())
 		ctx, cancel := context.WithTimeout(t.Context(), polltest.HangTimeout)
 		acknowledged := make(chan error, 1)
 		go func() {
@@ -191,11 +188,8 @@ func TestBrokerRestartRetainsData(t *testing.T) {
 	if got := hooks.Node(b).Image().ClusterID; got != cluster {
 		t.Errorf("got cluster ID %q, want %q", got, cluster)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
+	client := newClient(t, b, kgo.ConsumeTopics("t"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	if got := client.PollRecords(ctx, 1); got.Err() != nil || got.NumRecords() != 1 {
 		t.Errorf("got %d records and error %v, want 1 record", got.NumRecords(), got.Err())

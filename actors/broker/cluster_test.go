@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,10 +10,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -78,6 +81,22 @@ func stopBrokers(t testing.TB, brokers ...*broker.Broker) {
 	}
 }
 
+// newClient returns a client of b. Its read timeout only detects hangs, because these tests never
+// pause a broker, and some of their requests cannot be retried.
+func newClient(t testing.TB, b *broker.Broker, options ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	options = append([]kgo.Opt{kgo.RequestTimeoutOverhead(polltest.HangTimeout)}, options...)
+	return clienttest.New(t, []string{b.Addresses().Kafka[0].Advertised}, options...)
+}
+
+// awaitMetadata waits until the metadata of every broker satisfies applied.
+func awaitMetadata(t *testing.T, brokers []*broker.Broker, description string, applied func(*metadata.Image) bool) {
+	t.Helper()
+	for _, b := range brokers {
+		polltest.Until(t, description, func() bool { return applied(hooks.Node(b).Image()) })
+	}
+}
+
 // produceAndConsume creates a topic with a replica on each broker, produces a record and consumes
 // it.
 func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
@@ -87,21 +106,19 @@ func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 	for _, b := range brokers {
 		seeds = append(seeds, b.Addresses().Kafka[0].Advertised)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("t"),
+	client := clienttest.New(t, seeds, kgo.ConsumeTopics("t"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
-	for {
-		created, err := kadm.NewClient(client).CreateTopic(ctx, 1, int16(len(brokers)), nil, "t")
-		if err == nil && created.Err == nil {
-			break
+
+	polltest.Eventually(t, "create the topic", func(ctx context.Context) error {
+		_, err := kadm.NewClient(client).CreateTopic(ctx, 1, int16(len(brokers)), nil, "t")
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil // An attempt that an election interrupted has succeeded.
 		}
-		if ctx.Err() != nil {
-			t.Fatal(err, created.Err)
-		}
-	}
+		return err
+	})
+	awaitMetadata(t, brokers, "the topic exists", func(image *metadata.Image) bool { return image.Topics["t"] != nil })
+
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

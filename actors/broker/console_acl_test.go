@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -14,23 +15,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // newSuperUserClient connects to a secured broker, waits for the bootstrap users and creates the
 // topics.
 func newSuperUserClient(t *testing.T, options []kgo.Opt, topics ...string) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(options...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	for err = kerr.SaslAuthenticationFailed; errors.Is(err, kerr.SaslAuthenticationFailed); {
-		_, err = kadm.NewClient(client).CreateTopics(t.Context(), 1, 1, nil, topics...)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := clienttest.New(t, nil, options...) // The options include the seed broker.
+
+	polltest.Eventually(t, "the bootstrap users exist", func(ctx context.Context) error {
+		_, err := kadm.NewClient(client).CreateTopics(ctx, 1, 1, nil, topics...)
+		if err != nil && !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			t.Fatal(err)
+		}
+		return err
+	})
 	return client
 }
 

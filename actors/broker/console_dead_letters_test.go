@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const deadLettersPath = "/console/group/letters?name=crew"
@@ -107,15 +108,15 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 	all := startCluster(t, 3, memoryEnv)
 	slices.SortFunc(all, func(a, b *broker.Broker) int { return int(hooks.Node(a).Self() - hooks.Node(b).Self()) })
 	defer func() { stopBrokers(t, all...) }()
-	client, err := kgo.NewClient(kgo.SeedBrokers(all[0].Addresses().Kafka[0].Advertised),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newClient(t, all[0], kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer client.Close()
 	createTopicOnNodes(t, client, "jobs", 1, 3)
 	createTopicOnNodes(t, client, "dlq.jobs", 1, 3)
 	configureDeadLetterTopic(t, client)
+	awaitMetadata(t, all, "the topics and the group setting exist", func(image *metadata.Image) bool {
+		return len(image.GroupConfigs["crew"]) > 0 // the last of the changes
+	})
+
 	initShareOffsets(t, client, "jobs")
 	produceRecords(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})
 	produceRecords(t, client, newDeadLetter("jobs", 1, 0, nil))
@@ -123,13 +124,14 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 
 	stopBrokers(t, all[2])
 	all = all[:2]
-	for hasLeader := true; hasLeader; {
+	polltest.Until(t, "the partition has no leader", func() bool {
 		topics, err := kadm.NewClient(client).ListTopics(t.Context(), "jobs")
 		if err != nil {
 			t.Fatal(err)
 		}
-		hasLeader = topics["jobs"].Partitions[1].Leader >= 0
-	}
+		return topics["jobs"].Partitions[1].Leader < 0
+	})
+
 	page := getPage(t, all[0], deadLettersPath)
 	checkContains(t, page, "jobs-1 at 0", "partition 1 cannot be read")
 	if code, to := submitForm(t, all[0], "", deadLettersPath, parseFormFields(page), nil); code < 400 {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -198,7 +197,8 @@ func TestRedriveStopsIfCommitFails(t *testing.T) {
 		CommitProgress:  true,
 		Spans:           []redrive.Span{{Upto: n / 2}, {Partition: 1, Upto: n / 2}},
 	}
-	if out, err := (redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}).Run(t.Context(), request, nil); err == nil ||
+	redriver := redrive.Client{Kafka: client, Timeout: polltest.HangTimeout}
+	if out, err := redriver.Run(t.Context(), request, nil); err == nil ||
 		out.Written != 1 {
 		t.Errorf("got %d redriven records and error %v, want 1 and an error", out.Written, err)
 	}
@@ -227,16 +227,8 @@ func TestConsoleRedriveJobBlocksManualRedrive(t *testing.T) {
 // passwords can change.
 func TestConsoleRedriveJobOwnedByPrincipal(t *testing.T) {
 	b, options := startSecuredBroker(t)
-	client, err := kgo.NewClient(options...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := newSuperUserClient(t, options, "dlq.jobs")
 	admin := kadm.NewClient(client)
-	for err = kerr.SaslAuthenticationFailed; errors.Is(err, kerr.SaslAuthenticationFailed); {
-		// retry until the bootstrap users exist
-		_, err = admin.CreateTopics(t.Context(), 1, 1, nil, "dlq.jobs")
-	}
 	configureDeadLetterTopic(t, client)
 	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Groups("crew").Operations(kadm.OpDescribeConfigs)
 	if _, err := admin.CreateACLs(t.Context(), rule); err != nil {

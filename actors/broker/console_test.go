@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -70,11 +69,7 @@ func startConsoleBrokerWith(
 	t.Helper()
 	checkLeaks := newLeakCheck(t)
 	b := startSingleBroker(t, memory.New(), change)
-	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := newClient(t, b, append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	t.Cleanup(func() {
 		client.Close()
 		stopBrokers(t, b)
@@ -127,12 +122,9 @@ func TestConsoleReadsRecordsBehindPortMapping(t *testing.T) {
 		c.Listeners = []broker.Listener{{Name: "PLAINTEXT", Listen: "127.0.0.1:0", AdvertisedPort: 1}}
 	})
 	defer stopBrokers(t, b)
-	client, err := kgo.NewClient(kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+	client := newClient(t, b, kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, b.Addresses().Kafka[0].Listen)
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	createTopic(t, client, "orders", 1, nil)
 	produceRecords(t, client, &kgo.Record{Topic: "orders", Value: []byte("first-order")})
@@ -223,12 +215,7 @@ func TestConsoleLabelsTransactionalRecords(t *testing.T) {
 	b, plain := startConsoleBroker(t)
 	createTopic(t, plain, "t", 1, nil)
 	producer := func(id string) *kgo.Client {
-		c, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.TransactionalID(id))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(c.Close)
-		return c
+		return newClient(t, b, kgo.TransactionalID(id))
 	}
 	runTxn := func(c *kgo.Client, end kgo.TransactionEndTry) {
 		t.Helper()
@@ -320,11 +307,8 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 	produceRecords(t, client, &kgo.Record{Topic: "t", Timestamp: old}, &kgo.Record{Topic: "t", Timestamp: old},
 		&kgo.Record{Topic: "t", Timestamp: old})
 	name := `a/b?c=<b>&"d"`
-	member, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumerGroup(name),
+	member := newClient(t, b, kgo.ConsumerGroup(name),
 		kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ClientID("billing"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer member.Close()
 	for read := 0; read < 3; {
 		got := member.PollFetches(t.Context())
@@ -477,20 +461,8 @@ func getWithRequest(t *testing.T, b *broker.Broker, path string, change func(*ht
 // Authenticated users see only the resources that ACLs allow. Unauthenticated requests are denied.
 func TestConsoleEnforcesACLs(t *testing.T) {
 	b, options := startSecuredBroker(t)
-	client, err := kgo.NewClient(options...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	client := newSuperUserClient(t, options, "hers", "secret")
 	admin := kadm.NewClient(client)
-	for { // retry until the bootstrap users exist
-		if _, err = admin.CreateTopics(t.Context(), 1, 1, nil, "hers", "secret"); err == nil {
-			break
-		}
-		if !errors.Is(err, kerr.SaslAuthenticationFailed) {
-			t.Fatal(err)
-		}
-	}
 	produceRecords(t, client, &kgo.Record{Topic: "hers", Value: []byte("for alice")},
 		&kgo.Record{Topic: "secret", Value: []byte("for nobody")})
 	rule := kadm.NewACLs().Allow("User:alice").AllowHosts().Topics("hers").Operations(kadm.OpRead, kadm.OpDescribe,

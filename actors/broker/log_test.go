@@ -17,11 +17,8 @@ import (
 // consumeInGroup joins a consumer group and waits for a record of topic t.
 func consumeInGroup(t *testing.T, b *broker.Broker) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised), kgo.ConsumeTopics("t"),
+	client := newClient(t, b, kgo.ConsumeTopics("t"),
 		kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(), kgo.RebalanceTimeout(2*polltest.HangTimeout))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	ctx := polltest.Context(t)
 	fetched := client.PollRecords(ctx, 1)

@@ -104,11 +104,7 @@ func TestPanicStopsBrokerWithError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := &trigger{}
 			b := startSingleBroker(t, memory.New(), func(c *broker.Config) { inject(hooksOf(c), p) })
-			client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Advertised),
-				kgo.AllowAutoTopicCreation())
-			if err != nil {
-				t.Fatal(err)
-			}
+			client := newClient(t, b, kgo.AllowAutoTopicCreation())
 			defer client.Close()
 			p.armed.Store(true)
 			client.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil)

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
@@ -17,10 +17,7 @@ func TestDescribeConfigsRedactsURLPassword(t *testing.T) {
 		c.Settings = map[string]string{name: "https://troupe:hunter2@issuer.example/keys"}
 	})
 	defer stopBrokers(t, b)
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.Addresses().Kafka[0].Listen))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := clienttest.New(t, []string{b.Addresses().Kafka[0].Listen})
 	defer client.Close()
 	all, err := kadm.NewClient(client).DescribeBrokerConfigs(t.Context(), 1)
 	if err != nil {

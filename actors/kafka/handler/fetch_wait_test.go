@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
@@ -60,13 +59,8 @@ func TestWaitingFetchReleasesRequestMemory(t *testing.T) {
 	if p := c.produce(9, -1, batch.Build(newRecords(1))); p.ErrorCode != 0 {
 		t.Fatalf("%+v", p)
 	}
-	c.Close() // Stop the client's background consumer.
 	assertNothingInFlight(t, c.node)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.address))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
 	go func() {
@@ -76,7 +70,7 @@ func TestWaitingFetchReleasesRequestMemory(t *testing.T) {
 		r.UnknownTags.Set(100, make([]byte, 1<<20))
 		topic.Partitions = append(topic.Partitions, partition)
 		r.Topics = append(r.Topics, topic)
-		_, _ = client.Broker(1).Request(ctx, fixedVersionRequest{r, 12}) // Canceled below.
+		_, _ = c.Broker(1).Request(ctx, fixedVersionRequest{r, 12}) // Canceled below.
 	}()
 	var open inflight.Snapshot
 	for end := polltest.Deadline(); time.Now().Before(end); <-time.After(time.Millisecond) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -84,13 +85,10 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	c := &cluster{T: t, topic: "t"}
 	c.node, c.address = startNode(t)
 	c.ctx = polltest.Context(t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: {0: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	c.Client = client
+
+	// The client does not consume, because its fetches would appear in the node's counters.
+	c.Client = c.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+
 	create, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = c.topic, 1, 1
 	for name, value := range configs {
@@ -100,12 +98,20 @@ func newCluster(t *testing.T, configs map[string]string) *cluster {
 	}
 	create.Topics = append(create.Topics, topic)
 	create.TimeoutMillis = hangTimeoutMillis
-	created, err := create.RequestWith(c.ctx, client)
+	created, err := create.RequestWith(c.ctx, c.Client)
 	if err != nil || created.Topics[0].ErrorCode != 0 {
 		t.Fatalf("create the topic: %v %+v", err, created)
 	}
 	c.id = created.Topics[0].TopicID
 	return c
+}
+
+// newClient returns a client of the node. Its read timeout only detects hangs, because sendRequest
+// does not retry.
+func (c *cluster) newClient(options ...kgo.Opt) *kgo.Client {
+	c.Helper()
+	options = append(options, kgo.RequestTimeoutOverhead(polltest.HangTimeout))
+	return clienttest.New(c.T, []string{c.address}, options...)
 }
 
 // sendRequest sends r to the broker using the version set in r, and returns the response.
@@ -426,6 +432,8 @@ func TestProduceStampsAndRecompresses(t *testing.T) {
 
 func TestIdempotentProducerAndConsumer(t *testing.T) {
 	c := newCluster(t, nil)
+	consumer := c.newClient(kgo.ConsumeTopics(c.topic))
+
 	const n = 500
 	for i := range n {
 		c.Produce(c.ctx, &kgo.Record{Topic: c.topic, Value: fmt.Appendf(nil, "%d", i)}, func(_ *kgo.Record, err error) {
@@ -438,7 +446,7 @@ func TestIdempotentProducerAndConsumer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for next := 0; next < n; {
-		for _, r := range c.PollFetches(c.ctx).Records() {
+		for _, r := range consumer.PollFetches(c.ctx).Records() {
 			if string(r.Value) != strconv.Itoa(next) || r.Offset != int64(next) {
 				t.Fatalf("got value %s at offset %d, want %d", r.Value, r.Offset, next)
 			}

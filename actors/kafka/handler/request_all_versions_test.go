@@ -20,10 +20,7 @@ import (
 func TestAllAPIVersionsRespond(t *testing.T) {
 	c := newCluster(t, nil)
 	// Start the transaction coordinator, or each transactional commit would wait for it.
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.TransactionalID(c.topic))
-	if err != nil {
-		t.Fatal(err)
-	}
+	producer := c.newClient(kgo.TransactionalID(c.topic))
 	defer producer.Close()
 	if _, _, err := producer.ProducerID(c.ctx); err != nil {
 		t.Fatal(err)

@@ -355,10 +355,7 @@ func TestBrokerLoggerChangesLogLevel(t *testing.T) {
 // partitions.
 func TestProducersAreDescribed(t *testing.T) {
 	c := newCluster(t, nil)
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.address), kgo.DefaultProduceTopic(c.topic))
-	if err != nil {
-		t.Fatal(err)
-	}
+	producer := c.newClient(kgo.DefaultProduceTopic(c.topic))
 	defer producer.Close()
 	for range 3 {
 		if err := producer.ProduceSync(c.ctx, &kgo.Record{Value: []byte("x")}).FirstErr(); err != nil {
