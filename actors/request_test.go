@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -33,7 +34,7 @@ func (responder) Stopped() {}
 func TestRequestGetsExactlyOneResponse(t *testing.T) {
 	s := NewSystem(Options{Fatal: func(_ string, cause any, _ []byte) { t.Error(cause) }})
 	defer s.Shutdown()
-	for range 200 {
+	for range longtest.Size(40, 200) {
 		a, err := s.Spawn("answerer", responder{})
 		if err != nil {
 			t.Fatal(err)

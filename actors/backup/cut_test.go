@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // cutModel runs producers against real transaction coordinators. It executes random steps before
@@ -249,8 +250,8 @@ func (m *cutModel) check(p PointInfo, acknowledged int) error {
 	return nil
 }
 
-func runCutModel(t *testing.T, bug string) error {
-	const seeds, attempts = 50, 4
+func runCutModel(t *testing.T, seeds int, bug string) error {
+	const attempts = 4
 	points, commits := 0, 0
 	for seed := range uint64(seeds) {
 		m := newCutModel(t, seed, bug)
@@ -271,11 +272,13 @@ func runCutModel(t *testing.T, bug string) error {
 	return nil
 }
 
-func TestCutIsConsistentUnderRandomSchedules(t *testing.T) { noError(t, runCutModel(t, "")) }
+func TestCutIsConsistentUnderRandomSchedules(t *testing.T) {
+	noError(t, runCutModel(t, longtest.Size(8, 50), ""))
+}
 
 func TestCutModelDetectsOmittedSteps(t *testing.T) {
 	for _, bug := range []string{"no pause", "no drain", "no validation"} {
-		if runCutModel(t, bug) == nil {
+		if runCutModel(t, 50, bug) == nil {
 			t.Errorf("%s: no violation was found", bug)
 		}
 	}
@@ -308,7 +311,7 @@ func TestCutResumesCommitsAfterFailure(t *testing.T) {
 // Without a pause, a point contains only the topics that no transaction used during the cut.
 func TestUnpausedCutIsAtomicAcrossItsTopics(t *testing.T) {
 	included, omitted := 0, 0
-	for seed := range uint64(60) {
+	for seed := range longtest.Size[uint64](15, 60) {
 		m := newCutModel(t, seed, "")
 		m.allowPartial, m.producers = true, m.producers[:1]
 		m.addTopic(NewTopic{Name: "plain", Partitions: 1})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func (c *fakeCluster) delete(req DeleteRequest) (Deletion, error) {
@@ -74,7 +75,7 @@ func TestDeleteYieldsToConcurrentLeader(t *testing.T) {
 // Every remaining point stays restorable under merges, omissions, expiration and the deletion of
 // arbitrary points, and no garbage remains afterwards.
 func TestRemainingPointsSurviveRandomDeletions(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range longtest.Size[uint64](1, 10) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		c, l := newSource(t, 0)
 		c.addLog("other", 1)

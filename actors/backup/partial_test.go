@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func (c *fakeCluster) load(info PointInfo) *Point {
@@ -224,9 +225,9 @@ func TestPointWithFutureTimeDoesNotPreventExpiration(t *testing.T) {
 }
 
 func TestSmallSegmentsAreMerged(t *testing.T) {
-	const intervals = 200
+	intervals := longtest.Size(60, 200)
 	c, l := newSource(t, 0)
-	c.segmentOffsets, c.writer.MergeBytes = intervals, 1<<20
+	c.segmentOffsets, c.writer.MergeBytes = int64(intervals), 1<<20
 	logs := make(map[PointInfo]*fakeLog)
 	var p PointInfo
 	for range intervals {

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // newSource returns a cluster and the only partition of its topic "t".
@@ -167,7 +168,7 @@ func TestCreateDoesNotPauseDuringBucketOutage(t *testing.T) {
 // Every retained point stays restorable under random changes and faults, and no garbage remains
 // afterwards.
 func TestExpireDeletesExactlyUnreferencedObjects(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range longtest.Size[uint64](1, 5) {
 		random, faulty := rand.New(rand.NewPCG(seed, 0)), true
 		c := newFakeCluster(t, "source",
 			flakyBucket{objstore.NewMemory(), func() bool { return faulty && random.IntN(80) == 0 }})

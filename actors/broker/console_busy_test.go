@@ -12,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/web/console"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestConsoleReadsManyBusyPartitions(t *testing.T) {
-	const partitions, recordsPerBatch, rows = 200, 200, 20
-	b, client := startConsoleBroker(t, kgo.ManualFlushing(), kgo.MaxBufferedRecords(partitions*recordsPerBatch))
+	const recordsPerBatch, rows = 200, 20
+	partitions := longtest.Size[int32](50, 200)
+
+	b, client := startConsoleBroker(t, kgo.ManualFlushing(), kgo.MaxBufferedRecords(int(partitions)*recordsPerBatch))
 	createTopic(t, client, "busy", partitions, nil)
 	ctx, stop := context.WithCancel(t.Context())
 	produce := func(perPartition int32) error {
@@ -44,7 +47,7 @@ func TestConsoleReadsManyBusyPartitions(t *testing.T) {
 			t.Fatalf("from %s: want %d rows, no unreadable partition and no blocked record:\n%s", from, rows, page)
 		}
 		count := regexp.MustCompile(`scanned (\d+)`).FindStringSubmatch(strings.ReplaceAll(page, "\u202f", ""))[1]
-		if n, err := strconv.Atoi(count); err != nil || n > 3*rows*partitions {
+		if n, err := strconv.Atoi(count); err != nil || n > 3*rows*int(partitions) {
 			t.Errorf("from %s: decoded %s records for %d rows", from, count, rows)
 		}
 	}

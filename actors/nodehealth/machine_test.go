@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 type nodeID = metadata.NodeID
@@ -141,7 +142,7 @@ func TestOverloadDelaysSuspicionButNotDisconnection(t *testing.T) {
 }
 
 func TestWorstConnectedNodeYields(t *testing.T) {
-	for _, size := range []nodeID{3, 5, 9} {
+	for _, size := range longtest.Size([]nodeID{3, 5}, []nodeID{3, 5, 9}) {
 		for mask := 1; mask < 1<<(size-1); mask++ {
 			for metaLeader := range nodeID(2) {
 				checkLostLinks(newCluster(t, size, metaLeader), mask)

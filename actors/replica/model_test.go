@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // logModel runs seeded random operations on a partition. It tracks every written record and the
@@ -221,7 +222,7 @@ func (m *logModel) checkEpochs(v *View) {
 // After any sequence of writes, compactions, trims and restarts, the log retains the latest value
 // of each key at its offset, reads make progress, and timestamp and epoch lookups are correct.
 func TestLogMatchesModel(t *testing.T) {
-	for seed := range uint64(15) {
+	for seed := range longtest.Size[uint64](3, 15) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newLogModel(t, newSingleNode(t), seed)
 			for range 50 {

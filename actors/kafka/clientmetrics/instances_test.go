@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // step is a request at a time offset from the first request.
@@ -209,7 +210,7 @@ func TestInstancesEndWithTheirConnection(t *testing.T) {
 
 // A connection's memory depends on its current instance count, not its peak.
 func TestEvictedInstancesFreeConnectionMemory(t *testing.T) {
-	const connections = 32
+	connections := longtest.Size(8, 32)
 	i, now, before := NewInstances(), time.Unix(1000, 0), heapBytes()
 	var kept []Caller
 	for n := range connections {

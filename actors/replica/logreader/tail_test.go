@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"testing"
 	"weak"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestTailIsBounded(t *testing.T) {
@@ -21,7 +23,7 @@ func TestTailFreesEvictedChunks(t *testing.T) {
 	const size, limit = 100, 1000
 	tail := Tail{Limit: func() int { return limit }}
 	var all []weak.Pointer[[size]byte]
-	for n := range int64(1000) {
+	for n := range longtest.Size[int64](150, 1000) {
 		data := new([size]byte)
 		all = append(all, weak.Make(data))
 		tail.push(chunk{index: uint64(n), base: n, next: n + 1, data: data[:]})

@@ -57,6 +57,13 @@ func (l *Listener) tryPlainLogin(t *testing.T, from, user, password string) erro
 	return err
 }
 
+// recordFailures records n failed logins without the cost of hashing their passwords.
+func (l *Listener) recordFailures(from, user string, n int) {
+	for range n {
+		l.security.loginLimiter.recordFailure(netip.MustParseAddr(from), user, l.security.options.Now())
+	}
+}
+
 // usersInOtherBuckets returns n user names that do not share a bucket with user. The hash seed is
 // random, so one in usersPerAddress fixed names would.
 func (l *loginLimiter) usersInOtherBuckets(user string, n int) (others []string) {
@@ -76,14 +83,17 @@ func TestLoginLimiterIsolatesUsers(t *testing.T) {
 	l, advanceClock := newPasswordListener(t)
 	const nat = "192.0.2.1"
 	attacker := l.security.loginLimiter.usersInOtherBuckets("alice", 1)[0]
+	remaining := longtest.Size(10, userFailureBurst)
+	l.recordFailures(nat, attacker, userFailureBurst-remaining)
+
 	checked := 0
 	for range 3 * userFailureBurst {
 		if err := l.tryPlainLogin(t, nat, attacker, "guess"); errors.Is(err, sasl.ErrCredentials) {
 			checked++
 		}
 	}
-	if checked != userFailureBurst {
-		t.Errorf("got %d checked attempts, want %d", checked, userFailureBurst)
+	if checked != remaining {
+		t.Errorf("got %d checked attempts, want %d", checked, remaining)
 	}
 	if err := l.tryPlainLogin(t, nat, "alice", "secret"); err != nil {
 		t.Errorf("other user at the same address: %v", err)
@@ -214,9 +224,13 @@ func TestPasswordCheckWaitsForSlot(t *testing.T) {
 
 // Concurrent attempts are subject to the same limit as sequential attempts.
 func TestLoginLimiterBoundsConcurrentAttempts(t *testing.T) {
+	remaining := longtest.Size(10, userFailureBurst)
+
 	for _, method := range []string{"PLAIN", "HTTP"} {
 		synctest.Test(t, func(t *testing.T) {
 			l, _ := newPasswordListener(t)
+			l.recordFailures("192.0.2.1", "alice", userFailureBurst-remaining)
+
 			guess, free := wrongPasswordLogins(t.Context(), l)[method], acquireAllSlots()
 			var all sync.WaitGroup
 			var checked atomic.Int64
@@ -230,8 +244,8 @@ func TestLoginLimiterBoundsConcurrentAttempts(t *testing.T) {
 			synctest.Wait()
 			free()
 			all.Wait()
-			if n := int(checked.Load()); n < userFailureBurst || n >= userFailureBurst+passwordSlotCount {
-				t.Errorf("%s: got %d checked attempts, want about %d", method, n, userFailureBurst)
+			if n := int(checked.Load()); n < remaining || n >= remaining+passwordSlotCount {
+				t.Errorf("%s: got %d checked attempts, want about %d", method, n, remaining)
 			}
 		})
 	}
@@ -265,7 +279,7 @@ func TestLoginLimiterAdmitsCorrectPasswordAmongStaleClients(t *testing.T) {
 		var stale sync.WaitGroup
 		var checked atomic.Int64
 		var stop atomic.Bool
-		for range 20 {
+		for range longtest.Size(5, 20) {
 			stale.Go(func() {
 				for ; !stop.Load(); <-time.After(time.Millisecond) {
 					if l.tryPlainLogin(t, nat, "app", "old") == sasl.ErrCredentials {

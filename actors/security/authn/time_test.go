@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // Hashing dominates the login time and runs for both known and unknown users, over SASL and HTTP.
@@ -28,7 +30,7 @@ func TestLoginTimingHidesUserExistence(t *testing.T) {
 			return fastest["alice"] > 3*fastest["mallory"] || fastest["mallory"] > 3*fastest["alice"]
 		}
 		// The minimum filters out scheduling noise. A busy machine needs more samples to find it.
-		for i := 0; i < 20 || i < 1000 && differ(); i++ {
+		for i := 0; i < longtest.Size(5, 20) || i < 1000 && differ(); i++ {
 			for user, before := range fastest {
 				began := time.Now()
 				guess(user)

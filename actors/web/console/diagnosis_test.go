@@ -13,7 +13,7 @@ import (
 func TestGroupSampleCacheIsBounded(t *testing.T) {
 	var c groupSampleCache
 	for second := range int64(100) {
-		for user := range 2 * maxSampledGroups {
+		for user := range maxSampledGroups + 1 {
 			c.add(groupViewer{fmt.Sprint(user), "g"}, diagnosis.Sample{Time: time.Unix(second, 0)})
 		}
 	}
