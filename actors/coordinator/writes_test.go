@@ -134,7 +134,7 @@ func TestRequestsCompleteDuringStop(t *testing.T) {
 				responded := make(chan struct{})
 				join := kmsg.NewPtrJoinGroupRequest()
 				join.Version, join.Group, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis =
-					3, fmt.Sprint("group", g, i), 60_000, 60_000
+					3, fmt.Sprint("group", g, i), 3_600_000, 3_600_000 // longer than the wait below
 				join.ProtocolType, join.Protocols = "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 				c.Do(join.Group, func(now int64, machine *group.Coordinator) {
 					switch i % 3 {
@@ -181,15 +181,12 @@ func TestOffsetsExpireWithoutTraffic(t *testing.T) {
 		t.Errorf("leaked %d bytes", n)
 	}
 	o.retentionInterval, o.retention = 10*time.Millisecond, 1
-	c := o.newHost()
+
+	// Retention can run as soon as the host exists.
 	before := o.ref.View().HighWatermark
-	for limit := time.After(polltest.HangTimeout); o.ref.View().HighWatermark == before; {
-		select {
-		case <-limit:
-			t.Fatal("timed out waiting for retention")
-		case <-time.After(time.Millisecond):
-		}
-	}
+	c := o.newHost()
+	polltest.Until(t, "retention writes to the log", func() bool { return o.ref.View().HighWatermark > before })
+
 	if at := committedOffset(t, c); at != -1 {
 		t.Errorf("offset = %d, want -1", at)
 	}
