@@ -49,7 +49,6 @@
 //
 // # Subdirectories
 //
-//	access, security              authorization, authentication and TLS
 //	apifuzz                       extreme values in every request field
 //	archtest                      import rules and repository conventions
 //	bench, cmd                    benchmarks and test programs
@@ -62,6 +61,7 @@
 //	groups, topics, transactions  Kafka API behavior
 //	internal                      cluster harness, workloads and history checker
 //	rebalance                     rebalancing with thousands of group members
+//	security                      authentication, TLS, ACLs and quotas
 //	sim                           deterministic cluster simulation
 //	troupetest                    public API for in-process test clusters
 //

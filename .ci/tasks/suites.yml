@@ -103,7 +103,7 @@ tasks:
   e2e:acls:
     summary: Compare ACLs and tools with Apache Kafka, and rotate certificates (requires Java and Maven)
     deps: [binary]
-    cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/access/kafka {{.CLI_ARGS}}']
+    cmds: ['go test -tags kafka -count=1 -timeout 30m -v ./e2e/security/kafka {{.CLI_ARGS}}']
 
   e2e:commands:
     summary: Test the CLI against an Apache Kafka cluster (requires Java and Maven)

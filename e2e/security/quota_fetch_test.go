@@ -1,4 +1,4 @@
-package access
+package security
 
 import (
 	"crypto/rand"
@@ -20,10 +20,10 @@ type quotaClient struct {
 }
 
 const (
-	recordBytes = 400_000 // size of each produced value
-	lowRate     = 100     // bytes per second; one record takes about an hour
-	highRate    = 100_000 // bytes per second; one record takes four seconds
-	group       = "sharing"
+	quotaRecordBytes = 400_000 // size of each produced value
+	lowRate          = 100     // bytes per second; one record takes about an hour
+	highRate         = 100_000 // bytes per second; one record takes four seconds
+	quotaGroup       = "sharing"
 )
 
 // startOrdersCluster starts a node with the topic orders and returns it with a client factory.
@@ -76,7 +76,7 @@ func TestFetchSizeLimitedToTenSecondsOfQuota(t *testing.T) {
 		connect(t, "other").write()
 	}
 	setClientQuota(t, c, "greedy", "consumer_byte_rate", 100_000)
-	if n := connect(t, "greedy").fetch(50 << 20); n < recordBytes || n > 1_000_000 {
+	if n := connect(t, "greedy").fetch(50 << 20); n < quotaRecordBytes || n > 1_000_000 {
 		t.Errorf("got %d record bytes, want between one record and 1 MB", n)
 	}
 }
@@ -84,7 +84,7 @@ func TestFetchSizeLimitedToTenSecondsOfQuota(t *testing.T) {
 // write writes a batch of one record.
 func (c quotaClient) write() {
 	if err := c.client.ProduceSync(c.Context(), &kgo.Record{
-		Topic: c.topic.Topic, Value: make([]byte, recordBytes),
+		Topic: c.topic.Topic, Value: make([]byte, quotaRecordBytes),
 	}).FirstErr(); err != nil {
 		c.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func (c quotaClient) fetch(maxBytes int32) int {
 
 func (c quotaClient) shareFetchReturnsRecords() bool {
 	r := kmsg.NewPtrShareFetchRequest()
-	r.GroupID, r.MemberID = kmsg.StringPtr(group), kmsg.StringPtr(rand.Text())
+	r.GroupID, r.MemberID = kmsg.StringPtr(quotaGroup), kmsg.StringPtr(rand.Text())
 	r.MaxBytes, r.MinBytes, r.MaxRecords, r.BatchSize, r.MaxWaitMillis = 1, 1, 1, 1, 30_000
 	r.Topics = []kmsg.ShareFetchRequestTopic{
 		{TopicID: c.topic.ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)},
@@ -124,7 +124,7 @@ func (c quotaClient) shareFetchReturnsRecords() bool {
 func prepareShareBacklog(t *testing.T, c *troupetest.Cluster, writer quotaClient) {
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: quotaGroup,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")},
 		},
@@ -132,7 +132,7 @@ func prepareShareBacklog(t *testing.T, c *troupetest.Cluster, writer quotaClient
 	if got := must(r.RequestWith(t.Context(), c.Client()))(t); got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%+v", got)
 	}
-	member := c.Client(kgo.ShareGroup(group), kgo.ConsumeTopics(writer.topic.Topic))
+	member := c.Client(kgo.ShareGroup(quotaGroup), kgo.ConsumeTopics(writer.topic.Topic))
 	writer.write()
 	if err := member.PollFetches(t.Context()).Err(); err != nil {
 		t.Fatal(err)

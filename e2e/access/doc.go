@@ -1,2 +1,0 @@
-// Package access tests ACLs and quotas with real clients against an in-process cluster.
-package access
