@@ -114,7 +114,7 @@ tasks:
     deps: [binary]
     cmds:
       - go test -tags clients -count=1 -p 1 -timeout 2h -v ./e2e/clients/...
-      - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/transactions
+      - go test -tags kafka -count=1 -timeout 5m -v -run TestTransactionErrorCodesOnKafka ./e2e/messaging
 
   bench:
     desc: Measure produce and fetch throughput and latency (-- --help lists the other benchmarks)

@@ -57,12 +57,12 @@
 //	guides                        commands of the user guides
 //	clients                       unmodified clients in several languages
 //	disks                         I/O errors and power loss
-//	fetch                         integrity of reused fetch buffers
-//	groups, topics, transactions  Kafka API behavior
 //	internal                      cluster harness, workloads and history checker
+//	messaging                     fetches, groups, transactions and the schema registry
 //	rebalance                     rebalancing with thousands of group members
 //	security                      authentication, TLS, ACLs and quotas
 //	sim                           deterministic cluster simulation
+//	topics                        topic administration
 //	troupetest                    public API for in-process test clusters
 //
 // # Build tags

@@ -53,7 +53,7 @@ tasks:
     env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe', E2E_LONG: '1'}
     cmds:
       - >-
-        go test -tags long -count=1 -vet=off -p 1 -parallel 1 -timeout 90m -v ./e2e ./e2e/fetch ./e2e/transactions
+        go test -tags long -count=1 -vet=off -p 1 -parallel 1 -timeout 90m -v ./e2e ./e2e/messaging
         -run '^Test(BitFlipsHeal|FetchReturnsProduced|KillsUnderLoad|Memory|MetricsOfThree|TransactionalIDMemory)'
 
   e2e:overload:
@@ -117,7 +117,7 @@ tasks:
     cmds:
       - >-
         go test -tags kafka -count=1 -timeout 30m -v -run 'TestToolOutputMatchesKafka|TestMigrationPolicies'
-        ./e2e/groups {{.CLI_ARGS}}
+        ./e2e/messaging {{.CLI_ARGS}}
 
   e2e:topics:
     summary: Compare Kafka's admin tools with Apache Kafka, and remove a broker with them (requires Java and Maven)

@@ -1,2 +1,0 @@
-// Package registry tests the built-in schema registry on real clusters.
-package registry
