@@ -59,6 +59,7 @@
 //	disks                         I/O errors and power loss
 //	internal                      cluster harness, workloads and history checker
 //	messaging                     fetches, groups, transactions and the schema registry
+//	offsite                       backup, mirroring and tiered storage
 //	rebalance                     rebalancing with thousands of group members
 //	security                      authentication, TLS, ACLs and quotas
 //	sim                           deterministic cluster simulation

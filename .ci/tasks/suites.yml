@@ -79,7 +79,8 @@ tasks:
 
   e2e:failover:
     summary: Run 30 randomized failovers and failbacks between two clusters (-- -runs 100)
-    cmds: ['go test -tags long -count=1 -timeout 60m -v -run TestRandomizedFailover ./e2e/mirror -runs 30 {{.CLI_ARGS}}']
+    cmds:
+      - go test -tags long -count=1 -timeout 60m -v -run TestMirrorRandomizedFailover ./e2e/offsite -runs 30 {{.CLI_ARGS}}
 
   e2e:migration:
     summary: Migrate from Apache Kafka and return to it (requires Java, Maven and jq; E2E_MIRROR_KAFKA=3.9.1)
@@ -97,7 +98,7 @@ tasks:
     cmds:
       - >-
         PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="${E2E_BIN:-$PWD/bin/troupe}"
-        go test -tags s3,root,cloud,disable_grpc_modules -count=1 -vet=off -timeout 150m -v ./e2e/tiering
+        go test -tags s3,root,cloud,disable_grpc_modules -count=1 -vet=off -timeout 150m -v ./e2e/offsite
         -run 'TestVolume|TestMeasure' {{.CLI_ARGS}}
 
   e2e:acls:
@@ -261,7 +262,7 @@ tasks:
       - >-
         PATH="$PWD/.task/s3/bin:$PATH" E2E_BIN="$PWD/bin/troupe"
         go test -tags s3,cloud,disable_grpc_modules -count=1 -vet=off -timeout 20m
-        ./e2e/tiering ./e2e/backup ./actors/mirror/source/awsidentity {{.CLI_ARGS}}
+        -skip '^TestMirror' ./e2e/offsite ./actors/mirror/source/awsidentity {{.CLI_ARGS}}
 
   bench:smoke:
     summary: Run the benchmarks briefly to check that they work

@@ -49,5 +49,5 @@
 //   - actors/web/console/mirrors.go, actors/monitoring/telemetry/mirrors.go: console and metrics
 //   - cmd/troupe/mirror.go, cmd/troupe/cli/mirrors: commands
 //
-// The end-to-end tests are in e2e/mirror and e2e/sim/mirror_test.go.
+// The end-to-end tests are in e2e/offsite and e2e/sim/mirror_test.go.
 package mirror

@@ -1,2 +1,0 @@
-// Package backup tests backup and restore on in-process clusters that share a bucket.
-package backup
