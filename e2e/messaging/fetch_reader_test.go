@@ -20,8 +20,8 @@ var fetchVersions = []int16{4, 7, 11, 12, 13, 16}
 // throttledClientID is the client ID that has a fetch quota.
 const throttledClientID = "held"
 
-// fetchReader is a raw-protocol consumer. It pipelines requests, reads slowly, disconnects mid-response
-// and reuses sessions across connections.
+// fetchReader is a raw-protocol consumer. It pipelines requests, reads slowly, disconnects
+// mid-response and reuses sessions across connections.
 type fetchReader struct {
 	*fetchVerifier
 	topic          string

@@ -47,7 +47,8 @@ func verifyValue(b []byte, partition int32) (uint64, error) {
 	return number, nil
 }
 
-// fetchVerifier tracks the observed records and log bounds of a topic. It is safe for concurrent use.
+// fetchVerifier tracks the observed records and log bounds of a topic. It is safe for concurrent
+// use.
 type fetchVerifier struct {
 	mu         sync.Mutex
 	partitions []fetchedPartition

@@ -97,7 +97,8 @@ func produceWork(t *testing.T, client *kgo.Client, from, to int) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for i := from; i < to; i++ {
-		client.Produce(ctx, &kgo.Record{Topic: workTopic, Partition: int32(i % workPartitions), Value: fmt.Append(nil, i)},
+		client.Produce(ctx, &kgo.Record{Topic: workTopic, Partition: int32(i % workPartitions),
+			Value: fmt.Append(nil, i)},
 			func(_ *kgo.Record, err error) {
 				if err != nil {
 					t.Error(err)

@@ -100,7 +100,8 @@ func TestDeadLettersAreWritten(t *testing.T) {
 			reason = "Offset rejected by client."
 		}
 		if headerValue(r, "__dlq.errors.group") != workGroup || headerValue(r, "__dlq.errors.topic") != workTopic ||
-			headerValue(r, "__dlq.errors.message") != reason || headerValue(r, "mine") != string(r.Value) || len(r.Key) == 0 {
+			headerValue(r, "__dlq.errors.message") != reason || headerValue(r, "mine") != string(r.Value) ||
+			len(r.Key) == 0 {
 			t.Errorf("unexpected dead-letter record for %s: key %q, value %q, headers %v",
 				source, r.Key, r.Value, r.Headers)
 		}

@@ -24,7 +24,8 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	c := startGroupCluster(t)
 	assigned, unblock := make(chan struct{}, 1), make(chan struct{})
 	defer close(unblock)
-	c.Client(kgo.ClientID("dozer"), kgo.ConsumeTopics(workTopic), kgo.ConsumerGroup(workGroup), kgo.ServerSideBalancer(),
+	c.Client(kgo.ClientID("dozer"), kgo.ConsumeTopics(workTopic), kgo.ConsumerGroup(workGroup),
+		kgo.ServerSideBalancer(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, all map[string][]int32) {
 			if len(all) > 0 {
 				assigned <- struct{}{}
@@ -36,7 +37,8 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("first member received no assignment")
 	}
-	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(workTopic), kgo.ConsumerGroup(workGroup), kgo.ServerSideBalancer())
+	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(workTopic), kgo.ConsumerGroup(workGroup),
+		kgo.ServerSideBalancer())
 	polltest.Within(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {

@@ -325,7 +325,8 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	if _, err := join.RequestWith(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
-	consumer := c.Client(kgo.ConsumeTopics(workTopic), kgo.ShareGroup(workGroup), kgo.FetchMaxWait(100*time.Millisecond))
+	consumer := c.Client(kgo.ConsumeTopics(workTopic), kgo.ShareGroup(workGroup),
+		kgo.FetchMaxWait(100*time.Millisecond))
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	delivered := make(map[int32]bool)

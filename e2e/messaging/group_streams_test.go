@@ -113,7 +113,9 @@ func TestStreamsProtocol(t *testing.T) {
 	update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{
 		{
 			SubtopologyID: "0",
-			Nodes:         []kmsg.TopologyDescriptionNode{{Name: "lines", NodeType: 1, SourceTopics: []string{workTopic}}},
+			Nodes: []kmsg.TopologyDescriptionNode{
+				{Name: "lines", NodeType: 1, SourceTopics: []string{workTopic}},
+			},
 		},
 	}
 	if r := one.sendToCoordinator(t, client,

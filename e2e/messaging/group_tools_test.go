@@ -118,7 +118,8 @@ func resetCommands() (lines []string) {
 				reset+form.topics+" "+workTopic+":99 --to-earliest --execute",
 				reset+form.topics+" nothing --to-earliest --execute", reset+form.every+" --to-earliest --dry-run",
 				reset+"--to-earliest --dry-run",
-				reset+form.topics+" "+workTopic+" --to-earliest", reset+form.every+" --to-latest --to-earliest --dry-run",
+				reset+form.topics+" "+workTopic+" --to-earliest",
+				reset+form.every+" --to-latest --to-earliest --dry-run",
 				tool+" --describe --offsets --group "+group)
 		}
 		for _, group := range groupNames {

@@ -30,7 +30,8 @@ func newRegistryClients(t testing.TB, c *troupetest.Cluster) (all []*sr.Client) 
 	return all
 }
 
-// callRegistry sends a request, such as "GET /subjects", and returns the response's status and body.
+// callRegistry sends a request, such as "GET /subjects", and returns the response's status and
+// body.
 func callRegistry(t testing.TB, url, request, body string) (int, string) {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
@@ -116,7 +117,8 @@ func TestRegistryAPIAcrossNodes(t *testing.T) {
 		{"GET /exporters", "", 501, "does not support"},
 		{"GET /subjects", "", 200, `[":.c:other","a/b"]`},
 	} {
-		if status, got := callRegistry(t, urls[i%3], step.request, step.body); status != step.status || !strings.Contains(got, step.want) {
+		status, got := callRegistry(t, urls[i%3], step.request, step.body)
+		if status != step.status || !strings.Contains(got, step.want) {
 			t.Errorf("%s: got %d %s, want %d with %s", step.request, status, got, step.status, step.want)
 		}
 	}

@@ -13,14 +13,15 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 )
 
-// BenchmarkRegistryProduce alternates between the validation levels. It reports the CPU time of the client
-// and three nodes on disk for each record of about 200 bytes.
+// BenchmarkRegistryProduce alternates between the validation levels. It reports the CPU time of the
+// client and three nodes on disk for each record of about 200 bytes.
 func BenchmarkRegistryProduce(b *testing.B) {
 	const records = 10_000
 	c := troupetest.Start(b, troupetest.Nodes(3), troupetest.OnDisk(), registrytest.Enable())
 	levels := []string{"none", "id", "full"}
 	for _, level := range levels {
-		_, err := newRegistryClients(b, c)[0].RegisterSchema(b.Context(), level+"-value", sr.Schema{Schema: `"string"`}, -1, -1)
+		_, err := newRegistryClients(b, c)[0].RegisterSchema(b.Context(), level+"-value",
+			sr.Schema{Schema: `"string"`}, -1, -1)
 		if err == nil {
 			_, err = c.Admin().CreateTopic(b.Context(), 3, 3, map[string]*string{"troupe.value.schema.validation": &level}, level)
 		}

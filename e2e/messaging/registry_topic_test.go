@@ -27,7 +27,8 @@ func (s *registrySite) trimSchemas() error {
 
 func TestTopicIsProtectedOnlyWithRegistry(t *testing.T) {
 	t.Parallel()
-	owned, ordinary := startRegistrySite(t, registrytest.Enable()), startRegistrySite(t, troupetest.Topic(metadata.Schemas, 1))
+	owned := startRegistrySite(t, registrytest.Enable())
+	ordinary := startRegistrySite(t, troupetest.Topic(metadata.Schemas, 1))
 	owned.register("a", `"id":1,`)
 	for _, change := range []struct {
 		want  error
@@ -48,7 +49,9 @@ func TestTopicIsProtectedOnlyWithRegistry(t *testing.T) {
 			s.check(err)
 			return r.Error()
 		}},
-		{kerr.PolicyViolation, func(s *registrySite) error { return errorOf(s.admin.DeleteTopic(s.ctx, metadata.Schemas)) }},
+		{kerr.PolicyViolation, func(s *registrySite) error {
+			return errorOf(s.admin.DeleteTopic(s.ctx, metadata.Schemas))
+		}},
 	} {
 		owned.wantError(change.apply(owned), change.want)
 		ordinary.check(change.apply(ordinary))
@@ -112,7 +115,8 @@ func (s *registrySite) countTombstones() (n int) {
 func TestRegistryIsolatedNodeAppliesDeletionWithoutTombstone(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	s := startRegistrySite(t, troupetest.Nodes(3), registrytest.Enable(), troupetest.Setting("log.cleaner.backoff.ms", "100"))
+	s := startRegistrySite(t, troupetest.Nodes(3), registrytest.Enable(),
+		troupetest.Setting("log.cleaner.backoff.ms", "100"))
 	s.register("kept", `"id":1,`)
 	s.register("deleted", `"id":2,`)
 	s.check(s.alterSchemas("segment.ms", "100"))

@@ -157,7 +157,8 @@ var errorCodeCases = []errorCodeCase{
 		func(w *rawTxnClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "m", 0) },
 		kerr.IllegalGeneration},
 	{"TxnOffsetCommit 5 for a group without a name",
-		func(w *rawTxnClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "", "", 0) }, kerr.InvalidGroupID},
+		func(w *rawTxnClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "", "", 0) },
+		kerr.InvalidGroupID},
 	{"TxnOffsetCommit 5 for a partition that does not exist",
 		func(w *rawTxnClient, x producerIdentity) int16 { return w.commitOffset(x, 5, "g5", "", 99) },
 		kerr.UnknownTopicOrPartition},
@@ -207,7 +208,8 @@ var errorCodeCases = []errorCodeCase{
 		func(w *rawTxnClient, x producerIdentity) int16 { return w.describeTransactions("unknown") },
 		kerr.TransactionalIDNotFound},
 	{"ListTransactions with invalid pattern",
-		func(w *rawTxnClient, x producerIdentity) int16 { return w.listTransactions("(") }, kerr.InvalidRegularExpression},
+		func(w *rawTxnClient, x producerIdentity) int16 { return w.listTransactions("(") },
+		kerr.InvalidRegularExpression},
 }
 
 func (c *rawTxnClient) describeTransactions(id string) int16 {

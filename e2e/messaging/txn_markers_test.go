@@ -87,7 +87,8 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 	meta := int(hooks.Node(c.Broker(1)).MetaLeader())
 	stale, leader := meta%3+1, (meta+1)%3+1
 	c.MoveLeader(metadata.TransactionState, c.partition, stale)
-	atMeta, coordinator, partition := dialTxn(t, c.Address(meta)), dialTxn(t, c.Address(stale)), dialTxn(t, c.Address(leader))
+	atMeta := dialTxn(t, c.Address(meta))
+	coordinator, partition := dialTxn(t, c.Address(stale)), dialTxn(t, c.Address(leader))
 	c.createTopicOn(atMeta, stale)
 	x := coordinator.newProducer("x")
 

@@ -49,7 +49,8 @@ func TestBackupCleanupOfFormerClusterFollowsRestoredTopic(t *testing.T) {
 func TestRestoredTopicReleasesTrimmedObjects(t *testing.T) {
 	longtest.Require(t)
 	dir := t.TempDir()
-	c := startBackupCluster(t, objstore.FileURL(dir), 1, troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
+	c := startBackupCluster(t, objstore.FileURL(dir), 1,
+		troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
 	c.createTieredEvents(t)
 	c.createPoint()
 	c.check(c.restore(backup.Selector{Topic: "events"}, "new"))

@@ -70,7 +70,8 @@ func (c *backupCluster) view(topic string) *replica.View {
 
 func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 	bucket := newBucketURL(t)
-	c := startBackupCluster(t, bucket, 1, troupetest.Topic("txn", 1), troupetest.Topic("empty", 1), troupetest.Topic("tmp-1", 1),
+	c := startBackupCluster(t, bucket, 1, troupetest.Topic("txn", 1), troupetest.Topic("empty", 1),
+		troupetest.Topic("tmp-1", 1),
 		troupetest.Setting("backup.topics.exclude", "tmp-*"))
 	c.createTopic("table", "cleanup.policy", "compact", "segment.ms", "1", "min.cleanable.dirty.ratio", "0")
 	c.produce("table", 30)
@@ -284,7 +285,8 @@ func TestContinuousBackupSurvivesOutageAndFailover(t *testing.T) {
 
 func TestBackupReplacedBucketReceivesNoUploads(t *testing.T) {
 	dir := t.TempDir()
-	c := startBackupCluster(t, objstore.FileURL(dir), 1, troupetest.Setting("remote.log.manager.task.interval.ms", "50"))
+	c := startBackupCluster(t, objstore.FileURL(dir), 1,
+		troupetest.Setting("remote.log.manager.task.interval.ms", "50"))
 	c.createTopic("t", "remote.storage.enable", "true", "local.retention.ms", "1", "segment.ms", "1")
 	objects := filepath.Join(dir, c.createPoint().ClusterID)
 	c.check(os.Rename(objects, objects+".unmounted"))
@@ -315,7 +317,8 @@ func TestBackupBucketOfEarlierBuildIsLeftUnchanged(t *testing.T) {
 		os.WriteFile(marker, []byte("Troupe uploads only while this object exists.\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	c := startBackupCluster(t, objstore.FileURL(dir), 1, troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
+	c := startBackupCluster(t, objstore.FileURL(dir), 1,
+		troupetest.Setting("remote.log.manager.task.interval.ms", "20"))
 	const want = "unsupported bucket format"
 	c.createTopic("t", "remote.storage.enable", "true", "local.retention.ms", "1")
 	c.produce("t", 1)
@@ -380,7 +383,8 @@ func TestBackupTieringCannotChangeDuringRestore(t *testing.T) {
 }
 
 func TestBackupLogsWarningIfNoTopicIsSelected(t *testing.T) {
-	c := startBackupCluster(t, newBucketURL(t), 1, troupetest.Topic("t", 1), troupetest.Setting("backup.topics", "misspelled"))
+	c := startBackupCluster(t, newBucketURL(t), 1, troupetest.Topic("t", 1),
+		troupetest.Setting("backup.topics", "misspelled"))
 	c.createPoint()
 	if log := c.Log(1); !strings.Contains(log, "select no topic") {
 		t.Errorf("the log has no warning:\n%s", log)

@@ -56,7 +56,8 @@ func TestRestoreConflictingSettingsFromAnotherBucket(t *testing.T) {
 }
 
 func TestBackupMissingSourceIsReported(t *testing.T) {
-	c := startBackupCluster(t, newBucketURL(t), 1, troupetest.Setting("backup.source.url", objstore.FileURL(t.TempDir())+"/missing"))
+	c := startBackupCluster(t, newBucketURL(t), 1,
+		troupetest.Setting("backup.source.url", objstore.FileURL(t.TempDir())+"/missing"))
 	if _, err := c.service().ListSource(c.ctx); !errors.Is(err, backup.ErrEmptySource) {
 		t.Fatalf("got error %v, want ErrEmptySource", err)
 	}

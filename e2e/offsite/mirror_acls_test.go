@@ -49,7 +49,8 @@ func (s *mirrorSite) awaitACLProblem(cause string) {
 
 func TestMirrorWildcardACLDelaysCopyWithoutLockingOutLocalClients(t *testing.T) {
 	t.Parallel()
-	a, b := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startMirrorSite(t, authorizer, allowEveryone)
+	a := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1))
+	b := startMirrorSite(t, authorizer, allowEveryone)
 	b.CreateTopic("local", 1)
 	a.allowRead("*")
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
@@ -61,7 +62,8 @@ func TestMirrorWildcardACLDelaysCopyWithoutLockingOutLocalClients(t *testing.T) 
 
 func TestMirrorFrozenTopicIsNotCopiedWithoutACL(t *testing.T) {
 	t.Parallel()
-	a, b := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startMirrorSite(t, authorizer, allowEveryone)
+	a := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1))
+	b := startMirrorSite(t, authorizer, allowEveryone)
 	a.check(errOf(a.admin.CreateACLs(a.ctx, kadm.NewACLs().Topics("t").Deny("User:*").
 		Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))))
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
@@ -73,7 +75,8 @@ func TestMirrorFrozenTopicIsNotCopiedWithoutACL(t *testing.T) {
 // A super user can read a topic without ACLs although the source denies it to all other users.
 func TestMirrorTopicWithoutACLsIsCopiedOnlyIfPublic(t *testing.T) {
 	t.Parallel()
-	a, b := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1)), startMirrorSite(t, authorizer, allowEveryone)
+	a := startMirrorSite(t, authorizer, superUser, troupetest.Topic("t", 1))
+	b := startMirrorSite(t, authorizer, allowEveryone)
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
 	b.awaitACLProblem(`topic "t" has no ACLs and would be public`)
 

@@ -115,7 +115,8 @@ func TestMirrorFailoverDuringRecopyLimitsOffsets(t *testing.T) {
 func TestMirrorPromoteBlockedByLossOfPublicAccess(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	a, b := startMirrorSite(t, authorizer, allowEveryone, troupetest.Topic("t", 1)), startMirrorSite(t, authorizer, superUser)
+	a := startMirrorSite(t, authorizer, allowEveryone, troupetest.Topic("t", 1))
+	b := startMirrorSite(t, authorizer, superUser)
 	b.mirrorFrom(a, metadata.MirrorOptions{ACLs: true})
 	b.awaitBlockers(mirror.PromoteOptions{}, "acls topics")
 }

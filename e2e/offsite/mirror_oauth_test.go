@@ -30,7 +30,8 @@ func TestMirrorRenewsOAuthToken(t *testing.T) {
 	for name, value := range issuer.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	from, to := startMirrorSite(t, options...), startMirrorSite(t, troupetest.Setting(source.TokenURLsSetting, issuer.TokenURL()))
+	from := startMirrorSite(t, options...)
+	to := startMirrorSite(t, troupetest.Setting(source.TokenURLsSetting, issuer.TokenURL()))
 	settings := metadata.MirrorSource{
 		Brokers: from.ListenerAddresses("SASL_PLAINTEXT"), Mechanism: "OAUTHBEARER",
 		TokenURL: issuer.TokenURL() + "?other", User: "mirror", Password: oauthserver.Secret,

@@ -236,7 +236,8 @@ func TestMirrorVerifyFailsWithoutRecords(t *testing.T) {
 func TestMirrorFailoverReleasesAvailableTopics(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	a, b := startMirrorSite(t), startMirrorSite(t, troupetest.Nodes(3), troupetest.Setting("default.replication.factor", "1"))
+	a := startMirrorSite(t)
+	b := startMirrorSite(t, troupetest.Nodes(3), troupetest.Setting("default.replication.factor", "1"))
 	topics := []string{"t0", "t1", "t2", "t3", "t4", "t5"}
 	for _, topic := range topics {
 		a.CreateTopic(topic, 1)
@@ -249,7 +250,8 @@ func TestMirrorFailoverReleasesAvailableTopics(t *testing.T) {
 	finished := make(chan struct{})
 	go func() {
 		defer close(finished)
-		_, _ = b.mirrors().Promote(b.ctx, mirrorName, mirror.PromoteOptions{Force: true}) // The status shows the result.
+		// The status shows the result.
+		_, _ = b.mirrors().Promote(b.ctx, mirrorName, mirror.PromoteOptions{Force: true})
 	}()
 	for _, topic := range topics {
 		if !slices.Contains(offline, topic) {

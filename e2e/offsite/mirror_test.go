@@ -132,7 +132,8 @@ func TestMirrorPromoteAndReverse(t *testing.T) {
 		t.Errorf("write to the former source: %v", err)
 	}
 	a.awaitValues("t", "first second third")
-	a.check(errors.Join(expect(a.differences(b), ""), expect(a.topic("t").ID, id), b.mirrors().Delete(b.ctx, mirrorName)))
+	a.check(errors.Join(expect(a.differences(b), ""), expect(a.topic("t").ID, id),
+		b.mirrors().Delete(b.ctx, mirrorName)))
 
 	a.promote(mirror.PromoteOptions{Force: true})
 	a.check(a.mirrors().Delete(a.ctx, mirrorName))

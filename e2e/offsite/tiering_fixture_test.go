@@ -34,8 +34,8 @@ const (
 	pendingUpload
 )
 
-// tieredCluster is an in-process cluster with one tiered partition, whose records leave the nodes as soon
-// as possible.
+// tieredCluster is an in-process cluster with one tiered partition, whose records leave the nodes
+// as soon as possible.
 type tieredCluster struct {
 	*troupetest.Cluster
 	t      *testing.T

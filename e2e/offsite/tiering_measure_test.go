@@ -46,7 +46,9 @@ func (p *tieredProcesses) cpuSeconds() (total float64) {
 
 func TestMeasureProduce(t *testing.T) {
 	c := startMeasurement(t)
-	topics := []*dataset{c.newDataset("local", 4, "retention.bytes=8000000"), c.newDataset(tieredTopic, 4, tieredSettings)}
+	topics := []*dataset{
+		c.newDataset("local", 4, "retention.bytes=8000000"), c.newDataset(tieredTopic, 4, tieredSettings),
+	}
 	for range rounds {
 		var produce, drained, cpu [2]float64
 		for i, d := range topics {

@@ -34,8 +34,8 @@ var recordValue = func() []byte {
 	return b
 }()
 
-// tieredProcesses is a cluster of troupe processes with an S3 server. The test fails if a node exceeds
-// memoryLimit.
+// tieredProcesses is a cluster of troupe processes with an S3 server. The test fails if a node
+// exceeds memoryLimit.
 type tieredProcesses struct {
 	*cluster.Cluster
 	t          *testing.T
@@ -44,8 +44,8 @@ type tieredProcesses struct {
 	peakMemory atomic.Int64
 }
 
-// startTieredProcesses starts the cluster. If nodeArgs is set, it contains additional arguments for each
-// node.
+// startTieredProcesses starts the cluster. If nodeArgs is set, it contains additional arguments for
+// each node.
 func startTieredProcesses(t *testing.T, server *s3test.Server, nodeArgs ...[]string) *tieredProcesses {
 	c := &tieredProcesses{t: t, server: server, Cluster: cluster.New(t, tieredNodes,
 		cluster.Set("object.store.url", server.URL()), cluster.Set("object.store.request.timeout.ms", "5000"),

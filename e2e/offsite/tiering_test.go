@@ -68,7 +68,8 @@ func TestReadCommittedSkipsRemoteAborts(t *testing.T) {
 }
 
 func TestShareGroupReadsRemoteRecords(t *testing.T) {
-	f := startTieredCluster(t, newBucketURL(t), 1, troupetest.Setting("share.coordinator.state.topic.num.partitions", "1"),
+	f := startTieredCluster(t, newBucketURL(t), 1,
+		troupetest.Setting("share.coordinator.state.topic.num.partitions", "1"),
 		troupetest.Setting("group.share.heartbeat.interval.ms", "100"))
 	f.produce(f.client, 5)
 	f.awaitOffset(earliestLocal, 5)
@@ -94,7 +95,8 @@ func (f *tieredCluster) setShareReset(position string) {
 // librdkafka repeats a failed ShareFetch without a backoff.
 func TestShareFetchReportsFailedRemoteReadAfterWait(t *testing.T) {
 	const wait = 100 * time.Millisecond
-	f := startTieredCluster(t, newBucketURL(t), 1, troupetest.Setting("share.coordinator.state.topic.num.partitions", "1"),
+	f := startTieredCluster(t, newBucketURL(t), 1,
+		troupetest.Setting("share.coordinator.state.topic.num.partitions", "1"),
 		troupetest.Setting("group.share.heartbeat.interval.ms", "100"))
 	f.produce(f.client, 1)
 	f.awaitOffset(earliestLocal, 1)
@@ -290,7 +292,9 @@ func TestFetchWithoutMinBytesWaitsForRemoteRecords(t *testing.T) {
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	r.MaxWaitMillis, p.PartitionMaxBytes = int32(tieringTimeout.Milliseconds()), 1
 	r.Topics = []kmsg.FetchRequestTopic{
-		{TopicID: hooks.Node(f.Broker(1)).Image().Topics[tieredTopic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
+		{
+			TopicID: hooks.Node(f.Broker(1)).Image().Topics[tieredTopic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p},
+		},
 	}
 	response, err := r.RequestWith(t.Context(), f.client.Broker(1))
 	must(t, err)

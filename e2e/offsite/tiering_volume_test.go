@@ -84,7 +84,8 @@ func TestVolumeExceedsDisks(t *testing.T) {
 	for name, consume := range map[string]func(*testing.T){
 		"franz-go": func(t *testing.T) { d.consume(t, d.records) },
 		"librdkafka": func(t *testing.T) {
-			d.consumeWithCommand(t, "kcat", "-C", "-q", "-e", "-b", seeds, "-t", tieredTopic, "-o", "beginning", "-f", `%k\n`)
+			d.consumeWithCommand(t, "kcat", "-C", "-q", "-e", "-b", seeds, "-t", tieredTopic, "-o",
+				"beginning", "-f", `%k\n`)
 		},
 		"java": func(t *testing.T) {
 			d.consumeWithCommand(t, "java", "-Xmx512m", "-XX:+UseSerialGC", "-cp", filepath.Join(jars, "*"),
@@ -133,7 +134,8 @@ func TestVolumeFillsDisksDuringOutage(t *testing.T) {
 		"/console/topics/events/0": "last uploaded offset", "/console/topics/events/0/1234/key": "4936",
 		"/metrics": "troupe_tiering_remote_size",
 	} {
-		if page, err := c.Leader(tieredTopic, 0).Get(t.Context(), path); err != nil || !strings.Contains(string(page), want) {
+		page, err := c.Leader(tieredTopic, 0).Get(t.Context(), path)
+		if err != nil || !strings.Contains(string(page), want) {
 			t.Errorf("%s does not contain %q, error %v", path, want, err)
 		}
 	}
