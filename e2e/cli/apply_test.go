@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
-const applyStdin = "apply -f - --timeout 2m "
+const applyStdin = "apply -f - "
 
 // expectApplied expects that the cluster matches file.
 func expectApplied(file string) expect {

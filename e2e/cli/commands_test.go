@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // shell runs CLI commands in process against a cluster.
@@ -94,6 +95,7 @@ func (s shell) runAgainst(addrs []string, in io.Reader, args ...string) (e comma
 	if strings.HasPrefix(args[0], "kafka-") {
 		brokersFlag = "--bootstrap-server"
 	}
+	extendDefaultTimeout(root, args)
 	root.SetArgs(append(append(args, s.login...), brokersFlag, strings.Join(addrs, ",")))
 	if err := root.ExecuteContext(s.t.Context()); err != nil {
 		stderr.WriteString(err.Error())
@@ -104,6 +106,19 @@ func (s shell) runAgainst(addrs []string, in io.Reader, args ...string) (e comma
 	}
 	e.out, e.err = out.String(), stderr.String()
 	return e
+}
+
+// extendDefaultTimeout raises the default of --timeout for the command that args select, so that it
+// only detects hangs. A --timeout in args takes precedence.
+func extendDefaultTimeout(root *cobra.Command, args []string) {
+	command, _, err := root.Find(args)
+	if err != nil {
+		return // The execution reports the error.
+	}
+
+	if flag := command.Flag("timeout"); flag != nil && flag.Value.Type() == "duration" {
+		_ = flag.Value.Set(polltest.HangTimeout.String()) // The duration is valid.
+	}
 }
 
 // expect specifies a command, its exit code and substrings of its output. Whitespace differences
@@ -152,10 +167,10 @@ func (e expect) matches(got commandResult) bool {
 	return got.code == e.code && contains(got.out, e.out) && contains(got.err, e.err)
 }
 
-// awaitOutput reruns a command for up to a minute until its result matches x.
+// awaitOutput reruns a command until its result matches x.
 func (s shell) awaitOutput(x expect) (got commandResult) {
 	s.t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
+	for end := polltest.Deadline(); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if got = s.run(x.in, splitArgs(x.line)...); x.matches(got) {
 			s.checkJSONOutput(x, got)
 			return got

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startCommand runs a command in the background.
@@ -22,14 +23,9 @@ func (s shell) startCommand(line string) <-chan commandResult {
 }
 
 // awaitExit waits for a background command. Its timeout exceeds the record delivery timeout.
-func (s shell) awaitExit(end <-chan commandResult) (got commandResult) {
+func (s shell) awaitExit(end <-chan commandResult) commandResult {
 	s.t.Helper()
-	select {
-	case got = <-end:
-	case <-time.After(3 * time.Minute):
-		s.t.Fatal("timed out waiting for the script to exit")
-	}
-	return got
+	return polltest.Receive(s.t, "the script exits", end)
 }
 
 // dropProduceAfter allows passing Produce requests. The broker that receives the next request
@@ -77,7 +73,7 @@ func (s shell) startStalledProducer(line string) <-chan commandResult {
 			return end
 		case got := <-end:
 			s.t.Logf("with %d ms: %s", ms, got.err)
-		case <-time.After(3 * time.Minute):
+		case <-time.After(polltest.HangTimeout):
 			s.t.Fatal("timed out waiting for the script to produce or exit")
 		}
 	}
@@ -97,7 +93,7 @@ func TestProducerPerfSurvivesFailover(t *testing.T) {
 		s.cluster.Kill(id)
 	case got := <-end:
 		t.Fatalf("script exited before the failover: %+v", got)
-	case <-time.After(3 * time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Fatal("timed out waiting for the script to produce or exit")
 	}
 	if got := s.awaitExit(end); got.code != 0 || !strings.Contains(got.out, "20 records sent") {

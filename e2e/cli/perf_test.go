@@ -1,15 +1,18 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // testPerfScripts compares the counts that the performance scripts report with the topic contents.
 func testPerfScripts(s shell) {
 	const write = "kafka-producer-perf-test --throughput -1 --topic "
-	const read = "kafka-consumer-perf-test --timeout 120000 "
+	read := fmt.Sprintf("kafka-consumer-perf-test --timeout %d ", polltest.HangTimeout.Milliseconds())
 	file := filepath.Join(s.t.TempDir(), "payloads")
 	if err := os.WriteFile(file, []byte("same;same;"), 0o600); err != nil {
 		s.t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Kafka reports a topic as unknown while creating it, so produce must retry. It fails with that
@@ -66,7 +67,7 @@ func TestProduceTimesOutWithoutQuorum(t *testing.T) {
 		if got.code != 1 || !contains(got.err, wantErr) {
 			t.Errorf("got exit code %d, want 1 and a timeout error: %s", got.code, got.err)
 		}
-	case <-time.After(time.Minute):
+	case <-time.After(polltest.HangTimeout):
 		t.Error("produce is still waiting for input after its timeout")
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const reset = "kafka-streams-application-reset --application-id "
@@ -154,8 +154,7 @@ func joinWithoutHeartbeats(s shell, group string) {
 // awaitTopics waits until the topics with the given prefix equal the space-separated list want.
 func (s shell) awaitTopics(prefix, want string) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(s.t)
 	admin := kadm.NewClient(s.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 	for got := "?"; got != want; <-time.After(20 * time.Millisecond) {
 		all, err := admin.ListTopics(ctx)
@@ -191,7 +190,7 @@ func TestApplicationResetUsesStreamsTopology(t *testing.T) {
 		},
 	}
 	// Its coordinator may be loading.
-	for end := time.Now().Add(time.Minute); ; <-time.After(20 * time.Millisecond) {
+	for end := polltest.Deadline(); ; <-time.After(20 * time.Millisecond) {
 		resp, err := join.RequestWith(t.Context(), k.SeedBrokers()[0])
 		if err == nil && resp.ErrorCode == 0 {
 			break

@@ -1,14 +1,16 @@
 package messaging
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A follower validates the leader epoch before its role, and serves ListOffsets only for the debugging replica ID.
@@ -23,17 +25,15 @@ func TestListOffsetsAtFollower(t *testing.T) {
 			Topic:      "t",
 			Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: tc.epoch, Timestamp: -1}},
 		}}}
-		for end := time.Now().Add(time.Minute); ; <-time.After(10 * time.Millisecond) {
-			response, err := r.RequestWith(t.Context(), client.Broker(c.LeaderOf("t", 0)%3+1))
+		polltest.Eventually(t, "the follower's response", func(ctx context.Context) error {
+			response, err := r.RequestWith(ctx, client.Broker(c.LeaderOf("t", 0)%3+1))
 			if err == nil {
 				err = kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
 			}
-			if errors.Is(err, tc.want) {
-				break
+			if !errors.Is(err, tc.want) {
+				return fmt.Errorf("replica ID %d, epoch %d: got %v, want %v", tc.replicaID, tc.epoch, err, tc.want)
 			}
-			if time.Now().After(end) {
-				t.Fatalf("replica ID %d, epoch %d: got %v, want %v", tc.replicaID, tc.epoch, err, tc.want)
-			}
-		}
+			return nil
+		})
 	}
 }

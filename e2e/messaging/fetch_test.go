@@ -16,13 +16,13 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 const (
 	fetchTopic      = "t"
 	fetchPartitions = 4
 	fetchReaders    = 12
-	progressTimeout = 5 * time.Minute
 )
 
 // fetchFixture holds a cluster, its clients and the response verifier.
@@ -126,7 +126,7 @@ func (f *fetchFixture) startClients(ctx context.Context) {
 func (f *fetchFixture) awaitResponses(more int) {
 	f.t.Helper()
 	before, _ := f.results()
-	for end := time.Now().Add(progressTimeout); ; <-time.After(5 * time.Millisecond) {
+	for end := polltest.Deadline(); ; <-time.After(5 * time.Millisecond) {
 		responses, errs := f.results()
 		for i, err := range errs {
 			if i < 10 {

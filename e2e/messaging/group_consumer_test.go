@@ -94,8 +94,7 @@ func (m *groupMember) leave() {
 
 func produceWork(t *testing.T, client *kgo.Client, from, to int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	for i := from; i < to; i++ {
 		client.Produce(ctx, &kgo.Record{Topic: workTopic, Partition: int32(i % workPartitions),
 			Value: fmt.Append(nil, i)},
@@ -109,9 +108,6 @@ func produceWork(t *testing.T, client *kgo.Client, from, to int) {
 		t.Fatal(err)
 	}
 }
-
-// waitTimeout allows for a heavily loaded machine.
-const waitTimeout = time.Minute
 
 // awaitBalanced waits until the group is stable with the given member count and an even assignment.
 func awaitBalanced(t *testing.T, admin *kadm.Client, members int) {

@@ -34,7 +34,9 @@ func rejectOrRelease(t *testing.T, c *troupetest.Cluster, records int) {
 				r.Ack(kgo.AckRelease)
 			}
 		})
-		if err := member.FlushAcks(ctx); err != nil {
+
+		// An empty poll uses up ctx, so the flush needs its own deadline.
+		if err := member.FlushAcks(polltest.Context(t)); err != nil {
 			return false
 		}
 		done := 0

@@ -69,7 +69,7 @@ func TestLagAgreesEverywhere(t *testing.T) {
 				"group describe": f.checkDescribe, "top": f.checkTop, "kafka-consumer-groups": f.checkKafkaTool,
 				"explain": f.checkExplain, "console": f.checkConsole, "metrics": f.checkMetrics,
 			} {
-				if err := polltest.Poll(time.Minute, check); err != nil {
+				if err := polltest.Poll(polltest.HangTimeout, check); err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
@@ -128,7 +128,7 @@ func (f lagFixture) writeLog() {
 
 func commitsAt(offset int64) func(lagFixture) {
 	return func(f lagFixture) {
-		f.must(polltest.Poll(time.Minute, func(ctx context.Context) error {
+		f.must(polltest.Poll(polltest.HangTimeout, func(ctx context.Context) error {
 			return f.c.Admin().CommitAllOffsets(ctx, f.name, f.offsetsAt(offset))
 		}))
 	}
@@ -144,8 +144,7 @@ func neverCommits(options ...kgo.Opt) func(lagFixture) {
 // acceptsAllExcept consumes the topic with a share group and releases the record at one offset.
 func acceptsAllExcept(released int64) func(lagFixture) {
 	return func(f lagFixture) {
-		ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
-		defer cancel()
+		ctx := polltest.Context(f.t)
 		_, err := f.run(ctx, "kafka-configs --alter --entity-type groups --entity-name "+f.name+
 			" --add-config share.auto.offset.reset=earliest")
 		f.must(err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,8 +18,7 @@ import (
 // partitions.
 func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	longtest.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	c := startGroupCluster(t)
 	assigned, unblock := make(chan struct{}, 1), make(chan struct{})
 	defer close(unblock)
@@ -39,7 +37,7 @@ func TestStatusReportsMemberBlockingRebalance(t *testing.T) {
 	}
 	c.Client(kgo.ClientID("waits"), kgo.ConsumeTopics(workTopic), kgo.ConsumerGroup(workGroup),
 		kgo.ServerSideBalancer())
-	polltest.Within(t, 2*time.Minute, "the blocking member is reported", func(ctx context.Context) error {
+	polltest.Eventually(t, "the blocking member is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == clusterhealth.ConsumersBlocked &&

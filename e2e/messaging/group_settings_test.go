@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +34,7 @@ func TestGroupSettingsAffectHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 	share := &kmsg.ShareGroupHeartbeatRequest{GroupID: "share", MemberID: member, SubscribedTopicNames: []string{"t"}}
-	polltest.Within(t, time.Minute, "the configured heartbeat interval", func(ctx context.Context) error {
+	polltest.Eventually(t, "the configured heartbeat interval", func(ctx context.Context) error {
 		r, err := share.RequestWith(ctx, client)
 		if err != nil {
 			return err
@@ -50,8 +49,7 @@ func TestGroupSettingsAffectHeartbeats(t *testing.T) {
 func TestFetchMaxBytesSettingLimitsResponse(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Topic("t", 1), troupetest.Setting("fetch.max.bytes", "2500"))
 	producer := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	for range 5 {
 		if err := producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 1000)}).FirstErr(); err != nil {
 			t.Fatal(err)

@@ -327,8 +327,7 @@ func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	}
 	consumer := c.Client(kgo.ConsumeTopics(workTopic), kgo.ShareGroup(workGroup),
 		kgo.FetchMaxWait(100*time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	delivered := make(map[int32]bool)
 	for len(delivered) < partitions-1 && ctx.Err() == nil {
 		consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { delivered[r.Partition] = true })

@@ -21,7 +21,7 @@ import (
 // newRegistryClients returns one registry client per node.
 func newRegistryClients(t testing.TB, c *troupetest.Cluster) (all []*sr.Client) {
 	for _, url := range c.RegistryURLs() {
-		client, err := sr.NewClient(sr.URLs(url), sr.HTTPClient(&http.Client{Timeout: time.Minute}))
+		client, err := sr.NewClient(sr.URLs(url), sr.HTTPClient(&http.Client{Timeout: polltest.HangTimeout}))
 		if err != nil {
 			t.Fatal(err)
 		}

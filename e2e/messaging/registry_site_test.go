@@ -29,8 +29,7 @@ type registrySite struct {
 }
 
 func startRegistrySite(t *testing.T, options ...troupetest.Option) *registrySite {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
+	ctx := polltest.Context(t)
 	c := troupetest.Start(t, options...)
 	return &registrySite{c, t, ctx, c.Admin()}
 }
@@ -53,7 +52,7 @@ func (s *registrySite) wantError(got, want error) {
 
 func (s *registrySite) eventually(description string, check func() error) {
 	s.t.Helper()
-	polltest.Within(s.t, time.Minute, description, func(context.Context) error { return check() })
+	polltest.Eventually(s.t, description, func(context.Context) error { return check() })
 }
 
 // expect sends a request to a node's registry. It returns an error unless the response contains

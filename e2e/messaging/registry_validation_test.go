@@ -62,7 +62,7 @@ func (t validatedTopic) set(name, value string) {
 func (t validatedTopic) expect(b batch.Batch, wantPrefix string) {
 	t.Helper()
 	r := kmsg.NewPtrProduceRequest()
-	r.Acks, r.TimeoutMillis = -1, 30_000
+	r.Acks, r.TimeoutMillis = -1, int32(polltest.HangTimeout.Milliseconds())
 	r.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: "t", TopicID: t.leaderView().ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}},
 	}}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // txnProtocolVersions holds the client options for transaction versions 1 and 2 (KIP-890).
@@ -26,10 +27,10 @@ func newTxnProducer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Clie
 	return c.Client(txnProducerOpts(id, opts...)...)
 }
 
-// txnProducerOpts returns the options for a transactional producer.
+// txnProducerOpts returns the options for a producer whose transactions outlast every wait.
 func txnProducerOpts(id string, opts ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
-		kgo.TransactionalID(id), kgo.TransactionTimeout(30 * time.Second),
+		kgo.TransactionalID(id), kgo.TransactionTimeout(2 * polltest.HangTimeout),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
 	}, opts...)
 }
@@ -91,8 +92,7 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 	for name, opts := range txnProtocolVersions {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-			defer cancel()
+			ctx := polltest.Context(t)
 			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", partitions))
 			p := newTxnProducer(c, "whole", opts...)
 			var want, indeterminate []string
@@ -138,10 +138,9 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 // and one of its topics is deleted.
 func TestAbandonedTransactionTimesOut(t *testing.T) {
 	longtest.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Topic("gone", 1))
-	p := newTxnProducer(c, "left", kgo.TransactionTimeout(3*time.Second))
+	p := newTxnProducer(c, "left", kgo.TransactionTimeout(polltest.HangTimeout))
 	if err := p.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -160,6 +159,8 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 		t.Errorf("got %+v, want an ongoing transaction on t-0", d)
 	}
 	c.Kill(int(describeTransaction(ctx, t, c, "left").Coordinator))
+	c.AdvanceTime(polltest.HangTimeout)
+
 	if got := readCommitted(ctx, t, c, "t", 1); !slices.Equal(got[0], []string{"last"}) {
 		t.Errorf("got committed records %v, want only last", got)
 	}
@@ -198,8 +199,7 @@ func describeTransaction(
 // A new producer with the same transactional ID aborts the open transaction and fences its
 // predecessor.
 func TestInitProducerIDFencesPreviousProducer(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	c := troupetest.Start(t, troupetest.Topic("t", 1))
 	before, after := newTxnProducer(c, "one"), newTxnProducer(c, "one")
 	if err := before.BeginTransaction(); err != nil {

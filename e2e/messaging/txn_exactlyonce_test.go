@@ -18,6 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // TestExactlyOnce copies a topic with two transactional group members while each node is killed and
@@ -25,11 +26,11 @@ import (
 func TestExactlyOnce(t *testing.T) {
 	longtest.Require(t)
 	const records, partitions = 2000, 3
+	failoverBound := polltest.LatencyBound(10 * time.Second)
 	for name, opts := range txnProtocolVersions {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-			defer cancel()
+			ctx := polltest.Context(t)
 			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions),
 				troupetest.Topic("out", partitions))
 			produceInput(ctx, t, c, records)
@@ -37,7 +38,7 @@ func TestExactlyOnce(t *testing.T) {
 			var copiers sync.WaitGroup
 			for i := range 2 {
 				copiers.Go(func() {
-					copyAll(copying, t, c, i, opts)
+					copyAll(copying, t, c, i, opts, failoverBound)
 				})
 			}
 			for id := 1; id <= 3; id++ {
@@ -86,8 +87,8 @@ func newCopierSession(c *troupetest.Cluster, i int, opts []kgo.Opt) (*kgo.GroupT
 const offsetCommitFailure = "unable to commit transaction offsets"
 
 // copyAll copies records until ctx is done. It restarts a session that fails with connection
-// errors, and fails the test if no coordinator becomes reachable.
-func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, opts []kgo.Opt) {
+// errors, and fails the test if no coordinator becomes reachable within bound.
+func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, opts []kgo.Opt, bound time.Duration) {
 	for ctx.Err() == nil {
 		s, err := newCopierSession(c, i, opts)
 		if err == nil {
@@ -96,7 +97,7 @@ func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, op
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			t.Logf("copier %d gave up: %v", i, err)
-			err = waitCoordinatorReachable(ctx, c, copierID(i))
+			err = waitCoordinatorReachable(ctx, c, copierID(i), bound)
 		}
 		if err != nil && ctx.Err() == nil {
 			t.Error(err)
@@ -107,10 +108,10 @@ func copyAll(ctx context.Context, t *testing.T, c *troupetest.Cluster, i int, op
 
 func copierID(i int) string { return fmt.Sprintf("copier-%d", i) }
 
-// waitCoordinatorReachable waits up to ten seconds for FindCoordinator to return a broker that
+// waitCoordinatorReachable waits up to bound for FindCoordinator to return a broker that
 // accepts connections.
-func waitCoordinatorReachable(ctx context.Context, c *troupetest.Cluster, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+func waitCoordinatorReachable(ctx context.Context, c *troupetest.Cluster, id string, bound time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -17,8 +16,7 @@ import (
 
 // The cluster status reports a hanging transaction and the groups that it blocks.
 func TestStatusReportsHangingTransaction(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	offsets := kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: "t", At: 0, LeaderEpoch: -1})
@@ -29,7 +27,7 @@ func TestStatusReportsHangingTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.InjectHangingTransaction("t", 0, 4711)
-	polltest.Within(t, 2*time.Minute, "the hanging transaction is reported", func(ctx context.Context) error {
+	polltest.Eventually(t, "the hanging transaction is reported", func(ctx context.Context) error {
 		var reasons []string
 		for _, x := range hooks.Node(c.Broker(1)).Health(ctx).Problems {
 			if x.Kind == clusterhealth.ConsumersBlocked && x.Partition == "t-0" &&

@@ -40,7 +40,7 @@ func TestTransactionalIDMemoryBounded(t *testing.T) {
 	if os.Getenv("E2E_LONG") != "" {
 		ids = 1_000_000
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*polltest.HangTimeout)
 	defer cancel()
 	c := cluster.New(t, 1)
 	n := c.Node(1)
@@ -83,7 +83,7 @@ func TestTransactionalIDMemoryBounded(t *testing.T) {
 // but continue to serve producers.
 func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	longtest.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	defer cancel()
 	c := cluster.New(t, 3)
 	for _, n := range c.Nodes {
@@ -100,7 +100,7 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	}
 	c.Node(3).Kill()
 	for _, n := range c.Running() {
-		polltest.Within(t, time.Minute, "transactional IDs exceed their memory limit",
+		polltest.Eventually(t, "transactional IDs exceed their memory limit",
 			func(ctx context.Context) error {
 				m, err := n.Metrics(ctx)
 				if bytes := m.Value("troupe_transaction_bytes"); err == nil && bytes <= idMemoryLimit {
@@ -121,7 +121,7 @@ func checkPoolWarning(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	warning := regexp.MustCompile(`pool.*transactions.*User:ANONYMOUS, transactional ID`)
 	series := regexp.MustCompile(`troupe_pool_usage\{.*largest_user="User:ANONYMOUS, .*pool="transactions"`)
-	polltest.Within(t, time.Minute, "the full pool is reported", func(ctx context.Context) error {
+	polltest.Eventually(t, "the full pool is reported", func(ctx context.Context) error {
 		if !n.LogMatches(warning) {
 			return errors.New("the log has no warning")
 		}
@@ -231,7 +231,7 @@ func initIDsPipelined(conn net.Conn, ids []string) (again []string, _ error) {
 		r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 1, &id, 60_000
 		requests = append(requests, kmsg.NewRequestFormatter().AppendRequest(nil, r, 1)...)
 	}
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	_ = conn.SetDeadline(polltest.Deadline())
 	if _, err := conn.Write(requests); err != nil {
 		return nil, err
 	}

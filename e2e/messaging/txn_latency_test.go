@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Transactions complete with an 80 ms round-trip time between all nodes.
@@ -18,7 +19,7 @@ func TestTransactionsWithHighPeerLatency(t *testing.T) {
 	for _, pair := range [][2]int{{1, 2}, {1, 3}, {2, 3}} {
 		c.DelayPeerTraffic(pair[0], pair[1], 40*time.Millisecond)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.LatencyBound(30*time.Second))
 	defer cancel()
 	p := newTxnProducer(c, "far")
 	for _, value := range []string{"first", "last"} {

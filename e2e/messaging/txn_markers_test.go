@@ -1,10 +1,8 @@
 package messaging
 
 import (
-	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,7 +56,7 @@ func (c markerCluster) requireNoError(code int16) {
 func (c markerCluster) createTopicOn(via *rawTxnClient, nodeID int) {
 	c.t.Helper()
 	r := kmsg.NewPtrCreateTopicsRequest()
-	r.TimeoutMillis = 30_000
+	r.TimeoutMillis = int32(polltest.HangTimeout.Milliseconds())
 	r.Topics = []kmsg.CreateTopicsRequestTopic{{
 		Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{int32(nodeID)}}},
@@ -94,7 +92,7 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 
 	c.Partition(stale, meta)
 	deleteReq := kmsg.NewPtrDeleteTopicsRequest()
-	deleteReq.TopicNames, deleteReq.TimeoutMillis = []string{"t"}, 30_000
+	deleteReq.TopicNames, deleteReq.TimeoutMillis = []string{"t"}, int32(polltest.HangTimeout.Milliseconds())
 	c.requireNoError(atMeta.roundTrip(deleteReq, 4).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode)
 	c.createTopicOn(atMeta, leader)
 	c.requireNoError(partition.produce(x, 12, 0))
@@ -138,8 +136,7 @@ func TestMarkersAcceptedAfterUnsafeRecovery(t *testing.T) {
 
 // tryRecovery runs unsafe recovery with nodes a and b declared lost, and reports success.
 func (c markerCluster) tryRecovery(via, a, b int) bool {
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(c.t)
 	n, lost := hooks.Node(c.Broker(via)), []metadata.NodeID{metadata.NodeID(a), metadata.NodeID(b)}
 	plan, err := n.PlanRecovery(ctx, lost)
 	if err == nil {

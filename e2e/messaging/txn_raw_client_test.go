@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // rawTxnClient is a broker connection for requests that a normal client would not send.
@@ -36,7 +37,7 @@ func (c *rawTxnClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 	c.t.Helper()
 	c.correlationID++
 	r.SetVersion(version)
-	_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
+	_ = c.conn.SetDeadline(polltest.Deadline())
 	size := make([]byte, 4)
 	_, err := c.conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, r,
 		c.correlationID))
@@ -62,9 +63,9 @@ func (c *rawTxnClient) roundTrip(r kmsg.Request, version int16) kmsg.Response {
 	return resp
 }
 
-// retryTransient retries send for about a minute while it returns transient coordinator errors.
+// retryTransient retries send while it returns transient coordinator errors.
 func retryTransient(send func() int16) (code int16) {
-	for range 6000 {
+	for deadline := polltest.Deadline(); time.Now().Before(deadline); {
 		switch code = send(); code {
 		case kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code, kerr.NotCoordinator.Code,
 			kerr.ConcurrentTransactions.Code, kerr.NotEnoughReplicas.Code:
@@ -152,7 +153,7 @@ func (c *rawTxnClient) produce(x producerIdentity, version int16, sequence int32
 	b.SetProducer(x.producer, x.epoch, sequence)
 	b.SetTransaction(true, false)
 	r := kmsg.NewPtrProduceRequest()
-	r.Acks, r.TimeoutMillis = -1, 30_000
+	r.Acks, r.TimeoutMillis = -1, int32(polltest.HangTimeout.Milliseconds())
 	if x.id != "" {
 		r.TransactionID = &x.id
 	}

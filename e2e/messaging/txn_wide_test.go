@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A transaction over hundreds of partitions is atomic, and the coordinator does not rewrite its
@@ -23,7 +24,7 @@ import (
 func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 	longtest.Require(t)
 	const partitions = 600
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	defer cancel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("narrow", 1), troupetest.Topic("wide", partitions))
 	p := newTxnProducer(c, "wide")
@@ -50,7 +51,7 @@ func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 // additional partition aborts it without exposing any records.
 func TestTransactionPartitionLimit(t *testing.T) {
 	longtest.Require(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*polltest.HangTimeout)
 	defer cancel()
 	c := cluster.Start(t, 1)
 	c.CreateTopic("wide", txn.MaxPartitions, 1)

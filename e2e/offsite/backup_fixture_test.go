@@ -16,8 +16,6 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-const backupTimeout = 3 * time.Minute
-
 type backupCluster struct {
 	*troupetest.Cluster
 	t     *testing.T
@@ -33,8 +31,7 @@ func startBackupCluster(t *testing.T, bucket string, nodes int, options ...troup
 		troupetest.Setting("offsets.topic.num.partitions", fmt.Sprint(nodes+1)),
 		troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 			kgo.FetchMaxWait(100*time.Millisecond)))...)
-	ctx, cancel := context.WithTimeout(t.Context(), backupTimeout)
-	t.Cleanup(cancel)
+	ctx := polltest.Context(t)
 	return &backupCluster{c, t, ctx, c.Admin(), nodes}
 }
 

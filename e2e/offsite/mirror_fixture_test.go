@@ -34,7 +34,7 @@ type mirrorSite struct {
 }
 
 func startMirrorSite(t *testing.T, opts ...troupetest.Option) *mirrorSite {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	t.Cleanup(cancel)
 	c := troupetest.Start(t, append(opts, troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner())))...)
 	return &mirrorSite{c, t, ctx, source.Client{Client: c.Client()}, c.Admin()}
@@ -51,7 +51,7 @@ func errOf[T any](_ T, err error) error { return err }
 
 func (s *mirrorSite) eventually(description string, check func() error) {
 	s.t.Helper()
-	polltest.Within(s.t, time.Minute, description, func(context.Context) error { return check() })
+	polltest.Eventually(s.t, description, func(context.Context) error { return check() })
 }
 
 func (s *mirrorSite) mirrors() mirror.Admin { return hooks.Node(s.Broker(1)).Mirrors() }

@@ -205,7 +205,7 @@ func TestMirrorVerifyComparesPartitionsConcurrently(t *testing.T) {
 	b.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		b.DropControl()
 		b.SleepControl(func() {
-			err := polltest.Poll(time.Minute, func(context.Context) error { return expect(fetches.Load(), 2) })
+			err := polltest.Poll(polltest.HangTimeout, func(context.Context) error { return expect(fetches.Load(), 2) })
 			if err != nil {
 				t.Errorf("fetches from the source: %v", err)
 			}

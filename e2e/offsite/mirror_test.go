@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestMirrorCopiesExactly(t *testing.T) {
@@ -152,7 +153,7 @@ func (s *mirrorSite) produceAs(producerID int64, value string) {
 	b := batch.Build([]batch.Record{{Value: []byte(value), Timestamp: time.Now().UnixMilli()}})
 	b.SetProducer(producerID, 0, 0)
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, 30_000
+	req.Acks, req.TimeoutMillis = -1, int32(polltest.HangTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: "t", TopicID: s.topic("t").ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b}},
 	}}

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // hookWriter records its input and calls onWrite after each write.
@@ -53,8 +54,7 @@ func TestTieringConsumeCommandReportsUnreadableObjectAndRetries(t *testing.T) {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	root.SetArgs([]string{"consume", tieredTopic, "--exit", "--brokers", strings.Join(f.Addresses(), ",")})
-	ctx, cancel := context.WithTimeout(t.Context(), tieringTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	must(t, root.ExecuteContext(ctx))
 	if got := stderr.text.String(); strings.Count(got, "cannot read events-0 at offset 1") != 1 {
 		t.Errorf("got standard error %q, want one warning", got)

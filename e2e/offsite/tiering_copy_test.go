@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -34,7 +33,7 @@ func TestTieringCopyOfRunningClusterDeletesNoObjects(t *testing.T) {
 		return keys
 	}
 	awaitSegments := func(n int) {
-		polltest.Within(t, tieringTimeout, fmt.Sprint(n, " segments exist"), func(context.Context) error {
+		polltest.Eventually(t, fmt.Sprint(n, " segments exist"), func(context.Context) error {
 			if got := segments(); len(got) != n {
 				return fmt.Errorf("segments: %v", got)
 			}
@@ -64,7 +63,7 @@ func TestTieringCopyOfRunningClusterDeletesNoObjects(t *testing.T) {
 	clone.Node(1).Start()
 	clone.WaitReady()
 	deleteTopic(clone, "shared")
-	polltest.Within(t, time.Minute, "the copy takes a new owner ID", func(context.Context) error {
+	polltest.Eventually(t, "the copy takes a new owner ID", func(context.Context) error {
 		if got := segments(); !slices.Equal(got, want) {
 			t.Fatalf("the original's segments changed from %v to %v", want, got)
 		}

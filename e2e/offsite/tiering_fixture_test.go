@@ -19,10 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-const (
-	tieredTopic    = "events"
-	tieringTimeout = 2 * time.Minute
-)
+const tieredTopic = "events"
 
 // Special ListOffsets timestamps.
 const (
@@ -103,7 +100,7 @@ func (f *tieredCluster) produce(client *kgo.Client, n int) {
 
 func (f *tieredCluster) eventually(description string, check func(context.Context) error) {
 	f.t.Helper()
-	polltest.Within(f.t, tieringTimeout, description, check)
+	polltest.Eventually(f.t, description, check)
 }
 
 func (f *tieredCluster) awaitOffset(timestamp, want int64) {
@@ -130,8 +127,7 @@ func (f *tieredCluster) wantValues(want []string, options ...kgo.Opt) {
 	f.t.Helper()
 	client := f.Client(append(options, kgo.ConsumeTopics(tieredTopic))...)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(f.t.Context(), tieringTimeout)
-	defer cancel()
+	ctx := polltest.Context(f.t)
 	for len(want) > 0 {
 		fetches := client.PollFetches(ctx)
 		must(f.t, fetches.Err())

@@ -20,6 +20,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
+// tieringTimeout limits each step of the volume tests and the measurements.
+const tieringTimeout = 2 * time.Minute
+
 const (
 	tieredNodes    = 3
 	recordsPerMB   = 100

@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestTieringFetchAndListOffsetsAcrossLocalStart(t *testing.T) {
@@ -46,7 +47,7 @@ func TestTieringFetchAndListOffsetsAcrossLocalStart(t *testing.T) {
 		f.awaitOffset(timestamp, want)
 	}
 	// The fetch must be woken by the remote read, because its wait exceeds the test's timeout.
-	f.wantValues(f.values, kgo.FetchMaxWait(2*tieringTimeout))
+	f.wantValues(f.values, kgo.FetchMaxWait(2*polltest.HangTimeout))
 }
 
 func TestReadCommittedSkipsRemoteAborts(t *testing.T) {
@@ -213,8 +214,7 @@ func TestTieringCorruptObjectIsReportedAndNotSkipped(t *testing.T) {
 	must(t, f.bucket.Put(t.Context(), key, append([]byte{1}, object[1:]...)))
 	consumer := f.Client(kgo.ConsumeTopics(tieredTopic), kgo.KeepRetryableFetchErrors(),
 		kgo.FetchMaxWait(50*time.Millisecond))
-	ctx, cancel := context.WithTimeout(t.Context(), tieringTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if fetches := consumer.PollFetches(ctx); !errors.Is(fetches.Err(), kerr.KafkaStorageError) {
 		t.Fatalf("fetched %d records with error %v, want KAFKA_STORAGE_ERROR", fetches.NumRecords(), fetches.Err())
 	}
@@ -290,7 +290,7 @@ func TestFetchWithoutMinBytesWaitsForRemoteRecords(t *testing.T) {
 	f.produce(f.client, 1)
 	f.awaitOffset(earliestLocal, 1)
 	r, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	r.MaxWaitMillis, p.PartitionMaxBytes = int32(tieringTimeout.Milliseconds()), 1
+	r.MaxWaitMillis, p.PartitionMaxBytes = int32(polltest.HangTimeout.Milliseconds()), 1
 	r.Topics = []kmsg.FetchRequestTopic{
 		{
 			TopicID: hooks.Node(f.Broker(1)).Image().Topics[tieredTopic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p},

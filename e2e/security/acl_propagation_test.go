@@ -14,10 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
-
-// maxACLPropagation is the time within which every node must enforce an ACL change.
-const maxACLPropagation = time.Second
 
 // canDescribeTopic reports whether node authorizes the client to describe the topic orders.
 func canDescribeTopic(ctx context.Context, t *testing.T, node *kgo.Broker) bool {
@@ -44,7 +42,7 @@ func TestACLChangesPropagateToAllNodes(t *testing.T) {
 		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:secret\n"))),
 		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		troupetest.Setting("super.users", "User:ANONYMOUS"))
-	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
+	admin, ctx := kadm.NewClient(c.Client()), polltest.Context(t)
 	var nodes []*kgo.Broker
 	for _, addr := range c.ListenerAddresses("SASL_PLAINTEXT") {
 		client := c.Client(kgo.SeedBrokers(addr), kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
@@ -74,16 +72,18 @@ func TestACLChangesPropagateToAllNodes(t *testing.T) {
 		}
 		took[allowed] = append(took[allowed], time.Since(began))
 	}
-	checkPropagationTimes(t, "grants", took[true])
-	checkPropagationTimes(t, "revocations", took[false])
+
+	bound := polltest.LatencyBound(time.Second)
+	checkPropagationTimes(t, "grants", took[true], bound)
+	checkPropagationTimes(t, "revocations", took[false], bound)
 }
 
-// checkPropagationTimes requires 80% of the durations to be within maxACLPropagation.
-func checkPropagationTimes(t *testing.T, change string, took []time.Duration) {
+// checkPropagationTimes requires 80% of the durations to be within bound.
+func checkPropagationTimes(t *testing.T, change string, took []time.Duration, bound time.Duration) {
 	t.Helper()
 	slices.Sort(took)
 	t.Logf("%s: the median %v, the slowest %v", change, took[len(took)/2], slices.Max(took))
-	if took[len(took)*4/5-1] > maxACLPropagation {
-		t.Errorf("%s took effect after %v, want four in five within %s", change, took, maxACLPropagation)
+	if took[len(took)*4/5-1] > bound {
+		t.Errorf("%s took effect after %v, want four in five within %s", change, took, bound)
 	}
 }

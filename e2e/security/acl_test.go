@@ -1,7 +1,6 @@
 package security
 
 import (
-	"context"
 	"errors"
 	"net"
 	"slices"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // dialFrom sets the client's source IP address, which the ACLs match.
@@ -76,8 +76,7 @@ func must[T any](v T, err error) func(*testing.T) T {
 // its ACLs have propagated.
 func awaitListed(t *testing.T, client *kgo.Client, topics int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	for node := 1; node <= 3; node++ {
 		for listed := -1; listed != topics; {
 			r, err := client.Broker(node).Request(ctx, kmsg.NewPtrMetadataRequest())
@@ -112,8 +111,7 @@ func TestACLsRestrictClient(t *testing.T) {
 			t.Errorf("produce to %s: got %v, want TOPIC_AUTHORIZATION_FAILED", topic, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	if got := client.PollFetches(ctx); got.Err() != nil || got.NumRecords() == 0 {
 		t.Errorf("read from its own topic: %d records, %v", got.NumRecords(), got.Err())
 	}
@@ -172,6 +170,7 @@ func startBackgroundWrites(t *testing.T, c *troupetest.Cluster) (stop func() int
 // Grants and revocations take effect on all partitions within one second under load. The test
 // checks the median of each to tolerate a loaded machine.
 func TestACLsChangeUnderLoad(t *testing.T) {
+	bound := polltest.LatencyBound(time.Second)
 	c, admin := startClusterWithACLs(t)
 	stop := startBackgroundWrites(t, c)
 	defer func() { t.Logf("wrote %d records in the background", stop()) }()
@@ -186,7 +185,7 @@ func TestACLsChangeUnderLoad(t *testing.T) {
 	waitResult := func(began time.Time, want error) time.Duration {
 		for p := range int32(3) {
 			for err := write(p); !errors.Is(err, want); err = write(p) {
-				if time.Since(began) > time.Minute {
+				if time.Since(began) > polltest.HangTimeout {
 					t.Fatalf("partition %d: got %v, want %v", p, err, want)
 				}
 			}
@@ -209,8 +208,8 @@ func TestACLsChangeUnderLoad(t *testing.T) {
 		slices.Sort(took)
 		median := took[len(took)/2]
 		t.Logf("%s: the median %v, the slowest %v", change, median, slices.Max(took))
-		if median > time.Second {
-			t.Errorf("%s took effect after %v, want a median of at most 1s", change, took)
+		if median > bound {
+			t.Errorf("%s took effect after %v, want a median of at most %s", change, took, bound)
 		}
 	}
 }

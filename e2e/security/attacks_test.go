@@ -8,7 +8,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +34,7 @@ func dial(t testing.TB, address string) rawConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(waitTimeout))
+	c.SetDeadline(polltest.Deadline())
 	return rawConn{c, t}
 }
 
@@ -147,7 +146,7 @@ func logIn(t *testing.T, address string, auth sasl.Mechanism, more ...kgo.Opt) e
 		t.Fatal(err)
 	}
 	defer client.Close()
-	return client.Ping(timeoutContext(t, waitTimeout))
+	return client.Ping(polltest.Context(t))
 }
 
 // For every mechanism, a wrong password and an unknown user produce the same error.

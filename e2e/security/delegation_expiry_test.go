@@ -39,7 +39,7 @@ func (c tokenCluster) isResponsive(node *kgo.Broker) bool {
 
 // A connection is closed when its token is removed or reaches a shortened expiry time.
 func TestTokenExpiryClosesConnections(t *testing.T) {
-	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+	s, ctx := startTokenCluster(t), polltest.Context(t)
 	for _, after := range []time.Duration{-time.Millisecond, time.Millisecond} {
 		token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
 		if err != nil {
@@ -56,7 +56,7 @@ func TestTokenExpiryClosesConnections(t *testing.T) {
 // A principal with ALTER on the cluster can force-expire any token but cannot extend it. A standard
 // expiry request from a non-owner is rejected, as in Kafka.
 func TestAdminCanForceTokenExpiry(t *testing.T) {
-	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+	s, ctx := startTokenCluster(t), polltest.Context(t)
 	token, err := s.users["bob"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{})
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestAdminCanForceTokenExpiry(t *testing.T) {
 // A deleted user cannot create a token on an existing connection, which would allow new
 // connections.
 func TestDeletedUserCannotCreateToken(t *testing.T) {
-	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+	s, ctx := startTokenCluster(t), polltest.Context(t)
 	alter := func(deletions []kadm.DeleteSCRAM, upserts []kadm.UpsertSCRAM) {
 		t.Helper()
 		done, err := s.users["alice"].AlterUserSCRAMs(ctx, deletions, upserts)
@@ -119,7 +119,7 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 // A wrong clock on the metadata leader affects neither the creation, the use nor the deletion of tokens.
 func TestTokensExpireByClusterTime(t *testing.T) {
 	for _, skew := range []time.Duration{48 * time.Hour, -48 * time.Hour} {
-		s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+		s, ctx := startTokenCluster(t), polltest.Context(t)
 		id := int(hooks.Node(s.cluster.Broker(1)).MetaLeader())
 		s.addrs = s.addrs[id-1 : id]
 		s.cluster.SkewClock(id, skew)

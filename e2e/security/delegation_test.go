@@ -55,7 +55,7 @@ func startTokenCluster(t *testing.T) tokenCluster {
 
 // A delegation token authenticates as its owner on every node until it expires (KIP-48).
 func TestDelegationTokens(t *testing.T) {
-	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+	s, ctx := startTokenCluster(t), polltest.Context(t)
 	token, err := s.users["alice"].CreateDelegationToken(ctx, kadm.CreateDelegationToken{
 		Renewers: []kadm.Principal{{Type: "User", Name: "bob"}}, MaxLifetime: time.Hour,
 	})
@@ -107,7 +107,7 @@ func TestDelegationTokens(t *testing.T) {
 // Only owners and authorized principals can describe or change a token, or create one for another
 // user (KIP-373).
 func TestDelegationTokenAuthorization(t *testing.T) {
-	s, ctx := startTokenCluster(t), timeoutContext(t, waitTimeout)
+	s, ctx := startTokenCluster(t), polltest.Context(t)
 	alice := kadm.Principal{Type: "User", Name: "alice"}
 	createReq := kadm.CreateDelegationToken{Owner: &alice}
 	if _, err := s.users["nobody"].CreateDelegationToken(ctx, createReq); !errors.Is(err,

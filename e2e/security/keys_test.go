@@ -39,7 +39,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	admin := kadm.NewClient(c.Client())
 	change := func(deletions []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		t.Helper()
-		if all, err := admin.AlterUserSCRAMs(timeoutContext(t, waitTimeout), deletions, set); err != nil ||
+		if all, err := admin.AlterUserSCRAMs(polltest.Context(t), deletions, set); err != nil ||
 			all["alice"].Err != nil {
 			t.Fatal(all, err)
 		}

@@ -1,26 +1,15 @@
 package security
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
-
-// waitTimeout bounds operations that are expected to succeed.
-const waitTimeout = 2 * time.Minute
-
-func timeoutContext(t testing.TB, d time.Duration) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // checkProduceConsume produces and consumes a record in each of three partitions through the given
 // listener.
@@ -34,7 +23,7 @@ func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx := timeoutContext(t, waitTimeout)
+	ctx := polltest.Context(t)
 	for p := range int32(3) {
 		if err := client.ProduceSync(ctx, &kgo.Record{
 			Topic: "orders", Partition: p, Value: []byte("hello"),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // throttleRecorder records a client's maximum throttle time in nanoseconds.
@@ -42,16 +43,29 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 	if len(described) != 1 || len(described[0].Values) != 1 || described[0].Values[0].Value != rate {
 		t.Errorf("%+v", described)
 	}
+
+	ctx := polltest.Context(t)
 	write := func(id string) (time.Duration, time.Duration) {
 		var h throttleRecorder
 		client := c.Client(kgo.ClientID(id), kgo.WithHooks(&h), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		began := time.Now()
-		for range 4 { // Exceed the ten-second burst allowance by several seconds of quota.
-			if err := client.ProduceSync(t.Context(),
-				&kgo.Record{Topic: "orders", Value: make([]byte, 400_000)}).FirstErr(); err != nil {
+		produce := func() {
+			record := &kgo.Record{Topic: "orders", Value: make([]byte, 400_000)}
+			if err := client.ProduceSync(ctx, record).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
+
+		// Three records exceed the ten-second burst allowance by two seconds of quota. On a slow
+		// machine, the allowance refills meanwhile, so more are needed.
+		for range 3 {
+			produce()
+		}
+		for id == "greedy" && h.maxThrottle.Load() < int64(time.Second) {
+			produce()
+		}
+
+		produce() // waits for the throttle time
 		return time.Duration(h.maxThrottle.Load()), time.Since(began)
 	}
 	if throttle, took := write("greedy"); throttle < time.Second || took < time.Second {
@@ -102,13 +116,10 @@ func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 			}
 		})
 	}
-	for h.maxThrottle.Load() < int64(2*time.Second) {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-t.Context().Done():
-			t.Fatal("client over quota was not throttled")
-		}
-	}
+	polltest.Until(t, "the client over quota is throttled", func() bool {
+		return h.maxThrottle.Load() >= int64(2*time.Second)
+	})
+
 	lowRateClient, took := c.Client(kgo.ClientID("modest")), make([]time.Duration, 50)
 	for i := range took {
 		began := time.Now()
@@ -119,7 +130,7 @@ func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 		took[i] = time.Since(began)
 	}
 	slices.Sort(took)
-	if median := took[len(took)/2]; median > time.Second {
+	if median := took[len(took)/2]; median > polltest.LatencyBound(time.Second) {
 		t.Errorf("with another tenant throttled for %v, median latency is %v, want at most 1s",
 			time.Duration(h.maxThrottle.Load()), median)
 	}
@@ -144,7 +155,7 @@ func TestConnectionsAreThrottled(t *testing.T) {
 		last = must(d.DialContext(t.Context(), "tcp", c.Address(1)))(t)
 		defer last.Close()
 	}
-	if err := last.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := last.SetReadDeadline(polltest.Deadline()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := last.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {

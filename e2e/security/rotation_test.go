@@ -69,7 +69,7 @@ func setWriteACL(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACL
 	t.Helper()
 	b := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics(name).ResourcePatternType(kind).Operations(
 		kmsg.ACLOperationWrite)
-	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
+	admin, ctx := kadm.NewClient(c.Client()), polltest.Context(t)
 	var err error
 	if allowed {
 		_, err = admin.CreateACLs(ctx, b)

@@ -1,11 +1,9 @@
 package security
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startTenantCluster starts a cluster with ACLs, and returns a function that connects as mallory, alice or admin.
@@ -37,8 +36,9 @@ func startTenantCluster(t *testing.T, nodes int) (*troupetest.Cluster, func(user
 func TestMetadataChargedToCaller(t *testing.T) {
 	c, connect := startTenantCluster(t, 3)
 	client := connect("alice")
+	timeout := int32(polltest.HangTimeout.Milliseconds())
 	for id := 1; id <= 3; id++ {
-		r := &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{
+		r := &kmsg.CreateTopicsRequest{TimeoutMillis: timeout, Topics: []kmsg.CreateTopicsRequestTopic{
 			{Topic: fmt.Sprint("placed", id), NumPartitions: 1, ReplicationFactor: 1},
 			{
 				Topic: fmt.Sprint("assigned", id), NumPartitions: -1, ReplicationFactor: -1,
@@ -62,8 +62,7 @@ func TestMetadataChargedToCaller(t *testing.T) {
 // the producer and delete its data.
 func TestAdministrationContinuesOnFullDisk(t *testing.T) {
 	c, connect := startTenantCluster(t, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := polltest.Context(t)
 	check := func(operation string, err error) {
 		t.Helper()
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Replacing the broker certificate does not disrupt clients, and new connections receive the new
@@ -31,7 +32,7 @@ func TestCertificatesChangeUnderLoad(t *testing.T) {
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
 	client, first, ctx := c.Client(kgo.SeedBrokers(addr), kgo.DialTLSConfig(ca.clientTLSConfig())), servedSerial(),
-		timeoutContext(t, waitTimeout)
+		polltest.Context(t)
 	// Overwrite the keystore file.
 	ca.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost"}})
 	for servedSerial() == first {
@@ -53,7 +54,7 @@ func TestTLSRenegotiationRejected(t *testing.T) {
 		t.Fatal("openssl is required because crypto/tls cannot initiate renegotiation: run ./task setup")
 	}
 	c, ca := startAuthCluster(t)
-	client := exec.CommandContext(timeoutContext(t, waitTimeout), openssl,
+	client := exec.CommandContext(polltest.Context(t), openssl,
 		"s_client", "-connect", c.ListenerAddresses("SSL")[0], "-tls1_2", "-CAfile", ca.file)
 	client.Stdin = strings.NewReader("R\nR\n")
 	out, err := client.CombinedOutput()

@@ -34,7 +34,7 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 	awaitUser(t, c, "root")
 	root := c.Client(kgo.SeedBrokers(addrs...), tls,
 		kgo.SASL(scram.Auth{User: "root", Pass: "first secret"}.AsSha512Mechanism()))
-	admin, ctx := kadm.NewClient(root), timeoutContext(t, waitTimeout)
+	admin, ctx := kadm.NewClient(root), polltest.Context(t)
 	var set []kadm.UpsertSCRAM
 	for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		set = append(set, kadm.UpsertSCRAM{User: "alice", Mechanism: mechanism, Iterations: 4096, Password: "secret"})
@@ -71,7 +71,7 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 // The connections of a user whose password changed remain open.
 func TestUserDeletionClosesConnections(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Listener("SASL_PLAINTEXT"))
-	admin, ctx := kadm.NewClient(c.Client()), timeoutContext(t, waitTimeout)
+	admin, ctx := kadm.NewClient(c.Client()), polltest.Context(t)
 	check := func(all kadm.AlteredUserSCRAMs, err error) {
 		t.Helper()
 		if err := errors.Join(err, all.Error()); err != nil {
@@ -115,7 +115,7 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 	t.Helper()
 	for _, address := range c.Addresses() {
 		admin := kadm.NewClient(c.Client(kgo.SeedBrokers(address)))
-		for ctx := timeoutContext(t, waitTimeout); ; <-time.After(time.Millisecond) {
+		for ctx := polltest.Context(t); ; <-time.After(time.Millisecond) {
 			all, err := admin.DescribeUserSCRAMs(ctx, user)
 			if err != nil {
 				t.Fatal(err)
@@ -133,7 +133,7 @@ func TestSASLReauthentication(t *testing.T) {
 	c, _ := startAuthCluster(t, troupetest.Setting("connections.max.reauth.ms", "3000"))
 	client := c.Client(kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...),
 		kgo.SASL(plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()))
-	ctx := timeoutContext(t, waitTimeout)
+	ctx := polltest.Context(t)
 	for end := time.Now().Add(4 * time.Second); time.Now().Before(end); <-time.After(50 * time.Millisecond) {
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // AdvanceTime triggers a transaction timeout without waiting for it.
@@ -22,7 +23,7 @@ func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 	}
 	produce(t, client, "t", 0, 1)
 	c.AdvanceTime(11 * time.Minute)
-	ctx, admin := timeoutContext(t), kadm.NewClient(c.Client())
+	ctx, admin := polltest.Context(t), kadm.NewClient(c.Client())
 	for state := ""; state != "CompleteAbort"; {
 		all, err := admin.DescribeTransactions(ctx, "x")
 		if ctx.Err() != nil {
@@ -30,7 +31,7 @@ func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 		}
 		state = all["x"].State
 	}
-	if err := client.EndTransaction(timeoutContext(t), kgo.TryCommit); err == nil {
+	if err := client.EndTransaction(polltest.Context(t), kgo.TryCommit); err == nil {
 		t.Error("commit succeeded after the transaction timed out")
 	}
 }
@@ -41,13 +42,13 @@ func TestAdvanceTimeTriggersRetention(t *testing.T) {
 	client := c.Client()
 	admin := kadm.NewClient(client)
 	hour := "3600000"
-	if created, err := admin.CreateTopic(timeoutContext(t), 1, 3, map[string]*string{"retention.ms": &hour},
+	if created, err := admin.CreateTopic(polltest.Context(t), 1, 3, map[string]*string{"retention.ms": &hour},
 		"t"); errors.Join(err, created.Err) != nil {
 		t.Fatal(err, created.Err)
 	}
 	produce(t, client, "t", 0, 10)
 	c.AdvanceTime(2 * time.Hour)
-	ctx := timeoutContext(t)
+	ctx := polltest.Context(t)
 	for start := int64(0); start < 10; {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if ctx.Err() != nil {
@@ -72,7 +73,7 @@ func TestOldRecordsRetainedUntilRetentionCheck(t *testing.T) {
 	var records []*kgo.Record
 	for i := range 20 {
 		records = append(records, &kgo.Record{Topic: "t", Value: fmt.Append(nil, i), Timestamp: time.Unix(10_000, 0)})
-		if err := client.ProduceSync(timeoutContext(t), records[i]).FirstErr(); err != nil {
+		if err := client.ProduceSync(polltest.Context(t), records[i]).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		c.AdvanceTime(time.Second)
@@ -107,7 +108,7 @@ func TestSkewClock(t *testing.T) {
 	for i, jump := range []time.Duration{year, -time.Minute, time.Minute} {
 		c.SkewClock(i+1, jump)
 		r := &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}
-		if err := client.ProduceSync(timeoutContext(t), r).FirstErr(); err != nil {
+		if err := client.ProduceSync(polltest.Context(t), r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		records = append(records, r)

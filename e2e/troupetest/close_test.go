@@ -7,12 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Close is idempotent and stops all clients and brokers, including paused brokers.
 func TestClose(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 2))
-	topics, err := c.Admin().ListTopics(timeoutContext(t))
+	topics, err := c.Admin().ListTopics(polltest.Context(t))
 	if err != nil || len(topics["t"].Partitions) != 2 {
 		t.Fatalf("%v: %v", topics, err)
 	}
@@ -29,7 +30,7 @@ func TestClose(t *testing.T) {
 			t.Errorf("node %d is still running after Close", i+1)
 		}
 	}
-	if err := client.PollFetches(timeoutContext(t)).Err0(); !errors.Is(err, kgo.ErrClientClosed) {
+	if err := client.PollFetches(polltest.Context(t)).Err0(); !errors.Is(err, kgo.ErrClientClosed) {
 		t.Errorf("got %v, want ErrClientClosed", err)
 	}
 	c.Close()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // barrier blocks goroutines until all participants have arrived or withdrawn.
@@ -57,7 +58,7 @@ func TestConcurrentClusters(t *testing.T) {
 	}
 	wg.Wait()
 	err := goleak.Find(running)
-	for deadline := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(deadline); {
+	for deadline := polltest.Deadline(); err != nil && time.Now().Before(deadline); {
 		err = goleak.Find(running)
 	}
 	if err != nil {
@@ -71,7 +72,7 @@ func checkTopicIsolated(t *testing.T, c *troupetest.Cluster, n int) {
 	t.Helper()
 	produce(t, c.Client(), "t", 0, n)
 	consume(t, c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart), n)
-	ctx, admin := timeoutContext(t), c.Admin()
+	ctx, admin := polltest.Context(t), c.Admin()
 	ends, err := admin.ListEndOffsets(ctx, "t")
 	for (err != nil || ends.Error() != nil) && ctx.Err() == nil { // on a busy machine leaders change
 		time.Sleep(50 * time.Millisecond) //nolint:forbidigo // retry backoff

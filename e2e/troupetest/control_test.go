@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // produceErrorResponse returns a Produce response with the given error for every partition.
@@ -85,7 +86,7 @@ func TestSleepControl(t *testing.T) {
 	sleeper, waker := c.Client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())), c.Client()
 	produced := make(chan error)
 	go func() {
-		produced <- sleeper.ProduceSync(timeoutContext(t), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr()
+		produced <- sleeper.ProduceSync(polltest.Context(t), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr()
 	}()
 	produce(t, waker, "t", 0, 1)
 	if err := <-produced; err != nil {

@@ -12,13 +12,14 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // sumEndOffsets returns the sum of a topic's end offsets. It retries during leader changes, which
 // follow every fault.
 func sumEndOffsets(t *testing.T, c *troupetest.Cluster, topic string) (n int64) {
 	t.Helper()
-	ctx, admin := timeoutContext(t), kadm.NewClient(c.Client())
+	ctx, admin := polltest.Context(t), kadm.NewClient(c.Client())
 	for poll := time.NewTicker(5 * time.Millisecond); ; {
 		all, err := admin.ListEndOffsets(ctx, topic)
 		if err == nil && all.Error() == nil {
@@ -93,7 +94,7 @@ func TestFillDisk(t *testing.T) {
 			client := c.Client(kgo.RecordRetries(0), kgo.ProducerLinger(0))
 			produce(t, client, "t", 0, 1)
 			c.FillDisk(1)
-			err := client.ProduceSync(timeoutContext(t), &kgo.Record{Topic: "t", Value: []byte("too much")}).FirstErr()
+			err := client.ProduceSync(polltest.Context(t), &kgo.Record{Topic: "t", Value: []byte("too much")}).FirstErr()
 			if !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("got %v, want KAFKA_STORAGE_ERROR", err)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // startProducing produces to a topic until stop is called. stop returns the acknowledged records.
@@ -39,7 +40,7 @@ func startProducing(t *testing.T, client *kgo.Client, topic string) (stop func()
 	awaitAcknowledgement := func() {
 		select {
 		case <-progress:
-		case <-timeoutContext(t).Done():
+		case <-polltest.Context(t).Done():
 			t.Fatal("timed out waiting for an acknowledgement")
 		}
 	}
@@ -135,7 +136,7 @@ func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 	// The next poll makes the previous records eligible for auto-commit.
 	go func() {
 		defer close(consumed)
-		member.PollFetches(timeoutContext(t))
+		member.PollFetches(polltest.Context(t))
 	}()
 	c.AwaitLag("g", 0)
 	if id := c.CoordinatorOf("g"); id < 1 || id > 3 {
@@ -149,7 +150,7 @@ func TestMoveLeaderAndAwaitGroup(t *testing.T) {
 // A single broker accepts a replication factor of 3 and reports that it reduced it.
 func TestReplicationFactorClampedToClusterSize(t *testing.T) {
 	c := troupetest.Start(t)
-	created, err := kadm.NewClient(c.Client()).CreateTopic(timeoutContext(t), 1, 3, nil, "t")
+	created, err := kadm.NewClient(c.Client()).CreateTopic(polltest.Context(t), 1, 3, nil, "t")
 	if err := errors.Join(err, created.Err); err != nil || created.ReplicationFactor != 1 || created.ErrMessage == "" {
 		t.Errorf("%+v, %v", created, err)
 	}

@@ -1,7 +1,6 @@
 package troupetest
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // One of two nodes loses only its metadata replica, so the metadata Raft group loses quorum. Forced
@@ -35,8 +35,7 @@ func TestMetadataRecoveryWithCorruptReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.startNode(m)
-	ctx, cancel := context.WithTimeout(t.Context(), operationTimeout)
-	defer cancel()
+	ctx := polltest.Context(t)
 	survivor := hooks.Node(c.Broker(1))
 	for failed := errors.New("not tried"); failed != nil; <-time.After(50 * time.Millisecond) {
 		p, err := survivor.PlanRecovery(ctx, nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -19,7 +18,7 @@ func TestHealthyClusterNotUnderReplicated(t *testing.T) {
 	c := troupetest.Start(t, troupetest.Nodes(4), troupetest.Topic("orders", 4))
 	var underReplicated []node.ReplicaStats
 	leaders := 0
-	polltest.Within(t, time.Minute, "the cluster is healthy", func(context.Context) error {
+	polltest.Eventually(t, "the cluster is healthy", func(context.Context) error {
 		underReplicated, leaders = nil, 0
 		for id := 1; id <= 4; id++ {
 			for _, r := range hooks.Node(c.Broker(id)).Observe(t.Context()).Replicas {
@@ -45,7 +44,7 @@ func TestReadinessAfterLosingTwoNodes(t *testing.T) {
 	c.Kill(1)
 	c.Kill(2)
 	leaderless, reasons := 0, map[int]error{}
-	polltest.Within(t, time.Minute, "the surviving nodes are ready", func(context.Context) error {
+	polltest.Eventually(t, "the surviving nodes are ready", func(context.Context) error {
 		leaderless = 0
 		clear(reasons)
 		for id := 3; id <= 5; id++ {
@@ -76,7 +75,7 @@ func TestReadinessWithQuarantinedPeerReplica(t *testing.T) {
 	c.Restart(1)
 	var corrupt, healthy node.Status
 	var reason error
-	polltest.Within(t, time.Minute, "the healthy node is ready", func(context.Context) error {
+	polltest.Eventually(t, "the healthy node is ready", func(context.Context) error {
 		corrupt, healthy = hooks.Node(c.Broker(1)).Status(), hooks.Node(c.Broker(3)).Status()
 		reason = c.Broker(3).CheckReady()
 		if corrupt.Quarantined == 1 && healthy.Leaderless == 1 && reason == nil {

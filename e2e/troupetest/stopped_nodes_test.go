@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,7 +21,7 @@ func TestRetentionContinuesWithStoppedNodes(t *testing.T) {
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
 		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: new("500")}},
 	}}
-	resp, err := create.RequestWith(timeoutContext(t), c.Client())
+	resp, err := create.RequestWith(polltest.Context(t), c.Client())
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("create topic: %+v, %v", resp, err)
 	}
@@ -30,7 +29,7 @@ func TestRetentionContinuesWithStoppedNodes(t *testing.T) {
 	c.Kill(4)
 	produce(t, c.Client(), "t", 0, 10)
 	admin := c.Admin()
-	polltest.Within(t, 30*time.Second, "the records expire", func(ctx context.Context) error {
+	polltest.Eventually(t, "the records expire", func(ctx context.Context) error {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if o, _ := all.Lookup("t", 0); err == nil && o.Offset != 10 {
 			return fmt.Errorf("got log start offset %d, want 10", o.Offset)

@@ -1,22 +1,14 @@
 package troupetest_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
-
-func timeoutContext(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // produce writes records with keys and values i to n-1 and waits for acknowledgement.
 func produce(t *testing.T, client *kgo.Client, topic string, i, n int) {
@@ -25,7 +17,7 @@ func produce(t *testing.T, client *kgo.Client, topic string, i, n int) {
 	for ; i < n; i++ {
 		records = append(records, &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: fmt.Append(nil, i)})
 	}
-	if err := client.ProduceSync(timeoutContext(t), records...).FirstErr(); err != nil {
+	if err := client.ProduceSync(polltest.Context(t), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -33,7 +25,7 @@ func produce(t *testing.T, client *kgo.Client, topic string, i, n int) {
 // consume polls until it has received n distinct values.
 func consume(t *testing.T, client *kgo.Client, n int) {
 	t.Helper()
-	ctx, seen := timeoutContext(t), map[string]bool{}
+	ctx, seen := polltest.Context(t), map[string]bool{}
 	for len(seen) < n {
 		fetched := client.PollFetches(ctx)
 		if err := ctx.Err(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A client detects the emulated Kafka release and can produce and consume.
@@ -18,7 +19,7 @@ func TestKafkaVersion(t *testing.T) {
 			client := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), fromStart)
 			produce(t, client, "t", 0, 10)
 			consume(t, client, 10)
-			all, err := kadm.NewClient(client).ApiVersions(timeoutContext(t))
+			all, err := kadm.NewClient(client).ApiVersions(polltest.Context(t))
 			if err != nil {
 				t.Fatal(err)
 			}
