@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -17,7 +18,7 @@ func TestACLQuotaAndUserCommands(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	s := shell{
 		t: t,
-		cluster: troupetest.Start(t,
+		cluster: inprocess.Start(t,
 			troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 			troupetest.Setting("super.users", "User:ANONYMOUS")),
 	}
@@ -195,7 +196,7 @@ func testQuotaImport(s shell) {
 		head = "ENTITY QUOTA OLD NEW "
 	)
 	if s.kafka == nil { // Use one node: a node with stale metadata would produce a different plan.
-		s = shell{t: s.t, cluster: troupetest.Start(s.t, troupetest.Nodes(1))}
+		s = shell{t: s.t, cluster: inprocess.Start(s.t, troupetest.Nodes(1))}
 	}
 	s.awaitOutput(expect{line: "quota import - --replace --format json", in: "[]", out: "[]", err: "nothing to change"})
 	s.checkCommands(
@@ -251,7 +252,7 @@ func testQuotaImport(s shell) {
 // credentials were regenerated.
 func TestSetPasswordUpdatesAllMechanisms(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}.checkCommands(
+	shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1))}.checkCommands(
 		expect{
 			line: "kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4096,password=old]",
 			out:  "Completed",
@@ -298,7 +299,7 @@ func failACLDeletion(r kmsg.Request) (kmsg.Response, error, bool) {
 
 // The broker would log a denied DescribeConfigs request as a warning.
 func TestProduceWithoutDescribeConfigsPermission(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("w", 1),
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("w", 1),
 		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))}
 	s.checkCommands(expect{line: "acl create --allow ANONYMOUS --operation write --topic w"})

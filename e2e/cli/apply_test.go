@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -27,7 +28,7 @@ func expectRisks(flags, file, risks string) expect {
 
 func TestApplyTopicsAndQuotas(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("_system", 1), troupetest.Topic("other", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Topic("_system", 1), troupetest.Topic("other", 1))}
 	const file = `
 topics: [{name: a, partitions: 2, configs: {retention.ms: +5000, cleanup.policy: " delete"}}]
 quotas: [{user: u, clientId: <default>, limits: {producer_byte_rate: 1024}}]`
@@ -71,7 +72,7 @@ func TestApplyUsersAndACLs(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	t.Setenv("OLD", "s3cr-old")
 	t.Setenv("NEW", "s3cr-new")
-	anonymous := shell{t: t, cluster: troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
+	anonymous := shell{t: t, cluster: inprocess.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
 		troupetest.Setting("super.users", "User:ANONYMOUS"),
@@ -125,7 +126,7 @@ func TestApplyUsersAndACLs(t *testing.T) {
 // A topic that the caller may not describe is not listed, so the plan tries to create it.
 func TestApplyExplainsHiddenTopic(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t,
+	s := shell{t: t, cluster: inprocess.Start(t,
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
 		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))}
 	const file = "{topics: [{name: secret}], acls: [{allow: [billing], operations: [read], topics: [secret]}]}"
@@ -138,7 +139,7 @@ func TestApplyExplainsHiddenTopic(t *testing.T) {
 // A node that applies a file at startup also receives the requests that are meant for other nodes.
 func TestApplyThroughOwnListener(t *testing.T) {
 	longtest.Require(t)
-	own := cli.OwnListener{Bound: troupetest.Start(t, troupetest.Nodes(3)).Addresses()[0], Advertised: "127.0.0.1:1"}
+	own := cli.OwnListener{Bound: inprocess.Start(t, troupetest.Nodes(3)).Addresses()[0], Advertised: "127.0.0.1:1"}
 	tool, opts, err := cli.NewInProcessTool("test", []cli.OwnListener{{SASL: true}, own})
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +162,7 @@ func TestApplyThroughOwnListener(t *testing.T) {
 
 func TestApplyIfChanged(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: troupetest.Start(t)}
+	s := shell{t: t, cluster: inprocess.Start(t)}
 	const (
 		line   = applyStdin + "--if-changed job "
 		first  = "quotas: [{user: u, limits: {producer_byte_rate: 1}}]"
@@ -180,7 +181,7 @@ func TestApplyIfChanged(t *testing.T) {
 
 func TestApplyRevertRequiresNewConfirmation(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: troupetest.Start(t)}
+	s := shell{t: t, cluster: inprocess.Start(t)}
 	const (
 		line   = applyStdin + "--if-changed job --prune topics --allow data-loss "
 		first  = "topics: [{name: orders}]"

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 )
@@ -72,7 +73,7 @@ func testTopicBatches(s shell) {
 }
 
 func TestTopicBatchesReportsCorruption(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("heads", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("heads", 1))}
 	s.checkCommands(expect{line: "produce heads a"})
 	corrupt := batch.Build([]batch.Record{{Value: []byte("value")}})
 	corrupt[len(corrupt)-2]++

@@ -15,13 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 )
 
 func startRegistryShell(t *testing.T) shell {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	return shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), registrytest.Enable())}
+	return shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), registrytest.Enable())}
 }
 
 // callRegistry sends requests of the form "METHOD PATH [BODY]" and returns the responses.

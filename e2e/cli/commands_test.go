@@ -17,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/cmd/troupe/kafkatools"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -64,9 +65,16 @@ type commandResult struct {
 	code     int
 }
 
+// run runs a command and waits until all nodes have applied its changes, because the next command
+// may reach any of them.
 func (s shell) run(in string, args ...string) commandResult {
 	s.t.Helper()
-	return s.runWithInput(strings.NewReader(in), args...)
+
+	result := s.runWithInput(strings.NewReader(in), args...)
+	if s.kafka == nil {
+		inprocess.AwaitMetadata(s.t, s.cluster)
+	}
+	return result
 }
 
 // runWithInput runs a command with in as its standard input.
@@ -210,7 +218,7 @@ func isValidJSON(text string) bool {
 // TestCommands runs the command suites sequentially on one cluster.
 func TestCommands(t *testing.T) {
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3),
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(3),
 		troupetest.Setting("replication.factor.raise.enable", "false"))}
 	for _, tc := range []struct {
 		name string

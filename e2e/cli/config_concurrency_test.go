@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -38,7 +39,7 @@ func TestConcurrentConfigAppendsPreserved(t *testing.T) {
 	longtest.Require(t)
 	t.Setenv("TROUPE_PROFILES", filepath.Join(t.TempDir(), "profiles.yaml"))
 	const nodes, admins = 5, 6
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(nodes))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(nodes))}
 	var added []string
 	for killed := 0; killed <= nodes; killed++ { // No node is killed in round 0.
 		results := s.appendConcurrently(admins, killed)

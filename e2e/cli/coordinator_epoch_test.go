@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination"
@@ -22,7 +23,7 @@ import (
 // documented recovery: complete the hanging transactions manually and switch to a new transactional
 // ID.
 func TestRecoveryFromMaxCoordinatorEpoch(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("paid", 1))}
 	s.checkCommands(expect{line: "group reset g --to start --topic paid --yes", out: "paid 0"})
 	offsets := coordination.PartitionOf("g",
 		len(hooks.Node(s.cluster.Broker(1)).Image().Topics[metadata.ConsumerOffsets].Partitions))

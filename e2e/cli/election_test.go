@@ -10,12 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/sharepartition/deadletter"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // The coordinator is briefly unavailable during each leadership transfer, such as after a restart.
 func TestCommandsWaitForCoordinator(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1))}
 	if _, _, err := s.client(kgo.TransactionalID("x")).ProducerID(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func TestRedriveWaitsForCoordinators(t *testing.T) {
 		t.Run(group, func(t *testing.T) {
 			s := shell{
 				t: t,
-				cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1),
+				cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("tasks", 1),
 					troupetest.Topic("dlq.tasks", 1)),
 			}
 			initShareOffsets(s, "workers", "tasks")

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -196,7 +197,7 @@ func testShareGroups(s shell) {
 }
 
 func TestLagAfterRecordsAreDeleted(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1))}
 	s.checkCommands(
 		expect{line: "produce t a b c d e", err: "5 records"},
 		expect{line: "group reset g --to start --topic t --yes"},
@@ -208,7 +209,7 @@ func TestLagAfterRecordsAreDeleted(t *testing.T) {
 }
 
 func TestGroupListShowsLag(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 2))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 2))}
 	producer := s.client(kgo.TransactionalID("id"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err := producer.BeginTransaction(); err != nil {
 		t.Fatal(err)

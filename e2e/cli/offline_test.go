@@ -3,13 +3,14 @@ package cli
 import (
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestCommandsWhileOnePartitionIsOffline(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(3))}
 	s.checkCommands(
 		expect{line: "kafka-topics --create --topic t --replica-assignment 1,3", out: "Created"},
 		expect{line: "produce t -p 0 hello", err: "1 record written"},

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -52,7 +53,7 @@ func TestProducerScriptsExitWhenClusterIsDown(t *testing.T) {
 		"plain": perf, "transactions": perf + " --transaction-duration-ms 100",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("load", 1))}
+			s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("load", 1))}
 			end := s.startStalledProducer(line + " --topic load")
 			s.cluster.Kill(1)
 			if got := s.awaitExit(end); got.code != 1 || !strings.Contains(got.err, " records") {
@@ -84,7 +85,7 @@ func (s shell) startStalledProducer(line string) <-chan commandResult {
 // The benchmark must continue through a failover so that users can measure its cost.
 func TestProducerPerfSurvivesFailover(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("load", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("load", 1))}
 	leader := s.dropProduceAfter(3) // Each record is sent in a separate batch and request.
 	end := s.startCommand(
 		"kafka-producer-perf-test --topic load --num-records 20 --record-size 1000 --throughput -1 --command-property batch.size=0")
@@ -106,7 +107,7 @@ func TestProducerPerfSurvivesFailover(t *testing.T) {
 func TestProducerScriptsWaitForTopicCreation(t *testing.T) {
 	s := shell{
 		t:       t,
-		cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Setting("auto.create.topics.enable", "true")),
+		cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Setting("auto.create.topics.enable", "true")),
 	}
 	host, port, _ := net.SplitHostPort(s.cluster.Address(1))
 	number, _ := strconv.Atoi(port)

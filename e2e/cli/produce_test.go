@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -18,7 +19,7 @@ import (
 // error if the topic never appears.
 func TestProduceWaitsForTopicCreation(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Setting("auto.create.topics.enable", "false"))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Setting("auto.create.topics.enable", "false"))}
 	var requestCount atomic.Int32
 	late := make(chan struct{})
 	s.cluster.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -46,7 +47,7 @@ func TestProduceWaitsForTopicCreation(t *testing.T) {
 // report that the outcome is unknown.
 func TestProduceTimesOutWithoutQuorum(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))}
 	leader := s.cluster.LeaderOf("t", 0)
 	for id := 1; id <= 3; id++ {
 		if id != leader {
@@ -75,7 +76,7 @@ func TestProduceTimesOutWithoutQuorum(t *testing.T) {
 // The client retries these errors internally, so this test depends on the format of its debug log.
 func TestTimeoutReportsLastBrokerError(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("t", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Topic("t", 1))}
 	s.cluster.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
 		s.cluster.KeepControl()
 		switch resp := request.ResponseKind().(type) {

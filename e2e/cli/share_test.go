@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
 // The command must report a rejected acknowledgement, because the printed record will be delivered
 // again.
 func TestConsumeReportsRejectedAcknowledgement(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("jobs", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("jobs", 1))}
 	s.checkCommands(
 		expect{line: "produce jobs", in: "a\n"},
 		expect{line: "config alter group crew --set share.auto.offset.reset=earliest"},

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -170,7 +171,7 @@ func (s shell) awaitTopics(prefix, want string) {
 func TestApplicationResetUsesStreamsTopology(t *testing.T) {
 	s := shell{
 		t: t,
-		cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1),
+		cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("shop-users-changelog", 1),
 			troupetest.Topic("shop-eu-totals-changelog", 1),
 			troupetest.Setting("group.streams.max.session.timeout.ms", "600000"),
 			troupetest.Setting("group.streams.session.timeout.ms", "600000")),

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
@@ -19,7 +20,7 @@ func TestTokens(t *testing.T) {
 	}
 	s := shell{
 		t: t,
-		cluster: troupetest.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
+		cluster: inprocess.Start(t, troupetest.Listener("SASL_PLAINTEXT"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
 			troupetest.Setting("sasl.plain.users.file", users), troupetest.Setting(configdef.TokenSecret, "secret")),
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -86,7 +87,7 @@ func testTopics(s shell) {
 }
 
 func TestIneffectiveSettingIsReported(t *testing.T) {
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Nodes(1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1))}
 	for _, verb := range []string{"create", "alter"} {
 		s.checkCommands(expect{
 			line: "topic " + verb + " t --set unclean.leader.election.enable=true",

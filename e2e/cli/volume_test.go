@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
@@ -12,7 +13,7 @@ import (
 // single record may use the whole limit.
 func TestProduceRespectsMaxMessageBytes(t *testing.T) {
 	longtest.Require(t)
-	s := shell{t: t, cluster: troupetest.Start(t, troupetest.Topic("usual", 1))}
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Topic("usual", 1))}
 	s.checkCommands(
 		expect{
 			line: "produce usual --compression none",

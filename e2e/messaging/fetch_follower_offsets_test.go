@@ -9,13 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // A follower validates the leader epoch before its role, and serves ListOffsets only for the debugging replica ID.
 func TestListOffsetsAtFollower(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	client := c.Client()
 	for _, tc := range []struct {
 		replicaID, epoch int32

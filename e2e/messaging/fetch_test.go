@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -60,7 +61,7 @@ func newFetchFixture(t *testing.T) *fetchFixture {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	s := &fetchFixture{fetchVerifier: newFetchVerifier(fetchPartitions), t: t, random: rand.New(rand.NewPCG(seed, 0))}
-	s.cluster = troupetest.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"),
+	s.cluster = inprocess.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"),
 		tlsKeystoreOption(t), troupetest.Setting("replication.factor.raise.enable", "false"))
 	s.client = s.cluster.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -77,6 +78,7 @@ func newFetchFixture(t *testing.T) *fetchFixture {
 	if _, err := s.admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota}); err != nil {
 		t.Fatal(err)
 	}
+	inprocess.AwaitMetadata(t, s.cluster)
 	return s
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -23,7 +24,7 @@ const workTopic, workGroup, workPartitions = "work", "workers", 6
 
 // startGroupCluster starts three nodes with short heartbeat and assignment intervals.
 func startGroupCluster(t *testing.T) *troupetest.Cluster {
-	return troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, workPartitions),
+	return inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, workPartitions),
 		troupetest.Setting("group.consumer.heartbeat.interval.ms", "100"),
 		troupetest.Setting("group.consumer.assignment.interval.ms", "0"))
 }

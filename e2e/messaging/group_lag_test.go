@@ -96,6 +96,15 @@ func (f lagFixture) offsetsAt(offset int64) kadm.Offsets {
 
 func (f lagFixture) writeLog() {
 	ctx, admin := f.t.Context(), f.c.Admin()
+
+	// A node that knows the topic has also applied this earlier change. Without it, a share group
+	// would start at the end of the log.
+	if isShareGroup := f.kafka == ""; isShareGroup {
+		_, err := f.run(polltest.Context(f.t), "kafka-configs --alter --entity-type groups --entity-name "+f.name+
+			" --add-config share.auto.offset.reset=earliest")
+		f.must(err)
+	}
+
 	var configs map[string]*string
 	if strings.Contains(f.log, "k") {
 		configs = map[string]*string{"cleanup.policy": new("compact"), "max.compaction.lag.ms": new("100")}
@@ -145,9 +154,6 @@ func neverCommits(options ...kgo.Opt) func(lagFixture) {
 func acceptsAllExcept(released int64) func(lagFixture) {
 	return func(f lagFixture) {
 		ctx := polltest.Context(f.t)
-		_, err := f.run(ctx, "kafka-configs --alter --entity-type groups --entity-name "+f.name+
-			" --add-config share.auto.offset.reset=earliest")
-		f.must(err)
 		member := f.c.Client(kgo.ShareGroup(f.name), kgo.ConsumeTopics(f.name))
 		defer member.Close()
 		for seen := map[int64]bool{}; len(seen) < len(strings.TrimSuffix(f.log, "C")); {

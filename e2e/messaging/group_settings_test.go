@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 func TestGroupSettingsAffectHeartbeats(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("t", 1), troupetest.Setting("group.consumer.assignors", "range"))
+	c := inprocess.Start(t, troupetest.Topic("t", 1), troupetest.Setting("group.consumer.assignors", "range"))
 	client := c.Client()
 	const member = "AAAAAAAAAAAAAAAAAAAAAQ"
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
@@ -47,7 +48,7 @@ func TestGroupSettingsAffectHeartbeats(t *testing.T) {
 }
 
 func TestFetchMaxBytesSettingLimitsResponse(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("t", 1), troupetest.Setting("fetch.max.bytes", "2500"))
+	c := inprocess.Start(t, troupetest.Topic("t", 1), troupetest.Setting("fetch.max.bytes", "2500"))
 	producer := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	ctx := polltest.Context(t)
 	for range 5 {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -22,7 +23,7 @@ import (
 // startShareCluster starts a cluster whose share group begins at the earliest offset. configs holds
 // alternating group setting names and values.
 func startShareCluster(t *testing.T, configs ...string) *troupetest.Cluster {
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, 2),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, 2),
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"),
 		troupetest.Setting("group.share.heartbeat.interval.ms", "100"),
 		troupetest.Setting("errors.deadletterqueue.auto.create.topics.enable", "true"))
@@ -38,6 +39,7 @@ func startShareCluster(t *testing.T, configs ...string) *troupetest.Cluster {
 	if err != nil || got.Resources[0].ErrorCode != 0 {
 		t.Fatalf("%v, %+v", err, got)
 	}
+	inprocess.AwaitMetadata(t, c)
 	return c
 }
 
@@ -281,7 +283,7 @@ func fetchShared(
 func TestShareGroupConsumesAddedPartitionsFromStart(t *testing.T) {
 	longtest.Require(t)
 	const partitions = 4
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, 1),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, 1),
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", "4"))
 	client := c.Client()
 	admin := kadm.NewClient(client)

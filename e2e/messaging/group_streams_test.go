@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -90,7 +91,7 @@ func (m *streamsMember) taskCount() (n int) {
 // A streams group distributes its tasks, creates its internal topics and retains its state across
 // coordinator failover.
 func TestStreamsProtocol(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, workPartitions),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic(workTopic, workPartitions),
 		troupetest.Setting("group.streams.assignment.interval.ms", "0"))
 	client := c.Client()
 	one, two := &streamsMember{group: "counting", id: "one"}, &streamsMember{group: "counting", id: "two"}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -63,7 +64,7 @@ func schemaBody(s sr.Schema) string {
 // Each request goes to the next node, which must reflect all earlier changes.
 func TestRegistryAPIAcrossNodes(t *testing.T) {
 	t.Parallel()
-	c := troupetest.Start(t, troupetest.Nodes(3), registrytest.Enable())
+	c := inprocess.Start(t, troupetest.Nodes(3), registrytest.Enable())
 	urls := c.RegistryURLs()
 	metadata, err := c.Admin().BrokerMetadata(t.Context())
 	if err != nil {
@@ -126,7 +127,7 @@ func TestRegistryAPIAcrossNodes(t *testing.T) {
 
 func TestRegistrationsSurviveFailover(t *testing.T) {
 	t.Parallel()
-	c := troupetest.Start(t, troupetest.Nodes(3), registrytest.Enable())
+	c := inprocess.Start(t, troupetest.Nodes(3), registrytest.Enable())
 	clients := newRegistryClients(t, c)
 	ctx, cancel := context.WithCancel(t.Context())
 	var writers sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
@@ -17,7 +18,7 @@ import (
 // client and three nodes on disk for each record of about 200 bytes.
 func BenchmarkRegistryProduce(b *testing.B) {
 	const records = 10_000
-	c := troupetest.Start(b, troupetest.Nodes(3), troupetest.OnDisk(), registrytest.Enable())
+	c := inprocess.Start(b, troupetest.Nodes(3), troupetest.OnDisk(), registrytest.Enable())
 	levels := []string{"none", "id", "full"}
 	for _, level := range levels {
 		_, err := newRegistryClients(b, c)[0].RegisterSchema(b.Context(), level+"-value",

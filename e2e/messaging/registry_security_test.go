@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
@@ -31,7 +32,7 @@ func TestRegistryAuthorizationBySubject(t *testing.T) {
 	for name, value := range settings {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	c := troupetest.Start(t, options...)
+	c := inprocess.Start(t, options...)
 	if _, err := c.Admin().CreateACLs(t.Context(), kadm.NewACLs().Allow("User:shop").Topics("shop.").
 		ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpWrite, kadm.OpAlterConfigs)); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -30,7 +31,7 @@ type registrySite struct {
 
 func startRegistrySite(t *testing.T, options ...troupetest.Option) *registrySite {
 	ctx := polltest.Context(t)
-	c := troupetest.Start(t, options...)
+	c := inprocess.Start(t, options...)
 	return &registrySite{c, t, ctx, c.Admin()}
 }
 
@@ -78,6 +79,7 @@ func (s *registrySite) produce(topic string, value []byte) error {
 func (s *registrySite) alterSchemas(name, value string) error {
 	r, err := s.admin.AlterTopicConfigs(s.ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, metadata.Schemas)
 	s.check(err)
+	inprocess.AwaitMetadata(s.t, s.Cluster)
 	return r[0].Err
 }
 
@@ -85,6 +87,7 @@ func (s *registrySite) deleteSchemas() {
 	s.t.Helper()
 	s.check(s.alterSchemas("troupe.registry.deletable", "true"))
 	s.check(errorOf(s.admin.DeleteTopic(s.ctx, metadata.Schemas)))
+	inprocess.AwaitMetadata(s.t, s.Cluster)
 }
 
 // writeOrder registers schema 1, produces a record with it, and returns the version with its GUID.

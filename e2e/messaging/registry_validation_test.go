@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -34,7 +35,7 @@ type validatedTopic struct {
 }
 
 func newValidatedTopic(t *testing.T, options ...troupetest.Option) validatedTopic {
-	c := troupetest.Start(t, append(options, troupetest.Topic("t", 1))...)
+	c := inprocess.Start(t, append(options, troupetest.Topic("t", 1))...)
 	return validatedTopic{t, c, c.Client(kgo.ClientID("app"))}
 }
 
@@ -47,6 +48,7 @@ func (t validatedTopic) alter(name, value string) kadm.AlterConfigsResponse {
 	if err != nil {
 		t.Fatal(err)
 	}
+	inprocess.AwaitMetadata(t, t.cluster)
 	return all[0]
 }
 
@@ -54,7 +56,6 @@ func (t validatedTopic) set(name, value string) {
 	if r := t.alter(name, value); r.Err != nil {
 		t.Fatal(r)
 	}
-	polltest.Until(t, "the new setting", func() bool { return t.leaderView().Configs[name] == value })
 }
 
 // expect sends b and checks the result, which has the form "OFFSET [INVALID_INDEXES] ERROR:

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -24,7 +25,7 @@ type txnTarget struct {
 
 // eachTarget runs test for a data partition and a __consumer_offsets partition.
 func eachTarget(t *testing.T, test func(*testing.T, *txnTarget)) {
-	c := troupetest.Start(t, troupetest.Topic("t", 1))
+	c := inprocess.Start(t, troupetest.Topic("t", 1))
 	for _, topic := range []string{"t", metadata.ConsumerOffsets} {
 		t.Run(topic, func(t *testing.T) {
 			w := &txnTarget{rawTxnClient: dialTxn(t, c.Address(1)), topic: topic}

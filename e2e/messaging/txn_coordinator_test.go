@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -31,7 +32,7 @@ func newTxnProducer(c *troupetest.Cluster, id string, opts ...kgo.Opt) *kgo.Clie
 func txnProducerOpts(id string, opts ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
 		kgo.TransactionalID(id), kgo.TransactionTimeout(2 * polltest.HangTimeout),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequestRetries(1000),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, opts...)
 }
 
@@ -93,7 +94,7 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := polltest.Context(t)
-			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", partitions))
+			c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("t", partitions))
 			p := newTxnProducer(c, "whole", opts...)
 			var want, indeterminate []string
 			for i := range count {
@@ -139,7 +140,7 @@ func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 func TestAbandonedTransactionTimesOut(t *testing.T) {
 	longtest.Require(t)
 	ctx := polltest.Context(t)
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Topic("gone", 1))
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1), troupetest.Topic("gone", 1))
 	p := newTxnProducer(c, "left", kgo.TransactionTimeout(polltest.HangTimeout))
 	if err := p.BeginTransaction(); err != nil {
 		t.Fatal(err)
@@ -183,7 +184,7 @@ func describeTransaction(
 ) kadm.DescribedTransaction {
 	t.Helper()
 	for {
-		client := c.Client()
+		client := c.Client(kgo.RequestRetries(0))
 		all, err := kadm.NewClient(client).DescribeTransactions(ctx, id)
 		client.Close()
 		if d, has := all[id]; err == nil && has && d.Err == nil {
@@ -200,7 +201,7 @@ func describeTransaction(
 // predecessor.
 func TestInitProducerIDFencesPreviousProducer(t *testing.T) {
 	ctx := polltest.Context(t)
-	c := troupetest.Start(t, troupetest.Topic("t", 1))
+	c := inprocess.Start(t, troupetest.Topic("t", 1))
 	before, after := newTxnProducer(c, "one"), newTxnProducer(c, "one")
 	if err := before.BeginTransaction(); err != nil {
 		t.Fatal(err)

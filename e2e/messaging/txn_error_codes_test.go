@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -255,6 +256,6 @@ func checkErrorCodes(t *testing.T, address string) {
 }
 
 func TestTransactionErrorCodes(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("t", 1))
+	c := inprocess.Start(t, troupetest.Topic("t", 1))
 	checkErrorCodes(t, c.Address(1))
 }

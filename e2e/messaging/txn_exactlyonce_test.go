@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -31,7 +32,7 @@ func TestExactlyOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := polltest.Context(t)
-			c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions),
+			c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("in", partitions),
 				troupetest.Topic("out", partitions))
 			produceInput(ctx, t, c, records)
 			copying, stopCopying := context.WithCancel(ctx)

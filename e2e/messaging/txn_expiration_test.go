@@ -6,13 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // With the default intervals, neither ID would expire for several minutes.
 func TestExpirationCheckIntervals(t *testing.T) {
-	c := markerCluster{t: t, Cluster: troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1),
+	c := markerCluster{t: t, Cluster: inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("t", 1),
 		troupetest.Setting("producer.id.expiration.check.interval.ms", "50"),
 		troupetest.Setting("transaction.state.log.num.partitions", "1"),
 		troupetest.Setting("transactional.id.expiration.ms", "200"),

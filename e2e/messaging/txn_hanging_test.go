@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -17,7 +18,7 @@ import (
 // The cluster status reports a hanging transaction and the groups that it blocks.
 func TestStatusReportsHangingTransaction(t *testing.T) {
 	ctx := polltest.Context(t)
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	offsets := kadm.Offsets{}
 	offsets.Add(kadm.Offset{Topic: "t", At: 0, LeaderEpoch: -1})
 	if err := kadm.NewClient(c.Client()).CommitAllOffsets(ctx, "waits", offsets); err != nil {

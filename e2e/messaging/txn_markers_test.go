@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -23,7 +24,7 @@ type markerCluster struct {
 }
 
 func startMarkerCluster(t *testing.T, nodes int) markerCluster {
-	c := troupetest.Start(t, troupetest.Nodes(nodes))
+	c := inprocess.Start(t, troupetest.Nodes(nodes))
 	if _, _, err := newTxnProducer(c, "first").ProducerID(t.Context()); err != nil {
 		t.Fatal(err)
 	}

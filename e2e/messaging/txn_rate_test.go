@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -14,7 +15,7 @@ import (
 func BenchmarkTransactions(b *testing.B) {
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
-	c := troupetest.Start(b, troupetest.Nodes(3), troupetest.Topic("t", 1))
+	c := inprocess.Start(b, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	p := newTxnProducer(c, "fast")
 	if err := transact(ctx, p, "t", 1, "first", kgo.TryCommit); err != nil {
 		b.Fatal(err)

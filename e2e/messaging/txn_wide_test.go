@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -26,7 +27,7 @@ func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 	const partitions = 600
 	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	defer cancel()
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("narrow", 1), troupetest.Topic("wide", partitions))
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("narrow", 1), troupetest.Topic("wide", partitions))
 	p := newTxnProducer(c, "wide")
 	if err := transact(ctx, p, "narrow", 1, "first", kgo.TryCommit); err != nil {
 		t.Fatal(err)

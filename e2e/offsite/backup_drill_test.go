@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -31,10 +32,10 @@ var drillWorkers = []string{"orders-a", "orders-b", "orders-c"}
 // runDrillWorker processes the remaining orders, at most batchSize per transaction. It aborts every
 // tenth transaction.
 func runDrillWorker(ctx context.Context, seeds []string, name string, batchSize int, commits *atomic.Int64) error {
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(seeds...), kgo.TransactionalID(name), kgo.ConsumerGroup(name),
+	options := append(clienttest.Options(seeds...), kgo.TransactionalID(name), kgo.ConsumerGroup(name),
 		kgo.ConsumeTopics(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ProducerLinger(0),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond),
-		kgo.FetchMaxWait(100*time.Millisecond), kgo.WithContext(ctx))
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond), kgo.WithContext(ctx))
+	s, err := kgo.NewGroupTransactSession(options...)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -26,7 +27,7 @@ type backupCluster struct {
 
 func startBackupCluster(t *testing.T, bucket string, nodes int, options ...troupetest.Option) *backupCluster {
 	t.Helper()
-	c := troupetest.Start(t, append(options, troupetest.Nodes(nodes), troupetest.Setting("object.store.url", bucket),
+	c := inprocess.Start(t, append(options, troupetest.Nodes(nodes), troupetest.Setting("object.store.url", bucket),
 		troupetest.Setting("share.coordinator.state.topic.num.partitions", fmt.Sprint(nodes)),
 		troupetest.Setting("offsets.topic.num.partitions", fmt.Sprint(nodes+1)),
 		troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
@@ -61,6 +62,7 @@ func (c *backupCluster) createPoint() (p backup.PointInfo) {
 
 func (c *backupCluster) restore(s backup.Selector, newName string) error {
 	_, err := c.service().Restore(c.ctx, backup.RestoreRequest{Selector: s, NewName: newName}, new(backup.Tracker))
+	inprocess.AwaitMetadata(c.t, c.Cluster)
 	return err
 }
 
@@ -73,12 +75,14 @@ func (c *backupCluster) createTopic(name string, settings ...string) {
 	}
 	_, err := c.admin.CreateTopic(c.ctx, 1, -1, configs, name)
 	c.check(err)
+	inprocess.AwaitMetadata(c.t, c.Cluster)
 }
 
 func (c *backupCluster) deleteTopic(name string) {
 	c.t.Helper()
 	_, err := c.admin.DeleteTopic(c.ctx, name)
 	c.check(err)
+	inprocess.AwaitMetadata(c.t, c.Cluster)
 }
 
 // produce writes records with three distinct keys to partition 0.

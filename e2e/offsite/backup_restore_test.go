@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
@@ -126,6 +126,7 @@ func TestRestoreClusterOntoMoreNodes(t *testing.T) {
 func (c *backupCluster) submit(command metadata.Command) {
 	c.t.Helper()
 	c.check(hooks.Node(c.Broker(c.via)).SubmitAdminCommand(c.ctx, command))
+	inprocess.AwaitMetadata(c.t, c.Cluster)
 }
 
 func TestRestoreShareGroup(t *testing.T) {
@@ -135,9 +136,7 @@ func TestRestoreShareGroup(t *testing.T) {
 		Group: "workers", Set: map[string]*string{"share.auto.offset.reset": new("earliest")},
 	}})
 	accept := func(want ...int64) {
-		member, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.ConsumeTopics("jobs"),
-			kgo.ShareGroup("workers"), kgo.FetchMaxWait(100*time.Millisecond))
-		c.check(err)
+		member := c.Client(kgo.ConsumeTopics("jobs"), kgo.ShareGroup("workers"))
 		defer member.Close()
 		var got []int64
 		for len(got) < len(want) && c.ctx.Err() == nil {

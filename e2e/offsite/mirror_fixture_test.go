@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -36,7 +37,7 @@ type mirrorSite struct {
 func startMirrorSite(t *testing.T, opts ...troupetest.Option) *mirrorSite {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	t.Cleanup(cancel)
-	c := troupetest.Start(t, append(opts, troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner())))...)
+	c := inprocess.Start(t, append(opts, troupetest.ClientOptions(kgo.RecordPartitioner(kgo.ManualPartitioner())))...)
 	return &mirrorSite{c, t, ctx, source.Client{Client: c.Client()}, c.Admin()}
 }
 
@@ -65,6 +66,7 @@ func (s *mirrorSite) mirrorFrom(from *mirrorSite, o metadata.MirrorOptions) {
 	o.Topics, o.Groups, o.SyncIntervalMS = ".*", ".*", cmp.Or(o.SyncIntervalMS, 100)
 	s.check(s.mirrors().Create(s.ctx, mirrorName,
 		mirror.Definition{Source: &metadata.MirrorSource{Brokers: from.Addresses()}, Options: &o}))
+	inprocess.AwaitMetadata(s.t, s.Cluster)
 }
 
 // produce writes to partition 0 and returns the first offset. A value such as k=1 has the key k.
@@ -215,6 +217,7 @@ func (s *mirrorSite) promote(o mirror.PromoteOptions) (status mirror.Status) {
 		}
 		return err
 	})
+	inprocess.AwaitMetadata(s.t, s.Cluster)
 	return status
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
@@ -62,7 +63,7 @@ func parseSettings(settings string) map[string]*string {
 
 func startTieredCluster(t *testing.T, url string, nodes int, options ...troupetest.Option) *tieredCluster {
 	f := &tieredCluster{t: t, url: url, origin: time.Now().Add(-time.Hour)}
-	f.Cluster = troupetest.Start(t, append(options, troupetest.Nodes(nodes),
+	f.Cluster = inprocess.Start(t, append(options, troupetest.Nodes(nodes),
 		troupetest.Setting("object.store.url", url),
 		troupetest.Setting("remote.log.manager.task.interval.ms", "20"))...)
 	f.client, f.admin = f.Client(), f.Admin()
@@ -73,6 +74,7 @@ func startTieredCluster(t *testing.T, url string, nodes int, options ...troupete
 	_, err = f.admin.CreateTopic(t.Context(), 1, int16(nodes),
 		parseSettings("remote.storage.enable=true local.retention.ms=1 segment.bytes=14"), tieredTopic)
 	must(t, err)
+	inprocess.AwaitMetadata(t, f.Cluster)
 	return f
 }
 
@@ -83,6 +85,7 @@ func (f *tieredCluster) alter(settings string) error {
 	}
 	results, err := f.admin.AlterTopicConfigs(f.t.Context(), changes, tieredTopic)
 	must(f.t, err)
+	inprocess.AwaitMetadata(f.t, f.Cluster)
 	return results[0].Err
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/tiering"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage/objstore"
@@ -277,7 +278,7 @@ func TestInvalidTieringSettingsAreRejected(t *testing.T) {
 			t.Errorf("%s: error = %v, want INVALID_CONFIG", settings, err)
 		}
 	}
-	admin := troupetest.Start(t, troupetest.Setting("object.store.url", "")).Admin()
+	admin := inprocess.Start(t, troupetest.Setting("object.store.url", "")).Admin()
 	_, err := admin.CreateTopic(t.Context(), 1, 1, parseSettings("remote.storage.enable=true"), tieredTopic)
 	if !errors.Is(err, kerr.InvalidConfig) {
 		t.Errorf("without an object store: error = %v, want INVALID_CONFIG", err)

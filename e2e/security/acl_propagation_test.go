@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -37,7 +38,7 @@ func canDescribeTopic(ctx context.Context, t *testing.T, node *kgo.Broker) bool 
 // machine, the test checks the 80th percentile, separately for grants and revocations.
 func TestACLChangesPropagateToAllNodes(t *testing.T) {
 	ca := newTestCA(t)
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"),
 		troupetest.Setting("sasl.plain.users.file", ca.write("users", []byte("alice:secret\n"))),
 		troupetest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),

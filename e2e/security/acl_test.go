@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -34,12 +35,13 @@ const (
 // require ACLs.
 func startClusterWithACLs(t *testing.T) (*troupetest.Cluster, *kadm.Client) {
 	t.Helper()
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Topic("secret", 3),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Topic("secret", 3),
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
 		troupetest.Setting("allow.everyone.if.no.acl.found", "true"))
 	admin := kadm.NewClient(c.Client(dialFrom(adminIP)))
 	createACLs(t, admin, kadm.NewACLs().Topics("*").Groups("*").TransactionalIDs("*").Clusters().
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Allow("User:ANONYMOUS").AllowHosts(adminIP))
+	inprocess.AwaitMetadata(t, c)
 	return c, admin
 }
 
@@ -72,18 +74,13 @@ func must[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-// awaitListed waits until every node lists the given number of topics to client, which shows that
-// its ACLs have propagated.
-func awaitListed(t *testing.T, client *kgo.Client, topics int) {
+// checkListed checks that every node lists the given number of topics to client.
+func checkListed(t *testing.T, client *kgo.Client, topics int) {
 	t.Helper()
-	ctx := polltest.Context(t)
 	for node := 1; node <= 3; node++ {
-		for listed := -1; listed != topics; {
-			r, err := client.Broker(node).Request(ctx, kmsg.NewPtrMetadataRequest())
-			if err != nil {
-				t.Fatalf("node %d lists %d topics, want %d: %v", node, listed, topics, err)
-			}
-			listed = len(r.(*kmsg.MetadataResponse).Topics)
+		r := must(kmsg.NewPtrMetadataRequest().RequestWith(polltest.Context(t), client.Broker(node)))(t)
+		if len(r.Topics) != topics {
+			t.Fatalf("node %d lists %d topics, want %d", node, len(r.Topics), topics)
 		}
 	}
 }
@@ -93,7 +90,9 @@ func TestACLsRestrictClient(t *testing.T) {
 	c, admin := startClusterWithACLs(t)
 	createACLs(t, admin, readWriteACLs("orders", "g"))
 	// A consumer starts immediately and would report an early denial later.
-	awaitListed(t, c.Client(dialFrom(clientIP)), 1)
+	inprocess.AwaitMetadata(t, c)
+	checkListed(t, c.Client(dialFrom(clientIP)), 1)
+
 	client := c.Client(dialFrom(clientIP), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("g"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	clientAdmin := kadm.NewClient(client)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -68,7 +69,7 @@ func startAuthCluster(t *testing.T, more ...troupetest.Option) (*troupetest.Clus
 	t.Helper()
 	ca := newTestCA(t)
 	users := ca.write("users", []byte("alice:planted-secret\n"))
-	return troupetest.Start(t,
+	return inprocess.Start(t,
 		append(append(ca.brokerOptions(), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 			troupetest.Listener("SSL"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),

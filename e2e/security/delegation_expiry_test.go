@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -45,6 +46,8 @@ func TestTokenExpiryClosesConnections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		inprocess.AwaitMetadata(t, s.cluster)
+
 		node := s.awaitConnection(tokenAuth(token).AsSha256Mechanism())
 		if _, err := s.users["bob"].ExpireDelegationToken(ctx, token.HMAC, after); err != nil {
 			t.Fatal(err)
@@ -61,6 +64,8 @@ func TestAdminCanForceTokenExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	inprocess.AwaitMetadata(t, s.cluster)
+
 	const forceExpire = protocol.ForceExpireTokenMS * time.Millisecond
 	_, unprivilegedErr := s.users["carol"].ExpireDelegationToken(ctx, token.HMAC, forceExpire)
 	_, standardExpireErr := s.users["alice"].ExpireDelegationToken(ctx, token.HMAC, -time.Millisecond)
@@ -89,6 +94,7 @@ func TestDeletedUserCannotCreateToken(t *testing.T) {
 		if err = errors.Join(err, done.Error()); err != nil {
 			t.Fatal(err)
 		}
+		inprocess.AwaitMetadata(t, s.cluster)
 	}
 	createToken := func(node *kgo.Broker) error {
 		resp, err := kmsg.NewPtrCreateDelegationTokenRequest().RequestWith(ctx, node)

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -34,7 +36,7 @@ type tokenCluster struct {
 
 func startTokenCluster(t *testing.T) tokenCluster {
 	users := newTestCA(t).write("users", []byte("alice:a\nbob:b\ncarol:c\n"))
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
 		troupetest.Setting("sasl.plain.users.file", users),
 		troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),
@@ -79,11 +81,7 @@ func TestDelegationTokens(t *testing.T) {
 			t.Errorf("%+v: %v", auth, err)
 		}
 	}
-	by, err := kgo.NewClient(kgo.SeedBrokers(s.addrs...), kgo.SASL(credentials.AsSha256Mechanism()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer by.Close()
+	by := clienttest.New(t, s.addrs, kgo.SASL(credentials.AsSha256Mechanism()))
 	if _, err := kadm.NewClient(by).CreateDelegationToken(ctx, kadm.CreateDelegationToken{}); !errors.Is(err,
 		kerr.DelegationTokenRequestNotAllowed) {
 		t.Errorf("create token using a token: got %v, want DELEGATION_TOKEN_REQUEST_NOT_ALLOWED", err)
@@ -128,6 +126,8 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 	if done, err := acl.RequestWith(ctx, s.super); err != nil || done.Results[0].ErrorCode != 0 {
 		t.Fatal(done, err)
 	}
+	inprocess.AwaitMetadata(t, s.cluster)
+
 	var token kadm.DelegationToken
 	polltest.Until(t, "the ACL lets carol create a token", func() (ok bool) {
 		var err error

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -42,7 +43,7 @@ func acceptsTLS(c *troupetest.Cluster, config *tls.Config) bool {
 
 func TestDynamicKeystore(t *testing.T) {
 	old, next := newTestCA(t), newTestCA(t)
-	c := troupetest.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"))...)
+	c := inprocess.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"))...)
 	path, _ := next.issue(certs.Request{Name: "broker", Hosts: []string{"127.0.0.1", "localhost", "new"}})
 	renamed, _ := next.issue(certs.Request{Name: "other"})
 	noHosts, _ := newTestCA(t).issue(certs.Request{Name: "broker"})
@@ -81,7 +82,7 @@ func TestDynamicKeystore(t *testing.T) {
 
 func TestDynamicTruststoreFailsClosed(t *testing.T) {
 	old, next := newTestCA(t), newTestCA(t)
-	c := troupetest.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"),
+	c := inprocess.Start(t, append(old.brokerOptions(), troupetest.Listener("SSL"),
 		troupetest.Setting("ssl.client.auth", "required"))...)
 	trusts := func(ca *testCA) bool {
 		_, pair := ca.issue(certs.Request{Name: "alice"})
@@ -110,7 +111,7 @@ func TestRestartAfterDeletingReplacedKeystore(t *testing.T) {
 	request := certs.Request{Name: "broker", Hosts: []string{"127.0.0.1"}}
 	oldPath, _ := old.issue(request)
 	nextPath, _ := next.issue(request)
-	c := troupetest.Start(t, troupetest.Listener("SSL"), troupetest.Setting("ssl.keystore.location", oldPath))
+	c := inprocess.Start(t, troupetest.Listener("SSL"), troupetest.Setting("ssl.keystore.location", oldPath))
 	if err := errors.Join(alterStore(t, c, "keystore.location", nextPath, 1), os.Remove(oldPath)); err != nil {
 		t.Fatal(err)
 	}

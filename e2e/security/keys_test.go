@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -35,7 +36,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	c := troupetest.Start(t, options...)
+	c := inprocess.Start(t, options...)
 	admin := kadm.NewClient(c.Client())
 	change := func(deletions []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		t.Helper()
@@ -43,6 +44,7 @@ func TestPasswordsAndKeysChangeUnderLoad(t *testing.T) {
 			all["alice"].Err != nil {
 			t.Fatal(all, err)
 		}
+		inprocess.AwaitMetadata(t, c)
 	}
 	newWriters := func(m sasl.Mechanism) *writers {
 		return &writers{t: t, opts: []kgo.Opt{kgo.SeedBrokers(c.ListenerAddresses("SASL_PLAINTEXT")...), kgo.SASL(m)}}

@@ -7,11 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/troupe-mq/troupe/e2e/troupetest"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 )
 
 func TestLimitRequiresExistingListener(t *testing.T) {
-	c := troupetest.Start(t)
+	c := inprocess.Start(t)
 	for name, want := range map[string]error{
 		"listener.name.plaintext.max.connections":         nil,
 		"listener.name.typo.max.connections":              kerr.InvalidRequest,

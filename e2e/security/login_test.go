@@ -6,7 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -16,12 +18,9 @@ import (
 func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 	t.Helper()
 	opts = append([]kgo.Opt{
-		kgo.SeedBrokers(addresses...), kgo.ConsumeTopics("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ConsumeTopics("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 	}, opts...)
-	client, err := kgo.NewClient(opts...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := clienttest.New(t, addresses, opts...)
 	defer client.Close()
 	ctx := polltest.Context(t)
 	for p := range int32(3) {
@@ -45,7 +44,7 @@ func checkProduceConsume(t *testing.T, addresses []string, opts ...kgo.Opt) {
 func TestAllSecurityProtocols(t *testing.T) {
 	ca := newTestCA(t)
 	users := ca.write("users", []byte("# users\nalice:secret of alice\n"))
-	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
+	c := inprocess.Start(t, append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3),
 		troupetest.Listener("SSL"), troupetest.Listener("MUTUAL"), troupetest.Listener("SASL_PLAINTEXT"),
 		troupetest.Listener("SASL_SSL"),
 		troupetest.Setting("listener.security.protocol.map",

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -31,7 +32,7 @@ func TestGroupsFollowReauthentication(t *testing.T) {
 	for name, value := range issuer.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	c := troupetest.Start(t, options...)
+	c := inprocess.Start(t, options...)
 	if _, err := c.Admin().CreateACLs(t.Context(), kadm.NewACLs().Topics("orders").Operations(kadm.OpAll).
 		ResourcePatternType(kadm.ACLPatternLiteral).Allow("Group:staff").Deny("Group:suspended")); err != nil {
 		t.Fatal(err)

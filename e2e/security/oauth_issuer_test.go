@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -26,7 +27,7 @@ func TestIssuerRotatesAndFails(t *testing.T) {
 	for name, value := range i.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	addrs := troupetest.Start(t, options...).ListenerAddresses("SASL_PLAINTEXT")
+	addrs := inprocess.Start(t, options...).ListenerAddresses("SASL_PLAINTEXT")
 	token := func() sasl.Mechanism { return oauth.Auth{Token: i.Token("alice")}.AsMechanism() }
 	authenticates := func(auth sasl.Mechanism) bool {
 		err := logIn(t, addrs[0], auth)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 )
 
@@ -30,7 +31,7 @@ const (
 func startOrdersCluster(
 	t *testing.T,
 ) (*troupetest.Cluster, func(t *testing.T, id string, options ...kgo.Opt) quotaClient) {
-	c := troupetest.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))
+	c := inprocess.Start(t, troupetest.Nodes(1), troupetest.Topic("orders", 1))
 	topic := must(kadm.NewClient(c.Client()).ListTopics(t.Context(), "orders"))(t)["orders"]
 	return c, func(t *testing.T, id string, options ...kgo.Opt) quotaClient {
 		return quotaClient{

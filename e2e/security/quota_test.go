@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -28,7 +29,7 @@ func (r *throttleRecorder) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duratio
 
 // A client that exceeds its produce quota is throttled, and other clients are unaffected.
 func TestProduceQuotaThrottlesClient(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("orders", 1))
+	c := inprocess.Start(t, troupetest.Topic("orders", 1))
 	admin := kadm.NewClient(c.Client())
 	id, rate := "greedy", 100_000.0
 	entity := kadm.ClientQuotaEntity{{Type: "client-id", Name: &id}}
@@ -78,7 +79,7 @@ func TestProduceQuotaThrottlesClient(t *testing.T) {
 
 // A multi-partition write that exceeds the quota is paced, and every partition is written.
 func TestThrottledProduceWritesAllPartitions(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("orders", 3))
+	c := inprocess.Start(t, troupetest.Topic("orders", 3))
 	id := limitedProducerID(t, c)
 	client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(100*time.Millisecond))
@@ -100,7 +101,7 @@ func TestThrottledProduceWritesAllPartitions(t *testing.T) {
 // Throttling one tenant for several seconds must not increase another tenant's latency.
 func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 	longtest.Require(t)
-	c := troupetest.Start(t, troupetest.Topic("orders", 1))
+	c := inprocess.Start(t, troupetest.Topic("orders", 1))
 	id := limitedProducerID(t, c)
 	ctx, end := context.WithCancel(t.Context())
 	var producers sync.WaitGroup
@@ -139,7 +140,7 @@ func TestThrottledClientDoesNotDelayOtherClients(t *testing.T) {
 // Connections from an IP address over its connection rate quota are closed. Other addresses are
 // unaffected.
 func TestConnectionsAreThrottled(t *testing.T) {
-	c := troupetest.Start(t)
+	c := inprocess.Start(t)
 	ip := clientIP
 	admin := kadm.NewClient(c.Client())
 	altered := must(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{

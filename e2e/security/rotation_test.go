@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -79,6 +80,7 @@ func setWriteACL(t *testing.T, c *troupetest.Cluster, name string, kind kmsg.ACL
 	if err != nil {
 		t.Fatal(err)
 	}
+	inprocess.AwaitMetadata(t, c)
 }
 
 // Rotating the certificate, password and ACLs under load causes no client errors after retries.
@@ -91,7 +93,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		return &pair
 	}
 	users := ca.write("users", []byte("alice:old\n"))
-	c := troupetest.Start(t,
+	c := inprocess.Start(t,
 		append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"), troupetest.Setting("sasl.plain.users.file", users),
 			troupetest.Setting("authorizer.class.name", configdef.StandardAuthorizer),

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/internal/oauthserver"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -55,7 +56,7 @@ func startSecuredBroker(t *testing.T) securedBroker {
 	for name, value := range tokens.Settings() {
 		options = append(options, troupetest.Setting(name, value))
 	}
-	c := troupetest.Start(t, options...)
+	c := inprocess.Start(t, options...)
 	alice := plain.Auth{User: "alice", Pass: "planted-secret"}.AsMechanism()
 	return securedBroker{
 		t, ca, tokens, c.ListenerAddresses("SSL")[0], c.ListenerAddresses("SASL_SSL")[0], alice,

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -19,7 +20,7 @@ import (
 
 // startTenantCluster starts a cluster with ACLs, and returns a function that connects as mallory, alice or admin.
 func startTenantCluster(t *testing.T, nodes int) (*troupetest.Cluster, func(user string) *kgo.Client) {
-	c := troupetest.Start(t, troupetest.Nodes(nodes), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Topic("t", 1),
+	c := inprocess.Start(t, troupetest.Nodes(nodes), troupetest.Listener("SASL_PLAINTEXT"), troupetest.Topic("t", 1),
 		troupetest.Setting("sasl.enabled.mechanisms", "PLAIN"),
 		troupetest.Setting("sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required `+
 			`user_mallory="secret" user_alice="secret" user_admin="secret";`),

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/security/certs"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -21,7 +22,7 @@ import (
 func TestCertificatesChangeUnderLoad(t *testing.T) {
 	longtest.Require(t)
 	ca := newTestCA(t)
-	c := troupetest.Start(t, append(ca.brokerOptions(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
+	c := inprocess.Start(t, append(ca.brokerOptions(), troupetest.Topic("orders", 1), troupetest.Listener("SSL"))...)
 	addr := c.ListenerAddresses("SSL")[0]
 	servedSerial := func() string {
 		conn, err := tls.Dial("tcp", addr, ca.clientTLSConfig())

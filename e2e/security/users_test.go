@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -24,7 +25,7 @@ import (
 func TestSCRAMUserLifecycle(t *testing.T) {
 	ca := newTestCA(t)
 	first := ca.write("first", []byte("root:first secret\n"))
-	c := troupetest.Start(t,
+	c := inprocess.Start(t,
 		append(ca.brokerOptions(), troupetest.Nodes(3), troupetest.Topic("orders", 3), troupetest.Listener("SASL_SSL"),
 			troupetest.Setting("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"),
 			troupetest.Setting("sasl.scram.bootstrap.users.file", first),
@@ -42,6 +43,8 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 	if all, err := admin.AlterUserSCRAMs(ctx, nil, set); err != nil || all["alice"].Err != nil {
 		t.Fatal(all, err)
 	}
+	inprocess.AwaitMetadata(t, c)
+
 	for name, mechanism := range map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: "alice", Pass: "secret"}.AsMechanism(),
 		"SCRAM-SHA-256": scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism(),
@@ -70,7 +73,7 @@ func TestSCRAMUserLifecycle(t *testing.T) {
 // Every node closes the idle connections of a deleted user, even if the name is reused immediately.
 // The connections of a user whose password changed remain open.
 func TestUserDeletionClosesConnections(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Listener("SASL_PLAINTEXT"))
+	c := inprocess.Start(t, troupetest.Nodes(3), troupetest.Listener("SASL_PLAINTEXT"))
 	admin, ctx := kadm.NewClient(c.Client()), polltest.Context(t)
 	check := func(all kadm.AlteredUserSCRAMs, err error) {
 		t.Helper()
@@ -125,6 +128,7 @@ func awaitUser(t *testing.T, c *troupetest.Cluster, user string) {
 			}
 		}
 	}
+	inprocess.AwaitMetadata(t, c)
 }
 
 // Active clients reauthenticate on their existing connections (KIP-368).
