@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -23,14 +26,16 @@ func TestAdvanceTimeAbortsTransaction(t *testing.T) {
 	}
 	produce(t, client, "t", 0, 1)
 	c.AdvanceTime(11 * time.Minute)
-	ctx, admin := polltest.Context(t), kadm.NewClient(c.Client())
-	for state := ""; state != "CompleteAbort"; {
+
+	admin := c.Admin()
+	polltest.Eventually(t, "the transaction is aborted", func(ctx context.Context) error {
 		all, err := admin.DescribeTransactions(ctx, "x")
-		if ctx.Err() != nil {
-			t.Fatalf("got transaction state %s, want CompleteAbort: %v", state, err)
+		if state := all["x"].State; err == nil && state != "CompleteAbort" {
+			return fmt.Errorf("got state %s, want CompleteAbort", state)
 		}
-		state = all["x"].State
-	}
+		return err
+	})
+
 	if err := client.EndTransaction(polltest.Context(t), kgo.TryCommit); err == nil {
 		t.Error("commit succeeded after the transaction timed out")
 	}
@@ -46,20 +51,21 @@ func TestAdvanceTimeTriggersRetention(t *testing.T) {
 		"t"); errors.Join(err, created.Err) != nil {
 		t.Fatal(err, created.Err)
 	}
+	inprocess.AwaitMetadata(t, c)
+
 	produce(t, client, "t", 0, 10)
 	c.AdvanceTime(2 * time.Hour)
-	ctx := polltest.Context(t)
-	for start := int64(0); start < 10; {
+
+	polltest.Eventually(t, "the records expire", func(ctx context.Context) error {
 		all, err := admin.ListStartOffsets(ctx, "t")
-		if ctx.Err() != nil {
-			t.Fatalf("got log start offset %d, want 10: %v", start, err)
+		if start, _ := all.Lookup("t", 0); err == nil && (start.Err != nil || start.Offset < 10) {
+			return fmt.Errorf("got log start %+v, want offset 10", start)
 		}
-		if o, ok := all.Lookup("t", 0); ok && o.Err == nil {
-			start = o.Offset
-		}
-	}
+		return err
+	})
+
 	recent := &kgo.Record{Topic: "t", Value: []byte("young"), Timestamp: c.Now()}
-	if err := client.ProduceSync(ctx, recent).FirstErr(); err != nil {
+	if err := client.ProduceSync(polltest.Context(t), recent).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	c.CheckAcknowledged(recent)
@@ -83,14 +89,38 @@ func TestOldRecordsRetainedUntilRetentionCheck(t *testing.T) {
 
 // A member that sends no heartbeat within its session timeout is removed.
 func TestAdvanceTimeExpiresGroupMembers(t *testing.T) {
-	c := troupetest.Start(t, troupetest.Topic("t", 1))
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	member := c.Client(kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.HeartbeatInterval(time.Minute),
-		kgo.SessionTimeout(2*time.Minute))
-	go member.PollFetches(ctx)
+	const sessionTimeout = 2 * polltest.HangTimeout
+	c := troupetest.Start(t)
+	client := c.Client()
+
+	// A real consumer would rejoin after its removal, so the group would be empty only briefly.
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.ProtocolType = "g", "consumer"
+	join.SessionTimeoutMillis = int32(sessionTimeout.Milliseconds())
+	join.RebalanceTimeoutMillis = join.SessionTimeoutMillis
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{
+		{Name: "range", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)},
+	}
+	polltest.Eventually(t, "the member joins", func(ctx context.Context) error {
+		joined, err := join.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		join.MemberID = joined.MemberID // The first response only assigns the ID.
+		if err := kerr.ErrorForCode(joined.ErrorCode); err != nil {
+			return err
+		}
+
+		sync := &kmsg.SyncGroupRequest{Group: "g", Generation: joined.Generation, MemberID: joined.MemberID}
+		synced, err := sync.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(synced.ErrorCode)
+	})
 	c.AwaitGroup("g", "Stable", 1)
-	c.AdvanceTime(3 * time.Minute)
+
+	c.AdvanceTime(sessionTimeout + time.Minute)
 	c.AwaitGroup("g", "Empty", 0)
 }
 
