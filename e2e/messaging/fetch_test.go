@@ -56,10 +56,8 @@ func tlsKeystoreOption(t *testing.T) troupetest.Option {
 	return troupetest.Setting("ssl.keystore.location", file)
 }
 
-func newFetchFixture(t *testing.T) *fetchFixture {
+func newFetchFixture(t *testing.T, seed uint64) *fetchFixture {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
 	s := &fetchFixture{fetchVerifier: newFetchVerifier(fetchPartitions), t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	s.cluster = inprocess.Start(t, troupetest.Nodes(3), troupetest.OnDisk(), troupetest.Listener("SSL"),
 		tlsKeystoreOption(t), troupetest.Setting("replication.factor.raise.enable", "false"))
@@ -170,7 +168,7 @@ func (f *fetchFixture) restartRandomNode() { f.cluster.Restart(1 + f.random.IntN
 // reassignment and restarts.
 func TestFetchReturnsProducedBytes(t *testing.T) {
 	longtest.Require(t)
-	s := newFetchFixture(t)
+	s := newFetchFixture(t, longtest.Seed(t))
 	rounds, responses := 1, 100
 	if os.Getenv("E2E_LONG") != "" {
 		rounds, responses = 20, 300

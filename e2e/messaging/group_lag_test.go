@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -57,6 +59,13 @@ func TestLagAgreesEverywhere(t *testing.T) {
 		{"share-released", "rrrrr", 0, acceptsAllExcept(1), 1, 19, ""},
 		{"share-marker", "ttC", 0, acceptsAllExcept(-1), 0, 0, ""},
 	}
+
+	// Each case starts several processes, so the short run has one case of each kind.
+	sample := slices.DeleteFunc(slices.Clone(cases), func(tc lagCase) bool {
+		return !slices.Contains([]string{"behind", "trailing-marker", "share-released"}, tc.name)
+	})
+	cases = longtest.Size(sample, cases)
+
 	for _, tc := range cases {
 		f := lagFixture{tc, t, c}
 		f.writeLog()

@@ -90,7 +90,10 @@ func readUntilLast(ctx context.Context, t *testing.T, reader *kgo.Client, partit
 // killed.
 func TestTransactionsAtomicAcrossFailures(t *testing.T) {
 	const partitions, count = 5, 60
-	for name, opts := range txnProtocolVersions {
+
+	// With version 1, franz-go redials a killed coordinator without a backoff for several seconds.
+	sample := map[string][]kgo.Opt{"version 2": txnProtocolVersions["version 2"]}
+	for name, opts := range longtest.Size(sample, txnProtocolVersions) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx := polltest.Context(t)
