@@ -97,13 +97,12 @@ func produceWork(t *testing.T, client *kgo.Client, from, to int) {
 	t.Helper()
 	ctx := polltest.Context(t)
 	for i := from; i < to; i++ {
-		client.Produce(ctx, &kgo.Record{Topic: workTopic, Partition: int32(i % workPartitions),
-			Value: fmt.Append(nil, i)},
-			func(_ *kgo.Record, err error) {
-				if err != nil {
-					t.Error(err)
-				}
-			})
+		record := &kgo.Record{Topic: workTopic, Partition: int32(i % workPartitions), Value: fmt.Append(nil, i)}
+		client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+			if err != nil {
+				t.Error(err)
+			}
+		})
 	}
 	if err := client.Flush(ctx); err != nil {
 		t.Fatal(err)

@@ -294,7 +294,8 @@ func TestFetchWithoutMinBytesWaitsForRemoteRecords(t *testing.T) {
 	r.MaxWaitMillis, p.PartitionMaxBytes = int32(polltest.HangTimeout.Milliseconds()), 1
 	r.Topics = []kmsg.FetchRequestTopic{
 		{
-			TopicID: hooks.Node(f.Broker(1)).Image().Topics[tieredTopic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p},
+			TopicID:    hooks.Node(f.Broker(1)).Image().Topics[tieredTopic].ID,
+			Partitions: []kmsg.FetchRequestTopicPartition{p},
 		},
 	}
 	response, err := r.RequestWith(t.Context(), f.client.Broker(1))

@@ -94,7 +94,8 @@ func TestFillDisk(t *testing.T) {
 			client := c.Client(kgo.RecordRetries(0), kgo.ProducerLinger(0))
 			produce(t, client, "t", 0, 1)
 			c.FillDisk(1)
-			err := client.ProduceSync(polltest.Context(t), &kgo.Record{Topic: "t", Value: []byte("too much")}).FirstErr()
+			record := &kgo.Record{Topic: "t", Value: []byte("too much")}
+			err := client.ProduceSync(polltest.Context(t), record).FirstErr()
 			if !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("got %v, want KAFKA_STORAGE_ERROR", err)
 			}
