@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // fetchVersions lists Fetch versions with distinct response layouts.
@@ -69,7 +67,7 @@ func (r *fetchReader) dial(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.conn.SetDeadline(polltest.Deadline())
+	return r.conn.SetDeadline(time.Now().Add(time.Minute)) // limits one attempt
 }
 
 // fetchPipelined sends up to five Fetch requests, then reads their responses.

@@ -90,7 +90,8 @@ func (c *rawTxnClient) newProducer(id string) producerIdentity {
 	identity := producerIdentity{id: id}
 	for range 2 {
 		r := kmsg.NewPtrInitProducerIDRequest()
-		r.TransactionalID, r.TransactionTimeoutMillis = &id, 60_000
+		// A transaction that timed out would hide a missing marker from a test that waits for it.
+		r.TransactionalID, r.TransactionTimeoutMillis = &id, int32(2*polltest.HangTimeout.Milliseconds())
 		if code := retryTransient(func() int16 {
 			a := c.roundTrip(r, 5).(*kmsg.InitProducerIDResponse)
 			identity.producer, identity.epoch = a.ProducerID, a.ProducerEpoch
