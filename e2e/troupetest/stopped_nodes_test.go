@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -25,11 +27,13 @@ func TestRetentionContinuesWithStoppedNodes(t *testing.T) {
 	if err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("create topic: %+v, %v", resp, err)
 	}
+	inprocess.AwaitMetadata(t, c)
+
 	c.Kill(3)
 	c.Kill(4)
 	produce(t, c.Client(), "t", 0, 10)
 	admin := c.Admin()
-	polltest.Eventually(t, "the records expire", func(ctx context.Context) error {
+	polltest.Within(t, polltest.LatencyBound(30*time.Second), "the records expire", func(ctx context.Context) error {
 		all, err := admin.ListStartOffsets(ctx, "t")
 		if o, _ := all.Lookup("t", 0); err == nil && o.Offset != 10 {
 			return fmt.Errorf("got log start offset %d, want 10", o.Offset)
