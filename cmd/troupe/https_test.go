@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -8,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/objstore"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest" // protoactor races on the gRPC logger
 )
 
@@ -70,11 +72,7 @@ func startSecureBroker(t *testing.T, auditFile string) (b *broker.Broker, ca str
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Kill(t.Context()) })
-	select {
-	case <-b.Ready():
-	case <-time.After(2 * time.Minute):
-		t.Fatal("timed out waiting for broker readiness")
-	}
+	polltest.Receive(t, "the broker is ready", b.Ready())
 	return b, write("ca.pem", authority)
 }
 
@@ -106,16 +104,15 @@ func TestAdminAPIAuthorizationOverHTTPS(t *testing.T) {
 	if result := a.checkClock(t.Context(), url); !result.Passed() {
 		t.Errorf("clock self-test over HTTPS failed: %+v", result)
 	}
-	for end := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
+
+	polltest.Eventually(t, "the denied request is audited", func(context.Context) error {
 		text, err := os.ReadFile(auditFile)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if strings.Contains(string(text), "User:guest") && strings.Contains(string(text), "POST /admin/maintenance") {
-			return
+			return nil
 		}
-		if time.Now().After(end) {
-			t.Fatalf("denied request missing from the audit log: %s", text)
-		}
-	}
+		return fmt.Errorf("audit log: %s", text)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Both clusters use TLS, SASL and ACLs.
@@ -29,7 +30,7 @@ func TestMirrorCommands(t *testing.T) {
 	}
 	await := func(line, want string) string {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+		for deadline := polltest.Deadline(); ; <-time.After(50 * time.Millisecond) {
 			out, err := runLine(line)
 			if strings.Contains(out, "secret") || time.Now().After(deadline) {
 				t.Fatalf("troupe %s: want %q and no password, got %v:\n%s", line, want, err, out)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // golden holds records and schemas written by Confluent's Python client 2.16, with fastavro and
@@ -272,7 +273,7 @@ func TestHostileSchemas(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
 			t.Errorf("%s: %.100q, %.300v, want %q", what, got, err, c.wantErr)
 		}
-		if took := time.Since(from); took > 30*time.Second {
+		if took := time.Since(from); took > polltest.LatencyBound(30*time.Second) {
 			t.Errorf("%s took %v", what, took)
 		}
 	}

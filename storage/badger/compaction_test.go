@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Badger 4.9.6 deletes a compaction's input tables even if it fails to write the output.
@@ -39,7 +41,7 @@ func tryFailCompaction(t *testing.T, dir string) bool {
 	}
 	defer s.Close() // returns an error after the failure
 	names := blockNextTableNames(t, s)
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(polltest.HangTimeout)
 	for poll := time.NewTicker(time.Millisecond); ; {
 		select {
 		case err := <-failures:

@@ -138,7 +138,7 @@ func TestCloseReturnsAfterFlushFailure(t *testing.T) {
 			if err == nil {
 				t.Error("Close succeeded, want an error")
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Error("timed out waiting for Close")
 		}
 	})
@@ -196,24 +196,14 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 		}
 	}()
 	<-failed
-	deadline := time.After(20 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); len(memtables(t, dir)) < 5; {
-		select {
-		case <-deadline:
-			t.Fatalf("%d memtables", len(memtables(t, dir)))
-		case <-poll.C:
-		}
-	}
+	polltest.Until(t, "five memtables are queued", func() bool { return len(memtables(t, dir)) >= 5 })
+
 	close(resume)
 	for range 2 {
-		select {
-		case err := <-ended:
-			t.Log(err)
-			go func() { ended <- s.Close() }()
-		case <-time.After(20 * time.Second):
-			t.Fatal("timed out waiting for the write or Close")
-		}
+		t.Log(polltest.Receive(t, "the write or Close returns", ended))
+		go func() { ended <- s.Close() }()
 	}
+
 	checkOpenFails(t, o)
 	if err := os.Remove(firstTable); err != nil {
 		t.Fatal(err)
@@ -221,7 +211,7 @@ func TestFlushFailureUnblocksWriter(t *testing.T) {
 	mustClose(t, mustOpen(t, dir))
 }
 
-// checkOpenFails checks that Open fails promptly, without reporting corruption.
+// checkOpenFails checks that Open fails without hanging or reporting corruption.
 func checkOpenFails(t *testing.T, o Options) {
 	t.Helper()
 	ended := make(chan error, 1)
@@ -229,13 +219,9 @@ func checkOpenFails(t *testing.T, o Options) {
 		_, err := Open(o)
 		ended <- err
 	}()
-	select {
-	case err := <-ended:
-		if err == nil || errors.Is(err, storage.ErrCorrupt) {
-			t.Fatalf("Open = %v, want an error other than ErrCorrupt", err)
-		}
-	case <-time.After(20 * time.Second):
-		t.Fatal("timed out waiting for Open")
+
+	if err := polltest.Receive(t, "Open returns", ended); err == nil || errors.Is(err, storage.ErrCorrupt) {
+		t.Fatalf("Open = %v, want an error other than ErrCorrupt", err)
 	}
 }
 

@@ -48,7 +48,7 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 			if err := evictFile(path); err != nil {
 				t.Skip(err)
 			}
-			polltest.Within(t, time.Minute, "the file is evicted", func(context.Context) error {
+			polltest.Eventually(t, "the file is evicted", func(context.Context) error {
 				if n := cachedPages(t, path); n > 0 {
 					return fmt.Errorf("%d pages are cached (eviction error: %v)", n, evictFile(path))
 				}
@@ -71,7 +71,7 @@ func (l coldLog) read(class iosched.Class, alloc func(int) []byte) error {
 // awaitScheduler allows additional waiting callers, because the reclaimers can run at any time.
 func awaitScheduler(t *testing.T, s *Store, outstanding, waiting int) {
 	t.Helper()
-	polltest.Within(t, time.Minute, "the expected scheduler state", func(context.Context) error {
+	polltest.Eventually(t, "the expected scheduler state", func(context.Context) error {
 		if got := s.io.Stats(); got.Outstanding != outstanding || got.Waiting < waiting {
 			return fmt.Errorf("got %+v, want %d outstanding and %d waiting", got, outstanding, waiting)
 		}
@@ -147,7 +147,7 @@ func TestColdReadLoadsSmallPackOnce(t *testing.T) {
 			}
 		}
 		lookUp(11)
-		polltest.Within(t, time.Minute, "exactly one pack is cached", func(context.Context) error {
+		polltest.Eventually(t, "exactly one pack is cached", func(context.Context) error {
 			if n := cachedPages(t, l.path) << 12 / len(l.data); n != coldPackEntries {
 				return fmt.Errorf("%d entries are cached", n)
 			}

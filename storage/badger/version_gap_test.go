@@ -1,15 +1,17 @@
 package badger
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // dirWithRecordedGap returns a crash image of a store that detected lost writes and then created a
@@ -44,18 +46,13 @@ func dirWithRecordedGap(t *testing.T) (dir string) {
 // can be copied.
 func waitForIdleLSM(t *testing.T, s *Store) {
 	t.Helper()
-	deadline := time.After(60 * time.Second)
-	for poll := time.NewTicker(time.Millisecond); ; {
+	polltest.Eventually(t, "compaction finishes", func(context.Context) error {
 		files, _ := filepath.Glob(filepath.Join(s.options.Dir, "*.sst"))
-		if s.db.Levels()[0].NumTables == 0 && len(files) == len(s.db.Tables()) {
-			return
+		if s.db.Levels()[0].NumTables > 0 || len(files) != len(s.db.Tables()) {
+			return fmt.Errorf("files %v, %d tables", files, len(s.db.Tables()))
 		}
-		select {
-		case <-deadline:
-			t.Fatalf("timed out waiting for compaction: files %v, %d tables", files, len(s.db.Tables()))
-		case <-poll.C:
-		}
-	}
+		return nil
+	})
 }
 
 // A gap from previously recorded lost writes is not new corruption.

@@ -124,5 +124,5 @@ func TestOverdueErasureRunsAfterRestart(t *testing.T) {
 	f.check(f.Close())
 	f.options.ErasureDeadline = 24 * time.Hour
 	f.open()
-	polltest.Within(t, time.Minute, "the data is erased", func(context.Context) error { return f.findSecret() })
+	polltest.Eventually(t, "the data is erased", func(context.Context) error { return f.findSecret() })
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -74,7 +73,7 @@ func (s *smallStore) whileBlocked(write func() error, f func()) {
 	s.t.Helper()
 	free, result := smalldisk.Fill(s.t, s.disk), make(chan error, 1)
 	go func() { result <- write() }()
-	polltest.Within(s.t, time.Minute, "the write waits for space", func(context.Context) error {
+	polltest.Eventually(s.t, "the write waits for space", func(context.Context) error {
 		if !s.base.SpaceGuard().IsBlocked() && len(result) == 0 {
 			return errors.New("the write is running")
 		}

@@ -3,6 +3,7 @@
 package wal
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -20,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // These tests count bytes for the whole process, so they must not run in parallel.
@@ -142,20 +144,19 @@ func (f *layoutFixture) run(w workload, totalBytes int) {
 	}
 }
 
-// reclaimUntil performs cleanup until done returns true, for at most a minute.
+// reclaimUntil performs cleanup until done returns true.
 func (f *layoutFixture) reclaimUntil(done func() bool) {
 	f.t.Helper()
-	poll := time.NewTicker(20 * time.Millisecond)
-	defer poll.Stop()
-	for begin := time.Now(); time.Since(begin) < time.Minute; <-poll.C {
+	polltest.Eventually(f.t, "space is reclaimed", func(context.Context) error {
 		for more, err := true, error(nil); more; f.check(err) {
 			more, err = f.Reclaim()
 		}
-		if done() {
-			return
+
+		if !done() {
+			return fmt.Errorf("%d MiB on disk, %d MiB live", f.diskBytes()/mib, f.live/mib)
 		}
-	}
-	f.t.Fatalf("space was not reclaimed: %d MiB on disk, %d MiB live", f.diskBytes()/mib, f.live/mib)
+		return nil
+	})
 }
 
 // coldRead returns the bytes read from disk per byte of a replica's log.

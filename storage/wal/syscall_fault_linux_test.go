@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
 
@@ -83,7 +84,7 @@ func faultChildMain(dir string) {
 		}
 	}
 	if killed {
-		time.Sleep(time.Minute) //nolint:forbidigo // waits to be killed at exactly this step
+		time.Sleep(polltest.HangTimeout) //nolint:forbidigo // waits to be killed at exactly this step
 	}
 	exitOnError(s.Close())
 	os.Exit(0)
@@ -237,7 +238,7 @@ func runFaultChild(t *testing.T, dir string, done, until uint64, f fault) childR
 		t.Fatal(err)
 	}
 	hung := make(chan struct{})
-	timeout := time.AfterFunc(time.Minute, func() {
+	timeout := time.AfterFunc(polltest.HangTimeout, func() {
 		close(hung)
 		_ = child.Process.Signal(unix.SIGQUIT)
 	})

@@ -3,6 +3,8 @@ package wal
 import (
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Diagnostics poll Usage, so it must return while a write or flush hangs in the kernel.
@@ -14,7 +16,7 @@ func TestUsageReturnsWhileDiskIsStalled(t *testing.T) {
 		go func() { _ = s.Usage(); close(returned) }()
 		select {
 		case <-returned:
-		case <-time.After(10 * time.Second):
+		case <-time.After(polltest.HangTimeout):
 			t.Errorf("Usage blocked while %s was stalled", operation)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // The cost of a classic heartbeat in a mixed-protocol group must not grow with the group size.
@@ -123,7 +124,7 @@ func TestHeartbeatLatencyIndependentOfGroupSize(t *testing.T) {
 	longtest.Require(t)
 	for kind, heartbeat := range heartbeatFuncs {
 		few, many := measureHeartbeatLatency(t, kind, heartbeat, 20), measureHeartbeatLatency(t, kind, heartbeat, 2000)
-		if many > 8*few {
+		if many > polltest.LatencyBound(8*few) {
 			t.Errorf("%s: heartbeat took %s with 20 members and %s with 2000, want at most 8x growth", kind, few, many)
 		}
 	}

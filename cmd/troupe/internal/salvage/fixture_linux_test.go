@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,14 +24,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	_ "github.com/troupe-mq/troupe/storage/storagetest/racetest"
 )
 
-const (
-	timeout    = 2 * time.Minute
-	blockBytes = 4096
-)
+const blockBytes = 4096
 
 func must(t *testing.T, errs ...error) {
 	t.Helper()
@@ -101,13 +98,14 @@ func (n *testNode) Write(line []byte) (int, error) {
 // startNode returns a ready node, or the error for which it stopped.
 func startNode(t *testing.T, dir string, extents bool) (_ *testNode, err error) {
 	n, local := &testNode{}, broker.Endpoint{Listen: "127.0.0.1:0"}
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.HangTimeout)
 	defer cancel()
 	n.Broker, err = broker.Start(ctx, broker.Config{
-		NodeID: 1, DataDir: dir, Control: local, Bulk: local, MemoryLimit: 256 << 20, StopTimeout: 2 * timeout,
-		Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: local.Listen}},
-		Logger:    slog.New(slog.NewTextHandler(n, nil)),
-		Settings:  map[string]string{"transaction.state.log.num.partitions": "1"},
+		NodeID: 1, DataDir: dir, Control: local, Bulk: local, MemoryLimit: 256 << 20,
+		StopTimeout: 2 * polltest.HangTimeout,
+		Listeners:   []broker.Listener{{Name: "PLAINTEXT", Listen: local.Listen}},
+		Logger:      slog.New(slog.NewTextHandler(n, nil)),
+		Settings:    map[string]string{"transaction.state.log.num.partitions": "1"},
 		Disk: broker.Disk{
 			DisableExtents: !extents, BallastBytes: broker.Disabled, SlowSyncThreshold: broker.Disabled,
 			MinFreeBytes: broker.Disabled, MinFreePercent: broker.Disabled,
@@ -130,11 +128,8 @@ func startNode(t *testing.T, dir string, extents bool) (_ *testNode, err error) 
 }
 
 func (n *testNode) newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(n.Addresses().Kafka[0].Advertised),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(50*time.Millisecond))...)
-	must(t, err)
-	t.Cleanup(c.Close)
-	return c
+	options = append(options, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	return clienttest.New(t, []string{n.Addresses().Kafka[0].Advertised}, options...)
 }
 
 func (n *testNode) stop(t *testing.T) {
@@ -154,7 +149,7 @@ func (n *testNode) fetch(t *testing.T, at position) (result kgo.FetchPartition, 
 	p.FetchOffset, p.PartitionMaxBytes = at.offset, 1<<20
 	req.IsolationLevel = 1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: at.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	polltest.Within(t, timeout, "fetch from "+at.topic, func(ctx context.Context) error {
+	polltest.Eventually(t, "fetch from "+at.topic, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, n.client.SeedBrokers()[0])
 		if err != nil {
 			return err
@@ -202,7 +197,7 @@ func newFixture(t *testing.T, extents bool, trims int) *fixture {
 			}
 		}
 		// The files are as after a crash if two successive copies are equal.
-		polltest.Within(t, timeout, "a consistent copy", func(context.Context) error {
+		polltest.Eventually(t, "a consistent copy", func(context.Context) error {
 			previous := f.crashed
 			if f.crashed, err = readImage(dir); err == nil && !reflect.DeepEqual(previous, f.crashed) {
 				return errors.New("the files changed")
@@ -233,7 +228,7 @@ func (f *fixture) writeRound(t *testing.T, n *testNode, round int) {
 	if f.extents {
 		produce(n.client, "bulk", 0, 130<<10, true)
 	}
-	txn := n.newClient(t, kgo.TransactionalID("id"), kgo.TransactionTimeout(timeout))
+	txn := n.newClient(t, kgo.TransactionalID("id"), kgo.TransactionTimeout(polltest.HangTimeout))
 	defer txn.Close()
 	for i := range 6 {
 		produce(n.client, "small", i, 2000, true)
@@ -241,7 +236,7 @@ func (f *fixture) writeRound(t *testing.T, n *testNode, round int) {
 		produce(txn, "txn", i, 1000, i%2 == 1)
 		must(t, txn.EndTransaction(ctx, i%2 == 1))
 	}
-	polltest.Within(t, timeout, "the last marker", func(context.Context) error {
+	polltest.Eventually(t, "the last marker", func(context.Context) error {
 		if result, _ := n.fetch(t, position{"txn", f.ends["txn"] - 1}); len(result.Records) == 0 {
 			return errors.New("the transaction is open")
 		}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
-)
 
-const testTimeout = 30 * time.Second
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
+)
 
 // fixture is a Badger database without Troupe's workarounds. All values are stored in the value
 // log, two per file. Close flushes the memtable, and no compaction runs in the background.
@@ -58,7 +58,7 @@ func (f *fixture) logged(e Event) bool {
 // waitFor polls until Badger logs e or the timeout expires.
 func (f *fixture) waitFor(e Event) {
 	poll := time.Tick(time.Millisecond)
-	for deadline := time.Now().Add(testTimeout); !f.logged(e) && time.Now().Before(deadline); {
+	for deadline := polltest.Deadline(); !f.logged(e) && time.Now().Before(deadline); {
 		<-poll
 	}
 }
@@ -188,7 +188,7 @@ func (f *fixture) closeWithFailedFlush() error {
 	select {
 	case err := <-closed:
 		return err
-	case <-time.After(testTimeout):
+	case <-time.After(polltest.HangTimeout):
 		return os.ErrDeadlineExceeded
 	}
 }
