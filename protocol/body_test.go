@@ -11,6 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func TestParseBodyOfEveryRequest(t *testing.T) {
@@ -83,7 +86,7 @@ func drawProduce(t *rapid.T) *kmsg.ProduceRequest {
 }
 
 func TestWalkProduceAcceptsKmsgEncoding(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		r := drawProduce(t)
 		body := r.AppendTo(nil)
 		if _, err := ParseBody(Header{Key: kmsg.Produce, Version: r.Version}, body); err != nil {

@@ -9,6 +9,9 @@ import (
 	"testing/iotest"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func frameOf(body []byte) []byte {
@@ -18,7 +21,7 @@ func frameOf(body []byte) []byte {
 func allowGrowth(int) error { return nil }
 
 func TestReadFrameRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		body := make([]byte, rapid.IntRange(minHeaderBytes, 40*initialFrameBytes).Draw(t, "size"))
 		for i := range body {
 			body[i] = byte(i * 7)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // reassignmentModel models a Raft group on up to four nodes, with arbitrary delays between its
@@ -87,7 +89,7 @@ func (rm *reassignmentModel) queueReport() {
 // The metadata must never drop a current member, because its node would delete the replica. The
 // leader and the metadata must eventually agree, regardless of delays.
 func TestMetadataNeverDropsActiveMember(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		s := &reassignmentModel{t: t, meta: metadata.NewMachine(), conf: &raftpb.ConfState{}}
 		initialNodes := map[metadata.NodeID]uint64{1: 100, 2: 200, 3: 300, 4: 400}
 		s.applyCommand(metadata.Command{FormCluster: &metadata.FormCluster{ClusterID: "c", InitialNodes: initialNodes}})

@@ -12,6 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // formatStep formats a step as +lN (add learner), +vN (add voter), -N (remove) or >N (transfer
@@ -123,7 +125,7 @@ func TestNextReconfigStep(t *testing.T) {
 // step removes the leader, promotes a lagging learner or leaves fewer voters than both the old and
 // new memberships. A fault-tolerant group never mixes old and new voters, which could share a rack.
 func TestReconfigurationConverges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		drawIDs := func(label string, minCount int) ids {
 			return rapid.SliceOfNDistinct(rapid.Map(rapid.IntRange(1, 9),
 				func(n int) storage.ReplicaID { return storage.ReplicaID(n) }), minCount, 5, rapid.ID).Draw(t, label)

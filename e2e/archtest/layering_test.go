@@ -21,7 +21,7 @@ var layers = map[string][]string{
 // sharedTestHelpers may be imported by tests in any layer.
 var sharedTestHelpers = []string{
 	"storage/storagetest/cputime", "storage/storagetest/longtest", "storage/storagetest/polltest",
-	"storage/storagetest/racetest",
+	"storage/storagetest/proptest", "storage/storagetest/racetest",
 }
 
 func TestLayeringOfTopLevelDirectories(t *testing.T) {

@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // drawBytes draws null, empty or some bytes.
@@ -59,7 +62,7 @@ func fromKmsg(records []Record) []byte {
 }
 
 func TestBuildMatchesKmsg(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		records := drawRecords(t)
 		if got, want := Build(records), fromKmsg(records); !bytes.Equal(got, want) {
 			t.Fatalf("%x\nkmsg: %x", []byte(got), want)
@@ -68,7 +71,7 @@ func TestBuildMatchesKmsg(t *testing.T) {
 }
 
 func TestRecordsRoundTripAllCodecs(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		records := drawRecords(t)
 		plain := Build(records)
 		codec := rapid.Int8Range(0, 4).Draw(t, "codec")
@@ -118,7 +121,7 @@ func withPayload(b Batch, codec int8, payload []byte) Batch {
 }
 
 func TestSettersLeaveTheChecksumValid(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		b := Build(drawRecords(t))
 		offset, epoch := rapid.Int64Range(0, 1<<60).Draw(t, "offset"), rapid.Int32Min(0).Draw(t, "epoch")
 		b.SetBaseOffset(offset)

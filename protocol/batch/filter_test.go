@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Filtering preserves the selected records, the last offset and the producer sequence numbers.
 func TestFilterRetainsSelectedRecords(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		plain := Build(drawRecords(t))
 		plain.SetBaseOffset(1000)
 		plain.SetLeaderEpoch(7)

@@ -14,6 +14,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // permissiveOptions accepts any key and timestamp.
@@ -260,7 +263,7 @@ func TestVerifyReportsInvalidRecords(t *testing.T) {
 
 // Verify accepts valid batches and finds the maximum timestamp. Both record readers must agree.
 func TestVerifyAgreesWithRecords(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		records := drawRecords(t)
 		b, err := Build(records).Recompress(rapid.Int8Range(0, 4).Draw(t, "codec"))
 		if err != nil {

@@ -14,6 +14,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // wordSchema is a schema whose text is a list of words. It can read a subset of its words.
@@ -153,7 +155,7 @@ func TestScripts(t *testing.T) {
 
 func TestRandomHistoriesPreserveIDs(t *testing.T) {
 	subjects := rapid.SampledFrom([]string{"a", "b", ":.c:a"})
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		l, assigned := newTestLog(t), map[string]Schema{}
 		l.expect(0, Command{Operation: SetConfig, Subject: globalScope, Config: Config{Level: "NONE"}})
 		for range 60 {

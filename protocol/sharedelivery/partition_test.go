@@ -6,6 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // model tracks the expected state of each offset alongside a Partition.
@@ -267,7 +270,7 @@ func (m *model) check(t *rapid.T) {
 // A record has one holder at a time, is never lost or redelivered after completion, and has an
 // accurate delivery count. Saved state survives leader changes.
 func TestPartitionMatchesModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		m := newModel(rapid.Bool().Draw(t, "letters"), rapid.Bool().Draw(t, "timed"),
 			rapid.SampledFrom([]int64{0, 0, 20}).Draw(t, "pause"))
 		member := func() string { return rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "member") }

@@ -10,6 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func newACL(name, principal string) ACL {
@@ -83,7 +86,7 @@ func TestRandomACLs(t *testing.T) {
 		return newACL(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "name"),
 			rapid.SampledFrom([]string{"User:x", "User:y", "User:*"}).Draw(t, "principal"))
 	}), 0, 5)
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		model := map[ACL]bool{}
 		h.m.image = h.m.image.cloneAt(h.index)
 		h.m.image.ACLs = nil

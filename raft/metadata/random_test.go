@@ -9,12 +9,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestRandomCommands checks the image invariants after each random command. Membership reports
 // follow realistic Raft group behavior.
 func TestRandomCommands(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		w := newClusterModel(t)
 		for range rapid.IntRange(1, 60).Draw(t, "commands") {
 			w.step()

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // eagerPolicy compacts all eligible records immediately.
@@ -142,7 +144,7 @@ func drawKeyed(t *rapid.T, time int64) batch.Batch {
 // its original offset, tombstones remain for delete.retention.ms after their first compaction,
 // deleted values never reappear, and the log tail is unchanged.
 func TestCompactionRetainsLatestRecordPerKey(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{Keys: 1 + uniformByte.Draw(t, "keys")/16})
 		s.p.segments.targetBytes = 300
 		written := map[int64]batch.Record{}

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // txnLogModel is a reference model of a log with transactions.
@@ -104,7 +106,7 @@ func checkMarkersRetained(t *rapid.T, s *singleReplica, raw []batch.Batch) {
 // Compaction retains each key's latest committed record, removes aborted records, stops at the last
 // stable offset, and retains markers while their transactions have records.
 func TestCompactionWithTransactions(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{
 			Aborted: 1 + uniformByte.Draw(t, "aborted")/64,
 			Keys:    1 + uniformByte.Draw(t, "keys")/16,

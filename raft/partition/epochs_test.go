@@ -6,6 +6,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // recordEpoch is the offset and leader epoch of a committed record.
@@ -73,7 +75,7 @@ func (g *simGroup) checkEpochs(h *simReplica) {
 // After any elections, trims, crashes and snapshots, EpochEnd never reports truncation to a
 // consumer that has read only committed records.
 func TestEpochsAgreeWithTheLog(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		w := newSimGroup(t)
 		for range 50 + 2*uniformByte.Draw(t, "steps") {
 			w.step()

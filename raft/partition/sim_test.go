@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // simEntry is a simulated log entry. Element i of a log has index i+1.
@@ -371,7 +374,7 @@ func (g *simGroup) heal() *simReplica {
 // once, in order and at their acknowledged offsets, and replicas at the same index have identical
 // state, even after a restore.
 func TestSimLeaderChangesPreserveLog(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		w := newSimGroup(t)
 		for range 50 + 2*uniformByte.Draw(t, "steps") {
 			w.step()

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // newPopulatedReplica returns a partition with several producers, epochs and segments, and a trim.
@@ -45,7 +48,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 // A restored replica reaches the same state after every later entry, including producer expiration
 // and segment boundaries.
 func TestRestoredReplicaAppliesIdentically(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 150
 		states := [][]byte{nil, nil}

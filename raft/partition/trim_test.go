@@ -5,6 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // trim commits a trim and returns the new start offset.
@@ -73,7 +76,7 @@ func TestTrimPreservesProducerState(t *testing.T) {
 
 // Reclaimable covers only trimmed entries, is exact after a full trim and never decreases.
 func TestReclaimable(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		s := newSingleReplica(t, Limits{})
 		s.p.segments.targetBytes = 200 // forces segment merges
 		ends := map[uint64]int64{1: 0}

@@ -1,22 +1,18 @@
 package badger
 
 import (
-	"flag"
 	"log/slog"
 	"os"
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(crashDirEnv); dir != "" {
 		writeUntilKilled(dir)
-	}
-	flag.Parse()
-	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
-		f.Value.Set("20") // each check opens Badger several times
 	}
 	os.Exit(m.Run())
 }
@@ -34,5 +30,7 @@ func testOptions(t testing.TB, dir string) Options {
 }
 
 func TestContract(t *testing.T) {
-	storagetest.Run(t, func(dir string) (storage.Store, error) { return Open(testOptions(t, dir)) })
+	storagetest.Run(t, longtest.Size(3, 20), func(dir string) (storage.Store, error) {
+		return Open(testOptions(t, dir))
+	})
 }

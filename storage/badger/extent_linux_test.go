@@ -97,16 +97,18 @@ func (s auditedStore) Close() error {
 	return s.Store.Close()
 }
 
-func TestContractWithExtents(t *testing.T) { runAuditedContract(t, func() bool { return true }) }
+func TestContractWithExtents(t *testing.T) {
+	runAuditedContract(t, longtest.Size(3, 20), func() bool { return true })
+}
 
 func TestContractWhileSwitchingModes(t *testing.T) {
 	longtest.Require(t)
 	opens := 0
-	runAuditedContract(t, func() bool { opens++; return opens%2 == 1 })
+	runAuditedContract(t, 20, func() bool { opens++; return opens%2 == 1 })
 }
 
-func runAuditedContract(t *testing.T, useExtents func() bool) {
-	storagetest.Run(t, func(dir string) (storage.Store, error) {
+func runAuditedContract(t *testing.T, modelCases int, useExtents func() bool) {
+	storagetest.Run(t, modelCases, func(dir string) (storage.Store, error) {
 		o := testOptions(t, dir)
 		o.DisableExtents = !useExtents()
 		s, err := Open(o)

@@ -4,12 +4,15 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Under appends, truncations and trims, the index stays small. It is exact for uniform entries;
 // otherwise its error is at most the sample spacing plus one entry.
 func TestSizeIndexAccuracy(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		largest := rapid.SampledFrom([]int64{0, 100, 5000, 200_000}).Draw(t, "largest entry")
 		same := rapid.Bool().Draw(t, "all of one size")
 		var s sizeIndex

@@ -16,7 +16,7 @@ import (
 
 func TestContract(t *testing.T) {
 	stores := map[string]*Store{}
-	storagetest.Run(t, func(dir string) (storage.Store, error) {
+	storagetest.Run(t, longtest.Size(25, 100), func(dir string) (storage.Store, error) {
 		if s, ok := stores[dir]; ok {
 			s.Reopen()
 			return s, nil
@@ -30,7 +30,7 @@ func TestContract(t *testing.T) {
 func TestContractDelayed(t *testing.T) {
 	longtest.Require(t)
 	stores := map[string]*Store{}
-	storagetest.Run(t, func(dir string) (storage.Store, error) {
+	storagetest.Run(t, 100, func(dir string) (storage.Store, error) {
 		if s, ok := stores[dir]; ok {
 			s.Reopen()
 			return s, nil

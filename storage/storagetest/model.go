@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // regenerateEntries rebuilds entries from their indexes, terms and sizes, for comparison.
@@ -40,8 +41,8 @@ type model struct {
 }
 
 // testModel performs random actions on a store and a map, and compares the two after each.
-func testModel(t *testing.T, open Opener) {
-	rapid.Check(t, func(t *rapid.T) {
+func testModel(t *testing.T, cases int, open Opener) {
+	proptest.Check(t, cases, func(t *rapid.T) {
 		dir, err := os.MkdirTemp("", "store")
 		if err != nil {
 			t.Fatal(err)

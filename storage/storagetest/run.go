@@ -13,7 +13,9 @@ import (
 type Opener func(dir string) (storage.Store, error)
 
 // Run tests an implementation against the contract.
-func Run(t *testing.T, open Opener) {
+//
+// modelCases is the number of random histories that it compares with a model.
+func Run(t *testing.T, modelCases int, open Opener) {
 	for _, c := range []struct {
 		name string
 		test func(*testing.T, Opener)
@@ -45,8 +47,9 @@ func Run(t *testing.T, open Opener) {
 		{"Order", testOrder},
 		{"Closed", testClosed},
 		{"Readers", testReaders},
-		{"Model", testModel},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, open) })
 	}
+
+	t.Run("Model", func(t *testing.T) { testModel(t, modelCases, open) })
 }

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"flag"
 	"log/slog"
 	"os"
 	"testing"
@@ -15,10 +14,6 @@ import (
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(killDirEnv); dir != "" {
 		killChildMain(dir)
-	}
-	flag.Parse()
-	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {
-		f.Value.Set("20") // each check opens a store several times
 	}
 	os.Exit(m.Run())
 }
@@ -54,7 +49,7 @@ func openFlushingUsage(o badger.Options) (storage.Store, error) {
 
 func TestContractWithExtents(t *testing.T) {
 	longtest.Require(t)
-	storagetest.Run(t, func(dir string) (storage.Store, error) {
+	storagetest.Run(t, 20, func(dir string) (storage.Store, error) {
 		o := testOptions(t, dir)
 		o.DisableExtents = false
 		return openFlushingUsage(o)
@@ -62,5 +57,7 @@ func TestContractWithExtents(t *testing.T) {
 }
 
 func TestContract(t *testing.T) {
-	storagetest.Run(t, func(dir string) (storage.Store, error) { return openFlushingUsage(testOptions(t, dir)) })
+	storagetest.Run(t, longtest.Size(3, 20), func(dir string) (storage.Store, error) {
+		return openFlushingUsage(testOptions(t, dir))
+	})
 }

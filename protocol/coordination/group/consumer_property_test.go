@@ -11,6 +11,8 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestConsumerGroupInvariants runs random joins, crashes, lost responses, departures, topic changes
@@ -20,7 +22,7 @@ import (
 //   - replaying the log always reproduces the live state;
 //   - the group converges to a complete, balanced assignment.
 func TestConsumerGroupInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		w := &consumerModel{t: t, script: newScript()}
 		w.config.Consumer.AssignmentInterval = member.FixedInterval(rapid.SampledFrom([]int64{0, 1000}).Draw(t,
 			"interval"))

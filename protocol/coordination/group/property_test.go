@@ -11,6 +11,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestClassicGroupInvariants runs random member and admin operations with slow writes, failed
@@ -22,7 +24,7 @@ import (
 //     permanent;
 //   - replay always reproduces the live state, and memory accounting is exact.
 func TestClassicGroupInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		w := &classicModel{
 			t:        t,
 			script:   newScript(),

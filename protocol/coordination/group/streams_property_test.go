@@ -15,6 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/streams"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/topology"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestStreamsGroupInvariants runs random joins, crashes, lost responses, departures, topic changes
@@ -26,7 +28,7 @@ import (
 //   - replaying the log always reproduces the live state;
 //   - the group converges to a complete, balanced assignment with all standbys.
 func TestStreamsGroupInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(10, 100), func(t *rapid.T) {
 		w := &streamsModel{t: t, script: newScript(), standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		w.warmups = streams.WarmupConfig{MaxTasks: rapid.IntRange(0, 2).Draw(t, "warm-ups"), AcceptableLag: 10}
 		reporters := rapid.IntRange(0, 4).Draw(t, "reporters")

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // modelOffset is an acknowledged offset commit in the model log.
@@ -21,7 +23,7 @@ type modelOffset struct {
 // Across failovers and deletions, Fetch returns the last offset committed directly or by a
 // committed transaction. An offset is unstable exactly while an open transaction includes it.
 func TestTransactionalOffsetsAreAtomic(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		s := newScript()
 		var log []modelOffset
 		epochs := map[int64]int16{}

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestTransactionInvariants runs random V1 and V2 producer operations with lost responses, delayed
@@ -21,7 +23,7 @@ import (
 //   - replaying the log always reproduces the live state;
 //   - all transactions eventually complete.
 func TestTransactionInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		w := &txnModel{
 			t:            t,
 			script:       newScript(),

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func partitions(topic int, indexes ...int32) (all []Partition) {
@@ -125,7 +127,7 @@ func drawGroup(t *rapid.T, assign Assignor) Group {
 func TestAssignorInvariants(t *testing.T) {
 	for name, assign := range ByName {
 		t.Run(name, func(t *testing.T) {
-			rapid.Check(t, func(t *rapid.T) {
+			proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 				g := drawGroup(t, assign)
 				got := assign(g)
 				owner := map[Partition]int{}
@@ -170,7 +172,7 @@ func TestAssignorInvariants(t *testing.T) {
 
 // Reassigning a balanced group moves no partitions.
 func TestUniformPreservesBalancedAssignment(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		g := drawGroup(t, Uniform)
 		before := Uniform(g)
 		for i := range g.Members {

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Every subscribed partition and every member with an eligible partition is assigned.
 func TestSimpleCoversAllMembersAndPartitions(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		g := drawGroup(t, Simple)
 		got, covered := Simple(g), map[Partition]bool{}
 		for i, assigned := range got {
@@ -42,7 +45,7 @@ func TestSimpleCoversAllMembersAndPartitions(t *testing.T) {
 
 // A join moves only the new member's partitions, because each move can pause consumption.
 func TestSimpleIsSticky(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		g := Group{Topics: []int32{rapid.Int32Range(1, 20).Draw(t, "partitions")}}
 		g.Members = slices.Repeat([]Member{{Topics: []int{0}}}, rapid.IntRange(1, 50).Draw(t, "members"))
 		before := Simple(g)

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // TestStickyInvariants checks the documented guarantees of Sticky as workers and processes change.
 func TestStickyInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		a := Application{Standbys: rapid.IntRange(0, 2).Draw(t, "standbys")}
 		for range rapid.IntRange(1, 3).Draw(t, "subtopologies") {
 			a.Subtopologies = append(a.Subtopologies, Subtopology{

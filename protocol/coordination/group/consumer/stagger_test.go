@@ -9,12 +9,14 @@ import (
 
 	"github.com/troupe-mq/troupe/protocol/coordination/group/member"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Ten members that join together leave no heartbeat gap longer than a third of the interval. Only
 // the first interval is shortened significantly.
 func TestHeartbeatsStaggered(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		const interval = 5000
 		start := rapid.Int64Range(-interval, 1<<42).Draw(t, "now")
 		due := make([]int64, 10)
