@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // randomFetchResponse returns a response with random values in every field that a broker sets.
@@ -68,7 +70,7 @@ func randomChunks(r *rand.Rand) (all RecordChunks) {
 func TestFetchResponseMatchesKmsgEncoding(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for version := int16(4); version <= kmsg.NewPtrFetchRequest().MaxVersion(); version++ {
-		for range 50 {
+		for range longtest.Size(5, 50) {
 			f := randomFetchResponse(r, version)
 			want := f.ToKmsg().AppendTo(nil)
 			if got := f.AppendTo([]byte("before")); !bytes.Equal(got, append([]byte("before"), want...)) {

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // After random faults, quorum loss and a forced recovery, the survivors must agree, retain every
@@ -16,7 +17,7 @@ import (
 // survive.
 func TestForcePreservesSurvivorEntries(t *testing.T) {
 	// With seeds 225 and 693, the only survivor crashes before a restored snapshot is durable.
-	for _, seed := range append(slices.Collect(seeds(10)), 225, 693) {
+	for _, seed := range append(slices.Collect(seeds(longtest.Size[int64](2, 10))), 225, 693) {
 		for _, n := range []int{3, 5} {
 			t.Run(fmt.Sprintf("seed=%d,of=%d", seed, n), func(t *testing.T) { runForcedRecovery(t, seed, n) })
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestCrashWakesOnlyFollowersOfFailedNode(t *testing.T) {
@@ -64,7 +65,7 @@ func TestSlowNodeRetainsLeaderships(t *testing.T) {
 
 // More leaders fail than the survivors have election permits.
 func TestLargeFailoverNeedsOneTermPerLostLeader(t *testing.T) {
-	const partitions = 1800
+	partitions := longtest.Size(300, 1800)
 	r := run(world.Options{Scenario: "basic", Exclude: allClientIndexes()}, func(w *simulation) []Fault {
 		w.TimeScale, w.Memory, w.BatchCost = 1, 4<<30, 100*time.Microsecond
 		leaders, want := w.setUpPartitions(t, partitions), make(map[storage.RaftGroupID]int32)

@@ -23,11 +23,7 @@ func seedCount(fallback uint64) uint64 {
 // TestSeeds runs random scenarios with fault injection.
 func TestSeeds(t *testing.T) {
 	began, acked, commits, simulated := time.Now(), 0, 0, time.Duration(0)
-	count := uint64(24)
-	if !longtest.Enabled {
-		count = 2
-	}
-	for seed := range seedCount(count) {
+	for seed := range seedCount(longtest.Size[uint64](2, 24)) {
 		r := Run(world.Options{Seed: seed, Duration: 2 * time.Minute})
 		acked += r.Acked
 		commits += r.Commits
@@ -45,7 +41,7 @@ func TestSeeds(t *testing.T) {
 
 func TestGroupCommitsCompleteOutOfOrder(t *testing.T) {
 	reordered := 0
-	for seed := range seedCount(3) {
+	for seed := range seedCount(longtest.Size[uint64](1, 3)) {
 		o := world.Options{Seed: seed, Scenario: "variable-size", Nodes: 3, Duration: 30 * time.Second}
 		r := run(o, func(sim *simulation) []Fault {
 			plan := sim.runPlan()
@@ -65,7 +61,7 @@ func TestGroupCommitsCompleteOutOfOrder(t *testing.T) {
 // cluster, which must end balanced. One seed is random.
 func TestOperations(t *testing.T) {
 	longtest.Require(t)
-	randomSeed := uint64(time.Now().UnixNano()) % 1e9
+	randomSeed := longtest.Seed(t) % 1e9
 	done := map[string]int{}
 	for _, seed := range append([]uint64{randomSeed}, seedRange(seedCount(8))...) {
 		r := Run(world.Options{Seed: seed, Operations: 100})
@@ -99,11 +95,8 @@ func seedRange(n uint64) (all []uint64) {
 // hashes.
 func TestSeedIsDeterministic(t *testing.T) {
 	var before Report
-	for seed := uint64(100); seed < 107; seed++ {
-		if !longtest.Enabled && seed > 100 {
-			break
-		}
-		o := world.Options{Seed: seed, Duration: time.Minute}
+	for seed := uint64(100); seed < longtest.Size[uint64](101, 107); seed++ {
+		o := world.Options{Seed: seed, Duration: longtest.Size(15*time.Second, time.Minute)}
 		switch {
 		case seed == 106:
 			o.Scenario = "transactions"
@@ -127,7 +120,7 @@ func TestSeedIsDeterministic(t *testing.T) {
 
 // Excluding faults and clients does not change the generated plan.
 func TestExcludePreservesPlan(t *testing.T) {
-	o := world.Options{Seed: 3, Duration: time.Minute, Trace: true}
+	o := world.Options{Seed: 3, Duration: longtest.Size(20*time.Second, time.Minute), Trace: true}
 	all := Run(o)
 	o.Exclude = all.planIndexes()
 	none := Run(o)

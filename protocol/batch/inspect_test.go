@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func TestInspectorWithEveryCodec(t *testing.T) {
@@ -45,7 +47,7 @@ func TestInspectorDoesNotChangeVerifyResult(t *testing.T) {
 	})
 	in := &Inspector{HeaderNames: [2]string{"k", "v"}, Visit: func(*[2]Field) bool { return true }}
 	for at := HeaderBytes; at < len(valid); at++ {
-		for c := range 256 {
+		for c := 0; c < 256; c += longtest.Size(15, 1) {
 			b := slices.Clone(valid)
 			b[at] = byte(c)
 			want := fmt.Sprint(b.Verify(VerifyOptions{RequireKey: true}))

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The tests in this file check both bounds of each time limit (invariant 22) in virtual time.
@@ -19,6 +20,9 @@ const (
 
 	agingStart  = int64(1_700_000_000_000)
 	agingStepMS = 10 * minuteMS // interval between maintenance runs
+
+	sampleDays = int64(16) // more than twice the default retention
+	fullDays   = int64(180)
 )
 
 // withIndexDelay adds the documented delay of the segment index and the pass history to a limit.
@@ -127,25 +131,28 @@ func (l *agingLog) checkRetention() {
 }
 
 func TestAgingRetention(t *testing.T) {
+	days := longtest.Size(sampleDays, fullDays)
 	for name, batches := range workloads {
 		for _, cleanup := range []string{"delete", "compact,delete"} {
 			t.Run(name+"/"+cleanup, func(t *testing.T) {
 				l := newAgingLog(t, map[string]string{"cleanup.policy": cleanup})
-				l.run(180, func(elapsed int64) { l.put(batches(elapsed), elapsed, l.now) }, l.checkRetention)
+				l.run(days, func(elapsed int64) { l.put(batches(elapsed), elapsed, l.now) }, l.checkRetention)
 			})
 		}
 	}
 }
 
 func TestAgingRetentionWithoutTimestamps(t *testing.T) {
+	days := longtest.Size(sampleDays, fullDays)
 	l := newAgingLog(t, nil)
-	l.run(180, func(int64) { l.put(1, 0, -1) }, l.checkRetention)
+	l.run(days, func(int64) { l.put(1, 0, -1) }, l.checkRetention)
 }
 
 // A second producer replays records with arbitrary past timestamps.
 func TestAgingRetentionWithUnorderedTimestamps(t *testing.T) {
+	days := longtest.Size(sampleDays, fullDays)
 	l, random := newAgingLog(t, nil), rand.New(rand.NewPCG(1, 2))
-	l.run(180, func(int64) {
+	l.run(days, func(int64) {
 		l.put(1, 0, l.now)
 		l.put(1, 0, random.Int64N(l.now))
 	}, l.checkRetention)
@@ -153,18 +160,20 @@ func TestAgingRetentionWithUnorderedTimestamps(t *testing.T) {
 
 // The changelog of a windowed store is compacted many times within its retention period.
 func TestAgingRetentionWithFrequentCompaction(t *testing.T) {
+	days := longtest.Size(sampleDays, fullDays)
 	l := newAgingLog(t, map[string]string{"cleanup.policy": "compact,delete"})
 	l.policy.SegmentBytes = 1 << 10 // scaled down with the records
-	l.run(180, func(elapsed int64) { l.put(1, elapsed/(12*hourMS), l.now) }, l.checkRetention)
+	l.run(days, func(elapsed int64) { l.put(1, elapsed/(12*hourMS), l.now) }, l.checkRetention)
 	l.checkBoundary(l.written, l.p.CompactedRange().Upto, -1, dayMS)
 }
 
 func TestAgingCompactionLag(t *testing.T) {
+	days := longtest.Size(sampleDays, fullDays)
 	for name, batches := range workloads {
 		t.Run(name, func(t *testing.T) {
 			l := newAgingLog(t, map[string]string{"cleanup.policy": "compact"})
 			l.policy.MinLagMS, l.policy.MaxLagMS = 2*dayMS, 3*dayMS
-			l.run(180, func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
+			l.run(days, func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
 				l.checkBoundary(l.written, l.p.CompactedRange().Upto, l.policy.MinLagMS, l.policy.MaxLagMS)
 			})
 		})
@@ -213,7 +222,7 @@ func TestAgingTieredRetention(t *testing.T) {
 	for name, batches := range workloads {
 		t.Run(name, func(t *testing.T) {
 			l, tier := newAgingLog(t, settings), TierPolicyOf(defaultsWith(settings))
-			l.run(90, func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
+			l.run(longtest.Size[int64](45, 90), func(elapsed int64) { l.put(batches(elapsed), 0, l.now) }, func() {
 				if l.now < agingStart+25*dayMS {
 					return
 				}

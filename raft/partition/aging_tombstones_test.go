@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // putTombstoneInTxn writes a transaction that deletes a key.
@@ -35,7 +36,7 @@ func TestAgingTombstonesAndAbortMarkers(t *testing.T) {
 			l := newAgingLog(t, map[string]string{"cleanup.policy": "compact"})
 			l.policy.SegmentBytes = c.segmentBytes
 			var pending []int64 // offsets of the tombstones and markers that have not been removed
-			l.run(90, func(elapsed int64) {
+			l.run(longtest.Size(sampleDays, 90), func(elapsed int64) {
 				if elapsed%c.writePeriod != 0 {
 					return
 				}

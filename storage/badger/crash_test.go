@@ -111,11 +111,12 @@ func TestKill(t *testing.T) {
 	longtest.Require(t)
 	dir := t.TempDir()
 	acked := uint64(10)
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	for round := range 4 {
 		if round == 2 {
 			t.Setenv(crashReclaimEnv, "1")
 		}
-		acked = max(acked, runAndKillWriter(t, dir, time.Duration(100+rand.IntN(300))*time.Millisecond))
+		acked = max(acked, runAndKillWriter(t, dir, time.Duration(100+random.IntN(300))*time.Millisecond))
 		s, err := Open(testOptions(t, dir))
 		if err != nil {
 			t.Fatalf("round %d: open: %v", round, err)

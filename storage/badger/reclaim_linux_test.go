@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -211,7 +212,7 @@ func TestMaintenancePreservesRandomHistory(t *testing.T) {
 	defer func() { mustClose(t, s) }()
 	var logs [4]*logGenerator
 	var want [4][]*raftpb.Entry
-	for step := range 600 {
+	for step := range longtest.Size(200, 600) {
 		i := random.IntN(len(logs))
 		if logs[i] == nil {
 			logs[i], want[i] = newLogGenerator(storage.ReplicaID(step+1), 1<<40, 0), nil

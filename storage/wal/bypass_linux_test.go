@@ -252,7 +252,7 @@ func TestCorruptStagedPackAffectsOnlyItsReplica(t *testing.T) {
 func TestConcurrentRandomWritesMatchModel(t *testing.T) {
 	for _, extents := range []bool{true, false} {
 		f := newBypassFixture(t, extents)
-		for round := range uint64(3) {
+		for round := range longtest.Size[uint64](1, 3) {
 			var writers sync.WaitGroup
 			for slot := range storage.ReplicaID(2) {
 				writers.Go(func() {

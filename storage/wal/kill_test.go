@@ -23,19 +23,25 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The test repeatedly kills a process while it writes, reads, reclaims, closes or opens the store,
 // then compares the store with a model. Acknowledged writes must survive and the in-flight write
 // must be atomic.
 func TestRecoveryAfterRandomKill(t *testing.T) {
-	rounds := 4
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+	rounds := longtest.Size(2, 4)
 	if n, err := strconv.Atoi(os.Getenv("TROUPE_KILL_ROUNDS")); err == nil {
 		rounds = n
 	}
 	dir, model, done := t.TempDir(), memory.New(), uint64(0)
 	for round := range rounds {
-		acked := runAndKillChild(t, dir, done, round%2*(30+rand.IntN(60)))
+		// The sample has only one round with writes, which must continue until extents are enabled.
+		steps := longtest.Size(extentsStep+10, 30) + random.IntN(60)
+		delay := time.Duration(random.IntN(100_000)) * time.Microsecond
+		acked := runAndKillChild(t, dir, done, round%2*steps, delay)
+
 		for done < acked {
 			done++
 			applyStep(t, model, done)
@@ -79,7 +85,7 @@ const killDirEnv, killStepEnv = "TROUPE_WAL_KILL_DIR", "TROUPE_WAL_KILL_STEP"
 
 // runAndKillChild kills the child shortly after the given number of steps, or during startup if it
 // is 0. It returns the last acknowledged step.
-func runAndKillChild(t *testing.T, dir string, done uint64, steps int) uint64 {
+func runAndKillChild(t *testing.T, dir string, done uint64, steps int, delay time.Duration) uint64 {
 	t.Helper()
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), killDirEnv+"="+dir, killStepEnv+"="+strconv.FormatUint(done, 10))
@@ -96,7 +102,7 @@ func runAndKillChild(t *testing.T, dir string, done uint64, steps int) uint64 {
 		t.Fatal("child produced no output")
 	}
 	kill := func() {
-		time.AfterFunc(time.Duration(rand.IntN(100_000))*time.Microsecond, func() { _ = child.Process.Kill() })
+		time.AfterFunc(delay, func() { _ = child.Process.Kill() })
 	}
 	if steps == 0 {
 		kill()
@@ -126,6 +132,7 @@ func killChildMain(dir string) {
 	done, err := strconv.ParseUint(os.Getenv(killStepEnv), 10, 64)
 	exitOnError(err)
 	model := memory.New()
+	random := rand.New(rand.NewPCG(done, 0))
 	for n := range done {
 		exitOnError(randomStep(model, n+1)(model))
 	}
@@ -149,7 +156,7 @@ func killChildMain(dir string) {
 		if done == extentsStep {
 			reopen()
 		}
-		switch rand.IntN(400) {
+		switch random.IntN(400) {
 		case 0:
 			reopen()
 		case 1:

@@ -8,12 +8,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // While small and large writes overwrite a log, every read must return the state after one of the
 // writes.
 func TestConcurrentReadsAreConsistent(t *testing.T) {
-	const first, last, writes = 11, 60, 120
+	const first, last = 11, 60
+	writes := longtest.Size[uint64](30, 120)
 	s, states := newTestStore(t)
 	from := func(write uint64) uint64 { return first + write*7919%37 }
 	lastWriterOf := func(index, upTo uint64) uint64 { // the last write up to upTo that covered index
@@ -73,7 +75,7 @@ func TestConcurrentReadsAreConsistent(t *testing.T) {
 		})
 	}
 	var failed error
-	for write := range uint64(writes) {
+	for write := range writes {
 		if failed = errors.Join(failed, overwrite(write+1)); write%5 == 4 {
 			s.flush()
 		}

@@ -208,9 +208,10 @@ func measureExpirationBytes(t *testing.T, members int) uint64 {
 
 // The deadline scan in each mailbox batch must skip offset-only groups.
 func TestExpireSkipsOffsetOnlyGroups(t *testing.T) {
-	few, many := measureDeadlineScanBytes(t, 100), measureDeadlineScanBytes(t, 10_000)
+	groups := longtest.Size(2000, 10_000)
+	few, many := measureDeadlineScanBytes(t, 100), measureDeadlineScanBytes(t, groups)
 	if many > few+1000 {
-		t.Errorf("deadline scan allocated %d bytes with 100 groups and %d with 10,000, want no growth", few, many)
+		t.Errorf("deadline scan allocated %d bytes with 100 groups and %d with %d, want no growth", few, many, groups)
 	}
 }
 

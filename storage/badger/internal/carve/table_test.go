@@ -8,6 +8,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const testKeys = 16
@@ -26,7 +28,8 @@ func buildTable() []byte {
 
 func TestCorrectTableRestoresOneBitButNotTwo(t *testing.T) {
 	intact := buildTable()
-	for bit := range 8 * len(intact) {
+	stride := longtest.Size(13, 1) // odd, to reach every bit position within a byte
+	for bit := 0; bit < 8*len(intact); bit += stride {
 		data := bytes.Clone(intact)
 		flipBit(data, bit)
 		if !CorrectTable(data) || !bytes.Equal(data, intact) {
