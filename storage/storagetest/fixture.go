@@ -2,6 +2,7 @@ package storagetest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"testing"
 
@@ -168,14 +169,14 @@ func entryData(index, term uint64, size int) []byte {
 		return nil
 	}
 	x := index*0x9E3779B97F4A7C15 ^ term<<32 | 1
-	b := make([]byte, size)
-	for i := range b {
+	b := make([]byte, 0, size+8)
+	for len(b) < size {
 		x ^= x << 13
 		x ^= x >> 7
 		x ^= x << 17
-		b[i] = byte(x)
+		b = binary.LittleEndian.AppendUint64(b, x)
 	}
-	return b
+	return b[:size:size]
 }
 
 // appendAfter returns an Append that adds entries to state s.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -14,10 +15,10 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
-	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
@@ -132,13 +133,44 @@ func copyDir(t *testing.T, from string) (dir string) {
 		}
 		to, err := os.Create(filepath.Join(dir, f.Name()))
 		if err == nil {
-			err = errors.Join(files.CopySparse(to, src), to.Close(), src.Close())
+			err = errors.Join(copySkippingHoles(to, src), to.Close(), src.Close())
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	return dir
+}
+
+// copySkippingHoles copies a file without reading its holes, which make up most of a small store.
+func copySkippingHoles(to, from *os.File) error {
+	info, err := from.Stat()
+	if err != nil {
+		return err
+	}
+
+	const chunkBytes = 64 << 10
+	chunk, zeros := make([]byte, chunkBytes), make([]byte, chunkBytes)
+	for offset := int64(0); ; offset += chunkBytes {
+		offset, err = from.Seek(offset, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) { // no more data
+			return to.Truncate(info.Size())
+		}
+		if err != nil {
+			return err
+		}
+
+		n, err := from.ReadAt(chunk, offset)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if bytes.Equal(chunk[:n], zeros[:n]) {
+			continue
+		}
+		if _, err := to.WriteAt(chunk[:n], offset); err != nil {
+			return err
+		}
+	}
 }
 
 // openAndVerify opens dir and reads all logs. It returns their last indexes and the number of
