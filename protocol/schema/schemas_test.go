@@ -60,7 +60,7 @@ func readGolden(t *testing.T) (g golden, server *srfake.Registry) {
 
 func newTestRegistry(t *testing.T, url string) *Registry {
 	t.Helper()
-	r, err := New(Options{URL: url, Timeout: 10 * time.Second})
+	r, err := New(Options{URL: url, Timeout: polltest.HangTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,6 +132,12 @@ func (n *testNode) newClient(t *testing.T, options ...kgo.Opt) *kgo.Client {
 	return clienttest.New(t, []string{n.Addresses().Kafka[0].Advertised}, options...)
 }
 
+func (n *testNode) admin() *kadm.Client {
+	admin := kadm.NewClient(n.client)
+	admin.SetTimeoutMillis(int32(polltest.HangTimeout.Milliseconds()))
+	return admin
+}
+
 func (n *testNode) stop(t *testing.T) {
 	n.client.Close()
 	must(t, n.Stop(t.Context()))
@@ -187,7 +193,7 @@ func newFixture(t *testing.T, extents bool, trims int) *fixture {
 		n, err := startNode(t, dir, extents)
 		must(t, err)
 		if run == 0 {
-			_, err := kadm.NewClient(n.client).CreateTopics(t.Context(), 1, 1, nil, "small", "bulk", "txn")
+			_, err := n.admin().CreateTopics(t.Context(), 1, 1, nil, "small", "bulk", "txn")
 			must(t, err)
 		}
 		for _, round := range []int{2 * run, 2*run + 1} {
@@ -212,7 +218,7 @@ func newFixture(t *testing.T, extents bool, trims int) *fixture {
 }
 
 func (f *fixture) writeRound(t *testing.T, n *testNode, round int) {
-	ctx, admin := t.Context(), kadm.NewClient(n.client)
+	ctx, admin := t.Context(), n.admin()
 	produce := func(c *kgo.Client, topic string, number, bytes int, live bool) {
 		tag := fmt.Sprintf("@%s/%d/%d@", topic, round, number)
 		r := &kgo.Record{Topic: topic, Value: []byte(strings.Repeat(tag, bytes/len(tag)))}
@@ -245,7 +251,7 @@ func (f *fixture) writeRound(t *testing.T, n *testNode, round int) {
 }
 
 func (f *fixture) deleteRecord(t *testing.T, n *testNode, first position) {
-	deleted, err := kadm.NewClient(n.client).DeleteRecords(t.Context(),
+	deleted, err := n.admin().DeleteRecords(t.Context(),
 		kadm.Offsets{first.topic: {0: {Topic: first.topic, At: first.offset + 1}}})
 	must(t, err, deleted.Error())
 	f.deleted[first] = f.live[first]

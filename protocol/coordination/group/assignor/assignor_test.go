@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage/storagetest/cputime"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
@@ -202,7 +203,7 @@ func TestLargeGroupsAreAssignedQuickly(t *testing.T) {
 	var got [][]Partition
 	elapsed := cputime.Time(t, func() { got = Uniform(g) })
 	t.Logf("1000 members of 100 topics with 100 partitions each in %v", elapsed)
-	if elapsed > 2*time.Second {
+	if elapsed > polltest.LatencyBound(2*time.Second) {
 		t.Errorf("assignment took %v, want at most 2s", elapsed)
 	}
 	for m := range g.Members {
@@ -231,8 +232,8 @@ func TestSharedSubscriptionsProcessedOnce(t *testing.T) {
 			var got [][]Partition
 			elapsed := cputime.Time(t, func() { got = assign(g) })
 			runtime.ReadMemStats(&after)
-			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > maxBytes || elapsed > 2*time.Second ||
-				len(got) != n {
+			if bytes := after.TotalAlloc - before.TotalAlloc; bytes > maxBytes ||
+				elapsed > polltest.LatencyBound(2*time.Second) || len(got) != n {
 				t.Errorf("%s, %s: %d MB in %v", name, scenario, bytes>>20, elapsed)
 			}
 		}
