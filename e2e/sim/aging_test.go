@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/e2e/sim/world"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 // The run is long enough for the default limits of seven days. The nightly suite sim-aging simulates 180 days.
 func TestAgingScenario(t *testing.T) {
+	longtest.Require(t)
 	r := Run(world.Options{Seed: 1, Scenario: "aging", Duration: 12 * 24 * time.Hour})
 	for _, v := range r.Violations {
 		t.Error(v)

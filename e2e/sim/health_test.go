@@ -105,7 +105,9 @@ func TestPacketLossLeavesPeersReady(t *testing.T) {
 			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault)
 			stall(w.lostLinksFault(lossy, 1<<link, incoming).Fault)
 		}
-		for end := w.Now.Plus(3 * time.Minute); w.Now < end && !w.Stopped; w.Run(w.Now.Plus(50 * time.Millisecond)) {
+
+		duration := longtest.Size(time.Minute, 3*time.Minute)
+		for end := w.Now.Plus(duration); w.Now < end && !w.Stopped; w.Run(w.Now.Plus(50 * time.Millisecond)) {
 			if problem := w.describeUnready([]metadata.NodeID{lossy}); problem != "" {
 				w.ReportViolation(world.AccurateStatus, "%s", problem)
 			}

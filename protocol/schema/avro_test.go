@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/avro"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 func avroRecord(name string, fields ...string) string {
@@ -125,6 +127,7 @@ func TestAvroCheckLimit(t *testing.T) {
 }
 
 func TestAvroFromJSONLimitsExpansionOfDefaults(t *testing.T) {
+	longtest.Require(t)
 	const size = 64 << 10
 	for _, kind := range []string{`"string"`, `"bytes"`, fmt.Sprintf(`{"type":"fixed","name":"x","size":%d}`, size)} {
 		field := `{"name":"f","type":` + kind + `,"default":"` + strings.Repeat("x", size) + `"}`

@@ -51,6 +51,7 @@ func TestACLs(t *testing.T) {
 }
 
 func TestACLsAreBounded(t *testing.T) {
+	longtest.Require(t)
 	h := newFixture(t, 1)
 	if err := h.mustReject(Command{
 		CreateACLs: &CreateACLs{[]ACL{newACL("a", "User:x"), newACL(strings.Repeat("n", MaxACLBytes), "User:x")}},

@@ -29,8 +29,10 @@ func testOptions(t testing.TB, dir string) Options {
 	}
 }
 
+// In the short run, the contract test of package wal covers the store without extents.
 func TestContract(t *testing.T) {
-	storagetest.Run(t, longtest.Size(3, 20), func(dir string) (storage.Store, error) {
+	longtest.Require(t)
+	storagetest.Run(t, 20, func(dir string) (storage.Store, error) {
 		return Open(testOptions(t, dir))
 	})
 }

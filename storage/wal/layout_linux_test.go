@@ -210,6 +210,7 @@ func TestLayoutBoundsDiskUsageWithMixedRetention(t *testing.T) {
 }
 
 func TestLayoutBoundsColdReadAmplification(t *testing.T) {
+	longtest.Require(t)
 	for size, extents := range map[int]bool{16_000: true, 3000: false, 500: true} {
 		f := newLayoutFixture(t, extents)
 		f.run(workload{partitions: 4, perWrite: 2, entryBytes: 100_000, permanent: 4, lowRateBytes: size}, 40*mib)
@@ -224,6 +225,7 @@ func TestLayoutBoundsColdReadAmplification(t *testing.T) {
 }
 
 func TestLayoutBoundsWritesToManyBusyPartitions(t *testing.T) {
+	longtest.Require(t)
 	const total = 48 * mib
 	for size, limit := range map[int]float64{16_000: 2.2, 2000: 2.5} { // the WAL and the value log
 		f := newLayoutFixture(t, true)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 )
 
 const (
@@ -102,6 +104,7 @@ func TestReferences(t *testing.T) {
 }
 
 func TestLimitsAdmitLargeInputs(t *testing.T) {
+	longtest.Require(t)
 	for _, tc := range []struct{ schema, record string }{
 		{`{"properties":{` + list(2000, `"p@":{"type":["string","null"]}`) + `}}`, `{` + list(2000, `"p@":"x"`) + `}`},
 		{`{"oneOf":[` + list(2000, `{"const":@}`) + `]}`, `7`},
