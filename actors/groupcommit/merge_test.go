@@ -10,6 +10,8 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // appendGenerator generates a valid sequence of appends for one replica.
@@ -129,7 +131,7 @@ func (a *appendGenerator) append(lo, n, term uint64) storage.Append {
 
 // TestMergeMatchesIndividualAppends checks that merged and individual appends produce identical stores.
 func TestMergeMatchesIndividualAppends(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		generators := map[storage.ReplicaID]*appendGenerator{}
 		var writes []Write
 		for term := uint64(6); term < 6+rapid.Uint64Range(1, 40).Draw(t, "writes"); term++ {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/internal/drr"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 var zeros = make([]byte, 5<<20)
@@ -72,7 +74,7 @@ func TestSparseWritesAtMostDoubleSyncs(t *testing.T) {
 }
 
 func TestQueuePreservesRaftGroupAndFenceOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		const maxBytes = 4 << 20
 		type submitted struct {
 			id, group int

@@ -14,6 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/sharedelivery"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // spanRecorder collects recorded spans.
@@ -158,7 +160,7 @@ func TestTraceCoversDeadLetters(t *testing.T) {
 // removeRange removes exactly the requested offsets.
 func TestTracedRangesStayDisjoint(t *testing.T) {
 	const maxValue = 60
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		var all tracedRanges
 		var has [maxValue]bool
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func (tc *testCluster) addNodes(nodes []metadata.Node) {
@@ -50,7 +52,7 @@ func (tc *testCluster) minCopiesToBalance() (n int) {
 // Every topic is balanced after the cluster grows and after it shrinks. Growth copies at most one replica per node
 // more than the lower bound.
 func TestBalanceTopicsAfterResize(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		racks := rapid.SampledFrom([]int{1, 1, 3}).Draw(t, "racks")
 		initial := racks * rapid.IntRange(3/racks, 6/racks).Draw(t, "nodes per rack")
 		nodes := testNodes(initial+racks*rapid.IntRange(1, 2).Draw(t, "added per rack"), racks)
@@ -83,7 +85,7 @@ func TestBalanceTopicsAfterResize(t *testing.T) {
 // Balancing converges from any assignment, even if some plans are discarded after one move. It preserves pinned
 // partitions and rack diversity, and leaves no move within a rack that would improve a topic.
 func TestBalanceConvergesWithRacksAndPins(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		nodes := testNodes(rapid.IntRange(2, 8).Draw(t, "nodes"), 0)
 		for i := range nodes {
 			nodes[i].Rack = rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "rack")
@@ -144,7 +146,7 @@ func TestBalanceConvergesWithRacksAndPins(t *testing.T) {
 
 // An empty node receives only its share of a new topic and of added partitions.
 func TestBalanceNewPartitionsOnUnevenCluster(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h, nodes := &testCluster{t: t}, testNodes(rapid.IntRange(4, 8).Draw(t, "nodes"), 0)
 		h.bootstrap(nodes[:3])
 		h.placeTopic("old", 30, 3)

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // createOffsetsTopic creates a balanced __consumer_offsets topic.
@@ -39,7 +41,7 @@ func (tc *testCluster) coordinators() (all []metadata.NodeID) {
 // Moving a coordinator restarts group rebalances, so creating or deleting unrelated topics must not
 // move one.
 func TestTopicChurnDoesNotMoveCoordinators(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h := &testCluster{t: t}
 		h.bootstrap(testNodes(3, 0))
 		h.createOffsetsTopic(rapid.IntRange(1, 50).Draw(t, "coordinators"))

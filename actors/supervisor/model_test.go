@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // model simulates Raft reconfiguration: changes need a quorum of current voters, and a replica is
@@ -36,7 +37,7 @@ type members struct{ voters, learners []metadata.Replica }
 // moves must not block other moves. After recovery, all moves and decommissions must complete.
 func TestReassignmentsConverge(t *testing.T) {
 	longtest.Require(t)
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		m := &model{
 			testCluster: testCluster{t: t},
 			rt:          t,

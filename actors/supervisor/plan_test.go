@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // testCluster is a metadata state machine to which tests apply plans.
@@ -334,7 +335,7 @@ func TestRecoveredNodeIsRebalanced(t *testing.T) {
 
 // The guarantees of Plan hold for random clusters and node changes.
 func TestPlanInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h := &testCluster{t: t}
 		racks := rapid.SampledFrom([]int{0, 0, 2, 3}).Draw(t, "racks")
 		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), racks))
@@ -493,7 +494,7 @@ func isFullyReplicated(h *testCluster) bool {
 
 // A temporary node outage must not change any assignment.
 func TestNoFlapping(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h := &testCluster{t: t}
 		h.bootstrap(testNodes(rapid.IntRange(2, 6).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
 		h.createRandomTopics(t)

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // convergeMetadataVoters applies PlanMeta until it returns no change.
@@ -35,7 +37,7 @@ func (tc *testCluster) isMetadataVoter(n metadata.NodeID) bool {
 // The planner never reverts an accepted AddVoter or RemoveVoter, for random clusters and node
 // changes.
 func TestChosenVotersStay(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		h := &testCluster{t: t}
 		h.bootstrap(testNodes(rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.IntRange(0, 3).Draw(t, "racks")))
 		if rapid.Bool().Draw(t, "calm") {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func wrapBatch(b *remote.MessageBatch) *remote.RemoteMessage {
@@ -56,7 +57,7 @@ func splitRandomly(t *rapid.T, b []byte) (all mem.BufferSlice) {
 
 // Nodes with and without the custom codec must interoperate.
 func TestCodecCompatibleWithProtobuf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		m := drawMessage(t)
 		want, err := proto.Marshal(m)
 		if err != nil {
@@ -91,7 +92,7 @@ func checkCodecMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte) 
 }
 
 func TestCodecMalformedInput(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		b, err := proto.Marshal(drawMessage(t))
 		if err != nil || len(b) == 0 {
 			t.Skip()

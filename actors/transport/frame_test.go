@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func appendMessage(index uint64, sizes ...int) RaftMessage {
@@ -30,7 +32,7 @@ func appendMessage(index uint64, sizes ...int) RaftMessage {
 }
 
 func TestRaftFrameRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		var b []byte
 		var in []RaftMessage
 		for range rapid.IntRange(0, 20).Draw(t, "messages") {
@@ -112,7 +114,7 @@ func checkParserMatchesProtobuf(t interface{ Fatalf(string, ...any) }, b []byte)
 }
 
 func TestParseMessageMalformedInput(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		b, err := proto.Marshal(appendMessage(rapid.Uint64().Draw(t, "index"),
 			rapid.SliceOfN(rapid.IntRange(0, 40), 0, 3).Draw(t, "sizes")...).Message)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func TestTracesAttachToEntries(t *testing.T) {
@@ -38,7 +40,7 @@ func TestTracesAttachToEntries(t *testing.T) {
 }
 
 func TestTraceFrameArbitraryInput(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		a := &receiveState{}
 		body := rapid.SliceOfN(rapid.Byte(), 0, 3*encodedTraceBytes).Draw(t, "body")
 		if err := a.handleTraceFrame(frame{from: metadata.NodeID(1),

@@ -6,12 +6,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // After any sequence of disconnects and lost frames, a drained window admits an oversized message
 // and then enforces its limit.
 func TestWindowRecoversAfterReset(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		var w sendWindow
 		var box receiveWindow
 		w.init(minWindow)

@@ -6,10 +6,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func TestQueuePreservesFlowOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		type message struct{ flow, sequence int }
 		var q Queue[message]
 		var pushed, popped [4]int

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // step is a request at a time offset from the first request.
@@ -78,7 +79,7 @@ func TestRequestSequences(t *testing.T) {
 // subscription in between, and closed connections leave no state.
 func TestInstancesAreBounded(t *testing.T) {
 	s := oneSecondSubscriptions(1)
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		i, now, lastPush := NewInstances(), time.Unix(1e9, 0), make(map[InstanceID]time.Time)
 		owners := []chan struct{}{make(chan struct{}), make(chan struct{})}
 		for range rapid.IntRange(1, 60).Draw(t, "requests") {

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // javaClient returns the attributes of a typical Java client.
@@ -96,7 +99,7 @@ func TestSelectAndMerge(t *testing.T) {
 // The ID depends on the merged content and not on its division into subscriptions, so it is valid
 // on every node.
 func TestSubscriptionIDDependsOnContent(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		metrics := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z]{1,3}\.`), 1, 8, rapid.ID[string]).Draw(t,
 			"metrics")
 		at := rapid.IntRange(0, len(metrics)).Draw(t, "cut")

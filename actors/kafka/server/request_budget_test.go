@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Three partial requests compete for a budget of 10 bytes.
@@ -36,7 +39,7 @@ func TestRequestBudgetAllowsOneRequestOverLimit(t *testing.T) {
 // Requests of random sizes acquire memory in random order, and some stall. Usage stays bounded, a
 // request is blocked only by a stalled request of the same or a smaller class, and no memory leaks.
 func TestRequestsOvertakeStalledLargerRequests(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		b := &requestBudget{limit: rapid.Int64Range(1<<20, 32<<20).Draw(t, "limit")}
 		stopping := rapid.IntRange(mediumClass, largeClass).Draw(t, "smallest stalling class")
 		var all []*requestGrant

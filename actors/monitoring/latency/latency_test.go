@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func TestBucketBounds(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		v := uint64(rapid.Int64Range(0, math.MaxInt64).Draw(t, "value")) >> rapid.IntRange(0, 62).Draw(t, "shift")
 		b := bucketIndex(v)
 		if b < 0 || b >= numBuckets {
@@ -33,7 +36,7 @@ func TestLargestValue(t *testing.T) {
 }
 
 func TestQuantileAccuracy(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		values := rapid.SliceOfN(rapid.Int64Range(0, 1<<40), 1, 200).Draw(t, "values")
 		q := rapid.Float64Range(0, 1).Draw(t, "q")
 		var h Histogram

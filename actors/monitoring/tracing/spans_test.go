@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -87,7 +90,7 @@ func TestSampling(t *testing.T) {
 }
 
 func TestParseTraceparentArbitraryInput(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		ParseTraceparent(rapid.SliceOfN(rapid.Byte(), 0, 70).Draw(t, "header")) // must not panic
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 var (
@@ -225,7 +227,7 @@ func TestRandomRules(t *testing.T) {
 			Permission: rapid.SampledFrom([]int8{Deny, Allow, Allow}).Draw(t, "permission"),
 		}
 	}), 0, 12)
-	rapid.Check(t, func(rt *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(rt *rapid.T) {
 		allowEveryone := rapid.Bool().Draw(rt, "open")
 		r := NewRules(Settings{AllowEveryone: allowEveryone})
 		for range 3 {

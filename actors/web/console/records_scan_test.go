@@ -16,6 +16,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 const uncompressed, zstd = 0, 4
@@ -82,7 +84,7 @@ func (l *fakeLog) cursors(partitions int32, backward bool) (all []*cursor) {
 }
 
 func TestScanPagesReturnEachMatchOnce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		log := &fakeLog{start: rapid.Int64Range(0, 3).Draw(t, "start")}
 		every := rapid.Int64Range(1, 3).Draw(t, "every")
 		var got, want []int64

@@ -8,11 +8,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 // Discarding changes neither the page nor the start of the next, even with unordered timestamps.
 func TestDiscardExcessPreservesPage(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		partitions := rapid.SliceOf(rapid.SliceOf(rapid.Int64Range(0, 9))).Draw(t, "timestamps")
 		backward := rapid.Bool().Draw(t, "backward")
 		read := func(discard bool) (rows []*message, resume []int64, retained int) {

@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/proptest"
 )
 
 func stringAttribute(name, value string) *common.KeyValue {
@@ -121,7 +123,7 @@ func TestAddClientAttributesLimitsGrowth(t *testing.T) {
 // Validation accepts the same inputs as proto.Unmarshal, and the output always decodes.
 func TestValidationMatchesProtobufDecoder(t *testing.T) {
 	good := javaClientMetrics(t, "a", "b")
-	rapid.Check(t, func(t *rapid.T) {
+	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
 		b := append([]byte(nil), good...)
 		for range rapid.IntRange(0, 3).Draw(t, "changes") {
 			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
