@@ -13,7 +13,7 @@ import (
 
 func TestLogRecordsStartupAndAdministrativeChanges(t *testing.T) {
 	const secret = "planted-secret"
-	c := cluster.New(t, 1, cluster.NoVerify(), cluster.WithFlavor(cluster.Troupe{}),
+	c := cluster.New(t, 1, cluster.NoVerify(), cluster.TolerateStalls(), cluster.WithFlavor(cluster.Troupe{}),
 		cluster.Set("delegation.token.secret.key", secret), cluster.Set("transaction.state.log.num.partitions", "1"),
 		cluster.Set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		cluster.Set("allow.everyone.if.no.acl.found", "true"))

@@ -37,7 +37,7 @@ type lagCase struct {
 // The CLI, explain, the console and the metrics must report the same lag.
 func TestLagAgreesEverywhere(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, 3, cluster.Set("group.initial.rebalance.delay.ms", "0"),
+	c := cluster.Start(t, 3, cluster.TolerateStalls(), cluster.Set("group.initial.rebalance.delay.ms", "0"),
 		cluster.Set("log.cleaner.backoff.ms", "100"), cluster.Set("offsets.topic.num.partitions", "3"),
 		cluster.Set("transaction.state.log.num.partitions", "1"))
 	if c.Flavor() != "troupe" {

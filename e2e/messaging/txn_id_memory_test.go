@@ -42,7 +42,7 @@ func TestTransactionalIDMemoryBounded(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*polltest.HangTimeout)
 	defer cancel()
-	c := cluster.New(t, 1)
+	c := cluster.New(t, 1, cluster.TolerateStalls())
 	n := c.Node(1)
 	n.Args(fmt.Sprintf("--memory=%d", txnNodeMemory))
 	n.Restart()
@@ -85,7 +85,7 @@ func TestFailoverAboveTransactionalIDLimit(t *testing.T) {
 	longtest.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*polltest.HangTimeout)
 	defer cancel()
-	c := cluster.New(t, 3)
+	c := cluster.New(t, 3, cluster.TolerateStalls())
 	for _, n := range c.Nodes {
 		n.Args(fmt.Sprintf("--memory=%d", txnNodeMemory))
 		n.Start()

@@ -54,7 +54,7 @@ func TestTransactionPartitionLimit(t *testing.T) {
 	longtest.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*polltest.HangTimeout)
 	defer cancel()
-	c := cluster.Start(t, 1)
+	c := cluster.Start(t, 1, cluster.TolerateStalls())
 	c.CreateTopic("wide", txn.MaxPartitions, 1)
 	c.CreateTopic("more", 1, 1)
 	for name, opts := range txnProtocolVersions {

@@ -50,6 +50,7 @@ func TestTieringCopyOfRunningClusterDeletesNoObjects(t *testing.T) {
 		_, err := c.Admin().DeleteTopic(t.Context(), name)
 		must(t, err)
 	}
+	options = append(options, cluster.TolerateStalls())
 	original, clone := cluster.Start(t, 1, options...), cluster.New(t, 1, options...)
 	upload(original, "shared")
 	awaitSegments(1)

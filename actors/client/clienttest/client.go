@@ -35,8 +35,12 @@ func New(t testing.TB, seeds []string, options ...kgo.Opt) *kgo.Client {
 // The timeout of a single attempt keeps its default, because a client needs it to leave a paused or
 // unreachable node.
 func Options(seeds ...string) []kgo.Opt {
+	return append(RetryOptions(), kgo.SeedBrokers(seeds...))
+}
+
+// RetryOptions is like [Options] without the seed brokers.
+func RetryOptions() []kgo.Opt {
 	return []kgo.Opt{
-		kgo.SeedBrokers(seeds...),
 		kgo.MetadataMinAge(retryInterval),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryInterval }),
 		kgo.RetryTimeout(polltest.HangTimeout),

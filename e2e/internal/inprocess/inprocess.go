@@ -14,8 +14,7 @@ import (
 func Start(t testing.TB, options ...troupetest.Option) *troupetest.Cluster {
 	t.Helper()
 
-	// The first option would replace the cluster's seed brokers.
-	retries := troupetest.ClientOptions(clienttest.Options()[1:]...)
+	retries := troupetest.ClientOptions(clienttest.RetryOptions()...)
 	return troupetest.Start(t, append([]troupetest.Option{retries}, options...)...)
 }
 
