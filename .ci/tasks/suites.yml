@@ -26,6 +26,8 @@ tasks:
       - >-
         go test -tags long,root -count=1 -vet=off -p 1 -parallel 1 -timeout 40m
         $(cat .task/latency-tests.txt) {{.CLI_ARGS}}
+      # The harnesses of these packages bound the time to start and stop a node, and to release resources.
+      - go test -count=1 -vet=off -p 1 -parallel 1 -timeout 20m ./e2e ./actors/... {{.CLI_ARGS}}
 
   e2e:diagnosis:
     summary: Inject faults and measure the accuracy of explain, cluster status and the console

@@ -24,7 +24,7 @@ func newLeakCheck(t *testing.T) func() {
 	return func() {
 		t.Helper()
 		err := goleak.Find(running) // retries internally
-		for deadline := polltest.Deadline(); err != nil &&
+		for deadline := polltest.LeakDeadline(); err != nil &&
 			time.Now().Before(deadline); err = goleak.Find(running) {
 			runtime.Gosched()
 		}
@@ -32,7 +32,7 @@ func newLeakCheck(t *testing.T) func() {
 			t.Errorf("leaked goroutines: %v", err)
 		}
 		current := openDescriptors(t)
-		for deadline := polltest.Deadline(); len(current) > len(open) &&
+		for deadline := polltest.LeakDeadline(); len(current) > len(open) &&
 			time.Now().Before(deadline); current = openDescriptors(t) {
 			runtime.Gosched()
 		}

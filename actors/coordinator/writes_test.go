@@ -299,7 +299,7 @@ func TestAbandonedLoadReleasesMemory(t *testing.T) {
 	c.StopCoordinator(raftGroup)
 	<-rejection
 	if load(); c.Bytes() != 0 {
-		for end := polltest.Deadline(); c.Bytes() != 0; runtime.Wait(time.Millisecond) {
+		for end := polltest.LeakDeadline(); c.Bytes() != 0; runtime.Wait(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("leaked %d bytes", c.Bytes())
 			}

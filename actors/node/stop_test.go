@@ -79,7 +79,7 @@ func TestStopLeaksNoGoroutines(t *testing.T) {
 		}
 	}
 	remaining := moduleGoroutines()
-	for deadline := polltest.Deadline(); len(remaining) > before &&
+	for deadline := polltest.LeakDeadline(); len(remaining) > before &&
 		time.Now().Before(deadline); remaining = moduleGoroutines() {
 		time.Sleep(20 * time.Millisecond) //nolint:forbidigo // library goroutines exit shortly after Stop
 	}

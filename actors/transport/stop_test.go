@@ -61,7 +61,7 @@ func TestStopEndsConnections(t *testing.T) {
 		r.Stop()
 	}
 	err = goleak.Find(running)
-	for deadline := polltest.Deadline(); err != nil && time.Now().Before(deadline); {
+	for deadline := polltest.LeakDeadline(); err != nil && time.Now().Before(deadline); {
 		err = goleak.Find(running)
 	}
 	if err != nil {

@@ -53,7 +53,7 @@ func startNode(t testing.TB) (*node.Node, string) {
 
 // assertNothingInFlight waits for the node's in-flight counters to reach zero.
 func assertNothingInFlight(t testing.TB, n *node.Node) {
-	for end := polltest.Deadline(); n.Status().InFlight.Outstanding() != "" &&
+	for end := polltest.LeakDeadline(); n.Status().InFlight.Outstanding() != "" &&
 		!t.Failed(); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Errorf("in-flight counters are nonzero after all clients disconnected: %s",

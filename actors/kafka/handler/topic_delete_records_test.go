@@ -102,7 +102,7 @@ func TestDeleteRecordsReleasesMemory(t *testing.T) {
 	for range 60 {
 		c.deleteRecords(c.topic, math.MaxInt32, offsets...)
 	}
-	for end := polltest.Deadline(); heap()-before > 40<<20; {
+	for end := polltest.LeakDeadline(); heap()-before > 40<<20; {
 		if time.Now().After(end) {
 			t.Fatalf("%d MiB are still held", (heap()-before)>>20)
 		}

@@ -91,7 +91,7 @@ func startServer(t testing.TB, o Options, handle func(*Request, *Pending)) (*Ser
 func (s *Server) closeAndCheckLeaks(t testing.TB, l *inflight.Counters) {
 	s.Close()
 	var open inflight.Snapshot
-	for end := polltest.Deadline(); time.Now().Before(end); <-time.After(time.Millisecond) {
+	for end := polltest.LeakDeadline(); time.Now().Before(end); <-time.After(time.Millisecond) {
 		if open = l.Read(); open["requests"] > 0 {
 			open["requests"], open["request_bytes"] = 0, 0 // a test may leave requests unresolved
 		}

@@ -13,12 +13,13 @@ import (
 // TolerateStalls makes a test independent of the machine's speed. The harness waits, clients retry
 // and nodes shut down for up to polltest.HangTimeout. Every short and long test should use it.
 // Benchmarks and nightly suites omit it, because the default bounds are part of what they check.
+// The latency suite also applies these bounds.
 func TolerateStalls() Option { return func(c *Cluster) { c.tolerateStalls = true } }
 
-// Timeout returns bound, or at least polltest.HangTimeout if the cluster tolerates stalls.
+// Timeout returns bound, or polltest.LatencyBound(bound) if the cluster tolerates stalls.
 func (c *Cluster) Timeout(bound time.Duration) time.Duration {
 	if c.tolerateStalls {
-		return max(bound, polltest.HangTimeout)
+		return polltest.LatencyBound(bound)
 	}
 	return bound
 }

@@ -59,7 +59,8 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		args = append(args, "--peers="+n.peerList())
 	}
 	if c.tolerateStalls {
-		args = append(args, "--shutdown.timeout="+polltest.HangTimeout.String())
+		const defaultShutdownTimeout = 10 * time.Second
+		args = append(args, "--shutdown.timeout="+polltest.LatencyBound(defaultShutdownTimeout).String())
 	}
 	for name, value := range c.settings {
 		args = append(args, "--set="+name+"="+value)

@@ -51,3 +51,9 @@ func LatencyBound(bound time.Duration) time.Duration {
 	}
 	return max(bound, HangTimeout)
 }
+
+// LeakDeadline returns the time by which the resources of a closed client or node must be released.
+// In "./task test:latency", it is too early for a request timeout to release a leaked resource.
+func LeakDeadline() time.Time {
+	return time.Now().Add(LatencyBound(20 * time.Second))
+}
