@@ -40,7 +40,7 @@ tasks:
     cmds:
       - .ci/select-tests long > .task/long-tests.txt
       - >-
-        go test -tags long,root -count=1 -vet=off -p 2 -timeout 40m -skip TestMutantsAreDetected
+        go test -tags long,root -count=1 -vet=off -p 2 -parallel 4 -timeout 40m -skip TestMutantsAreDetected
         $(cat .task/long-tests.txt)
 
   # The Rust example takes minutes to compile, so only e2e:clients runs it.
