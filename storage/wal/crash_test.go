@@ -15,7 +15,6 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"golang.org/x/sys/unix"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger"
@@ -152,12 +151,12 @@ func copySkippingHoles(to, from *os.File) error {
 	const chunkBytes = 64 << 10
 	chunk, zeros := make([]byte, chunkBytes), make([]byte, chunkBytes)
 	for offset := int64(0); ; offset += chunkBytes {
-		offset, err = from.Seek(offset, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) { // no more data
-			return to.Truncate(info.Size())
-		}
+		offset, err = skipHole(from, offset)
 		if err != nil {
 			return err
+		}
+		if offset >= info.Size() {
+			return to.Truncate(info.Size())
 		}
 
 		n, err := from.ReadAt(chunk, offset)
