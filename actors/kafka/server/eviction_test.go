@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -109,6 +110,7 @@ func TestEvictionIncludesPartialFirstRequest(t *testing.T) {
 
 // Addresses with few connections are exempt, and candidates are sorted longest idle first.
 func TestEvictionSkipsAddressesBelowAverage(t *testing.T) {
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	s := &Server{connPool: newConnPool(time.Second)}
 	now, oldest := latency.Timestamp(time.Hour), latency.Timestamp(time.Hour)
 	for n := range 1000 {
@@ -120,7 +122,7 @@ func TestEvictionSkipsAddressesBelowAverage(t *testing.T) {
 				c.address = "10.0.0.10"
 			}
 		} else {
-			since := now - latency.Timestamp(rand.N(2*time.Second))
+			since := now - latency.Timestamp(random.Int64N(int64(2*time.Second)))
 			c.lastUsed.Store(int64(since))
 			oldest = min(oldest, since)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -131,12 +132,20 @@ func (s *testSender) await(t *testing.T) *pendingTxn {
 // Despite leader changes, lost responses and rejections, a transaction completes exactly when all
 // its markers are committed.
 func TestMarkersDeliveredDespiteFailures(t *testing.T) {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
+	randomInt := func(n int) int {
+		mu.Lock()
+		defer mu.Unlock()
+		return random.IntN(n)
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		leaders := leaderFunc(func(storage.RaftGroupID) clusterinfo.LeaderAndISR {
-			return clusterinfo.LeaderAndISR{Known: rand.IntN(4) > 0, Node: metadata.NodeID(1 + rand.IntN(3))}
+			return clusterinfo.LeaderAndISR{Known: randomInt(4) > 0, Node: metadata.NodeID(1 + randomInt(3))}
 		})
 		w := newTestSender(t, 20, leaders, func(string) (int16, error) {
-			switch rand.IntN(20) {
+			switch randomInt(20) {
 			case 0:
 				return 0, errors.New("response lost")
 			case 1, 2, 3:
