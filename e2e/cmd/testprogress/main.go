@@ -27,7 +27,7 @@ func main() {
 	}
 }
 
-// run returns an error if "go test" fails. The result does not depend on how its output is parsed.
+// run returns an error if "go test" fails or runs no test.
 func run(args []string) error {
 	if len(args) == 0 {
 		return errors.New("usage: testprogress PACKAGE_COUNT [go test arguments]")
@@ -59,6 +59,10 @@ func run(args []string) error {
 	if err != nil {
 		return fmt.Errorf("the tests failed after %s: go test: %w", elapsed, err)
 	}
+	if report.testsPassed == 0 {
+		return errors.New("no test ran: check the -run pattern, and add -tags long for a long test")
+	}
+
 	fmt.Printf("The tests passed after %s.\n", elapsed)
 	return nil
 }

@@ -37,6 +37,8 @@ type report struct {
 	passed   int
 	cached   int      // included in passed
 	failures []string // one line for each failed package
+
+	testsPassed int
 }
 
 func newReport(total int, verbose bool) *report {
@@ -73,6 +75,10 @@ func (r *report) handle(e event) {
 	if run == nil {
 		run = &packageRun{succeeded: make(map[string]bool)}
 		r.running[e.Package] = run
+	}
+
+	if e.Action == "pass" && e.Test != "" {
+		r.testsPassed++
 	}
 
 	switch e.Action {
