@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 	"github.com/troupe-mq/troupe/e2e/internal/history"
@@ -45,7 +44,7 @@ func (w *workload) finish(t *testing.T) {
 	t.Helper()
 	w.producers.Wait(50, polltest.HangTimeout)
 	w.producers.StopClean(polltest.HangTimeout)
-	w.group.WaitAll(w.rec, 60*time.Second)
+	w.group.WaitAll(w.rec, polltest.HangTimeout)
 	w.group.Stop()
 	for _, err := range w.group.Errs() {
 		t.Errorf("consumer error: %v", err)

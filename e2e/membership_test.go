@@ -87,7 +87,8 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	t.Logf("observed partition counts while node 2 drained: %v", seen)
 	// The whole drain can fit between two samples of a stalled observer.
 	stalled := max(requestDuration, longestGap) > 250*time.Millisecond
-	if !stalled && (len(seen) < 2 || seen[0] < 2) {
+	mustSeeProgress := !stalled || polltest.ChecksLatency()
+	if mustSeeProgress && (len(seen) < 2 || seen[0] < 2) {
 		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
 	if code, out := leaving.WaitExit(polltest.HangTimeout); code != 0 ||

@@ -61,7 +61,7 @@ func startProcess(t *testing.T, dir string, args ...string) *process {
 	}
 
 	cmd := exec.Command(bin, args...)
-	if args[0] == "server" {
+	if args[0] == "server" && !polltest.ChecksLatency() {
 		// With the default timeout, a stall during shutdown would change the exit code.
 		cmd.Env = append(os.Environ(), "TROUPE_SHUTDOWN_TIMEOUT="+polltest.HangTimeout.String())
 	}

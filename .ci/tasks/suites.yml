@@ -18,7 +18,7 @@ tasks:
     cmds: ['BUSY_LOOPS={{.BUSY_LOOPS}} .ci/test-under-load {{.CLI_ARGS}}']
 
   test:latency:
-    summary: Check the latency bounds of the tests, one test at a time (requires root and an idle machine)
+    summary: Check the latency bounds of the short and long tests (requires root and an idle machine)
     deps: ['require:root', binary]
     env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe', E2E_LATENCY: '1'}
     cmds:
@@ -26,8 +26,12 @@ tasks:
       - >-
         go test -tags long,root -count=1 -vet=off -p 1 -parallel 1 -timeout 40m
         $(cat .task/latency-tests.txt) {{.CLI_ARGS}}
-      # The harnesses of these packages bound the time to start and stop a node, and to release resources.
-      - go test -count=1 -vet=off -p 1 -parallel 1 -timeout 20m ./e2e ./actors/... {{.CLI_ARGS}}
+      # In the other tests, the harnesses bound the time to start, stop and recover, and to release resources. These
+      # bounds are seconds, so the tests can run concurrently.
+      - >-
+        go test -tags long,root -count=1 -vet=off -p 2 -parallel 3 -timeout 60m
+        -skip "$(sed -n 's/^-run=//p' .task/latency-tests.txt)|TestMutantsAreDetected"
+        ./e2e/... ./actors/... {{.CLI_ARGS}}
 
   e2e:diagnosis:
     summary: Inject faults and measure the accuracy of explain, cluster status and the console

@@ -110,7 +110,7 @@ func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
 	var file string
 	var at int
-	polltest.Within(n.t, 30*time.Second, "the record is stored", func(context.Context) error {
+	polltest.Within(n.t, n.c.Timeout(30*time.Second), "the record is stored", func(context.Context) error {
 		for _, file = range append(n.extentFiles(), n.storeFiles("*.vlog")...) {
 			content, err := os.ReadFile(file)
 			if err != nil {

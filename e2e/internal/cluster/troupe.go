@@ -58,9 +58,8 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	case len(c.peers) > 1:
 		args = append(args, "--peers="+n.peerList())
 	}
-	if c.tolerateStalls {
-		const defaultShutdownTimeout = 10 * time.Second
-		args = append(args, "--shutdown.timeout="+polltest.LatencyBound(defaultShutdownTimeout).String())
+	if c.tolerateStalls && !polltest.ChecksLatency() {
+		args = append(args, "--shutdown.timeout="+polltest.HangTimeout.String())
 	}
 	for name, value := range c.settings {
 		args = append(args, "--set="+name+"="+value)

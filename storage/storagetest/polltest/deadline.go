@@ -40,13 +40,19 @@ func Receive[T any](t testing.TB, description string, ch <-chan T) T {
 	return value
 }
 
-// LatencyBound returns bound in "./task test:latency", which runs one test at a time on an idle
-// machine. Elsewhere, it returns HangTimeout, so that the test checks everything except the speed.
+// ChecksLatency reports whether the test runs in "./task test:latency", and can therefore assume
+// that the machine does not stall.
+func ChecksLatency() bool {
+	return os.Getenv("E2E_LATENCY") == "1"
+}
+
+// LatencyBound returns bound in "./task test:latency". Elsewhere, it returns at least
+// HangTimeout, so that the test checks everything except the speed.
 //
-// Call it directly from the test function: .ci/select-tests finds the tests of that suite by
-// searching for this call.
+// Call it directly from the test function: .ci/select-tests searches for this call to find the
+// tests that must run alone in that suite.
 func LatencyBound(bound time.Duration) time.Duration {
-	if os.Getenv("E2E_LATENCY") == "1" {
+	if ChecksLatency() {
 		return bound
 	}
 	return max(bound, HangTimeout)
