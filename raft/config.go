@@ -45,6 +45,9 @@ type Limits struct {
 	// in one chunk is inlined in the snapshot. Default 256 KiB.
 	ChunkBytes  uint64
 	KeepEntries uint64 // entries retained before a checkpoint with Compact. Default 1024
+	// MaxLagTicks is the time for which a voter can lack a committed entry and remain in the ISR.
+	// Default 300.
+	MaxLagTicks uint64
 }
 
 // HeartbeatTicks is the default of Limits.HeartbeatTicks: a third of the shortest election timeout.
@@ -61,6 +64,7 @@ func (l *Limits) setDefaults() {
 	setDefault(&l.CheckpointCount, 512)
 	setDefault(&l.ChunkBytes, DefaultChunkBytes)
 	setDefault(&l.KeepEntries, 1024)
+	setDefault(&l.MaxLagTicks, 300)
 }
 
 func setDefault[T int | uint64](field *T, value T) {
@@ -90,6 +94,9 @@ type Config struct {
 	HasReaders func() bool
 	// PeerHealth returns the health of a member's node. If nil, all members are PeerSuspect.
 	PeerHealth func(storage.ReplicaID) PeerHealth
+	// CanCatchUp reports whether a member's node is able to persist entries. Otherwise, the member leaves
+	// the ISR as soon as it lags. If nil, no member may lag.
+	CanCatchUp func(storage.ReplicaID) bool
 	// IsThrottled reports whether the source may delay a member's chunks indefinitely. Its download
 	// and log pin then last as long as it repeats its request. If nil, no member is throttled.
 	IsThrottled func(storage.ReplicaID) bool

@@ -60,7 +60,7 @@
 //   - log download: chunk.go, download.go, source.go, log_pin.go
 //   - membership changes: members.go, reconfigure.go
 //   - leadership: leader_transfer.go, election.go (slow disks)
-//   - idle heartbeats and Kafka's ISR: idle.go, insync.go
+//   - idle heartbeats and Kafka's ISR: idle.go, insync.go, lag.go
 //   - commit index propagation: deferred_commit.go, commit_hint.go
 //   - forced recovery without quorum: force.go
 package raft

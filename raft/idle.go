@@ -53,7 +53,7 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		switch m := storage.ReplicaID(id); {
 		case m == r.id:
-		case r.isCaughtUp(m, &p):
+		case r.hasEntireLog(m, &p):
 			heartbeats = append(heartbeats, IdleHeartbeat{
 				m, r.newHeartbeat(r.id, m, r.last), r.newHeartbeatResponse(m, r.id),
 			})
@@ -72,9 +72,9 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 	return heartbeats
 }
 
-// isCaughtUp reports whether a member has the entire log and has responded since the second-to-last
+// hasEntireLog reports whether a member has the entire log and has responded since the second-to-last
 // heartbeat.
-func (r *Replica) isCaughtUp(m storage.ReplicaID, p *tracker.Progress) bool {
+func (r *Replica) hasEntireLog(m storage.ReplicaID, p *tracker.Progress) bool {
 	return p.State == tracker.StateReplicate && p.Match == r.last && r.isRecentlyActive(m) &&
 		r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
 }

@@ -9,16 +9,30 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// followerTracker records follower activity, from which the leader computes the ISR.
+// A leader classifies its voters in two ways (ADR 1):
+//
+//   - A voter is caught up if it has all entries that were committed one heartbeat ago. Decisions that
+//     rely on a voter's data, such as a leadership transfer or the removal of another copy, use this
+//     set. It changes constantly under full load, because commits do not wait for the slowest voter.
+//   - A voter is in sync if it has caught up, and has not exceeded Limits.MaxLagTicks since. This is
+//     the ISR that clients and operators see. Unlike in Kafka, a member can lack acknowledged records.
+
+// followerTracker records follower activity, from which the leader classifies the members.
 type followerTracker struct {
 	now uint64 // ticks
 	// since is the tick at which this leadership began. Inactivity is measured from no earlier than
 	// this tick.
 	since       uint64
 	lastContact map[storage.ReplicaID]uint64 // tick of the last message
-	commit      uint64                       // commit index at the last call of InSync
+	commit      uint64                       // commit index at the last ClassifyMembers
 
-	inSync     []storage.ReplicaID // last result of InSync
+	history commitHistory
+	// admitted lists the voters that remain in sync while they lag. It differs from inSync only for a
+	// new leader, which lists voters before it knows their progress.
+	admitted []storage.ReplicaID
+
+	caughtUp   []storage.ReplicaID // result of CaughtUp
+	inSync     []storage.ReplicaID // result of InSync; includes caughtUp
 	nearCommit []storage.ReplicaID // result of ReadableFollowers
 }
 
@@ -27,6 +41,8 @@ func (t *followerTracker) tick() { t.now++ }
 func (t *followerTracker) reset() {
 	t.lastContact = nil
 	t.commit = 0
+	t.history = commitHistory{}
+	t.admitted = nil
 	t.since = t.now
 }
 
@@ -42,44 +58,108 @@ func (t *followerTracker) silence(id storage.ReplicaID) uint64 {
 	return t.now - max(t.lastContact[id], t.since)
 }
 
-// InSync returns Kafka's ISR: the recently active voters that have all entries committed as of the
-// previous call. Call it about once per heartbeat. Until the leader has applied an entry of its
-// term, match indexes are unknown and all recently active voters are included. The result is sorted
-// by ID and must not be modified. It is nil on non-leaders.
-func (r *Replica) InSync() []storage.ReplicaID {
+// InheritISR lets the members of the previous leader's ISR remain in sync without catching up first.
+// A new leader calls it before ClassifyMembers. As in Kafka, their lag is measured from now.
+func (r *Replica) InheritISR(previous []storage.ReplicaID) { r.tracker.admitted = previous }
+
+// ClassifyMembers updates the results of CaughtUp, InSync and ReadableFollowers, which are valid only
+// on a leader. Call it after an election, and then about once per heartbeat.
+func (r *Replica) ClassifyMembers() {
 	if r.role != Leader {
-		return nil
+		return
 	}
-	commit, unknown := r.node.BasicStatus().GetCommit(), r.applied.Term != r.term()
-	var inSyncBuf, nearBuf [8]storage.ReplicaID
-	in, near := inSyncBuf[:0], nearBuf[:0]
-	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-		m := storage.ReplicaID(id)
-		if kind == raft.ProgressTypePeer && (r.inSync(m, p.Match) || unknown && r.isRecentlyActive(m)) {
-			in = append(in, m)
-		}
-		if m != r.id && r.isRecentlyActive(m) && p.Match+maxLagEntries >= commit {
-			near = append(near, m)
-		}
+
+	t := &r.tracker
+	commit := r.node.BasicStatus().GetCommit()
+	t.history.advance(t.now, commit, r.limits.MaxLagTicks)
+
+	// Match indexes are unknown until the leader has applied an entry of its term. Omitting voters
+	// until then would reject writes after every election.
+	progressKnown := r.applied.Term == r.term()
+
+	var buf [8]Progress
+	members := r.ProgressInto(buf[:])
+	isCaughtUp := func(p Progress) bool {
+		return !p.Learner && p.Reachable && (!progressKnown || r.hasRecentCommits(p.Replica, p.Match))
+	}
+
+	t.caughtUp = selectMembers(t.caughtUp, members, isCaughtUp)
+	t.inSync = selectMembers(t.inSync, members, func(p Progress) bool {
+		return isCaughtUp(p) || r.toleratesLag(p)
 	})
-	r.tracker.commit = commit
-	slices.Sort(in)
-	slices.Sort(near)
-	if !slices.Equal(in, r.tracker.inSync) { // Copy on change, because callers retain the previous slice.
-		r.tracker.inSync = slices.Clone(in)
+	t.nearCommit = selectMembers(t.nearCommit, members, func(p Progress) bool {
+		return p.Replica != r.id && p.Reachable && p.Match+maxLagEntries >= commit
+	})
+
+	t.commit = commit
+	if progressKnown {
+		t.admitted = t.inSync
 	}
-	if !slices.Equal(near, r.tracker.nearCommit) {
-		r.tracker.nearCommit = slices.Clone(near)
+
+	replicated := commit
+	for _, p := range members {
+		if slices.Contains(t.inSync, p.Replica) {
+			replicated = min(replicated, p.Match)
+		}
 	}
-	return r.tracker.inSync
+	t.history.discardThrough(replicated)
 }
 
-// ReadableFollowers returns the other voters and learners that were recently active and close to
-// the commit index at the leader's last InSync call. They are suitable for follower reads. Unlike
-// the ISR, this set is stable under load spikes.
+// toleratesLag reports whether a member remains in sync although it is not caught up.
+func (r *Replica) toleratesLag(p Progress) bool {
+	if p.Learner || !p.Reachable || !slices.Contains(r.tracker.admitted, p.Replica) {
+		return false
+	}
+
+	canCatchUp := r.canCatchUp != nil && r.canCatchUp(p.Replica)
+	return canCatchUp && p.Match >= r.tracker.history.overdue
+}
+
+// selectMembers returns the IDs of the members that satisfy include. Published views share the
+// result, so it returns previous if nothing has changed, and a new slice otherwise.
+func selectMembers(previous []storage.ReplicaID, members []Progress, include func(Progress) bool) []storage.ReplicaID {
+	selected := make([]storage.ReplicaID, 0, 8)
+	for _, p := range members {
+		if include(p) {
+			selected = append(selected, p.Replica)
+		}
+	}
+
+	if slices.Equal(selected, previous) {
+		return previous
+	}
+	return append([]storage.ReplicaID(nil), selected...)
+}
+
+// CaughtUp returns the recently active voters that had all entries committed before the last heartbeat
+// interval, including the leader. The result is sorted by ID and must not be modified.
+func (r *Replica) CaughtUp() []storage.ReplicaID { return r.tracker.caughtUp }
+
+// InSync returns Kafka's ISR: the caught-up voters and those within the allowed lag. A member can lack
+// acknowledged records. The result is sorted by ID and must not be modified.
+func (r *Replica) InSync() []storage.ReplicaID { return r.tracker.inSync }
+
+// ReadableFollowers returns the other voters and learners that are recently active and close to the
+// commit index. They are suitable for follower reads.
 func (r *Replica) ReadableFollowers() []storage.ReplicaID { return r.tracker.nearCommit }
 
-func (r *Replica) inSync(id storage.ReplicaID, match uint64) bool {
+// DurableCopies returns the number of voters, including the leader, that have fsynced the log up to
+// index. It returns 0 on non-leaders.
+func (r *Replica) DurableCopies(index uint64) int {
+	copies := 0
+
+	var buf [8]Progress
+	for _, p := range r.ProgressInto(buf[:]) {
+		if !p.Learner && p.Match >= index {
+			copies++
+		}
+	}
+	return copies
+}
+
+// hasRecentCommits reports whether a member is active and has all entries that were committed at the
+// last ClassifyMembers.
+func (r *Replica) hasRecentCommits(id storage.ReplicaID, match uint64) bool {
 	if id == r.id {
 		return true
 	}

@@ -14,7 +14,7 @@ import (
 // campaigns. etcd/raft lets this outage last a full election timeout if the transferee cannot
 // campaign: it may be lagging, have an unapplied membership change, not yet know that it is a
 // voter, or have missed MsgTimeoutNow. Therefore:
-//   - The leader starts a transfer only to an in-sync voter and with no membership change in
+//   - The leader starts a transfer only to a caught-up voter and with no membership change in
 //     progress (canTransferTo).
 //   - It resends MsgTimeoutNow on every tick and aborts after a few ticks (tickTransfer).
 //   - The transferee retains MsgTimeoutNow until it can campaign, unless the leader has appended
@@ -40,7 +40,7 @@ type leaderTransfer struct {
 // election.
 const timeoutNowTicks = 4
 
-// TransferLeadership transfers leadership to a voter as soon as that voter is in sync. The request
+// TransferLeadership transfers leadership to a voter as soon as that voter has caught up. The request
 // expires after an election timeout; the caller may then retry.
 func (r *Replica) TransferLeadership(to storage.ReplicaID) {
 	if r.role != Leader || to == r.id || r.transfer.started {
@@ -63,7 +63,7 @@ func (r *Replica) maybeStartTransfer() {
 	r.node.TransferLeader(uint64(h.to))
 }
 
-// canTransferTo reports whether to is an in-sync voter and this leader has no membership change in
+// canTransferTo reports whether to is a caught-up voter and this leader has no membership change in
 // progress, other than a joint configuration that its successor can end.
 func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 	switch {
@@ -75,7 +75,7 @@ func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 	eligible := false
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == uint64(to) {
-			eligible = p.State == tracker.StateReplicate && r.inSync(to, p.Match)
+			eligible = p.State == tracker.StateReplicate && r.hasRecentCommits(to, p.Match)
 		}
 	})
 	return eligible

@@ -63,6 +63,7 @@ type Replica struct {
 	commits    deferredCommits
 
 	peerHealth    func(storage.ReplicaID) PeerHealth // see Config
+	canCatchUp    func(storage.ReplicaID) bool       // may be nil
 	abandonedTerm uint64                             // last term whose leader is known to have stepped down
 
 	download   logDownload
@@ -105,6 +106,7 @@ func Open(c Config) (*Replica, error) {
 		syncCommit: c.SyncCommit,
 		hasReaders: c.HasReaders,
 		peerHealth: c.PeerHealth,
+		canCatchUp: c.CanCatchUp,
 		throttled:  c.IsThrottled,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()

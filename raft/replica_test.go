@@ -149,6 +149,7 @@ func TestOpenRejectsInvalidState(t *testing.T) {
 func TestInSync(t *testing.T) {
 	w := newSimGroup(t, 1, false)
 	leader := w.elect()
+	leader.replica.ClassifyMembers()
 	if got := leader.replica.InSync(); len(got) != 3 {
 		t.Fatalf("got ISR %v after the election, want 3 replicas", got)
 	}
@@ -158,6 +159,7 @@ func TestInSync(t *testing.T) {
 		w.processReady(leader)
 		w.drain()
 	}
+	leader.replica.ClassifyMembers()
 	if got := fmt.Sprint(leader.replica.InSync()); got != "[1 2]" {
 		t.Fatalf("got ISR %v, want [1 2]", got)
 	}
@@ -170,6 +172,7 @@ func TestInSync(t *testing.T) {
 		w.processReady(leader)
 		w.drain()
 	}
+	leader.replica.ClassifyMembers()
 	if got := leader.replica.InSync(); len(got) != 3 {
 		t.Fatalf("got ISR %v after the restart, want 3 replicas", got)
 	}

@@ -329,7 +329,9 @@ func (b *builder) initManagers() (err error) {
 			Tracer:    b.config.Tracer,
 			VerifyTxn: b.transactions.Join,
 
-			RemoteCache: b.tiered.cache,
+			RemoteCache:  b.tiered.cache,
+			AnnouncedISR: b.leaders.AnnouncedISR,
+			IsDiskFull:   b.space.IsPeerFull,
 		},
 		Memory:                b,
 		RebuildBytesPerSecond: b.config.RebuildBytesPerSecond,

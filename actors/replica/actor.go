@@ -130,12 +130,14 @@ type Actor struct {
 	download downloadShare
 	fatalErr error
 
+	announcedISR func(storage.RaftGroupID) []storage.ReplicaID // see Options
+	isDiskFull   func(metadata.NodeID) bool                    // see Options
+
 	cachedNotLeader *protocol.Error // see notLeaderError
 	cachedLeader    storage.ReplicaID
 
 	status             raft.Status // as of the end of the last mailbox batch
-	inSync             []storage.ReplicaID
-	nextView           View // most recently built view; published only if changed
+	nextView           View        // most recently built view; published only if changed
 	election           fastElection
 	progress           applyProgress
 	ticks              uint64
@@ -347,7 +349,10 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 	if a.status.Role == raft.Leader {
 		a.ref.confirmed.Store(true)
 		a.handler.onBecomeLeader(a.status.Term)
-		a.inSync = a.replica.InSync()
+		if a.announcedISR != nil {
+			a.replica.InheritISR(a.announcedISR(a.ref.RaftGroup))
+		}
+		a.replica.ClassifyMembers()
 	}
 	if before.Leader != 0 && a.status.Leader == 0 {
 		a.onLeaderLost()
@@ -438,6 +443,7 @@ func (a *Actor) quarantine(err error) {
 	view.Role = Candidate
 	view.Leader = 0
 	view.InSync = nil
+	view.CaughtUp = nil
 	view.DropTail() // the node separately blocks reads from the store
 	a.ref.publish(&view)
 	a.node.OnViewChanged(&view)

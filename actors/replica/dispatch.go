@@ -81,7 +81,7 @@ func (a *Actor) tickRaft(n int) {
 		a.replica.Tick()
 	}
 	if a.status.Role == raft.Leader && a.ticks%isrTicks < uint64(n) {
-		a.inSync = a.replica.InSync()
+		a.replica.ClassifyMembers()
 	}
 }
 
@@ -110,7 +110,7 @@ func (a *Actor) recordUnknownSender(m *Step) {
 	a.unknownReplicas[from] = m.From
 }
 
-// transferLeadership starts a leadership transfer. If to is 0, it selects the in-sync voter with
+// transferLeadership starts a leadership transfer. If to is 0, it selects the caught-up voter with
 // the longest log.
 func (a *Actor) transferLeadership(to storage.ReplicaID) {
 	if a.status.Role != raft.Leader {
@@ -127,7 +127,8 @@ func (a *Actor) transferLeadership(to storage.ReplicaID) {
 func (a *Actor) bestTransferTarget() storage.ReplicaID {
 	var best raft.Progress
 	for _, p := range a.replica.Progress() {
-		if p.Replica != a.ref.Replica && !p.Learner && p.Match >= best.Match && slices.Contains(a.inSync, p.Replica) {
+		isCandidate := p.Replica != a.ref.Replica && !p.Learner && slices.Contains(a.replica.CaughtUp(), p.Replica)
+		if isCandidate && p.Match >= best.Match {
 			best = p
 		}
 	}

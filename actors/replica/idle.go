@@ -220,22 +220,31 @@ func (a *Actor) isPublishedISRCurrent(heartbeats []raft.IdleHeartbeat) bool {
 	if a.status.Role != raft.Leader {
 		return true
 	}
-	voters, caughtUp := a.replica.Members().GetVoters(), a.replica.ReadableFollowers()
-	inSync, peers := 1, 0
+
+	voters := a.replica.Members().GetVoters()
+	readable := a.replica.ReadableFollowers()
+	presentVoters := 1 // the leader
+	presentPeers := 0
 	for _, b := range heartbeats {
 		if b.Absent() {
 			continue
 		}
-		isVoter := slices.Contains(voters, uint64(b.Peer))
-		if !slices.Contains(caughtUp, b.Peer) || isVoter && !slices.Contains(a.inSync, b.Peer) {
+
+		presentPeers++
+		if !slices.Contains(readable, b.Peer) {
 			return false
 		}
-		peers++
-		if isVoter {
-			inSync++
+
+		if slices.Contains(voters, uint64(b.Peer)) {
+			presentVoters++
+			if !slices.Contains(a.replica.CaughtUp(), b.Peer) {
+				return false
+			}
 		}
 	}
-	return len(a.inSync) == inSync && len(caughtUp) == peers
+
+	// The ISR includes the caught-up voters, so its size excludes an absent member from both sets.
+	return len(a.replica.InSync()) == presentVoters && len(readable) == presentPeers
 }
 
 // heartbeatEncoder encodes messages consecutively into a buffer, allocating only when it is full.

@@ -51,6 +51,10 @@ type Options struct {
 	StartDelayTicks int
 	// Health, if set, extends Raft timeouts for members on healthy nodes.
 	Health HealthSource
+	// IsDiskFull, if set, reports whether a peer drops entries because its disk is full.
+	IsDiskFull func(metadata.NodeID) bool
+	// AnnouncedISR, if set, returns the last ISR that a leader announced, which a new leader inherits.
+	AnnouncedISR func(storage.RaftGroupID) []storage.ReplicaID
 	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
 	// is exempt.
 	Throttle Throttle
@@ -97,6 +101,7 @@ func openActor(
 		Compact:    isMetadata,
 		SyncCommit: isMetadata,
 		PeerHealth: a.peerHealth,
+		CanCatchUp: a.canCatchUp,
 	}
 	if !isMetadata {
 		a.elections, a.hasCoordinator = o.Elections, o.HasCoordinator
@@ -116,6 +121,8 @@ func openActor(
 		ref.startDelay.Store(int32(o.StartDelayTicks))
 	}
 	a.replica = r
+	a.announcedISR = o.AnnouncedISR
+	a.isDiskFull = o.IsDiskFull
 	a.download.budget = o.Downloads
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)

@@ -35,6 +35,7 @@ type partitionHandler struct {
 	checks            leadershipChecks
 	verifier          txnVerifier
 	waiting           []pendingAppend          // staged, sorted by required high watermark
+	committed         minISRWaits              // committed, but with too few copies
 	trims             []pendingTrim            // staged, in order of index once proposed
 	compactionEntries []pendingCompactionEntry // staged, in order of index once proposed
 	epoch             int32
@@ -44,11 +45,16 @@ type partitionHandler struct {
 	records, bytes uint64 // committed while leading
 }
 
-// pendingAppend is a request that completes when the high watermark reaches until.
+// pendingAppend is a request that is committed when the high watermark reaches until.
 type pendingAppend struct {
 	until  int64
+	minISR int // see AppendRequest
 	result AppendResult
 	done   func(AppendResult)
+}
+
+func (p pendingAppend) fail(cause *protocol.Error) {
+	p.done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
 }
 
 type pendingTrim struct {
@@ -121,13 +127,21 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		p.rejectRecords(m, err)
 		return err
 	}
-	done := AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime}
+
+	pending := pendingAppend{
+		until:  at.EndOffset,
+		minISR: m.MinISR,
+		result: AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime},
+		done:   m.Done,
+	}
 	if at.EndOffset <= p.machine.HighWatermark() {
-		done.LogStart = p.machine.Start()
-		m.Done(done)
+		// The first attempt of this duplicate may have failed because it had too few copies.
+		pending.result.LogStart = p.machine.Start()
+		p.committed.acknowledge(pending, p.last)
 		return nil
 	}
-	p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})
+
+	p.awaitCommit(pending)
 	p.traces.onStaged(m, at.BaseOffset, at.EndOffset, p.timings.batchStart)
 	return nil
 }
@@ -209,13 +223,15 @@ func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 }
 
 func (p *partitionHandler) sendResponses() {
+	p.committed.advance()
+
 	next := p.machine.HighWatermark()
 	start := p.machine.Start()
 	n := 0
 	for ; n < len(p.waiting) && p.waiting[n].until <= next; n++ {
 		w := p.waiting[n]
 		w.result.LogStart = start
-		w.done(w.result)
+		p.committed.acknowledge(w, p.last)
 		p.waiting[n] = pendingAppend{}
 	}
 	p.waiting = p.waiting[n:]
@@ -242,6 +258,7 @@ func (p *partitionHandler) failPending(cause *protocol.Error) {
 		m.reject(cause)
 	}
 	p.queued = nil
+	p.committed.failAll(cause)
 	p.failStaged(cause)
 	if p.isLeader {
 		p.machine.BecomeFollower()
@@ -251,7 +268,7 @@ func (p *partitionHandler) failPending(cause *protocol.Error) {
 
 func (p *partitionHandler) failStaged(cause *protocol.Error) {
 	for _, w := range p.waiting {
-		w.done(AppendResult{Err: cause, BaseOffset: -1, LogAppendTime: -1, LogStart: -1})
+		w.fail(cause)
 	}
 	for _, t := range p.trims {
 		t.done(-1, cause)
@@ -270,7 +287,7 @@ func (p *partitionHandler) failStaged(cause *protocol.Error) {
 }
 
 func (p *partitionHandler) fillStatus(s *Status) {
-	s.Waiting = len(p.queued) + len(p.waiting) + len(p.trims)
+	s.Waiting = len(p.queued) + len(p.waiting) + len(p.committed.waiting) + len(p.trims)
 	s.Counts.Records, s.Counts.Bytes = p.records, p.bytes
 	s.LogBytes, s.TailBytes = p.machine.Bytes(), p.tail.Bytes()
 }
@@ -316,7 +333,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	k := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
 	t := newEntryTracer(o)
 	var ref *Ref // assigned before use, because all requests arrive through ref
-	ref, err := openActor(o, machine, &partitionHandler{
+	handler := &partitionHandler{
 		machine:      machine,
 		store:        o.Store,
 		remoteCache:  o.RemoteCache,
@@ -331,6 +348,11 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		verifier:     txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
 
 		producerUsage: newProducerUsage(o.Topic),
-	}, k, t, false, spawn)
+	}
+
+	ref, err := openActor(o, machine, handler, k, t, false, func(a *Actor) (Mailbox, error) {
+		handler.committed.replica = a.replica
+		return spawn(a)
+	})
 	return ref, err
 }

@@ -38,6 +38,13 @@ func (a *Actor) peerHealth(id storage.ReplicaID) raft.PeerHealth {
 	return a.ref.health.of(a.nodeOf(id))
 }
 
+// canCatchUp reports whether a lagging member is merely busy. A node with a hung or full disk still
+// responds to heartbeats, but writes with acks=all should not wait for it.
+func (a *Actor) canCatchUp(id storage.ReplicaID) bool {
+	diskFull := a.isDiskFull != nil && a.isDiskFull(a.nodeOf(id))
+	return !diskFull && a.peerHealth(id) == raft.PeerHealthy
+}
+
 // isQuorumReachable reports whether a majority of the voters is on nodes that are not down.
 func (a *Actor) isQuorumReachable() bool {
 	voters, reachable := a.replica.Members().GetVoters(), 0

@@ -21,10 +21,13 @@ func (a *Actor) publishView() {
 		Role:      a.visibleRole(),
 		Leader:    a.status.Leader,
 		Epoch:     int32(a.status.Term),
-		InSync:    a.visibleISR(),
-		Readers:   a.visibleReaders(),
 		Conf:      a.replica.Members(),
 		publisher: &a.ref.viewPublisher,
+	}
+	if a.status.Established {
+		a.nextView.InSync = a.replica.InSync()
+		a.nextView.CaughtUp = a.replica.CaughtUp()
+		a.nextView.Readers = a.replica.ReadableFollowers()
 	}
 	a.handler.fillView(&a.nextView, a.replica.Start().Index+1)
 	// Store the log end before the view. Otherwise a fetch could combine a new leader's view with an older
@@ -54,25 +57,11 @@ func (a *Actor) visibleRole() Role {
 	return Follower
 }
 
-func (a *Actor) visibleISR() []storage.ReplicaID {
-	if a.status.Established {
-		return a.inSync
-	}
-	return nil
-}
-
-func (a *Actor) visibleReaders() []storage.ReplicaID {
-	if a.status.Established {
-		return a.replica.ReadableFollowers()
-	}
-	return nil
-}
-
 func viewsEqual(a, b *View) bool {
 	return a.Role == b.Role && a.Leader == b.Leader && a.Epoch == b.Epoch &&
 		a.LogStart == b.LogStart && a.HighWatermark == b.HighWatermark && a.LastStable == b.LastStable &&
 		a.Applied() == b.Applied() && a.Conf == b.Conf && slices.Equal(a.InSync, b.InSync) &&
-		slices.Equal(a.Readers, b.Readers)
+		slices.Equal(a.CaughtUp, b.CaughtUp) && slices.Equal(a.Readers, b.Readers)
 }
 
 func notLeader(leader storage.ReplicaID) *protocol.Error {

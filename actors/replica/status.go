@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -50,6 +51,7 @@ type FollowerStatus struct {
 	Node      metadata.NodeID   `json:"Node"` // -1 if unknown
 	Learner   bool              `json:"Learner"`
 	Reachable bool              `json:"Reachable"` // responded recently
+	InSync    bool              `json:"InSync"`    // member of the ISR
 	Lag       uint64            `json:"Lag"`       // unacknowledged entries
 	LagTime   time.Duration     `json:"LagTime"`   // age of the oldest unacknowledged entry
 }
@@ -222,7 +224,7 @@ func (a *Actor) overwriteStatus(s *Status) {
 	a.handler.fillStatus(s)
 	s.Counts.FetchedBytes = a.ref.fetched.Load()
 	if a.status.Established {
-		s.InSync = len(a.inSync)
+		s.InSync = len(a.replica.InSync())
 	}
 	if a.fatalErr != nil {
 		return
@@ -233,6 +235,7 @@ func (a *Actor) overwriteStatus(s *Status) {
 			continue
 		}
 		f := FollowerStatus{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, Reachable: p.Reachable}
+		f.InSync = slices.Contains(a.replica.InSync(), p.Replica)
 		if p.Match < a.status.Last {
 			f.Lag = a.status.Last - p.Match
 			f.LagTime = time.Duration(g.entryTimes.appendTime(p.Match + 1).NanosUntil(latency.Now()))

@@ -31,10 +31,15 @@ type View struct {
 	Replica   storage.ReplicaID
 
 	Role   Role
-	Leader storage.ReplicaID   // 0 if unknown
-	Epoch  int32               // Raft's term, Kafka's leader epoch
-	InSync []storage.ReplicaID // the ISR; nil on non-leaders
-	Conf   *raftpb.ConfState   // membership as of the last applied entry; read-only
+	Leader storage.ReplicaID // 0 if unknown
+	Epoch  int32             // Raft's term, Kafka's leader epoch
+	Conf   *raftpb.ConfState // membership as of the last applied entry; read-only
+
+	// InSync is the ISR, whose members can lag by replica.lag.time.max.ms. A decision that relies on a
+	// voter's data must use CaughtUp, the subset that lags by at most a heartbeat. Both are nil on
+	// non-leaders.
+	InSync   []storage.ReplicaID
+	CaughtUp []storage.ReplicaID
 	// Readers lists the other voters and learners that are sufficiently caught up to serve reads.
 	// It is set only on the leader.
 	Readers []storage.ReplicaID

@@ -18,6 +18,9 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 // RebalanceProtocols is the name of the broker setting that lists the enabled group protocols.
 const RebalanceProtocols = "group.coordinator.rebalance.protocols"
 
+// ReplicaLagTimeMax is the name of the broker setting that limits the lag of an in-sync follower.
+const ReplicaLagTimeMax = "replica.lag.time.max.ms"
+
 // BrokerSettings lists all broker settings, including the defaults for topic settings, sorted by
 // name.
 var BrokerSettings = buildBrokerSettings()
@@ -89,6 +92,9 @@ func buildBrokerSettings() []Setting {
 			"Time in milliseconds after which a partition discards the state of an idle idempotent producer.")),
 		readOnly(longSetting("queued.max.request.bytes", "-1", "", -1, maxLong,
 			"Maximum total size of in-flight requests per node, in bytes. -1 uses 1/8 of the node's memory.")),
+		readOnly(longSetting(ReplicaLagTimeMax, "30000", "", 1, maxLong,
+			"Time in milliseconds for which a follower can lack a committed record before it leaves the ISR. "+
+				"A follower on a failed node leaves sooner.")),
 		restorable(enumSetting("replica.selector.class", RackSelector,
 			"", "Replica selector for follower fetching (KIP-392). By default, consumers that set "+
 				"client.rack fetch from a replica in their rack. If empty, consumers fetch from the leader.",

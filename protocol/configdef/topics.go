@@ -102,9 +102,8 @@ var TopicSettings = []Setting{
 		longSetting("min.compaction.lag.ms", "0", "log.cleaner.min.compaction.lag.ms", 0, maxLong,
 			"Minimum time in milliseconds that a record in a compacted topic remains uncompacted.")),
 	restorable(intSetting("min.insync.replicas", "1", "min.insync.replicas", 1,
-		"Minimum number of in-sync replicas required to accept a write with acks=all, capped at the "+
-			"replication factor. Writes are always "+
-			"acknowledged once a Raft quorum has synced them, so a higher value only rejects more writes.")),
+		"Minimum number of replicas that must be in sync and fsync a write with acks=all, capped at the "+
+			"replication factor. Every write needs a majority, even if this value is lower.")),
 	notApplicable(boolSetting("preallocate", "false", "log.preallocate", noSegmentFiles)),
 	restorable(longSetting("remote.copy.lag.bytes", "-1", "log.remote.copy.lag.bytes", -1, maxLong,
 		"Delays an upload until this many newer bytes exist or remote.copy.lag.ms is reached. "+

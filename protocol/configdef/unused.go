@@ -137,7 +137,6 @@ var unusedSettings = []unusedSetting{
 	{"replica.fetch.response.max.bytes", kmsg.ConfigTypeInt, "10485760", true, raftReplication},
 	{"replica.fetch.wait.max.ms", kmsg.ConfigTypeInt, "500", true, raftReplication},
 	{"replica.high.watermark.checkpoint.interval.ms", kmsg.ConfigTypeLong, "5000", true, raftReplication},
-	{"replica.lag.time.max.ms", kmsg.ConfigTypeLong, "30000", true, raftReplication},
 	{"replica.socket.receive.buffer.bytes", kmsg.ConfigTypeInt, "65536", true, raftReplication},
 	{"replica.socket.timeout.ms", kmsg.ConfigTypeInt, "30000", true, raftReplication},
 	{"replication.quota.window.num", kmsg.ConfigTypeInt, "11", true, quotaWindows},

@@ -19,6 +19,9 @@ type LeaderAndISR struct {
 	Node   metadata.NodeID   // the leader
 	Epoch  int32             // leader epoch, equal to the Raft term
 	InSync []metadata.NodeID // ISR in replica assignment order; never empty if Known
+	// CaughtUp is the subset of InSync that lags by at most a heartbeat. Use it for decisions that rely
+	// on a voter's data.
+	CaughtUp []metadata.NodeID
 }
 
 // QuorumStatus is the replication status of a Raft group as reported by its leader. It is sent

@@ -182,7 +182,9 @@ func newFakeCluster(t *testing.T, n int) *fakeCluster {
 		},
 	})
 	o.leaders = map[storage.RaftGroupID]clusterinfo.LeaderAndISR{
-		o.Image().Partition("t", 0).RaftGroup: {Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}},
+		o.Image().Partition("t", 0).RaftGroup: {
+			Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}, CaughtUp: []metadata.NodeID{1, 2, 3},
+		},
 	}
 	return o
 }
@@ -264,6 +266,10 @@ func TestElectLeaders(t *testing.T) {
 	assertKafkaError(t, "unclean with a leader", elect(1), kerr.ElectionNotNeeded, "has a leader")
 	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: []metadata.NodeID{2, 3}}
 	assertKafkaError(t, "lagging preferred replica", elect(0), kerr.PreferredLeaderNotAvailable, "not in sync")
+	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{
+		Known: true, Node: 2, InSync: []metadata.NodeID{1, 2, 3}, CaughtUp: []metadata.NodeID{2, 3},
+	}
+	assertKafkaError(t, "lag within the limit", elect(0), kerr.PreferredLeaderNotAvailable, "lacks recent records")
 	o.down = []metadata.NodeID{1}
 	assertKafkaError(t, "offline preferred replica", elect(0), kerr.PreferredLeaderNotAvailable, "is down")
 	o.leaders[raftGroup] = clusterinfo.LeaderAndISR{}
@@ -287,7 +293,9 @@ func TestElectLeaders(t *testing.T) {
 type catchingUpCluster struct{ *fakeCluster }
 
 func (c catchingUpCluster) setInSync(nodes ...metadata.NodeID) {
-	c.leaders[c.Image().Partition("t", 0).RaftGroup] = clusterinfo.LeaderAndISR{Known: true, Node: 2, InSync: nodes}
+	c.leaders[c.Image().Partition("t", 0).RaftGroup] = clusterinfo.LeaderAndISR{
+		Known: true, Node: 2, InSync: nodes, CaughtUp: nodes,
+	}
 }
 
 func (c catchingUpCluster) AwaitLeaderships(ctx context.Context, ok func() bool) error {

@@ -44,8 +44,8 @@ func electLeaders(c *Call) {
 		}
 		if request.ElectionType != uncleanElection {
 			// A lagging replica must leave time for the other elections.
-			timeout := min(inSyncWaitTimeout, time.Duration(request.TimeoutMillis)*time.Millisecond/2)
-			awaitPreferredInSync(ctx, c.Cluster, requested, timeout)
+			timeout := min(catchUpTimeout, time.Duration(request.TimeoutMillis)*time.Millisecond/2)
+			awaitPreferredCaughtUp(ctx, c.Cluster, requested, timeout)
 		}
 		var tasks []func()
 		outcomes := make([][]error, len(requested))
@@ -118,7 +118,7 @@ func electionTopicResult(t topicPartitions, outcomes []error, all bool) kmsg.Ele
 }
 
 // electLeader transfers leadership of partition n to its preferred replica, which must be live,
-// active and in the ISR. An unclean election always returns an error.
+// active and caught up. An unclean election always returns an error.
 func electLeader(ctx context.Context, c Cluster, topic string, n int32, electionType int8) error {
 	t, topicErr := topicByName(c.Image(), topic)
 	if topicErr != nil {
@@ -153,16 +153,18 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 		return unavailable(fmt.Sprintf("is in state %s", c.Image().Nodes[preferred].State))
 	case !slices.Contains(l.InSync, preferred):
 		return unavailable("is not in sync")
+	case !slices.Contains(l.CaughtUp, preferred):
+		return unavailable("is in sync but lacks recent records; retry when it has caught up")
 	}
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)
 }
 
-// inSyncWaitTimeout limits a request's wait for preferred replicas to join the ISR.
-const inSyncWaitTimeout = time.Second
+// catchUpTimeout limits a request's wait for preferred replicas to catch up.
+const catchUpTimeout = time.Second
 
-// awaitPreferredInSync waits briefly until the live preferred replicas are in sync. A new partition
-// starts with a full ISR in Kafka, but here only a majority may have replicated its first entry.
-func awaitPreferredInSync(ctx context.Context, c Cluster, requested []topicPartitions, timeout time.Duration) {
+// awaitPreferredCaughtUp waits briefly until the live preferred replicas have caught up. A new
+// partition starts with a full ISR in Kafka, but here only a majority may have its first entry.
+func awaitPreferredCaughtUp(ctx context.Context, c Cluster, requested []topicPartitions, timeout time.Duration) {
 	ctx, cancel := c.Runtime().Timeout(ctx, timeout)
 	defer cancel()
 	for _, t := range requested {
@@ -175,8 +177,8 @@ func awaitPreferredInSync(ctx context.Context, c Cluster, requested []topicParti
 			if unknown != nil || !c.Alive(p.Replicas[0].Node) {
 				continue
 			}
-			inSync := func() bool { return slices.Contains(c.Leadership(p.RaftGroup).InSync, p.Replicas[0].Node) }
-			if c.AwaitLeaderships(ctx, inSync) != nil {
+			caughtUp := func() bool { return slices.Contains(c.Leadership(p.RaftGroup).CaughtUp, p.Replicas[0].Node) }
+			if c.AwaitLeaderships(ctx, caughtUp) != nil {
 				return // electLeader reports the replicas that still lag
 			}
 		}

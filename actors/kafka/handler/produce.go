@@ -108,7 +108,8 @@ func (p *produceState) expire() {
 		for k := range p.response.Topics[i].Partitions {
 			if part := &p.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {
 				setProduceError(part, protocol.Errorf(kerr.RequestTimedOut,
-					"timed out waiting for commit: a majority of the replicas must be available"))
+					"timed out waiting for replication: a majority of the replicas must be available, "+
+						"and acks=all also waits for min.insync.replicas"))
 			}
 		}
 	}
@@ -234,11 +235,17 @@ func (p *produceState) appendPartition(
 		}
 		return err
 	}
-	if minISR := t.MinISR(l.partition); p.acks == -1 && len(l.view.InSync) < minISR {
+
+	minISR := 0
+	if p.acks == -1 {
+		minISR = t.MinISR(l.partition)
+	}
+	if len(l.view.InSync) < minISR {
 		l.ref.NotifyRejected(b)
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR)
 	}
+
 	rejection, recordErrors, err := p.finishSchemaValidation(t, b)
 	if err != nil {
 		l.ref.NotifyRejected(b)
@@ -253,6 +260,7 @@ func (p *produceState) appendPartition(
 	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{
 		Batches:          b,
 		Epoch:            -1,
+		MinISR:           minISR,
 		UseLogAppendTime: validator.settings.AppendTime,
 		Rejection:        rejection,
 		Transaction:      join,

@@ -182,7 +182,8 @@ func Append(
 		done(err)
 		return
 	}
-	if minISR := t.MinISR(l.partition); len(l.view.InSync) < minISR {
+	minISR := t.MinISR(l.partition)
+	if len(l.view.InSync) < minISR {
 		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR))
 		return
@@ -190,6 +191,7 @@ func Append(
 	l.ref.Append(&replica.AppendRequest{
 		Batches:          b,
 		Epoch:            -1,
+		MinISR:           minISR,
 		UseLogAppendTime: validator.settings.AppendTime,
 		Done:             func(a replica.AppendResult) { done(a.Err) },
 	})

@@ -57,6 +57,8 @@ type Leader struct {
 	Known  bool
 	Node   metadata.NodeID
 	InSync []metadata.NodeID // nodes with in-sync voters, including the leader
+	// CaughtUp is the subset of InSync that could commit a write without a delay.
+	CaughtUp []metadata.NodeID
 }
 
 // Cluster is the result of a health assessment.

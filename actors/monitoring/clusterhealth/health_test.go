@@ -14,6 +14,7 @@ import (
 // only on node 3.
 type testCluster struct {
 	Snapshot
+	behind  []metadata.NodeID // in sync, but not caught up
 	down    []metadata.NodeID
 	leaders map[storage.RaftGroupID]Leader
 }
@@ -55,8 +56,12 @@ func newTestCluster(t *testing.T) *testCluster {
 	s := &testCluster{leaders: map[storage.RaftGroupID]Leader{}}
 	s.Snapshot = Snapshot{
 		Image: m.Image(), MetaLeader: 1,
-		Alive:   func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
-		Leader:  func(raftGroup storage.RaftGroupID) Leader { return s.leaders[raftGroup] },
+		Alive: func(n metadata.NodeID) bool { return !slices.Contains(s.down, n) },
+		Leader: func(raftGroup storage.RaftGroupID) Leader {
+			l := s.leaders[raftGroup]
+			l.CaughtUp = without(l.InSync, s.behind)
+			return l
+		},
 		Reports: map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
 	}
 	s.forEachPartition(func(p *metadata.Partition) {

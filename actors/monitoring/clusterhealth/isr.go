@@ -34,6 +34,7 @@ func (snap *Snapshot) ConfirmISRs(isAnnounced func(storage.RaftGroupID, storage.
 		}
 		if slices.ContainsFunc(l.InSync, isUnconfirmed) {
 			l.InSync = slices.DeleteFunc(slices.Clone(l.InSync), isUnconfirmed)
+			l.CaughtUp = intersect(l.CaughtUp, l.InSync)
 		}
 		return l
 	}

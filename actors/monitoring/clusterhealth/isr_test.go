@@ -1,6 +1,7 @@
 package clusterhealth
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -44,5 +45,22 @@ func TestISRFromBeforeRestartNeedsConfirmation(t *testing.T) {
 		if got := s.StopBlockers(2); (len(got) == 0) != (tc.want && !tc.replaced) {
 			t.Errorf("%s: stop blockers = %q", name, got)
 		}
+	}
+}
+
+func TestLaggingISRMemberIsHealthyButBlocksRestart(t *testing.T) {
+	s := newTestCluster(t)
+	s.behind = []metadata.NodeID{2}
+
+	if !s.Assess().Healthy {
+		t.Errorf("got problems %v, want a healthy cluster", s.problems())
+	}
+	if blockers := s.StopBlockers(2); len(blockers) > 0 {
+		t.Errorf("stopping the lagging node is blocked: %v", blockers)
+	}
+
+	blockers := s.StopBlockers(1)
+	if len(blockers) == 0 || !strings.Contains(blockers[0], "not caught up: node 2") {
+		t.Errorf("got blockers %q for node 1, want the lagging node 2", blockers)
 	}
 }

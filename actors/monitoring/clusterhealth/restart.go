@@ -41,7 +41,7 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 		return ""
 	}
 	l := snap.Leader(part.RaftGroup)
-	rest := without(l.InSync, unavailable)
+	rest := without(l.CaughtUp, unavailable)
 	minISR := 0
 	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		minISR = t.MinISR(part)
@@ -60,7 +60,10 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 			if lagging := without(missing, l.InSync); len(lagging) > 0 {
 				reason += "; not in sync: " + snap.formatNodes(lagging)
 			}
-			if unready := intersect(missing, l.InSync); len(unready) > 0 {
+			if behind := without(intersect(missing, l.InSync), l.CaughtUp); len(behind) > 0 {
+				reason += "; in the ISR, but not caught up: " + snap.formatNodes(behind)
+			}
+			if unready := intersect(missing, l.CaughtUp); len(unready) > 0 {
 				reason += "; not ready: " + snap.formatNodes(unready)
 			}
 			if staysAtTwoVoters(part) {
@@ -103,9 +106,9 @@ func VoterNodes(part *metadata.Partition) (nodes []metadata.NodeID) {
 	return nodes
 }
 
-// HasQuorumWithout reports whether every voter set has an in-sync majority without node n.
-func HasQuorumWithout(sets [][]metadata.NodeID, inSync []metadata.NodeID, n metadata.NodeID) bool {
-	rest := without(inSync, []metadata.NodeID{n})
+// HasQuorumWithout reports whether every voter set has a caught-up majority without node n.
+func HasQuorumWithout(sets [][]metadata.NodeID, caughtUp []metadata.NodeID, n metadata.NodeID) bool {
+	rest := without(caughtUp, []metadata.NodeID{n})
 	for _, voters := range sets {
 		if len(intersect(voters, rest)) <= len(voters)/2 {
 			return false

@@ -29,7 +29,8 @@ func shrinkingSnapshot() Snapshot {
 	return Snapshot{
 		Image: &image, Alive: func(n metadata.NodeID) bool { return n <= 3 },
 		Leader: func(storage.RaftGroupID) Leader {
-			return Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 2, 3}}
+			all := []metadata.NodeID{1, 2, 3}
+			return Leader{Known: true, Node: 1, InSync: all, CaughtUp: all}
 		},
 	}
 }

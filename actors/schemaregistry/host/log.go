@@ -127,12 +127,13 @@ func (l *Log) serveAppend(_ metadata.NodeID, r appendRequest, reply func(string,
 		reply(err.Detail, nil)
 		return
 	}
-	if len(ref.View().InSync) < t.MinISR(t.Partitions[0]) {
+	minISR := t.MinISR(t.Partitions[0])
+	if len(ref.View().InSync) < minISR {
 		reply("the _schemas partition has fewer in-sync replicas than min.insync.replicas", nil)
 		return
 	}
 	ref.Append(&replica.AppendRequest{
-		Batches: r.Batch, Epoch: r.After.LeaderEpoch, ExpectedEnd: &r.After.Offset,
+		Batches: r.Batch, Epoch: r.After.LeaderEpoch, ExpectedEnd: &r.After.Offset, MinISR: minISR,
 		Done: func(result replica.AppendResult) {
 			switch result.Err {
 			case nil:

@@ -133,13 +133,13 @@ var replicationMutants = []Mutant{
 		MaxSeeds:    8,
 		Patches: []Patch{{
 			File: "actors/replica/partition_handler.go",
-			Old:  `p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
+			Old:  `p.awaitCommit(pending)`,
 			New: `
 				if mutant.Enabled("ack-before-commit") {
-					m.Done(done)
+					m.Done(pending.result)
 					return nil
 				}
-				p.awaitCommit(pendingAppend{at.EndOffset, done, m.Done})`,
+				p.awaitCommit(pending)`,
 		}},
 	},
 	{

@@ -14,7 +14,7 @@ const (
 	maxTransfersPerRound = 64 // limits transfers to preferred leaders
 )
 
-// RunBalancer periodically transfers leaderships to preferred leaders that are in sync and on
+// RunBalancer periodically transfers leaderships to preferred leaders that are caught up and on
 // stable nodes. Placement spreads preferred leaders evenly. An ineligible node transfers all
 // its leaderships away instead. RunBalancer returns when the node stops.
 func (mgr *Manager) RunBalancer() {
@@ -72,12 +72,12 @@ func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 	return first.Replica
 }
 
-// displacedLeader returns the preferred replica of a partition if it is in sync, but ref is the leader.
+// displacedLeader returns the preferred replica of a partition if it is caught up, but ref is the leader.
 func displacedLeader(ref *replica.Ref) (preferred replica.Member, ok bool) {
 	v, members := ref.View(), ref.Members()
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(members) == 0 {
 		return replica.Member{}, false
 	}
 	preferred = members[0]
-	return preferred, preferred.Replica != ref.Replica && slices.Contains(v.InSync, preferred.Replica)
+	return preferred, preferred.Replica != ref.Replica && slices.Contains(v.CaughtUp, preferred.Replica)
 }

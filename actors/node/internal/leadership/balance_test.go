@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// testPartition is a leader on node 1 with a simulated in-sync follower on node 2, which is the
+// testPartition is a leader on node 1 with a simulated caught-up follower on node 2, which is the
 // preferred leader. It implements Replicas and SpaceMonitor.
 type testPartition struct {
 	replica.Node
@@ -76,7 +76,7 @@ func newTestPartition(t *testing.T) *testPartition {
 	for range 1000 {
 		batch := append(p.mailbox, &replica.Tick{Ticks: 1})
 		p.mailbox = nil
-		if v := ref.View(); v.Role == replica.Leader && len(v.InSync) == 2 {
+		if v := ref.View(); v.Role == replica.Leader && len(v.CaughtUp) == 2 {
 			return p
 		}
 		actor.HandleBatch(batch)

@@ -19,7 +19,8 @@ type announcement struct {
 	epoch     int32
 	node      metadata.NodeID
 	inSync    []storage.ReplicaID
-	seq       uint64 // orders one leader's announcements within an epoch
+	caughtUp  []storage.ReplicaID // subset of inSync
+	seq       uint64              // orders one leader's announcements within an epoch
 }
 
 // leaderCache holds the latest local or remote announcement for each Raft group, ordered by epoch
@@ -62,15 +63,25 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	}
 	l.mu.Lock()
 	prev, ok := l.leaders[v.RaftGroup]
-	same := ok && prev.epoch == v.Epoch && prev.node == l.self && slices.Equal(prev.inSync, v.InSync)
-	same = same || ok && prev.epoch > v.Epoch
-	if !same {
+	sameLeader := ok && prev.epoch == v.Epoch && prev.node == l.self
+	unchanged := sameLeader && slices.Equal(prev.inSync, v.InSync) && slices.Equal(prev.caughtUp, v.CaughtUp)
+	superseded := ok && prev.epoch > v.Epoch
+	ignored := unchanged || superseded
+	if !ignored {
 		l.seq++
-		l.leaders[v.RaftGroup] = announcement{v.RaftGroup, v.Epoch, l.self, v.InSync, l.seq}
+		l.leaders[v.RaftGroup] = announcement{
+			raftGroup: v.RaftGroup,
+			epoch:     v.Epoch,
+			node:      l.self,
+			inSync:    v.InSync,
+			caughtUp:  v.CaughtUp,
+			seq:       l.seq,
+		}
 		l.unsent[v.RaftGroup] = struct{}{}
 	}
 	l.mu.Unlock()
-	if same {
+
+	if ignored {
 		return
 	}
 	l.updated.Fire()
@@ -149,19 +160,25 @@ func (l *leaderCache) announcementsToSend(all bool) []announcement {
 }
 
 // encodeAnnouncements encodes each announcement as uvarints: Raft group, epoch, sequence number,
-// ISR size and ISR replica IDs.
+// the ISR and the caught-up voters. Each list is a length followed by replica IDs.
 func encodeAnnouncements(announcements []announcement) ([]byte, error) {
 	var b []byte
 	for _, a := range announcements {
 		b = binary.AppendUvarint(b, uint64(a.raftGroup))
 		b = binary.AppendUvarint(b, uint64(a.epoch))
 		b = binary.AppendUvarint(b, a.seq)
-		b = binary.AppendUvarint(b, uint64(len(a.inSync)))
-		for _, r := range a.inSync {
-			b = binary.AppendUvarint(b, uint64(r))
-		}
+		b = appendReplicaIDs(b, a.inSync)
+		b = appendReplicaIDs(b, a.caughtUp)
 	}
 	return b, nil
+}
+
+func appendReplicaIDs(b []byte, ids []storage.ReplicaID) []byte {
+	b = binary.AppendUvarint(b, uint64(len(ids)))
+	for _, id := range ids {
+		b = binary.AppendUvarint(b, uint64(id))
+	}
+	return b
 }
 
 var errTruncatedAnnouncements = errors.New("node: truncated leadership announcement list")
@@ -178,11 +195,17 @@ func decodeAnnouncements(b []byte) ([]announcement, error) {
 		b = b[n:]
 		return v
 	}
+	nextReplicaIDs := func() (ids []storage.ReplicaID) {
+		for n := next(); n > 0 && !bad; n-- {
+			ids = append(ids, storage.ReplicaID(next()))
+		}
+		return ids
+	}
+
 	for len(b) > 0 && !bad {
 		a := announcement{raftGroup: storage.RaftGroupID(next()), epoch: int32(next()), seq: next()}
-		for n := next(); n > 0 && !bad; n-- {
-			a.inSync = append(a.inSync, storage.ReplicaID(next()))
-		}
+		a.inSync = nextReplicaIDs()
+		a.caughtUp = nextReplicaIDs()
 		announcements = append(announcements, a)
 	}
 	if bad {

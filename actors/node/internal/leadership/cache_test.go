@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
@@ -60,6 +61,25 @@ func TestRepeatedAnnouncementFiresNoSignal(t *testing.T) {
 		}
 		if fired != want {
 			t.Errorf("announcement %d: fired = %t, want %t", i, fired, want)
+		}
+	}
+}
+
+// Peers need the caught-up voters for can-restart, even if the ISR has not changed.
+func TestCaughtUpVotersAreAnnounced(t *testing.T) {
+	cache := newLeaderCache(1, new(nodectx.Signal))
+	isr := []storage.ReplicaID{7, 8, 9}
+
+	for _, caughtUp := range [][]storage.ReplicaID{isr, isr[:2]} {
+		cache.updateLocal(&replica.View{RaftGroup: 256, Role: replica.Leader, InSync: isr, CaughtUp: caughtUp})
+
+		encoded, _ := encodeAnnouncements(cache.announcementsToSend(false))
+		got, err := decodeAnnouncements(encoded)
+		if err != nil || len(got) != 1 {
+			t.Fatalf("got announcements %+v and error %v, want one announcement", got, err)
+		}
+		if !slices.Equal(got[0].inSync, isr) || !slices.Equal(got[0].caughtUp, caughtUp) {
+			t.Errorf("got %+v, want ISR %v and caught-up voters %v", got[0], isr, caughtUp)
 		}
 	}
 }

@@ -40,14 +40,14 @@ func (mgr *Manager) drainableLeaders() []*replica.Ref {
 	})
 }
 
-// transferCandidates returns the in-sync replicas on other nodes that can lead. Replicas on nodes
+// transferCandidates returns the caught-up replicas on other nodes that can lead. Replicas on nodes
 // in maintenance or low on space come last.
 func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 	var eligible, ineligible []storage.ReplicaID
 	v := r.View()
 	for _, m := range mgr.nodeCtx.Members(r.RaftGroup) {
 		switch {
-		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.cannotLead(m.Node):
+		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.CaughtUp, m.Replica) || mgr.cannotLead(m.Node):
 		case mgr.IsIneligible(m.Node):
 			ineligible = append(ineligible, m.Replica)
 		default:
@@ -138,12 +138,12 @@ func (t *transferTracker) recordCompleted(now time.Time, isDone func(storage.Raf
 	}
 }
 
-// transferableLeaders returns the local leaders that have an in-sync follower.
+// transferableLeaders returns the local leaders that have a caught-up follower.
 func (mgr *Manager) transferableLeaders() []*replica.Ref {
 	var led []*replica.Ref
 	mgr.replicas.Each(func(r *replica.Ref) {
 		v := r.View()
-		if v.Role == replica.Leader && len(mgr.LiveNodesOf(r.RaftGroup, v.InSync)) > 1 {
+		if v.Role == replica.Leader && len(mgr.LiveNodesOf(r.RaftGroup, v.CaughtUp)) > 1 {
 			led = append(led, r)
 		}
 	})

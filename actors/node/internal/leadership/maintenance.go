@@ -88,12 +88,12 @@ func (mgr *Manager) hasLeader() (found bool) {
 	return found
 }
 
-// successor returns the most preferred in-sync replica on another eligible node, or 0 if no replica
+// successor returns the most preferred caught-up replica on another eligible node, or 0 if no replica
 // qualifies. Stable nodes take precedence.
 func (mgr *Manager) successor(s storage.RaftGroupID, v *replica.View) (fallback storage.ReplicaID) {
 	for _, m := range mgr.nodeCtx.Members(s) {
 		switch {
-		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.InSync, m.Replica) || mgr.IsIneligible(m.Node):
+		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.CaughtUp, m.Replica) || mgr.IsIneligible(m.Node):
 		case mgr.isStable(m.Node):
 			return m.Replica
 		case fallback == 0:

@@ -74,7 +74,13 @@ func (mgr *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	if !ok || !mgr.isCurrent(w) {
 		return clusterinfo.LeaderAndISR{}
 	}
-	return clusterinfo.LeaderAndISR{Known: true, Node: w.node, Epoch: w.epoch, InSync: mgr.LiveNodesOf(s, w.inSync)}
+	return clusterinfo.LeaderAndISR{
+		Known:    true,
+		Node:     w.node,
+		Epoch:    w.epoch,
+		InSync:   mgr.LiveNodesOf(s, w.inSync),
+		CaughtUp: mgr.LiveNodesOf(s, w.caughtUp),
+	}
 }
 
 // isCurrent reports whether the sender of an announcement can still be the leader. Only a successor
@@ -131,6 +137,19 @@ func (mgr *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.Replic
 func (mgr *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
 	w, ok := mgr.cache.get(s)
 	return ok && slices.Contains(w.inSync, r)
+}
+
+// CaughtUp reports whether the leader's latest announcement lists the replica as caught up.
+func (mgr *Manager) CaughtUp(s storage.RaftGroupID, r storage.ReplicaID) bool {
+	latest, _ := mgr.cache.get(s)
+	return slices.Contains(latest.caughtUp, r)
+}
+
+// AnnouncedISR returns the ISR of the latest announcement, even if its sender has failed, or nil. The
+// result must not be modified.
+func (mgr *Manager) AnnouncedISR(s storage.RaftGroupID) []storage.ReplicaID {
+	latest, _ := mgr.cache.get(s)
+	return latest.inSync
 }
 
 // Draining reports whether Drain has been called.

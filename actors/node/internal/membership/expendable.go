@@ -17,7 +17,7 @@ import (
 )
 
 // A retired disk is declared lost automatically only if every Raft group with a voter on it has a
-// leader elsewhere and an in-sync majority without it. Such a majority has all acknowledged writes.
+// leader elsewhere and a caught-up majority without it. Such a majority has all acknowledged writes.
 // The leaders are queried directly, because cached ISRs may be stale.
 
 // partitionsNeedingNode returns the names of the partitions that have a voter on the node and are
@@ -36,7 +36,7 @@ func partitionsNeedingNode(
 	return needed
 }
 
-// ledGroupsWithQuorumWithout returns the locally led Raft groups that have an in-sync majority
+// ledGroupsWithQuorumWithout returns the locally led Raft groups that have a caught-up majority
 // without the given node.
 func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftGroupID {
 	i := m.nodeCtx.Image()
@@ -45,14 +45,14 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
 		if v.Role == replica.Leader && p != nil && clusterhealth.HasQuorumWithout(
-			replicamgr.VoterSets(m.nodeCtx, ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.InSync), id) {
+			replicamgr.VoterSets(m.nodeCtx, ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.CaughtUp), id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})
 	return expendableRaftGroups
 }
 
-// expendableRPC returns the Raft groups led by the receiver that have an in-sync majority without
+// expendableRPC returns the Raft groups led by the receiver that have a caught-up majority without
 // the given node.
 var expendableRPC = rpc.Method[metadata.NodeID, []storage.RaftGroupID]{Name: "expendable-replicas"}
 
@@ -71,7 +71,7 @@ type expendableResponse struct {
 // expendableCacheTTL is the maximum age of a cached expendableResponse.
 const expendableCacheTTL = time.Second
 
-// IsReplicaExpendable reports whether the Raft group's leader has an in-sync majority without the
+// IsReplicaExpendable reports whether the Raft group's leader has a caught-up majority without the
 // local replica. known is false if no remote leader is known or it does not respond. It is not safe
 // for concurrent use.
 func (m *Manager) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known bool) {

@@ -30,17 +30,17 @@ func (mgr *Manager) hasSpaceForRecords(raftGroup storage.RaftGroupID) bool {
 		return true
 	}
 	ref := mgr.replicas.Get(raftGroup)
-	return ref == nil || !mgr.quorumNeedsLowDisk(p, ref.View().InSync)
+	return ref == nil || !mgr.quorumNeedsLowDisk(p, ref.View().CaughtUp)
 }
 
 // quorumNeedsLowDisk reports whether commits depend on a voter with a low disk. More records would
 // fill that disk, and the partition could then never commit the uploads that free it (ADR 26).
-func (mgr *Manager) quorumNeedsLowDisk(p *metadata.Partition, inSync []storage.ReplicaID) bool {
+func (mgr *Manager) quorumNeedsLowDisk(p *metadata.Partition, caughtUp []storage.ReplicaID) bool {
 	voters, anyLow, healthy := p.CurrentVoters(), false, 0
 	for _, m := range voters {
 		if mgr.Space.IsLow(m.Node) {
 			anyLow = true
-		} else if slices.Contains(inSync, m.ID) {
+		} else if slices.Contains(caughtUp, m.ID) {
 			healthy++
 		}
 	}
@@ -114,15 +114,15 @@ func (r localRange) isObsolete(leader *replica.View) bool {
 	return r.End <= leader.Remote().End() && 4*(leader.HighWatermark-leader.LocalStart()) <= 3*(r.End-r.Start)
 }
 
-// hasQuorumWithout reports whether a follower has left the ISR and the other voters can commit its
+// hasQuorumWithout reports whether a follower is not caught up and the other voters can commit its
 // replacement. Full nodes do not count, because they may request their own replacement.
 func (mgr *Manager) hasQuorumWithout(follower storage.ReplicaID, leader *replica.View, p *metadata.Partition) bool {
-	if slices.Contains(leader.InSync, follower) || len(leader.Conf.GetVotersOutgoing()) > 0 {
+	if slices.Contains(leader.CaughtUp, follower) || len(leader.Conf.GetVotersOutgoing()) > 0 {
 		return false
 	}
 	voters, healthy := leader.Conf.GetVoters(), 0
 	for _, m := range p.Replicas { // excludes leaving replicas
-		if slices.Contains(voters, uint64(m.ID)) && slices.Contains(leader.InSync, m.ID) &&
+		if slices.Contains(voters, uint64(m.ID)) && slices.Contains(leader.CaughtUp, m.ID) &&
 			!mgr.Space.IsPeerFull(m.Node) {
 			healthy++
 		}

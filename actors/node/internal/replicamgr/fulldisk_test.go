@@ -33,22 +33,22 @@ func TestObsoleteReplicaRetainedWithoutQuorum(t *testing.T) {
 	three := []uint64{7, 8, 9}
 	for name, c := range map[string]struct {
 		voters, outgoing []uint64
-		inSync           ids
+		caughtUp         ids
 		full             []metadata.NodeID
 		want             bool
 	}{
-		"two healthy voters":      {voters: three, inSync: ids{7, 8}, want: true},
+		"two healthy voters":      {voters: three, caughtUp: ids{7, 8}, want: true},
 		"not the leader":          {voters: three},
-		"follower is in sync":     {voters: three, inSync: ids{7, 8, 9}},
-		"other follower lags":     {voters: three, inSync: ids{7}},
-		"other follower is full":  {voters: three, inSync: ids{7, 8}, full: []metadata.NodeID{2}},
-		"other voter is replaced": {voters: []uint64{6, 7, 9}, inSync: ids{6, 7}},
-		"two voters":              {voters: []uint64{7, 9}, inSync: ids{7, 8}},
-		"joint configuration":     {voters: three, outgoing: []uint64{7, 9}, inSync: ids{7, 8}},
+		"follower is in sync":     {voters: three, caughtUp: ids{7, 8, 9}},
+		"other follower lags":     {voters: three, caughtUp: ids{7}},
+		"other follower is full":  {voters: three, caughtUp: ids{7, 8}, full: []metadata.NodeID{2}},
+		"other voter is replaced": {voters: []uint64{6, 7, 9}, caughtUp: ids{6, 7}},
+		"two voters":              {voters: []uint64{7, 9}, caughtUp: ids{7, 8}},
+		"joint configuration":     {voters: three, outgoing: []uint64{7, 9}, caughtUp: ids{7, 8}},
 	} {
 		mgr := &Manager{Options: Options{Space: &fakeSpace{full: c.full}}}
 		p := &metadata.Partition{Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}, {ID: 9, Node: 3}}}
-		leader := &replica.View{InSync: c.inSync, Conf: &raftpb.ConfState{Voters: c.voters, VotersOutgoing: c.outgoing}}
+		leader := &replica.View{CaughtUp: c.caughtUp, Conf: &raftpb.ConfState{Voters: c.voters, VotersOutgoing: c.outgoing}}
 		if got := mgr.hasQuorumWithout(9, leader, p); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
@@ -58,9 +58,9 @@ func TestObsoleteReplicaRetainedWithoutQuorum(t *testing.T) {
 func TestQuorumNeedsLowDisk(t *testing.T) {
 	p := &metadata.Partition{Replicas: []metadata.Replica{{ID: 7, Node: 1}, {ID: 8, Node: 2}, {ID: 9, Node: 3}}}
 	for _, c := range []struct {
-		inSync []storage.ReplicaID
-		low    []metadata.NodeID
-		want   bool
+		caughtUp []storage.ReplicaID
+		low      []metadata.NodeID
+		want     bool
 	}{
 		{[]storage.ReplicaID{7}, nil, false},
 		{[]storage.ReplicaID{7, 8, 9}, []metadata.NodeID{3}, false},
@@ -68,8 +68,8 @@ func TestQuorumNeedsLowDisk(t *testing.T) {
 		{[]storage.ReplicaID{7, 9}, []metadata.NodeID{3}, true},
 	} {
 		mgr := &Manager{Options: Options{Space: &fakeSpace{full: c.low}}}
-		if got := mgr.quorumNeedsLowDisk(p, c.inSync); got != c.want {
-			t.Errorf("ISR %v, low nodes %v: got %t, want %t", c.inSync, c.low, got, c.want)
+		if got := mgr.quorumNeedsLowDisk(p, c.caughtUp); got != c.want {
+			t.Errorf("caught up %v, low nodes %v: got %t, want %t", c.caughtUp, c.low, got, c.want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -22,6 +23,7 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	if o.Limits.CheckpointBytes == 0 {
 		o.Limits.CheckpointBytes = checkpointBytes(mgr.AssignedCount())
 	}
+	o.Limits.MaxLagTicks = ticksAtLeast(mgr.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax))
 	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
 	o.Elections, o.Health = mgr.elections, mgr.nodeCtx.Health
 	raftGroup := state.RaftGroup

@@ -10,6 +10,11 @@ import (
 // tickInterval is the duration of one Raft tick.
 const tickInterval = 100 * time.Millisecond
 
+// ticksAtLeast converts a positive number of milliseconds to ticks, rounding up.
+func ticksAtLeast(ms int64) uint64 {
+	return uint64((ms-1)/tickInterval.Milliseconds() + 1)
+}
+
 // RunTicker drives all replicas from one ticker until the node stops. A late tick counts once, so a
 // process pause does not time out a leader.
 //

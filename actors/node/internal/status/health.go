@@ -53,7 +53,7 @@ func (o *Observer) localSnapshot() clusterhealth.Snapshot {
 		Self: o.nodeCtx.ID, Image: o.nodeCtx.Image(), MetaLeader: o.nodeCtx.MetaLeader(), Alive: o.nodeCtx.Alive,
 		Leader: func(s storage.RaftGroupID) clusterhealth.Leader {
 			l := o.Leaders.LeaderOf(s)
-			return clusterhealth.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync}
+			return clusterhealth.Leader{Known: l.Known, Node: l.Node, InSync: l.InSync, CaughtUp: l.CaughtUp}
 		},
 	}
 }

@@ -38,6 +38,7 @@ import (
 type stubDeps struct{ leader clusterinfo.LeaderAndISR }
 
 func (d stubDeps) LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR { return d.leader }
+func (stubDeps) CaughtUp(storage.RaftGroupID, storage.ReplicaID) bool    { return true }
 func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { return true }
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }

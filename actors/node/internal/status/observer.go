@@ -41,6 +41,8 @@ type LeaderTracker interface {
 	LeaderOf(storage.RaftGroupID) clusterinfo.LeaderAndISR
 	// InSync reports whether the leader's latest announcement lists the replica as in sync.
 	InSync(storage.RaftGroupID, storage.ReplicaID) bool
+	// CaughtUp reports whether that announcement lists the replica as caught up.
+	CaughtUp(storage.RaftGroupID, storage.ReplicaID) bool
 	// Draining reports whether this node is transferring its leaderships before shutdown.
 	Draining() bool
 	// Updates fires when a leadership or a peer connection changes.
@@ -162,7 +164,7 @@ type Observer struct {
 	samples      samples
 	peerEvents   eventlog.Peers
 	trends       lagtrend.History // lag history of locally coordinated groups
-	caughtUp     sync.Map         // ids of replicas that have been in sync since the node started
+	caughtUp     sync.Map         // ids of replicas that have caught up since the node started
 	wasReady     atomic.Bool      // result of the last readiness check of the replicas
 	rebuilt      atomic.Bool      // no local voter was lost at some time since the node joined
 	outOfService sync.Map         // node ID to its last reported out-of-service replica IDs

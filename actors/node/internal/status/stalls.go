@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/diskspace"
@@ -182,7 +183,8 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 			toQuery = append(toQuery, ref)
 		}
 	})
-	r.Lagging = laggingFollowers(o.readReplicas(ctx, image, toQuery))
+	maxLagMS := o.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax)
+	r.Lagging = laggingFollowers(o.readReplicas(ctx, image, toQuery), maxLagMS)
 	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
 	r.Incomplete = ctx.Err() != nil
@@ -227,13 +229,26 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	return all
 }
 
-// laggingFollowers returns the followers that are unreachable or have lagged for at least the stall
-// threshold.
-func laggingFollowers(read []ReplicaStats) (all []clusterhealth.LaggingReplica) {
+// isLagging reports whether a follower is a health problem. Lag within replica.lag.time.max.ms is
+// normal under full load.
+func isLagging(f replica.FollowerStatus, maxLagMS int64) bool {
+	lagMS := f.LagTime.Milliseconds()
+	switch {
+	case !f.Reachable:
+		return true
+	case f.Learner: // never in the ISR
+		return lagMS >= maxLagMS
+	default:
+		return !f.InSync && lagMS >= clusterhealth.StallThresholdMS
+	}
+}
+
+// laggingFollowers returns the lagging followers of the local leaders.
+func laggingFollowers(read []ReplicaStats, maxLagMS int64) (all []clusterhealth.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Status
 		for _, f := range s.Followers {
-			if ms := f.LagTime.Milliseconds(); s.Established && (ms >= clusterhealth.StallThresholdMS || !f.Reachable) {
+			if s.Established && isLagging(f, maxLagMS) {
 				all = append(all, clusterhealth.LaggingReplica{
 					RaftGroup:    s.RaftGroup,
 					Replica:      f.Replica,
@@ -241,7 +256,7 @@ func laggingFollowers(read []ReplicaStats) (all []clusterhealth.LaggingReplica) 
 					Learner:      f.Learner,
 					RecentActive: f.Reachable,
 					Entries:      f.Lag,
-					MS:           ms,
+					MS:           f.LagTime.Milliseconds(),
 				})
 			}
 		}

@@ -73,7 +73,7 @@ func (o *Observer) Status() Status {
 	return s
 }
 
-// isCatchingUp reports whether a voter has not been in its leader's ISR since startup. Later lag is
+// isCatchingUp reports whether a voter has not caught up with its leader since startup. Later lag is
 // ignored, so that brief lag under load does not affect readiness.
 func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 	if v.Role == replica.Leader || v.Role == replica.Learner {
@@ -82,7 +82,7 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 	if _, ok := o.caughtUp.Load(r.Replica); ok {
 		return false
 	}
-	if !o.Leaders.InSync(r.RaftGroup, r.Replica) {
+	if !o.Leaders.CaughtUp(r.RaftGroup, r.Replica) {
 		return true
 	}
 	o.caughtUp.Store(r.Replica, struct{}{})
