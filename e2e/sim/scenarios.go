@@ -178,6 +178,13 @@ var Scenarios = []Scenario{
 		settings:  map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3"},
 		workloads: defaultWorkloads,
 	},
+	{
+		Name: "min-isr", Description: "writes with acks=all that must be durable on every replica",
+		minNodes: 3, maxNodes: 5, replicateToAll: true,
+		settings:      map[string]string{"replica.lag.time.max.ms": "5000"},
+		topicDefaults: map[string]string{"min.insync.replicas": "5"},
+		workloads:     defaultWorkloads,
+	},
 	healthScenario,
 	movesScenario,
 	tieredScenario,
@@ -212,7 +219,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 10
+	explicitOnlyScenarios = 11
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

@@ -170,6 +170,7 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 		panic(err) // bug in the simulated client
 	}
 	p := k.to
+	image := p.Node.Image()
 	pending := server.NewPending()
 	pending.SetConnectionAge(time.Duration(ld.Now - k.openedAt))
 	p.Pending = append(p.Pending, world.PendingRequest{
@@ -177,7 +178,7 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 		Request: request,
 		Since:   ld.Now,
 		OnResponse: func(completed *server.Pending) {
-			ld.checkResponse(p, request, completed)
+			ld.checkResponse(p, image, request, completed)
 			k.lastResponseAt = max(ld.Now.Plus(world.MinLatency+ld.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
 			ld.Events.Add(world.Event{At: k.lastResponseAt, Process: ld.Clients, Do: func() {
 				if isClosed(k.closed) || isClosed(q.done) {
@@ -208,8 +209,9 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 	}, pending)
 }
 
-// checkResponse adds a response to the run hash and validates Produce acknowledgements.
-func (ld *Load) checkResponse(p *world.Process, request kmsg.Request, pending *server.Pending) {
+// checkResponse adds a response to the run hash and validates Produce acknowledgements. image is the
+// metadata with which the node received the request.
+func (ld *Load) checkResponse(p *world.Process, image *metadata.Image, request kmsg.Request, pending *server.Pending) {
 	r := pending.Response()
 	if r == nil {
 		return
@@ -219,14 +221,33 @@ func (ld *Load) checkResponse(p *world.Process, request kmsg.Request, pending *s
 	if !ok {
 		return
 	}
+
+	produce := request.(*kmsg.ProduceRequest)
 	for i, t := range produced.Topics {
 		for k, part := range t.Partitions {
-			b, _, complete := batch.Next(request.(*kmsg.ProduceRequest).Topics[i].Partitions[k].Records)
-			if part.ErrorCode == 0 && complete {
-				ld.checkAckCommitted(p, Partition{topicName(p, t.Topic, t.TopicID), part.Partition},
-					part.BaseOffset+int64(b.LastOffsetDelta())+1)
+			b, _, complete := batch.Next(produce.Topics[i].Partitions[k].Records)
+			if part.ErrorCode != 0 || !complete {
+				continue
+			}
+
+			at := Partition{topicName(p, t.Topic, t.TopicID), part.Partition}
+			lastOffset := part.BaseOffset + int64(b.LastOffsetDelta())
+			ld.checkAckCommitted(p, at, lastOffset+1)
+			if produce.Acks == -1 {
+				ld.checkMinISR(p, image, at, lastOffset)
 			}
 		}
+	}
+}
+
+// checkMinISR verifies that an acknowledged record has the copies that its topic requires in image.
+func (ld *Load) checkMinISR(p *world.Process, image *metadata.Image, at Partition, offset int64) {
+	part := image.Partition(at.Topic, at.Number)
+	if part == nil {
+		return
+	}
+	if minISR := image.Topics[at.Topic].MinISR(part); minISR > 1 {
+		ld.CheckDurableCopies(p, part.RaftGroup, offset, minISR)
 	}
 }
 

@@ -28,6 +28,33 @@ var replicationMutants = []Mutant{
 		}},
 	},
 	{
+		Name:        "ack-below-min-isr",
+		Description: "a leader acknowledges acks=all at the commit, regardless of min.insync.replicas",
+		Scenario:    "min-isr",
+		MaxSeeds:    2,
+		Patches: []Patch{{
+			File: "actors/replica/min_isr.go",
+			Old:  `a.minISR <= 1 ||`,
+			New:  `a.minISR <= 1 || mutant.Enabled("ack-below-min-isr") ||`,
+		}},
+	},
+	{
+		Name:        "duplicate-below-min-isr",
+		Description: "a leader acknowledges a committed duplicate without counting its copies",
+		Scenario:    "min-isr",
+		MaxSeeds:    20,
+		KnownSeed:   1,
+		Patches: []Patch{{
+			File: "actors/replica/partition_handler.go",
+			Old:  `p.committed.acknowledge(pending, p.last)`,
+			New: `
+				if mutant.Enabled("duplicate-below-min-isr") {
+					pending.minISR = 0
+				}
+				p.committed.acknowledge(pending, p.last)`,
+		}},
+	},
+	{
 		Name:        "vote-not-persisted",
 		Description: "a replica grants a vote without persisting its hard state",
 		MaxSeeds:    4,

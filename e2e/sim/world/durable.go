@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/raft/partition"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
 )
@@ -58,6 +59,41 @@ func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entr
 	w.ReportViolation(DurableBeforeAck,
 		"entry %d of Raft group %d is committed on replica %d but durable only on %v, not a quorum of %v",
 		index, v.RaftGroup, v.Replica, holders, v.Conf)
+}
+
+// CheckDurableCopies verifies that a record that p acknowledges is durable on at least want replicas.
+func (w *World) CheckDurableCopies(p *Process, group storage.RaftGroupID, offset int64, want int) {
+	leader := p.Node.Replica(group)
+	if leader == nil {
+		return
+	}
+
+	// The record is near the end of the log, unless the request was a late duplicate.
+	for index := leader.View().Applied(); ; index-- {
+		entry, retained := p.Machine.Disk.Store.EntryInfo(memory.Live, leader.Replica, index)
+		if !retained {
+			return
+		}
+		if !startsAtOrBefore(entry, offset) {
+			continue
+		}
+
+		if holders := w.durableReplicas(group, index, entry); len(holders) < want {
+			w.ReportViolation(DurableBeforeAck,
+				"%s acknowledged offset %d of Raft group %d, which is durable on %v; min.insync.replicas is %d",
+				p.Name(), offset, group, holders, want)
+		}
+		return
+	}
+}
+
+// startsAtOrBefore reports whether an entry contains records, the first of which is not after offset.
+func startsAtOrBefore(entry memory.EntryInfo, offset int64) bool {
+	if raftpb.EntryType(entry.Type) != raftpb.EntryNormal {
+		return false
+	}
+	header, ok, _ := partition.ParseHeader(entry.Data)
+	return ok && header.Kind == partition.KindRecords && header.BaseOffset <= offset
 }
 
 func hasQuorum(voters []uint64, holders []storage.ReplicaID) bool {
