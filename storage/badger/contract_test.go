@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"testing"
@@ -12,6 +13,10 @@ import (
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(crashDirEnv); dir != "" {
+		if arguments := os.Getenv(crashMergeEnv); arguments != "" {
+			fmt.Println(mergeUntilKilled(dir, arguments)) // fails the parent
+			os.Exit(1)
+		}
 		writeUntilKilled(dir)
 	}
 	os.Exit(m.Run())

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -26,6 +27,9 @@ const crashDirEnv = "TROUPE_STORAGE_CRASH_DIR"
 
 // crashReclaimEnv makes the child merge packs and free space without the usual delays.
 const crashReclaimEnv = "TROUPE_STORAGE_CRASH_RECLAIM"
+
+// crashMergeEnv selects mergeUntilKilled as the child, and holds its arguments.
+const crashMergeEnv = "TROUPE_STORAGE_CRASH_MERGE"
 
 const crashReplicas = 4
 
@@ -58,15 +62,7 @@ func writeUntilKilled(dir string) {
 		fmt.Println("open:", err)
 		os.Exit(1)
 	}
-	states := make([]storage.State, crashReplicas)
-	stored, _ := s.Replicas()
-	for i := range states {
-		p := storage.Position{Index: 10, Term: 5}
-		states[i] = storage.State{RaftGroup: 1, Replica: storage.ReplicaID(i + 1), Start: p, Last: p}
-		if len(stored) == crashReplicas {
-			states[i] = stored[i]
-		}
-	}
+	states := crashStates(s)
 	for {
 		index := states[0].Last.Index
 		group := make([]storage.Append, crashReplicas)
@@ -86,6 +82,86 @@ func writeUntilKilled(dir string) {
 			}
 		}
 	}
+}
+
+// crashStates returns the states from which the child continues.
+func crashStates(s *Store) []storage.State {
+	states := make([]storage.State, crashReplicas)
+	stored, _ := s.Replicas()
+	for i := range states {
+		p := storage.Position{Index: 10, Term: 5}
+		states[i] = storage.State{RaftGroup: 1, Replica: storage.ReplicaID(i + 1), Start: p, Last: p}
+		if len(stored) == crashReplicas {
+			states[i] = stored[i]
+		}
+	}
+	return states
+}
+
+// mergeUntilKilled is like writeUntilKilled, but retains all entries, so that they are merged. It
+// kills the process after about the given percentage of a step that commits a merge.
+func mergeUntilKilled(dir, arguments string) error {
+	var extents bool
+	var percent time.Duration
+	if _, err := fmt.Sscan(arguments, &extents, &percent); err != nil {
+		return err
+	}
+	self, err := os.FindProcess(os.Getpid())
+	if err != nil {
+		return err
+	}
+	s, err := Open(Options{
+		Dir: dir, DisableExtents: !extents, MergeDelay: time.Nanosecond,
+		Fatal: func(err error) { fmt.Println(err) },
+	})
+	if err != nil {
+		return err
+	}
+
+	states := crashStates(s)
+	var lastMergeTime time.Duration
+	for step := range 1000 {
+		merging := false
+		if job := s.maintenance.job; job != nil {
+			<-job.done
+			merging = len(job.rewritten) > 0
+		}
+		if merging && lastMergeTime > 0 && step >= minAckedWrites {
+			time.AfterFunc(lastMergeTime*percent/100, func() { _ = self.Kill() })
+		}
+
+		started := time.Now()
+		if err := s.Write(mergeableAppends(states)); err != nil {
+			return err
+		}
+		fmt.Println(states[0].Last.Index)
+		if !merging {
+			continue
+		}
+
+		compat.SealValueLog(s.db)
+		s.extents.dir.Drain()
+		if err := s.reclaim.space.Free(context.Background(), time.Now(), true); err != nil {
+			return err
+		}
+		lastMergeTime = time.Since(started)
+	}
+	return errors.New("no packs were merged")
+}
+
+// mergeableAppends returns appends of about 90 kB, which is between BulkBytes and smallPackBytes.
+func mergeableAppends(states []storage.State) []storage.Append {
+	appends := make([]storage.Append, len(states))
+	for i := range states {
+		state, a := &states[i], &appends[i]
+		a.Checkpoint = &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{}}
+		for range 20 {
+			state.Last.Index++
+			a.Entries = append(a.Entries, crashEntry(state.Replica, state.Last.Index))
+		}
+		a.State = *state
+	}
+	return appends
 }
 
 const crashEntriesPerWrite = 3 // per replica
