@@ -41,7 +41,7 @@ type maintenanceState struct {
 	job           *maintenanceJob                  // nil once its result is committed
 	fragments     map[storage.ReplicaID]*fragments // at the end of each log
 	merges        mergeState
-	appendedBytes int64 // since the last job started
+	appendedBytes int64 // since a job last started or was not needed
 	smallBytes    int64 // the part of appendedBytes that will need merging
 }
 
@@ -59,8 +59,12 @@ type maintenanceJob struct {
 	done  chan struct{}
 	tasks taskQueues // the job leaves the unfinished tasks
 
-	maxBytes    int64
-	scannedKeys int // by merge tasks
+	maxBytes int64
+
+	// These fields apply only to merge tasks.
+	maxMergedBytes int64
+	mergedBytes    int64
+	scannedKeys    int
 
 	obsolete  map[string]packRef // packs to delete, by key
 	rewritten []newPack
@@ -104,13 +108,18 @@ func (s *Store) startMaintenance() {
 		m.queued.required = append(m.queued.required, <-s.reclaim.relocations)
 	}
 	s.scheduleMerges()
+
+	// Reset the counters even if no job starts. Otherwise, all appends between two rounds would
+	// enlarge the first job of the next round.
+	maxBytes, maxMergedBytes := s.jobByteLimit(), m.mergeByteLimit()
+	m.appendedBytes, m.smallBytes = 0, 0
+
 	optional := len(m.queued.optional) > 0 && s.spareBytes() > baseJobBytes
 	if !optional && len(m.queued.required) == 0 {
 		return
 	}
 	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
-	j.maxBytes = s.jobByteLimit()
-	m.appendedBytes, m.smallBytes = 0, 0
+	j.maxBytes, j.maxMergedBytes = maxBytes, maxMergedBytes
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
 		j.run(&j.tasks.required)
 		if optional {

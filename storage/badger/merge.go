@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"math"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -18,6 +19,9 @@ const (
 	// The store does not know the retention. It assumes that a log will soon lose as many entries as it
 	// has lost in the last expiryRounds to 2*expiryRounds, and does not merge those.
 	expiryRounds = 15
+	// mergePacePercent is the rate of merging relative to the appends of small packs. Under a steady
+	// load, a round thus lasts for at most two thirds of its interval.
+	mergePacePercent = 150
 	// maxJobScannedKeys limits the search of one job. The first round after Open visits all packs.
 	maxJobScannedKeys = 64 << 10
 	// maxMergeStall limits the delay of one transaction, so that a slow read cannot stop the writes.
@@ -36,6 +40,16 @@ func (m *maintenanceState) countAppendedPack(bytes int64) {
 	if bytes < smallPackBytes {
 		m.smallBytes += bytes
 	}
+}
+
+// mergeByteLimit returns the bytes after which the next job stops merging. A job can always form
+// one pack. The limit spreads a round over many transactions, because a job holds its packs in
+// memory, and writes to the WAL share the disk with its commit.
+func (m *maintenanceState) mergeByteLimit() int64 {
+	if m.merges.overdue {
+		return math.MaxInt64 // jobByteLimit still applies
+	}
+	return m.smallBytes * mergePacePercent / 100
 }
 
 // stallForMerging waits for the running job if merging is overdue and new small packs could outgrow
@@ -128,6 +142,10 @@ func (s *Store) queueMerge(r storage.ReplicaID, c *mergeCursor) {
 // packs thus die in about the order of their writes, so that whole files can be deleted.
 func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) task {
 	return func(j *maintenanceJob) bool {
+		if j.mergedBytes > j.maxMergedBytes {
+			return false
+		}
+
 		group, complete := s.findMergeGroup(j, r, due)
 		if !complete {
 			j.onCommit = append(j.onCommit, func() {
@@ -141,6 +159,7 @@ func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) t
 				return false
 			}
 			s.rewriteOrWarn(j, r, group.span)
+			j.mergedBytes += int64(group.dataBytes)
 		}
 		due.from = group.to
 		j.tasks.optional = append(j.tasks.optional, s.mergeTask(r, c, due))

@@ -107,25 +107,53 @@ func TestMergeSkipsEntriesThatExpireSoon(t *testing.T) {
 	}
 }
 
-// One job commits per transaction, so it must merge more than a transaction adds.
+// One job commits per transaction, so it must merge more than a transaction adds. A much larger job
+// would delay the writes, however much was appended before the round.
 func TestMergeJobGrowsWithTransactions(t *testing.T) {
-	s := openForMerging(t, t.TempDir())
-	defer mustClose(t, s)
-	logs := make([]*logGenerator, 16)
-	for i := range logs {
-		logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, 60_000)
+	const entryBytes = 60_000 // 16 entries fill a pack
+	for name, c := range map[string]struct {
+		busyLogs  int
+		overdue   bool
+		wantPacks int
+	}{
+		"idle":       {0, false, 1},
+		"light load": {30, false, 3},
+		"heavy load": {150, false, 15},
+		"overdue":    {0, true, 9},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := openForMerging(t, t.TempDir())
+			defer mustClose(t, s)
+			logs := make([]*logGenerator, 150)
+			for i := range logs {
+				logs[i] = newLogGenerator(storage.ReplicaID(i+1), 1<<40, entryBytes)
+			}
+			for range 18 {
+				appendToEach(t, s, logs[:16])
+			}
+			runMergeRounds(t, s, 1)
+
+			m := &s.maintenance
+			m.merges.lastRound = time.Time{}
+			s.scheduleMerges()
+			m.merges.overdue = c.overdue
+			appendToEach(t, s, logs[:c.busyLogs])
+
+			<-m.job.done
+			if got := len(m.job.rewritten); got != c.wantPacks {
+				t.Errorf("the first job of the round formed %d packs, want %d", got, c.wantPacks)
+			}
+		})
 	}
-	for range 17 {
-		var appends []storage.Append
-		for _, l := range logs {
-			appends = append(appends, l.nextAppend(1))
-		}
-		mustWrite(t, s, appends...)
+}
+
+// appendToEach adds one entry to each log in one transaction.
+func appendToEach(t *testing.T, s *Store, logs []*logGenerator) {
+	var appends []storage.Append
+	for _, l := range logs {
+		appends = append(appends, l.nextAppend(1))
 	}
-	before := s.version
-	if bytes, _ := runMergeRounds(t, s, 2); bytes < 14<<20 || s.version != before+1 {
-		t.Errorf("merged %d bytes in %d transactions, want 14 MiB in one", bytes, s.version-before)
-	}
+	mustWrite(t, s, appends...)
 }
 
 // startJob starts a maintenance job if one is due, and reports whether a job exists.
