@@ -31,6 +31,7 @@ func (s *Store) load() error {
 	s.suspect = make(map[storage.ReplicaID]error)
 	s.sizes.replicas = make(map[storage.ReplicaID]*replicaSize)
 	s.maintenance.fragments = make(map[storage.ReplicaID]*fragments)
+	s.maintenance.merges = newMergeState(s.options.MergeDelay)
 	logs, err := files.ListValueLogs(s.options.Dir)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -33,6 +34,12 @@ type mergeState struct {
 	cursors   map[storage.ReplicaID]*mergeCursor
 	lastRound time.Time
 	overdue   bool // an earlier round was unfinished when the last round started
+}
+
+// newMergeState schedules the first round at a random time within one interval. Nodes that start
+// together would otherwise merge together, and slow down a majority of each Raft group.
+func newMergeState(interval time.Duration) mergeState {
+	return mergeState{lastRound: time.Now().Add(-rand.N(interval))}
 }
 
 func (m *maintenanceState) countAppendedPack(bytes int64) {

@@ -10,11 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// openForMerging opens a store in which only the first write and runMergeRounds start a round.
+// openForMerging opens a store in which only runMergeRounds starts a round.
 func openForMerging(t *testing.T, dir string) *Store {
 	o := extentOptions(t, dir)
 	o.MergeDelay = 24 * time.Hour
-	return mustOpenWith(t, o)
+	s := mustOpenWith(t, o)
+	s.maintenance.merges.lastRound = time.Now()
+	return s
 }
 
 // runMergeRounds returns the bytes that n rounds write, and the keys that they visit.

@@ -33,3 +33,20 @@ func TestTransactionStallsOnlyForOverdueMerging(t *testing.T) {
 		})
 	}
 }
+
+func TestMergeRoundsStartAtDifferentTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stores = 1000
+		var perQuarter [4]int
+		for range stores {
+			elapsed := time.Since(newMergeState(time.Minute).lastRound)
+			perQuarter[elapsed/(time.Minute/4)]++
+		}
+
+		for _, n := range perQuarter {
+			if n < stores/10 {
+				t.Fatalf("got %v first rounds per quarter of the interval, want an even spread", perQuarter)
+			}
+		}
+	})
+}

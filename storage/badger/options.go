@@ -123,7 +123,7 @@ func (o *Options) setDefaults() {
 	setIfZero(&o.ValueLogBytes, valueLogBytesFor(capacityOf(o.Dir)))
 	setIfZero(&o.inlineIndexKeys, defaultInlineIndexKeys)
 	setIfZero(&o.ExtentFileBytes, 128<<20)
-	if o.MergeDelay == 0 {
+	if o.MergeDelay <= 0 {
 		o.MergeDelay = defaultMergeDelay
 	}
 	o.ReadRetryDelay = cmp.Or(o.ReadRetryDelay, storage.ReadRetryDelay)

@@ -127,7 +127,7 @@ func (r *run) restart() {
 	exitOnError(s.Close())
 }
 
-// finishMerging runs three rounds of merging, which cover all existing packs.
+// finishMerging runs at least two rounds of merging, which cover all existing packs.
 func (r *run) finishMerging(s *wal.Store) {
 	pause := time.NewTimer(0)
 	for range 3 {
