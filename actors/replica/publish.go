@@ -37,6 +37,13 @@ func (a *Actor) publishView() {
 	if last != nil && viewsEqual(last, &a.nextView) {
 		return
 	}
+
+	// The supervisor limits restores by the sizes that leaders report. Until the periodic update, a
+	// replica that was just opened or restored would report an empty log.
+	if last == nil || last.Role != a.nextView.Role {
+		a.ref.bytes.Store(a.handler.logBytes())
+	}
+
 	published := a.nextView // allocate only on change, which is the uncommon case
 	a.ref.publish(&published)
 	a.node.OnViewChanged(&published)
