@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -232,6 +233,7 @@ func (b *builder) initMembership() error {
 	b.register(component{name: "leader client", rpcs: b.LeaderClient.RegisterRPCs})
 	b.placer = controller.NewPlacer(b.nodeCtx, controller.PlacerOptions{
 		Host: b.host, Metadata: b.meta, Leaders: b.leaders, Replicas: b.replicas, Space: b.space,
+		RebuildBytesPerSecond: cmp.Or(b.config.RebuildBytesPerSecond, replicamgr.DefaultRebuildBytesPerSecond),
 	})
 	b.register(component{name: "supervisor", rpcs: b.placer.RegisterRPCs, runAsMember: tasks{b.placer.Supervise}})
 	b.members = membership.New(b.nodeCtx, membership.Options{

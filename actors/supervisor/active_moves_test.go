@@ -63,3 +63,100 @@ func TestLostReplicasDoNotWaitForMoves(t *testing.T) {
 		t.Error("no restores remain queued")
 	}
 }
+
+// restoreFixture is a cluster of three nodes in which node 1 has lost its replicas of topic "lost".
+type restoreFixture struct {
+	*testCluster
+	supervisor *Supervisor
+	reports    []Report // by partition index
+}
+
+func newRestoreFixture(t *testing.T, logBytes []int64) *restoreFixture {
+	f := &restoreFixture{
+		testCluster: newTestCluster(t, testNodes(3, 0)...),
+		supervisor:  New(DefaultLimits.WithRebuildRate(64 << 20)),
+	}
+	f.createTopic("lost", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, len(logBytes))...)
+	f.completeMoves()
+	f.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 1}})
+	f.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
+
+	for i, p := range f.image().Topics["lost"].Partitions {
+		f.reports = append(f.reports, Report{RaftGroup: p.RaftGroup, Bytes: logBytes[i], Last: 100})
+	}
+	return f
+}
+
+// expectRestores runs one round, applies its restores and checks their number.
+func (f *restoreFixture) expectRestores(want int) {
+	f.t.Helper()
+	out := f.supervisor.RunRound(Input{Image: f.image(), Usable: f.usable, Seconds: 1, Reports: f.reports})
+
+	started := 0
+	for _, c := range out.Commands {
+		if reason, ok := out.Reasons[c.AlterReplicas.RaftGroup]; ok && reason == ReasonRestore {
+			f.mustApply(c)
+			started++
+		}
+	}
+	if started != want {
+		f.t.Fatalf("started %d restores, want %d", started, want)
+	}
+}
+
+func TestRestoresAreLimitedBySize(t *testing.T) {
+	logs := func(count int, bytes int64) []int64 { return slices.Repeat([]int64{bytes}, count) }
+	for name, c := range map[string]struct {
+		logBytes []int64
+		rate     int64
+		want     int
+	}{
+		"empty":             {logs(512, 0), 64 << 20, 256},
+		"small":             {logs(40, 1<<20), 64 << 20, 16},
+		"large":             {logs(40, 1<<30), 64 << 20, 4},
+		"small after large": {append(logs(40, 1<<30), logs(40, 1<<20)...), 64 << 20, 4 + 16},
+		"large after small": {append(logs(40, 1<<20), logs(40, 1<<30)...), 64 << 20, 16 + 4},
+		"low rate":          {logs(40, 32<<10), 1 << 20, 8},
+		"high rate":         {logs(40, 1<<20), 1 << 40, 16},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newRestoreFixture(t, c.logBytes)
+			f.supervisor = New(DefaultLimits.WithRebuildRate(c.rate))
+			f.expectRestores(c.want)
+			f.expectRestores(0)
+
+			f.completeMoves()
+			f.expectRestores(c.want)
+		})
+	}
+}
+
+func TestRestoresFallBackToPerNodeLimit(t *testing.T) {
+	for name, prepare := range map[string]func(*restoreFixture){
+		"unknown size":     func(f *restoreFixture) { f.reports = nil },
+		"no usable quorum": func(f *restoreFixture) { f.down[2] = true },
+		"throttled": func(f *restoreFixture) {
+			f.mustApply(setNodeConfig(2, "leader.replication.throttled.rate", "1"))
+			f.image().Topics["lost"].Configs = map[string]string{"leader.replication.throttled.replicas": "*"}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newRestoreFixture(t, make([]int64, 20))
+			prepare(f)
+			f.expectRestores(DefaultLimits.PerNode)
+		})
+	}
+}
+
+func TestRestoreStartsWhilePreviousCopyAwaitsPromotion(t *testing.T) {
+	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 10))
+	f.expectRestores(DefaultLimits.PerNode)
+	learner := pendingReplicas(f.image().Topics["lost"].Partitions[0])[0]
+	report := &f.reports[0]
+
+	report.Matches = []Match{{Replica: learner, Upto: report.Last / 2}}
+	f.expectRestores(0)
+
+	report.Matches = []Match{{Replica: learner, Upto: report.Last}}
+	f.expectRestores(1)
+}

@@ -57,6 +57,7 @@ type Node interface {
 // Tick, Place, Status and Stop are safe for concurrent use and do not block.
 type Actor struct {
 	node    Node
+	limits  Limits
 	log     *slog.Logger
 	address actors.Address
 	status  atomic.Pointer[Status]
@@ -97,8 +98,8 @@ type commandResult struct {
 }
 
 // Spawn starts the supervisor actor on host.
-func Spawn(host actors.Host, node Node, log *slog.Logger) (*Actor, error) {
-	a := &Actor{node: node, log: log}
+func Spawn(host actors.Host, node Node, limits Limits, log *slog.Logger) (*Actor, error) {
+	a := &Actor{node: node, limits: limits, log: log}
 	address, err := host.Spawn("supervisor", a)
 	if err != nil {
 		return nil, err
@@ -177,7 +178,7 @@ func (a *Actor) startRound() {
 		return
 	}
 	if a.planner == nil {
-		a.planner, a.lastRound, a.idleImage = New(DefaultLimits), time.Time{}, nil
+		a.planner, a.lastRound, a.idleImage = New(a.limits), time.Time{}, nil
 	}
 	unchanged := a.idleImage == image && slices.Equal(a.idleNodes, a.moveTargets(image))
 	if unchanged && a.node.Now().Sub(a.lastRound) < idleInterval {

@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// Limits bounds concurrent reassignments. Restores of lost replicas are limited only by PerNode,
-// counting only other restores, so repairs never wait for rebalancing.
+// Limits bounds concurrent reassignments. Restores of lost replicas are limited only by PerNode
+// and SmallRestoreBytes, counting only other restores, so repairs never wait for rebalancing.
 type Limits struct {
 	Moves         int   // partitions being reassigned
 	PerNode       int   // incoming replicas per node
@@ -18,10 +18,23 @@ type Limits struct {
 	// StallSeconds is the node downtime after which pending replicas are redirected, and the time
 	// without progress after which a move stops counting against the limits.
 	StallSeconds float64
+	// SmallRestoreBytes is the data that the small restores to one node may have left to copy. It
+	// replaces PerNode for them; see smallRestoreCost. If it is zero, no restore is small.
+	SmallRestoreBytes int64
 }
 
 // DefaultLimits reserves most disk and network bandwidth for clients.
 var DefaultLimits = Limits{Moves: 32, PerNode: 4, Bytes: 16 << 30, LeaderChanges: 64, StallSeconds: 60}
+
+// WithRebuildRate returns l with the budget for small restores that suits a rebuild rate limit.
+//
+// A log that fits in its snapshot bypasses the sender's rate limiter. Each round can spend the
+// budget once, so the budget is half of the bytes that the rate allows between two rounds.
+func (l Limits) WithRebuildRate(bytesPerSecond int64) Limits {
+	bytesPerRound := int64(float64(bytesPerSecond) * TickInterval.Seconds())
+	l.SmallRestoreBytes = min(bytesPerRound/2, maxSmallRestoreBytes)
+	return l
+}
 
 // Report is a leader's report of partition size and reassignment progress. A replica that is
 // receiving a snapshot reports only RaftGroup and SnapshotProgress.
@@ -190,8 +203,19 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 			}
 			continue
 		}
-		current, to := unthrottled, m.destinationNodes(in.Image)
-		if in.Image.IsThrottled(in.Image.RaftGroup(m.RaftGroup), to...) {
+
+		p, to := in.Image.RaftGroup(m.RaftGroup), m.destinationNodes(in.Image)
+		cost, isSmall := s.smallRestoreCost(in, p, to, s.transfers.logBytes(m.RaftGroup))
+		if m.Reason == ReasonRestore && isSmall {
+			if unthrottled.canStartSmallRestore(s.limits, to, cost) {
+				unthrottled.addSmallRestore(to, cost)
+				started = append(started, i)
+			}
+			continue
+		}
+
+		current := unthrottled
+		if in.Image.IsThrottled(p, to...) {
 			current = throttled
 		}
 		if current.canStart(s.limits, m.Reason, to) {

@@ -27,6 +27,8 @@ type PlacerOptions struct {
 	Leaders  LeaderTracker
 	Replicas Replicas
 	Space    SpaceMonitor
+
+	RebuildBytesPerSecond int64 // this node's limit, which the supervisor assumes for all nodes
 }
 
 // Placer runs the supervisor and routes placement requests to the metadata leader. It is safe for
@@ -51,7 +53,8 @@ func (pl *Placer) RegisterRPCs(t *rpc.Registry) {
 
 // Supervise runs the supervisor actor until the node stops.
 func (pl *Placer) Supervise() {
-	actor, err := supervisor.Spawn(pl.Host, supervisorNode{pl.nodeCtx, pl}, pl.nodeCtx.Log)
+	limits := supervisor.DefaultLimits.WithRebuildRate(pl.RebuildBytesPerSecond)
+	actor, err := supervisor.Spawn(pl.Host, supervisorNode{pl.nodeCtx, pl}, limits, pl.nodeCtx.Log)
 	if err != nil {
 		pl.nodeCtx.FatalUnlessStopping(err)
 		return

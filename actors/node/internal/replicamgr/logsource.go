@@ -55,7 +55,7 @@ func (mgr *Manager) startLogSource(t *throttle) error {
 	if l.source.ChunkBytes == 0 {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
-	l.rate.SetRate(float64(cmp.Or(mgr.RebuildBytesPerSecond, defaultRebuildBytesPerSecond)))
+	l.rate.SetRate(float64(cmp.Or(mgr.RebuildBytesPerSecond, DefaultRebuildBytesPerSecond)))
 	address, err := mgr.Host.Spawn("log-source", l)
 	if err != nil {
 		return err
@@ -142,6 +142,6 @@ func (l *logSource) sendNextChunk() {
 // Stopped implements actors.Actor.
 func (l *logSource) Stopped() {}
 
-// defaultRebuildBytesPerSecond is the default chunk rate limit. It is a fraction of typical disk
+// DefaultRebuildBytesPerSecond is the default chunk rate limit. It is a fraction of typical disk
 // and network bandwidth, to limit the impact on clients.
-const defaultRebuildBytesPerSecond = 64 << 20
+const DefaultRebuildBytesPerSecond = 64 << 20
