@@ -49,6 +49,10 @@ func (q *Queue[T]) Push(id storage.RaftGroupID, value T, bytes int64) {
 		f = q.addFlow(id)
 	}
 	f.items = append(f.items, item[T]{value, bytes})
+	if len(f.items) > len(f.initial) {
+		// The items have moved. A stale copy would retain its data while the flow is backlogged.
+		clear(f.initial[:])
+	}
 	q.length++
 	q.bytes += bytes
 }

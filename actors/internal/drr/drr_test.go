@@ -1,7 +1,9 @@
 package drr
 
 import (
+	"runtime"
 	"testing"
+	"weak"
 
 	"pgregory.net/rapid"
 
@@ -65,4 +67,19 @@ func TestSparseFlowsDoNotStarveLargeItem(t *testing.T) {
 		}
 	}
 	t.Fatal("the large item is still queued after each other flow sent as many bytes")
+}
+
+func TestBackloggedFlowReleasesPoppedItem(t *testing.T) {
+	var q Queue[*[Quantum]byte]
+	for range 2 {
+		q.Push(1, new([Quantum]byte), Quantum)
+	}
+
+	popped := weak.Make(q.Pop())
+	runtime.GC()
+
+	if popped.Value() != nil {
+		t.Error("the queue still references the popped item")
+	}
+	runtime.KeepAlive(&q)
 }
