@@ -176,3 +176,7 @@ func (b *builder) IsWriteBacklogFull() bool {
 // shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated
 // node admits them: they cannot add to the backlog, and the responses redirect the producers.
 func (b *builder) shouldDelayRequests() bool { return b.IsWriteBacklogFull() && !b.leaders.Evacuated() }
+
+// isDiskSaturated reports whether the unwritten entries fill the current bulk group commit and the
+// next. A longer queue cannot increase throughput.
+func (b *builder) isDiskSaturated() bool { return b.writer.UnwrittenBytes() >= 2*b.config.bulkBytes() }

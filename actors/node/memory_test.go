@@ -34,6 +34,17 @@ type backlogWriter struct {
 
 func (b *backlogWriter) UnwrittenBytes() int64 { return b.bytes }
 
+func TestDiskSaturatedAtTwoBulkGroupCommits(t *testing.T) {
+	for memory, threshold := range map[int64]int64{0: 32 << 20, 512 << 20: 16 << 20, 64 << 30: 32 << 20} {
+		for _, backlog := range []int64{threshold - 1, threshold} {
+			n := &builder{services: &services{config: Config{Memory: memory}}, writer: &backlogWriter{bytes: backlog}}
+			if got, want := n.isDiskSaturated(), backlog == threshold; got != want {
+				t.Errorf("memory of %d bytes, backlog of %d bytes: got %t, want %t", memory, backlog, got, want)
+			}
+		}
+	}
+}
+
 func TestWriteBacklogLimit(t *testing.T) {
 	waits := &backlogWriter{}
 	n := &builder{services: &services{config: Config{Memory: 1 << 30}}, writer: waits}

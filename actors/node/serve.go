@@ -67,6 +67,7 @@ func (b *builder) openServer() error {
 		InFlightBytes:   b.requestBytes(),
 		IsAdmin:         b.isSuperUser,
 		DiskBacklogged:  b.shouldDelayRequests,
+		DiskSaturated:   b.isDiskSaturated,
 		Overloaded:      b.isOverloaded,
 		AllowConnection: b.admitConnection,
 		ResponseBytes:   b.config.Memory / responseMemoryDivisor,

@@ -32,3 +32,40 @@ func TestOverloadDelaysOnlyProduceWithinBound(t *testing.T) {
 		})
 	}
 }
+
+func TestSaturatedDiskPausesOnlyBulkPipelines(t *testing.T) {
+	for _, test := range []struct {
+		name                 string
+		requests, bytes      int64
+		saturated, wantPause bool
+	}{
+		{name: "bulk producer", requests: 1, bytes: 1 << 20, saturated: true, wantPause: true},
+		{name: "disk with spare capacity", requests: 16, bytes: 16 << 20},
+		{name: "idle connection", saturated: true},
+		{name: "small requests", requests: 5, bytes: 80 << 10, saturated: true},
+		{name: "records of a request that timed out", bytes: 1 << 20, saturated: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := Options{DiskSaturated: func() bool { return test.saturated }}
+			o.setDefaults()
+			c := &conn{server: &Server{options: o}, readerWakeup: make(chan struct{}, 1)}
+			c.waiting.Store(test.requests)
+			c.inFlightBytes.Store(test.bytes)
+
+			result := make(chan error, 1)
+			go func() { result <- c.awaitCapacity() }()
+			synctest.Wait()
+			if paused := len(result) == 0; paused != test.wantPause {
+				t.Errorf("%s: paused = %t, want %t", test.name, paused, test.wantPause)
+			}
+
+			// The connection's own progress suffices, even if the disk stays saturated.
+			c.waiting.Store(0)
+			c.inFlightBytes.Store(0)
+			c.wakeReader()
+			if err := <-result; err != nil {
+				t.Errorf("%s: %v", test.name, err)
+			}
+		})
+	}
+}

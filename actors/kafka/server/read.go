@@ -48,8 +48,7 @@ func (c *conn) readRequests() error {
 // in-flight limits are reached. After StallTimeout it expedites the head response, because a paused
 // reader cannot detect a disconnect.
 func (c *conn) awaitCapacity() error {
-	for c.blocked.Load() || c.backlog.isFull() || c.inFlightBytes.Load() >= c.server.options.ConnectionBytes ||
-		c.waiting.Load() >= int64(c.server.options.MaxPending) {
+	for c.blocked.Load() || c.backlog.isFull() || c.isPipelineFull() {
 		var timeout <-chan time.Time
 		if !c.blocked.Load() { // a blocked write has its own deadline
 			timeout = time.After(c.server.options.StallTimeout)
@@ -65,6 +64,25 @@ func (c *conn) awaitCapacity() error {
 		}
 	}
 	return nil
+}
+
+// saturatedConnectionBytes replaces Options.ConnectionBytes while the disk is saturated.
+const saturatedConnectionBytes = 512 << 10
+
+// isPipelineFull reports whether one of the connection's requests must complete before the next
+// request is read.
+func (c *conn) isPipelineFull() bool {
+	o := &c.server.options
+	requests, bytes := c.waiting.Load(), c.inFlightBytes.Load()
+	if requests >= int64(o.MaxPending) || bytes >= o.ConnectionBytes {
+		return true
+	}
+
+	// More records would only wait for the disk, in the memory of every replica. The limit is per
+	// connection, so it neither delays low-rate clients nor starves any producer. It requires a
+	// pending response, because the end of the saturation does not wake the reader.
+	awaitsBulkWrite := requests > 0 && bytes >= saturatedConnectionBytes
+	return awaitsBulkWrite && o.DiskSaturated != nil && o.DiskSaturated()
 }
 
 // awaitRequest waits for the first byte of a request. The idle timeout does not apply while a

@@ -79,6 +79,8 @@ type Options struct {
 	IsAdmin func(authz.Principal) bool
 	// DiskBacklogged, if set, reports whether too many records await the disk to accept more.
 	DiskBacklogged func() bool
+	// DiskSaturated, if set, reports whether enough records await the disk to keep it busy.
+	DiskSaturated func() bool
 	// Overloaded, if set, reports whether the node lacks the CPU time for more Produce requests.
 	Overloaded func() bool
 	// AllowConnection, if set, reports whether an IP address may open another connection, and
