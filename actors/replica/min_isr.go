@@ -29,8 +29,11 @@ type committedAppend struct {
 // acknowledge completes a committed append as soon as it has enough copies. applied is the index of
 // the last applied entry. It stands in for the append's own entry, which is unknown for a duplicate.
 func (w *minISRWaits) acknowledge(p pendingAppend, applied uint64) {
-	committed := committedAppend{pendingAppend: p, index: applied}
+	if p.onCommitted != nil {
+		p.onCommitted()
+	}
 
+	committed := committedAppend{pendingAppend: p, index: applied}
 	completed := w.tryComplete(committed)
 	if !completed {
 		w.waiting = append(w.waiting, committed)

@@ -47,10 +47,11 @@ type partitionHandler struct {
 
 // pendingAppend is a request that is committed when the high watermark reaches until.
 type pendingAppend struct {
-	until  int64
-	minISR int // see AppendRequest
-	result AppendResult
-	done   func(AppendResult)
+	until       int64
+	minISR      int    // see AppendRequest
+	onCommitted func() // may be nil
+	result      AppendResult
+	done        func(AppendResult)
 }
 
 func (p pendingAppend) fail(cause *protocol.Error) {
@@ -129,10 +130,11 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 	}
 
 	pending := pendingAppend{
-		until:  at.EndOffset,
-		minISR: m.MinISR,
-		result: AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime},
-		done:   m.Done,
+		until:       at.EndOffset,
+		minISR:      m.MinISR,
+		onCommitted: m.OnCommitted,
+		result:      AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime},
+		done:        m.Done,
 	}
 	if at.EndOffset <= p.machine.HighWatermark() {
 		// The first attempt of this duplicate may have failed because it had too few copies.

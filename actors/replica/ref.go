@@ -44,6 +44,9 @@ type AppendRequest struct {
 	// majority is always required. If the ISR becomes smaller during the wait, the request fails with
 	// NOT_ENOUGH_REPLICAS_AFTER_APPEND.
 	MinISR int
+	// OnCommitted, if set, is called by the actor when the records are committed, before any wait for
+	// MinISR and before Done. It must not block.
+	OnCommitted func()
 	// UseLogAppendTime replaces record timestamps with the leader's time
 	// (message.timestamp.type=LogAppendTime).
 	UseLogAppendTime bool

@@ -41,6 +41,9 @@ type produceState struct {
 
 	mu        sync.Mutex
 	remaining int // partitions without a result, plus one until all appends have started
+	// replicating is the part of remaining that is committed and waits for min.insync.replicas.
+	replicating      int
+	replicatingBytes int // size of their records, until it is returned to the request budget
 	// release frees the request's memory after the last append completes, which may be long after a
 	// timeout response.
 	release   func()
@@ -128,6 +131,8 @@ func (p *produceState) recordResult(set func()) {
 	if p.remaining == 0 {
 		defer p.release()
 	}
+	p.releaseCommittedRecordsLocked()
+
 	if p.responded {
 		return
 	}
@@ -257,7 +262,7 @@ func (p *produceState) appendPartition(
 	p.mu.Unlock()
 	p.counters.Acquire(inflight.Records, 1)
 	join := p.newTxnJoinRequest(b, t, request.Partition)
-	p.appendOrDefer(partitionAppend{l.ref, &replica.AppendRequest{
+	appendRequest := &replica.AppendRequest{
 		Batches:          b,
 		Epoch:            -1,
 		MinISR:           minISR,
@@ -276,8 +281,49 @@ func (p *produceState) appendPartition(
 				}
 			})
 		},
-	}})
+	}
+	if majority := l.partition.ReplicationFactor()/2 + 1; minISR > majority {
+		p.prepareWaitAfterCommit(appendRequest, len(request.Records))
+	}
+
+	p.appendOrDefer(partitionAppend{l.ref, appendRequest})
 	return nil
+}
+
+// prepareWaitAfterCommit handles an append that can wait for a slow follower long after its commit.
+// That wait must slow down its own connection without holding memory that other clients need.
+func (p *produceState) prepareWaitAfterCommit(r *replica.AppendRequest, recordBytes int) {
+	p.call.pending.ShortenPipeline()
+
+	committed := false // the replica actor calls both functions
+	r.OnCommitted = func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+
+		committed = true
+		p.replicating++
+		p.replicatingBytes += recordBytes
+		p.releaseCommittedRecordsLocked()
+	}
+
+	done := r.Done
+	r.Done = func(result replica.AppendResult) {
+		if committed {
+			p.mu.Lock()
+			p.replicating--
+			p.mu.Unlock()
+		}
+		done(result)
+	}
+}
+
+// releaseCommittedRecordsLocked returns the memory of the waiting records once all appends are
+// committed. Until then, any of them can retain the whole request frame.
+func (p *produceState) releaseCommittedRecordsLocked() {
+	if p.replicatingBytes > 0 && p.replicating == p.remaining {
+		p.call.pending.ReleaseRecords(p.replicatingBytes)
+		p.replicatingBytes = 0
+	}
 }
 
 // parseProduceBatch checks that records is a well-formed batch whose codec is allowed in this

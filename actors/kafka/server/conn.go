@@ -56,6 +56,7 @@ type conn struct {
 	expedited       atomic.Bool  // responses that block the backlog are due; see expedite
 	lastUsed        atomic.Int64 // latency.Timestamp of the last activity; see idleSince
 	reading         atomic.Bool  // a request or handshake message is partially received
+	pacedBytes      atomic.Int64 // the part of inFlightBytes that Pending.ShortenPipeline has marked
 	inFlightBytes   atomic.Int64 // bytes of requests that await a response or are still executing
 	waiting         atomic.Int64 // number of requests awaiting a response
 	// longPolls is the number of waiting requests that are unresolved long polls.

@@ -74,7 +74,7 @@ const saturatedConnectionBytes = 512 << 10
 func (c *conn) isPipelineFull() bool {
 	o := &c.server.options
 	requests, bytes := c.waiting.Load(), c.inFlightBytes.Load()
-	if requests >= int64(o.MaxPending) || bytes >= o.ConnectionBytes {
+	if requests >= int64(o.MaxPending) || bytes >= o.ConnectionBytes || c.pacedBytes.Load() >= maxPacedBytes {
 		return true
 	}
 

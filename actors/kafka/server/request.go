@@ -78,6 +78,7 @@ type Pending struct {
 	conn           *conn         // nil for in-process requests
 	holds          atomic.Int32  // references to the request memory, excluding the connection's
 	activeHolds    atomic.Int32  // Hold calls not yet released
+	paced          bool          // counted in conn.pacedBytes
 	longPoll       bool          // counted in conn.longPolls
 	responseGrant  responseGrant // memory held in the response budget
 	releaseBuffers func()        // releases the buffers backing the response; may be nil
@@ -134,6 +135,29 @@ func (p *Pending) ShrinkRequest(n int) {
 	}
 }
 
+// ReleaseRecords reduces the request's memory grant by n bytes of records that are no longer in its
+// memory. It is safe to call from any goroutine.
+func (p *Pending) ReleaseRecords(n int) {
+	if p.requestGrant != nil {
+		p.requestGrant.shrinkBy(int64(n))
+	}
+}
+
+// maxPacedBytes limits the in-flight requests of a connection that have called ShortenPipeline.
+const maxPacedBytes = 1 << 20
+
+// ShortenPipeline marks a request that waits for more replicas than a commit does. Its connection
+// pauses while maxPacedBytes of such requests are in flight. Otherwise, later requests would commit
+// so far ahead of a slow follower that it would leave the ISR. Call it from Handle, before Resolve.
+func (p *Pending) ShortenPipeline() {
+	if p.conn == nil || p.paced {
+		return
+	}
+
+	p.paced = true
+	p.conn.pacedBytes.Add(int64(p.bytes))
+}
+
 // unref drops a reference held by the connection or by Hold. The last reference frees the request's
 // resources.
 func (p *Pending) unref() {
@@ -142,6 +166,9 @@ func (p *Pending) unref() {
 	}
 	p.conn.server.options.Counters.Release(inflight.Requests, 1)
 	p.conn.inFlightBytes.Add(-int64(p.bytes))
+	if p.paced {
+		p.conn.pacedBytes.Add(-int64(p.bytes))
+	}
 	p.requestGrant.release()
 	p.conn.wakeReader()
 }

@@ -172,6 +172,16 @@ func (g *requestGrant) shrink(n int64) {
 	}
 }
 
+// shrinkBy returns up to n bytes to the budget.
+func (g *requestGrant) shrinkBy(n int64) {
+	b := g.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	g.addLocked(-min(n, g.bytes))
+	b.notifyReleased(g)
+}
+
 // addLocked adjusts the grant by n bytes. The caller must hold the budget's mutex.
 func (g *requestGrant) addLocked(n int64) {
 	g.bytes += n
