@@ -320,12 +320,30 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 		out.ISR = []int32{}
 		return out
 	}
-	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(l.InSync)
+
+	isr := caughtUpFirst(l)
+	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(isr)
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.
 	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {
-		out.ISR = brokerIDs(slices.Concat(l.InSync,
+		out.ISR = brokerIDs(slices.Concat(isr,
 			slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
 	}
 	return out
+}
+
+// caughtUpFirst returns the ISR with its lagging members last. The protocol has no field for them, but
+// "troupe topic move" must remove them first.
+func caughtUpFirst(l clusterinfo.LeaderAndISR) []metadata.NodeID {
+	if len(l.CaughtUp) == len(l.InSync) {
+		return l.InSync
+	}
+
+	isr := slices.Clone(l.CaughtUp)
+	for _, node := range l.InSync {
+		if !slices.Contains(l.CaughtUp, node) {
+			isr = append(isr, node)
+		}
+	}
+	return isr
 }

@@ -218,17 +218,17 @@ func rackOf(d kadm.BrokerDetail) string {
 	return *d.Rack
 }
 
-// retainPriority ranks a replica when shrinking an assignment; the lowest is removed first. Ties
-// are broken in favor of earlier replicas.
+// retainPriority ranks a replica when shrinking an assignment; the lowest is removed first.
 func retainPriority(p kadm.PartitionDetail, id int32) int {
-	w := -slices.Index(p.Replicas, id)
-	if slices.Contains(p.ISR, id) {
-		w += len(p.Replicas)
-	}
 	if id == p.Leader {
-		w += 2 * len(p.Replicas)
+		return len(p.ISR) + 1
 	}
-	return w
+
+	// Troupe lists the lagging members of the ISR last. Writes would pause if a quorum needed them.
+	if position := slices.Index(p.ISR, id); position >= 0 {
+		return len(p.ISR) - position
+	}
+	return -slices.Index(p.Replicas, id)
 }
 
 type reassignmentRow struct {
