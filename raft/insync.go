@@ -29,7 +29,8 @@ type followerTracker struct {
 	history commitHistory
 	// admitted lists the voters that remain in sync while they lag. It differs from inSync only for a
 	// new leader, which lists voters before it knows their progress.
-	admitted []storage.ReplicaID
+	admitted          []storage.ReplicaID
+	inheritedCaughtUp []storage.ReplicaID // see InheritISR
 
 	caughtUp   []storage.ReplicaID // result of CaughtUp
 	inSync     []storage.ReplicaID // result of InSync; includes caughtUp
@@ -43,6 +44,7 @@ func (t *followerTracker) reset() {
 	t.commit = 0
 	t.history = commitHistory{}
 	t.admitted = nil
+	t.inheritedCaughtUp = nil
 	t.since = t.now
 }
 
@@ -58,9 +60,13 @@ func (t *followerTracker) silence(id storage.ReplicaID) uint64 {
 	return t.now - max(t.lastContact[id], t.since)
 }
 
-// InheritISR lets the members of the previous leader's ISR remain in sync without catching up first.
-// A new leader calls it before ClassifyMembers. As in Kafka, their lag is measured from now.
-func (r *Replica) InheritISR(previous []storage.ReplicaID) { r.tracker.admitted = previous }
+// InheritISR gives a new leader the last results of its predecessor's InSync and CaughtUp, or nil if
+// they are unknown. Call it before ClassifyMembers. The members of inSync need not catch up again. As
+// in Kafka, their lag is measured from now.
+func (r *Replica) InheritISR(inSync, caughtUp []storage.ReplicaID) {
+	r.tracker.admitted = inSync
+	r.tracker.inheritedCaughtUp = caughtUp
+}
 
 // ClassifyMembers updates the results of CaughtUp, InSync and ReadableFollowers, which are valid only
 // on a leader. Call it after an election, and then about once per heartbeat.
@@ -73,14 +79,19 @@ func (r *Replica) ClassifyMembers() {
 	commit := r.node.BasicStatus().GetCommit()
 	t.history.advance(t.now, commit, r.limits.MaxLagTicks)
 
-	// Match indexes are unknown until the leader has applied an entry of its term. Omitting voters
-	// until then would reject writes after every election.
+	// Match indexes are unknown until the leader has applied an entry of its term.
 	progressKnown := r.applied.Term == r.term()
 
 	var buf [8]Progress
 	members := r.ProgressInto(buf[:])
 	isCaughtUp := func(p Progress) bool {
-		return !p.Learner && p.Reachable && (!progressKnown || r.hasRecentCommits(p.Replica, p.Match))
+		if p.Learner || !p.Reachable {
+			return false
+		}
+		if progressKnown {
+			return r.hasRecentCommits(p.Replica, p.Match)
+		}
+		return r.isPresumedCaughtUp(p.Replica)
 	}
 
 	t.caughtUp = selectMembers(t.caughtUp, members, isCaughtUp)
@@ -103,6 +114,16 @@ func (r *Replica) ClassifyMembers() {
 		}
 	}
 	t.history.discardThrough(replicated)
+}
+
+// isPresumedCaughtUp classifies a voter whose progress a new leader does not know yet. Omitting all
+// such voters would reject writes after every election.
+func (r *Replica) isPresumedCaughtUp(id storage.ReplicaID) bool {
+	inherited := r.tracker.inheritedCaughtUp
+
+	// A predecessor that lost its quorum knew nothing about the voters that have just elected a leader.
+	hadQuorum := 2*len(inherited) > len(r.conf.GetVoters())
+	return id == r.id || !hadQuorum || slices.Contains(inherited, id)
 }
 
 // toleratesLag reports whether a member remains in sync although it is not caught up.

@@ -130,8 +130,8 @@ type Actor struct {
 	download downloadShare
 	fatalErr error
 
-	announcedISR func(storage.RaftGroupID) []storage.ReplicaID // see Options
-	isDiskFull   func(metadata.NodeID) bool                    // see Options
+	announcedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) // see Options
+	isDiskFull   func(metadata.NodeID) bool                                       // see Options
 
 	cachedNotLeader *protocol.Error // see notLeaderError
 	cachedLeader    storage.ReplicaID

@@ -90,13 +90,15 @@ func (g *laggingGroup) changeLeader() {
 	g.t.Helper()
 
 	previous := g.leader()
-	isr := previous.ref.View().InSync
+	view := previous.ref.View()
 	for _, n := range g.nodes {
-		n.actor.announcedISR = func(storage.RaftGroupID) []storage.ReplicaID { return isr }
+		n.actor.announcedISR = func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) {
+			return view.InSync, view.CaughtUp
+		}
 	}
 
 	previous.ref.Send(&TransferLeadership{})
-	g.advanceHeartbeats(3)
+	g.run()
 	if next := g.leader(); next == nil || next == previous || next == g.slow {
 		g.t.Fatal("leadership did not move to the follower that is caught up")
 	}
@@ -169,9 +171,13 @@ func TestISRSurvivesLeaderChange(t *testing.T) {
 
 	g.changeLeader()
 	g.requireSlowFollower("in sync")
+	g.advanceHeartbeats(3)
+	g.requireSlowFollower("in sync")
 
 	g.advanceHeartbeats(maxLagHeartbeats)
 	g.changeLeader()
+	g.requireSlowFollower("out of sync")
+	g.advanceHeartbeats(3)
 	g.requireSlowFollower("out of sync")
 }
 

@@ -54,7 +54,7 @@ type Options struct {
 	// IsDiskFull, if set, reports whether a peer drops entries because its disk is full.
 	IsDiskFull func(metadata.NodeID) bool
 	// AnnouncedISR, if set, returns the last ISR that a leader announced, which a new leader inherits.
-	AnnouncedISR func(storage.RaftGroupID) []storage.ReplicaID
+	AnnouncedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID)
 	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
 	// is exempt.
 	Throttle Throttle

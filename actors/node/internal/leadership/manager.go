@@ -145,11 +145,11 @@ func (mgr *Manager) CaughtUp(s storage.RaftGroupID, r storage.ReplicaID) bool {
 	return slices.Contains(latest.caughtUp, r)
 }
 
-// AnnouncedISR returns the ISR of the latest announcement, even if its sender has failed, or nil. The
-// result must not be modified.
-func (mgr *Manager) AnnouncedISR(s storage.RaftGroupID) []storage.ReplicaID {
+// AnnouncedISR returns the voters of the latest announcement, even if its sender has failed, or nil.
+// The results must not be modified.
+func (mgr *Manager) AnnouncedISR(s storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) {
 	latest, _ := mgr.cache.get(s)
-	return latest.inSync
+	return latest.inSync, latest.caughtUp
 }
 
 // Draining reports whether Drain has been called.
