@@ -215,7 +215,7 @@ func testStatusWithoutQuorum(t *testing.T, c *cluster.Cluster) {
 		out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "2")
 		if code != 1 ||
 			!strings.Contains(out,
-				"__meta: 1 of 3 voters would remain in sync, 2 are needed; not in sync: node 3 (down)") ||
+				"__meta: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)") ||
 			strings.Count(out, "nine-") != 9 {
 			return fmt.Errorf("exit code %d: %s", code, out)
 		}

@@ -35,7 +35,7 @@ type Config struct {
 	// DisableBootstrap makes the node fail instead of forming a new cluster.
 	DisableBootstrap bool
 	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
-	// once all its partitions have an in-sync majority on other nodes.
+	// once all its partitions have a caught-up majority on other nodes.
 	AutoReplaceDisk bool
 	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A
 	// broker in Peers bootstraps a cluster only after all of them have reported an empty data directory.

@@ -58,7 +58,7 @@ type Config struct {
 	// must fail if a different value is recorded. A new cluster forms only if it succeeds.
 	ClaimBootstrap func(ctx context.Context, disks string) error
 	// AutoReplaceDisk lets a member rejoin with an empty data directory at its registered address,
-	// once all its partitions have an in-sync majority on other nodes.
+	// once all its partitions have a caught-up majority on other nodes.
 	AutoReplaceDisk bool
 	// Join lists control addresses (host:port) of an existing cluster to join, tried in order. A node
 	// in Peers bootstraps a cluster only after all of them have reported a new disk.

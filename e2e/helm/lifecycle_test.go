@@ -122,7 +122,7 @@ func TestOnlyReplicaBlocksEvictionAndRejoin(t *testing.T) {
 	r.awaitOutput("logs -l app.kubernetes.io/component=eviction-guard", "node 2 (its only replica")
 
 	r.loseVolume(2)
-	r.awaitUnready(2, "no in-sync majority on other nodes for one-0")
+	r.awaitUnready(2, "no caught-up majority on other nodes for one-0")
 	r.kubectl(inPod(0, "topic delete one --yes"))
 	r.awaitEvictable()
 }
@@ -197,7 +197,7 @@ func TestUpgradeChecksAllowRepair(t *testing.T) {
 	// Broker 0 cannot rejoin, so the restart of broker 2 would leave no quorum.
 	r.kubectl(inPod(0, "kafka-topics --bootstrap-server localhost:9092 --create --topic one --replica-assignment 0"))
 	r.loseVolume(0)
-	r.awaitUnready(0, "no in-sync majority")
+	r.awaitUnready(0, "no caught-up majority")
 	rejection := r.tryUpgrade("--set=podLabels.restart=now")
 	r.expectError(rejection, "cannot restart the brokers safely")
 	confirmation := regexp.MustCompile(`allowUnsafeRestart=rollout-\w+`).FindString(rejection.Error())

@@ -213,9 +213,9 @@ func TestStopBlockers(t *testing.T) {
 
 	s.kill(3)
 	checkLines(t, s.StopBlockers(1),
-		"__meta: 1 of 3 voters would remain in sync, 2 are needed; not in sync: node 3 (down)",
-		"t-0: 1 of 3 voters would remain in sync, 2 are needed; not in sync: node 3 (down)",
-		"t-1: 1 of 3 voters would remain in sync, 2 are needed; not in sync: node 3 (down)")
+		"__meta: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)",
+		"t-0: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)",
+		"t-1: 1 of 3 voters would remain caught up, 2 are needed; not in sync: node 3 (down)")
 	checkLines(t, s.StopBlockers(3), "t-2: no leader, so the in-sync replicas are unknown")
 
 	s = newTestCluster(t)
@@ -224,8 +224,8 @@ func TestStopBlockers(t *testing.T) {
 		Name: old.Name, ID: old.ID, Partitions: old.Partitions, Configs: map[string]string{"min.insync.replicas": "3"},
 	}
 	checkLines(t, s.StopBlockers(1),
-		"t-0: 2 replicas would remain in sync and min.insync.replicas is 3: writes with acks=all would be rejected",
-		"t-1: 2 replicas would remain in sync and min.insync.replicas is 3: writes with acks=all would be rejected")
+		"t-0: 2 replicas would remain caught up and min.insync.replicas is 3: writes with acks=all would be rejected",
+		"t-1: 2 replicas would remain caught up and min.insync.replicas is 3: writes with acks=all would be rejected")
 }
 
 // Problems of one kind are sorted by topic and partition, regardless of map iteration order.

@@ -55,7 +55,7 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 	for _, voters := range sets {
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
-			reason := fmt.Sprintf("%d of %d voters would remain in sync, %d are needed", len(remaining), len(voters), need)
+			reason := fmt.Sprintf("%d of %d voters would remain caught up, %d are needed", len(remaining), len(voters), need)
 			missing := without(voters, append(remaining, n))
 			if lagging := without(missing, l.InSync); len(lagging) > 0 {
 				reason += "; not in sync: " + snap.formatNodes(lagging)
@@ -73,7 +73,7 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 		}
 	}
 	if len(rest) < minISR {
-		return fmt.Sprintf("%d replicas would remain in sync and min.insync.replicas is %d: writes with "+
+		return fmt.Sprintf("%d replicas would remain caught up and min.insync.replicas is %d: writes with "+
 			"acks=all would be rejected", len(rest), minISR)
 	}
 	return ""

@@ -40,7 +40,7 @@ func shrinkingSnapshot() Snapshot {
 func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	p := shrinkingSnapshot()
 	checkLines(t, p.StopBlockers(1),
-		"t-0: 2 of 5 voters would remain in sync, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+		"t-0: 2 of 5 voters would remain caught up, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 
 	reportVoters := func(sets ...[]metadata.NodeID) {
 		p.Reports = map[metadata.NodeID]Report{1: {Node: 1, Members: []VoterSets{{RaftGroup: 300, Sets: sets}}}}
@@ -50,10 +50,10 @@ func TestStopBlockersDuringMembershipChange(t *testing.T) {
 	checkLines(t, p.StopBlockers(4))
 	reportVoters([]metadata.NodeID{1, 2, 3}, []metadata.NodeID{1, 2, 3, 4, 5}) // joint: both need a majority
 	checkLines(t, p.StopBlockers(2),
-		"t-0: 2 of 5 voters would remain in sync, 3 are needed; not in sync: node 4 (down), node 5 (down)")
+		"t-0: 2 of 5 voters would remain caught up, 3 are needed; not in sync: node 4 (down), node 5 (down)")
 	reportVoters([]metadata.NodeID{1, 2, lostVoter})
 	checkLines(t, p.StopBlockers(2),
-		"t-0: 1 of 3 voters would remain in sync, 2 are needed; not in sync: a lost replica")
+		"t-0: 1 of 3 voters would remain caught up, 2 are needed; not in sync: a lost replica")
 }
 
 // A node outside any cluster is unhealthy and reports the reason.
@@ -183,7 +183,7 @@ func TestUnreadyNodeIsUnhealthyAndBlocksOtherRestarts(t *testing.T) {
 		if c := s.Assess(); c.Healthy || len(c.Findings) != 1 || c.Problems[0].Kind == Waiting {
 			t.Errorf("%s: got %+v, want a specific problem with a finding", phase, c)
 		}
-		const reason = ": 1 of 3 voters would remain in sync, 2 are needed; not ready: node 2"
+		const reason = ": 1 of 3 voters would remain caught up, 2 are needed; not ready: node 2"
 		checkLines(t, s.StopBlockers(1), "__meta"+reason, "t-0"+reason, "t-1"+reason)
 		checkLines(t, s.StopBlockers(2))
 	}

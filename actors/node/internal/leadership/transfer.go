@@ -43,7 +43,7 @@ func (mgr *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to meta
 		}
 	}
 	return protocol.Errorf(kerr.RequestTimedOut,
-		"timed out transferring leadership to node %d: check that it is up and in sync", to)
+		"timed out transferring leadership to node %d: check that it is up and has caught up", to)
 }
 
 // requestTransfer sends the request to the current leader, which may be local.

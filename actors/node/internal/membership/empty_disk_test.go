@@ -50,7 +50,7 @@ func TestAdmissionReplacesLostDisk(t *testing.T) {
 	}{
 		"disk is expendable": {registered: lost, running: 8, wantReplace: true},
 		"setting is off":     {registered: lost, running: 8, disabled: true},
-		"disk is needed":     {registered: lost, running: 8, needed: true, wantRetry: "no in-sync majority"},
+		"disk is needed":     {registered: lost, running: 8, needed: true, wantRetry: "no caught-up majority"},
 		"disk is in use":     {registered: lost, running: 7, wantRetry: "does not respond at a"},
 		"other address":      {registered: metadata.Node{ID: 4, Control: "b"}, running: 8, wantRetry: "respond at b"},
 		"repeated request":   {registered: metadata.Node{ID: 4, Incarnation: 8, Control: "a"}, running: 8},

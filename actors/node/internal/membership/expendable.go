@@ -122,7 +122,7 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	if n := len(needed) - len(shown); n > 0 {
 		more = fmt.Sprintf(" and %d more", n)
 	}
-	return fmt.Sprintf("the retired disk of node %d may hold the only copy of some data: no in-sync majority "+
+	return fmt.Sprintf("the retired disk of node %d may hold the only copy of some data: no caught-up majority "+
 		"on other nodes for %s%s. Restart the other nodes or restore the disk; if it is "+
 		"permanently lost, run troupe cluster replace %d", id, strings.Join(shown, ", "), more, id)
 }

@@ -196,12 +196,12 @@ var (
 	errNoRemoteLeader = errors.New(
 		"the partition has no known leader on another node to confirm that the replica is not needed")
 	errReplicaNeeded = errors.New(
-		"the replica may hold the only copy of some data: the other replicas have no in-sync majority. " +
+		"the replica may hold the only copy of some data: the other replicas have no caught-up majority. " +
 			"Start all nodes; if that does not help, see troupe cluster recover --lost \"\"")
 )
 
 // checkReplaceable returns an error if the replica must not be discarded yet. With two voters, one
-// intact log suffices, or neither could ever be replaced. With more, an in-sync majority without
+// intact log suffices, or neither could ever be replaced. With more, a caught-up majority without
 // the replica is required, since only that is sure to have all acknowledged writes.
 func (mgr *Manager) checkReplaceable(l Loss) error {
 	i := mgr.nodeCtx.Image()

@@ -171,7 +171,7 @@ var Settings = []Setting{
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "disk.auto.replace.enabled", Group: "Disk", Default: "false",
 		Doc: "Whether a member that starts with an empty data directory at its registered control address " +
-			"rejoins without `troupe cluster replace`. It waits until all its partitions have an in-sync " +
+			"rejoins without `troupe cluster replace`. It waits until all its partitions have a caught-up " +
 			"majority on other nodes. Its previous directory can then never rejoin.",
 		validate: oneOf("true", "false"), ignoreCase: true},
 	{Name: "disk.erasure.deadline", Group: "Disk", Default: formatDuration(startup.DefaultErasureDeadline),
