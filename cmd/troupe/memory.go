@@ -34,21 +34,42 @@ func limitMemory(bytes int64, log *slog.Logger) {
 	log.Info("applied memory budget", "limit_mib", bytes>>20)
 }
 
-// maintainGCHeadroom raises the heap target by about the given bytes, now and after every
-// collection. The soft memory limit takes precedence. A constant GOGC would also enlarge large
-// heaps proportionally.
+// maintainGCHeadroom sets the heap target with gcPercent, now and after every collection. The soft
+// memory limit takes precedence.
 func maintainGCHeadroom(bytes int64) {
-	const minBaseBytes = 4 << 20 // the runtime's minimum heap size
+	// GOGC is a percentage of this sum.
+	live := sumRuntimeMetrics("/gc/heap/live:bytes", "/gc/scan/stack:bytes", "/gc/scan/globals:bytes")
+	scannable := sumRuntimeMetrics("/gc/scan/total:bytes")
 
-	// GOGC is a percentage of the sum of these values.
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
-	}
-	metrics.Read(samples)
-	var base int64
-	for _, s := range samples {
-		base += int64(s.Value.Uint64())
-	}
-	debug.SetGCPercent(int(100 + 100*bytes/max(base, minBaseBytes)))
+	debug.SetGCPercent(gcPercent(live, scannable, bytes))
 	runtime.AddCleanup(new(*byte), maintainGCHeadroom, bytes) // The next collection frees the object.
+}
+
+// gcPercent returns the GOGC value for the given bytes of live memory, of which scannable may
+// contain pointers. It adds headroom to the heap target, which a constant GOGC could only do in
+// proportion to the heap.
+func gcPercent(live, scannable, headroom int64) int {
+	const (
+		minLiveBytes = 4 << 20 // the runtime's minimum heap size
+		// baseBufferBytes is about the pointer-free memory of a busy node without a backlog.
+		baseBufferBytes = 48 << 20
+		// backlogGarbageDivisor still amortizes the cost of marking and sweeping the buffers.
+		backlogGarbageDivisor = 4
+	)
+	live = max(live, minLiveBytes)
+
+	// Go allows a byte of garbage per live byte to amortize scanning. Buffered records are not
+	// scanned, so doubling a backlog of them would save little CPU time.
+	backlog := max(live-scannable-baseBufferBytes, 0)
+	garbage := live - backlog + backlog/backlogGarbageDivisor + headroom
+	return int(100 * garbage / live)
+}
+
+func sumRuntimeMetrics(names ...string) (sum int64) {
+	for _, name := range names {
+		sample := []metrics.Sample{{Name: name}}
+		metrics.Read(sample)
+		sum += int64(sample[0].Value.Uint64())
+	}
+	return sum
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"log/slog"
+	"math/bits"
 	"os"
 	"os/exec"
 	"runtime"
@@ -11,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-func TestGCHeadroomIsIndependentOfHeapSize(t *testing.T) {
+func TestGCTargetAddsHeadroomAndDiscountsBuffers(t *testing.T) {
 	const childEnv = "GC_HEADROOM_TEST_CHILD" // limitMemory affects a process permanently
 	if os.Getenv(childEnv) == "" {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
@@ -23,7 +24,7 @@ func TestGCHeadroomIsIndependentOfHeapSize(t *testing.T) {
 	}
 	limitMemory(1<<30, slog.New(slog.DiscardHandler))
 	for _, size := range []int{8 << 20, 128 << 20, 8 << 20} {
-		live := make([]byte, size)
+		live := make([]*byte, size/(bits.UintSize/8))
 		polltest.Until(t, "about 32 MiB of headroom", func() bool {
 			s := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}, {Name: "/gc/heap/live:bytes"}}
 			runtime.GC()
@@ -33,4 +34,13 @@ func TestGCHeadroomIsIndependentOfHeapSize(t *testing.T) {
 		})
 		runtime.KeepAlive(live)
 	}
+
+	// Only a quarter of the pointer-free memory above 48 MiB counts: 32 + 48 + 208/4 = 132 MiB.
+	records := make([]byte, 256<<20)
+	polltest.Until(t, "about 132 MiB of garbage between collections", func() bool {
+		runtime.GC()
+		garbage := sumRuntimeMetrics("/gc/heap/goal:bytes") - sumRuntimeMetrics("/gc/heap/live:bytes")
+		return garbage > 124<<20 && garbage < 148<<20
+	})
+	runtime.KeepAlive(records)
 }
