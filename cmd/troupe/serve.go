@@ -68,6 +68,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 		log.Warn("configuration warning", "warning", w)
 	}
 	limitMemory(c.Memory, log)
+	if err := raiseTimerSlack(); err != nil {
+		log.Info("using the inherited timer slack, which can cost more CPU time", "error", err)
+	}
 	logSDKErrors(ctx, log)
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
