@@ -115,6 +115,7 @@ func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 			}
 			cold := p.cold && p.bytes/len(p.entries) >= minColdEntryBytes
 			sources = append(sources, extent.Source{Parts: parts, Cold: cold})
+			s.reclaim.pacer.RecordWrite(int64(p.bytes))
 		}
 	}
 	locations, err := s.appendExtents(sources, class)
@@ -139,6 +140,7 @@ func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
 		value = append(value, e.Data...)
 	}
 	clear(value[len(value):p.bytes])
+	s.reclaim.pacer.RecordWrite(int64(p.bytes))
 	return s.setValue(txn, p.key(), value[:p.bytes])
 }
 

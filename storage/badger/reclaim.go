@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/badger/internal/compat"
 	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
+	"github.com/troupe-mq/troupe/storage/iosched"
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
@@ -26,6 +27,7 @@ const (
 
 // reclaimState is the state of value log reclamation and of the background goroutines.
 type reclaimState struct {
+	pacer      iosched.FreePacer // shared with the extent files
 	space      *vlog.Space
 	superseded []vlog.Value // by the current transaction; owned by the writer
 
@@ -56,6 +58,7 @@ func (s *Store) openValueLogSpace() (err error) {
 		MaxFiles:  maxFiles,
 		Version:   s.version,
 		IO:        s.io,
+		Pacer:     &s.reclaim.pacer,
 		Remove: func(file uint32) error {
 			return compat.RemoveValueLog(s.db, file, files.ValueLogPath(s.options.Dir, file))
 		},

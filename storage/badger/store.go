@@ -249,7 +249,9 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	}
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
+	s.reclaim.pacer.LowSpace = s.spaceLow.Load
 	extents.IO = s.io
+	extents.Pacer = &s.reclaim.pacer
 	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())

@@ -13,6 +13,7 @@
 package extent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -46,6 +47,8 @@ func blocksFor(bytes int64) uint32 { return uint32((bytes + blockBytes - 1) / bl
 type Dir struct {
 	// IO, if set before the first use, schedules reclamation and erasure.
 	IO *iosched.Scheduler
+	// Pacer, if set before the first use, divides them into steps.
+	Pacer *iosched.FreePacer
 
 	path string
 
@@ -62,8 +65,9 @@ type Dir struct {
 	usage    Usage
 	draining bool // see Drain
 
-	wake, quit chan struct{}
-	reclaimer  sync.WaitGroup
+	wake      chan struct{}
+	cancel    context.CancelFunc // stops the reclaimer; nil until it starts
+	reclaimer sync.WaitGroup
 }
 
 // file is the state of an extent file, guarded by Dir.mu.
@@ -94,7 +98,6 @@ func Open(path string) (*Dir, error) {
 		files:      make(map[uint32]*file),
 		candidates: make(map[uint32]*file),
 		wake:       make(chan struct{}, 1),
-		quit:       make(chan struct{}),
 	}
 	paths, err := files.List(path, "*.ext")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 func TestBlockSetMatchesBitmap(t *testing.T) {
@@ -42,7 +43,7 @@ func TestBlockSetMatchesBitmap(t *testing.T) {
 func reclaimNow(t *testing.T, d *Dir, lowSpace bool) {
 	t.Helper()
 	for task, ok := d.nextTask(lowSpace, nil); ok; task, ok = d.nextTask(lowSpace, nil) {
-		if err := d.runTask(task); err != nil {
+		if err := d.runTask(t.Context(), task); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -202,9 +203,34 @@ func TestFileWithReclaimTaskIsNotReused(t *testing.T) {
 	if err != nil || d.Usage().Spare > 0 {
 		t.Fatalf("got %v and usage %+v, want a new file", err, d.Usage())
 	}
-	if err := d.runTask(task); err != nil {
+	if err := d.runTask(t.Context(), task); err != nil {
 		t.Fatal(err)
 	}
 	reclaimNow(t, d, true)
 	checkOnlyExtent(t, d, written[0])
+}
+
+func TestLargeRangesAreFreedInSteps(t *testing.T) {
+	for name, c := range map[string]struct {
+		liveExtents int
+		erase       bool
+	}{"deletion": {0, false}, "hole": {1, false}, "erasure": {1, true}} {
+		d := mustOpen(t, t.TempDir())
+		d.IO, d.Pacer = new(iosched.Scheduler), new(iosched.FreePacer)
+		extents := writeFile(t, d, 2*iosched.FreeStepBytes/len(content)+2)
+		writeFile(t, d, 1) // the newest file is never deleted
+		d.Release(extents[c.liveExtents:])
+
+		if !c.erase {
+			d.Drain()
+			reclaimNow(t, d, false)
+		} else if err := d.Erase(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		steps, disk := d.IO.Stats().Admitted[iosched.Maintenance], files.SizeOf(d.path, "*")
+		if steps < 3 || disk > 250_000 {
+			t.Errorf("%s: %d steps left %d bytes, want at least 3 steps and only live extents", name, steps, disk)
+		}
+	}
 }

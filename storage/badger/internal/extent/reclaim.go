@@ -32,20 +32,22 @@ const retryInterval = 10 * time.Second
 // StartReclaimer frees released space in the background until Close. While lowSpace returns true,
 // no dead bytes are tolerated. A panic is passed to fatal.
 func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func() bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	d.cancel = cancel
 	d.reclaimer.Go(panics.Guard("extent reclaimer", fatal, func() {
 		var retry <-chan time.Time
 		failed := make(map[uint32]bool) // files to skip until the retry
 		for {
 			select {
-			case <-d.quit:
+			case <-ctx.Done():
 				return
 			case <-d.wake:
 			case <-retry:
 				retry = nil
 				clear(failed)
 			}
-			number, err := d.reclaimNext(lowSpace(), failed)
-			if number == 0 {
+			number, err := d.reclaimNext(ctx, lowSpace(), failed)
+			if number == 0 || ctx.Err() != nil {
 				continue
 			}
 			if err != nil {
@@ -61,14 +63,14 @@ func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func(
 }
 
 // reclaimNext runs one task and returns the number of its file, or 0 if no task is due.
-func (d *Dir) reclaimNext(lowSpace bool, skip map[uint32]bool) (uint32, error) {
+func (d *Dir) reclaimNext(ctx context.Context, lowSpace bool, skip map[uint32]bool) (uint32, error) {
 	d.taskMu.Lock()
 	defer d.taskMu.Unlock()
 	task, ok := d.nextTask(lowSpace, skip)
 	if !ok {
 		return 0, nil
 	}
-	return task.number, d.runTask(task)
+	return task.number, d.runTask(ctx, task)
 }
 
 // Erase durably frees all space that is not retained, except for that of Appender.ReleaseSpare. It
@@ -82,13 +84,13 @@ func (d *Dir) Erase(ctx context.Context) (err error) {
 	}
 	for _, number := range numbers {
 		if ctx.Err() == nil {
-			err = cmp.Or(err, d.eraseFile(number))
+			err = cmp.Or(err, d.eraseFile(ctx, number))
 		}
 	}
 	return cmp.Or(err, ctx.Err(), files.SyncDir(d.path))
 }
 
-func (d *Dir) eraseFile(number uint32) error {
+func (d *Dir) eraseFile(ctx context.Context, number uint32) error {
 	d.taskMu.Lock()
 	defer d.taskMu.Unlock()
 	var task reclaimTask
@@ -104,7 +106,7 @@ func (d *Dir) eraseFile(number uint32) error {
 		return nil
 	}
 	task.sync = true
-	err := d.runTask(task)
+	err := d.runTask(ctx, task)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f.erased = f.erased && err == nil
@@ -127,9 +129,11 @@ func (d *Dir) WakeReclaimer() {
 	}
 }
 
-// Close stops the reclaimer and waits for it. It must be called at most once.
+// Close stops the reclaimer and waits for it. It must not run concurrently with StartReclaimer.
 func (d *Dir) Close() {
-	close(d.quit)
+	if d.cancel != nil {
+		d.cancel()
+	}
 	d.reclaimer.Wait()
 }
 
@@ -179,11 +183,13 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 
 // runTask normally does not sync. If a power loss reverts it, ReleaseUnreferenced finds the space
 // again.
-func (d *Dir) runTask(task reclaimTask) (err error) {
+func (d *Dir) runTask(ctx context.Context, task reclaimTask) (err error) {
 	if task.remove {
+		// Deletion would free all blocks in one step. It frees any that remain after an error.
+		_ = d.punchHoles(ctx, reclaimTask{number: task.number, holes: task.holes})
 		err = d.IO.Do(iosched.Maintenance, blockBytes, func() error { return os.Remove(d.filePath(task.number)) })
 	} else {
-		err = d.punchHoles(task)
+		err = d.punchHoles(ctx, task)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -203,23 +209,18 @@ func (d *Dir) runTask(task reclaimTask) (err error) {
 	return nil
 }
 
-func punchHole(f *os.File, r blockRange) error {
-	return files.PunchHole(f, int64(r.from)*blockBytes, r.bytes())
-}
-
-func (d *Dir) punchHoles(task reclaimTask) error {
+func (d *Dir) punchHoles(ctx context.Context, task reclaimTask) error {
 	f, err := os.OpenFile(d.filePath(task.number), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
+	punch := func(offset, n int64) error {
+		return d.IO.Do(iosched.Maintenance, blockBytes, func() error { return files.PunchHole(f, offset, n) })
+	}
 	for _, hole := range task.holes {
-		select {
-		case <-d.quit:
-			return nil
-		default:
-		}
-		if err := d.IO.Do(iosched.Maintenance, blockBytes, func() error { return punchHole(f, hole) }); err != nil {
+		if err := d.Pacer.Free(ctx, int64(hole.from)*blockBytes, int64(hole.to)*blockBytes, punch); err != nil {
 			return &fs.PathError{Op: "punch hole in", Path: f.Name(), Err: err}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
 // Supported reports whether the file system of dir can punch holes. An inconclusive probe, for
@@ -18,7 +20,7 @@ func Supported(dir string) bool {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	return !errors.Is(punchHole(f, blockRange{0, 1}), errors.ErrUnsupported)
+	return !errors.Is(files.PunchHole(f, 0, blockBytes), errors.ErrUnsupported)
 }
 
 // writeParts writes the parts, which must fill the blocks of l.

@@ -116,6 +116,10 @@ func (s *Space) advanceFile(ctx context.Context, number uint32, state gapState) 
 	}
 	before := files.AllocatedBytes(path)
 	if f.live == 0 {
+		// Deletion would free all blocks in one step. It frees any that remain after an error.
+		if before > iosched.FreeStepBytes {
+			_ = s.advanceGaps(ctx, path, f.gaps, punched)
+		}
 		err = s.options.Remove(number)
 	} else {
 		err = s.advanceGaps(ctx, path, f.gaps, state)
@@ -146,7 +150,7 @@ func (s *Space) advanceGaps(ctx context.Context, path string, gaps []gap, state 
 		if g.state >= state {
 			continue
 		}
-		if err := cmp.Or(free(f, g.Range), ctx.Err()); err != nil {
+		if err := cmp.Or(free(ctx, f, g.Range), ctx.Err()); err != nil {
 			return err
 		}
 	}
@@ -165,27 +169,33 @@ func (s *Space) advanceGaps(ctx context.Context, path string, gaps []gap, state 
 // punchHole is replaced by tests.
 var punchHole = files.PunchHole
 
-func (s *Space) punch(f *os.File, r Range) error {
-	return s.options.IO.Do(iosched.Maintenance, pageBytes, func() error { return punchHole(f, int64(r.From), r.bytes()) })
+func (s *Space) punch(ctx context.Context, f *os.File, r Range) error {
+	return s.options.Pacer.Free(ctx, int64(r.From), int64(r.To), func(offset, n int64) error {
+		return s.options.IO.Do(iosched.Maintenance, pageBytes, func() error { return punchHole(f, offset, n) })
+	})
 }
 
 // punchPages frees the whole pages in r, which neither reads nor writes data.
-func (s *Space) punchPages(f *os.File, r Range) error {
+func (s *Space) punchPages(ctx context.Context, f *os.File, r Range) error {
 	pages := Range{(r.From + pageBytes - 1) / pageBytes * pageBytes, r.To / pageBytes * pageBytes}
 	if pages.bytes() <= 0 {
 		return nil
 	}
-	if err := s.punch(f, pages); !errors.Is(err, errors.ErrUnsupported) {
+	if err := s.punch(ctx, f, pages); !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	return nil
 }
 
 // zeroRange replaces r with a hole, or else overwrites it.
-func (s *Space) zeroRange(f *os.File, r Range) (err error) {
-	if s.punch(f, r) == nil { // the kernel zeroes partial pages
+func (s *Space) zeroRange(ctx context.Context, f *os.File, r Range) (err error) {
+	if s.punch(ctx, f, r) == nil { // the kernel zeroes partial pages
 		return nil
 	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
 	zeros := make([]byte, min(r.bytes(), iosched.MaxBytes))
 	for ; r.From < r.To && err == nil; r.From += uint32(len(zeros)) {
 		zeros = zeros[:min(r.bytes(), iosched.MaxBytes)]

@@ -28,6 +28,7 @@ type Options struct {
 	MaxFiles  int    // above this number of files, NextSparse also returns half-empty files
 	Version   uint64 // of the newest existing key
 	IO        *iosched.Scheduler
+	Pacer     *iosched.FreePacer
 	Remove    func(file uint32) error // closes and deletes a sealed file
 }
 

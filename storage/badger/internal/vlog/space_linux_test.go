@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
 const fileBytes = 1 << 20
@@ -213,5 +214,30 @@ func TestNextSparseSelectsOnlyWastefulFiles(t *testing.T) {
 		if c.want != (live != nil) || c.want && !slices.Equal(live, []Range{{headerBytes, c.live}}) {
 			t.Errorf("%s: got ranges %v, want a selection: %v", name, live, c.want)
 		}
+	}
+}
+
+func TestLargeRangesAreFreedInSteps(t *testing.T) {
+	const length = 2 * iosched.FreeStepBytes
+	f := newFixture(t, 0, 3)
+	f.options.Pacer = new(iosched.FreePacer)
+	for n := range uint32(2) {
+		f.check(os.WriteFile(f.path(n+1), bytes.Repeat([]byte{1}, length), 0o600))
+	}
+
+	f.release(1, headerBytes, length)
+	f.freeAfter(0, 2)
+	if _, err := os.Stat(f.path(1)); !os.IsNotExist(err) {
+		t.Errorf("the dead file was not deleted: %v", err)
+	}
+
+	f.release(2, 100, length)
+	f.freeAfter(0, 2)
+
+	f.erase()
+	data, err := os.ReadFile(f.path(2))
+	f.check(err)
+	if live := bytes.Count(data, []byte{1}); f.punches != 2 || live != 100 {
+		t.Errorf("erasure left %d bytes after %d steps, want 100 bytes and 2 steps", live, f.punches)
 	}
 }
