@@ -2,6 +2,7 @@ package groupcommit
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/drr"
 	"github.com/troupe-mq/troupe/storage"
@@ -11,7 +12,7 @@ import (
 type Lane int
 
 const (
-	// SmallLane commits fences, and the Raft groups that have less than Queue.BulkBytes waiting.
+	// SmallLane commits fences, and the Raft groups that have little data waiting; see laneFor.
 	SmallLane Lane = iota
 	// BulkLane commits all other Raft groups.
 	BulkLane
@@ -25,6 +26,9 @@ const (
 	// separationBytes is the backlog of the small lane at which sparse writes get their own transaction.
 	// Below it, writing the backlog is assumed to cost less than another sync.
 	separationBytes = 1 << 20
+	// burstFactor is the backlog, as a multiple of Queue.BulkBytes, up to which the small lane
+	// accepts bursts of small writes.
+	burstFactor = 4
 )
 
 // Queue selects the writes of each group commit by deficit round robin among Raft groups (ADR 3).
@@ -33,7 +37,7 @@ const (
 //
 // The zero value is empty. A Queue is deterministic and not safe for concurrent use.
 type Queue struct {
-	// BulkBytes is the backlog at which a Raft group uses the bulk lane. The default is drr.Quantum.
+	// BulkBytes is the backlog at which a Raft group can use the bulk lane, by default drr.Quantum.
 	BulkBytes int64
 
 	fair       [Lanes]drr.Queue[Write] // writes before the first fence
@@ -43,13 +47,15 @@ type Queue struct {
 	fenced     bool // a fence is in flight
 	sparseOnly bool // the previous group of the small lane excluded the backlog
 	dataBytes  int64
+	limiter    bulkLimiter
 }
 
 // flow is the state of a Raft group that has writes in a lane.
 type flow struct {
-	lane     Lane
-	backlog  int64 // scheduling cost of the waiting writes
-	inFlight bool
+	lane        Lane
+	backlog     int64 // scheduling cost of the waiting writes
+	largeWrites int   // waiting writes that cost at least Queue.BulkBytes
+	inFlight    bool
 }
 
 func (w *Write) schedulingCost() int64 {
@@ -89,15 +95,38 @@ func (q *Queue) pushFair(w Write) {
 	id, cost := w.Append.State.RaftGroup, w.schedulingCost()
 	f := q.flows[id]
 	f.backlog += cost
+	if cost >= q.bulkBytes() {
+		f.largeWrites++
+	}
 	q.fair[q.assignLane(id, f)].Push(id, w, cost)
+}
+
+func (q *Queue) bulkBytes() int64 { return cmp.Or(q.BulkBytes, drr.Quantum) }
+
+// laneFor returns the lane for the waiting writes of f.
+func (q *Queue) laneFor(f flow) Lane {
+	if f.backlog < q.bulkBytes() {
+		return SmallLane
+	}
+	if f.largeWrites > 0 {
+		return BulkLane
+	}
+
+	// One slow sync gives even a quiet Raft group a backlog, and the delay of the bulk lane would
+	// sustain it. All groups share the allowance, so saturating producers cannot fill the lane.
+	laneBacklog := q.fair[SmallLane].Bytes()
+	if f.lane == BulkLane {
+		laneBacklog += f.backlog
+	}
+	if laneBacklog < burstFactor*q.bulkBytes() {
+		return SmallLane
+	}
+	return BulkLane
 }
 
 // assignLane stores f and returns its lane. If possible, it first moves f to the lane for its backlog.
 func (q *Queue) assignLane(id storage.RaftGroupID, f flow) Lane {
-	lane := SmallLane
-	if f.backlog >= cmp.Or(q.BulkBytes, drr.Quantum) {
-		lane = BulkLane
-	}
+	lane := q.laneFor(f)
 	if lane != f.lane && !f.inFlight {
 		q.fair[f.lane].Move(id, &q.fair[lane])
 		f.lane = lane
@@ -127,6 +156,10 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 	if !q.IsReady(l) {
 		return nil
 	}
+	if l == BulkLane {
+		maxBytes = q.limiter.limit(minLimitFactor*q.bulkBytes(), maxBytes)
+	}
+
 	var bytes int64
 	var cost storage.Cost
 	maySeparate := l == SmallLane && !q.sparseOnly
@@ -151,8 +184,10 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 	return group
 }
 
-// Complete ends the group commit of l. Either lane can become ready.
-func (q *Queue) Complete(l Lane) {
+// Complete ends the group commit of l, which took the given time. Either lane can become ready.
+func (q *Queue) Complete(l Lane, took time.Duration) {
+	q.limiter.recordCommit(l, dataBytes(q.inFlight[l]), took)
+
 	for i := range q.inFlight[l] {
 		w := &q.inFlight[l][i]
 		id := w.Append.State.RaftGroup
@@ -179,8 +214,15 @@ func (q *Queue) peek(l Lane) (w Write, sparse bool) {
 func (q *Queue) pop(l Lane) Write {
 	if q.fair[l].Len() > 0 {
 		w := q.fair[l].Pop()
-		id := w.Append.State.RaftGroup
-		q.flows[id] = flow{lane: l, backlog: q.flows[id].backlog - w.schedulingCost(), inFlight: true}
+		id, cost := w.Append.State.RaftGroup, w.schedulingCost()
+
+		f := q.flows[id]
+		f.inFlight = true
+		f.backlog -= cost
+		if cost >= q.bulkBytes() {
+			f.largeWrites--
+		}
+		q.flows[id] = f
 		return w
 	}
 	q.fenced = true

@@ -32,15 +32,44 @@ func TestRaftGroupChangesLanesWithItsBacklog(t *testing.T) {
 	q.Push(sizedWrite(1, half))
 	q.Push(sizedWrite(1, half-1))
 	expect(2, 0)
-	q.Push(sizedWrite(1, half))
-	q.Push(sizedWrite(1, half))
+	for range 2 * burstFactor {
+		q.Push(sizedWrite(1, half))
+	}
 	expect(0, 0)
-	q.Complete(SmallLane)
-	expect(0, 2)
+	q.Complete(SmallLane, 0)
+	expect(0, 2*burstFactor)
 	q.Push(sizedWrite(1, 1))
 	expect(0, 0)
-	q.Complete(BulkLane)
+	q.Complete(BulkLane, 0)
 	expect(1, 0)
+	q.Push(sizedWrite(2, drr.Quantum))
+	expect(0, 1)
+}
+
+func TestQuietRaftGroupUsesSmallLaneAfterSlowCommit(t *testing.T) {
+	for l, firstBytes := range map[Lane]int{SmallLane: 20 << 10, BulkLane: drr.Quantum} {
+		var q Queue
+		q.Push(sizedWrite(1, firstBytes))
+		q.NextGroup(l, 4<<20)
+		for range 10 {
+			q.Push(sizedWrite(1, 20<<10))
+		}
+		q.Complete(l, 0)
+
+		if got := len(q.NextGroup(SmallLane, 4<<20)); got != 10 {
+			t.Errorf("after a commit in lane %d, the small lane started %d writes, want 10", l, got)
+		}
+	}
+}
+
+func TestSaturatingSmallWritesUseBulkLane(t *testing.T) {
+	var q Queue
+	for i := range 5 * 100 {
+		q.Push(sizedWrite(1+i%100, 16<<10))
+	}
+	if got := dataBytes(q.NextGroup(SmallLane, 4<<20)); got > (burstFactor+1)*drr.Quantum {
+		t.Errorf("the small lane started %d bytes of backlogged Raft groups", got)
+	}
 }
 
 // backlogSmallLane returns a queue whose writes all use the small lane.
@@ -66,7 +95,7 @@ func TestSparseWritesAtMostDoubleSyncs(t *testing.T) {
 	for i := range 2 * groups {
 		q.Push(sizedWrite(100+i, 100))
 		q.NextGroup(SmallLane, maxBytes)
-		q.Complete(SmallLane)
+		q.Complete(SmallLane, 0)
 	}
 	if q.Len() > 0 {
 		t.Errorf("%d writes remain after %d group commits", q.Len(), 2*groups)
@@ -94,7 +123,7 @@ func TestQueuePreservesRaftGroupAndFenceOrder(t *testing.T) {
 					w.Done()
 				}
 				inFlight[l] = nil
-				q.Complete(l)
+				q.Complete(l, 0)
 				return
 			}
 			group := q.NextGroup(l, maxBytes)

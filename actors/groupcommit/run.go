@@ -89,9 +89,10 @@ func (wr *Writer) run(l Lane) {
 				wr.advanceReclaim(reclaimDone, reclaimDue)
 			}
 		case actionCommit:
+			start := time.Now()
 			wr.commit(l, g)
 			// Complete after the callbacks, or the other lane could acknowledge a later write first.
-			wr.update(func() { wr.queue.Complete(l) })
+			wr.update(func() { wr.queue.Complete(l, time.Since(start)) })
 		case actionDelayReclaim:
 			wr.delayReclaim()
 		case actionReclaim:

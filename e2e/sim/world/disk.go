@@ -162,7 +162,7 @@ func (s *simWriter) completeGroup(l groupcommit.Lane, group []groupcommit.Write)
 			w.Done()
 		}
 	}
-	s.queue.Complete(l)
+	s.queue.Complete(l, time.Duration(s.p.world.Now-s.lanes[l].start))
 	s.lanes[l] = simLane{}
 	s.scheduleWrites()
 }
