@@ -13,9 +13,19 @@ import (
 )
 
 const (
-	soakKeys              = 50_000
-	soakValueBytes        = 256
-	maxSpaceAmplification = 1.3
+	soakKeys       = 50_000
+	soakValueBytes = 256
+)
+
+// The disk usage limit follows from "Space reclamation" in docs/internals/storage.md.
+const (
+	// Extent files tolerate 1/4 of their live bytes as dead space, and the value log 1/5.
+	maxSpaceAmplification = 1.25
+
+	extentOverheadMiB   = 32 + 128 // tolerated dead blocks, and the stale end of a reused file
+	valueLogOverheadMiB = 64 + 64  // tolerated dead values, and the active file
+	walOverheadMiB      = 2 * 40
+	storeOverheadMiB    = extentOverheadMiB + valueLogOverheadMiB + walOverheadMiB
 )
 
 // soak is the content of soak.json.
@@ -51,7 +61,8 @@ func soakCommand() *cobra.Command {
 		})
 	o.addLoadFlags(c)
 	c.Flags().DurationVar(&duration, "duration", 30*time.Minute, "duration of the run; the first third is warm-up")
-	c.Flags().Float64Var(&s.OverheadMiB, "overhead-mib", 512, "allowed disk usage above 1.3 times the live data")
+	c.Flags().Float64Var(&s.OverheadMiB, "overhead-mib", storeOverheadMiB,
+		"allowed disk usage above 1.25 times the live and just expired data")
 	return c
 }
 
@@ -118,7 +129,8 @@ type soakCheck struct {
 	met                 bool
 }
 
-// checks evaluates the last two thirds of the run.
+// checks evaluates the last two thirds of the run. Only the concurrent control judges throughput,
+// because its trend also follows the speed of the host.
 func (s *soak) checks() []soakCheck {
 	from := len(s.LiveMiB) / 3
 	windows := s.Series["bulk"][from:len(s.LiveMiB)]
@@ -126,16 +138,20 @@ func (s *soak) checks() []soakCheck {
 		change := trend(overTime(windows, value))
 		return soakCheck{title, fmt.Sprintf("%+.1f%%", 100*change), fmt.Sprintf("%+g%%", 100*limit), change/limit <= 1}
 	}
+
 	overhead := 0.0
 	for i, w := range windows {
-		overhead = max(overhead, w.diskMiB()-maxSpaceAmplification*s.LiveMiB[from+i])
+		// A retention check expires the writes of an entire interval. They leave the live data
+		// immediately, and must leave the disk before the next check.
+		expiredMiB := w.mibPerSecond() * retentionCheckInterval.Seconds()
+		overhead = max(overhead, w.diskMiB()-maxSpaceAmplification*(s.LiveMiB[from+i]+expiredMiB))
 	}
+
 	consumed := combine(s.Series["consumer"][from:]).rate()
 	aged := combine(s.Control["old"]).rate() / combine(s.Control["new"]).rate() // NaN if interrupted
 	return []soakCheck{
 		{"Retention active after warm-up", fmt.Sprint(s.Retention), "true", s.Retention},
 		{"Lagging consumer, records/s", formatNumber(consumed), "above 0", consumed > 0},
-		checkTrend("Throughput trend", window.mibPerSecond, -tolerance),
 		{
 			"Final throughput ÷ that of a concurrent new cluster",
 			fmt.Sprintf("%.2f", aged), fmt.Sprint(1 - tolerance), aged >= 1-tolerance,
@@ -143,7 +159,7 @@ func (s *soak) checks() []soakCheck {
 		checkTrend("Anonymous memory trend", window.anonymousMiB, tolerance),
 		checkTrend("Disk usage trend", window.diskMiB, tolerance),
 		{
-			"Peak disk usage above 1.3 × live data, MiB",
+			"Peak disk usage above 1.25 × live and just expired data, MiB",
 			formatNumber(overhead), formatNumber(s.OverheadMiB), overhead <= s.OverheadMiB,
 		},
 	}

@@ -94,11 +94,10 @@ func TestComparisonRejectsCompletedResultsOfExistingCluster(t *testing.T) {
 func TestSoakDetectsTrends(t *testing.T) {
 	for want, change := range map[string]func(w *window, i int){
 		"":                       func(w *window, i int) { w.DiskBytes += int64(i%5) * 100 },
-		"Throughput trend":       func(w *window, i int) { w.Operations -= 3 * i },
 		"Anonymous memory trend": func(w *window, i int) { w.Usage.Anonymous += int64(3 * i) },
 		"Disk usage trend":       func(w *window, i int) { w.DiskBytes += int64(3 * i) },
 
-		"Peak disk usage above 1.3 × live data, MiB": func(w *window, _ int) { w.DiskBytes = 2 << 20 },
+		"Peak disk usage above 1.25 × live and just expired data, MiB": func(w *window, _ int) { w.DiskBytes = 8 << 20 },
 
 		"Final throughput ÷ that of a concurrent new cluster": func(w *window, _ int) { w.Operations = 800 },
 	} {
@@ -118,6 +117,23 @@ func TestSoakDetectsTrends(t *testing.T) {
 		}
 		if missed != want {
 			t.Errorf("missed %q, want %q", missed, want)
+		}
+	}
+}
+
+func TestSoakToleratesSlowingHostAndJustExpiredData(t *testing.T) {
+	s := &soak{Series: series{}, Retention: true, OverheadMiB: storeOverheadMiB}
+	for i := range 90 {
+		w := window{Seconds: 5, Operations: (500 - 2*i) << 10, DiskBytes: 2250 << 20, Usage: Usage{Anonymous: 1000}}
+		s.Series["bulk"] = append(s.Series["bulk"], w)
+		s.LiveMiB = append(s.LiveMiB, 1300) // directly after a retention check
+	}
+	s.Series["consumer"] = s.Series["bulk"]
+	s.Control = series{"old": s.Series["bulk"][89:], "new": s.Series["bulk"][89:]}
+
+	for _, c := range s.checks() {
+		if !c.met {
+			t.Errorf("%s: got %s with a limit of %s", c.title, c.value, c.limit)
 		}
 	}
 }

@@ -127,7 +127,10 @@ func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cl
 			}
 		}
 	})
-	defaults := []cluster.Option{cluster.NoVerify(), cluster.Set("log.retention.check.interval.ms", "5000")}
+	defaults := []cluster.Option{
+		cluster.NoVerify(),
+		cluster.Set("log.retention.check.interval.ms", fmt.Sprint(retentionCheckInterval.Milliseconds())),
+	}
 	return cluster.Start(h, nodes, append(defaults, settings...)...)
 }
 

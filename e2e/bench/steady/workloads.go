@@ -158,6 +158,9 @@ func (r *runner) measureGroups() {
 	r.Values["group.join"], r.Values["group.leave"] = r.measureRebalances(name, size)
 }
 
+// retentionCheckInterval applies to the clusters that the benchmarks start.
+const retentionCheckInterval = 5 * time.Second
+
 // retentionTimeout allows for Kafka's default retention check interval on an existing cluster.
 const retentionTimeout = 11 * time.Minute
 
