@@ -38,7 +38,7 @@ var localSystems = []string{kafka, kafkaFsync, troupe, troupeBadger}
 // comparison is the content of comparison.json.
 type comparison struct {
 	environment
-	Fingerprint string `json:"fingerprint"` // of the binary and all flags that affect a run
+	Fingerprint string `json:"fingerprint"` // of the binary, Java and all flags that affect a run
 	Runs        []*run `json:"runs"`        // in execution order
 }
 
@@ -60,6 +60,7 @@ type compareOptions struct {
 	rounds        int
 	systems, only []string
 
+	javaVersion  string
 	tlsListener  cluster.Option
 	tlsClient    *tls.Config
 	sharedKafka  func() *cluster.Cluster // starts the cluster on the first call
@@ -111,6 +112,8 @@ func (o *compareOptions) compare(ctx context.Context) error {
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
+	o.javaVersion = readJavaVersion(ctx)
+
 	return withHost(func(h *Host) (err error) {
 		if o.tlsListener, o.tlsClient, err = setUpTLS(h); err != nil {
 			return fmt.Errorf("create a TLS certificate: %w", err)
@@ -194,13 +197,15 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	}
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
-			o.Brokers, o.only, o.Volume)))
+			o.Brokers, o.only, o.Volume, o.javaVersion)))
 	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
-		return &comparison{environment: o.describe(), Fingerprint: fingerprint}, nil
+		c = &comparison{environment: o.describe(), Fingerprint: fingerprint}
+		c.Versions.Java = o.javaVersion
+		return c, nil
 	}
 	if c.Fingerprint != fingerprint {
-		return nil, fmt.Errorf("%s was measured with another binary or other flags; choose a new --out", path)
+		return nil, fmt.Errorf("%s was measured with another binary, Java version or flags; choose a new --out", path)
 	}
 	failed := slices.ContainsFunc(c.Runs, func(r *run) bool { return r.Failure != "" })
 	if len(o.Brokers) > 0 && len(c.Runs) >= o.rounds && !failed { // the cluster may have changed since

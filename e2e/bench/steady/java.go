@@ -20,6 +20,17 @@ var (
 	consumerSummary = regexp.MustCompile(`(?m), (\d+), [\d.]+, \d+, \d+, ([\d.]+), [\d.]+$`)
 )
 
+// readJavaVersion returns the version of the java command in PATH, which runs Kafka and its tools.
+// It returns "" if Java is unavailable, because most of Troupe's workloads do not need it.
+func readJavaVersion(ctx context.Context) string {
+	out, err := exec.CommandContext(ctx, "java", "--version").Output()
+	if err != nil {
+		return ""
+	}
+	firstLine, _, _ := strings.Cut(string(out), "\n")
+	return firstLine
+}
+
 // measureJavaTools runs kafka-producer-perf-test and then kafka-consumer-perf-test.
 func (r *runner) measureJavaTools() {
 	topic, records := r.createTopic("java", partitions), max(1, int(200_000*r.Window.Seconds()))

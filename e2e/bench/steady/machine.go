@@ -82,6 +82,7 @@ type Versions struct {
 	Troupe string `json:"troupe"`
 	Go     string `json:"go"`
 	Client string `json:"client"`
+	Java   string `json:"java,omitempty"` // runs Kafka and its tools
 }
 
 // readVersions reads the build information of the server binary and this process, including the

@@ -54,6 +54,9 @@ func (e environment) heading(title string) string {
 	}
 	text := fmt.Sprintf("# %s\n\n%s on %s, %d cores, %s, Linux %s, %s.\n",
 		title, subject, m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem)
+	if e.Versions.Java != "" {
+		text += fmt.Sprintf("Java: %s.\n", e.Versions.Java)
+	}
 	if e.Options.RetentionMiB > 0 {
 		text += fmt.Sprintf("Window: %s. Retention: %d MiB per partition.\n", e.Options.Window, e.Options.RetentionMiB)
 	}

@@ -91,6 +91,27 @@ func TestComparisonRejectsCompletedResultsOfExistingCluster(t *testing.T) {
 	}
 }
 
+func TestComparisonNamesAndDoesNotMixJavaVersions(t *testing.T) {
+	o := &compareOptions{
+		options: options{out: t.TempDir(), binary: "doc.go"}, rounds: 1, systems: []string{kafka},
+		javaVersion: "openjdk 25.0.3",
+	}
+	execute := func(context.Context, *run) error { return nil }
+	if err := o.runRounds(t.Context(), execute); err != nil {
+		t.Fatal(err)
+	}
+
+	page, err := os.ReadFile(filepath.Join(o.out, "comparison.md"))
+	if err != nil || !strings.Contains(string(page), "Java: openjdk 25.0.3.") {
+		t.Errorf("got error %v, want a report with the Java version:\n%s", err, page)
+	}
+
+	o.javaVersion = "openjdk 17.0.15"
+	if o.runRounds(t.Context(), execute) == nil {
+		t.Error("results of different Java versions were combined")
+	}
+}
+
 func TestSoakDetectsTrends(t *testing.T) {
 	for want, change := range map[string]func(w *window, i int){
 		"":                       func(w *window, i int) { w.DiskBytes += int64(i%5) * 100 },
