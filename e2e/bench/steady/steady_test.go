@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/volume"
 )
 
 func TestSteadyStateRequiresAgreeingWindows(t *testing.T) {
@@ -109,6 +111,21 @@ func TestComparisonNamesAndDoesNotMixJavaVersions(t *testing.T) {
 	o.javaVersion = "openjdk 17.0.15"
 	if o.runRounds(t.Context(), execute) == nil {
 		t.Error("results of different Java versions were combined")
+	}
+}
+
+func TestColdReadGoalDependsOnVolume(t *testing.T) {
+	c := &comparison{Runs: []*run{
+		{System: kafka, Values: map[string]float64{"backlog.cold": 100}},
+		{System: troupe, Values: map[string]float64{"backlog.cold": 80}},
+	}}
+	if page := c.markdown(); !strings.Contains(page, "≥ 0.75×: met") {
+		t.Errorf("0.8× does not meet the goal on a local disk:\n%s", page)
+	}
+
+	c.Options.Volume = &volume.Model{}
+	if page := c.markdown(); !strings.Contains(page, "≥ 1×: **missed**") {
+		t.Errorf("0.8× does not miss the goal on modeled volumes:\n%s", page)
 	}
 }
 

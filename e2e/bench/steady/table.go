@@ -14,9 +14,14 @@ type row struct {
 
 // goal bounds Troupe's median. The zero value is no goal.
 type goal struct {
-	min, max float64
-	absolute bool // otherwise the bound is relative to Kafka without fsync
+	min, max   float64
+	absolute   bool    // otherwise the bound is relative to Kafka without fsync
+	modeledMin float64 // replaces min on modeled volumes, unless it is 0
 }
+
+// Troupe verifies every record that it reads, whereas Kafka uses sendfile for plaintext clients.
+// Troupe can therefore match Kafka only where the volume limits both, and cached reads have no goal.
+var coldReadGoal = goal{min: 0.75, modeledMin: 1}
 
 // Bulk throughput also meets its goal if the replicas on one disk reach minDiskShare percent of its
 // overwrite limit.
@@ -53,11 +58,14 @@ var rows = []row{
 	{"java.consumed", "Java consumer tool, MiB/s", goal{}},
 	{"low-rate.p50", "Low-rate topic during saturation, p50, ms", goal{}},
 	{"low-rate.p99", "Low-rate topic during saturation, p99, ms", goal{}},
-	{"low-rate.cold", "Cold read of the low-rate topic, MiB/s", goal{min: 1}},
+	{"low-rate.cold", "Cold read of the low-rate topic, MiB/s", coldReadGoal},
 	{"low-rate.amplification", "Cold read of the low-rate topic, disk reads ÷ size", goal{max: 1.5, absolute: true}},
 	{"backlog.amplification", "Cold read of the backlog, disk reads ÷ size", goal{max: 1.5, absolute: true}},
-	{"backlog.cold", "Backlog of small batches, cold, MiB/s", goal{min: 1}},
-	{"backlog.cached", "Backlog of small batches, cached, MiB/s", goal{min: 1}},
+	{"backlog.cold", "Backlog of small batches, cold, MiB/s", coldReadGoal},
+	{"backlog.cached", "Backlog of small batches, cached, MiB/s", goal{}},
+	{"backlog.cpu", "Backlog of small batches, cached, broker CPU time, s/GiB", goal{}},
+	{"backlog-tls.cached", "Backlog of small batches, cached, TLS, MiB/s", goal{}},
+	{"backlog-tls.cpu", "Backlog of small batches, cached, TLS, broker CPU time, s/GiB", goal{}},
 	{"sequential.p50", "One record at a time, p50, ms", goal{max: 1}},
 	{"sequential.p99", "One record at a time, p99, ms", goal{}},
 	{"rate.p50", "2,000 records/s, p50, ms", goal{}},
@@ -122,6 +130,10 @@ func (c *comparison) values(system, key string) (values []float64) {
 
 // evaluate returns the ratio and goal cells of a Troupe system.
 func (c *comparison) evaluate(system string, r row) (ratio, verdict string) {
+	if c.Options.Volume != nil && r.goal.modeledMin > 0 {
+		r.goal.min = r.goal.modeledMin
+	}
+
 	ratio, verdict = r.goal.evaluate(c.values(system, r.key), c.values(kafka, r.key))
 	shares := c.values(system, diskShareKey)
 	if r.key == "bulk.steady" && len(shares) > 0 && median(shares) >= minDiskShare {

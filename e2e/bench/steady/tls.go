@@ -34,13 +34,18 @@ func setUpTLS(h *Host) (cluster.Option, *tls.Config, error) {
 	return cluster.WithTLSListener(f.Name()), &tls.Config{RootCAs: roots}, errors.Join(err, f.Close())
 }
 
-// measureTLS saturates a topic while one consumer reads it. Both clients use TLS.
-func (r *runner) measureTLS() {
+// tlsClientOptions returns the options that connect a client to the TLS listeners of the local brokers.
+func (r *runner) tlsClientOptions() []kgo.Opt {
 	var seeds []string
 	for _, n := range r.nodes() {
 		seeds = append(seeds, n.TLSAddr())
 	}
-	r.clientOptions = []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(r.tls)}
+	return []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(r.tls)}
+}
+
+// measureTLS saturates a topic while one consumer reads it. Both clients use TLS.
+func (r *runner) measureTLS() {
+	r.clientOptions = r.tlsClientOptions()
 	topic := r.createBulkTopic()
 	producer := r.startSaturating("tls", topic, r.Producers)
 	defer producer.stop()

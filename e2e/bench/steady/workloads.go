@@ -54,15 +54,20 @@ func (r *runner) checkSteady(l *load) {
 	}
 }
 
+// isWarmedUp reports whether the brokers had stopped compiling in w. The compiler threads of an
+// existing cluster are not visible, so it always gets the full warm-up time.
+func (r *runner) isWarmedUp(w window) bool {
+	return r.cluster != nil && w.jitPercent() <= maxJITPercent
+}
+
 // awaitJIT samples l until the brokers stop compiling, for at most JITFactor × maxWindows.
 // Comparing windows is insufficient: a busy JVM improves by less than the noise per window, but for
-// many minutes. The compiler threads of an existing cluster are not visible, so it always gets the
-// full time.
+// many minutes.
 func (r *runner) awaitJIT(l *load, maxWindows int) {
 	const step = 2
 	for range max(1, r.JITFactor*maxWindows/step) {
 		w := r.sample(r.Series, step, l)
-		if r.cluster != nil && w.jitPercent() <= maxJITPercent {
+		if r.isWarmedUp(w) {
 			return
 		}
 		r.Logf("  warming up %s: %.0f per second, p50 %.2f ms, JIT %.0f%%", l.name, w.rate(), w.P50, w.jitPercent())
@@ -126,11 +131,38 @@ func (t *target) createBacklog(sizeMiB int) string {
 
 func (r *runner) measureBacklog() {
 	topic := r.createBacklog(2 * int(r.RetentionMiB))
-	r.readRepeatedly(topic, readWindows*r.Window, func() {}) // fills the page cache and warms up the fetch path
-	w := r.readRepeatedly(topic, readWindows*r.Window, func() {})
-	r.Values["backlog.cached"] = w.mibPerSecond()
-	r.recordUsage("backlog", w)
+	r.measureCachedReads("backlog", topic)
+	if r.cluster == nil {
+		return
+	}
+
+	// TLS prevents Kafka from using sendfile, so the plaintext result does not predict this one.
+	r.clientOptions = r.tlsClientOptions()
+	r.measureCachedReads("backlog-tls", topic)
+	r.clientOptions = nil
+
 	r.measureColdReads("backlog", topic)
+}
+
+// measureCachedReads records the throughput and broker CPU time of reading a topic from the page cache.
+func (r *runner) measureCachedReads(name, topic string) {
+	const maxWarmUpWindows = 8
+	read := func() window { return r.readRepeatedly(topic, readWindows*r.Window, func() {}) }
+
+	// The warm-up fills the page cache. It also waits for the JIT compiler, whose CPU time would
+	// otherwise count as a cost of reading.
+	for range max(1, r.JITFactor*maxWarmUpWindows/readWindows) {
+		if r.isWarmedUp(read()) {
+			break
+		}
+	}
+
+	w := read()
+	r.Values[name+".cached"] = w.mibPerSecond()
+	r.recordUsage(name, w)
+	if r.cluster != nil {
+		r.recordRatio(name+".cpu", w.Usage.CPU, w.sizeMiB()/1024)
+	}
 }
 
 func (r *runner) measurePartitions() {
