@@ -77,6 +77,7 @@ func compareCommand() *cobra.Command {
 	f.IntVar(&o.rounds, "rounds", 1, "total runs per system; 0 only regenerates the table and plots")
 	f.StringSliceVar(&o.systems, "systems", localSystems, "systems to measure")
 	f.IntVar(&o.JSONRate, "json-rate", 1000, "records per second in the json workload")
+	f.DurationVar(&o.RateDuration, "rate-duration", 5*time.Minute, "measured duration of the rate workload")
 	f.IntVar(&o.JITFactor, "jit-factor", 1, "multiplier of the JIT warm-up limits; 0 warms up for two windows")
 	f.StringSliceVar(&o.only, "only", workloadNames(), "workloads to run")
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
@@ -108,6 +109,9 @@ func (o *compareOptions) compare(ctx context.Context) error {
 	}
 	if o.rounds < 0 || o.JITFactor < 0 || o.JSONRate < 1 {
 		return errors.New("--rounds and --jit-factor must not be negative, and --json-rate must be positive")
+	}
+	if o.RateDuration < max(latencyInterval, o.Window) {
+		return fmt.Errorf("--rate-duration must be at least %s", max(latencyInterval, o.Window))
 	}
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
@@ -197,7 +201,7 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	}
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
-			o.Brokers, o.only, o.Volume, o.javaVersion)))
+			o.Brokers, o.only, o.Volume, o.RateDuration, o.javaVersion)))
 	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
 		c = &comparison{environment: o.describe(), Fingerprint: fingerprint}
@@ -285,7 +289,7 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(workload) error) (failures error) {
 	for _, w := range workloads {
 		pending := slices.Contains(o.only, w.name) && !slices.Contains(r.Completed, w.name)
-		if !pending || w.skippedOn == r.System || ctx.Err() != nil {
+		if !pending || slices.Contains(w.skippedOn, r.System) || ctx.Err() != nil {
 			continue
 		}
 		Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)

@@ -70,6 +70,9 @@ var rows = []row{
 	{"sequential.p99", "One record at a time, p99, ms", goal{}},
 	{"rate.p50", "2,000 records/s, p50, ms", goal{}},
 	{"rate.p99", "2,000 records/s, p99, ms", goal{}},
+	{"rate.worst-p99", "2,000 records/s, worst p99 of the 10 s windows, ms", goal{}},
+	{"rate.p99-variation", "2,000 records/s, worst ÷ median p99 of the 10 s windows", goal{max: 3, absolute: true}},
+	{"rate.memory-variation", "2,000 records/s, peak ÷ median memory", goal{max: 1.3, absolute: true}},
 	memoryRow("bulk", "saturating produce"),
 	memoryRow("partitions", "1,000 partitions"),
 	memoryRow("json", "compressed JSON"),
@@ -204,18 +207,32 @@ func formatRange(values []float64) string {
 		formatNumber(median(values)), formatNumber(slices.Min(values)), formatNumber(slices.Max(values)))
 }
 
+// plotRuns returns a chart with a line for each run in which selectWindows finds any windows.
+func (c *comparison) plotRuns(
+	title, xLabel string, selectWindows func(*run) []window, value func(window) float64,
+) chart {
+	ch := chart{title: title, xLabel: xLabel}
+	if c.Options.Volume != nil {
+		ch.xLabel += ", on modeled volumes"
+	}
+
+	for _, r := range c.Runs {
+		if windows := selectWindows(r); len(windows) > 0 {
+			ch.lines = append(ch.lines, line{r.System, overTime(windows, value)})
+		}
+	}
+	return ch
+}
+
 func (c *comparison) charts() []chart {
 	plot := func(title, load string, value func(window) float64) chart {
-		ch := chart{title: title, xLabel: "seconds, including warm-up"}
-		if c.Options.Volume != nil {
-			ch.xLabel += ", on modeled volumes"
-		}
-		for _, r := range c.Runs {
-			ch.lines = append(ch.lines, line{r.System, overTime(r.Series[load], value)})
-		}
-		return ch
+		return c.plotRuns(title, "seconds, including warm-up", func(r *run) []window { return r.Series[load] }, value)
 	}
 	return []chart{
+		c.plotRuns("2,000 records/s, p99 of each 10 s window, ms", "seconds after warm-up",
+			func(r *run) []window { return r.Series[rateIntervals] }, window.p99),
+		c.plotRuns("2,000 records/s, resident memory, MiB", "seconds after warm-up",
+			func(r *run) []window { return r.measuredWindows("rate") }, window.residentMiB),
 		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),
 		plot("1,000 saturated partitions, MiB/s", "partitions", window.mibPerSecond),
 		plot("Compressed JSON, end-to-end p50, ms", "json", window.p50).logarithmic(),

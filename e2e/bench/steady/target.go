@@ -31,6 +31,7 @@ type options struct {
 	RetentionMiB int64         `json:"retention_mib,omitempty"`
 	Producers    int           `json:"producers,omitempty"`
 	JSONRate     int           `json:"json_rate,omitempty"`
+	RateDuration time.Duration `json:"rate_duration_ns,omitempty"`
 	JITFactor    int           `json:"jit_factor,omitempty"`
 	Brokers      []string      `json:"brokers,omitempty"`
 	Volume       *volume.Model `json:"volume,omitempty"` // nil selects the local disk

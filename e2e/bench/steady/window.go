@@ -26,6 +26,7 @@ func (w window) mibPerSecond() float64 { return w.rate() * recordBytes / MiB }
 func (w window) sizeMiB() float64      { return mib(int64(w.Operations) * recordBytes) }
 func (w window) residentMiB() float64  { return mib(w.Usage.Resident) }
 func (w window) anonymousMiB() float64 { return mib(w.Usage.Anonymous) }
+func (w window) p99() float64          { return w.P99 }
 func (w window) diskMiB() float64      { return mib(w.DiskBytes) }
 
 // machineSpeed returns the MiB that the load generator produced per second of its own CPU time, or 0 if unknown.

@@ -21,23 +21,24 @@ type runner struct {
 type workload struct {
 	name      string
 	run       func(*runner)
-	skippedOn string // a system that cannot run the workload, or whose results would equal Troupe's
+	skippedOn []string // systems that cannot run the workload, or whose results would add little
 }
 
-// workloads share Kafka's cluster, so that its JVMs warm up only once. The saturating workloads are
-// last, because their background work would affect the latencies of the others.
+// workloads share Kafka's cluster, so that its JVMs warm up only once. The long rate workload is
+// first, because it also warms them up for the short workloads. The saturating workloads are last,
+// because their background work would affect the latencies of the others.
 var workloads = []workload{
-	{"rate", (*runner).measureRate, troupeBadger},
-	{"sequential", (*runner).measureSequential, troupeBadger},
-	{"json", (*runner).measureJSON, troupeBadger},
-	{"transactions", (*runner).measureTransactions, troupeBadger},
-	{"groups", (*runner).measureGroups, troupeBadger},
-	{"backlog", (*runner).measureBacklog, ""},
-	{"disk", (*runner).measureDiskLimits, existing},
-	{"saturation", (*runner).measureSaturation, ""},
-	{"tls", (*runner).measureTLS, existing},
-	{"java", (*runner).measureJavaTools, ""},
-	{"partitions", (*runner).measurePartitions, ""},
+	{name: "rate", run: (*runner).measureRate, skippedOn: []string{kafkaFsync, troupeBadger}},
+	{name: "sequential", run: (*runner).measureSequential, skippedOn: []string{troupeBadger}},
+	{name: "json", run: (*runner).measureJSON, skippedOn: []string{troupeBadger}},
+	{name: "transactions", run: (*runner).measureTransactions, skippedOn: []string{troupeBadger}},
+	{name: "groups", run: (*runner).measureGroups, skippedOn: []string{troupeBadger}},
+	{name: "backlog", run: (*runner).measureBacklog},
+	{name: "disk", run: (*runner).measureDiskLimits, skippedOn: []string{existing}},
+	{name: "saturation", run: (*runner).measureSaturation},
+	{name: "tls", run: (*runner).measureTLS, skippedOn: []string{existing}},
+	{name: "java", run: (*runner).measureJavaTools},
+	{name: "partitions", run: (*runner).measurePartitions},
 }
 
 // readWindows is the minimum total duration of measured reads.
@@ -114,10 +115,6 @@ func (r *runner) recordThroughput(name string, w window) {
 		r.recordRatio(name+".cpu", w.Usage.CPU, w.sizeMiB()/1024)
 		r.recordRatio(name+".writes", mib(w.Usage.Written)/float64(len(r.nodes())), w.sizeMiB())
 	}
-}
-
-func (r *runner) measureRate() {
-	r.measureLoad(r.startOpenLoop("rate", r.createTopic("rate", partitions), 2000, 0, newDefaultRecord), 60, 2)
 }
 
 // createBacklog returns a new topic that contains batches of at most four records.
