@@ -123,7 +123,10 @@ func (o *compareOptions) compare(ctx context.Context) error {
 			return fmt.Errorf("create a TLS certificate: %w", err)
 		}
 		// All Kafka runs share one cluster, because its JVMs can take longer than a run to warm up.
-		o.sharedKafka = sync.OnceValue(func() *cluster.Cluster { return o.startKafka(ctx, h) })
+		o.sharedKafka = sync.OnceValue(func() (c *cluster.Cluster) {
+			c, o.kafkaVolumes = o.startKafka(ctx, h)
+			return c
+		})
 		return o.runRounds(ctx, o.measureRun)
 	})
 }
@@ -220,24 +223,33 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 
 // startKafka starts three brokers. The internal topics are small, so that idle partitions cannot
 // add much to Kafka's replication latency.
-func (o *compareOptions) startKafka(ctx context.Context, h *Host) *cluster.Cluster {
+func (o *compareOptions) startKafka(ctx context.Context, h *Host) (*cluster.Cluster, []*volume.Volume) {
 	jars, err := cluster.KafkaJars(ctx, kafkaVersion)
 	if err != nil {
 		h.Fatal(err)
 	}
 	volumes, onVolumes := o.mountVolumes(h, 3)
-	o.kafkaVolumes = volumes
-	return startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener, onVolumes,
+	c := startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener, onVolumes,
 		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
+	return c, volumes
 }
 
 func isKafka(system string) bool { return system == kafka || system == kafkaFsync }
 
-// withSystem calls f with the shared Kafka cluster, the existing cluster or a new Troupe cluster.
-func (o *compareOptions) withSystem(ctx context.Context, system string, f func(*target)) error {
+// kafkaFor returns the Kafka cluster for a workload. A cluster that is not shared runs until h finishes.
+func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) *cluster.Cluster {
+	if !w.killsNode {
+		return o.sharedKafka()
+	}
+	c, _ := o.startKafka(ctx, h)
+	return c
+}
+
+// withSystem calls f with the workload's Kafka cluster, the existing cluster or a new Troupe cluster.
+func (o *compareOptions) withSystem(ctx context.Context, system string, w workload, f func(*target)) error {
 	if isKafka(system) {
-		return withHost(func(*Host) error { // converts a failed start to an error
-			return o.withCluster(ctx, o.sharedKafka(), func(t *target) {
+		return withHost(func(h *Host) error { // converts a failed start to an error
+			return o.withCluster(ctx, o.kafkaFor(ctx, h, w), func(t *target) {
 				t.setKafkaFsync(system == kafkaFsync)
 				f(t)
 			})
@@ -266,8 +278,9 @@ func (t *target) setKafkaFsync(enabled bool) {
 func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 	ticks := readCPUTicks()
 	err := o.runWorkloads(ctx, r, func(w workload) error {
-		return o.withSystem(ctx, r.System, func(t *target) {
-			if !t.isLocalTroupe() {
+		return o.withSystem(ctx, r.System, w, func(t *target) {
+			clusterIsReused := !t.isLocalTroupe() && !w.killsNode
+			if clusterIsReused {
 				defer t.deleteTopics()
 			}
 			w.run(&runner{target: t, run: r, tls: o.tlsClient})

@@ -73,6 +73,7 @@ var rows = []row{
 	{"rate.worst-p99", "2,000 records/s, worst p99 of the 10 s windows, ms", goal{}},
 	{"rate.p99-variation", "2,000 records/s, worst ÷ median p99 of the 10 s windows", goal{max: 3, absolute: true}},
 	{"rate.memory-variation", "2,000 records/s, peak ÷ median memory", goal{max: 1.3, absolute: true}},
+	{"crash.stall", "Longest producer stall after a node is killed, s", goal{}},
 	memoryRow("bulk", "saturating produce"),
 	memoryRow("partitions", "1,000 partitions"),
 	memoryRow("json", "compressed JSON"),

@@ -190,11 +190,11 @@ func (t *target) nodes() []*cluster.Node {
 	return t.cluster.Nodes
 }
 
-// killNodes kills the local brokers. At the end of a run, this skips the wait for them to become
-// idle.
+// killNodes kills the local brokers that are running. At the end of a run, this skips the wait for
+// them to become idle.
 func (t *target) killNodes() {
 	for _, n := range t.nodes() {
-		n.Kill()
+		n.Crash()
 	}
 }
 

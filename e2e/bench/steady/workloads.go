@@ -22,6 +22,10 @@ type workload struct {
 	name      string
 	run       func(*runner)
 	skippedOn []string // systems that cannot run the workload, or whose results would add little
+
+	// killsNode gives Kafka a new cluster. In the shared cluster, a restarted broker would have a cold
+	// JVM in all later workloads and rounds.
+	killsNode bool
 }
 
 // workloads share Kafka's cluster, so that its JVMs warm up only once. The long rate workload is
@@ -33,6 +37,10 @@ var workloads = []workload{
 	{name: "json", run: (*runner).measureJSON, skippedOn: []string{troupeBadger}},
 	{name: "transactions", run: (*runner).measureTransactions, skippedOn: []string{troupeBadger}},
 	{name: "groups", run: (*runner).measureGroups, skippedOn: []string{troupeBadger}},
+	{
+		name: "crash", run: (*runner).measureCrash, skippedOn: []string{kafkaFsync, troupeBadger, existing},
+		killsNode: true,
+	},
 	{name: "backlog", run: (*runner).measureBacklog},
 	{name: "disk", run: (*runner).measureDiskLimits, skippedOn: []string{existing}},
 	{name: "saturation", run: (*runner).measureSaturation},
