@@ -174,13 +174,27 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 				r.Failure = err.Error()
 				failures = errors.Join(failures, fmt.Errorf("round %d, %s: %w", r.Round, system, err))
 			}
-			if err := o.save("comparison", c); err != nil {
+			if err := o.saveComparison(c); err != nil {
 				return err
 			}
 		}
 	}
 	fmt.Print(c.markdown())
-	return errors.Join(failures, ctx.Err(), o.save("comparison", c))
+	return errors.Join(failures, ctx.Err(), o.saveComparison(c))
+}
+
+// saveComparison writes the full report and, if Troupe and Kafka both have results, the summary plot.
+func (o *compareOptions) saveComparison(c *comparison) error {
+	if err := o.save("comparison", c); err != nil {
+		return err
+	}
+
+	bars := c.summaryBars()
+	if len(bars) == 0 {
+		return nil
+	}
+	path := filepath.Join(o.out, o.reportName("summary")+".svg")
+	return os.WriteFile(path, []byte(renderSummary(bars)), 0o644)
 }
 
 // loadComparison returns the saved comparison, or a new comparison if it has no results.
