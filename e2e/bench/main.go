@@ -1,5 +1,5 @@
-// Command bench runs the benchmarks of package steady against bin/troupe. docs/bench/README.md
-// describes the subcommands and the method.
+// Command bench runs the benchmarks of package steady against bin/troupe.
+// docs/internals/benchmarking.md describes the subcommands.
 package main
 
 import (

@@ -40,7 +40,7 @@ type options struct {
 // newCommand returns a command with the common flags. SIGINT and SIGTERM cancel run's context.
 func (o *options) newCommand(name, summary string, run func(context.Context) error) *cobra.Command {
 	c := &cobra.Command{
-		Use: name, Short: summary, Long: summary + ".\nSee docs/bench/README.md for the method.",
+		Use: name, Short: summary, Long: summary + ".\nSee docs/internals/benchmarking.md for details.",
 		Args: cobra.NoArgs, SilenceUsage: true,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
