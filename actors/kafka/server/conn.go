@@ -30,7 +30,8 @@ type conn struct {
 	address            string // IP of the client
 	state              *Connection
 	raw                net.Conn           // the socket underlying nc
-	handshakeConn      *handshakeConn     // wraps raw to account for handshake memory; nil without TLS
+	corkedConn         *corkedConn        // wraps raw to combine TLS records; nil without TLS
+	handshakeConn      *handshakeConn     // wraps corkedConn to account for handshake memory; nil without TLS
 	scheduledHandshake *preauth.Handshake // wraps handshakeConn to schedule handshake CPU time; nil without TLS
 	loginDeadline      time.Time          // deadline for authentication
 	nextOverloadDelay  time.Time          // earliest start of the next delayIfOverloaded; owned by the reader
@@ -77,15 +78,24 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 	closed := make(chan struct{})
 	address, _, _ := net.SplitHostPort(nc.RemoteAddr().String())
 	host, _ := netip.ParseAddr(address)
-	raw, session, metered, scheduled := nc, (*authn.Session)(nil), (*handshakeConn)(nil), (*preauth.Handshake)(nil)
+
+	raw := nc
+	var (
+		session   *authn.Session
+		corked    *corkedConn
+		metered   *handshakeConn
+		scheduled *preauth.Handshake
+	)
 	if l := s.options.Security.Listener(listener); l != nil {
 		session = l.NewSession(host, closed)
 		if l.TLS != nil {
-			metered = &handshakeConn{Conn: raw}
+			corked = &corkedConn{Conn: raw}
+			metered = &handshakeConn{Conn: corked}
 			scheduled = s.handshakes.WrapHandshake(metered)
 			nc = tls.Server(scheduled, l.TLS)
 		}
 	}
+
 	c := &conn{
 		server:   s,
 		nc:       nc,
@@ -104,6 +114,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		},
 		queue:              make(chan *Pending, s.options.MaxPending),
 		readerWakeup:       make(chan struct{}, 1),
+		corkedConn:         corked,
 		handshakeConn:      metered,
 		scheduledHandshake: scheduled,
 	}

@@ -68,8 +68,7 @@ func putBuffer(b []byte) {
 
 // writeLoop runs the connection's writer goroutine.
 func (c *conn) writeLoop() {
-	// TLS emits a record per buffer and copies all data anyway.
-	w := &writer{c: c, out: protocol.ResponseBuffer{CopyRecords: c.nc != c.raw}}
+	w := &writer{c: c}
 	if w.writeResponses() == nil {
 		w.flush()
 	}
@@ -237,17 +236,26 @@ func (w *writer) flush() error {
 func (w *writer) send() error {
 	w.buffers = w.out.AppendBuffers(w.buffers[:0])
 	defer func() { clear(w.buffers[:cap(w.buffers)]) }()
+
 	for rest := w.buffers; len(rest) > 0; {
 		w.chunk, rest = splitBuffers(w.chunk[:0], rest, maxWriteBytes)
 		w.c.nc.SetWriteDeadline(time.Now().Add(w.c.writeTimeout()))
-		chunk := w.chunk // WriteTo consumes the slice
-		n, err := chunk.WriteTo(w.c.nc)
+
+		n, err := w.c.write(w.chunk)
 		w.c.server.metrics.out.Add(uint64(n))
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// write sends all of chunk, and may modify its elements.
+func (c *conn) write(chunk net.Buffers) (int64, error) {
+	if c.corkedConn != nil {
+		return writeTLS(c.nc, c.corkedConn, chunk)
+	}
+	return chunk.WriteTo(c.nc)
 }
 
 // splitBuffers moves up to n bytes from the front of rest to chunk and returns both.

@@ -35,6 +35,7 @@ var fixedWorkloads = []fixedWorkload{
 	{"tail", 1, 10, 10, traffic{partitions: 1, records: 1}.prepareTail},
 	{"tail300", 1, 10, 10, traffic{partitions: 300, records: 1}.prepareTail},
 	{"backlog", 1, 1, 5, traffic{partitions: 64, records: 4}.prepareBacklog},
+	{"backlog-tls", 1, 1, 5, traffic{partitions: 64, records: 4, tls: true}.prepareBacklog},
 	{"cold", 1, 1, 1, traffic{partitions: 64, records: 4}.prepareColdBacklog},
 }
 
