@@ -92,6 +92,10 @@ type Config struct {
 	// and their writes are marked cold (see storage.Append). If nil, all replicas are assumed to
 	// have readers.
 	HasReaders func() bool
+	// BorrowCache, if set, lets the cache of a follower without readers exceed Limits.CacheBytes. Its
+	// entries bypass the page cache, so it would otherwise have to read them from the disk to apply
+	// them. Each call replaces the previous loan, and returns the granted part of the requested bytes.
+	BorrowCache func(bytes uint64) uint64
 	// PeerHealth returns the health of a member's node. If nil, all members are PeerSuspect.
 	PeerHealth func(storage.ReplicaID) PeerHealth
 	// CanCatchUp reports whether a member's node is able to persist entries. Otherwise, the member leaves

@@ -39,7 +39,7 @@ type durableLog struct {
 
 	cache      []*raftpb.Entry // contiguous up to last.Index
 	cacheBytes uint64
-	cacheLimit uint64
+	cacheLimit uint64 // see Replica.releaseCachedEntries
 
 	readErr error // first error of the store: the replica must be quarantined
 }
@@ -201,7 +201,6 @@ func (l *durableLog) cacheEntries(entries []*raftpb.Entry) {
 		l.cache = append(l.cache, e)
 		l.cacheBytes += uint64(len(e.Data))
 	}
-	l.shrinkCache()
 }
 
 // truncate discards cached terms and entries with index >= from.
@@ -219,8 +218,9 @@ func (l *durableLog) truncate(from uint64) {
 	}
 }
 
-func (l *durableLog) shrinkCache() {
-	for l.cacheBytes > l.cacheLimit && len(l.cache) > 1 {
+// shrinkCache evicts the oldest entries until the cache has at most maxBytes, or only one entry.
+func (l *durableLog) shrinkCache(maxBytes uint64) {
+	for l.cacheBytes > maxBytes && len(l.cache) > 1 {
 		l.evictThrough(l.cache[0].GetIndex())
 	}
 }
@@ -264,4 +264,5 @@ func (l *durableLog) reset(start storage.Position, snap *storage.Checkpoint) {
 func (l *durableLog) preload(entries []*raftpb.Entry) {
 	l.firstRunIndex = min(l.firstRunIndex, entries[0].GetIndex())
 	l.cacheEntries(entries)
+	l.shrinkCache(l.cacheLimit)
 }

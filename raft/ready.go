@@ -49,7 +49,10 @@ func (r *Replica) Ready() (Effects, error) {
 }
 
 // releaseCachedEntries evicts the applied entries that no responsive follower still needs from this
-// replica.
+// replica, and then enforces the cache's limit.
+//
+// Ready calls it last. New entries are in memory until they are durable anyway, and if they are
+// already committed, an earlier eviction would make Ready read them back from the store.
 func (r *Replica) releaseCachedEntries() {
 	through := r.applied.Index
 	if r.role == Leader && r.log.hasCachedThrough(through) {
@@ -60,6 +63,30 @@ func (r *Replica) releaseCachedEntries() {
 		})
 	}
 	r.log.evictThrough(through)
+
+	loan := r.resizeCacheLoan()
+	r.log.shrinkCache(r.log.cacheLimit + loan)
+}
+
+// DropCache evicts all cached entries and returns any borrowed memory. Call it after the last
+// call of Ready.
+func (r *Replica) DropCache() {
+	r.log.evictThrough(r.log.last.Index)
+	r.resizeCacheLoan()
+}
+
+// resizeCacheLoan borrows memory for the cached entries above the limit, and returns its size.
+func (r *Replica) resizeCacheLoan() uint64 {
+	if r.borrowCache == nil {
+		return 0
+	}
+
+	// Without a leader, the entries could occupy the shared memory indefinitely.
+	awaitsCommit := r.IsCold() && r.leader != 0
+	if !awaitsCommit || r.log.cacheBytes <= r.log.cacheLimit {
+		return r.borrowCache(0)
+	}
+	return r.borrowCache(r.log.cacheBytes - r.log.cacheLimit)
 }
 
 // hasReady reports whether drainReady has work.

@@ -59,8 +59,9 @@ type Replica struct {
 	// It is empty without syncCommit.
 	heldApplies []*raftpb.Message
 
-	hasReaders func() bool // see Config
-	commits    deferredCommits
+	hasReaders  func() bool         // see Config
+	borrowCache func(uint64) uint64 // see Config
+	commits     deferredCommits
 
 	peerHealth    func(storage.ReplicaID) PeerHealth // see Config
 	canCatchUp    func(storage.ReplicaID) bool       // may be nil
@@ -94,20 +95,21 @@ func Open(c Config) (*Replica, error) {
 		return nil, err
 	}
 	r := &Replica{
-		id:         c.State.Replica,
-		limits:     c.Limits,
-		compact:    c.Compact,
-		log:        newDurableLog(&c),
-		machine:    c.Machine,
-		state:      c.State,
-		conf:       c.Checkpoint.Conf,
-		applied:    c.Checkpoint.Position,
-		last:       c.Checkpoint.Index,
-		syncCommit: c.SyncCommit,
-		hasReaders: c.HasReaders,
-		peerHealth: c.PeerHealth,
-		canCatchUp: c.CanCatchUp,
-		throttled:  c.IsThrottled,
+		id:          c.State.Replica,
+		limits:      c.Limits,
+		compact:     c.Compact,
+		log:         newDurableLog(&c),
+		machine:     c.Machine,
+		state:       c.State,
+		conf:        c.Checkpoint.Conf,
+		applied:     c.Checkpoint.Position,
+		last:        c.Checkpoint.Index,
+		syncCommit:  c.SyncCommit,
+		hasReaders:  c.HasReaders,
+		borrowCache: c.BorrowCache,
+		peerHealth:  c.PeerHealth,
+		canCatchUp:  c.CanCatchUp,
+		throttled:   c.IsThrottled,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
 	r.durableCommit = r.state.Commit

@@ -18,6 +18,8 @@ const (
 	backlogMemoryDivisor  = 8
 	cacheMemoryDivisor    = 8
 	windowMemoryDivisor   = 16
+	// Durable entries that followers retain until they learn of the commit.
+	followerCacheMemoryDivisor = 16
 	// Idempotent producer state.
 	producerMemoryDivisor = 8
 	// Consumer groups and their offsets.
@@ -53,6 +55,18 @@ func (c *Config) bulkBytes() int64 {
 		return maxBulkBytes
 	}
 	return min(c.Memory/bulkMemoryDivisor, maxBulkBytes)
+}
+
+// defaultFollowerCacheBytes is the budget for the unapplied entries of followers when no memory limit
+// is set.
+const defaultFollowerCacheBytes = 64 << 20
+
+// followerCacheBytes returns the memory that followers can borrow for their unapplied entries.
+func (c *Config) followerCacheBytes() int64 {
+	if c.Memory == 0 {
+		return defaultFollowerCacheBytes
+	}
+	return c.Memory / followerCacheMemoryDivisor
 }
 
 // defaultProposalBytes is the metadata proposal budget when no memory limit is set.

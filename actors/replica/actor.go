@@ -121,14 +121,15 @@ type Actor struct {
 	change          membershipChange
 	freshness       membershipFreshness
 
-	replica  *raft.Replica
-	handler  requestHandler
-	timings  *latencyTracker
-	stats    replicaStats
-	traces   *entryTracer
-	throttle Throttle // may be nil
-	download downloadShare
-	fatalErr error
+	replica   *raft.Replica
+	handler   requestHandler
+	timings   *latencyTracker
+	stats     replicaStats
+	traces    *entryTracer
+	throttle  Throttle // may be nil
+	download  downloadShare
+	cacheLoan cacheLoan
+	fatalErr  error
 
 	announcedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) // see Options
 	isDiskFull   func(metadata.NodeID) bool                                       // see Options
@@ -437,6 +438,7 @@ func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
 	a.ref.confirmed.Store(false)
 	a.elections.release(a.ref)
+	a.replica.DropCache()
 	a.announceStepDown()
 	a.updateStalled()
 	view := *a.ref.View()
@@ -490,6 +492,7 @@ func (a *Actor) Stopped() {
 	a.releaseCheckpointWaiters()
 	a.elections.release(a.ref)
 	a.download.update(false)
+	a.replica.DropCache()
 	a.announceStepDown()
 	a.handler.onStopped()
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)

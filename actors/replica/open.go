@@ -60,6 +60,8 @@ type Options struct {
 	Throttle Throttle
 	// Downloads is shared by all replicas on the node; nil selects the minimum window.
 	Downloads *DownloadBudget
+	// FollowerCache is shared by all replicas on the node; nil lends no memory.
+	FollowerCache *CacheBudget
 
 	Topic     string           // topic to which Producers charges this replica
 	Producers *ProducerLimiter // shared by all replicas on the node; nil means unlimited
@@ -110,6 +112,9 @@ func openActor(
 		}
 		// Only partitions track their readers, because every node reads metadata locally.
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
+
+		a.cacheLoan.budget = o.FollowerCache
+		config.BorrowCache = a.cacheLoan.resize
 	}
 	r, err := raft.Open(config)
 	if err != nil {
