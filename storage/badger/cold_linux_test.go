@@ -10,7 +10,6 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
-	"github.com/troupe-mq/troupe/storage/badger/internal/extent"
 )
 
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
@@ -108,9 +107,9 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 	return float64(resident) / float64(all)
 }
 
-// All but the newest follower entries are evicted. Leader entries in the same transactions remain
-// cached, and all entries remain readable.
-func TestColdEntriesEvictedFromPageCache(t *testing.T) {
+// Follower entries are not cached, unlike leader entries in the same transactions. All entries are
+// readable.
+func TestColdEntriesBypassPageCache(t *testing.T) {
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	const size, each = 100_001, 3
@@ -118,19 +117,18 @@ func TestColdEntriesEvictedFromPageCache(t *testing.T) {
 		newLogGenerator(1, 1<<40, size), newLogGenerator(2, 1<<40, size), newLogGenerator(4, 1<<40, size)
 	fillRandom(leader.data, 1)
 	fillRandom(follower.data, 2)
-	const early, writes = 20, 20 + extent.MaxCachedColdBytes/(2*each*size) + 5
+	const writes = 20
 	for range writes {
 		mustWrite(t, s, follower.nextAppend(each), leader.nextAppend(each), other.nextAppend(each))
 	}
-	if fraction := cachedFraction(t, s, 2, 11, 11+early*each); fraction > 0.1 {
-		t.Errorf("%.2f of a follower's old entries are cached", fraction)
+
+	if fraction := cachedFraction(t, s, 2, 11, 11+writes*each); fraction > 0.1 {
+		t.Errorf("%.2f of a follower's entries are cached", fraction)
 	}
-	if fraction := cachedFraction(t, s, 1, 11, 11+early*each); fraction < 0.9 {
+	if fraction := cachedFraction(t, s, 1, 11, 11+writes*each); fraction < 0.9 {
 		t.Errorf("only %.2f of a leader's entries are cached", fraction)
 	}
-	if fraction := cachedFraction(t, s, 2, 11+(writes-early)*each, 11+writes*each); fraction < 0.9 {
-		t.Errorf("only %.2f of a follower's newest entries are cached", fraction)
-	}
+
 	for _, l := range []*logGenerator{leader, follower} {
 		if got, err := s.Entries(l.state.Replica, 11, 11+writes*each, 1<<30); err != nil || len(got) != writes*each ||
 			!allHaveData(got, l.data) {

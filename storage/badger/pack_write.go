@@ -18,8 +18,8 @@ const (
 	// BulkBytes is the minimum data size of a bulk append. Only bulk appends are stored in extent
 	// files.
 	BulkBytes = 64 << 10
-	// minColdEntryBytes is the minimum average entry size of an extent that is evicted from the
-	// page cache. Coordinators write smaller entries, and load them on failover.
+	// minColdEntryBytes is the minimum average entry size of an extent that bypasses the page
+	// cache. Coordinators write smaller entries, and load them on failover.
 	minColdEntryBytes = 8 << 10
 )
 

@@ -5,20 +5,14 @@ import (
 	"os"
 	"slices"
 	"sync"
-
-	"github.com/troupe-mq/troupe/storage/badger/files"
 )
-
-// MaxCachedColdBytes is the amount of recent cold data that stays in the page cache, for followers
-// that lag in applying entries and for newly elected leaders. See ADR 8.
-const MaxCachedColdBytes = 32 << 20
 
 // Source provides the contents of a new extent.
 type Source struct {
 	// Parts are concatenated without a copy. There must be fewer than 1,024, with at least one byte
 	// in total.
 	Parts [][]byte
-	Cold  bool // the extent need not stay in the page cache
+	Cold  bool // the extent may bypass the page cache
 }
 
 var padding [blockBytes]byte
@@ -30,13 +24,11 @@ type Appender struct {
 	dir       *Dir
 	fileBytes int64
 
-	mu     sync.Mutex // guards the following fields; held during an append
-	file   *os.File   // nil until the next append
+	mu     sync.Mutex    // guards the following fields; held during an append
+	file   *os.File      // nil until the next append
+	direct *directWriter // for file; nil until its first cold extent, or without direct I/O
 	number uint32
 	end    uint32 // first unused block
-
-	cold      []Location // cached cold extents, oldest first
-	coldBytes int64
 }
 
 // NewAppender returns an Appender that starts a new file after fileBytes. The caller must close it.
@@ -67,36 +59,78 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("append to extent file: %w", err)
 	}
-	for i, l := range locations {
-		if sources[i].Cold {
-			a.cold, a.coldBytes = append(a.cold, l), a.coldBytes+int64(l.Bytes)
-		}
-	}
-	a.evictCold()
 	return locations, nil
 }
 
-// writeAndSync uses one system call per extent, so that extents do not share a page cache folio and
-// can be evicted individually.
+// writeAndSync writes the cold extents first, so that they are contiguous and need few writes.
 func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 	locations := make([]Location, len(sources))
+	if err := a.writeCold(sources, locations); err != nil {
+		return nil, err
+	}
+
 	for i, source := range sources {
-		l := Location{File: a.number, Block: a.end}
-		for _, part := range source.Parts {
-			l.Bytes += uint32(len(part))
+		if source.Cold && a.direct != nil {
+			continue // already written
 		}
-		locations[i], a.end = l, l.blocks().to
-		parts := append(slices.Clip(source.Parts), padding[:l.blocks().bytes()-int64(l.Bytes)])
-		if err := writeParts(a.file, parts, l); err != nil {
+
+		locations[i] = a.allocate(source)
+		if err := writeParts(a.file, appendPadded(nil, source, locations[i]), locations[i]); err != nil {
 			return nil, err
 		}
 	}
+
+	// Direct writes also need this sync, for the disk's cache and the file's size.
 	if err := syncData(a.file); err != nil {
 		return nil, err
 	}
+
 	// Writes to a deleted file succeed, but readers open the file by name.
 	_, err := os.Stat(a.dir.filePath(a.number))
 	return locations, err
+}
+
+// writeCold writes the cold sources without the page cache, and sets their locations. It does
+// nothing if direct I/O is unavailable. See ADR 8.
+func (a *Appender) writeCold(sources []Source, locations []Location) error {
+	if !slices.ContainsFunc(sources, func(s Source) bool { return s.Cold }) {
+		return nil
+	}
+
+	if a.direct == nil {
+		a.direct = openDirect(a.file)
+	}
+	if a.direct == nil {
+		return nil
+	}
+
+	offset := int64(a.end) * blockBytes
+	var parts [][]byte
+	for i, source := range sources {
+		if source.Cold {
+			locations[i] = a.allocate(source)
+			parts = appendPadded(parts, source, locations[i])
+		}
+	}
+	return a.direct.write(parts, offset)
+}
+
+// allocate reserves the next blocks of the file for source.
+func (a *Appender) allocate(source Source) Location {
+	l := Location{File: a.number, Block: a.end}
+	for _, part := range source.Parts {
+		l.Bytes += uint32(len(part))
+	}
+
+	a.end = l.blocks().to
+	return l
+}
+
+// appendPadded appends the parts of source, and the padding that fills the last block of l.
+func appendPadded(parts [][]byte, source Source, l Location) [][]byte {
+	parts = slices.Grow(parts, len(source.Parts)+1)
+	parts = append(parts, source.Parts...)
+	return append(parts, padding[:l.blocks().bytes()-int64(l.Bytes)])
 }
 
 // recordAppend updates the size and live blocks together, so that the reclaimer never mistakes new
@@ -117,19 +151,6 @@ func (d *Dir) recordAppend(number uint32, written blockRange, durable bool) {
 	}
 }
 
-// evictCold drops the oldest cold extents from the page cache, ignoring errors.
-func (a *Appender) evictCold() {
-	r := a.dir.NewReader()
-	defer r.Close()
-	for a.coldBytes > MaxCachedColdBytes {
-		l := a.cold[0]
-		a.cold, a.coldBytes = a.cold[1:], a.coldBytes-int64(l.Bytes)
-		if r.open(l.File) == nil {
-			files.EvictRange(r.file, l.offset(), l.blocks().bytes())
-		}
-	}
-}
-
 // Close seals the current file. A later append starts a new file.
 func (a *Appender) Close() {
 	a.mu.Lock()
@@ -141,8 +162,14 @@ func (a *Appender) closeLocked() {
 	if a.file == nil {
 		return
 	}
+
+	if a.direct != nil {
+		a.direct.close()
+		a.direct = nil
+	}
 	_ = a.file.Close() // all returned extents are synced
 	a.file = nil
+
 	a.dir.mu.Lock()
 	defer a.dir.mu.Unlock()
 	f := a.dir.files[a.number]

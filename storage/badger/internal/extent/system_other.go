@@ -13,3 +13,11 @@ func Supported(string) bool { return false }
 func writeParts(*os.File, [][]byte, Location) error { return errors.ErrUnsupported }
 
 func syncData(f *os.File) error { return f.Sync() }
+
+type directWriter struct{}
+
+func openDirect(*os.File) *directWriter { return nil }
+
+func (*directWriter) write([][]byte, int64) error { return errors.ErrUnsupported }
+
+func (*directWriter) close() {}
