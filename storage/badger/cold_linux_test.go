@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"fmt"
 	"os"
 	"testing"
 	"unsafe"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/pagecache"
 )
 
 // writeSmallEntries interleaves 1,000 entries of 4 KiB for each of two replicas, then fills the
@@ -29,12 +29,8 @@ func writeSmallEntries(t testing.TB, s *Store) {
 	}
 }
 
-// evictFile drops a file from the page cache.
+// evictFile drops a file from the page cache. The test must call pagecache.RequireEviction first.
 func evictFile(path string) error {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(path, &fs); err != nil || fs.Type == unix.TMPFS_MAGIC {
-		return fmt.Errorf("cannot evict pages: file system is tmpfs or statfs failed (%v)", err)
-	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -72,6 +68,8 @@ func cachedPagesInRange(t *testing.T, path string, offset int64, bytes int) (n i
 // Log tails are scattered across the value log. With page fault readahead around each, Open would
 // read most of the store.
 func TestOpenReadsOnlyLogTails(t *testing.T) {
+	pagecache.RequireEviction(t)
+
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	first, between := files.Newest(dir, "*.vlog"), newLogGenerator(1, 1<<40, 120<<10)
@@ -110,6 +108,8 @@ func cachedFraction(t *testing.T, s *Store, r storage.ReplicaID, lo, hi uint64) 
 // Follower entries are not cached, unlike leader entries in the same transactions. All entries are
 // readable.
 func TestColdEntriesBypassPageCache(t *testing.T) {
+	pagecache.RequireDirectIO(t)
+
 	s := openWithExtents(t, t.TempDir())
 	defer mustClose(t, s)
 	const size, each = 100_001, 3

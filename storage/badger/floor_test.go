@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
+	"github.com/troupe-mq/troupe/storage/storagetest/pagecache"
 )
 
 // After any bit flip in one slot, the other slot provides the floor.
@@ -79,11 +80,17 @@ func TestUncleanShutdownDropsCachedPages(t *testing.T) {
 	if err := files.DiscardUnsynced(dir, floorName); err != nil {
 		t.Fatal(err)
 	}
-	was, _ := log.Stat()
-	is, err := os.Stat(log.Name())
-	if err != nil || os.SameFile(was, is) {
-		t.Errorf("file with pinned pages was not replaced (%v)", err)
-	}
+
+	t.Run("mapped file is replaced", func(t *testing.T) {
+		pagecache.RequireEviction(t) // an in-memory file system has no disk to reread
+
+		was, _ := log.Stat()
+		is, err := os.Stat(log.Name())
+		if err != nil || os.SameFile(was, is) {
+			t.Errorf("file with pinned pages was not replaced (%v)", err)
+		}
+	})
+
 	if after, err := os.ReadFile(log.Name()); err != nil || string(after) != string(before) {
 		t.Errorf("replacement file has different contents: %v", err)
 	}

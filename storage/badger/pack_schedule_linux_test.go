@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/iosched"
+	"github.com/troupe-mq/troupe/storage/storagetest/pagecache"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
@@ -28,6 +29,8 @@ type coldLog struct {
 
 // forEachColdLog runs f in both storage modes.
 func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
+	pagecache.RequireEviction(t)
+
 	for _, extents := range []bool{false, true} {
 		t.Run(fmt.Sprint("extents=", extents), func(t *testing.T) {
 			o := testOptions(t, t.TempDir())
@@ -46,7 +49,7 @@ func forEachColdLog(t *testing.T, f func(*testing.T, coldLog)) {
 			s = mustOpenWith(t, o)
 			defer mustClose(t, s)
 			if err := evictFile(path); err != nil {
-				t.Skip(err)
+				t.Fatal(err)
 			}
 			polltest.Eventually(t, "the file is evicted", func(context.Context) error {
 				if n := cachedPages(t, path); n > 0 {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/storagetest/pagecache"
 )
 
 // Treating an unreadable directory as empty would make all data appear lost.
@@ -19,9 +21,14 @@ func TestUnreadableDirectoryReturnsError(t *testing.T) {
 	if all, err := ListValueLogs(dir); err == nil {
 		t.Errorf("ListValueLogs = %v, want an error", all)
 	}
-	if err := DiscardUnsynced(dir); err == nil {
-		t.Error("DiscardUnsynced succeeded, want an error")
-	}
+
+	t.Run("DiscardUnsynced", func(t *testing.T) {
+		pagecache.RequireEviction(t) // on an in-memory file system, it does not read the directory
+
+		if err := DiscardUnsynced(dir); err == nil {
+			t.Error("DiscardUnsynced succeeded, want an error")
+		}
+	})
 }
 
 // Sorting must be numeric, because file numbers can exceed Badger's zero padding.
