@@ -17,6 +17,10 @@ func TestMain(m *testing.M) {
 			fmt.Println(mergeUntilKilled(dir, arguments)) // fails the parent
 			os.Exit(1)
 		}
+		if extents := os.Getenv(crashRelocateEnv); extents != "" {
+			fmt.Println(relocateUntilKilled(dir, extents == "true")) // fails the parent
+			os.Exit(1)
+		}
 		writeUntilKilled(dir)
 	}
 	os.Exit(m.Run())

@@ -6,10 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -30,6 +32,9 @@ const crashReclaimEnv = "TROUPE_STORAGE_CRASH_RECLAIM"
 
 // crashMergeEnv selects mergeUntilKilled as the child, and holds its arguments.
 const crashMergeEnv = "TROUPE_STORAGE_CRASH_MERGE"
+
+// crashRelocateEnv selects relocateUntilKilled as the child, and specifies whether it uses extents.
+const crashRelocateEnv = "TROUPE_STORAGE_CRASH_RELOCATE"
 
 const crashReplicas = 4
 
@@ -65,11 +70,7 @@ func writeUntilKilled(dir string) {
 	states := crashStates(s)
 	for {
 		index := states[0].Last.Index
-		group := make([]storage.Append, crashReplicas)
-		for i := range states {
-			group[i] = crashAppend(&states[i])
-		}
-		if err := s.Write(group); err != nil {
+		if err := s.Write(smallAppends(states)); err != nil {
 			fmt.Println("write:", err)
 			os.Exit(1)
 		}
@@ -164,6 +165,83 @@ func mergeableAppends(states []storage.State) []storage.Append {
 	return appends
 }
 
+const (
+	// sparseFiles is the number of value log files that relocateUntilKilled relocates. It exceeds the
+	// number of sparse files that the store tolerates.
+	sparseFiles = 12
+	// relocationMarker is a file name. The child tries to open it to announce the commit of a relocation
+	// to the parent, which intercepts its system calls.
+	relocationMarker = "relocation-begins"
+)
+
+// relocateUntilKilled writes sparse value log files and relocates their values. It returns only if the
+// parent does not kill it during the relocation.
+func relocateUntilKilled(dir string, extents bool) error {
+	s, err := Open(Options{Dir: dir, DisableExtents: !extents, Fatal: func(err error) { fmt.Println(err) }})
+	if err != nil {
+		return err
+	}
+	s.reclaim.cancel() // the background reclaimer would make the order of system calls vary
+
+	states := crashStates(s)
+	write := func(appends func([]storage.State) []storage.Append) error {
+		if err := s.Write(appends(states)); err != nil {
+			return err
+		}
+		fmt.Println(states[0].Last.Index)
+		return nil
+	}
+
+	// The small appends go to the value log in both modes. The others go to extents if they are enabled.
+	for range sparseFiles {
+		if err := write(smallAppends); err != nil {
+			return err
+		}
+		compat.SealValueLog(s.db) // takes effect after the next write
+		if err := write(mergeableAppends); err != nil {
+			return err
+		}
+	}
+
+	// A file is relocated only after a period in which none of its values has died.
+	for _, delay := range []time.Duration{0, time.Minute} {
+		if err := s.freeValueLog(context.Background(), time.Now().Add(delay)); err != nil {
+			return err
+		}
+	}
+
+	// The first write starts the job that reads the values, and the second commits them.
+	if err := write(smallAppends); err != nil {
+		return err
+	}
+	job := s.maintenance.job
+	if job == nil {
+		return errors.New("no relocation was started")
+	}
+	<-job.done
+	if len(job.relocated) == 0 {
+		return errors.New("no values were read for relocation")
+	}
+
+	_, _ = os.ReadFile(filepath.Join(dir, relocationMarker))
+	if err := write(smallAppends); err != nil {
+		return err
+	}
+	if err := s.freeValueLog(context.Background(), time.Now()); err != nil {
+		return err
+	}
+	return errors.New("the relocation did not reach the kill point")
+}
+
+// smallAppends returns appends that are below BulkBytes, and are therefore stored in the value log.
+func smallAppends(states []storage.State) []storage.Append {
+	appends := make([]storage.Append, len(states))
+	for i := range states {
+		appends[i] = crashAppend(&states[i])
+	}
+	return appends
+}
+
 const crashEntriesPerWrite = 3 // per replica
 
 func crashAppend(state *storage.State) storage.Append {
@@ -214,6 +292,19 @@ const minAckedWrites = 12
 // last acknowledged index.
 func runAndKillWriter(t *testing.T, dir string, after time.Duration) (acked uint64) {
 	t.Helper()
+	child, out := newWriterChild(t, dir)
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	return readAcks(t, child, out, func() {
+		time.AfterFunc(after, func() { child.Process.Kill() })
+	})
+}
+
+// newWriterChild returns the child, which is not yet started, and its output.
+func newWriterChild(t *testing.T, dir string) (*exec.Cmd, io.Reader) {
+	t.Helper()
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), crashDirEnv+"="+dir)
 	child.Stderr = os.Stderr
@@ -221,13 +312,17 @@ func runAndKillWriter(t *testing.T, dir string, after time.Duration) (acked uint
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
+	return child, out
+}
+
+// readAcks waits for the child to exit, and returns the last index that it has acknowledged. It calls
+// onMinWrites after minAckedWrites.
+func readAcks(t *testing.T, child *exec.Cmd, out io.Reader, onMinWrites func()) (acked uint64) {
+	t.Helper()
 	groups := 0
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if groups++; groups == minAckedWrites {
-			time.AfterFunc(after, func() { child.Process.Kill() })
+			onMinWrites()
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(lines.Text()), 10, 64)
 		if err != nil {
