@@ -17,6 +17,8 @@ import (
 type Call struct {
 	Name string // as in the man pages
 	Path string // for rename, the destination
+	// Direct is true for an open with O_DIRECT, and for a pwrite to a descriptor with that flag.
+	Direct bool
 }
 
 // Handler returns 0 to let a call proceed, or the errno with which it fails. Calls to it are
@@ -115,7 +117,8 @@ func handleNotification(listener int, handler Handler) bool {
 	}
 	r := notificationResponse{id: q.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 	if path := interceptedCalls[int(q.number)].path(&q); strings.HasPrefix(path, "/") {
-		if errno := handler(Call{interceptedCalls[int(q.number)].name, path}); errno != 0 {
+		call := Call{Name: interceptedCalls[int(q.number)].name, Path: path, Direct: isDirect(&q)}
+		if errno := handler(call); errno != 0 {
 			r.err, r.flags = -int32(errno), 0
 		}
 	}
@@ -123,6 +126,29 @@ func handleNotification(listener int, handler Handler) bool {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_SEND,
 		uintptr(unsafe.Pointer(&r)))
 	return true
+}
+
+// isDirect returns the value of Call.Direct.
+func isDirect(q *notification) bool {
+	switch q.number {
+	case unix.SYS_OPENAT:
+		return q.args[2]&unix.O_DIRECT != 0
+	case unix.SYS_PWRITE64, unix.SYS_PWRITEV:
+		return descriptorFlags(q.thread, int32(q.args[0]))&unix.O_DIRECT != 0
+	}
+	return false
+}
+
+// descriptorFlags returns the flags of a thread's open file, or 0 if they are unknown.
+func descriptorFlags(thread uint32, fd int32) uint64 {
+	info, _ := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%d", thread, fd))
+	for line := range strings.Lines(string(info)) {
+		if octal, ok := strings.CutPrefix(line, "flags:"); ok {
+			flags, _ := strconv.ParseUint(strings.TrimSpace(octal), 8, 64)
+			return flags
+		}
+	}
+	return 0
 }
 
 // interceptedCalls maps system call numbers to their names and path resolvers.
