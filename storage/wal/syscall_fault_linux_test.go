@@ -28,6 +28,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 	"github.com/troupe-mq/troupe/storage/memory"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
+	"github.com/troupe-mq/troupe/storage/storagetest/pagecache"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 	"github.com/troupe-mq/troupe/storage/storagetest/syscallfault"
 )
@@ -136,6 +137,7 @@ func heavyStep(model *memory.Store, step uint64) func(storage.Store) error {
 	a := storage.Append{
 		Checkpoint: &storage.Checkpoint{Position: state.Last, Conf: &raftpb.ConfState{Voters: []uint64{step}}},
 	}
+	a.Cold = step%12 == 6 // half of the appends with large entries use direct I/O
 	state.Start = state.Last
 	for range n {
 		state.Last = storage.Position{Index: state.Last.Index + 1, Term: step}
@@ -166,14 +168,24 @@ func (f fault) isRead() bool {
 	return strings.HasPrefix(f.kind, "read ") || strings.HasPrefix(f.kind, "pread ")
 }
 
+func (f fault) isDirect() bool { return strings.HasSuffix(f.kind, directSuffix) }
+
 // isPersistentReadError reports whether the store may treat f as corruption.
 func (f fault) isPersistentReadError() bool { return f.isRead() && f.always }
 
 var digits = regexp.MustCompile(`[0-9]+`)
 
+// directSuffix ends the kinds of calls that use direct I/O on extent files, which also receive buffered
+// writes.
+const directSuffix = " direct"
+
 // kindOf groups calls by system call name and file type.
 func kindOf(c syscallfault.Call) string {
-	return c.Name + " " + digits.ReplaceAllString(filepath.Base(c.Path), "N")
+	kind := c.Name + " " + digits.ReplaceAllString(filepath.Base(c.Path), "N")
+	if c.Direct && filepath.Ext(c.Path) == ".ext" {
+		kind += directSuffix
+	}
+	return kind
 }
 
 // errnoOf returns a realistic error for a kind of call.
@@ -293,8 +305,22 @@ func verifyAcked(t *testing.T, dir string, acked uint64) error {
 
 // injectAndVerify runs the child with f on a copy of directory begin, and verifies the result.
 func (f fault) injectAndVerify(t *testing.T, begin string, done uint64) {
+	if f.isDirect() {
+		pagecache.RequireDirectIO(t)
+	}
+
 	dir := copyDir(t, begin)
 	r := runFaultChild(t, dir, done, failSteps, f)
+
+	// The counts of other calls vary with background work, but the workload determines these.
+	if f.isDirect() && r.counts[f.kind] < f.number {
+		t.Errorf("the fault did not occur: %v", r.counts)
+	}
+	mustFallBack := f.isDirect() && f.errno == unix.EINVAL
+	if mustFallBack && r.acked != failSteps {
+		t.Errorf("child stopped after step %d instead of using the page cache", r.acked)
+	}
+
 	if r.hung {
 		t.Error("child timed out")
 	}
@@ -345,6 +371,11 @@ var regressionFaults = []fault{
 	{kind: "pwrite N.ext", number: 2, always: true, errno: unix.ENOSPC},
 	{kind: "fsync N.vlog", number: 2, errno: unix.EIO},
 	{kind: "fdatasync N.ext", number: 2, errno: unix.EIO},
+	// A direct write fails, or falls back to the page cache, after a part of its append was written.
+	{kind: "pwrite N.ext direct", number: 2, errno: unix.ENOSPC},
+	{kind: "pwrite N.ext direct", number: 2, errno: unix.EINVAL},
+	// The file system does not support direct I/O.
+	{kind: "open N.ext direct", number: 1, always: true, errno: unix.EINVAL},
 }
 
 // A second fault occurs while opening and closing the store left by a first fault.
