@@ -86,8 +86,12 @@ func TestAddAndDecommissionNodes(t *testing.T) {
 	seen, longestGap := watchDecommission(t, c.Node(1), 2)
 	t.Logf("observed partition counts while node 2 drained: %v", seen)
 	// The whole drain can fit between two samples of a stalled observer.
-	stalled := max(requestDuration, longestGap) > 250*time.Millisecond
-	mustSeeProgress := !stalled || polltest.ChecksLatency()
+	const maxGap = 250 * time.Millisecond
+	stalled := max(requestDuration, longestGap) > maxGap
+
+	// The call of LatencyBound also makes the latency suite run this test alone.
+	assumesIdleMachine := polltest.LatencyBound(maxGap) == maxGap
+	mustSeeProgress := !stalled || assumesIdleMachine
 	if mustSeeProgress && (len(seen) < 2 || seen[0] < 2) {
 		t.Errorf("got partition counts %v, want at least two progress updates", seen)
 	}
