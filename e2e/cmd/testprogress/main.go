@@ -11,12 +11,15 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -45,24 +48,41 @@ func run(args []string) error {
 		return err
 	}
 
+	// Outlive an interrupted "go test". It would otherwise die from a broken pipe before it removes its
+	// work directory, and the failures in unfinished packages would be lost.
+	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+
 	start := time.Now()
 	if err := goTest.Start(); err != nil {
 		return err
 	}
 
-	report := newReport(total, slices.Contains(testArgs, "-v"))
+	listsOrMeasures := hasFlag(testArgs, "list") || hasFlag(testArgs, "bench")
+	report := newReport(total, listsOrMeasures || slices.Contains(testArgs, "-v"))
 	report.read(events)
 	err = goTest.Wait()
 	report.printSummary()
 
 	elapsed := time.Since(start).Round(time.Second)
+	if interrupted.Err() != nil {
+		return fmt.Errorf("the tests were interrupted after %s", elapsed)
+	}
 	if err != nil {
 		return fmt.Errorf("the tests failed after %s: go test: %w", elapsed, err)
 	}
-	if report.testsPassed == 0 {
+	if report.testsPassed == 0 && !listsOrMeasures {
 		return errors.New("no test ran: check the -run pattern, and add -tags long for a long test")
 	}
 
 	fmt.Printf("The tests passed after %s.\n", elapsed)
 	return nil
+}
+
+// hasFlag reports whether args contains the flag, with or without "=value".
+func hasFlag(args []string, name string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool {
+		flag, _, _ := strings.Cut(arg, "=")
+		return flag == "-"+name
+	})
 }

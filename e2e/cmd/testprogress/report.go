@@ -84,6 +84,9 @@ func (r *report) handle(e event) {
 	switch e.Action {
 	case "output":
 		run.recordOutput(e)
+		if r.streamsOutput() {
+			fmt.Print(e.Output)
+		}
 	case "pass", "skip", "fail":
 		if e.Test == "" {
 			r.finishPackage(run, e)
@@ -93,12 +96,16 @@ func (r *report) handle(e event) {
 	}
 }
 
+// streamsOutput reports whether output is printed as it arrives, which shows where a test hangs. With
+// several packages, it would be interleaved.
+func (r *report) streamsOutput() bool { return r.verbose && r.total == 1 }
+
 func (r *report) finishPackage(run *packageRun, result event) {
 	delete(r.running, result.Package)
 	name := strings.TrimPrefix(result.Package, modulePrefix)
 	failed := result.Action == "fail"
 
-	if failed || r.verbose {
+	if (failed || r.verbose) && !r.streamsOutput() {
 		run.printOutput(r.verbose)
 	}
 
