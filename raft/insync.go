@@ -26,6 +26,10 @@ type followerTracker struct {
 	lastContact map[storage.ReplicaID]uint64 // tick of the last message
 	commit      uint64                       // commit index at the last ClassifyMembers
 
+	// silent contains the members that ClassifyMembers found inactive, until their next message. An idle
+	// leader receives no ticks, so lastContact alone could revive a member when its node returns.
+	silent map[storage.ReplicaID]bool
+
 	history commitHistory
 	// admitted lists the voters that remain in sync while they lag. It differs from inSync only for a
 	// new leader, which lists voters before it knows their progress.
@@ -41,6 +45,7 @@ func (t *followerTracker) tick() { t.now++ }
 
 func (t *followerTracker) reset() {
 	t.lastContact = nil
+	t.silent = nil
 	t.commit = 0
 	t.history = commitHistory{}
 	t.admitted = nil
@@ -53,6 +58,21 @@ func (t *followerTracker) recordContact(from storage.ReplicaID) {
 		t.lastContact = make(map[storage.ReplicaID]uint64)
 	}
 	t.lastContact[from] = t.now
+	delete(t.silent, from)
+}
+
+// recordSilent replaces the set of silent members.
+func (t *followerTracker) recordSilent(members []Progress) {
+	t.silent = nil
+	for _, p := range members {
+		if p.Reachable {
+			continue
+		}
+		if t.silent == nil {
+			t.silent = make(map[storage.ReplicaID]bool)
+		}
+		t.silent[p.Replica] = true
+	}
 }
 
 // silence returns the ticks since the member's last message, or since the leader changed.
@@ -84,6 +104,8 @@ func (r *Replica) ClassifyMembers() {
 
 	var buf [8]Progress
 	members := r.ProgressInto(buf[:])
+	t.recordSilent(members)
+
 	isCaughtUp := func(p Progress) bool {
 		if p.Learner || !p.Reachable {
 			return false
@@ -190,9 +212,13 @@ func (r *Replica) hasRecentCommits(id storage.ReplicaID, match uint64) bool {
 // isRecentlyActive reports whether the member's last message, or the start of this leadership, is
 // within an election timeout. The limit is one heartbeat interval if its node is down.
 func (r *Replica) isRecentlyActive(id storage.ReplicaID) bool {
+	if r.tracker.silent[id] {
+		return false
+	}
+
 	silence := r.tracker.silence(id)
 	return silence < uint64(r.limits.HeartbeatTicks) ||
-		silence <= uint64(r.limits.ElectionTicks) && r.healthOf(id) != PeerDown
+		(silence <= uint64(r.limits.ElectionTicks) && r.healthOf(id) != PeerDown)
 }
 
 // Progress is a member's replication progress as known to the leader.
