@@ -121,7 +121,7 @@ func (r *Replica) ClassifyMembers() {
 		return isCaughtUp(p) || r.toleratesLag(p)
 	})
 	t.nearCommit = selectMembers(t.nearCommit, members, func(p Progress) bool {
-		return p.Replica != r.id && p.Reachable && p.Match+maxLagEntries >= commit
+		return r.isReadable(p, commit)
 	})
 
 	t.commit = commit
@@ -131,7 +131,7 @@ func (r *Replica) ClassifyMembers() {
 
 	replicated := commit
 	for _, p := range members {
-		if slices.Contains(t.inSync, p.Replica) {
+		if slices.Contains(t.inSync, p.Replica) || slices.Contains(t.nearCommit, p.Replica) {
 			replicated = min(replicated, p.Match)
 		}
 	}
@@ -158,6 +158,21 @@ func (r *Replica) toleratesLag(p Progress) bool {
 	return canCatchUp && p.Match >= r.tracker.history.overdue
 }
 
+// isReadable reports whether consumers may be sent to a member. A few large entries can be minutes of
+// lag, so the ISR's time limit also applies, even to a learner: a member must catch up to qualify, and
+// then remains readable until it exceeds the allowed lag.
+func (r *Replica) isReadable(p Progress, commit uint64) bool {
+	if p.Replica == r.id || !p.Reachable || p.Match+maxLagEntries < commit {
+		return false
+	}
+	if r.hasRecentCommits(p.Replica, p.Match) {
+		return true
+	}
+
+	wasReadable := slices.Contains(r.tracker.nearCommit, p.Replica)
+	return wasReadable && p.Match >= r.tracker.history.overdue
+}
+
 // selectMembers returns the IDs of the members that satisfy include. Published views share the
 // result, so it returns previous if nothing has changed, and a new slice otherwise.
 func selectMembers(previous []storage.ReplicaID, members []Progress, include func(Progress) bool) []storage.ReplicaID {
@@ -182,8 +197,8 @@ func (r *Replica) CaughtUp() []storage.ReplicaID { return r.tracker.caughtUp }
 // acknowledged records. The result is sorted by ID and must not be modified.
 func (r *Replica) InSync() []storage.ReplicaID { return r.tracker.inSync }
 
-// ReadableFollowers returns the other voters and learners that are recently active and close to the
-// commit index. They are suitable for follower reads.
+// ReadableFollowers returns the other voters and learners that are recently active, close to the
+// commit index and within the allowed lag. They are suitable for follower reads.
 func (r *Replica) ReadableFollowers() []storage.ReplicaID { return r.tracker.nearCommit }
 
 // DurableCopies returns the number of voters, including the leader, that have fsynced the log up to

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -25,6 +26,32 @@ func (g *simGroup) classifyAfterHeartbeat(leader *member, syncing ...*member) {
 		}
 	}
 	leader.replica.ClassifyMembers()
+}
+
+// A few large entries can be minutes of lag, so counting entries does not suffice.
+func TestReadableFollowersExcludeOverdueMember(t *testing.T) {
+	const maxLagIntervals = 10
+
+	g := newSimGroup(t, 1, false)
+	leader := g.elect()
+	leader.replica.limits.MaxLagTicks = maxLagIntervals * HeartbeatTicks
+	g.classifyAfterHeartbeat(leader, g.members...)
+
+	// Member 3 responds to heartbeats, but does not sync.
+	for interval := range 3 * maxLagIntervals {
+		leader.replica.Propose([]byte("12345678"))
+		g.classifyAfterHeartbeat(leader, g.members[:2]...)
+
+		readable := slices.Contains(leader.replica.ReadableFollowers(), 3)
+		if want := interval < maxLagIntervals; readable != want {
+			t.Fatalf("readable = %t after lagging for %d heartbeats, want %t", readable, interval, want)
+		}
+	}
+
+	g.classifyAfterHeartbeat(leader, g.members...)
+	if got := leader.replica.ReadableFollowers(); len(got) != 2 {
+		t.Errorf("got readable followers %v after catching up, want both", got)
+	}
 }
 
 // A node can return with an empty disk, so its health says nothing about its former replica. An idle

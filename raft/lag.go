@@ -35,8 +35,8 @@ func (h *commitHistory) advance(now, commit, maxLag uint64) {
 	h.samples = append(h.samples, commitSample{tick: now, index: commit})
 }
 
-// discardThrough drops the samples of entries that the whole ISR has, so that a partition without a
-// lagging follower needs no history.
+// discardThrough drops the samples of entries that all in-sync and readable members have, so that a
+// partition without a lagging follower needs no history.
 func (h *commitHistory) discardThrough(index uint64) {
 	h.samples = slices.DeleteFunc(h.samples, func(s commitSample) bool { return s.index <= index })
 }
