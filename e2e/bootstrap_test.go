@@ -32,9 +32,21 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 	c.WaitReady()
 	c.CreateTopic("orders", 3, 3)
 	waitBalanced(t, first, 1, 2, 3)
-	polltest.Eventually(t, "the added nodes are voters", func(context.Context) error {
+	polltest.Eventually(t, "the added nodes are voters", func(ctx context.Context) error {
 		if out, code := runAdminCommand(t, added[0], "cluster", "can-restart", "1"); code != 0 {
 			return errors.New(out)
+		}
+
+		// can-restart follows the Raft group. "cluster replace" follows the metadata, which records the
+		// promotion later.
+		moves, err := first.Moves(ctx)
+		if err != nil {
+			return err
+		}
+		for _, n := range moves.Nodes {
+			if n.MetadataRole != "voter" {
+				return fmt.Errorf("node %d has the metadata role %q", n.ID, n.MetadataRole)
+			}
 		}
 		return nil
 	})
