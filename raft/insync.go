@@ -26,8 +26,8 @@ type followerTracker struct {
 	lastContact map[storage.ReplicaID]uint64 // tick of the last message
 	commit      uint64                       // commit index at the last ClassifyMembers
 
-	// silent contains the members that ClassifyMembers found inactive, until their next message. An idle
-	// leader receives no ticks, so lastContact alone could revive a member when its node returns.
+	// silent contains the members that ClassifyMembers found inactive, until their next message. An
+	// idle leader receives no ticks, so lastContact alone could revive a member when its node returns.
 	silent map[storage.ReplicaID]bool
 
 	history commitHistory
@@ -158,9 +158,9 @@ func (r *Replica) toleratesLag(p Progress) bool {
 	return canCatchUp && p.Match >= r.tracker.history.overdue
 }
 
-// isReadable reports whether consumers may be sent to a member. A few large entries can be minutes of
-// lag, so the ISR's time limit also applies, even to a learner: a member must catch up to qualify, and
-// then remains readable until it exceeds the allowed lag.
+// isReadable reports whether consumers may be sent to a member. A few large entries can be minutes
+// of lag, so the ISR's time limit also applies, even to a learner: a member must catch up to
+// qualify, and then remains readable until it exceeds the allowed lag.
 func (r *Replica) isReadable(p Progress, commit uint64) bool {
 	if p.Replica == r.id || !p.Reachable || p.Match+maxLagEntries < commit {
 		return false

@@ -7,7 +7,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// classifyAfterHeartbeat runs a heartbeat interval in which only the given members sync their writes.
+// classifyAfterHeartbeat runs a heartbeat interval in which only the given members sync their
+// writes.
 func (g *simGroup) classifyAfterHeartbeat(leader *member, syncing ...*member) {
 	for range HeartbeatTicks {
 		leader.replica.Tick()
@@ -54,8 +55,8 @@ func TestReadableFollowersExcludeOverdueMember(t *testing.T) {
 	}
 }
 
-// A node can return with an empty disk, so its health says nothing about its former replica. An idle
-// leader receives no ticks, so the replica's last message can still appear recent.
+// A node can return with an empty disk, so its health says nothing about its former replica. An
+// idle leader receives no ticks, so the replica's last message can still appear recent.
 func TestMemberOfFailedNodeRejoinsOnlyAfterResponding(t *testing.T) {
 	g := newSimGroup(t, 1, false)
 	leader := g.elect()

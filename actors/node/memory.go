@@ -57,8 +57,8 @@ func (c *Config) bulkBytes() int64 {
 	return min(c.Memory/bulkMemoryDivisor, maxBulkBytes)
 }
 
-// defaultFollowerCacheBytes is the budget for the unapplied entries of followers when no memory limit
-// is set.
+// defaultFollowerCacheBytes is the budget for the unapplied entries of followers when no memory
+// limit is set.
 const defaultFollowerCacheBytes = 64 << 20
 
 // followerCacheBytes returns the memory that followers can borrow for their unapplied entries.

@@ -17,8 +17,8 @@ type cacheLoan struct {
 	bytes  int64
 }
 
-// resize changes the loan to the wanted size, or as close to it as the budget allows. It returns the
-// new size.
+// resize changes the loan to the wanted size, or as close to it as the budget allows. It returns
+// the new size.
 func (l *cacheLoan) resize(wanted uint64) uint64 {
 	if l.budget == nil || int64(wanted) == l.bytes {
 		return uint64(l.bytes)

@@ -169,13 +169,13 @@ const (
 	// sparseFiles is the number of value log files that relocateUntilKilled relocates. It exceeds the
 	// number of sparse files that the store tolerates.
 	sparseFiles = 12
-	// relocationMarker is a file name. The child tries to open it to announce the commit of a relocation
-	// to the parent, which intercepts its system calls.
+	// relocationMarker is a file name. The child tries to open it to announce the commit of a
+	// relocation to the parent, which intercepts its system calls.
 	relocationMarker = "relocation-begins"
 )
 
-// relocateUntilKilled writes sparse value log files and relocates their values. It returns only if the
-// parent does not kill it during the relocation.
+// relocateUntilKilled writes sparse value log files and relocates their values. It returns only if
+// the parent does not kill it during the relocation.
 func relocateUntilKilled(dir string, extents bool) error {
 	s, err := Open(Options{Dir: dir, DisableExtents: !extents, Fatal: func(err error) { fmt.Println(err) }})
 	if err != nil {
@@ -192,7 +192,8 @@ func relocateUntilKilled(dir string, extents bool) error {
 		return nil
 	}
 
-	// The small appends go to the value log in both modes. The others go to extents if they are enabled.
+	// The small appends go to the value log in both modes. The others go to extents if they are
+	// enabled.
 	for range sparseFiles {
 		if err := write(smallAppends); err != nil {
 			return err
@@ -315,8 +316,8 @@ func newWriterChild(t *testing.T, dir string) (*exec.Cmd, io.Reader) {
 	return child, out
 }
 
-// readAcks waits for the child to exit, and returns the last index that it has acknowledged. It calls
-// onMinWrites after minAckedWrites.
+// readAcks waits for the child to exit, and returns the last index that it has acknowledged. It
+// calls onMinWrites after minAckedWrites.
 func readAcks(t *testing.T, child *exec.Cmd, out io.Reader, onMinWrites func()) (acked uint64) {
 	t.Helper()
 	groups := 0

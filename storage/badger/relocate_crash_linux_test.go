@@ -30,8 +30,8 @@ var relocationKillPoints = []killPoint{
 	{name: "some sparse files deleted", call: "unlink", extension: ".vlog", occurrence: sparseFiles / 2},
 }
 
-// The child is killed while it commits relocated values, or deletes the files that contained them. A
-// relocation takes milliseconds, so the kill is triggered by its system calls instead of a timer.
+// The child is killed while it commits relocated values, or deletes the files that contained them.
+// A relocation takes milliseconds, so the kill is triggered by its system calls instead of a timer.
 func TestKillDuringRelocation(t *testing.T) {
 	longtest.Require(t)
 	for _, extents := range []bool{false, true} {
@@ -48,8 +48,8 @@ func TestKillDuringRelocation(t *testing.T) {
 	}
 }
 
-// runAndKillRelocation kills the child at point, and returns the last acknowledged index. It fails the
-// test if the child does not get there.
+// runAndKillRelocation kills the child at point, and returns the last acknowledged index. It fails
+// the test if the child does not get there.
 func runAndKillRelocation(t *testing.T, dir string, point killPoint) (acked uint64) {
 	t.Helper()
 	child, out := newWriterChild(t, dir)

@@ -175,8 +175,8 @@ func (f fault) isPersistentReadError() bool { return f.isRead() && f.always }
 
 var digits = regexp.MustCompile(`[0-9]+`)
 
-// directSuffix ends the kinds of calls that use direct I/O on extent files, which also receive buffered
-// writes.
+// directSuffix ends the kinds of calls that use direct I/O on extent files, which also receive
+// buffered writes.
 const directSuffix = " direct"
 
 // kindOf groups calls by system call name and file type.

@@ -183,7 +183,8 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	return errors.Join(failures, ctx.Err(), o.saveComparison(c))
 }
 
-// saveComparison writes the full report and, if Troupe and Kafka both have results, the summary plot.
+// saveComparison writes the full report and, if Troupe and Kafka both have results, the summary
+// plot.
 func (o *compareOptions) saveComparison(c *comparison) error {
 	if err := o.save("comparison", c); err != nil {
 		return err
@@ -250,7 +251,8 @@ func (o *compareOptions) startKafka(ctx context.Context, h *Host) (*cluster.Clus
 
 func isKafka(system string) bool { return system == kafka || system == kafkaFsync }
 
-// kafkaFor returns the Kafka cluster for a workload. A cluster that is not shared runs until h finishes.
+// kafkaFor returns the Kafka cluster for a workload. A cluster that is not shared runs until h
+// finishes.
 func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) *cluster.Cluster {
 	if !w.killsNode {
 		return o.sharedKafka()
@@ -259,7 +261,8 @@ func (o *compareOptions) kafkaFor(ctx context.Context, h *Host, w workload) *clu
 	return c
 }
 
-// withSystem calls f with the workload's Kafka cluster, the existing cluster or a new Troupe cluster.
+// withSystem calls f with the workload's Kafka cluster, the existing cluster or a new Troupe
+// cluster.
 func (o *compareOptions) withSystem(ctx context.Context, system string, w workload, f func(*target)) error {
 	if isKafka(system) {
 		return withHost(func(h *Host) error { // converts a failed start to an error

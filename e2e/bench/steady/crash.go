@@ -55,8 +55,8 @@ func (t *target) chooseCrashVictim(topic string) *cluster.Node {
 	return nil
 }
 
-// produceAndFlush produces at a low rate for d, then waits for all acknowledgements, so that a stall
-// is measured in full even if it outlasts d. It reports latencies and errors to l.
+// produceAndFlush produces at a low rate for d, then waits for all acknowledgements, so that a
+// stall is measured in full even if it outlasts d. It reports latencies and errors to l.
 func produceAndFlush(l *load, cl *kgo.Client, d time.Duration) {
 	const recordsPerSecond = 200
 	pace(l.ctx, recordsPerSecond, d, func(due time.Time) {

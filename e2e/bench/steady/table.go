@@ -20,7 +20,8 @@ type goal struct {
 }
 
 // Troupe verifies every record that it reads, whereas Kafka uses sendfile for plaintext clients.
-// Troupe can therefore match Kafka only where the volume limits both, and cached reads have no goal.
+// Troupe can therefore match Kafka only where the volume limits both, and cached reads have no
+// goal.
 var coldReadGoal = goal{min: 0.75, modeledMin: 1}
 
 // Bulk throughput also meets its goal if the replicas on one disk reach minDiskShare percent of its

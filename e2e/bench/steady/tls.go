@@ -34,7 +34,8 @@ func setUpTLS(h *Host) (cluster.Option, *tls.Config, error) {
 	return cluster.WithTLSListener(f.Name()), &tls.Config{RootCAs: roots}, errors.Join(err, f.Close())
 }
 
-// tlsClientOptions returns the options that connect a client to the TLS listeners of the local brokers.
+// tlsClientOptions returns the options that connect a client to the TLS listeners of the local
+// brokers.
 func (r *runner) tlsClientOptions() []kgo.Opt {
 	var seeds []string
 	for _, n := range r.nodes() {

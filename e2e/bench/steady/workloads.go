@@ -149,7 +149,8 @@ func (r *runner) measureBacklog() {
 	r.measureColdReads("backlog", topic)
 }
 
-// measureCachedReads records the throughput and broker CPU time of reading a topic from the page cache.
+// measureCachedReads records the throughput and broker CPU time of reading a topic from the page
+// cache.
 func (r *runner) measureCachedReads(name, topic string) {
 	const maxWarmUpWindows = 8
 	read := func() window { return r.readRepeatedly(topic, readWindows*r.Window, func() {}) }

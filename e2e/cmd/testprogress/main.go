@@ -48,8 +48,8 @@ func run(args []string) error {
 		return err
 	}
 
-	// Outlive an interrupted "go test". It would otherwise die from a broken pipe before it removes its
-	// work directory, and the failures in unfinished packages would be lost.
+	// Outlive an interrupted "go test". It would otherwise die from a broken pipe before it removes
+	// its work directory, and the failures in unfinished packages would be lost.
 	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 

@@ -96,8 +96,8 @@ func (r *report) handle(e event) {
 	}
 }
 
-// streamsOutput reports whether output is printed as it arrives, which shows where a test hangs. With
-// several packages, it would be interleaved.
+// streamsOutput reports whether output is printed as it arrives, which shows where a test hangs.
+// With several packages, it would be interleaved.
 func (r *report) streamsOutput() bool { return r.verbose && r.total == 1 }
 
 func (r *report) finishPackage(run *packageRun, result event) {

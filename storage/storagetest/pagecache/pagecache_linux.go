@@ -17,8 +17,8 @@ const (
 	probeBytes = probePages * pageBytes
 )
 
-// RequireEviction skips the test unless files in the temporary directory can be evicted from the page
-// cache, in pages of 4 KiB.
+// RequireEviction skips the test unless files in the temporary directory can be evicted from the
+// page cache, in pages of 4 KiB.
 func RequireEviction(t testing.TB) {
 	t.Helper()
 	requireSmallPages(t)
@@ -36,8 +36,8 @@ func RequireEviction(t testing.TB) {
 	}
 }
 
-// RequireDirectIO skips the test unless direct writes of 4 KiB blocks to the temporary directory bypass
-// the page cache.
+// RequireDirectIO skips the test unless direct writes of 4 KiB blocks to the temporary directory
+// bypass the page cache.
 func RequireDirectIO(t testing.TB) {
 	t.Helper()
 	requireSmallPages(t)
@@ -56,8 +56,8 @@ func RequireDirectIO(t testing.TB) {
 	}
 }
 
-// requireSmallPages exists because the tests count pages of 4 KiB, and extents use no direct I/O with
-// larger pages.
+// requireSmallPages exists because the tests count pages of 4 KiB, and extents use no direct I/O
+// with larger pages.
 func requireSmallPages(t testing.TB) {
 	t.Helper()
 	if size := os.Getpagesize(); size != pageBytes {
@@ -89,8 +89,8 @@ func writeDirect(path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// isEntirelyCached reports whether all pages of a probe are cached. Eviction is best effort, so a few
-// remaining pages are no reason to skip a test.
+// isEntirelyCached reports whether all pages of a probe are cached. Eviction is best effort, so a
+// few remaining pages are no reason to skip a test.
 func isEntirelyCached(t testing.TB, probe *os.File) bool {
 	t.Helper()
 	mapped, err := unix.Mmap(int(probe.Fd()), 0, probeBytes, unix.PROT_READ, unix.MAP_SHARED)
