@@ -3,6 +3,7 @@ package steady
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,11 +12,34 @@ import (
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
 )
 
-// measureCrash kills a partition leader during a light load, and records the longest time that a
-// record waited for its acknowledgement. The node stays down, so the cluster must not be reused.
+// crashKills is the number of kills in one run. A single kill says little: the same cluster stalls
+// the client for either 0.02 s or 5 s, its minimum interval between metadata requests.
+const crashKills = 4
+
+// measureCrash kills a partition leader several times, and records the longest stall. The last node
+// stays down, so the cluster must not be reused.
 func (r *runner) measureCrash() {
+	var longest time.Duration
+	for kill := 1; kill <= crashKills; kill++ {
+		// Kafka returns leaderships to a restarted node only after minutes, so use a new topic.
+		topic := r.createTopic(fmt.Sprintf("crash-%d", kill), partitions)
+
+		victim, stall := r.killLeaderDuringLoad(topic)
+		r.Logf("  kill %d of %d: the longest stall was %.2f s", kill, crashKills, stall.Seconds())
+		longest = max(longest, stall)
+
+		if kill < crashKills {
+			victim.Start()
+			r.cluster.WaitInSync(topic)
+		}
+	}
+	r.Values["crash.stall"] = longest.Seconds()
+}
+
+// killLeaderDuringLoad kills a leader of the topic during a light load. It returns that node, and
+// the longest time that a record waited for its acknowledgement.
+func (r *runner) killLeaderDuringLoad(topic string) (victim *cluster.Node, stall time.Duration) {
 	const warmUpWindows, windowsBeforeKill, windowsAfterKill = 2, 1, 6
-	topic := r.createTopic("crash", partitions)
 
 	// newClient refreshes metadata sooner than an application's client, which would shorten the stall.
 	cl, err := kgo.NewClient(kgo.SeedBrokers(r.seeds...), kgo.DefaultProduceTopic(topic))
@@ -29,7 +53,7 @@ func (r *runner) measureCrash() {
 	// Connection setup must not count as a stall.
 	produceAndFlush(l, cl, warmUpWindows*r.Window)
 	l.drain()
-	victim := r.chooseCrashVictim(topic)
+	victim = r.chooseCrashVictim(topic)
 
 	var producing sync.WaitGroup
 	producing.Go(func() { produceAndFlush(l, cl, (windowsBeforeKill+windowsAfterKill)*r.Window) })
@@ -39,7 +63,7 @@ func (r *runner) measureCrash() {
 	r.check(context.Cause(l.ctx), "produce during the crash")
 
 	_, latencies := l.drain()
-	r.Values["crash.stall"] = summarizeLatencies(latencies).Max / 1000
+	return victim, slices.Max(latencies)
 }
 
 // chooseCrashVictim returns a node that leads partitions of the topic, but not the metadata quorum.
