@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -287,5 +288,34 @@ func TestAcknowledgedEntriesSurvivePowerLoss(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// XFS reserves up to a file's size beyond its end for further appends. That could use up a node's
+// disk reserve in one step, and a node that has stopped replicating never closes the file.
+func TestExtentFilesOccupyOnlyTheirSize(t *testing.T) {
+	const writes, maxExcess = 100, 2 * extentSize // an append may be in progress
+
+	for _, fs := range filesystems {
+		t.Run(fs, func(t *testing.T) {
+			dir := filepath.Join(hosts.NewFailingDisk(t, fs, 320<<20).Dir, "store")
+			path := filepath.Join(dir, "extents", "00000001.ext")
+
+			w := startWriter(t, dir, extentSize)
+			w.awaitAcks(1) // the recovered index precedes the first write
+			for range writes {
+				if !w.awaitAcks(1) {
+					t.Fatalf("writer exited: %s", &w.stderr)
+				}
+
+				var stat syscall.Stat_t
+				if err := syscall.Stat(path, &stat); err != nil {
+					t.Fatal(err)
+				}
+				if allocated := stat.Blocks * 512; allocated > stat.Size+maxExcess {
+					t.Fatalf("an extent file of %d bytes occupies %d bytes", stat.Size, allocated)
+				}
+			}
+		})
 	}
 }

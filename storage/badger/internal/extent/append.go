@@ -29,6 +29,8 @@ type Appender struct {
 	direct *directWriter // for file; nil until its first cold extent, or without direct I/O
 	number uint32
 	end    uint32 // first unused block
+
+	speculative bool // the file system reserves space beyond the end of file; see allocateExactly
 }
 
 // NewAppender returns an Appender that starts a new file after fileBytes. The caller must close it.
@@ -47,6 +49,7 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 			return nil, fmt.Errorf("create extent file: %w", err)
 		}
 		a.end = 0
+		a.speculative = preallocatesSpeculatively(a.file)
 	}
 	from := a.end
 	locations, err = a.writeAndSync(sources)
@@ -75,6 +78,9 @@ func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 		}
 
 		locations[i] = a.allocate(source)
+		if a.speculative {
+			allocateExactly(a.file, locations[i])
+		}
 		if err := writeParts(a.file, appendPadded(nil, source, locations[i]), locations[i]); err != nil {
 			return nil, err
 		}

@@ -23,6 +23,21 @@ func Supported(dir string) bool {
 	return !errors.Is(files.PunchHole(f, 0, blockBytes), errors.ErrUnsupported)
 }
 
+// preallocatesSpeculatively reports whether f is on XFS, where a buffered append reserves up to the
+// file's current size for later appends.
+func preallocatesSpeculatively(f *os.File) bool {
+	var stat unix.Statfs_t
+	return unix.Fstatfs(int(f.Fd()), &stat) == nil && stat.Type == unix.XFS_SUPER_MAGIC
+}
+
+// allocateExactly allocates the blocks of l, so that writing them reserves nothing more. Otherwise,
+// one append could take a node from enough free space to a full disk, where it stops replicating
+// and can no longer learn that retention has deleted records.
+func allocateExactly(f *os.File, l Location) {
+	// If the disk is full, the write that follows reports it.
+	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, l.offset(), l.blocks().bytes())
+}
+
 // writeParts writes the parts, which must fill the blocks of l.
 func writeParts(f *os.File, parts [][]byte, l Location) error {
 	n, err := unix.Pwritev(int(f.Fd()), parts, l.offset())

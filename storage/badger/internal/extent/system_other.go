@@ -10,6 +10,10 @@ import (
 // Supported returns false, because hole punching is implemented only on Linux.
 func Supported(string) bool { return false }
 
+func preallocatesSpeculatively(*os.File) bool { return false }
+
+func allocateExactly(*os.File, Location) {}
+
 func writeParts(*os.File, [][]byte, Location) error { return errors.ErrUnsupported }
 
 func syncData(f *os.File) error { return f.Sync() }
