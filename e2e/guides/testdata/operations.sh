@@ -3,6 +3,7 @@
 @skip deployment scp node-
 @skip deployment useradd
 @skip deployment daemon-reload
+@skip scaling rsync -aS
 @skip upgrades troupe.new
 
 await_moves() { await '^moving 0, planned 0' troupe cluster moves; }

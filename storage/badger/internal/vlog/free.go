@@ -177,7 +177,7 @@ func (s *Space) punch(ctx context.Context, f *os.File, r Range) error {
 
 // punchPages frees the whole pages in r, which neither reads nor writes data.
 func (s *Space) punchPages(ctx context.Context, f *os.File, r Range) error {
-	pages := Range{(r.From + pageBytes - 1) / pageBytes * pageBytes, r.To / pageBytes * pageBytes}
+	pages := r.wholePages()
 	if pages.bytes() <= 0 {
 		return nil
 	}

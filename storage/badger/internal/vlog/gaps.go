@@ -13,6 +13,12 @@ type Range struct{ From, To uint32 }
 
 func (r Range) bytes() int64 { return int64(r.To) - int64(r.From) }
 
+// wholePages returns the largest page-aligned range in r. Its size is not positive if r contains no
+// whole page.
+func (r Range) wholePages() Range {
+	return Range{From: (r.From + pageBytes - 1) / pageBytes * pageBytes, To: r.To / pageBytes * pageBytes}
+}
+
 func compareRanges(a, b Range) int { return cmp.Compare(a.From, b.From) }
 
 // gapState is the progress of freeing a gap.

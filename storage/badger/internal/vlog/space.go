@@ -156,11 +156,32 @@ func (s *Space) Load(referenced, erased map[uint32][]Range) {
 	defer s.mu.Unlock()
 	for number, f := range s.files {
 		unreferenced, overlap := complement(referenced[number], f.length)
-		f.unreferenced = gapsOf(unreferenced, erased[number])
+		zeros := erased[number]
+		if s.lacksHoles(number, zeros) {
+			zeros = nil
+		}
+
+		f.unreferenced = gapsOf(unreferenced, zeros)
 		if overlap {
 			f.references = referenced[number]
 		}
 	}
+}
+
+// lacksHoles reports whether the erased ranges of a file occupy disk space, for example after a
+// copy that did not preserve holes. They must then be freed again. The caller must hold s.mu.
+func (s *Space) lacksHoles(number uint32, erased []Range) bool {
+	var holeBytes int64
+	for _, r := range erased {
+		holeBytes += max(r.wholePages().bytes(), 0)
+	}
+	if holeBytes == 0 {
+		return false
+	}
+
+	// The margin covers the file system's own metadata.
+	expected := int64(s.files[number].length) - holeBytes
+	return files.AllocatedBytes(s.path(number)) > expected+minPunchBytes
 }
 
 // ReleaseUnreferenced declares that the index lacked no key whose value is still needed.

@@ -241,3 +241,38 @@ func TestLargeRangesAreFreedInSteps(t *testing.T) {
 		t.Errorf("erasure left %d bytes after %d steps, want 100 bytes and 2 steps", live, f.punches)
 	}
 }
+
+// A copy by a tool without support for sparse files has zeros in place of the holes.
+func TestLoadFreesErasedRangesThatAreAllocatedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		filled  bool
+		punches int
+	}{
+		"sparse": {filled: false, punches: 0},
+		"filled": {filled: true, punches: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, 0, 2)
+			f.release(1, 1000, fileBytes)
+			erased := f.erase()
+			if c.filled {
+				data, err := os.ReadFile(f.path(1))
+				f.check(err)
+				f.check(os.WriteFile(f.path(1), data, 0o600))
+			}
+
+			reopened, err := Open(f.options)
+			f.check(err)
+			f.Space = reopened
+			f.Load(map[uint32][]Range{1: {{From: headerBytes, To: 1000}}}, erased)
+			f.ReleaseUnreferenced()
+
+			f.freeAfter(0, 0)
+			f.freeAfter(QuietPeriod, c.punches)
+			f.checkZeros(1, Range{From: 1000, To: fileBytes})
+			if got := files.AllocatedBytes(f.path(1)); got > minPunchBytes {
+				t.Errorf("the file has %d allocated bytes, want at most %d", got, minPunchBytes)
+			}
+		})
+	}
+}
