@@ -100,6 +100,7 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 		c.pending.retained = append(c.pending.retained, RetainedEntry{
 			e.header.BaseOffset, e.index, int64(len(e.data) - HeaderBytes),
 		})
+		p.trackUntimedBatches(e.data)
 		return nil
 	}
 	end, err := parseCompactionEnd(e.header, e.data)

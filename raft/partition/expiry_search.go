@@ -1,5 +1,7 @@
 package partition
 
+import "github.com/troupe-mq/troupe/protocol/batch"
+
 // ExpiryRange is the offset range [From, To) with a retention cutoff. In a search plan, the range contains the first
 // unexpired batch. In a search result, all batches of the range are older than the cutoff.
 type ExpiryRange struct {
@@ -24,6 +26,19 @@ func (p *Partition) PlanExpirySearch(policy Policy, now int64) (ExpiryRange, boo
 	span, maxBytes := m.largest-m.first, max(p.segments.targetBytes, 4*p.Bytes()/(maxSegments-2))
 	due := span > maxActiveSpanMS && (span > policy.SegmentMS || maxBytes > policy.SegmentBytes)
 	return ExpiryRange{From: from, To: m.next, Cutoff: now - policy.RetentionMS}, due
+}
+
+// isUntimed reports whether b has records, but none with a timestamp.
+func isUntimed(b batch.Batch) bool { return b.MaxTimestamp() < 0 && b.Count() > 0 }
+
+// trackUntimedBatches excludes the untimed batches of a KindRetained entry from expiry searches.
+// Compaction creates such a batch if it removes all records with a timestamp from a mixed batch.
+func (p *Partition) trackUntimedBatches(entry []byte) {
+	for b, rest, ok := batch.Next(Payload(entry)); ok; b, rest, ok = batch.Next(rest) {
+		if isUntimed(b) {
+			p.untimedEnd = max(p.untimedEnd, b.NextOffset())
+		}
+	}
 }
 
 // extend returns the end of the search result r if r continues the expired offsets below to and is itself expired

@@ -1,6 +1,10 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/protocol/batch"
+)
 
 // newCoarseLog returns a log whose first segment has the offsets [0, 3), which are one minute apart. Two are expired.
 func newCoarseLog(t *testing.T) *agingLog {
@@ -55,5 +59,38 @@ func TestExpirySearchResultObeysLimits(t *testing.T) {
 		if got := l.p.RetentionStartOffsetWith(l.policy, l.now, expired); got != c.want {
 			t.Errorf("%s: start offset = %d, want %d", name, got, c.want)
 		}
+	}
+}
+
+// Compaction can remove the only record with a timestamp from a batch. A search would then consider
+// the batch expired, although its segment is not.
+func TestExpirySearchExcludesCompactedBatchWithoutTimestamp(t *testing.T) {
+	l := newAgingLog(t, map[string]string{"segment.ms": "60000", "cleanup.policy": "compact,delete"})
+	l.commitBatch(batch.Build([]batch.Record{
+		{Timestamp: -1, Key: []byte("untimed"), Value: []byte("v")},
+		{Timestamp: agingStart + 2*minuteMS, Key: []byte("1"), Value: []byte("v")},
+	}))
+	l.put(1, 1, agingStart+2*minuteMS)
+	l.put(1, 2, agingStart+4*minuteMS)
+	l.p.segments.closed[0].first = agingStart // as after a merge with an older segment
+	l.now = agingStart + minuteMS + l.policy.RetentionMS
+
+	search, due := l.p.PlanExpirySearch(l.policy, l.now)
+	if !due {
+		t.Fatal("no search is due before the compaction")
+	}
+	plan, due := l.p.PlanCompaction(l.policy, l.now)
+	if !due {
+		t.Fatal("no compaction is due")
+	}
+	l.stageEntries(l.compact(plan, 1<<20))
+	l.restart()
+
+	if _, due := l.p.PlanExpirySearch(l.policy, l.now); due {
+		t.Error("a search is due after the compaction")
+	}
+	search.To = 2 // the result if the earlier search reads the compacted log
+	if got := l.p.RetentionStartOffsetWith(l.policy, l.now, search); got != 0 {
+		t.Errorf("start offset = %d after a concurrent search, want 0", got)
 	}
 }

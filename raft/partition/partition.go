@@ -51,7 +51,7 @@ type appliedState struct {
 	epochs     []Epoch
 	producers  map[int64]*producer
 	clockTime  int64 // time of the latest clock entry, Unix ms
-	untimedEnd int64 // end offset of the last entry with a batch that has no timestamp, or 0
+	untimedEnd int64 // offset below which a batch may have no timestamp, or 0
 	segments   segmentIndex
 	compaction compactionState
 
@@ -239,7 +239,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 	untimed := false
 	e.header.forEachBatch(e.data, func(b batch.Batch) {
 		largest = max(largest, b.MaxTimestamp())
-		untimed = untimed || b.MaxTimestamp() < 0 && b.Count() > 0
+		untimed = untimed || isUntimed(b)
 		if id := b.ProducerID(); id >= 0 {
 			p.applyProducerBatch(id, b)
 		}

@@ -18,6 +18,12 @@ func (p *Partition) RetentionStartOffsetWith(policy Policy, now int64, expired E
 	if !policy.Delete {
 		return p.start
 	}
+
+	// A compaction since the plan may have created a batch whose age the search could not see.
+	if expired.From < p.untimedEnd {
+		expired = ExpiryRange{}
+	}
+
 	return max(p.start, p.imports.limitRetention(policy, func(policy Policy) int64 {
 		to := p.expiredOffset(policy.RetentionMS, policy.RetentionBytes, now, p.next)
 		return expired.extend(to, now, policy.RetentionMS)
