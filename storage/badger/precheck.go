@@ -43,23 +43,37 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 			return nil, err
 		}
 	}
-	tables, err := o.recoverManifest(log)
-	if err != nil {
-		return nil, err
-	}
-	flushed, err := checkTables(o.Dir, tables, o.progress)
-	if o.Irreplaceable && errors.Is(err, storage.ErrCorrupt) {
-		corrected, writeErr := correctTables(o.Dir, tables)
-		if writeErr != nil {
-			return nil, errors.Join(err, writeErr)
-		}
+
+	tables, err := o.recoverManifest(log, func(ids []uint64) error {
+		_, corrected, err := o.checkOrCorrectTables(ids)
 		repairs = append(repairs, corrected...)
-		flushed, err = checkTables(o.Dir, tables, o.progress)
-	}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	return repairs, checkMemTables(o.Dir, flushed)
+
+	flushed, corrected, err := o.checkOrCorrectTables(tables)
+	if err != nil {
+		return nil, err
+	}
+	return append(repairs, corrected...), checkMemTables(o.Dir, flushed)
+}
+
+// checkOrCorrectTables is like checkTables, but corrects single-bit errors if the store is
+// irreplaceable. It describes each repair.
+func (o *Options) checkOrCorrectTables(ids []uint64) (newest uint64, repairs []string, err error) {
+	newest, err = checkTables(o.Dir, ids, o.progress)
+	if !o.Irreplaceable || !errors.Is(err, storage.ErrCorrupt) {
+		return newest, nil, err
+	}
+
+	repairs, writeErr := correctTables(o.Dir, ids)
+	if writeErr != nil {
+		return 0, nil, errors.Join(err, writeErr)
+	}
+	newest, err = checkTables(o.Dir, ids, o.progress)
+	return newest, repairs, err
 }
 
 // prefetchValueLogHeaders starts reading the first page of each value log file. The checks and Badger
@@ -83,12 +97,12 @@ func (o *Options) prefetchValueLogHeaders() error {
 }
 
 // recoverManifest validates the manifest, resolves an interrupted last change and returns the table
-// IDs.
-func (o *Options) recoverManifest(log *failStopLogger) (tables []uint64, err error) {
+// IDs. It calls check before it reads any table.
+func (o *Options) recoverManifest(log *failStopLogger, check func(ids []uint64) error) (tables []uint64, err error) {
 	if tables, err = checkManifest(o.Dir, o.badgerOptions(log)); err != nil {
 		return nil, err
 	}
-	reverted, err := manifest.Recover(o.Dir)
+	reverted, err := manifest.Recover(o.Dir, check)
 	if err != nil || !reverted {
 		return tables, err
 	}

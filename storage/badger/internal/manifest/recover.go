@@ -4,8 +4,10 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -47,7 +49,10 @@ func linkBackup(dir string) error {
 // Recover verifies the last manifest change if all tables that it removed still exist, because the
 // process may have exited before the check. It reverts a change that loses data, and may append an
 // empty change even if it reverts nothing. No process may have dir open.
-func Recover(dir string) (reverted bool, err error) {
+//
+// Badger panics when it reads a corrupt table, so Recover first passes the IDs of the tables that it
+// needs to checkTables, and returns its error.
+func Recover(dir string, checkTables func(ids []uint64) error) (reverted bool, err error) {
 	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -68,7 +73,7 @@ func Recover(dir string) (reverted bool, err error) {
 	if rewritten {
 		before = old
 	}
-	if reverted, err = needsRevert(dir, before, now, rewritten); err != nil {
+	if reverted, err = needsRevert(dir, before, now, rewritten, checkTables); err != nil {
 		return false, err
 	}
 	if reverted {
@@ -86,20 +91,34 @@ func Recover(dir string) (reverted bool, err error) {
 }
 
 // needsRevert reports whether the change from before to now is unverified and loses data.
-func needsRevert(dir string, before, now tableSet, rewritten bool) (bool, error) {
-	if inputsExist, err := before.without(now).allFilesExist(dir); err != nil || !inputsExist {
+func needsRevert(dir string, before, now tableSet, rewritten bool, checkTables func([]uint64) error) (bool, error) {
+	inputs, outputs := before.without(now), now.without(before)
+	if inputsExist, err := inputs.allFilesExist(dir); err != nil || !inputsExist {
 		return false, err // inputs are truncated and deleted only after verification
 	}
-	outputsExist, err := now.without(before).allFilesExist(dir)
+
+	outputsExist, err := outputs.allFilesExist(dir)
 	if err != nil {
 		return false, err
 	}
-	if outputsExist || !rewritten { // otherwise Badger considered the change failed and deleted its outputs
-		if err := verifyChange(dir, before, now, assumeIncomplete); !errors.Is(err, errDataLoss) {
-			return false, err
-		}
+	if rewritten && !outputsExist {
+		return true, nil // Badger considered the change failed and deleted its outputs
 	}
-	return true, nil
+	if len(inputs) == 0 {
+		return false, nil
+	}
+
+	// A corrupt output is no reason to revert, because the change may itself be a revert. Its inputs
+	// would then lack keys.
+	if err := checkTables(slices.Concat(inputs.ids(), outputs.ids())); err != nil {
+		return false, err
+	}
+
+	err = verifyChange(dir, before, now, assumeIncomplete)
+	if errors.Is(err, errDataLoss) {
+		return true, nil
+	}
+	return false, err
 }
 
 // appendChange discards a torn last record, and then durably changes the manifest's table set.
@@ -121,6 +140,9 @@ func appendChange(manifest *os.File, from, to tableSet) error {
 	}
 	return revertChange(manifest, to, from)
 }
+
+// ids returns the sorted table IDs.
+func (t tableSet) ids() []uint64 { return slices.Sorted(maps.Keys(t)) }
 
 // maxID returns the highest table ID, or 0 if t is empty.
 func (t tableSet) maxID() (highest uint64) {

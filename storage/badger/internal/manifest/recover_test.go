@@ -18,6 +18,8 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
+func assumeIntact([]uint64) error { return nil }
+
 // newDirWithOneTable returns a closed database whose only table has ID 1 and the given version.
 func newDirWithOneTable(t *testing.T, version uint64) string {
 	t.Helper()
@@ -58,11 +60,11 @@ func TestRecoverIgnoresReusedTableID(t *testing.T) {
 			}
 			_, err = manifest.Write(c.manifestTail)
 			must(t, err, manifest.Close())
-			_, err = Recover(dir)
+			_, err = Recover(dir, assumeIntact)
 			must(t, err)
 
 			must(t, os.WriteFile(path, c.reused, 0o600))
-			_, err = Recover(dir)
+			_, err = Recover(dir, assumeIntact)
 			must(t, err)
 			db, closeIt := openWatchedDB(t, dir)
 			defer closeIt()

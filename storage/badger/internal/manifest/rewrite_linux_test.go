@@ -74,7 +74,7 @@ func TestRecoverAfterFailedManifestRewrite(t *testing.T) {
 			dir := t.TempDir()
 			runRewriteChild(t, dir, "open MANIFEST", n+1)
 			dir = filepath.Join(dir, "store")
-			if _, err := Recover(dir); err != nil {
+			if _, err := Recover(dir, assumeIntact); err != nil {
 				t.Fatal(err)
 			}
 			_, closeIt := openWatchedDB(t, dir) // fails if a referenced table is missing

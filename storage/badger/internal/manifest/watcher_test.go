@@ -102,7 +102,7 @@ func TestRecoverRevertsLossyChange(t *testing.T) {
 	commitRandomKeys(t, db, 1, rand.New(rand.NewPCG(1, 2)))
 	closeIt()
 	_, original := mustReadManifest(t, dir)
-	if reverted, err := Recover(dir); reverted || err != nil {
+	if reverted, err := Recover(dir, assumeIntact); reverted || err != nil {
 		t.Fatalf("Recover on a valid manifest = %v, %v; want false", reverted, err)
 	}
 	manifest, err := os.OpenFile(filepath.Join(dir, badger.ManifestFilename), os.O_RDWR|os.O_APPEND, 0)
@@ -114,7 +114,7 @@ func TestRecoverRevertsLossyChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []bool{true, false} {
-		if reverted, err := Recover(dir); reverted != want || err != nil {
+		if reverted, err := Recover(dir, assumeIntact); reverted != want || err != nil {
 			t.Fatalf("reverted = %v, want %v: %v", reverted, want, err)
 		}
 	}
@@ -143,7 +143,7 @@ func TestRecoverPreservesVerifiedChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if reverted, err := Recover(dir); reverted || err != nil {
+	if reverted, err := Recover(dir, assumeIntact); reverted || err != nil {
 		t.Errorf("Recover = %v, %v; want false", reverted, err)
 	}
 }

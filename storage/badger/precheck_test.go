@@ -1,0 +1,98 @@
+package badger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/pb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// oneTableStore is a closed store whose only table has ID 1.
+type oneTableStore struct {
+	t        *testing.T
+	dir      string
+	state    storage.State
+	manifest []byte
+	table    []byte
+}
+
+func newOneTableStore(t *testing.T) oneTableStore {
+	t.Helper()
+	dir, log := t.TempDir(), newLogGenerator(1, 1<<40, 100)
+	s := mustOpen(t, dir)
+	mustWrite(t, s, log.nextAppend(100))
+	mustClose(t, s)
+
+	manifest, manifestErr := os.ReadFile(filepath.Join(dir, badger.ManifestFilename))
+	table, tableErr := os.ReadFile(tableFile(dir, 1))
+	if err := errors.Join(manifestErr, tableErr); err != nil {
+		t.Fatal(err)
+	}
+	return oneTableStore{t: t, dir: dir, state: log.state, manifest: manifest, table: table}
+}
+
+// replace writes a new file, so that hard links retain the previous content.
+func (s oneTableStore) replace(name string, parts ...[]byte) {
+	s.t.Helper()
+	if err := replaceFile(filepath.Join(s.dir, name), slices.Concat(parts...)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s oneTableStore) encodeRecord(changes ...*pb.ManifestChange) []byte {
+	s.t.Helper()
+	body, err := proto.Marshal(&pb.ManifestChangeSet{Changes: changes})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	record := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
+	record = binary.BigEndian.AppendUint32(record, crc32.Checksum(body, castagnoli))
+	return append(record, body...)
+}
+
+func (s oneTableStore) checkIntact(o Options) {
+	s.t.Helper()
+	opened := mustOpenWith(s.t, o)
+	defer mustClose(s.t, opened)
+	states, err := opened.Replicas()
+	if err != nil || len(states) != 1 || states[0].Last != s.state.Last {
+		s.t.Errorf("got replicas %+v and error %v, want one that ends at %v", states, err, s.state.Last)
+	}
+}
+
+// The process exited after the manifest change of a compaction, before it deleted the input table.
+func TestOpenChecksTablesOfInterruptedCompaction(t *testing.T) {
+	for _, name := range []string{"000001.sst", "000002.sst"} {
+		t.Run(name, func(t *testing.T) {
+			s := newOneTableStore(t)
+			s.replace("000002.sst", s.table)
+			s.replace(badger.ManifestFilename, s.manifest, s.encodeRecord(
+				&pb.ManifestChange{Id: 2, Op: pb.ManifestChange_CREATE, Level: 6},
+				&pb.ManifestChange{Id: 1, Op: pb.ManifestChange_DELETE},
+			))
+			corrupt := bytes.Clone(s.table)
+			corrupt[len(corrupt)-4] ^= 1 // the length of the index checksum
+			s.replace(name, corrupt)
+
+			o := testOptions(t, s.dir)
+			_, err := Open(o)
+			if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "table "+name) {
+				t.Fatalf("Open = %v, want ErrCorrupt for table %s", err, name)
+			}
+
+			o.Irreplaceable = true // corrects the bit
+			s.checkIntact(o)
+		})
+	}
+}
