@@ -99,15 +99,39 @@ func (o *Options) prefetchValueLogHeaders() error {
 // recoverManifest validates the manifest, resolves an interrupted last change and returns the table
 // IDs. It calls check before it reads any table.
 func (o *Options) recoverManifest(log *failStopLogger, check func(ids []uint64) error) (tables []uint64, err error) {
-	if tables, err = checkManifest(o.Dir, o.badgerOptions(log)); err != nil {
+	tables, err = checkManifest(o.Dir, o.badgerOptions(log))
+	if errors.Is(err, storage.ErrCorrupt) {
+		if err := truncateTornManifest(o.Dir); err != nil {
+			return nil, err
+		}
+		tables, err = checkManifest(o.Dir, o.badgerOptions(log))
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	reverted, err := manifest.Recover(o.Dir, check)
 	if err != nil || !reverted {
 		return tables, err
 	}
 	o.Logger.Warn("rolled back incomplete Badger compaction after unclean shutdown", "dir", o.Dir)
 	return checkManifest(o.Dir, o.badgerOptions(log))
+}
+
+// truncateTornManifest removes a torn last record from the manifest. Badger normally does so itself,
+// but reports corruption if the record is longer than the file, as it can be after a rewrite.
+func truncateTornManifest(dir string) error {
+	path := filepath.Join(dir, badger.ManifestFilename)
+	content, err := readFile(path)
+	if errors.Is(err, errTransient) {
+		return err
+	}
+
+	offset, found := manifest.FindTornRecord(content)
+	if err == nil && found && !containsCompleteRecord(content[offset:]) {
+		return os.Truncate(path, int64(offset))
+	}
+	return nil // checkManifest reports any other fault
 }
 
 // corruptFileErrorf returns the ErrCorrupt error for a file whose corruption makes the store

@@ -96,3 +96,41 @@ func TestOpenChecksTablesOfInterruptedCompaction(t *testing.T) {
 		})
 	}
 }
+
+// Badger has rewritten the manifest with a compaction that lost its output, and the process exited
+// while it reverted that change. The torn record declares more bytes than the whole file has.
+func TestOpenRepeatsTornManifestRevert(t *testing.T) {
+	s := newOneTableStore(t)
+	const fileHeaderBytes = 8
+	tornRevert := []byte{0, 0, 0, 200, 1, 2, 3, 4, 5, 6}
+	s.replace(badger.ManifestFilename+".backup", s.manifest)
+	s.replace(badger.ManifestFilename, s.manifest[:fileHeaderBytes], s.encodeRecord(), tornRevert)
+
+	s.checkIntact(testOptions(t, s.dir))
+}
+
+// After a truncation, Badger would delete the tables of the discarded records.
+func TestOpenDoesNotTruncateCorruptManifest(t *testing.T) {
+	for name, c := range map[string]struct {
+		offset int // 8 is the first record, and 16 the second
+		data   []byte
+	}{
+		"first record":        {offset: 8, data: []byte{0, 0, 0, 200, 1, 2, 3, 4}},
+		"length":              {offset: 16, data: []byte{0, 0, 0, 200}},
+		"length and checksum": {offset: 16, data: []byte("garbage!")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newOneTableStore(t)
+			copy(s.manifest[c.offset:], c.data)
+			s.replace(badger.ManifestFilename, s.manifest)
+
+			if _, err := Open(testOptions(t, s.dir)); !errors.Is(err, storage.ErrCorrupt) {
+				t.Fatalf("Open = %v, want ErrCorrupt", err)
+			}
+			got, err := os.ReadFile(filepath.Join(s.dir, badger.ManifestFilename))
+			if !bytes.Equal(got, s.manifest) {
+				t.Errorf("got manifest %x and error %v, want %x", got, err, s.manifest)
+			}
+		})
+	}
+}

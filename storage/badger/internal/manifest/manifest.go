@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -77,6 +78,32 @@ func readChangeSet(r io.Reader) (*pb.ManifestChangeSet, error) {
 	}
 	changes := &pb.ManifestChangeSet{}
 	return changes, proto.Unmarshal(body, changes)
+}
+
+// maxTornRecordBytes limits the length that FindTornRecord accepts. It suffices for thousands of
+// tables, and makes it unlikely that garbage is mistaken for a record header.
+const maxTornRecordBytes = 64 << 10
+
+// FindTornRecord returns the offset of the last record in a manifest's content if the record has a
+// plausible header and an incomplete body, and all earlier records are intact.
+func FindTornRecord(content []byte) (offset int, found bool) {
+	if len(content) < fileHeaderBytes {
+		return 0, false
+	}
+
+	var err error
+	r := bytes.NewReader(content[fileHeaderBytes:])
+	for err == nil {
+		offset = len(content) - r.Len()
+		_, err = readChangeSet(r)
+	}
+
+	// Badger writes the first record before it renames the file, so that record cannot be torn.
+	tail := content[offset:]
+	if !errors.Is(err, io.EOF) || offset == fileHeaderBytes || len(tail) < recordHeaderBytes {
+		return 0, false
+	}
+	return offset, binary.BigEndian.Uint32(tail) <= maxTornRecordBytes
 }
 
 func truncationAsEOF(err error) error {
