@@ -37,9 +37,10 @@ const (
 	alertTimeout = 4 * time.Minute
 )
 
-// alertName returns the name of an alert, followed by its problem kind, peer or group, if any.
+// alertName returns the name of an alert, followed by its problem kind, node or group, if any.
 func alertName(labels map[string]string) string {
-	return strings.TrimSpace(labels["alertname"] + " " + labels["kind"] + labels["peer"] + labels["group"])
+	parts := []string{labels["alertname"], labels["kind"], labels["node"], labels["group"]}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), " ")
 }
 
 // alertFault is a fault of "troupe dev" with its expected alerts.
@@ -48,16 +49,16 @@ type alertFault struct {
 	// inject and repair are paths of the fault API. LEADER stands for the metadata leader, and NEXT
 	// and PREVIOUS for the other nodes.
 	inject, repair []string
-	alerts         []string // results of alertName; no other critical alert may fire
+	alerts         []string // prefixes of results of alertName; no other critical alert may fire
 }
 
 const (
-	nodeDownAlert        = "TroupeProblemWarning node-down"
-	underReplicatedAlert = "TroupeProblemWarning under-replicated"
-	unreachableAlert     = "TroupeClusterUnreachable"
+	nodeDownAlert    = "TroupeProblemWarning node-down"
+	unreachableAlert = "TroupeClusterUnreachable"
 )
 
-var node3DownAlerts = []string{"TroupeNodeDown 3", nodeDownAlert, underReplicatedAlert}
+// All alerts have the same shortened duration, so TroupeNodeDown replaces the warning immediately.
+var node3DownAlerts = []string{"TroupeNodeDown node-down 3"}
 
 var alertFaults = []alertFault{
 	// Clients retry these faults, and the cluster remains healthy.
@@ -65,7 +66,7 @@ var alertFaults = []alertFault{
 		[]string{"/slow?node=3&by=0s"}, nil},
 	{"leadership transfer", []string{"/leader?topic=orders&partition=0&node=2"}, []string{"/reset"}, nil},
 	{"full disk", []string{"/disk?node=3&full=true"}, []string{"/disk?node=3&full=false"},
-		[]string{"TroupeProblemCritical disk-low", "TroupeDiskAlmostFull"}},
+		[]string{"TroupeProblemCritical disk-low 3"}},
 	{"kill", []string{"/kill?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
 	{"stop", []string{"/stop?node=3"}, []string{"/restart?node=3"}, node3DownAlerts},
 	{"pause", []string{"/pause?node=3"}, []string{"/resume?node=3"}, node3DownAlerts},
@@ -75,7 +76,7 @@ var alertFaults = []alertFault{
 	{"broken link of followers", []string{"/partition?node=NEXT&from=PREVIOUS"}, []string{"/heal?node=all"},
 		[]string{"TroupeProblemWarning node-impaired"}},
 	{"lost quorum", []string{"/kill?node=2", "/kill?node=3"}, []string{"/restart?node=2", "/restart?node=3"}, []string{
-		"TroupeProblemCritical leaderless", "TroupeMetadataWithoutLeader", "TroupeNodeDown 2", "TroupeNodeDown 3",
+		"TroupeProblemCritical node-down 2", "TroupeNodeDown node-down 3",
 	}},
 	{"all nodes down", []string{"/kill?node=all"}, []string{"/restart?node=all"}, []string{unreachableAlert}},
 }
@@ -147,7 +148,7 @@ func checkFaultCoverage(t *testing.T, c *devCluster) {
 }
 
 // checkAlerts checks that the given alerts are firing or cleared on all servers, and that the
-// alerts have exactly the problem kinds of the cluster status.
+// alerts have exactly the kinds of the root causes in the cluster status.
 func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, firing, cleared []string) error {
 	status, err := readLeaderStatus(ctx, nodes)
 	if unreachable := slices.Contains(firing, unreachableAlert); (err != nil) != unreachable {
@@ -157,8 +158,10 @@ func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, fir
 		return fmt.Errorf("status is healthy=%t with problems %+v", status.Healthy, status.Problems)
 	}
 	wantKinds := map[string]bool{}
-	for _, problem := range status.Problems {
-		wantKinds[problem.Kind] = true
+	for i, problem := range status.Problems {
+		if problem.RootCauseIndex == i {
+			wantKinds[problem.Kind] = true
+		}
 	}
 	for path, p := range servers {
 		alerts, err := p.series(ctx, firingAlerts)
@@ -168,10 +171,15 @@ func checkAlerts(ctx context.Context, servers map[string]*prometheus, nodes, fir
 		names, kinds := map[string]bool{}, map[string]bool{}
 		for _, labels := range alerts {
 			name := alertName(labels)
-			if slices.Contains(cleared, name) || labels["severity"] == "critical" && !slices.Contains(firing, name) {
+			isPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+			expected := slices.IndexFunc(firing, isPrefix)
+			if slices.ContainsFunc(cleared, isPrefix) || labels["severity"] == "critical" && expected < 0 {
 				return fmt.Errorf("%s: unexpected alert %s; status reports %v", path, name, wantKinds)
 			}
 			names[name] = true
+			if expected >= 0 {
+				names[firing[expected]] = true
+			}
 			if kind := labels["kind"]; kind != "" {
 				kinds[kind] = true
 			}

@@ -3,6 +3,8 @@
 #
 # Scrape or push at least every 30 seconds. last_over_time(...[1m]) bridges failed scrapes and expires the pushed series
 # of a stopped node. Its range must be shorter than the alert's duration, or a single sample could fire the alert.
+#
+# One incident fires one alert. An "unless" clause suppresses an alert while another reports its cause.
 groups:
   - name: troupe-recorded
     rules:
@@ -16,6 +18,8 @@ groups:
         expr: histogram_quantile(0.99, sum by (le, cluster_id) (rate(troupe_raft_commit_duration_seconds_bucket[1m])))
       - record: troupe:group_lag_records:sum
         expr: sum by (cluster_id, group, topic) (troupe_group_lag_records)
+      - record: troupe:group_members:max
+        expr: max by (cluster_id, group) (last_over_time(troupe_group_members[1m]))
       # rate() misses the first requests with a new error code, so the ratio could exceed 1.
       - record: troupe:request_errors:ratio3m
         expr: >-
@@ -24,31 +28,59 @@ groups:
       # An isolated node considers all other nodes down, so its view counts only if no node has a quorum.
       - record: troupe:cluster_problems:max
         expr: >-
-          max by (cluster_id, kind, severity) (last_over_time(troupe_cluster_problems{quorum="true"}[1m]))
-          or max by (cluster_id, kind, severity) (last_over_time(troupe_cluster_problems[1m]))
+          max by (cluster_id, kind, node, severity) (last_over_time(troupe_cluster_problems{quorum="true"}[1m]))
+          or max by (cluster_id, kind, node, severity) (last_over_time(troupe_cluster_problems[1m]))
+      # These problems explain failed requests, elections and missing measurements.
+      - record: troupe:cluster_incidents:sum
+        expr: >-
+          sum by (cluster_id) (troupe:cluster_problems:max{severity="critical"}
+          or troupe:cluster_problems:max{kind=~"node-.+"})
   - name: troupe-alerts
     rules:
-      # The problems of troupe cluster status. TroupePoolNearlyFull covers its kind, because it also names the user.
+      # The root causes of troupe cluster status.
       - alert: TroupeProblemCritical
         expr: troupe:cluster_problems:max{severity="critical"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          summary: >-
+            Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
+            (count: {{ $value }}).
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      # This alert replaces the warning for a node that stays down. It does not depend on the assessment.
+      - alert: TroupeNodeDown
+        expr: >-
+          max by (cluster_id, node)
+          (label_replace(last_over_time(troupe_peer_up[1m]), "node", "$1", "peer", "(.+)")) == 0
+          unless on (cluster_id, node) ALERTS{alertname="TroupeProblemCritical", alertstate="firing", kind="node-down"}
+        for: 10m
+        labels: {severity: critical, kind: node-down}
+        annotations:
+          summary: 'Node {{ $labels.node }} is unreachable. Another failure may cause quorum loss.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodedown
+      # Critical problems also count, so that brief elections do not restart the timer of their cause.
+      # TroupePoolNearlyFull covers its kind, because it also names the user.
       - alert: TroupeProblemWarning
-        expr: troupe:cluster_problems:max{severity="warning", kind!="pool-nearly-full"} > 0
+        expr: >-
+          max by (cluster_id, kind, node)
+          (troupe:cluster_problems:max{severity=~"warning|critical", kind!="pool-nearly-full"}) > 0
+          unless on (cluster_id, kind, node) ALERTS{severity="critical", alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          summary: >-
+            Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
+            (count: {{ $value }}).
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      # A move can take any time. If it stalls, the status reports work-suspended.
       - alert: TroupeProblemInfo
-        expr: troupe:cluster_problems:max{severity="info"} > 0
+        expr: troupe:cluster_problems:max{severity="info", kind!="moving"} > 0
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: 'Cluster status reports {{ $labels.kind }} (count: {{ $value }}).'
+          summary: >-
+            Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
+            (count: {{ $value }}).
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
       # These rules detect a cluster that cannot assess or report its health.
       - alert: TroupeAssessmentMissing
@@ -60,13 +92,6 @@ groups:
         annotations:
           summary: 'No node exports a health assessment, so problems raise no alerts.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeassessmentmissing
-      - alert: TroupeNodeDown
-        expr: max by (cluster_id, peer) (last_over_time(troupe_peer_up[1m])) == 0
-        for: 10m
-        labels: {severity: critical}
-        annotations:
-          summary: 'Node {{ $labels.peer }} is unreachable. Another failure may cause quorum loss.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodedown
       - alert: TroupeClusterUnreachable
         expr: >-
           group by (cluster_id) (last_over_time(troupe_build_info{cluster_id!=""}[1d]))
@@ -80,6 +105,7 @@ groups:
         expr: >-
           max by (cluster_id) (last_over_time(troupe_nodes_up[1m]))
           - count by (cluster_id) (last_over_time(troupe_build_info[1m])) > 0
+          unless on (cluster_id) troupe:cluster_problems:max{kind="node-unresponsive"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -93,7 +119,9 @@ groups:
           summary: 'Prometheus has no metrics from any Troupe cluster.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemetricsabsent
       - alert: TroupeMetadataWithoutLeader
-        expr: max by (cluster_id) (last_over_time(troupe_metadata_leader_known{cluster_id!=""}[1m])) == 0
+        expr: >-
+          max by (cluster_id) (last_over_time(troupe_metadata_leader_known{cluster_id!=""}[1m])) == 0
+          unless on (cluster_id) troupe:cluster_problems:max{severity="critical"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -117,6 +145,8 @@ groups:
         expr: >-
           troupe_storage_free_bytes
           / (troupe_storage_free_bytes + troupe_storage_disk_bytes + troupe_storage_reserve_bytes) < 0.1
+          unless on (cluster_id, instance) (label_replace(troupe_build_info, "node", "$1", "node_id", "(.+)")
+          and on (cluster_id, node) troupe:cluster_problems:max{kind="disk-low"} > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -154,27 +184,48 @@ groups:
         expr: >-
           sum by (cluster_id) (increase(troupe_raft_elections_total{result="won"}[10m]))
           / (max by (cluster_id) (max_over_time(troupe_partitions[10m])) + 1) > 3
+          unless on (cluster_id) troupe:cluster_incidents:sum > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Leader elections are unusually frequent.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupefrequentelections
+      # A group without members is abandoned, not failing, if its backlog is small and barely grows.
       - alert: TroupeConsumerLagHigh
-        expr: max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
+        expr: >-
+          max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
+          unless (troupe:group_lag_records:sum < 100 and on (cluster_id, group) troupe:group_members:max == 0
+          unless troupe:group_lag_records:sum - troupe:group_lag_records:sum offset 10m > 1)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Consumer lag of group {{ $labels.group }} is {{ $value | humanizeDuration }}.'
+          summary: >-
+            Consumer lag of group {{ $labels.group }} is {{ $value | humanizeDuration }}.
+            {{- $group := printf "cluster_id=%q, group=%q" $labels.cluster_id $labels.group }}
+            {{- range printf "troupe:group_lag_records:sum{%s, topic=%q}" $group $labels.topic | query }}
+            Records: {{ printf "%.0f" .Value }}.{{ end }}
+            {{- range printf "troupe:group_members:max{%s}" $group | query }} Members: {{ .Value }}.{{ end }}
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
+      - alert: TroupeGroupAbandoned
+        expr: >-
+          max by (cluster_id, group, topic) (last_over_time(troupe_group_confirmed_lag_seconds[2m])) > 600
+          unless on (cluster_id, group, topic) ALERTS{alertname="TroupeConsumerLagHigh"}
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: 'Group {{ $labels.group }} has no members, and has left a few records of {{ $labels.topic }} unread.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupegroupabandoned
       - alert: TroupeConsumerLagUnknown
-        expr: max by (cluster_id) (last_over_time(troupe_group_lag_sample_age_seconds[1m])) > 300
+        expr: >-
+          max by (cluster_id) (last_over_time(troupe_group_lag_sample_age_seconds[1m])) > 300
+          unless on (cluster_id) troupe:cluster_incidents:sum > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The lag of a group has not been measured for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlagunknown
       - alert: TroupeRequestErrorRateHigh
-        expr: troupe:request_errors:ratio3m > 0.05
+        expr: troupe:request_errors:ratio3m > 0.05 unless on (cluster_id) troupe:cluster_incidents:sum > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -184,6 +235,8 @@ groups:
         expr: >-
           sum by (cluster_id, instance) (troupe_tiering_upload_lag_bytes)
           > max by (cluster_id, instance) (troupe_storage_free_bytes)
+          unless on (cluster_id, instance) (label_replace(troupe_build_info, "node", "$1", "node_id", "(.+)")
+          and on (cluster_id, node) troupe:cluster_problems:max{kind="disk-low"} > 0)
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -18,7 +18,7 @@ tests:
       - alertname: TroupeNodeDown
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad, peer: '3'}
+          - exp_labels: {severity: critical, cluster_id: bad, kind: node-down, node: '3'}
             exp_annotations:
               summary: Node 3 is unreachable. Another failure may cause quorum loss.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodedown
@@ -135,6 +135,10 @@ tests:
     input_series:
       - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
         values: 660x12 stale 660x6
+      - series: troupe_group_lag_records{cluster_id="bad", instance="1", group="g", topic="t"}
+        values: 1x20
+      - series: troupe_group_members{cluster_id="bad", instance="1", group="g"}
+        values: 2x20
       - series: troupe_group_confirmed_lag_seconds{cluster_id="ok", instance="1", group="g", topic="t"}
         values: 590x20
     alert_rule_test:
@@ -143,8 +147,48 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster_id: bad, group: g, topic: t}
             exp_annotations:
-              summary: Consumer lag of group g is 11m 0s.
+              summary: 'Consumer lag of group g is 11m 0s. Records: 1. Members: 2.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
+  # Without members, only a large or growing backlog is an outage.
+  - interval: 1m
+    input_series:
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", group="abandoned", topic="t"}
+        values: 0+60x80
+      - series: troupe_group_lag_records{cluster_id="bad", group="abandoned", topic="t"}
+        values: 0 1x79
+      - series: troupe_group_members{cluster_id="bad", group="abandoned"}
+        values: 0x80
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", group="growing", topic="t"}
+        values: 0+60x80
+      - series: troupe_group_lag_records{cluster_id="bad", group="growing", topic="t"}
+        values: 0+1x80
+      - series: troupe_group_members{cluster_id="bad", group="growing"}
+        values: 0x80
+      - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", group="large", topic="t"}
+        values: 0+60x80
+      - series: troupe_group_lag_records{cluster_id="bad", group="large", topic="t"}
+        values: 2000000x80
+      - series: troupe_group_members{cluster_id="bad", group="large"}
+        values: 0x80
+    alert_rule_test:
+      - alertname: TroupeConsumerLagHigh
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: bad, group: growing, topic: t}
+            exp_annotations:
+              summary: 'Consumer lag of group growing is 16m 0s. Records: 16. Members: 0.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
+          - exp_labels: {severity: warning, cluster_id: bad, group: large, topic: t}
+            exp_annotations:
+              summary: 'Consumer lag of group large is 16m 0s. Records: 2000000. Members: 0.'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlaghigh
+      - alertname: TroupeGroupAbandoned
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: {severity: info, cluster_id: bad, group: abandoned, topic: t}
+            exp_annotations:
+              summary: Group abandoned has no members, and has left a few records of t unread.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupegroupabandoned
   - interval: 1m
     input_series:
       - series: troupe_mirror_lag_seconds{cluster_id="bad", instance="1", mirror="m"}
@@ -503,3 +547,97 @@ tests:
             exp_annotations:
               summary: 'The lag of a group has not been measured for 15m 0s.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeconsumerlagunknown
+  # A killed node has one alert at a time. A brief election does not delay it.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x70
+      - series: troupe_cluster_problems{cluster_id="bad", kind="node-down", node="3", severity="warning"}
+        values: 1 1 0 1x27
+      - series: troupe_cluster_problems{cluster_id="bad", kind="node-down", node="3", severity="critical"}
+        values: 0 0 1 0x27
+      - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
+        values: 0x30
+      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+        values: 0+60x30
+      - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
+        values: 0+30x30
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemWarning", kind="node-down", node="3"}', value: 1}
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemWarning", kind="node-down", node="3"}', value: 1}
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TroupeNodeDown", kind="node-down", node="3"}', value: 1}
+  # A node whose failure stops partitions has one critical alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x70
+      - series: troupe_cluster_problems{cluster_id="bad", kind="node-down", node="3", severity="critical"}
+        values: 1x30
+      - series: troupe_peer_up{cluster_id="bad", instance="1", peer="3"}
+        values: 0x30
+      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+        values: 0+60x30
+      - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
+        values: 0+30x30
+      - series: troupe_metadata_leader_known{cluster_id="bad"}
+        values: 0x30
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemCritical", kind="node-down", node="3"}', value: 1}
+  # A full disk has one alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x70
+      - series: troupe_cluster_problems{cluster_id="bad", kind="disk-low", node="3", severity="critical"}
+        values: 1x30
+      - series: troupe_requests_total{cluster_id="bad", api="Produce"}
+        values: 0+60x30
+      - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
+        values: 0+30x30
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="a"}
+        values: 0x30
+      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="a"}
+        values: 50x30
+      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="a"}
+        values: 10x30
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="a"}
+        values: 5x30
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemCritical", kind="disk-low", node="3"}', value: 1}
+    alert_rule_test:
+      - alertname: TroupeProblemCritical
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: critical, kind: disk-low, node: '3'}
+            exp_annotations:
+              summary: 'Cluster status reports disk-low on node 3 (count: 1).'
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#disk-low
+  # A long scale-out has no alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x70
+      - series: troupe_cluster_problems{cluster_id="bad", kind="moving", severity="info"}
+        values: 4x70
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples: []

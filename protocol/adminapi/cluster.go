@@ -55,7 +55,7 @@ type Problem struct {
 	Replica       uint64  `json:"replica,omitempty"`
 	DurationMS    int64   `json:"duration_ms,omitempty"`
 	Reason        string  `json:"reason"`
-	CausedByNodes []int32 `json:"caused_by_nodes,omitempty"` // unreachable nodes
+	CausedByNodes []int32 `json:"caused_by_nodes,omitempty"` // faulty nodes
 	// RootCauseIndex is the index in ClusterStatus.Problems of the problem that causes this one. A
 	// root cause has its own index.
 	RootCauseIndex int `json:"root_cause_index"`

@@ -30,6 +30,7 @@ type Snapshot struct {
 
 	emptyDisks map[metadata.NodeID]bool
 	unreported []metadata.NodeID // see ConfirmISRs
+	faults     faultIndex        // of the nodes and their reports; set by Assess
 }
 
 // SetEmptyDisks records the nodes that run without their data. Although connected, they count as
@@ -118,7 +119,7 @@ type Problem struct {
 	Replica   storage.ReplicaID
 	MS        int64
 	Reason    string
-	// CausedBy lists the unreachable nodes that cause this problem.
+	// CausedBy lists the faulty nodes that cause this problem of a partition.
 	CausedBy []metadata.NodeID
 }
 
@@ -149,12 +150,16 @@ func (snap Snapshot) Assess() Cluster {
 	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
 		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
 	}
-	snap.assessPartitions(&c)
-	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
-	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}
+
+	// The problems of partitions refer to the faults of the nodes, so they are assessed last.
+	snap.faults = indexFaults(slices.Clone(c.Problems))
+	snap.assessPartitions(&c)
+	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
+	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
+
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(a.Kind.rank(), b.Kind.rank())
 	})
@@ -176,8 +181,9 @@ func (c *Cluster) HasOnlyTransientProblems() bool {
 // sorts only the topics with problems, which are typically a few out of thousands.
 func (snap Snapshot) assessPartitions(c *Cluster) {
 	if snap.Image.Meta != nil {
+		counts := c.Partitions
 		snap.assessPartition(snap.Image.Meta, c)
-		c.Partitions = Partitions{} // report its problems, but do not count it
+		c.Partitions = counts // report its problems, but do not count it
 	}
 	all := c.Problems
 	problemsByTopic := make(map[string][]Problem)
@@ -305,12 +311,12 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	case !l.Known:
 		c.Partitions.Leaderless++
 		up := snap.votersUp(part)
-		causedBy = snap.downNodesBlockingQuorum(part, up)
+		causedBy = snap.nodesPreventingElection(part, up)
 		problem(Leaderless, "%s",
 			cmp.Or(snap.describeLostQuorum(part, up), "quorum is available; election in progress"))
 	case len(lagging) > 0:
 		c.Partitions.UnderReplicated++
-		causedBy = snap.allDown(lagging)
+		causedBy = snap.nodesCausingLag(part, lagging)
 		problem(UnderReplicated, "not in sync: %s", snap.formatNodes(lagging))
 	}
 	causedBy = nil
@@ -496,7 +502,6 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 			Replica:   b.Replica,
 			MS:        b.MS,
 			Reason:    reason,
-			CausedBy:  snap.allDown([]metadata.NodeID{b.Node}),
 		})
 	}
 	for _, h := range r.Blockers {

@@ -67,3 +67,79 @@ func TestCausesOfManyProblems(t *testing.T) {
 		t.Errorf("took %v, want at most 1s", elapsed)
 	}
 }
+
+// fallBehind removes node 2 from the ISRs of t-0 and t-1, which node 1 then leads.
+func (c *testCluster) fallBehind() {
+	report := c.Reports[1]
+	for _, part := range c.Image.Topics["t"].Partitions[:2] {
+		c.leaders[part.RaftGroup] = Leader{Known: true, Node: 1, InSync: []metadata.NodeID{1, 3}}
+		report.Lagging = append(report.Lagging, LaggingReplica{RaftGroup: part.RaftGroup, Node: 2, Entries: 7})
+	}
+	c.Reports[1] = report
+}
+
+// checkSingleCause checks that all problems result from one problem of node 2, with one finding.
+func (c *testCluster) checkSingleCause(t *testing.T, want Kind) Cause {
+	t.Helper()
+	assessment := c.Assess()
+	causes := assessment.Causes()
+	if len(causes) != 1 || causes[0].Kind != want || causes[0].Node != 2 || len(assessment.Findings) != 1 {
+		t.Fatalf("got causes %+v and findings %+v, want only %s on node 2", causes, assessment.Findings, want)
+	}
+	return causes[0]
+}
+
+func TestCausesAttributesSymptomsToAnyFaultOfNode(t *testing.T) {
+	for want, phases := range map[Kind][]Phase{
+		DiskLow:           {Impaired, Fenced, OutOfSpace},
+		ListenerSuspended: {RejectingConns},
+		NodeImpaired:      {Syncing, Fenced, Impaired},
+		NodeFenced:        {Fenced},
+		Waiting:           {Syncing},
+		Lagging:           nil,
+	} {
+		t.Run(string(want), func(t *testing.T) {
+			s := newTestCluster(t)
+			s.fallBehind()
+			report := Report{Node: 2}
+			for _, phase := range phases {
+				report.Stalls = append(report.Stalls, Stall{Phase: phase, Detail: "detail"})
+			}
+			report.Stalls = append(report.Stalls, Stall{RaftGroup: s.Image.Partition("t", 0).RaftGroup, Phase: Electing})
+			s.Reports[2] = report
+
+			s.checkSingleCause(t, want)
+		})
+	}
+}
+
+func TestCausesAttributesOnlyOwnPartitionToQuarantinedReplica(t *testing.T) {
+	s := newTestCluster(t)
+	s.fallBehind()
+	s.Reports[2] = Report{Node: 2, Quarantined: []Quarantined{{RaftGroup: s.Image.Partition("t", 0).RaftGroup}}}
+
+	c := s.Assess()
+	var got []string
+	for _, x := range c.Causes() {
+		got = append(got, fmt.Sprintf("%s %s %d", x.Kind, x.Partition, len(x.Effects)))
+	}
+	checkLines(t, got, "quarantined t-0 2", "lagging t-1 1")
+}
+
+func TestCausesAttributesElectionToFaultyVoter(t *testing.T) {
+	s := newTestCluster(t)
+	raftGroup := s.Image.Partition("t", 0).RaftGroup
+	s.leaders[raftGroup] = Leader{}
+	s.Reports[1] = Report{Node: 1, Stalls: []Stall{{RaftGroup: raftGroup, Phase: Electing}}}
+	checkLines(t, formatCounts(s.countCauses()), "leaderless -1 critical: 1")
+
+	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: Impaired}}}
+	checkLines(t, formatCounts(s.countCauses()), "node-impaired 2 critical: 1")
+}
+
+func TestCausesKeepsCorruptLogSeparate(t *testing.T) {
+	s := newTestCluster(t)
+	corrupt := Stall{RaftGroup: s.Image.Partition("t", 2).RaftGroup, Phase: CorruptLog}
+	s.Reports[3] = Report{Node: 3, Stalls: []Stall{corrupt, {Phase: Impaired}}}
+	checkLines(t, formatCounts(s.countCauses()), "node-impaired 3 warning: 1", "waiting 3 warning: 1")
+}

@@ -1,6 +1,7 @@
 package clusterhealth
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"testing"
@@ -22,20 +23,40 @@ func TestKindsListsEveryConstant(t *testing.T) {
 	}
 }
 
-func TestCountsIncludePartitionsWithoutLiveReplica(t *testing.T) {
+// formatCounts returns the counts that have a node or are not zero.
+func formatCounts(counts []CauseCount) (lines []string) {
+	for _, c := range counts {
+		if c.Node >= 0 || c.Count > 0 {
+			lines = append(lines, fmt.Sprintf("%s %d %s: %d", c.Kind, c.Node, c.Severity, c.Count))
+		}
+	}
+	return lines
+}
+
+func (c *testCluster) countCauses() []CauseCount {
+	assessment := c.Assess()
+	return assessment.CountCauses()
+}
+
+func TestCountCausesCountsDownNodeOnce(t *testing.T) {
 	s := newTestCluster(t)
+	s.kill(2)
+	checkLines(t, formatCounts(s.countCauses()), "node-down 2 warning: 1")
+
+	// Node 3 has the only replica of a partition.
+	s = newTestCluster(t)
 	s.kill(3)
-	c := s.Assess()
-	got := c.CountProblems()
-	if len(got) != len(kinds) || got[Leaderless] != 1 || got[NodeDown] != 1 || got[UnderReplicated] != 3 {
-		t.Errorf("got counts %v for the problems %v", got, s.problems())
+	got := s.countCauses()
+	checkLines(t, formatCounts(got), "node-down 3 critical: 1")
+	if len(got) != len(kinds)+1 {
+		t.Errorf("got counts %v, want a zero for each kind", got)
 	}
 	if total, leaderless := s.CountPartitions(); total != 3 || leaderless != 1 {
 		t.Errorf("got %d of %d partitions leaderless, want 1 of 3", leaderless, total)
 	}
 }
 
-func TestCountProblemsOmitsUnconfirmedZeros(t *testing.T) {
+func TestCountCausesOmitsUnconfirmedZeros(t *testing.T) {
 	for _, missing := range []bool{false, true} {
 		s := newTestCluster(t)
 		s.Reports[1] = Report{Node: 1, Stalls: []Stall{{Phase: OutOfSpace}}}
@@ -43,12 +64,32 @@ func TestCountProblemsOmitsUnconfirmedZeros(t *testing.T) {
 		if missing {
 			delete(s.Reports, 2)
 		}
-		c := s.Assess()
-		got := c.CountProblems()
+
+		got := map[Kind]int{}
+		for _, c := range s.countCauses() {
+			got[c.Kind] += c.Count
+		}
 		_, hasBlocked := got[ConsumersBlocked]
 		_, hasLeaderless := got[Leaderless]
 		if hasBlocked || !hasLeaderless || got[DiskLow] != 1 {
 			t.Errorf("missing=%t: got %v, want disk-low and leaderless, but not consumers-blocked", missing, got)
 		}
 	}
+}
+
+func TestCauseHistoryAddsConfirmedZeros(t *testing.T) {
+	s := newTestCluster(t)
+	var history CauseHistory
+	check := func(report Report, want ...string) {
+		t.Helper()
+		s.Reports[1] = report
+		checkLines(t, formatCounts(history.AddResolved(s.countCauses(), s.Image)), want...)
+	}
+
+	check(Report{Node: 1, Stalls: []Stall{{Phase: OutOfSpace}}}, "disk-low 1 critical: 1")
+	check(Report{Node: 1, Incomplete: true})
+	check(Report{Node: 1}, "disk-low 1 critical: 0")
+
+	delete(s.Image.Nodes, 1)
+	check(Report{Node: 1})
 }

@@ -2,6 +2,7 @@ package clusterhealth
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,10 +59,21 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 		if part.RaftGroup == metadata.MetaRaftGroup {
 			e.Voters = nodeIDs(VoterNodes(part))
 		} else if affected[PartitionName(part)] {
-			e.Partitions = append(e.Partitions, snap.PartitionEvidence(part))
+			p := snap.PartitionEvidence(part)
+			p.OutOfSync = slices.DeleteFunc(p.OutOfSync, func(id int32) bool {
+				return snap.isLagExplained(metadata.NodeID(id), part)
+			})
+			e.Partitions = append(e.Partitions, p)
 		}
 	})
 	return e
+}
+
+// isLagExplained reports whether a replica has a fault other than its lag. That fault has its own
+// finding, and waiting for the replica would not help.
+func (snap Snapshot) isLagExplained(node metadata.NodeID, part *metadata.Partition) bool {
+	i := snap.faults.ofReplica(node, PartitionName(part))
+	return i >= 0 && snap.faults.problems[i].Kind != Lagging
 }
 
 // PartitionEvidence returns the replication state of a partition. It requires no reports.

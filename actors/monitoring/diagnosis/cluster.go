@@ -87,6 +87,12 @@ func (c Cluster) isConnected(id int32) bool {
 	return n.Connected
 }
 
+// canCatchUp reports whether the node has no known fault that keeps its replicas out of sync.
+func (c Cluster) canCatchUp(id int32) bool {
+	n, _ := c.Node(id)
+	return n.Connected && n.DiskLow == "" && n.DiskError == ""
+}
+
 func (c Cluster) hasEmptyDisk(id int32) bool {
 	n, _ := c.Node(id)
 	return n.EmptyDisk
@@ -227,7 +233,7 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 		case p.InSync < min(p.MinISR, len(p.Voters)): // as in Kafka, the replication factor caps the minimum
 			belowMinISR = append(belowMinISR, p)
 		}
-		if nodes := filter(p.OutOfSync, c.isConnected); p.Leader >= 0 && nodes != nil {
+		if nodes := filter(p.OutOfSync, c.canCatchUp); p.Leader >= 0 && nodes != nil {
 			lagging, laggingNodes = append(lagging, p), append(laggingNodes, nodes...)
 		}
 	}

@@ -127,9 +127,10 @@ func readAlertRules(t *testing.T) (all []alertRule) {
 	return slices.DeleteFunc(all, func(r alertRule) bool { return r.Alert == "" })
 }
 
-// problemAlertPattern extracts the severity and the excluded kind from an alert on cluster
+// problemAlertPattern extracts the lowest severity and the excluded kind from an alert on cluster
 // problems.
-var problemAlertPattern = regexp.MustCompile(`^troupe:cluster_problems:max\{severity="(\w+)"(?:, kind!="(.+)")?\} > 0$`)
+var problemAlertPattern = regexp.MustCompile(
+	`^(?:max by \([^)]+\) \()?troupe:cluster_problems:max\{severity=~?"(\w+)[^"]*"(?:, kind!="([^"]+)")?\}\)? > 0`)
 
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 	tests, runbooks := readText(t, observabilityDir+"/rules_test.yml"), readText(t, runbooksPage)
@@ -159,8 +160,16 @@ func TestProblemKindsHaveAlertsAndRunbooks(t *testing.T) {
 				severities = append(severities, r.Labels["severity"])
 			}
 		}
-		if !slices.Equal(severities, []string{severity}) {
-			t.Errorf("%s has alerts with the severities %v, want one %s alert", kind, severities, severity)
+
+		want := []string{severity}
+		if k == clusterhealth.Moving { // routine work; a stalled move has another kind
+			want = nil
+		}
+		if k == clusterhealth.NodeDown { // escalates after ten minutes
+			want = []string{"critical", severity}
+		}
+		if !slices.Equal(severities, want) {
+			t.Errorf("%s has alerts with the severities %v, want %v", kind, severities, want)
 		}
 		if section := "### " + kind + "\n\nSeverity: " + severity + ". "; !strings.Contains(runbooks, section) {
 			t.Errorf("the runbooks lack a section that starts with %q", section)

@@ -8,15 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/node"
 )
 
 // healthFamilies describe the whole cluster. Every node exports them.
 var healthFamilies = []metricFamily{
-	{"troupe.cluster.problems", gauge, "{problem}", []string{"kind", "severity", "quorum"},
-		"Number of problems in the cluster status, by kind and severity (critical, warning, info). The quorum " +
-			"label is false if the assessing node knew no metadata leader. Do not sum over nodes.", readProblems},
+	{"troupe.cluster.problems", gauge, "{problem}", []string{"kind", "node", "severity", "quorum"},
+		"Number of root causes in the cluster status, by kind, affected node (if any) and severity (critical, " +
+			"warning, info). A cause with a critical effect is critical. The quorum label is false if the " +
+			"assessing node knew no metadata leader. Every node exports the same values, so do not sum them.",
+		readProblems},
 	{"troupe.cluster.assessment.age", gauge, "s", nil,
 		"Age of the cluster health assessment that this node exports, in seconds.", func(r *scrapeData, p *pointSet) {
 			if a := r.Cluster.Assessment; a != nil {
@@ -38,10 +39,13 @@ func readProblems(r *scrapeData, p *pointSet) {
 	if a == nil {
 		return
 	}
-	for _, kind := range clusterhealth.Kinds() {
-		if n, known := a.Problems[kind]; known {
-			p.addValue(float64(n), string(kind), string(kind.Severity()), strconv.FormatBool(a.Quorum))
+
+	for _, c := range a.Causes {
+		nodeID := ""
+		if c.Node >= 0 {
+			nodeID = strconv.Itoa(int(c.Node))
 		}
+		p.addValue(float64(c.Count), string(c.Kind), nodeID, string(c.Severity), strconv.FormatBool(a.Quorum))
 	}
 }
 

@@ -19,14 +19,17 @@ func TestProblemsMetricOmitsUnknownCounts(t *testing.T) {
 	if f, _, _ := scrapeMetrics(t, Off, o); f[name] != nil {
 		t.Errorf("got %v without an assessment", f[name])
 	}
+
+	down := clusterhealth.CauseKey{Kind: clusterhealth.NodeDown, Node: 0, Severity: clusterhealth.Critical}
+	moves := clusterhealth.CauseKey{Kind: clusterhealth.Moving, Node: -1, Severity: clusterhealth.Info}
 	o.Cluster.Assessment = &node.Assessment{
-		Problems: map[clusterhealth.Kind]int{clusterhealth.DiskLow: 2, clusterhealth.Moving: 0}, Quorum: true,
+		Causes: []clusterhealth.CauseCount{{CauseKey: down, Count: 1}, {CauseKey: moves}}, Quorum: true,
 	}
 	f, _, _ := scrapeMetrics(t, Off, o)
-	diskLow := seriesValue(t, f, name, "kind", "disk-low", "severity", "critical", "quorum", "true")
+	nodeDown := seriesValue(t, f, name, "kind", "node-down", "node", "0", "severity", "critical", "quorum", "true")
 	moving := seriesValue(t, f, name, "kind", "moving", "severity", "info", "quorum", "true")
-	if diskLow != 2 || moving != 0 || len(f[name].GetMetric()) != 2 {
-		t.Errorf("got %v, want %v", f[name], o.Cluster.Assessment.Problems)
+	if nodeDown != 1 || moving != 0 || len(f[name].GetMetric()) != 2 {
+		t.Errorf("got %v, want %v", f[name], o.Cluster.Assessment.Causes)
 	}
 }
 

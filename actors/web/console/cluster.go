@@ -207,7 +207,7 @@ func newRootCause(cause clusterhealth.Cause) rootCause {
 		g := &c.Groups[i]
 		if key := [2]string{g.Label, e.Partition}; e.Partition == metadataGroup {
 			g.Metadata = true
-		} else if !counted[key] { // several replicas of a partition can have the same problem
+		} else if e.Partition != "" && !counted[key] { // several replicas of a partition can have the same problem
 			counted[key] = true
 			g.Count++
 		}

@@ -33,7 +33,7 @@ type alertRow struct {
 const maxAlertsShown = 20
 
 // alertLabels lists the labels to display. Other labels of a custom rule cannot be authorized.
-var alertLabels = []model.LabelName{"kind", "instance", "peer", "group", "topic", "mirror", "api", "pool"}
+var alertLabels = []model.LabelName{"kind", "node", "instance", "group", "topic", "mirror", "api", "pool"}
 
 // severityOrder lists the alert severities in ascending order.
 var severityOrder = []string{"info", "warning", "critical"}

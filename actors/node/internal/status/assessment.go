@@ -21,7 +21,7 @@ const (
 
 // Assessment summarizes the result of Health for metrics. It is sent between nodes as JSON.
 type Assessment struct {
-	Problems map[clusterhealth.Kind]int `json:"Problems"` // see Cluster.CountProblems; read-only
+	Causes []clusterhealth.CauseCount `json:"Causes"` // see Cluster.CountCauses; read-only
 	// Quorum is false if the assessing node knew no metadata leader, and may thus be isolated.
 	Quorum bool  `json:"Quorum"`
 	AgeMS  int64 `json:"AgeMS"` // milliseconds since the assessment finished
@@ -58,6 +58,7 @@ type assessments struct {
 	computed   *cachedAssessment // accessed only by the computation in progress
 	exported   atomic.Pointer[cachedAssessment]
 	refreshing atomic.Bool
+	history    clusterhealth.CauseHistory // accessed only by the refresh in progress
 }
 
 // assessmentRPC returns the receiver's own assessment.
@@ -69,7 +70,7 @@ func (o *Observer) handleAssessment(metadata.NodeID, rpc.Empty) (Assessment, err
 			return *a
 		}
 		c := o.Health(o.nodeCtx.Context)
-		a := Assessment{Problems: c.CountProblems(), Quorum: c.MetaLeader >= 0}
+		a := Assessment{Causes: c.CountCauses(), Quorum: c.MetaLeader >= 0}
 		o.assessments.computed = &cachedAssessment{a, o.nodeCtx.Now()}
 		return a
 	}), nil
@@ -96,6 +97,8 @@ func (o *Observer) refreshAssessment() {
 		o.assessments.exported.Store(nil)
 		return
 	}
+
+	a.Causes = o.assessments.history.AddResolved(a.Causes, o.nodeCtx.Image())
 	o.assessments.exported.Store(&cachedAssessment{a, o.nodeCtx.Now()})
 }
 

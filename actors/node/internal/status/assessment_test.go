@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -78,7 +79,10 @@ func TestAssessmentIsSharedByAllNodes(t *testing.T) {
 			for from := range metadata.NodeID(50) {
 				go func() {
 					a, err := o.handleAssessment(from, rpc.Empty{})
-					if err != nil || a.Quorum || a.Problems[clusterhealth.WorkSuspended] != 1 {
+					suspended := slices.ContainsFunc(a.Causes, func(c clusterhealth.CauseCount) bool {
+						return c.Kind == clusterhealth.WorkSuspended && c.Count == 1
+					})
+					if err != nil || a.Quorum || !suspended {
 						t.Errorf("got %+v, %v, want suspended work and no quorum", a, err)
 					}
 				}()
