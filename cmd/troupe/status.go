@@ -55,25 +55,78 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 	if len(c.Problems) == 0 {
 		return
 	}
-	effects := map[int][]adminapi.Problem{}
-	for i, x := range c.Problems {
-		if x.RootCauseIndex != i {
-			effects[x.RootCauseIndex] = append(effects[x.RootCauseIndex], x)
-		}
-	}
+
 	fmt.Fprintln(out)
 	fmt.Fprintln(w, "PROBLEM\tNODE\tPARTITION\tREPLICA\tDURATION\tREASON")
-	for i, x := range c.Problems {
+	for _, row := range groupProblems(c.Problems) {
+		row.print(w)
+	}
+	w.Flush()
+}
+
+// problemRow holds the root causes of one kind on one node, and their effects.
+type problemRow struct {
+	causes, effects []adminapi.Problem
+}
+
+// groupProblems returns one row per kind and node, so that the output does not grow with the number
+// of partitions.
+func groupProblems(problems []adminapi.Problem) (rows []*problemRow) {
+	type rowKey struct {
+		kind string
+		node int32
+	}
+	byKey := map[rowKey]*problemRow{}
+	for i, x := range problems {
 		if x.RootCauseIndex != i {
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s%s\n", x.Kind, ifElse(x.Node < 0, "-", fmt.Sprint(x.Node)),
-			ifElse(x.Partition == "", "-", x.Partition),
-			ifElse(x.Replica == 0, "-", fmt.Sprint(x.Replica)),
-			ifElse(x.DurationMS == 0, "-", (time.Duration(x.DurationMS)*time.Millisecond).Round(time.Second).String()),
-			x.Reason, summarizeEffects(effects[i]))
+		key := rowKey{kind: x.Kind, node: x.Node}
+		if byKey[key] == nil {
+			byKey[key] = &problemRow{}
+			rows = append(rows, byKey[key])
+		}
+		byKey[key].causes = append(byKey[key].causes, x)
 	}
-	w.Flush()
+
+	for i, x := range problems {
+		if x.RootCauseIndex == i {
+			continue
+		}
+		cause := problems[x.RootCauseIndex]
+		row := byKey[rowKey{kind: cause.Kind, node: cause.Node}]
+		row.effects = append(row.effects, x)
+	}
+	return rows
+}
+
+// maxReasonsPerRow limits the different reasons in a row of the problem table.
+const maxReasonsPerRow = 3
+
+// print writes the location of the first cause, and the first few different reasons.
+func (r *problemRow) print(w io.Writer) {
+	first := r.causes[0]
+	var reasons []string
+	for _, x := range r.causes {
+		if len(reasons) < maxReasonsPerRow && !slices.Contains(reasons, x.Reason) {
+			reasons = append(reasons, x.Reason)
+		}
+	}
+
+	text := strings.Join(reasons, " | ")
+	if len(r.causes) > 1 {
+		text += fmt.Sprintf("; %d problems of this kind", len(r.causes))
+	}
+	text += summarizeEffects(r.effects)
+	if len(r.causes)+len(r.effects) > 1 {
+		text += " (use --format json for details)"
+	}
+
+	duration := (time.Duration(first.DurationMS) * time.Millisecond).Round(time.Second)
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", first.Kind, ifElse(first.Node < 0, "-", fmt.Sprint(first.Node)),
+		ifElse(first.Partition == "", "-", first.Partition),
+		ifElse(first.Replica == 0, "-", fmt.Sprint(first.Replica)),
+		ifElse(first.DurationMS == 0, "-", duration.String()), text)
 }
 
 // summarizeEffects counts the problems that result from one cause, such as the partitions that are
@@ -98,7 +151,7 @@ func summarizeEffects(effects []adminapi.Problem) string {
 	if metadata != nil {
 		parts = append(parts, "metadata "+strings.Join(slices.Compact(metadata), " and "))
 	}
-	return "; resulting problems: " + strings.Join(parts, ", ") + " (use --format json for details)"
+	return "; resulting problems: " + strings.Join(parts, ", ")
 }
 
 func ifElse(condition bool, yes, no string) string {

@@ -73,6 +73,22 @@ func TestStatusGroupsProblemsByCause(t *testing.T) {
 	}
 }
 
+func TestStatusPrintsOneRowPerKindAndNode(t *testing.T) {
+	var c clusterhealth.Cluster
+	for _, partition := range []string{"a-0", "a-1", "a-2"} {
+		for _, node := range []metadata.NodeID{1, 2} {
+			c.Problems = append(c.Problems, clusterhealth.Problem{
+				Kind: clusterhealth.OutOfService, Node: node, Partition: partition, Reason: "bad checksum",
+			})
+		}
+	}
+
+	text, _ := runAdmin(t, fixedHealth{cluster: c}, "cluster", "status")
+	if strings.Count(text, "bad checksum") != 2 || strings.Count(text, "; 3 problems of this kind (") != 2 {
+		t.Error(text)
+	}
+}
+
 // An unknown subcommand returns an error instead of printing help and succeeding.
 func TestUnknownSubcommands(t *testing.T) {
 	for line, want := range map[string]string{
