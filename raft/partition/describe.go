@@ -11,6 +11,7 @@ type ProducerState struct {
 	Epoch         int16 `json:"Epoch"`
 	LastSequence  int32 `json:"LastSequence"`  // -1 if no sequence was used in this epoch
 	LastTimestamp int64 `json:"LastTimestamp"` // max timestamp of the last batch, Unix ms
+	LastOffset    int64 `json:"LastOffset"`    // base offset of the last batch
 
 	TransactionStart int64 `json:"TransactionStart"` // first offset of the open transaction, or -1
 	// CoordinatorEpoch is the epoch in the producer's last transaction marker, or -1.
@@ -23,7 +24,8 @@ func (p *Partition) ProducerStates() []ProducerState {
 	for id, known := range p.producers {
 		newest := known.lastBatch()
 		all = append(all, ProducerState{
-			id, known.epoch, newest.last, newest.time, known.txnStart, known.coordinatorEpoch,
+			ID: id, Epoch: known.epoch, LastSequence: newest.last, LastTimestamp: newest.time, LastOffset: newest.base,
+			TransactionStart: known.txnStart, CoordinatorEpoch: known.coordinatorEpoch,
 		})
 	}
 	slices.SortFunc(all, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })

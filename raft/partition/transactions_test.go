@@ -310,7 +310,7 @@ func TestProducerStatesIncludeTransactions(t *testing.T) {
 	s.endTxn(2, 6, true)
 	want := []ProducerState{
 		{ID: 1, Epoch: 0, LastSequence: 0, TransactionStart: 0, CoordinatorEpoch: -1},
-		{ID: 2, Epoch: 6, LastSequence: -1, LastTimestamp: 10, TransactionStart: -1, CoordinatorEpoch: 4},
+		{ID: 2, Epoch: 6, LastSequence: -1, LastTimestamp: 10, LastOffset: 2, TransactionStart: -1, CoordinatorEpoch: 4},
 	}
 	for i, got := range s.p.ProducerStates() {
 		if got != want[i] {
