@@ -82,6 +82,9 @@ type Environment struct {
 	Log string
 	// ForeignIDs is set if the cluster's records can contain IDs that another registry assigned.
 	ForeignIDs bool
+	// LostLog is set if the log replaces one that lost all its replicas. No ID is assigned until a
+	// restore or an import has provided the former IDs.
+	LostLog bool
 	// MaxBytes is the capacity for State.Usage, which the tenants share (ADR 21).
 	MaxBytes int64
 }

@@ -160,6 +160,24 @@ func TestForeignIDsAreSkippedOncePerContext(t *testing.T) {
 	}
 }
 
+func TestLostLogAssignsNoIDsUntilRestored(t *testing.T) {
+	backup := newTestLog(t)
+	backup.expect(0, registration("s", "a"))
+
+	l := newTestLog(t)
+	l.env.LostLog = true
+	l.expect(NotPermitted, registration("new", "n"))
+
+	o := backup.asOrigin(0)
+	l.expectMerge(o, o.SelectAll(), true, "s/1")
+	l.compactAndReplay()
+	for _, subject := range []string{"new", ":.empty:new"} {
+		if v := l.expect(0, registration(subject, "n")); v.ID <= inheritedIDGap {
+			t.Errorf("subject %q: got ID %d, which may have been assigned after the backup", subject, v.ID)
+		}
+	}
+}
+
 func TestMergeExtendsUnchangedSubject(t *testing.T) {
 	east := newTestLog(t)
 	east.expect(0, registration("s", "a"))

@@ -78,6 +78,11 @@ func (s *State) highestVersion(subject string) int32 {
 }
 
 func (d *decision) addVersion(latest *Version) error {
+	if d.LostLog && len(d.state.highestIDs.Values()) == 0 {
+		return Errorf(NotPermitted, "The registry lost its schemas, and records may still contain their IDs; first "+
+			"run `troupe backup restore --topic _schemas` or `troupe registry import`")
+	}
+
 	c, err := d.state.newCandidate(d.Subject, d.Schema, d.search(), Live, d.Formats)
 	if err != nil {
 		return err
@@ -206,7 +211,8 @@ func (d *decision) highestID() highestID {
 		})
 	}
 	highest.Log = d.Log
-	if inherited || d.ForeignIDs && !highest.Inherited {
+	hasUnlistedIDs := d.ForeignIDs || d.LostLog
+	if inherited || hasUnlistedIDs && !highest.Inherited {
 		highest.skip()
 	}
 	return highest
