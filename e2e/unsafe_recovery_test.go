@@ -65,7 +65,7 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 	}
 	for _, word := range []string{
 		"4 Raft groups have lost quorum", "__meta", "kept-0", "kept-1", "kept-2", "1 of 3", "  100  ",
-		"cannot be recovered: gone-0",
+		"is found later: gone-0",
 	} {
 		if !strings.Contains(out, word) {
 			t.Errorf("recovery plan lacks %q:\n%s", word, out)
@@ -87,9 +87,8 @@ func TestUnsafeRecoveryAfterLosingTwoNodes(t *testing.T) {
 func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
 	polltest.Eventually(t, "all partitions have leaders again", func(context.Context) error {
-		// gone-0 remains leaderless.
 		if h := clusterHealth(t, survivor); h.MetadataLeader != int32(survivor.ID) ||
-			h.Partitions.Leaderless != 1 || len(h.Recoveries) != 1 {
+			h.Partitions.Leaderless != 0 || len(h.Recoveries) != 1 {
 			return fmt.Errorf("%+v", h)
 		}
 		return nil
@@ -112,7 +111,7 @@ func checkRecoveredCluster(t *testing.T, c *cluster.Cluster, rec *history.Record
 	}
 	h := clusterHealth(t, survivor)
 	if len(h.Recoveries) != 1 ||
-		fmt.Sprint(h.Recoveries[0].LostNodes, h.Recoveries[0].UnrecoverablePartitions,
+		fmt.Sprint(h.Recoveries[0].LostNodes, h.Recoveries[0].RecreatedPartitions,
 			len(h.Recoveries[0].RecoveredPartitions)) != "[2 3] [gone-0] 4" {
 		t.Errorf("unexpected recovery records: %+v", h.Recoveries)
 	}
@@ -134,10 +133,6 @@ func producerID(t *testing.T, at *cluster.Node) int64 {
 // with an empty disk. The rebuilt nodes must then tolerate the survivor's failure.
 func rejoinLostNodes(t *testing.T, c *cluster.Cluster, rec *history.Recorder, survivor *cluster.Node) {
 	t.Helper()
-	ctx := polltest.Context(t)
-	if _, err := c.Admin().DeleteTopic(ctx, "gone"); err != nil { // This topic is unrecoverable.
-		t.Fatal(err)
-	}
 	p := load.Start(t, c, rec, load.Config{Topic: "kept", Partitions: 3, Linger: backgroundLinger})
 	third := c.Node(3)
 	if err := os.Rename(third.Data()+".old", third.Data()); err != nil {

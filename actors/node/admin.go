@@ -27,6 +27,21 @@ type Admin interface {
 	Recover(ctx context.Context, lost []metadata.NodeID, id string) (recovery.Plan, error)
 }
 
+// initRecreator creates the component that recreates lost partitions during a recovery.
+func (b *builder) initRecreator() {
+	b.recreator = controller.NewRecreator(b.nodeCtx, controller.RecreatorOptions{
+		Metadata:     b.meta,
+		Placer:       b.placer,
+		Leaders:      b.leaders,
+		RPCs:         b.rpcs,
+		Replica:      b.replicas.Get,
+		Groups:       b.groups,
+		Transactions: b.transactions.Host,
+		Bucket:       b.tiered.archiver.Owner(),
+	})
+	b.register(component{name: "recovery", rpcs: b.recreator.RegisterRPCs})
+}
+
 // SubmitAdminCommand submits an operator command to the metadata Raft group. A rejection error
 // includes the remedy.
 func (n *Node) SubmitAdminCommand(ctx context.Context, c metadata.Command) error {

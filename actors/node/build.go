@@ -60,6 +60,7 @@ type builder struct {
 	shares       *sharemgr.Manager
 	replicaMgr   *replicamgr.Manager
 	backups      *manager.Manager
+	recreator    *controller.Recreator
 	mirrors      *mirror.Service
 	logMgr       *logmgr.Manager
 	security     *authn.Security
@@ -114,6 +115,7 @@ func (b *builder) build() (*Node, error) {
 		{"archiver", withoutError(b.initArchiver)},
 		{"coordinators", b.openCoordinators},
 		{"replica manager", b.initManagers},
+		{"recovery", withoutError(b.initRecreator)},
 		{"schema registry", withoutError(b.initRegistry)},
 		{"Kafka server", b.openServer},
 		{"status", withoutError(b.initObserver)},
@@ -127,6 +129,7 @@ func (b *builder) build() (*Node, error) {
 		Monitor: b.observer,
 		Admin: controller.New(b.nodeCtx, controller.Options{
 			Metadata: b.meta, Placer: b.placer, Leaders: b.leaders, ReplicaMgr: b.replicaMgr, Quorums: b.LeaderClient,
+			Recreator: b.recreator,
 		}),
 		local:     b.services,
 		lifecycle: b.lifecycle,

@@ -87,6 +87,7 @@ func (s *Service) decide(c registry.Command, f *formats) decision {
 	env := registry.Environment{Formats: f, MaxBytes: s.node.MaxBytes, ForeignIDs: hasMirrored(s.node.Image())}
 	if d.topic != nil {
 		env.Log = hex.EncodeToString(d.topic.ID[:])
+		env.LostLog = d.topic.Partitions[0].FirstOffset > 0
 	}
 	d.result, d.records, d.err = d.snapshot.state.Decide(c, env)
 	return d

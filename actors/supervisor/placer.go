@@ -26,6 +26,9 @@ type Request struct {
 	Raised bool `json:"-"`
 
 	ReadReplicas *ReadReplicas `json:"ReadReplicas,omitempty"`
+
+	// RecreatePartition is a command without Nodes.
+	RecreatePartition *metadata.RecreatePartition `json:"RecreatePartition,omitempty"`
 }
 
 // ReadReplicas sets the number of read replicas of an existing partition.
@@ -134,6 +137,9 @@ func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pendin
 	case c.CreatePartitions != nil:
 		t := image.ByID[c.CreatePartitions.ID]
 		return target{topic: c.CreatePartitions.ID}, t != nil && len(t.Partitions) == c.CreatePartitions.From
+	case c.RecreatePartition != nil:
+		lost := c.RecreatePartition.RaftGroup
+		return target{raftGroup: lost}, image.RaftGroup(lost) != nil
 	default:
 		p := image.RaftGroup(c.AlterReplicas.RaftGroup)
 		pending = p != nil && slices.Equal(p.ReplicaIDs(), c.AlterReplicas.ExpectedReplicas)
@@ -164,8 +170,37 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadat
 		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs()}
 		c.Targets, _, err = l.placeReadReplicas(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err
+	case r.RecreatePartition != nil:
+		c := *r.RecreatePartition
+		c.Nodes, err = l.placeRecreated(image, image.RaftGroup(c.RaftGroup))
+		return &metadata.Command{RecreatePartition: &c}, err
 	}
 	return nil, protocol.Errorf(kerr.InvalidRequest, "unsupported placement request; upgrade the metadata leader")
+}
+
+// placeRecreated selects the voters that replace a lost partition. It retains the assignment if all of
+// its nodes can accept a replica. lost is nil if the command will have no effect.
+func (l *clusterLoad) placeRecreated(image *metadata.Image, lost *metadata.Partition) ([]metadata.NodeID, error) {
+	if lost == nil || lost.RaftGroup == metadata.MetaRaftGroup {
+		return nil, nil
+	}
+
+	var retained []metadata.NodeID
+	for _, r := range lost.Replicas {
+		if r.Role == metadata.Voter && l.byNode[r.Node] != nil {
+			retained = append(retained, r.Node)
+		}
+	}
+	if len(retained) == lost.ReplicationFactor() {
+		return retained, nil
+	}
+
+	voters := max(min(lost.ReplicationFactor(), len(l.nodes)), 1)
+	placement, err := l.placePartitions(1, voters, image.Topics[lost.Topic].Partitions...)
+	if err != nil {
+		return nil, err
+	}
+	return placement[0], nil
 }
 
 // addCommand adds the new replicas of a pending command to l.
@@ -175,6 +210,8 @@ func (l *clusterLoad) addCommand(image *metadata.Image, c *metadata.Command) {
 		l.addPartitions(c.CreateTopic.Placement)
 	case c.CreatePartitions != nil:
 		l.addPartitions(c.CreatePartitions.Placement)
+	case c.RecreatePartition != nil:
+		l.addPartitions([][]metadata.NodeID{c.RecreatePartition.Nodes})
 	default:
 		existing := image.RaftGroup(c.AlterReplicas.RaftGroup).Replicas
 		for _, t := range c.AlterReplicas.Targets {

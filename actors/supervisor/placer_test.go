@@ -48,6 +48,23 @@ func TestPlacerTracksNodeChanges(t *testing.T) {
 	h.expectPlacement(p, 6, 4, 3, 2, 4)
 }
 
+func TestPlacerRetainsNodesOfRecreatedPartition(t *testing.T) {
+	h := newTestCluster(t, testNodes(3, 0)...)
+	h.createTopic("t", []metadata.NodeID{3, 2})
+	r := Request{RecreatePartition: &metadata.RecreatePartition{RaftGroup: h.image().Partition("t", 0).RaftGroup}}
+	expectNodes := func(want ...metadata.NodeID) {
+		t.Helper()
+		if got := h.reserve(new(Placer), r).RecreatePartition.Nodes; !slices.Equal(got, want) {
+			t.Errorf("nodes = %v, want %v", got, want)
+		}
+	}
+	expectNodes(3, 2)
+
+	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 2}})
+	h.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 3}})
+	expectNodes(1)
+}
+
 // A reserved replica is counted exactly once at every stage of its command, and not at all after a failure.
 func TestPlacerCountsReservationOnce(t *testing.T) {
 	for _, kind := range []string{"topic", "partitions", "read replicas"} {

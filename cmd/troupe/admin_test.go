@@ -58,8 +58,10 @@ func (f *fakeCluster) SetMaintenance(_ context.Context, n metadata.NodeID, on bo
 }
 
 func (f *fakeCluster) PlanRecovery(_ context.Context, lost []metadata.NodeID) (recovery.Plan, error) {
-	p := recovery.Plan{ID: "theplan", Lost: lost, Unrecoverable: []string{"t-9"}, Intact: 4}
+	p := recovery.Plan{ID: "theplan", Lost: lost, Intact: 4}
 	if len(lost) != 1 {
+		p.Recreations = []recovery.Recreation{{Name: "t-9"}}
+		p.Consequences = []string{"Groups lose their offsets."}
 		p.Steps = []recovery.Step{
 			{
 				Name:          "t-0",
@@ -332,6 +334,7 @@ func TestRecoverRequiresConfirmation(t *testing.T) {
 		wantOutput  string
 	}{
 		{"cluster recover --lost 2,3", "", false, "t-0 1 77 1 of 3 123 2"},
+		{"cluster recover --lost 2,3 --yes", "", false, "- Groups lose their offsets."},
 		{"cluster recover --lost 2,3", "yes\n", false, "aborted"},
 		{"cluster recover --lost 2,3", "I accept data loss\n", true, "t-9"},
 		{"cluster recover --lost 2,3 --accept-data-loss", "", true, "recovery complete"},

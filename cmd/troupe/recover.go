@@ -23,6 +23,7 @@ func recoverCommand(a *adminClient) *cobra.Command {
 		Args:  cobra.NoArgs,
 		Long: `Recover Raft groups that have permanently lost a majority of their replicas. Each group continues from the surviving
 replica with the most recent log. Records stored only on the lost replicas are lost, even if they were acknowledged.
+A partition without a surviving replica is recreated empty, except for its tiered records.
 
 The command prints a plan with the possible data loss per partition and prompts for confirmation. It executes only that
 plan, at most once. "troupe cluster status" lists past recoveries. Groups that still have a quorum are not affected.
@@ -31,8 +32,8 @@ All nodes in --lost must be down and all other nodes must be up. NEVER RESTART T
 they could form their own quorum and operate as a second cluster.
 
 Use --lost "" if all nodes are up but partitions have lost quorum through disk loss or corruption, such as the loss of
-one of two replicas. If the metadata Raft group (__meta) is affected, it is recovered first. Then run the command again
-to recover the partitions.`,
+one of two replicas. Nodes whose disks were already declared lost may be down. If the metadata Raft group (__meta) is
+affected, it is recovered first. Then run the command again to recover the partitions.`,
 		Example: "  troupe cluster recover --lost 2,3\n  troupe cluster recover --lost \"\"",
 		RunE: func(c *cobra.Command, _ []string) error {
 			q := url.Values{"lost": {lost}}
@@ -41,7 +42,7 @@ to recover the partitions.`,
 				return err
 			}
 			printRecoveryPlan(c.OutOrStdout(), p)
-			if len(p.Steps) == 0 {
+			if len(p.Steps) == 0 && len(p.RecreatedPartitions) == 0 {
 				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum; " +
 					"if all replicas of a partition are quarantined, run troupe salvage")}
 			}
@@ -69,8 +70,8 @@ func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 	if len(p.LostNodes) > 0 {
 		scope = fmt.Sprintf("with nodes %v permanently lost", p.LostNodes)
 	}
-	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d are unaffected\n",
-		scope, len(p.Steps), p.IntactRaftGroups)
+	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d have lost all replicas, %d are unaffected\n",
+		scope, len(p.Steps), len(p.RecreatedPartitions)+len(p.UnrecoverablePartitions), p.IntactRaftGroups)
 	if len(p.Steps) > 0 {
 		fmt.Fprint(out, "\n"+
 			"These partitions will continue from their most recent surviving log. Records at or "+
@@ -84,9 +85,15 @@ func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 		}
 		w.Flush()
 	}
-	if len(p.UnrecoverablePartitions) > 0 {
-		fmt.Fprintf(out, "\nThese partitions have no surviving replica and cannot be recovered: %s\n"+
-			"Deleting their topics also deletes the other partitions and the intact records in the object store.\n",
-			strings.Join(p.UnrecoverablePartitions, ", "))
+
+	if len(p.RecreatedPartitions) > 0 {
+		fmt.Fprintf(out, "\nThese partitions have no surviving replica. They will be recreated without the lost "+
+			"records, even if a lost disk is found later: %s\n", strings.Join(p.RecreatedPartitions, ", "))
+	}
+	if len(p.Consequences) > 0 {
+		fmt.Fprintln(out, "\nConsequences:")
+	}
+	for _, text := range p.Consequences {
+		fmt.Fprintf(out, "  - %s\n", text)
 	}
 }

@@ -21,8 +21,8 @@ func replaceCommand(a *adminClient) *cobra.Command {
 same ID, an empty directory, and the same peers or a join address. The cluster rebuilds its replicas. If the node will not
 return, decommission it instead. This command does not cancel decommissioning.
 
-Partitions whose only replica is on this node lose all data. Partitions with two replicas are unavailable until you run
-"troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
+Partitions whose only replica is on this node lose their data. They, and partitions with two replicas, are unavailable
+until you run "troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
 			var r adminapi.ReplacementPlan

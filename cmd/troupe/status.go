@@ -43,9 +43,9 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 		p.Total, p.Leaderless, p.UnderReplicated, p.Moving, p.QuarantinedReplicas, p.LaggingReplicas, p.ReadReplicas)
 	for _, r := range c.Recoveries {
 		fmt.Fprintf(out, "forced recovery on %s without nodes %v: %d Raft groups recovered without quorum, %d "+
-			"partitions unrecoverable\n",
+			"partitions recreated, %d unrecoverable\n",
 			time.UnixMilli(r.TimeMS).UTC().Format(time.DateTime), r.LostNodes, len(r.RecoveredPartitions),
-			len(r.UnrecoverablePartitions))
+			len(r.RecreatedPartitions), len(r.UnrecoverablePartitions))
 	}
 	for _, id := range c.FormerOwnerIDs {
 		fmt.Fprintf(out, "object store: the owner ID is now %s; the cluster no longer owns or deletes the objects "+

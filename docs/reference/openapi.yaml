@@ -1203,6 +1203,7 @@ components:
         time_ms: {type: integer, format: int64}
         lost_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
         recovered_partitions: {type: [array, "null"], items: {$ref: "#/components/schemas/RecoveredPartition"}}
+        recreated_partitions: {type: [array, "null"], items: {type: string}}
         unrecoverable_partitions: {type: [array, "null"], items: {type: string}}
     RecoveryPlan:
       type: object
@@ -1210,7 +1211,9 @@ components:
         id: {type: string}
         lost_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
         steps: {type: [array, "null"], items: {$ref: "#/components/schemas/RecoveryStep"}}
+        recreated_partitions: {type: [array, "null"], items: {type: string}}
         unrecoverable_partitions: {type: [array, "null"], items: {type: string}}
+        consequences: {type: [array, "null"], items: {type: string}}
         intact_raft_groups: {type: integer, format: int64}
     RecoveryStep:
       type: object

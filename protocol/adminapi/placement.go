@@ -98,7 +98,9 @@ type RecoveryPlan struct {
 	ID                      string         `json:"id"` // changes with the cluster state
 	LostNodes               []int32        `json:"lost_nodes"`
 	Steps                   []RecoveryStep `json:"steps"`
-	UnrecoverablePartitions []string       `json:"unrecoverable_partitions"`
+	RecreatedPartitions     []string       `json:"recreated_partitions"`     // they have no surviving replica
+	UnrecoverablePartitions []string       `json:"unrecoverable_partitions"` // they remain offline
+	Consequences            []string       `json:"consequences"`             // effects of the two preceding lists
 	IntactRaftGroups        int            `json:"intact_raft_groups"`
 }
 
@@ -121,6 +123,7 @@ type Recovery struct {
 	TimeMS                  int64                `json:"time_ms"`
 	LostNodes               []int32              `json:"lost_nodes"`
 	RecoveredPartitions     []RecoveredPartition `json:"recovered_partitions"`
+	RecreatedPartitions     []string             `json:"recreated_partitions,omitempty"`
 	UnrecoverablePartitions []string             `json:"unrecoverable_partitions,omitempty"`
 }
 

@@ -51,6 +51,7 @@ func (c *Command) operation() operation {
 		{c.AlterClientMetrics != nil, c.AlterClientMetrics},
 		{c.UnpinReplicas != nil, c.UnpinReplicas},
 		{c.CancelMove != nil, c.CancelMove},
+		{c.RecreatePartition != nil, c.RecreatePartition},
 	}
 	for _, k := range all {
 		if k.set {

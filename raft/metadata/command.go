@@ -37,6 +37,7 @@ type Command struct {
 	AlterClientMetrics  *AlterClientMetrics  `json:"AlterClientMetrics,omitempty"`
 	UnpinReplicas       *UnpinReplicas       `json:"UnpinReplicas,omitempty"`
 	CancelMove          *CancelMove          `json:"CancelMove,omitempty"`
+	RecreatePartition   *RecreatePartition   `json:"RecreatePartition,omitempty"`
 
 	// Caller is the tenant that requested the change. It is zero for anonymous clients and for nodes.
 	Caller fairshare.Tenant `json:"Caller,omitzero"`

@@ -104,6 +104,9 @@ func sampleCommands() map[string]Command {
 		"ReplaceNode":    {ReplaceNode: &ReplaceNode{1, 100}},
 		"RemoveNode":     {RemoveNode: &RemoveNode{1}},
 		"UpdateFeatures": {UpdateFeatures: &UpdateFeatures{[]FeatureUpdate{{ClusterVersion, 2, true}}}},
+		"RecreatePartition": {RecreatePartition: &RecreatePartition{
+			RaftGroup: 300, Nodes: []NodeID{1}, FirstTerm: 2, FirstOffset: 3, InitialState: []byte{4},
+		}},
 		"RecordRecovery": {
 			RecordRecovery: &RecordRecovery{
 				Recovery{

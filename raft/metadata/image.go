@@ -186,6 +186,12 @@ type Partition struct {
 	// FirstTerm is the term of the original members if the group replaces another. It exceeds the
 	// leader epochs of that group, so that clients accept the new leader and detect the truncation.
 	FirstTerm uint64 `json:"FirstTerm,omitempty"`
+	// FirstOffset is the offset of the first record if the partition was recreated after it lost all
+	// replicas. It exceeds the offsets of the lost records.
+	FirstOffset int64 `json:"FirstOffset,omitempty"`
+	// InitialState is the state machine snapshot with which the original members start, or nil for an
+	// empty log.
+	InitialState []byte `json:"InitialState,omitempty"`
 	// Replicas is the target assignment, preferred leader first, with at most one replica per node.
 	Replicas []Replica `json:"Replicas"`
 	// Leaving lists the replicas being removed. They continue to run and vote until a

@@ -24,24 +24,36 @@ func (c *RecopyPartition) apply(i *Image, m Mirror) *protocol.Error {
 	if !ok || t == nil || !t.Mirror.Active() || t.Mirror.Name != m.Name || m.IsCutOver(t.Name) {
 		return protocol.Errorf(kerr.InvalidRequest, "the partition is not being copied by mirror %q", m.Name)
 	}
-	p, err := i.emptyReplacement(t.Partitions[ref.Partition], c.FirstTerm)
+
+	old := t.Partitions[ref.Partition]
+	p, err := i.emptyReplacement(old, c.FirstTerm)
 	if err != nil {
 		return err
 	}
-	updated, link := *t, *t.Mirror
-	updated.Partitions, updated.Mirror = slices.Clone(t.Partitions), &link
-	updated.Partitions[p.Index] = p
-	if int(p.Index) < len(link.Shared) {
-		link.Shared = slices.Clone(link.Shared)
-		link.Shared[p.Index] = 0
-	}
-	i.RaftGroups = maps.Clone(i.RaftGroups)
-	delete(i.RaftGroups, c.RaftGroup)
-	i.RaftGroups[p.RaftGroup] = ref
-	i.setTopic(&updated)
+	i.replacePartition(old, p)
+
 	m.Recopies++
 	i.setMirror(m)
 	return nil
+}
+
+// replacePartition stores p, which has a new Raft group, in place of old.
+func (i *Image) replacePartition(old, p *Partition) {
+	t := *i.Topics[old.Topic]
+	t.Partitions = slices.Clone(t.Partitions)
+	t.Partitions[p.Index] = p
+
+	if t.Mirror.Active() && int(p.Index) < len(t.Mirror.Shared) {
+		link := *t.Mirror
+		link.Shared = slices.Clone(link.Shared)
+		link.Shared[p.Index] = 0
+		t.Mirror = &link
+	}
+
+	i.RaftGroups = maps.Clone(i.RaftGroups)
+	i.RaftGroups[p.RaftGroup] = i.RaftGroups[old.RaftGroup]
+	delete(i.RaftGroups, old.RaftGroup)
+	i.setTopic(&t)
 }
 
 // emptyReplacement returns a partition with the assignment of old, and new Raft group and replica IDs.

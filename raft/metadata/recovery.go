@@ -9,10 +9,13 @@ import (
 
 // Recovery records an operator's forced recovery of Raft groups that lost their quorum.
 type Recovery struct {
-	At            int64                `json:"At"` // ms since the epoch
-	Lost          []NodeID             `json:"Lost"`
-	RaftGroups    []RecoveredRaftGroup `json:"RaftGroups"`
-	Unrecoverable []string             `json:"Unrecoverable,omitempty"` // partitions with no surviving replica
+	At         int64                `json:"At"` // ms since the epoch
+	Lost       []NodeID             `json:"Lost"`
+	RaftGroups []RecoveredRaftGroup `json:"RaftGroups"`
+	// Recreated and Unrecoverable list the partitions with no surviving replica. The latter remained
+	// offline.
+	Recreated     []string `json:"Recreated,omitempty"`
+	Unrecoverable []string `json:"Unrecoverable,omitempty"`
 
 	Unknown Unknown `json:"-"`
 }

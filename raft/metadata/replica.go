@@ -30,6 +30,9 @@ type Replica struct {
 	Unknown Unknown `json:"-"`
 }
 
+// HasJoined reports whether r is known to have joined its Raft group.
+func (r Replica) HasJoined() bool { return !r.Pending || r.Reinstated }
+
 // Role specifies whether a replica votes.
 type Role uint8
 
@@ -82,7 +85,7 @@ func (i *Image) CheckNodeEligible(n NodeID) *protocol.Error {
 // CurrentVoters returns the voters that are known to have joined, including leaving voters.
 func (p *Partition) CurrentVoters() (voters []Replica) {
 	for _, r := range p.Members() {
-		if r.Role == Voter && (!r.Pending || r.Reinstated) {
+		if r.Role == Voter && r.HasJoined() {
 			voters = append(voters, r)
 		}
 	}

@@ -365,10 +365,22 @@ func (f *fetchState) readPartition(
 	if cached.request.FetchOffset > l.view.HighWatermark && cached.request.FetchOffset <= l.view.LogEnd() {
 		return p // Another replica learned of the commit first (see LogEnd).
 	}
-	p.atEnd = g.bytes < g.maxBytes && cached.request.FetchOffset == f.readableEnd(l.view)
-	p.records = f.readRecords(l.view, cached, out, g)
-	g.addFetchSpan(l.view, l.partition, cached.request.FetchOffset, p.records)
+	offset := l.readOffset(cached.request.FetchOffset)
+	p.atEnd = g.bytes < g.maxBytes && offset == f.readableEnd(l.view)
+	p.records = f.readRecords(l.view, cached, offset, out, g)
+	g.addFetchSpan(l.view, l.partition, offset, p.records)
 	return p
+}
+
+// readOffset returns the offset from which a fetch reads. In a recreated partition, a position in the
+// lost log continues at the log start. OFFSET_OUT_OF_RANGE would make a consumer fail, or reset to the
+// end and skip the new records. That error applies again once any of those records is deleted.
+func (l localPartition) readOffset(fetchOffset int64) int64 {
+	hasAllNewRecords := l.view.LogStart <= l.partition.FirstOffset
+	if hasAllNewRecords && fetchOffset >= 0 {
+		return max(fetchOffset, l.view.LogStart)
+	}
+	return fetchOffset
 }
 
 // readableEnd returns the offset below which the request's isolation level permits reads.
@@ -382,7 +394,7 @@ func (f *fetchState) readableEnd(v *replica.View) int64 {
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
 // first batch of a response may exceed the size limits.
 func (f *fetchState) readRecords(
-	v *replica.View, cached *cachedPartition, out *kmsg.FetchResponseTopicPartition, g *fetchResult,
+	v *replica.View, cached *cachedPartition, offset int64, out *kmsg.FetchResponseTopicPartition, g *fetchResult,
 ) protocol.RecordChunks {
 	upto := f.readableEnd(v)
 	if f.request.IsolationLevel == isolationReadCommitted {
@@ -396,7 +408,7 @@ func (f *fetchState) readRecords(
 		g.respondNow = true
 		return nil
 	}
-	chunks, aborted, err := f.readChunks(v, cached.request.FetchOffset, logreader.Limits{
+	chunks, aborted, err := f.readChunks(v, offset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
 	})
 	if logreader.IsPending(err) {
@@ -422,7 +434,7 @@ func (f *fetchState) readRecords(
 		g.bytes += n
 		g.served = append(g.served, cached)
 	}
-	if n < maxBytes && g.bytes < int(f.request.MinBytes) && nextOffset(cached.request.FetchOffset, chunks) < upto {
+	if n < maxBytes && g.bytes < int(f.request.MinBytes) && nextOffset(offset, chunks) < upto {
 		g.truncatedBytes += maxBytes - n
 	}
 	return records

@@ -127,7 +127,8 @@ func DiskLossImpact(i *metadata.Image, n metadata.NodeID) (consequences []string
 		case !slices.Contains(voters, n) || len(remaining) > len(voters)/2:
 		case len(remaining) == 0:
 			consequences = append(consequences,
-				PartitionName(part)+": its only replica is on this node; its data is lost permanently")
+				PartitionName(part)+": its only replica is on this node; its data is lost permanently, and it is "+
+					"unavailable until recreated (troupe cluster recover)")
 		default:
 			consequences = append(consequences,
 				fmt.Sprintf("%s: %d of %d voters remain, which is not a quorum: it is unavailable until recovered "+

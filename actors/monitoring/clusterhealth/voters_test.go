@@ -68,7 +68,8 @@ func TestAssessNodeWithoutCluster(t *testing.T) {
 func TestDiskLossImpact(t *testing.T) {
 	s := newTestCluster(t)
 	checkLines(t, DiskLossImpact(s.Image, 1))
-	checkLines(t, DiskLossImpact(s.Image, 3), "t-2: its only replica is on this node; its data is lost permanently")
+	checkLines(t, DiskLossImpact(s.Image, 3), "t-2: its only replica is on this node; its data is lost permanently, "+
+		"and it is unavailable until recreated (troupe cluster recover)")
 	two := *s.Image.Topics["t"]
 	p := *two.Partitions[0]
 	p.Replicas = p.Replicas[:2]

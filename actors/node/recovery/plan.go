@@ -1,5 +1,6 @@
 // Package recovery plans the recovery of Raft groups that have permanently lost their quorum: which
-// replica continues, which members are removed, and which data may be lost. All functions are pure.
+// replica continues, which members are removed, and which data may be lost. A partition without a
+// surviving replica is recreated (recreate.go). All functions are pure.
 // The node's controller executes a plan after the operator confirms it.
 package recovery
 
@@ -47,9 +48,11 @@ func (s *Survivor) IsBlank() bool { return len(s.Voters)+len(s.OutgoingVoters) =
 type Plan struct {
 	ID            string // hash of the plan; changes with the cluster state
 	Lost          []metadata.NodeID
-	Steps         []Step   // Raft groups without quorum, __meta first
-	Unrecoverable []string // partitions without a surviving replica
-	Intact        int      // number of Raft groups that need no recovery
+	Steps         []Step       // Raft groups without quorum, __meta first
+	Recreations   []Recreation // partitions without a surviving replica
+	Unrecoverable []string     // partitions without a usable replica that must not be recreated
+	Consequences  []string     // effects of the two preceding lists, for the operator
+	Intact        int          // number of Raft groups that need no recovery
 }
 
 // Step describes the recovery of one Raft group. It is sent between nodes as JSON.
@@ -105,7 +108,7 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 	clusterhealth.ForEachPartition(image, func(part *metadata.Partition) {
 		has := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
 		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
-			p.Unrecoverable = append(p.Unrecoverable, clusterhealth.PartitionName(part))
+			p.addLostPartition(image, part, survivors)
 		}
 	})
 	b, _ := json.Marshal(p)

@@ -58,8 +58,8 @@ func TestNewPlan(t *testing.T) {
 		// ignored, because its node is lost
 		survivor(303, 23, 2, 9, 10, ids{23, 33}, nil),
 	})
-	if fmt.Sprint(p.Lost, p.Unrecoverable, p.Intact) != "[2 3] [t-3] 1" {
-		t.Errorf("got lost %v, unrecoverable %v, intact %d; want [2 3], [t-3], 1", p.Lost, p.Unrecoverable, p.Intact)
+	if fmt.Sprint(p.Lost, p.RecreatedNames(), p.Intact) != "[2 3] [t-3] 1" {
+		t.Errorf("got lost %v, recreated %v, intact %d; want [2 3], [t-3], 1", p.Lost, p.RecreatedNames(), p.Intact)
 	}
 	want := []Step{
 		{
@@ -141,15 +141,14 @@ func TestPlanIDDependsOnState(t *testing.T) {
 	}
 }
 
-// A partition with only a blank replica is reported as unrecoverable. A blank replica never counts
-// as a survivor.
+// A partition with only a blank replica is recreated. A blank replica never counts as a survivor.
 func TestPlanIgnoresBlankReplicas(t *testing.T) {
 	blank := Survivor{RaftGroup: 300, Replica: 11, Node: 3}
 	p := NewPlan(testImage(), []metadata.NodeID{2}, []Survivor{
 		blank, survivor(301, 12, 1, 3, 9, ids{12, 22, 32}, nil), {RaftGroup: 301, Replica: 32, Node: 3},
 	})
-	if fmt.Sprint(p.Unrecoverable) != "[__meta t-0 t-2 t-3]" || p.Intact > 0 {
-		t.Errorf("unexpected unrecoverable %v, intact %d", p.Unrecoverable, p.Intact)
+	if fmt.Sprint(p.Unrecoverable, p.RecreatedNames()) != "[__meta] [t-0 t-2 t-3]" || p.Intact > 0 {
+		t.Errorf("unexpected unrecoverable %v, recreated %v, intact %d", p.Unrecoverable, p.RecreatedNames(), p.Intact)
 	}
 	if len(p.Steps) != 1 || p.Steps[0].Survivors != 1 || fmt.Sprint(p.Steps[0].Lost) != "[22 32]" {
 		t.Errorf("%+v", p.Steps)
@@ -172,7 +171,7 @@ func TestPlanWithoutLostNodes(t *testing.T) {
 		survivor(300, 10, 1, 7, 100, ids{10, 20}, nil), survivor(301, 11, 1, 7, 100, ids{11, 21}, nil),
 	})
 	if len(p.Steps) != 1 || p.Steps[0].RaftGroup != 300 || fmt.Sprint(p.Steps[0].Lost) != "[20]" || p.Intact != 1 ||
-		fmt.Sprint(p.Unrecoverable) != "[__meta t-2]" {
+		fmt.Sprint(p.Unrecoverable, p.RecreatedNames()) != "[__meta] [t-2]" {
 		t.Errorf("%+v", p)
 	}
 }

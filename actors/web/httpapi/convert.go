@@ -69,6 +69,7 @@ func toFinding(f diagnosis.Finding) adminapi.Finding {
 func toRecovery(r metadata.Recovery) adminapi.Recovery {
 	return adminapi.Recovery{
 		TimeMS: r.At, LostNodes: nodeIDs(r.Lost), UnrecoverablePartitions: r.Unrecoverable,
+		RecreatedPartitions: r.Recreated,
 		RecoveredPartitions: convertAll(r.RaftGroups, func(g metadata.RecoveredRaftGroup) adminapi.RecoveredPartition {
 			return adminapi.RecoveredPartition{Partition: g.Name, Node: int32(g.Node), HighWatermark: g.HighWatermark}
 		}),
@@ -78,6 +79,7 @@ func toRecovery(r metadata.Recovery) adminapi.Recovery {
 func toRecoveryPlan(p recovery.Plan) adminapi.RecoveryPlan {
 	return adminapi.RecoveryPlan{
 		ID: p.ID, LostNodes: nodeIDs(p.Lost), UnrecoverablePartitions: p.Unrecoverable, IntactRaftGroups: p.Intact,
+		RecreatedPartitions: p.RecreatedNames(), Consequences: p.Consequences,
 		Steps: convertAll(p.Steps, func(s recovery.Step) adminapi.RecoveryStep {
 			return adminapi.RecoveryStep{
 				Partition: s.Name, Node: int32(s.Node), Replica: uint64(s.Replica), SurvivingReplicas: s.Survivors,

@@ -48,6 +48,7 @@ type Options struct {
 	Leaders    LeaderTracker
 	ReplicaMgr ReplicaManager
 	Quorums    QuorumReader
+	Recreator  *Recreator
 }
 
 // Controller executes admin operations. It is safe for concurrent use.

@@ -3,5 +3,5 @@
 // (actors/supervisor) places and moves replicas, one pass at a time.
 //
 // Start reading in place.go and supervise.go. The admin operations are in admin.go, readers.go and
-// recover.go.
+// recover.go. A recovery continues in recreate.go for the partitions that lost all replicas.
 package controller

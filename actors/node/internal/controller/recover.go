@@ -65,7 +65,7 @@ func (ctl *Controller) collectSurvivors(
 	ctx context.Context, image *metadata.Image, lost []metadata.NodeID,
 ) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, _ error) {
 	for id := range image.Nodes {
-		if id == ctl.nodeCtx.ID || slices.Contains(lost, id) {
+		if id == ctl.nodeCtx.ID || slices.Contains(lost, id) || ctl.hasNoDisk(image, id) {
 			continue
 		}
 		remote, err := replicamgr.SurvivorsRPC.Call(ctx, ctl.nodeCtx.Transport, id, rpc.Empty{})
@@ -89,6 +89,13 @@ func (ctl *Controller) collectSurvivors(
 		}
 	}
 	return survivors, withoutMeta, nil
+}
+
+// hasNoDisk reports whether a node is down and has not rejoined since its disk was declared lost. The
+// operator need not list it again. Without a metadata leader, the image may predate its return.
+func (ctl *Controller) hasNoDisk(image *metadata.Image, id metadata.NodeID) bool {
+	isRetired := image.IsRetired(id, image.Nodes[id].Incarnation)
+	return isRetired && !ctl.nodeCtx.Alive(id) && ctl.nodeCtx.MetaLeader() >= 0
 }
 
 // isInitializedMetaReplica reports whether s is a non-blank metadata replica. Every complete
@@ -133,7 +140,7 @@ func (ctl *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id s
 	switch {
 	case err != nil:
 		return p, err
-	case len(p.Steps) == 0:
+	case len(p.Steps) == 0 && len(p.Recreations) == 0:
 		return p, protocol.Errorf(kerr.InvalidRequest, "nothing to recover: every remaining partition has a quorum")
 	case p.ID != id:
 		return p, protocol.Errorf(kerr.InvalidRequest,
@@ -143,11 +150,16 @@ func (ctl *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id s
 }
 
 const (
-	// A recovery times out after baseRecoveryTimeout plus recoveryTimeoutPerGroup for each Raft
-	// group.
 	baseRecoveryTimeout     = time.Minute
-	recoveryTimeoutPerGroup = time.Second
+	recoveryTimeoutPerGroup = time.Second           // for each recovered or recreated Raft group
+	queryTimeoutPerGroup    = 20 * time.Millisecond // for each intact group, which a recreation may query
 )
+
+// recoveryTimeout returns the maximum duration of executing a plan.
+func recoveryTimeout(p recovery.Plan) time.Duration {
+	changed := time.Duration(len(p.Steps) + len(p.Recreations))
+	return baseRecoveryTimeout + changed*recoveryTimeoutPerGroup + time.Duration(p.Intact)*queryTimeoutPerGroup
+}
 
 // submitFunc commits a command to the metadata Raft group.
 type submitFunc func(context.Context, metadata.Command) (metadata.Result, error)
@@ -162,8 +174,7 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 	if !ctl.nodeCtx.StartTask(func() {
 		defer close(done)
 		defer ctl.recovering.Store(false)
-		timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctl.nodeCtx.Context,
-			baseRecoveryTimeout+time.Duration(len(p.Steps))*recoveryTimeoutPerGroup)
+		timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctl.nodeCtx.Context, recoveryTimeout(p))
 		defer cancel()
 		if failed = ctl.executePlan(timeoutCtx, p, submit); failed != nil {
 			ctl.nodeCtx.Log.Error("recovery incomplete", "error", failed)
@@ -178,12 +189,12 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 	return failed
 }
 
-// executePlan recovers the metadata Raft group, records the lost disks, and then recovers the
-// partitions. If the record came last and failed, a retry would find nothing to recover and never
-// write it. A failure after the record can be retried.
+// executePlan recovers the metadata Raft group, records the lost disks, and then recovers and
+// recreates the partitions. If the record came last and failed, a retry would find nothing to recover
+// and never write it. A failure after the record can be retried.
 func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit submitFunc) error {
 	steps, r := p.Steps, ctl.newRecoveryRecord(p)
-	if steps[0].RaftGroup == metadata.MetaRaftGroup {
+	if len(steps) > 0 && steps[0].RaftGroup == metadata.MetaRaftGroup {
 		if err := ctl.recoverMeta(ctx, steps[0], r); err != nil {
 			return fmt.Errorf("metadata recovery failed; no partition was attempted: %w", err)
 		}
@@ -196,6 +207,11 @@ func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit 
 	for _, s := range steps {
 		if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 			failed = append(failed, fmt.Sprintf("%s: %v", s.Name, err))
+		}
+	}
+	if len(p.Recreations) > 0 {
+		if err := ctl.Recreator.recreate(ctx, p); err != nil {
+			failed = append(failed, err.Error())
 		}
 	}
 	if len(failed) > 0 {
@@ -241,7 +257,9 @@ func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
 
 // newRecoveryRecord returns the metadata record for a plan.
 func (ctl *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
-	r := metadata.Recovery{At: ctl.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Unrecoverable: p.Unrecoverable}
+	r := metadata.Recovery{
+		At: ctl.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Recreated: p.RecreatedNames(), Unrecoverable: p.Unrecoverable,
+	}
 	for _, s := range p.Steps {
 		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{
 			RaftGroup: s.RaftGroup, Name: s.Name, Node: s.Node, HighWatermark: s.HighWatermark,

@@ -220,6 +220,7 @@ func InitialAppend(p metadata.PlacedReplica) storage.Append {
 	if p.Replica.Bootstrap {
 		a := raft.Bootstrap(p.Partition.RaftGroup, p.Replica.ID, p.Partition.InitialReplicas, nil)
 		a.State.Term = max(a.State.Term, p.Partition.FirstTerm)
+		a.Checkpoint.Machine = p.Partition.InitialState
 		return a
 	}
 	return raft.Join(p.Partition.RaftGroup, p.Replica.ID)
