@@ -184,7 +184,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		}
 	})
 	maxLagMS := o.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax)
-	r.Lagging = laggingFollowers(o.readReplicas(ctx, image, toQuery), maxLagMS)
+	r.Lagging = laggingFollowers(image, o.readReplicas(ctx, image, toQuery), maxLagMS)
 	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
 	r.Incomplete = ctx.Err() != nil
@@ -243,12 +243,22 @@ func isLagging(f replica.FollowerStatus, maxLagMS int64) bool {
 	}
 }
 
-// laggingFollowers returns the lagging followers of the local leaders.
-func laggingFollowers(read []ReplicaStats, maxLagMS int64) (all []clusterhealth.LaggingReplica) {
+// isBeingAdded reports whether a follower is a new replica that is still copying the partition.
+func isBeingAdded(p *metadata.Partition, f replica.FollowerStatus) bool {
+	if p == nil || !f.Learner {
+		return false
+	}
+	return slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool { return r.ID == f.Replica && r.Pending })
+}
+
+// laggingFollowers returns the lagging followers of the local leaders. It omits new replicas,
+// because a copy can take any time. The supervisor reports a copy that makes no progress, and a
+// partition that lacks a voter meanwhile is under-replicated.
+func laggingFollowers(image *metadata.Image, read []ReplicaStats, maxLagMS int64) (all []clusterhealth.LaggingReplica) {
 	for i := range read {
 		s := &read[i].Status
 		for _, f := range s.Followers {
-			if s.Established && isLagging(f, maxLagMS) {
+			if s.Established && isLagging(f, maxLagMS) && !isBeingAdded(image.RaftGroup(s.RaftGroup), f) {
 				all = append(all, clusterhealth.LaggingReplica{
 					RaftGroup:    s.RaftGroup,
 					Replica:      f.Replica,
