@@ -167,7 +167,7 @@ func checkObjectStoreURLs(c *config.Config) error {
 
 // catalog validates Kafka settings against the broker's own definitions.
 var catalog = config.Catalog{
-	HasClusterState: func(dir string) bool { return badger.HasClusterID(filepath.Join(dir, "store")) },
+	HasClusterState: func(dir string) bool { return badger.HasClusterState(filepath.Join(dir, "store")) },
 	Known:           func(name string) bool { return configdef.Broker(name) != nil },
 	Unused: func(name string) bool {
 		c := configdef.Broker(name)

@@ -62,11 +62,17 @@ func TestCheckConfigRequiresPeersOnlyOnNewNode(t *testing.T) {
 	if _, err := runCheckConfig(t, args...); err == nil || !strings.Contains(err.Error(), "initial members") {
 		t.Errorf("node that has not joined: got error %v, want a request for the initial members", err)
 	}
-	if err := store.WriteNode(storage.Node{NodeID: 1, ClusterID: "cluster"}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := runCheckConfig(t, args...); err != nil {
-		t.Errorf("member: %v", err)
+
+	for name, record := range map[string]storage.Node{
+		"member":       {NodeID: 1, BootstrapMembers: map[storage.NodeID]uint64{1: 7}},
+		"retired disk": {NodeID: 1, RetiredIncarnation: 7},
+	} {
+		if err := store.WriteNode(record); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := runCheckConfig(t, args...); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

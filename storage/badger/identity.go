@@ -149,9 +149,14 @@ func (s *Store) repairIdentityFile() error {
 	return s.updateIdentityFile(n)
 }
 
-// HasClusterID reports whether the store in dir belongs to a node that has bootstrapped or joined a
-// cluster. It does not open the store, and returns false if the node's identity is unreadable.
-func HasClusterID(dir string) bool {
+// HasClusterState reports whether the store in dir belongs to a node that has bootstrapped or joined
+// a cluster. It does not open the store, and returns false if the node's identity is unreadable.
+func HasClusterState(dir string) bool {
 	n, err := readIdentity(dir)
-	return err == nil && n.ClusterID != ""
+	if err != nil {
+		return false
+	}
+
+	// A retired disk has no bootstrap members until it is readmitted, but it never forms a cluster.
+	return n.BootstrapMembers != nil || n.RetiredIncarnation != 0
 }
