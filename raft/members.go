@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,8 @@ type TargetMembers struct {
 	Joined []storage.ReplicaID
 	// Lost lists the departing replicas that will never vote again.
 	Lost []storage.ReplicaID
+	// Racks holds the rack of each current or future member whose rack is known.
+	Racks map[storage.ReplicaID]string
 }
 
 // MemberHealth is the leader's assessment of a member for planning membership changes.
@@ -135,9 +138,14 @@ func (p *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, mis
 const minFaultTolerantVoters = 3
 
 // earlyChanges returns the changes that need not wait for the remaining learners, because they
-// cannot reduce fault tolerance. Ready learners replace lost voters, and enlarge a group that
-// tolerates no failure.
+// cannot reduce fault tolerance. Ready learners replace lost voters, enlarge a group that tolerates
+// no failure, and relieve a rack that the quorum depends on.
 func (p *reconfigPlanner) earlyChanges(ready []storage.ReplicaID) (promote, drop []storage.ReplicaID) {
+	// Prefer the learners in the racks with the fewest voters.
+	slices.SortStableFunc(ready, func(a, b storage.ReplicaID) int {
+		return cmp.Compare(p.votersInRackOf(a), p.votersInRackOf(b))
+	})
+
 	for _, r := range p.voters {
 		if slices.Contains(p.target.Lost, r) && len(drop) < len(ready) {
 			drop = append(drop, r)
@@ -146,7 +154,41 @@ func (p *reconfigPlanner) earlyChanges(ready []storage.ReplicaID) (promote, drop
 	if len(p.voters) < min(minFaultTolerantVoters, len(p.target.Voters)) {
 		return ready, drop
 	}
+	if len(drop) == 0 && len(ready) > 0 {
+		drop = p.crowdedVoterToReplace(ready[0])
+	}
 	return ready[:len(drop)], drop
+}
+
+// crowdedVoterToReplace returns at most one departing voter whose rack the quorum depends on, if its
+// replacement by learner spreads the voters more evenly. Such a rack can result from the early
+// replacement of a lost voter.
+func (p *reconfigPlanner) crowdedVoterToReplace(learner storage.ReplicaID) []storage.ReplicaID {
+	for _, r := range p.voters {
+		inRack := p.votersInRackOf(r)
+		isDeparting := !slices.Contains(p.target.Voters, r)
+		quorumNeedsRack := 2*inRack >= len(p.voters)
+		improvesSpread := p.votersInRackOf(learner)+1 < inRack
+		if isDeparting && quorumNeedsRack && improvesSpread {
+			return []storage.ReplicaID{r}
+		}
+	}
+	return nil
+}
+
+// votersInRackOf returns the number of intact voters in the rack of member, or 0 if it has no rack.
+func (p *reconfigPlanner) votersInRackOf(member storage.ReplicaID) (n int) {
+	rack := p.target.Racks[member]
+	if rack == "" {
+		return 0
+	}
+
+	for _, r := range p.voters {
+		if p.target.Racks[r] == rack && !slices.Contains(p.target.Lost, r) {
+			n++
+		}
+	}
+	return n
 }
 
 // changeVoters returns a single change that promotes the learners in promote and demotes or removes

@@ -56,6 +56,7 @@ func TestNextReconfigStep(t *testing.T) {
 		}
 		return m
 	}
+	racks := map[storage.ReplicaID]string{1: "a", 2: "b", 3: "c", 4: "a", 5: "b", 6: "c"}
 	for name, c := range map[string]struct {
 		conf   *raftpb.ConfState
 		want   TargetMembers
@@ -74,6 +75,18 @@ func TestNextReconfigStep(t *testing.T) {
 			TargetMembers{Voters: ids{1, 4, 5}}, all(ready, 2, 4), "wait: the new replicas catch up (1 remaining)"},
 		"lost voter replaced early": {newConf([]uint64{1, 2, 3}, []uint64{4, 5}),
 			TargetMembers{Voters: ids{1, 4, 5}, Lost: ids{3}}, all(ready, 2, 4), "+v4 -3"},
+		"lost voter replaced in its rack": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5, 6), "+v6 -3"},
+		"lost voter replaced in any rack": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5), "+v5 -3"},
+		"crowded rack relieved early": {newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
+			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 5, 6), "+v6 -2"},
+		"crowding not moved to another rack": {newConf([]uint64{1, 2, 5}, []uint64{4, 6}),
+			TargetMembers{Voters: ids{4, 5, 6}, Lost: ids{3}, Racks: racks}, all(ready, 2, 4, 5),
+			"wait: the new replicas catch up (1 remaining)"},
+		"spread voters replaced together": {newConf([]uint64{1, 2, 3}, []uint64{4, 5, 6}),
+			TargetMembers{Voters: ids{4, 5, 6}, Racks: racks}, all(ready, 2, 3, 5, 6),
+			"wait: the new replicas catch up (1 remaining)"},
 		"single voter joined early": {newConf([]uint64{1}, []uint64{2, 3}),
 			TargetMembers{Voters: ids{1, 2, 3}}, all(ready, 2), "+v2"},
 		"outgoing leader transfers": {&raftpb.ConfState{Voters: []uint64{2}, VotersOutgoing: []uint64{1}},

@@ -338,6 +338,7 @@ func (b *builder) initManagers() (err error) {
 			RemoteCache:  b.tiered.cache,
 			AnnouncedISR: b.leaders.AnnouncedISR,
 			IsDiskFull:   b.space.IsPeerFull,
+			RackOf:       b.rackOf,
 		},
 		Memory:                b,
 		RebuildBytesPerSecond: b.config.RebuildBytesPerSecond,

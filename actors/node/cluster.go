@@ -102,6 +102,14 @@ func (svc *services) Leadership(s storage.RaftGroupID) clusterinfo.LeaderAndISR 
 
 func (svc *services) leaderNode(s storage.RaftGroupID) metadata.NodeID { return svc.Leadership(s).Node }
 
+// rackOf returns a node's rack, or "" if the node is not registered.
+func (svc *services) rackOf(id metadata.NodeID) string {
+	if n := svc.Image().Nodes[id]; n != nil {
+		return n.Rack
+	}
+	return ""
+}
+
 // AwaitLeaderships implements handler.Topology.
 func (svc *services) AwaitLeaderships(ctx context.Context, ok func() bool) error {
 	return svc.leaders.WaitUntil(ctx, ok)

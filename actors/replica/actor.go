@@ -133,6 +133,7 @@ type Actor struct {
 
 	announcedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) // see Options
 	isDiskFull   func(metadata.NodeID) bool                                       // see Options
+	rackOf       func(metadata.NodeID) string                                     // see Options
 
 	cachedNotLeader *protocol.Error // see notLeaderError
 	cachedLeader    storage.ReplicaID

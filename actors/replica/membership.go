@@ -118,6 +118,7 @@ func (a *Actor) reconcileMembership() {
 	var r raft.ReconfigStatus
 	isLeader := a.status.Role == raft.Leader && a.status.Transferee == 0 && a.ensureMembershipFresh()
 	if isLeader && a.needsReconfiguration() {
+		a.change.target.Racks = a.memberRacks()
 		r = a.replica.Reconfigure(a.change.target)
 		if r.Rejected {
 			a.change.rejected++
@@ -129,6 +130,19 @@ func (a *Actor) reconcileMembership() {
 		}
 	}
 	a.publishMembership(r)
+}
+
+// memberRacks returns the current rack of each member, or nil if racks are not available.
+func (a *Actor) memberRacks() map[storage.ReplicaID]string {
+	if a.rackOf == nil {
+		return nil
+	}
+
+	racks := make(map[storage.ReplicaID]string, len(a.members))
+	for _, m := range a.members {
+		racks[m.Replica] = a.rackOf(m.Node)
+	}
+	return racks
 }
 
 // needsReconfiguration reports whether the Raft configuration differs from the target or this

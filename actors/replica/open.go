@@ -53,6 +53,8 @@ type Options struct {
 	Health HealthSource
 	// IsDiskFull, if set, reports whether a peer drops entries because its disk is full.
 	IsDiskFull func(metadata.NodeID) bool
+	// RackOf, if set, returns a node's rack, or "" if it is unknown.
+	RackOf func(metadata.NodeID) string
 	// AnnouncedISR, if set, returns the last ISR that a leader announced, which a new leader inherits.
 	AnnouncedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID)
 	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
@@ -128,6 +130,7 @@ func openActor(
 	a.replica = r
 	a.announcedISR = o.AnnouncedISR
 	a.isDiskFull = o.IsDiskFull
+	a.rackOf = o.RackOf
 	a.download.budget = o.Downloads
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
