@@ -157,6 +157,7 @@ func (snap Snapshot) Assess() Cluster {
 	// The problems of partitions refer to the faults of the nodes, so they are assessed last.
 	snap.faults = indexFaults(slices.Clone(c.Problems))
 	snap.assessPartitions(&c)
+	c.Problems = append(c.Problems, snap.assessListeners()...)
 	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
 	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 

@@ -106,6 +106,9 @@ func (p Problem) isFault() bool {
 	if p.Kind == SchemaWorkOverdue { // has its own workers, so it does not affect replicas
 		return false
 	}
+	if p.Kind == DuplicateAddress { // affects only clients
+		return false
+	}
 	return !p.Harmless() || p.Kind.symptomRank() >= 0
 }
 

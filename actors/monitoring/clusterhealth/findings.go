@@ -115,6 +115,10 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	ListenerSuspended: {
 		"a listener rejects all connections", "restore its truststore file, or delete the dynamic truststore setting",
 	},
+	DuplicateAddress: {
+		"nodes advertise the same address, so clients send requests to the wrong node",
+		"set advertised.listeners to an address that reaches only the node itself, and restart the node",
+	},
 	Restoring: {
 		"topics are being restored, so their clients must wait",
 		"if troupe backup restore is no longer running, repeat it or delete the topics",

@@ -24,6 +24,8 @@ const (
 	BackupFailing     Kind = "backup-failing"
 	PoolNearlyFull    Kind = "pool-nearly-full"
 	BackupPartial     Kind = "backup-partial"
+	DuplicateAddress  Kind = "duplicate-address"
+	SharedListener    Kind = "shared-listener"
 	NotActive         Kind = "not-active"
 	Moving            Kind = "moving"
 	ConsumersBlocked  Kind = "consumers-blocked"
@@ -63,6 +65,7 @@ var kinds = []kindInfo{
 	{kind: NoCluster, severity: Warning},
 	{kind: Leaderless, severity: Critical},
 	{kind: OutOfService, severity: Critical, reported: true},
+	{kind: DuplicateAddress, severity: Critical},
 	{kind: NodeDown, severity: Warning},
 	{kind: NodeUnresponsive, severity: Warning},
 	{kind: NodeImpaired, severity: Warning, reported: true},
@@ -87,6 +90,7 @@ var kinds = []kindInfo{
 	{kind: TooFewReplicas, severity: Info, harmless: true},
 	{kind: WorkSuspended, severity: Info, harmless: true, reported: true},
 	{kind: TwoReplicas, severity: Info, harmless: true},
+	{kind: SharedListener, severity: Info, harmless: true},
 	{kind: Cordoned, severity: Info, harmless: true},
 	{kind: RebalancingPaused, severity: Info, harmless: true},
 	{kind: Throttled, severity: Info, harmless: true},

@@ -168,6 +168,8 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.BackupFailing:     "backups failing",
 	clusterhealth.RackQuorum:        "quorum depends on one rack",
 	clusterhealth.TwoReplicas:       "two replicas",
+	clusterhealth.DuplicateAddress:  "duplicate address",
+	clusterhealth.SharedListener:    "shared listener address",
 	clusterhealth.Cordoned:          "cordoned",
 	clusterhealth.RebalancingPaused: "rebalancing paused",
 	clusterhealth.Throttled:         "moves throttled",
