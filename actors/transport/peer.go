@@ -31,6 +31,7 @@ type peer struct {
 	up         atomic.Bool
 	confirmed  atomic.Bool   // a pong has arrived since the last disconnect
 	mustRedial atomic.Bool   // Reconnect was called since the last updatePeerState
+	mustPing   atomic.Bool   // an unknown process has sent a ping since the last maybePing
 	bootID     atomic.Uint64 // identifies the peer process; 0 if unknown
 	lost       atomic.Bool   // disconnected or restarted since the last updatePeerState
 	connected  atomic.Bool   // the outgoing control connection is established
@@ -48,15 +49,22 @@ type snapshotKey struct {
 }
 
 // observeControlFrame reports whether a frame may have changed the state of the connection. Only a
-// pong marks it as up, because it confirms both directions.
+// pong changes it, because it confirms both directions and comes from the peer's address.
 func (p *peer) observeControlFrame(f frame) bool {
-	if f.kind == framePing || f.kind == framePong {
-		if before := p.bootID.Swap(f.session); before != 0 && before != f.session {
-			p.lost.Store(true) // the peer restarted, even if no disconnect was observed
-			return true
-		}
+	// The sender of a ping can be a restarted peer, or a clone elsewhere. The next pong shows which.
+	if f.kind == framePing && f.session != p.bootID.Load() {
+		p.mustPing.Store(true)
 	}
-	return f.kind == framePong && !p.confirmed.Swap(true)
+	if f.kind != framePong {
+		return false
+	}
+
+	before := p.bootID.Swap(f.session)
+	if before != 0 && before != f.session {
+		p.lost.Store(true) // the peer restarted, even if no disconnect was observed
+		return true
+	}
+	return !p.confirmed.Swap(true)
 }
 
 func (p *peer) addressFor(l trafficClass) string {
@@ -305,12 +313,13 @@ func (r *GRPCTransport) resetBulk(p *peer) {
 // batch.
 func (r *GRPCTransport) Flush() {}
 
-// maybePing pings a peer until its connection is up. Pings queue while disconnected, so only one is
-// then sent per probeInterval.
+// maybePing pings a peer until its connection is up, and again if it may have restarted. Pings queue
+// while disconnected, so only one is then sent per probeInterval.
 func (r *GRPCTransport) maybePing(p *peer) {
 	now := r.now()
+	mayHaveRestarted := p.mustPing.Swap(false)
 	switch connected := p.connected.Load(); {
-	case connected && p.up.Load():
+	case connected && p.up.Load() && !mayHaveRestarted:
 		return
 	case !connected:
 		if probed := p.lastProbe.Load(); probed != 0 && time.Duration(now-probed) < probeInterval {

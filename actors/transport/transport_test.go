@@ -227,6 +227,20 @@ func TestRemovePeerPreservesSharedAddress(t *testing.T) {
 	}
 }
 
+// A second process with a peer's ID must not disconnect the peer.
+func TestPingFromCloneDoesNotResetPeer(t *testing.T) {
+	a, b := startPair(t, 0)
+	clone := startNode(t, b.id, 0)
+
+	clone.addPeer(a)
+	polltest.Until(t, "the clone receives a pong", func() bool { return clone.isConnectedTo(a) })
+	sendUntilDelivered(t, a, b, 20, 1000)
+
+	if got := a.runCommand("up 2"); got != "true 1 0" {
+		t.Errorf("state, connects, disconnects = %s, want true 1 0", got)
+	}
+}
+
 // A peer re-added over an existing connection must be pinged, although no connection event occurs.
 func TestReaddedPeerComesUp(t *testing.T) {
 	longtest.Require(t)
