@@ -21,6 +21,8 @@ import (
 // replica.
 type joinRequest struct {
 	Node metadata.Node `json:"Node"`
+	// RunID identifies the sender's process.
+	RunID uint64 `json:"RunID,omitempty"`
 	// BootstrapMembers identifies the cluster that the node's disk belongs to. It is nil for an
 	// empty disk.
 	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers,omitempty"`
@@ -85,6 +87,9 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 			req.Node.ID, m.nodeCtx.ID, m.nodeCtx.Image().ClusterID)}, nil
 	case m.nodeCtx.Image().ClusterID == "" || self.BootstrapMembers == nil:
 		return joinResponse{RetryReason: "the cluster has not formed yet"}, nil
+	case m.isClone(req.Node.ID, req.Node.Incarnation, req.RunID):
+		// Its registration would redirect the member's clients and peers.
+		return joinResponse{RetryReason: cloneError{node: req.Node.ID}.Error()}, nil
 	}
 	commands, retryReason := m.admissionCommands(req)
 	if retryReason != "" {
@@ -114,7 +119,7 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Command, retryReason string) {
 	i := m.nodeCtx.Image()
 	if existing := i.Nodes[req.Node.ID]; req.declaresLost(existing) {
-		if req.ReplaceDisk && !m.respondsAt(existing.Control, req.Node.Incarnation) {
+		if !m.respondsAt(existing.Control, req.Node.Incarnation) {
 			return nil, fmt.Sprintf("the empty node does not respond at %s, where node %d is registered: check "+
 				"node.id, or run troupe cluster replace %[2]d if its address has changed", existing.Control, existing.ID)
 		}
@@ -173,6 +178,7 @@ func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.nodeCtx.Identity()
 	return joinRequest{
 		Node:               m.nodeCtx.Registration(),
+		RunID:              id.Run.ID,
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
 		LostMetaReplica:    lost,

@@ -17,7 +17,8 @@ import (
 type handshake struct {
 	Node        metadata.NodeID `json:"Node"`
 	Incarnation uint64          `json:"Incarnation"`
-	Peers       string          `json:"Peers"` // configured peer list; see formatPeerList
+	RunID       uint64          `json:"RunID,omitempty"` // identifies the sender's process
+	Peers       string          `json:"Peers"`           // configured peer list; see formatPeerList
 	// BootstrapMembers maps the initial members to their incarnations. It is nil until the node has
 	// bootstrapped or joined.
 	BootstrapMembers map[metadata.NodeID]uint64 `json:"BootstrapMembers"`

@@ -1,6 +1,6 @@
 // Package membership manages this node's cluster membership: bootstrap (bootstrap.go,
 // formation.go), joining (join.go, admission.go, register.go), verification of peers and their
-// disks (verify.go, rollback.go, unverified.go), and disk retirement (quarantine.go,
+// disks (verify.go, rollback.go, clone.go, unverified.go), and disk retirement (quarantine.go,
 // expendable.go).
 //
 // # Terms

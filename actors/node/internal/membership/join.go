@@ -34,6 +34,9 @@ func (m *Manager) Start() error {
 		if err := m.checkRollback(); err != nil {
 			return err
 		}
+		if m.nodeCtx.Stopped() {
+			return context.Canceled // A rejected clone must not open its replicas.
+		}
 	}
 	m.rollbackChecked.Store(true)
 	switch bootstrapped := m.nodeCtx.Identity().BootstrapMembers != nil; {
@@ -118,6 +121,7 @@ func (m *Manager) newHandshake() handshake {
 	return handshake{
 		Node:             m.nodeCtx.ID,
 		Incarnation:      id.Incarnation,
+		RunID:            id.Run.ID,
 		Peers:            formatPeerList(m.nodeCtx.InitialMembers),
 		BootstrapMembers: id.BootstrapMembers,
 		Retired:          id.RetiredIncarnation != 0,

@@ -36,6 +36,8 @@ type runCheckResponse struct {
 	RunID          uint64    `json:"RunID"`                    // the run that was checked
 	RollbackReason string    `json:"RollbackReason,omitempty"` // empty if no rollback was detected
 	Responder      runReport `json:"Responder"`                // the responder's own run
+	// Clone means that another process runs on the same disk, so the run was not checked or recorded.
+	Clone bool `json:"Clone,omitempty"`
 }
 
 // detectRollback returns an error if the report shows a disk that is older than the known run.
@@ -81,6 +83,13 @@ func (r *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun
 	}
 	r.runs[n] = mergeRun(known, report)
 	return known.ID != report.ID, nil
+}
+
+// isCurrent reports whether runID is the latest accepted run of node n.
+func (r *peerRuns) isCurrent(n metadata.NodeID, runID uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.runs[n].ID == runID
 }
 
 // recordProgress updates the store version of a known run and ignores other runs.
@@ -172,9 +181,25 @@ func (m *Manager) RewriteRecord() {
 	}
 }
 
-// handleRunCheck checks a peer's disk for rollback. It persists a new run before responding.
+// handleRunCheck serves runCheckRPC.
 func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply func(runCheckResponse, error)) {
+	if !m.nodeCtx.StartTask(func() { reply(m.checkPeerRun(from, report)) }) {
+		reply(runCheckResponse{}, nodectx.ErrStopping)
+	}
+}
+
+// checkPeerRun checks that a peer's disk is neither cloned nor rolled back. It persists a new run
+// before it returns.
+func (m *Manager) checkPeerRun(from metadata.NodeID, report runReport) (runCheckResponse, error) {
 	resp := runCheckResponse{RunID: report.ID, Responder: m.newRunReport()}
+
+	// If the clone's run were recorded, the member's own run would appear to be rolled back.
+	if m.isClone(from, report.Incarnation, report.ID) {
+		m.nodeCtx.Log.Warn("rejected a second process with the data directory of a running peer", "peer", from)
+		resp.Clone = true
+		return resp, nil
+	}
+
 	isNewRun, rollback := m.peerRuns.checkAndRecord(from, report)
 	if rollback != nil {
 		m.nodeCtx.Log.Error("peer's data directory was rolled back; not exchanging messages with it",
@@ -182,25 +207,22 @@ func (m *Manager) handleRunCheck(from metadata.NodeID, report runReport, reply f
 		resp.RollbackReason = rollback.Error()
 	}
 	if !isNewRun {
-		reply(resp, nil)
-		return
+		return resp, nil
 	}
-	if !m.nodeCtx.StartTask(func() {
-		err := m.updateRecord(func(*storage.Node) {})
-		if err != nil {
-			m.nodeCtx.FatalUnlessStopping(err)
-		}
-		reply(resp, err)
-	}) {
-		reply(resp, nodectx.ErrStopping)
+
+	err := m.updateRecord(func(*storage.Node) {})
+	if err != nil {
+		m.nodeCtx.FatalUnlessStopping(err)
 	}
+	return resp, err
 }
 
 // runCheckRPC requests a rollback check of the caller's disk.
 var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "rollback-check", AllowUnverified: true}
 
 // checkRun performs a mutual rollback check with a peer. rollback is the peer's evidence, if any,
-// that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet.
+// that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet. If
+// the local disk is a clone, the node fails.
 func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
@@ -209,9 +231,18 @@ func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 		return "", err
 	}
 	// ignore a result for the run before the disk was retired
-	if resp.RollbackReason != "" && resp.RunID == m.nodeCtx.Identity().Run.ID {
+	isCurrentRun := resp.RunID == m.nodeCtx.Identity().Run.ID
+	if resp.RollbackReason != "" && isCurrentRun {
 		return resp.RollbackReason, nil
 	}
+	if resp.Clone {
+		err := cloneError{node: m.nodeCtx.ID}
+		if isCurrentRun {
+			m.nodeCtx.FatalUnlessStopping(err)
+		}
+		return "", err
+	}
+
 	isNewRun, err := m.peerRuns.checkAndRecord(peer, resp.Responder)
 	if err == nil && isNewRun {
 		err = m.updateRecord(func(*storage.Node) {})

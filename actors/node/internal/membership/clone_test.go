@@ -1,0 +1,112 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/node/internal/replicamgr"
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/memory"
+)
+
+// connectedTransport has the same response to every RPC. If it is nil, all peers are down.
+type connectedTransport struct {
+	transport.Transport
+	response any
+}
+
+func (t connectedTransport) Up(metadata.NodeID) bool { return t.response != nil }
+
+func (t connectedTransport) Call(context.Context, metadata.NodeID, string, []byte) ([]byte, error) {
+	return json.Marshal(t.response)
+}
+
+// newMember returns node 1, which knows run 30 of disk 7 on node 3, and the node's fatal error.
+func newMember(response any) (*Manager, *error) {
+	fatal := new(error)
+	nodeCtx := nodectx.New(nodectx.Options{
+		ID: 1, Runtime: actors.Goroutines{}, Log: slog.New(slog.DiscardHandler),
+		Transport: connectedTransport{response: response}, Fatal: func(err error) { *fatal = err },
+	})
+	nodeCtx.SetIdentity(&storage.Node{
+		NodeID: 1, Incarnation: 5, BootstrapMembers: incarnations{1: 5, 3: 7}, Run: storage.Run{Incarnation: 5, ID: 10},
+	})
+	image := metadata.NewMachine().Image()
+	image.ClusterID = "c"
+	nodeCtx.SetImage(image)
+
+	m := New(nodeCtx, Options{Disk: memory.New()})
+	m.peerRuns.runs = map[metadata.NodeID]storage.Run{3: {Incarnation: 7, Number: 1, ID: 30}}
+	return m, fatal
+}
+
+// An up-to-date copy of a disk has the same run report as a restart.
+func TestRunCheckRejectsCloneOfRunningMember(t *testing.T) {
+	next := runReport{Run: storage.Run{Incarnation: 7, Number: 2, ID: 31}}
+	for name, c := range map[string]struct {
+		connected any // handshake of the process that node 1 is connected to
+		wantClone bool
+	}{
+		"member is running":         {connected: handshake{Node: 3, Incarnation: 7, RunID: 30}, wantClone: true},
+		"member has restarted":      {connected: handshake{Node: 3, Incarnation: 7, RunID: 31}},
+		"member has moved":          {},
+		"empty disk at old address": {connected: handshake{Node: 3, Incarnation: 8, RunID: 40}},
+	} {
+		m, _ := newMember(c.connected)
+
+		resp, err := m.checkPeerRun(3, next)
+
+		recorded := m.peerRuns.isCurrent(3, next.ID)
+		if err != nil || resp.Clone != c.wantClone || recorded == c.wantClone {
+			t.Errorf("%s: got %+v, %v, recorded=%t; want clone=%t", name, resp, err, recorded, c.wantClone)
+		}
+	}
+}
+
+func TestCloneFailsWithoutRetiringDisk(t *testing.T) {
+	m, fatal := newMember(runCheckResponse{RunID: 10, Clone: true})
+
+	rollback, err := m.checkRun(3)
+
+	if rollback != "" || err == nil || !errors.Is(*fatal, cloneError{node: 1}) {
+		t.Errorf("got rollback %q, error %v and fatal error %v; want only a clone error", rollback, err, *fatal)
+	}
+}
+
+func TestCloneCannotRegisterItsAddresses(t *testing.T) {
+	m, _ := newMember(handshake{Node: 3, Incarnation: 7, RunID: 30})
+	for _, clone := range []metadata.Node{{ID: 3, Incarnation: 7}, {ID: 1, Incarnation: 5}} {
+		resp, err := m.admitNode(clone.ID, joinRequest{Node: clone, RunID: 99})
+		if err != nil || !strings.Contains(resp.RetryReason, "already running") {
+			t.Errorf("clone of node %d: got %+v, %v; want a rejection", clone.ID, resp, err)
+		}
+	}
+}
+
+// An outdated copy retires its incarnation, which the running member still uses.
+func TestRetiredCopyCannotDeclareRunningDiskLost(t *testing.T) {
+	const member, retired = 7, 8
+	for running, wantReplace := range map[uint64]bool{member: false, retired: true} {
+		m := newManagerWithPeer(storage.Node{NodeID: 1}, handshake{Node: 4, Incarnation: running},
+			Options{Replicas: new(replicamgr.Replicas)})
+		image := metadata.NewMachine().Image()
+		image.Nodes[4] = &metadata.Node{ID: 4, Incarnation: member, Control: "a"}
+		m.nodeCtx.SetImage(image)
+
+		commands, retry := m.admissionCommands(joinRequest{
+			Node: metadata.Node{ID: 4, Incarnation: retired}, RetiredIncarnation: member,
+		})
+
+		if replaced := len(commands) > 0 && commands[0].ReplaceNode != nil; replaced != wantReplace {
+			t.Errorf("disk %d at the registered address: got replaced=%t (%q), want %t", running, replaced, retry, wantReplace)
+		}
+	}
+}
