@@ -264,6 +264,41 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	load.Check(t, c, rec, "kept")
 }
 
+// All nodes of a grown cluster restart at new addresses. The metadata quorum needs an added node, so no
+// address can be registered until the nodes have found each other.
+func TestAddedNodesFollowAddressChange(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	c := startCluster(t, 1, cluster.NoVerify())
+	skipUnlessTroupe(t, c)
+	for range 2 {
+		n := c.Add()
+		n.Join(c.Node(1))
+		n.Start()
+	}
+	c.WaitReady()
+	polltest.Eventually(t, "the added nodes are metadata voters", func(context.Context) error {
+		if out, code := runAdminCommand(t, c.Node(1), "cluster", "can-restart", "1"); code != 0 {
+			return fmt.Errorf("can-restart: %s", out)
+		}
+		return nil
+	})
+
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	for _, n := range c.Nodes[:3] {
+		n.Ports = c.Add().Ports // The new node only reserves the ports.
+	}
+	for _, n := range c.Nodes[:3] {
+		n.Start()
+	}
+
+	c.WaitReady()
+	waitBalanced(t, c.Node(3), 1, 2, 3)
+}
+
 // A node with data from one cluster cannot join a different cluster.
 func TestJoinRejectsNodeFromOtherCluster(t *testing.T) {
 	t.Parallel()

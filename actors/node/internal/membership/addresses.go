@@ -1,6 +1,9 @@
 package membership
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -46,4 +49,15 @@ func (m *Manager) isAddressReused(i *metadata.Image, a transport.Address) bool {
 		}
 	}
 	return false
+}
+
+// restoreRegisteredAddresses returns to the registered address of each unreachable added node. An
+// address from a handshake is only a hint for the time without a metadata leader.
+func (m *Manager) restoreRegisteredAddresses() {
+	nodes := m.nodeCtx.Image().Nodes
+	var registered []*metadata.Node
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		registered = append(registered, nodes[id])
+	}
+	m.connectToListedPeers(registered)
 }

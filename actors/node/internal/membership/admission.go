@@ -317,7 +317,7 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 func (m *Manager) confirmMembership() {
 	resp, err := m.requestJoinWithRetry(0)
 	if err == nil {
-		m.connectToNewPeers(resp.Nodes)
+		m.connectToListedPeers(resp.Nodes)
 	} else if !m.nodeCtx.Stopped() {
 		m.nodeCtx.FatalUnlessStopping(err)
 	}
@@ -337,17 +337,17 @@ func (m *Manager) discoverPeers() {
 	case resp.OtherCluster:
 		m.nodeCtx.FatalUnlessStopping(errors.New(resp.RetryReason))
 	case err == nil:
-		m.connectToNewPeers(resp.Nodes)
+		m.connectToListedPeers(resp.Nodes)
 	}
 }
 
-// connectToNewPeers connects to nodes that joined while this node was down. One of them may be the
-// leader, and replication needs a connection in both directions.
-func (m *Manager) connectToNewPeers(nodes []*metadata.Node) {
-	i := m.nodeCtx.Image()
+// connectToListedPeers connects to the nodes in a join response, which may have joined or moved while
+// this node was down. One of them may be the leader, and replication needs a connection in both
+// directions. It skips initial members, whose addresses are configured.
+func (m *Manager) connectToListedPeers(nodes []*metadata.Node) {
 	for _, other := range nodes {
-		if _, configured := m.nodeCtx.InitialMembers[other.ID]; other.ID != m.nodeCtx.ID && !configured &&
-			i.Nodes[other.ID] == nil {
+		_, configured := m.nodeCtx.InitialMembers[other.ID]
+		if other.ID != m.nodeCtx.ID && !configured && !m.nodeCtx.Transport.Up(other.ID) {
 			m.nodeCtx.Transport.SetPeer(other.ID, transport.Address{Control: other.Control, Bulk: other.Bulk})
 		}
 	}

@@ -27,7 +27,10 @@ type seedTransport struct {
 	called    []string
 	lost      []storage.ReplicaID // Lost field of each request
 	connected []metadata.NodeID
+	up        []metadata.NodeID
 }
+
+func (t *seedTransport) Up(id metadata.NodeID) bool { return slices.Contains(t.up, id) }
 
 func (t *seedTransport) SetPeer(id metadata.NodeID, _ transport.Address) {
 	t.connected = append(t.connected, id)
@@ -111,16 +114,18 @@ func TestRemovalDetectedWithoutMetadata(t *testing.T) {
 	}
 }
 
-// A node connects to the peers that joined while it was down, and leaves known peers unchanged.
+// A node connects to the peers that joined or moved while it was down, and keeps working connections.
 func TestDiscoverPeersConnectsToNewNodes(t *testing.T) {
 	known := func(id metadata.NodeID) *metadata.Node { return &metadata.Node{ID: id, Control: "c"} }
 	tr := &seedTransport{
 		responses: map[string]any{"a": joinResponse{Nodes: []*metadata.Node{known(1), known(2), known(4), known(5)}}},
+		up:        []metadata.NodeID{1},
 	}
 	nodeCtx := nodectx.New(nodectx.Options{ID: 4, Runtime: actors.Goroutines{}, Transport: tr})
 	nodeCtx.SetIdentity(&storage.Node{NodeID: 4, Incarnation: 7})
 	image := metadata.NewMachine().Image()
 	image.Nodes[1], image.Nodes[4] = known(1), known(4)
+	image.Nodes[2] = &metadata.Node{ID: 2, Control: "old"}
 	nodeCtx.SetImage(image)
 	New(nodeCtx, Options{Join: []string{"a"}}).discoverPeers()
 	if want := []metadata.NodeID{2, 5}; !slices.Equal(tr.connected, want) {

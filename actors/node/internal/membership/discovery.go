@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"maps"
 	"slices"
 	"sync"
 
@@ -8,49 +9,66 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// All peers that a member knows can be replaced while it is down. Their successors connect to its
-// registered address, and it learns their addresses from their handshakes.
+// All peers that a member knows can be replaced or move to new addresses while it is down. The
+// metadata cannot supply their addresses without a leader, so the member learns them from handshakes.
 
-const maxUnknownPeers = 256
+const maxAnnouncedPeers = 256
 
-// unknownPeer is a node of this cluster that sent a handshake, but is missing from the local image.
-type unknownPeer struct {
+// announcedPeer is a node of this cluster, with the address in its last handshake.
+type announcedPeer struct {
 	id          metadata.NodeID
 	incarnation uint64
 	address     transport.Address
 }
 
-func (p unknownPeer) isKnownTo(i *metadata.Image) bool {
-	n := i.Nodes[p.id]
-	return n != nil && n.Incarnation == p.incarnation || i.IsRetired(p.id, p.incarnation)
-}
-
-// unknownPeers holds the latest maxUnknownPeers unknown peers. It is safe for concurrent use.
-type unknownPeers struct {
+// announcedPeers holds the latest maxAnnouncedPeers announced peers. It is safe for concurrent use.
+type announcedPeers struct {
 	mu    sync.Mutex
-	peers []unknownPeer
+	peers []announcedPeer
 }
 
-// add records the sender of a handshake, unless the image contains it.
-func (u *unknownPeers) add(i *metadata.Image, h handshake) {
+// add records the sender of a handshake, unless the image has removed it.
+func (a *announcedPeers) add(i *metadata.Image, h handshake) {
 	const maxAddressBytes = 512
-	p := unknownPeer{h.Node, h.Incarnation, transport.Address{Control: h.Control, Bulk: h.Bulk}}
-	if h.Control == "" || max(len(h.Control), len(h.Bulk)) > maxAddressBytes || p.isKnownTo(i) {
+	if h.Control == "" || max(len(h.Control), len(h.Bulk)) > maxAddressBytes || i.IsRetired(h.Node, h.Incarnation) {
 		return
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.peers = append(slices.DeleteFunc(u.peers, func(old unknownPeer) bool { return old.id == p.id }), p)
-	u.peers = u.peers[max(len(u.peers)-maxUnknownPeers, 0):]
+	p := announcedPeer{
+		id: h.Node, incarnation: h.Incarnation, address: transport.Address{Control: h.Control, Bulk: h.Bulk},
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.peers = append(slices.DeleteFunc(a.peers, func(old announcedPeer) bool { return old.id == p.id }), p)
+	a.peers = a.peers[max(len(a.peers)-maxAnnouncedPeers, 0):]
 }
 
-// take removes all peers, and returns those that the image still lacks.
-func (u *unknownPeers) take(i *metadata.Image) []unknownPeer {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	all := u.peers
-	u.peers = nil
-	return slices.DeleteFunc(all, func(p unknownPeer) bool { return p.isKnownTo(i) })
+// take removes all peers, and returns those that the image has not removed since.
+func (a *announcedPeers) take(i *metadata.Image) []announcedPeer {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := a.peers
+	a.peers = nil
+	return slices.DeleteFunc(all, func(p announcedPeer) bool { return i.IsRetired(p.id, p.incarnation) })
+}
+
+// recordAddress records the address in a handshake if its sender belongs to this cluster.
+func (m *Manager) recordAddress(other handshake) {
+	members := m.nodeCtx.Identity().BootstrapMembers
+	if members != nil && maps.Equal(other.BootstrapMembers, members) {
+		m.announcedPeers.add(m.nodeCtx.Image(), other)
+	}
+}
+
+// exchangeAddressesWithSeeds sends this node's address to the join addresses, and records theirs.
+// Unlike a join request, this needs no metadata quorum, which may depend on this node.
+func (m *Manager) exchangeAddressesWithSeeds() {
+	responses := m.handshakeSeeds()
+	for _, address := range m.Join {
+		if seed := responses[address]; seed != nil {
+			m.recordAddress(*seed)
+		}
+	}
 }
 
 // verifyConnectedPeers sends a handshake to each connected peer that is not verified. A peer that
@@ -63,10 +81,10 @@ func (m *Manager) verifyConnectedPeers() {
 	}
 }
 
-// connectToUnknownPeers connects to the recorded peers, one of which may be the metadata leader.
+// connectToAnnouncedPeers connects to the recorded peers, one of which may be the metadata leader.
 // It never replaces a working connection.
-func (m *Manager) connectToUnknownPeers(unreachable unreachableCounts) {
-	for _, p := range m.unknownPeers.take(m.nodeCtx.Image()) {
+func (m *Manager) connectToAnnouncedPeers(unreachable unreachableCounts) {
+	for _, p := range m.announcedPeers.take(m.nodeCtx.Image()) {
 		if p.id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(p.id) {
 			m.nodeCtx.Transport.SetPeer(p.id, p.address)
 			delete(unreachable, p.id) // postpones the switch to its former addresses

@@ -21,7 +21,7 @@ func TestReturningMemberConnectsToSuccessors(t *testing.T) {
 	node.SetImage(image)
 	m := New(node, Options{})
 	for _, h := range []handshake{
-		{Node: 1, Incarnation: 1, BootstrapMembers: ours, Control: "copy of a known node"},
+		{Node: 1, Incarnation: 1, BootstrapMembers: ours, Control: "moved"},
 		{Node: 2, Incarnation: 2, BootstrapMembers: ours, Control: "replaced"},
 		{Node: 3, Incarnation: 1, BootstrapMembers: ours, Control: "removed"},
 		{Node: 4, Incarnation: 1, BootstrapMembers: ours, Control: "outdated"},
@@ -35,18 +35,37 @@ func TestReturningMemberConnectsToSuccessors(t *testing.T) {
 		}
 	}
 	m.WatchForRemoval()
-	if want := []string{"replaced", "new"}; !slices.Equal(tr.tried, want) {
+	if want := []string{"moved", "replaced", "new"}; !slices.Equal(tr.tried, want) {
 		t.Errorf("connected to %q, want %q", tr.tried, want)
 	}
 }
 
-func TestUnknownPeersAreBounded(t *testing.T) {
-	var u unknownPeers
+func TestAnnouncedPeersAreBounded(t *testing.T) {
+	var u announcedPeers
 	image := metadata.NewMachine().Image()
-	for id := range metadata.NodeID(maxUnknownPeers + 1) {
+	for id := range metadata.NodeID(maxAnnouncedPeers + 1) {
 		u.add(image, handshake{Node: id, Control: "a"})
 	}
-	if got := u.take(image); len(got) != maxUnknownPeers || got[0].id != 1 {
-		t.Errorf("got %v, want the latest %d peers", got, maxUnknownPeers)
+	if got := u.take(image); len(got) != maxAnnouncedPeers || got[0].id != 1 {
+		t.Errorf("got %v, want the latest %d peers", got, maxAnnouncedPeers)
+	}
+}
+
+func TestAddedNodeLearnsSeedAddressWithoutQuorum(t *testing.T) {
+	members := incarnations{1: 10}
+	m := newManagerWithPeer(storage.Node{NodeID: 4, BootstrapMembers: members},
+		handshake{Node: 1, Incarnation: 10, BootstrapMembers: members, Control: "new"}, Options{Join: []string{"a"}})
+	image := metadata.NewMachine().Image()
+	image.Nodes[1] = &metadata.Node{ID: 1, Incarnation: 10, Control: "old"}
+	m.nodeCtx.SetImage(image)
+
+	m.exchangeAddressesWithSeeds()
+	tr := &recordingTransport{}
+	m.nodeCtx.Transport = tr
+	m.connectToAnnouncedPeers(unreachableCounts{})
+	m.restoreRegisteredAddresses()
+
+	if want := []string{"new", "old"}; !slices.Equal(tr.tried, want) {
+		t.Errorf("connected to %q, want the announced and then the registered address %q", tr.tried, want)
 	}
 }

@@ -53,7 +53,7 @@ type Manager struct {
 	verified, verifying nodectx.NodeSet // peers with completed and in-progress verification
 	unverified          unverifiedQueue // RPCs from peers that are not verified yet
 	peerRuns            peerRuns
-	unknownPeers        unknownPeers
+	announcedPeers      announcedPeers
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
 
 	handshakeTimeouts adaptiveTimeouts[metadata.NodeID]

@@ -76,12 +76,14 @@ func (m *Manager) WatchForRemoval() {
 		if m.nodeCtx.MetaLeader() >= 0 {
 			leaderlessChecks = 0
 			m.sawMetaLeader.Store(true)
+			m.restoreRegisteredAddresses()
 		}
 		m.verifyConnectedPeers()
 		if leaderlessChecks < 2 {
 			return
 		}
-		m.connectToUnknownPeers(unreachable)
+		m.exchangeAddressesWithSeeds()
+		m.connectToAnnouncedPeers(unreachable)
 		for _, other := range m.handshakeAll(m.nodeCtx.Peers()) {
 			if other.Removed {
 				m.handleRemoval(m.nodeCtx.Image())
@@ -104,8 +106,8 @@ func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handsh
 		maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.handleRemoval(m.nodeCtx.Image())
 	}
-	if from == other.Node && self.BootstrapMembers != nil && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
-		m.unknownPeers.add(m.nodeCtx.Image(), other)
+	if from == other.Node {
+		m.recordAddress(other)
 	}
 	self.Removed = m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation)
 	return self, nil
