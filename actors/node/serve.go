@@ -98,6 +98,7 @@ func (b *builder) serve() {
 		return
 	}
 	b.liveness.AwaitCurrentMetadata()
+	b.members.FailIfStandalone()
 	if b.nodeCtx.Stopped() {
 		return
 	}

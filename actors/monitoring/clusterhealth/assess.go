@@ -27,6 +27,8 @@ type Snapshot struct {
 	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
 	// reports as open. It is nil unless all coordinators responded.
 	CoordinatedProducers map[int64]bool
+	// ForeignPeers lists the configured or registered nodes that run as members of another cluster.
+	ForeignPeers []metadata.NodeID
 
 	emptyDisks map[metadata.NodeID]bool
 	unreported []metadata.NodeID // see ConfirmISRs
@@ -150,6 +152,11 @@ func (snap Snapshot) Assess() Cluster {
 	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
 		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
 	}
+	for _, id := range snap.ForeignPeers {
+		c.Problems = append(c.Problems, Problem{
+			Kind: SplitCluster, Node: id, Reason: "its data directory belongs to another cluster",
+		})
+	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}
@@ -250,6 +257,7 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		c.Problems = append(c.Problems, Problem{Kind: k, Node: n.ID, Reason: fmt.Sprintf(format, args...)})
 	}
 	switch {
+	case slices.Contains(snap.ForeignPeers, n.ID): // reported as SplitCluster
 	case snap.emptyDisks[n.ID]:
 		problem(NodeDown, "running with an empty data directory, so its replicas are unavailable")
 	case !out.Up:

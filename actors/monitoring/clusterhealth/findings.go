@@ -115,6 +115,11 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	ListenerSuspended: {
 		"a listener rejects all connections", "restore its truststore file, or delete the dynamic truststore setting",
 	},
+	SplitCluster: {
+		"configured peers run as separate clusters, so clients may write to either",
+		"choose the cluster to keep and stop the nodes of the others; start each with its original data directory " +
+			"or, if it never was a member, move its directory aside and start it with an empty one",
+	},
 	DuplicateAddress: {
 		"nodes advertise the same address, so clients send requests to the wrong node",
 		"set advertised.listeners to an address that reaches only the node itself, and restart the node",

@@ -274,3 +274,24 @@ func TestEmptyDisksExplainStalledElections(t *testing.T) {
 		t.Errorf("got %+v, want one finding that names both disks", f)
 	}
 }
+
+func TestAssessReportsPeerOfAnotherCluster(t *testing.T) {
+	s := newTestCluster(t)
+	s.ForeignPeers = []metadata.NodeID{4}
+
+	checkLines(t, s.problems(), "split-cluster 4 : its data directory belongs to another cluster")
+	if c := s.Assess(); c.Healthy || len(c.Findings) != 1 {
+		t.Errorf("got healthy=%t with findings %v, want an unhealthy cluster and a remedy", c.Healthy, c.Findings)
+	}
+}
+
+func TestMemberWithWrongVolumeIsOneCause(t *testing.T) {
+	s := newTestCluster(t)
+	s.kill(3)
+	s.ForeignPeers = []metadata.NodeID{3}
+
+	c := s.Assess()
+	if causes := c.Causes(); len(causes) != 1 || causes[0].Kind != SplitCluster {
+		t.Errorf("got causes %+v, want only %s", causes, SplitCluster)
+	}
+}

@@ -25,6 +25,7 @@ const (
 	PoolNearlyFull    Kind = "pool-nearly-full"
 	BackupPartial     Kind = "backup-partial"
 	DuplicateAddress  Kind = "duplicate-address"
+	SplitCluster      Kind = "split-cluster"
 	SharedListener    Kind = "shared-listener"
 	NotActive         Kind = "not-active"
 	Moving            Kind = "moving"
@@ -63,6 +64,7 @@ type kindInfo struct {
 // kinds lists all kinds in display order.
 var kinds = []kindInfo{
 	{kind: NoCluster, severity: Warning},
+	{kind: SplitCluster, severity: Critical},
 	{kind: Leaderless, severity: Critical},
 	{kind: OutOfService, severity: Critical, reported: true},
 	{kind: DuplicateAddress, severity: Critical},

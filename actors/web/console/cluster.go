@@ -169,6 +169,7 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.RackQuorum:        "quorum depends on one rack",
 	clusterhealth.TwoReplicas:       "two replicas",
 	clusterhealth.DuplicateAddress:  "duplicate address",
+	clusterhealth.SplitCluster:      "in another cluster",
 	clusterhealth.SharedListener:    "shared listener address",
 	clusterhealth.Cordoned:          "cordoned",
 	clusterhealth.RebalancingPaused: "rebalancing paused",

@@ -206,8 +206,6 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 		switch {
 		case errors.As(err, &rejected):
 			return joinResponse{}, fmt.Errorf("the cluster rejected the join request: %s", rejected.Text)
-		case resp.OtherCluster:
-			return joinResponse{}, errors.New(resp.RetryReason)
 		case err == nil && resp.RetryReason == "":
 			m.lastJoinError.Store(nil)
 			return resp, nil
@@ -312,8 +310,8 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 	return placed, nil
 }
 
-// confirmMembership repeats the join request after a restart, so that a node that does not belong
-// to the cluster fails. It retries until it gets a response.
+// confirmMembership repeats the join request after a restart, so that a removed node fails. It
+// retries until a node of its own cluster responds.
 func (m *Manager) confirmMembership() {
 	resp, err := m.requestJoinWithRetry(0)
 	if err == nil {
@@ -324,18 +322,16 @@ func (m *Manager) confirmMembership() {
 }
 
 // discoverPeers sends one join request to learn the peers' addresses when no leader is known. A
-// removed node is rejected and fails. A seed in another cluster indicates a wrong data directory only
-// if the node has not seen a leader since it started.
+// removed node is rejected and fails. A seed in another cluster is ignored, because it may be the
+// one at fault.
 func (m *Manager) discoverPeers() {
 	resp, err := m.requestJoin(m.newJoinRequest(0))
 	var rejected *transport.RemoteError
 	switch {
 	case errors.As(err, &rejected):
 		m.nodeCtx.FatalUnlessStopping(fmt.Errorf("this node is no longer a cluster member: %s", rejected.Text))
-	case resp.OtherCluster && m.sawMetaLeader.Load():
-		m.nodeCtx.Log.Error("ignoring a node of another cluster", "error", resp.RetryReason)
 	case resp.OtherCluster:
-		m.nodeCtx.FatalUnlessStopping(errors.New(resp.RetryReason))
+		m.nodeCtx.Log.Error("ignoring a node of another cluster", "error", resp.RetryReason)
 	case err == nil:
 		m.connectToListedPeers(resp.Nodes)
 	}

@@ -248,6 +248,17 @@ func TestJoinClearsLastError(t *testing.T) {
 	}
 }
 
+// singleAttemptRuntime stops the node when it waits for a retry.
+type singleAttemptRuntime struct {
+	actors.Goroutines
+	stop *func()
+}
+
+func (r singleAttemptRuntime) Wait(d time.Duration, channels ...<-chan struct{}) int {
+	(*r.stop)()
+	return r.Goroutines.Wait(d, channels...)
+}
+
 // An initial member that lost its disk can form a second cluster at the survivors' join address.
 func TestSeedInOtherCluster(t *testing.T) {
 	seed := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
@@ -265,25 +276,25 @@ func TestSeedInOtherCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		run       func(*Manager)
 		join      string
-		sawLeader bool
 		wantFatal string // substring; empty if the node must keep running
 	}{
-		"running":                     {discover, "foreign", true, ""},
-		"running and removed":         {discover, "foreign rejecting", true, "removed"},
-		"no leader yet":               {discover, "foreign down", false, "keep this directory"},
-		"no leader yet, with a peer":  {discover, "leaderless foreign", false, ""},
-		"starting":                    {confirm, "foreign", false, "keep this directory"},
-		"starting, with another seed": {confirm, "foreign own", false, ""},
+		"running":                     {run: discover, join: "foreign"},
+		"running and removed":         {run: discover, join: "foreign rejecting", wantFatal: "removed"},
+		"own seed is down":            {run: discover, join: "foreign down"},
+		"own seed has no leader":      {run: discover, join: "leaderless foreign"},
+		"starting":                    {run: confirm, join: "foreign"},
+		"starting, with another seed": {run: confirm, join: "foreign own"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var fatal string
+			var stop func()
 			nodeCtx := nodectx.New(nodectx.Options{
-				ID: 4, Runtime: actors.Goroutines{}, Transport: &seedTransport{responses: responses},
+				ID: 4, Runtime: singleAttemptRuntime{stop: &stop}, Transport: &seedTransport{responses: responses},
 				Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { fatal = err.Error() },
 			})
+			stop = nodeCtx.Stop
 			nodeCtx.SetIdentity(identity)
 			m := New(nodeCtx, Options{Join: strings.Fields(c.join)})
-			m.sawMetaLeader.Store(c.sawLeader)
 			c.run(m)
 			if (fatal == "") != (c.wantFatal == "") || !strings.Contains(fatal, c.wantFatal) {
 				t.Errorf("got fatal error %q, want %q", fatal, c.wantFatal)

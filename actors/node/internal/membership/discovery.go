@@ -63,7 +63,7 @@ func (m *Manager) recordAddress(other handshake) {
 // exchangeAddressesWithSeeds sends this node's address to the join addresses, and records theirs.
 // Unlike a join request, this needs no metadata quorum, which may depend on this node.
 func (m *Manager) exchangeAddressesWithSeeds() {
-	responses := m.handshakeSeeds()
+	responses := m.handshakeAddresses(m.Join)
 	for _, address := range m.Join {
 		if seed := responses[address]; seed != nil {
 			m.recordAddress(*seed)

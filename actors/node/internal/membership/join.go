@@ -138,7 +138,7 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 	reported := m.nodeCtx.Now()
 	for {
 		next := m.nodeCtx.PeerConnChanged.Changed()
-		seeds := m.handshakeSeeds()
+		seeds := m.handshakeAddresses(m.Join)
 		responses := m.handshakeAll(expected)
 		d, err := decideBootstrapWithSeeds(m.newHandshake(), expected, responses, seeds)
 		if err != nil {
@@ -191,17 +191,17 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 	return responses
 }
 
-// handshakeSeeds sends handshakes to all join addresses concurrently. The result has nil for each
+// handshakeAddresses sends handshakes to control addresses concurrently. The result has nil for each
 // address that did not respond before the timeout.
-func (m *Manager) handshakeSeeds() map[string]*handshake {
-	if len(m.Join) == 0 {
+func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
+	if len(addresses) == 0 {
 		return nil
 	}
 	self := m.newHandshake()
 	responses := make(map[string]*handshake)
 	var mu sync.Mutex
 	var calls []func()
-	for _, address := range m.Join {
+	for _, address := range addresses {
 		responses[address] = nil
 		calls = append(calls, func() {
 			resp, err := m.handshakeAddress(address, self)

@@ -51,6 +51,7 @@ type Manager struct {
 	rpcs    *rpc.Registry
 
 	verified, verifying nodectx.NodeSet // peers with completed and in-progress verification
+	foreign             nodectx.NodeSet // peers whose last handshake was from another cluster
 	unverified          unverifiedQueue // RPCs from peers that are not verified yet
 	peerRuns            peerRuns
 	announcedPeers      announcedPeers

@@ -78,6 +78,9 @@ func (m *Manager) WatchForRemoval() {
 			m.sawMetaLeader.Store(true)
 			m.restoreRegisteredAddresses()
 		}
+		if m.nodeCtx.IsMetaLeader() { // Only a leader's image is known to be current.
+			m.FailIfStandalone()
+		}
 		m.verifyConnectedPeers()
 		if leaderlessChecks < 2 {
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -38,6 +39,7 @@ func (m *Manager) HasEmptyDisk(ctx context.Context, n *metadata.Node) bool {
 // OnPeerDisconnected clears a peer's verification, so that its next connection is verified again.
 func (m *Manager) OnPeerDisconnected(peer metadata.NodeID) {
 	m.verified.Set(peer, false)
+	m.foreign.Set(peer, false)
 	m.failQueuedRPCs(peer)
 }
 
@@ -51,7 +53,11 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 		defer m.verifying.Set(peer, false)
 		self := m.newHandshake()
 		other, ok := m.handshakePeer(peer, self)
-		if !ok || other.BootstrapMembers == nil {
+		if !ok {
+			return
+		}
+		m.foreign.Set(peer, other.BootstrapMembers != nil && !maps.Equal(other.BootstrapMembers, self.BootstrapMembers))
+		if other.BootstrapMembers == nil {
 			return
 		}
 		if m.nodeCtx.Image().IsRetired(other.Node, other.Incarnation) {

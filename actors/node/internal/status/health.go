@@ -63,6 +63,7 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	p := o.localSnapshot()
 	reports, emptyDisks := o.collectReports(ctx, p.Image)
 	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
+	p.ForeignPeers = o.Membership.ForeignPeers()
 	p.SetEmptyDisks(emptyDisks)
 	p.ConfirmISRs(o.Leaders.InSync)
 	// Use a new timeout, because an unresponsive node exhausts the first.

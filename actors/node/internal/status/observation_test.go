@@ -93,6 +93,8 @@ func (r scaledTimeoutRuntime) Timeout(parent context.Context, d time.Duration) (
 
 func (stubDeps) HasEmptyDisk(context.Context, *metadata.Node) bool { return false }
 
+func (stubDeps) ForeignPeers() []metadata.NodeID { return nil }
+
 func (stubDeps) LastJoinError() string { return "" }
 
 type noBackups struct{}

@@ -115,6 +115,8 @@ type Membership interface {
 	LastJoinError() string
 	// HasEmptyDisk reports whether a registered node is running without its data.
 	HasEmptyDisk(context.Context, *metadata.Node) bool
+	// ForeignPeers returns the connected peers that belong to another cluster.
+	ForeignPeers() []metadata.NodeID
 }
 
 // Options holds the components that an Observer monitors.
