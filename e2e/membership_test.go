@@ -264,8 +264,8 @@ func TestReplaceNodeWithLostDisk(t *testing.T) {
 	load.Check(t, c, rec, "kept")
 }
 
-// All nodes of a grown cluster restart at new addresses. The metadata quorum needs an added node, so no
-// address can be registered until the nodes have found each other.
+// All nodes of a grown cluster restart at new addresses. The metadata quorum needs an added node,
+// so no address can be registered until the nodes have found each other.
 func TestAddedNodesFollowAddressChange(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()

@@ -160,8 +160,8 @@ func (p *reconfigPlanner) earlyChanges(ready []storage.ReplicaID) (promote, drop
 	return ready[:len(drop)], drop
 }
 
-// crowdedVoterToReplace returns at most one departing voter whose rack the quorum depends on, if its
-// replacement by learner spreads the voters more evenly. Such a rack can result from the early
+// crowdedVoterToReplace returns at most one departing voter whose rack the quorum depends on, if
+// its replacement by learner spreads the voters more evenly. Such a rack can result from the early
 // replacement of a lost voter.
 func (p *reconfigPlanner) crowdedVoterToReplace(learner storage.ReplicaID) []storage.ReplicaID {
 	for _, r := range p.voters {

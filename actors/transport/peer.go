@@ -51,7 +51,8 @@ type snapshotKey struct {
 // observeControlFrame reports whether a frame may have changed the state of the connection. Only a
 // pong changes it, because it confirms both directions and comes from the peer's address.
 func (p *peer) observeControlFrame(f frame) bool {
-	// The sender of a ping can be a restarted peer, or a clone elsewhere. The next pong shows which.
+	// The sender of a ping can be a restarted peer, or a clone elsewhere. The next pong shows
+	// which.
 	if f.kind == framePing && f.session != p.bootID.Load() {
 		p.mustPing.Store(true)
 	}
@@ -313,8 +314,8 @@ func (r *GRPCTransport) resetBulk(p *peer) {
 // batch.
 func (r *GRPCTransport) Flush() {}
 
-// maybePing pings a peer until its connection is up, and again if it may have restarted. Pings queue
-// while disconnected, so only one is then sent per probeInterval.
+// maybePing pings a peer until its connection is up, and again if it may have restarted. Pings
+// queue while disconnected, so only one is then sent per probeInterval.
 func (r *GRPCTransport) maybePing(p *peer) {
 	now := r.now()
 	mayHaveRestarted := p.mustPing.Swap(false)

@@ -149,8 +149,9 @@ func (s *Store) repairIdentityFile() error {
 	return s.updateIdentityFile(n)
 }
 
-// HasClusterState reports whether the store in dir belongs to a node that has bootstrapped or joined
-// a cluster. It does not open the store, and returns false if the node's identity is unreadable.
+// HasClusterState reports whether the store in dir belongs to a node that has bootstrapped or
+// joined a cluster. It does not open the store, and returns false if the node's identity is
+// unreadable.
 func HasClusterState(dir string) bool {
 	n, err := readIdentity(dir)
 	if err != nil {

@@ -337,9 +337,9 @@ func (m *Manager) discoverPeers() {
 	}
 }
 
-// connectToListedPeers connects to the nodes in a join response, which may have joined or moved while
-// this node was down. One of them may be the leader, and replication needs a connection in both
-// directions. It skips initial members, whose addresses are configured.
+// connectToListedPeers connects to the nodes in a join response, which may have joined or moved
+// while this node was down. One of them may be the leader, and replication needs a connection in
+// both directions. It skips initial members, whose addresses are configured.
 func (m *Manager) connectToListedPeers(nodes []*metadata.Node) {
 	for _, other := range nodes {
 		_, configured := m.nodeCtx.InitialMembers[other.ID]

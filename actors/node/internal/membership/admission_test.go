@@ -114,7 +114,8 @@ func TestRemovalDetectedWithoutMetadata(t *testing.T) {
 	}
 }
 
-// A node connects to the peers that joined or moved while it was down, and keeps working connections.
+// A node connects to the peers that joined or moved while it was down, and keeps working
+// connections.
 func TestDiscoverPeersConnectsToNewNodes(t *testing.T) {
 	known := func(id metadata.NodeID) *metadata.Node { return &metadata.Node{ID: id, Control: "c"} }
 	tr := &seedTransport{

@@ -106,7 +106,8 @@ func TestRetiredCopyCannotDeclareRunningDiskLost(t *testing.T) {
 		})
 
 		if replaced := len(commands) > 0 && commands[0].ReplaceNode != nil; replaced != wantReplace {
-			t.Errorf("disk %d at the registered address: got replaced=%t (%q), want %t", running, replaced, retry, wantReplace)
+			t.Errorf("disk %d at the registered address: got replaced=%t (%q), want %t",
+				running, replaced, retry, wantReplace)
 		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // All peers that a member knows can be replaced or move to new addresses while it is down. The
-// metadata cannot supply their addresses without a leader, so the member learns them from handshakes.
+// metadata cannot supply their addresses without a leader, so the member learns them from
+// handshakes.
 
 const maxAnnouncedPeers = 256
 

@@ -10,8 +10,8 @@ import (
 
 // A node that starts once without peers, or with the volume of a one-node cluster, has a quorum by
 // itself and would serve clients next to the cluster that it is configured for. A mismatch does not
-// show which side is wrong, so a node exits only if its cluster never had another member and its own
-// configuration names a different cluster. In all other cases, it reports the peer.
+// show which side is wrong, so a node exits only if its cluster never had another member and its
+// own configuration names a different cluster. In all other cases, it reports the peer.
 
 // ForeignPeers returns the connected peers that belong to another cluster.
 func (m *Manager) ForeignPeers() []metadata.NodeID {
@@ -20,8 +20,8 @@ func (m *Manager) ForeignPeers() []metadata.NodeID {
 	})
 }
 
-// FailIfStandalone fails the node if it runs a one-node cluster although it is configured as a member
-// of another cluster. The image must be current.
+// FailIfStandalone fails the node if it runs a one-node cluster although it is configured as a
+// member of another cluster. The image must be current.
 func (m *Manager) FailIfStandalone() {
 	i := m.nodeCtx.Image()
 	wasAlwaysAlone := len(i.Nodes) == 1 && len(i.RetiredIncarnations) == 0 &&
@@ -38,8 +38,8 @@ func (m *Manager) FailIfStandalone() {
 }
 
 // membersOfConfiguredCluster returns the nodes that show that the configuration refers to a cluster
-// other than this node's, or nil. That requires a majority of peers, or one seed if the node has only
-// join.
+// other than this node's, or nil. That requires a majority of peers, or one seed if the node has
+// only join.
 func (m *Manager) membersOfConfiguredCluster() []metadata.NodeID {
 	var addresses []string
 	for _, id := range m.nodeCtx.ConfiguredPeers() {

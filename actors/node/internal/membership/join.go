@@ -191,8 +191,8 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 	return responses
 }
 
-// handshakeAddresses sends handshakes to control addresses concurrently. The result has nil for each
-// address that did not respond before the timeout.
+// handshakeAddresses sends handshakes to control addresses concurrently. The result has nil for
+// each address that did not respond before the timeout.
 func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
 	if len(addresses) == 0 {
 		return nil

@@ -36,7 +36,8 @@ type runCheckResponse struct {
 	RunID          uint64    `json:"RunID"`                    // the run that was checked
 	RollbackReason string    `json:"RollbackReason,omitempty"` // empty if no rollback was detected
 	Responder      runReport `json:"Responder"`                // the responder's own run
-	// Clone means that another process runs on the same disk, so the run was not checked or recorded.
+	// Clone means that another process runs on the same disk, so the run was not checked or
+	// recorded.
 	Clone bool `json:"Clone,omitempty"`
 }
 
