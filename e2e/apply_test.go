@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,7 +24,25 @@ func writeApplyFile(t *testing.T, dir, text string) {
 	}
 }
 
-func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
+// awaitStatus waits until the output of `troupe cluster status` contains a problem kind and a cause.
+func awaitStatus(t *testing.T, port int, kind, cause string) {
+	t.Helper()
+	bin, err := cluster.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	polltest.Eventually(t, "status reports "+kind, func(ctx context.Context) error {
+		status := exec.CommandContext(ctx, bin, "cluster", "status", "-o", "json", "-b", fmt.Sprint("127.0.0.1:", port))
+		output, _ := status.CombinedOutput() // The command fails if the cluster is unhealthy.
+		if !strings.Contains(string(output), kind) || !strings.Contains(string(output), cause) {
+			return fmt.Errorf("got status %s", output)
+		}
+		return nil
+	})
+}
+
+func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
 
@@ -36,9 +56,31 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 	writeApplyFile(t, dir, "topic: []")
 	startProcess(t, dir, args...).waitExit(78)
 
+	writeApplyFile(t, dir, "topics: [{name: orders, configs: {retention.ms: 7d}}]")
+	startProcess(t, dir, args...).waitExit(78)
+
+	// A new cluster exits, also after a restart.
 	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]")
+	for range 2 {
+		rejected := startProcess(t, dir, args...)
+		rejected.waitExit(1)
+		output := rejected.output()
+		if !strings.Contains(output, "INVALID_REPLICATION_FACTOR") || strings.Contains(output, "ready for clients") {
+			t.Errorf("want the rejection and no readiness in:\n%s", output)
+		}
+	}
+
+	writeApplyFile(t, dir, "topics: [{name: first}]")
+	first := startProcess(t, dir, args...)
+	first.waitOutput("ready for clients")
+	first.cmd.Process.Kill()
+	first.waitExit(-1)
+
+	// An existing cluster keeps running, but rejects clients while a declared ACL is missing.
+	const acl = "acls: [{deny: [eve], topics: [orders], operations: [read]}]"
+	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]\n"+acl)
 	server := startProcess(t, dir, args...)
-	server.waitOutput("INVALID_REPLICATION_FACTOR")
+	awaitStatus(t, port, "rejecting-clients", "cannot apply apply.yaml")
 	startProcess(t, dir, "cluster", "ready", "-b", address).waitExit(1)
 	if strings.Contains(server.output(), "ready for clients") {
 		t.Error("the node announced readiness before it applied the file")
@@ -47,10 +89,15 @@ func TestApplyAtServerStartupDelaysReadiness(t *testing.T) {
 	if client.Ping(t.Context()) == nil {
 		t.Error("the node served a client before it applied the file")
 	}
-	writeApplyFile(t, dir, "topics: [{name: orders}]")
-	server.waitOutput("create  topic  orders  applied")
+
+	// Without the ACL, the node serves clients and reports the rejection.
+	writeApplyFile(t, dir, "topics: [{name: orders, replicas: 3}]")
+	awaitStatus(t, port, "startup-file-rejected", "INVALID_REPLICATION_FACTOR")
 	waitReady(t, port)
 	polltest.Eventually(t, "node serves clients", client.Ping)
+
+	writeApplyFile(t, dir, "topics: [{name: orders}]")
+	server.waitOutput("create  topic  orders  applied")
 	server.cmd.Process.Kill()
 	server.waitExit(-1)
 }

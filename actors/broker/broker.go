@@ -122,7 +122,7 @@ func (b *Broker) startHTTP() (err error) {
 	}
 	g := httpauth.New(o)
 	b.http.Serve(b.failOnPanic(g.AuditDenials(httpapi.Handler(httpapi.Options{
-		Node:          httpNode{b.node, b},
+		Node:          b.node,
 		Mirrors:       b.node.Mirrors(),
 		Backups:       b.node.Backups(),
 		Metrics:       b.telemetry.MetricsHandler(),
@@ -261,21 +261,7 @@ func (b *Broker) Internal() any { return b.node }
 
 // CheckReady returns nil if the broker should currently receive client traffic, or an error that
 // explains why not.
-func (b *Broker) CheckReady() error {
-	if err := b.node.CheckReady(); err != nil || b.hooks.CheckReady == nil {
-		return err
-	}
-	return b.hooks.CheckReady()
-}
-
-// httpNode gives the HTTP endpoints the broker's readiness instead of the node's.
-type httpNode struct {
-	*node.Node
-	broker *Broker
-}
-
-// CheckReady implements httpapi.Node.
-func (n httpNode) CheckReady() error { return n.broker.CheckReady() }
+func (b *Broker) CheckReady() error { return b.node.CheckReady() }
 
 // ListenerAddress holds a listener's name and its bound and advertised addresses, both as
 // host:port.

@@ -187,6 +187,7 @@ func (b *Broker) newNodeConfig() node.Config {
 
 		RebuildBytesPerSecond: c.RebuildBytesPerSecond,
 		ClaimBootstrap:        b.hooks.ClaimBootstrap,
+		StartupFile:           b.hooks.StartupFile,
 		DisableBootstrap:      c.DisableBootstrap,
 		AutoReplaceDisk:       c.AutoReplaceDisk,
 	}

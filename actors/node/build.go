@@ -270,8 +270,9 @@ func (b *builder) initLiveness() {
 	}
 	b.liveness = liveness.New(b.nodeCtx, liveness.Options{
 		Writer: b.writer, Leaders: b.leaders, Metadata: b.meta, ProbeDisk: probeDisk, Overloaded: b.isOverloaded,
-		LocalFault:   b.describeStuckCoordinators,
-		OnPeerChange: func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
+		LocalFault:     b.describeStuckCoordinators,
+		RejectsClients: func() bool { return b.observer.RejectsClients() }, // the observer is created later
+		OnPeerChange:   func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
 	})
 	b.register(component{
 		name: "liveness", rpcs: b.liveness.RegisterRPCs,
@@ -389,6 +390,7 @@ func (b *builder) initObserver() {
 		Workers:       []status.BackgroundWorker{b.logMgr, b.leaders, b.placer},
 		Server:        b.server,
 		Listeners:     b.security,
+		StartupFile:   b.config.StartupFile,
 		Mirrors:       b.mirrors,
 		Registry:      b.services,
 		Version:       b.config.Version,

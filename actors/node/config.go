@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
+	"github.com/troupe-mq/troupe/actors/node/internal/status"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/transport"
@@ -37,6 +38,9 @@ type Disk = logmgr.DiskConfig
 
 // Scrub configures background verification of stored data.
 type Scrub = logmgr.ScrubConfig
+
+// StartupFile provides the state of a file that the caller applies before the node serves clients.
+type StartupFile = status.StartupFile
 
 // Config is the startup configuration of a node.
 type Config struct {
@@ -84,6 +88,8 @@ type Config struct {
 	ClientMetrics clientmetrics.Receiver
 	// Registry configures the schema registry. The zero value disables it.
 	Registry host.Config
+	// StartupFile, if not nil, is part of the node's readiness and health.
+	StartupFile StartupFile
 	// ProfileLabels are added to the pprof labels of the node's goroutines.
 	ProfileLabels pprof.LabelSet
 	// OnStartupProgress, if not nil, receives descriptions of the progress while the store opens.

@@ -13,6 +13,7 @@ const (
 	faultBulk
 	faultLink
 	faultComponent
+	faultRejection
 )
 
 func (f fault) state() State {
@@ -37,6 +38,7 @@ var causes = map[fault]string{
 	faultBulk:      "its replication traffic does not reach its peers; check its connections to their bulk ports",
 	faultLink:      "it cannot connect to a node that its other peers can reach; check the network between the nodes",
 	faultComponent: "one of its components has stopped working; check its log",
+	faultRejection: "it rejects clients; see troupe cluster status",
 }
 
 const (

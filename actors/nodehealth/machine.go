@@ -25,6 +25,10 @@ const (
 	isolatedAfter         = 2 * second
 	failoverPeriod        = 10 * second // see View.FailingOver
 
+	// maxRejection is the time for which a healthy node may reject clients, as it does while it applies
+	// a startup file. It is below minHoldDown, so that no leadership returns to a restarted node first.
+	maxRejection = minHoldDown - reportInterval
+
 	// A late round adds latePenalty to the load, and any other round subtracts one. The node is
 	// overloaded above latePenalty, so a single pause is not overload.
 	latePenalty = second
@@ -40,6 +44,8 @@ type Input struct {
 	Late bool
 	// Fault describes a local component that has stopped working, or is "".
 	Fault string
+	// RejectsClients is true if the node rejects clients for a reason other than stale metadata.
+	RejectsClients bool
 	// DiskWait is the age of the oldest write in flight. DiskLatency is the duration of the last probe
 	// write, or the age of the probe write in flight if that is greater.
 	DiskWait, DiskLatency time.Duration
@@ -65,6 +71,7 @@ type Machine struct {
 
 	load          rounds
 	cutOffFor     rounds
+	rejectingFor  rounds
 	failoverUntil rounds
 	stopping      bool
 
@@ -176,6 +183,13 @@ func (m *Machine) Round(in Input) (a Actions) {
 	if !m.isCutOff() {
 		m.cutOffFor = 0
 	}
+
+	if in.RejectsClients {
+		m.rejectingFor++
+	} else {
+		m.rejectingFor = 0
+	}
+
 	if m.now%checkInterval == 0 {
 		m.checkDisk()
 		m.checkBulk()
@@ -224,6 +238,8 @@ func (m *Machine) localFault() fault {
 		return faultBulk
 	case m.link.active:
 		return faultLink
+	case m.rejectingFor >= maxRejection:
+		return faultRejection
 	}
 	return noFault
 }

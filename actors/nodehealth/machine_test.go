@@ -250,6 +250,8 @@ func TestPeersLearnOfLocalFaults(t *testing.T) {
 		"slow bulk":            {func(c *cluster, i int) { c.nodes[1].bulkBlocked = i%3 != 0 }, noFault},
 		"peer down":            {func(c *cluster, _ int) { c.nodes[2].paused = true }, noFault},
 		"stuck component":      {func(c *cluster, _ int) { c.nodes[1].in.Fault = "stuck" }, faultComponent},
+		"rejects clients":      {func(c *cluster, _ int) { c.nodes[1].in.RejectsClients = true }, faultRejection},
+		"brief rejections":     {func(c *cluster, i int) { c.nodes[1].in.RejectsClients = i%2 == 0 }, noFault},
 		"stale metadata":       {func(c *cluster, _ int) { c.nodes[1].ObserveMetadata(5, 6) }, faultStale},
 	} {
 		c := newCluster(t, 3, 0)
@@ -317,4 +319,24 @@ func TestMetadataQuorumIsNotIsolatedDuringElection(t *testing.T) {
 	c.nodes[2].paused = true
 	c.run(5 * second)
 	c.expectUnhealthy(0, 1)
+}
+
+func TestLeadershipDoesNotReturnToRestartedNodeThatRejectsClients(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	c.nodes[0].SetConnected(1, false)
+	c.nodes[0].SetConnected(1, true)
+	c.nodes[1].in.RejectsClients = true
+
+	for round := range 2 * minHoldDown {
+		c.run(1)
+		if s := c.status(); s.Stable() {
+			t.Fatalf("round %d: got %+v, want a node that receives no leadership", round, s)
+		}
+	}
+
+	c.nodes[1].in.RejectsClients = false
+	c.run(2 * minHoldDown)
+	if s := c.status(); !s.Stable() {
+		t.Errorf("after the node accepts clients: got %+v, want a stable node", s)
+	}
 }

@@ -14,7 +14,7 @@ const (
 	Down     State = iota // a peer that is disconnected or silent
 	Stale                 // persistently lacks committed metadata, and is therefore fenced
 	Isolated              // reaches neither a metadata leader nor a cluster quorum
-	Impaired              // has a faulty disk, blocked replication traffic or the worst connectivity
+	Impaired              // has a faulty disk, link or component, or rejects clients
 	Healthy
 )
 
@@ -39,6 +39,10 @@ func (s Status) Alive() bool { return s.State != Down }
 
 // Serving reports whether clients should be directed to the node.
 func (s Status) Serving() bool { return s.State == Healthy }
+
+// OnlyRejectsClients reports whether the node is impaired for no other reason than that it rejects
+// clients.
+func (s Status) OnlyRejectsClients() bool { return s.Cause == faultRejection.cause() }
 
 // CanLead reports whether the node may hold leaderships. An isolated node may, because it reaches no
 // better node, and Raft deposes the leaders that lack a quorum.

@@ -137,10 +137,14 @@ func runBroker(
 	notifySystemd(log, daemon.SdNotifyReady+"\nSTATUS=joining the cluster and starting replicas")
 	announceCtx, cancelAnnounce := context.WithCancel(ctx)
 	defer cancelAnnounce()
+	fileRejected := make(chan error, 1)
 	go func() {
 		select {
 		case <-b.Ready():
-			file.run(announceCtx, b, c.Kafka, log)
+			if err := file.run(announceCtx, b, c.Kafka, log); err != nil {
+				fileRejected <- err
+				return
+			}
 			debug.FreeOSMemory() // An idle node would not collect its startup garbage promptly.
 			if awaitReadiness(announceCtx, b.CheckReady) {
 				notifySystemd(log, "STATUS=started")
@@ -149,7 +153,11 @@ func runBroker(
 		case <-announceCtx.Done():
 		}
 	}()
+
+	var fileErr error
 	select {
+	case fileErr = <-fileRejected:
+		log.Error("stopping: the startup file was rejected", "error", fileErr, "event", "node.failed")
 	case <-b.Done():
 		if errors.Is(b.Err(), raft.ErrDiverged) {
 			return true, nil
@@ -168,7 +176,8 @@ func runBroker(
 	}()
 	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancel()
-	if err := b.Stop(stopCtx); err != nil {
+	err = errors.Join(b.Stop(stopCtx), fileErr)
+	if err != nil {
 		return false, runtimeError{err}
 	}
 	return false, nil

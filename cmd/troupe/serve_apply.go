@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -31,28 +32,33 @@ const (
 	minApplyBackoff    = 100 * time.Millisecond
 	maxApplyBackoff    = 15 * time.Second
 	applyCommitTimeout = 30 * time.Second
-	// maxApplyOutage is the time after which a node serves clients although it cannot apply a changed
-	// file. There is no limit for a cluster's first file, because no earlier ACLs protect the cluster.
-	maxApplyOutage = 10 * time.Second
+	// applyPatience is the time after which failures count as a rejection of the file. Earlier failures
+	// are normal, because other nodes may be starting or applying the same file.
+	applyPatience = 10 * time.Second
+	// maxFailureChars limits the error in the node's health report.
+	maxFailureChars = 1000
 )
 
 // errFilePending omits the cause, because /readyz is public.
-var errFilePending = errors.New("the file in --apply or TROUPE_APPLY is not applied yet: see the node's log")
+var errFilePending = errors.New("the file in --apply or TROUPE_APPLY is not applied yet")
 
 // startupFile applies the file of `troupe server --apply` once per cluster, and rejects clients
-// until then. Under `troupe dev`, the parent process applies the file, and Path is empty.
+// meanwhile. Under `troupe dev`, the parent process applies the file, and Path is empty.
 type startupFile struct {
 	apply.Startup
 	history  apply.History
 	clientID string // prefix of the client IDs that apply the file
 
 	node    atomic.Pointer[node.Node]
+	content atomic.Pointer[apply.StartupFile] // the last valid content of Path
 	digest  atomic.Pointer[string]
 	applied atomic.Bool
-	overdue atomic.Bool // see maxApplyOutage
+
+	failure       atomic.Pointer[string] // nil until attempts have failed for applyPatience
+	servesWithout atomic.Bool            // clients are admitted although the file is not applied
 }
 
-// install makes readiness, the Kafka listeners and the schema registry depend on the file, if any.
+// install makes the node's health, the Kafka listeners and the schema registry depend on the file, if any.
 func (f *startupFile) install(o *hooks.Options) error {
 	switch digest := os.Getenv(dev.PendingFileEnv); {
 	case digest != "":
@@ -63,7 +69,7 @@ func (f *startupFile) install(o *hooks.Options) error {
 			return err
 		}
 		f.history, f.clientID = apply.StartupHistory, "troupe-"+rand.Text()
-		o.CheckReady = f.checkApplied
+		o.StartupFile = f
 	default:
 		return nil
 	}
@@ -108,13 +114,23 @@ func (f *startupFile) wrapHTTP(next http.Handler) http.Handler {
 	})
 }
 
-func (f *startupFile) admitsClients() bool { return f.overdue.Load() || f.isApplied() }
+func (f *startupFile) admitsClients() bool { return f.servesWithout.Load() || f.isApplied() }
 
-func (f *startupFile) checkApplied() error {
-	if !f.isApplied() {
+// CheckAdmission implements node.StartupFile.
+func (f *startupFile) CheckAdmission() error {
+	if !f.admitsClients() {
 		return errFilePending
 	}
 	return nil
+}
+
+// Failure implements node.StartupFile.
+func (f *startupFile) Failure() string {
+	failure := f.failure.Load()
+	if failure == nil || f.isApplied() {
+		return ""
+	}
+	return *failure
 }
 
 // isApplied reports whether the local metadata records the file, and thus contains its changes.
@@ -132,37 +148,82 @@ func (f *startupFile) clusterSettings() map[string]string {
 func (f *startupFile) reload() (*apply.StartupFile, error) {
 	file, err := f.Load()
 	if err == nil {
+		f.content.Store(file)
 		f.digest.Store(new(file.Digest()))
 	}
 	return file, err
 }
 
-// run retries until the file is applied or ctx is done.
-func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[string]string, log *slog.Logger) {
+// run retries until the file is applied or ctx is done. It returns an error only if a new cluster
+// rejects the file, in which case the node must exit.
+func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[string]string, log *slog.Logger) error {
 	if f.Path == "" {
-		return
+		return nil
 	}
+
+	var rejection error // the last failure other than a missing metadata quorum
+	var firstRejection time.Time
 	start := time.Now()
 	for delay := minApplyBackoff; !f.isApplied(); delay = min(2*delay, maxApplyBackoff) {
 		output, err := f.attempt(ctx, b, settings)
 		if err == nil {
 			log.Info("applied startup file", "file", f.Path, "changes", output)
-			return
+			return nil
 		}
-		if time.Since(start) > maxApplyOutage && len(f.history.Entries(f.clusterSettings())) > 0 {
-			f.overdue.Store(true)
+
+		if !errors.Is(err, errNoMetadataQuorum) {
+			rejection = err
+			firstRejection = cmp.Or(firstRejection, time.Now())
 		}
-		// Early failures are normal: other nodes may be starting or applying the same file.
+		// An earlier rejection still counts without a quorum, because the other nodes may have exited.
+		isRejected := rejection != nil && time.Since(firstRejection) > applyPatience
+		image := hooks.Node(b).Image()
+		if isRejected && f.isNewCluster(image) {
+			return fmt.Errorf("the new cluster rejects the startup file %s: %w", f.Path, rejection)
+		}
+
+		if time.Since(start) > applyPatience {
+			f.recordFailure(image, err)
+		}
 		if time.Since(start) > time.Second {
-			log.Warn("failed to apply startup file; the node is not ready and will retry",
+			log.Warn("failed to apply startup file; the node will retry",
 				"file", f.Path, "error", err, "changes", output, "serves_clients", f.admitsClients())
 		}
-		if sleepContext(ctx, delay) != nil {
-			return
+		if !sleptFully(ctx, delay) {
+			return nil
 		}
 	}
 	log.Info("skipped startup file and its passwords, because it was already applied", "file", f.Path)
+	return nil
 }
+
+// sleptFully waits for d, and returns false if ctx is done first.
+func sleptFully(ctx context.Context, d time.Duration) bool { return sleepContext(ctx, d) == nil }
+
+// isNewCluster reports whether the cluster has nothing that clients could be using.
+func (f *startupFile) isNewCluster(image *metadata.Image) bool {
+	for name, t := range image.Topics {
+		if !t.Internal && !image.RegistryOwns(name) {
+			return false
+		}
+	}
+	hasAppliedFile := len(f.history.Entries(image.NodeConfigs[metadata.DefaultNode])) > 0
+	return !hasAppliedFile && image.ACLs == nil
+}
+
+// recordFailure reports a persistent failure in the node's health. An existing cluster serves
+// clients without the file, unless they could then do something that its ACLs forbid.
+func (f *startupFile) recordFailure(image *metadata.Image, err error) {
+	cause := strings.ReplaceAll(err.Error(), "\n", "; ")
+	failure := fmt.Sprintf("cannot apply %s: %.*s", f.Path, maxFailureChars, cause)
+	f.failure.Store(&failure)
+
+	lacksACLs := f.content.Load().HasMissingACLs(image.ACLs)
+	f.servesWithout.Store(!lacksACLs && !f.isNewCluster(image))
+}
+
+// errNoMetadataQuorum marks an attempt that failed before the cluster received the file.
+var errNoMetadataQuorum = errors.New("no metadata quorum")
 
 // attempt applies and records the file. It accesses the history directly, so that a restart does
 // not depend on credentials or permissions that may have changed.
@@ -176,10 +237,15 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 		defer cancel()
 		return hooks.Node(b).SubmitAdminCommand(ctx, c)
 	}
+
 	// The local metadata may be outdated, for example on a new node.
-	if err := commit(metadata.BarrierCommand()); err != nil || f.isApplied() {
-		return "", err
+	if err := commit(metadata.BarrierCommand()); err != nil {
+		return "", fmt.Errorf("%w: %w", errNoMetadataQuorum, err)
 	}
+	if f.isApplied() {
+		return "", nil
+	}
+
 	record := func() error {
 		changes := f.history.Add(f.clusterSettings(), file.Digest())
 		alter := &metadata.AlterConfigs{Node: new(metadata.DefaultNode), Set: changes}

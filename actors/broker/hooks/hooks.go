@@ -34,9 +34,8 @@ type Options struct {
 	ClaimBootstrap func(ctx context.Context, disks string) error
 	// OnStartupProgress sets the field of node.Config.
 	OnStartupProgress func(status string)
-	// CheckReady, if not nil, is an additional condition for Broker.CheckReady and /readyz. It must
-	// be safe for concurrent use.
-	CheckReady func() error
+	// StartupFile sets the field of node.Config.
+	StartupFile node.StartupFile
 	// FaultHandler, if not nil, serves fault injection endpoints under /dev/.
 	FaultHandler http.Handler
 	Registry     *Registry // nil disables the schema registry

@@ -91,12 +91,12 @@ func (c *testCluster) checkSingleCause(t *testing.T, want Kind) Cause {
 
 func TestCausesAttributesSymptomsToAnyFaultOfNode(t *testing.T) {
 	for want, phases := range map[Kind][]Phase{
-		DiskLow:           {Impaired, Fenced, OutOfSpace},
-		ListenerSuspended: {RejectingConns},
-		NodeImpaired:      {Syncing, Fenced, Impaired},
-		NodeFenced:        {Fenced},
-		Waiting:           {Syncing},
-		Lagging:           nil,
+		DiskLow:          {Impaired, Fenced, OutOfSpace},
+		RejectingClients: {RejectingConns},
+		NodeImpaired:     {Syncing, Fenced, Impaired},
+		NodeFenced:       {Fenced},
+		Waiting:          {Syncing},
+		Lagging:          nil,
 	} {
 		t.Run(string(want), func(t *testing.T) {
 			s := newTestCluster(t)

@@ -112,8 +112,13 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
 	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
 	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
-	ListenerSuspended: {
-		"a listener rejects all connections", "restore its truststore file, or delete the dynamic truststore setting",
+	RejectingClients: {
+		"a node rejects clients",
+		"correct the reported startup file or truststore; if the node is still starting, check its log",
+	},
+	StartupFileFailed: {
+		"a node serves clients, but cannot apply its startup file",
+		"correct the file, which the node rereads within 15 seconds, or restart the node with the reported --apply-allow",
 	},
 	SplitCluster: {
 		"configured peers run as separate clusters, so clients may write to either",

@@ -15,7 +15,8 @@ const (
 	NodeUnresponsive  Kind = "node-unresponsive"
 	NodeImpaired      Kind = "node-impaired"
 	NodeFenced        Kind = "node-fenced"
-	ListenerSuspended Kind = "listener-suspended"
+	RejectingClients  Kind = "rejecting-clients"
+	StartupFileFailed Kind = "startup-file-rejected"
 	DiskLow           Kind = "disk-low"
 	Waiting           Kind = "waiting"
 	UnderReplicated   Kind = "under-replicated"
@@ -73,12 +74,13 @@ var kinds = []kindInfo{
 	{kind: NodeImpaired, severity: Warning, reported: true},
 	{kind: NodeFenced, severity: Warning, reported: true},
 	{kind: DiskLow, severity: Critical, reported: true},
-	{kind: ListenerSuspended, severity: Critical, reported: true},
+	{kind: RejectingClients, severity: Critical, reported: true},
 	{kind: Waiting, severity: Warning, reported: true},
 	{kind: Restoring, severity: Info},
 	{kind: UnderReplicated, severity: Warning},
 	{kind: Lagging, severity: Warning, reported: true},
 	{kind: SchemaWorkOverdue, severity: Warning, reported: true},
+	{kind: StartupFileFailed, severity: Warning, harmless: true, reported: true},
 	{kind: PoolNearlyFull, severity: Warning, harmless: true, reported: true},
 	{kind: RemoteReadFailing, severity: Warning, harmless: true, reported: true},
 	{kind: UploadStalled, severity: Warning, harmless: true, reported: true},
@@ -126,7 +128,8 @@ func (k Kind) info() kindInfo {
 var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
-	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: ListenerSuspended,
+	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: RejectingClients,
+	ApplyingFile:    StartupFileFailed,
 	CheckingSchemas: SchemaWorkOverdue,
 }
 

@@ -122,7 +122,8 @@ const (
 	BackupOmitting Phase = "backup omitting topics"
 	Impaired       Phase = "impaired"
 	Fenced         Phase = "fenced"
-	RejectingConns Phase = "listener suspended"
+	RejectingConns Phase = "rejecting clients"
+	ApplyingFile   Phase = "applying startup file"
 	OutOfSpace     Phase = "out of disk space"
 	// CheckingSchemas means that a schema compilation or a record validation is overdue.
 	CheckingSchemas Phase = "checking schemas"

@@ -182,7 +182,8 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.UploadStalled:     "upload stalled",
 	clusterhealth.RemoteReadFailing: "remote reads failing",
 	clusterhealth.Restoring:         "being restored",
-	clusterhealth.ListenerSuspended: "listener suspended",
+	clusterhealth.RejectingClients:  "rejecting clients",
+	clusterhealth.StartupFileFailed: "startup file rejected",
 	clusterhealth.DiskLow:           "low on disk space",
 }
 

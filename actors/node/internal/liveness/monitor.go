@@ -26,6 +26,8 @@ type Options struct {
 	Overloaded func() bool
 	// LocalFault, if set, describes a component that has stopped working, or returns "".
 	LocalFault func() string
+	// RejectsClients, if set, provides nodehealth.Input.RejectsClients. It must not block.
+	RejectsClients func() bool
 	// OnPeerChange is called after a peer has gone down or come up. Calls are serialized. It must not
 	// block or call the Monitor.
 	OnPeerChange func(metadata.NodeID, nodehealth.Status)
@@ -69,6 +71,10 @@ func (m *Monitor) runRound(in nodehealth.Input) {
 	if m.options.LocalFault != nil {
 		in.Fault = m.options.LocalFault()
 	}
+	if m.options.RejectsClients != nil {
+		in.RejectsClients = m.options.RejectsClients()
+	}
+
 	var actions nodehealth.Actions
 	m.publish(func() { actions = m.machine.Round(in) })
 	if actions.SendReport {

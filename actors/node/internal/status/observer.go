@@ -89,6 +89,15 @@ type Server interface{ Stats() server.Stats }
 // Listeners reports whether a Kafka listener rejects all connections.
 type Listeners interface{ CheckListeners() error }
 
+// StartupFile provides the state of a configuration file that the process applies through the node's
+// listeners. Its methods must be safe for concurrent use and must not block.
+type StartupFile interface {
+	// CheckAdmission returns an error while the file makes the node reject clients. The error is public.
+	CheckAdmission() error
+	// Failure describes why the file cannot be applied, or returns "". It can name resources.
+	Failure() string
+}
+
 // Backups provides the state of scheduled backups.
 type Backups interface{ Stats() manager.Stats }
 
@@ -134,6 +143,7 @@ type Options struct {
 	Writer       GroupCommitWriter
 	Server       Server
 	Listeners    Listeners
+	StartupFile  StartupFile // may be nil
 	Groups       *coordinator.Host[*group.Coordinator]
 	Watchdog     *coordinator.Watchdog
 	Transactions TxnManager

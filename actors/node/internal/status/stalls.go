@@ -210,11 +210,10 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 			Phase: clusterhealth.BackupOmitting, Detail: backup.DescribeOmissions(s.Omitted),
 		})
 	}
-	if err := o.Listeners.CheckListeners(); err != nil {
-		all = append(all, clusterhealth.Stall{Phase: clusterhealth.RejectingConns, Detail: err.Error()})
-	}
+	all = append(all, o.admissionConditions()...)
+
 	local := o.nodeCtx.Health().Local()
-	if local.State == nodehealth.Impaired {
+	if local.State == nodehealth.Impaired && !local.OnlyRejectsClients() {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Impaired, Detail: local.Cause})
 	}
 	if o.Space.LocalLevel() != diskspace.OK {

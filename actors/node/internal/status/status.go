@@ -65,11 +65,7 @@ func (o *Observer) Status() Status {
 			s.CatchingUp++
 		}
 	})
-	select {
-	case <-o.Ready:
-		s.Joined = true
-	default:
-	}
+	s.Joined = o.hasJoined()
 	return s
 }
 
@@ -93,22 +89,18 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 // without quorum does not affect readiness, because no other node can serve it either.
 func (o *Observer) CheckReady() error {
 	s, view := o.Status(), o.nodeCtx.Health()
-	local, listenerErr := view.Local(), o.Listeners.CheckListeners()
+	local, rejection := view.Local(), o.checkAdmission()
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
-	case !s.Joined && o.Membership.LastJoinError() != "":
-		return fmt.Errorf("not a member of the cluster yet: %s", o.Membership.LastJoinError())
-	case !s.Joined:
-		return errors.New("not a member of the cluster yet")
+	case rejection != nil:
+		return rejection
 	case local.State == nodehealth.Stale:
 		return nodectx.ErrFenced
 	case local.State == nodehealth.Isolated:
 		return fmt.Errorf("node is isolated: %s", local.Cause)
 	case local.State == nodehealth.Impaired:
 		return fmt.Errorf("node is impaired: %s", local.Cause)
-	case listenerErr != nil:
-		return listenerErr
 	case view.FailingOver && o.wasReady.Load():
 		return nil // the elections that a faulty peer causes must not take this node out of service
 	}

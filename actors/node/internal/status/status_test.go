@@ -24,14 +24,63 @@ func newJoinedObserver() *Observer {
 	return o
 }
 
-func TestSuspendedListenerFailsReadinessAndIsReported(t *testing.T) {
-	o, suspended := newJoinedObserver(), errors.New("suspended")
-	o.Listeners = stubListeners{suspended}
-	if err := o.CheckReady(); !errors.Is(err, suspended) {
-		t.Errorf("got readiness %v, want %v", err, suspended)
+type stubStartupFile struct {
+	rejection error
+	failure   string
+}
+
+func (f stubStartupFile) CheckAdmission() error { return f.rejection }
+func (f stubStartupFile) Failure() string       { return f.failure }
+
+func TestRejectedClientsFailReadinessAndAreReported(t *testing.T) {
+	pending := errors.New("pending")
+	for name, test := range map[string]struct {
+		inject            func(*Observer)
+		readiness, detail string
+	}{
+		"suspended listener": {
+			inject:    func(o *Observer) { o.Listeners = stubListeners{errors.New("suspended")} },
+			readiness: "suspended", detail: "suspended",
+		},
+		"pending file": {
+			inject:    func(o *Observer) { o.StartupFile = stubStartupFile{rejection: pending} },
+			readiness: "pending", detail: "pending",
+		},
+		"rejected file": {
+			inject:    func(o *Observer) { o.StartupFile = stubStartupFile{rejection: pending, failure: "bad topic"} },
+			readiness: "pending", detail: "pending; bad topic",
+		},
+		"listeners not started": {
+			inject:    func(o *Observer) { o.Ready = nil },
+			readiness: "not a member of the cluster yet", detail: "not a member of the cluster yet",
+		},
+	} {
+		o := newJoinedObserver()
+		test.inject(o)
+
+		if got := fmt.Sprint(o.CheckReady()); got != test.readiness {
+			t.Errorf("%s: got readiness %q, want %q", name, got, test.readiness)
+		}
+		want := clusterhealth.Stall{Phase: clusterhealth.RejectingConns, Detail: test.detail}
+		if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
+			t.Errorf("%s: got conditions %v, want %v", name, got, want)
+		}
+		if got := o.RejectsClients(); got != o.hasJoined() {
+			t.Errorf("%s: got RejectsClients %t, want true unless the node is starting", name, got)
+		}
 	}
-	if got := o.nodeConditions(); len(got) != 1 || got[0].Phase != clusterhealth.RejectingConns {
-		t.Errorf("got conditions %v, want the suspended listener", got)
+}
+
+func TestFailedStartupFileIsReportedWhileNodeServes(t *testing.T) {
+	o := newJoinedObserver()
+	o.StartupFile = stubStartupFile{failure: "bad topic"}
+
+	want := clusterhealth.Stall{Phase: clusterhealth.ApplyingFile, Detail: "bad topic"}
+	if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
+		t.Errorf("got conditions %v, want %v", got, want)
+	}
+	if o.RejectsClients() {
+		t.Error("the node yields its leaderships although it serves clients")
 	}
 }
 

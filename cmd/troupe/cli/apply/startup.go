@@ -2,6 +2,9 @@ package apply
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
+	"github.com/troupe-mq/troupe/protocol/configdef"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
 // FileEnv is the environment variable that supplies the default of --apply.
@@ -56,7 +62,34 @@ func (s *Startup) Load() (*StartupFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &StartupFile{a, f}, nil
+
+	if err := f.checkTopicConfigs(); err != nil {
+		return nil, cli.Usagef("%s: %s", s.Path, cli.EscapeControlChars([]byte(err.Error())))
+	}
+	return &StartupFile{applier: a, file: f}, nil
+}
+
+// checkTopicConfigs parses the topic settings as the broker of this build does. `troupe apply` leaves
+// that to the cluster, which can be of another version.
+func (f *file) checkTopicConfigs() error {
+	var errs []error
+	for _, t := range f.Topics {
+		for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
+			if _, err := configdef.ParseTopic(name, *t.Configs[name]); err != nil {
+				errs = append(errs, fmt.Errorf("topic %s: %w", t.Name, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// HasMissingACLs reports whether the file declares an ACL that is not in existing, which may be nil.
+func (s *StartupFile) HasMissingACLs(existing *metadata.ACLs) bool {
+	exists := make(map[metadata.ACL]bool)
+	for _, a := range existing.All() {
+		exists[a] = true
+	}
+	return slices.ContainsFunc(s.file.acls, func(a acls.ACL) bool { return !exists[toMetadataACL(a)] })
 }
 
 // Digest identifies the file's text in a History.

@@ -1,0 +1,78 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+)
+
+// maxStartupTime is the time after which a node that has not started its listeners yields its
+// leaderships.
+const maxStartupTime = 10 * time.Second
+
+// checkAdmission returns the reason why the node rejects clients, or nil. Readiness, the health
+// report and leadership all depend on it, so every new reason belongs here. The exception is stale
+// metadata, which package nodehealth detects itself. The error must not name any resource, because
+// /readyz is public.
+func (o *Observer) checkAdmission() error {
+	if !o.hasJoined() {
+		if cause := o.Membership.LastJoinError(); cause != "" {
+			return fmt.Errorf("not a member of the cluster yet: %s", cause)
+		}
+		return errors.New("not a member of the cluster yet")
+	}
+
+	if err := o.Listeners.CheckListeners(); err != nil {
+		return err
+	}
+	if o.StartupFile != nil {
+		return o.StartupFile.CheckAdmission()
+	}
+	return nil
+}
+
+// hasJoined reports whether the node is registered and has started its listeners.
+func (o *Observer) hasJoined() bool {
+	select {
+	case <-o.Ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// RejectsClients reports whether the node should yield its leaderships because it rejects clients.
+// It does not block.
+func (o *Observer) RejectsClients() bool {
+	if o.hasJoined() {
+		return o.checkAdmission() != nil
+	}
+
+	// Placement avoids impaired nodes, so an ordinary start, or the wait for the other members of a new
+	// cluster, would skew the first topics.
+	isOverdue := o.nodeCtx.Now().Sub(o.nodeCtx.StartTime) >= maxStartupTime
+	return isOverdue && o.nodeCtx.MetaLeader() >= 0
+}
+
+// admissionConditions returns the reason why the node rejects clients, or else the failure of its
+// startup file. A file that does both is one problem.
+func (o *Observer) admissionConditions() []clusterhealth.Stall {
+	fileFailure := ""
+	if o.StartupFile != nil {
+		fileFailure = o.StartupFile.Failure()
+	}
+
+	rejection := o.checkAdmission()
+	switch {
+	case rejection != nil && fileFailure != "":
+		detail := fmt.Sprintf("%v; %s", rejection, fileFailure)
+		return []clusterhealth.Stall{{Phase: clusterhealth.RejectingConns, Detail: detail}}
+	case rejection != nil:
+		return []clusterhealth.Stall{{Phase: clusterhealth.RejectingConns, Detail: rejection.Error()}}
+	case fileFailure != "":
+		return []clusterhealth.Stall{{Phase: clusterhealth.ApplyingFile, Detail: fileFailure}}
+	}
+	return nil
+}
