@@ -389,6 +389,7 @@ func (b *builder) initObserver() {
 		LeaderClient:  b.LeaderClient,
 		Workers:       []status.BackgroundWorker{b.logMgr, b.leaders, b.placer},
 		Server:        b.server,
+		Handlers:      b.handlers,
 		Listeners:     b.security,
 		StartupFile:   b.config.StartupFile,
 		Mirrors:       b.mirrors,

@@ -21,7 +21,7 @@ func (i *Import) stage(c *partitionHandler) {
 		return
 	}
 	if len(i.Batches) > 0 && c.hasDiskSpace != nil && !c.hasDiskSpace() {
-		i.reject(errDiskFull)
+		i.reject(ErrDiskFull)
 		return
 	}
 	at, err := c.machine.StageImport(i.ImportRequest, c.now())

@@ -118,8 +118,8 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 	}
 	if p.hasDiskSpace != nil && !p.hasDiskSpace() {
 		p.machine.RecordRejection(m.Batches)
-		m.reject(errDiskFull)
-		return errDiskFull
+		m.reject(ErrDiskFull)
+		return ErrDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
 	options := partition.StageOptions{AppendTime: p.appendTime(m), RequireSequenceZero: fresh, Rejection: m.Rejection}
@@ -171,9 +171,9 @@ func (p *partitionHandler) appendTime(m *AppendRequest) int64 {
 // ErrUnexpectedEnd rejects an AppendRequest whose ExpectedEnd is not the log end offset.
 var ErrUnexpectedEnd = protocol.Errorf(kerr.OffsetOutOfRange, "another writer has appended to the log")
 
-// errDiskFull uses an error code that causes clients to refresh metadata and retry, because
-// leadership moves to nodes with free space.
-var errDiskFull = protocol.Errorf(kerr.KafkaStorageError,
+// ErrDiskFull rejects a write for lack of space. Its error code causes clients to refresh metadata and
+// retry, because leadership moves to nodes with free space.
+var ErrDiskFull = protocol.Errorf(kerr.KafkaStorageError,
 	"disk on this node or on a required follower is nearly full: writes are rejected until space is freed")
 
 // awaitCommit inserts w in order of required high watermark. Only duplicate batches arrive out of

@@ -419,6 +419,7 @@ func (f *fetchState) readRecords(
 		// Clients retry immediately, so an object store failure is reported only after the wait.
 		g.respondNow = g.respondNow || !errors.Is(err, logreader.ErrRemote)
 		out.ErrorCode = protocol.Code(err)
+		f.call.recordFailure(kmsg.Fetch, v.RaftGroup, cached.request.FetchOffset, err)
 		return nil
 	}
 	for _, a := range aborted {

@@ -108,16 +108,20 @@ func (p *produceState) expire() {
 		return
 	}
 	for i := range p.response.Topics {
-		for k := range p.response.Topics[i].Partitions {
-			if part := &p.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {
-				setProduceError(part, protocol.Errorf(kerr.RequestTimedOut,
-					"timed out waiting for replication: a majority of the replicas must be available, "+
-						"and acks=all also waits for min.insync.replicas"))
+		topic := &p.response.Topics[i]
+		for k := range topic.Partitions {
+			if part := &topic.Partitions[k]; part.ErrorCode == pendingErrorCode {
+				setProduceError(part, errReplicationTimeout)
+				p.call.recordProduceTimeout(topic, part.Partition, errReplicationTimeout)
 			}
 		}
 	}
 	p.respondLocked()
 }
+
+var errReplicationTimeout = protocol.Errorf(kerr.RequestTimedOut,
+	"timed out waiting for replication: a majority of the replicas must be available, "+
+		"and acks=all also waits for min.insync.replicas")
 
 // pendingErrorCode is a placeholder that marks partitions whose append is in flight.
 const pendingErrorCode = -2
@@ -274,6 +278,9 @@ func (p *produceState) appendPartition(
 		Trace:            p.call.startProduceTrace(l.partition, b),
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
+			if a.Err != nil && a.Err != rejection {
+				p.call.recordFailure(kmsg.Produce, l.partition.RaftGroup, l.ref.View().HighWatermark, a.Err)
+			}
 			p.recordResult(func() {
 				p.setAppendResult(l.partition, part, a)
 				if a.Err == rejection {

@@ -24,7 +24,8 @@ type Call struct {
 	transactions Transactions
 	shares       Shares
 	log          *slog.Logger
-	repeats      *repeatFilter // nil disables event logging
+	repeats      *repeatFilter   // nil disables event logging
+	failures     *failureTracker // nil disables the tracking of server errors
 	pending      *server.Pending
 	usage        *quotaUsage // nil if no quotas apply
 }

@@ -17,6 +17,7 @@ type Table struct {
 	cluster       Cluster
 	log           *slog.Logger
 	repeats       repeatFilter
+	failures      failureTracker
 	ids           *producerIDAllocator
 	sessions      *fetchSessions
 	groups        Groups
@@ -87,6 +88,7 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 		shares:       t.shares,
 		log:          t.log,
 		repeats:      &t.repeats,
+		failures:     &t.failures,
 		pending:      p,
 	}, t.handlers[r.Body.Key()].handle
 	c.logMetadataChanges()

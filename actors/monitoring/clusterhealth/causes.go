@@ -87,7 +87,7 @@ func (p Problem) Harmless() bool { return p.Kind.info().harmless }
 
 // symptomKinds lists the problems of a node that another fault of that node can explain. Each is
 // explained by the kinds that precede it, and by all faults that are not listed.
-var symptomKinds = []Kind{NodeImpaired, NodeFenced, NodeUnresponsive, Waiting, Lagging}
+var symptomKinds = []Kind{NodeImpaired, NodeFenced, NodeUnresponsive, Waiting, PartitionErrors, Lagging}
 
 // symptomRank returns the position of k in symptomKinds, or -1 if no other problem explains k.
 func (k Kind) symptomRank() int { return slices.Index(symptomKinds, k) }

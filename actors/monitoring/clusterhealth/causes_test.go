@@ -143,3 +143,13 @@ func TestCausesKeepsCorruptLogSeparate(t *testing.T) {
 	s.Reports[3] = Report{Node: 3, Stalls: []Stall{corrupt, {Phase: Impaired}}}
 	checkLines(t, formatCounts(s.countCauses()), "node-impaired 3 warning: 1", "waiting 3 warning: 1")
 }
+
+func TestCausesAttributesFailingRequestsToFaultOfNode(t *testing.T) {
+	s := newTestCluster(t)
+	failing := Stall{RaftGroup: s.Image.Partition("t", 0).RaftGroup, Phase: FailingRequests}
+	s.Reports[2] = Report{Node: 2, Stalls: []Stall{failing}}
+	s.checkSingleCause(t, PartitionErrors)
+
+	s.Reports[2] = Report{Node: 2, Stalls: []Stall{failing, {Phase: Impaired}}}
+	s.checkSingleCause(t, NodeImpaired)
+}

@@ -129,6 +129,14 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"nodes advertise the same address, so clients send requests to the wrong node",
 		"set advertised.listeners to an address that reaches only the node itself, and restart the node",
 	},
+	ReadFailing: {
+		"a node cannot read its data, so consumers of these records make no progress",
+		"give the node's user access to the reported file, or raise the reported limit; no restart is required",
+	},
+	PartitionErrors: {
+		"requests for a partition keep failing with a server error",
+		"resolve the reported error; if its cause is unclear, restart the node, which moves its leaderships",
+	},
 	Restoring: {
 		"topics are being restored, so their clients must wait",
 		"if troupe backup restore is no longer running, repeat it or delete the topics",

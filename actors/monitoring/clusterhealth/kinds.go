@@ -18,6 +18,8 @@ const (
 	RejectingClients  Kind = "rejecting-clients"
 	StartupFileFailed Kind = "startup-file-rejected"
 	DiskLow           Kind = "disk-low"
+	ReadFailing       Kind = "disk-read-failing"
+	PartitionErrors   Kind = "partition-errors"
 	Waiting           Kind = "waiting"
 	UnderReplicated   Kind = "under-replicated"
 	Lagging           Kind = "lagging"
@@ -75,6 +77,8 @@ var kinds = []kindInfo{
 	{kind: NodeFenced, severity: Warning, reported: true},
 	{kind: DiskLow, severity: Critical, reported: true},
 	{kind: RejectingClients, severity: Critical, reported: true},
+	{kind: ReadFailing, severity: Critical, reported: true},
+	{kind: PartitionErrors, severity: Critical, reported: true},
 	{kind: Waiting, severity: Warning, reported: true},
 	{kind: Restoring, severity: Info},
 	{kind: UnderReplicated, severity: Warning},
@@ -129,7 +133,7 @@ var kindsByPhase = map[Phase]Kind{
 	Impaired: NodeImpaired, Fenced: NodeFenced, OutOfSpace: DiskLow, Archiving: UploadStalled,
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
 	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: RejectingClients,
-	ApplyingFile:    StartupFileFailed,
+	ReadingLog: ReadFailing, FailingRequests: PartitionErrors, ApplyingFile: StartupFileFailed,
 	CheckingSchemas: SchemaWorkOverdue,
 }
 

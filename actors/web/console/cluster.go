@@ -183,6 +183,8 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.RemoteReadFailing: "remote reads failing",
 	clusterhealth.Restoring:         "being restored",
 	clusterhealth.RejectingClients:  "rejecting clients",
+	clusterhealth.ReadFailing:       "disk reads failing",
+	clusterhealth.PartitionErrors:   "requests failing",
 	clusterhealth.StartupFileFailed: "startup file rejected",
 	clusterhealth.DiskLow:           "low on disk space",
 }

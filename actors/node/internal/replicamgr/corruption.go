@@ -52,6 +52,10 @@ func (s checkedStore) checkReadError(r storage.ReplicaID, err error, retry func(
 	if storage.IsReadIOError(err) && !s.mgr.hasFailedRetry(r, retry) {
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
+
+	if isUnreadable(err) {
+		s.mgr.watchFailedRead(r, err, retry)
+	}
 	return s.mgr.classifyReadError(r, err, retry)
 }
 

@@ -102,6 +102,7 @@ type Manager struct {
 	tasks             taskQueue
 	readRetries       readRetries
 	corruptReads      corruptReads
+	failedReads       failedReads
 	refreshes         refreshQueue
 	// upToDate is set after the startup cleanup. From then on, images are not replayed history.
 	upToDate atomic.Bool

@@ -43,6 +43,7 @@ func (stubDeps) InSync(storage.RaftGroupID, storage.ReplicaID) bool      { retur
 func (stubDeps) Draining() bool                                          { return false }
 func (stubDeps) Lost() []replicamgr.Loss                                 { return nil }
 func (stubDeps) CorruptLogs() []clusterhealth.Stall                      { return nil }
+func (stubDeps) UnreadableLogs() []clusterhealth.Stall                   { return nil }
 func (stubDeps) SnapshotsRestored() int64                                { return 0 }
 func (stubDeps) Get(storage.RaftGroupID) *replica.Ref                    { return nil }
 func (stubDeps) All() []*replica.Ref                                     { return nil }
@@ -129,6 +130,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 		Writer:        b,
 		Backups:       noBackups{},
 		Server:        b,
+		Handlers:      failingPartitions{},
 		Listeners:     stubListeners{},
 		Groups:        groups,
 		Transactions:  slowTxnManager{},

@@ -53,6 +53,7 @@ type LeaderTracker interface {
 type ReplicaManager interface {
 	Lost() []replicamgr.Loss
 	CorruptLogs() []clusterhealth.Stall
+	UnreadableLogs() []clusterhealth.Stall
 	// SnapshotsRestored returns the number of snapshots installed since startup.
 	SnapshotsRestored() int64
 }
@@ -85,6 +86,11 @@ type GroupCommitWriter interface {
 
 // Server provides the Kafka server's statistics.
 type Server interface{ Stats() server.Stats }
+
+// Handlers provides the partitions whose Kafka requests persistently fail.
+type Handlers interface {
+	PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Stall
+}
 
 // Listeners reports whether a Kafka listener rejects all connections.
 type Listeners interface{ CheckListeners() error }
@@ -142,6 +148,7 @@ type Options struct {
 	Backups      Backups
 	Writer       GroupCommitWriter
 	Server       Server
+	Handlers     Handlers
 	Listeners    Listeners
 	StartupFile  StartupFile // may be nil
 	Groups       *coordinator.Host[*group.Coordinator]

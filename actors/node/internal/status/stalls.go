@@ -103,8 +103,8 @@ func (o *Observer) WatchStalls() {
 	})
 }
 
-// activeWaits returns the replicas without an established leader, any slow group commit and failing
-// tiered storage operations.
+// activeWaits returns the replicas without an established leader, any slow group commit, and failing
+// reads, requests and tiered storage operations.
 func (o *Observer) activeWaits() (found []activeWait) {
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
@@ -130,7 +130,7 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		found = append(found, activeWait{phase: clusterhealth.Syncing,
 			detail: "a group commit is waiting for the disk"})
 	}
-	return append(found, o.tieringWaits()...)
+	return slices.Concat(found, o.tieringWaits(), o.failureWaits())
 }
 
 // describeMissingQuorum describes the unavailable voters of a partition, or returns "" if a
