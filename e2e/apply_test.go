@@ -24,7 +24,8 @@ func writeApplyFile(t *testing.T, dir, text string) {
 	}
 }
 
-// awaitStatus waits until the output of `troupe cluster status` contains a problem kind and a cause.
+// awaitStatus waits until the output of `troupe cluster status` contains a problem kind and a
+// cause.
 func awaitStatus(t *testing.T, port int, kind, cause string) {
 	t.Helper()
 	bin, err := cluster.Binary()

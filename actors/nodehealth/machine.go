@@ -25,8 +25,9 @@ const (
 	isolatedAfter         = 2 * second
 	failoverPeriod        = 10 * second // see View.FailingOver
 
-	// maxRejection is the time for which a healthy node may reject clients, as it does while it applies
-	// a startup file. It is below minHoldDown, so that no leadership returns to a restarted node first.
+	// maxRejection is the time for which a healthy node may reject clients, as it does while it
+	// applies a startup file. It is below minHoldDown, so that no leadership returns to a restarted
+	// node first.
 	maxRejection = minHoldDown - reportInterval
 
 	// A late round adds latePenalty to the load, and any other round subtracts one. The node is

@@ -171,8 +171,8 @@ func (p *partitionHandler) appendTime(m *AppendRequest) int64 {
 // ErrUnexpectedEnd rejects an AppendRequest whose ExpectedEnd is not the log end offset.
 var ErrUnexpectedEnd = protocol.Errorf(kerr.OffsetOutOfRange, "another writer has appended to the log")
 
-// ErrDiskFull rejects a write for lack of space. Its error code causes clients to refresh metadata and
-// retry, because leadership moves to nodes with free space.
+// ErrDiskFull rejects a write for lack of space. Its error code causes clients to refresh metadata
+// and retry, because leadership moves to nodes with free space.
 var ErrDiskFull = protocol.Errorf(kerr.KafkaStorageError,
 	"disk on this node or on a required follower is nearly full: writes are rejected until space is freed")
 

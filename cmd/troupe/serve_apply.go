@@ -32,8 +32,8 @@ const (
 	minApplyBackoff    = 100 * time.Millisecond
 	maxApplyBackoff    = 15 * time.Second
 	applyCommitTimeout = 30 * time.Second
-	// applyPatience is the time after which failures count as a rejection of the file. Earlier failures
-	// are normal, because other nodes may be starting or applying the same file.
+	// applyPatience is the time after which failures count as a rejection of the file. Earlier
+	// failures are normal, because other nodes may be starting or applying the same file.
 	applyPatience = 10 * time.Second
 	// maxFailureChars limits the error in the node's health report.
 	maxFailureChars = 1000
@@ -58,7 +58,8 @@ type startupFile struct {
 	servesWithout atomic.Bool            // clients are admitted although the file is not applied
 }
 
-// install makes the node's health, the Kafka listeners and the schema registry depend on the file, if any.
+// install makes the node's health, the Kafka listeners and the schema registry depend on the file,
+// if any.
 func (f *startupFile) install(o *hooks.Options) error {
 	switch digest := os.Getenv(dev.PendingFileEnv); {
 	case digest != "":
@@ -175,7 +176,8 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 			rejection = err
 			firstRejection = cmp.Or(firstRejection, time.Now())
 		}
-		// An earlier rejection still counts without a quorum, because the other nodes may have exited.
+		// An earlier rejection still counts without a quorum, because the other nodes may have
+		// exited.
 		isRejected := rejection != nil && time.Since(firstRejection) > applyPatience
 		image := hooks.Node(b).Image()
 		if isRejected && f.isNewCluster(image) {

@@ -20,15 +20,15 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A partition is failing if server errors repeat at the same offset: the fetch offset for reads, and
-// the high watermark for writes. An error rate would not do. It is high for a saturated partition that
-// makes progress, and low for one consumer that is stuck among many.
+// A partition is failing if server errors repeat at the same offset: the fetch offset for reads,
+// and the high watermark for writes. An error rate would not do. It is high for a saturated
+// partition that makes progress, and low for one consumer that is stuck among many.
 const (
 	minFailures    = 3
 	minFailingTime = 10 * time.Second
 
-	// A streak ends after this time without an error. Consumers retry within seconds, but a producer
-	// waits for its request timeout, which is typically 30 s.
+	// A streak ends after this time without an error. Consumers retry within seconds, but a
+	// producer waits for its request timeout, which is typically 30 s.
 	maxFetchFailureGap   = 15 * time.Second
 	maxProduceFailureGap = 45 * time.Second
 
@@ -79,8 +79,8 @@ func (s *failureStreak) isPersistent() bool {
 	return s.count >= minFailures && s.last.Sub(s.first) >= minFailingTime
 }
 
-// failureTracker finds the partitions with persistent server errors. It holds at most two streaks per
-// local replica, and successful requests never touch it. The zero value is ready to use.
+// failureTracker finds the partitions with persistent server errors. It holds at most two streaks
+// per local replica, and successful requests never touch it. The zero value is ready to use.
 type failureTracker struct {
 	mu      sync.Mutex
 	streaks map[failureKey]*failureStreak
@@ -135,9 +135,9 @@ func (t *failureTracker) poll(now time.Time, isResolved func(key failureKey, off
 	return failing
 }
 
-// PollFailingPartitions returns the partitions whose requests persistently fail with server errors. It
-// discards the errors of the partitions in explained, so that they do not outlast their cause. The
-// caller must call it periodically.
+// PollFailingPartitions returns the partitions whose requests persistently fail with server errors.
+// It discards the errors of the partitions in explained, so that they do not outlast their cause.
+// The caller must call it periodically.
 func (t *Table) PollFailingPartitions(explained map[storage.RaftGroupID]bool) []clusterhealth.Stall {
 	return t.failures.poll(t.cluster.Runtime().Now(), func(key failureKey, offset int64) bool {
 		ref := t.cluster.Replica(key.raftGroup)

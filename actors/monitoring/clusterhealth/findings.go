@@ -118,7 +118,7 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	},
 	StartupFileFailed: {
 		"a node serves clients, but cannot apply its startup file",
-		"correct the file, which the node rereads within 15 seconds, or restart the node with the reported --apply-allow",
+		"correct the file, which the node rereads within 15 seconds, or restart with the reported --apply-allow",
 	},
 	SplitCluster: {
 		"configured peers run as separate clusters, so clients may write to either",

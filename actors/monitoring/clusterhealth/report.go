@@ -116,7 +116,8 @@ const (
 	ReadingRemote  Phase = "reading remote records" // a read from the object store fails
 	CorruptLog     Phase = "corrupt log"            // a part of the only voter's log is unreadable
 	ReadingLog     Phase = "reading the log"        // a read of local data that may be intact fails
-	// FailingRequests means that a partition's requests fail for a reason that no other phase explains.
+	// FailingRequests means that a partition's requests fail for a reason that no other phase
+	// explains.
 	FailingRequests Phase = "failing requests"
 	// These conditions apply to the whole node.
 	ClaimingBucket Phase = "confirming bucket ownership"

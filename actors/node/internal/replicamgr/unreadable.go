@@ -90,8 +90,8 @@ func (mgr *Manager) raftGroupsByReplica() map[storage.ReplicaID]storage.RaftGrou
 	return raftGroups
 }
 
-// UnreadableLogs describes the replicas whose data currently cannot be read, sorted by replica ID. The
-// Raft group is 0 if the replica is not running.
+// UnreadableLogs describes the replicas whose data currently cannot be read, sorted by replica ID.
+// The Raft group is 0 if the replica is not running.
 func (mgr *Manager) UnreadableLogs() []clusterhealth.Stall {
 	causes := mgr.failedReads.snapshot()
 	if len(causes) == 0 {

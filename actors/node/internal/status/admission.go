@@ -50,8 +50,8 @@ func (o *Observer) RejectsClients() bool {
 		return o.checkAdmission() != nil
 	}
 
-	// Placement avoids impaired nodes, so an ordinary start, or the wait for the other members of a new
-	// cluster, would skew the first topics.
+	// Placement avoids impaired nodes, so an ordinary start, or the wait for the other members of a
+	// new cluster, would skew the first topics.
 	isOverdue := o.nodeCtx.Now().Sub(o.nodeCtx.StartTime) >= maxStartupTime
 	return isOverdue && o.nodeCtx.MetaLeader() >= 0
 }

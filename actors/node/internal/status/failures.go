@@ -8,7 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// failureWaits returns the node's unreadable logs, and the failing requests that have no known cause.
+// failureWaits returns the node's unreadable logs, and the failing requests that have no known
+// cause.
 func (o *Observer) failureWaits() []activeWait {
 	unreadable := o.ReplicaMgr.UnreadableLogs()
 

@@ -95,10 +95,11 @@ type Handlers interface {
 // Listeners reports whether a Kafka listener rejects all connections.
 type Listeners interface{ CheckListeners() error }
 
-// StartupFile provides the state of a configuration file that the process applies through the node's
-// listeners. Its methods must be safe for concurrent use and must not block.
+// StartupFile provides the state of a configuration file that the process applies through the
+// node's listeners. Its methods must be safe for concurrent use and must not block.
 type StartupFile interface {
-	// CheckAdmission returns an error while the file makes the node reject clients. The error is public.
+	// CheckAdmission returns an error while the file makes the node reject clients. The error is
+	// public.
 	CheckAdmission() error
 	// Failure describes why the file cannot be applied, or returns "". It can name resources.
 	Failure() string

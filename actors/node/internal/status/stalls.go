@@ -103,8 +103,8 @@ func (o *Observer) WatchStalls() {
 	})
 }
 
-// activeWaits returns the replicas without an established leader, any slow group commit, and failing
-// reads, requests and tiered storage operations.
+// activeWaits returns the replicas without an established leader, any slow group commit, and
+// failing reads, requests and tiered storage operations.
 func (o *Observer) activeWaits() (found []activeWait) {
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {

@@ -69,8 +69,8 @@ func (s *Startup) Load() (*StartupFile, error) {
 	return &StartupFile{applier: a, file: f}, nil
 }
 
-// checkTopicConfigs parses the topic settings as the broker of this build does. `troupe apply` leaves
-// that to the cluster, which can be of another version.
+// checkTopicConfigs parses the topic settings as the broker of this build does. `troupe apply`
+// leaves that to the cluster, which can be of another version.
 func (f *file) checkTopicConfigs() error {
 	var errs []error
 	for _, t := range f.Topics {
@@ -83,7 +83,8 @@ func (f *file) checkTopicConfigs() error {
 	return errors.Join(errs...)
 }
 
-// HasMissingACLs reports whether the file declares an ACL that is not in existing, which may be nil.
+// HasMissingACLs reports whether the file declares an ACL that is not in existing, which may be
+// nil.
 func (s *StartupFile) HasMissingACLs(existing *metadata.ACLs) bool {
 	exists := make(map[metadata.ACL]bool)
 	for _, a := range existing.All() {
