@@ -277,8 +277,9 @@ func TestObserveHealthyTraffic(t *testing.T) {
 		t.Error(err)
 	}
 	for path, p := range servers {
-		// The other warnings depend on this machine's disk.
-		fired, err := pastAlerts(ctx, p, `alertstate="firing", alertname!~"TroupeSlowSync|TroupeDiskAlmostFull"`)
+		// The other warnings depend on this machine's disk and CPUs.
+		fired, err := pastAlerts(ctx, p,
+			`alertstate="firing", alertname!="TroupeDiskAlmostFull", kind!~"slow-disk|cpu-starved"`)
 		if !slices.Equal(fired, []string{lagAlert}) {
 			t.Errorf("%s: got alerts %q and error %v, want only %s", path, fired, err, lagAlert)
 		}

@@ -273,6 +273,7 @@ func (b *builder) initLiveness() {
 		LocalFault:     b.describeStuckCoordinators,
 		RejectsClients: func() bool { return b.observer.RejectsClients() }, // the observer is created later
 		OnPeerChange:   func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
+		TimerLateness:  &b.stages.TimerLateness,
 	})
 	b.register(component{
 		name: "liveness", rpcs: b.liveness.RegisterRPCs,

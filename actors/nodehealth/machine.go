@@ -34,6 +34,13 @@ const (
 	// overloaded above latePenalty, so a single pause is not overload.
 	latePenalty = second
 	maxLoad     = 5 * second
+
+	// A round whose timer is late by starvedLateness adds starvationPenalty to the starvation, and any
+	// other round subtracts one. Starvation thus grows if over a tenth of the rounds are late.
+	starvedLateness          = 50 * time.Millisecond
+	starvationPenalty rounds = 9
+	starvedAbove             = 5 * starvationPenalty
+	maxStarvation            = 30 * second
 )
 
 // Input is the local state at the start of a round.
@@ -43,6 +50,8 @@ type Input struct {
 	MetaLeader metadata.NodeID     // -1 if unknown or down
 	// Late is true if the node is short of CPU time: it has missed a round, or its actors are waiting.
 	Late bool
+	// TimerLateness is the time by which the round started after it was due.
+	TimerLateness time.Duration
 	// Fault describes a local component that has stopped working, or is "".
 	Fault string
 	// RejectsClients is true if the node rejects clients for a reason other than stale metadata.
@@ -71,6 +80,7 @@ type Machine struct {
 	input Input // of the latest round
 
 	load          rounds
+	starvation    rounds
 	cutOffFor     rounds
 	rejectingFor  rounds
 	failoverUntil rounds
@@ -174,6 +184,12 @@ func (m *Machine) Round(in Input) (a Actions) {
 	} else {
 		m.load = max(m.load-1, 0)
 	}
+	if in.TimerLateness >= starvedLateness {
+		m.starvation = min(m.starvation+starvationPenalty, maxStarvation)
+	} else {
+		m.starvation = max(m.starvation-1, 0)
+	}
+
 	m.setMembers(in.Members)
 	for _, p := range m.peers {
 		if m.advancePeer(p) {
@@ -213,6 +229,8 @@ func (m *Machine) setMembers(members []metadata.NodeID) {
 }
 
 func (m *Machine) isOverloaded() bool { return m.load > latePenalty }
+
+func (m *Machine) isStarved() bool { return m.starvation > starvedAbove }
 
 // countReports counts the members that have a current report and satisfy f.
 func (m *Machine) countReports(f func(*peer) bool) (n int) {
@@ -264,6 +282,10 @@ func (m *Machine) View() *View {
 	}
 	local := Status{
 		State: f.state(), Cause: f.cause(), Stopping: m.stopping, Overloaded: m.isOverloaded(), UpFor: m.now.duration(),
+		Starved: m.isStarved(),
+	}
+	if m.disk.active {
+		local.SlowDiskLatency = m.input.DiskLatency
 	}
 	if f == faultComponent {
 		local.Cause = m.input.Fault
@@ -280,7 +302,7 @@ func (m *Machine) View() *View {
 func (m *Machine) Report() *Report {
 	r := &Report{
 		fault: m.localFault(), stopping: m.stopping, overloaded: m.isOverloaded(), probingDisk: m.probingDisk,
-		diskLatency: m.input.DiskLatency, rank: m.rank(), links: make([]link, 0, len(m.peers)),
+		starved: m.isStarved(), diskLatency: m.input.DiskLatency, rank: m.rank(), links: make([]link, 0, len(m.peers)),
 	}
 	for _, p := range m.peers {
 		if !p.alive() {

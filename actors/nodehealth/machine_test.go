@@ -340,3 +340,32 @@ func TestLeadershipDoesNotReturnToRestartedNodeThatRejectsClients(t *testing.T) 
 		t.Errorf("after the node accepts clients: got %+v, want a stable node", s)
 	}
 }
+
+func TestStarvationRequiresPersistentlyLateTimers(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	check := func(situation string, want bool) {
+		t.Helper()
+		local, remote := c.nodes[1].View().Local().Starved, c.nodes[0].View().Of(1).Starved
+		if local != want || remote != want {
+			t.Errorf("%s: starved is %t locally and %t on a peer, want %t", situation, local, remote, want)
+		}
+	}
+	in := &c.nodes[1].in
+
+	in.TimerLateness = time.Minute
+	c.run(1)
+	check("one pause", false)
+
+	in.TimerLateness, in.Late = starvedLateness/2, true
+	c.run(10 * second)
+	check("saturation", false)
+
+	in.TimerLateness, in.Late = starvedLateness, false
+	c.run(10 * second)
+	check("CPU limit", true)
+	c.expectUnhealthy()
+
+	in.TimerLateness = 0
+	c.run(maxStarvation)
+	check("limit removed", false)
+}

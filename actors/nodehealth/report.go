@@ -13,6 +13,7 @@ type Report struct {
 	fault       fault
 	stopping    bool
 	overloaded  bool
+	starved     bool
 	probingDisk bool // asks the peers to probe their disks for comparison
 	diskLatency time.Duration
 	rank        rank
@@ -44,8 +45,8 @@ const (
 // without changing the version.
 func (r *Report) Encode() []byte {
 	b := make([]byte, 0, 16+2*minLinkBytes*len(r.links))
-	b = appendUvarints(b, reportVersion, uint64(r.fault), packFlags(r.stopping, r.overloaded, r.probingDisk),
-		uint64(r.diskLatency))
+	b = appendUvarints(b, reportVersion, uint64(r.fault),
+		packFlags(r.stopping, r.overloaded, r.probingDisk, r.starved), uint64(r.diskLatency))
 	b = appendUvarints(r.rank.appendTo(b), uint64(len(r.links)))
 	for _, l := range r.links {
 		b = l.rank.appendTo(appendUvarints(b, uint64(l.node), l.bulkReceived))
@@ -82,7 +83,7 @@ func DecodeReport(b []byte) (*Report, error) {
 		return nil, errInvalidReport
 	}
 	r := &Report{fault: fault(d.next())}
-	d.flags(&r.stopping, &r.overloaded, &r.probingDisk)
+	d.flags(&r.stopping, &r.overloaded, &r.probingDisk, &r.starved)
 	r.diskLatency, r.rank = time.Duration(d.next()), d.rank()
 	count := d.next()
 	if count > uint64(len(d.rest)/minLinkBytes) {

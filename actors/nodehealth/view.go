@@ -27,6 +27,12 @@ type Status struct {
 	Stopping bool
 	// Overloaded is true if the node has recently been short of CPU time.
 	Overloaded bool
+	// Starved is true if the node's timers are persistently late, as under a CPU limit. A node that is
+	// only busy is overloaded, but not starved. Starvation affects only the diagnosis.
+	Starved bool
+	// SlowDiskLatency is the latency of the local node's disk while that disk is impaired, and 0
+	// otherwise.
+	SlowDiskLatency time.Duration
 	// DownFor is the time since the node went down, or since the local node started. UpFor is the
 	// time since it came up. Both exclude pauses of the local node.
 	DownFor, UpFor time.Duration

@@ -79,7 +79,8 @@ var produceStages = []struct {
 // slowProduceThreshold is the p99 latency below which no bottleneck is reported.
 const slowProduceThreshold = 10 * time.Millisecond
 
-// explainLatency summarizes produce latency and identifies the stage with the highest p99.
+// explainLatency summarizes produce latency and identifies the stage with the highest p99, unless
+// a shortage of CPU time explains that stage.
 func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explain.Explanation {
 	e := &explain.Explanation{Subject: "the node at " + node, Causes: []explain.Cause{}}
 	all := r["request"]
@@ -107,6 +108,17 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage,
 			formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
 	}
+
+	if r.IsExplainedByCPU(produceStages[slowest].stage, slowProduceThreshold) {
+		lateness := r["timer_lateness"]
+		evidence = append(evidence, fmt.Sprintf("timers are late by p50 %s, p99 %s",
+			formatLatency(lateness.DurationAt(0.5)), formatLatency(lateness.DurationAt(0.99))))
+		e.AddCause("the node is short of CPU time, which delays every stage", evidence, []string{
+			"raise its CPU limit, or move other workloads off its machine", "check for swapping and paused VMs",
+		})
+		return e
+	}
+
 	e.AddCause(produceStages[slowest].cause, evidence, produceStages[slowest].remedies)
 	return e
 }

@@ -21,6 +21,12 @@ func TestExplainLatency(t *testing.T) {
 		"disk": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Second, "replicate": time.Millisecond,
 		}, "handled 1 produce requests", "disk"},
+		"CPU limit": {map[string]time.Duration{
+			"request": time.Second, "sync": time.Second, "timer_lateness": 300 * time.Millisecond,
+		}, "handled 1 produce requests", "CPU"},
+		"slow disk on a busy node": {map[string]time.Duration{
+			"request": time.Second, "sync": time.Second, "timer_lateness": 30 * time.Millisecond,
+		}, "handled 1 produce requests", "disk"},
 		"network": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Millisecond, "replicate": time.Second,
 		}, "handled 1 produce requests", "other nodes"},

@@ -34,7 +34,7 @@ groups:
       - record: troupe:cluster_incidents:sum
         expr: >-
           sum by (cluster_id) (troupe:cluster_problems:max{severity="critical"}
-          or troupe:cluster_problems:max{kind=~"node-.+"})
+          or troupe:cluster_problems:max{kind=~"node-.+|slow-disk|cpu-starved"})
   - name: troupe-alerts
     rules:
       # The root causes of troupe cluster status.
@@ -105,7 +105,7 @@ groups:
         expr: >-
           max by (cluster_id) (last_over_time(troupe_nodes_up[1m]))
           - count by (cluster_id) (last_over_time(troupe_build_info[1m])) > 0
-          unless on (cluster_id) troupe:cluster_problems:max{kind="node-unresponsive"} > 0
+          unless on (cluster_id) troupe:cluster_problems:max{kind=~"node-unresponsive|cpu-starved"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -165,15 +165,6 @@ groups:
         annotations:
           summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has less than a day of validity.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
-      - alert: TroupeSlowSync
-        expr: >-
-          histogram_quantile(0.99,
-          sum by (le, cluster_id, instance) (rate(troupe_group_commit_sync_duration_seconds_bucket[5m]))) > 0.25
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: 'The p99 write and fsync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
       - alert: TroupeLogRecordsDropped
         expr: increase(troupe_log_records_dropped_total[10m]) > 0
         labels: {severity: warning}

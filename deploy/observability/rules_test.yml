@@ -111,28 +111,6 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
   - interval: 1m
     input_series:
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.25"}
-        values: 0x20
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="0.5"}
-        values: 0x20
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="bad", instance="1", le="+Inf"}
-        values: 0+60x20
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.25"}
-        values: 0+60x20
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="0.5"}
-        values: 0+60x20
-      - series: troupe_group_commit_sync_duration_seconds_bucket{cluster_id="ok", instance="1", le="+Inf"}
-        values: 0+60x20
-    alert_rule_test:
-      - alertname: TroupeSlowSync
-        eval_time: 15m
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
-            exp_annotations:
-              summary: The p99 write and fsync latency on 1 is 500ms.
-              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeslowsync
-  - interval: 1m
-    input_series:
       - series: troupe_group_confirmed_lag_seconds{cluster_id="bad", instance="1", group="g", topic="t"}
         values: 660x12 stale 660x6
       - series: troupe_group_lag_records{cluster_id="bad", instance="1", group="g", topic="t"}
@@ -641,3 +619,35 @@ tests:
       - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
         eval_time: 70m
         exp_samples: []
+  # A slow disk has one alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x30
+      - series: troupe_cluster_problems{cluster_id="bad", kind="slow-disk", node="3", severity="warning"}
+        values: 1x30
+      - series: troupe_raft_elections_total{cluster_id="bad", result="won"}
+        values: 0+9x30
+      - series: troupe_partitions{cluster_id="bad"}
+        values: 9x30
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemWarning", kind="slow-disk", node="3"}', value: 1}
+  # A CPU limit has one alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="3"}
+        values: 1x30
+      - series: troupe_cluster_problems{cluster_id="bad", kind="cpu-starved", node="3", severity="warning"}
+        values: 1x30
+      - series: troupe_raft_elections_total{cluster_id="bad", result="won"}
+        values: 0+9x30
+      - series: troupe_partitions{cluster_id="bad"}
+        values: 9x30
+    promql_expr_test:
+      - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TroupeProblemWarning", kind="cpu-starved", node="3"}', value: 1}

@@ -23,6 +23,7 @@ type Snapshot struct {
 	Alive         func(metadata.NodeID) bool
 	Leader        func(storage.RaftGroupID) Leader
 	Reports       map[metadata.NodeID]Report // from the nodes that responded
+	Starved       map[metadata.NodeID]bool   // nodes whose timers are persistently late
 	BlockedGroups []BlockedGroup             // groups blocked by long-running or overdue transactions
 	// CoordinatedProducers contains the producers of overdue transactions that a coordinator
 	// reports as open. It is nil unless all coordinators responded.
@@ -160,6 +161,7 @@ func (snap Snapshot) Assess() Cluster {
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}
+	c.Problems = append(c.Problems, snap.suspectStarvedNodes(&c)...)
 
 	// The problems of partitions refer to the faults of the nodes, so they are assessed last.
 	snap.faults = indexFaults(slices.Clone(c.Problems))
@@ -171,6 +173,8 @@ func (snap Snapshot) Assess() Cluster {
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {
 		return cmp.Compare(a.Kind.rank(), b.Kind.rank())
 	})
+	c.dropUnconfirmedStarvation()
+
 	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !x.Harmless() })
 	c.Findings = snap.diagnose(&c)
 	return c

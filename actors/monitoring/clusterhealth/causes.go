@@ -87,7 +87,9 @@ func (p Problem) Harmless() bool { return p.Kind.info().harmless }
 
 // symptomKinds lists the problems of a node that another fault of that node can explain. Each is
 // explained by the kinds that precede it, and by all faults that are not listed.
-var symptomKinds = []Kind{NodeImpaired, NodeFenced, NodeUnresponsive, Waiting, PartitionErrors, Lagging}
+var symptomKinds = []Kind{
+	SlowDisk, CPUStarved, NodeImpaired, NodeFenced, NodeUnresponsive, Waiting, PartitionErrors, Lagging,
+}
 
 // symptomRank returns the position of k in symptomKinds, or -1 if no other problem explains k.
 func (k Kind) symptomRank() int { return slices.Index(symptomKinds, k) }
@@ -215,6 +217,38 @@ func (snap Snapshot) nodesPreventingElection(part *metadata.Partition, up []meta
 	voters := slices.Concat(sets...)
 	slices.Sort(voters)
 	return snap.faults.faultyNodes(slices.Compact(voters), part)
+}
+
+// starvationReason describes a CPUStarved problem that only the node's heartbeats reveal.
+const starvationReason = "its timers are persistently late"
+
+// suspectStarvedNodes returns a CPUStarved problem for each starved node, unless the node has
+// reported the cause of its slow writes itself.
+func (snap Snapshot) suspectStarvedNodes(c *Cluster) (suspected []Problem) {
+	for _, n := range c.Nodes {
+		isSlowWrite := func(s Stall) bool { return s.Phase == WaitingForDisk || s.Phase == WaitingForCPU }
+		if snap.Starved[n.ID] && !slices.ContainsFunc(snap.Reports[n.ID].Stalls, isSlowWrite) {
+			suspected = append(suspected, Problem{Kind: CPUStarved, Node: n.ID, Reason: starvationReason})
+		}
+	}
+	return suspected
+}
+
+// dropUnconfirmedStarvation removes the suspected CPUStarved problems that explain no symptom,
+// because a node may use all of its CPU time.
+func (c *Cluster) dropUnconfirmedStarvation() {
+	isSuspected := func(p Problem) bool { return p.Kind == CPUStarved && p.Reason == starvationReason }
+	if !slices.ContainsFunc(c.Problems, isSuspected) {
+		return
+	}
+
+	confirmed := map[metadata.NodeID]bool{}
+	for _, cause := range c.Causes() {
+		if isSuspected(cause.Problem) && len(cause.Effects) > 0 {
+			confirmed[cause.Node] = true
+		}
+	}
+	c.Problems = slices.DeleteFunc(c.Problems, func(p Problem) bool { return isSuspected(p) && !confirmed[p.Node] })
 }
 
 // IsReassigning reports whether any partition or the metadata Raft group is changing its replicas.

@@ -97,6 +97,8 @@ func TestCausesAttributesSymptomsToAnyFaultOfNode(t *testing.T) {
 		NodeFenced:       {Fenced},
 		Waiting:          {Syncing},
 		Lagging:          nil,
+		SlowDisk:         {Syncing, Impaired, WaitingForDisk},
+		CPUStarved:       {Syncing, Impaired, WaitingForCPU},
 	} {
 		t.Run(string(want), func(t *testing.T) {
 			s := newTestCluster(t)
@@ -152,4 +154,31 @@ func TestCausesAttributesFailingRequestsToFaultOfNode(t *testing.T) {
 
 	s.Reports[2] = Report{Node: 2, Stalls: []Stall{failing, {Phase: Impaired}}}
 	s.checkSingleCause(t, NodeImpaired)
+}
+
+func TestStarvationIsReportedOnlyInPlaceOfSymptoms(t *testing.T) {
+	s := newTestCluster(t)
+	s.Starved = map[metadata.NodeID]bool{1: true, 2: true, 3: true}
+	checkLines(t, s.problems())
+
+	s.fallBehind()
+	if s.checkSingleCause(t, CPUStarved).Harmless() {
+		t.Error("starvation with lagging replicas is harmless")
+	}
+
+	delete(s.Reports, 2)
+	s.checkSingleCause(t, CPUStarved)
+
+	s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: WaitingForDisk}}}
+	s.checkSingleCause(t, SlowDisk)
+}
+
+func TestSlowWritesAloneAreHealthy(t *testing.T) {
+	for phase, kind := range map[Phase]Kind{WaitingForDisk: SlowDisk, WaitingForCPU: CPUStarved} {
+		s := newTestCluster(t)
+		s.Reports[2] = Report{Node: 2, Stalls: []Stall{{Phase: phase}}}
+		if !s.checkSingleCause(t, kind).Harmless() || !s.Assess().Healthy {
+			t.Errorf("%s alone makes the cluster unhealthy", kind)
+		}
+	}
 }

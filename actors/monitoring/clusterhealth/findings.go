@@ -137,6 +137,14 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"requests for a partition keep failing with a server error",
 		"resolve the reported error; if its cause is unclear, restart the node, which moves its leaderships",
 	},
+	SlowDisk: {
+		"a disk is slow or hung, which delays the writes of its node",
+		"check the disk with iostat -x 1; move other workloads off it, raise its limits or replace it",
+	},
+	CPUStarved: {
+		"a node is short of CPU time",
+		"raise its CPU limit, or move other workloads off its machine; also check for swapping and paused VMs",
+	},
 	Restoring: {
 		"topics are being restored, so their clients must wait",
 		"if troupe backup restore is no longer running, repeat it or delete the topics",

@@ -20,6 +20,8 @@ const (
 	DiskLow           Kind = "disk-low"
 	ReadFailing       Kind = "disk-read-failing"
 	PartitionErrors   Kind = "partition-errors"
+	SlowDisk          Kind = "slow-disk"
+	CPUStarved        Kind = "cpu-starved"
 	Waiting           Kind = "waiting"
 	UnderReplicated   Kind = "under-replicated"
 	Lagging           Kind = "lagging"
@@ -83,6 +85,8 @@ var kinds = []kindInfo{
 	{kind: Restoring, severity: Info},
 	{kind: UnderReplicated, severity: Warning},
 	{kind: Lagging, severity: Warning, reported: true},
+	{kind: SlowDisk, severity: Warning, harmless: true, reported: true},
+	{kind: CPUStarved, severity: Warning, harmless: true, reported: true},
 	{kind: SchemaWorkOverdue, severity: Warning, reported: true},
 	{kind: StartupFileFailed, severity: Warning, harmless: true, reported: true},
 	{kind: PoolNearlyFull, severity: Warning, harmless: true, reported: true},
@@ -134,7 +138,7 @@ var kindsByPhase = map[Phase]Kind{
 	BackupFailed: BackupFailing, ReadingRemote: RemoteReadFailing, ClaimingBucket: OwnershipPending,
 	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: RejectingClients,
 	ReadingLog: ReadFailing, FailingRequests: PartitionErrors, ApplyingFile: StartupFileFailed,
-	CheckingSchemas: SchemaWorkOverdue,
+	CheckingSchemas: SchemaWorkOverdue, WaitingForDisk: SlowDisk, WaitingForCPU: CPUStarved,
 }
 
 // backgroundPhases lists the stall phases that are reported as WorkSuspended.

@@ -129,6 +129,9 @@ const (
 	RejectingConns Phase = "rejecting clients"
 	ApplyingFile   Phase = "applying startup file"
 	OutOfSpace     Phase = "out of disk space"
+	// Writes are slow, either because of the disk or because the process lacks CPU time.
+	WaitingForDisk Phase = "waiting for the disk"
+	WaitingForCPU  Phase = "waiting for a CPU"
 	// CheckingSchemas means that a schema compilation or a record validation is overdue.
 	CheckingSchemas Phase = "checking schemas"
 	// This background work is suspended or overdue.

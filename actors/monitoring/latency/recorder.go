@@ -31,6 +31,10 @@ type Recorder struct {
 	Response Histogram
 	Request  Histogram // total time from reading a produce request to writing its response
 
+	// TimerLateness is the delay of each round of the node health check. It measures the wait for a
+	// CPU, which prolongs all stages.
+	TimerLateness Histogram
+
 	GroupWrites   Histogram // writes merged into one transaction
 	GroupBytes    Histogram // bytes of entry data in one transaction
 	ProposalBytes Histogram // bytes of entry data in one proposal
@@ -51,6 +55,7 @@ func (r *Recorder) Read() Snapshot {
 		"request":      r.Request.Read(),
 		"group_writes": r.GroupWrites.Read(), "group_bytes": r.GroupBytes.Read(),
 		"proposal_bytes": r.ProposalBytes.Read(),
+		"timer_lateness": r.TimerLateness.Read(),
 	}
 }
 

@@ -186,6 +186,8 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.ReadFailing:       "disk reads failing",
 	clusterhealth.PartitionErrors:   "requests failing",
 	clusterhealth.StartupFileFailed: "startup file rejected",
+	clusterhealth.SlowDisk:          "slow disk",
+	clusterhealth.CPUStarved:        "short of CPU time",
 	clusterhealth.DiskLow:           "low on disk space",
 }
 

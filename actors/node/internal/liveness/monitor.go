@@ -6,7 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/nodehealth"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -24,6 +26,8 @@ type Options struct {
 	ProbeDisk func()
 	// Overloaded reports whether the node's actors are waiting for CPU time.
 	Overloaded func() bool
+	// TimerLateness, if set, records the delay of each round.
+	TimerLateness *latency.Histogram
 	// LocalFault, if set, describes a component that has stopped working, or returns "".
 	LocalFault func() string
 	// RejectsClients, if set, provides nodehealth.Input.RejectsClients. It must not block.
@@ -55,11 +59,16 @@ func New(node *nodectx.Node, o Options) *Monitor {
 func (m *Monitor) Run() {
 	previous := m.node.Now()
 	m.node.Every(nodehealth.RoundInterval, func(now time.Time) {
-		wait, latency := m.disk.read(now)
+		due := previous.Add(actors.UntilDue(previous, m.node.StartTime, nodehealth.RoundInterval))
+		lateness := now.Sub(due)
+		m.options.TimerLateness.Record(int64(lateness))
+
+		wait, diskLatency := m.disk.read(now)
 		m.runRound(nodehealth.Input{
 			Members: m.node.Peers(), Meta: m.node.Image().Meta, MetaLeader: m.node.MetaLeader(),
 			Late:     now.Sub(previous) >= 2*nodehealth.RoundInterval,
-			DiskWait: max(wait, m.options.Writer.CommitElapsed()), DiskLatency: latency,
+			DiskWait: max(wait, m.options.Writer.CommitElapsed()), DiskLatency: diskLatency,
+			TimerLateness:    lateness,
 			HasStalledLeader: m.options.Leaders.HasStalledLeader,
 		})
 		previous = now

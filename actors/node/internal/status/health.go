@@ -64,6 +64,12 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	reports, emptyDisks := o.collectReports(ctx, p.Image)
 	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
 	p.ForeignPeers = o.Membership.ForeignPeers()
+
+	p.Starved = map[metadata.NodeID]bool{}
+	for id, s := range o.nodeCtx.Health().Nodes {
+		p.Starved[id] = s.Starved
+	}
+
 	p.SetEmptyDisks(emptyDisks)
 	p.ConfirmISRs(o.Leaders.InSync)
 	// Use a new timeout, because an unresponsive node exhausts the first.

@@ -181,6 +181,7 @@ type Observer struct {
 	nodeCtx      *nodectx.Node
 	stalls       stallTracker
 	suspended    stallTracker // background work, which does not count as stalled operations
+	slowWrites   slowWriteTracker
 	samples      samples
 	peerEvents   eventlog.Peers
 	trends       lagtrend.History // lag history of locally coordinated groups

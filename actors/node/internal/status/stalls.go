@@ -100,6 +100,7 @@ func (o *Observer) WatchStalls() {
 		eventlog.Stalls(o.nodeCtx.Log, o.nodeCtx.Image(), started, ended)
 		logPartitionEvents(now)
 		o.trackSuspendedWork(now)
+		o.slowWrites.sample(now, o.Stages)
 	})
 }
 
@@ -160,6 +161,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		DiskFree: usage.Free,
 		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork(), o.ReplicaMgr.CorruptLogs()),
 	}
+	r.Stalls = append(r.Stalls, o.slowWriteCause(r.Stalls)...)
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
 			Dir:   e.Dir,
