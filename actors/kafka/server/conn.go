@@ -48,7 +48,8 @@ type conn struct {
 	tenant        fairshare.Tenant
 	authenticated bool // tenant is a principal, not a source address
 
-	lastRequestBytes int // size of the last complete request; owned by the reader
+	lastRequestBytes int  // size of the last complete request; owned by the reader
+	addedOffsets     bool // see trackAddOffsets; owned by the reader
 
 	backlog connBacklog
 	head    atomic.Pointer[Pending] // the response that the writer is waiting for, or nil

@@ -89,7 +89,7 @@ func (c *conn) isPipelineFull() bool {
 // response is pending.
 func (c *conn) awaitRequest() error {
 	for {
-		if err := c.setReadTimeout(c.server.options.IdleTimeout); err != nil {
+		if err := c.setReadTimeout(c.idleTimeout()); err != nil {
 			return err
 		}
 		_, err := c.in.Peek(1)
@@ -101,6 +101,31 @@ func (c *conn) awaitRequest() error {
 			!c.state.Session.IsAuthenticated() {
 			return err
 		}
+	}
+}
+
+// idleTimeout returns the time to wait for the next request. A negative value means no limit.
+//
+// After AddOffsetsToTxn, librdkafka can wait for a group coordinator that has left the cluster, and
+// looks for the new one only when one of its connections opens or closes (librdkafka issues 5511
+// and 5456). Closing the silent connection ends that wait. A transaction does not depend on its
+// connection, so a client that is merely slow reconnects and continues.
+func (c *conn) idleTimeout() time.Duration {
+	o := &c.server.options
+	if !c.addedOffsets {
+		return o.IdleTimeout
+	}
+	if o.IdleTimeout < 0 {
+		return o.AddOffsetsIdleTimeout
+	}
+	return min(o.IdleTimeout, o.AddOffsetsIdleTimeout)
+}
+
+// trackAddOffsets records whether the last request was AddOffsetsToTxn. It ignores
+// AddPartitionsToTxn, which librdkafka sends in the background even while it is blocked.
+func (c *conn) trackAddOffsets(key kmsg.Key) {
+	if key != kmsg.AddPartitionsToTxn {
+		c.addedOffsets = key == kmsg.AddOffsetsToTxn
 	}
 }
 
@@ -155,6 +180,7 @@ func (c *conn) readRequest() error {
 		grant.release()
 		return err
 	}
+	c.trackAddOffsets(h.Key)
 	err = c.checkSession()
 	c.publishIdentity(h.ClientID)
 	return err

@@ -61,6 +61,9 @@ type Options struct {
 	// IdleTimeout closes inactive connections (connections.max.idle.ms). The default is 10 minutes,
 	// and a negative value disables it.
 	IdleTimeout time.Duration
+	// AddOffsetsIdleTimeout limits IdleTimeout after an AddOffsetsToTxn request. The default is 5
+	// seconds.
+	AddOffsetsIdleTimeout time.Duration
 	// LoginTimeout limits the time to authenticate. The default is 30 seconds.
 	LoginTimeout time.Duration
 	// MinIdleTime is the idle time after which a connection can be evicted at the connection limit.
@@ -144,6 +147,9 @@ func (o *Options) setDefaults() {
 func (o *Options) setDefaultTimeouts() {
 	if o.IdleTimeout == 0 {
 		o.IdleTimeout = 10 * time.Minute
+	}
+	if o.AddOffsetsIdleTimeout <= 0 {
+		o.AddOffsetsIdleTimeout = 5 * time.Second
 	}
 	if o.LoginTimeout <= 0 {
 		o.LoginTimeout = defaultLoginTimeout

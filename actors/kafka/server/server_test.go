@@ -359,6 +359,46 @@ func TestIdleConnectionsAreClosedUnlessTheyWait(t *testing.T) {
 	waiting.awaitClose()
 }
 
+func TestIdleTimeoutAfterAddOffsetsToTxn(t *testing.T) {
+	for _, idleTimeout := range []time.Duration{time.Hour, -1} {
+		pending := make(chan *Pending, 3)
+		_, address, _ := startServer(t, Options{IdleTimeout: idleTimeout, AddOffsetsIdleTimeout: time.Millisecond},
+			func(_ *Request, p *Pending) { pending <- p })
+		addOffsets := encode(kmsg.NewPtrAddOffsetsToTxnRequest(), 3, 1)
+
+		// The next request restores the ordinary timeout.
+		active := dial(t, address)
+		active.send(addOffsets)
+		first := polltest.Receive(t, "AddOffsetsToTxn", pending)
+		active.send(encode(kmsg.NewPtrEndTxnRequest(), 3, 2))
+		second := polltest.Receive(t, "EndTxn", pending)
+		first.Resolve(kmsg.NewPtrAddOffsetsToTxnResponse())
+		second.Resolve(kmsg.NewPtrEndTxnResponse())
+		active.receive()
+		active.receive()
+
+		silent := dial(t, address)
+		silent.send(addOffsets)
+		polltest.Receive(t, "AddOffsetsToTxn", pending).Resolve(kmsg.NewPtrAddOffsetsToTxnResponse())
+		silent.receive()
+		silent.awaitClose()
+
+		// AddPartitionsToTxn does not restore it.
+		registering := dial(t, address)
+		registering.send(addOffsets)
+		first = polltest.Receive(t, "AddOffsetsToTxn", pending)
+		registering.send(encode(kmsg.NewPtrAddPartitionsToTxnRequest(), 3, 2))
+		second = polltest.Receive(t, "AddPartitionsToTxn", pending)
+		first.Resolve(kmsg.NewPtrAddOffsetsToTxnResponse())
+		second.Resolve(kmsg.NewPtrAddPartitionsToTxnResponse())
+		registering.awaitClose()
+
+		if active.isClosed() {
+			t.Errorf("idle timeout %s: the connection was closed after EndTxn", idleTimeout)
+		}
+	}
+}
+
 func TestCloseDrainsPendingResponses(t *testing.T) {
 	got := make(chan *Pending, 1)
 	s, address, _ := startServer(t, Options{CloseGrace: time.Hour}, func(_ *Request, p *Pending) { got <- p })
