@@ -33,6 +33,8 @@ type Broker struct {
 	http       *httpapi.Server  // nil if HTTP is disabled
 	registry   *httpapi.Server  // nil if the schema registry is disabled
 	console    *console.Console // nil if the console is disabled
+	// stopFollowing stops copying the histories of other nodes. It is nil without a console.
+	stopFollowing func()
 
 	started       chan struct{}         // closed when the fields above are set or Start has failed
 	stopping      atomic.Bool           // set by the goroutine that performs the shutdown

@@ -68,6 +68,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	}
 	o.Mirrors = b.node.Mirrors()
 	b.console = console.New(o)
+	b.shareHistory()
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
 }
 

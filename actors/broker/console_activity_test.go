@@ -88,3 +88,13 @@ func TestConsoleShowsTraceIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleLinksToOtherNodes(t *testing.T) {
+	brokers := startCluster(t, 2, memoryEnv)
+	defer stopBrokers(t, brokers...)
+
+	link := `<a href="http://` + brokers[1].Addresses().HTTP + `/console/">node 2</a>`
+	polltest.Until(t, "the link to node 2", func() bool {
+		return strings.Contains(getPage(t, brokers[0], "/console/"), link)
+	})
+}

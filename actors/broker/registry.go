@@ -22,16 +22,28 @@ func (b *Broker) bindRegistry() (err error) {
 	if b.registry, err = httpapi.Listen(o.Listen, b.config.Logger); err != nil {
 		return err
 	}
-	bound, advertisedHost, scheme := b.registry.Address().(*net.TCPAddr), "", "http://"
+	if o.HTTPS {
+		b.nodeConfig.HTTPS = true
+	}
+	url := b.advertisedURL(b.registry, o.HTTPS)
+	b.nodeConfig.Registry = host.Config{URL: cmp.Or(o.AdvertisedURL, url), New: o.NewService}
+	return nil
+}
+
+// advertisedURL returns the base URL of an HTTP server. Unless the server listens on a loopback
+// address, the URL has the advertised host of the first Kafka listener.
+func (b *Broker) advertisedURL(s *httpapi.Server, https bool) string {
+	bound := s.Address().(*net.TCPAddr)
+	var advertisedHost string
 	if !bound.IP.IsLoopback() {
 		advertisedHost = b.config.Listeners[0].AdvertisedHost
 	}
-	if o.HTTPS {
-		scheme, b.nodeConfig.HTTPS = "https://", true
+
+	address := transport.Advertise(net.JoinHostPort(advertisedHost, "0"), bound.String())
+	if https {
+		return "https://" + address
 	}
-	url := scheme + transport.Advertise(net.JoinHostPort(advertisedHost, "0"), bound.String())
-	b.nodeConfig.Registry = host.Config{URL: cmp.Or(o.AdvertisedURL, url), New: o.NewService}
-	return nil
+	return "http://" + address
 }
 
 // serveRegistry starts the schema registry's server, if configured. A panic fails only its request,

@@ -106,6 +106,9 @@ func (b *Broker) closeComponents() error {
 	if b.registry != nil { // first, so that its clients fail over
 		errs = append(errs, b.registry.Close())
 	}
+	if b.stopFollowing != nil { // before the node, which sends the requests
+		b.stopFollowing()
+	}
 	if b.node != nil {
 		errs = append(errs, b.node.Stop())
 	}

@@ -134,6 +134,6 @@ export async function charts(open) {
     /peak [1-9][^/]*B\/s.*peak [\d.]+ ms.*peak [1-9]\d* offsets/.test(await tab.text()))
   const axes = (await tab.page.locator('.ticks').allInnerTexts()).join()
   if (!/B\/s\s0,.* ms\s0,.*offsets?\s0$/s.test(axes)) tab.reportFailure(`unexpected axis labels: ${axes}`)
-  await tab.expectAbsent('history is unavailable')
+  await tab.expectAbsent('does not report its history')
   await tab.checkPage('charts')
 }

@@ -287,10 +287,18 @@ async function throttled(open, cluster) {
 }
 
 async function deadNode(open, cluster) {
-  const tab = await open()
+  const tab = await open(), orphan = await open({ live: true })
+  orphan.page.removeAllListeners('console') // its requests will fail
+  await orphan.go(cluster.ready.nodes[2].http + '/console/')
   await cluster.kill(3)
+  await until('the page of the dead node says so', async () => (await orphan.text()).includes('Node 3 is not responding.'))
+  if (/Healthy|auto-refresh on/.test(await orphan.text())) orphan.reportFailure('the page of a dead node appears to be current')
+  await orphan.saveScreenshot('outdated')
+  await orphan.press('node 2')
+  await orphan.expectText('Reported by node 2')
+  await orphan.page.close()
   await until('the node is reported as down', async () => await tab.go('/console/') && /node 3 down.*impact:/.test(await tab.text()))
-  await tab.expectText('Diagnosis', 'Evidence:', 'Remedy:', 'Node 3 is not included')
+  await tab.expectText('Diagnosis', 'Evidence:', 'Remedy:', 'Node 3 does not report its history')
   await tab.checkPage('dead-node')
   for (const [path, text] of [['/console/nodes/3', 'Problems'], ['/console/topics/orders/0', 'node is down']]) {
     await tab.go(path)

@@ -25,8 +25,7 @@ type Sample struct {
 	// BytesIn and BytesOut are the rates of Kafka requests and responses, in bytes per second.
 	BytesIn  int64 `json:"BytesIn"`
 	BytesOut int64 `json:"BytesOut"`
-	// P50 and P99 are percentiles of the produce latency, in nanoseconds.
-	P50 int64 `json:"P50"`
+	// P99 is the 99th percentile of the produce latency, in nanoseconds.
 	P99 int64 `json:"P99"`
 	// Lag is the total offset lag of the groups that the node coordinates.
 	Lag int64 `json:"Lag"`
@@ -42,24 +41,34 @@ type Reading struct {
 
 // Query selects the contents of a Report.
 type Query struct {
-	Samples bool `json:"Samples"`
-	Events  int  `json:"Events"` // maximum number of recent events
+	Samples bool  `json:"Samples"`
+	Since   int64 `json:"Since"`  // omits samples before this time, in Unix milliseconds
+	Events  int   `json:"Events"` // maximum number of recent events
 }
 
 // Report is the history of one node, oldest first.
 type Report struct {
-	Node    int32    `json:"Node"`
-	Samples []Sample `json:"Samples"`
-	Events  []Event  `json:"Events"`
+	Node       int32    `json:"Node"`
+	ConsoleURL string   `json:"ConsoleURL"` // empty until the node serves its console
+	Samples    []Sample `json:"Samples"`
+	Events     []Event  `json:"Events"`
 }
 
 // Store holds the history. The zero value is empty. It is safe for concurrent use.
 type Store struct {
-	mu       sync.Mutex
-	previous Reading
-	samples  []Sample
-	events   []Event
-	counts   map[string]int // stored events by kind; kinds are constants in the source code
+	mu         sync.Mutex
+	consoleURL string
+	previous   Reading
+	samples    []Sample
+	events     []Event
+	counts     map[string]int // stored events by kind; kinds are constants in the source code
+}
+
+// SetConsoleURL sets the address that reports give for the node's console.
+func (s *Store) SetConsoleURL(url string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.consoleURL = url
 }
 
 // Record adds a sample for the time since the previous reading.
@@ -76,12 +85,11 @@ func (s *Store) Record(r Reading) {
 		At:       r.At.Round(Interval).UnixMilli(),
 		BytesIn:  int64(float64(r.BytesIn-previous.BytesIn) / seconds),
 		BytesOut: int64(float64(r.BytesOut-previous.BytesOut) / seconds),
-		P50:      -1,
 		P99:      -1,
 		Lag:      r.Lag,
 	}
 	if c := r.ProduceLatency.Since(previous.ProduceLatency); c.Count > 0 {
-		sample.P50, sample.P99 = c.Quantile(0.5), c.Quantile(0.99)
+		sample.P99 = c.Quantile(0.99)
 	}
 	s.samples = append(slices.DeleteFunc(s.samples, func(old Sample) bool {
 		// Later samples exist if the clock moved backward.
@@ -93,8 +101,14 @@ func (s *Store) Record(r Reading) {
 func (s *Store) Read(q Query) (r Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	r.ConsoleURL = s.consoleURL
 	if q.Samples {
-		r.Samples = slices.Clone(s.samples)
+		for _, sample := range s.samples {
+			if sample.At >= q.Since {
+				r.Samples = append(r.Samples, sample)
+			}
+		}
 	}
 	if q.Events > 0 {
 		r.Events = slices.Clone(s.events[max(len(s.events)-q.Events, 0):])

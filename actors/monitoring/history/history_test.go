@@ -19,9 +19,12 @@ func TestSamplesCoverOneInterval(t *testing.T) {
 	h.Record(7)
 	s.Record(Reading{At: time.Unix(111, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read(), Lag: 3})
 	s.Record(Reading{At: time.Unix(121, 0), BytesIn: 6000, BytesOut: 20, ProduceLatency: h.Read(), Lag: -1})
-	want := []Sample{{110_000, 100, 2, 7, 7, 3}, {120_000, 0, 0, -1, -1, -1}}
+	want := []Sample{{110_000, 100, 2, 7, 3}, {120_000, 0, 0, -1, -1}}
 	if got := s.Read(Query{Samples: true}).Samples; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+	if got := s.Read(Query{Samples: true, Since: 120_000}).Samples; !slices.Equal(got, want[1:]) {
+		t.Errorf("got %v since the second sample, want %v", got, want[1:])
 	}
 }
 

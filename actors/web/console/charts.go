@@ -2,7 +2,6 @@ package console
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -29,6 +28,7 @@ type chart struct {
 
 type chartLine struct {
 	Label, Latest string
+	Style         string // CSS classes; see lineStyles
 	Path          string // SVG path data
 	Dots          string // SVG path data for the points that no line connects
 }
@@ -36,6 +36,7 @@ type chartLine struct {
 // chartSeries holds one value per timestamp of its chart. A negative value is unknown.
 type chartSeries struct {
 	label  string
+	color  int // index into the palette
 	values []float64
 }
 
@@ -104,8 +105,12 @@ func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartS
 	if peak >= 0 {
 		c.Peak = vertical.format(peak)
 	}
+
+	var styles lineStyles
 	for _, s := range series {
-		c.Lines = append(c.Lines, a.line(s, vertical, top))
+		line := a.line(s, vertical, top)
+		line.Style = styles.next(s.color)
+		c.Lines = append(c.Lines, line)
 	}
 	return c
 }
@@ -139,65 +144,46 @@ func (a timeAxis) line(s chartSeries, vertical valueAxis, top float64) chartLine
 // sampleDelay hides the newest interval until every node has had time to record it.
 const sampleDelay = 3 * time.Second
 
-// mergeSamples combines the nodes' samples by time. Percentiles cannot be added, so it uses the
-// highest value.
-func mergeSamples(reports []history.Report, now time.Time) map[int64]history.Sample {
-	merged := map[int64]history.Sample{}
-	for _, r := range reports {
-		for _, s := range r.Samples {
-			if age := now.Sub(time.UnixMilli(s.At)); age < sampleDelay || age > history.Window {
-				continue
-			}
-			if other, ok := merged[s.At]; ok {
-				s.BytesIn, s.BytesOut = s.BytesIn+other.BytesIn, s.BytesOut+other.BytesOut
-				s.P50, s.P99 = max(s.P50, other.P50), max(s.P99, other.P99)
-				if s.Lag < 0 || other.Lag < 0 {
-					s.Lag = -1
-				} else {
-					s.Lag += other.Lag
+// clusterCharts returns the throughput, latency and lag charts. Each has one line per node, because
+// a total would change whenever the history of a node is missing.
+func clusterCharts(reports []history.Report, now time.Time) []chart {
+	axis := timeAxis{times: sampleTimes(reports, now), now: now.UnixMilli(), maxGap: history.Interval.Milliseconds()}
+	byNode := func(value func(history.Sample) int64) (all []chartSeries) {
+		for _, r := range reports {
+			values := slices.Repeat([]float64{-1}, len(axis.times))
+			for _, s := range r.Samples {
+				if i, found := slices.BinarySearch(axis.times, s.At); found {
+					values[i] = float64(value(s))
 				}
 			}
-			merged[s.At] = s
+			all = append(all, chartSeries{label: fmt.Sprint("node ", r.Node), color: nodeColor(r.Node), values: values})
 		}
+		return all
 	}
-	return merged
-}
 
-// clusterCharts returns the throughput, latency and lag charts.
-func clusterCharts(reports []history.Report, now time.Time) []chart {
-	samples := mergeSamples(reports, now)
-	axis := timeAxis{slices.Sorted(maps.Keys(samples)), now.UnixMilli(), history.Interval.Milliseconds()}
-	var in, out, p50, p99, lag []float64
-	for _, at := range axis.times {
-		s := samples[at]
-		in, out = append(in, float64(s.BytesIn)), append(out, float64(s.BytesOut))
-		p50, p99 = append(p50, float64(s.P50)), append(p99, float64(s.P99))
-		lag = append(lag, float64(s.Lag))
-	}
+	in := byNode(func(s history.Sample) int64 { return s.BytesIn })
+	out := byNode(func(s history.Sample) int64 { return s.BytesOut })
+	p99 := byNode(func(s history.Sample) int64 { return s.P99 })
+	lag := byNode(func(s history.Sample) int64 { return s.Lag })
 	return []chart{
-		axis.plot("Throughput", "Kafka clients", throughputAxis, chartSeries{"in", in}, chartSeries{"out", out}),
-		axis.plot("Produce latency", "slowest node", latencyAxis, chartSeries{"p99", p99}, chartSeries{"p50", p50}),
-		axis.plot("Consumer lag", "all groups", lagAxis, chartSeries{"lag", lag}),
+		axis.plot("Throughput in", "requests", throughputAxis, in...),
+		axis.plot("Throughput out", "responses", throughputAxis, out...),
+		axis.plot("Produce latency", "p99", latencyAxis, p99...),
+		axis.plot("Consumer lag", "by coordinator", lagAxis, lag...),
 	}
 }
 
-// partialHistories describes the nodes that started later than the charts, which therefore
-// understate the earlier totals.
-func partialHistories(reports []history.Report, now time.Time) (notes []string) {
-	starts := make([]int64, len(reports))
-	for i, r := range reports {
-		starts[i] = now.UnixMilli()
-		if len(r.Samples) > 0 {
-			starts[i] = r.Samples[0].At
+// sampleTimes returns the distinct times of the samples to display, in ascending order.
+func sampleTimes(reports []history.Report, now time.Time) (times []int64) {
+	for _, r := range reports {
+		for _, s := range r.Samples {
+			if now.Sub(time.UnixMilli(s.At)) >= sampleDelay {
+				times = append(times, s.At)
+			}
 		}
 	}
-	for i, start := range starts {
-		if start-slices.Min(starts) > 2*history.Interval.Milliseconds() {
-			notes = append(notes, fmt.Sprintf("Node %d is not included before %s UTC.",
-				reports[i].Node, time.UnixMilli(start).UTC().Format(time.TimeOnly)))
-		}
-	}
-	return notes
+	slices.Sort(times)
+	return slices.Compact(times)
 }
 
 // lagChart returns the chart of one group's lag history.
@@ -207,7 +193,7 @@ func lagChart(s lagtrend.Series) chart {
 	for _, p := range s {
 		axis.times, lag = append(axis.times, p.At), append(lag, float64(p.Records))
 	}
-	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{"lag", lag})
+	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{label: "lag", values: lag})
 }
 
 func formatLatency(ns float64) string { return formatRate(ns/1e6) + " ms" }

@@ -1,40 +1,102 @@
 package console
 
 import (
+	"context"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
+	"github.com/troupe-mq/troupe/actors/security/authz"
+	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-func TestClusterChartsCombineNodesAndShowGaps(t *testing.T) {
+func TestClusterChartsShowNodesAndGaps(t *testing.T) {
 	now := time.Unix(120, 0)
 	reports := []history.Report{
 		{Node: 1, Samples: []history.Sample{
-			{At: 60_000, Lag: 8}, {At: 70_000, Lag: 4}, {At: 90_000}, {At: 100_000, Lag: 5},
-			{At: 110_000, BytesIn: 100, P99: 2e6, Lag: 1},
-			{At: 120_000, BytesIn: 1}, // node 2 has not recorded this interval yet
+			{At: 60_000, Lag: 8}, {At: 70_000, Lag: 4}, {At: 90_000}, {At: 100_000, Lag: -1},
+			{At: 110_000, BytesIn: 100, P99: 2e6, Lag: 2},
+			{At: 120_000, BytesIn: 1}, // node 3 has not recorded this interval yet
 		}},
-		{Node: 2, Samples: []history.Sample{{At: 100_000, Lag: -1}, {At: 110_000, BytesIn: 200, P99: 5e6, Lag: 1}}},
+		{Node: 3, Samples: []history.Sample{{At: 110_000, BytesIn: 300, BytesOut: 7, P99: 5e6, Lag: 3}}},
 	}
 	charts := clusterCharts(reports, now)
-	for i, want := range []string{"300 B/s", "5 ms", "2\u00a0offsets"} {
-		if got := charts[i].Lines[0].Latest; got != want {
-			t.Errorf("%s: got %q, want %q", charts[i].Title, got, want)
+
+	for i, want := range []string{"300 B/s", "7 B/s", "5 ms", "3\u00a0offsets"} {
+		if got := charts[i].Lines[1]; got.Latest != want || got.Label != "node 3" || got.Style != "color2 dash0" {
+			t.Errorf("%s: got %+v, want %s for node 3 in the third color", charts[i].Title, got, want)
 		}
 	}
-	if got, want := charts[2].Lines[0].Path, "M360 0.0L420 50.0"; got != want {
+	if got, want := charts[3].Lines[0].Path, "M360 0.0L420 50.0"; got != want {
 		t.Errorf("got lag path %q, want %q", got, want)
 	}
-	if got, want := charts[2].Lines[0].Dots, "M540 100.0h0M660 75.0h0"; got != want {
+	if got, want := charts[3].Lines[0].Dots, "M540 100.0h0M660 75.0h0"; got != want {
 		t.Errorf("got isolated points %q, want %q", got, want)
 	}
 	if got, want := charts[0].Ticks, []string{"400 B/s", "200 B/s", "0"}; !slices.Equal(got, want) {
 		t.Errorf("got axis labels %q, want %q", got, want)
 	}
-	want := []string{"Node 2 is not included before 00:01:40 UTC."}
-	if got := partialHistories(reports, now); !slices.Equal(got, want) {
-		t.Errorf("got notes %q, want %q", got, want)
+}
+
+func TestClusterChartsRetainPastOfFailedNode(t *testing.T) {
+	now := time.Unix(120, 0)
+	first := history.Report{Node: 1, Samples: []history.Sample{{At: 100_000, BytesIn: 60}}}
+	second := history.Report{Node: 2, Samples: []history.Sample{{At: 100_000, BytesIn: 40, Lag: 20_000}}}
+	var h nodeHistories
+	h.update([]history.Report{first, second}, nil, now)
+	before := clusterCharts(h.all(), now)
+
+	h.update([]history.Report{first}, []metadata.NodeID{2}, now)
+	if got := clusterCharts(h.all(), now); !reflect.DeepEqual(got, before) {
+		t.Errorf("after a crash: got %+v, want %+v", got, before)
+	}
+	h.update([]history.Report{first, {Node: 2}}, nil, now)
+	if got := clusterCharts(h.all(), now); !reflect.DeepEqual(got, before) {
+		t.Errorf("after a restart: got %+v, want %+v", got, before)
+	}
+
+	// Node 1 has been removed from the cluster, and the samples of node 2 have expired.
+	h.update(nil, []metadata.NodeID{2}, now.Add(history.Window))
+	if got := h.all(); len(got) != 1 || len(got[0].Samples) != 0 {
+		t.Errorf("got %+v, want only node 2, without samples", got)
+	}
+}
+
+func TestHistoriesAreCopiedWithoutPageViews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		report := history.Report{Node: 2, Samples: []history.Sample{{At: time.Now().UnixMilli(), Lag: 5}}}
+		c := New(Options{Node: fakeNode{reports: []history.Report{report}}})
+		defer c.Close()
+
+		ctx, cancel := context.WithTimeout(t.Context(), 3*history.Interval)
+		defer cancel()
+		c.FollowHistories(ctx)
+		if got := c.histories.all(); !reflect.DeepEqual(got, []history.Report{report}) {
+			t.Errorf("got %+v, want %+v", got, report)
+		}
+	})
+}
+
+func TestPagesLinkToOtherConsoles(t *testing.T) {
+	for access, wantLink := range map[authz.Authorizer]bool{authz.AllowAll{}: true, denyAllAuthorizer{}: false} {
+		gate := httpauth.New(httpauth.Options{Access: func() authz.Authorizer { return access }})
+		c := New(Options{Node: fakeNode{}, Gate: gate})
+		t.Cleanup(c.Close)
+		c.histories.update([]history.Report{
+			{Node: 1, ConsoleURL: "http://localhost:9094/console/"},
+			{Node: 2, ConsoleURL: "http://two:9094/console/"},
+			{Node: 3, ConsoleURL: "http://localhost:9094/console/"},
+		}, nil, time.Now())
+
+		_, page := getPage(t, c, Path+"events")
+		hasLink := strings.Contains(page, `<a href="http://two:9094/console/">node 2</a>`)
+		if hasLink != wantLink || strings.Contains(page, "localhost:9094") {
+			t.Errorf("%T: want link to node 2 = %t, and no link to this node's address: %s", access, wantLink, page)
+		}
 	}
 }

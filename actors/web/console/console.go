@@ -86,6 +86,8 @@ type Console struct {
 
 	trends lagtrend.History // lag history of recently viewed groups
 
+	histories nodeHistories
+
 	prometheus *promapi.Client // nil if not configured
 
 	groupSamples groupSampleCache

@@ -156,7 +156,7 @@ func (l *dashboardLoader) loadSeries(
 			return nil, err
 		}
 		for _, stream := range matrix {
-			s := chartSeries{seriesName(q, stream.Metric), valuesByStep(stream.Values, r)}
+			s := chartSeries{label: seriesName(q, stream.Metric), values: valuesByStep(stream.Values, r)}
 			if slices.Max(s.values) < 0 || !l.access.allowsSeries(stream.Metric) {
 				continue
 			}

@@ -43,10 +43,12 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
 	reports, missing := c.options.Node.History(ctx, q)
 	if q.Samples {
-		v.Charts, v.Notes = clusterCharts(reports, time.Now()), partialHistories(reports, time.Now())
+		now := time.Now()
+		c.histories.update(reports, missing, now)
+		v.Charts = clusterCharts(c.histories.all(), now)
 	}
 	for _, id := range missing {
-		v.Notes = append(v.Notes, fmt.Sprintf("Node %d is not included because its history is unavailable.", id))
+		v.Notes = append(v.Notes, fmt.Sprintf("Node %d does not report its history.", id))
 	}
 	var records []eventRecord
 	for _, report := range reports {

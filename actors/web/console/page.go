@@ -37,6 +37,8 @@ type pageData struct {
 	RenderedAt string
 	// RefreshSeconds is the auto-refresh interval in browsers with JavaScript. Zero disables it.
 	RefreshSeconds int
+	// OtherConsoles are offered if this node stops responding. They require Describe on the cluster.
+	OtherConsoles []consoleLink
 }
 
 // addWarning adds a warning to the page if err is not nil.
@@ -167,6 +169,11 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	}
 	v.Token = c.csrfToken(r)
 	v.CanLogIn = c.options.SASLListener != nil
+	if caller, err := c.authenticate(r); err == nil {
+		if _, denied := c.checkClusterDescribe(caller); !denied {
+			v.OtherConsoles = c.otherConsoles()
+		}
+	}
 	v.Node, v.Version, v.RenderedAt =
 		int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -33,9 +33,6 @@ type waterfallRow struct {
 
 type waterfallTick struct{ X, Label string }
 
-// waterfallColors is the number of node colors in style.css.
-const waterfallColors = 5
-
 var spanDescriptions = map[string]string{
 	"produce": "entire request", "read": "receive the request", "check": "authorize and validate",
 	"queue": "wait for the replica", "propose": "submit to Raft", "commit": "wait for a majority",
@@ -97,22 +94,18 @@ func (w *waterfall) addRows(spans []tracebuffer.Span, children map[string][]trac
 // layOut selects the time axis and positions the rows on it.
 func (w *waterfall) layOut() {
 	begin, end := w.Request.Begin, w.Request.Begin+int64(w.Request.Duration)
-	var nodes []int32
 	for _, row := range w.Rows {
 		begin = min(begin, row.Begin)
 		// A follower applies an entry up to a heartbeat later, which would shrink the other bars.
 		if row.Name != "apply" {
 			end = max(end, row.Begin+int64(row.Duration))
 		}
-		if !slices.Contains(nodes, row.Node) {
-			nodes = append(nodes, row.Node)
-		}
 	}
 	length := time.Duration(end - begin)
 	w.At, w.Ticks = time.Unix(0, begin), waterfallTicks(length)
 	for i := range w.Rows {
 		row := &w.Rows[i]
-		row.Color = slices.Index(nodes, row.Node) % waterfallColors
+		row.Color = nodeColor(row.Node)
 		row.Start = time.Duration(row.Begin - begin)
 		if row.Start <= length {
 			row.X, row.Width = svgPercent(row.Start, length), svgPercent(min(row.Duration, length-row.Start), length)

@@ -1,6 +1,6 @@
 'use strict'
-// Optional enhancements: auto-refresh, the "/" search shortcut and the dashboards' cursor. Pages
-// work without this script.
+// Optional enhancements: auto-refresh, the warning about outdated pages, the "/" search shortcut
+// and the dashboards' cursor. Pages work without this script.
 
 const visible = () => document.visibilityState === 'visible'
 
@@ -30,31 +30,89 @@ function saveViewState() {
 	}
 }
 
-// refresh reloads the page content and preserves expanded sections.
-async function refresh() {
-	if (!visible() || isUserInteracting()) return
-	const response = await fetch(location.href, { headers: { Accept: 'text/html' } })
-	if (!response.ok || isUserInteracting()) return
-	const fresh = new DOMParser().parseFromString(await response.text(), 'text/html')
+const refreshMs = 1000 * Number(document.body.dataset.live ?? 0) // 0 if the page does not refresh
+const refreshTimeoutMs = 20_000 // exceeds the node's page timeout
+const probeIntervalMs = 5000, probeTimeoutMs = 10_000
+
+let updatedAt = Date.now(), reachable = true, refreshFailed = false
+
+// oneAtATime returns a function that calls task, unless a call is in progress or the tab is hidden.
+function oneAtATime(task) {
+	let running = false
+	return async () => {
+		if (running || !visible()) return
+		running = true
+		await task()
+		running = false
+		showFreshness()
+	}
+}
+
+// probe detects a failed node on every page, however rarely it refreshes. The icon needs no login.
+const probe = oneAtATime(async () => {
+	const options = { method: 'HEAD', cache: 'no-store', signal: AbortSignal.timeout(probeTimeoutMs) }
+	reachable = await fetch('/console/icon.svg', options).then(response => response.ok, () => false)
+})
+
+const refresh = oneAtATime(async () => {
+	if (isUserInteracting()) return
+	try {
+		const options = { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(refreshTimeoutMs) }
+		const response = await fetch(location.href, options), html = await response.text()
+		refreshFailed = !response.ok
+		if (response.ok && !isUserInteracting()) replaceContent(new DOMParser().parseFromString(html, 'text/html'))
+	} catch {
+		refreshFailed = true
+	}
+})
+
+// replaceContent displays a newer version of the page and preserves expanded sections.
+function replaceContent(fresh) {
 	for (const open of document.querySelectorAll('details[open][id]')) {
 		const same = fresh.getElementById(open.id)
 		if (same) same.open = true
 	}
 	const restoreViewState = saveViewState()
-	for (const part of ['main', 'footer']) document.querySelector(part).replaceWith(fresh.querySelector(part))
+	for (const part of ['#outdated', 'main', 'footer']) document.querySelector(part).replaceWith(fresh.querySelector(part))
 	restoreViewState()
-	live()
+	updatedAt = Date.now()
 }
 
-function live() {
-	for (const sign of document.querySelectorAll('.live')) sign.hidden = false
+// outdatedCause returns why the page may not show the current state, or undefined if it does.
+function outdatedCause() {
+	if (!reachable) return 'unreachable'
+	if (refreshFailed) return 'failed'
+	const overdue = refreshMs > 0 && Date.now() - updatedAt > refreshMs + refreshTimeoutMs
+	if (overdue) return isUserInteracting() ? 'paused' : 'overdue'
 }
 
-const every = Number(document.body.dataset.live)
-if (every) {
-	live()
-	setInterval(() => refresh().catch(() => {}), every * 1000) // on failure, the footer shows the last update
+// showFreshness dims an outdated page, explains the cause and withdraws its verdict on health.
+function showFreshness() {
+	const cause = outdatedCause(), notice = document.getElementById('outdated')
+	const seconds = Math.round((Date.now() - updatedAt) / 1000)
+	notice.hidden = !cause
+	notice.querySelector('.age').textContent = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`
+	for (const text of notice.querySelectorAll('[data-cause]')) text.hidden = text.dataset.cause !== cause
+
+	document.body.classList.toggle('outdated', Boolean(cause))
+	for (const sign of document.querySelectorAll('.live')) sign.hidden = Boolean(cause) || !refreshMs
+	for (const state of document.querySelectorAll('h1 .state')) {
+		state.dataset.reported ??= state.textContent
+		const text = cause ? 'Unknown' : state.dataset.reported
+		if (state.textContent !== text) state.textContent = text // an assignment would clear a selection
+	}
 }
+
+showFreshness()
+setInterval(probe, probeIntervalMs)
+if (refreshMs) setInterval(refresh, refreshMs)
+
+// A hidden tab is not updated, so its content can have any age when it reappears.
+document.addEventListener('visibilitychange', () => {
+	showFreshness()
+	probe()
+	if (refreshMs) refresh()
+})
 
 document.addEventListener('keydown', e => {
 	const search = document.querySelector('input[type=search]')
