@@ -49,7 +49,7 @@ func (c *devCluster) waitReachable(node int, want ...int32) {
 }
 
 // waitMetricLines waits until the node's metrics contain all of the given lines, ignoring the
-// cluster ID.
+// cluster and node IDs.
 func (c *devCluster) waitMetricLines(node int, lines ...string) {
 	c.Helper()
 	polltest.Eventually(c.T, fmt.Sprintf("node %d exports %q", node, lines),
@@ -64,7 +64,7 @@ func (c *devCluster) waitMetricLines(node int, lines ...string) {
 			}
 			defer resp.Body.Close()
 			text, err := io.ReadAll(resp.Body)
-			text = regexp.MustCompile(`cluster_id="[^"]*",`).ReplaceAll(text, nil)
+			text = regexp.MustCompile(`(cluster|node)_id="[^"]*",`).ReplaceAll(text, nil)
 			if i := slices.IndexFunc(lines,
 				func(l string) bool { return !strings.Contains(string(text), l+"\n") }); err == nil && i >= 0 {
 				err = fmt.Errorf("missing metric line %s", lines[i])

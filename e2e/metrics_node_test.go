@@ -164,15 +164,14 @@ func (pm *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 	}
 	checkEqual(t, "topics", m.Value("troupe_topics"), pm.scrape(pm.c.Node(1)).Value("troupe_topics"))
 	for _, name := range []string{
-		"troupe_process_cpu_seconds_total", "troupe_process_goroutines", "go_goroutines", "process_open_fds",
+		"process_cpu_time_seconds_total", "go_goroutine_count", "go_goroutines", "process_open_fds",
 	} {
 		if m.Value(name) <= 0 {
 			t.Errorf("%s on node %d has unexpected value %g", name, n.ID, m.Value(name))
 		}
 	}
-	if heap, total := m.Value("troupe_process_memory_bytes", "type", "heap"),
-		m.Value("troupe_process_memory_bytes", "type", "total"); heap <= 0 || heap > total {
-		t.Errorf("the heap of node %d has %g bytes of %g", n.ID, heap, total)
+	if used, limit := m.Value("go_memory_used_bytes"), m.Value("go_memory_limit_bytes"); used <= 0 || used > limit {
+		t.Errorf("node %d uses %g bytes of memory, with a limit of %g", n.ID, used, limit)
 	}
 }
 

@@ -11,6 +11,7 @@ exporters:
   debug: {verbosity: detailed}
   prometheus:
     endpoint: '${env:LISTEN_HOST:-127.0.0.1}:${env:EXPORTER_PORT:-8889}'
+    enable_open_metrics: true # for exemplars
     # Series of stopped nodes and former leaders remain for this duration. It must exceed the export interval.
     metric_expiration: ${env:METRIC_EXPIRATION:-45s}
 service:

@@ -33,6 +33,7 @@ services:
       - ./compose/collector.yaml:/etc/collector/jaeger.yaml:ro
   prometheus:
     image: prom/prometheus:v3.5.0
+    command: [--config.file=/etc/prometheus/prometheus.yml, --enable-feature=exemplar-storage]
     ports: ["127.0.0.1:9090:9090"]
     volumes:
       - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro

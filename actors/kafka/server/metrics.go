@@ -1,19 +1,21 @@
 package server
 
 import (
+	"math/bits"
 	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
+	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/security/authn"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
 
 // serverMetrics holds the server's counters and histograms.
 type serverMetrics struct {
-	latencies     sync.Map // requestOutcome → *latency.Histogram of ns from request read to response written
+	latencies     sync.Map // requestOutcome → *outcomeLatencies
 	in, out       atomic.Uint64
 	accepted      atomic.Uint64
 	rejected      atomic.Uint64
@@ -24,11 +26,27 @@ type serverMetrics struct {
 // requestOutcome is an API key and the error code of its response.
 type requestOutcome struct{ key, code int16 }
 
+// outcomeLatencies holds the latencies of the requests with one outcome.
+type outcomeLatencies struct {
+	histogram latency.Histogram // nanoseconds from request read to response written
+	// exemplars holds the newest traced request for each bit length of the latency, so that frequent
+	// fast requests do not displace a slow one.
+	exemplars [64]atomic.Pointer[Exemplar]
+}
+
+// Exemplar links a recorded latency to the trace of its request.
+type Exemplar struct {
+	Request tracing.Context   // the request span
+	Latency int64             // nanoseconds
+	At      latency.Timestamp // when the response was written
+}
+
 // RequestStats holds the latencies of completed requests with one API key and error code.
 type RequestStats struct {
-	Key     int16          // API key
-	Code    int16          // first error code in the response, or 0
-	Latency latency.Counts // nanoseconds from request read to response written
+	Key       int16          // API key
+	Code      int16          // first error code in the response, or 0
+	Latency   latency.Counts // nanoseconds from request read to response written
+	Exemplars []Exemplar     // at most one per power of two of the latency
 }
 
 // Stats is a snapshot of the server's cumulative counters and current load.
@@ -60,22 +78,38 @@ func (s *Server) Stats() Stats {
 		Security:      s.options.Security.Stats(),
 		Pools:         s.levels(),
 	}
-	s.metrics.latencies.Range(func(k, h any) bool {
-		o := k.(requestOutcome)
-		r.Requests = append(r.Requests, RequestStats{o.key, o.code, h.(*latency.Histogram).Read()})
+	s.metrics.latencies.Range(func(outcome, latencies any) bool {
+		r.Requests = append(r.Requests, latencies.(*outcomeLatencies).read(outcome.(requestOutcome)))
 		return true
 	})
 	return r
 }
 
+func (l *outcomeLatencies) read(o requestOutcome) RequestStats {
+	stats := RequestStats{Key: o.key, Code: o.code, Latency: l.histogram.Read()}
+	for i := range l.exemplars {
+		if e := l.exemplars[i].Load(); e != nil {
+			stats.Exemplars = append(stats.Exemplars, *e)
+		}
+	}
+	return stats
+}
+
 // recordLatency records the latency of a request whose response was written at now.
 func (m *serverMetrics) recordLatency(p *Pending, now latency.Timestamp) {
 	o := requestOutcome{p.key, p.code}
-	h, ok := m.latencies.Load(o)
+	entry, ok := m.latencies.Load(o)
 	if !ok {
-		h, _ = m.latencies.LoadOrStore(o, &latency.Histogram{})
+		entry, _ = m.latencies.LoadOrStore(o, &outcomeLatencies{})
 	}
-	h.(*latency.Histogram).Record(p.read.NanosUntil(now))
+	latencies := entry.(*outcomeLatencies)
+
+	took := max(p.read.NanosUntil(now), 0)
+	latencies.histogram.Record(took)
+	if len(p.traced) > 0 {
+		exemplar := &Exemplar{Request: p.traced[0].Context, Latency: took, At: now}
+		latencies.exemplars[bits.Len64(uint64(took))].Store(exemplar)
+	}
 }
 
 // handle calls the handler and records the time that a Produce request occupies the reader.

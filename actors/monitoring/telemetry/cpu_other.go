@@ -2,5 +2,7 @@
 
 package telemetry
 
-// cpuSeconds returns the CPU time used by Go code, on systems without getrusage.
-func cpuSeconds() float64 { return readRuntimeMetric("/cpu/classes/user:cpu-seconds") }
+// readCPUTime collects the CPU time used by Go code, on systems without getrusage.
+func readCPUTime(_ *scrapeData, p *pointSet) {
+	p.addValue(readRuntimeMetric("/cpu/classes/user:cpu-seconds"), "user")
+}

@@ -4,11 +4,12 @@ package telemetry
 
 import "golang.org/x/sys/unix"
 
-// cpuSeconds returns the process's total user and system CPU time.
-func cpuSeconds() float64 {
+// readCPUTime collects the process's user and system CPU time.
+func readCPUTime(_ *scrapeData, p *pointSet) {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &u) != nil {
-		return 0
+		return
 	}
-	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
+	p.addValue(float64(u.Utime.Nano())/1e9, "user")
+	p.addValue(float64(u.Stime.Nano())/1e9, "system")
 }

@@ -21,7 +21,7 @@ const (
 
 var (
 	// Patterns that extract metric and label names from PromQL.
-	selectorPattern     = regexp.MustCompile(`\b(troupe_[a-z0-9_]+)(?:\{([^}]*)\})?`)
+	selectorPattern     = regexp.MustCompile(`\b((?:troupe|process|go)_[a-z0-9_]+)(?:\{([^}]*)\})?`)
 	labelMatcherPattern = regexp.MustCompile(`([a-z_]+)(?:!=|=~|=)`)
 	groupByPattern      = regexp.MustCompile(`\bby \(([^)]*)\)`)
 	labelValuesPattern  = regexp.MustCompile(`label_values\((troupe_[a-z0-9_]+)(?:\{[^}]*\})?, (\w+)\)`)
@@ -36,7 +36,7 @@ func TestDashboardsAndRulesUseExistingMetrics(t *testing.T) {
 	var labels []string
 	for _, f := range allFamilies(nil, nil, nil) {
 		name := prometheusName(f)
-		all[name] = slices.Concat(f.labels, prometheusLabels, []string{clusterLabel})
+		all[name] = slices.Concat(f.labels, prometheusLabels, []string{clusterLabel, nodeLabel})
 		labels = append(labels, all[name]...)
 		if f.kind == histogram {
 			for _, suffix := range []string{"_bucket", "_sum", "_count"} {

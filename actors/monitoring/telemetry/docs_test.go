@@ -60,9 +60,10 @@ func renderMetricsTable() string {
 // prometheusName returns the name that the Prometheus exporter and collectors derive for f.
 func prometheusName(f metricFamily) string {
 	types := map[metricKind]otlptranslator.MetricType{
-		gauge:     otlptranslator.MetricTypeGauge,
-		counter:   otlptranslator.MetricTypeMonotonicCounter,
-		histogram: otlptranslator.MetricTypeHistogram,
+		gauge:         otlptranslator.MetricTypeGauge,
+		counter:       otlptranslator.MetricTypeMonotonicCounter,
+		upDownCounter: otlptranslator.MetricTypeNonMonotonicCounter,
+		histogram:     otlptranslator.MetricTypeHistogram,
 	}
 	namer := otlptranslator.NewMetricNamer("", otlptranslator.UnderscoreEscapingWithSuffixes)
 	name, err := namer.Build(otlptranslator.Metric{Name: f.name, Unit: f.unit, Type: types[f.kind]})
@@ -74,9 +75,9 @@ func prometheusName(f metricFamily) string {
 
 // Metrics have unique OpenTelemetry names and base units.
 func TestMetricNamingConventions(t *testing.T) {
-	validName := regexp.MustCompile(`^troupe(\.[a-z_]+)+$`)
+	validName := regexp.MustCompile(`^(troupe|process|go)(\.[a-z_]+)+$`)
 	suffix := regexp.MustCompile(`[._](total|ms|seconds)$`)
-	validUnit := regexp.MustCompile(`^(s|By|\{[a-z]+\})$`) // The unit 1 would add the suffix _ratio.
+	validUnit := regexp.MustCompile(`^(s|By|\{[a-z_]+\})$`) // The unit 1 would add the suffix _ratio.
 	seen := map[string]bool{}
 	for _, f := range allFamilies(nil, nil, nil) {
 		for _, name := range []string{f.name, prometheusName(f)} {

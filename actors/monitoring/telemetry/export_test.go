@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +17,7 @@ import (
 
 	sdklog "go.opentelemetry.io/otel/sdk/log"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -53,6 +56,7 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	span := tracing.Context{Trace: tracing.TraceID([]byte("0123456789abcdef")), Span: tracing.SpanID{1}}
 	tel.Tracer().Record(tracing.Span{Name: "produce", Context: span})
 	o.Logger.InfoContext(tracing.ContextWith(t.Context(), span), "slow request", "took", 1500*time.Millisecond)
+	o.Logger.Warn("node lost", "event", "node.lost")
 	o.Logger.Debug("not exported")
 	o.Logger.WarnContext(WithoutLogExport(t.Context()), "not exported")
 	if err := errors.Join(tel.Shutdown(t.Context()), o.Logs.queue.Shutdown(t.Context())); err != nil {
@@ -62,11 +66,11 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	for path, contents := range map[string][]string{
-		"/v1/metrics": {"troupe.request.duration", "troupe.otlp.sample_lifetime"},
+		"/v1/metrics": {"troupe.request.duration", "troupe.otlp.sample_lifetime", "process.cpu.time", "go.memory.used"},
 		"/v1/traces":  {"produce"},
-		"/v1/logs":    {"exporting telemetry over OTLP", "slow request", "1.5s", "0123456789abcdef"},
+		"/v1/logs":    {"exporting telemetry over OTLP", "slow request", "1.5s", "0123456789abcdef", "troupe.node.lost"},
 	} {
-		for _, want := range append(contents, "my-service", "my-zone", "my-header", "troupe.cluster.id", "my-cluster") {
+		for _, want := range append(contents, "my-service", "my-zone", "my-header", "troupe.cluster.id", "my-cluster/1") {
 			if !strings.Contains(received[path], want) {
 				t.Errorf("%s did not receive %q", path, want)
 			}
@@ -74,6 +78,50 @@ func TestEnvironmentEnablesAllSignals(t *testing.T) {
 	}
 	if strings.Contains(received["/v1/logs"], "not exported") {
 		t.Error("exported a debug record or a local record")
+	}
+}
+
+func TestInstanceIDIsUniqueAcrossClusters(t *testing.T) {
+	instanceIn := func(cluster string) string {
+		observation := newObservation(0)
+		observation.ClusterID = cluster
+		r := newNodeResource(Options{NodeID: 1})
+		r.source.Store(new(Source(staticSource{observation})))
+		id, _ := r.current().Set().Value(instanceIDKey)
+		return id.AsString()
+	}
+
+	for cluster, want := range map[string]string{"a": "a/1", "b": "b/1", "": temporaryInstancePrefix() + "/1"} {
+		if got := instanceIn(cluster); got != want {
+			t.Errorf("cluster %q: got %q, want %q", cluster, got, want)
+		}
+	}
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "service.instance.id=custom")
+	if got := instanceIn("a"); got != "custom" {
+		t.Errorf("got %q, want the ID from the environment", got)
+	}
+}
+
+func TestScrapeHasNewestExemplarPerBucket(t *testing.T) {
+	newer := tracing.Context{Trace: tracing.TraceID{1}, Span: tracing.SpanID{2}}
+	o := newObservation(0)
+	o.Server.Requests[0].Exemplars = []server.Exemplar{
+		{Request: newer, Latency: 2e6, At: 2},
+		{Request: tracing.NewRoot(), Latency: 2.4e6, At: 1},
+	}
+	tel, err := New(Options{NodeID: 1, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = tel.Shutdown(context.Background()) })
+	tel.SetSource(staticSource{o})
+
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
+	r.Header.Set("Accept", "application/openmetrics-text")
+	tel.MetricsHandler().ServeHTTP(w, r)
+	got := regexp.MustCompile(`le="(.*)"\} \d+ # .*trace_id="(\w+)".*\} (\S+)`).FindAllStringSubmatch(w.Body.String(), -1)
+	if want := []string{"0.0025", newer.Trace.String(), "0.002"}; len(got) != 1 || !slices.Equal(got[0][1:], want) {
+		t.Errorf("got exemplars %q, want one with bound, trace and value %q", got, want)
 	}
 }
 

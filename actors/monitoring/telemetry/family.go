@@ -3,19 +3,22 @@ package telemetry
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 )
 
-// metricKind is a Prometheus metric type.
+// metricKind is an OpenTelemetry instrument kind.
 type metricKind string
 
 const (
 	gauge     metricKind = "gauge"     // can increase and decrease
 	counter   metricKind = "counter"   // monotonic until the process restarts
 	histogram metricKind = "histogram" // counts observations in buckets
+	// upDownCounter is a gauge whose points can be added. The semantic conventions require it.
+	upDownCounter metricKind = "updowncounter"
 )
 
 // metricFamily defines a metric and how to collect its points.
@@ -34,8 +37,8 @@ func allFamilies(d *spanPipeline, f *forward.Forwarder, dropped func() DroppedOu
 	for _, table := range [][]metricFamily{
 		healthFamilies, raftFamilies, partitionFamilies, requestFamilies, quotaFamilies, groupFamilies, lagFamilies,
 		transactionFamilies, mirrorFamilies, tieringFamilies, backupFamilies, registryFamilies, poolFamilies,
-		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, traceFamilies(d), clientFamilies(f),
-		outputFamilies(dropped),
+		groupCommitFamilies, remoteFamilies, storageFamilies, nodeFamilies, processFamilies, traceFamilies(d),
+		clientFamilies(f), outputFamilies(dropped),
 	} {
 		all = append(all, table...)
 	}
@@ -85,9 +88,10 @@ type scalarPoint struct {
 
 // histogramPoint is one series of a histogram.
 type histogramPoint struct {
-	counts latency.Counts
-	layout bucketLayout
-	labels []string
+	counts    latency.Counts
+	layout    bucketLayout
+	exemplars []server.Exemplar
+	labels    []string
 }
 
 func (p *pointSet) addValue(v float64, labels ...string) {
@@ -95,7 +99,7 @@ func (p *pointSet) addValue(v float64, labels ...string) {
 }
 
 func (p *pointSet) addHistogram(c latency.Counts, m bucketLayout, labels ...string) {
-	p.histograms = append(p.histograms, histogramPoint{c, m, labels})
+	p.histograms = append(p.histograms, histogramPoint{counts: c, layout: m, labels: labels})
 }
 
 // bucketLayout defines a histogram's exported buckets. Raw values are divided by divisor before

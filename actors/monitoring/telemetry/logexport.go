@@ -11,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/contrib/bridges/otelslog"
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/log"
 	"go.opentelemetry.io/otel/log/embedded"
 	sdklog "go.opentelemetry.io/otel/sdk/log"
@@ -114,11 +115,24 @@ type resourceLogger struct {
 
 // Emit implements log.Logger.
 func (l resourceLogger) Emit(ctx context.Context, r log.Record) {
+	r.SetEventName(eventName(&r))
 	if l.resource.current() == l.resource.initial {
 		l.Logger.Emit(ctx, r)
 	} else {
 		l.joined().Emit(ctx, r)
 	}
+}
+
+// eventName returns the qualified name of the cluster event that r describes, or "" for other
+// records. The slog bridge sets no event names.
+func eventName(r *log.Record) (name string) {
+	r.WalkAttributes(func(a attribute.KeyValue) bool {
+		if a.Key == "event" {
+			name = "troupe." + a.Value.AsString()
+		}
+		return name == ""
+	})
+	return name
 }
 
 // exportHandler passes each record to the local handler and to the OpenTelemetry bridge.

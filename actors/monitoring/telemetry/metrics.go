@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"runtime"
-	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -71,9 +71,15 @@ var requestFamilies = []metricFamily{
 			"errors, redirects and normal protocol steps.", readRequestFailures},
 	{"troupe.request.duration", histogram, "s", []string{"api", "error"},
 		"Time from reading a Kafka request to writing its response, in seconds, by API " +
-			"and error code. Includes intentional waits in Fetch and JoinGroup.", func(r *scrapeData, p *pointSet) {
+			"and error code. Includes intentional waits in Fetch and JoinGroup. Traced requests are exemplars.",
+		func(r *scrapeData, p *pointSet) {
 			for _, a := range r.Server.Requests {
-				p.addHistogram(a.Latency, secondBuckets, kmsg.NameForKey(a.Key), errorName(a.Code))
+				p.histograms = append(p.histograms, histogramPoint{
+					counts:    a.Latency,
+					layout:    secondBuckets,
+					exemplars: a.Exemplars,
+					labels:    []string{kmsg.NameForKey(a.Key), errorName(a.Code)},
+				})
 			}
 		}},
 	{"troupe.request.bytes", counter, "By", nil, "Total size of Kafka requests received, in bytes.",
@@ -273,6 +279,20 @@ var groupCommitFamilies = []metricFamily{
 
 var trafficClassLabels = []string{"peer", "traffic_class"}
 
+// classStats holds the counters of one traffic class of a peer connection.
+type classStats = transport.ClassStats
+
+// readPerTrafficClass returns a collector with one series per peer and traffic class.
+func readPerTrafficClass(get func(*classStats) float64) func(*scrapeData, *pointSet) {
+	return func(r *scrapeData, p *pointSet) {
+		for _, peer := range r.Peers {
+			for i := range peer.Classes {
+				p.addValue(get(&peer.Classes[i]), strconv.Itoa(int(peer.Peer)), peer.Classes[i].Name)
+			}
+		}
+	}
+}
+
 var remoteFamilies = []metricFamily{
 	{"troupe.peer.up", gauge, "{status}", []string{"peer"}, "1 if the connection to the peer is up, otherwise 0.",
 		func(r *scrapeData, p *pointSet) {
@@ -374,9 +394,9 @@ var storageFamilies = []metricFamily{
 }
 
 var nodeFamilies = []metricFamily{
-	{"troupe.build.info", gauge, "{info}", []string{"version", "goversion", "node_id"},
-		"Build version and node identity, as labels. The value is always 1.", func(r *scrapeData, p *pointSet) {
-			p.addValue(1, r.Version, runtime.Version(), strconv.Itoa(int(r.Node)))
+	{"troupe.build.info", gauge, "{info}", []string{"version", "goversion"},
+		"Build version, as labels. The value is always 1.", func(r *scrapeData, p *pointSet) {
+			p.addValue(1, r.Version, runtime.Version())
 		}},
 	{"troupe.node.joined", gauge, "{status}", nil,
 		"1 if the node has joined the cluster and serves clients, otherwise 0.",
@@ -405,18 +425,4 @@ var nodeFamilies = []metricFamily{
 				p.addValue(2.5 * r.pushInterval.Seconds())
 			}
 		}},
-	{"troupe.process.cpu", counter, "s", nil, "Total CPU time used by the process, in seconds.",
-		func(_ *scrapeData, p *pointSet) { p.addValue(cpuSeconds()) }},
-	{"troupe.process.goroutines", gauge, "{goroutine}", nil, "Number of goroutines in the process.",
-		func(_ *scrapeData, p *pointSet) { p.addValue(float64(runtime.NumGoroutine())) }},
-	{"troupe.process.memory", gauge, "By", []string{"type"},
-		"Go runtime memory in bytes, by type: total (mapped from the operating system) or " +
-			"heap (heap objects).", func(_ *scrapeData, p *pointSet) {
-			m := memoryByKind()
-			for _, k := range slices.Sorted(mapKeys(m)) {
-				p.addValue(m[k], k)
-			}
-		}},
-	{"troupe.process.gc_cycles", counter, "{cycle}", nil, "Total number of completed garbage collection cycles.",
-		func(_ *scrapeData, p *pointSet) { p.addValue(gcCycles()) }},
 }

@@ -1,29 +1,47 @@
 package telemetry
 
 import (
-	"iter"
-	"maps"
+	"math"
 	"runtime/metrics"
-	"strconv"
-
-	"github.com/troupe-mq/troupe/actors/transport"
 )
 
-// classStats holds the counters of one traffic class of a peer connection.
-type classStats = transport.ClassStats
-
-// readPerTrafficClass returns a collector with one series per peer and traffic class.
-func readPerTrafficClass(get func(*classStats) float64) func(*scrapeData, *pointSet) {
-	return func(r *scrapeData, p *pointSet) {
-		for _, peer := range r.Peers {
-			for i := range peer.Classes {
-				p.addValue(get(&peer.Classes[i]), strconv.Itoa(int(peer.Peer)), peer.Classes[i].Name)
-			}
-		}
-	}
+// processFamilies follow OpenTelemetry's semantic conventions for processes and the Go runtime.
+var processFamilies = []metricFamily{
+	{"process.cpu.time", counter, "s", []string{"cpu.mode"},
+		"Total CPU time used by the process, in seconds, by mode (user, system).", readCPUTime},
+	{"go.processor.limit", upDownCounter, "{thread}", nil,
+		"Number of threads that can run Go code concurrently (GOMAXPROCS). A container's CPU limit lowers it, " +
+			"but not below 2.", readRuntime("/sched/gomaxprocs:threads")},
+	{"go.goroutine.count", upDownCounter, "{goroutine}", nil, "Number of goroutines in the process.",
+		readRuntime("/sched/goroutines:goroutines")},
+	{"go.memory.used", upDownCounter, "By", []string{"go.memory.type"},
+		"Memory used by the Go runtime, in bytes, by type (stack, other). Excludes memory-mapped files.", readMemoryUsed},
+	{"go.memory.limit", upDownCounter, "By", nil,
+		"Soft limit on the memory used by the Go runtime, in bytes. The memory setting determines it. " +
+			"Absent without a limit.", readMemoryLimit},
+	{"go.memory.gc.goal", upDownCounter, "By", nil, "Heap size target of the current garbage collection cycle, in bytes.",
+		readRuntime("/gc/heap/goal:bytes")},
+	{"go.memory.gc.cycles", counter, "{gc_cycle}", nil, "Total number of completed garbage collection cycles.",
+		readRuntime("/gc/cycles/total:gc-cycles")},
 }
 
-func mapKeys(m map[string]float64) iter.Seq[string] { return maps.Keys(m) }
+// readRuntime returns a collector for a runtime/metrics metric.
+func readRuntime(name string) func(*scrapeData, *pointSet) {
+	return func(_ *scrapeData, p *pointSet) { p.addValue(readRuntimeMetric(name)) }
+}
+
+func readMemoryUsed(_ *scrapeData, p *pointSet) {
+	used := readRuntimeMetric("/memory/classes/total:bytes") - readRuntimeMetric("/memory/classes/heap/released:bytes")
+	stack := readRuntimeMetric("/memory/classes/heap/stacks:bytes")
+	p.addValue(stack, "stack")
+	p.addValue(used-stack, "other")
+}
+
+func readMemoryLimit(_ *scrapeData, p *pointSet) {
+	if limit := readRuntimeMetric("/gc/gomemlimit:bytes"); limit < math.MaxInt64 {
+		p.addValue(limit)
+	}
+}
 
 // readRuntimeMetric returns the value of a runtime/metrics metric.
 func readRuntimeMetric(name string) float64 {
@@ -37,12 +55,3 @@ func readRuntimeMetric(name string) float64 {
 	}
 	return 0
 }
-
-func memoryByKind() map[string]float64 {
-	return map[string]float64{
-		"total": readRuntimeMetric("/memory/classes/total:bytes"),
-		"heap":  readRuntimeMetric("/memory/classes/heap/objects:bytes"),
-	}
-}
-
-func gcCycles() float64 { return readRuntimeMetric("/gc/cycles/total:gc-cycles") }

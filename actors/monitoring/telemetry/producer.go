@@ -2,6 +2,9 @@ package telemetry
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
+	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -58,7 +62,7 @@ func (p *metricProducer) collect(ctx context.Context, pushInterval time.Duration
 	o := (*source).Observe(ctx)
 	r := newScrapeData(o, p.scope)
 	r.pushInterval = pushInterval
-	c := collection{p.started, time.Now(), o.ClusterID}
+	c := collection{from: p.started, to: time.Now(), clusterID: o.ClusterID, nodeID: strconv.Itoa(int(o.Node))}
 	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
 	for _, f := range p.families {
 		points := pointSet{labels: f.labels}
@@ -74,10 +78,15 @@ func (p *metricProducer) collect(ctx context.Context, pushInterval time.Duration
 type collection struct {
 	from, to  time.Time // the interval that cumulative values cover
 	clusterID string    // empty until the node has joined a cluster
+	nodeID    string
 }
 
-// clusterLabel is on every point, because Prometheus does not copy resource attributes to series.
-const clusterLabel = "cluster_id"
+// These labels are on every point, because Prometheus does not copy resource attributes to series.
+// Its own label, instance, is an address for scrapes and the service.instance.id for pushes.
+const (
+	clusterLabel = "cluster_id"
+	nodeLabel    = "node_id"
+)
 
 // toOTelMetrics converts points to the SDK's representation. It returns false if points is empty.
 func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata.Metrics, bool) {
@@ -99,12 +108,12 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata
 			Value:      v.value,
 		}
 	}
-	if f.kind == counter {
-		m.Data = metricdata.Sum[float64]{
-			DataPoints: all, Temporality: metricdata.CumulativeTemporality, IsMonotonic: true,
-		}
-	} else {
+	if f.kind == gauge {
 		m.Data = metricdata.Gauge[float64]{DataPoints: all}
+	} else {
+		m.Data = metricdata.Sum[float64]{
+			DataPoints: all, Temporality: metricdata.CumulativeTemporality, IsMonotonic: f.kind == counter,
+		}
 	}
 	return m, len(all) > 0
 }
@@ -124,12 +133,36 @@ func (h *histogramPoint) toDataPoint(labels []string, c collection) metricdata.H
 		}
 		p.BucketCounts[bucket] += b.Count
 	}
+	p.Exemplars = h.newestExemplars()
 	return p
+}
+
+// newestExemplars returns the newest exemplar of each exported bucket, as the SDK does.
+func (h *histogramPoint) newestExemplars() (all []metricdata.Exemplar[float64]) {
+	newest := make(map[int]server.Exemplar)
+	for _, e := range h.exemplars {
+		bucket, _ := slices.BinarySearch(h.layout.bounds, float64(e.Latency)/h.layout.divisor)
+		if e.At > newest[bucket].At {
+			newest[bucket] = e
+		}
+	}
+
+	for _, bucket := range slices.Sorted(maps.Keys(newest)) {
+		e := newest[bucket]
+		all = append(all, metricdata.Exemplar[float64]{
+			Time:    e.At.Time(),
+			Value:   float64(e.Latency) / h.layout.divisor,
+			TraceID: e.Request.Trace[:],
+			SpanID:  e.Request.Span[:],
+		})
+	}
+	return all
 }
 
 // toAttributeSet pairs label names with sanitized values and omits empty values.
 func (c collection) toAttributeSet(names, values []string) attribute.Set {
-	pairs := make([]attribute.KeyValue, 0, len(values)+1)
+	pairs := make([]attribute.KeyValue, 0, len(values)+2)
+	pairs = append(pairs, attribute.String(nodeLabel, c.nodeID))
 	if c.clusterID != "" {
 		pairs = append(pairs, attribute.String(clusterLabel, c.clusterID))
 	}

@@ -30,7 +30,7 @@ var raftFamilies = []metricFamily{
 	{"troupe.raft.current_term", gauge, "{term}", partitionLabels,
 		"Current Raft term, which is also the Kafka leader epoch. Aggregation: maximum.",
 		readReplicaStatus(aggregateMax, func(s *replica.Status) float64 { return float64(s.Term) })},
-	{"troupe.raft.node_state", gauge, "{state}", partitionLabelsWith("node_id"),
+	{"troupe.raft.node_state", gauge, "{state}", partitionLabels,
 		"Replica role: 1 leader, 2 candidate, 3 follower, 4 learner, 0 quarantined. Exported " +
 			"only with per-partition metrics.", readReplicaRoles},
 	{"troupe.raft.commit.index", gauge, "{entry}", partitionLabels,
@@ -156,7 +156,6 @@ func countReplicas(matches func(*replica.Status) bool) func(*scrapeData, *pointS
 // per-partition scope.
 func readReplicaRoles(r *scrapeData, p *pointSet) {
 	states := map[raft.Role]float64{raft.Leader: 1, raft.Candidate: 2, raft.Follower: 3, raft.Learner: 4}
-	id := strconv.Itoa(int(r.Node))
 	for _, stats := range r.Replicas {
 		if r.scope.forGauges(&stats) != Partitions {
 			continue
@@ -165,7 +164,7 @@ func readReplicaRoles(r *scrapeData, p *pointSet) {
 		if stats.Status.Quarantined {
 			v = 0
 		}
-		p.addValue(v, stats.Topic, strconv.Itoa(int(stats.Partition)), id)
+		p.addValue(v, stats.Topic, strconv.Itoa(int(stats.Partition)))
 	}
 }
 

@@ -2,7 +2,9 @@ package telemetry
 
 import (
 	"context"
+	"crypto/rand"
 	"strconv"
+	"sync"
 	"sync/atomic"
 
 	"go.opentelemetry.io/otel"
@@ -17,22 +19,33 @@ import (
 // immutable, but the cluster ID is unknown until the node has loaded or received its metadata.
 type nodeResource struct {
 	initial *resource.Resource
-	joined  atomic.Pointer[resource.Resource] // initial plus the cluster ID
+	joined  atomic.Pointer[resource.Resource] // initial with the cluster ID and the final instance ID
 	source  atomic.Pointer[Source]
+	nodeID  string
 }
+
+const instanceIDKey = attribute.Key("service.instance.id")
+
+// temporaryInstancePrefix replaces the cluster ID in the instance ID until the node knows it. All
+// signals of the process share it.
+var temporaryInstancePrefix = sync.OnceValue(rand.Text)
+
+// instanceID returns a service.instance.id. It must be globally unique, which a node ID is not.
+func instanceID(cluster, node string) string { return cluster + "/" + node }
 
 func newNodeResource(o Options) *nodeResource {
 	id := strconv.Itoa(int(o.NodeID))
 	// Later options take precedence.
 	r, err := resource.New(context.Background(),
 		resource.WithAttributes(attribute.String("service.name", "troupe"),
-			attribute.String("service.version", o.Version), attribute.String("service.instance.id", id)),
+			attribute.String("service.version", o.Version),
+			instanceIDKey.String(instanceID(temporaryInstancePrefix(), id))),
 		resource.WithTelemetrySDK(), resource.WithHost(), resource.WithFromEnv(),
 		resource.WithAttributes(attribute.String("troupe.node.id", id)))
 	if err != nil {
 		otel.Handle(err) // r contains the valid attributes.
 	}
-	return &nodeResource{initial: r}
+	return &nodeResource{initial: r, nodeID: id}
 }
 
 // current returns the resource, including the cluster ID if it is known. It never blocks.
@@ -48,8 +61,14 @@ func (n *nodeResource) current() *resource.Resource {
 	if id == "" {
 		return n.initial
 	}
-	n.joined.CompareAndSwap(nil, resource.NewWithAttributes(n.initial.SchemaURL(),
-		append(n.initial.Attributes(), attribute.String("troupe.cluster.id", id))...))
+
+	// An instance ID from OTEL_RESOURCE_ATTRIBUTES remains. Of duplicate keys, the last one applies.
+	attributes := append(n.initial.Attributes(), attribute.String("troupe.cluster.id", id))
+	instance, _ := n.initial.Set().Value(instanceIDKey)
+	if instance.AsString() == instanceID(temporaryInstancePrefix(), n.nodeID) {
+		attributes = append(attributes, instanceIDKey.String(instanceID(id, n.nodeID)))
+	}
+	n.joined.CompareAndSwap(nil, resource.NewWithAttributes(n.initial.SchemaURL(), attributes...))
 	return n.joined.Load()
 }
 

@@ -102,6 +102,7 @@ func New(o Options) (*Telemetry, error) {
 		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
 	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		EnableOpenMetrics:   true, // The older text format has no exemplars.
 		ErrorHandling:       promhttp.ContinueOnError,
 		ErrorLog:            scrapeErrorLogger{o.Logger},
 		MaxRequestsInFlight: maxConcurrentScrapes,

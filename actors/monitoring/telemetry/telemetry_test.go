@@ -114,10 +114,10 @@ func scrapeMetrics(
 	return families, len(text), took
 }
 
-// seriesValue returns the value of the series with exactly the cluster ID and the given label pairs.
+// seriesValue returns the value of the series with exactly the common and the given label pairs.
 func seriesValue(t testing.TB, families map[string]*dto.MetricFamily, name string, labels ...string) float64 {
 	t.Helper()
-	labels = append([]string{clusterLabel, "c"}, labels...)
+	labels = append([]string{clusterLabel, "c", nodeLabel, "1"}, labels...)
 	for _, m := range families[name].GetMetric() {
 		if len(m.Label) == len(labels)/2 && hasLabels(m, labels) {
 			switch {
@@ -209,7 +209,7 @@ func TestPartitionScopeSeries(t *testing.T) {
 		t.Errorf("the lag is %g s, want 1", got)
 	}
 	if got := seriesValue(t, f,
-		"troupe_raft_node_state", "topic", "topic-000", "partition", "0", "node_id", "1"); got != 1 {
+		"troupe_raft_node_state", "topic", "topic-000", "partition", "0"); got != 1 {
 		t.Errorf("a leader's state is %g, want 1", got)
 	}
 	if got := seriesValue(t, f,

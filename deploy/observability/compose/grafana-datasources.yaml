@@ -1,4 +1,10 @@
 apiVersion: 1
 datasources:
-  - {name: Prometheus, type: prometheus, access: proxy, url: 'http://prometheus:9090', isDefault: true}
-  - {name: Jaeger, type: jaeger, access: proxy, url: 'http://jaeger:16686'}
+  - name: Prometheus
+    type: prometheus
+    access: proxy
+    url: http://prometheus:9090
+    isDefault: true
+    jsonData:
+      exemplarTraceIdDestinations: [{name: trace_id, datasourceUid: jaeger}]
+  - {name: Jaeger, uid: jaeger, type: jaeger, access: proxy, url: 'http://jaeger:16686'}

@@ -24,7 +24,7 @@ var (
 		"cluster_id", "code", "kind", "metadata_role", "state", "version",
 	}
 	allowedLabels = []string{
-		"api", "cluster_id", "direction", "error", "follower_id", "goversion",
+		"api", "cluster_id", "cpu_mode", "direction", "error", "follower_id", "go_memory_type", "goversion",
 		"le", "mechanism", "node_id", "outcome", "partition", "peer", "quantile", "quota", "result",
 		"redelivery", "resource", "rpc_type", "source", "stage", "state", "target_node", "traffic_class", "type",
 		"version",
