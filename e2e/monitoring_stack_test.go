@@ -264,7 +264,11 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 		}
 		for _, p := range board.Panels {
 			for i, q := range p.Targets {
-				all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title, i)] = variables.Replace(q.Expr)
+				// A healthy cluster has no problems of a node, and zeros for the other problems.
+				if !strings.Contains(q.Expr, `node!=""`) {
+					expr := strings.TrimSuffix(variables.Replace(q.Expr), " > 0")
+					all[fmt.Sprintf("%s / %s / %d", board.Title, p.Title, i)] = expr
+				}
 			}
 		}
 	}

@@ -49,9 +49,17 @@ func writeBoard(b dashboards.Board, dir string) error {
 	for i, p := range b.Stats {
 		d.WithPanel(statPanel(p).Id(uint32(1 + i)).Span(uint32(24 / len(b.Stats))).Height(4))
 	}
-	for i, p := range b.Graphs {
-		d.WithPanel(graphPanel(p).Id(uint32(1 + len(b.Stats) + i)).Span(12).Height(8))
+
+	id := uint32(len(b.Stats))
+	for _, s := range b.Sections {
+		id++
+		d.WithRow(dashboard.NewRowBuilder(s.Title).Id(id))
+		for _, p := range s.Graphs {
+			id++
+			d.WithPanel(graphPanel(p).Id(id).Span(uint32(24 / len(s.Graphs))).Height(8))
+		}
 	}
+
 	model, err := d.Build()
 	if err != nil {
 		return err
@@ -86,10 +94,14 @@ func statPanel(p dashboards.Panel) *stat.PanelBuilder {
 func graphPanel(p dashboards.Panel) *timeseries.PanelBuilder {
 	g := timeseries.NewPanelBuilder().Title(p.Title).Description(p.Description).Unit(p.Unit).Datasource(datasource).
 		Targets(targets(p, (*prometheus.DataqueryBuilder).Range)).Min(0).
+		ColorScheme(dashboard.NewFieldColorBuilder().Mode(dashboard.FieldColorModeIdPaletteClassicByName)).
 		Legend(common.NewVizLegendOptionsBuilder().ShowLegend(true).DisplayMode(common.LegendDisplayModeList).
 			Placement(common.LegendPlacementBottom)).
 		Tooltip(common.NewVizTooltipOptionsBuilder().Mode(common.TooltipDisplayModeMulti).
 			Sort(common.SortOrderDescending))
+	if p.Unit == "percentunit" {
+		g.AxisSoftMax(1)
+	}
 	if len(p.Thresholds) > 0 {
 		g.Thresholds(thresholdsAbove(p, dashboard.Threshold{Color: "green"})).
 			ThresholdsStyle(common.NewGraphThresholdsStyleConfigBuilder().Mode(common.GraphThresholdsStyleModeDashed))
@@ -108,8 +120,12 @@ func targets(
 	p dashboards.Panel, setType func(*prometheus.DataqueryBuilder) *prometheus.DataqueryBuilder,
 ) (all []cog.Builder[variants.Dataquery]) {
 	for i, q := range p.Queries {
-		all = append(all, setType(prometheus.NewDataqueryBuilder()).RefId(string(rune('A'+i))).
-			Expr(q.PromQL()).LegendFormat(q.Legend))
+		target := setType(prometheus.NewDataqueryBuilder()).RefId(string(rune('A' + i))).
+			Expr(q.PromQL()).LegendFormat(q.Legend)
+		if p.Exemplars {
+			target.Exemplar(true)
+		}
+		all = append(all, target)
 	}
 	return all
 }

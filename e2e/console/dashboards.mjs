@@ -19,24 +19,27 @@ const prometheusPassword = 'never-displayed'
 // about matches a rate. The tolerance covers batch headers, internal records and late scrapes.
 const about = (value, unit) => text => text?.replace(/^[\d.]+/, '') === unit && Math.abs(parseFloat(text) / value - 1) < .1
 
+const isPercentage = text => /^[\d.]+ %$/.test(text)
+
 // expected lists, for each dashboard, values by "panel" or "panel: series". Gauges result from fill.
-const expected = ([node1, node2]) => ({
+const expected = {
   'Transactions': { 'Open transactions': '1', 'Transactional IDs': '1', 'Last stable offset lag: payments': '2' },
   'Consumer groups': { 'Consumer lag (records): billing orders': '3', 'Members: billing': '0', [`Members: ${shown}`]: '1' },
-  'Raft': { 'Membership: replicas': '3', 'Membership: quorum': '2' },
-  'Node': { [`Peer connections: ${node1} to node 2`]: '1', [`Peer connections: ${node2} to node 3`]: '1' },
+  'Raft': { 'Follower lag (entries): node 2': text => Number(text) < 10 },
+  'Node': { 'Peer connections: node 1 to node 2': '1', 'Peer connections: node 2 to node 3': '1' },
   'Topics': {
     'Records in: steady': about(recordsPerSecond, '/s'), 'Bytes in: steady': about(kibPerSecond, ' KiB/s'),
     'Retained offsets: orders': '8', 'Minimum ISR size: orders': '3',
   },
   'Share groups': { 'Deliveries: first deliveries': about(recordsPerSecond, '/s') },
-  'Quotas': { [`Quota utilization: ${node1} producer_byte_rate steady-producer`]: about(10, ' %') },
-  'Storage': { [`Bytes written: ${node2}`]: about(kibPerSecond, ' KiB/s') },
+  'Quotas': { 'Quota utilization: node 1 producer_byte_rate steady-producer': about(10, ' %') },
+  'Storage': { 'Bytes written: node 2': about(kibPerSecond, ' KiB/s') },
   'Cluster': {
-    'Nodes up': '3', 'Nodes down': '0', 'Leaderless partitions': '0', 'Problems: critical': '0',
+    'Nodes up': '3', 'Nodes down': '0', 'Leaderless partitions': '0', 'Requests by error: server faults': '0/s',
+    'Disk: node 1': isPercentage, 'CPU: node 2': isPercentage, 'Memory: node 3': isPercentage,
     'Bytes in and out: in': about(kibPerSecond, ' KiB/s'),
   },
-})
+}
 
 async function freeAddress() {
   const server = createServer().listen(0, '127.0.0.1')
@@ -96,8 +99,8 @@ async function expectValues(tab, wanted) {
   }
 }
 
-async function everyDashboard(tab, cluster) {
-  const all = Object.entries(expected(instances(cluster)))
+async function everyDashboard(tab) {
+  const all = Object.entries(expected)
   await tab.go('/console/')
   await tab.press('Dashboards')
   await expectValues(tab, { 'Nodes up': '3' })
@@ -178,7 +181,7 @@ try {
   sendTraffic(cluster, traffic.signal).catch(e => traffic.signal.aborted || reportFailure('traffic', e.stack))
   await setTimeout(rateIntervalMs) // until then, a rate that is too high would pass through the expected value
   const tab = await open()
-  await everyDashboard(tab, cluster)
+  await everyDashboard(tab)
   await filtersAndRanges(tab)
   await limitedUser(await open({ httpCredentials: alice }), cluster)
   traffic.abort()

@@ -7,6 +7,7 @@ package dashboards
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,8 +15,27 @@ import (
 type Board struct {
 	Name, Title, Description string
 	Filter                   Filter  // optional
-	Stats, Graphs            []Panel // one row of current values, then time series
+	Stats                    []Panel // one row of current values
+	Sections                 []Section
+	// Overview selects a compact layout with one row per section, so that the board fits on a screen.
+	Overview bool
 }
+
+// Graphs returns the charts of all sections.
+func (b Board) Graphs() (all []Panel) {
+	for _, s := range b.Sections {
+		all = append(all, s.Graphs...)
+	}
+	return all
+}
+
+// Section is a group of charts under a heading.
+type Section struct {
+	Title  string
+	Graphs []Panel
+}
+
+func newSection(title string, graphs ...Panel) Section { return Section{Title: title, Graphs: graphs} }
 
 // Filter is a dashboard variable that lists the values of a metric's label. Queries use it as the
 // regular expression "$Name".
@@ -27,7 +47,9 @@ type Panel struct {
 	Queries                  []Query
 	Thresholds               []Threshold // ascending
 	// LowestFirst retains the lowest series instead of the highest if the console cannot draw all.
+	// The thresholds of such a panel apply to the values at or below them.
 	LowestFirst bool
+	Exemplars   bool // the panel's histogram links to traces
 }
 
 // Threshold colors the values at or above Limit. Color is "orange" or "red".
@@ -56,14 +78,23 @@ func (p Panel) lowestFirst() Panel {
 	return p
 }
 
+// withExemplars marks a panel whose histogram has exemplars.
+func (p Panel) withExemplars() Panel {
+	p.Exemplars = true
+	return p
+}
+
 // PromQL returns the complete expression, with Grafana variables.
 func (q Query) PromQL() string { return SelectCluster(dropExpired(q.Expr)) }
 
 // expiryTime is the time before which pushed samples are outdated. It is empty for scraped metrics.
 const expiryTime = "max(timestamp(troupe_otlp_sample_lifetime_seconds) - troupe_otlp_sample_lifetime_seconds)"
 
+// metricName matches Troupe's own metrics and its standard process metrics.
+const metricName = `\b(?:troupe|process|go)_\w+`
+
 // selector matches a selector and, if it has a range, the opening bracket.
-var selector = regexp.MustCompile(`\btroupe_\w+(\{[^}]*\})?\[?`)
+var selector = regexp.MustCompile(metricName + `(\{[^}]*\})?\[?`)
 
 // dropExpired excludes outdated samples from the instant selectors in expr. Pushed series have no
 // staleness markers, so the values of a stopped node or former leader would count for five minutes.
@@ -76,7 +107,7 @@ func dropExpired(expr string) string {
 	})
 }
 
-var selectorStart = regexp.MustCompile(`\btroupe_\w+\{?`)
+var selectorStart = regexp.MustCompile(metricName + `\{?`)
 
 // SelectCluster restricts every selector in expr to the selected cluster.
 func SelectCluster(expr string) string {
@@ -93,8 +124,24 @@ func aggregate(operator, labels, expr string) Query {
 	if labels == "" {
 		return Query{Expr: fmt.Sprintf("%s(%s)", operator, expr)}
 	}
-	legend := "{{" + strings.ReplaceAll(labels, ", ", "}} {{") + "}}"
-	return Query{legend, fmt.Sprintf("%s by (%s) (%s)", operator, labels, expr)}
+
+	var legend []string
+	for label := range strings.SplitSeq(labels, ", ") {
+		switch {
+		case label == "peer":
+			legend = append(legend, "to node {{peer}}")
+		case IsNodeLabel(label):
+			legend = append(legend, "node {{"+label+"}}")
+		default:
+			legend = append(legend, "{{"+label+"}}")
+		}
+	}
+	return Query{Legend: strings.Join(legend, " "), Expr: fmt.Sprintf("%s by (%s) (%s)", operator, labels, expr)}
+}
+
+// IsNodeLabel reports whether the values of a label are node IDs.
+func IsNodeLabel(label string) bool {
+	return slices.Contains([]string{"node_id", "node", "peer", "follower_id"}, label)
 }
 
 func sumBy(labels, expr string) Query { return aggregate("sum", labels, expr) }
@@ -118,6 +165,9 @@ func meanBy(labels, sum string) Query {
 func (q Query) with(operator string, other Query) Query {
 	return Query{q.Legend, q.Expr + " " + operator + " " + other.Expr}
 }
+
+// positive omits zeros, so that the legend lists only the series that occurred in the time range.
+func (q Query) positive() Query { return Query{Legend: q.Legend, Expr: q.Expr + " > 0"} }
 
 // rounded rounds to integers, because increase() extrapolates.
 func (q Query) rounded() Query { return Query{q.Legend, "round(" + q.Expr + ")"} }

@@ -39,3 +39,7 @@ func (q Query) SeriesName(value func(label string) string) string {
 		return value(strings.Trim(reference, "{}"))
 	}))
 }
+
+// Subject returns the first label of the legend, which determines a series' color, or "" if the
+// legend has none.
+func (q Query) Subject() string { return strings.Trim(legendLabel.FindString(q.Legend), "{}") }

@@ -25,7 +25,7 @@ func TestExpandQuotesSelectedValue(t *testing.T) {
 
 func TestExpandReplacesAllVariables(t *testing.T) {
 	for _, b := range All {
-		for _, p := range slices.Concat(b.Stats, b.Graphs) {
+		for _, p := range slices.Concat(b.Stats, b.Graphs()) {
 			for _, q := range p.Queries {
 				if expr := (Variables{Filter: b.Filter}).Expand(q.PromQL()); strings.Contains(expr, "$") {
 					t.Errorf("panel %q has an unknown variable: %s", p.Title, expr)

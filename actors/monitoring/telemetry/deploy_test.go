@@ -95,11 +95,14 @@ func TestDashboardPanelsSelectOneCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range dashboard.Panels {
+			if p.Type == "row" {
+				continue
+			}
 			if p.Description == "" || p.FieldConfig.Defaults.Unit == "" || len(p.Targets) == 0 {
 				t.Errorf("panel %q needs a description, a unit and a query", p.Title)
 			}
 			for _, q := range p.Targets {
-				if strings.Count(q.Expr, "troupe_") != strings.Count(q.Expr, `cluster_id="$cluster"`) {
+				if len(selectorPattern.FindAllString(q.Expr, -1)) != strings.Count(q.Expr, `cluster_id="$cluster"`) {
 					t.Errorf("panel %q mixes clusters: %s", p.Title, q.Expr)
 				}
 				if p.Type == "stat" && !q.Instant {

@@ -28,13 +28,21 @@ type dashboardView struct {
 	AllPanels    string // URL; empty unless one panel is enlarged
 	Restricted   bool   // ACLs may hide series and alerts
 
-	Alerts        alertsView
-	Stats         []statPanel
-	Graphs, Empty []graphPanel
+	Alerts   alertsView
+	Stats    []statPanel
+	Sections []sectionView
+	Empty    []graphPanel // panels without data, unless Overview is set
+	Overview bool         // see dashboards.Board
 
 	// Fallback replaces the panels if Prometheus is not configured, or if it failed with Error.
 	Fallback *historyView
 	Error    string
+}
+
+// sectionView is the template data for a group of charts. An enlarged panel has no Title.
+type sectionView struct {
+	Title  string
+	Graphs []graphPanel
 }
 
 type navLink struct {
@@ -89,11 +97,14 @@ func parseDashboardQuery(r *http.Request, now time.Time) (dashboardQuery, error)
 	}
 	q.board = dashboards.All[i]
 	if q.Panel != "" {
-		i = slices.IndexFunc(q.board.Graphs, func(p dashboards.Panel) bool { return p.Title == q.Panel })
+		graphs := q.board.Graphs()
+		i = slices.IndexFunc(graphs, func(p dashboards.Panel) bool { return p.Title == q.Panel })
 		if i < 0 {
 			return q, notFound("panel not found")
 		}
-		q.board.Stats, q.board.Graphs = nil, q.board.Graphs[i:i+1]
+		q.board.Stats = nil
+		q.board.Sections = []dashboards.Section{{Graphs: graphs[i : i+1]}}
+		q.board.Overview = false
 	}
 	i = slices.IndexFunc(timeRanges, func(t timeRange) bool { return t.name == q.Range })
 	if i < 0 {
@@ -216,26 +227,45 @@ func (l *dashboardLoader) load(ctx context.Context, page *pageData, v *dashboard
 	v.Restricted = !l.access.unrestricted
 	board := l.query.board
 	v.Stats = make([]statPanel, len(board.Stats))
-	graphs := make([]graphPanel, len(board.Graphs))
+	v.Overview = board.Overview
+	sections := make([]sectionView, len(board.Sections))
+
 	var group panics.Group // the client limits the concurrency
 	group.Go(func() { v.Alerts = l.loadAlerts(ctx) })
 	group.Go(func() { v.FilterValues, err = l.loadFilterValues(ctx) })
 	for i, p := range board.Stats {
 		group.Go(func() { v.Stats[i] = l.loadStat(ctx, p) })
 	}
-	for i, p := range board.Graphs {
-		group.Go(func() { graphs[i] = l.loadGraph(ctx, p) })
+	for i, s := range board.Sections {
+		graphs := make([]graphPanel, len(s.Graphs))
+		sections[i] = sectionView{Title: s.Title, Graphs: graphs}
+		for j, p := range s.Graphs {
+			group.Go(func() { graphs[j] = l.loadGraph(ctx, p) })
+		}
 	}
 	group.Wait()
 	page.addWarning("cannot list the filter values", err)
-	for _, g := range graphs {
-		if len(g.Lines) == 0 && g.Error == "" {
-			v.Empty = append(v.Empty, g)
-		} else {
-			v.Graphs = append(v.Graphs, g)
-		}
+
+	for _, s := range sections {
+		v.addSection(s)
 	}
 	return nil
+}
+
+// addSection moves panels without data to the end of the page, except on the overview, whose panels
+// have fixed places.
+func (v *dashboardView) addSection(s sectionView) {
+	shown := sectionView{Title: s.Title}
+	for _, g := range s.Graphs {
+		if len(g.Lines) == 0 && g.Error == "" && !v.Overview {
+			v.Empty = append(v.Empty, g)
+		} else {
+			shown.Graphs = append(shown.Graphs, g)
+		}
+	}
+	if len(shown.Graphs) > 0 {
+		v.Sections = append(v.Sections, shown)
+	}
 }
 
 // sampleInterval returns the median time between the cluster's samples at the end of the range, or

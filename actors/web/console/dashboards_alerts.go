@@ -16,11 +16,11 @@ import (
 
 // alertsView is the template data for the cluster's active alerts.
 type alertsView struct {
-	Rows            []alertRow // firing alerts first, then by severity
-	Firing, Pending int
-	Omitted         int  // alerts beyond maxAlertsShown
-	HasRules        bool // Prometheus has loaded Troupe's rules
-	Error           string
+	FiringRows, PendingRows []alertRow // by severity
+	Firing, Pending         int
+	Omitted                 int  // alerts beyond maxAlertsShown
+	HasRules                bool // Prometheus has loaded Troupe's rules
+	Error                   string
 }
 
 type alertRow struct {
@@ -33,7 +33,7 @@ type alertRow struct {
 const maxAlertsShown = 20
 
 // alertLabels lists the labels to display. Other labels of a custom rule cannot be authorized.
-var alertLabels = []model.LabelName{"kind", "node", "instance", "group", "topic", "mirror", "api", "pool"}
+var alertLabels = []model.LabelName{"kind", "node", "node_id", "peer", "group", "topic", "mirror", "api", "pool"}
 
 // severityOrder lists the alert severities in ascending order.
 var severityOrder = []string{"info", "warning", "critical"}
@@ -44,6 +44,8 @@ func (l *dashboardLoader) loadAlerts(ctx context.Context) (v alertsView) {
 	if err != nil {
 		return alertsView{Error: err.Error()}
 	}
+
+	var rows []alertRow
 	for _, rule := range rules {
 		isShipped := strings.HasPrefix(rule.Name, "Troupe")
 		v.HasRules = v.HasRules || isShipped
@@ -54,19 +56,22 @@ func (l *dashboardLoader) loadAlerts(ctx context.Context) (v alertsView) {
 			}
 			if applies && l.access.allowsSeries(a.Labels) {
 				row := l.newAlertRow(rule.Name, a)
-				v.Rows = append(v.Rows, row)
+				rows = append(rows, row)
 				v.Pending += boolToInt(row.Pending)
 			}
 		}
 	}
-	slices.SortFunc(v.Rows, func(a, b alertRow) int {
+	slices.SortFunc(rows, func(a, b alertRow) int {
 		return cmp.Or(boolToInt(a.Pending)-boolToInt(b.Pending),
 			slices.Index(severityOrder, b.Severity)-slices.Index(severityOrder, a.Severity),
 			cmp.Compare(a.Name, b.Name), slices.Compare(a.Labels, b.Labels))
 	})
-	v.Firing = len(v.Rows) - v.Pending
-	v.Omitted = max(0, len(v.Rows)-maxAlertsShown)
-	v.Rows = v.Rows[:len(v.Rows)-v.Omitted]
+	v.Firing = len(rows) - v.Pending
+
+	shown := min(len(rows), maxAlertsShown)
+	v.Omitted = len(rows) - shown
+	v.FiringRows = rows[:min(shown, v.Firing)]
+	v.PendingRows = rows[len(v.FiringRows):shown]
 	return v
 }
 

@@ -19,7 +19,7 @@ import (
 
 const (
 	maxSeriesPerStep = 200 // that Prometheus returns for one query
-	maxLinesPerPanel = 10  // equals the number of colors in style.css
+	maxLinesPerPanel = 10
 	maxLinesEnlarged = 50
 	maxShortLabel    = 14 // bytes that fit in a narrow legend column
 )
@@ -43,6 +43,7 @@ type graphPanel struct {
 	Lines                     []graphLine
 	Truncated                 bool // the panel has more series than Lines
 	LowestFirst               bool // see dashboards.Panel
+	HasTraces                 bool // see dashboards.Panel.Exemplars
 	LongLabels                bool // the legend needs wide columns
 }
 
@@ -55,9 +56,19 @@ type thresholdLine struct {
 
 type graphLine struct {
 	chartLine
-	Color  int
 	Level  string // of the latest value; see thresholdLevel
 	Values string // formatted values of all steps, separated by "|"
+}
+
+// panelSeries is a series with the label that determines its color. See dashboards.Query.Subject.
+type panelSeries struct {
+	chartSeries
+	subjectLabel, subject string
+}
+
+// isNamedResource reports whether s describes a topic, a group or a mirror.
+func (s panelSeries) isNamedResource() bool {
+	return s.subjectLabel == "topic" || s.subjectLabel == "group" || s.subjectLabel == "mirror"
 }
 
 // unitAxes maps the Grafana unit IDs of the dashboards to axes.
@@ -98,7 +109,11 @@ func thresholdLevel(p dashboards.Panel, value float64) string {
 		return ""
 	}
 	for _, t := range slices.Backward(p.Thresholds) {
-		if value >= t.Limit {
+		reached := value >= t.Limit
+		if p.LowestFirst {
+			reached = value <= t.Limit
+		}
+		if reached {
 			return thresholdLevels[t.Color]
 		}
 	}
@@ -132,7 +147,9 @@ func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) gra
 	if err != nil {
 		g.Error = err.Error()
 	} else if len(series) > 0 {
+		series = withoutIdle(p, series)
 		g.Truncated = len(series) > maxLines
+		g.HasTraces = p.Exemplars
 		g.LowestFirst = p.LowestFirst
 		g.Times = timeTicks(l.query.window, l.query.span)
 		g.draw(p, l.query.window, series[:min(len(series), maxLines)])
@@ -140,12 +157,28 @@ func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) gra
 	return g
 }
 
+// withoutIdle omits the rates that are always zero, unless they describe a node or the whole
+// cluster. If all series are idle, it omits none, because the panel would appear to have no data.
+func withoutIdle(p dashboards.Panel, series []panelSeries) []panelSeries {
+	if !slices.Contains([]string{"cps", "ops", "reqps", "Bps"}, p.Unit) {
+		return series
+	}
+
+	active := slices.DeleteFunc(slices.Clone(series), func(s panelSeries) bool {
+		return s.subjectLabel != "" && !dashboards.IsNodeLabel(s.subjectLabel) && slices.Max(s.values) == 0
+	})
+	if len(active) == 0 {
+		return series
+	}
+	return active
+}
+
 // loadSeries returns up to limit series that have data and that the user may view. It prefers
 // the highest peaks, or the lowest values if the panel requires it.
 func (l *dashboardLoader) loadSeries(
 	ctx context.Context, p dashboards.Panel, r promapi.Range, limit int,
-) (top []chartSeries, _ error) {
-	operator, rank := "topk", func(s chartSeries) float64 { return -slices.Max(s.values) }
+) (top []panelSeries, _ error) {
+	operator, rank := "topk", func(s panelSeries) float64 { return -slices.Max(s.values) }
 	if p.LowestFirst {
 		operator, rank = "bottomk", lowestValue
 	}
@@ -156,11 +189,15 @@ func (l *dashboardLoader) loadSeries(
 			return nil, err
 		}
 		for _, stream := range matrix {
-			s := chartSeries{label: seriesName(q, stream.Metric), values: valuesByStep(stream.Values, r)}
+			s := panelSeries{
+				chartSeries:  chartSeries{label: seriesName(q, stream.Metric), values: valuesByStep(stream.Values, r)},
+				subjectLabel: q.Subject(),
+				subject:      string(stream.Metric[model.LabelName(q.Subject())]),
+			}
 			if slices.Max(s.values) < 0 || !l.access.allowsSeries(stream.Metric) {
 				continue
 			}
-			i, _ := slices.BinarySearchFunc(top, s, func(a, b chartSeries) int {
+			i, _ := slices.BinarySearchFunc(top, s, func(a, b panelSeries) int {
 				return cmp.Or(cmp.Compare(rank(a), rank(b)), compareLabels(a, b))
 			})
 			top = slices.Insert(top, i, s)
@@ -171,7 +208,7 @@ func (l *dashboardLoader) loadSeries(
 }
 
 // lowestValue returns the minimum of the known values.
-func lowestValue(s chartSeries) float64 {
+func lowestValue(s panelSeries) float64 {
 	lowest := math.Inf(1)
 	for _, v := range s.values {
 		if v >= 0 {
@@ -182,23 +219,14 @@ func lowestValue(s chartSeries) float64 {
 }
 
 // compareLabels orders series by name, with internal topics last.
-func compareLabels(a, b chartSeries) int {
-	internal := func(s chartSeries) int { return boolToInt(strings.HasPrefix(s.label, "__")) }
+func compareLabels(a, b panelSeries) int {
+	internal := func(s panelSeries) int { return boolToInt(strings.HasPrefix(s.label, "__")) }
 	return cmp.Or(internal(a)-internal(b), cmp.Compare(a.label, b.label))
-}
-
-// nodeLabelPrefixes explains the labels whose values can be node IDs.
-var nodeLabelPrefixes = map[string]string{
-	"instance": "node ", "follower_id": "node ", "peer": "to node ", "target_node": "to node ",
 }
 
 func seriesName(q dashboards.Query, labels model.Metric) string {
 	return cmp.Or(q.SeriesName(func(label string) string {
-		value := protocol.SanitizeLabel(string(labels[model.LabelName(label)]))
-		if _, err := strconv.Atoi(value); err == nil {
-			return nodeLabelPrefixes[label] + value
-		}
-		return value
+		return protocol.SanitizeLabel(string(labels[model.LabelName(label)]))
 	}), "all")
 }
 
@@ -215,7 +243,7 @@ func valuesByStep(samples []model.SamplePair, r promapi.Range) []float64 {
 }
 
 // draw adds the vertical axis, the thresholds and the lines.
-func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSeries) {
+func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []panelSeries) {
 	g.StartMS, g.StepMS = r.Start.UnixMilli(), r.Step.Milliseconds()
 	horizontal := timeAxis{now: r.End.UnixMilli(), maxGap: g.StepMS}
 	for at := g.StartMS; at <= horizontal.now; at += g.StepMS {
@@ -225,6 +253,9 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSer
 	for _, s := range series {
 		peak = max(peak, slices.Max(s.values))
 		g.LongLabels = g.LongLabels || len(s.label) > maxShortLabel
+	}
+	if p.Unit == "percentunit" { // Utilizations are comparable only on the same scale.
+		peak = max(peak, 1)
 	}
 	vertical := unitAxes[p.Unit]
 	top := vertical.top(cmp.Or(peak, 1))
@@ -236,20 +267,48 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []chartSer
 		}
 		g.Thresholds = append(g.Thresholds, line)
 	}
-	// In name order, a series retains its color when the peaks change.
-	slices.SortStableFunc(series, compareLabels)
-	for i, s := range series {
+
+	var styles lineStyles
+	for _, s := range colorAndOrder(series) {
 		formatted := make([]string, len(s.values))
 		for j, v := range s.values {
 			if v >= 0 {
 				formatted[j] = vertical.format(v)
 			}
 		}
+		line := horizontal.line(s.chartSeries, vertical, top)
+		line.Style = styles.next(s.color)
 		g.Lines = append(g.Lines, graphLine{
-			chartLine: horizontal.line(s, vertical, top), Color: i % maxLinesPerPanel,
-			Level: thresholdLevel(p, s.values[len(s.values)-1]), Values: strings.Join(formatted, "|"),
+			chartLine: line,
+			Level:     thresholdLevel(p, s.values[len(s.values)-1]), Values: strings.Join(formatted, "|"),
 		})
 	}
+}
+
+// colorAndOrder assigns the colors of ranked series and returns them in legend order. Topics and
+// groups remain in rank order, because there can be many. Other series are sorted by name.
+func colorAndOrder(ranked []panelSeries) []panelSeries {
+	series := slices.Clone(ranked)
+	hasNames := slices.ContainsFunc(series, panelSeries.isNamedResource)
+	if !hasNames {
+		slices.SortStableFunc(series, compareLabels)
+	}
+
+	for i := range series {
+		s := &series[i]
+		id, err := strconv.ParseUint(s.subject, 10, 31)
+		switch {
+		case dashboards.IsNodeLabel(s.subjectLabel) && err == nil:
+			s.color = nodeColor(int32(id))
+		case s.isNamedResource():
+			s.color = nameColor(s.subject)
+		case s.label == "total":
+			s.color = neutralColor
+		default:
+			s.color = i % paletteColors
+		}
+	}
+	return series
 }
 
 // timeTicks returns the labels of the time axis. It omits a label that would overflow the panel.

@@ -81,8 +81,8 @@ func checkDashboard(t *testing.T, c *Console, name string, wantStatus int, texts
 
 func TestDashboardsShowValuesWithUnits(t *testing.T) {
 	c := newDashboardConsole(t, fakePrometheus{series: map[string]string{
-		`{"instance":"2","topic":"orders"}`: "2048", `{"instance":"3"}`: "0.0125",
-		`{"instance":"4"}`: "NaN", `{"instance":"5"}`: "+Inf",
+		`{"node_id":"2","topic":"orders"}`: "2048", `{"node_id":"3"}`: "0.0125",
+		`{"node_id":"4"}`: "NaN", `{"node_id":"5"}`: "+Inf",
 	}}, authz.AllowAll{})
 	checkDashboard(t, c, "topics", 200, "orders 2\u202f048/s", "orders 2.0 KiB/s", "2.0 KiB 1.0 KiB 0", "all 0.0125/s")
 	checkDashboard(t, c, "storage", 200,
@@ -106,14 +106,58 @@ func TestDashboardThresholdIncludesLimit(t *testing.T) {
 	}
 }
 
+func TestDashboardHighlightsExhaustedDisk(t *testing.T) {
+	c := newDashboardConsole(t, fakePrometheus{series: map[string]string{`{"node_id":"1"}`: "0"}}, authz.AllowAll{})
+	if _, page := getPage(t, c, Path+"dashboards/storage?panel=Disk+free"); !strings.Contains(page, `<b class="bad"`) {
+		t.Errorf("no free space is not highlighted: %s", page)
+	}
+}
+
+func TestDashboardColorsDependOnlyOnSubject(t *testing.T) {
+	const subject = `{"node_id":"3","topic":"orders"}`
+	legendEntry := regexp.MustCompile(`<li class="color(\d) dash\d"><span class="line">(orders|node 3)\b`)
+	want := map[string]string{"orders": fmt.Sprint(nameColor("orders")), "node 3": fmt.Sprint(nodeColor(3))}
+
+	for _, series := range []map[string]string{{subject: "1"}, {subject: "1", `{"node_id":"1","topic":"a"}`: "2"}} {
+		c := newDashboardConsole(t, fakePrometheus{series: series}, authz.AllowAll{})
+		for _, board := range []string{"cluster", "topics", "storage"} {
+			_, page := getPage(t, c, Path+"dashboards/"+board)
+			entries := legendEntry.FindAllStringSubmatch(page, -1)
+			if len(entries) == 0 {
+				t.Errorf("%s shows neither the node nor the topic", board)
+			}
+			for _, e := range entries {
+				if color, name := e[1], e[2]; color != want[name] {
+					t.Errorf("%s: %s has color %s, want %s", board, name, color, want[name])
+				}
+			}
+		}
+	}
+}
+
+func TestDashboardOmitsIdleRatesAndCollapsesPendingAlerts(t *testing.T) {
+	c := newDashboardConsole(t, fakePrometheus{
+		series: map[string]string{`{"topic":"busy"}`: "1", `{"topic":"idle"}`: "0"},
+		alerts: `{"state":"firing"}, {"state":"pending"}`,
+	}, authz.AllowAll{})
+	checkDashboard(t, c, "topics?panel=Records+in", 200, "busy 1/s", "!idle")
+	checkDashboard(t, c, "topics?panel=Log+size", 200, "busy 1 B", "idle 0 B")
+
+	_, page := getPage(t, c, Path+"dashboards")
+	expanded, collapsed, _ := strings.Cut(page, `<details id="pending-alerts">`)
+	if strings.Count(expanded, "TroupeTest") != 1 || strings.Count(collapsed, "TroupeTest") != 1 {
+		t.Errorf("want one expanded and one collapsed alert: %s", page)
+	}
+}
+
 func TestDashboardPanelRetainsExtremeSeries(t *testing.T) {
 	series := map[string]string{}
 	for i := range 60 {
-		series[fmt.Sprintf(`{"group":"g%02d","instance":"n%02[1]d"}`, i)] = fmt.Sprint(i)
+		series[fmt.Sprintf(`{"group":"g%02d","node_id":"n%02[1]d"}`, i)] = fmt.Sprint(i)
 	}
 	c := newDashboardConsole(t, fakePrometheus{series: series}, authz.AllowAll{})
-	checkDashboard(t, c, "share-groups", 200, "g50 50", "g59 59 The 10 series with the highest peaks", "!g49 ")
-	checkDashboard(t, c, "share-groups?panel=Acquired+records", 200, "g10 10", "g59 59 The 50 series", "!g09 ")
+	checkDashboard(t, c, "share-groups", 200, "g59 59 g58 58", "g50 50 The 10 series with the highest peaks", "!g49 ")
+	checkDashboard(t, c, "share-groups?panel=Acquired+records", 200, "g59 59", "g10 10 The 50 series", "!g09 ")
 	checkDashboard(t, c, "storage?panel=Disk+free", 200, "n00 0 B", "n49 49 B The 50 series with the lowest", "!n50 ")
 }
 
@@ -150,11 +194,11 @@ func TestDashboardsApplyACLs(t *testing.T) {
 			{"state":"pending","labels":{"group":"public","custom":"secret"},"annotations":{"summary":"A secret."}}`,
 	}
 	checkDashboard(t, newDashboardConsole(t, p, authz.AllowAll{}), "groups", 200,
-		"all public secret", "secret 777", "1 firing, 1 pending", "A secret.")
+		"all public secret", "secret 777", "1 firing", "1 pending", "A secret.")
 	checkDashboard(t, newDashboardConsole(t, p, denyAllAuthorizer{}), "groups", 401, "!public")
 	c := newDashboardConsole(t, p, describeOnlyAuthorizer{})
 	for _, b := range dashboards.All {
-		checkDashboard(t, c, b.Name, 200, "0 firing, 1 pending", "group: public", "!secret", "! 777")
+		checkDashboard(t, c, b.Name, 200, "No firing alerts 1 pending", "group: public", "!secret", "! 777")
 	}
 	checkDashboard(t, c, "topics?filter=public", 200, "public 1/s")
 	checkDashboard(t, c, "topics?filter=secret", 403)
@@ -163,11 +207,11 @@ func TestDashboardsApplyACLs(t *testing.T) {
 
 // A new legend label must be listed as public here, or be authorized by metricAccess.
 func TestDashboardLabelsAreClassified(t *testing.T) {
-	public := strings.Fields(`action api direction error follower_id instance kind mirror operation outcome partition
-		peer quota result rpc_type severity stage state status target_node traffic_class type`)
+	public := strings.Fields(`api error follower_id kind mirror node node_id operation outcome partition peer pool
+		quota result stage traffic_class`)
 	denied := metricAccess{allows: func(authz.Operation, authz.Resource) bool { return false }}
 	for _, b := range dashboards.All {
-		for _, p := range slices.Concat(b.Stats, b.Graphs) {
+		for _, p := range slices.Concat(b.Stats, b.Graphs()) {
 			for _, q := range p.Queries {
 				q.SeriesName(func(label string) string {
 					if denied.allowsLabel(label, "name") != slices.Contains(public, label) {
