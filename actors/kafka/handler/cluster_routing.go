@@ -13,11 +13,6 @@ import (
 // This file directs clients away from unhealthy nodes. docs/internals/client-routing.md describes
 // the client behavior that each rule depends on.
 
-// brokerSessionTimeout is the time for which Metadata responses list a failed broker. It equals
-// Kafka's default broker.session.timeout.ms. librdkafka can lose a request that it is retrying when
-// the broker disappears from the list.
-const brokerSessionTimeout = 9 * time.Second
-
 // Minimum age of a connection that disconnectIfUnhealthy closes. If the node leads a partition, the
 // client may need to reconnect, so the age exceeds the 10 s after which librdkafka resets its
 // reconnect backoff.
@@ -32,9 +27,7 @@ func acceptsClients(s nodehealth.Status) bool { return s.Alive() && s.State != n
 // isListedBroker reports whether Metadata responses include a node. An unhealthy node lists all
 // brokers, because its clients may reach brokers that it cannot reach.
 func isListedBroker(health *nodehealth.View, id metadata.NodeID) bool {
-	s := health.Of(id)
-	return acceptsClients(s) || !health.Local().Serving() ||
-		!s.Alive() && !s.Stopping && s.DownFor < brokerSessionTimeout
+	return acceptsClients(health.Of(id)) || !health.Local().Serving()
 }
 
 // disconnectIfUnhealthy must be called before a response that lacks a leader or coordinator. An

@@ -58,7 +58,7 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 
 // ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a
 // broker is unreachable or a partition of that topic has no leader, it briefly waits for new
-// leaders and queries those.
+// leaders and tries again.
 func ListFromCoordinators[T any](
 	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
 ) ([]T, error) {
@@ -69,10 +69,11 @@ func ListFromCoordinators[T any](
 		return partial, err
 	}
 	for deadline := time.Now().Add(listFailoverTimeout); time.Now().Before(deadline) && awaitListRetry(ctx); {
-		if leaders, ok := allLeaders(ctx, seed, stateTopic); ok {
-			if all, err := list.gather(ctx, seed, leaders); err == nil {
-				return all, nil
-			}
+		if checkLeaders(ctx, seed, stateTopic) != nil {
+			continue // Brokers silently omit the entries of a leaderless partition.
+		}
+		if all, err := ListFromBrokers(ctx, seed, list); err == nil {
+			return all, nil
 		}
 	}
 	return partial, err
@@ -161,8 +162,8 @@ func awaitListing[T any](
 	return brokerListing[T]{err: err}
 }
 
-// hasFailed reports whether DescribeCluster omits a broker. Metadata lists a failed broker for
-// longer.
+// hasFailed reports whether DescribeCluster omits a broker. Metadata would not suffice, because an
+// unhealthy seed lists all brokers there.
 func hasFailed(ctx context.Context, seed kmsg.Requestor, id int32) bool {
 	response, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed)
 	hasID := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }
@@ -177,22 +178,4 @@ func awaitListRetry(ctx context.Context) bool {
 	case <-time.After(listRetryInterval):
 		return true
 	}
-}
-
-// allLeaders returns the distinct leaders of topic, which need not exist, and whether all are
-// known. Brokers silently omit the entries of a leaderless partition.
-func allLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (ids []int32, ok bool) {
-	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	response, err := request.RequestWith(ctx, seed)
-	if err != nil || len(response.Topics) != 1 {
-		return nil, false
-	}
-	t := response.Topics[0]
-	for _, p := range t.Partitions {
-		ids = append(ids, p.Leader)
-	}
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	return ids, (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) && !slices.Contains(ids, -1)
 }
