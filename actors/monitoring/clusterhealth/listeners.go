@@ -18,14 +18,12 @@ type advertisers map[string][]*metadata.Node
 // ignores nodes that are down, because a replacement can reuse the address of a failed node.
 func (snap Snapshot) assessListeners() (problems []Problem) {
 	byAddress := advertisers{}
-	nodesWithListener := map[string]int{} // by listener name
 	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
 		if !snap.Alive(id) {
 			continue
 		}
 		n := snap.Image.Nodes[id]
 		for _, l := range n.Listeners {
-			nodesWithListener[l.Name]++
 			byAddress.add(listenerAddress(l), n)
 		}
 	}
@@ -45,8 +43,7 @@ func (snap Snapshot) assessListeners() (problems []Problem) {
 
 		// An additional listener can have one address on purpose, such as a load balancer or
 		// localhost. A mistake looks the same, so it is still listed.
-		sharedByAll := len(nodes) == nodesWithListener[listener.Name]
-		if sharedByAll && !slices.ContainsFunc(nodes, byAddress.lacksOwnAddress) {
+		if snap.isSharedByAll(listener) && !slices.ContainsFunc(nodes, snap.hasOnlySharedListeners) {
 			reason += "; its clients reach only one node, so they cannot use partitions led by the others"
 			problems = append(problems, Problem{Kind: SharedListener, Node: -1, Reason: reason})
 			continue
@@ -62,9 +59,27 @@ func (a advertisers) add(address string, n *metadata.Node) {
 	}
 }
 
-// lacksOwnAddress reports whether other nodes also advertise every address of n.
-func (a advertisers) lacksOwnAddress(n *metadata.Node) bool {
-	return !slices.ContainsFunc(n.Listeners, func(l metadata.Listener) bool { return len(a[listenerAddress(l)]) == 1 })
+// isSharedByAll reports whether several nodes have a listener with the name of l, and all of them
+// advertise its address. Nodes that are down count, so that a restart does not change the result.
+func (snap Snapshot) isSharedByAll(l metadata.Listener) bool {
+	count := 0
+	for _, n := range snap.Image.Nodes {
+		for _, other := range n.Listeners {
+			if other.Name != l.Name {
+				continue
+			}
+			if listenerAddress(other) != listenerAddress(l) {
+				return false
+			}
+			count++
+		}
+	}
+	return count > 1
+}
+
+// hasOnlySharedListeners reports whether n has no listener that is meant to reach only n.
+func (snap Snapshot) hasOnlySharedListeners(n *metadata.Node) bool {
+	return !slices.ContainsFunc(n.Listeners, func(l metadata.Listener) bool { return !snap.isSharedByAll(l) })
 }
 
 func listenerAddress(l metadata.Listener) string {

@@ -35,6 +35,10 @@ func TestDuplicateAdvertisedAddress(t *testing.T) {
 			want:    []string{"shared-listener -1"},
 			healthy: true,
 		},
+		"copy with an additional loopback listener": {
+			hosts: [3]string{"h1 localhost", "h1 localhost", "h3 localhost"},
+			want:  []string{"duplicate-address 2", "shared-listener -1"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCluster(t)
@@ -62,5 +66,15 @@ func TestAddressOfFailedNodeCanBeReused(t *testing.T) {
 
 	if slices.ContainsFunc(c.Assess().Problems, func(p Problem) bool { return p.Kind == DuplicateAddress }) {
 		t.Errorf("got problems %q, want no duplicate address", c.problems())
+	}
+}
+
+func TestDuplicateAddressIsReportedWhileAnotherNodeIsDown(t *testing.T) {
+	c := newTestCluster(t)
+	c.advertise([3]string{"h1 x1", "h2 x1", "h3 x3"})
+	c.kill(3)
+
+	if !slices.ContainsFunc(c.Assess().Problems, func(p Problem) bool { return p.Kind == DuplicateAddress }) {
+		t.Errorf("got problems %q, want a duplicate address", c.problems())
 	}
 }
