@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
@@ -162,7 +163,7 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 		return nil
 	}
 
-	var rejection error // the last failure other than a missing metadata quorum
+	var rejection error // the last failure that satisfies isRejection
 	var firstRejection time.Time
 	start := time.Now()
 	for delay := minApplyBackoff; !f.isApplied(); delay = min(2*delay, maxApplyBackoff) {
@@ -172,7 +173,7 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 			return nil
 		}
 
-		if !errors.Is(err, errNoMetadataQuorum) {
+		if isRejection(err) {
 			rejection = err
 			firstRejection = cmp.Or(firstRejection, time.Now())
 		}
@@ -226,6 +227,14 @@ func (f *startupFile) recordFailure(image *metadata.Image, err error) {
 
 // errNoMetadataQuorum marks an attempt that failed before the cluster received the file.
 var errNoMetadataQuorum = errors.New("no metadata quorum")
+
+// isRejection reports whether the failure of an attempt can be the file's fault. A timeout cannot,
+// and it must not hide the real cause when the other nodes exit during an attempt.
+func isRejection(err error) bool {
+	// The errors of individual resources contain only the text of their error codes.
+	hasTimedOut := strings.Contains(err.Error(), kerr.RequestTimedOut.Message)
+	return !hasTimedOut && !errors.Is(err, errNoMetadataQuorum)
+}
 
 // attempt applies and records the file. It accesses the history directly, so that a restart does
 // not depend on credentials or permissions that may have changed.

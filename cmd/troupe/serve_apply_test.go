@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
@@ -27,6 +30,18 @@ func TestRegistryWaitsForStartupFile(t *testing.T) {
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/subjects", nil))
 		if w.Code != want {
 			t.Errorf("applied=%t: got status %d, want %d", applied, w.Code, want)
+		}
+	}
+}
+
+func TestLostQuorumIsNoRejectionOfStartupFile(t *testing.T) {
+	for err, want := range map[error]bool{
+		fmt.Errorf("orders: %v", kerr.InvalidReplicationFactor): true,
+		fmt.Errorf("orders: %v", kerr.RequestTimedOut):          false,
+		fmt.Errorf("%w: no leader", errNoMetadataQuorum):        false,
+	} {
+		if got := isRejection(err); got != want {
+			t.Errorf("isRejection(%q) = %t, want %t", err, got, want)
 		}
 	}
 }
