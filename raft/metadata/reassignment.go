@@ -55,6 +55,15 @@ func (p *Partition) ReplicationFactor() (n int) {
 	return n
 }
 
+// ExpectedISR returns the ISR size below which p is under-replicated. It is the replication factor,
+// except that an increase takes effect only when its move ends.
+func (p *Partition) ExpectedISR() int {
+	if p.Move == nil {
+		return p.ReplicationFactor()
+	}
+	return min(p.ReplicationFactor(), len(p.Move.Origin))
+}
+
 // TargetsForVoters returns targets with voters on the given nodes, preferred leader first. Existing
 // readers are retained, or promoted if their node is listed.
 func (p *Partition) TargetsForVoters(nodes []NodeID) []Target {

@@ -96,3 +96,32 @@ func TestReassignmentCancelPreservesReplicationFactor(t *testing.T) {
 		}
 	}
 }
+
+func TestMinISRIsNotRaisedDuringMove(t *testing.T) {
+	for name, test := range map[string]struct {
+		target []NodeID
+		want   int
+	}{
+		"more replicas":  {target: []NodeID{1, 2, 3, 4}, want: 3},
+		"other replicas": {target: []NodeID{1, 2, 4}, want: 3},
+		"fewer replicas": {target: []NodeID{1, 2}, want: 2},
+	} {
+		m := newReassignmentMachine(t)
+		alter := &AlterConfigs{Topic: &TopicID{1}, Set: map[string]*string{"min.insync.replicas": new("4")}}
+		if r := applyCommand(t, m, Command{AlterConfigs: alter}); r.Err != nil {
+			t.Fatal(r.Err)
+		}
+
+		p := alterReplicas(t, m, m.Image().Partition("t", 0).TargetsForVoters(test.target))
+		topic := m.Image().Topics["t"]
+		if got := topic.MinISR(p); got != test.want {
+			t.Errorf("%s: got minimum ISR %d during the move, want %d", name, got, test.want)
+		}
+
+		finished := *p
+		finished.Move = nil
+		if got := topic.MinISR(&finished); got != len(test.target) {
+			t.Errorf("%s: got minimum ISR %d after the move, want %d", name, got, len(test.target))
+		}
+	}
+}

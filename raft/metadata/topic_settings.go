@@ -82,8 +82,9 @@ func codecLevel(value func(name string) configdef.Value) int {
 	return 0
 }
 
-// MinISR returns min.insync.replicas, capped at the partition's replication factor as in Kafka.
-func (t *Topic) MinISR(p *Partition) int { return min(t.Settings().MinInSync, p.ReplicationFactor()) }
+// MinISR returns min.insync.replicas, capped at the partition's replication factor as in Kafka. A
+// move raises the cap only when it ends. Otherwise, writes would fail for the entire copy.
+func (t *Topic) MinISR(p *Partition) int { return min(t.Settings().MinInSync, p.ExpectedISR()) }
 
 // codecNumber returns the codec of compression.type, -1 to keep the producer's.
 func codecNumber(name string) int8 {

@@ -180,7 +180,7 @@ func (c *Call) recordProduceTimeout(t *kmsg.ProduceResponseTopic, index int32, e
 	}
 
 	// Status already reports missing followers, and the fault is then not on this node.
-	if len(l.view.InSync) >= l.partition.ReplicationFactor() {
+	if len(l.view.InSync) >= l.partition.ExpectedISR() {
 		c.recordFailure(kmsg.Produce, l.partition.RaftGroup, l.view.HighWatermark, err)
 	}
 }

@@ -380,7 +380,7 @@ func (snap Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 }
 
 // notInSync returns the nodes of a partition's voters that are not in sync. It omits pending
-// voters while leaving voters keep the ISR at the replication factor, as in a normal reassignment.
+// voters while the other voters keep the ISR at its expected size, as in a normal reassignment.
 func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	var pending []metadata.NodeID
 	for _, r := range part.Replicas {
@@ -392,7 +392,7 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 			lagging = append(lagging, r.Node)
 		}
 	}
-	if len(l.InSync)+len(lagging) < part.ReplicationFactor() {
+	if len(l.InSync)+len(lagging) < part.ExpectedISR() {
 		lagging = append(lagging, pending...)
 	}
 	return lagging

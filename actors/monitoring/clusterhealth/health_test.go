@@ -14,7 +14,8 @@ import (
 // only on node 3.
 type testCluster struct {
 	Snapshot
-	behind  []metadata.NodeID // in sync, but not caught up
+	apply   func(metadata.Command) // applies a command and updates Image
+	behind  []metadata.NodeID      // in sync, but not caught up
 	down    []metadata.NodeID
 	leaders map[storage.RaftGroupID]Leader
 }
@@ -63,6 +64,11 @@ func newTestCluster(t *testing.T) *testCluster {
 			return l
 		},
 		Reports: map[metadata.NodeID]Report{1: {Node: 1}, 2: {Node: 2}, 3: {Node: 3}},
+	}
+	s.apply = func(c metadata.Command) {
+		t.Helper()
+		apply(c)
+		s.Image = m.Image()
 	}
 	s.forEachPartition(func(p *metadata.Partition) {
 		l := Leader{Known: true, Node: p.Replicas[0].Node}

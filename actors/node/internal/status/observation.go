@@ -80,7 +80,7 @@ type Observation struct {
 type ReplicaStats struct {
 	Topic     string // "__meta" for the metadata Raft group
 	Partition int32
-	Wanted    int // expected ISR size: current and pending voters
+	Wanted    int // see metadata.Partition.ExpectedISR
 	Status    replica.Status
 	View      *replica.View
 
@@ -187,5 +187,5 @@ func newReplicaStats(image *metadata.Image, s replica.Status) (ReplicaStats, boo
 	if p == nil {
 		return ReplicaStats{}, false
 	}
-	return ReplicaStats{Topic: p.Topic, Partition: p.Index, Wanted: p.ReplicationFactor(), Status: s}, true
+	return ReplicaStats{Topic: p.Topic, Partition: p.Index, Wanted: p.ExpectedISR(), Status: s}, true
 }
