@@ -127,7 +127,9 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 			}
 			row := moveRow{Topic: d.Topic, Partition: p.Partition, From: cloneNonNil(p.Replicas), To: o.to}
 			if o.replicas > 0 {
-				row.To = b.chooseReplicas(p, o.replicas)
+				if row.To, err = b.chooseReplicas(p, o.replicas); err != nil {
+					return nil, err
+				}
 			}
 			rows = append(rows, row)
 		}
@@ -146,10 +148,6 @@ func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) erro
 	}
 	for _, r := range rows {
 		for _, id := range r.To {
-			if id < 0 {
-				return cli.Failf("%s cannot have %d replicas: the cluster has %d brokers",
-					cli.Sanitize(cli.PartitionName(r.Topic, r.Partition)), len(r.To), len(resp.Brokers))
-			}
 			if !slices.ContainsFunc(resp.Brokers,
 				func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
 				return cli.Failf("broker %d not found (run `troupe broker list` to list brokers)", id)
@@ -179,7 +177,7 @@ func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replica
 
 // chooseReplicas selects n brokers for a partition. It retains the leader first, then in-sync
 // replicas. Each new replica goes to the least-used rack and then to the least-loaded broker.
-func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
+func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) ([]int32, error) {
 	to := cloneNonNil(p.Replicas)
 	for len(to) > n {
 		out := slices.MinFunc(to, func(x, y int32) int {
@@ -199,7 +197,8 @@ func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 			}
 		}
 		if len(candidates) == 0 {
-			return append(to, -1) // The cluster rejects the invalid ID with an explanation.
+			return nil, cli.Failf("%s cannot have %d replicas: the cluster has %d available brokers",
+				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)), n, len(r.all))
 		}
 		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
 			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
@@ -208,7 +207,7 @@ func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) []int32 {
 		to = append(to, best.NodeID)
 		r.load[best.NodeID]++
 	}
-	return to
+	return to, nil
 }
 
 func rackOf(d kadm.BrokerDetail) string {
