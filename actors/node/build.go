@@ -270,10 +270,10 @@ func (b *builder) initLiveness() {
 	}
 	b.liveness = liveness.New(b.nodeCtx, liveness.Options{
 		Writer: b.writer, Leaders: b.leaders, Metadata: b.meta, ProbeDisk: probeDisk, Overloaded: b.isOverloaded,
-		LocalFault:     b.describeStuckCoordinators,
-		RejectsClients: func() bool { return b.observer.RejectsClients() }, // the observer is created later
-		OnPeerChange:   func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
-		TimerLateness:  &b.stages.TimerLateness,
+		LocalFault:    b.describeStuckCoordinators,
+		Rejection:     func() nodehealth.Rejection { return b.observer.Rejection() }, // created later
+		OnPeerChange:  func(id metadata.NodeID, s nodehealth.Status) { b.receiver().onPeerHealthChange(id, s) },
+		TimerLateness: &b.stages.TimerLateness,
 	})
 	b.register(component{
 		name: "liveness", rpcs: b.liveness.RegisterRPCs,

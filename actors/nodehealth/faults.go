@@ -14,6 +14,7 @@ const (
 	faultLink
 	faultComponent
 	faultRejection
+	faultClosed
 )
 
 func (f fault) state() State {
@@ -39,6 +40,7 @@ var causes = map[fault]string{
 	faultLink:      "it cannot connect to a node that its other peers can reach; check the network between the nodes",
 	faultComponent: "one of its components has stopped working; check its log",
 	faultRejection: "it rejects clients; see troupe cluster status",
+	faultClosed:    "it rejects all clients; see troupe cluster status",
 }
 
 const (

@@ -54,8 +54,8 @@ type Input struct {
 	TimerLateness time.Duration
 	// Fault describes a local component that has stopped working, or is "".
 	Fault string
-	// RejectsClients is true if the node rejects clients for a reason other than stale metadata.
-	RejectsClients bool
+	// Rejection specifies the clients that the node rejects for a reason other than stale metadata.
+	Rejection Rejection
 	// DiskWait is the age of the oldest write in flight. DiskLatency is the duration of the last probe
 	// write, or the age of the probe write in flight if that is greater.
 	DiskWait, DiskLatency time.Duration
@@ -201,7 +201,7 @@ func (m *Machine) Round(in Input) (a Actions) {
 		m.cutOffFor = 0
 	}
 
-	if in.RejectsClients {
+	if in.Rejection != RejectsNone {
 		m.rejectingFor++
 	} else {
 		m.rejectingFor = 0
@@ -257,6 +257,8 @@ func (m *Machine) localFault() fault {
 		return faultBulk
 	case m.link.active:
 		return faultLink
+	case m.rejectingFor >= maxRejection && m.input.Rejection == RejectsAll:
+		return faultClosed
 	case m.rejectingFor >= maxRejection:
 		return faultRejection
 	}

@@ -250,8 +250,9 @@ func TestPeersLearnOfLocalFaults(t *testing.T) {
 		"slow bulk":            {func(c *cluster, i int) { c.nodes[1].bulkBlocked = i%3 != 0 }, noFault},
 		"peer down":            {func(c *cluster, _ int) { c.nodes[2].paused = true }, noFault},
 		"stuck component":      {func(c *cluster, _ int) { c.nodes[1].in.Fault = "stuck" }, faultComponent},
-		"rejects clients":      {func(c *cluster, _ int) { c.nodes[1].in.RejectsClients = true }, faultRejection},
-		"brief rejections":     {func(c *cluster, i int) { c.nodes[1].in.RejectsClients = i%2 == 0 }, noFault},
+		"rejects clients":      {func(c *cluster, _ int) { c.nodes[1].in.Rejection = RejectsSome }, faultRejection},
+		"rejects all clients":  {func(c *cluster, _ int) { c.nodes[1].in.Rejection = RejectsAll }, faultClosed},
+		"brief rejections":     {func(c *cluster, i int) { c.nodes[1].in.Rejection = Rejection(i % 2) }, noFault},
 		"stale metadata":       {func(c *cluster, _ int) { c.nodes[1].ObserveMetadata(5, 6) }, faultStale},
 	} {
 		c := newCluster(t, 3, 0)
@@ -325,7 +326,7 @@ func TestLeadershipDoesNotReturnToRestartedNodeThatRejectsClients(t *testing.T) 
 	c := newCluster(t, 3, 0)
 	c.nodes[0].SetConnected(1, false)
 	c.nodes[0].SetConnected(1, true)
-	c.nodes[1].in.RejectsClients = true
+	c.nodes[1].in.Rejection = RejectsAll
 
 	for round := range 2 * minHoldDown {
 		c.run(1)
@@ -334,7 +335,11 @@ func TestLeadershipDoesNotReturnToRestartedNodeThatRejectsClients(t *testing.T) 
 		}
 	}
 
-	c.nodes[1].in.RejectsClients = false
+	if s := c.status(); !s.RejectsAllClients {
+		t.Errorf("got %+v, want a node that rejects all clients", s)
+	}
+
+	c.nodes[1].in.Rejection = RejectsNone
 	c.run(2 * minHoldDown)
 	if s := c.status(); !s.Stable() {
 		t.Errorf("after the node accepts clients: got %+v, want a stable node", s)

@@ -63,6 +63,7 @@ func (p *peer) status(now rounds) Status {
 	if p.report != nil {
 		s.Cause, s.Overloaded = p.report.fault.cause(), p.report.overloaded
 		s.Starved = p.report.starved
+		s.RejectsAllClients = p.report.fault == faultClosed
 	}
 	return s
 }

@@ -18,6 +18,16 @@ const (
 	Healthy
 )
 
+// Rejection specifies the clients that a node rejects.
+type Rejection uint8
+
+// The extents of a rejection.
+const (
+	RejectsNone Rejection = iota
+	RejectsSome           // the clients of one listener
+	RejectsAll
+)
+
 // Status is the health of one node, as the local node sees it. The zero value is an unknown node.
 type Status struct {
 	State State
@@ -25,6 +35,9 @@ type Status struct {
 	Cause string
 	// Stopping is true if the node has announced a shutdown. It remains true while the node is down.
 	Stopping bool
+	// RejectsAllClients is true if the node is a peer that is impaired because none of its listeners
+	// serves clients.
+	RejectsAllClients bool
 	// Overloaded is true if the node has recently been short of CPU time.
 	Overloaded bool
 	// Starved is true if the node's timers are persistently late, as under a CPU limit. A node that is
@@ -47,7 +60,9 @@ func (s Status) Serving() bool { return s.State == Healthy }
 
 // OnlyRejectsClients reports whether the node is impaired for no other reason than that it rejects
 // clients.
-func (s Status) OnlyRejectsClients() bool { return s.Cause == faultRejection.cause() }
+func (s Status) OnlyRejectsClients() bool {
+	return s.Cause == faultRejection.cause() || s.Cause == faultClosed.cause()
+}
 
 // CanLead reports whether the node may hold leaderships. An isolated node may, because it reaches no
 // better node, and Raft deposes the leaders that lack a quorum.

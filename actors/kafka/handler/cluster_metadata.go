@@ -142,7 +142,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 	health := c.Cluster.Health()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
-		if !ok || !isListedBroker(health, id) {
+		if !ok || !isListedBroker(c.Cluster, health, id) {
 			continue
 		}
 		b := kmsg.NewMetadataResponseBroker()

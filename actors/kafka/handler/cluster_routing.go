@@ -26,8 +26,33 @@ func acceptsClients(s nodehealth.Status) bool { return s.Alive() && s.State != n
 
 // isListedBroker reports whether Metadata responses include a node. An unhealthy node lists all
 // brokers, because its clients may reach brokers that it cannot reach.
-func isListedBroker(health *nodehealth.View, id metadata.NodeID) bool {
-	return acceptsClients(health.Of(id)) || !health.Local().Serving()
+func isListedBroker(c Cluster, health *nodehealth.View, id metadata.NodeID) bool {
+	switch s := health.Of(id); {
+	case !health.Local().Serving():
+		return true
+	case s.RejectsAllClients:
+		// Requests to every broker, such as ListGroups, would fail. A leader remains listed, because
+		// their results would be incomplete without it.
+		return leadsAnyRaftGroup(c, id)
+	default:
+		return acceptsClients(s)
+	}
+}
+
+// leadsAnyRaftGroup reports whether a node leads the metadata or a partition.
+func leadsAnyRaftGroup(c Cluster, id metadata.NodeID) bool {
+	if c.MetaLeader() == id {
+		return true
+	}
+
+	for _, t := range c.Image().Topics {
+		for _, p := range t.Partitions {
+			if l := c.Leadership(p.RaftGroup); l.Known && l.Node == id {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // disconnectIfUnhealthy must be called before a response that lacks a leader or coordinator. An

@@ -39,13 +39,42 @@ func TestRoutingOfMetadata(t *testing.T) {
 	} {
 		c := newFakeCluster(t, 3)
 		c.health = nodeStatuses{1: test.local, 2: test.leader}
-		if got := isListedBroker(c.Health(), 2); got != test.listed {
+		if got := isListedBroker(c, c.Health(), 2); got != test.listed {
 			t.Errorf("%s: broker listed = %t, want %t", name, got, test.listed)
 		}
 		p := describePartition(c, c.Image().Topics["t"].Partitions[0])
 		if (p.Leader == 2) != test.online || (len(p.OfflineReplicas) == 0) != test.online {
 			t.Errorf("%s: got leader %d and offline replicas %v", name, p.Leader, p.OfflineReplicas)
 		}
+	}
+}
+
+// controllerCluster is a cluster with a known metadata leader.
+type controllerCluster struct {
+	*fakeCluster
+	controller metadata.NodeID
+}
+
+func (c controllerCluster) MetaLeader() metadata.NodeID { return c.controller }
+
+func TestRoutingOmitsBrokerThatRejectsAllClientsUnlessItLeads(t *testing.T) {
+	c := controllerCluster{fakeCluster: newFakeCluster(t, 3), controller: 1}
+	c.health = nodeStatuses{2: {State: nodehealth.Impaired, RejectsAllClients: true}}
+	if !isListedBroker(c, c.Health(), 2) {
+		t.Error("the broker is omitted while it leads a partition")
+	}
+
+	for raftGroup, l := range c.leaders {
+		l.Node = 3
+		c.leaders[raftGroup] = l
+	}
+	if isListedBroker(c, c.Health(), 2) {
+		t.Error("the broker is listed after it has transferred its leaderships")
+	}
+
+	c.controller = 2
+	if !isListedBroker(c, c.Health(), 2) {
+		t.Error("the broker is omitted while it leads the metadata")
 	}
 }
 

@@ -30,8 +30,8 @@ type Options struct {
 	TimerLateness *latency.Histogram
 	// LocalFault, if set, describes a component that has stopped working, or returns "".
 	LocalFault func() string
-	// RejectsClients, if set, provides nodehealth.Input.RejectsClients. It must not block.
-	RejectsClients func() bool
+	// Rejection, if set, provides nodehealth.Input.Rejection. It must not block.
+	Rejection func() nodehealth.Rejection
 	// OnPeerChange is called after a peer has gone down or come up. Calls are serialized. It must not
 	// block or call the Monitor.
 	OnPeerChange func(metadata.NodeID, nodehealth.Status)
@@ -80,8 +80,8 @@ func (m *Monitor) runRound(in nodehealth.Input) {
 	if m.options.LocalFault != nil {
 		in.Fault = m.options.LocalFault()
 	}
-	if m.options.RejectsClients != nil {
-		in.RejectsClients = m.options.RejectsClients()
+	if m.options.Rejection != nil {
+		in.Rejection = m.options.Rejection()
 	}
 
 	var actions nodehealth.Actions

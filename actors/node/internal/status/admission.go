@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/nodehealth"
 )
 
 // maxStartupTime is the time after which a node that has not started its listeners yields its
@@ -43,17 +44,26 @@ func (o *Observer) hasJoined() bool {
 	}
 }
 
-// RejectsClients reports whether the node should yield its leaderships because it rejects clients.
-// It does not block.
-func (o *Observer) RejectsClients() bool {
-	if o.hasJoined() {
-		return o.checkAdmission() != nil
+// Rejection returns the clients that the node rejects. A node that rejects any yields its
+// leaderships. It does not block.
+func (o *Observer) Rejection() nodehealth.Rejection {
+	if !o.hasJoined() {
+		// Placement avoids impaired nodes, so an ordinary start, or the wait for the other members of
+		// a new cluster, would skew the first topics.
+		isOverdue := o.nodeCtx.Now().Sub(o.nodeCtx.StartTime) >= maxStartupTime
+		if isOverdue && o.nodeCtx.MetaLeader() >= 0 {
+			return nodehealth.RejectsAll
+		}
+		return nodehealth.RejectsNone
 	}
 
-	// Placement avoids impaired nodes, so an ordinary start, or the wait for the other members of a
-	// new cluster, would skew the first topics.
-	isOverdue := o.nodeCtx.Now().Sub(o.nodeCtx.StartTime) >= maxStartupTime
-	return isOverdue && o.nodeCtx.MetaLeader() >= 0
+	switch {
+	case o.checkAdmission() == nil:
+		return nodehealth.RejectsNone
+	case o.StartupFile != nil && o.StartupFile.CheckAdmission() != nil:
+		return nodehealth.RejectsAll
+	}
+	return nodehealth.RejectsSome
 }
 
 // admissionConditions returns the reason why the node rejects clients, or else the failure of its

@@ -37,18 +37,19 @@ func TestRejectedClientsFailReadinessAndAreReported(t *testing.T) {
 	for name, test := range map[string]struct {
 		inject            func(*Observer)
 		readiness, detail string
+		rejection         nodehealth.Rejection
 	}{
 		"suspended listener": {
 			inject:    func(o *Observer) { o.Listeners = stubListeners{errors.New("suspended")} },
-			readiness: "suspended", detail: "suspended",
+			readiness: "suspended", detail: "suspended", rejection: nodehealth.RejectsSome,
 		},
 		"pending file": {
 			inject:    func(o *Observer) { o.StartupFile = stubStartupFile{rejection: pending} },
-			readiness: "pending", detail: "pending",
+			readiness: "pending", detail: "pending", rejection: nodehealth.RejectsAll,
 		},
 		"rejected file": {
 			inject:    func(o *Observer) { o.StartupFile = stubStartupFile{rejection: pending, failure: "bad topic"} },
-			readiness: "pending", detail: "pending; bad topic",
+			readiness: "pending", detail: "pending; bad topic", rejection: nodehealth.RejectsAll,
 		},
 		"listeners not started": {
 			inject:    func(o *Observer) { o.Ready = nil },
@@ -65,8 +66,8 @@ func TestRejectedClientsFailReadinessAndAreReported(t *testing.T) {
 		if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
 			t.Errorf("%s: got conditions %v, want %v", name, got, want)
 		}
-		if got := o.RejectsClients(); got != o.hasJoined() {
-			t.Errorf("%s: got RejectsClients %t, want true unless the node is starting", name, got)
+		if got := o.Rejection(); got != test.rejection {
+			t.Errorf("%s: got rejection %d, want %d", name, got, test.rejection)
 		}
 	}
 }
@@ -79,7 +80,7 @@ func TestFailedStartupFileIsReportedWhileNodeServes(t *testing.T) {
 	if got := o.nodeConditions(); len(got) != 1 || got[0] != want {
 		t.Errorf("got conditions %v, want %v", got, want)
 	}
-	if o.RejectsClients() {
+	if o.Rejection() != nodehealth.RejectsNone {
 		t.Error("the node yields its leaderships although it serves clients")
 	}
 }
