@@ -114,6 +114,11 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 
 // prepareCommit returns the function that commits a successful fetch, or nil if none is needed.
 func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetched, now time.Time) func() {
+	if err := t.checkSourceRetainsPosition(result); err != nil {
+		t.fail(err)
+		return nil
+	}
+
 	if len(result.Batches) > 0 {
 		if err := f.checkSpace(t); err != nil {
 			t.fail(err)

@@ -79,6 +79,18 @@ func (t *task) mayRestart(o metadata.MirrorOptions) bool {
 	return followsLogStart(o) || initialCopy || t.view.LogStart == t.view.HighWatermark
 }
 
+// checkSourceRetainsPosition returns an error if a successful fetch began below the source's log start.
+// Only a partition that was recreated after a loss permits that (ADR 36). Its log start reflects no
+// deletion, and following it would delete what may be the last copy of the lost records.
+func (t *task) checkSourceRetainsPosition(f source.Fetched) error {
+	hasRecords := t.view.LogStart < t.view.HighWatermark
+	if !hasRecords || !t.hasPosition() || f.LogStart <= t.position() {
+		return nil
+	}
+	return stopf("the source partition lost its records and restarted at offset %d, so the mirror may have "+
+		"their only copy: save them, then %s", f.LogStart, recopyRemedy)
+}
+
 // cursor returns the persisted cursor. Its epoch is -1 if no batch has been copied.
 func (t *task) cursor() partition.ImportCursor {
 	return cmp.Or(t.view.Import.Cursor, partition.ImportCursor{SourceEpoch: -1})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/e2e/internal/inprocess"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
@@ -290,4 +291,23 @@ func TestLostSchemasRequireRestore(t *testing.T) {
 	c.eventually("the schemas are restored", func() error { return c.restore(request) })
 	c.check(c.expect(1, "GET /schemas/ids/1", "", "total"))
 	c.registerAfterGap("new")
+}
+
+func TestMirrorRetainsRecordsOfLostPartition(t *testing.T) {
+	t.Parallel()
+	c, standby := startLossCluster(t, lostNode), startRegistrySite(t)
+	producer := c.Client()
+	c.write(producer, "lost")
+	standby.check(standby.node().Mirrors().Create(c.ctx, mirrorName, mirror.Definition{
+		Source:  &metadata.MirrorSource{Brokers: c.Addresses()},
+		Options: &metadata.MirrorOptions{Topics: "t", SyncIntervalMS: 100, FollowLogStart: true},
+	}))
+	standby.awaitCopy("t", 1, "")
+
+	c.Kill(lostNode)
+	c.recover(lostNode)
+	c.write(producer, "new")
+
+	standby.awaitCopy("t", 1, "only copy")
+	c.wantValues(standby.Client(kgo.ConsumeTopics("t")), "lost")
 }
