@@ -44,6 +44,8 @@ type Options struct {
 
 	// HasCoordinator is set for the log of a coordinator, which is scheduled and elected before other partitions.
 	HasCoordinator bool
+	// Recreated is set if the partition replaces one that lost all its replicas.
+	Recreated bool
 	// Elections is shared by all partitions on the node; nil means unlimited. The metadata replica is exempt.
 	Elections *ElectionLimiter
 	// StartDelayTicks postpones the first election of a replica that is not the preferred leader, unless

@@ -30,6 +30,7 @@ type partitionHandler struct {
 
 	producers     *ProducerLimiter
 	producerUsage producerUsage
+	recreated     bool // see Options.Recreated
 
 	queued            []leaderRequest // received since the last buildEntries
 	checks            leadershipChecks
@@ -122,7 +123,9 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return ErrDiskFull
 	}
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
-	options := partition.StageOptions{AppendTime: p.appendTime(m), RequireSequenceZero: fresh, Rejection: m.Rejection}
+	options := partition.StageOptions{
+		AppendTime: p.appendTime(m), RequireSequenceZero: fresh, LostSequences: p.recreated, Rejection: m.Rejection,
+	}
 	at, err := p.producers.stageRecords(p.machine, m, options, &p.producerUsage, p.now)
 	if err != nil {
 		p.rejectRecords(m, err)
@@ -350,6 +353,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		verifier:     txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
 
 		producerUsage: newProducerUsage(o.Topic),
+		recreated:     o.Recreated,
 	}
 
 	ref, err := openActor(o, machine, handler, k, t, false, func(a *Actor) (Mailbox, error) {

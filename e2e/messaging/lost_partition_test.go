@@ -311,3 +311,27 @@ func TestMirrorRetainsRecordsOfLostPartition(t *testing.T) {
 	standby.awaitCopy("t", 1, "only copy")
 	c.wantValues(standby.Client(kgo.ConsumeTopics("t")), "lost")
 }
+
+// A version 1 producer retains its epoch and sequences from one transaction to the next.
+func TestProducerContinuesAfterMarkerInRecreatedPartition(t *testing.T) {
+	t.Parallel()
+	c := startLossCluster(t, lostNode)
+	must := func(code int16) {
+		t.Helper()
+		c.check(kerr.ErrorForCode(code))
+	}
+	id, _ := c.keyOn(metadata.TransactionState, "v1", 1)
+	coordinator := dialTxn(t, c.Address(1))
+	x := coordinator.newProducer(id)
+	must(coordinator.addPartitions(x, "t", 0))
+	must(dialTxn(t, c.Address(lostNode)).produce(x, 9, 0))
+
+	c.Kill(lostNode)
+	c.recover(lostNode)
+	must(coordinator.endTxn(x, 3, true))
+
+	leader := dialTxn(t, c.Address(int(c.node().Image().Partition("t", 0).Replicas[0].Node)))
+	must(coordinator.addPartitions(x, "t", 0))
+	must(leader.produce(x, 9, 1))
+	c.wantError(kerr.ErrorForCode(leader.produce(x, 9, 3)), kerr.OutOfOrderSequenceNumber)
+}

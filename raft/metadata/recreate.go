@@ -66,3 +66,6 @@ func (c *RecreatePartition) apply(i *Image, _ *Result) *protocol.Error {
 	}
 	return nil
 }
+
+// IsRecreated reports whether p continues a log whose records and producer state were lost.
+func (p *Partition) IsRecreated() bool { return p.FirstOffset > 0 }

@@ -64,6 +64,11 @@ func (p *producer) withBatch(b batch.Batch) *producer {
 // hasSequences reports whether the current epoch has a sequenced batch. p may be nil.
 func (p *producer) hasSequences() bool { return p != nil && p.n > 0 && p.recent[0].first >= 0 }
 
+// hasOnlyMarkers reports whether epoch is the current epoch and has no batches other than markers.
+func (p *producer) hasOnlyMarkers(epoch int16) bool {
+	return p.epoch == epoch && !p.hasSequences() && p.txnStart == noTransaction
+}
+
 // addBatch appends s to the recent batches, evicting the oldest if necessary.
 func (p *producer) addBatch(s batchMetadata) {
 	numbered := p.hasSequences()

@@ -48,6 +48,9 @@ type StageOptions struct {
 	// RequireSequenceZero requires an unknown producer to start at sequence 0, as KIP-890 producers
 	// do in every transaction.
 	RequireSequenceZero bool
+	// LostSequences is set if the log was recreated, so that producers can continue sequences that it
+	// does not contain.
+	LostSequences bool
 	// Rejection, if set, fails the batches unless they duplicate an earlier append.
 	Rejection *protocol.Error
 }
@@ -221,6 +224,10 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 				b.ProducerID())
 		}
 		return known.validateMarker(m, 0)
+	case known != nil && o.LostSequences && !o.RequireSequenceZero && known.hasOnlyMarkers(b.ProducerEpoch()):
+		// The marker ended a transaction whose records were in the lost log. librdkafka treats a
+		// sequence error in the next transaction as fatal.
+		return nil
 	case known != nil:
 		return known.validateBatch(b)
 	case o.RequireSequenceZero && b.BaseSequence() > 0:

@@ -237,6 +237,7 @@ const (
 func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State, count int) (*localReplica, error) {
 	h := &localReplica{members: replica.MembersOf(p.Partition), version: p.Partition.Version}
 	o := mgr.replicaOptions(state, h)
+	o.Recreated = p.Partition.IsRecreated()
 	switch p.Partition.Topic {
 	case metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState:
 		o.HasCoordinator = true
