@@ -335,3 +335,50 @@ func TestProducerContinuesAfterMarkerInRecreatedPartition(t *testing.T) {
 	must(leader.produce(x, 9, 1))
 	c.wantError(kerr.ErrorForCode(leader.produce(x, 9, 3)), kerr.OutOfOrderSequenceNumber)
 }
+
+func TestMembersOfLostGroupAreToldToRejoin(t *testing.T) {
+	t.Parallel()
+	c := startLossCluster(t, 1)
+	lostGroup, index := c.keyOn(metadata.ConsumerOffsets, "lost", lostNode)
+	missingGroup, _ := c.keyOn(metadata.ConsumerOffsets, "missing", 1)
+	c.Kill(lostNode)
+	c.recover(lostNode)
+
+	// errorCodes returns the responses to the requests of a member with epoch 5.
+	errorCodes := func(node metadata.NodeID, group string) (codes [4]int16) {
+		conn := dialTxn(t, c.Address(int(node)))
+		consumer := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		consumer.Group, consumer.MemberID, consumer.MemberEpoch = group, "m", 5
+		share := kmsg.NewPtrShareGroupHeartbeatRequest()
+		share.GroupID, share.MemberID, share.MemberEpoch = group, "m", 5
+		streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+		streams.Group, streams.MemberID, streams.MemberEpoch = group, "m", 5
+		commit := kmsg.NewPtrOffsetCommitRequest()
+		commit.Group, commit.MemberID, commit.Generation = group, "m", 5
+		commit.Topics = []kmsg.OffsetCommitRequestTopic{
+			{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+		}
+
+		for i, send := range []func() int16{
+			func() int16 { return conn.roundTrip(consumer, 1).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode },
+			func() int16 { return conn.roundTrip(share, 1).(*kmsg.ShareGroupHeartbeatResponse).ErrorCode },
+			func() int16 { return conn.roundTrip(streams, 0).(*kmsg.StreamsGroupHeartbeatResponse).ErrorCode },
+			func() int16 {
+				return conn.roundTrip(commit, 9).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+			},
+		} {
+			codes[i] = retryTransient(send)
+		}
+		return codes
+	}
+
+	successor := c.node().Image().Partition(metadata.ConsumerOffsets, index).Replicas[0].Node
+	for want, codes := range map[*kerr.Error][4]int16{
+		kerr.UnknownMemberID: errorCodes(successor, lostGroup),
+		kerr.GroupIDNotFound: errorCodes(1, missingGroup),
+	} {
+		if slices.ContainsFunc(codes[:], func(code int16) bool { return code != want.Code }) {
+			t.Errorf("got error codes %v, want only %d (%s)", codes, want.Code, want.Message)
+		}
+	}
+}

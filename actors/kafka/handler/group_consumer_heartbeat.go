@@ -84,7 +84,11 @@ func (h *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 		h.image, h.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
-	coord.Consumer.Heartbeat(now, h.groupClient(), request, env, h.Respond)
+	coord.Consumer.Heartbeat(now, h.groupClient(), request, env, func(r kmsg.Response) {
+		out := r.(*kmsg.ConsumerGroupHeartbeatResponse)
+		out.ErrorCode = h.memberErrorCode(request.Group, request.MemberEpoch, out.ErrorCode)
+		h.Respond(out)
+	})
 	return true
 }
 

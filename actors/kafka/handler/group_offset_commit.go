@@ -32,6 +32,7 @@ func offsetCommit(c *Call) {
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		coord.Commit(now, request, topics, func(r kmsg.Response) {
 			out := markUnknownTopicIDs(request, r)
+			c.applyMemberErrorCodes(request, out)
 			out.Topics = append(out.Topics, denied...)
 			c.Respond(out)
 		})

@@ -44,6 +44,7 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		coord.Streams.Heartbeat(now, c.groupClient(), request, env,
 			func(r *kmsg.StreamsGroupHeartbeatResponse, missing []kmsg.TopicInfo) {
+				r.ErrorCode = c.memberErrorCode(request.Group, request.MemberEpoch, r.ErrorCode)
 				if len(missing) == 0 && len(r.PartitionsByUserEndpoint) == 0 {
 					c.Respond(r)
 					return

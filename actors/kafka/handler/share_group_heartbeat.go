@@ -36,7 +36,11 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		env.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
 		env.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
-			coord.Share.Heartbeat(now, c.groupClient(), request, env, c.Respond)
+			coord.Share.Heartbeat(now, c.groupClient(), request, env, func(r kmsg.Response) {
+				out := r.(*kmsg.ShareGroupHeartbeatResponse)
+				out.ErrorCode = c.memberErrorCode(request.GroupID, request.MemberEpoch, out.ErrorCode)
+				c.Respond(out)
+			})
 		}, reject)
 	})
 }
