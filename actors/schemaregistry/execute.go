@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/coordinator"
@@ -86,11 +87,21 @@ func (s *Service) decide(c registry.Command, f *formats) decision {
 	d := decision{snapshot: s.published.Load(), topic: s.node.Schemas.Topic()}
 	env := registry.Environment{Formats: f, MaxBytes: s.node.MaxBytes, ForeignIDs: hasMirrored(s.node.Image())}
 	if d.topic != nil {
-		env.Log = hex.EncodeToString(d.topic.ID[:])
-		env.LostLog = d.topic.Partitions[0].FirstOffset > 0
+		env.Log = logID(d.topic)
+		env.LostLog = d.topic.Partitions[0].IsRecreated()
 	}
 	d.result, d.records, d.err = d.snapshot.state.Decide(c, env)
 	return d
+}
+
+// logID returns the value of registry.Environment.Log. It changes with each recreation of the
+// partition, because the registry would otherwise skip to the IDs that the lost log has assigned.
+func logID(t *metadata.Topic) string {
+	id := hex.EncodeToString(t.ID[:])
+	if p := t.Partitions[0]; p.IsRecreated() {
+		return fmt.Sprintf("%s-%d", id, p.FirstOffset)
+	}
+	return id
 }
 
 // executeLocally parses and compares schemas before it acquires s.writer, because a costly schema

@@ -31,7 +31,7 @@ type lossCluster struct{ *registrySite }
 
 // startLossCluster also creates the topic t with one replica on the given node.
 func startLossCluster(t *testing.T, node int, options ...troupetest.Option) lossCluster {
-	options = append(options, troupetest.Nodes(3))
+	options = append([]troupetest.Option{troupetest.Nodes(3)}, options...)
 	for _, topic := range []string{"offsets.topic", "transaction.state.log"} {
 		options = append(options,
 			troupetest.Setting(topic+".replication.factor", "1"), troupetest.Setting(topic+".num.partitions", "3"))
@@ -266,31 +266,54 @@ func TestLostPartitionRetainsTieredRecords(t *testing.T) {
 func TestLostSchemasRequireRestore(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	c := startLossCluster(t, 1, registrytest.Enable(), troupetest.Setting("object.store.url", "file://"+t.TempDir()))
+	c := startLossCluster(t, 1, troupetest.Nodes(4), registrytest.Enable(),
+		troupetest.Setting("object.store.url", "file://"+t.TempDir()))
 	c.register("total", `"id":1,`)
 	request := c.backUp()
 	request.Topic = metadata.Schemas
 	c.register("after_backup", `"id":2,`)
 
-	polltest.Eventually(t, "_schemas has one replica", func(ctx context.Context) error {
-		p := c.node().Image().Partition(metadata.Schemas, 0)
-		if slices.Equal(p.Nodes(), []metadata.NodeID{lostNode}) {
-			return nil
-		}
-		err := c.node().SubmitAdminCommand(ctx, metadata.Command{AlterReplicas: &metadata.AlterReplicas{
-			RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: lostNode}}, TargetVoters: 1, Pin: true,
-		}})
-		return fmt.Errorf("replicas are on %v (error: %v)", p.Nodes(), err)
-	})
-	inprocess.AwaitMetadata(t, c.Cluster)
-	c.Kill(lostNode)
-	c.recover(lostNode)
-
-	c.awaitSubjects("[]")
+	c.loseSchemas(lostNode)
 	c.register("early", "The registry lost its schemas")
 	c.eventually("the schemas are restored", func() error { return c.restore(request) })
 	c.check(c.expect(1, "GET /schemas/ids/1", "", "total"))
 	c.registerAfterGap("new")
+	lostID := c.schemaID("new")
+
+	// The point does not record the IDs that were assigned after the first loss.
+	c.loseSchemas(4)
+	c.eventually("the schemas are restored again", func() error { return c.restore(request) })
+	c.registerAfterGap("newer")
+	if id := c.schemaID("newer"); id == lostID {
+		t.Errorf("ID %d was assigned again after the second loss", id)
+	}
+}
+
+// loseSchemas moves the only replica of _schemas to a node, kills the node and accepts the loss.
+func (c lossCluster) loseSchemas(node metadata.NodeID) {
+	c.t.Helper()
+	polltest.Eventually(c.t, "_schemas has one replica", func(ctx context.Context) error {
+		p := c.node().Image().Partition(metadata.Schemas, 0)
+		if slices.Equal(p.Nodes(), []metadata.NodeID{node}) {
+			return nil
+		}
+		err := c.node().SubmitAdminCommand(ctx, metadata.Command{AlterReplicas: &metadata.AlterReplicas{
+			RaftGroup: p.RaftGroup, Targets: []metadata.Target{{Node: node}}, TargetVoters: 1, Pin: true,
+		}})
+		return fmt.Errorf("replicas are on %v (error: %v)", p.Nodes(), err)
+	})
+	inprocess.AwaitMetadata(c.t, c.Cluster)
+
+	c.Kill(int(node))
+	c.recover(node)
+	c.awaitSubjects("[]")
+}
+
+func (c lossCluster) schemaID(subject string) int {
+	c.t.Helper()
+	v, err := newRegistryClients(c.t, c.Cluster)[0].SchemaByVersion(c.ctx, subject, 1)
+	c.check(err)
+	return v.ID
 }
 
 func TestMirrorRetainsRecordsOfLostPartition(t *testing.T) {

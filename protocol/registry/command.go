@@ -78,7 +78,7 @@ type Result struct {
 // Environment holds the inputs of a decision other than the state and the command.
 type Environment struct {
 	Formats Formats
-	// Log identifies the topic. It must differ in a mirrored or restored copy.
+	// Log identifies the topic. It must differ in a mirrored, restored or recreated copy.
 	Log string
 	// ForeignIDs is set if the cluster's records can contain IDs that another registry assigned.
 	ForeignIDs bool

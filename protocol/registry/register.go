@@ -80,7 +80,7 @@ func (s *State) highestVersion(subject string) int32 {
 func (d *decision) addVersion(latest *Version) error {
 	if d.LostLog && len(d.state.highestIDs.Values()) == 0 {
 		return Errorf(NotPermitted, "The registry lost its schemas, and records may still contain their IDs; first "+
-			"run `troupe backup restore --topic _schemas` or `troupe registry import`")
+			"run `troupe backup restore --topic _schemas --before TIME_OF_LOSS` or `troupe registry import`")
 	}
 
 	c, err := d.state.newCandidate(d.Subject, d.Schema, d.search(), Live, d.Formats)

@@ -102,8 +102,8 @@ func consequencesOf(image *metadata.Image, t *metadata.Topic) []string {
 		}
 	case t.Name == metadata.Schemas:
 		return []string{"The schema registry loses all schemas and settings. To avoid reusing their IDs, it rejects " +
-			"new schemas until you run `troupe backup restore --topic _schemas` with a point from before the loss, " +
-			"or `troupe registry import`."}
+			"new schemas until you run `troupe backup restore --topic _schemas --before TIME_OF_LOSS` or " +
+			"`troupe registry import`."}
 	}
 
 	all := []string{
