@@ -103,6 +103,8 @@ type Partition struct {
 	// end of Segments. The next point reuses Segments only if both still match the log.
 	Compacted int64 `json:"compacted,omitempty"`
 	LastEpoch int32 `json:"last_epoch,omitempty"`
+	// RecreatedAt is the first offset after the latest loss of all replicas, or 0.
+	RecreatedAt int64 `json:"recreated_at,omitempty"`
 }
 
 // copyStart returns the first offset that Segments must cover. Objects below it may have been

@@ -149,6 +149,14 @@ func (r Repository) selectionWarnings(ctx context.Context, s Selector, p *Point)
 				"because the next backup omitted the topic: %s", p.ID, s.Topic, o.Reason))
 		}
 	}
+
+	if at > 0 {
+		if lost := recreatedSince(load(0), p.Topic(s.Topic)); lost != nil {
+			all = append(all, fmt.Sprintf("partitions %v of topic %q were recreated after a loss, so point %s lacks "+
+				"their lost records; to restore those, add --before TIME_OF_LOSS", lost, s.Topic, p.ID))
+		}
+	}
+
 	// A client recreates a deleted topic immediately, so the original precedes the topic's first point.
 	id := p.Topic(s.Topic).ID
 	hasTopic := func(i int) bool {
@@ -166,6 +174,23 @@ func (r Repository) selectionWarnings(ctx context.Context, s Selector, p *Point)
 		}
 	}
 	return all
+}
+
+// recreatedSince returns the partitions of t that were recreated, unless an earlier point already
+// contains the recreated partition.
+func recreatedSince(earlier *Point, t *Topic) (indexes []int) {
+	var before []Partition
+	if old := earlier.Topic(t.Name); old != nil && old.ID == t.ID {
+		before = old.Partitions
+	}
+
+	for i, p := range t.Partitions {
+		alreadyRecreated := i < len(before) && before[i].RecreatedAt == p.RecreatedAt
+		if p.RecreatedAt > 0 && !alreadyRecreated {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 var errNoPoint = errors.New("found no restore point")

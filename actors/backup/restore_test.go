@@ -281,6 +281,30 @@ func TestClusterRestoreWarnsIfNoTopicIsRestored(t *testing.T) {
 	}
 }
 
+// The backup that follows a recreation becomes the default point, although it lacks the lost records.
+func TestRestoreWarnsAboutRecreatedPartition(t *testing.T) {
+	c, _ := newSource(t, 1)
+	wantWarning := func(s Selector, want bool) {
+		t.Helper()
+		s.Topic = "t"
+		report, err := c.restore(RestoreRequest{Selector: s, NewName: "copy", DryRun: true})
+		noError(t, err)
+		if hasWarning(report, `partitions [0] of topic "t" were recreated`) != want {
+			t.Errorf("%s: got warnings %q, want one about the recreation = %v", s, report.Warnings, want)
+		}
+	}
+	c.create()
+	beforeLoss := c.create()
+	wantWarning(Selector{ClusterID: beforeLoss.ClusterID}, false)
+
+	c.now = c.now.Add(time.Minute)
+	c.meta.Image().Partition("t", 0).FirstOffset = 1000
+	c.create()
+
+	wantWarning(Selector{ClusterID: beforeLoss.ClusterID}, true)
+	wantWarning(Selector{ClusterID: beforeLoss.ClusterID, Before: time.UnixMilli(beforeLoss.Time)}, false)
+}
+
 func TestPlanCreateWarnsIfNoTopicIsSelected(t *testing.T) {
 	c, _ := newSource(t, 1)
 	c.addTopic(NewTopic{Name: metadata.ShareGroupState, Partitions: 1})

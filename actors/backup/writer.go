@@ -296,7 +296,10 @@ func (w *Writer) describe(ctx context.Context, u *upload) error {
 	if at.InTransaction {
 		return fmt.Errorf("the partition has transactions, and commits could not be paused: %w", u.cut.pauseErr)
 	}
-	*u.Partition = Partition{Start: at.Start, End: at.End, Tiered: at.Tiered.From(at.Start), Compacted: at.Compacted}
+	*u.Partition = Partition{
+		Start: at.Start, End: at.End, Tiered: at.Tiered.From(at.Start), Compacted: at.Compacted,
+		RecreatedAt: u.source.FirstOffset,
+	}
 	u.lastStable, u.overtaken = at.LastStable, known && previous.copyEnd() < at.Start
 	// Forced recovery can replace the end of a log. Compaction can remove the tombstones and
 	// markers that the old segments need.
