@@ -29,13 +29,17 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 	return nil
 }
 
+// RetiredDirectoryRemedy tells an operator how to reuse a node whose data directory is retired.
+const RetiredDirectoryRemedy = "join again with an empty directory, but keep this one if the cluster lost records, " +
+	"because it may have their only copy"
+
 func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 	node, existing := n.Node, i.Nodes[n.Node.ID]
 	switch {
 	case i.IsRetired(node.ID, node.Incarnation):
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
-			"node %d with this data directory was removed from the cluster or declared lost, and cannot come back under its old identity: empty the directory, then join again",
-			node.ID)
+			"node %d with this data directory was removed from the cluster or declared lost, and cannot come back "+
+				"under its old identity: %s", node.ID, RetiredDirectoryRemedy)
 	case existing != nil && existing.State == Replacing:
 		node.State = Active
 	case existing != nil && existing.Incarnation != node.Incarnation && existing.State == Draining &&

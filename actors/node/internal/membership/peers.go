@@ -49,7 +49,7 @@ func (m *Manager) CheckRemoved(i *metadata.Image) bool {
 }
 
 var errRemoved = errors.New("this node's data directory was removed from the cluster or declared lost, and cannot " +
-	"rejoin under its old identity: empty the data directory, then join again")
+	"rejoin under its old identity: " + metadata.RetiredDirectoryRemedy)
 
 // handleRemoval closes Removed if the node was decommissioned while running, and fails the node
 // otherwise.
