@@ -1,6 +1,8 @@
 package clusterhealth
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -61,6 +63,18 @@ func TestAssessNodeWithoutCluster(t *testing.T) {
 	c := Snapshot{Image: metadata.NewMachine().Image(), MetaLeader: -1}.Assess()
 	if c.Healthy || c.HasOnlyTransientProblems() || len(c.Problems) != 1 || c.Problems[0].Kind != NoCluster {
 		t.Errorf("%+v", c)
+	}
+}
+
+// A retired disk cannot rejoin, and declaring it lost again changes nothing.
+func TestRemedyForNodeWhoseDiskWasDeclaredLost(t *testing.T) {
+	s := newTestCluster(t)
+	s.Alive = func(n metadata.NodeID) bool { return n != 2 }
+	s.Image.Nodes[2].State = metadata.Replacing
+
+	got := fmt.Sprint(s.Assess().Findings)
+	if !strings.Contains(got, "start node 2 with an empty data directory") || strings.Contains(got, "cluster replace") {
+		t.Errorf("got findings %s, want only the remaining step of the replacement", got)
 	}
 }
 

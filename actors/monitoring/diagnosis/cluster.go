@@ -24,6 +24,7 @@ type Node struct {
 	Downtime  time.Duration // time since the observer lost that connection
 	Stopped   bool          // the node announced a graceful shutdown
 	EmptyDisk bool          // the node runs without its data; it does not count as connected
+	DiskLost  bool          // the node's data directory was declared lost, and it has not joined with another
 
 	// Results of a request from outside the cluster to the node's Kafka listener.
 	Responds     bool
@@ -199,6 +200,9 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 
 func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 	switch {
+	case n.DiskLost:
+		f = fault(NodeDown, "the disk of node %d was declared lost, and the node has not joined again", n.ID).
+			withRemedy("start node %d with an empty data directory, or add another node and decommission it", n.ID)
 	case n.EmptyDisk:
 		f = fault(NodeDown, "node %d has started without its data", n.ID).
 			withRemedy("restart node %d with the original data; check data.dir and its volume", n.ID).
