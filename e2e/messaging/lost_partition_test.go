@@ -216,8 +216,12 @@ func TestLostCoordinatorTransactionsFollowSurvivingMarkers(t *testing.T) {
 	}
 
 	for x, want := range map[transaction]bool{markedGroup: true, markedLog: true, unmarked: false} {
-		offsets, err := c.admin.FetchOffsets(kadm.RequireStable(c.ctx), x.group)
-		c.check(err)
+		// The client can still send its coordinator lookup to the killed node.
+		var offsets kadm.OffsetResponses
+		c.eventually("the offsets are fetched", func() (err error) {
+			offsets, err = c.admin.FetchOffsets(kadm.RequireStable(c.ctx), x.group)
+			return err
+		})
 		if _, committed := offsets.Lookup("t", 0); committed != want {
 			t.Errorf("group %s: offset committed = %t, want %t", x.group, committed, want)
 		}
