@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/memory"
+	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // connectedTransport has the same response to every RPC. If it is nil, all peers are down.
@@ -78,6 +79,32 @@ func TestCloneFailsWithoutRetiringDisk(t *testing.T) {
 
 	if rollback != "" || err == nil || !errors.Is(*fatal, cloneError{node: 1}) {
 		t.Errorf("got rollback %q, error %v and fatal error %v; want only a clone error", rollback, err, *fatal)
+	}
+}
+
+// A starting node retires a rolled-back disk without closing its connections. If it counted as verified,
+// its health report would time out, and the status would blame its CPU.
+func TestPeerThatRetiresDiskDuringVerificationIsNotVerified(t *testing.T) {
+	const member, retired = 7, 8
+	for checked, want := range map[uint64]bool{member: true, retired: false} {
+		m, _ := newMember(struct {
+			handshake
+			Responder runReport
+		}{
+			handshake: handshake{
+				Node: 3, Incarnation: member, BootstrapMembers: incarnations{1: 5, 3: member}, Features: metadata.Features,
+			},
+			Responder: runReport{Run: storage.Run{Incarnation: checked, Number: 2, ID: 31}},
+		})
+		t.Cleanup(func() { m.nodeCtx.Stop() })
+		m.rollbackChecked.Store(true)
+
+		m.CheckVerified(3)
+		polltest.Until(t, "the verification ends", func() bool { return !m.verifying.Has(3) })
+
+		if got := m.verified.Has(3); got != want {
+			t.Errorf("disk %d responded to the rollback check: got verified=%t, want %t", checked, got, want)
+		}
 	}
 }
 

@@ -76,6 +76,8 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 		case err != nil:
 			m.nodeCtx.Log.Warn("peer verification failed; will retry", "peer", peer, "error", err)
 			m.nodeCtx.Sleep(handshakeTimeout)
+		case m.peerRuns.snapshot()[peer].Incarnation != other.Incarnation:
+			// The peer retired its disk after the handshake, so it is no longer the member that responded.
 		default:
 			m.verified.Set(peer, true)
 			m.dispatchQueuedRPCs(peer)
