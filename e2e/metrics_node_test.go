@@ -165,6 +165,7 @@ func (pm *partitionMetrics) checkProcessMetrics(t *testing.T, n *cluster.Node) {
 	checkEqual(t, "topics", m.Value("troupe_topics"), pm.scrape(pm.c.Node(1)).Value("troupe_topics"))
 	for _, name := range []string{
 		"process_cpu_time_seconds_total", "go_goroutine_count", "go_goroutines", "process_open_fds",
+		"troupe_process_cpu_limit",
 	} {
 		if m.Value(name) <= 0 {
 			t.Errorf("%s on node %d has unexpected value %g", name, n.ID, m.Value(name))

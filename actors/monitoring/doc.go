@@ -1,6 +1,7 @@
 // Package monitoring groups the code that measures a cluster and reports its condition. Package
 // nodehealth, in contrast, decides whether a node may lead partitions and serve clients.
 //
+//   - cgroup: the memory and CPU limits of the process.
 //   - inflight, latency, logqueue and tracing: instruments that any component can use.
 //   - history, lagtrend and tracebuffer: recent samples, events and spans.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/bundle"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 )
@@ -97,7 +97,7 @@ func (a *adminClient) collectDiagnostics(
 	c *cobra.Command, nodes []string, redactor *bundle.Redactor,
 ) (files []bundle.File, err error) {
 	about := fmt.Sprintf("troupe %s\ncollected on a machine with %d CPUs and %d MiB of memory at %s\n", versionLine(),
-		runtime.NumCPU(), startup.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
+		runtime.NumCPU(), cgroup.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
 	collected := 0
 	for i, node := range nodes {
 		client := *a

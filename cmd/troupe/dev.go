@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
-	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/dev"
@@ -153,7 +153,7 @@ func (f *devFlags) resolveOptions() (err error) {
 	if f.Memory, err = config.MemoryPerNode(f.memory, f.Nodes); err != nil {
 		return fmt.Errorf("--memory = %q: %w", f.memory, err)
 	}
-	if err := resources.CheckMemory(f.Memory*int64(f.Nodes), startup.MachineMemory()); err != nil {
+	if err := resources.CheckMemory(f.Memory*int64(f.Nodes), cgroup.MachineMemory()); err != nil {
 		return fmt.Errorf("--nodes %d: %w", f.Nodes, err)
 	}
 	if f.Topics, err = dev.ParseTopics(f.topics); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/broker/startup"
+	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
@@ -113,7 +114,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 // checkResources returns an error if the memory limit or a new node's volume is too small. An
 // existing node starts on any volume, because it can still serve reads.
 func checkResources(c *config.Config) error {
-	err := resources.CheckMemory(c.Memory, startup.MachineMemory())
+	err := resources.CheckMemory(c.Memory, cgroup.MachineMemory())
 	if startup.IsNewDataDir(c.DataDir) {
 		err = errors.Join(err, resources.CheckVolume(c.DataDir, c.DiskFreeBytes, c.DiskBallastBytes))
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 )
 
 // Defaults of the disk.* settings and of shutdown.timeout.
@@ -24,9 +26,9 @@ const (
 const minMemory = 256 << 20
 
 // DefaultMemory returns the memory budget in bytes for each node on this machine. The nodes share one
-// third of MachineMemory, with at least 256 MiB each. It returns 0 if the machine's memory is unknown.
+// third of the machine's memory, with at least 256 MiB each. It returns 0 if that is unknown.
 func DefaultMemory(nodes int) int64 {
-	machine := MachineMemory()
+	machine := cgroup.MachineMemory()
 	if machine == 0 {
 		return 0
 	}

@@ -49,8 +49,9 @@ var clusterBoard = Board{
 				maxBy("node_id", `1 - troupe_storage_free_bytes / `+
 					`(troupe_storage_free_bytes + troupe_storage_disk_bytes + troupe_storage_reserve_bytes)`)).
 				threshold("orange", 0.9).threshold("red", 1),
-			newPanel("CPU", "percentunit", "Used share of the cores that Go may use. Saturation alone is not a problem.",
-				rateBy("node_id", `process_cpu_time_seconds_total`).with("/", maxBy("node_id", `go_processor_limit`))),
+			newPanel("CPU", "percentunit", "Used share of the node's cores or CPU limit. Saturation alone is not a problem.",
+				rateBy("node_id", `process_cpu_time_seconds_total`).
+					with("/", maxBy("node_id", `troupe_process_cpu_limit`))),
 			newPanel("Memory", "percentunit", "Used share of the garbage collector's limit, which the memory setting sets.",
 				sumBy("node_id", `go_memory_used_bytes`).with("/", maxBy("node_id", `go_memory_limit_bytes`))).
 				threshold("orange", 1),

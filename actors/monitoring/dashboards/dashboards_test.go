@@ -26,3 +26,13 @@ func TestPanelsIdentifyNodesByID(t *testing.T) {
 		}
 	}
 }
+
+// GOMAXPROCS is at least 2, so a node that exhausts a limit of half a core would show 25%.
+func TestOverviewComparesCPUWithQuota(t *testing.T) {
+	panels := clusterBoard.Graphs()
+	cpu := panels[slices.IndexFunc(panels, func(p Panel) bool { return p.Title == "CPU" })]
+
+	if _, limit, _ := strings.Cut(cpu.Queries[0].Expr, " / "); !strings.Contains(limit, "troupe_process_cpu_limit") {
+		t.Errorf("CPU usage is divided by %q, want the CPU limit", limit)
+	}
+}

@@ -3,12 +3,18 @@ package telemetry
 import (
 	"math"
 	"runtime/metrics"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 )
 
 // processFamilies follow OpenTelemetry's semantic conventions for processes and the Go runtime.
+// The conventions have no CPU limit for a process.
 var processFamilies = []metricFamily{
 	{"process.cpu.time", counter, "s", []string{"cpu.mode"},
 		"Total CPU time used by the process, in seconds, by mode (user, system).", readCPUTime},
+	{"troupe.process.cpu.limit", gauge, "{cpu}", nil,
+		"Number of cores that the process can use: the lower of GOMAXPROCS and its cgroup quota, such as a " +
+			"container's CPU limit.", func(_ *scrapeData, p *pointSet) { p.addValue(cgroup.CPULimit()) }},
 	{"go.processor.limit", upDownCounter, "{thread}", nil,
 		"Number of threads that can run Go code concurrently (GOMAXPROCS). A container's CPU limit lowers it, " +
 			"but not below 2.", readRuntime("/sched/gomaxprocs:threads")},

@@ -1,6 +1,7 @@
-package startup
+package cgroup
 
 import (
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -42,24 +43,56 @@ func TestMachineMemory(t *testing.T) {
 		"limit above physical memory": {map[string]string{"sys/fs/cgroup/memory.max": "1048576000\n"}, 4 << 20},
 	} {
 		root := t.TempDir()
-		write := func(file, text string) {
-			at := filepath.Join(root, file)
-			if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(at, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		write("proc/meminfo", machine)
-		for file, text := range c.files {
-			write(file, text)
-		}
+		writeFiles(t, root, map[string]string{"proc/meminfo": machine})
+		writeFiles(t, root, c.files)
 		if got := machineMemory(root); got != c.want {
 			t.Errorf("%s: got %d bytes, want %d", name, got, c.want)
 		}
 	}
 	if got := machineMemory(t.TempDir()); got != 0 {
 		t.Errorf("empty root: got %d bytes, want 0", got)
+	}
+}
+
+func TestCPUQuota(t *testing.T) {
+	for name, c := range map[string]struct {
+		files map[string]string
+		want  float64
+	}{
+		"no cgroup files":          {nil, math.Inf(1)},
+		"no limit":                 {map[string]string{"sys/fs/cgroup/cpu.max": "max 100000\n"}, math.Inf(1)},
+		"container with cgroup v2": {map[string]string{"sys/fs/cgroup/cpu.max": "50000 100000\n"}, 0.5},
+		"parent slice": {map[string]string{
+			"proc/self/cgroup":                             "0::/a.slice/troupe.service\n",
+			"sys/fs/cgroup/a.slice/cpu.max":                "150000 100000\n",
+			"sys/fs/cgroup/a.slice/troupe.service/cpu.max": "400000 100000\n",
+		}, 1.5},
+		"version 1": {map[string]string{
+			"proc/self/cgroup": "5:cpu,cpuacct:/docker/ab\n4:cpuset:/x\n",
+			"sys/fs/cgroup/cpu/docker/ab/cpu.cfs_quota_us":  "50000\n",
+			"sys/fs/cgroup/cpu/docker/ab/cpu.cfs_period_us": "200000\n",
+			"sys/fs/cgroup/cpu/cpu.cfs_quota_us":            "-1\n",
+			"sys/fs/cgroup/cpu/cpu.cfs_period_us":           "100000\n",
+		}, 0.25},
+	} {
+		root := t.TempDir()
+		writeFiles(t, root, c.files)
+		if got := cpuQuota(root); got != c.want {
+			t.Errorf("%s: got %g cores, want %g", name, got, c.want)
+		}
+	}
+}
+
+// writeFiles creates files with the given contents. Their names are relative to root.
+func writeFiles(t *testing.T, root string, files map[string]string) {
+	t.Helper()
+	for name, text := range files {
+		file := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
