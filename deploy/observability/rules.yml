@@ -5,6 +5,8 @@
 # of a stopped node. Its range must be shorter than the alert's duration, or a single sample could fire the alert.
 #
 # One incident fires one alert. An "unless" clause suppresses an alert while another reports its cause.
+#
+# An alert about one node has the node's ID in its "node" label. "instance" depends on how the metrics are collected.
 groups:
   - name: troupe-recorded
     rules:
@@ -45,7 +47,7 @@ groups:
         annotations:
           summary: >-
             Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
-            (count: {{ $value }}).
+            {{- if gt $value 1.0 }} (count: {{ $value }}){{ end }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
       # This alert replaces the warning for a node that stays down. It does not depend on the assessment.
       - alert: TroupeNodeDown
@@ -70,7 +72,7 @@ groups:
         annotations:
           summary: >-
             Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
-            (count: {{ $value }}).
+            {{- if gt $value 1.0 }} (count: {{ $value }}){{ end }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
       # A move can take any time. If it stalls, the status reports work-suspended.
       - alert: TroupeProblemInfo
@@ -80,7 +82,7 @@ groups:
         annotations:
           summary: >-
             Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
-            (count: {{ $value }}).
+            {{- if gt $value 1.0 }} (count: {{ $value }}){{ end }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
       # These rules detect a cluster that cannot assess or report its health.
       - alert: TroupeAssessmentMissing
@@ -131,45 +133,46 @@ groups:
       - alert: TroupeErasureOverdue
         expr: troupe_storage_erasure_overdue_seconds > 0
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Deleted records on {{ $labels.instance }} may have outlived the erasure deadline.'
+          summary: 'Deleted records on node {{ $labels.node_id }} may have outlived the erasure deadline.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeerasureoverdue
       - alert: TroupeDataCorruption
         expr: increase(troupe_scrub_corruptions_total[1h]) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'The storage scrub found corrupt data on {{ $labels.instance }}.'
+          summary: 'The storage scrub found corrupt data on node {{ $labels.node_id }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedatacorruption
       - alert: TroupeDiskAlmostFull
         expr: >-
           troupe_storage_free_bytes
           / (troupe_storage_free_bytes + troupe_storage_disk_bytes + troupe_storage_reserve_bytes) < 0.1
-          unless on (cluster_id, instance) (label_replace(troupe_build_info, "node", "$1", "node_id", "(.+)")
-          and on (cluster_id, node) troupe:cluster_problems:max{kind="disk-low"} > 0)
+          unless on (cluster_id, node_id)
+          label_replace(troupe:cluster_problems:max{kind="disk-low"} > 0, "node_id", "$1", "node", "(.+)")
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Less than 10% of the disk space on {{ $labels.instance }} remains for writes.'
+          summary: 'Less than 10% of the disk space on node {{ $labels.node_id }} remains for writes.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
       - alert: TroupeCertificateExpiringSoon
         expr: troupe_certificate_not_after_seconds - time() < 1209600
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} expires within 14 days.'
+          summary: 'Certificate {{ $labels.certificate }} on node {{ $labels.node_id }} expires within 14 days.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpiringsoon
       - alert: TroupeCertificateExpiryCritical
         expr: troupe_certificate_not_after_seconds - time() < 86400
-        labels: {severity: critical}
+        labels: {severity: critical, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Certificate {{ $labels.certificate }} on {{ $labels.instance }} has less than a day of validity.'
+          summary: >-
+            Certificate {{ $labels.certificate }} on node {{ $labels.node_id }} has less than a day of validity.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
       - alert: TroupeLogRecordsDropped
         expr: increase(troupe_log_records_dropped_total[10m]) > 0
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Node {{ $labels.instance }} is dropping log records.'
+          summary: 'Node {{ $labels.node_id }} is dropping log records.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
       - alert: TroupeFrequentElections
         expr: >-
@@ -224,14 +227,14 @@ groups:
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
       - alert: TroupeUploadLagHigh
         expr: >-
-          sum by (cluster_id, instance) (troupe_tiering_upload_lag_bytes)
-          > max by (cluster_id, instance) (troupe_storage_free_bytes)
-          unless on (cluster_id, instance) (label_replace(troupe_build_info, "node", "$1", "node_id", "(.+)")
-          and on (cluster_id, node) troupe:cluster_problems:max{kind="disk-low"} > 0)
+          sum by (cluster_id, node_id) (troupe_tiering_upload_lag_bytes)
+          > max by (cluster_id, node_id) (troupe_storage_free_bytes)
+          unless on (cluster_id, node_id)
+          label_replace(troupe:cluster_problems:max{kind="disk-low"} > 0, "node_id", "$1", "node", "(.+)")
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Node {{ $labels.instance }} has more data awaiting upload than free disk space.'
+          summary: 'Node {{ $labels.node_id }} has more data awaiting upload than free disk space.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
       - alert: TroupeMirrorLagHigh
         expr: max by (cluster_id, mirror) (troupe_mirror_lag_seconds) > 60
@@ -264,17 +267,17 @@ groups:
           summary: 'No restore point has been created for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
       - alert: TroupePoolNearlyFull
-        expr: max by (cluster_id, instance, pool, largest_user) (troupe_pool_usage{largest_user!=""})
+        expr: max by (cluster_id, node_id, pool, largest_user) (troupe_pool_usage{largest_user!=""})
         for: 2m
-        labels: {severity: warning, kind: pool-nearly-full}
+        labels: {severity: warning, kind: pool-nearly-full, node: '{{ $labels.node_id }}'}
         annotations:
           summary: >-
-            Pool {{ $labels.pool }} on node {{ $labels.instance }} is {{ $value | humanizePercentage }} full.
+            Pool {{ $labels.pool }} on node {{ $labels.node_id }} is {{ $value | humanizePercentage }} full.
             Its largest user is {{ $labels.largest_user }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
       - alert: TroupeDeadLetterRecordsLost
-        expr: sum by (cluster_id, instance) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
-        labels: {severity: warning}
+        expr: sum by (cluster_id, node_id) (increase(troupe_share_dead_letters_total{outcome="lost"}[1h])) > 0
+        labels: {severity: warning, node: '{{ $labels.node_id }}'}
         annotations:
-          summary: 'Node {{ $labels.instance }} could not write records to a dead-letter topic.'
+          summary: 'Node {{ $labels.node_id }} could not write records to a dead-letter topic.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost

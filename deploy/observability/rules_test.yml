@@ -69,45 +69,45 @@ tests:
       - {alertname: TroupeMetricsAbsent, eval_time: 30m, exp_alerts: []}
   - interval: 1m
     input_series:
-      - series: troupe_scrub_corruptions_total{cluster_id="bad", instance="1"}
+      - series: troupe_scrub_corruptions_total{cluster_id="bad", instance="a", node_id="1"}
         values: 0 1x20
-      - series: troupe_scrub_corruptions_total{cluster_id="ok", instance="1"}
+      - series: troupe_scrub_corruptions_total{cluster_id="ok", instance="a", node_id="1"}
         values: 1x20
     alert_rule_test:
       - alertname: TroupeDataCorruption
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+          - exp_labels: {severity: warning, cluster_id: bad, instance: a, node_id: '1', node: '1'}
             exp_annotations:
-              summary: The storage scrub found corrupt data on 1.
+              summary: The storage scrub found corrupt data on node 1.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedatacorruption
   - interval: 1m
     input_series:
-      - series: troupe_certificate_not_after_seconds{cluster_id="bad", instance="1", certificate="SSL"}
+      - series: troupe_certificate_not_after_seconds{cluster_id="bad", instance="a", node_id="1", certificate="SSL"}
         values: 1200000x20
-      - series: troupe_certificate_not_after_seconds{cluster_id="ok", instance="1", certificate="SSL"}
+      - series: troupe_certificate_not_after_seconds{cluster_id="ok", instance="a", node_id="1", certificate="SSL"}
         values: 1300000x20
     alert_rule_test:
       - alertname: TroupeCertificateExpiringSoon
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1', certificate: SSL}
+          - exp_labels: {severity: warning, cluster_id: bad, instance: a, node_id: '1', node: '1', certificate: SSL}
             exp_annotations:
-              summary: Certificate SSL on 1 expires within 14 days.
+              summary: Certificate SSL on node 1 expires within 14 days.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpiringsoon
   - interval: 1m
     input_series:
-      - series: troupe_certificate_not_after_seconds{cluster_id="bad", instance="1", certificate="SSL"}
+      - series: troupe_certificate_not_after_seconds{cluster_id="bad", instance="a", node_id="1", certificate="SSL"}
         values: 80000x20
-      - series: troupe_certificate_not_after_seconds{cluster_id="ok", instance="1", certificate="SSL"}
+      - series: troupe_certificate_not_after_seconds{cluster_id="ok", instance="a", node_id="1", certificate="SSL"}
         values: 90000x20
     alert_rule_test:
       - alertname: TroupeCertificateExpiryCritical
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: bad, instance: '1', certificate: SSL}
+          - exp_labels: {severity: critical, cluster_id: bad, instance: a, node_id: '1', node: '1', certificate: SSL}
             exp_annotations:
-              summary: Certificate SSL on 1 has less than a day of validity.
+              summary: Certificate SSL on node 1 has less than a day of validity.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupecertificateexpirycritical
   - interval: 1m
     input_series:
@@ -233,80 +233,80 @@ tests:
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
   - interval: 1m
     input_series:
-      - series: troupe_log_records_dropped_total{cluster_id="bad", instance="1"}
+      - series: troupe_log_records_dropped_total{cluster_id="bad", instance="a", node_id="1"}
         values: 0+5x10
-      - series: troupe_log_records_dropped_total{cluster_id="ok", instance="1"}
+      - series: troupe_log_records_dropped_total{cluster_id="ok", instance="a", node_id="1"}
         values: 7x10
     alert_rule_test:
       - alertname: TroupeLogRecordsDropped
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: "1"}
+          - exp_labels: {severity: warning, cluster_id: bad, instance: a, node_id: '1', node: '1'}
             exp_annotations:
               summary: Node 1 is dropping log records.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupelogrecordsdropped
   - interval: 1m
     input_series:
-      - series: troupe_storage_erasure_overdue_seconds{cluster_id="bad", instance="1"}
+      - series: troupe_storage_erasure_overdue_seconds{cluster_id="bad", instance="a", node_id="1"}
         values: 1+60x15
-      - series: troupe_storage_erasure_overdue_seconds{cluster_id="ok", instance="1"}
+      - series: troupe_storage_erasure_overdue_seconds{cluster_id="ok", instance="a", node_id="1"}
         values: 0x15
     alert_rule_test:
       - alertname: TroupeErasureOverdue
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: "1"}
+          - exp_labels: {severity: warning, cluster_id: bad, instance: a, node_id: '1', node: '1'}
             exp_annotations:
-              summary: Deleted records on 1 may have outlived the erasure deadline.
+              summary: Deleted records on node 1 may have outlived the erasure deadline.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeerasureoverdue
   - interval: 1m
     input_series:
-      - series: troupe_pool_usage{cluster_id="bad", instance="1", pool="groups", largest_user="User:jobs"}
+      - series: troupe_pool_usage{cluster_id="bad", instance="a", node_id="1", pool="groups", largest_user="User:jobs"}
         values: 0.85x10
-      - series: troupe_pool_usage{cluster_id="ok", instance="1", pool="groups"}
+      - series: troupe_pool_usage{cluster_id="ok", instance="a", node_id="1", pool="groups"}
         values: 0.7x10
     alert_rule_test:
       - alertname: TroupePoolNearlyFull
         eval_time: 10m
         exp_alerts:
-          - exp_labels: {severity: warning, kind: pool-nearly-full, cluster_id: bad, instance: "1", pool: groups,
-              largest_user: "User:jobs"}
+          - exp_labels: {severity: warning, kind: pool-nearly-full, cluster_id: bad, node_id: '1', node: '1',
+              pool: groups, largest_user: "User:jobs"}
             exp_annotations:
               summary: Pool groups on node 1 is 85% full. Its largest user is User:jobs.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupepoolnearlyfull
   - interval: 1m
     input_series:
-      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="1"}
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="a", node_id="1"}
         values: 200x20
-      - series: troupe_tiering_upload_lag_bytes{cluster_id="ok", instance="1"}
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="ok", instance="a", node_id="1"}
         values: 10x20
-      - series: troupe_storage_free_bytes{cluster_id="bad", instance="1"}
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="a", node_id="1"}
         values: 100x20
-      - series: troupe_storage_free_bytes{cluster_id="ok", instance="1"}
+      - series: troupe_storage_free_bytes{cluster_id="ok", instance="a", node_id="1"}
         values: 100x20
     alert_rule_test:
       - alertname: TroupeUploadLagHigh
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+          - exp_labels: {severity: warning, cluster_id: bad, node_id: '1', node: '1'}
             exp_annotations:
               summary: Node 1 has more data awaiting upload than free disk space.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
   - interval: 1m
     input_series:
-      - series: troupe_share_dead_letters_total{cluster_id="bad", instance="1", outcome="lost"}
+      - series: troupe_share_dead_letters_total{cluster_id="bad", instance="a", node_id="1", outcome="lost"}
         values: 0 1x20
-      - series: troupe_share_dead_letters_total{cluster_id="bad", instance="1", outcome="written"}
+      - series: troupe_share_dead_letters_total{cluster_id="bad", instance="a", node_id="1", outcome="written"}
         values: 0x20
-      - series: troupe_share_dead_letters_total{cluster_id="ok", instance="1", outcome="lost"}
+      - series: troupe_share_dead_letters_total{cluster_id="ok", instance="a", node_id="1", outcome="lost"}
         values: 0x20
-      - series: troupe_share_dead_letters_total{cluster_id="ok", instance="1", outcome="written"}
+      - series: troupe_share_dead_letters_total{cluster_id="ok", instance="a", node_id="1", outcome="written"}
         values: 0+1x20
     alert_rule_test:
       - alertname: TroupeDeadLetterRecordsLost
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {severity: warning, cluster_id: bad, instance: '1'}
+          - exp_labels: {severity: warning, cluster_id: bad, node_id: '1', node: '1'}
             exp_annotations:
               summary: Node 1 could not write records to a dead-letter topic.
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupedeadletterrecordslost
@@ -329,7 +329,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster_id: bad, severity: critical, kind: disk-low}
             exp_annotations:
-              summary: 'Cluster status reports disk-low (count: 1).'
+              summary: 'Cluster status reports disk-low.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#disk-low
       - {alertname: TroupeProblemCritical, eval_time: 4m, exp_alerts: []}
   # The view of a minority counts only after the quorum is lost.
@@ -375,7 +375,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster_id: bad, severity: warning, kind: node-down}
             exp_annotations:
-              summary: 'Cluster status reports node-down (count: 1).'
+              summary: 'Cluster status reports node-down.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#node-down
       - {alertname: TroupeProblemCritical, eval_time: 6m, exp_alerts: []}
       - {alertname: TroupeNodeDown, eval_time: 5m, exp_alerts: []}
@@ -467,25 +467,25 @@ tests:
   # The alert precedes the outage even if the store is small and another program fills the disk.
   - interval: 1m
     input_series:
-      - series: troupe_storage_free_bytes{cluster_id="bad", instance="1"}
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="a", node_id="1"}
         values: 9x10
-      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="1"}
+      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="a", node_id="1"}
         values: 1x10
-      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="1"}
+      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="a", node_id="1"}
         values: 89x10
-      - series: troupe_storage_free_bytes{cluster_id="ok", instance="1"}
+      - series: troupe_storage_free_bytes{cluster_id="ok", instance="a", node_id="1"}
         values: 11x10
-      - series: troupe_storage_disk_bytes{cluster_id="ok", instance="1"}
+      - series: troupe_storage_disk_bytes{cluster_id="ok", instance="a", node_id="1"}
         values: 1x10
-      - series: troupe_storage_reserve_bytes{cluster_id="ok", instance="1"}
+      - series: troupe_storage_reserve_bytes{cluster_id="ok", instance="a", node_id="1"}
         values: 89x10
     alert_rule_test:
       - alertname: TroupeDiskAlmostFull
         eval_time: 5m
         exp_alerts:
-          - exp_labels: {cluster_id: bad, severity: warning, instance: '1'}
+          - exp_labels: {cluster_id: bad, severity: warning, instance: a, node_id: '1', node: '1'}
             exp_annotations:
-              summary: 'Less than 10% of the disk space on 1 remains for writes.'
+              summary: 'Less than 10% of the disk space on node 1 remains for writes.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupediskalmostfull
   # Only server faults count as errors.
   - interval: 15s
@@ -587,13 +587,13 @@ tests:
         values: 0+60x30
       - series: troupe_request_failures_total{cluster_id="bad", api="Produce"}
         values: 0+30x30
-      - series: troupe_storage_free_bytes{cluster_id="bad", instance="a"}
+      - series: troupe_storage_free_bytes{cluster_id="bad", instance="a", node_id="3"}
         values: 0x30
-      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="a"}
+      - series: troupe_storage_disk_bytes{cluster_id="bad", instance="a", node_id="3"}
         values: 50x30
-      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="a"}
+      - series: troupe_storage_reserve_bytes{cluster_id="bad", instance="a", node_id="3"}
         values: 10x30
-      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="a"}
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="bad", instance="a", node_id="3"}
         values: 5x30
     promql_expr_test:
       - expr: count by (alertname, kind, node) (ALERTS{alertstate="firing"})
@@ -606,7 +606,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster_id: bad, severity: critical, kind: disk-low, node: '3'}
             exp_annotations:
-              summary: 'Cluster status reports disk-low on node 3 (count: 1).'
+              summary: 'Cluster status reports disk-low on node 3.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#disk-low
   # A long scale-out has no alert.
   - interval: 1m

@@ -152,6 +152,19 @@ func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 	}
 }
 
+// The instance label is a scrape address or a long ID, so it differs from the node's name elsewhere.
+func TestAlertsIdentifyNodesByID(t *testing.T) {
+	for _, r := range readAlertRules(t) {
+		summary := r.Annotations["summary"]
+		if strings.Contains(r.Expr+summary, "instance") {
+			t.Errorf("%s uses the instance label instead of %s", r.Alert, nodeLabel)
+		}
+		if strings.Contains(summary, "$labels.node_id") && r.Labels["node"] != "{{ $labels.node_id }}" {
+			t.Errorf("%s names a node, but has no node label", r.Alert)
+		}
+	}
+}
+
 func TestProblemKindsHaveAlertsAndRunbooks(t *testing.T) {
 	rules, runbooks := readAlertRules(t), readText(t, runbooksPage)
 	for _, k := range clusterhealth.Kinds() {
