@@ -78,7 +78,9 @@ func (l *dashboardLoader) loadAlerts(ctx context.Context) (v alertsView) {
 func (l *dashboardLoader) newAlertRow(name string, a promapi.Alert) alertRow {
 	row := alertRow{Name: name, Severity: string(a.Labels["severity"]), Pending: a.State != "firing", Since: a.ActiveAt}
 	for _, label := range alertLabels {
-		if value := string(a.Labels[label]); value != "" {
+		value := string(a.Labels[label])
+		repeatsNode := label == "node_id" && a.Labels["node_id"] == a.Labels["node"]
+		if value != "" && !repeatsNode {
 			row.Labels = append(row.Labels, string(label)+": "+protocol.SanitizeLabel(value))
 		}
 	}

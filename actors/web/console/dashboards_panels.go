@@ -71,6 +71,9 @@ func (s panelSeries) isNamedResource() bool {
 	return s.subjectLabel == "topic" || s.subjectLabel == "group" || s.subjectLabel == "mirror"
 }
 
+// isTotal reports whether s is the sum of the panel's other series.
+func (s panelSeries) isTotal() bool { return s.label == "total" && s.subjectLabel == "" }
+
 // unitAxes maps the Grafana unit IDs of the dashboards to axes.
 var unitAxes = map[string]valueAxis{
 	"short":       {formatDecimal, 1000, 2},
@@ -218,10 +221,12 @@ func lowestValue(s panelSeries) float64 {
 	return lowest
 }
 
-// compareLabels orders series by name, with internal topics last.
+// compareLabels orders series by name, with internal topics last. A total comes first, because its
+// line would otherwise cover a part of the same size.
 func compareLabels(a, b panelSeries) int {
+	total := func(s panelSeries) int { return boolToInt(s.isTotal()) }
 	internal := func(s panelSeries) int { return boolToInt(strings.HasPrefix(s.label, "__")) }
-	return cmp.Or(internal(a)-internal(b), cmp.Compare(a.label, b.label))
+	return cmp.Or(total(b)-total(a), internal(a)-internal(b), cmp.Compare(a.label, b.label))
 }
 
 func seriesName(q dashboards.Query, labels model.Metric) string {
@@ -302,7 +307,7 @@ func colorAndOrder(ranked []panelSeries) []panelSeries {
 			s.color = nodeColor(int32(id))
 		case s.isNamedResource():
 			s.color = nameColor(s.subject)
-		case s.label == "total":
+		case s.isTotal():
 			s.color = neutralColor
 		default:
 			s.color = i % paletteColors

@@ -150,6 +150,19 @@ func TestDashboardOmitsIdleRatesAndCollapsesPendingAlerts(t *testing.T) {
 	}
 }
 
+func TestDashboardOverviewDuringIncident(t *testing.T) {
+	c := newDashboardConsole(t, fakePrometheus{
+		series: map[string]string{`{"kind":"disk-low","node":"2","node_id":"2"}`: "1"},
+		alerts: `{"state":"firing","labels":{"node":"2","node_id":"2"}}`,
+	}, authz.AllowAll{})
+
+	checkDashboard(t, c, "cluster", 200, "threshold 90 %, 100 %")
+	checkDashboard(t, c, "cluster", 200, "node: 2", "!node_id: 2")
+
+	// Lines are drawn in the order of the legend, so the cause covers the total.
+	checkDashboard(t, c, "cluster", 200, "total 1 disk-low 1 node 2 disk-low 1")
+}
+
 func TestDashboardPanelRetainsExtremeSeries(t *testing.T) {
 	series := map[string]string{}
 	for i := range 60 {
