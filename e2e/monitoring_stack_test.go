@@ -283,8 +283,8 @@ func shippedQueries(t *testing.T, clusterID string) map[string]string {
 	}
 	compared := regexp.MustCompile(` (==|<|>) [0-9.]+$| unless .*|^absent`)
 	// A comparison with "bool" returns a series if the labels of its operands match. A pool has a
-	// largest user only while it is nearly full.
-	unfiltered := strings.NewReplacer(" > ", " > bool ", `{largest_user!=""}`, "")
+	// largest user only while it is nearly full, and a healthy cluster has no problems of a node.
+	unfiltered := strings.NewReplacer(" > ", " > bool ", `{largest_user!=""}`, "", `, node!=""`, "")
 	for _, g := range rules.Groups {
 		for _, r := range g.Rules {
 			all["rule "+r.Record+r.Alert] = unfiltered.Replace(compared.ReplaceAllString(r.Expr, ""))

@@ -74,6 +74,19 @@ groups:
             Cluster status reports {{ $labels.kind }}{{ with $labels.node }} on node {{ . }}{{ end }}
             {{- if gt $value 1.0 }} (count: {{ $value }}){{ end }}.
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#{{ $labels.kind }}
+      # The alerts above have a timer for each kind, so none fires while a node alternates between kinds.
+      # This timer starts with the second kind, and is longer so that a lasting problem fires its own alert instead.
+      - alert: TroupeNodeUnstable
+        expr: >-
+          group by (cluster_id, node) (troupe:cluster_problems:max{severity=~"warning|critical", node!=""} > 0)
+          unless on (cluster_id, node) ALERTS{kind!="", severity=~"warning|critical", alertstate="firing"}
+          unless count by (cluster_id, node) (group by (cluster_id, node, kind)
+          (max_over_time(troupe:cluster_problems:max{severity=~"warning|critical"}[10m]) > 0)) == 1
+        for: 6m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Node {{ $labels.node }} alternates between problems. It may lack CPU time or keep restarting.'
+          runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodeunstable
       # A move can take any time. If it stalls, the status reports work-suspended.
       - alert: TroupeProblemInfo
         expr: troupe:cluster_problems:max{severity="info", kind!="moving"} > 0

@@ -608,6 +608,39 @@ tests:
             exp_annotations:
               summary: 'Cluster status reports disk-low on node 3.'
               runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#disk-low
+  # A node whose problem keeps changing has one alert. Consecutive problems of different nodes have none.
+  # A problem that changes once and then lasts has only its own alert.
+  - interval: 1m
+    input_series:
+      - series: troupe_build_info{cluster_id="bad", instance="a", node_id="1"}
+        values: 1x16
+      - series: troupe_cluster_problems{cluster_id="bad", kind="node-down", node="2", severity="warning"}
+        values: 1x2 0x2 1x2 0x2 1x2
+      - series: troupe_cluster_problems{cluster_id="bad", kind="node-unresponsive", node="2", severity="warning"}
+        values: 0x2 1x2 0x2 1x2 0x2
+      - series: troupe_cluster_problems{cluster_id="ok", kind="node-down", node="2", severity="warning"}
+        values: 1x2 0x2 1x2 0x2 1x2
+      - series: troupe_cluster_problems{cluster_id="ok", kind="node-down", node="3", severity="warning"}
+        values: 0x2 1x2 0x2 1x2 0x2
+      - series: troupe_cluster_problems{cluster_id="once", kind="lagging", node="2", severity="warning"}
+        values: 1x2 0x11
+      - series: troupe_cluster_problems{cluster_id="once", kind="slow-disk", node="2", severity="warning"}
+        values: 0x2 1x11
+    promql_expr_test:
+      - expr: count by (alertname, cluster_id, node) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{alertname="TroupeNodeUnstable", cluster_id="bad", node="2"}', value: 1}
+          - {labels: '{alertname="TroupeProblemWarning", cluster_id="once", node="2"}', value: 1}
+    alert_rule_test:
+      - {alertname: TroupeNodeUnstable, eval_time: 8m, exp_alerts: []}
+      - alertname: TroupeNodeUnstable
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {cluster_id: bad, severity: warning, node: '2'}
+            exp_annotations:
+              summary: Node 2 alternates between problems. It may lack CPU time or keep restarting.
+              runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupenodeunstable
   # A long scale-out has no alert.
   - interval: 1m
     input_series:
