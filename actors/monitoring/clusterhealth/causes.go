@@ -2,7 +2,6 @@ package clusterhealth
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -96,7 +95,7 @@ func (k Kind) symptomRank() int { return slices.Index(symptomKinds, k) }
 
 // isStalledElection reports whether p is a replica that waits for a leader.
 func (p Problem) isStalledElection() bool {
-	return p.Kind == Waiting && p.Partition != "" && !strings.HasPrefix(p.Reason, string(CorruptLog))
+	return p.Kind == Waiting && p.Partition != ""
 }
 
 // isFault reports whether p can explain the symptoms of its node or, if p names a partition, of
@@ -173,8 +172,7 @@ func (f faultIndex) directCause(i int) int {
 		cause = f.moreFundamental(cause, f.ofReplica(node, x.Partition))
 	}
 
-	isCorruptLog := x.Kind == Waiting && x.Partition != "" && !x.isStalledElection()
-	if x.Kind.symptomRank() >= 0 && !isCorruptLog {
+	if x.Kind.symptomRank() >= 0 {
 		cause = f.moreFundamental(cause, f.ofReplica(x.Node, x.Partition))
 	}
 

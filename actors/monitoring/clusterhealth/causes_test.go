@@ -143,7 +143,7 @@ func TestCausesKeepsCorruptLogSeparate(t *testing.T) {
 	s := newTestCluster(t)
 	corrupt := Stall{RaftGroup: s.Image.Partition("t", 2).RaftGroup, Phase: CorruptLog}
 	s.Reports[3] = Report{Node: 3, Stalls: []Stall{corrupt, {Phase: Impaired}}}
-	checkLines(t, formatCounts(s.countCauses()), "node-impaired 3 warning: 1", "waiting 3 warning: 1")
+	checkLines(t, formatCounts(s.countCauses()), "corrupt-log 3 critical: 1", "node-impaired 3 warning: 1")
 }
 
 func TestCausesAttributesFailingRequestsToFaultOfNode(t *testing.T) {

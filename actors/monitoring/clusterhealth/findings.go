@@ -134,6 +134,10 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 		"a node cannot read its data, so consumers of these records make no progress",
 		"give the node's user access to the reported file, or raise the reported limit; no restart is required",
 	},
+	LogCorrupt: {
+		"the only copy of some records is corrupt, so consumers stop there",
+		"restore the reported file from a copy; otherwise stop the node and run troupe salvage",
+	},
 	PartitionErrors: {
 		"requests for a partition keep failing with a server error",
 		"resolve the reported error; if its cause is unclear, restart the node, which moves its leaderships",

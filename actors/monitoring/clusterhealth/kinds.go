@@ -19,6 +19,7 @@ const (
 	StartupFileFailed Kind = "startup-file-rejected"
 	DiskLow           Kind = "disk-low"
 	ReadFailing       Kind = "disk-read-failing"
+	LogCorrupt        Kind = "corrupt-log"
 	PartitionErrors   Kind = "partition-errors"
 	SlowDisk          Kind = "slow-disk"
 	CPUStarved        Kind = "cpu-starved"
@@ -80,6 +81,7 @@ var kinds = []kindInfo{
 	{kind: DiskLow, severity: Critical, reported: true},
 	{kind: RejectingClients, severity: Critical, reported: true},
 	{kind: ReadFailing, severity: Critical, reported: true},
+	{kind: LogCorrupt, severity: Critical, reported: true},
 	{kind: PartitionErrors, severity: Critical, reported: true},
 	{kind: Waiting, severity: Warning, reported: true},
 	{kind: Restoring, severity: Info},
@@ -139,6 +141,7 @@ var kindsByPhase = map[Phase]Kind{
 	BackupOmitting: BackupPartial, PoolFilling: PoolNearlyFull, RejectingConns: RejectingClients,
 	ReadingLog: ReadFailing, FailingRequests: PartitionErrors, ApplyingFile: StartupFileFailed,
 	CheckingSchemas: SchemaWorkOverdue, WaitingForDisk: SlowDisk, WaitingForCPU: CPUStarved,
+	CorruptLog: LogCorrupt,
 }
 
 // backgroundPhases lists the stall phases that are reported as WorkSuspended.

@@ -184,6 +184,7 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.Restoring:         "being restored",
 	clusterhealth.RejectingClients:  "rejecting clients",
 	clusterhealth.ReadFailing:       "disk reads failing",
+	clusterhealth.LogCorrupt:        "corrupt log",
 	clusterhealth.PartitionErrors:   "requests failing",
 	clusterhealth.StartupFileFailed: "startup file rejected",
 	clusterhealth.SlowDisk:          "slow disk",
