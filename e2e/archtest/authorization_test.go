@@ -33,6 +33,7 @@ var uncheckedLookupAllowlist = map[string]string{
 	"cluster_elect_leaders.go":         "authorized on the cluster resource",
 	"cluster_log_dirs.go":              "authorized on the cluster resource",
 	"cluster_reassignments.go":         "authorized on the cluster resource",
+	"cluster_routing.go":               "reveals only whether a broker is a leader",
 	"config_list_resources.go":         "authorized on the cluster resource",
 	"event_commands.go":                "writes topic names only to the node log",
 	"fetch_follower.go":                "ClusterAction permission covers all topics",

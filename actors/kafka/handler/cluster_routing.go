@@ -45,7 +45,7 @@ func leadsAnyRaftGroup(c Cluster, id metadata.NodeID) bool {
 		return true
 	}
 
-	for _, t := range c.Image().Topics {
+	for _, t := range allTopics(c.Image()) {
 		for _, p := range t.Partitions {
 			if l := c.Leadership(p.RaftGroup); l.Known && l.Node == id {
 				return true
