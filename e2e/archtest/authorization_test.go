@@ -41,6 +41,7 @@ var uncheckedLookupAllowlist = map[string]string{
 	"group_consumer_describe.go":       "authorizes the topics in the response",
 	"group_consumer_heartbeat.go":      "assignment covers the subscriptions of all members",
 	"group_find_coordinator.go":        "looks up an internal topic",
+	"group_lost_coordinator.go":        "looks up an internal topic",
 	"group_offset_commit.go":           "resolves topic IDs before authorizing",
 	"group_offset_fetch.go":            "resolves topic IDs before authorizing",
 	"group_streams_heartbeat.go":       "authorizes the topics in the topology",

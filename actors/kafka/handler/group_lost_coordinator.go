@@ -17,8 +17,13 @@ func (c *Call) memberErrorCode(groupID string, memberEpoch int32, code int16) in
 		return code
 	}
 
-	t := c.Cluster.Image().Topics[metadata.ConsumerOffsets]
-	if t != nil && t.Partitions[coordination.PartitionOf(groupID, len(t.Partitions))].IsRecreated() {
+	topic, missing := topicByName(c.Cluster.Image(), metadata.ConsumerOffsets)
+	if missing != nil {
+		return code
+	}
+
+	partition := topic.Partitions[coordination.PartitionOf(groupID, len(topic.Partitions))]
+	if partition.IsRecreated() {
 		return kerr.UnknownMemberID.Code
 	}
 	return code
