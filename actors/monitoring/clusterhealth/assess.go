@@ -402,7 +402,7 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 // a successor replaces a leader's announcement, and none is elected without a quorum.
 func (snap Snapshot) leaderWithQuorum(part *metadata.Partition) Leader {
 	l := snap.Leader(part.RaftGroup)
-	if !l.Known || 2*len(l.InSync) > len(part.Replicas)+len(part.Leaving) || snap.mayBeRecovered(part) ||
+	if !l.Known || 2*len(l.InSync) > len(part.Replicas)+len(part.Leaving) || snap.mayBeRecovered(part, l) ||
 		snap.describeLostQuorum(part, snap.votersUp(part)) == "" {
 		return l
 	}
@@ -410,11 +410,19 @@ func (snap Snapshot) leaderWithQuorum(part *metadata.Partition) Leader {
 }
 
 // mayBeRecovered reports whether a forced recovery may have removed a lost majority from the Raft
-// group. The metadata lists these voters until they are replaced.
-func (snap Snapshot) mayBeRecovered(part *metadata.Partition) bool {
+// group that l leads. The metadata lists these voters until they are replaced.
+func (snap Snapshot) mayBeRecovered(part *metadata.Partition, l Leader) bool {
 	voters := part.CurrentVoters()
 	intact := slices.DeleteFunc(slices.Clone(voters), snap.Image.IsReplicaLost)
-	return len(snap.Image.Recoveries) > 0 && len(intact) <= len(voters)/2
+	hasIntactLeader := slices.ContainsFunc(intact, func(r metadata.Replica) bool { return r.Node == l.Node })
+	if len(intact) > len(voters)/2 || !hasIntactLeader {
+		return false
+	}
+
+	isThisGroup := func(g metadata.RecoveredRaftGroup) bool { return g.RaftGroup == part.RaftGroup }
+	return slices.ContainsFunc(snap.Image.Recoveries, func(r metadata.Recovery) bool {
+		return slices.ContainsFunc(r.RaftGroups, isThisGroup)
+	})
 }
 
 // describeLostQuorum returns the reason why a partition has no quorum, or "" if it has one.

@@ -183,12 +183,20 @@ func TestAssessLostQuorumDespiteAnnouncedLeader(t *testing.T) {
 	s.Reports = nil
 	s.Alive = func(n metadata.NodeID) bool { return n <= 2 }
 	check("two of five voters are up", 1)
-	s.Image.Recoveries = []metadata.Recovery{{}}
-	check("after an unrelated recovery", 1)
+	recovered := []metadata.Recovery{{RaftGroups: []metadata.RecoveredRaftGroup{{RaftGroup: 300}}}}
+	s.Image.Recoveries = recovered
+	check("after an earlier recovery", 1)
+
 	for _, n := range []metadata.NodeID{3, 4, 5} {
 		s.Image.Nodes[n].Incarnation++
 	}
 	check("after a recovery without the other voters", 0)
+	s.Image.Recoveries = []metadata.Recovery{{}}
+	check("disks are lost after the recovery of another partition", 1)
+
+	s.Image.Recoveries = recovered
+	s.Image.Nodes[1].Incarnation++
+	check("the leader's disk is lost after the recovery", 1)
 }
 
 func TestUnreadyNodeIsUnhealthyAndBlocksOtherRestarts(t *testing.T) {
