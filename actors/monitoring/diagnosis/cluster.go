@@ -192,8 +192,9 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 	}
 	if n.DiskLow != "" {
 		all = append(all, fault(DiskLow, "the disk of node %d is nearly full", n.ID).withEvidence("%s", n.DiskLow).
-			withRemedy("troupe topic alter TOPIC --set retention.bytes=LESS").
-			withRemedy("or increase the disk size").withNodes(n.ID))
+			withRemedy("free space on node %d: enlarge its disk, or move files other than its data elsewhere", n.ID).
+			withRemedy("or lower the retention.bytes of a large topic, which permanently deletes its oldest records").
+			withNodes(n.ID))
 	}
 	return all
 }

@@ -52,6 +52,10 @@ func TestDiagnoseCluster(t *testing.T) {
 			nodes: []Node{up, up, dead}, partitions: []Partition{{Leader: -1, Voters: []int32{3}}},
 			want: []Code{NodeDown, PartitionOffline},
 		},
+		"disk low": {
+			nodes: []Node{up, {Connected: true, DiskLow: "x"}}, want: []Code{DiskLow},
+			text: "permanently deletes", notText: "troupe topic alter",
+		},
 		"election": {
 			nodes: []Node{up, up, up}, partitions: []Partition{{Leader: -1, Voters: three}}, want: []Code{NoLeader},
 		},
