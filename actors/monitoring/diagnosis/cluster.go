@@ -215,7 +215,8 @@ func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 		f = fault(NodeDown, "node %d was shut down", n.ID).withRemedy("start node %d", n.ID)
 	default:
 		f = fault(NodeDown, "node %d is down or unreachable", n.ID).
-			withRemedy("start node %d; if it is running, check its network connection and peer.tls.stage", n.ID).
+			withRemedy("start node %d, and check its log if it exits; if it is running, check its network "+
+				"connection and peer.tls.stage", n.ID).
 			withRemedy("troupe cluster replace %d   # only if its disk is lost", n.ID)
 	}
 	f = f.withEvidence("%s", c.describeOutage(n)).withNodes(n.ID)

@@ -52,6 +52,7 @@ func TestDiagnoseCluster(t *testing.T) {
 			nodes: []Node{up, up, dead}, partitions: []Partition{{Leader: -1, Voters: []int32{3}}},
 			want: []Code{NodeDown, PartitionOffline},
 		},
+		"node that exits": {nodes: []Node{up, up, dead}, want: []Code{NodeDown}, text: "check its log if it exits"},
 		"disk low": {
 			nodes: []Node{up, {Connected: true, DiskLow: "x"}}, want: []Code{DiskLow},
 			text: "permanently deletes", notText: "troupe topic alter",
