@@ -278,5 +278,10 @@ func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {
 	if down != nil {
 		f = f.withRemedy("restore %s", nodeList(down))
 	}
+
+	// The recovery rejects a running node, so its own finding first leads to a replacement.
+	if slices.ContainsFunc(down, c.hasEmptyDisk) {
+		return f
+	}
 	return f.withRemedy("%s", recoverCommand(down))
 }

@@ -52,6 +52,10 @@ func TestDiagnoseCluster(t *testing.T) {
 			nodes: []Node{up, up, dead}, partitions: []Partition{{Leader: -1, Voters: []int32{3}}},
 			want: []Code{NodeDown, PartitionOffline},
 		},
+		"only replica on an empty disk": { // The recovery rejects a running node.
+			nodes: []Node{up, up, {EmptyDisk: true}}, partitions: []Partition{{Leader: -1, Voters: []int32{3}}},
+			want: []Code{NodeDown, PartitionOffline}, text: "cluster replace 3", notText: "cluster recover",
+		},
 		"node that exits": {nodes: []Node{up, up, dead}, want: []Code{NodeDown}, text: "check its log if it exits"},
 		"disk low": {
 			nodes: []Node{up, {Connected: true, DiskLow: "x"}}, want: []Code{DiskLow},
