@@ -252,12 +252,7 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 			withRemedy("check again in a few seconds; if it persists, check for quarantined replicas and slow disks"))
 	}
 	if belowMinISR != nil {
-		p := belowMinISR[0]
-		all = append(all, fault(BelowMinISR, "writes with acks=all are rejected in %s", List(belowMinISR)).
-			withEvidence("%s has %d of %d replicas in sync, and min.insync.replicas is %d",
-				p, p.InSync, len(p.Voters), p.MinISR).
-			withRemedy("restore the out-of-sync replicas").
-			withRemedy("troupe topic alter %s --set min.insync.replicas=%d   # reduces redundancy", p.Topic, p.InSync))
+		all = append(all, diagnoseBelowMinISR(belowMinISR))
 	}
 	if lagging != nil {
 		slices.Sort(laggingNodes)
@@ -268,6 +263,19 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 			withNodes(nodes...))
 	}
 	return all
+}
+
+func diagnoseBelowMinISR(partitions []Partition) Finding {
+	p := partitions[0]
+	f := fault(BelowMinISR, "writes with acks=all are rejected in %s", List(partitions)).
+		withEvidence("%s has %d of %d replicas in sync, and min.insync.replicas is %d",
+			p, p.InSync, len(p.Voters), p.MinISR).
+		withRemedy("restore the out-of-sync replicas")
+
+	if p.InSync == 0 { // The setting must be at least 1.
+		return f
+	}
+	return f.withRemedy("troupe topic alter %s --set min.insync.replicas=%d   # reduces redundancy", p.Topic, p.InSync)
 }
 
 func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {

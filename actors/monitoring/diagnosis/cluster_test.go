@@ -47,6 +47,10 @@ func TestDiagnoseCluster(t *testing.T) {
 		"below minimum ISR": {
 			nodes: []Node{up, up, dead}, partitions: degraded(3), want: []Code{NodeDown, BelowMinISR},
 		},
+		"empty ISR": {
+			nodes: []Node{up}, partitions: []Partition{{Leader: 1, Voters: []int32{1}, MinISR: 1}},
+			want: []Code{BelowMinISR}, notText: "min.insync.replicas=0",
+		},
 		"lagging replica": {nodes: []Node{up, up, up}, partitions: degraded(1), want: []Code{ReplicaLagging}},
 		"only replica down": {
 			nodes: []Node{up, up, dead}, partitions: []Partition{{Leader: -1, Voters: []int32{3}}},
