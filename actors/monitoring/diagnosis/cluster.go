@@ -138,11 +138,21 @@ func (c Cluster) diagnoseQuorum() Finding {
 	if empty := filter(missing, c.hasEmptyDisk); empty != nil {
 		f = f.withRemedy("stop %s, and restore the original data.dir or its volume if possible", nodeList(empty))
 	}
-	if f.Code == QuorumLost && !running {
-		f = f.withRemedy("%s", recoverCommand(missing))
+
+	switch {
+	case running:
+		return f
+	case f.Code == QuorumLost:
+		return f.withRemedy("%s", recoverCommand(missing))
+	default:
+		// Destroyed machines look like a network partition, in which a forced recovery would split
+		// the cluster. Only the operator can distinguish them, so print no command to copy.
+		return f.withRemedy("only if %s permanently lost their disks, follow %s", nodeList(missing), quorumLossGuide)
 	}
-	return f
 }
+
+const quorumLossGuide = "the section on permanent quorum loss in " +
+	"https://github.com/troupe-mq/troupe/blob/main/docs/guides/backup.md"
 
 func recoverCommand(lost []int32) string {
 	return fmt.Sprintf("troupe cluster recover --lost %q   # only after permanent disk loss; "+

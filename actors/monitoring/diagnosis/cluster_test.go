@@ -77,6 +77,10 @@ func TestDiagnoseCluster(t *testing.T) {
 			nodes: []Node{up, {ProbeError: "timeout"}, {ProbeError: "timeout"}},
 			want:  []Code{QuorumUnreachable}, notText: "recover",
 		},
+		"machines destroyed": {
+			nodes: []Node{up, {ProbeError: "timeout"}, {ProbeError: "timeout"}},
+			want:  []Code{QuorumUnreachable}, text: "only if nodes 2, 3 permanently lost their disks",
+		},
 		"all links down": {nodes: []Node{up, running, running}, want: []Code{QuorumLost}, notText: "recover"},
 		"one link down": {
 			nodes: []Node{up, {Connected: true, Disconnected: []int32{3}}, {Connected: true, Disconnected: []int32{2}}},
