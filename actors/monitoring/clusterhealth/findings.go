@@ -124,7 +124,7 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	SplitCluster: {
 		"configured peers run as separate clusters, so clients may write to either",
 		"choose the cluster to keep and stop the nodes of the others; start each with its original data directory " +
-			"or, if it never was a member, move its directory aside and start it with an empty one",
+			"or, if it has none, move its directory aside and start it with an empty one",
 	},
 	DuplicateAddress: {
 		"nodes advertise the same address, so clients send requests to the wrong node",

@@ -300,4 +300,9 @@ func TestMemberWithWrongVolumeIsOneCause(t *testing.T) {
 	if causes := c.Causes(); len(causes) != 1 || causes[0].Kind != SplitCluster {
 		t.Errorf("got causes %+v, want only %s", causes, SplitCluster)
 	}
+
+	// A member that lost its disk can have joined the other cluster, and has nothing to restore.
+	if text := fmt.Sprint(c.Findings); !strings.Contains(text, "if it has none, move its directory aside") {
+		t.Errorf("got %s, want a remedy for a member without its original directory", text)
+	}
 }
