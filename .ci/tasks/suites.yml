@@ -53,6 +53,15 @@ tasks:
           E2E_EXTENTS={{.ITEM}} go test -tags long,root -count=1 -vet=off -timeout 20m ./e2e ./e2e/chaos ./e2e/disks
           -run '^Test(PowerLoss$|OneDiskFills|AllDisksFill|KillsUnderLoad|CorruptMajority|Scrub|NodeDurable|TopicDeletion)'
 
+  e2e:remedies:
+    summary: Follow the printed remedies through 33 rounds of mistakes and faults (requires root and an idle machine)
+    deps: ['require:root', binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe', E2E_LATENCY: '1'}
+    cmds:
+      - >-
+        go test -tags long,root -count=3 -vet=off -timeout 60m -v -run TestRemediesRestoreService ./e2e/chaos
+        -rounds 11 {{.CLI_ARGS}}
+
   e2e:extended:
     summary: Run the corruption, crash, memory and metrics tests with their full sizes and durations
     deps: [binary]

@@ -20,6 +20,8 @@ type Config struct {
 	// kill and pause faults.
 	local bool
 	racks bool // each initial node is in a rack named after its ID
+	// args are additional server flags of nodes on hosts.
+	args []string
 	// tolerateStalls applies cluster.TolerateStalls, which also extends the recovery timeouts.
 	tolerateStalls bool
 }

@@ -82,6 +82,7 @@ func Start(t testing.TB, cfg Config) *Run {
 		if cfg.racks {
 			n.Args(fmt.Sprint("--broker.rack=", n.ID))
 		}
+		n.Args(cfg.args...)
 		r.launch(n)
 	}
 	r.Cluster.WaitReady()

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // Lab is a set of hosts and the network that connects them to each other and to the test process.
@@ -152,6 +154,16 @@ func (h *Host) IP() string { return h.addr.String() }
 
 // Do runs f in the host's network namespace, which its child processes and sockets inherit.
 func (h *Host) Do(f func() error) error { return h.netns.do(f) }
+
+// EnforcePermissions makes file permissions apply to the processes that the host starts from now
+// on, although they run as root.
+func (h *Host) EnforcePermissions() error {
+	return h.Do(func() error { // The capability bounding set belongs to the host's thread.
+		return errors.Join(
+			unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_DAC_OVERRIDE, 0, 0, 0),
+			unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_DAC_READ_SEARCH, 0, 0, 0))
+	})
+}
 
 // Data returns a data directory on the host's disk, or fallback if it has no disk.
 func (h *Host) Data(fallback string) string {
