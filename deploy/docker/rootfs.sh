@@ -24,10 +24,11 @@ add_shell() {
 	extract busybox-static "$arch" /bin/busybox 755 usr/bin/busybox
 	ln -s usr/bin bin
 	ln -s bash usr/bin/sh
-	for name in '[' awk base64 basename cat chmod chown cp cut date df dirname du echo egrep env expr false find \
-		grep gzip head hostname id kill less ln ls mkdir mktemp mv netstat nslookup od printf ps pwd readlink \
-		rm rmdir sed seq sha256sum sleep sort stat tail tar tee test timeout touch tr true uname uniq vi wc wget \
-		which whoami xargs xxd; do
+	for name in '[' awk base64 basename cat chgrp chmod chown cmp cp cut date df diff dirname du echo egrep env expr \
+		false fgrep find free getopt grep groups gunzip gzip head hostname id ip kill killall less ln ls md5sum mkdir \
+		mkfifo mktemp mv netstat nproc nslookup od paste pidof printf ps pwd readlink realpath rev rm rmdir route sed \
+		seq sha256sum shuf sleep sort stat sync tac tail tar tee telnet test timeout top touch tr true uname uniq \
+		unzip vi watch wc wget which whoami xargs xxd yes zcat; do
 		ln -s busybox "usr/bin/$name"
 	done
 
@@ -59,6 +60,10 @@ add_kafka_scripts() {
 		ln -s troupe usr/bin/kafka-$name
 	done
 	for tool in usr/bin/kafka-*; do ln -s "/$tool" "opt/kafka/bin/${tool##*/}.sh"; done
+
+	mkdir -p opt/bitnami/{kafka,scripts/kafka}
+	ln -s /opt/kafka/bin opt/bitnami/kafka/bin
+	ln -s /etc/confluent/docker/run opt/bitnami/scripts/kafka/run.sh
 }
 
 mkdir -p usr/bin
@@ -70,6 +75,7 @@ kafka)
 	add_shell
 	add_kafka_scripts
 	add_writable home/appuser var/lib/kafka{,/data} var/log/kafka tmp/{kafka-logs,kraft-combined-logs}
+	add_writable bitnami{,/kafka{,/data}}
 	install -d -m 775 etc/kafka/secrets mnt/shared/config
 	printf '%s\n' root:x:0:0::/:/bin/bash appuser:x:1000:1000::/home/appuser:/bin/bash >etc/passwd
 	printf '%s\n' root:x:0: appuser:x:1000: >etc/group
