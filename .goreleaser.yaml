@@ -9,8 +9,7 @@ env:
 before:
   hooks: [deploy/packages/generate-docs.sh]
 builds:
-  - &build
-    id: troupe
+  - id: troupe
     main: ./cmd/troupe
     flags: [-buildvcs=true] # --version needs the tag, commit and date
     tags: [cloud, disable_grpc_modules]
@@ -18,10 +17,6 @@ builds:
     mod_timestamp: "{{ .CommitTimestamp }}"
     # Windows builds cannot run the server (ADR 7).
     targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64, windows_arm64]
-  - <<: *build
-    id: troupe-sim
-    binary: troupe-sim
-    main: ./e2e/cmd/troupe-sim
 archives:
   - builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:

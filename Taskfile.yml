@@ -127,6 +127,16 @@ tasks:
     interactive: true
     cmds: ['.ci/observe {{.CLI_ARGS}}']
 
+  image:
+    desc: Build the container images, and load them into Docker
+    silent: true
+    cmds: [.ci/image]
+
+  fixtures:
+    desc: Build the pytest and Node.js test fixtures in dist/fixtures
+    silent: true
+    cmds: [.ci/fixtures]
+
   release:
     desc: Build archives, packages, SBOMs, the Helm chart and the images in dist (-- linux_amd64 selects one target)
     cmds: ['.ci/release/build {{.CLI_ARGS}}']

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -47,11 +46,20 @@ func writeReleaseFixtures(version string, artifacts []artifact) error {
 	return b.writePackages()
 }
 
-// writeTestFixtures packages a binary for this machine in dir, without third-party notices.
-func writeTestFixtures(binary, version, dir string) error {
+// writeLocalFixtures packages one binary in dir, without third-party notices.
+func writeLocalFixtures(binary, version, dir string) error {
+	goos, goarch, err := readTarget(binary)
+	if err != nil {
+		return err
+	}
+	target := goos + "/" + goarch
+	if _, ok := fixturePlatforms[target]; !ok {
+		return fmt.Errorf("%s is built for %s, but the fixtures require Linux or macOS on amd64 or arm64", binary, target)
+	}
+
 	return fixtureBuild{
 		version: version, licenses: []string{"LICENSE"},
-		binaries: map[string]string{runtime.GOOS + "/" + runtime.GOARCH: binary},
+		binaries: map[string]string{target: binary},
 		write:    func(name string, data []byte) error { return os.WriteFile(path.Join(dir, name), data, 0o644) },
 	}.writePackages()
 }

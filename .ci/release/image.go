@@ -7,9 +7,7 @@ import (
 	"maps"
 	"os"
 	"path"
-	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -20,12 +18,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-const (
-	registry   = "ghcr.io/troupe-mq/"
-	packageDir = ".task/debian" // downloads of deploy/docker/fetch-packages.sh
-)
+const registry = "ghcr.io/troupe-mq/"
 
-// variant describes an image (ADR 35). Its settings must match deploy/docker/Dockerfile.
+// variant defines the settings of an image (ADR 35). deploy/docker/rootfs.sh creates its files.
 type variant struct {
 	name       string // argument of deploy/docker/rootfs.sh
 	repository string
@@ -89,23 +84,41 @@ func writeReleaseImages(version, commit string, artifacts []artifact) error {
 	if err := build.writeArchives(writeArtifact); err != nil {
 		return err
 	}
-	if err := writeShellSBOM(version); err != nil {
-		return err
-	}
-	files, err := readTree(packageDir, "")
+
+	debian, err := openDebianArchive()
 	if err != nil {
 		return err
 	}
-	sources, err := encodeTar(slices.DeleteFunc(files, func(f file) bool { return strings.HasSuffix(f.name, ".deb") }))
+	sources, err := debian.readSources()
 	if err != nil {
 		return err
 	}
-	return writeArtifact("troupe-kafka_"+version+"_sources.tar", sources)
+	if err := writeShellSBOM(version, sources); err != nil {
+		return err
+	}
+
+	archive, err := encodeTar(sources)
+	if err != nil {
+		return err
+	}
+	return writeArtifact("troupe-kafka_"+version+"_sources.tar", archive)
 }
 
-// writeTestImages writes the images of a binary for this machine's architecture to dir.
-func writeTestImages(binary, version, dir string) error {
-	build := imageBuild{version: version, binaries: map[string]string{runtime.GOARCH: binary}}
+// writeLocalImages writes the images of one Linux binary to dir, without third-party notices.
+func writeLocalImages(binary, version, dir string) error {
+	goos, goarch, err := readTarget(binary)
+	if err != nil {
+		return err
+	}
+	if goos != "linux" || (goarch != "amd64" && goarch != "arm64") {
+		return fmt.Errorf("%s is built for %s/%s, but an image requires linux/amd64 or linux/arm64", binary, goos, goarch)
+	}
+
+	build := imageBuild{
+		version:  version,
+		binaries: map[string]string{goarch: binary},
+		licenses: []string{"LICENSE"},
+	}
 	return build.writeArchives(func(name string, data []byte) error {
 		return os.WriteFile(path.Join(dir, name), data, 0o644)
 	})
@@ -113,9 +126,19 @@ func writeTestImages(binary, version, dir string) error {
 
 // writeArchives calls write with one archive per variant, which contains all architectures.
 func (b imageBuild) writeArchives(write func(name string, data []byte) error) error {
-	if err := runScript("deploy/docker/fetch-packages.sh", packageDir); err != nil {
+	debian, err := openDebianArchive()
+	if err != nil {
 		return err
 	}
+	packageDir, err := os.MkdirTemp("", "troupe-packages")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(packageDir)
+	if err := debian.unpackBinaries(packageDir); err != nil {
+		return err
+	}
+
 	images := map[string][]v1.Image{}
 	for _, arch := range slices.Sorted(maps.Keys(b.binaries)) {
 		binary, err := newBinaryLayer(b.binaries[arch], b.licenses)
@@ -123,13 +146,14 @@ func (b imageBuild) writeArchives(write func(name string, data []byte) error) er
 			return err
 		}
 		for _, v := range variants {
-			image, err := b.newImage(v, arch, binary)
+			image, err := b.newImage(v, arch, packageDir, binary)
 			if err != nil {
 				return err
 			}
 			images[v.name] = append(images[v.name], image)
 		}
 	}
+
 	for _, v := range variants {
 		archive, err := encodeImages(registry+v.repository, b.version, images[v.name])
 		if err != nil {
@@ -142,8 +166,8 @@ func (b imageBuild) writeArchives(write func(name string, data []byte) error) er
 	return nil
 }
 
-func (b imageBuild) newImage(v variant, arch string, binary v1.Layer) (v1.Image, error) {
-	layer, err := newVariantLayer(v, arch)
+func (b imageBuild) newImage(v variant, arch, packageDir string, binary v1.Layer) (v1.Image, error) {
+	layer, err := newVariantLayer(v, arch, packageDir)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func newBinaryLayer(binaryPath string, licenses []string) (v1.Layer, error) {
 }
 
 // newVariantLayer returns a layer with the files that deploy/docker/rootfs.sh creates.
-func newVariantLayer(v variant, arch string) (v1.Layer, error) {
+func newVariantLayer(v variant, arch, packageDir string) (v1.Layer, error) {
 	dir, err := os.MkdirTemp("", "troupe-rootfs")
 	if err != nil {
 		return nil, err

@@ -4,8 +4,8 @@
 //
 // GoReleaser runs "release sbom BINARY NOTICES DOCUMENT" to write the SBOM of each binary.
 //
-// For tests, "release images BINARY VERSION DIR" instead writes only the images of one binary, and
-// "release fixtures BINARY VERSION DIR" writes only its wheel and npm package.
+// "release images BINARY VERSION DIR" instead writes only the images of one binary, and "release
+// fixtures BINARY VERSION DIR" only its wheel and npm package. Neither needs GoReleaser.
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
+	"debug/buildinfo"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,13 +36,13 @@ func main() {
 		return
 	}
 	if len(os.Args) == 5 && os.Args[1] == "images" {
-		if err := writeTestImages(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+		if err := writeLocalImages(os.Args[2], os.Args[3], os.Args[4]); err != nil {
 			log.Fatalf("build the images: %v", err)
 		}
 		return
 	}
 	if len(os.Args) == 5 && os.Args[1] == "fixtures" {
-		if err := writeTestFixtures(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+		if err := writeLocalFixtures(os.Args[2], os.Args[3], os.Args[4]); err != nil {
 			log.Fatalf("package the test fixtures: %v", err)
 		}
 		return
@@ -64,6 +65,24 @@ func main() {
 
 // artifact is an entry of GoReleaser's artifacts.json.
 type artifact struct{ Name, Path, Goos, Goarch, Type string }
+
+// readTarget returns the operating system and architecture that a Go binary is built for.
+func readTarget(binary string) (goos, goarch string, err error) {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return "", "", err
+	}
+
+	for _, setting := range info.Settings {
+		switch setting.Key {
+		case "GOOS":
+			goos = setting.Value
+		case "GOARCH":
+			goarch = setting.Value
+		}
+	}
+	return goos, goarch, nil
+}
 
 func readJSON(name string, v any) error {
 	b, err := os.ReadFile(name)

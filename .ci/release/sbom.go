@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -81,14 +80,13 @@ var sourceFields = regexp.MustCompile(`(?ms)^Source: (\S+)$.*?^Version: (\S+)$`)
 
 // writeShellSBOM lists the programs that the Kafka-compatible image adds to the binary. Scanners
 // cannot find them in the image, because it has no package database.
-func writeShellSBOM(version string) error {
-	descriptions, err := filepath.Glob(packageDir + "/*.dsc")
-	if err != nil {
-		return err
-	}
+func writeShellSBOM(version string, sources []file) error {
 	var components []cdx.Component
-	for _, name := range descriptions {
-		component, err := readSourcePackage(name)
+	for _, source := range sources {
+		if !strings.HasSuffix(source.name, ".dsc") {
+			continue
+		}
+		component, err := parseSourcePackage(source)
 		if err != nil {
 			return err
 		}
@@ -107,15 +105,11 @@ func writeShellSBOM(version string) error {
 	return writeArtifact("troupe-kafka_"+version+"_shell.cdx.json", data)
 }
 
-// readSourcePackage returns the component that a Debian source control file describes.
-func readSourcePackage(path string) (cdx.Component, error) {
-	description, err := os.ReadFile(path)
-	if err != nil {
-		return cdx.Component{}, err
-	}
-	fields := sourceFields.FindStringSubmatch(string(description))
+// parseSourcePackage returns the component that a Debian source control file describes.
+func parseSourcePackage(control file) (cdx.Component, error) {
+	fields := sourceFields.FindStringSubmatch(string(control.data))
 	if fields == nil {
-		return cdx.Component{}, fmt.Errorf("%s has no Source or Version field", path)
+		return cdx.Component{}, fmt.Errorf("%s has no Source or Version field", control.name)
 	}
 	name, version := fields[1], fields[2]
 	license, ok := shellLicenses[name]

@@ -247,7 +247,11 @@ tasks:
 
   test:release:
     summary: Build the release artifacts and run release:check and release:fixtures
-    cmds: [{task: release}, {task: 'release:check'}, {task: 'release:fixtures'}]
+    cmds:
+      - go test -C .ci/release .
+      - task: release
+      - task: release:check
+      - task: release:fixtures
 
   release:fixtures:
     summary: Install and test the wheel and the npm package from dist (requires Python and Node.js)

@@ -47,7 +47,6 @@ jobs:
             fi
           done
       - run: ./task vulncheck:current
-      - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
       - name: Build and check the artifacts
         run: ./task release && sudo .ci/release/check
       - name: Create a draft release

@@ -1,9 +1,8 @@
-# Local three-node cluster: docker compose -f deploy/docker/compose.yaml up
+# Local three-node cluster: ./task image && docker compose -f deploy/docker/compose.yaml up
 # Connect to localhost:9092 from the host or node1:19092 from other containers. Authentication is
 # disabled, so ports are published only on the loopback interface. The console is at http://localhost:9094.
 x-node: &node
-  build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
-  image: ${TROUPE_IMAGE:-troupe}
+  image: ${TROUPE_IMAGE:-troupe:0.1.0}
   restart: unless-stopped
   stop_grace_period: 20s
 

@@ -1,23 +1,28 @@
 #!/usr/bin/env bash
-# Creates the files of an image, except for the binary, its licenses and the CA certificates. The
-# Dockerfile and .ci/release assign each group-writable file to the image's user.
+# Creates the files of an image, except for the binary, its licenses and the CA certificates.
+# .ci/release assigns each group-writable file to the image's user. This script also runs on macOS,
+# so it must not use GNU options.
 #
 # Usage: rootfs.sh DIR minimal
-#        rootfs.sh DIR kafka ARCH PACKAGES    PACKAGES is the directory of fetch-packages.sh
+#        rootfs.sh DIR kafka ARCH PACKAGES    PACKAGES has each Debian package as NAME_ARCH.tar
 set -euo pipefail
 umask 022
-here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 variant=$2
 arch=${3-}
-packages=$(realpath "${4-.}")
+packages=$(cd "${4-.}" && pwd)
 mkdir -p "$1"
 cd "$1"
 
 # Docker copies a directory's mode to a new volume, so this mode lets any user ID use the volume.
-add_writable() { install -d -m 1777 "$@"; }
+add_writable() { mkdir -p "$@" && chmod 1777 "$@"; }
 
 # Usage: extract PACKAGE ARCH FILE MODE DESTINATION
-extract() { dpkg-deb --fsys-tarfile "$packages/$1"_*_"$2".deb | tar -xO ".$3" | install -D -m "$4" /dev/stdin "$5"; }
+extract() {
+	mkdir -p "$(dirname "$5")"
+	tar -xOf "$packages/$1_$2.tar" ".$3" >"$5"
+	chmod "$4" "$5"
+}
 
 add_shell() {
 	extract bash-static "$arch" /bin/bash-static 755 usr/bin/bash
@@ -51,7 +56,8 @@ add_kafka_scripts() {
 	install -d -m 775 etc/confluent/docker # Testcontainers edits these scripts
 	install -m 775 "$here"/kafka/confluent/* etc/confluent/docker
 	for name in bash-config configure ensure; do
-		echo '#!/bin/bash' | install -m 775 /dev/stdin etc/confluent/docker/$name
+		echo '#!/bin/bash' >etc/confluent/docker/$name
+		chmod 775 etc/confluent/docker/$name
 	done
 	ln -s /etc/confluent/docker/{run,launch} etc/kafka/docker
 	install -m 755 "$here"/kafka/bin/* usr/bin

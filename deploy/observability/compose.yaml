@@ -1,4 +1,5 @@
-# Three nodes with a monitoring stack, for local evaluation: docker compose -f deploy/observability/compose.yaml up
+# Three nodes with a monitoring stack, for local evaluation:
+#   ./task image && docker compose -f deploy/observability/compose.yaml up
 # No service requires authentication, so ports are published only on the loopback interface.
 name: troupe-observability
 

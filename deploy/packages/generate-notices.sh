@@ -24,7 +24,7 @@ echo "Troupe contains the following software. The source of each module is avail
 {
 	printf 'Go\t%s\t%s\n' "$(go env GOROOT)" "$(go env GOROOT)"
 	for os in linux darwin windows; do
-		GOOS=$os go list -deps -tags cloud,disable_grpc_modules -f "$format" ./cmd/troupe ./e2e/cmd/troupe-sim
+		GOOS=$os go list -deps -tags cloud,disable_grpc_modules -f "$format" ./cmd/troupe
 	done
 } | sort -u | while IFS=$'\t' read -r module root dir; do
 	find_licenses "$module" "$root" "$dir"

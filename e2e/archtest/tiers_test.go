@@ -15,6 +15,8 @@ import (
 
 // tasksWithoutTier lists the tasks that no tier runs, with the reason.
 var tasksWithoutTier = map[string]string{
+	"fixtures":           "packages the local binary; release:fixtures tests the same packages",
+	"image":              "loads images into the user's Docker; e2e:containers tests the same images",
 	"default":            notSuite,
 	"more":               notSuite,
 	"observe":            notSuite,
