@@ -1,5 +1,5 @@
 // Package guides executes the commands of the user guides from their Markdown source. Run it with
-// `./task e2e:guides`, which requires Linux, user namespaces, Bash, curl and OpenSSL.
+// `./task e2e:guides`, which requires Linux, user namespaces, Bash, curl, OpenSSL and Python.
 //
 // A scenario in testdata is a Bash script with directives that select a code block or inline code from a
 // guide. TEXT must equal the code or occur in only one snippet:
@@ -9,5 +9,6 @@
 //	@paste GUIDE TEXT   inserts the code without capturing its output
 //	@skip GUIDE TEXT    declares that the code is not executed
 //
-// The default test suite checks that every sh block and inline troupe command has a directive.
+// The default test suite checks that every sh block, python block and inline troupe command has a
+// directive.
 package guides

@@ -48,7 +48,7 @@ func loadGuides(t *testing.T) map[string]snippets {
 		all[name] = snippets{}
 		for _, m := range markdownCode.FindAllStringSubmatch(readFile(t, "../../docs/"+file), -1) {
 			switch indent, language, block, inline := m[1], m[2], m[3], m[4]; {
-			case language == "sh":
+			case language == "sh" || language == "python":
 				all[name][strings.ReplaceAll("\n"+block, "\n"+indent, "\n")[1:]] = true
 			case inline != "": // Inline code without arguments usually only names a command.
 				all[name][inline] = all[name][inline] ||

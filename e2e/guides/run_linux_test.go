@@ -41,6 +41,25 @@ func enableLoopback() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
 }
 
+// installPythonClient runs the tutorial's installation step in dir. The scenario cannot run it,
+// because its network namespace has no route to the package index.
+func installPythonClient(ctx context.Context, t *testing.T, dir string) {
+	t.Helper()
+	steps := loadGuides(t)["start"].find("pip install")
+	if len(steps) != 1 {
+		t.Fatalf("the tutorial must have one pip install step, got %q", steps)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	c := exec.CommandContext(ctx, "bash", "-ec", steps[0])
+	c.Dir = dir
+	if output, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", steps[0], err, output)
+	}
+}
+
 // Each scenario has its own network namespace, so it can use the documented ports, and its own PID
 // namespace, so its nodes cannot outlive it.
 func TestGuides(t *testing.T) {
@@ -64,6 +83,10 @@ func TestGuides(t *testing.T) {
 			c := exec.CommandContext(ctx, "bash", "-ec", script, name, binary, self, root)
 			c.Dir, c.Stdout = t.TempDir(), t.Output()
 			c.Stderr, c.Env = c.Stdout, []string{"HOME=" + c.Dir, "TMPDIR=" + c.Dir, "PATH=" + os.Getenv("PATH")}
+			if name == "getting-started" {
+				installPythonClient(ctx, t, filepath.Join(c.Dir, "troupe"))
+			}
+
 			c.SysProcAttr = &syscall.SysProcAttr{
 				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
 				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
