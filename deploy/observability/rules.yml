@@ -18,8 +18,11 @@ groups:
           sum by (le, cluster_id) (rate(troupe_request_duration_seconds_bucket{api="Produce"}[1m])))
       - record: troupe:commit_duration_seconds:p99
         expr: histogram_quantile(0.99, sum by (le, cluster_id) (rate(troupe_raft_commit_duration_seconds_bucket[1m])))
+      # After a coordinator moves, two nodes briefly have a series for the same partition.
       - record: troupe:group_lag_records:sum
-        expr: sum by (cluster_id, group, topic) (troupe_group_lag_records)
+        expr: >-
+          sum by (cluster_id, group, topic)
+          (max by (cluster_id, group, topic, partition) (last_over_time(troupe_group_lag_records[1m])))
       - record: troupe:group_members:max
         expr: max by (cluster_id, group) (last_over_time(troupe_group_members[1m]))
       # rate() misses the first requests with a new error code, so the ratio could exceed 1.
@@ -240,7 +243,7 @@ groups:
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#trouperequesterrorratehigh
       - alert: TroupeUploadLagHigh
         expr: >-
-          sum by (cluster_id, node_id) (troupe_tiering_upload_lag_bytes)
+          sum by (cluster_id, node_id) (last_over_time(troupe_tiering_upload_lag_bytes[1m]))
           > max by (cluster_id, node_id) (troupe_storage_free_bytes)
           unless on (cluster_id, node_id)
           label_replace(troupe:cluster_problems:max{kind="disk-low"} > 0, "node_id", "$1", "node", "(.+)")
@@ -250,21 +253,21 @@ groups:
           summary: 'Node {{ $labels.node_id }} has more data awaiting upload than free disk space.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupeuploadlaghigh
       - alert: TroupeMirrorLagHigh
-        expr: max by (cluster_id, mirror) (troupe_mirror_lag_seconds) > 60
+        expr: max by (cluster_id, mirror) (last_over_time(troupe_mirror_lag_seconds[1m])) > 60
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Mirror {{ $labels.mirror }} lags by more than one minute.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorlaghigh
       - alert: TroupeMirrorPartitionsStopped
-        expr: max by (cluster_id, mirror) (troupe_mirror_partitions_stopped) > 0
+        expr: max by (cluster_id, mirror) (last_over_time(troupe_mirror_partitions_stopped[1m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'Mirror {{ $labels.mirror }} has stopped partitions.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorpartitionsstopped
       - alert: TroupeMirrorSyncFailing
-        expr: max by (cluster_id, mirror) (troupe_mirror_sync_problems) > 0
+        expr: max by (cluster_id, mirror) (last_over_time(troupe_mirror_sync_problems[1m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -272,7 +275,7 @@ groups:
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupemirrorsyncfailing
       - alert: TroupeBackupStale
         expr: >-
-          max by (cluster_id) (troupe_backup_age_seconds)
+          max by (cluster_id) (last_over_time(troupe_backup_age_seconds[1m]))
           > 2 * max by (cluster_id) (troupe_backup_interval_seconds)
         for: 10m
         labels: {severity: warning}
@@ -280,7 +283,7 @@ groups:
           summary: 'No restore point has been created for {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/troupe-mq/troupe/blob/main/docs/guides/runbooks.md#troupebackupstale
       - alert: TroupePoolNearlyFull
-        expr: max by (cluster_id, node_id, pool, largest_user) (troupe_pool_usage{largest_user!=""})
+        expr: max by (cluster_id, node_id, pool, largest_user) (last_over_time(troupe_pool_usage{largest_user!=""}[1m]))
         for: 2m
         labels: {severity: warning, kind: pool-nearly-full, node: '{{ $labels.node_id }}'}
         annotations:

@@ -684,3 +684,40 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="TroupeProblemWarning", kind="cpu-starved", node="3"}', value: 1}
+  # A series that is pushed directly to Prometheus ends without a staleness marker, and remains visible for five minutes.
+  # Neither a brief condition nor the last values of a former leader or coordinator may count for that long.
+  - interval: 30s
+    input_series:
+      - series: troupe_pool_usage{cluster_id="ok", node_id="1", pool="groups", largest_user="User:jobs"}
+        values: '_ 0.85'
+      - series: troupe_mirror_lag_seconds{cluster_id="ok", node_id="1", mirror="m"}
+        values: 100x3
+      - series: troupe_mirror_partitions_stopped{cluster_id="ok", node_id="1", mirror="m"}
+        values: 1x3
+      - series: troupe_mirror_sync_problems{cluster_id="ok", node_id="1", mirror="m"}
+        values: 1x3
+      - series: troupe_tiering_upload_lag_bytes{cluster_id="ok", node_id="1"}
+        values: 200x3
+      - series: troupe_storage_free_bytes{cluster_id="ok", node_id="1"}
+        values: 100x12
+      - series: troupe_backup_age_seconds{cluster_id="ok", node_id="1"}
+        values: 300x15
+      - series: troupe_backup_interval_seconds{cluster_id="ok", node_id="2"}
+        values: 60x24
+      - series: troupe_group_lag_records{cluster_id="ok", node_id="1", group="g", topic="t", partition="0"}
+        values: 70x3
+      - series: troupe_group_lag_records{cluster_id="ok", node_id="2", group="g", topic="t", partition="0"}
+        values: _x4 70x8
+      - series: troupe_group_lag_records{cluster_id="ok", node_id="2", group="g", topic="t", partition="1"}
+        values: _x4 5x8
+    alert_rule_test:
+      - {alertname: TroupePoolNearlyFull, eval_time: 4m}
+      - {alertname: TroupeMirrorLagHigh, eval_time: 6m}
+      - {alertname: TroupeMirrorPartitionsStopped, eval_time: 6m}
+      - {alertname: TroupeMirrorSyncFailing, eval_time: 6m}
+      - {alertname: TroupeUploadLagHigh, eval_time: 6m}
+      - {alertname: TroupeBackupStale, eval_time: 11m}
+    promql_expr_test:
+      - expr: troupe:group_lag_records:sum
+        eval_time: 2m
+        exp_samples: [{labels: 'troupe:group_lag_records:sum{cluster_id="ok", group="g", topic="t"}', value: 75}]
