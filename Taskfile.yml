@@ -122,7 +122,7 @@ tasks:
     cmds: ['go run ./e2e/bench {{.CLI_ARGS}}']
 
   observe:
-    desc: Run a local cluster with sample traffic, an OpenTelemetry Collector, Prometheus and dashboards
+    desc: Run a local cluster with sample traffic, Prometheus and dashboards
     silent: true
     interactive: true
     cmds: ['.ci/observe {{.CLI_ARGS}}']

@@ -53,18 +53,30 @@ func writeScript(t *testing.T, path, body string) {
 	}
 }
 
-// installTools makes the Collector and Prometheus available only through PATH, and returns their
-// directory.
-func installTools(t *testing.T) string {
+// installPrometheus makes Prometheus available only through PATH, hides any installed Collector,
+// and returns the directory that it added to PATH.
+func installPrometheus(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for tool, name := range map[string]string{"collector": "otelcol-contrib", "prometheus": "prometheus"} {
-		writeScript(t, filepath.Join(dir, name), fmt.Sprintf(`exec %q "$@"`, toolPath(t, tool)))
-		t.Setenv(strings.ToUpper(tool), "")
+	writeScript(t, filepath.Join(dir, "prometheus"), fmt.Sprintf(`exec %q "$@"`, toolPath(t, "prometheus")))
+	for _, name := range []string{"otelcol-contrib", "otelcol"} {
+		writeScript(t, filepath.Join(dir, name), "exit 1")
 	}
+
+	t.Setenv("PROMETHEUS", "")
+	t.Setenv("COLLECTOR", "")
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return dir
 }
+
+// installCollector makes the Collector available in a directory of PATH.
+func installCollector(t *testing.T, dir string) {
+	t.Helper()
+	writeScript(t, filepath.Join(dir, "otelcol-contrib"), fmt.Sprintf(`exec %q "$@"`, toolPath(t, "collector")))
+}
+
+// asPrometheus2 starts a script that describes itself as a Prometheus without an OTLP receiver.
+const asPrometheus2 = `case $1 in --help | --version) exec echo prometheus, version 2.40.0 ;; esac; `
 
 // waitStopped checks the exit code and the output, and that no descendant is still running.
 func (l launcher) waitStopped(code int, output ...string) {
@@ -83,7 +95,25 @@ func (l launcher) waitStopped(code int, output ...string) {
 }
 
 func TestObserveLauncherShowsDashboards(t *testing.T) {
-	installTools(t)
+	// Only pushed metrics have a sample lifetime, and only a scrape creates the series "up".
+	t.Run("direct OTLP", func(t *testing.T) {
+		installPrometheus(t)
+		checkLauncherDashboards(t, `troupe_otlp_sample_lifetime_seconds unless on () up`)
+	})
+	t.Run("old Prometheus scrapes", func(t *testing.T) {
+		script := asPrometheus2 + fmt.Sprintf(`exec %q "$@"`, toolPath(t, "prometheus"))
+		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), script)
+		checkLauncherDashboards(t, `up{job="troupe"} == 1 unless on () troupe_otlp_sample_lifetime_seconds`)
+	})
+	t.Run("installed Collector", func(t *testing.T) {
+		installCollector(t, installPrometheus(t))
+		checkLauncherDashboards(t, `troupe_otlp_sample_lifetime_seconds and on () up{job="collector"} == 1`)
+	})
+}
+
+// checkLauncherDashboards runs the launcher. pipelineQuery must return a series only if the metrics
+// take the expected path to Prometheus.
+func checkLauncherDashboards(t *testing.T, pipelineQuery string) {
 	if busy, err := net.Listen("tcp", "127.0.0.1:9090"); err == nil { // otherwise, it is already in use
 		defer busy.Close()
 	}
@@ -94,13 +124,19 @@ func TestObserveLauncherShowsDashboards(t *testing.T) {
 	if len(urls) != 1 || port == nil {
 		t.Fatal("want exactly one URL and a replacement for port 9090")
 	}
-	awaitData(t, map[string]*prometheus{"sample traffic": {"127.0.0.1:" + port[1]}}, map[string]string{
+
+	server := &prometheus{"127.0.0.1:" + port[1]}
+	awaitData(t, map[string]*prometheus{"sample traffic": server}, map[string]string{
+		"pipeline":     pipelineQuery,
 		"groups":       `troupe_group_lag_records{group="demo-analytics"}`,
 		"share groups": `troupe_share_deliveries_total > 0`,
 		"transactions": `troupe_transactions_ended_total > 0`,
 		"quotas":       `troupe_quota_used_total > 0`,
 		"rules":        `troupe:produce_records:rate1m > 0`,
 	})
+	nodeURL, _, _ := strings.Cut(urls[0], "/console/")
+	awaitData(t, map[string]*prometheus{"metric names": server}, scrapedMetricQueries(t, nodeURL))
+
 	page, err := fetchBody(timeoutContext(t, time.Minute), urls[0])
 	boards := map[string]bool{}
 	for _, m := range regexp.MustCompile(`href="/console/dashboards/([\w-]+)`).FindAllSubmatch(page, -1) {
@@ -113,19 +149,50 @@ func TestObserveLauncherShowsDashboards(t *testing.T) {
 	l.waitStopped(0)
 }
 
+// scrapedMetricQueries returns a query for each metric that a node serves. Prometheus and the
+// Collector translate OTLP names themselves, and must arrive at the same names and labels.
+func scrapedMetricQueries(t *testing.T, nodeURL string) map[string]string {
+	t.Helper()
+	text, err := fetchBody(timeoutContext(t, time.Minute), nodeURL+"/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The metrics of the Prometheus client library have no node_id, and are not exported.
+	queries := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^(\w+)\{.*node_id=`).FindAllSubmatch(text, -1) {
+		queries[string(m[1])] = string(m[1]) + `{cluster_id!="", node_id="1"}`
+	}
+	if len(queries) == 0 {
+		t.Fatalf("the node serves no metrics:\n%s", text)
+	}
+	return queries
+}
+
 func TestObserveLauncherFailures(t *testing.T) {
 	t.Run("old Prometheus is replaced", func(t *testing.T) {
-		writeScript(t, filepath.Join(installTools(t), "prometheus"), "echo prometheus, version 2.39.1")
+		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), "echo prometheus, version 2.39.1")
 		startLauncher(t, 0).waitStopped(1, "version 2.39 is older than 2.40", "build requested: prometheus.")
 	})
+	t.Run("old Prometheus without a version is replaced", func(t *testing.T) {
+		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), "echo prometheus, version")
+		startLauncher(t, 0).waitStopped(1, "does not report its version", "build requested: prometheus.")
+	})
+	for name, value := range map[string]string{"COLLECTOR": "build", "ZIPKIN_URL": "http://127.0.0.1:9411"} {
+		t.Run(name+" requests a Collector", func(t *testing.T) {
+			installPrometheus(t)
+			t.Setenv(name, value)
+			startLauncher(t, 0).waitStopped(1, "build requested: collector.")
+		})
+	}
 	t.Run("selected Collector is not replaced", func(t *testing.T) {
-		path := filepath.Join(installTools(t), "custom")
+		path := filepath.Join(installPrometheus(t), "custom")
 		writeScript(t, path, "echo unknown exporter; exit 1")
 		t.Setenv("COLLECTOR", path)
 		startLauncher(t, 0).waitStopped(1, "cannot use COLLECTOR="+path, "unknown exporter")
 	})
 	t.Run("Kafka port is in use", func(t *testing.T) {
-		installTools(t)
+		installPrometheus(t)
 		port := cluster.FreeRange(t, 30)
 		busy, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
@@ -134,15 +201,19 @@ func TestObserveLauncherFailures(t *testing.T) {
 		defer busy.Close()
 		startLauncher(t, port).waitStopped(1, fmt.Sprintf("port %d for node 1 is unavailable", port))
 	})
+	t.Run("old Prometheus cannot scrape a secured cluster", func(t *testing.T) {
+		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), asPrometheus2)
+		startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1", "--sasl").
+			waitStopped(1, "401 Unauthorized", "for a secured cluster, set PROMETHEUS=build")
+	})
 	t.Run("Prometheus fails", func(t *testing.T) {
-		writeScript(t, filepath.Join(installTools(t), "prometheus"),
-			`[ "$1" != --version ] || exec echo prometheus, version 2.40.0; echo corrupt WAL >&2; exit 3`)
+		writeScript(t, filepath.Join(installPrometheus(t), "prometheus"), asPrometheus2+"echo corrupt WAL >&2; exit 3")
 		startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1").
 			waitStopped(1, "prometheus exited unexpectedly (exit status 3)", "corrupt WAL")
 	})
 	for signal, code := range map[syscall.Signal]int{syscall.SIGHUP: 0, syscall.SIGKILL: -1} {
 		t.Run(signal.String(), func(t *testing.T) {
-			installTools(t)
+			installPrometheus(t)
 			l := startLauncher(t, cluster.FreeRange(t, 10), "--nodes=1")
 			l.waitOutputWithin("Waiting for the first metrics", launcherTimeout)
 			_ = l.cmd.Process.Signal(signal)

@@ -91,7 +91,7 @@ func readConsoleTrace(ctx context.Context, url string) (map[string]displayedSpan
 func TestObserveZipkinMatchesConsole(t *testing.T) {
 	zipkin := startZipkin(t)
 	t.Setenv("ZIPKIN_URL", zipkin)
-	installTools(t)
+	installCollector(t, installPrometheus(t))
 	port := cluster.FreeRange(t, 30)
 	l := startLauncher(t, port, "--topic=traced:1")
 	l.waitOutputWithin("Dashboards:", launcherTimeout)

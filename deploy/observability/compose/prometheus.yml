@@ -1,4 +1,4 @@
-# Scrapes the metrics that the nodes push to the collector. "./task observe" also uses this file, with a local target.
+# Scrapes the metrics that the nodes push to the collector. "./task observe" uses this file if it runs a Collector.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

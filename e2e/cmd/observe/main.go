@@ -1,8 +1,8 @@
 //go:build unix
 
-// Command observe implements "./task observe". It runs a development cluster with sample traffic,
-// an OpenTelemetry Collector and Prometheus, and prints the URL of the dashboards. It must run in
-// the repository root. Arguments after "--" are passed to "troupe dev".
+// Command observe implements "./task observe". It runs a development cluster with sample traffic
+// and Prometheus, and prints the URL of the dashboards. It must run in the repository root.
+// Arguments after "--" are passed to "troupe dev".
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,72 +50,163 @@ func main() {
 // run runs the stack until ctx is canceled or a program fails, and returns the cause after all
 // programs have exited.
 func run(ctx context.Context, troupe, dir string, devArgs []string) error {
-	prometheus, err := prometheusTool.resolve(ctx)
-	if err != nil {
+	s := &stack{supervisor: supervisor{dir: dir}, troupe: troupe, devArgs: devArgs}
+	if err := s.prepare(ctx); err != nil {
 		return err
 	}
-	collector, err := collectorTool.resolve(ctx)
-	if err != nil {
-		return err
-	}
-	ports, err := selectPorts()
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	ctx, fail := context.WithCancelCause(ctx)
-	s := &stack{supervisor: supervisor{dir: dir, fail: fail}, ports: ports}
+
+	ctx, s.fail = context.WithCancelCause(ctx)
 	defer s.stopAll()
-	if err := s.startCollector(ctx, collector); err != nil {
+
+	start := s.startScraping
+	switch {
+	case s.collector != nil:
+		start = s.startWithCollector
+	case s.prometheus.receivesOTLP:
+		start = s.startPushing
+	}
+	if err := start(ctx); err != nil {
 		return err
 	}
-	cluster, err := s.startCluster(ctx, troupe, devArgs)
-	if err != nil {
+	if err := s.awaitMetrics(ctx); err != nil {
 		return err
 	}
-	if err := s.startPrometheus(ctx, prometheus); err != nil {
-		return err
-	}
+
 	fmt.Printf(`
 Dashboards: %s/console/dashboards?range=5m
 
 Bootstrap servers: %s
 Logs are in %s. Ctrl-C stops all programs and preserves their data.
-`, cluster.Nodes[0].HTTP, cluster.Bootstrap, dir)
+`, s.cluster.Nodes[0].HTTP, s.cluster.Bootstrap, dir)
 	<-ctx.Done()
 	return context.Cause(ctx)
 }
 
-// stack connects the programs: nodes push telemetry to the Collector, Prometheus scrapes the
-// Collector, and the console queries Prometheus.
+// stack connects the programs. Metrics reach Prometheus in one of three ways, depending on the
+// installed programs, and the console queries Prometheus.
 type stack struct {
 	supervisor
-	ports ports
+	troupe  string // path of the broker binary
+	devArgs []string
+
+	prometheus *program
+	collector  *program // nil unless one is installed or requested
+	ports      ports
+	cluster    clusterInfo // set by startCluster
 }
 
 // ports holds the decimal port numbers of the Collector and Prometheus.
 type ports struct{ otlpGRPC, otlpHTTP, exporter, prometheus string }
 
-// selectPorts returns the standard ports, and replaces those that are in use. An installed
-// Prometheus or Collector often also runs as a service.
-func selectPorts() (ports, error) {
-	p := ports{otlpGRPC: "4317", otlpHTTP: "4318", exporter: "8889", prometheus: "9090"}
-	for _, port := range []*string{&p.otlpGRPC, &p.otlpHTTP, &p.exporter, &p.prometheus} {
+// prepare selects the programs and their ports, and creates the log directory.
+func (s *stack) prepare(ctx context.Context) (err error) {
+	if s.prometheus, err = resolvePrometheus(ctx); err != nil {
+		return err
+	}
+	if s.collector, err = resolveCollector(ctx); err != nil {
+		return err
+	}
+
+	s.ports = ports{otlpGRPC: "4317", otlpHTTP: "4318", exporter: "8889", prometheus: "9090"}
+	needed := []*string{&s.ports.prometheus}
+	if s.collector != nil {
+		needed = append(needed, &s.ports.otlpGRPC, &s.ports.otlpHTTP, &s.ports.exporter)
+	}
+	if err := replaceBusyPorts(needed); err != nil {
+		return err
+	}
+
+	return os.MkdirAll(s.dir, 0o755)
+}
+
+// startPushing starts nodes that push their metrics directly to Prometheus.
+func (s *stack) startPushing(ctx context.Context) error {
+	fmt.Println("The nodes will push their metrics to Prometheus over OTLP.")
+	s.prometheus.Args = append(s.prometheus.Args, otlpReceiverFlag)
+	if err := s.startPrometheus(ctx, "prometheus-otlp.yml"); err != nil {
+		return err
+	}
+
+	// The setting otlp.endpoint would also send traces and logs, which Prometheus rejects.
+	env := []string{
+		"OTEL_EXPORTER_OTLP_METRICS_ENDPOINT=" + s.prometheusURL() + "/api/v1/otlp/v1/metrics",
+		"OTEL_EXPORTER_OTLP_METRICS_PROTOCOL=http/protobuf",
+		"OTEL_METRICS_EXPORTER=otlp",
+	}
+	return s.startCluster(ctx, env)
+}
+
+// startWithCollector starts nodes that push all telemetry to a Collector, which Prometheus scrapes.
+func (s *stack) startWithCollector(ctx context.Context) error {
+	if err := s.startCollector(ctx); err != nil {
+		return err
+	}
+
+	endpoint := "--set=otlp.endpoint=http://" + loopback + s.ports.otlpHTTP
+	if err := s.startCluster(ctx, nil, endpoint, "--set=otlp.protocol=http"); err != nil {
+		return err
+	}
+	return s.startPrometheus(ctx, "compose/prometheus.yml", loopback+s.ports.exporter)
+}
+
+// startScraping starts nodes that Prometheus scrapes. This spares the owner of an older Prometheus
+// a build of several minutes, and the dashboards are the same.
+func (s *stack) startScraping(ctx context.Context) error {
+	fmt.Println("This Prometheus will scrape the nodes. OTLP needs version 3; to build it, set PROMETHEUS=build.")
+	if err := s.startCluster(ctx, nil); err != nil {
+		return err
+	}
+
+	var targets []string
+	for _, node := range s.cluster.Nodes {
+		if err := checkScrapable(ctx, node.HTTP); err != nil {
+			return fmt.Errorf("cannot scrape %s: %w; for a secured cluster, set PROMETHEUS=build", node.HTTP, err)
+		}
+		targets = append(targets, strings.TrimPrefix(node.HTTP, "http://"))
+	}
+	return s.startPrometheus(ctx, "prometheus.yml", targets...)
+}
+
+// checkScrapable returns an error unless a node serves its metrics without TLS or credentials.
+func checkScrapable(ctx context.Context, nodeURL string) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, nodeURL+"/metrics", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+
+	if resp.StatusCode != http.StatusOK {
+		return errors.New(resp.Status)
+	}
+	return nil
+}
+
+// replaceBusyPorts replaces each port that is in use with a free port. An installed Prometheus or
+// Collector often also runs as a service.
+func replaceBusyPorts(ports []*string) error {
+	for _, port := range ports {
 		if checkListening(*port) != nil {
 			continue
 		}
+
 		l, err := net.Listen("tcp", loopback+"0")
 		if err != nil {
-			return p, fmt.Errorf("replace port %s, which is in use: %w", *port, err)
+			return fmt.Errorf("replace port %s, which is in use: %w", *port, err)
 		}
 		defer l.Close() // Closing it earlier could select the same port twice.
+
 		free := strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 		fmt.Printf("Port %s is in use; using port %s instead.\n", *port, free)
 		*port = free
 	}
-	return p, nil
+	return nil
 }
 
 func checkListening(port string) error {
@@ -125,12 +217,12 @@ func checkListening(port string) error {
 	return conn.Close()
 }
 
-func (s *stack) startCollector(ctx context.Context, cmd *exec.Cmd) error {
+func (s *stack) startCollector(ctx context.Context) error {
 	fmt.Printf("Starting the OpenTelemetry Collector on ports %s (gRPC) and %s (HTTP)...\n",
 		s.ports.otlpGRPC, s.ports.otlpHTTP)
-	cmd.Env = append(os.Environ(), "LISTEN_HOST=127.0.0.1", "METRIC_EXPIRATION=20s",
+	s.collector.Env = append(os.Environ(), "LISTEN_HOST=127.0.0.1", "METRIC_EXPIRATION=20s",
 		"OTLP_GRPC_PORT="+s.ports.otlpGRPC, "OTLP_HTTP_PORT="+s.ports.otlpHTTP, "EXPORTER_PORT="+s.ports.exporter)
-	if err := s.start("collector", cmd); err != nil {
+	if err := s.start("collector", s.collector.Cmd); err != nil {
 		return err
 	}
 	return s.await(ctx, "the Collector", func(context.Context) error { return checkListening(s.ports.otlpHTTP) })
@@ -142,29 +234,52 @@ type clusterInfo struct {
 	Nodes     []struct{ HTTP string }
 }
 
-func (s *stack) startCluster(ctx context.Context, troupe string, devArgs []string) (info clusterInfo, err error) {
+// startCluster runs "troupe dev" with additional environment variables and flags.
+func (s *stack) startCluster(ctx context.Context, env []string, flags ...string) error {
 	fmt.Println("Starting the cluster with sample traffic...")
-	cmd := exec.Command(troupe, slices.Concat([]string{
-		"dev", "--demo", "--set=otlp.endpoint=http://" + loopback + s.ports.otlpHTTP,
-		"--set=otlp.protocol=http", "--set=otlp.metrics.interval=5s",
-		"--set=console.prometheus.url=http://" + loopback + s.ports.prometheus,
-	}, devArgs, []string{"--print=json"})...)
+	common := []string{
+		"dev", "--demo", "--set=otlp.metrics.interval=5s", "--set=console.prometheus.url=" + s.prometheusURL(),
+	}
+	cmd := exec.Command(s.troupe, slices.Concat(common, flags, s.devArgs, []string{"--print=json"})...)
+	cmd.Env = append(os.Environ(), env...)
+
 	var stdout tailBuffer
 	cmd.Stdout = &stdout
 	if err := s.start("cluster", cmd); err != nil {
-		return info, err
+		return err
 	}
-	err = s.await(ctx, "the cluster", func(context.Context) error {
-		return json.Unmarshal([]byte(stdout.lastLines(1)), &info)
+	return s.await(ctx, "the cluster", func(context.Context) error {
+		return json.Unmarshal([]byte(stdout.lastLines(1)), &s.cluster)
 	})
-	return info, err
 }
 
-// startPrometheus starts Prometheus with the configuration of the Compose stack, and waits until
-// it has enough samples to display rates.
-func (s *stack) startPrometheus(ctx context.Context, cmd *exec.Cmd) error {
+func (s *stack) prometheusURL() string { return "http://" + loopback + s.ports.prometheus }
+
+// startPrometheus starts Prometheus with a file from configDir, and waits until it serves queries.
+func (s *stack) startPrometheus(ctx context.Context, configName string, targets ...string) error {
 	fmt.Printf("Starting Prometheus on port %s...\n", s.ports.prometheus)
-	template, err := os.ReadFile(configDir + "/compose/prometheus.yml")
+	config := filepath.Join(s.dir, "prometheus.yml")
+	if err := writePrometheusConfig(config, configName, targets); err != nil {
+		return err
+	}
+
+	s.prometheus.Args = append(s.prometheus.Args,
+		"--config.file="+config,
+		"--web.listen-address="+loopback+s.ports.prometheus,
+		"--storage.tsdb.path="+filepath.Join(s.dir, "prometheus"),
+		"--storage.tsdb.retention.size=1GB",
+		"--enable-feature=exemplar-storage")
+	if err := s.start("prometheus", s.prometheus.Cmd); err != nil {
+		return err
+	}
+	return s.await(ctx, "Prometheus", func(ctx context.Context) error { return s.checkQuery(ctx, "vector(1)") })
+}
+
+var scrapeTargets = regexp.MustCompile(`targets: \[.*\]`)
+
+// writePrometheusConfig copies a file from configDir to path, with other scrape targets.
+func writePrometheusConfig(path, configName string, targets []string) error {
+	template, err := os.ReadFile(filepath.Join(configDir, configName))
 	if err != nil {
 		return err
 	}
@@ -172,18 +287,16 @@ func (s *stack) startPrometheus(ctx context.Context, cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	config := strings.NewReplacer("collector:8889", loopback+s.ports.exporter, "rules.yml", strconv.Quote(rules)).
-		Replace(string(template))
-	file := filepath.Join(s.dir, "prometheus.yml")
-	if err := os.WriteFile(file, []byte(config), 0o644); err != nil {
-		return err
-	}
-	cmd.Args = append(cmd.Args, "--config.file="+file, "--web.listen-address="+loopback+s.ports.prometheus,
-		"--storage.tsdb.path="+filepath.Join(s.dir, "prometheus"), "--storage.tsdb.retention.size=1GB")
-	if err := s.start("prometheus", cmd); err != nil {
-		return err
-	}
+
+	config := strings.ReplaceAll(string(template), "rules.yml", strconv.Quote(rules))
+	config = scrapeTargets.ReplaceAllLiteralString(config, "targets: ['"+strings.Join(targets, "', '")+"']")
+	return os.WriteFile(path, []byte(config), 0o644)
+}
+
+// awaitMetrics waits until Prometheus has enough samples to display rates.
+func (s *stack) awaitMetrics(ctx context.Context) error {
 	fmt.Println("Waiting for the first metrics...")
+
 	// The timestamp condition excludes the samples of a previous run.
 	query := fmt.Sprintf("count(rate(troupe_requests_total[1m]) and timestamp(troupe_requests_total) > %d)",
 		time.Now().Unix())
@@ -193,7 +306,7 @@ func (s *stack) startPrometheus(ctx context.Context, cmd *exec.Cmd) error {
 // checkQuery returns an error unless Prometheus returns a series for the query.
 func (s *stack) checkQuery(ctx context.Context, query string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		"http://"+loopback+s.ports.prometheus+"/api/v1/query?query="+url.QueryEscape(query), nil)
+		s.prometheusURL()+"/api/v1/query?query="+url.QueryEscape(query), nil)
 	if err != nil {
 		return err
 	}
@@ -202,6 +315,7 @@ func (s *stack) checkQuery(ctx context.Context, query string) error {
 		return err
 	}
 	defer resp.Body.Close()
+
 	var body struct{ Data struct{ Result []any } }
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&body); err != nil {
 		return fmt.Errorf("query Prometheus: %s: %w", resp.Status, err)
