@@ -3,6 +3,7 @@
 @skip deployment scp node-
 @skip deployment useradd
 @skip deployment daemon-reload
+@skip scaling kafka-4.example.com
 @skip scaling rsync -aS
 @skip upgrades troupe.new
 
@@ -87,15 +88,13 @@ expect 'NOT healthy'
 @run scaling cluster replace
 @run scaling rm -rf node-3/data
 @run scaling until troupe cluster status
-@run scaling kafka-4.example.com
-echo '
-@paste scaling HOST[4]=127.0.0.1
-' >> env.sh
-source env.sh
+@run scaling HOST[4]=127.0.0.1
 @run scaling configure-node.sh
 @run scaling start_node 4
 await '^4 +yes' troupe cluster moves
 await_moves
+@run scaling troupe cluster moves
+@run scaling node-$n/troupe.yaml
 troupe topic move orders --partition 0 --to 1,2,3 --yes > ~/output 2>&1
 await_moves
 @run scaling --read-replicas
