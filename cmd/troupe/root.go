@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -128,6 +129,9 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if check {
 			for _, w := range cfg.Warnings {
 				fmt.Fprintln(warnings, "warning:", w)
+			}
+			if len(cfg.Harmless) > 0 {
+				fmt.Fprintln(warnings, "ignoring settings that Troupe does not need:", strings.Join(cfg.Harmless, ", "))
 			}
 			fmt.Fprint(c.OutOrStdout(), cfg)
 			return nil

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"time"
 
@@ -67,6 +68,9 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	log.Info("starting node", "event", "node.starting", "version", version(), "settings", c.NonDefaultSettings())
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
+	}
+	if len(c.Harmless) > 0 {
+		log.Info("ignoring settings that Troupe does not need", "names", strings.Join(c.Harmless, ", "))
 	}
 	limitMemory(c.Memory, log)
 	if err := raiseTimerSlack(); err != nil {

@@ -55,9 +55,9 @@ func TestKafkaImageExposesNoHTTPPort(t *testing.T) {
 
 func TestKafkaImageRejectsUnsupportedDeployments(t *testing.T) {
 	for variable, message := range map[string]string{
-		"KAFKA_ZOOKEEPER_CONNECT=zookeeper:2181": "does not use ZooKeeper",
-		"KAFKA_ZOOKEEPER_CONNECT=localhost:2181": "does not use ZooKeeper", // not the embedded one
-		"KAFKA_PROCESS_ROLES=controller":         "no dedicated controllers",
+		"KAFKA_DEFAULT_REPLICATION_FACTOR=3": "no voters",
+		"KAFKA_CLIENT_USERS=alice":           "Bitnami's image are not supported",
+		"KAFKA_PROCESS_ROLES=controller":     "no dedicated controllers",
 	} {
 		t.Run(variable, func(t *testing.T) { start(t, "--env", variable, kafkaImage).requireFailure(t, message) })
 	}
@@ -84,6 +84,16 @@ func TestKafkaImageUsesOrRejectsParentVolume(t *testing.T) {
 	owner.exec(t, "rm", "/tmp/kraft-combined-logs/meta.properties")
 	start(t, volume+":/tmp", kafkaImage).awaitHealthy(t)
 	owner.exec(t, "test", "-d", "/tmp/kafka-logs/store")
+}
+
+func TestKafkaImageRunsBitnamiBrokerWithoutZooKeeper(t *testing.T) {
+	c := start(t, "--env=KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper:2181", "--volume=/bitnami", kafkaImage)
+	c.awaitHealthy(t)
+
+	requireContains(t, c.logs(t), "one-node cluster", "does not need")
+	c.exec(t, "test", "-d", "/bitnami/kafka/data/store")
+	c.exec(t, "/opt/bitnami/kafka/bin/kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--list")
+	c.exec(t, "sh", "-c", `[ "$(printenv HOME)" = /home/appuser ] && ! printenv UNSET && printenv | grep ^HOME=`)
 }
 
 func TestKafkaImageScripts(t *testing.T) {

@@ -101,7 +101,10 @@ type Config struct {
 	WarnInsecure bool // listeners without authentication cause only a warning, even on a new node
 
 	// Warnings describes settings that were ignored, translated or deprecated.
-	Warnings  []string
+	Warnings []string
+	// Harmless names the variables and settings of a Kafka container that Troupe does not need.
+	Harmless []string
+
 	effective map[string]string
 	templates map[string]string // printed instead of the values that providers resolved
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// KafkaImage describes a container that is configured like apache/kafka or confluentinc/cp-kafka.
+// KafkaImage describes a container that is configured like apache/kafka, confluentinc/cp-kafka or
+// bitnami/kafka.
 type KafkaImage struct {
 	Root     fs.FS  // the container's root directory
 	Hostname string // advertised for listeners without a host
@@ -35,8 +37,21 @@ const (
 	secretsDir        = "etc/kafka/secrets"
 )
 
+// propertiesFiles are the paths, relative to KafkaImage.Root, at which the images of Apache and
+// Bitnami accept a mounted server.properties.
+var propertiesFiles = []string{
+	mountedProperties, "bitnami/kafka/config/server.properties", "opt/bitnami/kafka/config/server.properties",
+}
+
+// The disk reserves of troupe dev and of the Kafka-compatible image. The server's defaults would
+// reserve tens of gigabytes on a laptop, and all of a small volume.
+const (
+	DevMinFreePercent = "0"
+	DevMinFreeBytes   = "536870912"
+)
+
 // imageLoader builds the server.properties that Kafka's images would generate, and imports it. Each
-// variable takes effect, or is named in a warning or an error (ADR 25).
+// variable takes effect, or is named in the log or in an error (ADR 25).
 type imageLoader struct {
 	*resolver
 	KafkaImage
@@ -44,6 +59,7 @@ type imageLoader struct {
 	variables map[string]string // variable that set a value, by setting name; absent for a file
 
 	hasClusterID bool // whether CLUSTER_ID is set
+	hasZooKeeper bool // whether zookeeper.connect is set
 }
 
 // loadKafkaImage merges the Kafka configuration of a container, which has the lowest precedence.
@@ -53,18 +69,23 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	}
 	l.readFile(s.File)
 	l.readVariables(s.Environ)
-	l.rejectOtherDeployments()
+	l.rejectBitnamiSecurity()
+	l.translateZooKeeperMode()
 	l.translateSecretFiles()
 	l.translateJVMOptions()
 	l.translateLogLevel()
 	l.discardIneffective()
 	l.limitMessageSize()
+
 	r.applyProperties(l.pending, imageSource)
 	for name, variable := range l.variables {
 		if r.sources[name] == imageSource {
 			r.sources[name] = "variable " + variable
 		}
 	}
+
+	l.setDefault("disk.free.min.percent", DevMinFreePercent)
+	l.setDefault("disk.free.min.bytes", DevMinFreeBytes)
 	l.resolveDataDir()
 	l.checkRoles()
 	l.completeListeners()
@@ -75,7 +96,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 func (l *imageLoader) readFile(file string) {
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	var p *properties.Properties
-	data, err := fs.ReadFile(l.Root, mountedProperties)
+	data, err := l.readMountedProperties()
 	switch {
 	case isProperties(file):
 		p, err = loader.LoadFile(file)
@@ -89,6 +110,16 @@ func (l *imageLoader) readFile(file string) {
 		return
 	}
 	maps.Copy(l.pending, p.Map())
+}
+
+// readMountedProperties returns the contents of the first of propertiesFiles that exists.
+func (l *imageLoader) readMountedProperties() ([]byte, error) {
+	for _, file := range propertiesFiles {
+		if data, err := fs.ReadFile(l.Root, file); !errors.Is(err, fs.ErrNotExist) {
+			return data, err
+		}
+	}
+	return nil, fs.ErrNotExist
 }
 
 var variableSeparators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
@@ -109,24 +140,48 @@ func needsTranslation(entry string) bool {
 	return slices.Contains(translatedSettings, settingOfVariable(entry, "TROUPE_"))
 }
 
+// readVariables reads the variables in ascending order of precedence. As in Bitnami's image,
+// KAFKA_X overrides KAFKA_CFG_X.
 func (l *imageLoader) readVariables(environ []string) {
-	for _, entry := range slices.Sorted(slices.Values(environ)) { // TROUPE_* follows and overrides KAFKA_*.
+	const bitnamiPrefix = "KAFKA_CFG_"
+	environ = slices.Sorted(slices.Values(environ)) // TROUPE_* follows and overrides KAFKA_*.
+
+	for _, entry := range environ {
+		variable, value, _ := strings.Cut(entry, "=")
+		if name := settingOfVariable(variable, bitnamiPrefix); name != "" {
+			l.setVariable(name, variable, l.unescape(variable, value))
+		}
+	}
+
+	for _, entry := range environ {
 		variable, value, _ := strings.Cut(entry, "=")
 		name := settingOfVariable(variable, "KAFKA_")
 		switch {
 		case variable == "CLUSTER_ID":
 			l.hasClusterID = value != ""
-			l.warnf("CLUSTER_ID has no effect: each Troupe cluster generates a unique ID")
+			l.harmless = append(l.harmless, variable)
 		case needsTranslation(variable):
-			name = settingOfVariable(variable, "TROUPE_")
-			if l.variables[name] != "" {
-				l.warnf("variable %s overrides %s", variable, l.variables[name])
-			}
-			l.pending[name], l.variables[name] = value, variable
-		case name != "":
-			l.pending[name], l.variables[name] = l.unescape(variable, value), variable
+			l.setVariable(settingOfVariable(variable, "TROUPE_"), variable, value)
+		case name != "" && !strings.HasPrefix(variable, bitnamiPrefix):
+			l.setVariable(name, variable, l.unescape(variable, value))
 		}
 	}
+}
+
+// setVariable sets a pending setting, and reports an earlier variable with a different value.
+func (l *imageLoader) setVariable(name, variable, value string) {
+	earlier := l.variables[name]
+	switch {
+	case earlier == "" || l.pending[name] == value:
+	case configdef.IsSecurityName(name):
+		// The replaced image could have used either value, and one of them could be less secure.
+		l.addErrorf("%s and %s have different values: remove one of them", earlier, variable)
+	default:
+		l.warnf("variable %s overrides %s", variable, earlier)
+	}
+
+	l.pending[name] = value
+	l.variables[name] = variable
 }
 
 // unescape resolves escape sequences and line continuations, because Kafka's images copy each value
@@ -164,22 +219,47 @@ func (l *imageLoader) setDefault(name, value string) {
 	}
 }
 
-// rejectOtherDeployments rejects ZooKeeper settings and configurations for Bitnami's image.
-func (l *imageLoader) rejectOtherDeployments() {
-	var zooKeeper []string
+// bitnamiSecurity matches the names from which Bitnami's scripts generate credentials and TLS
+// settings. Each also exists with the suffix _FILE.
+var bitnamiSecurity = regexp.MustCompile(
+	`^(tls\..+|(client|broker|inter\.broker|controller|certificate)\.(user|password)s?(\.file)?)$`)
+
+// rejectBitnamiSecurity rejects Bitnami's security variables, because ignoring them could leave a
+// listener less protected than the file describes.
+func (l *imageLoader) rejectBitnamiSecurity() {
+	var rejected []string
 	for _, name := range sortedKeys(l.pending) {
-		if strings.HasPrefix(name, "zookeeper.") && strings.TrimSpace(l.pending[name]) != "" {
-			zooKeeper = append(zooKeeper, l.label(name))
+		if bitnamiSecurity.MatchString(name) && l.pending[name] != "" && !l.isKnown(name) {
+			rejected = append(rejected, l.label(name))
 		}
 	}
-	if len(zooKeeper) > 0 {
-		l.addErrorf("remove %s and the ZooKeeper container: Troupe does not use ZooKeeper. If you run several "+
-			"brokers, also %s", strings.Join(zooKeeper, ", "), listVotersRemedy)
+
+	if len(rejected) > 0 {
+		l.addErrorf("the security variables of Bitnami's image are not supported: replace %s with Kafka's own "+
+			"settings, such as KAFKA_SSL_KEYSTORE_LOCATION and the listener's JAAS configuration; see %ssecurity.md",
+			strings.Join(rejected, ", "), guidesURL)
 	}
-	if l.pending["cfg.listeners"]+l.pending["cfg.advertised.listeners"] != "" &&
-		l.pending["listeners"]+l.pending["advertised.listeners"] == "" {
-		l.addErrorf("the KAFKA_CFG_* variables of Bitnami's image are not supported: rename them to KAFKA_*, and " +
-			"set KAFKA_LOG_DIRS to a directory in the data volume")
+}
+
+// zooKeeperAuthorizers are the predecessors of configdef.StandardAuthorizer. They use the same ACLs.
+var zooKeeperAuthorizers = []string{
+	"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
+}
+
+// translateZooKeeperMode translates the settings of a broker that used ZooKeeper. checkStandalone
+// decides whether the node can run without it.
+func (l *imageLoader) translateZooKeeperMode() {
+	l.hasZooKeeper = strings.TrimSpace(l.pending["zookeeper.connect"]) != ""
+
+	const authorizer = "authorizer.class.name"
+	if slices.Contains(zooKeeperAuthorizers, strings.TrimSpace(l.pending[authorizer])) {
+		l.pending[authorizer] = configdef.StandardAuthorizer
+	}
+
+	// Kafka's default of -1 requests a generated ID.
+	if strings.TrimSpace(l.pending["broker.id"]) == "-1" {
+		l.harmless = append(l.harmless, l.label("broker.id"))
+		delete(l.pending, "broker.id")
 	}
 }
 
@@ -239,6 +319,12 @@ func (l *imageLoader) limitMessageSize() {
 // clientSettings are in security namespaces, but Kafka's brokers also ignore them.
 var clientSettings = []string{"security.protocol", "sasl.mechanism"}
 
+// harmlessNames matches the names that configure ZooKeeper, the JVM, a vendor's add-ons or the
+// formatting of storage. Other unknown names cause a warning, because they can be misspellings.
+var harmlessNames = regexp.MustCompile(`^(` +
+	`(zookeeper|jmx|log4j|tools\.log4j|confluent\.(balancer|license|metrics|support))\..+|` +
+	`(heap|jvm\.performance|gc\.log)\.opts|(kraft\.)?cluster\.id|enable\.kraft)$`)
+
 // discardIneffective removes and reports the settings without an effect. It combines them in few
 // warnings, because the log is rate limited.
 func (l *imageLoader) discardIneffective() {
@@ -252,13 +338,15 @@ func (l *imageLoader) discardIneffective() {
 			overridden = append(overridden, l.label(name))
 		case slices.Contains(translatedSettings, name):
 			continue
-		case l.isUnused(name):
+		case l.isUnused(name) && configdef.IsSecurityName(name):
 			unused = append(unused, l.label(name))
+		case l.isUnused(name), !known && harmlessNames.MatchString(name):
+			l.harmless = append(l.harmless, l.label(name))
 		case known:
 			continue
 		case resemblesSecuritySetting(name) && !serviceVariable.MatchString(l.variables[name]):
 			l.rejectSecuritySetting(name, cmp.Or(l.variables[name], imageSource))
-			if strings.HasPrefix(l.variables[name], "KAFKA_LISTENER_NAME_") {
+			if strings.Contains(l.variables[name], "_LISTENER_NAME_") {
 				l.addErrorf("in a variable name, write an underscore as __ and a hyphen as ___, as in " +
 					"KAFKA_LISTENER_NAME_SASL__SSL_SCRAM___SHA___256_SASL_JAAS_CONFIG")
 			}
@@ -268,7 +356,7 @@ func (l *imageLoader) discardIneffective() {
 		delete(effective, name)
 	}
 	l.pending = effective
-	l.warnList("these Kafka settings have no effect in Troupe", unused)
+	l.warnList("these security settings have no effect in Troupe", unused)
 	l.warnList("these names are not broker settings and have no effect", unknown)
 	l.warnList("other settings override these settings", overridden)
 }

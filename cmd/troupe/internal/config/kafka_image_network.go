@@ -55,14 +55,20 @@ func (l *imageLoader) checkRoles() {
 		l.addErrorf("%s does not identify the initial members: %s",
 			l.label("controller.quorum.bootstrap.servers"), listVotersRemedy)
 	case len(voters)+len(servers) == 0:
-		l.checkStandalone()
+		l.checkStandalone(id)
 	}
+
+	// In a container, the voters are the usual way to list the members.
+	l.warnings = slices.DeleteFunc(l.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
 }
 
-// checkStandalone rejects a node without voters if other settings describe a cluster member. Kafka
-// always requires a quorum, but the Testcontainers modules for ZooKeeper configure none.
-func (l *imageLoader) checkStandalone() {
+// checkStandalone rejects a node without voters if other settings describe a cluster member. A
+// broker that used ZooKeeper does not list its peers, so an ID other than 1 counts as evidence.
+func (l *imageLoader) checkStandalone(id string) {
 	var evidence []string
+	if l.hasZooKeeper && id != "1" {
+		evidence = append(evidence, l.label("zookeeper.connect")+" and a broker ID other than 1")
+	}
 	if l.properties["process.roles"] != "" {
 		evidence = append(evidence, l.label("process.roles"))
 	}
@@ -75,9 +81,14 @@ func (l *imageLoader) checkStandalone() {
 			evidence = append(evidence, l.label(name))
 		}
 	}
-	if len(evidence) > 0 {
+
+	switch {
+	case len(evidence) > 0:
 		l.addErrorf("the configuration has %s but no voters, so each broker would form its own cluster: %s",
 			strings.Join(evidence, ", "), listVotersRemedy)
+	case l.hasZooKeeper:
+		l.warnf("this is a one-node cluster, because Troupe does not use ZooKeeper to find other brokers. If you "+
+			"run several brokers, %s", listVotersRemedy)
 	}
 }
 

@@ -63,6 +63,29 @@ func TestKafkaImageTranslation(t *testing.T) {
 				"advertised.listeners": "BROKER://box:9092,PLAINTEXT://box:9093",
 			},
 		},
+		"ZooKeeper": {
+			environ: []string{
+				"KAFKA_ZOOKEEPER_CONNECT=zk:2181", "KAFKA_BROKER_ID=-1",
+				"KAFKA_AUTHORIZER_CLASS_NAME=kafka.security.authorizer.AclAuthorizer",
+			},
+			want: values{"node.id": "1", "peers": "", "authorizer.class.name": configdef.StandardAuthorizer},
+		},
+		"Bitnami": {
+			files: values{"bitnami/kafka/config/server.properties": "broker.rack=file"},
+			environ: []string{
+				"KAFKA_CFG_NODE_ID=0", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=0@kafka:9093",
+				"KAFKA_CFG_LISTENERS=A://:9094", "KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_NUM_PARTITIONS=3",
+				"KAFKA_CFG_AUTO_CREATE_TOPICS_ENABLE=false", "KAFKA_AUTO_CREATE_TOPICS_ENABLE=true",
+			},
+			want: values{
+				"node.id": "0", "listeners": "A://:9094", "broker.rack": "file", "num.partitions": "3",
+				"auto.create.topics.enable": "true",
+			},
+		},
+		"disk reserves": {want: values{"disk.free.min.percent": "0", "disk.free.min.bytes": "536870912"}},
+		"explicit disk reserve": {
+			environ: []string{"TROUPE_DISK_FREE_MIN_PERCENT=5"}, want: values{"disk.free.min.percent": "5"},
+		},
 		"only advertised listeners": {
 			environ: []string{"KAFKA_ADVERTISED_LISTENERS=A://kafka:29092,B://:9092"},
 			want: values{
@@ -128,16 +151,48 @@ func TestKafkaImageReportsEveryIneffectiveVariable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Join(c.Warnings, "\n")
+	text := strings.Join(slices.Concat(c.Warnings, c.Harmless), "\n")
 	words := strings.Fields(strings.ReplaceAll(text, ",", " "))
 	for _, entry := range environ {
 		variable, _, _ := strings.Cut(entry, "=")
+		if variable == "KAFKA_NODE_ID" { // The warning about KAFKA_CFG_NODE_ID names it as the cause.
+			continue
+		}
 		if got, want := slices.Contains(words, variable), slices.Contains(ignored, variable); got != want {
 			t.Errorf("%s is reported: got %t, want %t", variable, got, want)
 		}
 	}
 	if len(c.Warnings) > 10 || strings.Contains(text, "hunter2") {
 		t.Errorf("the warnings approach the log's rate limit or contain a value:\n%s", text)
+	}
+}
+
+func TestKafkaImageDoesNotWarnAboutHarmlessVariables(t *testing.T) {
+	harmless := []string{
+		"CLUSTER_ID", "KAFKA_HEAP_OPTS", "KAFKA_INTER_BROKER_LISTENER_NAME", "KAFKA_JMX_PORT",
+		"KAFKA_KRAFT_CLUSTER_ID", "KAFKA_ZOOKEEPER_CONNECT",
+	}
+	environ := slices.Clone(combinedNode)
+	for _, variable := range harmless {
+		environ = append(environ, variable+"=x")
+	}
+
+	c, err := loadImage(nil, environ...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(c.Warnings) > 0 || !slices.Equal(c.Harmless, harmless) {
+		t.Errorf("got warnings %q and harmless names %q, want only %q", c.Warnings, c.Harmless, harmless)
+	}
+}
+
+func TestKafkaImageWarnsThatZooKeeperBrokerIsAlone(t *testing.T) {
+	c, err := loadImage(nil, "KAFKA_ZOOKEEPER_CONNECT=zk:2181")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "one-node cluster") {
+		t.Errorf("got warnings %q, want one about a one-node cluster", c.Warnings)
 	}
 }
 
@@ -157,8 +212,12 @@ func TestKafkaImageLimitsMessageSize(t *testing.T) {
 func TestKafkaImageRejections(t *testing.T) {
 	secured := strings.Join(combinedNode, " ") + " KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SASL_SSL"
 	for _, test := range [][2]string{
-		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181", "remove KAFKA_ZOOKEEPER_CONNECT and the ZooKeeper container"},
-		{"KAFKA_ZOOKEEPER_CONNECT=", ""},
+		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181 KAFKA_BROKER_ID=1", ""},
+		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181 KAFKA_BROKER_ID=2", "ID other than 1 but no voters"},
+		{"KAFKA_CFG_ZOOKEEPER_CONNECT=zk:2181 KAFKA_CFG_BROKER_ID=0", "ID other than 1 but no voters"},
+		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181 KAFKA_DEFAULT_REPLICATION_FACTOR=2", "REPLICATION_FACTOR but no voters"},
+		{"KAFKA_ZOOKEEPER_CONNECT=zk:2181 KAFKA_BROKER_ID=2 KAFKA_CONTROLLER_QUORUM_VOTERS=2@a:9093", ""},
+		{"KAFKA_ZOOKEEPER_CONNECT= KAFKA_BROKER_ID=2", ""},
 		{"KAFKA_PROCESS_ROLES=controller", "Remove the controller containers"},
 		{"KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_VOTERS=9@c:9093", "Remove the controller containers"},
 		{"KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_VOTERS=8@b:9093,9@c:9093", "no dedicated controllers"},
@@ -172,7 +231,11 @@ func TestKafkaImageRejections(t *testing.T) {
 		{"KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1 KAFKA_BROKER_ID=2", ""},
 		{"KAFKA_DEFAULT_REPLICATION_FACTOR=3 KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093", ""},
 		{"KAFKA_DEFAULT_REPLICATION_FACTOR=3 TROUPE_JOIN=b:9093", ""},
-		{"KAFKA_CFG_LISTENERS=SASL_SSL://:9092", "rename them to KAFKA_*"},
+		{"KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=hunter2", "replace KAFKA_CLIENT_PASSWORDS, KAFKA_CLIENT_USERS"},
+		{"KAFKA_CERTIFICATE_PASSWORD_FILE=/a", "replace KAFKA_CERTIFICATE_PASSWORD_FILE"},
+		{"KAFKA_TLS_CLIENT_AUTH=required", "replace KAFKA_TLS_CLIENT_AUTH"},
+		{"KAFKA_CFG_SSL_CLIENT_AUTH=required KAFKA_SSL_CLIENT_AUTH=none", "have different values"},
+		{"KAFKA_CFG_SSL_CLIENT_AUTHENTICATION=hunter2", "KAFKA_CFG_SSL_CLIENT_AUTHENTICATION: unsupported security"},
 		{"KAFKA_SSL_CLIENT_AUTHENTICATION=hunter2", "KAFKA_SSL_CLIENT_AUTHENTICATION: unsupported security"},
 		{"KAFKA_LISTENER_NAME_SASL_PLAINTEXT_PLAIN_SASL_JAAS_CONFIG=hunter2", "write an underscore as __"},
 		{"KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_SSL_KEY_CREDENTIALS must name a password file"},

@@ -12,8 +12,8 @@ import (
 // as a volume, so the runtime mounts an anonymous volume on it unless the operator provides one.
 const imageVolume = "/var/lib/kafka/data"
 
-// defaultDataDirs contains the default data directories of cp-kafka and apache/kafka.
-var defaultDataDirs = []string{imageVolume, "/tmp/kafka-logs", "/tmp/kraft-combined-logs"}
+// defaultDataDirs contains the default data directories of cp-kafka, apache/kafka and bitnami/kafka.
+var defaultDataDirs = []string{imageVolume, "/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/bitnami/kafka/data"}
 
 // anonymousSource matches the source of an anonymous volume in Docker, Podman and containerd.
 var anonymousSource = regexp.MustCompile(`(/volumes/[0-9a-f]{64}|/[0-9a-f]{64}/_data)$`)

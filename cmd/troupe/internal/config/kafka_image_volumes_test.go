@@ -12,6 +12,7 @@ func TestKafkaImageVolumes(t *testing.T) {
 	volume := func(dir string) string { return "2 1 8:1 /docker/volumes/v/_data " + dir + " rw - ext4 /dev/a rw\n" }
 	anonymous := strings.Replace(volume(data), "/v/", "/"+strings.Repeat("0f", 32)+"/", 1)
 	tmp, parent := volume("/tmp"), volume("/var/lib/kafka")
+	const bitnami = "/bitnami/kafka/data"
 	const hidden = "/var/lib/kafka would store no data"
 	for name, test := range map[string]struct {
 		mounts, logDirs, kafkaData, troupeData string
@@ -27,6 +28,8 @@ func TestKafkaImageVolumes(t *testing.T) {
 		"Kafka unused":   {mounts: volume(data) + tmp, kafkaData: logs, wantMessage: logs + " contains Kafka's"},
 		"Kafka avoided":  {mounts: anonymous + tmp, kafkaData: logs, logDirs: "/tmp/new", wantDir: "/tmp/new"},
 		"Kafka added":    {mounts: anonymous + tmp, kafkaData: kraft, troupeData: logs, wantDir: logs},
+		"Bitnami":        {mounts: anonymous + volume("/bitnami/kafka"), wantDir: bitnami},
+		"Bitnami's data": {mounts: volume(data) + volume("/bitnami"), kafkaData: bitnami, wantMessage: "Kafka's data"},
 		"parent":         {mounts: parent, wantDir: data},
 		"parent and tmp": {mounts: parent + tmp, wantDir: data, wantMessage: "/tmp stores no data"},
 		"hidden":         {mounts: parent + anonymous, wantMessage: hidden},

@@ -85,6 +85,7 @@ func Load(s Sources) (*Config, error) {
 	r.checkListenerPrefixes()
 	r.warnUnused()
 	c.Warnings = r.warnings
+	c.Harmless = r.harmless
 	if len(r.errs) > 0 {
 		return nil, errors.Join(r.errs...)
 	}
@@ -133,6 +134,7 @@ type resolver struct {
 	unresolved      map[string]bool   // settings that cannot be validated because of a placeholder
 
 	warnings []string
+	harmless []string // see Config.Harmless
 	// controllers lists the KRaft controllers if server.properties describes a multi-node cluster.
 	controllers string
 	// properties holds the untranslated content of server.properties; nil if none was read.

@@ -118,8 +118,7 @@ var devDefaults = []string{
 	"group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
 	"trace.buffer.enabled=true",
 	"replication.factor.clamp.enable=true", "remote.log.manager.task.interval.ms=1000",
-	// The defaults would reserve tens of gigabytes on a laptop, and all of a small volume.
-	"disk.free.min.percent=0", "disk.free.min.bytes=536870912",
+	"disk.free.min.percent=" + config.DevMinFreePercent, "disk.free.min.bytes=" + config.DevMinFreeBytes,
 }
 
 // inEnvironment reports whether an environment variable, which the nodes inherit, overrides a
