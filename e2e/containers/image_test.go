@@ -57,6 +57,7 @@ func TestKafkaImageRejectsUnsupportedDeployments(t *testing.T) {
 	for variable, message := range map[string]string{
 		"KAFKA_DEFAULT_REPLICATION_FACTOR=3": "no voters",
 		"KAFKA_CLIENT_USERS=alice":           "Bitnami's image are not supported",
+		"KAFKA_CREATE_TOPICS=orders:many":    "expected NAME:PARTITIONS",
 		"KAFKA_PROCESS_ROLES=controller":     "no dedicated controllers",
 	} {
 		t.Run(variable, func(t *testing.T) { start(t, "--env", variable, kafkaImage).requireFailure(t, message) })
@@ -94,6 +95,14 @@ func TestKafkaImageRunsBitnamiBrokerWithoutZooKeeper(t *testing.T) {
 	c.exec(t, "test", "-d", "/bitnami/kafka/data/store")
 	c.exec(t, "/opt/bitnami/kafka/bin/kafka-topics.sh", "--bootstrap-server", "localhost:9092", "--list")
 	c.exec(t, "sh", "-c", `[ "$(printenv HOME)" = /home/appuser ] && ! printenv UNSET && printenv | grep ^HOME=`)
+}
+
+func TestKafkaImageCreatesTopics(t *testing.T) {
+	c := start(t, "--read-only", "--env=KAFKA_CREATE_TOPICS=orders:3:1,\n state:1:1:compact", kafkaImage)
+	c.awaitHealthy(t)
+
+	output := c.exec(t, "kafka-topics", "--bootstrap-server", "localhost:9092", "--describe")
+	requireContains(t, output, "Topic: orders", "PartitionCount: 3", "Topic: state", "cleanup.policy=compact")
 }
 
 func TestKafkaImageScripts(t *testing.T) {

@@ -71,6 +71,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l.readVariables(s.Environ)
 	l.rejectBitnamiSecurity()
 	l.translateZooKeeperMode()
+	l.translateAdvertisedHost()
 	l.translateSecretFiles()
 	l.translateJVMOptions()
 	l.translateLogLevel()

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,6 +116,30 @@ func (l *imageLoader) controllerListener() (name, host string, port int) {
 		}
 	}
 	return "", "", 0
+}
+
+// translateAdvertisedHost converts advertised.host.name, advertised.port and port, which Kafka 3.0
+// removed, to listeners. As in Kafka, they have no effect beside advertised.listeners.
+func (l *imageLoader) translateAdvertisedHost() {
+	host := strings.TrimSpace(l.pending["advertised.host.name"])
+	if host == "" || l.pending["advertised.listeners"] != "" {
+		return
+	}
+
+	// For a Service named kafka, Kubernetes sets KAFKA_PORT to a URL.
+	port := "9092"
+	if _, err := strconv.Atoi(l.pending["port"]); err == nil {
+		port = l.pending["port"]
+		delete(l.pending, "port")
+	}
+	if l.pending["listeners"] == "" {
+		l.pending["listeners"] = "PLAINTEXT://:" + port
+	}
+
+	address := net.JoinHostPort(host, cmp.Or(l.pending["advertised.port"], port))
+	delete(l.pending, "advertised.port")
+	delete(l.pending, "advertised.listeners") // It can be empty.
+	l.replace("advertised.host.name", "advertised.listeners", "PLAINTEXT://"+address)
 }
 
 // completeListeners derives listeners and advertised.listeners from each other, as Kafka's images

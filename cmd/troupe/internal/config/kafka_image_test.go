@@ -82,6 +82,20 @@ func TestKafkaImageTranslation(t *testing.T) {
 				"auto.create.topics.enable": "true",
 			},
 		},
+		"advertised host": {
+			environ: []string{"KAFKA_ADVERTISED_HOST_NAME=kafka", "KAFKA_PORT=9094"},
+			want:    values{"listeners": "PLAINTEXT://:9094", "advertised.listeners": "PLAINTEXT://kafka:9094"},
+		},
+		"advertised host and port": {
+			environ: []string{
+				"KAFKA_ADVERTISED_HOST_NAME=kafka", "KAFKA_ADVERTISED_PORT=19092", "KAFKA_PORT=tcp://10.0.0.1:9092",
+			},
+			want: values{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://kafka:19092"},
+		},
+		"advertised host and listeners": {
+			environ: []string{"KAFKA_ADVERTISED_HOST_NAME=old", "KAFKA_ADVERTISED_LISTENERS=A://new:9092"},
+			want:    values{"advertised.listeners": "A://new:9092"},
+		},
 		"disk reserves": {want: values{"disk.free.min.percent": "0", "disk.free.min.bytes": "536870912"}},
 		"explicit disk reserve": {
 			environ: []string{"TROUPE_DISK_FREE_MIN_PERCENT=5"}, want: values{"disk.free.min.percent": "5"},
