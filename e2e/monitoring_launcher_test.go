@@ -139,7 +139,7 @@ func checkLauncherDashboards(t *testing.T, pipelineQuery string) {
 
 	page, err := fetchBody(timeoutContext(t, time.Minute), urls[0])
 	boards := map[string]bool{}
-	for _, m := range regexp.MustCompile(`href="/console/dashboards/([\w-]+)`).FindAllSubmatch(page, -1) {
+	for _, m := range regexp.MustCompile(`href="[./]+dashboards/([\w-]+)`).FindAllSubmatch(page, -1) {
 		boards[string(m[1])] = true
 	}
 	if err != nil || len(boards) != 9 {

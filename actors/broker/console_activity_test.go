@@ -35,7 +35,7 @@ func TestConsoleShowsLagHistory(t *testing.T) {
 	}
 	measured := regexp.MustCompile(`troupe_group_lag_records\{[^}]*group="shipping"[^}]*\} 2`)
 	polltest.Until(t, "the group's lag metric", func() bool { return measured.MatchString(getPage(t, b, "/metrics")) })
-	checkContains(t, getPage(t, b, "/console/groups"), `<a href="/console/group?name=shipping">shipping</a>`,
+	checkContains(t, getPage(t, b, "/console/groups"), `<a href="./group?name=shipping">shipping</a>`,
 		`aria-label="consumer lag in the last `, `peak 2"><polyline points="0.0,1.0 `, ` 120.0,1.0"/>`)
 	checkContains(t, getPage(t, b, "/console/group?name=shipping"), "peak 2\u00a0offsets")
 }
@@ -77,7 +77,7 @@ func TestConsoleShowsTraceIDs(t *testing.T) {
 		tracedRecord("00-"+id+"-b7ad6b7169203331-00"), tracedRecord(`00-"><script>-b7ad6b7169203331-01`),
 		&kgo.Record{Topic: "t"})
 	copied := `<code class="copy">` + id + `</code>`
-	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), copied, `href="/console/topics/t/messages?find=`+id+`"`)
+	checkContains(t, getPage(t, b, "/console/topics/t/0/0"), copied, `href="../../../topics/t/messages?find=`+id+`"`)
 	checkContains(t, getPage(t, b, "/console/topics/t/0/1"), copied, "not sampled")
 	if got := recordPositions(getPage(t, b, "/console/topics/t/messages?find="+id)); len(got) != 2 {
 		t.Errorf("trace search returned offsets %v, want 2 records", got)

@@ -88,9 +88,9 @@ func TestConsoleLinksTopicsAndGroups(t *testing.T) {
 	if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets); err != nil {
 		t.Fatal(err)
 	}
-	checkContains(t, getPage(t, b, "/console/topics/orders"), `/console/group?name=billing`, `<td class="n">2</tr>`)
+	checkContains(t, getPage(t, b, "/console/topics/orders"), `href="../group?name=billing"`, `<td class="n">2</tr>`)
 	checkContains(t, getPage(t, b, "/console/topics/unread"), "No groups found")
-	checkContains(t, getPage(t, b, "/console/group?name=billing"), `href="/console/topics/orders"`)
+	checkContains(t, getPage(t, b, "/console/group?name=billing"), `href="./topics/orders"`)
 }
 
 func TestConsoleAccessPageWithoutAuthorizer(t *testing.T) {

@@ -46,7 +46,11 @@ func submitForm(
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	return resp.StatusCode, resp.Header.Get("Location")
+
+	if target, err := resp.Location(); err == nil { // resolves the relative URL
+		location = target.RequestURI()
+	}
+	return resp.StatusCode, location
 }
 
 // Forms create topics, produce records and reset offsets. Cross-site submissions are rejected.

@@ -103,10 +103,10 @@ func TestConsoleOverviewPages(t *testing.T) {
 		produceRecords(t, client, &kgo.Record{Topic: "orders", Partition: 2, Value: []byte("v")})
 	}
 	checkContains(t, getPage(t, b, "/"), "Healthy", "local node") // redirects to the console
-	checkContains(t, getPage(t, b, "/console/topics"), `href="/console/topics/orders"`,
+	checkContains(t, getPage(t, b, "/console/topics"), `href="./topics/orders"`,
 		`<div class="chips"><span>retention.ms = 1 day (86400000)</span></div>`, `<td class="n">12`, " B<td>")
 	checkContains(t, getPage(t, b, "/console/topics/orders"),
-		`href="/console/topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
+		`href="../topics/orders/2"`, "min.insync.replicas", `<td class="n">12`)
 	checkContains(t, getPage(t, b, "/console/topics/orders/2"), "Partition 2", "in sync", "producer ID")
 	createTopic(t, client, "bills", 1, nil)
 	page := getPage(t, b, "/console/nodes/1") // the new topic appears immediately
@@ -321,7 +321,7 @@ func TestConsoleShowsGroupLag(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkContains(t, getPage(t, b, "/console/groups"),
-		`href="/console/group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
+		`href="./group?name=a%2fb%3fc%3d%3cb%3e%26%22d%22"`, `<td class="n">1<td class="n">2`)
 	checkContains(t, getPage(t, b, "/console/group?name="+url.QueryEscape(name)), "t-0", "<td class=\"n\">3 h 1 min",
 		"up to date", "billing", "Stable")
 	checkContains(t, getPage(t, b, "/console/nodes/1"), "__consumer_offsets-0", "t-1", "local node")

@@ -53,8 +53,10 @@ func TestConsoleTracesSampledRecordsInsideBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	checkContains(t, awaitRequests(t, 1, func() string { return getPage(t, b, "/console/traces") }), tracePath(1))
-	checkContains(t, getPage(t, b, "/console/topics/t/0/4"), `href="`+tracePath(2))
+	checkContains(t, awaitRequests(t, 1, func() string { return getPage(t, b, "/console/traces") }),
+		`href="./`+strings.TrimPrefix(tracePath(1), "/console/"))
+	checkContains(t, getPage(t, b, "/console/topics/t/0/4"),
+		`href="../../../`+strings.TrimPrefix(tracePath(2), "/console/"))
 	for trace := 1; trace <= 2; trace++ {
 		page := awaitRequests(t, 1, func() string { return getPage(t, b, tracePath(trace)) })
 		checkContains(t, page, "<dt>records</dt><dd>4<", ">shop<", `data-name="sync"`, "troupe-console/")

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { adminForms, charts, deleteRecords, events, logout } from './admin.mjs'
 import { alice, attack, unsafeInteger, fill, maxInt64, hostile, large, shown, start } from './cluster.mjs'
 import { reportFailure, seen, Tab, unvisited } from './page-checks.mjs'
+import { behindProxy } from './proxy.mjs'
 import { schemas } from './schemas.mjs'
 import { browserPath, chromium, only, short, until } from './tools.mjs'
 import { traceOfDeadNode, traces } from './traces.mjs'
@@ -38,6 +39,7 @@ async function everyPage(open) {
     ['topics/orders', 'retention.ms', 'billing'], ['topics/payments/0', 'open since offset 2'], ['topics/orders/new'],
     ['topics/orders/delete-records?partition=0&to=offset&at=2', 'orders-0 2 0 2 6', 'Delete 2 offsets'],
     ['topics/payments/messages', 'aborted taken back', 'open undecided'], ['topics/orders/2/0', 'traced'], ['topics/dlq.orders/0/0/redrive'],
+    ['topics/orders/0/0/resend', 'Send again', shown], ['topics/payments/0/0/resend', 'this record is aborted'],
     ['groups', 'billing', 'crew', shown], ['group?name=billing', 'orders-0 3 6 3'], ['group/reset?name=billing&to=start', 'orders-0 3 0'],
     ['group/letters?name=crew', `orders-0 at ${unsafeInteger}`], ['group/redrive?name=crew'],
     ['transactions', `${shown} Ongoing`], ['access', 'alice', 'shelf-0'], ['quotas', 'alice'],
@@ -311,8 +313,8 @@ async function deadNode(open, cluster) {
 // last.
 const scenarios = [transactions, links, attacks, largeValue, farOffsets, secondPage, limited, anonymous, wrongPassword,
   withoutScripts, liveTail, forms, reset, redrive, redriveAll, backups, mirrors, throttled, adminForms, logout, charts, schemas,
-  deleteRecords, traces, deadNode, traceOfDeadNode, events]
-const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces]
+  behindProxy, deleteRecords, traces, deadNode, traceOfDeadNode, events]
+const shortScenarios = [everyPage, attacks, largeValue, limited, anonymous, backups, mirrors, schemas, traces, behindProxy]
 
 async function runScenario(scenario, browser, cluster) {
   const [begun, pages] = [Date.now(), seen.pages]

@@ -108,7 +108,7 @@ async function everyDashboard(tab) {
   const tabs = tab.page.locator('.tabs a')
   if (await tabs.count() !== all.length) tab.reportFailure('a dashboard has no expected values')
   for (const [title, values] of all) {
-    await tab.go(await tabs.filter({ hasText: title }).getAttribute('href'))
+    await tab.go(await tabs.filter({ hasText: title }).evaluate(a => a.href))
     await expectValues(tab, values)
     await tab.expectAbsent('Query failed', 'Alerts are unknown', 'cannot list')
     await tab.checkPage(`dashboard-${title}`)

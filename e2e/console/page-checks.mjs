@@ -138,7 +138,7 @@ export class Tab {
 function findInjections() {
   const wrong = []
   if (document.title === 'broken in') wrong.push('a record was run as a script')
-  if (document.querySelector('script:not([src="/console/script.js"]), [onerror]')) wrong.push('record content was injected as HTML')
+  if (document.querySelector('script:not([src$="./script.js"]), [onerror]')) wrong.push('record content was injected as HTML')
   const raw = /.{0,30}[\0-\x08\x0b-\x1f\x7f\u202a-\u202e]/.exec(document.documentElement.textContent)
   if (raw) wrong.push(`unescaped control character: ${encodeURI(raw[0].toWellFormed())}`)
   const size = document.documentElement.outerHTML.length

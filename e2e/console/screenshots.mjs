@@ -7,7 +7,7 @@ const browser = await chromium.launch({ executablePath: browserPath() })
 const page = await browser.newPage({ baseURL: root })
 page.setDefaultTimeout(timeoutMs)
 await page.goto('/console/traces')
-const trace = await page.locator('.requests .code a').nth(5).getAttribute('href')
+const trace = await page.locator('.requests .code a').nth(5).evaluate(a => a.pathname + a.hash)
 for (const [name, path, width, height, colorScheme = 'light'] of [
   ['cluster', '', 1200, 560],
   ['settings', 'topics/demo-orders/settings', 1200, 785],

@@ -127,7 +127,7 @@ func (c *Console) logoutPage(context.Context, *http.Request) (*pageData, error) 
 func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, httplimit.MaxUnauthenticatedBodyBytes)
 	if !hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
-		http.Redirect(w, r, Path+"login", http.StatusSeeOther)
+		redirect(w, r, Path+"login", http.StatusSeeOther)
 		return
 	}
 	w.Header().Set("WWW-Authenticate", basicChallenge)

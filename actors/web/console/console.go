@@ -179,6 +179,7 @@ func (c *Console) registerRoutes() {
 		{"new-topic", "new-topic", c.newTopicPage, c.createTopic, false},
 		{"topics/{topic}/new", "new-message", c.newMessagePage, c.produceRecord, true},
 		{"topics/{topic}/{partition}/{offset}/redrive", "redrive", c.redrivePage, c.redriveOne, true},
+		{"topics/{topic}/{partition}/{offset}/resend", "resend", c.resendPage, c.resendRecord, true},
 		{"subject/check", "check-schema", c.checkSchemaPage, nil, true},
 		{"subject/register", "check-schema", c.checkSchemaPage, c.registerSchema, true},
 		{"topics/{topic}/delete-records", "delete-records", c.deleteRecordsPage, c.deleteRecords, true},

@@ -80,7 +80,7 @@ func checkContentSecurityPolicy(t *testing.T, path, page string) {
 		t.Errorf("%s has %q inline", path, found)
 	}
 	if n := strings.Count(strings.ToLower(page), "<script"); n != 1 ||
-		!strings.Contains(page, `<script src="/console/script.js" defer></script>`) {
+		!regexp.MustCompile(`<script src="(\.\.?/)+script.js" defer></script>`).MatchString(page) {
 		t.Errorf("%s has %d scripts, want only script.js", path, n)
 	}
 }

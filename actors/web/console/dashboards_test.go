@@ -67,6 +67,9 @@ var markupPattern = regexp.MustCompile(`(<[^>]*>|\s)+`)
 func checkDashboard(t *testing.T, c *Console, name string, wantStatus int, texts ...string) {
 	t.Helper()
 	status, page := getPage(t, c, Path+"dashboards/"+name)
+	if strings.Contains(page, `href="/`) {
+		t.Errorf("%s has an absolute link, which fails below a proxy's path prefix", name)
+	}
 	if status != wantStatus {
 		t.Errorf("%s: got status %d, want %d", name, status, wantStatus)
 	}

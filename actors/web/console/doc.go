@@ -6,7 +6,10 @@
 // expose, comes from the local Node. Dashboards come from Prometheus, and the console applies the
 // ACLs to their labels.
 //
-// console.go defines the routes, and each page has a template in pages/. Record contents, group IDs
-// and client IDs are untrusted: templates escape them, escapeControlChars exposes control
-// characters, and the Content-Security-Policy allows only the console's own script.
+// console.go defines the routes, and each page has a template in pages/. Links must be relative;
+// see rootURL.
+//
+// Record contents, group IDs and client IDs are untrusted: templates escape them,
+// escapeControlChars exposes control characters, and the Content-Security-Policy allows only the
+// console's own script.
 package console

@@ -40,6 +40,7 @@ type headerExcerpt struct {
 
 // newMessage returns a message that holds an excerpt of r. Call formatMessage before displaying it.
 func (o displayOptions) newMessage(r batch.Record) *message {
+	r.Headers = r.Headers[:min(len(r.Headers), maxHeadersShown)]
 	e := &recordExcerpt{
 		key:     newExcerpt(r.Key, o.maxKeyBytes),
 		value:   newExcerpt(r.Value, o.maxValueBytes),

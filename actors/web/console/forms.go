@@ -59,7 +59,7 @@ func (c *Console) formHandler(
 		}
 		location, submitErr := submit(ctx, r)
 		if submitErr == nil {
-			http.Redirect(w, r, location, http.StatusSeeOther)
+			redirect(w, r, location, http.StatusSeeOther)
 			return
 		}
 		// The failed operation may have exhausted the timeout.

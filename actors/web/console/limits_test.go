@@ -51,7 +51,7 @@ func TestViewsHoldSlotsUntilResponseIsSent(t *testing.T) {
 		synctest.Wait()
 		for _, path := range []string{
 			"subject", "subject/check", "group/letters", "topics/t/messages", "topics/t/0/0", "topics/t/0/0/value",
-			"topics/t/0/0/redrive",
+			"topics/t/0/0/redrive", "topics/t/0/0/resend",
 		} {
 			if _, page := getPage(t, c, Path+path); !strings.Contains(page, errTooManyViews.text) {
 				t.Errorf("%s was served without a slot", path)

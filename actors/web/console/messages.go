@@ -334,6 +334,13 @@ func cursorAt(
 func (c *Console) readMessage(
 	ctx context.Context, r *http.Request, s displayOptions, matches func(batch.Record) bool,
 ) (*messageView, error) {
+	return c.readMessageWithHeaders(ctx, r, s, maxHeadersShown, matches)
+}
+
+// readMessageWithHeaders is like readMessage, but passes up to maxHeaders headers to matches.
+func (c *Console) readMessageWithHeaders(
+	ctx context.Context, r *http.Request, s displayOptions, maxHeaders int, matches func(batch.Record) bool,
+) (*messageView, error) {
 	client, err := c.clientForRequest(r)
 	if err != nil {
 		return nil, err
@@ -351,6 +358,7 @@ func (c *Console) readMessage(
 		return nil, err
 	}
 	reader := newRecordReader(client, d)
+	reader.maxHeaders = maxHeaders
 	reader.display, reader.matches = s, func(x batch.Record) bool {
 		return x.Offset == offset && (matches == nil || matches(x))
 	}
@@ -374,8 +382,13 @@ func (c *Console) readMessage(
 		": it was deleted, has not been written yet, or is a transaction marker")
 }
 
+// recordPageDisplay returns the display options of a page that shows a single record.
+func recordPageDisplay(format string) displayOptions {
+	return displayOptions{maxKeyBytes: 16 << 10, maxValueBytes: maxConvertedBytes, format: format}
+}
+
 func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, error) {
-	p, err := c.readMessage(ctx, r, displayOptions{16 << 10, maxConvertedBytes, r.FormValue("as")}, nil)
+	p, err := c.readMessage(ctx, r, recordPageDisplay(r.FormValue("as")), nil)
 	if err != nil {
 		return nil, err
 	}

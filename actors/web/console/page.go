@@ -10,7 +10,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -87,25 +86,27 @@ func StatusError(status int, text string) error { return httpError{status, text}
 func notFound(text string) error { return httpError{http.StatusNotFound, text} }
 func badInput(text string) error { return httpError{http.StatusBadRequest, text} }
 
-// templates returns the page templates. They are parsed on first use, because most brokers never
-// serve a page.
-var templates = sync.OnceValue(parsePages)
+// templates maps a templateKey to its *template.Template.
+var templates sync.Map
 
-// parsePages parses each page with the shared layout and returns the templates by name.
-func parsePages() map[string]*template.Template {
-	names, err := files.ReadDir("pages")
-	if err != nil {
-		panic(err) // embedded files are always readable
+// templateKey includes the root URL, because nested templates have no access to the request.
+type templateKey struct {
+	name string
+	root rootURL
+}
+
+// pageTemplate returns the named page with the shared layout. It parses the page on first use,
+// because most brokers never serve one.
+func pageTemplate(name string, root rootURL) *template.Template {
+	key := templateKey{name: name, root: root}
+	if page, ok := templates.Load(key); ok {
+		return page.(*template.Template)
 	}
-	all := map[string]*template.Template{}
-	for _, f := range names {
-		name, page := strings.CutSuffix(f.Name(), ".html")
-		if page && name != "layout" && name != "partials" {
-			all[name] = template.Must(template.New("layout.html").Funcs(templateFuncs).ParseFS(files,
-				"pages/layout.html", "pages/partials.html", path.Join("pages", f.Name())))
-		}
-	}
-	return all
+
+	page := template.New("layout.html").Funcs(templateFuncs).Funcs(root.templateFuncs())
+	template.Must(page.ParseFS(files, "pages/layout.html", "pages/partials.html", path.Join("pages", name+".html")))
+	templates.Store(key, page)
+	return page
 }
 
 // pageHandler returns a handler that calls load and renders the named template. The name is also
@@ -180,7 +181,7 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	// Escaping multiplies the size of stored text, so a large page is streamed.
 	body := newResponseBody(w, status)
 	buffered := bufio.NewWriterSize(body, responseChunkBytes)
-	err := templates()[name].Execute(buffered, v)
+	err := pageTemplate(name, rootOf(r)).Execute(buffered, v)
 	if err == nil {
 		err = buffered.Flush()
 	}

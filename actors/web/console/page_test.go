@@ -1,6 +1,8 @@
 package console
 
 import (
+	"html/template"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -25,10 +27,31 @@ var pageBodies = map[string]any{
 	"schemas": schemasView{}, "subject": subjectView{}, "check-schema": subjectView{},
 	"topics": &topicsView{}, "transactions": &transactionsView{},
 	"traces": &tracesView{}, "trace": &traceView{},
+	"resend": &resendView{},
+}
+
+// parsePages returns the templates of all pages by name.
+func parsePages() map[string]*template.Template {
+	names, err := files.ReadDir("pages")
+	if err != nil {
+		panic(err)
+	}
+
+	all := map[string]*template.Template{}
+	for _, f := range names {
+		name, isPage := strings.CutSuffix(f.Name(), ".html")
+		if isPage && name != "layout" && name != "partials" {
+			all[name] = pageTemplate(name, Path)
+		}
+	}
+	return all
 }
 
 // Every template branch type-checks, including branches that other tests do not execute.
 func TestTemplatesTypeCheck(t *testing.T) {
+	functions := rootURL(Path).templateFuncs()
+	maps.Copy(functions, templateFuncs)
+
 	for name, page := range parsePages() {
 		body, known := pageBodies[name]
 		if !known {
@@ -36,7 +59,7 @@ func TestTemplatesTypeCheck(t *testing.T) {
 		}
 		if err := (templatetest.Page{
 			Template:  page,
-			Functions: templateFuncs,
+			Functions: functions,
 			Data:      reflect.TypeFor[*pageData](),
 			Any:       reflect.TypeOf(body),
 		}).Check(); err != nil {
@@ -52,7 +75,7 @@ func TestResetPreviewCells(t *testing.T) {
 		{Target: adminclient.Target{Offset: 0}},
 	}}
 	var page strings.Builder
-	if err := templates()["reset"].Execute(&page, &pageData{Body: view}); err != nil {
+	if err := pageTemplate("reset", Path).Execute(&page, &pageData{Body: view}); err != nil {
 		t.Fatal(err)
 	}
 	var got []string
@@ -79,7 +102,7 @@ func TestUndescribedGroupHasUnknownMembers(t *testing.T) {
 			{"group", detail, "None."},
 		} {
 			var page strings.Builder
-			if err := templates()[c.template].Execute(&page, &pageData{Body: c.body}); err != nil {
+			if err := pageTemplate(c.template, Path).Execute(&page, &pageData{Body: c.body}); err != nil {
 				t.Fatal(err)
 			}
 			if got := strings.Contains(page.String(), c.noMembers); got != (describeErr == nil) {

@@ -47,6 +47,7 @@ type recordReader struct {
 	parsesJSON bool                    // matches has a field condition
 	search     *schemaSearch           // if not nil, it replaces matches
 	display    displayOptions          // format and truncation of each record
+	maxHeaders int                     // headers to decode per record; zero selects maxHeadersShown
 
 	// remainingRows is the number of messages that the page still needs. A cursor buffers at most one
 	// more. That message is never merged, so the cursor stays at the start of the next page.

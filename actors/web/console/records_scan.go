@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,7 +11,7 @@ import (
 )
 
 const (
-	// maxHeadersShown is the maximum number of headers decoded per record.
+	// maxHeadersShown is the maximum number of headers displayed per record.
 	maxHeadersShown = 100
 	// maxDecompressedRecordBytes is the size above which a record of a compressed batch is not
 	// decoded. A topic accepts larger records only if max.message.bytes exceeds 8 MiB.
@@ -125,7 +126,7 @@ func (r *recordReader) scanRecord(ctx context.Context, b fetchedBatch, records *
 	if p := records.Position(); b.Codec() != 0 && p.Size > maxDecompressedRecordBytes {
 		return newPlaceholder(p.Offset, p.Timestamp, errRecordTooLarge)
 	}
-	x, ok := records.Decode(maxHeadersShown)
+	x, ok := records.Decode(cmp.Or(r.maxHeaders, maxHeadersShown))
 	if !ok || !r.isMatch(ctx, x) {
 		return nil
 	}

@@ -192,7 +192,7 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	if !c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource) {
 		to += "topics" // the user cannot view the cluster overview
 	}
-	http.Redirect(w, r, to, http.StatusFound)
+	redirect(w, r, to, http.StatusFound)
 }
 
 // clientForRequest authenticates the request and returns a Kafka client for its caller.

@@ -26,8 +26,8 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 			checked = asLocalRequest(checked, names)
 		}
 		reason := httpauth.NonLocalReason(checked)
-		if reason == "" && !public && isAnonymousProxied(r) {
-			reason = httpauth.ProxiedReason
+		if isAnonymousProxied(r) && (reason != "" || !public) {
+			reason = "users of a proxy must log in"
 		}
 		// With TLS, the certificate authenticates the host name.
 		if reason != "" && r.TLS != nil && httpauth.NonLocalReason(asLocalRequest(checked, []string{hostOf(r)})) == "" {
@@ -61,7 +61,7 @@ func isAnonymousProxied(r *http.Request) bool {
 const remoteAccessHelp = `To access the console remotely, use one of these options:
 - Run ssh -L 9094:localhost:9094 HOST (with the port of http.listen), then open http://localhost:9094/.
 - Set http.listen to an https:// address and log in.
-- Use a reverse proxy on the node's machine and log in at ` + loginPath + `.
+- Use a reverse proxy on the node's machine and log in at ` + loginPath + ` (below its path prefix, if any).
 - If Kafka clients do not authenticate and admin.token is not set, set console.enabled=true to allow anonymous access.
 `
 

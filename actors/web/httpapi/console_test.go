@@ -100,3 +100,15 @@ func TestGuardConsoleAllowsProxiedLogin(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardConsoleDirectsProxiedUsersToLogin(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "http://console.example/console/", nil)
+	r.RemoteAddr = "127.0.0.1:4"
+	r.Header.Set("X-Forwarded-For", "192.0.2.1")
+
+	w := httptest.NewRecorder()
+	GuardConsole(http.NotFoundHandler(), false, nil).ServeHTTP(w, r)
+	if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "must log in") {
+		t.Errorf("got status %d: %s", w.Code, w.Body)
+	}
+}

@@ -91,12 +91,13 @@ func newMux(o Options) *httplimit.Mux {
 		m.HandleFunc("GET /log/level", g.RequireLocalDescribe(level))
 		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
 	}
-	home := "/admin/status"
+	home := "admin/status"
 	if o.Console != nil {
-		home = "/console/"
-		m.HandleFunc(home, o.Console.ServeHTTP)
+		home = "console/"
+		m.HandleFunc("/console/", o.Console.ServeHTTP)
+		m.HandleFunc("GET /console", relativeRedirect(home))
 	}
-	m.HandleFunc("GET /{$}", http.RedirectHandler(home, http.StatusFound).ServeHTTP)
+	m.HandleFunc("GET /{$}", relativeRedirect(home))
 	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connectionsHandler(n)))
 	if o.Faults != nil {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
@@ -107,6 +108,15 @@ func newMux(o Options) *httplimit.Mux {
 	registerDebugRoutes(m, n, g)
 	registerBackupRoutes(m, n, o.Backups, g)
 	return m
+}
+
+// relativeRedirect returns a handler that redirects to a relative location. http.Redirect would
+// make it absolute, which loses the path prefix of a reverse proxy.
+func relativeRedirect(location string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", location)
+		w.WriteHeader(http.StatusFound)
+	}
 }
 
 // registerDebugRoutes adds the local-only diagnostic endpoints.

@@ -16,7 +16,7 @@ func RequireLocal(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		reason := NonLocalReason(r)
 		if reason == "" && IsForwarded(r) {
-			reason = ProxiedReason
+			reason = proxiedReason
 		}
 		if reason != "" {
 			http.Error(w, reason, http.StatusForbidden)
@@ -43,8 +43,8 @@ func isLoopbackRequest(r *http.Request) bool {
 	return remoteAddr(r).IsLoopback()
 }
 
-// ProxiedReason is the denial message for a request forwarded by a local proxy.
-const ProxiedReason = "access is allowed only from the server's own host, not through a proxy"
+// proxiedReason is the denial message for a request forwarded by a local proxy.
+const proxiedReason = "access is allowed only from the server's own host, not through a proxy"
 
 // IsForwarded reports whether r has a header that proxies add.
 func IsForwarded(r *http.Request) bool {

@@ -50,8 +50,9 @@ function oneAtATime(task) {
 
 // probe detects a failed node on every page, however rarely it refreshes. The icon needs no login.
 const probe = oneAtATime(async () => {
+	const icon = document.querySelector('link[rel=icon]').href
 	const options = { method: 'HEAD', cache: 'no-store', signal: AbortSignal.timeout(probeTimeoutMs) }
-	reachable = await fetch('/console/icon.svg', options).then(response => response.ok, () => false)
+	reachable = await fetch(icon, options).then(response => response.ok, () => false)
 })
 
 const refresh = oneAtATime(async () => {
