@@ -23,7 +23,6 @@ expect 'Created the CA for cluster "orders" in tls'
 for n in 1 2 3; do echo 'offsets.topic.num.partitions: 2' >> node-$n/troupe.yaml; done # shortens replica moves
 @run deployment start_node()
 @run deployment until troupe cluster status
-@run deployment broker list
 @run deployment profile use
 (cd / && env -u TROUPE_PROFILE troupe cluster moves > ~/output 2>&1)
 @run deployment user create billing
