@@ -83,9 +83,7 @@ func TestGuides(t *testing.T) {
 			c := exec.CommandContext(ctx, "bash", "-ec", script, name, binary, self, root)
 			c.Dir, c.Stdout = t.TempDir(), t.Output()
 			c.Stderr, c.Env = c.Stdout, []string{"HOME=" + c.Dir, "TMPDIR=" + c.Dir, "PATH=" + os.Getenv("PATH")}
-			if name == "getting-started" {
-				installPythonClient(ctx, t, filepath.Join(c.Dir, "troupe"))
-			}
+			installPythonClient(ctx, t, filepath.Join(c.Dir, "troupe"))
 
 			c.SysProcAttr = &syscall.SysProcAttr{
 				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,

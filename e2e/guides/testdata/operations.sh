@@ -51,6 +51,12 @@ done
 check_data
 
 # Security
+cat > client.py << 'PYTHON'
+@paste security from confluent_kafka
+PYTHON
+step 'connecting the Python client'
+~/troupe/data/venv/bin/python client.py > ~/output 2>&1
+expect '^delivered$'
 @run security --mechanism SCRAM-SHA-256
 @run security set-password billing <
 echo bob-password | troupe user create bob
@@ -59,7 +65,11 @@ echo bob-password | troupe user create bob
 @run security token expire
 @run security acl create
 expect bills-
-@run security kafka-configs --alter
+@run security quota alter
+@run security tls user alice
+expect User:CN=alice
+@run security /metrics | grep
+expect troupe_certificate_not_after_seconds
 @run security tls node 1
 cp tls/node-1.* node-1/
 # Nodes reload certificates asynchronously, so each stage of the CA rotation ends with a restart.
