@@ -77,6 +77,19 @@ has '--if-changed=helm' "$out"
 has '# revision 2' "$(render --set 'apply.resources.topics[0].name=orders,apply.revision=2')"
 has '[post-install,post-upgrade]' "[$(sed -n 's/.*hook: post-/post-/p' <<<"$out")]"
 has '[Secret]' "[$(awk '/^kind:/ {kind = $2} /hunter2/ {print kind}' <<<"$out" | sort -u)]"
+# kubectl apply cannot modify a Job, so a Job's name must change with its inputs, and only with them.
+job_names() {
+	render --set 'apply.resources.topics[0].name=orders' "$@" | grep -A2 '^kind: Job' | awk '/name:/ {print $2}'
+}
+expect_new_jobs() {
+	local kinds
+	kinds=$(comm -13 <(job_names | sort) <(job_names --set "$2" | sort) | cut -d- -f3 | xargs)
+	has "new Jobs after $2: [$1]" "new Jobs after $2: [$kinds]"
+}
+expect_new_jobs '' service.type=NodePort
+expect_new_jobs check settings.memory=1GiB
+expect_new_jobs apply 'apply.resources.topics[0].partitions=2'
+expect_new_jobs 'apply check' image.tag=9.9.9
 # Helm parses numbers in values files differently from --set.
 out=$(render -f <(printf 'settings: {whole: 1048576, part: 0.25, word: 1GiB, switch: true, text: "9223372036854775807"}'))
 has 'whole: "1048576"' "$out"

@@ -233,6 +233,17 @@ func (r *release) upgrade(value string, wantNewPods int) {
 	}
 }
 
+// applyRendered adds a value flag, and passes the output of helm template to kubectl apply.
+func (r *release) applyRendered(value string) {
+	r.t.Helper()
+	r.values = append(r.values, value)
+
+	dir := r.t.TempDir()
+	template := []string{"template", "orders", "../../deploy/helm/troupe", "--output-dir", dir}
+	r.check(r.helm(append(template, r.values...)...))
+	r.kubectl("apply --recursive -f " + dir)
+}
+
 // uninstall waits for the pods itself, because Helm's --wait can fail while they are terminating.
 func (r *release) uninstall() {
 	r.t.Helper()

@@ -65,7 +65,7 @@ func TestLifecycleUnderLoad(t *testing.T) {
 	r.check(r.helm("rollback", "orders")) // Helm has left the release in the state pending-rollback.
 	for _, id := range []int{3, 4} {
 		r.expectError(r.tryUpgrade("--set=replicas=3"), "cannot lower replicas")
-		r.awaitOutput("logs job/orders-troupe-check", "troupe cluster decommission")
+		r.awaitOutput("logs -l app.kubernetes.io/component=check --tail=-1", "troupe cluster decommission")
 		r.awaitOutput("get statefulset/orders-troupe -o jsonpath={.spec.replicas}", "5")
 		r.kubectl(inPod(0, fmt.Sprint("cluster decommission --yes --wait ", id)))
 	}
@@ -161,6 +161,20 @@ func TestRollbackDoesNotApply(t *testing.T) {
 	r.upgrade("--set=apply.resources.topics[1].name=payments", 0)
 	r.check(r.helm("rollback", "orders", "1", "--wait"))
 	r.kubectl(inPod(0, "topic describe payments"))
+}
+
+func TestRenderedManifestsApplyRepeatedly(t *testing.T) {
+	r := newRelease(t, "--set=insecure=true,initialMembers=1,replicas=1")
+	r.applyRendered("--set=apply.resources.topics[0].name=orders")
+	r.awaitOutput(inPod(0, "topic list"), "orders")
+
+	// This changes only the file that the apply Job reads.
+	r.applyRendered("--set=apply.resources.topics[1].name=payments")
+	r.awaitOutput(inPod(0, "topic list"), "payments")
+
+	// This changes the pod templates of both Jobs.
+	r.applyRendered("--set=podLabels.restart=now")
+	r.awaitOutput("get pod/orders-troupe-0 -o jsonpath={.metadata.labels.restart}", "now")
 }
 
 func TestReleaseBootstrapsOnce(t *testing.T) {

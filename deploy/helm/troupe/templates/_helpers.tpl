@@ -158,3 +158,11 @@ spec:
       securityContext: {{ toJson $v.securityContext }}
       terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
+
+{{- /*
+A Job's pod template is immutable, and kubectl apply does not delete the previous Job as Helm does. Each template
+therefore has its own name, of at most 63 characters. The argument is (list PREFIX TEMPLATE).
+*/}}
+{{- define "troupe.jobName" -}}
+{{ first . }}-{{ last . | sha256sum | trunc 6 }}
+{{- end }}
