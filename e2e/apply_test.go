@@ -57,7 +57,7 @@ func TestApplyAtServerStartupExitsOrReportsRejection(t *testing.T) {
 	writeApplyFile(t, dir, "topic: []")
 	startProcess(t, dir, args...).waitExit(78)
 
-	writeApplyFile(t, dir, "topics: [{name: orders, configs: {retention.ms: 7d}}]")
+	writeApplyFile(t, dir, "topics: [{name: orders, configs: {retention.ms: long}}]")
 	startProcess(t, dir, args...).waitExit(78)
 
 	// A new cluster exits, also after a restart.

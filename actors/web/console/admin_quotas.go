@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 const quotasURL = Path + "quotas"
@@ -115,6 +117,11 @@ func alterQuota(ctx context.Context, client *userClient, r *http.Request, e kadm
 		text := formText(r, key)
 		if text == r.PostFormValue("original_"+key) {
 			continue
+		}
+
+		text, err := configdef.ConvertUnits(key, text)
+		if err != nil {
+			return "", badInput(err.Error())
 		}
 		value, err := strconv.ParseFloat(text, 64)
 		if text == "" {

@@ -36,7 +36,8 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 	}
 	form := &adminForm{
 		Title: "Change settings", Subject: topic, Back: topicURL(topic),
-		Help: "Clear a field to restore its default. Only the fields that you change are applied.",
+		Help: "Durations and sizes accept units, such as 7d or 10GiB. Clear a field to restore its default. " +
+			"Only the fields that you change are applied.",
 		Fields: []formField{
 			confirmCheckbox("Allow retention, compaction and tiering changes, which can permanently delete records"),
 		},
@@ -64,7 +65,7 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 }
 
 // editedSettings returns the user's edits. Applying only these preserves concurrent changes.
-func editedSettings(r *http.Request) (changes []kadm.AlterConfig) {
+func editedSettings(r *http.Request) (changes []kadm.AlterConfig, _ error) {
 	for _, def := range configdef.TopicSettings {
 		switch input := strings.TrimSpace(r.PostFormValue(def.Name)); input {
 		case strings.TrimSpace(r.PostFormValue("original_" + def.Name)):
@@ -73,10 +74,14 @@ func editedSettings(r *http.Request) (changes []kadm.AlterConfig) {
 		case emptyValue:
 			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: def.Name, Value: new("")})
 		default:
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: def.Name, Value: &input})
+			value, err := configdef.ConvertUnits(def.Name, input)
+			if err != nil {
+				return nil, badInput(err.Error())
+			}
+			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: def.Name, Value: &value})
 		}
 	}
-	return changes
+	return changes, nil
 }
 
 func canDeleteRecords(setting string) bool {
@@ -85,7 +90,11 @@ func canDeleteRecords(setting string) bool {
 }
 
 func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request) (string, error) {
-	changes := editedSettings(r)
+	changes, err := editedSettings(r)
+	if err != nil {
+		return "", err
+	}
+
 	for _, c := range changes {
 		if canDeleteRecords(c.Name) {
 			if err := requireCheckbox(r, "changing "+c.Name+" can delete records"); err != nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,7 +26,7 @@ func TestFormatSetting(t *testing.T) {
 }
 
 func TestEditedSettingsOmitsUnchangedFields(t *testing.T) {
-	got := editedSettings(&http.Request{PostForm: url.Values{
+	got, err := editedSettings(&http.Request{PostForm: url.Values{
 		"cleanup.policy": {`""`}, "retention.bytes": {" 5 "}, "segment.bytes": {""},
 		"retention.ms": {""}, "original_retention.ms": {"1"}, "segment.ms": {"2"}, "original_segment.ms": {"2"},
 	}})
@@ -34,7 +35,19 @@ func TestEditedSettingsOmitsUnchangedFields(t *testing.T) {
 		{Op: kadm.SetConfig, Name: "retention.bytes", Value: new("5")},
 		{Op: kadm.DeleteConfig, Name: "retention.ms"},
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, %v, want %v", got, err, want)
+	}
+}
+
+func TestEditedSettingsConvertsUnits(t *testing.T) {
+	changes, err := editedSettings(&http.Request{PostForm: url.Values{"retention.ms": {"7d"}}})
+	if err != nil || len(changes) != 1 || *changes[0].Value != "604800000" {
+		t.Errorf("got %v, %v, want retention.ms=604800000", changes, err)
+	}
+
+	_, err = editedSettings(&http.Request{PostForm: url.Values{"retention.bytes": {"10GB"}}})
+	if err == nil || !strings.Contains(err.Error(), "ambiguous") {
+		t.Errorf("got %v, want an error about the unit", err)
 	}
 }

@@ -224,7 +224,11 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	}
 	settings := map[string]*string{}
 	for _, s := range pairs {
-		settings[s[0]] = &s[1]
+		value, err := configdef.ConvertUnits(s[0], s[1])
+		if err != nil {
+			return "", badInput(err.Error())
+		}
+		settings[s[0]] = &value
 	}
 	name := strings.TrimSpace(r.FormValue("name"))
 	resp, err := client.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)

@@ -45,7 +45,7 @@ func Command(t *cli.Tool) *cobra.Command {
 		Long: `Bring the cluster to the state in a file and print the differences. All changes are validated first.
 Resources that the file omits are preserved unless you pass --prune.
 
-  topics: [{name: orders, partitions: 6, replicas: 3, configs: {retention.ms: 86400000}}]
+  topics: [{name: orders, partitions: 6, replicas: 3, configs: {retention.ms: 7d}}]
   users:  [{name: alice, passwordFile: alice.txt}, {name: bob, passwordEnv: BOB_PASSWORD}]
   acls:   [{allow: [alice], operations: [read], topics: [orders], groups: [billing]}]
   quotas: [{user: alice, limits: {consumer_byte_rate: 1048576}}]

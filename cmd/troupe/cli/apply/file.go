@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/acls"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/security"
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -134,6 +135,7 @@ func (f *file) resolve(dir string) error {
 		// A validate-only request detects collisions only with existing topics.
 		checkUnique("topics", i, t.Name, strings.ReplaceAll(t.Name, ".", "_"))
 		check("topics", i, t.validate())
+		check("topics", i, t.convertUnits())
 	}
 	for i := range f.Users {
 		checkUnique("users", i, f.Users[i].Name, f.Users[i].Name)
@@ -154,6 +156,22 @@ func (t topic) validate() error {
 	}
 	if t.Partitions != nil && *t.Partitions < 1 || t.Replicas != nil && *t.Replicas < 1 {
 		return errors.New("partitions and replicas must be at least 1: omit them to use the defaults")
+	}
+	return nil
+}
+
+// convertUnits replaces values such as 7d with plain numbers. The plan compares them with the
+// cluster's values, both to find differences and to detect a shorter retention.
+func (t topic) convertUnits() error {
+	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
+		if t.Configs[name] == nil {
+			return fmt.Errorf("%s has no value", name)
+		}
+		value, err := configdef.ConvertUnits(name, *t.Configs[name])
+		if err != nil {
+			return err
+		}
+		t.Configs[name] = &value
 	}
 	return nil
 }

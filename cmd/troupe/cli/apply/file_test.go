@@ -15,6 +15,7 @@ func TestLoadFileRejectsInvalidInputWithoutPrintingPasswords(t *testing.T) {
 		{"topics: [{name: a}, {name: a}]", "topics entry 2: duplicate name"},
 		{"topics: [{name: a.b}, {name: a_b}]", `"a_b" collides with "a.b"`},
 		{"topics: [{name: a, partitions: 2.7}]", "must be an integer"},
+		{"topics: [{name: a, configs: {retention.bytes: 10GB}}]", "topics entry 1: invalid value"},
 		{"topics: [~]", "an entry has no value"},
 		{"acls: [{allow: [a], topics: [t], operations: [read], hosts: []}]", "hosts is empty"},
 		{"acls: [{allow: [a], topics: [t], operations: [read], hosts: [~]}]", "an entry has no value"},
@@ -42,12 +43,31 @@ func TestLoadFileRejectsInvalidInputWithoutPrintingPasswords(t *testing.T) {
 	}
 }
 
+func TestLoadFileConvertsUnits(t *testing.T) {
+	f, err := loadFile("-", strings.NewReader("topics: [{name: a, configs: {retention.ms: 1d}}]\n"+
+		"quotas: [{user: a, limits: {producer_byte_rate: 1MiB}}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := *f.Topics[0].Configs["retention.ms"]; got != "86400000" {
+		t.Errorf("got retention.ms=%s, want 86400000", got)
+	}
+}
+
 func TestLoadFileAcceptsGuideExample(t *testing.T) {
 	guide, err := os.ReadFile("../../../../docs/guides/apply.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	example := strings.TrimPrefix(strings.Split(string(guide), "```")[1], "yaml")
+
+	// The guide builds one file from the sections in its examples.
+	example := ""
+	for _, block := range strings.Split(string(guide), "```") {
+		if strings.HasPrefix(block, "yaml\ntopics:") || strings.HasPrefix(block, "yaml\nusers:") {
+			example += strings.TrimPrefix(block, "yaml\n")
+		}
+	}
+
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "secrets"), 0o700); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,8 @@ func loadStartupFile(t *testing.T, text string) (*StartupFile, error) {
 func TestStartupFileValidatesTopicSettings(t *testing.T) {
 	for setting, isValid := range map[string]bool{
 		"retention.ms: 1000": true,
-		"retention.ms: 7d":   false,
+		"retention.ms: 7d":   true,
+		"retention.ms: long": false,
 		"retension.ms: 1000": false,
 	} {
 		_, err := loadStartupFile(t, "topics: [{name: a, configs: {"+setting+"}}]")

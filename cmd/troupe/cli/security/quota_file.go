@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
 // QuotaSet contains quota values by entity and quota name.
@@ -185,7 +187,10 @@ func (s QuotaSet) add(w fileEntry) error {
 		return err
 	}
 	for _, v := range w.Values {
-		text := string(cmp.Or(v.Value, v.Values))
+		text, err := configdef.ConvertUnits(v.Key, string(cmp.Or(v.Value, v.Values)))
+		if err != nil {
+			return err
+		}
 		value, err := strconv.ParseFloat(text, 64)
 		if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
 			return fmt.Errorf("%q must be a number, got %q", v.Key, text)

@@ -73,7 +73,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 		"number of partitions (default: the cluster's num.partitions)")
 	c.Flags().Int16VarP(&replicas, "replicas", "r", -1,
 		"replication factor (default: the cluster's default.replication.factor)")
-	c.Flags().StringArrayVarP(&set, "set", "c", nil, "topic setting, as name=value")
+	c.Flags().StringArrayVarP(&set, "set", "c", nil, "topic setting, as name=value, with units such as 7d or 10GiB")
 	c.Flags().StringVar(&like,
 		"like", "", "copy the partition count, replication factor and settings of this topic (not its "+
 			"records); other flags take precedence")
@@ -138,7 +138,7 @@ func alterCommand(t *cli.Tool) *cobra.Command {
 		Short:             "Update the specified topic settings",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: t.CompleteTopics,
-		Example:           "  troupe topic alter orders --set retention.ms=3600000 --unset segment.bytes --yes",
+		Example:           "  troupe topic alter orders --set retention.ms=1h --unset segment.bytes --yes",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return f.run(ctx, s, "topic", args)
 		}),

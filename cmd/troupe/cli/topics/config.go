@@ -26,7 +26,7 @@ func ConfigCommand(t *cli.Tool) *cobra.Command {
 			"To see a node's static configuration, run `troupe server --check-config`.",
 		Example: `  troupe config describe topic orders
   troupe config describe broker 1 --defaults
-  troupe config alter broker all --set log.retention.ms=86400000 --yes
+  troupe config alter broker all --set log.retention.ms=1d --yes
   troupe config alter group orders --set share.delivery.count.limit=3
   troupe config alter client-metrics producers --set metrics=org.apache.kafka.producer. --set interval.ms=60000`,
 	}
@@ -174,7 +174,7 @@ func configAlterCommand(t *cli.Tool) *cobra.Command {
 		Short:     "Update the specified settings of a resource",
 		Args:      cobra.MinimumNArgs(2),
 		ValidArgs: resourceTypeNames,
-		Example: "  troupe config alter topic orders --set retention.ms=3600000 --yes\n" +
+		Example: "  troupe config alter topic orders --set retention.ms=1h --yes\n" +
 			"  troupe config alter broker all --unset log.retention.ms --dry-run",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return f.run(ctx, s, args[0], args[1:])
@@ -192,17 +192,22 @@ type ConfigFlags struct {
 // AddFlags adds --set and --unset to c.
 func (f *ConfigFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil,
-		"setting to change, as name=value; name+=value and name-=value add or remove a list item")
+		"setting to change, as name=value, with units such as 7d or 10GiB; name+=value and name-=value add or remove a list item")
 	c.Flags().StringArrayVar(&f.Unset, "unset", nil, "setting to reset to its default")
 }
 
-// ParseConfigChanges converts --set and --unset values to incremental operations.
+// ParseConfigChanges converts --set and --unset values to incremental operations, whose values
+// have no units.
 func ParseConfigChanges(set, unset []string) (all []kadm.AlterConfig, err error) {
 	for _, pair := range set {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
 			return nil, cli.Usagef("%q is not name=value", pair)
 		}
+		if value, err = configdef.ConvertUnits(name, value); err != nil {
+			return nil, cli.UsageError(err)
+		}
+
 		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 		if n, ok := strings.CutSuffix(name, "+"); ok {
 			change.Op, change.Name = kadm.AppendConfig, n

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -17,7 +18,7 @@ import (
 func TopicCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "topic", Aliases: []string{"topics"}, Short: "List, create, alter and delete topics",
-		Example: `  troupe topic create orders --partitions 6 --set retention.ms=86400000
+		Example: `  troupe topic create orders --partitions 6 --set retention.ms=7d
   troupe topic list
   troupe topic describe orders`,
 	}
@@ -199,7 +200,13 @@ func describeTopics(
 				cloneNonNil(p.Replicas), cloneNonNil(p.ISR), cloneNonNil(p.OfflineReplicas),
 				cli.LookupOffset(starts, name, p.Partition), cli.LookupOffset(ends, name, p.Partition)})
 		}
-		if r, err := configs.On(name, nil); err == nil && r.Err == nil {
+
+		// An absent section would suggest that the topic has no changed settings.
+		r, err := configs.On(name, nil)
+		err = cmp.Or(err, r.Err)
+		if err != nil {
+			s.Notef("cannot show the settings of %s: %s", cli.Sanitize(name), cli.DescribeError(err, r.ErrMessage))
+		} else {
 			desc.Configs = configRows(r.Configs, defaults)
 		}
 		all = append(all, desc)
