@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli/commands"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/suggest"
 )
 
@@ -73,13 +74,16 @@ func suggestFlag(c *cobra.Command, err error) error {
 		return err
 	}
 	name := unknown.GetSpecifiedName()
-	if equivalent := suggest.CommandFlagEquivalents[c.CommandPath()][name]; equivalent != "" {
-		return fmt.Errorf("%w: use --%s", err, equivalent)
+	if hint := suggest.CommandFlagHints[commands.Name(c)][name]; hint != "" {
+		return fmt.Errorf("%w: %s", err, hint)
 	}
 	if unknown.GetSpecifiedShortnames() != "" {
-		return err
+		if name != "t" {
+			return err
+		}
+		name = "topic" // as in kcat
 	}
-	if equivalent := suggest.FlagEquivalents[name]; equivalent != "" && c.Flag(strings.Fields(equivalent)[0]) != nil {
+	if equivalent := suggest.FlagEquivalents[name]; equivalent != "" && c.Flag(equivalent) != nil {
 		return fmt.Errorf("%w: use --%s", err, equivalent)
 	}
 	if strings.Contains(c.Use, " "+strings.ToUpper(name)) {

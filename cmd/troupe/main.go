@@ -63,34 +63,53 @@ func exitCode(c *cobra.Command, err error) int {
 
 // run executes a command line and returns the selected command.
 func run(c *cobra.Command, args []string) (*cobra.Command, error) {
-	parent, rest, _ := c.Find(args) // ExecuteC reports lookup errors.
-	if err := checkSubcommand(parent, rest); err != nil {
-		return parent, err
+	parent, rest, notFound := c.Find(args) // ExecuteC reports lookup errors.
+	if notFound != nil && strings.HasPrefix(args[0], "-") {
+		// In a command line for kcat, Cobra would mistake a flag's value for the command.
+		if err := c.ParseFlags(args); err != nil {
+			return c, suggestFlag(c, err)
+		}
 	}
+
+	if words := unknownSubcommand(parent, rest); len(words) > 0 {
+		if resolved := resolveCommandAlias(parent, rest, words); resolved != nil {
+			return run(c, resolved)
+		}
+		if err := unknownSubcommandError(parent, words); err != nil {
+			return parent, err
+		}
+	}
+
 	c.SetArgs(args)
 	return c.ExecuteC()
 }
 
-// checkSubcommand returns an error if args name an unknown subcommand of parent. Cobra would
-// otherwise print help and succeed, or report a misleading unknown flag.
-func checkSubcommand(parent *cobra.Command, args []string) error {
+// unknownSubcommand returns the end of args, from the word that names an unknown subcommand of
+// parent. The result is empty if args contain no such word.
+func unknownSubcommand(parent *cobra.Command, args []string) []string {
 	flags := parent.Flags()
 	flags.SetInterspersed(false) // Flags after the subcommand belong to it.
 	defer flags.SetInterspersed(true)
-	if parent.Runnable() || parent.ParseFlags(args) != nil || flags.NArg() == 0 {
+
+	if parent.Runnable() || parent.ParseFlags(args) != nil {
 		return nil
 	}
-	name := flags.Arg(0)
+	return flags.Args()
+}
+
+// unknownSubcommandError returns the error for the result of unknownSubcommand. Cobra would
+// otherwise print help and succeed, or report a misleading unknown flag.
+func unknownSubcommandError(parent *cobra.Command, words []string) error {
+	name := words[0]
 	text := fmt.Sprintf("unknown command %q for %s", name, parent.CommandPath())
-	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:],
-		flags.Args()...)); equivalent != "" {
+	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:], words...)); equivalent != "" {
 		return fmt.Errorf("%s: use `troupe %s`", text, equivalent)
 	}
 	if strings.HasPrefix(name, "kafka-") && !parent.HasParent() {
 		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Inapplicable[strings.TrimSuffix(name, ".sh")],
 			"use the script from the Kafka distribution, which also works with Troupe"))
 	}
-	if !parent.HasParent() || slices.Contains(flags.Args(), "--help") || slices.Contains(flags.Args(), "-h") {
+	if !parent.HasParent() || slices.Contains(words, "--help") || slices.Contains(words, "-h") {
 		return nil // Cobra handles help, its built-in root commands and their suggestions.
 	}
 	parent.SuggestionsMinimumDistance = 2 // edit distance

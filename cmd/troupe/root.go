@@ -22,6 +22,14 @@ import (
 )
 
 func rootCommand() *cobra.Command {
+	c := commandTree()
+	commands.AddFlagAliases(c)
+	normalizeFlagHelp(c)
+	return c
+}
+
+// commandTree returns the root command with all subcommands and their documented flags.
+func commandTree() *cobra.Command {
 	c := &cobra.Command{
 		Use: "troupe",
 		Short: "A Kafka-compatible broker that replicates each partition with Raft and acknowledges " +
@@ -64,7 +72,6 @@ func rootCommand() *cobra.Command {
 	})
 	c.AddCommand(docgen.TreeCommand(), docgen.ManCommand(version()), kubernetesCommand())
 	c.SetFlagErrorFunc(suggestFlag)
-	normalizeFlagHelp(c)
 	return c
 }
 

@@ -98,12 +98,9 @@ func TestUnknownSubcommands(t *testing.T) {
 		"explain everything --help":    "",
 		"explain":                      "",
 		"lst":                          "unknown command",
-		"topic consume greetings -n 1": "unknown command \"consume\" for troupe topic: use `troupe consume`",
-		"topics produce":               "use `troupe produce`",
 		"topic lisst -z":               "did you mean list?",
 		"cluster info":                 "use `troupe broker list`",
 		"cluster partitions list x -a": "use `troupe topic describe`",
-		"security user list":           "use `troupe user`",
 		"kafka-log-dirs --describe":    "use `troupe broker storage`",
 		"kafka-reassign-partitions.sh": "use `troupe topic move`",
 		"sr compat test orders-value":  "use `troupe registry schema check-compatibility`",
@@ -136,21 +133,12 @@ func TestSuggestedEquivalentsExist(t *testing.T) {
 
 func TestUnknownFlagSuggestions(t *testing.T) {
 	for line, want := range map[string]string{
-		"topic create t --partitons 3":          "(did you mean --partitions?)",
-		"cluster status --profle p":             "(did you mean --profile?)",
-		"topic list --bootstrap-servers a:1":    "(did you mean --bootstrap-server?)",
-		"consume t --from-beginning":            "use --offset start",
-		"topic create t --replication-factor 3": "use --replicas",
-		"server --object.store.url x":           "use --set object.store.url=VALUE",
-		"topic describe t -p":                   "use --section partitions",
-		"topic add-partitions t --num 2":        "use --add",
-		"topic delete -r t.*":                   "use --regex",
-		"topic describe -r t.*":                 "use --regex",
-		"topic list -r t.*":                     "use --regex",
-		"topic analyze -r t.*":                  "use --regex",
-		"consume -r t.*":                        "use --regex",
-		"produce --topic t":                     "troupe produce TOPIC [VALUE…] [flags]",
-		"topic list --from-beginning":           "unknown flag: --from-beginning",
+		"topic create t --partitons 3":       "(did you mean --partitions?)",
+		"cluster status --profle p":          "(did you mean --profile?)",
+		"topic list --bootstrap-servers a:1": "(did you mean --bootstrap-server?)",
+		"server --object.store.url x":        "use --set object.store.url=VALUE",
+		"topic delete --topic t":             "troupe topic delete TOPIC… [flags]",
+		"topic list --from-beginning":        "unknown flag: --from-beginning",
 	} {
 		if _, err := runLine(line); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("troupe %s: got %v, want suffix %q", line, err, want)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
@@ -46,7 +45,7 @@ func resetCommand(t *cli.Tool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "reset GROUP --to POSITION", Aliases: []string{"seek"}, Short: "Reset a group's committed offsets",
 		Long: `Reset a group's committed offsets. Without --yes, only print the plan. The group must have no active members, because they
-would overwrite the new offsets; the plan lists any members. The rpk flags --to-file and --topics are also accepted.
+would overwrite the new offsets; the plan lists any members.
 
 --to accepts ` + records.PositionHelp + `.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: CompleteGroups(t),
@@ -74,14 +73,8 @@ would overwrite the new offsets; the plan lists any members. The rpk flags --to-
 	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil,
 		"topics to reset, which need not have committed offsets (default: all topics with committed offsets)")
 	r.AddFlags(c)
-	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(resetFlagAliases[name], name))
-	})
 	return c
 }
-
-// resetFlagAliases maps rpk flag names to the canonical flags.
-var resetFlagAliases = map[string]string{"to-file": "offsets", "topics": "topic"}
 
 func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) error {
 	if modes := []bool{

@@ -1,35 +1,55 @@
 package suggest
 
-// FlagEquivalents maps flags of Kafka's scripts and rpk to a Troupe flag, optionally with its value.
+// FlagEquivalents maps flags of Kafka's scripts and rpk to a similar Troupe flag. The hint applies
+// to each command that has that flag and no such entry in FlagAliases.
 var FlagEquivalents = map[string]string{
 	"add-config":         "set",
+	"allow-principal":    "allow",
 	"broker-list":        "brokers",
 	"command-config":     "profile",
 	"delete-config":      "unset",
+	"deny-principal":     "deny",
 	"execute":            "yes",
 	"force":              "yes",
-	"from-beginning":     "offset start",
 	"isolation-level":    "read-committed",
-	"max-messages":       "num",
 	"no-confirm":         "yes",
 	"replication-factor": "replicas",
 }
 
-// CommandFlagEquivalents is like FlagEquivalents for rpk flags and shorthands that apply to one
-// command.
-var CommandFlagEquivalents = map[string]map[string]string{
-	"troupe consume":              {"r": "regex"},
-	"troupe topic add-partitions": {"num": "add"},
-	"troupe topic analyze":        {"r": "regex"},
-	"troupe topic delete":         {"r": "regex"},
-	"troupe topic list":           {"r": "regex"},
-	"troupe topic describe": {
-		"p": "section partitions", "print-partitions": "section partitions",
-		"c": "section configs", "print-configs": "section configs",
-		"s": "section summary", "print-summary": "section summary",
-		"a": "defaults", "print-all": "defaults",
-		"r": "regex",
+const (
+	keyFormatHint = `use --format '%k:%v\n' for a key, a colon and the value`
+	passwordHint  = "pass the password on standard input, because other users can see command lines"
+	valueHint     = "pass the value as an argument after the topic, or on standard input"
+)
+
+// CommandFlagHints maps a command and an unknown flag or shorthand to a hint.
+var CommandFlagHints = map[string]map[string]string{
+	"": {
+		"b": "put it after a command, such as `troupe consume TOPIC -b HOST:PORT`",
+		"C": "use `troupe consume TOPIC`",
+		"L": "use `troupe topic list` and `troupe broker list`",
+		"P": "use `troupe produce TOPIC`",
 	},
+	"consume": {
+		"G":          "use --group",
+		"J":          "use --format json",
+		"K":          keyFormatHint,
+		"print-keys": keyFormatHint,
+		"tail":       "use --offset -N --exit for the last N records of each partition",
+	},
+	"group reset": {
+		"all-topics":  "omit it, because the default is every topic with committed offsets",
+		"by-duration": "use --to @AGE, such as @1h30m",
+		"newest":      "use --to end",
+		"oldest":      "use --to start",
+		"to-datetime": "use --to @TIME, such as @2026-01-31T12:00:00Z",
+		"to-offset":   "use --to OFFSET",
+	},
+	"produce":              {"K": keyFormatHint, "v": valueHint, "value": valueHint},
+	"topic add-partitions": {"partitions": "use --to for the new total, or --add"},
+	"topic alter":          {"partitions": "use `troupe topic add-partitions TOPIC --to N`"},
+	"topic trim":           {"offset": "use --to, where -N means N offsets before the end"},
+	"user create":          {"p": passwordHint, "password": passwordHint},
 }
 
 // Closest returns the candidate that is most similar to name, or "" if all of them differ in more than

@@ -1,10 +1,10 @@
-// Package suggest provides error hints for misspelled names and for the commands of other Kafka tools.
+// Package suggest provides aliases and error hints for the commands of other Kafka tools, and
+// corrections of misspelled names.
 package suggest
 
 import "strings"
 
-// Equivalents maps Kafka scripts and rpk commands to Troupe commands. The migration guide also
-// lists their flags.
+// Equivalents maps Kafka scripts and the commands of other tools to similar Troupe commands.
 var Equivalents = map[string]string{
 	"kafka-avro-console-consumer":        "consume --registry",
 	"kafka-avro-console-producer":        "produce --registry",
@@ -27,9 +27,9 @@ var Equivalents = map[string]string{
 	"kafka-streams-groups":               "group",
 	"kafka-transactions":                 "txn",
 
+	"alter topic":                            "topic alter",
 	"client-metrics":                         "config describe client-metrics",
 	"cluster config":                         "config",
-	"cluster health":                         "cluster status",
 	"cluster info":                           "broker list",
 	"cluster logdirs":                        "broker storage",
 	"cluster metadata":                       "broker list",
@@ -41,11 +41,9 @@ var Equivalents = map[string]string{
 	"cluster quotas":                         "quota",
 	"cluster quotas import":                  "quota import",
 	"cluster self-test":                      "self-test",
-	"cluster txn":                            "txn",
 	"container":                              "dev",
 	"debug":                                  "bundle",
 	"group lag":                              "group describe",
-	"misc errcode":                           "explain error",
 	"misc errtext":                           "explain error",
 	"misc probe-version":                     "broker apis --release",
 	"redpanda":                               "server",
@@ -53,11 +51,9 @@ var Equivalents = map[string]string{
 	"registry delete":                        "registry subject delete",
 	"registry references":                    "registry schema references",
 	"registry versions":                      "registry schema list",
-	"security acl":                           "acl",
+	"reset offset":                           "group reset",
 	"security":                               "user",
-	"topic alter-config":                     "topic alter",
-	"topic consume":                          "consume",
-	"topic produce":                          "produce",
+	"status":                                 "cluster status",
 }
 
 // Inapplicable maps Kafka scripts that do not apply to Troupe to an explanation.
