@@ -76,3 +76,28 @@ func TestDevLeaderSelectionDuringMetadataFailover(t *testing.T) {
 	s.post(fmt.Sprintf("/leader?topic=orders&partition=0&node=%d", target), 204)
 	checkEqual(t, "leader after the transfer", s.leader(), target)
 }
+
+// Commands send requests to these addresses, and any process can bind a stopped node's port.
+func TestDevListsOnlyRunningNodes(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+
+	s := startDevCluster(t)
+	s.post("/kill?node=1", 204)
+
+	resp, err := http.Get(s.Faults + "/nodes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var nodes struct {
+		First   string
+		Running []string
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&nodes); err != nil {
+		t.Fatalf("%s: %v", resp.Status, err)
+	}
+
+	checkEqual(t, "first node", nodes.First, s.Brokers[0])
+	checkEqual(t, "running nodes", fmt.Sprint(nodes.Running), fmt.Sprint(s.Brokers[1:]))
+}

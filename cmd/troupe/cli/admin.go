@@ -74,6 +74,8 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 		}
 		if node != nil {
 			s["admin.url"] = node.HTTP
+		} else {
+			t.addDevNodes(s)
 		}
 	}
 	a.Addresses, err = s.adminAddresses()

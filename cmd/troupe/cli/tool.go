@@ -119,6 +119,9 @@ func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
+	if local == nil {
+		t.addDevNodes(set)
+	}
 	opts = append(opts, local...)
 	if err := kgo.ValidateOpts(opts...); err != nil {
 		return nil, err

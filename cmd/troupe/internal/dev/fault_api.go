@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
+	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
 // faultAPIPortOffset is the offset of the local fault injection API from the first node's Kafka
@@ -82,6 +84,7 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	m.HandleFunc("GET /{$}", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
 	}))
+	m.HandleFunc("GET "+cli.DevNodesPath, httpauth.RequireLocal(c.handleGetNodes))
 	m.HandleFunc("GET /leader", httpauth.RequireLocal(c.handleGetLeader))
 	m.HandleFunc("POST /reset", httpauth.RequireLocal(c.handleReset))
 	for name, fault := range faultHandlers {
@@ -102,6 +105,20 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
 	return func() { _ = s.Close() }, nil
+}
+
+// handleGetNodes lets commands without an address find the cluster while its first node is down.
+// It omits stopped nodes, because any process can bind their ports.
+func (c *cluster) handleGetNodes(w http.ResponseWriter, _ *http.Request) {
+	nodes := cli.DevNodes{First: c.nodes[0].kafkaAddress()}
+	for _, n := range c.nodes {
+		if _, err := c.runningProcess(n); err == nil {
+			nodes.Running = append(nodes.Running, n.kafkaAddress())
+		}
+	}
+
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(nodes) // An error means that the client has disconnected.
 }
 
 func (c *cluster) handleGetLeader(w http.ResponseWriter, r *http.Request) {

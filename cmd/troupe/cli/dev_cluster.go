@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// DevNodesPath is the path at which the fault API of `troupe dev` serves DevNodes.
+const DevNodesPath = "/nodes"
+
+// DevNodes lists the Kafka addresses of a development cluster.
+type DevNodes struct {
+	First   string   `json:"first"` // node 1, even if it is down
+	Running []string `json:"running"`
+}
+
+const (
+	// defaultFaultAPI is the fault API of a development cluster whose first node is defaultBrokers.
+	defaultFaultAPI = "127.0.0.1:9097"
+
+	devLookupTimeout = time.Second
+	maxDevNodesBytes = 64 << 10
+)
+
+// addDevNodes adds the running nodes of the development cluster to the bootstrap servers in s, if
+// the command would otherwise use the default address and that node is down.
+func (t *Tool) addDevNodes(s settings) {
+	configured, err := t.configuredSettings()
+	if _, hasServers := configured["bootstrap.servers"]; err != nil || hasServers {
+		return
+	}
+
+	// The default stays first, so that a command about one node does not report on another.
+	servers := append([]string{defaultBrokers}, findDevNodes(defaultBrokers, defaultFaultAPI)...)
+	s["bootstrap.servers"] = strings.Join(servers, ",")
+}
+
+// findDevNodes returns the other running nodes of the development cluster whose first node is
+// first. It returns nil if first accepts connections, or no such cluster runs.
+//
+// The ports of the other nodes are predictable, but another cluster could be using them. Only the
+// process that started the nodes knows which ones belong together.
+func findDevNodes(first, faultAPI string) []string {
+	if conn, err := net.DialTimeout("tcp", first, devLookupTimeout); err == nil {
+		_ = conn.Close() // Nothing was sent.
+		return nil
+	}
+
+	client := http.Client{
+		Timeout:       devLookupTimeout,
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := client.Get("http://" + faultAPI + DevNodesPath)
+	if err != nil {
+		return nil
+	}
+	defer resp.Body.Close()
+
+	var nodes DevNodes
+	err = json.NewDecoder(io.LimitReader(resp.Body, maxDevNodesBytes)).Decode(&nodes)
+	if err != nil || nodes.First != first {
+		return nil
+	}
+
+	// Credentials that were meant for a local port must not leave the machine.
+	return slices.DeleteFunc(nodes.Running, func(node string) bool {
+		address, err := netip.ParseAddrPort(node)
+		return err != nil || !address.Addr().IsLoopback() || node == first
+	})
+}
