@@ -77,7 +77,6 @@ func (f *salvageFlags) run(c *cobra.Command) error {
 	if err := plan.Write(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.OutOrStdout(), "\nWrote and verified %s. Start the node with it as data.dir, and never again with %s.\n",
-		f.to, f.dir)
+	fmt.Fprintf(c.OutOrStdout(), "\nWrote and verified %s. %s\n", f.to, plan.NextStep(f.dir))
 	return nil
 }

@@ -69,6 +69,25 @@ func (p *Plan) Report() string {
 	return report
 }
 
+// NextStep describes how to use the new directory. oldDir is the salvaged directory.
+func (p *Plan) NextStep(oldDir string) string {
+	return nextStep(p.image, metadata.NodeID(p.store.Node.NodeID), p.store.Node.Incarnation, oldDir)
+}
+
+func nextStep(image *metadata.Image, id metadata.NodeID, incarnation uint64, oldDir string) string {
+	const readRetired = `the copy cannot rejoin the cluster: see "Read a retired disk" in the salvage guide.`
+	if image.IsRetired(id, incarnation) {
+		return "This disk was declared lost, so " + readRetired
+	}
+
+	step := fmt.Sprintf("Start the node with it as data.dir, and never again with %s.", oldDir)
+	if len(image.Nodes) > 1 {
+		// A disk has no record of a retirement that happened while its node was down.
+		step += "\nHowever, if the disk was declared lost or the node has rejoined with another disk,\n" + readRetired
+	}
+	return step
+}
+
 // formatSection returns a heading with indented lines, or "" if there are no lines.
 func formatSection(heading string, lines []string) string {
 	if len(lines) == 0 {
