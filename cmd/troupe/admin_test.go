@@ -137,6 +137,8 @@ func (f *fakeCluster) PlanReplacement(n metadata.NodeID) (node.Replacement, erro
 	switch n {
 	case 7:
 		return node.Replacement{Consequences: []string{"t-0: no other replica"}}, nil
+	case 4:
+		return node.Replacement{Running: true}, nil
 	case 6:
 		return node.Replacement{Draining: true}, nil
 	case 5:
@@ -166,6 +168,15 @@ func TestReplaceRequiresConfirmation(t *testing.T) {
 	if out, err := runAdmin(t, s, "cluster", "replace", "6", "--yes"); err != nil ||
 		!strings.Contains(out, "still being decommissioned") {
 		t.Fatalf("%q, %v", out, err)
+	}
+}
+
+func TestReplaceWarnsAboutRunningNode(t *testing.T) {
+	for id, want := range map[string]bool{"4": true, "8": false} {
+		out, err := runAdmin(t, &fakeCluster{}, "cluster", "replace", id, "--yes")
+		if err != nil || strings.Contains(out, "warning: node "+id+" is running") != want {
+			t.Errorf("node %s: got %q, %v, want a warning: %t", id, out, err, want)
+		}
 	}
 }
 

@@ -53,6 +53,11 @@ until you run "troupe cluster recover". The command lists affected partitions an
 
 // confirmReplace prints the consequences of replacing a disk and reports whether to proceed.
 func confirmReplace(c *cobra.Command, id string, r adminapi.ReplacementPlan, approval *dataLossApproval) (bool, error) {
+	if r.Running {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: node %s is running; replacing its disk stops it, and it can never "+
+			"start with that data directory again\n", id)
+	}
+
 	if len(r.Consequences) > 0 {
 		fmt.Fprintf(c.OutOrStdout(), "consequences of replacing the disk of node %s:\n", id)
 	} else if approval.PlanOnly() {

@@ -1239,6 +1239,7 @@ components:
         consequences: {type: [array, "null"], items: {type: string}}
         incarnation: {type: string}
         draining: {type: boolean}
+        running: {type: boolean}
     Replica:
       type: object
       properties:

@@ -53,6 +53,7 @@ type Replacement struct {
 	Incarnation  uint64 // the disk that was evaluated
 	// the node is being decommissioned; replacement does not cancel that
 	Draining bool
+	Running  bool // the node is up and uses the evaluated disk
 }
 
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them.
@@ -64,7 +65,8 @@ func (ctl *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) 
 	}
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsRetired(id, node.Incarnation) {
-		if len(image.RetiredIncarnations[id]) > 0 && ctl.nodeCtx.Alive(id) { // probably a repeated request
+		r.Running = ctl.nodeCtx.Alive(id)
+		if len(image.RetiredIncarnations[id]) > 0 && r.Running { // probably a repeated request
 			r.Consequences = append(r.Consequences,
 				fmt.Sprintf("node %d has rejoined with a new disk since it was declared lost: the new disk would "+
 					"be declared lost too", id))
