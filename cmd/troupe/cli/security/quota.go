@@ -109,7 +109,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 		Long: "Set or remove producer_byte_rate and consumer_byte_rate (bytes per second per node), " +
 			"request_percentage and\n" +
 			"controller_mutation_rate. With --ip, the available quota is connection_creation_rate.",
-		Example: "  troupe quota alter --user alice --set producer_byte_rate=1048576 --unset consumer_byte_rate\n  troupe quota alter --user '<default>' --set consumer_byte_rate=10MiB",
+		Example: "  troupe quota alter --user alice --set producer_byte_rate=1MiB --unset consumer_byte_rate\n  troupe quota alter --user '<default>' --set consumer_byte_rate=10MiB",
 		RunE: t.WithSession(func(ctx context.Context, s *cli.Session, _ []string) error {
 			entry := kadm.AlterClientQuotaEntry{Entity: e.components()}
 			changes, err := topics.ParseConfigChanges(f.Set, f.Unset)

@@ -192,7 +192,8 @@ type ConfigFlags struct {
 // AddFlags adds --set and --unset to c.
 func (f *ConfigFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringArrayVarP(&f.Set, "set", "s", nil,
-		"setting to change, as name=value, with units such as 7d or 10GiB; name+=value and name-=value add or remove a list item")
+		"setting to change, as name=value, with units such as 7d or 10GiB; "+
+			"name+=value and name-=value add or remove a list item")
 	c.Flags().StringArrayVar(&f.Unset, "unset", nil, "setting to reset to its default")
 }
 
