@@ -105,7 +105,7 @@ func TestOpenAPICoversRoutesAndParameters(t *testing.T) {
 		}
 	}
 	routeOrParameter := regexp.MustCompile(`"([A-Z]+ /\w[^" ]*)"|(?:FormValue|\.flag|\.values)\("([^"]+)"\)`)
-	excluded := regexp.MustCompile(` /(console|debug|dev)/`)
+	excluded := regexp.MustCompile(` /(console|debug|dev)(/|$)`)
 	files, _ := filepath.Glob("../../actors/web/httpapi/*.go") // The pattern is valid.
 	for _, file := range files {
 		if filepath.Base(file) == "profiles.go" { // Its parameters belong to /debug.
