@@ -92,7 +92,7 @@ func NewPlan(o Options) (*Plan, error) {
 		}
 	}
 	if o.To != "" && !o.DryRun {
-		if err := p.reserveDestination(); err != nil {
+		if err := p.reserveDestination(os.MkdirAll); err != nil {
 			return nil, err
 		}
 	}

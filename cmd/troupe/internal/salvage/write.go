@@ -57,11 +57,44 @@ func (p *Plan) checkDestination() error {
 
 // reserveDestination creates the empty partial store, so that a node cannot start in the new
 // directory if the plan fails or the operator does not confirm it.
-func (p *Plan) reserveDestination() error {
-	if err := os.MkdirAll(filepath.Join(p.to, partialName), 0o750); err != nil {
-		return fmt.Errorf("create the new data directory: %w", err)
+func (p *Plan) reserveDestination(mkdirAll func(string, fs.FileMode) error) error {
+	partial := filepath.Join(p.to, partialName)
+	_, statErr := os.Lstat(p.to)
+	isNew := errors.Is(statErr, fs.ErrNotExist)
+
+	// An earlier attempt may have left a file in place of the directory.
+	if info, err := os.Lstat(partial); err == nil && info.Mode().IsRegular() {
+		if err := os.Remove(partial); err != nil {
+			return fmt.Errorf("create the new data directory: %w", err)
+		}
 	}
-	return nil
+
+	err := mkdirAll(partial, 0o750)
+	if err == nil {
+		return nil
+	}
+
+	// Unlike a directory, an empty file needs no disk block, and it also stops a node. If that
+	// fails too, leave nothing that looks like a result.
+	if markErr := os.WriteFile(partial, nil, 0o600); markErr != nil && isNew {
+		_ = os.Remove(p.to) // It may not have been created.
+	}
+	return fmt.Errorf("create the new data directory: %w; nothing was copied, so do not start a node with %s: "+
+		"choose a writable disk with free space and try again", err, p.to)
+}
+
+// removeContents empties dir without removing it, because a full disk could prevent creating it
+// again.
+func removeContents(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+	}
+	return err
 }
 
 // Write creates and verifies the new data directory. The store appears there only when it is
@@ -81,7 +114,7 @@ func (p *Plan) Write(ctx context.Context) error {
 		func() error { return files.SyncDir(p.to) },
 	} {
 		if err := step(); err != nil {
-			return errors.Join(fmt.Errorf("write %s: %w", p.to, err), os.RemoveAll(partial), os.Mkdir(partial, 0o750))
+			return errors.Join(fmt.Errorf("write %s: %w", p.to, err), removeContents(partial))
 		}
 	}
 	return nil
