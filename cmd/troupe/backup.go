@@ -138,7 +138,7 @@ func pointSelectorFlags(topicUsage string) *pflag.FlagSet {
 	f.String("cluster", "", "ID of the cluster that created the backup (default: this cluster)")
 	f.String("point", "", "ID of the restore point (default: the latest that matches the other flags)")
 	f.Var(new(timeFlag), "before", "use a restore point from this time or earlier"+timeFlagUsage)
-	f.String("topic", "", topicUsage)
+	f.Var(new(singleTopicFlag), "topic", topicUsage)
 	f.Bool("from-source", false, fromSourceUsage)
 	return f
 }

@@ -129,7 +129,7 @@ Their replicas may start to move immediately. Check progress with "troupe cluste
 			return nil
 		},
 	}
-	c.Flags().StringVar(&topic, "topic", "", "unpin the partitions of this topic")
+	c.Flags().Var((*singleTopicFlag)(&topic), "topic", "unpin the partitions of this topic")
 	c.Flags().BoolVar(&all, "all", false, "unpin the partitions of all topics")
 	c.MarkFlagsOneRequired("topic", "all")
 	c.MarkFlagsMutuallyExclusive("topic", "all")
