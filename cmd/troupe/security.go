@@ -91,8 +91,8 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 }
 
 const insecureClientListenerHelp = "" +
-	`  - Require client certificates: run "troupe tls init", then "troupe tls node %d --host NAME", and apply the printed settings.
-    For passwords, see https://github.com/troupe-mq/troupe/blob/main/docs/guides/security.md
+	`  - Require TLS and passwords: run "troupe tls init", then "troupe tls node %d --host NAME", and configure a SASL_SSL
+    listener as in https://github.com/troupe-mq/troupe/blob/main/docs/guides/deployment.md
   - Accept only local clients: --listeners PLAINTEXT://localhost:9092
 ` + allowInsecureHelp
 

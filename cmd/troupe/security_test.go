@@ -185,21 +185,29 @@ func TestExampleConfigsAreValid(t *testing.T) {
 	}
 }
 
-// The TLS commands suggested by the startup error print a configuration that passes validation.
+// The TLS commands suggested by the startup error print settings that pass validation together
+// with the listener and first user of the deployment guide.
 func TestTLSNodePrintsSecureConfig(t *testing.T) {
 	dir := t.TempDir()
 	mustTLS(t, dir, "init")
 	_, output, _ := strings.Cut(mustTLS(t, dir, "node", "1"), "\n\n")
 	settings, _, _ := strings.Cut(output, "\n\n")
+
+	users := filepath.Join(dir, "bootstrap-users")
+	if err := os.WriteFile(users, []byte("admin:0123456789abcdef\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	secure := settings + "\nlisteners: SASL_SSL://:9092\nsasl.scram.bootstrap.users.file: " + users
 	file := filepath.Join(dir, "troupe.yaml")
-	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(secure), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if output, err := runCheckConfig(t, "--config="+file, "--data.dir="+filepath.Join(dir, "data")); err != nil ||
 		strings.Contains(output, "warning") {
 		t.Errorf("%v\n%s", err, output)
 	}
-	open := strings.ReplaceAll(settings, "required", "none")
+
+	open := settings + "\nlisteners: SSL://:9092"
 	if err := os.WriteFile(file, []byte(open), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -110,17 +110,17 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 	return c
 }
 
-// nodeSettingsHelp shows the settings that enable mutual TLS for clients and peers.
-const nodeSettingsHelp = `Apply these settings on the node, adjusting the paths:
+// nodeSettingsHelp shows the settings that refer to the new files. It omits listeners and client
+// authentication, because the operator chooses them and the node may already be configured.
+const nodeSettingsHelp = `Copy them and the CA certificate to the node.
+A renewal needs no new settings or restart. A new node needs these settings, with its own paths:
 
-listeners: SSL://:9092
-ssl.client.auth: required
 ssl.keystore.location: %[1]s,%[2]s
-ssl.truststore.location: %[3]s
 peer.tls.certificate: %[1]s,%[2]s
 peer.tls.ca: %[3]s
 
-To issue a client certificate, run: troupe tls user NAME
+Clients use TLS only on a SASL_SSL or SSL listener. For a complete configuration, see
+https://github.com/troupe-mq/troupe/blob/main/docs/guides/deployment.md
 `
 
 func tlsUserCommand(getDir func() caDir) *cobra.Command {

@@ -144,3 +144,21 @@ func TestPeerIdentityRejectsInvalidReload(t *testing.T) {
 		t.Errorf("valid certificate was not loaded: changed=%t, %v", changed, err)
 	}
 }
+
+// An operator who applies the printed settings must not replace the node's client authentication.
+func TestTLSNodeSuggestsOnlyCertificateSettings(t *testing.T) {
+	dir := t.TempDir()
+	mustTLS(t, dir, "init")
+	out := mustTLS(t, dir, "node", "1")
+
+	for _, setting := range []string{"ssl.keystore.location:", "peer.tls.certificate:", "peer.tls.ca:"} {
+		if !strings.Contains(out, setting) {
+			t.Errorf("output lacks %q:\n%s", setting, out)
+		}
+	}
+	for _, setting := range []string{"listeners:", "ssl.client.auth:"} {
+		if strings.Contains(out, setting) {
+			t.Errorf("output suggests %q:\n%s", setting, out)
+		}
+	}
+}
