@@ -138,7 +138,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 			return "", err
 		}
 	}
-	if err := client.Raw.ProduceSync(ctx, record).FirstErr(); err != nil {
+	if err := explainRejection(client.Raw.ProduceSync(ctx, record).FirstErr(), record); err != nil {
 		return "", err
 	}
 	return c.producedRecordURL(r, record), nil

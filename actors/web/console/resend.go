@@ -127,7 +127,7 @@ func produceLargeRecord(ctx context.Context, user *userClient, record *kgo.Recor
 	}
 	defer producer.Close()
 
-	return producer.ProduceSync(ctx, record).FirstErr()
+	return explainRejection(producer.ProduceSync(ctx, record).FirstErr(), record)
 }
 
 // readWholeRecord returns the record that the request path identifies, both for display and as an
