@@ -73,7 +73,7 @@ func TestHabitualCommandsAreAccepted(t *testing.T) {
 		{"topic consume -r o.* --partitions 0", "consume o.* --partition=0 --regex=true"},
 		{"group list --states Stable", "group list --state=Stable"},
 		{"group describe g", "group describe g"},
-		{"group seek g --to start --topics a,b", "group reset g --to=start --topic=a,b"},
+		{"group seek g --to start --topics a,b", `group reset g --to=start --topic="a,b"`},
 		{"group seek g --to-file f", "group reset g --offsets=f"},
 		{"security user list", "user list"},
 		{"security acl list --allow-principal a", "acl list --allow=a"},

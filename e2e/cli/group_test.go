@@ -229,3 +229,15 @@ func TestGroupListShowsLag(t *testing.T) {
 		expect{line: "group list --no-lag", out: "done Empty classic - 1 - late Empty classic - 1 -"},
 	)
 }
+
+func TestGroupResetSelectsPartitions(t *testing.T) {
+	s := shell{t: t, cluster: inprocess.Start(t, troupetest.Nodes(1),
+		troupetest.Topic("parts", 3), troupetest.Topic("other", 1))}
+	s.checkCommands(
+		expect{line: "group reset picky --to-latest --topic parts:0,2 --execute", out: "NEW parts 0 - 0 parts 2 - 0"},
+		expect{line: "group reset picky --to end --topic parts:1,7 --yes", err: "cannot reset parts", code: 1},
+		expect{line: "group reset picky --to end --topic parts:x --yes", err: "use TOPIC:0,1", code: 2},
+		expect{line: "group reset picky --to end --topic parts --dry-run", out: "parts 0 0 0 parts 1 - 0 parts 2 0 0"},
+		expect{line: "group seek picky --to end --topics other,parts --dry-run", out: "other 0 - 0 parts 0 0 0"},
+	)
+}

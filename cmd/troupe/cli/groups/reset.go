@@ -32,7 +32,7 @@ type resetOptions struct {
 	to      string
 	toGroup string // group whose offsets to copy
 	shift   int64
-	topics  []string
+	topics  []string // values of --topic
 
 	shiftSet bool // distinguishes --shift 0 from an absent flag
 
@@ -70,8 +70,8 @@ would overwrite the new offsets; the plan lists any members.
 	c.Flags().StringVar(&r.offsetsFile,
 		"offsets", "", "file of offsets: lines of topic,partition,offset (comma- or space-separated) or kcl "+
 			"JSON; - for standard input")
-	c.Flags().StringSliceVarP(&r.topics, "topic", "t", nil,
-		"topics to reset, which need not have committed offsets (default: all topics with committed offsets)")
+	c.Flags().StringArrayVarP(&r.topics, "topic", "t", nil,
+		"topics to reset, as a,b or with partitions as a:0,1 (default: all topics with committed offsets)")
 	r.AddFlags(c)
 	return c
 }
@@ -83,12 +83,19 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 		return cli.Usagef("specify exactly one target: --to POSITION (such as start, 42 or " +
 			"@2026-01-31T12:00:00Z), --shift N, --to-group GROUP or --offsets FILE")
 	}
-	request, err := r.request(ctx, s)
+	selected, err := parseSelection(r.topics)
+	if err != nil {
+		return err
+	}
+	request, err := r.request(ctx, s, selected.topics())
 	if err != nil {
 		return err
 	}
 	g, plan, err := PlanReset(ctx, s, name, request)
 	if err != nil {
+		return err
+	}
+	if plan, err = selected.filter(plan); err != nil {
 		return err
 	}
 	plan = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
@@ -128,8 +135,10 @@ func noOffsetsError(name string) error {
 }
 
 // request converts the flags to a reset request.
-func (r *resetOptions) request(ctx context.Context, s *cli.Session) (req adminclient.ResetRequest, err error) {
-	req.Topics, req.AllTopics = r.topics, r.topics == nil
+func (r *resetOptions) request(
+	ctx context.Context, s *cli.Session, topics []string,
+) (req adminclient.ResetRequest, err error) {
+	req.Topics, req.AllTopics = topics, topics == nil
 	switch {
 	case r.shiftSet:
 		req.Shift = &r.shift
@@ -152,7 +161,7 @@ func (r *resetOptions) request(ctx context.Context, s *cli.Session) (req admincl
 		other.Committed.KeepFunc(func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 })
 		req.Offsets, req.Unclamped = other.Committed.Offsets(), true
 	}
-	req.Offsets.KeepFunc(func(o kadm.Offset) bool { return r.topics == nil || slices.Contains(r.topics, o.Topic) })
+	req.Offsets.KeepFunc(func(o kadm.Offset) bool { return topics == nil || slices.Contains(topics, o.Topic) })
 	return req, nil
 }
 
