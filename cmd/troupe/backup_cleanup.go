@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
@@ -82,15 +83,15 @@ func requestCleanup(c *cobra.Command, a *adminClient, p *cli.Printer, q url.Valu
 }
 
 func printCleanup(p *cli.Printer, r *adminapi.ClusterCleanup, plan bool) {
-	fmt.Fprintf(p.Out, "%s %d objects (%d MiB), including %d restore points", ifElse(plan, "would delete", "deleted"),
-		r.DeletedObjects, r.DeletedBytes>>20, r.Points)
+	fmt.Fprintf(p.Out, "%s %s (%d MiB), including %s", ifElse(plan, "would delete", "deleted"),
+		diagnosis.Count(r.DeletedObjects, "object"), r.DeletedBytes>>20, diagnosis.Count(r.Points, "restore point"))
 	if r.Points > 0 {
 		fmt.Fprintf(p.Out, " up to %s", formatPointTime(r.LatestPoint))
 	}
 	fmt.Fprintln(p.Out)
 	if r.RetainedObjects > 0 {
-		fmt.Fprintf(p.Out, "%s %d objects (%d MiB) for:\n", ifElse(plan, "would retain", "retained"),
-			r.RetainedObjects, r.RetainedBytes>>20)
+		fmt.Fprintf(p.Out, "%s %s (%d MiB) for:\n", ifElse(plan, "would retain", "retained"),
+			diagnosis.Count(r.RetainedObjects, "object"), r.RetainedBytes>>20)
 	}
 	for _, holder := range r.RetainedFor {
 		fmt.Fprintln(p.Out, " ", cli.Sanitize(holder))

@@ -89,7 +89,7 @@ func TestMirrorCommands(t *testing.T) {
 	checkLine(t, "mirror verify m --profile new --source-profile old", "offsets after the cutover")
 	const back = " back --profile old --source-profile new --cutover cutover.json --yes"
 	checkLine(t, "mirror reverse"+back, "has diverged")
-	await("mirror failback --save-to saved"+back, "1 partitions had diverged")
+	await("mirror failback --save-to saved"+back, "1 partition had diverged")
 	await("mirror status back --profile old", "copying")
 	await("mirror failover back --profile old --accept-data-loss", "promoted")
 	await("mirror delete m --profile new --yes", "deleted")

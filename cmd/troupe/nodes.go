@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
@@ -207,8 +208,8 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 }
 
 func formatDrainProgress(n adminapi.NodeLoad, rate float64) string {
-	line := fmt.Sprintf("node %d: %d partitions to move%s",
-		n.ID, n.Drain.RemainingPartitions, formatTransfer(n.Drain.RemainingBytes, rate))
+	line := fmt.Sprintf("node %d: %s to move%s",
+		n.ID, diagnosis.Count(n.Drain.RemainingPartitions, "partition"), formatTransfer(n.Drain.RemainingBytes, rate))
 	if n.Drain.RemainingSeconds > 0 {
 		line += fmt.Sprintf(", about %s", time.Duration(n.Drain.RemainingSeconds)*time.Second)
 	}

@@ -23,6 +23,7 @@ import (
 
 func rootCommand() *cobra.Command {
 	c := commandTree()
+	commands.ExplainArgumentCounts(c)
 	commands.AddFlagAliases(c)
 	normalizeFlagHelp(c)
 	return c

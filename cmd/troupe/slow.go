@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	timing "github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
@@ -89,8 +90,8 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 		return e
 	}
 	p50, p99 := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
-	e.Summary = fmt.Sprintf("handled %d produce requests in %s: p50 %s, p99 %s",
-		all.Count, watch, formatLatency(p50), formatLatency(p99))
+	e.Summary = fmt.Sprintf("handled %s in %s: p50 %s, p99 %s",
+		diagnosis.Count(all.Count, "produce request"), watch, formatLatency(p50), formatLatency(p99))
 	if p99 < slowProduceThreshold {
 		e.Summary += ". Broker latency is low; check the client settings (linger.ms, " +
 			"max.in.flight.requests.per.connection)"

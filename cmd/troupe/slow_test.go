@@ -20,16 +20,16 @@ func TestExplainLatency(t *testing.T) {
 			"latency is low", ""},
 		"disk": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Second, "replicate": time.Millisecond,
-		}, "handled 1 produce requests", "disk"},
+		}, "handled 1 produce request in", "disk"},
 		"CPU limit": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Second, "timer_lateness": 300 * time.Millisecond,
-		}, "handled 1 produce requests", "CPU"},
+		}, "handled 1 produce request in", "CPU"},
 		"slow disk on a busy node": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Second, "timer_lateness": 30 * time.Millisecond,
-		}, "handled 1 produce requests", "disk"},
+		}, "handled 1 produce request in", "disk"},
 		"network": {map[string]time.Duration{
 			"request": time.Second, "sync": time.Millisecond, "replicate": time.Second,
-		}, "handled 1 produce requests", "other nodes"},
+		}, "handled 1 produce request in", "other nodes"},
 	} {
 		r := timing.Snapshot{}
 		for stage, d := range c.latencies {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
@@ -130,8 +131,8 @@ func alterTopicCommand(a *adminClient) *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(),
-				"every partition of %s will have %d read-only replicas; check progress with troupe "+
-					"topic describe %s --replicas\n", args[0], readers, args[0])
+				"every partition of %s will have %s; check progress with troupe "+
+					"topic describe %s --replicas\n", args[0], diagnosis.Count(readers, "read-only replica"), args[0])
 			return nil
 		},
 	}

@@ -94,6 +94,7 @@ func (s shell) runWithInput(in io.Reader, args ...string) commandResult {
 func (s shell) runAgainst(addrs []string, in io.Reader, args ...string) (e commandResult) {
 	root := &cobra.Command{Use: "troupe", SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(commands.All("test")...)
+	commands.ExplainArgumentCounts(root)
 	commands.AddFlagAliases(root)
 	root.AddCommand(kafkatools.Commands("test")...)
 	var out, stderr bytes.Buffer

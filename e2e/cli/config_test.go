@@ -71,7 +71,7 @@ func testConfigs(s shell) {
 		expect{line: "config list client-metrics", out: "bank NAME VALUE SOURCE metrics c. client_metrics shop NAME"},
 		expect{line: "config list client-metrics --format json", out: `[ { "name": "bank", "configs": [`},
 		expect{line: "config alter client-metrics bank --unset metrics", out: "bank altered"},
-		expect{line: "config list topic", err: "at least 2", code: 2},
+		expect{line: "config list topic", err: "got 1 argument, but the usage is: troupe config describe", code: 2},
 		expect{
 			line: "config alter client-metrics shop --set match=color=red",
 			err:  "Illegal client matching pattern: color=red",

@@ -11,10 +11,11 @@ func testExplain(s shell) {
 		expect{line: "consume slow -g sleepers -n 1", out: "a"},
 		expect{
 			line: "explain lag sleepers --watch 0s",
-			out:  "sleepers has a lag of 2 offsets in 1 of 1 partitions (maximum time lag",
+			out:  "sleepers has a lag of 2 offsets in 1 of 1 partition (maximum time lag",
 		},
 		expect{line: "explain lag sleepers --watch 0s", out: "cause the group has no running consumers"},
 		expect{line: "group describe sleepers --section lag --format awk", out: "slow\t0\t"},
+		expect{line: "explain lag", err: "got 0 arguments, but the usage is: troupe explain lag GROUP", code: 2},
 		expect{line: "explain lag nobody", err: "nobody: group not found", code: 1},
 		expect{line: "explain stuck slow/0", out: "slow-0 is led by node"},
 		expect{line: "explain stuck slow-0", out: "slow-0 is led by node"},
@@ -36,7 +37,7 @@ func testExplain(s shell) {
 	member.Close()
 	s.checkCommands(
 		expect{line: "consume slow -g sleepers -n 2", out: "b c"},
-		expect{line: "explain lag sleepers", out: "sleepers has no lag in any of its 1 partitions"},
+		expect{line: "explain lag sleepers", out: "sleepers has no lag in its 1 partition"},
 	)
 	if s.kafka != nil {
 		return // The remaining checks require fault injection.

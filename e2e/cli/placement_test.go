@@ -79,6 +79,6 @@ func testBrokers(s shell) {
 			out:  "16 NOT_COORDINATOR yes This is not the correct coordinator. 17 INVALID_TOPIC_EXCEPTION no",
 		},
 		expect{line: "explain error --format json", out: `"code": 133, "name": "SHARE_SESSION_LIMIT_REACHED"`},
-		expect{line: "explain error 16 17", err: "at most 1", code: 2},
+		expect{line: "explain error 16 17", err: "got 2 arguments, but the usage is: troupe explain error", code: 2},
 	)
 }

@@ -32,7 +32,7 @@ func testTransactions(s shell) {
 		expect{line: "explain txn till-1", out: "transaction till-1 has been open for", err: ""},
 		expect{
 			line: "explain txn till-1",
-			out: "in 1 partitions; read_committed consumers are waiting for 1 offsets in paid-0 cause " +
+			out: "in 1 partition; read_committed consumers are waiting for 1 offset in paid-0 cause " +
 				"its producer has neither committed nor aborted it",
 		},
 		expect{line: "explain txn nobody", err: "nobody: TRANSACTIONAL_ID_NOT_FOUND", code: 1},

@@ -244,7 +244,7 @@ func (f lagFixture) checkKafkaTool(ctx context.Context) error {
 func (f lagFixture) checkExplain(ctx context.Context) error {
 	out, err := f.run(ctx, "explain lag --watch 0s "+f.name)
 	if f.offsets == 0 {
-		return errors.Join(err, matchText(out, `has no lag in any of its 1 partitions`))
+		return errors.Join(err, matchText(out, `has no lag in its 1 partition`))
 	}
 	return errors.Join(err, matchText(out, `has a lag of %d offsets .*maximum time lag %dh`, f.offsets, f.hours))
 }

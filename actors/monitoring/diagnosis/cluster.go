@@ -278,8 +278,8 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 func diagnoseBelowMinISR(partitions []Partition) Finding {
 	p := partitions[0]
 	f := fault(BelowMinISR, "writes with acks=all are rejected in %s", List(partitions)).
-		withEvidence("%s has %d of %d replicas in sync, and min.insync.replicas is %d",
-			p, p.InSync, len(p.Voters), p.MinISR).
+		withEvidence("%s has %d of %s in sync, and min.insync.replicas is %d",
+			p, p.InSync, Count(len(p.Voters), "replica"), p.MinISR).
 		withRemedy("restore the out-of-sync replicas")
 
 	if p.InSync == 0 { // The setting must be at least 1.
@@ -291,8 +291,8 @@ func diagnoseBelowMinISR(partitions []Partition) Finding {
 func (c Cluster) diagnoseOffline(offline []Partition, down []int32) Finding {
 	p := offline[0]
 	f := fault(PartitionOffline, "partitions have lost quorum and are unavailable: %s", List(offline)).
-		withEvidence("%s has %d of %d replicas on connected nodes, and a quorum requires %d",
-			p, len(filter(p.Voters, c.isConnected)), len(p.Voters), len(p.Voters)/2+1)
+		withEvidence("%s has %d of %s on connected nodes, and a quorum requires %d",
+			p, len(filter(p.Voters, c.isConnected)), Count(len(p.Voters), "replica"), len(p.Voters)/2+1)
 	if down != nil {
 		f = f.withRemedy("restore %s", nodeList(down))
 	}

@@ -92,7 +92,8 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 		seconds := min(float64(lag)/(t.consumed-t.produced), maxSeconds)
 		return f.withEvidence("estimated catch-up time: %s", time.Duration(seconds)*time.Second)
 	case g.Members < len(g.Partitions):
-		return f.withRemedy("start more consumers: the group has %d for %d partitions", g.Members, len(g.Partitions))
+		return f.withRemedy("start more consumers: the group has %d for %s",
+			g.Members, Count(len(g.Partitions), "partition"))
 	}
 	return f.withRemedy("increase the throughput of each consumer; every partition already has its own").
 		withRemedy("troupe topic add-partitions %s --to N   # changes the key-to-partition mapping",

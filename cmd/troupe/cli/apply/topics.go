@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/topics"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -186,7 +187,8 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm
 		return nil
 	}
 	if *t.Partitions < count && p.allowMorePartitions {
-		p.warnf("topic %s has %d partitions instead of %d: correct the file", t.Name, count, *t.Partitions)
+		p.warnf("topic %s has %s instead of %d: correct the file",
+			t.Name, diagnosis.Count(count, "partition"), *t.Partitions)
 		return nil
 	}
 	if *t.Partitions < count {

@@ -126,12 +126,13 @@ func summarizeLag(lags []adminclient.PartitionLag) string {
 			drained = drained && p.Lag.Next.Outcome == lag.NoRecord
 		}
 	}
-	summary := fmt.Sprintf("has a lag of %d offsets in %d of %d partitions", total, lagging, len(lags))
+	summary := fmt.Sprintf("has a lag of %s in %d of %s",
+		diagnosis.Count(total, "offset"), lagging, diagnosis.Count(len(lags), "partition"))
 	switch {
 	case known < len(lags):
 		return summary + ", excluding unavailable partitions"
 	case total == 0:
-		return fmt.Sprintf("has no lag in any of its %d partitions", len(lags))
+		return "has no lag in its " + diagnosis.Count(len(lags), "partition")
 	case drained:
 		return summary + ", but only transaction markers, aborted records or compacted offsets remain"
 	case timeLag < 0:

@@ -52,6 +52,7 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, a
 			leaders++
 		}
 	}
-	e.Summary += fmt.Sprintf(". It has replicas of %d partitions and leads %d", len(survey.Partitions), leaders)
+	e.Summary += fmt.Sprintf(". It has replicas of %s and leads %d",
+		diagnosis.Count(len(survey.Partitions), "partition"), leaders)
 	return e, nil
 }

@@ -60,7 +60,8 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 		e.Summary = "has no leader and is unavailable for reads and writes"
 		return e, nil
 	}
-	e.Summary = fmt.Sprintf("is led by node %d, with %d of %d replicas in sync", p.Leader, p.InSync, len(p.Voters))
+	e.Summary = fmt.Sprintf("is led by node %d, with %d of %s in sync",
+		p.Leader, p.InSync, diagnosis.Count(len(p.Voters), "replica"))
 	offsets := []diagnosis.PartitionOffsets{{TopicPartition: name}}
 	if err := evidence.LoadOffsets(ctx, s.Client, offsets); err != nil || offsets[0].End < 0 {
 		e.Summary += ". Insufficient evidence about transactions: the leader did not return the log offsets"

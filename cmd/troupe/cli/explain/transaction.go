@@ -37,12 +37,13 @@ func explainTransaction(
 	started := time.UnixMilli(d.StartTimestamp)
 	switch d.State {
 	case "Ongoing":
-		e.Summary = fmt.Sprintf("has been open for %s in %d partitions",
-			now.Sub(started).Round(time.Second), countPartitions(d))
+		e.Summary = fmt.Sprintf("has been open for %s in %s",
+			now.Sub(started).Round(time.Second), diagnosis.Count(countPartitions(d), "partition"))
 		e.addOngoingCause(d, started.Add(time.Duration(d.TimeoutMillis)*time.Millisecond).Sub(now))
 		return e, summarizeBlockedOffsets(ctx, s, e, d)
 	case "PrepareCommit", "PrepareAbort":
-		e.Summary = fmt.Sprintf("is in state %s; markers are pending for %d partitions", d.State, countPartitions(d))
+		e.Summary = fmt.Sprintf("is in state %s; markers are pending for %s",
+			d.State, diagnosis.Count(countPartitions(d), "partition"))
 		return e, e.addPendingMarkerCauses(ctx, s, d)
 	}
 	e.Summary = fmt.Sprintf("is not open (%s) and blocks no consumers", d.State)
@@ -124,8 +125,8 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 		}
 	}
 	if len(blocked) > 0 {
-		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %d offsets in %s",
-			records, diagnosis.List(blocked))
+		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %s in %s",
+			diagnosis.Count(records, "offset"), diagnosis.List(blocked))
 	}
 	return nil
 }

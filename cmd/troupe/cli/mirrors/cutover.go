@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -52,11 +53,12 @@ command is interrupted, run it again.`,
 			case len(status.Blockers) > 0:
 				return blockingError("nothing was promoted", status.Differences)
 			case o.DryRun:
-				p.Notef("%d topics are ready for promotion", len(status.Topics))
+				p.Notef("%s ready for promotion", diagnosis.Count(len(status.Topics), "topic")+
+					cli.IfElse(len(status.Topics) == 1, " is", " are"))
 				return approval.FinishPlan()
 			case status.Lag > 0:
-				return fmt.Errorf("the topics are promoted, but %d source offsets were not copied: stop the source's "+
-					"producers and recover the records from END onward", status.Lag)
+				return fmt.Errorf("the topics are promoted, but the mirror did not copy %s: stop the source's "+
+					"producers and recover the records from END onward", diagnosis.Count(status.Lag, "source offset"))
 			}
 			return nil
 		}),
@@ -103,13 +105,13 @@ transaction. If the command is interrupted, run it again.`,
 		for _, part := range status.Partitions {
 			open += part.Transactions
 		}
-		offsets := fmt.Sprintf("at least %d offsets", status.Lag)
+		offsets := "at least " + diagnosis.Count(status.Lag, "offset")
 		if status.LagUnknown > 0 {
-			offsets = fmt.Sprintf("an unknown number of offsets in %d partitions, %s elsewhere",
-				status.LagUnknown, offsets)
+			offsets = fmt.Sprintf("an unknown number of offsets in %s, %s elsewhere",
+				diagnosis.Count(status.LagUnknown, "partition"), offsets)
 		}
-		p.Notef("possible loss: %s, all writes of the last %.1f seconds, and %d open transactions "+
-			"(counted per partition)", offsets, status.LagSeconds, open)
+		p.Notef("possible loss: %s, all writes of the last %.1f seconds, and %s "+
+			"(counted per partition)", offsets, status.LagSeconds, diagnosis.Count(open, "open transaction"))
 		apply, err := confirm(c)
 		if apply {
 			status, err = e.Admin.Promote(ctx, name, mirror.PromoteOptions{Force: true, Topics: topics})
@@ -191,7 +193,7 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 			err = approval.FinishPlan()
 		default:
 			if r, err = f.Run(ctx); err == nil {
-				p.Notef("mirror %s is running; %d partitions had diverged", name, len(r.Diverged))
+				p.Notef("mirror %s is running; %s had diverged", name, diagnosis.Count(len(r.Diverged), "partition"))
 			}
 		}
 		if len(r.Skipped) > 0 {

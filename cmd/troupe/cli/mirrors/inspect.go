@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/client/migration"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -59,8 +60,8 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 	}
 	for _, part := range s.Partitions {
 		if part.Skipped > 0 {
-			gaps = append(gaps, fmt.Sprintf("%s: the source deleted %d offsets before they were copied, last %d to %d",
-				part.Key(), part.Skipped, part.SkippedFrom, part.SkippedTo-1))
+			gaps = append(gaps, fmt.Sprintf("%s: the source deleted %s that had not been copied, last %d to %d",
+				part.Key(), diagnosis.Count(part.Skipped, "offset"), part.SkippedFrom, part.SkippedTo-1))
 		}
 		if part.Verifying {
 			gaps = append(gaps, fmt.Sprintf("%s: the check for missed tombstones is not complete", part.Key()))
@@ -113,8 +114,8 @@ It exits with code 1 if a finding would block the mirror, or if the source hides
 			for _, t := range i.Topics {
 				bytes += t.Bytes + t.RemoteBytes
 			}
-			p.Notef("%d topics, %d groups, %.2f GiB before replication", len(i.Topics), i.Groups,
-				float64(bytes)/(1<<30))
+			p.Notef("%s, %s, %.2f GiB before replication",
+				diagnosis.Count(len(i.Topics), "topic"), diagnosis.Count(i.Groups, "group"), float64(bytes)/(1<<30))
 			err = p.PrintSections(i, "", cli.Section{Name: "topics", Rows: i.Topics},
 				listSection("users-to-recreate", i.Users), cli.Section{Name: "findings", Rows: i.Findings},
 				differenceSection(i.Differences))
@@ -194,8 +195,8 @@ func progressPrinter(p *cli.Printer) func(migration.Progress) {
 	return func(s migration.Progress) {
 		if time.Since(last) >= progressInterval {
 			last = time.Now()
-			p.Notef("compared %d of %d offsets, %d of %d partitions", s.Offsets, s.TotalOffsets, s.Partitions,
-				s.TotalPartitions)
+			p.Notef("compared %d of %s, %d of %s", s.Offsets, diagnosis.Count(s.TotalOffsets, "offset"),
+				s.Partitions, diagnosis.Count(s.TotalPartitions, "partition"))
 		}
 	}
 }
@@ -207,7 +208,8 @@ func printVerification(p *cli.Printer, r migration.Result) error {
 		return err
 	}
 	if r.Records > 0 {
-		p.Notef("no difference in %d records of %d partitions", r.Records, len(r.Partitions))
+		p.Notef("no difference in %s of %s",
+			diagnosis.Count(r.Records, "record"), diagnosis.Count(len(r.Partitions), "partition"))
 	}
 	var uncopied int64
 	for _, c := range r.Partitions {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -285,7 +286,8 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	}
 	failed = cmp.Or(failed, sourceErr)
 	if failed != nil {
-		return cli.Failf("%s: after %d records: %s", cli.Sanitize(r.topic.name), r.n, cli.DescribeError(failed, ""))
+		return cli.Failf("%s: after %s: %s",
+			cli.Sanitize(r.topic.name), diagnosis.Count(r.n, "record"), cli.DescribeError(failed, ""))
 	}
 	return nil
 }

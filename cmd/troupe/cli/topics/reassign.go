@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
 
@@ -197,8 +198,9 @@ func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) ([]int32, 
 			}
 		}
 		if len(candidates) == 0 {
-			return nil, cli.Failf("%s cannot have %d replicas: the cluster has %d available brokers",
-				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)), n, len(r.all))
+			return nil, cli.Failf("%s cannot have %d replicas: the cluster has %s",
+				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)),
+				n, diagnosis.Count(len(r.all), "available broker"))
 		}
 		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
 			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
