@@ -16,7 +16,7 @@ for (const [name, path, width, height, colorScheme = 'light'] of [
   ['group', 'group?name=demo-analytics', 1200, 720, 'dark'],
   ['traces', 'traces?order=slowest', 1200, 370],
   ['trace', trace.replace('/console/', ''), 1200, 760],
-  ['dashboard', 'dashboards?range=5m', 1200, 770],
+  ['dashboard', 'dashboards?range=5m', 1200, 785],
   ['phone', '', 360, 720],
 ]) {
   await page.setViewportSize({ width, height })

@@ -21,7 +21,7 @@ const (
 	maxSeriesPerStep = 200 // that Prometheus returns for one query
 	maxLinesPerPanel = 10
 	maxLinesEnlarged = 50
-	maxShortLabel    = 14 // bytes that fit in a narrow legend column
+	maxShortLabel    = 8 // bytes that fit beside a value in a legend column of the overview
 )
 
 // statPanel is the template data for a value at the end of the time range.
