@@ -55,6 +55,7 @@ func TestKafkaImageExposesNoHTTPPort(t *testing.T) {
 
 func TestKafkaImageRejectsUnsupportedDeployments(t *testing.T) {
 	for variable, message := range map[string]string{
+		"ALLOW_PLAINTEXT_LISTENER=no":        "no authentication",
 		"KAFKA_DEFAULT_REPLICATION_FACTOR=3": "no voters",
 		"KAFKA_CLIENT_USERS=alice":           "Bitnami's image are not supported",
 		"KAFKA_CREATE_TOPICS=orders:many":    "expected NAME:PARTITIONS",
@@ -103,6 +104,28 @@ func TestKafkaImageCreatesTopics(t *testing.T) {
 
 	output := c.exec(t, "kafka-topics", "--bootstrap-server", "localhost:9092", "--describe")
 	requireContains(t, output, "Topic: orders", "PartitionCount: 3", "Topic: state", "cleanup.policy=compact")
+}
+
+func TestKafkaImageReadsUnusualTopicLists(t *testing.T) {
+	start(t, "--env=KAFKA_CREATE_TOPICS= \n", kafkaImage).awaitHealthy(t)
+
+	c := start(t, "--env=KAFKA_CREATE_TOPICS=a:010:1$b:1:1", "--env=KAFKA_CREATE_TOPICS_SEPARATOR=$", kafkaImage)
+	c.awaitHealthy(t)
+
+	output := c.exec(t, "kafka-topics", "--bootstrap-server", "localhost:9092", "--describe")
+	requireContains(t, output, "PartitionCount: 10", "Topic: b")
+}
+
+func TestKafkaImageAcceptsAnyIDOnlyWithEmbeddedZooKeeper(t *testing.T) {
+	const (
+		zooKeeper = "--env=KAFKA_ZOOKEEPER_CONNECT=localhost:2181"
+		brokerID  = "--env=KAFKA_BROKER_ID=2"
+		embedded  = "touch zookeeper.properties; exec /etc/confluent/docker/run"
+	)
+	start(t, zooKeeper, brokerID, kafkaImage, "sh", "-ec", embedded).awaitHealthy(t)
+
+	// Brokers on the host's network can share a ZooKeeper at the same address.
+	start(t, zooKeeper, brokerID, kafkaImage).requireFailure(t, "no voters")
 }
 
 func TestKafkaImageScripts(t *testing.T) {
