@@ -15,6 +15,10 @@ const imageVolume = "/var/lib/kafka/data"
 // defaultDataDirs contains the default data directories of cp-kafka, apache/kafka and bitnami/kafka.
 var defaultDataDirs = []string{imageVolume, "/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/bitnami/kafka/data"}
 
+// wurstmeisterVolume is the volume of wurstmeister/kafka. It is not a default, because that image
+// runs as root, so the node often cannot write to a directory that was mounted for it.
+const wurstmeisterVolume = "/kafka"
+
 // anonymousSource matches the source of an anonymous volume in Docker, Podman and containerd.
 var anonymousSource = regexp.MustCompile(`(/volumes/[0-9a-f]{64}|/[0-9a-f]{64}/_data)$`)
 
@@ -100,7 +104,7 @@ func (l *imageLoader) checkVolumes(mounts []mount, dir string) {
 		case hidden && m.contains(imageVolume) && !l.catalog.isMember(dir):
 			l.addErrorf("the volume on %s would store no data, because the image's anonymous volume hides %[2]s: "+
 				"mount the volume on %[2]s, or set KAFKA_LOG_DIRS to another directory in it", m.dir, imageVolume)
-		case slices.ContainsFunc(defaultDataDirs, m.contains):
+		case slices.ContainsFunc(defaultDataDirs, m.contains), m.dir == wurstmeisterVolume:
 			l.warnf("the volume on %s stores no data, because the data directory %s is outside it", m.dir, dir)
 		}
 	}
