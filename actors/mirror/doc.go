@@ -46,7 +46,7 @@
 //
 //   - actors/node/mirror.go: construction
 //   - actors/web/httpapi/mirrors.go, protocol/adminapi/mirror.go: admin API
-//   - actors/web/console/mirrors.go, actors/monitoring/telemetry/mirrors.go: console and metrics
+//   - actors/web/console/mirrors.go, actors/telemetry/mirrors.go: console and metrics
 //   - cmd/troupe/mirror.go, cmd/troupe/cli/mirrors: commands
 //
 // The end-to-end tests are in e2e/offsite and e2e/sim/mirror_test.go.

@@ -6,5 +6,6 @@
 //   - history, lagtrend and tracebuffer: recent samples, events and spans.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
 //   - dashboards: the panels and queries of the dashboards.
-//   - telemetry: export through OpenTelemetry. Unlike the other packages, it depends on the node.
+//
+// Package telemetry, in the broker layer, exports the measurements through OpenTelemetry.
 package monitoring

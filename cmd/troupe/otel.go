@@ -8,7 +8,7 @@ import (
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
+	"github.com/troupe-mq/troupe/actors/telemetry"
 )
 
 // sdkVariableValue matches an SDK error that quotes an environment variable, which can contain credentials.

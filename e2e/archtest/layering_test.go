@@ -56,7 +56,7 @@ var actorLayers = []struct {
 		"internal", "kafka/clusterinfo",
 	}},
 	{"Node", []string{"node", "kafka"}},
-	{"Broker", []string{"broker", "web", "monitoring/telemetry"}},
+	{"Broker", []string{"broker", "web", "telemetry"}},
 }
 
 // actorLayer returns the index in actorLayers of the package in dir, and whether it has a layer.
@@ -107,8 +107,8 @@ func TestLayeringWithinLayers(t *testing.T) {
 		from, to string
 		reason   string
 	}{
-		{"actors/monitoring", "actors/broker", "the broker assembles the other packages"},
-		{"actors/monitoring", "actors/web", "telemetry must work without the HTTP endpoints"},
+		{"actors/telemetry", "actors/broker", "the broker assembles the other packages"},
+		{"actors/telemetry", "actors/web", "telemetry must work without the HTTP endpoints"},
 		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/kafka/clusterinfo"},
 		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
 		{"actors/kafka/clusterinfo", "actors", "clusterinfo is a leaf package"},
@@ -138,7 +138,7 @@ func TestBrokerBinaryExcludesTestPackages(t *testing.T) {
 // Applications that import the broker or troupetest must not compile optional features.
 func TestEmbeddedBrokerExcludesOptionalPackages(t *testing.T) {
 	optional := []string{
-		"storage/objstore/cloud", "actors/monitoring/telemetry/otlp", "protocol/schema", "protocol/registry", "cmd",
+		"storage/objstore/cloud", "actors/telemetry/otlp", "protocol/schema", "protocol/registry", "cmd",
 	}
 	requireExist(t, optional...)
 	for _, f := range transitiveFiles(t, func(sourceFile) bool { return true }, "e2e/troupetest") {

@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/security/audit"
+	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"

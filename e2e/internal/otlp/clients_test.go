@@ -14,8 +14,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry"
-	exporters "github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
+	"github.com/troupe-mq/troupe/actors/telemetry"
+	exporters "github.com/troupe-mq/troupe/actors/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/e2e/internal/otlp"
 	"github.com/troupe-mq/troupe/storage/memory"

@@ -17,9 +17,9 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/actors/telemetry/forward"
 )
 
 // Options configures a node's metrics, traces and log export.

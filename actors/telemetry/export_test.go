@@ -18,8 +18,8 @@ import (
 	sdklog "go.opentelemetry.io/otel/sdk/log"
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
+	"github.com/troupe-mq/troupe/actors/telemetry/otlp"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

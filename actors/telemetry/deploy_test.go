@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	observabilityDir = "../../../deploy/observability"
-	runbooksPage     = "../../../docs/guides/runbooks.md"
+	observabilityDir = "../../deploy/observability"
+	runbooksPage     = "../../docs/guides/runbooks.md"
 )
 
 var (

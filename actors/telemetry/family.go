@@ -5,9 +5,9 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
+	"github.com/troupe-mq/troupe/actors/telemetry/forward"
 )
 
 // metricKind is an OpenTelemetry instrument kind.

@@ -2,8 +2,8 @@ package telemetry
 
 import (
 	"github.com/troupe-mq/troupe/actors/kafka/clientmetrics"
-	"github.com/troupe-mq/troupe/actors/monitoring/telemetry/forward"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/telemetry/forward"
 )
 
 // startClientForwarder starts forwarding client metrics if an OTLP endpoint is configured.

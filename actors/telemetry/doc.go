@@ -7,5 +7,5 @@
 //
 // To add a metric, count it in the owning actor, expose it in node.Observation (see
 // actors/node/internal/status), add it to a table listed in allFamilies, and regenerate the
-// documentation with go test ./actors/monitoring/telemetry -update.
+// documentation with go test ./actors/telemetry -update.
 package telemetry
