@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/tiering/archiver"
-	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
-	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft"

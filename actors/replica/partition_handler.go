@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
-	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/partition"

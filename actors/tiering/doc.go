@@ -3,10 +3,8 @@
 // (segment.go), protecting objects with holds (holds.go, inherit.go, narrow.go), and deleting
 // unreferenced objects (sweep.go) and those of former clusters (cleanup.go).
 //
-// Its subpackages run on every node:
-//
-//   - archiver is the actor that uploads segments, applies retention and schedules the sweeps.
-//   - remotecache downloads and caches the objects that fetches read.
+// Its subpackage archiver runs on every node. It is the actor that uploads segments, applies
+// retention and schedules the sweeps.
 //
 // The remaining parts belong to lower layers or to the replica:
 //
@@ -18,6 +16,7 @@
 //   - raft/metadata/bucket.go replicates the ownership claim and the deleted topics.
 //   - actors/replica/remote.go handles the archiver's requests, and
 //     actors/replica/logreader/remote.go reads below the local start offset.
+//   - actors/replica/remotecache downloads and caches the objects that fetches read.
 //   - actors/node/tiering.go constructs the components.
 //
 // docs/internals/request-paths.md follows an upload, a remote read and a deletion.

@@ -50,7 +50,7 @@ var actorLayers = []struct {
 	{"Foundation", []string{
 		"monitoring", "nodehealth", "security", "internal/bufpool", "internal/drr", "internal/ratelimit",
 	}},
-	{"Replication", []string{"replica", "supervisor", "groupcommit", "transport", "tiering/remotecache"}},
+	{"Replication", []string{"replica", "supervisor", "groupcommit", "transport"}},
 	{"Services", []string{
 		"coordinator", "sharepartition", "topicadmin", "tiering", "backup", "mirror", "schemaregistry", "client",
 		"internal", "kafka/clusterinfo",

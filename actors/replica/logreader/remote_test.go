@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/remotelog"

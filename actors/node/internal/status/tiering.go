@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/replica/remotecache"
 	"github.com/troupe-mq/troupe/actors/tiering"
 	"github.com/troupe-mq/troupe/actors/tiering/archiver"
-	"github.com/troupe-mq/troupe/actors/tiering/remotecache"
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/storage"
 )

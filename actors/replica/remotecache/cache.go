@@ -374,7 +374,11 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 		value = nil
 	}
 	c.recordResultLocked(e.byteRange, err, now)
-	e.pending, e.loaded, e.touched, e.value, e.err = nil, now, now, value, err
+	e.pending = nil
+	e.loaded = now
+	e.touched = now
+	e.value = value
+	e.err = err
 	report := err != nil && c.options.Context.Err() == nil && now.Sub(c.lastLogged).Abs() >= logInterval
 	if report {
 		c.lastLogged = now
