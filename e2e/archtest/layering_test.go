@@ -48,12 +48,12 @@ var actorLayers = []struct {
 	dirs []string
 }{
 	{"Foundation", []string{
-		"monitoring", "nodehealth", "security", "internal/bufpool", "internal/drr", "internal/ratelimit",
+		"monitoring", "nodehealth", "security", "internal",
 	}},
 	{"Replication", []string{"replica", "supervisor", "groupcommit", "transport"}},
 	{"Services", []string{
 		"coordinator", "sharepartition", "topicadmin", "tiering", "backup", "mirror", "schemaregistry", "client",
-		"internal", "kafka/clusterinfo",
+		"component",
 	}},
 	{"Node", []string{"node", "kafka"}},
 	{"Broker", []string{"broker", "web", "telemetry"}},
@@ -109,9 +109,9 @@ func TestLayeringWithinLayers(t *testing.T) {
 	}{
 		{"actors/telemetry", "actors/broker", "the broker assembles the other packages"},
 		{"actors/telemetry", "actors/web", "telemetry must work without the HTTP endpoints"},
-		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/kafka/clusterinfo"},
+		{"actors/node/internal", "actors/kafka/handler", "put shared types in actors/component/clusterinfo"},
 		{"actors/kafka", "actors/node", "handlers access the node through handler.Cluster"},
-		{"actors/kafka/clusterinfo", "actors", "clusterinfo is a leaf package"},
+		{"actors/component/clusterinfo", "actors", "clusterinfo is a leaf package"},
 	} {
 		requireExist(t, rule.to)
 		for _, f := range productionFiles(t, rule.from) {

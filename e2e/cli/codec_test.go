@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 func TestProduceEncodesWithTopicSchemas(t *testing.T) {

@@ -3,7 +3,7 @@ package leadership
 import (
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -3,7 +3,7 @@ package logmgr
 import (
 	"path/filepath"
 
-	"github.com/troupe-mq/troupe/actors/kafka/clusterinfo"
+	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 )
 
 // DiskUsage returns the path of the data directory and its total and free bytes, which are -1 if

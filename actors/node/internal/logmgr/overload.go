@@ -3,7 +3,7 @@ package logmgr
 import (
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/component/nodectx"
 )
 
 // On an overloaded node, background work pauses for overloadPause after each overloadRunTime. It never

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/clustertime"
+	"github.com/troupe-mq/troupe/actors/component/clustertime"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 )
 

@@ -3,8 +3,8 @@ package replicamgr
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -3,7 +3,7 @@ package rpc
 import (
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/nodectx"
+	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/rpc"
+	"github.com/troupe-mq/troupe/actors/component/rpc"
 	"github.com/troupe-mq/troupe/actors/replica"
 )
 

@@ -1,0 +1,8 @@
+// Package component groups the services that the components of a node share (ADR 16).
+//
+//   - nodectx: the node's identity, metadata image, settings, transport and background tasks.
+//   - rpc: typed requests between nodes.
+//   - metaclient: metadata commands and the read barrier.
+//   - clustertime: the time on which a majority of the nodes agrees.
+//   - clusterinfo: the types with which components describe the cluster to the request handlers.
+package component
