@@ -4,6 +4,5 @@
 //   - adminclient: typed group, offset and read operations.
 //   - clienttest: Kafka clients for tests.
 //   - evidence: collection of the inputs for the diagnosis rules.
-//   - migration: planning, verification and failback of a migration with a mirror.
 //   - redrive: republishing of dead-letter records.
 package client

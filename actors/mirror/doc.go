@@ -26,6 +26,8 @@
 //   - promote.go, cutover.go: promotion, and the comparison and copies that precede it
 //   - admin.go, status.go, rpc.go: administration and status
 //   - diff: the differences between both clusters
+//   - migration: checking, verification and failback, which use the operator's credentials and
+//     therefore run in the client
 //   - source: the client of the source cluster
 //
 // # Code in other packages
@@ -37,10 +39,6 @@
 //   - raft/partition/stage_import.go, raft/partition/import_state.go: imports, also used by restores
 //   - actors/replica/import.go: the replica message for an import
 //   - protocol/coordination/group/offsets/mirror.go: copied offsets in the group coordinator
-//
-// Checking, verification and failback use the operator's credentials, so they run in the client:
-//
-//   - actors/client/migration
 //
 // The remaining code connects or displays the Service:
 //

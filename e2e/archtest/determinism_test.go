@@ -50,7 +50,7 @@ var (
 		"actors/telemetry/forward":             notSimulated,
 		"actors/client/adminclient":            notSimulated,
 		"actors/client/evidence":               notSimulated,
-		"actors/client/migration":              notSimulated,
+		"actors/mirror/migration":              notSimulated,
 		"actors/client/redrive":                notSimulated,
 		"actors/monitoring/logqueue":           notSimulated,
 		"actors/security/audit":                notSimulated,

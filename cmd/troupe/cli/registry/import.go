@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/troupe-mq/troupe/actors/client/migration"
+	"github.com/troupe-mq/troupe/actors/mirror/migration"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 	model "github.com/troupe-mq/troupe/protocol/registry"
 )
