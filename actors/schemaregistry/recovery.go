@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -84,8 +83,8 @@ func supplyingMirror(image *metadata.Image) string {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
-		selector, err := source.NewSelector(image.Mirrors[name].Options)
-		if err == nil && selector.MatchesTopic(metadata.Schemas) && !image.Mirrors[name].IsCutOver(metadata.Schemas) {
+		topics, err := image.Mirrors[name].Options.MirroredTopics()
+		if err == nil && topics.MatchesTopic(metadata.Schemas) && !image.Mirrors[name].IsCutOver(metadata.Schemas) {
 			return name
 		}
 	}

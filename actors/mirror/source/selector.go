@@ -2,7 +2,6 @@ package source
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,47 +11,46 @@ import (
 
 // Selector matches the topics and groups of a mirror.
 type Selector struct {
-	topics, excluded, groups, excludedGroups *regexp.Regexp
-	options                                  metadata.MirrorOptions
-	invertGroups                             bool
+	metadata.MirroredTopics
+
+	groups, excludedGroups *regexp.Regexp
+	options                metadata.MirrorOptions
+	invertGroups           bool
 }
 
 // NewSelector compiles the patterns of o. An empty pattern matches nothing.
 func NewSelector(o metadata.MirrorOptions) (Selector, error) {
-	var compiled [4]*regexp.Regexp
-	for i, pattern := range []string{o.Topics, o.ExcludeTopics, o.Groups, o.ExcludeGroups} {
-		var err error
-		if compiled[i], err = compilePattern(pattern); err != nil {
-			return Selector{}, err
-		}
-	}
-	return Selector{compiled[0], compiled[1], compiled[2], compiled[3], o, false}, nil
-}
-
-func compilePattern(pattern string) (*regexp.Regexp, error) {
-	compiled, err := regexp.Compile("^(?:" + pattern + ")$")
+	topics, err := o.MirroredTopics()
 	if err != nil {
-		return nil, fmt.Errorf("invalid pattern %q: %w", pattern, err)
+		return Selector{}, err
 	}
-	return compiled, nil
+
+	groups, err := metadata.CompileMirrorPattern(o.Groups)
+	if err != nil {
+		return Selector{}, err
+	}
+	excludedGroups, err := metadata.CompileMirrorPattern(o.ExcludeGroups)
+	if err != nil {
+		return Selector{}, err
+	}
+
+	return Selector{MirroredTopics: topics, groups: groups, excludedGroups: excludedGroups, options: o}, nil
 }
 
 // NewFilter returns a function that matches whole names. An empty pattern matches all names.
 func NewFilter(pattern string) (func(name string) bool, error) {
-	compiled, err := compilePattern(cmp.Or(pattern, ".*"))
+	compiled, err := metadata.CompileMirrorPattern(cmp.Or(pattern, ".*"))
 	if err != nil {
 		return nil, err
 	}
 	return compiled.MatchString, nil
 }
 
-// coordinatorTopics are excluded even if the source does not mark them as internal.
-var coordinatorTopics = []string{metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState}
-
-// IsUserTopic reports whether a topic exists and is not internal.
+// IsUserTopic reports whether a topic exists and is not internal. The coordinators' topics are
+// excluded even if the source does not mark them as internal.
 func (l Layout) IsUserTopic(name string) bool {
 	t, ok := l.Topics[name]
-	return ok && !t.Internal && !slices.Contains(coordinatorTopics, name)
+	return ok && !t.Internal && !metadata.IsCoordinatorTopic(name)
 }
 
 // Topics returns the sorted names of the selected topics.
@@ -65,14 +63,6 @@ func (s Selector) Topics(l Layout) (names []string) {
 	slices.Sort(names)
 	return names
 }
-
-// MatchesTopic reports whether a topic name is selected.
-func (s Selector) MatchesTopic(name string) bool {
-	return s.topics.MatchString(name) && !s.Excludes(name) && !slices.Contains(coordinatorTopics, name)
-}
-
-// Excludes reports whether a topic name matches the exclusion pattern.
-func (s Selector) Excludes(name string) bool { return s.excluded.MatchString(name) }
 
 // Literals describes a superset of the selected topics: each of them has one of the prefixes or
 // names.
