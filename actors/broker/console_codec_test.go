@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
@@ -36,7 +36,7 @@ func checkProduceForm(t *testing.T, b *broker.Broker, topic string, form url.Val
 
 func TestConsoleProducesAndSearchesWithSchemas(t *testing.T) {
 	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.Internal.(*hooks.Options).Registry = registryapi.Hook("127.0.0.1:0")
+		c.Internal.(*hooks.Options).Registry = registryhook.New("127.0.0.1:0")
 	})
 	registry, err := schema.NewClient(schema.Options{URL: b.Addresses().RegistryURL}, schema.MaxSchemaBytes)
 	if err != nil {

@@ -12,16 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/actors/security/audit"
 	"github.com/troupe-mq/troupe/actors/security/authz"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
 )
 
 // Registration in the console follows the rules of the REST API.
 func TestConsoleRegistersSchemaVersion(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
 	b, options := startSecuredBroker(t, func(c *broker.Config) {
-		hooksOf(c).Registry = registryapi.Hook("127.0.0.1:0")
+		hooksOf(c).Registry = registryhook.New("127.0.0.1:0")
 		hooksOf(c).Audit = audit.Options{File: file, Allowed: []authz.Operation{authz.Write}}
 	})
 	client := newSuperUserClient(t, options, "orders")
@@ -71,7 +71,7 @@ func TestConsoleRegistersSchemaVersion(t *testing.T) {
 
 // A serializer finds a version from the console with the references of the previous version.
 func TestConsoleRegistersUnchangedReferences(t *testing.T) {
-	b, _ := startConsoleBrokerWith(t, func(c *broker.Config) { hooksOf(c).Registry = registryapi.Hook("127.0.0.1:0") })
+	b, _ := startConsoleBrokerWith(t, func(c *broker.Config) { hooksOf(c).Registry = registryhook.New("127.0.0.1:0") })
 	registry, err := sr.NewClient(sr.URLs(b.Addresses().RegistryURL), sr.HTTPClient(http.DefaultClient))
 	if err != nil {
 		t.Fatal(err)

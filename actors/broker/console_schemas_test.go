@@ -14,7 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
 	"github.com/troupe-mq/troupe/protocol/schema"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -79,7 +79,7 @@ func TestConsoleDecodesWithSchemaRegistry(t *testing.T) {
 
 func TestConsoleUsesBuiltInRegistry(t *testing.T) {
 	b, client := startConsoleBrokerWith(t, func(c *broker.Config) {
-		c.Internal.(*hooks.Options).Registry = registryapi.Hook("127.0.0.1:0")
+		c.Internal.(*hooks.Options).Registry = registryhook.New("127.0.0.1:0")
 	})
 	createTopic(t, client, "t", 1, nil)
 	registry, err := schema.NewClient(schema.Options{URL: b.Addresses().RegistryURL}, schema.MaxSchemaBytes)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker"
 	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/actors/broker/startup"
 	"github.com/troupe-mq/troupe/actors/monitoring/cgroup"
 	"github.com/troupe-mq/troupe/actors/monitoring/logqueue"
@@ -27,7 +28,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/telemetry"
 	"github.com/troupe-mq/troupe/actors/telemetry/otlp"
 	"github.com/troupe-mq/troupe/actors/transport"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/config"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/resources"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
@@ -84,7 +84,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	internal.ClaimBootstrap = kubernetesBootstrapClaim()
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
-		internal.Registry = registryapi.Hook(s.Listen)
+		internal.Registry = registryhook.New(s.Listen)
 		internal.Registry.HTTPS, internal.Registry.AdvertisedURL = s.HTTPS, s.AdvertisedURL
 	}
 	settings := brokerConfig(c, log)

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/actors/security/authz"
 	"github.com/troupe-mq/troupe/actors/web/console"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/protocol/recordcodec"
@@ -57,7 +57,7 @@ func (s *registrySite) asAlice(want int, request, body string) string {
 func (s *registrySite) consoleAsAlice() console.Registry {
 	gate := httpauth.New(httpauth.Options{Access: s.node().Authorizer})
 	alice := httpauth.Caller{Client: authz.Client{Principal: authz.Principal{Type: "User", Name: "alice"}}}
-	return registryapi.Hook("").NewConsole(s.node().Registry(), gate)(httptest.NewRequest("GET", "/", nil), alice)
+	return registryhook.New("").NewConsole(s.node().Registry(), gate)(httptest.NewRequest("GET", "/", nil), alice)
 }
 
 // wrapperOf returns the request body for an Avro record with one field of a referenced type.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/troupe-mq/troupe/actors/broker/registryhook"
 	"github.com/troupe-mq/troupe/actors/replica/logreader"
-	"github.com/troupe-mq/troupe/actors/web/registryapi"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest/registrytest"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -84,7 +84,7 @@ func TestRegistryTopicCreationRequiresOneCompactedPartition(t *testing.T) {
 
 func TestPartitionLeaderWithoutRegistry(t *testing.T) {
 	t.Parallel()
-	s := startRegistrySite(t, troupetest.Nodes(3), troupetest.Internal(registryapi.Hook("127.0.0.1:0"), 1, 2))
+	s := startRegistrySite(t, troupetest.Nodes(3), troupetest.Internal(registryhook.New("127.0.0.1:0"), 1, 2))
 	if url := s.node().Image().Nodes[3].RegistryURL; url != "" {
 		t.Fatalf("node 3 serves the registry at %s", url)
 	}

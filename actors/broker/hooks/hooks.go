@@ -44,7 +44,7 @@ type Options struct {
 	ExternalRegistry recordcodec.Registry
 }
 
-// Registry configures the schema registry. Obtain it from registryapi.Hook. The broker does not
+// Registry configures the schema registry. Obtain it from registryhook.New. The broker does not
 // import the implementation, so that applications without a registry do not compile it.
 type Registry struct {
 	Listen string // host:port; port 0 selects a free port

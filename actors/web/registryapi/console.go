@@ -19,7 +19,8 @@ import (
 	"github.com/troupe-mq/troupe/protocol/schema"
 )
 
-func newConsole(s host.Service, g *httpauth.Gate) console.OpenRegistry {
+// NewConsole gives the web console access to s, which must have been created by schemaregistry.New.
+func NewConsole(s host.Service, g *httpauth.Gate) console.OpenRegistry {
 	h := &handler{service: s.(*schemaregistry.Service), gate: g, admission: httplimit.NewSlots()}
 	return func(r *http.Request, caller httpauth.Caller) console.Registry {
 		return &consoleView{handler: h, http: r, caller: caller}

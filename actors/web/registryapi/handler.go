@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
@@ -19,15 +18,9 @@ import (
 	"github.com/troupe-mq/troupe/protocol/registry"
 )
 
-// Hook returns the broker option that serves the registry on listen (host:port).
-func Hook(listen string) *hooks.Registry {
-	return &hooks.Registry{
-		Listen: listen, NewService: schemaregistry.New,
-		NewConsole: newConsole,
-		NewHandler: func(s host.Service, g *httpauth.Gate) http.Handler {
-			return &handler{service: s.(*schemaregistry.Service), gate: g, admission: httplimit.NewSlots()}
-		},
-	}
+// NewHandler returns the REST API of s, which must have been created by schemaregistry.New.
+func NewHandler(s host.Service, g *httpauth.Gate) http.Handler {
+	return &handler{service: s.(*schemaregistry.Service), gate: g, admission: httplimit.NewSlots()}
 }
 
 // route is an endpoint. In its path, * matches one segment.

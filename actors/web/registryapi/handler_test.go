@@ -22,7 +22,9 @@ import (
 // The inputs share one registry, so later inputs find subjects in various states.
 func FuzzAPI(f *testing.F) {
 	const address = "127.0.0.1:0"
-	hook := Hook(address)
+	hook := &hooks.Registry{
+		Listen: address, NewService: schemaregistry.New, NewHandler: NewHandler, NewConsole: NewConsole,
+	}
 	b, err := broker.Start(f.Context(), broker.Config{
 		NodeID: 1, DataDir: f.TempDir(), Listeners: []broker.Listener{{Name: "PLAINTEXT", Listen: address}},
 		Control: broker.Endpoint{Listen: address}, Bulk: broker.Endpoint{Listen: address},
