@@ -2,6 +2,7 @@ package archtest
 
 import (
 	"go/build"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -42,7 +43,7 @@ func TestLayeringOfTopLevelDirectories(t *testing.T) {
 }
 
 // actorLayers lists the layers of actors from the lowest to the highest, as drawn in ARCHITECTURE.md.
-// A package belongs to the layer of its closest listed directory. Package actors is in the lowest layer.
+// A directory and all its subdirectories belong to one layer. Package actors is in the lowest layer.
 var actorLayers = []struct {
 	name string
 	dirs []string
@@ -59,13 +60,22 @@ var actorLayers = []struct {
 	{"Broker", []string{"broker", "web", "telemetry"}},
 }
 
+// actorDirectory returns the directory directly below actors that contains the package in dir. It
+// returns "" for package actors itself and for packages outside actors.
+func actorDirectory(dir string) string {
+	rest, inActors := strings.CutPrefix(dir, "actors/")
+	if !inActors {
+		return ""
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	return name
+}
+
 // actorLayer returns the index in actorLayers of the package in dir, and whether it has a layer.
 func actorLayer(dir string) (index int, ok bool) {
-	for name, inActors := strings.CutPrefix(dir, "actors/"); inActors && name != "."; name = path.Dir(name) {
-		for i, layer := range actorLayers {
-			if slices.Contains(layer.dirs, name) {
-				return i, true
-			}
+	for i, layer := range actorLayers {
+		if slices.Contains(layer.dirs, actorDirectory(dir)) {
+			return i, true
 		}
 	}
 	return 0, dir == "actors"
@@ -84,6 +94,40 @@ func TestLayeringWithinActors(t *testing.T) {
 					f.path, actorLayers[from].name, dir, actorLayers[to].name)
 			}
 		}
+	}
+}
+
+// Go rejects cycles between packages, but two directories can still import each other's subpackages.
+func TestLayeringHasNoCyclesBetweenDirectories(t *testing.T) {
+	imports := make(map[string][]string)
+	for _, f := range productionFiles(t, "actors") {
+		from := actorDirectory(f.dir)
+		for _, dir := range f.moduleImports() {
+			if to := actorDirectory(dir); to != from && !slices.Contains(imports[from], to) && within(dir, "actors") {
+				imports[from] = append(imports[from], to)
+			}
+		}
+	}
+
+	checked := make(map[string]bool)
+	var visit func(importers []string, dir string)
+	visit = func(importers []string, dir string) {
+		chain := append(slices.Clone(importers), dir)
+		if start := slices.Index(importers, dir); start >= 0 {
+			t.Errorf("directories of actors import each other: %s", strings.Join(chain[start:], " -> "))
+			return
+		}
+		if checked[dir] {
+			return
+		}
+
+		checked[dir] = true
+		for _, imported := range imports[dir] {
+			visit(chain, imported)
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(imports)) {
+		visit(nil, dir)
 	}
 }
 
