@@ -69,6 +69,8 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	}
 	l.readFile(s.File)
 	l.readVariables(s.Environ)
+	l.rejectUnreadProperties(s.File)
+	l.rejectSecurityRequests(s.Environ)
 	l.rejectBitnamiSecurity()
 	l.translateZooKeeperMode()
 	l.translateAdvertisedHost()

@@ -19,6 +19,10 @@ var defaultDataDirs = []string{imageVolume, "/tmp/kafka-logs", "/tmp/kraft-combi
 // runs as root, so the node often cannot write to a directory that was mounted for it.
 const wurstmeisterVolume = "/kafka"
 
+// bitnamiInstallData is in the installation directory of bitnami/kafka. Compose files mount volumes
+// on it, although that image stores its data in /bitnami/kafka/data.
+const bitnamiInstallData = "/opt/bitnami/kafka/data"
+
 // anonymousSource matches the source of an anonymous volume in Docker, Podman and containerd.
 var anonymousSource = regexp.MustCompile(`(/volumes/[0-9a-f]{64}|/[0-9a-f]{64}/_data)$`)
 
@@ -104,7 +108,7 @@ func (l *imageLoader) checkVolumes(mounts []mount, dir string) {
 		case hidden && m.contains(imageVolume) && !l.catalog.isMember(dir):
 			l.addErrorf("the volume on %s would store no data, because the image's anonymous volume hides %[2]s: "+
 				"mount the volume on %[2]s, or set KAFKA_LOG_DIRS to another directory in it", m.dir, imageVolume)
-		case slices.ContainsFunc(defaultDataDirs, m.contains), m.dir == wurstmeisterVolume:
+		case slices.ContainsFunc(defaultDataDirs, m.contains), m.dir == wurstmeisterVolume, m.dir == bitnamiInstallData:
 			l.warnf("the volume on %s stores no data, because the data directory %s is outside it", m.dir, dir)
 		}
 	}

@@ -30,6 +30,7 @@ func TestKafkaImageVolumes(t *testing.T) {
 		"Kafka added":    {mounts: anonymous + tmp, kafkaData: kraft, troupeData: logs, wantDir: logs},
 		"Bitnami":        {mounts: anonymous + volume("/bitnami/kafka"), wantDir: bitnami},
 		"Bitnami's data": {mounts: volume(data) + volume("/bitnami"), kafkaData: bitnami, wantMessage: "Kafka's data"},
+		"Bitnami in opt": {mounts: anonymous + volume("/opt"+bitnami), wantDir: data, wantMessage: "stores no data"},
 		"wurstmeister":   {mounts: anonymous + volume("/kafka"), wantDir: data, wantMessage: "/kafka stores no data"},
 		"parent":         {mounts: parent, wantDir: data},
 		"parent and tmp": {mounts: parent + tmp, wantDir: data, wantMessage: "/tmp stores no data"},

@@ -1,0 +1,111 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+)
+
+// unreadPropertiesDirs are the other configuration directories of Kafka's images, relative to
+// KafkaImage.Root. Whether a server.properties in them applies depends on the image and its version.
+var unreadPropertiesDirs = []string{
+	"etc/kafka", "etc/kafka/kraft", "etc/kafka/docker", "opt/kafka/config", "opt/kafka/config/kraft",
+	"bitnami/kafka/conf", "bitnami/kafka/config/kraft", "opt/bitnami/kafka/conf", "opt/bitnami/kafka/config/kraft",
+}
+
+const propertiesRemedy = "mount the broker's only properties file on /" + mountedProperties +
+	", or select it with kafka-server-start FILE"
+
+// rejectUnreadProperties rejects a mounted server.properties that the node does not read, because
+// that file could require authentication.
+func (l *imageLoader) rejectUnreadProperties(file string) {
+	// Bitnami's variable needs no error if it names the file in use, or a file that is checked below.
+	if named := l.pending["conf.file"]; named != "" && named != file {
+		isChecked := !isProperties(file) && slices.Contains(propertiesFiles, strings.TrimPrefix(named, "/"))
+		if !isChecked {
+			l.addErrorf("%s is not supported, and its file could secure the broker: remove it, and %s",
+				l.label("conf.file"), propertiesRemedy)
+		}
+	}
+
+	// Kafka also ignores every other file if the command line selects one.
+	if isProperties(file) {
+		return
+	}
+
+	dirs := slices.Clone(unreadPropertiesDirs)
+	if dir := l.pending["mounted.conf.dir"]; dir != "" { // Bitnami's replacement for /bitnami/kafka/config
+		dirs = append(dirs, strings.TrimPrefix(dir, "/"))
+	}
+	candidates := slices.Clone(propertiesFiles)
+	for _, dir := range dirs {
+		candidates = append(candidates, path.Join(dir, "server.properties"))
+	}
+
+	used, _ := l.readMountedProperties() // readFile reports the error.
+	for _, candidate := range candidates {
+		data, err := fs.ReadFile(l.Root, candidate)
+		isApplied := err == nil && bytes.Equal(data, used)
+		if !isApplied && !errors.Is(err, fs.ErrNotExist) {
+			l.addErrorf("/%s would have no effect, but could secure the broker: %s", candidate, propertiesRemedy)
+		}
+	}
+}
+
+// rejectSecurityRequests rejects the variables of other images that ask for security which the node
+// would not provide. Their harmless values only cause the warning about unknown names.
+func (l *imageLoader) rejectSecurityRequests(environ []string) {
+	const listenerRemedy = "define a secured listener in KAFKA_LISTENERS and KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"
+	reject := func(variable, remedy string) {
+		l.addErrorf("%s is not supported, and ignoring it could leave the broker open: remove it, and %s; "+
+			"see %ssecurity.md", variable, remedy, guidesURL)
+	}
+
+	if suggestsSecurity(l.pending["client.protocol"]) {
+		reject(l.label("client.protocol"), listenerRemedy)
+	}
+
+	// A listener that exists has its own security settings, which the node applies.
+	if name := l.pending["client.listener.name"]; suggestsSecurity(name) && !l.hasListener(name) {
+		reject(l.label("client.listener.name"), listenerRemedy)
+	}
+
+	// The standard authorizer replaces Confluent's providers of ACLs, but not its role bindings.
+	const providers = "confluent.authorizer.access.rule.providers"
+	hasAuthorizer := l.pending["authorizer.class.name"] != "" || l.values["authorizer.class.name"] != ""
+	isUnenforced := func(provider string) bool {
+		return !hasAuthorizer || provider != "ZK_ACL" && provider != "KRAFT_ACL"
+	}
+	if slices.ContainsFunc(splitList(l.pending[providers]), isUnenforced) {
+		reject(l.label(providers), "use ACLs with KAFKA_AUTHORIZER_CLASS_NAME")
+	}
+
+	// wurstmeister/kafka runs this script before the broker, so it can change any setting.
+	for _, entry := range environ {
+		variable, script, _ := strings.Cut(entry, "=")
+		if strings.TrimPrefix(variable, "KAFKA_") == "CUSTOM_INIT_SCRIPT" && strings.TrimSpace(script) != "" {
+			reject(variable, "express the script's changes as KAFKA_* variables")
+		}
+	}
+}
+
+// suggestsSecurity reports whether a protocol or a listener name refers to SASL or TLS.
+func suggestsSecurity(name string) bool {
+	name = strings.ToUpper(name)
+	return strings.Contains(name, "SASL") || strings.Contains(name, "SSL") || strings.Contains(name, "TLS")
+}
+
+// hasListener reports whether the configuration defines or advertises a listener with the name.
+func (l *imageLoader) hasListener(name string) bool {
+	for _, list := range []string{l.values["listeners"], l.pending["listeners"], l.pending["advertised.listeners"]} {
+		for _, listener := range splitList(list) {
+			if defined, _, _ := strings.Cut(listener, "://"); strings.EqualFold(defined, name) {
+				return true
+			}
+		}
+	}
+	return false
+}
