@@ -19,18 +19,30 @@ import (
 // addUnreachableReplica raises the topic's replication factor to 2 with a replica that never joins the ISR.
 func (c *cluster) addUnreachableReplica() {
 	c.Helper()
-	p := c.node.Image().Partition(c.topic, 0)
-	for _, command := range []metadata.Command{
-		{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 2, Incarnation: 2, Features: metadata.Features}}},
-		{AlterReplicas: &metadata.AlterReplicas{
-			RaftGroup: p.RaftGroup, ExpectedReplicas: []storage.ReplicaID{p.Replicas[0].ID},
-			Targets: p.TargetsForVoters([]metadata.NodeID{1, 2}),
-		}},
-	} {
+	submit := func(command metadata.Command) {
 		if r, err := c.node.Submit(c.ctx, command); err != nil || r.Err != nil {
 			c.Fatal(err, r.Err)
 		}
 	}
+
+	p := c.node.Image().Partition(c.topic, 0)
+	node := metadata.Node{ID: 2, Incarnation: 2, Features: metadata.Features}
+	submit(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: node}})
+	submit(metadata.Command{AlterReplicas: &metadata.AlterReplicas{
+		RaftGroup: p.RaftGroup, ExpectedReplicas: []storage.ReplicaID{p.Replicas[0].ID},
+		Targets: p.TargetsForVoters([]metadata.NodeID{1, 2}),
+	}})
+
+	// The higher replication factor applies only when the move ends, so report that it has. The
+	// index exceeds that of the leader's own reports.
+	p = c.node.Image().Partition(c.topic, 0)
+	finished := metadata.MembershipReport{
+		RaftGroup: p.RaftGroup, Version: p.Version, Index: 1 << 40,
+		Voters: []storage.ReplicaID{p.Replicas[0].ID, p.Replicas[1].ID},
+	}
+	submit(metadata.Command{ReportMembership: &metadata.ReportMembership{
+		RaftGroups: []metadata.MembershipReport{finished},
+	}})
 }
 
 func TestMinISRCappedAtReplicationFactor(t *testing.T) {
