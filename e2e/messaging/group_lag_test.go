@@ -246,7 +246,7 @@ func (f lagFixture) checkExplain(ctx context.Context) error {
 	if f.offsets == 0 {
 		return errors.Join(err, matchText(out, `has no lag in its 1 partition`))
 	}
-	return errors.Join(err, matchText(out, `has a lag of %d offsets .*maximum time lag %dh`, f.offsets, f.hours))
+	return errors.Join(err, matchText(out, `has a lag of %d offsets? .*maximum time lag %dh`, f.offsets, f.hours))
 }
 
 func (f lagFixture) checkConsole(ctx context.Context) (all error) {
