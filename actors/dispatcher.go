@@ -51,12 +51,14 @@ func (d *dispatcher) schedule(a activation, isUrgent bool) {
 		d.start(a)
 		return
 	}
+
 	a.since = time.Now()
 	if isUrgent {
 		d.urgent = append(d.urgent, a)
 	} else {
 		d.waiting = append(d.waiting, a)
 	}
+
 	if !d.timerActive.Swap(true) {
 		time.AfterFunc(slotLease, d.revokeSlots)
 	}
@@ -87,18 +89,22 @@ func (d *dispatcher) run(a activation) (next activation, ok bool) {
 		runtime.Gosched() // Goroutines that wake each other share one time slice.
 	}
 	a.run()
+
+	// A priority mailbox started without a slot, so it has none to pass on.
 	if a.runner.hasPriority {
 		return next, false
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case a.epoch != d.epoch:
+	case a.epoch != d.epoch: // the slot was revoked during the run
 		return next, false
 	case !d.hasWaitingLocked():
 		d.free++
 		return next, false
 	}
+
 	next = d.dequeueLocked()
 	next.turn = a.turn + 1
 	return next, true
@@ -112,6 +118,7 @@ func (d *dispatcher) revokeSlots() {
 	for d.free = d.slots; d.free > 0 && d.hasWaitingLocked(); d.free-- {
 		d.start(d.dequeueLocked())
 	}
+
 	d.timerActive.Store(d.hasWaitingLocked())
 	if d.hasWaitingLocked() {
 		time.AfterFunc(slotLease, d.revokeSlots)
@@ -125,7 +132,9 @@ func (d *dispatcher) dequeueLocked() activation {
 	if len(d.urgent) > 0 {
 		queue = &d.urgent
 	}
+
 	a := (*queue)[0]
+
 	a.epoch = d.epoch
 	(*queue)[0] = activation{}
 	*queue = (*queue)[1:]
@@ -137,6 +146,7 @@ func (d *dispatcher) delay() time.Duration {
 	if !d.timerActive.Load() {
 		return 0
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {

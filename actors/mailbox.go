@@ -50,6 +50,7 @@ func (m *mailbox) PostUserMessage(message any) {
 		panics.Go("mailbox", m.fatal, func() { NotifyUndelivered(message) })
 		return
 	}
+
 	m.user = append(m.user, message)
 	m.mu.Unlock()
 	m.schedule()
@@ -62,6 +63,7 @@ func (m *mailbox) close() {
 	undelivered := m.user
 	m.user, m.closed = nil, true
 	m.mu.Unlock()
+
 	NotifyUndelivered(undelivered...)
 }
 
@@ -103,6 +105,7 @@ func (m *mailbox) run() {
 				runtime.Gosched()
 			}
 		}
+
 		m.scheduled.Store(false)
 		if !m.hasPending() || !m.scheduled.CompareAndSwap(false, true) {
 			return
@@ -127,13 +130,16 @@ func (m *mailbox) processNext() bool {
 		m.invokeSupervised(message, func() { m.invokeSystem(message) })
 		return true
 	}
+
 	if len(m.user) == 0 || m.suspended {
 		m.mu.Unlock()
 		return false
 	}
+
 	messages := m.user
 	m.user, m.spare = m.spare, nil
 	m.mu.Unlock()
+
 	m.invokeUser(messages)
 	m.recycleBuffer(messages)
 	return true
@@ -146,6 +152,7 @@ func (m *mailbox) recycleBuffer(messages []any) {
 	if cap(messages) > maxIdleQueueCapacity {
 		messages = nil
 	}
+
 	m.mu.Lock()
 	m.spare = messages[:0]
 	m.mu.Unlock()
@@ -180,6 +187,7 @@ func (m *mailbox) invokeUser(messages []any) {
 			messages = messages[n:]
 			continue
 		}
+
 		message := messages[0]
 		m.invokeSupervised(message, func() { m.invoker.InvokeUserMessage(message) })
 		messages = messages[1:]

@@ -48,6 +48,7 @@ func (r *runner) Schedule(runMailbox func()) {
 		r.dispatcher.start(a)
 		return
 	}
+
 	r.dispatcher.schedule(a, r.urgent != nil && r.urgent.IsUrgent())
 }
 
@@ -55,6 +56,7 @@ func (r *runner) Schedule(runMailbox func()) {
 func (r *runner) handOff(a activation) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.activations++
 	if r.wake == nil {
 		now := time.Now()
@@ -62,12 +64,15 @@ func (r *runner) handOff(a activation) bool {
 			r.activations = 1
 		}
 		r.last = now
+
 		if r.stopped || r.activations < activeAfter {
 			return false
 		}
+
 		r.wake, r.timer = make(chan activation, 1), time.AfterFunc(releaseInterval, r.releaseIfInactive)
 		go r.serve(r.wake)
 	}
+
 	r.wake <- a
 	return true
 }
@@ -101,10 +106,12 @@ func keepOnStack([]byte) {}
 func (r *runner) releaseIfInactive() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.wake == nil || r.activations == 0 {
 		r.releaseLocked()
 		return
 	}
+
 	r.activations = 0
 	r.timer.Reset(releaseInterval)
 }

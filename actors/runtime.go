@@ -52,6 +52,7 @@ func (Goroutines) Wait(d time.Duration, signals ...<-chan struct{}) int {
 	if d < 0 {
 		return WaitUntil(nil, signals...)
 	}
+
 	t := time.NewTimer(d)
 	defer t.Stop()
 	return WaitUntil(t.C, signals...)
@@ -63,6 +64,7 @@ func WaitUntil(end <-chan time.Time, signals ...<-chan struct{}) int {
 	if copy(all[:], signals) < len(signals) {
 		panic("actors: Wait supports at most four channels")
 	}
+
 	select {
 	case <-all[0]:
 		return 0
@@ -74,6 +76,7 @@ func WaitUntil(end <-chan time.Time, signals ...<-chan struct{}) int {
 		return 3
 	case <-end:
 	}
+
 	select { // prefer a ready channel to the timeout, in case this goroutine was scheduled late
 	case <-all[0]:
 		return 0
@@ -120,7 +123,12 @@ func UntilDue(now, origin time.Time, d time.Duration) time.Duration {
 func RunConcurrently(r Runtime, all ...func()) {
 	starters := make([]func(done func()), len(all))
 	for i, f := range all {
-		starters[i] = func(done func()) { r.Go(func() { defer done(); f() }) }
+		starters[i] = func(done func()) {
+			r.Go(func() {
+				defer done()
+				f()
+			})
+		}
 	}
 	AwaitAll(r, starters...)
 }
@@ -143,9 +151,11 @@ func AwaitAll(r Runtime, start ...func(done func())) {
 	if len(start) == 0 {
 		return
 	}
+
 	var remaining atomic.Int64
 	remaining.Store(int64(len(start)))
 	allDone := make(chan struct{})
+
 	for _, f := range start {
 		f(func() {
 			if remaining.Add(-1) == 0 {
@@ -153,6 +163,7 @@ func AwaitAll(r Runtime, start ...func(done func())) {
 			}
 		})
 	}
+
 	r.Wait(Forever, allDone)
 }
 

@@ -63,8 +63,10 @@ func NewSystem(o Options) *System {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
+
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return logger }))
 	shrinkRegistry(system.ProcessRegistry.LocalPIDs)
+
 	return &System{
 		options:    o,
 		system:     system,
@@ -85,6 +87,7 @@ const registryShards = 8
 func shrinkRegistry(table *actor.SliceMap) {
 	all := table.LocalPIDs
 	table.LocalPIDs = slices.Clone(all[:registryShards])
+
 	for _, part := range all {
 		if part.IsEmpty() {
 			continue
@@ -136,20 +139,28 @@ func (s *System) Spawn(name string, a Actor) (Address, error) {
 		r.hasPriority = p.HasPriority()
 	}
 	r.urgent, _ = a.(Urgent)
+
 	props := actor.PropsFromProducer(
 		func() actor.Actor {
 			return &actorAdapter{
-				system: s, name: name, actor: a, mailbox: address.mailbox, runner: r, done: address.done,
+				system:  s,
+				name:    name,
+				actor:   a,
+				mailbox: address.mailbox,
+				runner:  r,
+				done:    address.done,
 			}
 		},
 		actor.WithMailbox(func() actor.Mailbox { return address.mailbox }),
 		actor.WithDispatcher(r),
 		actor.WithGuardian(s.guardian),
 	)
+
 	pid, err := s.system.Root.SpawnNamed(props, name)
 	if err != nil {
 		return nil, fmt.Errorf("spawn actor %s: %w", name, err)
 	}
+
 	address.pid = pid
 	return address, nil
 }
@@ -208,6 +219,7 @@ func (a *actorAdapter) Receive(c actor.Context) {
 	case *actor.Stopped:
 		a.signalStopped()
 	case actor.SystemMessage, actor.AutoReceiveMessage:
+		// An Actor has no use for protoactor's other lifecycle messages.
 	default: // a single message delivered in an envelope
 		a.actor.HandleBatch([]any{m})
 	}
@@ -220,6 +232,7 @@ func (a *actorAdapter) reportPanic() {
 		a.panicked = true
 		stack := debug.Stack()
 		a.system.options.Fatal(a.name, cause, stack)
+
 		if a.stopping {
 			a.signalStopped()
 		}
