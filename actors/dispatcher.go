@@ -115,8 +115,10 @@ func (d *dispatcher) revokeSlots() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.epoch++
-	for d.free = d.slots; d.free > 0 && d.hasWaitingLocked(); d.free-- {
+	d.free = d.slots
+	for d.free > 0 && d.hasWaitingLocked() {
 		d.start(d.dequeueLocked())
+		d.free--
 	}
 
 	d.timerActive.Store(d.hasWaitingLocked())

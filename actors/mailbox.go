@@ -61,7 +61,8 @@ func (m *mailbox) PostUserMessage(message any) {
 func (m *mailbox) close() {
 	m.mu.Lock()
 	undelivered := m.user
-	m.user, m.closed = nil, true
+	m.user = nil
+	m.closed = true
 	m.mu.Unlock()
 
 	NotifyUndelivered(undelivered...)
@@ -77,7 +78,9 @@ func (m *mailbox) PostSystemMessage(message any) {
 
 // RegisterHandlers implements actor.Mailbox.
 func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, dispatch actor.Dispatcher) {
-	m.invoker, m.dispatch, m.runFunc = invoker, dispatch, m.run
+	m.invoker = invoker
+	m.dispatch = dispatch
+	m.runFunc = m.run
 }
 
 // Start implements actor.Mailbox.
@@ -107,8 +110,12 @@ func (m *mailbox) run() {
 		}
 
 		m.scheduled.Store(false)
-		if !m.hasPending() || !m.scheduled.CompareAndSwap(false, true) {
+		// A sender that found scheduled still true did not schedule an activation, so check again.
+		if !m.hasPending() {
 			return
+		}
+		if !m.scheduled.CompareAndSwap(false, true) {
+			return // a sender has already scheduled the next activation
 		}
 	}
 }
@@ -116,7 +123,9 @@ func (m *mailbox) run() {
 func (m *mailbox) hasPending() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.system) > 0 || len(m.user) > 0 && !m.suspended
+
+	hasUserMessages := len(m.user) > 0 && !m.suspended
+	return len(m.system) > 0 || hasUserMessages
 }
 
 // processNext delivers one system message or all queued user messages. It returns false if nothing
@@ -137,7 +146,8 @@ func (m *mailbox) processNext() bool {
 	}
 
 	messages := m.user
-	m.user, m.spare = m.spare, nil
+	m.user = m.spare
+	m.spare = nil
 	m.mu.Unlock()
 
 	m.invokeUser(messages)

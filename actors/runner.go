@@ -69,7 +69,8 @@ func (r *runner) handOff(a activation) bool {
 			return false
 		}
 
-		r.wake, r.timer = make(chan activation, 1), time.AfterFunc(releaseInterval, r.releaseIfInactive)
+		r.wake = make(chan activation, 1)
+		r.timer = time.AfterFunc(releaseInterval, r.releaseIfInactive)
 		go r.serve(r.wake)
 	}
 
@@ -129,6 +130,7 @@ func (r *runner) releaseLocked() {
 	if r.wake != nil {
 		r.timer.Stop()
 		close(r.wake)
-		r.wake, r.timer = nil, nil
+		r.wake = nil
+		r.timer = nil
 	}
 }
