@@ -57,6 +57,7 @@ func (b *bulkLimiter) recordCommit(l Lane, bytes int64, took time.Duration) {
 	if bytes < b.targetBytes/2 && took < target {
 		return
 	}
+
 	estimate := int64(float64(bytes) * float64(target) / float64(took))
 	b.targetBytes += (estimate - b.targetBytes) / 4
 }

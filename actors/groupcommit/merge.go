@@ -11,14 +11,17 @@ func Merge(g []Write) []storage.Append {
 		if g[i].isBarrier() {
 			continue
 		}
+
 		a := &g[i].Append
 		k, known := indexByReplica[a.State.Replica]
 		if known && merged[k].Merge(a) {
 			continue
 		}
+
 		indexByReplica[a.State.Replica] = len(merged)
 		merged = append(merged, storage.MergedAppend{Append: *a})
 	}
+
 	appends := make([]storage.Append, len(merged))
 	for i, p := range merged {
 		appends[i] = p.Append

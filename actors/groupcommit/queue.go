@@ -92,12 +92,14 @@ func (q *Queue) pushFair(w Write) {
 	if q.flows == nil {
 		q.flows = make(map[storage.RaftGroupID]flow)
 	}
+
 	id, cost := w.Append.State.RaftGroup, w.schedulingCost()
 	f := q.flows[id]
 	f.backlog += cost
 	if cost >= q.bulkBytes() {
 		f.largeWrites++
 	}
+
 	q.fair[q.assignLane(id, f)].Push(id, w, cost)
 }
 
@@ -166,12 +168,14 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 	if l == SmallLane {
 		q.sparseOnly = false
 	}
+
 	for q.hasNext(l) {
 		w, sparse := q.peek(l)
 		if maySeparate && !sparse && bytes > 0 && bytes < separationBytes && q.fair[l].Bytes() >= separationBytes {
 			q.sparseOnly = true
 			break
 		}
+
 		maySeparate = maySeparate && sparse
 		bytes, cost = bytes+w.Append.DataBytes(), cost.Plus(w.Append.Cost())
 		if len(group) > 0 && (bytes > maxBytes || !cost.Fits()) {
@@ -179,6 +183,7 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 		}
 		group = append(group, q.pop(l))
 	}
+
 	q.dataBytes -= dataBytes(group)
 	q.inFlight[l] = group
 	return group
@@ -225,11 +230,13 @@ func (q *Queue) pop(l Lane) Write {
 		q.flows[id] = f
 		return w
 	}
+
 	q.fenced = true
 	fence, n := q.held[0], 1
 	for ; n < len(q.held) && !q.held[n].isFence(); n++ {
 		q.pushFair(q.held[n])
 	}
+
 	clear(q.held[:n]) // allow written entries to be garbage collected
 	q.held = q.held[n:]
 	if len(q.held) == 0 {

@@ -26,6 +26,7 @@ func (wr *Writer) filterRejected(g []Write) []Write {
 	if len(rejected) == 0 {
 		return g
 	}
+
 	accepted := make([]Write, 0, len(g))
 	for _, w := range g {
 		if err := rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
@@ -44,12 +45,14 @@ func (wr *Writer) writeGroup(g []Write) ([]Write, error) {
 	if !isRejection(err) {
 		return g, err
 	}
+
 	rejected := make([]bool, len(g))
 	for _, r := range replicaIDs(g) {
 		if err := wr.retryReplica(g, r, rejected); err != nil {
 			return nil, err
 		}
 	}
+
 	var durable []Write
 	for i, w := range g {
 		if !rejected[i] {
@@ -67,6 +70,7 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 		if !isRejection(err) {
 			return err
 		}
+
 		for i, w := range g {
 			if w.Append.State.Replica != r || rejected[i] || logWritesOnly && !w.isLogWrite() {
 				continue
@@ -74,9 +78,11 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 			if w.OnRejected == nil {
 				return err
 			}
+
 			rejected[i] = true
 			w.OnRejected(err)
 		}
+
 		// The replica may have queued more writes. Block them before the next group, because it would take
 		// the completion of a later write as proof that the rejected write is durable.
 		wr.markRejected(r, err)
@@ -86,6 +92,7 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 func (wr *Writer) markRejected(r storage.ReplicaID, err error) {
 	wr.mu.Lock()
 	defer wr.mu.Unlock()
+
 	rejected := map[storage.ReplicaID]error{r: err} // the other lane may be reading the current map
 	maps.Copy(rejected, wr.rejected)
 	wr.rejected = rejected

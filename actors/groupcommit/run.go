@@ -63,11 +63,12 @@ func (wr *Writer) update(f func()) {
 	wr.mu.Lock()
 	defer wr.mu.Unlock()
 	f()
+
 	for l := range Lanes {
 		if wr.nextActionLocked(l) != actionWait {
 			select {
 			case wr.lanes[l].wake <- struct{}{}:
-			default:
+			default: // a wakeup is already pending
 			}
 		}
 	}
@@ -76,10 +77,12 @@ func (wr *Writer) update(f func()) {
 // run is the goroutine of a lane. It exits after Close or a store failure.
 func (wr *Writer) run(l Lane) {
 	defer close(wr.lanes[l].done)
+
 	var reclaimTicks <-chan time.Time
 	if l == BulkLane {
 		reclaimTicks = time.Tick(reclaimInterval)
 	}
+
 	for {
 		switch next, g := wr.takeAction(l); next {
 		case actionWait:
@@ -107,10 +110,12 @@ func (wr *Writer) run(l Lane) {
 func (wr *Writer) takeAction(l Lane) (action, []Write) {
 	wr.mu.Lock()
 	defer wr.mu.Unlock()
+
 	select {
 	case <-wr.lanes[l].wake:
 	default:
 	}
+
 	if next := wr.nextActionLocked(l); next != actionCommit {
 		return next, nil
 	}
@@ -121,6 +126,7 @@ func (wr *Writer) takeAction(l Lane) (action, []Write) {
 func (wr *Writer) delayReclaim() {
 	t := time.NewTimer(wr.options.ReclaimDelay)
 	defer t.Stop()
+
 	select {
 	case <-wr.lanes[SmallLane].wake:
 	case <-t.C:
@@ -140,10 +146,12 @@ func (wr *Writer) reclaimSpace() {
 	if !supported {
 		return
 	}
+
 	lane := &wr.lanes[BulkLane]
 	lane.commitStart.Store(int64(latency.Now())) // bulk writes wait for this step, as for a commit
 	more, err := t.Reclaim()
 	lane.commitStart.Store(0)
+
 	if err != nil {
 		wr.fail(err)
 	} else if more {
@@ -165,6 +173,7 @@ func (wr *Writer) commit(l Lane, g []Write) {
 	begin := latency.Now()
 	wr.lanes[l].commitStart.Store(int64(begin))
 	defer wr.lanes[l].commitStart.Store(0)
+
 	totalBytes := dataBytes(g)
 	g, err := wr.writeGroup(wr.filterRejected(g))
 	if err != nil {
@@ -173,8 +182,10 @@ func (wr *Writer) commit(l Lane, g []Write) {
 	if wr.failed.Load() {
 		return
 	}
+
 	wr.unwritten.Add(-totalBytes)
 	wr.recordMetrics(g, begin)
+
 	// Done lets a replica send votes and append responses, so it must follow the sync. A replica matches each
 	// call to its oldest in-flight write, so the calls must also stay in order.
 	for _, w := range g {
@@ -192,10 +203,12 @@ func (wr *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
 	if wr.options.Observe == nil && wr.options.Stages == nil {
 		return
 	}
+
 	took, bytes := begin.NanosUntil(latency.Now()), dataBytes(g)
 	if wr.options.Observe != nil {
 		wr.options.Observe(CommitStats{len(g), bytes, time.Duration(took)})
 	}
+
 	if c := wr.options.Stages; c != nil {
 		for i := range g {
 			c.Wait.Record(g[i].queuedAt.NanosUntil(begin))
@@ -212,6 +225,7 @@ func (wr *Writer) fail(err error) {
 	if wr.failed.Swap(true) {
 		return
 	}
+
 	wr.update(func() { wr.closed, wr.queue = true, Queue{} })
 	wr.options.Fatal(err)
 }

@@ -25,11 +25,13 @@ func (wr *Writer) writeTransaction(appends []storage.Append, g []Write) error {
 	if wr.options.StallThreshold == 0 || wr.options.OnStall == nil {
 		return wr.store.Write(appends)
 	}
+
 	begin := time.Now()
 	stall := func(ended bool) {
 		bytes := dataBytes(g)
 		wr.options.OnStall(Stall{len(g), bytes, wr.UnwrittenBytes() - bytes, time.Since(begin), ended})
 	}
+
 	timer := time.AfterFunc(wr.options.StallThreshold,
 		panics.Guard("group commit writer", wr.options.Fatal, func() { stall(false) }))
 	err := wr.store.Write(appends)

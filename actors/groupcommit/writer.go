@@ -128,6 +128,8 @@ func New(store storage.Store, o Options) *Writer {
 		wr.lanes[l].wake = make(chan struct{}, 1)
 		wr.lanes[l].done = make(chan struct{})
 	}
+
+	// Each lane can wake the other, so all channels must exist before the first goroutine starts.
 	for l := range Lanes {
 		panics.Go("group commit writer", wr.fail, func() { wr.run(l) })
 	}
