@@ -54,7 +54,8 @@ func (b *bulkLimiter) recordCommit(l Lane, bytes int64, took time.Duration) {
 
 	// A short commit of little data mostly measures the sync, and would understate the bandwidth.
 	target := max(bulkCommitTarget, minSyncsPerTarget*b.syncTime)
-	if bytes < b.targetBytes/2 && took < target {
+	isMostlySync := bytes < b.targetBytes/2 && took < target
+	if isMostlySync {
 		return
 	}
 

@@ -93,7 +93,9 @@ func (q *Queue) pushFair(w Write) {
 		q.flows = make(map[storage.RaftGroupID]flow)
 	}
 
-	id, cost := w.Append.State.RaftGroup, w.schedulingCost()
+	id := w.Append.State.RaftGroup
+	cost := w.schedulingCost()
+
 	f := q.flows[id]
 	f.backlog += cost
 	if cost >= q.bulkBytes() {
@@ -144,7 +146,11 @@ func (q *Queue) hasNext(l Lane) bool {
 	if l == BulkLane {
 		return q.fair[l].Len() > 0 && !q.fenced
 	}
-	return q.fair[l].Len() > 0 || len(q.held) > 0 && q.fair[BulkLane].Len() == 0 && q.inFlight[BulkLane] == nil
+
+	// A fence commits in the small lane, but only after all earlier writes of the bulk lane.
+	isBulkLaneEmpty := q.fair[BulkLane].Len() == 0 && q.inFlight[BulkLane] == nil
+	isFenceReady := len(q.held) > 0 && isBulkLaneEmpty
+	return q.fair[l].Len() > 0 || isFenceReady
 }
 
 // NextGroup removes and returns writes that fit in one transaction and in maxBytes of entry data.
@@ -171,14 +177,18 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 
 	for q.hasNext(l) {
 		w, sparse := q.peek(l)
-		if maySeparate && !sparse && bytes > 0 && bytes < separationBytes && q.fair[l].Bytes() >= separationBytes {
+		endsSparseWrites := maySeparate && !sparse && bytes > 0
+		if endsSparseWrites && bytes < separationBytes && q.fair[l].Bytes() >= separationBytes {
 			q.sparseOnly = true
 			break
 		}
 
 		maySeparate = maySeparate && sparse
-		bytes, cost = bytes+w.Append.DataBytes(), cost.Plus(w.Append.Cost())
-		if len(group) > 0 && (bytes > maxBytes || !cost.Fits()) {
+
+		bytes += w.Append.DataBytes()
+		cost = cost.Plus(w.Append.Cost())
+		exceedsLimits := bytes > maxBytes || !cost.Fits()
+		if len(group) > 0 && exceedsLimits {
 			break
 		}
 		group = append(group, q.pop(l))
@@ -219,7 +229,8 @@ func (q *Queue) peek(l Lane) (w Write, sparse bool) {
 func (q *Queue) pop(l Lane) Write {
 	if q.fair[l].Len() > 0 {
 		w := q.fair[l].Pop()
-		id, cost := w.Append.State.RaftGroup, w.schedulingCost()
+		id := w.Append.State.RaftGroup
+		cost := w.schedulingCost()
 
 		f := q.flows[id]
 		f.inFlight = true
@@ -232,7 +243,11 @@ func (q *Queue) pop(l Lane) Write {
 	}
 
 	q.fenced = true
-	fence, n := q.held[0], 1
+	fence := q.held[0]
+
+	// Release the writes up to the next fence. The bulk lane waits while fenced is set, so they
+	// cannot overtake this fence.
+	n := 1
 	for ; n < len(q.held) && !q.held[n].isFence(); n++ {
 		q.pushFair(q.held[n])
 	}

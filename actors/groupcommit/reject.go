@@ -19,17 +19,18 @@ func (w Write) isLogWrite() bool { return !w.Append.Remove && !w.Append.Quaranti
 
 // filterRejected fails the log writes of previously rejected replicas and returns the remaining
 // writes.
-func (wr *Writer) filterRejected(g []Write) []Write {
+func (wr *Writer) filterRejected(group []Write) []Write {
 	wr.mu.Lock()
 	rejected := wr.rejected
 	wr.mu.Unlock()
 	if len(rejected) == 0 {
-		return g
+		return group
 	}
 
-	accepted := make([]Write, 0, len(g))
-	for _, w := range g {
-		if err := rejected[w.Append.State.Replica]; err != nil && w.OnRejected != nil && w.isLogWrite() {
+	accepted := make([]Write, 0, len(group))
+	for _, w := range group {
+		err := rejected[w.Append.State.Replica]
+		if err != nil && w.OnRejected != nil && w.isLogWrite() {
 			w.OnRejected(err)
 			continue
 		}
@@ -38,23 +39,23 @@ func (wr *Writer) filterRejected(g []Write) []Write {
 	return accepted
 }
 
-// writeGroup persists g and returns the writes that became durable. If the store rejects the group,
+// writeGroup persists group and returns the writes that became durable. If the store rejects it,
 // it retries each replica separately, so that one invalid append does not affect other Raft groups.
-func (wr *Writer) writeGroup(g []Write) ([]Write, error) {
-	err := wr.writeMerged(g)
+func (wr *Writer) writeGroup(group []Write) ([]Write, error) {
+	err := wr.writeMerged(group)
 	if !isRejection(err) {
-		return g, err
+		return group, err
 	}
 
-	rejected := make([]bool, len(g))
-	for _, r := range replicaIDs(g) {
-		if err := wr.retryReplica(g, r, rejected); err != nil {
+	rejected := make([]bool, len(group))
+	for _, r := range replicaIDs(group) {
+		if err := wr.retryReplica(group, r, rejected); err != nil {
 			return nil, err
 		}
 	}
 
 	var durable []Write
-	for i, w := range g {
+	for i, w := range group {
 		if !rejected[i] {
 			durable = append(durable, w)
 		}
@@ -62,17 +63,19 @@ func (wr *Writer) writeGroup(g []Write) ([]Write, error) {
 	return durable, nil
 }
 
-// retryReplica persists the writes of replica r. On rejection it fails the log writes and retries
+// retryReplica persists the writes of a replica. On rejection it fails the log writes and retries
 // the rest; if those are rejected too, it fails them. Failed writes are marked in rejected.
-func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) error {
+func (wr *Writer) retryReplica(group []Write, replica storage.ReplicaID, rejected []bool) error {
 	for logWritesOnly := true; ; logWritesOnly = false {
-		err := wr.writeMerged(writesForReplica(g, r, rejected))
+		err := wr.writeMerged(writesForReplica(group, replica, rejected))
 		if !isRejection(err) {
 			return err
 		}
 
-		for i, w := range g {
-			if w.Append.State.Replica != r || rejected[i] || logWritesOnly && !w.isLogWrite() {
+		for i, w := range group {
+			isOutstanding := w.Append.State.Replica == replica && !rejected[i]
+			getsRetry := logWritesOnly && !w.isLogWrite()
+			if !isOutstanding || getsRetry {
 				continue
 			}
 			if w.OnRejected == nil {
@@ -85,7 +88,7 @@ func (wr *Writer) retryReplica(g []Write, r storage.ReplicaID, rejected []bool) 
 
 		// The replica may have queued more writes. Block them before the next group, because it would take
 		// the completion of a later write as proof that the rejected write is durable.
-		wr.markRejected(r, err)
+		wr.markRejected(replica, err)
 	}
 }
 

@@ -168,14 +168,14 @@ func (wr *Writer) advanceReclaim(from, to reclaimState) {
 	})
 }
 
-// commit persists g and calls its callbacks, unless either lane has failed.
-func (wr *Writer) commit(l Lane, g []Write) {
+// commit persists group and calls its callbacks, unless either lane has failed.
+func (wr *Writer) commit(l Lane, group []Write) {
 	begin := latency.Now()
 	wr.lanes[l].commitStart.Store(int64(begin))
 	defer wr.lanes[l].commitStart.Store(0)
 
-	totalBytes := dataBytes(g)
-	g, err := wr.writeGroup(wr.filterRejected(g))
+	totalBytes := dataBytes(group)
+	group, err := wr.writeGroup(wr.filterRejected(group))
 	if err != nil {
 		wr.fail(err)
 	}
@@ -184,13 +184,13 @@ func (wr *Writer) commit(l Lane, g []Write) {
 	}
 
 	wr.unwritten.Add(-totalBytes)
-	wr.recordMetrics(g, begin)
+	wr.recordMetrics(group, begin)
 
 	// Done lets a replica send votes and append responses, so it must follow the sync. A replica matches each
 	// call to its oldest in-flight write, so the calls must also stay in order.
-	for _, w := range g {
+	for _, w := range group {
 		if w.Times != nil {
-			w.Times.Set(Times{begin, latency.Now()})
+			w.Times.Set(Times{Begin: begin, Durable: latency.Now()})
 		}
 		if w.Done != nil {
 			w.Done()
@@ -204,18 +204,19 @@ func (wr *Writer) recordMetrics(g []Write, begin latency.Timestamp) {
 		return
 	}
 
-	took, bytes := begin.NanosUntil(latency.Now()), dataBytes(g)
+	took := begin.NanosUntil(latency.Now())
+	bytes := dataBytes(g)
 	if wr.options.Observe != nil {
-		wr.options.Observe(CommitStats{len(g), bytes, time.Duration(took)})
+		wr.options.Observe(CommitStats{Writes: len(g), Bytes: bytes, Duration: time.Duration(took)})
 	}
 
-	if c := wr.options.Stages; c != nil {
+	if stages := wr.options.Stages; stages != nil {
 		for i := range g {
-			c.Wait.Record(g[i].queuedAt.NanosUntil(begin))
+			stages.Wait.Record(g[i].queuedAt.NanosUntil(begin))
 		}
-		c.Sync.Record(took)
-		c.GroupWrites.Record(int64(len(g)))
-		c.GroupBytes.Record(bytes)
+		stages.Sync.Record(took)
+		stages.GroupWrites.Record(int64(len(g)))
+		stages.GroupBytes.Record(bytes)
 	}
 }
 
@@ -226,7 +227,10 @@ func (wr *Writer) fail(err error) {
 		return
 	}
 
-	wr.update(func() { wr.closed, wr.queue = true, Queue{} })
+	wr.update(func() {
+		wr.closed = true
+		wr.queue = Queue{}
+	})
 	wr.options.Fatal(err)
 }
 

@@ -29,7 +29,13 @@ func (wr *Writer) writeTransaction(appends []storage.Append, g []Write) error {
 	begin := time.Now()
 	stall := func(ended bool) {
 		bytes := dataBytes(g)
-		wr.options.OnStall(Stall{len(g), bytes, wr.UnwrittenBytes() - bytes, time.Since(begin), ended})
+		wr.options.OnStall(Stall{
+			Writes:      len(g),
+			Bytes:       bytes,
+			QueuedBytes: wr.UnwrittenBytes() - bytes,
+			Elapsed:     time.Since(begin),
+			Ended:       ended,
+		})
 	}
 
 	timer := time.AfterFunc(wr.options.StallThreshold,

@@ -149,7 +149,8 @@ func (wr *Writer) WriteAll(all []Write) {
 	now := latency.Now()
 	wr.update(func() {
 		for _, w := range all {
-			w.queuedAt, w.ordered = now, true
+			w.queuedAt = now
+			w.ordered = true
 			wr.pushLocked(w)
 		}
 	})
