@@ -59,6 +59,7 @@ func MembersOf(p *metadata.Partition) Members {
 	for _, r := range p.Replicas {
 		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Reinstated, false})
 	}
+
 	for _, r := range p.Leaving {
 		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, true, false, r.Lost})
 	}
@@ -168,10 +169,13 @@ func (a *Actor) HandleBatch(messages []any) {
 	if a.serveStatusWhileIdle(messages) {
 		return
 	}
+
 	a.timings.beginBatch()
+
 	// Leave the idle state before a message can change the term or role. Until then, the node sends
 	// heartbeats and responses that were encoded from the old state.
 	a.exitIdle()
+
 	if a.fatalErr == nil {
 		messages = a.dispatchBatch(messages)
 	}
@@ -180,13 +184,16 @@ func (a *Actor) HandleBatch(messages []any) {
 		a.serveStatusRequests()
 		return
 	}
+
 	a.finishBatch()
 	if a.fatalErr == nil {
 		a.updatePermit()
 	}
+
 	a.ref.transferring.Store(a.replica.IsTransferring())
 	a.updateStalled()
 	a.maybeEnterIdle()
+
 	a.node.Flush()
 	a.publishStatusIfDue()
 	a.serveStatusRequests()
@@ -249,6 +256,7 @@ func (a *Actor) step(m *Step) error {
 	a.recordUnknownSender(m)
 	a.observeElectionMessage(m.Message)
 	a.sawHeartbeat = a.sawHeartbeat || m.Message.GetType() == raftpb.MsgHeartbeat
+
 	return a.replica.Step(m.Message)
 }
 
@@ -259,9 +267,11 @@ func (a *Actor) finishBatch() {
 	if !a.processReady() {
 		return
 	}
+
 	// Publish before staging, too. A Barrier or duplicate batch that is already committed completes during
 	// staging, and its sender expects the view to contain the records.
 	a.publishAndRespond()
+
 	switch {
 	case a.status.Role != raft.Leader:
 		a.handler.failPending(a.notLeaderError())
@@ -269,6 +279,7 @@ func (a *Actor) finishBatch() {
 	case a.status.Transferee == 0 && a.proposePending() && a.fatalErr == nil:
 		a.publishAndRespond()
 	}
+
 	if a.fatalErr == nil {
 		a.maybeCompleteCheckpoints()
 	}
@@ -285,6 +296,7 @@ func (a *Actor) publishAndRespond() {
 func (a *Actor) processReady() bool {
 	_, _, downloading := a.replica.DownloadProgress()
 	a.replica.SetDownloadWindow(a.download.update(downloading))
+
 	fx, err := a.replica.Ready()
 	a.executeEffects(fx)
 	if err != nil {
@@ -298,11 +310,13 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	for _, m := range fx.Messages {
 		a.sendRaftMessage(m)
 	}
+
 	for _, p := range fx.ChunkRequests {
 		if node := a.nodeOf(p.To); node != noNode {
 			a.node.RequestChunks(node, p)
 		}
 	}
+
 	for _, w := range fx.Writes {
 		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.onWriteSubmitted(&w))
 		a.node.Write(groupcommit.Write{
@@ -312,6 +326,7 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 			OnRejected: func(err error) { a.ref.send(&CorruptionDetected{Cause: err}) },
 		})
 	}
+
 	// Handle a loss of leadership before the applied entries. Pending requests are matched by index or offset
 	// alone, so they would otherwise be acknowledged by a new leader's entries that replaced theirs.
 	before := a.status
@@ -319,6 +334,7 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	if a.status.Term != before.Term || a.status.Role != before.Role {
 		a.onRoleOrTermChange(before)
 	}
+
 	// The applied entries follow the snapshot. In the other order, onRestored would move the handler's
 	// applied index back and hide them from readers.
 	if fx.Restored != 0 {
@@ -328,10 +344,12 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	for _, e := range fx.Applied {
 		a.handler.onApplied(e, !a.replica.IsCold())
 	}
+
 	a.reads.complete(fx.Reads)
 	if fx.Confirmed != 0 {
 		a.handler.leadershipChecks().completeThrough(fx.Confirmed)
 	}
+
 	a.stats.onApplied(len(fx.Applied), a.replica.Members())
 	if n := len(fx.Applied); n > 0 {
 		a.timings.onApplied(fx.Applied[n-1].Index)
@@ -344,10 +362,12 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 func (a *Actor) onRoleOrTermChange(before raft.Status) {
 	a.stats.onRoleChange(before, a.status, a.timings.batchStart)
 	a.traces.onRoleOrTermChange(before, a.status)
+
 	if before.Role == raft.Leader {
 		a.timings.onLeadershipLost()
 		a.handler.failPending(a.notLeaderError())
 	}
+
 	if a.status.Role == raft.Leader {
 		a.ref.confirmed.Store(true)
 		a.handler.onBecomeLeader(a.status.Term)
@@ -356,6 +376,7 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 		}
 		a.replica.ClassifyMembers()
 	}
+
 	if before.Leader != 0 && a.status.Leader == 0 {
 		a.onLeaderLost()
 	}
@@ -366,10 +387,12 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 		a.reportUnreachable(storage.ReplicaID(m.GetTo())) // Raft retries after the next heartbeat.
 		return
 	}
+
 	a.stats.onMessageSent(m)
 	if !a.ref.IsConfirmed() && confirmsLog(m) {
 		a.ref.confirmed.Store(true)
 	}
+
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
 	if node == noNode ||
@@ -403,20 +426,24 @@ func (a *Actor) proposePending() bool {
 		d.assignRound(a.replica.ConfirmLeadership())
 		a.processReady()
 	}
+
 	if len(data) == 0 || a.fatalErr != nil {
 		a.traces.staged = nil
 		return confirmRequested
 	}
+
 	first, ok := a.replica.Propose(data...)
 	if !ok {
 		a.handler.onProposalDropped()
 		a.traces.staged = nil
 		return true
 	}
+
 	// Register the proposal before Ready. If Ready fails, quarantine must find the requests to fail them.
 	a.handler.onProposed(first, a.status.Term)
 	a.traces.onProposed(first, a.status.Term, data)
 	a.processReady()
+
 	a.traces.onSubmitted()
 	a.stats.entryTimes.recordAppend(first, a.timings.batchStart)
 	a.timings.onProposed(first+uint64(len(data))-1, data)
@@ -442,6 +469,7 @@ func (a *Actor) quarantine(err error) {
 	a.replica.DropCache()
 	a.announceStepDown()
 	a.updateStalled()
+
 	view := *a.ref.View()
 	view.Role = Candidate
 	view.Leader = 0
@@ -450,6 +478,7 @@ func (a *Actor) quarantine(err error) {
 	view.DropTail() // the node separately blocks reads from the store
 	a.ref.publish(&view)
 	a.node.OnViewChanged(&view)
+
 	a.handler.failPending(errQuarantined(err))
 	a.releaseCheckpointWaiters()
 	a.publishStatus()
@@ -469,10 +498,12 @@ func (a *Actor) rejectMessages(messages []any) {
 			m.reject(errQuarantined(a.fatalErr)) // the producer state may be corrupt
 			continue
 		}
+
 		if !isControlMessage(m) {
 			a.handler.enqueueRequest(m)
 		}
 	}
+
 	a.handler.failPending(errQuarantined(a.fatalErr))
 }
 
@@ -491,11 +522,13 @@ func (a *Actor) Stopped() {
 	a.exitIdle()
 	a.handler.failPending(notLeader(0))
 	a.releaseCheckpointWaiters()
+
 	a.elections.release(a.ref)
 	a.download.update(false)
 	a.replica.DropCache()
 	a.announceStepDown()
 	a.handler.onStopped()
+
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)
 	a.ref.viewPublisher.notifyWatchers()
 }

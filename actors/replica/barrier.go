@@ -17,11 +17,13 @@ func (b *Barrier) stage(c *partitionHandler) {
 		b.reject(notLeader(0))
 		return
 	}
+
 	until := c.machine.StagedEnd()
 	if until <= c.machine.HighWatermark() {
 		b.Done(nil)
 		return
 	}
+
 	c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { b.Done(a.Err) }})
 }
 

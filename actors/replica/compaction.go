@@ -57,6 +57,7 @@ func (c *Compactor) Compact(r *Ref, t MaintenanceResult) (read, retained int64, 
 		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset",
 			ErrCompactionAborted)
 	}
+
 	p := &compactionRun{
 		Compactor:  c,
 		ref:        r,
@@ -89,6 +90,7 @@ func (r *compactionRun) run() error {
 	if err := r.checkSpace(); err != nil {
 		return err
 	}
+
 	r.readBeforeWrite = r.read
 	return r.compaction.Write(r.forEachBatch, r.appendEntry)
 }
@@ -129,6 +131,7 @@ func (r *compactionRun) forEachBatch(from, to int64, f func(batch.Batch) error) 
 		if err := r.checkAborted(); err != nil {
 			return err
 		}
+
 		r.read += int64(len(b))
 		if r.Limiter != nil {
 			if wait := r.Limiter.Reserve(r.Runtime.Now(), len(b)); wait > 0 {
@@ -153,6 +156,7 @@ func (r *compactionRun) checkAborted() error {
 		return errStopping
 	default:
 	}
+
 	if v := r.ref.View(); v.Epoch != r.epoch || v.Role != Leader {
 		return errLeadershipLost
 	}
@@ -169,12 +173,14 @@ func (r *compactionRun) appendEntry(entry []byte) error {
 			return err
 		}
 	}
+
 	if err := r.checkAborted(); err != nil {
 		return err
 	}
 	if r.retained > 0 && r.HasSpace != nil && !r.HasSpace(r.remainingBytes(), true) {
 		return errLowDiskSpace
 	}
+
 	var appendErr *protocol.Error
 	done := make(chan struct{})
 	r.ref.send(&AppendCompacted{Entry: entry, Epoch: r.epoch, Done: func(err *protocol.Error) {
@@ -184,9 +190,11 @@ func (r *compactionRun) appendEntry(entry []byte) error {
 	if r.Runtime.Wait(actors.Forever, done, r.Stop) != 0 {
 		return errStopping
 	}
+
 	if appendErr != nil {
 		return appendErr
 	}
+
 	r.retained += int64(len(entry))
 	return nil
 }

@@ -32,6 +32,7 @@ func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 			return messages
 		}
 	}
+
 	for i, m := range messages {
 		if _, isTick := m.(*Tick); isTick {
 			continue
@@ -41,6 +42,7 @@ func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 			return messages[i+1:]
 		}
 	}
+
 	if ticks > 0 {
 		a.tickRaft(ticks)
 		a.maybeCampaign()
@@ -66,8 +68,10 @@ func (a *Actor) prepareTicks(n int) error {
 	if err := a.replayIdleHeartbeats(); err != nil {
 		return err
 	}
+
 	a.sawHeartbeat = a.status.Role == raft.Leader
 	a.ref.followerReads.tick(a.ticks + 1)
+
 	for range n {
 		a.ticks++
 		a.reconcileMembership()
@@ -80,6 +84,7 @@ func (a *Actor) tickRaft(n int) {
 	for range n {
 		a.replica.Tick()
 	}
+
 	if a.status.Role == raft.Leader && a.ticks%isrTicks < uint64(n) {
 		a.replica.ClassifyMembers()
 	}
@@ -104,6 +109,7 @@ func (a *Actor) recordUnknownSender(m *Step) {
 	if a.members.NodeOf(from) != noNode {
 		return
 	}
+
 	if a.unknownReplicas == nil {
 		a.unknownReplicas = make(map[storage.ReplicaID]metadata.NodeID)
 	}
@@ -116,6 +122,7 @@ func (a *Actor) transferLeadership(to storage.ReplicaID) {
 	if a.status.Role != raft.Leader {
 		return
 	}
+
 	if to == 0 {
 		to = a.bestTransferTarget()
 	}

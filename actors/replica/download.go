@@ -26,6 +26,7 @@ func (s *downloadShare) update(active bool) int64 {
 		s.budget.active.Add(-1)
 	}
 	s.active = active
+
 	if !active {
 		return 0
 	}

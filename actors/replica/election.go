@@ -83,6 +83,7 @@ func (a *Actor) maybeCampaign() {
 		}
 		e.waitTicks = 0
 	}
+
 	e.votingTicks, e.rejections = 0, 0
 	e.waitTicks--
 	if e.waitTicks <= 0 {
@@ -124,6 +125,7 @@ func (a *Actor) breakElectionTie(request *raftpb.Message) {
 	if request.GetFrom() > uint64(a.ref.Replica) {
 		return
 	}
+
 	if e.lastSplitTerm != 0 && e.lastSplitTerm != term {
 		e.rank += len(a.members)
 	}
@@ -142,10 +144,12 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 			rank++
 		}
 	}
+
 	step, downVoters := rankDelayTicks, 1
 	if skip == noNode {
 		step, downVoters = startupRankDelayTicks, 0
 	}
+
 	a.election = fastElection{
 		active:       true,
 		rank:         rank,
@@ -153,9 +157,11 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 		backoffTicks: initialBackoffTicks,
 		downVoters:   downVoters,
 	}
+
 	if rank > 0 || a.draining {
 		return
 	}
+
 	a.election.backoffTicks = preferredBackoffTicks
 	a.requestPermit(false)
 	if a.ref.holdsPermit() {
@@ -185,6 +191,7 @@ func (a *Actor) onNodeDown(node metadata.NodeID) {
 	if a.status.Role == raft.Leader || a.status.Leader == 0 || a.nodeOf(a.status.Leader) != node {
 		return
 	}
+
 	a.replica.ForgetLeader()
 	a.status.Leader = 0
 	a.startFastElection(node)

@@ -61,13 +61,16 @@ func (l *ElectionLimiter) acquire(r *Ref, class electionClass) {
 		p.state.Store(permitHeld)
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.free > 0 {
 		l.free--
 		p.state.Store(permitHeld)
 		return
 	}
+
 	p.class, p.element = class, l.waiting[class].PushBack(r)
 	p.state.Store(permitWaiting)
 }
@@ -79,6 +82,7 @@ func (l *ElectionLimiter) release(r *Ref) {
 		p.state.Store(permitUnused)
 		return
 	}
+
 	var next *Ref
 	l.mu.Lock()
 	if p.state.Swap(permitUnused) == permitWaiting {
@@ -88,6 +92,7 @@ func (l *ElectionLimiter) release(r *Ref) {
 		next = l.passPermitLocked()
 	}
 	l.mu.Unlock()
+
 	if next != nil {
 		next.send(&permitGranted{})
 	}
@@ -123,6 +128,7 @@ func (r *Ref) advanceStartDelay(ticks int) bool {
 	if r.startDelay.Load() <= 0 {
 		return false
 	}
+
 	if members := r.Members(); len(members) == 0 || r.health.of(members[0].Node) == raft.PeerDown {
 		r.startDelay.Store(0)
 	}
@@ -134,6 +140,7 @@ func (a *Actor) requestPermit(expired bool) {
 	if a.ref.permit.state.Load() != permitUnused || a.ref.startDelay.Load() > 0 {
 		return
 	}
+
 	class := fallbackElection
 	switch {
 	case expired || !a.isQuorumReachable():
@@ -143,6 +150,7 @@ func (a *Actor) requestPermit(expired bool) {
 	case a.election.rank == 0 && !a.draining:
 		class = preferredElection
 	}
+
 	a.permitTick = a.ticks
 	a.elections.acquire(a.ref, class)
 }
@@ -152,6 +160,7 @@ func (a *Actor) requestPermit(expired bool) {
 func (a *Actor) updatePermit() {
 	s, age := &a.status, a.ticks-a.permitTick
 	expired := a.ref.holdsPermit() && (age >= permitTicks || age > 0 && !a.isQuorumReachable())
+
 	if s.Leader == 0 && s.Role != raft.Learner {
 		if expired {
 			a.elections.release(a.ref)
@@ -159,6 +168,7 @@ func (a *Actor) updatePermit() {
 		a.requestPermit(expired)
 		return
 	}
+
 	a.ref.startDelay.Store(0)
 	if expired || !a.ref.holdsPermit() || s.Role != raft.Leader || s.Established {
 		a.elections.release(a.ref)

@@ -27,6 +27,7 @@ func (t *EndTransaction) stage(c *partitionHandler) {
 		t.reject(notLeader(0))
 		return
 	}
+
 	c.verifier.onMarker(t.Marker, t.Version)
 	until, err := c.machine.StageMarker(t.Marker, t.Version, c.producers.unreservedLimit(&c.producerUsage), c.now())
 	switch {

@@ -58,11 +58,13 @@ func (r *Ref) HandleIdleHeartbeat(m *transport.RaftMessage) (response IdleHeartb
 	if i == nil {
 		return response, false
 	}
+
 	for k := range i.peers {
 		b := &i.peers[k]
 		if !b.matchesHeartbeat(m) {
 			continue
 		}
+
 		b.receivedWhileIdle.Store(true)
 		b.receivedRecently.Store(true)
 		if !i.isLeader {
@@ -119,6 +121,7 @@ func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 	if r.expiry.advance() {
 		r.send(expireTail{})
 	}
+
 	i := r.idle.Load()
 	switch {
 	case i == nil && (r.permit.state.Load() == permitWaiting || r.advanceStartDelay(ticks)):
@@ -126,6 +129,7 @@ func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 	case i == nil:
 		return ticks, nil
 	}
+
 	switch overdue := i.endInterval(r.health); {
 	case overdue && i.isLeader && i.silentIntervals < maxSilentIntervals:
 		return ticks, nil
@@ -145,6 +149,7 @@ func (r *Ref) canSkipHeartbeats(i *idleState) bool {
 		r.health.of(i.self) != raft.PeerHealthy {
 		return false
 	}
+
 	for k := range i.outbound {
 		b := &i.outbound[k]
 		if health := r.health.of(b.To); health != raft.PeerDown && (b.Absent || health != raft.PeerHealthy) {
@@ -164,6 +169,7 @@ func (i *idleState) endInterval(health HealthSource) (overdue bool) {
 				health.of(i.outbound[k].To) != raft.PeerHealthy || i.isLeader && health.hasJustReturned(i.outbound[k].To)
 		}
 	}
+
 	if silent {
 		i.silentIntervals = min(i.silentIntervals+1, maxSilentIntervals)
 	} else {
@@ -177,13 +183,16 @@ func (i *idleState) endInterval(health HealthSource) (overdue bool) {
 func (a *Actor) maybeEnterIdle() {
 	sawHeartbeat := a.sawHeartbeat
 	a.sawHeartbeat = false
+
 	if !sawHeartbeat || !a.canEnterIdle() {
 		return
 	}
+
 	heartbeats := a.replica.IdleHeartbeats()
 	if heartbeats == nil || !a.isPublishedISRCurrent(heartbeats) {
 		return
 	}
+
 	if i := a.newIdleState(heartbeats); i != nil {
 		a.ref.bytes.Store(a.handler.logBytes())
 		a.idle = i
@@ -196,9 +205,15 @@ func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
 	i := &idleState{isLeader: a.status.Role == raft.Leader, self: a.self}
 	i.peers, i.outbound = i.inline.peers[:0], i.inline.outbound[:0]
 	wire := heartbeatEncoder(i.inline.wire[:0])
+
 	var absent []IdleHeartbeat
 	for _, b := range heartbeats {
-		heartbeat := IdleHeartbeat{To: a.nodeOf(b.Peer), Message: b.Out, Wire: wire.encode(b.Out), Absent: b.Absent()}
+		heartbeat := IdleHeartbeat{
+			To:      a.nodeOf(b.Peer),
+			Message: b.Out,
+			Wire:    wire.encode(b.Out),
+			Absent:  b.Absent(),
+		}
 		switch {
 		case heartbeat.To == noNode:
 			return nil
@@ -210,6 +225,7 @@ func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
 			i.peers[len(i.peers)-1].receivedRecently.Store(!i.isLeader)
 		}
 	}
+
 	i.outbound = append(i.outbound, absent...)
 	return i
 }
@@ -272,6 +288,7 @@ func (a *Actor) canEnterIdle() bool {
 	case a.status.Role != raft.Leader:
 		return true
 	}
+
 	return a.change.version == 0 || !a.needsReconfiguration()
 }
 
@@ -285,6 +302,7 @@ func (a *Actor) serveStatusWhileIdle(messages []any) bool {
 	}) {
 		return false
 	}
+
 	for _, m := range messages {
 		a.stats.statusRequests = append(a.stats.statusRequests, m.(*GetStatus))
 	}
@@ -297,6 +315,7 @@ func (a *Actor) exitIdle() {
 	if a.idle == nil {
 		return
 	}
+
 	a.ref.idle.Store(nil)
 	for k := range a.idle.peers {
 		if b := &a.idle.peers[k]; b.receivedWhileIdle.Load() {
@@ -315,10 +334,12 @@ func (a *Actor) replayIdleHeartbeats() error {
 			// Skip messages from an old term or a failed leader, which a replay would reinstate.
 			continue
 		}
+
 		if err := a.replica.Step(m); err != nil {
 			return err
 		}
 	}
+
 	a.deferredHeartbeats = nil
 	return nil
 }

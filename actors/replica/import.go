@@ -24,11 +24,13 @@ func (i *Import) stage(c *partitionHandler) {
 		i.reject(ErrDiskFull)
 		return
 	}
+
 	at, err := c.machine.StageImport(i.ImportRequest, c.now())
 	if err != nil {
 		i.reject(err)
 		return
 	}
+
 	clear(c.verifier.owners) // Imported batches can reuse the IDs of local producers.
 	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: i.Done})
 }

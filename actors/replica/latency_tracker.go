@@ -42,6 +42,7 @@ func (t *latencyTracker) onProposed(last uint64, data [][]byte) {
 	if t.stages == nil {
 		return
 	}
+
 	n := 0
 	for _, d := range data {
 		n += len(d)
@@ -60,8 +61,10 @@ func (t *latencyTracker) onWriteDurable() (writeKind, latency.Timestamp) {
 	if len(t.writes) == 0 {
 		return plainWrite, 0
 	}
+
 	w := t.writes[0]
 	t.writes = t.writes[1:]
+
 	for i := range t.proposals {
 		if p := &t.proposals[i]; p.durableAt == 0 && p.last <= w.last {
 			p.durableAt = t.batchStart
@@ -80,6 +83,7 @@ func (t *latencyTracker) onApplied(index uint64) {
 		if t.metrics != nil {
 			t.metrics.CommitLatency.Record(t.proposals[0].proposedAt.NanosUntil(latency.Now()))
 		}
+
 		t.proposals = t.proposals[1:]
 	}
 }

@@ -77,12 +77,14 @@ func (m *Maintain) reject(cause *protocol.Error) {
 func (m *Maintain) stage(c *partitionHandler) {
 	t := MaintenanceResult{NewLogStart: -1, Epoch: c.epoch}
 	t.Search, t.SearchDue = c.machine.PlanExpirySearch(m.Policy, m.Now)
+
 	to := c.machine.RetentionStartOffsetWith(m.Policy, m.Now, m.Expired)
 	if m.EnforceRetention && to > c.machine.Start() {
 		if _, _, err := c.machine.StageTrim(to); err == nil {
 			t.NewLogStart = to
 		}
 	}
+
 	if m.EnforceRetention && m.Expiration > 0 {
 		c.machine.ExpireRejectedBatches(m.Now)
 		if expiration := c.machine.ProducerExpiration(m.Now, m.Expiration,
@@ -90,6 +92,7 @@ func (m *Maintain) stage(c *partitionHandler) {
 			c.machine.StageClock(m.Now, expiration)
 		}
 	}
+
 	policy := m.Policy
 	// Unlike Kafka, roll a log that has received no records for segment.ms. A mirror must retain the
 	// active segment of its source.
@@ -97,6 +100,7 @@ func (m *Maintain) stage(c *partitionHandler) {
 		policy.SegmentBytes = 0
 	}
 	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(policy, m.Now)
+
 	m.Done(t)
 }
 
@@ -133,11 +137,13 @@ func (a *AppendCompacted) stage(c *partitionHandler) {
 		a.reject(notLeader(0))
 		return
 	}
+
 	at, err := c.machine.StageEntry(a.Entry)
 	if err != nil {
 		a.reject(notLeader(0))
 		return
 	}
+
 	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: a.Done})
 }
 

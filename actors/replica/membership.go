@@ -51,12 +51,15 @@ type membershipFreshness struct {
 // machine instead.
 func (a *Actor) ensureMembershipFresh() bool {
 	c, term := &a.freshness, a.status.Term
+
 	if a.ref.RaftGroup == metadata.MetaRaftGroup {
 		return !a.handler.isMembershipStale(a.change.version)
 	}
+
 	if c.confirmedTerm == term || !a.needsReconfiguration() {
 		return true
 	}
+
 	if c.requestedTerm != term {
 		c.requestedTerm = term
 		a.node.RefreshMembers(a.ref, term)
@@ -81,11 +84,13 @@ func (c *membershipChange) setTarget(members Members, version uint64) {
 		case m.Lost:
 			c.target.Lost = append(c.target.Lost, m.Replica)
 		case m.Leaving:
+			// A departing replica is absent from the target.
 		case m.Role == metadata.Voter:
 			c.target.Voters = append(c.target.Voters, m.Replica)
 		default:
 			c.target.Learners = append(c.target.Learners, m.Replica)
 		}
+
 		if !m.Leaving && (!m.Pending || m.Reinstated) {
 			c.target.Joined = append(c.target.Joined, m.Replica)
 		}
@@ -98,6 +103,7 @@ func (a *Actor) onMembersChanged(m *MembersChanged) {
 	if m.Index < a.freshness.index {
 		return // stale update
 	}
+
 	a.freshness.index = m.Index
 	a.members, a.unknownReplicas = m.Members, nil
 	a.ref.members.Store(&m.Members)
@@ -112,9 +118,11 @@ func (a *Actor) reconcileMembership() {
 	if a.ticks%logSizeUpdateTicks == 0 {
 		a.ref.bytes.Store(a.handler.logBytes())
 	}
+
 	if a.ticks%membershipCheckTicks != 0 || a.change.version == 0 {
 		return
 	}
+
 	var r raft.ReconfigStatus
 	isLeader := a.status.Role == raft.Leader && a.status.Transferee == 0 && a.ensureMembershipFresh()
 	if isLeader && a.needsReconfiguration() {
@@ -124,11 +132,13 @@ func (a *Actor) reconcileMembership() {
 			a.change.rejected++
 		}
 	}
+
 	if isLeader && !r.Proposed && r.Transfer == 0 && a.change.inProgress && a.status.Last <= a.change.startIndex {
 		if _, ok := a.replica.Propose(nil); ok {
 			a.change.startIndex = 0 // propose only once, even if ticks are batched
 		}
 	}
+
 	a.publishMembership(r)
 }
 
@@ -157,6 +167,7 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 	if a.isMembershipPublished(now) {
 		return
 	}
+
 	g := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
 		g.IsLeader = true
@@ -165,9 +176,11 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 		g.Progress = a.replica.Progress()
 		g.WaitReason, g.RejectedChanges = r.WaitReason, a.change.rejected
 	}
+
 	if got, _, ok := a.replica.DownloadProgress(); ok {
 		g.ReceivedIndex = got
 	}
+
 	a.ref.membership.Store(g)
 }
 

@@ -56,9 +56,11 @@ func (h *metadataHandler) buildEntries() [][]byte {
 			command.Done(CommandResult{Result: metadata.Result{Err: invalidCommandError(err)}})
 			continue
 		}
+
 		data = append(data, encoded)
 		h.proposing = append(h.proposing, command)
 	}
+
 	h.queued = nil
 	return data
 }
@@ -94,9 +96,11 @@ func (h *metadataHandler) onProposalDropped() {
 func (h *metadataHandler) onApplied(e raft.Applied, _ bool) {
 	// Publish before responding, so that the sender of a command finds its effect in the current image.
 	h.publishImage()
+
 	if len(h.inLog) == 0 || h.inLog[0].index != e.Index {
 		return
 	}
+
 	command := h.inLog[0].command
 	h.inLog = h.inLog[1:]
 	result, _ := e.Result.(metadata.Result)
@@ -113,6 +117,7 @@ func (h *metadataHandler) failPending(cause *protocol.Error) {
 	for _, p := range h.inLog {
 		p.command.Done(CommandResult{Failed: cause, Proposed: true})
 	}
+
 	h.queued, h.inLog = nil, nil
 }
 

@@ -96,8 +96,10 @@ func openActor(
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: read checkpoint: %w", o.Replica, o.RaftGroup, err)
 	}
+
 	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}, health: o.Health}
 	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
+
 	config := raft.Config{
 		State:      o.State,
 		Checkpoint: checkpoint,
@@ -109,26 +111,31 @@ func openActor(
 		PeerHealth: a.peerHealth,
 		CanCatchUp: a.canCatchUp,
 	}
+
 	if !isMetadata {
 		a.elections, a.hasCoordinator = o.Elections, o.HasCoordinator
 		if o.Throttle != nil {
 			a.throttle, config.IsThrottled = o.Throttle, o.Throttle.Applies
 		}
+
 		// Only partitions track their readers, because every node reads metadata locally.
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }
 
 		a.cacheLoan.budget = o.FollowerCache
 		config.BorrowCache = a.cacheLoan.resize
 	}
+
 	r, err := raft.Open(config)
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: %w", o.Replica, o.RaftGroup, err)
 	}
 	c.onRestored(checkpoint.Index)
+
 	ref.members.Store(&o.Members)
 	if len(o.Members) > 0 && o.Members[0].Replica != o.Replica {
 		ref.startDelay.Store(int32(o.StartDelayTicks))
 	}
+
 	a.replica = r
 	a.announcedISR = o.AnnouncedISR
 	a.isDiskFull = o.IsDiskFull
@@ -137,11 +144,13 @@ func openActor(
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}
 	a.change.setTarget(o.Members, o.Version)
 	a.status = r.Status()
+
 	// Publish before spawning. Afterwards only the mailbox may access the actor, and users of the Ref rely on
 	// a non-nil view.
 	a.publishMembership(raft.ReconfigStatus{})
 	a.publishView()
 	a.publishStatus()
+
 	if ref.send, err = spawn(a); err != nil {
 		return nil, err
 	}

@@ -84,6 +84,7 @@ func (p *partitionHandler) enqueueRequest(m any) bool {
 		p.machine.ExpectRetry(*m)
 		return true
 	}
+
 	r, ok := m.(leaderRequest)
 	if !ok {
 		return false
@@ -91,6 +92,7 @@ func (p *partitionHandler) enqueueRequest(m any) bool {
 	if r, ok := m.(*AppendRequest); ok {
 		p.timings.onRequestDequeued(r)
 	}
+
 	p.queued = append(p.queued, r)
 	return true
 }
@@ -99,10 +101,12 @@ func (p *partitionHandler) buildEntries() [][]byte {
 	if len(p.queued) == 0 {
 		return nil
 	}
+
 	for _, m := range p.queued {
 		m.stage(p)
 	}
 	p.queued = nil
+
 	return p.machine.TakeStagedEntries()
 }
 
@@ -122,6 +126,7 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		m.reject(ErrDiskFull)
 		return ErrDiskFull
 	}
+
 	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
 	options := partition.StageOptions{
 		AppendTime: p.appendTime(m), RequireSequenceZero: fresh, LostSequences: p.recreated, Rejection: m.Rejection,
@@ -156,6 +161,7 @@ func (p *partitionHandler) rejectRecords(m *AppendRequest, err *protocol.Error) 
 	if m.Transaction != nil {
 		err = toProduceError(err)
 	}
+
 	result := AppendResult{Err: err, BaseOffset: -1, LogAppendTime: -1, LogStart: p.machine.Start()}
 	if resetsProducer(err) {
 		p.checks.add(func() { m.Done(result) }, m.reject)
@@ -186,6 +192,7 @@ func (p *partitionHandler) awaitCommit(w pendingAppend) {
 	if at > 0 && p.waiting[at-1].until > w.until {
 		at = sort.Search(len(p.waiting), func(i int) bool { return p.waiting[i].until > w.until })
 	}
+
 	p.waiting = append(p.waiting, pendingAppend{})
 	copy(p.waiting[at+1:], p.waiting[at:])
 	p.waiting[at] = w
@@ -224,6 +231,7 @@ func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 		p.maxTimestamp = h.MaxTimestamp
 		p.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
+
 	p.tail.Trim(max(p.machine.LocalStart(), p.machine.CompactedRange().Upto))
 }
 
@@ -240,10 +248,12 @@ func (p *partitionHandler) sendResponses() {
 		p.waiting[n] = pendingAppend{}
 	}
 	p.waiting = p.waiting[n:]
+
 	for len(p.trims) > 0 && p.trims[0].start <= start {
 		p.trims[0].done(start, nil)
 		p.trims = p.trims[1:]
 	}
+
 	p.completeCompactionEntries(p.last)
 }
 
@@ -263,8 +273,10 @@ func (p *partitionHandler) failPending(cause *protocol.Error) {
 		m.reject(cause)
 	}
 	p.queued = nil
+
 	p.committed.failAll(cause)
 	p.failStaged(cause)
+
 	if p.isLeader {
 		p.machine.BecomeFollower()
 		p.isLeader = false
@@ -281,9 +293,11 @@ func (p *partitionHandler) failStaged(cause *protocol.Error) {
 	for _, k := range p.compactionEntries {
 		k.done(cause)
 	}
+
 	p.waiting = nil
 	p.trims = nil
 	p.compactionEntries = nil
+
 	for _, j := range p.verifier.pending {
 		p.machine.RecordRejection(j.waiting[0].Batches)
 	}
@@ -304,6 +318,7 @@ func (p *partitionHandler) fillView(v *View, first uint64) {
 		p.producerUsage.pruneOwners(p.machine)
 	}
 	p.producers.updateCount(&p.producerUsage, p.machine.Producers())
+
 	v.traced = p.traces.committed
 	v.LogStart = p.machine.Start()
 	v.HighWatermark = p.machine.HighWatermark()
@@ -311,6 +326,7 @@ func (p *partitionHandler) fillView(v *View, first uint64) {
 	v.LastStable = p.machine.LastStable()
 	v.Import = p.machine.ImportState()
 	v.OpenTransactions = p.machine.OpenTransactions()
+
 	v.SetSource(logreader.Source{
 		Store:            p.store,
 		Replica:          p.replica,
@@ -338,6 +354,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	k := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
 	t := newEntryTracer(o)
 	var ref *Ref // assigned before use, because all requests arrive through ref
+
 	handler := &partitionHandler{
 		machine:      machine,
 		store:        o.Store,

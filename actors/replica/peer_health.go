@@ -18,6 +18,7 @@ func (h HealthSource) of(node metadata.NodeID) raft.PeerHealth {
 	if h == nil {
 		return raft.PeerSuspect
 	}
+
 	switch status, known := h().Nodes[node]; {
 	case status.State == nodehealth.Healthy:
 		return raft.PeerHealthy
@@ -62,6 +63,7 @@ func (a *Actor) announceStepDown() {
 	if a.status.Role != raft.Leader {
 		return
 	}
+
 	for _, m := range a.members {
 		if m.Replica != a.ref.Replica {
 			notice := raft.StepDownNotice(a.ref.Replica, m.Replica, a.status.Term)

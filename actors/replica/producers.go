@@ -67,9 +67,11 @@ func (p *ProducerLimiter) Count() int64 { return p.count.Load() }
 func (p *ProducerLimiter) Levels() []fairshare.Level {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	node := fairshare.Level{Pool: "producers", Used: p.byTopic.Total(), Capacity: p.capacity}
 	fullest := fairshare.Level{Pool: "partition_producers", Capacity: partition.MaxProducers}
 	largestID := p.byTopic.Level(node.Pool, p.capacity).Tenant
+
 	var largestTopic, fullestTopic string
 	for s := range p.replicas {
 		if s.topicID.ID == largestID {
@@ -80,6 +82,7 @@ func (p *ProducerLimiter) Levels() []fairshare.Level {
 			fullest, fullestTopic = l, s.topic
 		}
 	}
+
 	node.Object, fullest.Object = fmt.Sprintf("topic %q", largestTopic), fmt.Sprintf("topic %q", fullestTopic)
 	return []fairshare.Level{node, fullest}
 }
@@ -90,9 +93,11 @@ func (p *ProducerLimiter) partitionLimit(s *producerUsage) int {
 	if p == nil {
 		return 0
 	}
+
 	if p.capacity-p.count.Load() >= partition.MaxProducers {
 		return partition.MaxProducers
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.partitionLimitLocked(s)
@@ -119,6 +124,7 @@ func (p *ProducerLimiter) stageRecords(
 	if p == nil {
 		return at, err
 	}
+
 	if err == partition.ErrTooManyProducers {
 		owned := int(s.byOwner.Used(ownerOf(m.From)))
 		o.MaxProducers = max(s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())-owned, 1)
@@ -127,6 +133,7 @@ func (p *ProducerLimiter) stageRecords(
 			s.reserveUsed++
 		}
 	}
+
 	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(s), now()) {
 		o.MaxProducers = partition.MaxProducers
 		at, err = to.Stage(m.Batches, o)
@@ -134,6 +141,7 @@ func (p *ProducerLimiter) stageRecords(
 			s.adminReserveUsed++
 		}
 	}
+
 	// The zero client represents the node.
 	if at.NewProducer && to.Producers() >= minProducersForOwners && m.From != (authz.Client{}) {
 		s.setOwner(batch.Batch(m.Batches).ProducerID(), ownerOf(m.From))
@@ -211,11 +219,14 @@ func (p *ProducerLimiter) updateCount(s *producerUsage, count int) {
 	if p == nil || s.counted == count {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.byTopic.Add(s.topicID, int64(count-s.counted))
 	p.count.Store(p.byTopic.Total())
 	s.counted = count
+
 	if count == 0 {
 		delete(p.replicas, s)
 	} else {

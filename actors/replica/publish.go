@@ -15,6 +15,7 @@ func (a *Actor) publishView() {
 	if a.replica.Restoring() {
 		return // the restored state references entries that are not readable yet
 	}
+
 	a.nextView = View{
 		RaftGroup: a.ref.RaftGroup,
 		Replica:   a.ref.Replica,
@@ -30,9 +31,11 @@ func (a *Actor) publishView() {
 		a.nextView.Readers = a.replica.ReadableFollowers()
 	}
 	a.handler.fillView(&a.nextView, a.replica.Start().Index+1)
+
 	// Store the log end before the view. Otherwise a fetch could combine a new leader's view with an older
 	// log end, and reject a valid offset as out of range.
 	a.ref.end.Store(a.nextView.logEnd)
+
 	last := a.ref.View()
 	if last != nil && viewsEqual(last, &a.nextView) {
 		return

@@ -24,9 +24,11 @@ func (r *Ref) Status() Status {
 	p := &r.published
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	s := p.status
 	s.Counts.FetchedBytes = r.fetched.Load()
 	s.Followers = slices.Clone(s.Followers)
+
 	for i, f := range s.Followers {
 		// A leader can stay idle, and publish nothing, while a follower is down.
 		if f.Lag > 0 && !f.Reachable {
@@ -42,8 +44,10 @@ func (a *Actor) publishStatusIfDue() {
 	last := &a.ref.published.status
 	leadershipChanged := last.Role != a.status.Role || last.Term != a.status.Term ||
 		last.Leader != a.status.Leader || last.Established != a.status.Established
+
 	// A replica that waits for an election permit receives no ticks.
 	receivesNoTicks := a.idle != nil || a.status.Leader == 0
+
 	if a.ref.published.ticks != a.ticks || leadershipChanged || receivesNoTicks {
 		a.publishStatus()
 	}
@@ -53,6 +57,7 @@ func (a *Actor) publishStatus() {
 	p := &a.ref.published
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	a.overwriteStatus(&p.status)
 	p.at = latency.Now()
 	p.ticks = a.ticks

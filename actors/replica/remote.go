@@ -36,11 +36,13 @@ func (r *UpdateRemote) stage(c *partitionHandler) {
 		r.reject(notLeader(0))
 		return
 	}
+
 	position, err := c.machine.StageRemote(r.Update)
 	if err != nil {
 		r.reject(err)
 		return
 	}
+
 	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: position, done: r.Done})
 }
 

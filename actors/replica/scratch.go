@@ -18,10 +18,12 @@ func (s *scratchFile) Write(b []byte) (int, error) {
 	if err := s.run.checkAborted(); err != nil {
 		return 0, err
 	}
+
 	s.size += int64(len(b))
 	if s.run.HasScratchSpace != nil && !s.run.HasScratchSpace(s.size) {
 		return 0, &InsufficientSpaceError{s.size}
 	}
+
 	if s.file == nil {
 		file, err := os.CreateTemp(s.run.ScratchDir, "compaction-*.tmp")
 		if err != nil {
@@ -32,6 +34,7 @@ func (s *scratchFile) Write(b []byte) (int, error) {
 		}
 		s.file = file
 	}
+
 	return s.file.Write(b)
 }
 

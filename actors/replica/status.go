@@ -127,18 +127,22 @@ func (s *replicaStats) onWriteSubmitted(w *storage.Append) writeKind {
 			s.counts.Compactions++
 		}
 	}
+
 	if w.Checkpoint == nil {
 		return plainWrite
 	}
+
 	s.snapshot, s.bytes = w.Checkpoint.Index, len(w.Checkpoint.Machine)
 	if s.metrics != nil {
 		s.metrics.SnapshotBytes.Record(int64(s.bytes))
 	}
+
 	if s.pendingSnapshot != 0 && w.Checkpoint.Index >= s.pendingSnapshot {
 		s.pendingSnapshot = 0
 		s.counts.SnapshotsReceived++
 		return snapshotReceived
 	}
+
 	s.counts.Snapshots++
 	return snapshotTaken
 }
@@ -173,6 +177,7 @@ func (s *replicaStats) onApplied(n int, conf *raftpb.ConfState) {
 			s.counts.ConfigChanges++
 		}
 	}
+
 	if n > 0 {
 		s.counts.Commits += uint64(n)
 		if s.metrics != nil {
@@ -187,12 +192,14 @@ func (s *replicaStats) onRoleChange(before, after raft.Status, batchStart latenc
 	case after.Role == raft.Leader && before.Role != raft.Leader:
 		s.counts.ElectionsWon++
 		s.startVoteCount(after.Term)
+
 		if s.campaignStart == 0 {
 			s.campaignStart = batchStart // single voter
 		}
 		if s.metrics != nil {
 			s.metrics.Election.Record(s.campaignStart.NanosUntil(latency.Now()))
 		}
+
 		s.campaignStart = 0
 		s.entryTimes.reset(batchStart)
 	case after.Role == raft.Candidate && s.campaignStart == 0:
@@ -221,19 +228,23 @@ func (a *Actor) overwriteStatus(s *Status) {
 		Votes: g.votes, Followers: s.Followers[:0],
 		SnapshotIndex: g.snapshot, SnapshotBytes: g.bytes, Counts: g.counts,
 	}
+
 	a.handler.fillStatus(s)
 	s.Counts.FetchedBytes = a.ref.fetched.Load()
 	if a.status.Established {
 		s.InSync = len(a.replica.InSync())
 	}
+
 	if a.fatalErr != nil {
 		return
 	}
+
 	var buf [8]raft.Progress
 	for _, p := range a.replica.ProgressInto(buf[:]) {
 		if p.Replica == a.ref.Replica {
 			continue
 		}
+
 		f := FollowerStatus{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, Reachable: p.Reachable}
 		f.InSync = slices.Contains(a.replica.InSync(), p.Replica)
 		if p.Match < a.status.Last {
@@ -249,6 +260,7 @@ func (a *Actor) serveStatusRequests() {
 	if len(a.stats.statusRequests) == 0 {
 		return
 	}
+
 	s := a.buildStatus()
 	for _, o := range a.stats.statusRequests {
 		o.Done(s)
@@ -283,6 +295,7 @@ func (t *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
 	if n == 0 || t.samples[n-1].at.NanosUntil(now) < minSampleInterval {
 		return
 	}
+
 	if n == maxEntryTimes {
 		t.thin(now)
 	}
@@ -307,6 +320,7 @@ func (t *entryTimes) appendTime(index uint64) latency.Timestamp {
 	if len(t.samples) == 0 {
 		return latency.Now()
 	}
+
 	n := len(t.samples)
 	for n > 1 && t.samples[n-1].index > index {
 		n--

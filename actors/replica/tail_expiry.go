@@ -25,6 +25,7 @@ func (e *tailExpiry) advance() bool {
 	if !e.hasEntries.Load() {
 		return false
 	}
+
 	e.intervals = (e.intervals + 1) % tailExpiryIntervals
 	return e.intervals == 0
 }
@@ -36,6 +37,7 @@ func (a *Actor) handleTailExpiry(messages []any) []any {
 	if len(rest) == len(messages) || a.fatalErr != nil || a.replica.Restoring() {
 		return rest
 	}
+
 	view := *a.ref.View()
 	a.handler.expireTail(&view)
 	a.nextView.DropTail()

@@ -25,6 +25,7 @@ func passThrottle(t Throttle, members *raftpb.ConfState, m *raftpb.Message) bool
 	if t == nil || !slices.Contains(members.GetLearners(), m.GetTo()) {
 		return true
 	}
+
 	to, bytes := storage.ReplicaID(m.GetTo()), len(m.GetSnapshot().GetData())
 	for _, e := range m.Entries {
 		bytes += len(e.Data)
@@ -32,9 +33,11 @@ func passThrottle(t Throttle, members *raftpb.ConfState, m *raftpb.Message) bool
 	if bytes == 0 {
 		return true
 	}
+
 	if caughtUp := m.GetType() == raftpb.MsgApp && m.GetIndex() >= m.GetCommit(); !caughtUp && !t.Admits(to) {
 		return false
 	}
+
 	t.Charge(to, bytes)
 	return true
 }

@@ -67,6 +67,7 @@ func (t *entryTracer) spanLocation(m *tracedEntry) tracing.Location {
 	if m.traced != nil {
 		p = m.traced.Location()
 	}
+
 	p.RaftGroup = uint64(t.raftGroup)
 	p.Replica = uint64(t.replica)
 	p.Term = m.term
@@ -97,6 +98,7 @@ func (t *entryTracer) onStaged(r *AppendRequest, base, next int64, batchStart la
 	if r.Trace == nil || t.tracer == nil {
 		return
 	}
+
 	at := r.Trace.Location()
 	at.Offset = base
 	r.Trace.SetLocation(at)
@@ -111,6 +113,7 @@ func (t *entryTracer) onProposed(first, term uint64, data [][]byte) {
 		if len(t.entries) >= maxTracedEntries {
 			break
 		}
+
 		at := 0
 		for i := range data {
 			if h, ok, err := partition.ParseHeader(data[i]); ok && err == nil && h.Kind == partition.KindRecords &&
@@ -118,6 +121,7 @@ func (t *entryTracer) onProposed(first, term uint64, data [][]byte) {
 				at = i
 			}
 		}
+
 		span := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
 		t.entries = append(t.entries, tracedEntry{
 			tracedBatch: s,
@@ -135,16 +139,19 @@ func (t *entryTracer) onSubmitted() {
 	if len(t.staged) == 0 {
 		return
 	}
+
 	now := latency.Now()
 	for i := len(t.entries) - len(t.staged); i < len(t.entries); i++ {
 		if i < 0 || t.entries[i].traced == nil {
 			continue
 		}
+
 		m := &t.entries[i]
 		m.traced.SetLocation(t.spanLocation(m))
 		m.traced.RecordStage("propose", now)
 		m.submitted = now
 	}
+
 	t.staged = t.staged[:0]
 }
 
@@ -156,6 +163,7 @@ func (t *entryTracer) tracesForMessage(m *raftpb.Message) []tracing.EntryTrace {
 	if len(t.entries) == 0 || len(m.Entries) == 0 || m.GetType() != raftpb.MsgApp {
 		return nil
 	}
+
 	var all []tracing.EntryTrace
 	first, last := m.Entries[0].GetIndex(), m.Entries[len(m.Entries)-1].GetIndex()
 	for _, k := range t.entries {
@@ -171,6 +179,7 @@ func (t *entryTracer) onMessageReceived(s *Step) {
 	if len(s.Traces) == 0 || t.tracer == nil {
 		return
 	}
+
 	for _, k := range s.Traces {
 		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool {
 			return m.index == k.Index && m.parent == k.Span
@@ -178,8 +187,10 @@ func (t *entryTracer) onMessageReceived(s *Step) {
 		if known || len(t.entries) >= maxTracedEntries {
 			continue
 		}
+
 		span := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
 		m := tracedEntry{index: k.Index, term: s.Message.GetTerm(), span: span, parent: k.Span, arrived: s.Arrived}
+
 		at, _ := slices.BinarySearchFunc(t.entries, k.Index, func(m tracedEntry, index uint64) int {
 			return int(int64(m.index - index))
 		})
@@ -193,6 +204,7 @@ func (t *entryTracer) timingForWrite(w *storage.Append) *groupcommit.Timing {
 	if len(t.entries) == 0 || len(w.Entries) == 0 {
 		return nil
 	}
+
 	var times *groupcommit.Timing
 	first, last := w.Entries[0].GetIndex(), w.Entries[len(w.Entries)-1].GetIndex()
 	for i := range t.entries {
@@ -200,10 +212,12 @@ func (t *entryTracer) timingForWrite(w *storage.Append) *groupcommit.Timing {
 		if m.index < first || m.index > last || m.times != nil {
 			continue
 		}
+
 		if times == nil {
 			times = &groupcommit.Timing{}
 		}
 		m.times, m.submitted = times, latency.Now()
+
 		if m.traced == nil {
 			if h, ok, err := partition.ParseHeader(w.Entries[m.index-first].Data); ok && err == nil {
 				m.base = h.BaseOffset
@@ -220,15 +234,18 @@ func (t *entryTracer) onWriteDurable() {
 		if m.recorded || m.times == nil {
 			continue
 		}
+
 		at, durable := m.times.Get()
 		if !durable {
 			continue
 		}
+
 		m.recorded = true
 		if m.traced == nil {
 			t.recordChildSpan(m, "receive", m.arrived, m.submitted)
 			t.recordSpan(m, m.span, m.parent, "replicate", m.arrived, at.Durable)
 		}
+
 		// The writer can start before onSubmitted runs.
 		t.recordChildSpan(m, "append", min(m.submitted, at.Begin), at.Begin)
 		t.recordChildSpan(m, "sync", at.Begin, at.Durable)
@@ -246,10 +263,12 @@ func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 				"apply", batchStart, now)
 			continue
 		}
+
 		m.traced.RecordStageAs(m.span, "commit", batchStart)
 		m.traced.RecordStage("apply", now)
 		t.addCommittedRange(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
 	}
+
 	if n > 0 {
 		t.entries = slices.Delete(t.entries, 0, n)
 	}

@@ -80,17 +80,21 @@ func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	if !ok {
 		return false
 	}
+
 	id, continues := b.ProducerID(), p.machine.ContinuesTransaction(b)
 	if continues && p.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
 	}
+
 	if j := p.verifier.pending[id]; j != nil {
 		j.waiting = append(j.waiting, m)
 		return true
 	}
+
 	if !continues && !p.machine.BeginsTransaction(b) {
 		return false
 	}
+
 	rejected, wasRejected := p.verifier.rejected[id]
 	switch {
 	case p.verifier.sendRequest == nil:
@@ -140,21 +144,25 @@ func (v *verificationResult) stage(c *partitionHandler) {
 		c.requestVerification(v.producer, j)
 		return
 	}
+
 	// Remove the verification before resuming its requests. Otherwise deferUntilVerified could add them to it
 	// again, and they would never complete.
 	delete(c.verifier.pending, v.producer)
+
 	err := v.err
 	if err != nil {
 		c.rejectRecords(j.waiting[0], err)
 	} else {
 		err = c.stageRecords(j.waiting[0])
 	}
+
 	if err != nil {
 		c.verifier.recordRejected(v.producer, j.waiting[0])
 	} else {
 		delete(c.verifier.rejected, v.producer)
 		c.verifier.recordOwner(v.producer, j.waiting[0].Transaction.TransactionalID)
 	}
+
 	for _, r := range j.waiting[1:] {
 		// A failure also fails the producer's later batches. It does not apply to a different
 		// epoch, which may have fenced the first batch, or to a different transactional ID, because
@@ -183,6 +191,7 @@ func (v *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 	if len(v.rejected) >= maxRejectedBatches || v.rejected == nil {
 		v.rejected = make(map[int64]rejectedBatch)
 	}
+
 	b, _, _ := batch.Next(m.Batches)
 	v.rejected[id] = rejectedBatch{m.Transaction.TransactionalID, b.BaseSequence()}
 }
@@ -193,6 +202,7 @@ func (v *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 func (v *txnVerifier) onMarker(m batch.Marker, version int8) {
 	delete(v.rejected, m.ProducerID)
 	delete(v.owners, m.ProducerID)
+
 	if pending := v.pending[m.ProducerID]; pending != nil &&
 		m.CanEndTransaction(pending.waiting[0].Transaction.ProducerEpoch, version) {
 		pending.markerSeen = true
@@ -206,6 +216,7 @@ func (v *txnVerifier) failAll(cause *protocol.Error) {
 			m.reject(cause)
 		}
 	}
+
 	v.pending = nil
 	v.rejected = nil
 	v.owners = nil

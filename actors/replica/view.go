@@ -101,6 +101,7 @@ func (v *viewPublisher) Watch(wake func()) (cancel func()) {
 	}
 	v.watchers[w] = struct{}{}
 	v.mu.Unlock()
+
 	return func() {
 		v.mu.Lock()
 		delete(v.watchers, w)
