@@ -57,11 +57,24 @@ type Member struct {
 func MembersOf(p *metadata.Partition) Members {
 	members := make(Members, 0, len(p.Replicas)+len(p.Leaving))
 	for _, r := range p.Replicas {
-		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, false, r.Reinstated, false})
+		members = append(members, Member{
+			Replica:    r.ID,
+			Node:       r.Node,
+			Role:       r.Role,
+			Pending:    r.Pending,
+			Reinstated: r.Reinstated,
+		})
 	}
 
 	for _, r := range p.Leaving {
-		members = append(members, Member{r.ID, r.Node, r.Role, r.Pending, true, false, r.Lost})
+		members = append(members, Member{
+			Replica: r.ID,
+			Node:    r.Node,
+			Role:    r.Role,
+			Pending: r.Pending,
+			Leaving: true,
+			Lost:    r.Lost,
+		})
 	}
 	return members
 }
@@ -275,9 +288,13 @@ func (a *Actor) finishBatch() {
 	switch {
 	case a.status.Role != raft.Leader:
 		a.handler.failPending(a.notLeaderError())
-	// During a leadership transfer, requests stay queued until its outcome is known.
-	case a.status.Transferee == 0 && a.proposePending() && a.fatalErr == nil:
-		a.publishAndRespond()
+	case a.status.Transferee != 0:
+		// During a leadership transfer, requests stay queued until its outcome is known.
+	default:
+		hadWork := a.proposePending()
+		if hadWork && a.fatalErr == nil {
+			a.publishAndRespond()
+		}
 	}
 
 	if a.fatalErr == nil {
@@ -318,7 +335,8 @@ func (a *Actor) executeEffects(fx raft.Effects) {
 	}
 
 	for _, w := range fx.Writes {
-		a.timings.onWriteSubmitted(w.State.Last.Index, a.stats.onWriteSubmitted(&w))
+		kind := a.stats.onWriteSubmitted(&w)
+		a.timings.onWriteSubmitted(w.State.Last.Index, kind)
 		a.node.Write(groupcommit.Write{
 			Append:     w,
 			Times:      a.traces.timingForWrite(&w),
@@ -395,10 +413,17 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
-	if node == noNode ||
-		!a.node.Send(node, transport.RaftMessage{
-			RaftGroup: a.ref.RaftGroup, Message: m, Traces: a.traces.tracesForMessage(m),
-		}) {
+	if node == noNode {
+		a.reportUnreachable(to)
+		return
+	}
+
+	queued := a.node.Send(node, transport.RaftMessage{
+		RaftGroup: a.ref.RaftGroup,
+		Message:   m,
+		Traces:    a.traces.tracesForMessage(m),
+	})
+	if !queued {
 		a.reportUnreachable(to)
 	}
 }
@@ -406,8 +431,8 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 // confirmsLog reports whether m accepts a heartbeat or an append, which a replica that has lost committed
 // entries does not. The response to a deposed leader has no index.
 func confirmsLog(m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgHeartbeatResp ||
-		m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > 0
+	acceptsAppend := m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > 0
+	return m.GetType() == raftpb.MsgHeartbeatResp || acceptsAppend
 }
 
 func (a *Actor) reportUnreachable(r storage.ReplicaID) {
@@ -419,11 +444,12 @@ func (a *Actor) reportUnreachable(r storage.ReplicaID) {
 // false if no work was pending.
 func (a *Actor) proposePending() bool {
 	// Staging adds leadership checks, so it precedes the test for a new round.
-	data, confirmRequested := a.handler.buildEntries(), false
-	if d := a.handler.leadershipChecks(); d.needsRound() {
-		confirmRequested = true
+	data := a.handler.buildEntries()
+	checks := a.handler.leadershipChecks()
+	confirmRequested := checks.needsRound()
+	if confirmRequested {
 		// Assign the round before Ready, in which a single voter already confirms it.
-		d.assignRound(a.replica.ConfirmLeadership())
+		checks.assignRound(a.replica.ConfirmLeadership())
 		a.processReady()
 	}
 
@@ -455,7 +481,8 @@ func (a *Actor) proposePending() bool {
 // because followers need it in every mailbox batch.
 func (a *Actor) notLeaderError() *protocol.Error {
 	if a.cachedNotLeader == nil || a.cachedLeader != a.status.Leader {
-		a.cachedNotLeader, a.cachedLeader = notLeader(a.status.Leader), a.status.Leader
+		a.cachedNotLeader = notLeader(a.status.Leader)
+		a.cachedLeader = a.status.Leader
 	}
 	return a.cachedNotLeader
 }

@@ -12,19 +12,19 @@ type Barrier struct {
 	Done func(*protocol.Error)
 }
 
-func (b *Barrier) stage(c *partitionHandler) {
-	if b.Epoch != c.epoch {
+func (b *Barrier) stage(handler *partitionHandler) {
+	if b.Epoch != handler.epoch {
 		b.reject(notLeader(0))
 		return
 	}
 
-	until := c.machine.StagedEnd()
-	if until <= c.machine.HighWatermark() {
+	until := handler.machine.StagedEnd()
+	if until <= handler.machine.HighWatermark() {
 		b.Done(nil)
 		return
 	}
 
-	c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { b.Done(a.Err) }})
+	handler.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { b.Done(a.Err) }})
 }
 
 func (b *Barrier) reject(cause *protocol.Error) { b.Done(cause) }

@@ -49,26 +49,26 @@ func (e *InsufficientSpaceError) Error() string {
 	return fmt.Sprintf("insufficient disk space for %d bytes of compaction data", e.Bytes)
 }
 
-// Compact compacts the log of r, which must be the leader in t.Epoch. It returns the number of
+// Compact compacts the log of r, which must be the leader in task.Epoch. It returns the number of
 // bytes read and retained. All errors wrap ErrCompactionAborted.
-func (c *Compactor) Compact(r *Ref, t MaintenanceResult) (read, retained int64, err error) {
+func (c *Compactor) Compact(r *Ref, task MaintenanceResult) (read, retained int64, err error) {
 	v := r.View()
-	if v.Epoch != t.Epoch || v.Role != Leader || v.HighWatermark < t.Compaction.Upto {
+	if v.Epoch != task.Epoch || v.Role != Leader || v.HighWatermark < task.Compaction.Upto {
 		return 0, 0, fmt.Errorf("%w: replica view does not match the planned leader epoch or end offset",
 			ErrCompactionAborted)
 	}
 
-	p := &compactionRun{
+	job := &compactionRun{
 		Compactor:  c,
 		ref:        r,
 		view:       v,
-		epoch:      t.Epoch,
-		compaction: partition.NewCompactor(t.Compaction, compactionEntryBytes),
+		epoch:      task.Epoch,
+		compaction: partition.NewCompactor(task.Compaction, compactionEntryBytes),
 	}
-	if err := p.run(); err != nil {
-		return p.read, p.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
+	if err := job.run(); err != nil {
+		return job.read, job.retained, fmt.Errorf("%w: %w", ErrCompactionAborted, err)
 	}
-	return p.read, p.retained, nil
+	return job.read, job.retained, nil
 }
 
 // compactionRun holds the state of one running log compaction.
@@ -107,21 +107,28 @@ func (r *compactionRun) scan() error {
 
 // checkSpace verifies that the output fits on disk. It computes the output size only if the entire
 // input would not fit.
-func (r *compactionRun) checkSpace() (err error) {
+func (r *compactionRun) checkSpace() error {
 	r.maxOutputBytes = r.compaction.Bytes
 	if r.HasSpace == nil || r.HasSpace(r.maxOutputBytes, false) {
 		return nil
 	}
-	if r.maxOutputBytes, err = r.compaction.MeasureOutputBytes(r.forEachBatch); err == nil &&
-		!r.HasSpace(r.maxOutputBytes, false) {
-		err = &InsufficientSpaceError{r.maxOutputBytes}
+
+	var err error
+	r.maxOutputBytes, err = r.compaction.MeasureOutputBytes(r.forEachBatch)
+	if err != nil {
+		return err
 	}
-	return err
+	if !r.HasSpace(r.maxOutputBytes, false) {
+		return &InsufficientSpaceError{Bytes: r.maxOutputBytes}
+	}
+	return nil
 }
 
 // remainingBytes returns an upper bound on the unwritten output, capped by the unread input.
 func (r *compactionRun) remainingBytes() int64 {
-	return max(0, min(r.maxOutputBytes-r.retained, r.compaction.Bytes-(r.read-r.readBeforeWrite)))
+	unwritten := r.maxOutputBytes - r.retained
+	unread := r.compaction.Bytes - (r.read - r.readBeforeWrite)
+	return max(0, min(unwritten, unread))
 }
 
 // forEachBatch calls f, subject to the rate limit, for each batch that overlaps the offsets [from,

@@ -53,10 +53,11 @@ func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 // coalesceTicks returns the sum of the ticks in messages, capped at the heartbeat interval or the
 // largest single Tick, whichever is greater.
 func coalesceTicks(messages []any) int {
-	largest, total := 0, 0
+	var largest, total int
 	for _, m := range messages {
 		if t, ok := m.(*Tick); ok {
-			largest, total = max(largest, t.Ticks), total+t.Ticks
+			largest = max(largest, t.Ticks)
+			total += t.Ticks
 		}
 	}
 	return max(largest, min(total, raft.HeartbeatTicks))
@@ -85,7 +86,8 @@ func (a *Actor) tickRaft(n int) {
 		a.replica.Tick()
 	}
 
-	if a.status.Role == raft.Leader && a.ticks%isrTicks < uint64(n) {
+	isISRUpdateDue := a.ticks%isrTicks < uint64(n) // the n ticks crossed a multiple of isrTicks
+	if a.status.Role == raft.Leader && isISRUpdateDue {
 		a.replica.ClassifyMembers()
 	}
 }

@@ -84,28 +84,41 @@ func (a *Actor) maybeCampaign() {
 		e.waitTicks = 0
 	}
 
-	e.votingTicks, e.rejections = 0, 0
+	e.votingTicks = 0
+	e.rejections = 0
+
 	e.waitTicks--
 	if e.waitTicks <= 0 {
-		e.waitTicks, e.backoffTicks = e.backoffTicks, min(2*e.backoffTicks, maxBackoffTicks)
+		e.waitTicks = e.backoffTicks
+		e.backoffTicks = min(2*e.backoffTicks, maxBackoffTicks)
 		a.replica.Campaign()
 	}
 }
 
 // observeElectionMessage adjusts the fast election timers for a peer's vote request or response.
 func (a *Actor) observeElectionMessage(m *raftpb.Message) {
-	if a.election.active && a.isCompetingVoteRequest(m) {
+	e := &a.election
+	if !e.active {
+		return
+	}
+
+	if a.isCompetingVoteRequest(m) {
 		a.breakElectionTie(m)
 	}
-	switch e := &a.election; {
-	case !e.active:
-	case m.GetType() == raftpb.MsgVoteResp && m.GetReject() && m.GetTerm() == a.status.Term:
+
+	isRejection := m.GetType() == raftpb.MsgVoteResp && m.GetReject() && m.GetTerm() == a.status.Term
+	isVoteRequest := m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote
+	switch {
+	case isRejection:
 		e.rejections++
+
 		// Retry early if a split vote has made a quorum impossible.
-		if voters := len(a.replica.Members().GetVoters()); voters-e.downVoters-e.rejections <= voters/2 {
+		voters := len(a.replica.Members().GetVoters())
+		possibleVotes := voters - e.downVoters - e.rejections
+		if possibleVotes <= voters/2 {
 			e.votingTicks = max(e.votingTicks, a.voteTimeoutTicks()-e.backoffFactor())
 		}
-	case (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && a.replica.IsCandidateUpToDate(m):
+	case isVoteRequest && a.replica.IsCandidateUpToDate(m):
 		e.waitTicks = max(e.waitTicks, candidateGraceTicks+e.rankDelay()) // the sender can win
 	}
 }
@@ -121,7 +134,8 @@ func (a *Actor) isCompetingVoteRequest(m *raftpb.Message) bool {
 // split every vote and always retry before the randomized Raft timeout could separate them. Replica
 // IDs provide an order that all nodes agree on.
 func (a *Actor) breakElectionTie(request *raftpb.Message) {
-	e, term := &a.election, request.GetTerm()
+	e := &a.election
+	term := request.GetTerm()
 	if request.GetFrom() > uint64(a.ref.Replica) {
 		return
 	}
@@ -145,15 +159,17 @@ func (a *Actor) startFastElection(skip metadata.NodeID) {
 		}
 	}
 
-	step, downVoters := rankDelayTicks, 1
+	ticksPerRank := rankDelayTicks
+	downVoters := 1
 	if skip == noNode {
-		step, downVoters = startupRankDelayTicks, 0
+		ticksPerRank = startupRankDelayTicks
+		downVoters = 0
 	}
 
 	a.election = fastElection{
 		active:       true,
 		rank:         rank,
-		waitTicks:    rank * step,
+		waitTicks:    rank * ticksPerRank,
 		backoffTicks: initialBackoffTicks,
 		downVoters:   downVoters,
 	}
@@ -176,7 +192,8 @@ const candidateGraceTicks = 3
 // onLeaderLost schedules a fast election in case the election that cleared the known leader fails.
 // Otherwise the Raft group would be unavailable for an election timeout of at least 12 ticks.
 func (a *Actor) onLeaderLost() {
-	rank := max(slices.IndexFunc(a.members, func(m Member) bool { return m.Replica == a.ref.Replica }), 0)
+	isSelf := func(m Member) bool { return m.Replica == a.ref.Replica }
+	rank := max(slices.IndexFunc(a.members, isSelf), 0)
 	a.election = fastElection{
 		active:       true,
 		rank:         rank,
@@ -188,7 +205,8 @@ func (a *Actor) onLeaderLost() {
 
 // onNodeDown starts a fast election if the failed node hosted the current leader.
 func (a *Actor) onNodeDown(node metadata.NodeID) {
-	if a.status.Role == raft.Leader || a.status.Leader == 0 || a.nodeOf(a.status.Leader) != node {
+	followsLeader := a.status.Role != raft.Leader && a.status.Leader != 0
+	if !followsLeader || a.nodeOf(a.status.Leader) != node {
 		return
 	}
 

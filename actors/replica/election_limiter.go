@@ -71,7 +71,8 @@ func (l *ElectionLimiter) acquire(r *Ref, class electionClass) {
 		return
 	}
 
-	p.class, p.element = class, l.waiting[class].PushBack(r)
+	p.class = class
+	p.element = l.waiting[class].PushBack(r)
 	p.state.Store(permitWaiting)
 }
 
@@ -158,10 +159,13 @@ func (a *Actor) requestPermit(expired bool) {
 // updatePermit requests or releases the election permit at the end of a mailbox batch. A winner retains
 // its permit until its first entry is applied, which is half of the work.
 func (a *Actor) updatePermit() {
-	s, age := &a.status, a.ticks-a.permitTick
-	expired := a.ref.holdsPermit() && (age >= permitTicks || age > 0 && !a.isQuorumReachable())
+	status := &a.status
+	age := a.ticks - a.permitTick
+	holdsPermit := a.ref.holdsPermit()
+	lacksQuorum := holdsPermit && age > 0 && !a.isQuorumReachable()
+	expired := (holdsPermit && age >= permitTicks) || lacksQuorum
 
-	if s.Leader == 0 && s.Role != raft.Learner {
+	if status.Leader == 0 && status.Role != raft.Learner {
 		if expired {
 			a.elections.release(a.ref)
 		}
@@ -170,7 +174,8 @@ func (a *Actor) updatePermit() {
 	}
 
 	a.ref.startDelay.Store(0)
-	if expired || !a.ref.holdsPermit() || s.Role != raft.Leader || s.Established {
+	awaitsFirstEntry := status.Role == raft.Leader && !status.Established
+	if expired || !a.ref.holdsPermit() || !awaitsFirstEntry {
 		a.elections.release(a.ref)
 	}
 }

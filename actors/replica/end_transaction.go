@@ -22,23 +22,25 @@ type EndTransaction struct {
 	Done func(*protocol.Error)
 }
 
-func (t *EndTransaction) stage(c *partitionHandler) {
-	if t.Epoch != c.epoch {
+func (t *EndTransaction) stage(handler *partitionHandler) {
+	if t.Epoch != handler.epoch {
 		t.reject(notLeader(0))
 		return
 	}
 
-	c.verifier.onMarker(t.Marker, t.Version)
-	until, err := c.machine.StageMarker(t.Marker, t.Version, c.producers.unreservedLimit(&c.producerUsage), c.now())
+	handler.verifier.onMarker(t.Marker, t.Version)
+	producerLimit := handler.producers.unreservedLimit(&handler.producerUsage)
+	until, err := handler.machine.StageMarker(t.Marker, t.Version, producerLimit, handler.now())
+
 	switch {
-	case err == nil && until <= c.machine.HighWatermark():
-		c.checks.add(func() { t.Done(nil) }, t.reject)
+	case err == nil && until <= handler.machine.HighWatermark():
+		handler.checks.add(func() { t.Done(nil) }, t.reject)
 	case err == nil:
-		c.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { t.Done(a.Err) }})
+		handler.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { t.Done(a.Err) }})
 	case err.Kafka == kerr.NotLeaderForPartition:
 		t.Done(err)
 	default: // a stale leader may be unaware of the open transaction
-		c.checks.add(func() { t.Done(err) }, t.reject)
+		handler.checks.add(func() { t.Done(err) }, t.reject)
 	}
 }
 

@@ -54,21 +54,21 @@ type IdleHeartbeat struct {
 // response. If ok is false, the caller must deliver m to the actor. The caller must send response
 // if its Message is non-nil. An undecoded message must match byte for byte.
 func (r *Ref) HandleIdleHeartbeat(m *transport.RaftMessage) (response IdleHeartbeat, ok bool) {
-	i := r.idle.Load()
-	if i == nil {
+	idle := r.idle.Load()
+	if idle == nil {
 		return response, false
 	}
 
-	for k := range i.peers {
-		b := &i.peers[k]
-		if !b.matchesHeartbeat(m) {
+	for k := range idle.peers {
+		peer := &idle.peers[k]
+		if !peer.matchesHeartbeat(m) {
 			continue
 		}
 
-		b.receivedWhileIdle.Store(true)
-		b.receivedRecently.Store(true)
-		if !i.isLeader {
-			response = i.outbound[k]
+		peer.receivedWhileIdle.Store(true)
+		peer.receivedRecently.Store(true)
+		if !idle.isLeader {
+			response = idle.outbound[k]
 		}
 		return response, true
 	}
@@ -122,37 +122,44 @@ func (r *Ref) AdvanceTicks(ticks int) (due int, heartbeats []IdleHeartbeat) {
 		r.send(expireTail{})
 	}
 
-	i := r.idle.Load()
-	switch {
-	case i == nil && (r.permit.state.Load() == permitWaiting || r.advanceStartDelay(ticks)):
-		return 0, nil
-	case i == nil:
+	idle := r.idle.Load()
+	if idle == nil {
+		if r.permit.state.Load() == permitWaiting {
+			return 0, nil
+		}
+		isDelayed := r.advanceStartDelay(ticks)
+		if isDelayed {
+			return 0, nil
+		}
 		return ticks, nil
 	}
 
-	switch overdue := i.endInterval(r.health); {
-	case overdue && i.isLeader && i.silentIntervals < maxSilentIntervals:
+	overdue := idle.endInterval(r.health)
+	switch {
+	case overdue && idle.isLeader && idle.silentIntervals < maxSilentIntervals:
 		return ticks, nil
 	case overdue:
 		// Include the previous interval, which was skipped, so that a leader does not become idle again.
 		return 2 * ticks, nil
-	case !i.isLeader || r.canSkipHeartbeats(i):
+	case !idle.isLeader || r.canSkipHeartbeats(idle):
 		return 0, nil
 	}
-	return 0, i.outbound
+	return 0, idle.outbound
 }
 
 // canSkipHeartbeats reports whether all followers of an idle leader tolerate silence in this interval.
 // A follower of the metadata Raft group may not know the leader's node yet.
-func (r *Ref) canSkipHeartbeats(i *idleState) bool {
-	if i.silentIntervals >= skippedIntervals || r.RaftGroup == metadata.MetaRaftGroup ||
-		r.health.of(i.self) != raft.PeerHealthy {
+func (r *Ref) canSkipHeartbeats(idle *idleState) bool {
+	if idle.silentIntervals >= skippedIntervals || r.RaftGroup == metadata.MetaRaftGroup ||
+		r.health.of(idle.self) != raft.PeerHealthy {
 		return false
 	}
 
-	for k := range i.outbound {
-		b := &i.outbound[k]
-		if health := r.health.of(b.To); health != raft.PeerDown && (b.Absent || health != raft.PeerHealthy) {
+	for k := range idle.outbound {
+		heartbeat := &idle.outbound[k]
+		health := r.health.of(heartbeat.To)
+		isPresentAndHealthy := !heartbeat.Absent && health == raft.PeerHealthy
+		if health != raft.PeerDown && !isPresentAndHealthy {
 			return false
 		}
 	}
@@ -163,10 +170,10 @@ func (r *Ref) canSkipHeartbeats(i *idleState) bool {
 func (i *idleState) endInterval(health HealthSource) (overdue bool) {
 	silent := false
 	for k := range i.peers {
-		if !i.peers[k].receivedRecently.Swap(false) {
+		received := i.peers[k].receivedRecently.Swap(false)
+		if !received {
 			silent = true
-			overdue = overdue || i.silentIntervals == maxSilentIntervals ||
-				health.of(i.outbound[k].To) != raft.PeerHealthy || i.isLeader && health.hasJustReturned(i.outbound[k].To)
+			overdue = overdue || !i.toleratesSilence(health, i.outbound[k].To)
 		}
 	}
 
@@ -176,6 +183,14 @@ func (i *idleState) endInterval(health HealthSource) (overdue bool) {
 		i.silentIntervals = 0
 	}
 	return overdue
+}
+
+// toleratesSilence reports whether the health of a peer's node can stand in for its heartbeat.
+func (i *idleState) toleratesSilence(health HealthSource, node metadata.NodeID) bool {
+	if i.silentIntervals == maxSilentIntervals || health.of(node) != raft.PeerHealthy {
+		return false
+	}
+	return !i.isLeader || !health.hasJustReturned(node)
 }
 
 // maybeEnterIdle marks the replica idle if it has no pending work and has just sent (leader) or
@@ -202,9 +217,10 @@ func (a *Actor) maybeEnterIdle() {
 
 // newIdleState pre-encodes the heartbeats. It returns nil if a recipient's node is unknown.
 func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
-	i := &idleState{isLeader: a.status.Role == raft.Leader, self: a.self}
-	i.peers, i.outbound = i.inline.peers[:0], i.inline.outbound[:0]
-	wire := heartbeatEncoder(i.inline.wire[:0])
+	idle := &idleState{isLeader: a.status.Role == raft.Leader, self: a.self}
+	idle.peers = idle.inline.peers[:0]
+	idle.outbound = idle.inline.outbound[:0]
+	wire := heartbeatEncoder(idle.inline.wire[:0])
 
 	var absent []IdleHeartbeat
 	for _, b := range heartbeats {
@@ -220,14 +236,14 @@ func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
 		case heartbeat.Absent:
 			absent = append(absent, heartbeat)
 		default:
-			i.outbound, i.peers = append(i.outbound, heartbeat),
-				append(i.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
-			i.peers[len(i.peers)-1].receivedRecently.Store(!i.isLeader)
+			idle.outbound = append(idle.outbound, heartbeat)
+			idle.peers = append(idle.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
+			idle.peers[len(idle.peers)-1].receivedRecently.Store(!idle.isLeader)
 		}
 	}
 
-	i.outbound = append(i.outbound, absent...)
-	return i
+	idle.outbound = append(idle.outbound, absent...)
+	return idle
 }
 
 // isPublishedISRCurrent reports whether a leader's ISR and readable replicas match the members that
@@ -296,10 +312,11 @@ func (a *Actor) canEnterIdle() bool {
 // idle state, and reports whether it did so. Becoming idle again would cost each member several
 // mailbox batches.
 func (a *Actor) serveStatusWhileIdle(messages []any) bool {
-	if a.idle == nil || slices.ContainsFunc(messages, func(m any) bool {
+	isOtherMessage := func(m any) bool {
 		_, isStatusRequest := m.(*GetStatus)
 		return !isStatusRequest
-	}) {
+	}
+	if a.idle == nil || slices.ContainsFunc(messages, isOtherMessage) {
 		return false
 	}
 
@@ -329,8 +346,8 @@ func (a *Actor) exitIdle() {
 // next tick.
 func (a *Actor) replayIdleHeartbeats() error {
 	for _, m := range a.deferredHeartbeats {
-		if m.GetTerm() != a.status.Term ||
-			m.GetType() == raftpb.MsgHeartbeat && storage.ReplicaID(m.GetFrom()) != a.status.Leader {
+		isFromFormerLeader := m.GetType() == raftpb.MsgHeartbeat && storage.ReplicaID(m.GetFrom()) != a.status.Leader
+		if m.GetTerm() != a.status.Term || isFromFormerLeader {
 			// Skip messages from an old term or a failed leader, which a replay would reinstate.
 			continue
 		}

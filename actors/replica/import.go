@@ -15,24 +15,24 @@ type Import struct {
 	Done func(*protocol.Error)
 }
 
-func (i *Import) stage(c *partitionHandler) {
-	if i.Epoch != c.epoch {
+func (i *Import) stage(p *partitionHandler) {
+	if i.Epoch != p.epoch {
 		i.reject(notLeader(0))
 		return
 	}
-	if len(i.Batches) > 0 && c.hasDiskSpace != nil && !c.hasDiskSpace() {
+	if len(i.Batches) > 0 && p.hasDiskSpace != nil && !p.hasDiskSpace() {
 		i.reject(ErrDiskFull)
 		return
 	}
 
-	at, err := c.machine.StageImport(i.ImportRequest, c.now())
+	at, err := p.machine.StageImport(i.ImportRequest, p.now())
 	if err != nil {
 		i.reject(err)
 		return
 	}
 
-	clear(c.verifier.owners) // Imported batches can reuse the IDs of local producers.
-	c.compactionEntries = append(c.compactionEntries, pendingCompactionEntry{position: at, done: i.Done})
+	clear(p.verifier.owners) // Imported batches can reuse the IDs of local producers.
+	p.compactionEntries = append(p.compactionEntries, pendingCompactionEntry{position: at, done: i.Done})
 }
 
 func (i *Import) reject(cause *protocol.Error) { i.Done(cause) }

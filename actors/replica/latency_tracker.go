@@ -43,17 +43,17 @@ func (t *latencyTracker) onProposed(last uint64, data [][]byte) {
 		return
 	}
 
-	n := 0
+	bytes := 0
 	for _, d := range data {
-		n += len(d)
+		bytes += len(d)
 	}
-	t.stages.ProposalBytes.Record(int64(n))
+	t.stages.ProposalBytes.Record(int64(bytes))
 	t.stages.Stage.Record(t.batchStart.NanosUntil(latency.Now()))
 }
 
 // onWriteSubmitted records a write after which the log ends at index last.
 func (t *latencyTracker) onWriteSubmitted(last uint64, k writeKind) {
-	t.writes = append(t.writes, pendingWrite{last, k, t.batchStart})
+	t.writes = append(t.writes, pendingWrite{last: last, kind: k, submittedAt: t.batchStart})
 }
 
 // onWriteDurable completes the oldest pending write and returns its kind and submission time.

@@ -47,7 +47,7 @@ func resetsProducer(err *protocol.Error) bool {
 }
 
 func (c *leadershipChecks) add(onConfirmed func(), onFailed func(*protocol.Error)) {
-	c.pending = append(c.pending, leadershipCheck{0, onConfirmed, onFailed})
+	c.pending = append(c.pending, leadershipCheck{onConfirmed: onConfirmed, onFailed: onFailed})
 }
 
 // needsRound reports whether any check has no confirmation round yet.

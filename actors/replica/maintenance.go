@@ -57,9 +57,13 @@ type leaderRequest interface {
 }
 
 func (r *AppendRequest) stage(c *partitionHandler) {
-	if r.Transaction == nil || !c.deferUntilVerified(r) {
-		c.stageRecords(r)
+	if r.Transaction != nil {
+		deferred := c.deferUntilVerified(r)
+		if deferred {
+			return
+		}
 	}
+	c.stageRecords(r)
 }
 
 func (r *AppendRequest) reject(cause *protocol.Error) {
@@ -74,34 +78,36 @@ func (m *Maintain) reject(cause *protocol.Error) {
 	m.Done(MaintenanceResult{Err: cause, NewLogStart: -1})
 }
 
-func (m *Maintain) stage(c *partitionHandler) {
-	t := MaintenanceResult{NewLogStart: -1, Epoch: c.epoch}
-	t.Search, t.SearchDue = c.machine.PlanExpirySearch(m.Policy, m.Now)
+func (m *Maintain) stage(p *partitionHandler) {
+	result := MaintenanceResult{NewLogStart: -1, Epoch: p.epoch}
+	result.Search, result.SearchDue = p.machine.PlanExpirySearch(m.Policy, m.Now)
 
-	to := c.machine.RetentionStartOffsetWith(m.Policy, m.Now, m.Expired)
-	if m.EnforceRetention && to > c.machine.Start() {
-		if _, _, err := c.machine.StageTrim(to); err == nil {
-			t.NewLogStart = to
+	newStart := p.machine.RetentionStartOffsetWith(m.Policy, m.Now, m.Expired)
+	if m.EnforceRetention && newStart > p.machine.Start() {
+		if _, _, err := p.machine.StageTrim(newStart); err == nil {
+			result.NewLogStart = newStart
 		}
 	}
 
 	if m.EnforceRetention && m.Expiration > 0 {
-		c.machine.ExpireRejectedBatches(m.Now)
-		if expiration := c.machine.ProducerExpiration(m.Now, m.Expiration,
-			c.producers.partitionLimit(&c.producerUsage)); c.machine.ClockDue(m.Now, expiration) {
-			c.machine.StageClock(m.Now, expiration)
+		p.machine.ExpireRejectedBatches(m.Now)
+		producerLimit := p.producers.partitionLimit(&p.producerUsage)
+		expiration := p.machine.ProducerExpiration(m.Now, m.Expiration, producerLimit)
+		if p.machine.ClockDue(m.Now, expiration) {
+			p.machine.StageClock(m.Now, expiration)
 		}
 	}
 
 	policy := m.Policy
 	// Unlike Kafka, roll a log that has received no records for segment.ms. A mirror must retain the
 	// active segment of its source.
-	if c.quiet.observe(c.machine.HighWatermark(), m.Now) > policy.SegmentMS && !c.machine.ImportState().ReadOnly() {
+	quietMillis := p.quiet.observe(p.machine.HighWatermark(), m.Now)
+	if quietMillis > policy.SegmentMS && !p.machine.ImportState().ReadOnly() {
 		policy.SegmentBytes = 0
 	}
-	t.Compaction, t.CompactionDue = c.machine.PlanCompaction(policy, m.Now)
+	result.Compaction, result.CompactionDue = p.machine.PlanCompaction(policy, m.Now)
 
-	m.Done(t)
+	m.Done(result)
 }
 
 // quietPeriod measures the time without appends by the clock, which record timestamps need not follow.
@@ -117,7 +123,8 @@ func (q *quietPeriod) observe(end, now int64) int64 {
 		return 0
 	}
 	if end != q.end {
-		q.end, q.since = end, now
+		q.end = end
+		q.since = now
 	}
 	return now - q.since
 }
@@ -159,8 +166,14 @@ func (p *partitionHandler) assignCompactionIndexes(first uint64) {
 
 // completeCompactionEntries completes the AppendCompacted requests through index applied.
 func (p *partitionHandler) completeCompactionEntries(applied uint64) {
-	for len(p.compactionEntries) > 0 && p.compactionEntries[0].index > 0 && p.compactionEntries[0].index <= applied {
-		p.compactionEntries[0].done(nil)
+	for len(p.compactionEntries) > 0 {
+		oldest := p.compactionEntries[0]
+		isApplied := oldest.index > 0 && oldest.index <= applied
+		if !isApplied {
+			return
+		}
+
+		oldest.done(nil)
 		p.compactionEntries = p.compactionEntries[1:]
 	}
 }

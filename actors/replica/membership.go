@@ -50,18 +50,17 @@ type membershipFreshness struct {
 // requires no change. Otherwise it requests a refresh. The metadata leader checks its own state
 // machine instead.
 func (a *Actor) ensureMembershipFresh() bool {
-	c, term := &a.freshness, a.status.Term
-
 	if a.ref.RaftGroup == metadata.MetaRaftGroup {
 		return !a.handler.isMembershipStale(a.change.version)
 	}
 
-	if c.confirmedTerm == term || !a.needsReconfiguration() {
+	term := a.status.Term
+	if a.freshness.confirmedTerm == term || !a.needsReconfiguration() {
 		return true
 	}
 
-	if c.requestedTerm != term {
-		c.requestedTerm = term
+	if a.freshness.requestedTerm != term {
+		a.freshness.requestedTerm = term
 		a.node.RefreshMembers(a.ref, term)
 	}
 	return false
@@ -105,7 +104,8 @@ func (a *Actor) onMembersChanged(m *MembersChanged) {
 	}
 
 	a.freshness.index = m.Index
-	a.members, a.unknownReplicas = m.Members, nil
+	a.members = m.Members
+	a.unknownReplicas = nil
 	a.ref.members.Store(&m.Members)
 	a.change.setTarget(m.Members, m.Version)
 	a.change.startIndex = a.status.Applied
@@ -123,23 +123,29 @@ func (a *Actor) reconcileMembership() {
 		return
 	}
 
-	var r raft.ReconfigStatus
-	isLeader := a.status.Role == raft.Leader && a.status.Transferee == 0 && a.ensureMembershipFresh()
-	if isLeader && a.needsReconfiguration() {
+	mayReconfigure := false
+	if a.status.Role == raft.Leader && a.status.Transferee == 0 {
+		mayReconfigure = a.ensureMembershipFresh()
+	}
+
+	var step raft.ReconfigStatus
+	if mayReconfigure && a.needsReconfiguration() {
 		a.change.target.Racks = a.memberRacks()
-		r = a.replica.Reconfigure(a.change.target)
-		if r.Rejected {
+		step = a.replica.Reconfigure(a.change.target)
+		if step.Rejected {
 			a.change.rejected++
 		}
 	}
 
-	if isLeader && !r.Proposed && r.Transfer == 0 && a.change.inProgress && a.status.Last <= a.change.startIndex {
+	tookAction := step.Proposed || step.Transfer != 0
+	needsNewerIndex := a.change.inProgress && a.status.Last <= a.change.startIndex
+	if mayReconfigure && !tookAction && needsNewerIndex {
 		if _, ok := a.replica.Propose(nil); ok {
 			a.change.startIndex = 0 // propose only once, even if ticks are batched
 		}
 	}
 
-	a.publishMembership(r)
+	a.publishMembership(step)
 }
 
 // memberRacks returns the current rack of each member, or nil if racks are not available.
@@ -168,28 +174,31 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 		return
 	}
 
-	g := &Membership{Membership: now, Version: a.change.version}
+	published := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
-		g.IsLeader = true
-		g.Last = a.status.Last
-		g.Start = a.replica.LogStart()
-		g.Progress = a.replica.Progress()
-		g.WaitReason, g.RejectedChanges = r.WaitReason, a.change.rejected
+		published.IsLeader = true
+		published.Last = a.status.Last
+		published.Start = a.replica.LogStart()
+		published.Progress = a.replica.Progress()
+		published.WaitReason = r.WaitReason
+		published.RejectedChanges = a.change.rejected
 	}
 
 	if got, _, ok := a.replica.DownloadProgress(); ok {
-		g.ReceivedIndex = got
+		published.ReceivedIndex = got
 	}
 
-	a.ref.membership.Store(g)
+	a.ref.membership.Store(published)
 }
 
 // isMembershipPublished reports whether the published membership is current and no reconfiguration
 // is in progress.
 func (a *Actor) isMembershipPublished(now raft.Membership) bool {
 	last := a.ref.membership.Load()
-	return last != nil && !last.IsLeader && !a.change.inProgress && last.Conf == now.Conf &&
-		last.Durable == now.Durable && last.Version == a.change.version
+	if last == nil || last.IsLeader || a.change.inProgress {
+		return false
+	}
+	return last.Conf == now.Conf && last.Durable == now.Durable && last.Version == a.change.version
 }
 
 // isMembershipStale implements requestHandler. A partition log does not contain its target

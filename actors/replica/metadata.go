@@ -77,7 +77,7 @@ func invalidCommandError(err error) *protocol.Error {
 
 func (h *metadataHandler) onProposed(first, _ uint64) {
 	for i, command := range h.proposing {
-		h.inLog = append(h.inLog, commandPosition{first + uint64(i), command})
+		h.inLog = append(h.inLog, commandPosition{index: first + uint64(i), command: command})
 	}
 	h.proposing = nil
 }
@@ -118,13 +118,15 @@ func (h *metadataHandler) failPending(cause *protocol.Error) {
 		p.command.Done(CommandResult{Failed: cause, Proposed: true})
 	}
 
-	h.queued, h.inLog = nil, nil
+	h.queued = nil
+	h.inLog = nil
 }
 
 func (h *metadataHandler) onStopped() {}
 
 func (h *metadataHandler) fillStatus(s *Status) {
-	s.Waiting, s.LogBytes = len(h.queued)+len(h.inLog), -1
+	s.Waiting = len(h.queued) + len(h.inLog)
+	s.LogBytes = -1
 }
 
 func (h *metadataHandler) fillView(v *View, _ uint64) {

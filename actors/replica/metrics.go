@@ -48,11 +48,20 @@ type Counters struct {
 // Plus returns the field-wise sum of c and d.
 func (c Counters) Plus(d Counters) Counters {
 	return Counters{
-		c.Commits + d.Commits, c.ElectionsWon + d.ElectionsWon, c.ElectionsLost + d.ElectionsLost,
-		c.AppendsSent + d.AppendsSent, c.AppendsReceived + d.AppendsReceived,
-		c.AppendsRejected + d.AppendsRejected, c.Snapshots + d.Snapshots, c.SnapshotsSent + d.SnapshotsSent,
-		c.SnapshotsReceived + d.SnapshotsReceived, c.Compactions + d.Compactions, c.ConfigChanges + d.ConfigChanges,
-		c.Records + d.Records, c.Bytes + d.Bytes, c.FetchedBytes + d.FetchedBytes,
+		Commits:           c.Commits + d.Commits,
+		ElectionsWon:      c.ElectionsWon + d.ElectionsWon,
+		ElectionsLost:     c.ElectionsLost + d.ElectionsLost,
+		AppendsSent:       c.AppendsSent + d.AppendsSent,
+		AppendsReceived:   c.AppendsReceived + d.AppendsReceived,
+		AppendsRejected:   c.AppendsRejected + d.AppendsRejected,
+		Snapshots:         c.Snapshots + d.Snapshots,
+		SnapshotsSent:     c.SnapshotsSent + d.SnapshotsSent,
+		SnapshotsReceived: c.SnapshotsReceived + d.SnapshotsReceived,
+		Compactions:       c.Compactions + d.Compactions,
+		ConfigChanges:     c.ConfigChanges + d.ConfigChanges,
+		Records:           c.Records + d.Records,
+		Bytes:             c.Bytes + d.Bytes,
+		FetchedBytes:      c.FetchedBytes + d.FetchedBytes,
 	}
 }
 
@@ -68,11 +77,13 @@ func (f *FinalCounters) Load() *Counters { return f.counts.Load() }
 
 // CountRead implements logreader.ReadCounter.
 func (m *Metrics) CountRead(inMemory bool) {
-	switch {
-	case m == nil:
-	case inMemory:
+	if m == nil {
+		return
+	}
+
+	if inMemory {
 		m.TailReads.Add(1)
-	default:
+	} else {
 		m.StoreReads.Add(1)
 	}
 }

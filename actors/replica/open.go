@@ -81,7 +81,8 @@ type Spawner func(*Actor) (Mailbox, error)
 func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage func(*metadata.Image)) (*Ref, error) {
 	machine := metadata.NewMachineForNode(l)
 	handler := &metadataHandler{machine: machine, publish: publishImage, minIndex: o.State.Commit}
-	ref, err := openActor(o, machine, handler, &latencyTracker{metrics: o.Metrics}, newEntryTracer(o), true, spawn)
+	timings := &latencyTracker{metrics: o.Metrics}
+	ref, err := openActor(o, machine, handler, timings, newEntryTracer(o), true, spawn)
 	if err != nil {
 		return nil, err
 	}
@@ -89,8 +90,8 @@ func OpenMetadata(o Options, l metadata.LocalConfig, spawn Spawner, publishImage
 }
 
 func openActor(
-	o Options, machine raft.Machine, c requestHandler, k *latencyTracker, t *entryTracer, isMetadata bool,
-	spawn Spawner,
+	o Options, machine raft.Machine, handler requestHandler, timings *latencyTracker, traces *entryTracer,
+	isMetadata bool, spawn Spawner,
 ) (*Ref, error) {
 	checkpoint, err := o.Store.Checkpoint(o.Replica)
 	if err != nil {
@@ -98,7 +99,15 @@ func openActor(
 	}
 
 	ref := &Ref{RaftGroup: o.RaftGroup, Replica: o.Replica, FinalCounters: &FinalCounters{}, health: o.Health}
-	a := &Actor{node: o.Node, ref: ref, self: o.Self, members: o.Members, handler: c, timings: k, traces: t}
+	a := &Actor{
+		node:    o.Node,
+		ref:     ref,
+		self:    o.Self,
+		members: o.Members,
+		handler: handler,
+		timings: timings,
+		traces:  traces,
+	}
 
 	config := raft.Config{
 		State:      o.State,
@@ -113,9 +122,11 @@ func openActor(
 	}
 
 	if !isMetadata {
-		a.elections, a.hasCoordinator = o.Elections, o.HasCoordinator
+		a.elections = o.Elections
+		a.hasCoordinator = o.HasCoordinator
 		if o.Throttle != nil {
-			a.throttle, config.IsThrottled = o.Throttle, o.Throttle.Applies
+			a.throttle = o.Throttle
+			config.IsThrottled = o.Throttle.Applies
 		}
 
 		// Only partitions track their readers, because every node reads metadata locally.
@@ -129,7 +140,7 @@ func openActor(
 	if err != nil {
 		return nil, fmt.Errorf("replica %d of Raft group %d: %w", o.Replica, o.RaftGroup, err)
 	}
-	c.onRestored(checkpoint.Index)
+	handler.onRestored(checkpoint.Index)
 
 	ref.members.Store(&o.Members)
 	if len(o.Members) > 0 && o.Members[0].Replica != o.Replica {
@@ -151,7 +162,8 @@ func openActor(
 	a.publishView()
 	a.publishStatus()
 
-	if ref.send, err = spawn(a); err != nil {
+	ref.send, err = spawn(a)
+	if err != nil {
 		return nil, err
 	}
 	ref.send(initialMessage)

@@ -72,7 +72,8 @@ func (p *partitionHandler) onRestored(applied uint64) {
 
 func (p *partitionHandler) onBecomeLeader(term uint64) {
 	p.machine.BecomeLeader(term)
-	p.epoch, p.isLeader = int32(term), true
+	p.epoch = int32(term)
+	p.isLeader = true
 }
 
 func (p *partitionHandler) enqueueRequest(m any) bool {
@@ -127,24 +128,26 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return ErrDiskFull
 	}
 
-	fresh := m.Transaction != nil && !m.Transaction.VerifyOnly
 	options := partition.StageOptions{
-		AppendTime: p.appendTime(m), RequireSequenceZero: fresh, LostSequences: p.recreated, Rejection: m.Rejection,
+		AppendTime:          p.appendTime(m),
+		RequireSequenceZero: m.Transaction != nil && !m.Transaction.VerifyOnly,
+		LostSequences:       p.recreated,
+		Rejection:           m.Rejection,
 	}
-	at, err := p.producers.stageRecords(p.machine, m, options, &p.producerUsage, p.now)
+	staged, err := p.producers.stageRecords(p.machine, m, options, &p.producerUsage, p.now)
 	if err != nil {
 		p.rejectRecords(m, err)
 		return err
 	}
 
 	pending := pendingAppend{
-		until:       at.EndOffset,
+		until:       staged.EndOffset,
 		minISR:      m.MinISR,
 		onCommitted: m.OnCommitted,
-		result:      AppendResult{BaseOffset: at.BaseOffset, LogAppendTime: at.LogAppendTime},
+		result:      AppendResult{BaseOffset: staged.BaseOffset, LogAppendTime: staged.LogAppendTime},
 		done:        m.Done,
 	}
-	if at.EndOffset <= p.machine.HighWatermark() {
+	if staged.EndOffset <= p.machine.HighWatermark() {
 		// The first attempt of this duplicate may have failed because it had too few copies.
 		pending.result.LogStart = p.machine.Start()
 		p.committed.acknowledge(pending, p.last)
@@ -152,7 +155,7 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 	}
 
 	p.awaitCommit(pending)
-	p.traces.onStaged(m, at.BaseOffset, at.EndOffset, p.timings.batchStart)
+	p.traces.onStaged(m, staged.BaseOffset, staged.EndOffset, p.timings.batchStart)
 	return nil
 }
 
@@ -204,7 +207,7 @@ func (p *partitionHandler) stageTrim(m *Trim) {
 		m.Done(start, err)
 		return
 	}
-	p.trims = append(p.trims, pendingTrim{start, m.Done})
+	p.trims = append(p.trims, pendingTrim{start: start, done: m.Done})
 }
 
 func (p *partitionHandler) onProposed(first, _ uint64) { p.assignCompactionIndexes(first) }
@@ -226,10 +229,11 @@ func (p *partitionHandler) onProposalDropped() {
 
 func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 	p.last = e.Index
-	a := e.Result.(partition.Applied)
-	if h, ok := p.tail.Push(e.Index, e.Data, a.Next, mayBeRead); ok {
-		p.maxTimestamp = h.MaxTimestamp
-		p.countCommitted(a.Next-h.BaseOffset, len(e.Data)-partition.HeaderBytes)
+	applied := e.Result.(partition.Applied)
+	header, hasRecords := p.tail.Push(e.Index, e.Data, applied.Next, mayBeRead)
+	if hasRecords {
+		p.maxTimestamp = header.MaxTimestamp
+		p.countCommitted(applied.Next-header.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
 
 	p.tail.Trim(max(p.machine.LocalStart(), p.machine.CompactedRange().Upto))
@@ -238,10 +242,10 @@ func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 func (p *partitionHandler) sendResponses() {
 	p.committed.advance()
 
-	next := p.machine.HighWatermark()
+	highWatermark := p.machine.HighWatermark()
 	start := p.machine.Start()
 	n := 0
-	for ; n < len(p.waiting) && p.waiting[n].until <= next; n++ {
+	for ; n < len(p.waiting) && p.waiting[n].until <= highWatermark; n++ {
 		w := p.waiting[n]
 		w.result.LogStart = start
 		p.committed.acknowledge(w, p.last)
@@ -290,16 +294,16 @@ func (p *partitionHandler) failStaged(cause *protocol.Error) {
 	for _, t := range p.trims {
 		t.done(-1, cause)
 	}
-	for _, k := range p.compactionEntries {
-		k.done(cause)
+	for _, entry := range p.compactionEntries {
+		entry.done(cause)
 	}
 
 	p.waiting = nil
 	p.trims = nil
 	p.compactionEntries = nil
 
-	for _, j := range p.verifier.pending {
-		p.machine.RecordRejection(j.waiting[0].Batches)
+	for _, verification := range p.verifier.pending {
+		p.machine.RecordRejection(verification.waiting[0].Batches)
 	}
 	p.verifier.failAll(cause)
 	p.checks.failAll(cause)
@@ -307,8 +311,10 @@ func (p *partitionHandler) failStaged(cause *protocol.Error) {
 
 func (p *partitionHandler) fillStatus(s *Status) {
 	s.Waiting = len(p.queued) + len(p.waiting) + len(p.committed.waiting) + len(p.trims)
-	s.Counts.Records, s.Counts.Bytes = p.records, p.bytes
-	s.LogBytes, s.TailBytes = p.machine.Bytes(), p.tail.Bytes()
+	s.Counts.Records = p.records
+	s.Counts.Bytes = p.bytes
+	s.LogBytes = p.machine.Bytes()
+	s.TailBytes = p.tail.Bytes()
 }
 
 func (p *partitionHandler) onStopped() { p.producers.updateCount(&p.producerUsage, 0) }
@@ -351,8 +357,8 @@ func (p *partitionHandler) fillView(v *View, first uint64) {
 // OpenPartition opens a partition's replica on this node.
 func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 	machine := partition.New(partition.Limits{})
-	k := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
-	t := newEntryTracer(o)
+	timings := &latencyTracker{stages: o.Stages, metrics: o.Metrics}
+	traces := newEntryTracer(o)
 	var ref *Ref // assigned before use, because all requests arrive through ref
 
 	handler := &partitionHandler{
@@ -362,9 +368,9 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		replica:      o.Replica,
 		maxTimestamp: -1,
 		now:          o.Now,
-		timings:      k,
+		timings:      timings,
 		hasDiskSpace: o.HasDiskSpace,
-		traces:       t,
+		traces:       traces,
 		tail:         logreader.Tail{Limit: o.TailCacheBytes},
 		producers:    o.Producers,
 		verifier:     txnVerifier{sendRequest: o.VerifyTxn, sendToSelf: func(m any) { ref.send(m) }},
@@ -373,7 +379,7 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		recreated:     o.Recreated,
 	}
 
-	ref, err := openActor(o, machine, handler, k, t, false, func(a *Actor) (Mailbox, error) {
+	ref, err := openActor(o, machine, handler, timings, traces, false, func(a *Actor) (Mailbox, error) {
 		handler.committed.replica = a.replica
 		return spawn(a)
 	})

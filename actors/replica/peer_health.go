@@ -48,7 +48,8 @@ func (a *Actor) canCatchUp(id storage.ReplicaID) bool {
 
 // isQuorumReachable reports whether a majority of the voters is on nodes that are not down.
 func (a *Actor) isQuorumReachable() bool {
-	voters, reachable := a.replica.Members().GetVoters(), 0
+	voters := a.replica.Members().GetVoters()
+	reachable := 0
 	for _, id := range voters {
 		if a.peerHealth(storage.ReplicaID(id)) != raft.PeerDown {
 			reachable++

@@ -73,17 +73,25 @@ func (p *ProducerLimiter) Levels() []fairshare.Level {
 	largestID := p.byTopic.Level(node.Pool, p.capacity).Tenant
 
 	var largestTopic, fullestTopic string
-	for s := range p.replicas {
-		if s.topicID.ID == largestID {
-			largestTopic = s.topic
+	for usage := range p.replicas {
+		if usage.topicID.ID == largestID {
+			largestTopic = usage.topic
 		}
-		l := fairshare.Level{Pool: fullest.Pool, Used: int64(s.counted), Capacity: int64(p.partitionLimitLocked(s))}
-		if l.Ratio() > fullest.Ratio() || l.Ratio() == fullest.Ratio() && s.topic < fullestTopic {
-			fullest, fullestTopic = l, s.topic
+
+		level := fairshare.Level{
+			Pool:     fullest.Pool,
+			Used:     int64(usage.counted),
+			Capacity: int64(p.partitionLimitLocked(usage)),
+		}
+		winsTie := level.Ratio() == fullest.Ratio() && usage.topic < fullestTopic
+		if level.Ratio() > fullest.Ratio() || winsTie {
+			fullest = level
+			fullestTopic = usage.topic
 		}
 	}
 
-	node.Object, fullest.Object = fmt.Sprintf("topic %q", largestTopic), fmt.Sprintf("topic %q", fullestTopic)
+	node.Object = fmt.Sprintf("topic %q", largestTopic)
+	fullest.Object = fmt.Sprintf("topic %q", fullestTopic)
 	return []fairshare.Level{node, fullest}
 }
 
@@ -120,33 +128,34 @@ func (p *ProducerLimiter) stageRecords(
 	to *partition.Partition, m *AppendRequest, o partition.StageOptions, s *producerUsage, now func() int64,
 ) (partition.Staged, *protocol.Error) {
 	o.MaxProducers = p.unreservedLimit(s)
-	at, err := to.Stage(m.Batches, o)
+	staged, err := to.Stage(m.Batches, o)
 	if p == nil {
-		return at, err
+		return staged, err
 	}
 
 	if err == partition.ErrTooManyProducers {
 		owned := int(s.byOwner.Used(ownerOf(m.From)))
-		o.MaxProducers = max(s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())-owned, 1)
-		at, err = to.Stage(m.Batches, o)
-		if at.NewProducer {
+		limit := s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())
+		o.MaxProducers = max(limit-owned, 1) // 0 would select the default limit
+		staged, err = to.Stage(m.Batches, o)
+		if staged.NewProducer {
 			s.reserveUsed++
 		}
 	}
 
 	if err == partition.ErrTooManyProducers && m.Admin && s.hasAdminReserve(p.partitionLimit(s), now()) {
 		o.MaxProducers = partition.MaxProducers
-		at, err = to.Stage(m.Batches, o)
-		if at.NewProducer {
+		staged, err = to.Stage(m.Batches, o)
+		if staged.NewProducer {
 			s.adminReserveUsed++
 		}
 	}
 
 	// The zero client represents the node.
-	if at.NewProducer && to.Producers() >= minProducersForOwners && m.From != (authz.Client{}) {
+	if staged.NewProducer && to.Producers() >= minProducersForOwners && m.From != (authz.Client{}) {
 		s.setOwner(batch.Batch(m.Batches).ProducerID(), ownerOf(m.From))
 	}
-	return at, err
+	return staged, err
 }
 
 // producerUsage is one replica's usage of the ProducerLimiter.
@@ -194,7 +203,8 @@ func (u *producerUsage) pruneOwners(p *partition.Partition) {
 func (u *producerUsage) limitWithReserve(count, limit int, now int64) int {
 	u.advanceWindow(now)
 	if count > limit {
-		limit = max(count-u.reserveUsed+limit/reserveDivisor, limit)
+		unusedReserve := limit/reserveDivisor - u.reserveUsed
+		limit = max(count+unusedReserve, limit)
 	}
 	return min(limit, maxUserProducers)
 }

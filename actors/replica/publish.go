@@ -68,10 +68,16 @@ func (a *Actor) visibleRole() Role {
 }
 
 func viewsEqual(a, b *View) bool {
-	return a.Role == b.Role && a.Leader == b.Leader && a.Epoch == b.Epoch &&
-		a.LogStart == b.LogStart && a.HighWatermark == b.HighWatermark && a.LastStable == b.LastStable &&
-		a.Applied() == b.Applied() && a.Conf == b.Conf && slices.Equal(a.InSync, b.InSync) &&
-		slices.Equal(a.CaughtUp, b.CaughtUp) && slices.Equal(a.Readers, b.Readers)
+	sameLeadership := a.Role == b.Role && a.Leader == b.Leader && a.Epoch == b.Epoch
+	sameOffsets := a.LogStart == b.LogStart && a.HighWatermark == b.HighWatermark && a.LastStable == b.LastStable
+	if !sameLeadership || !sameOffsets || a.Applied() != b.Applied() {
+		return false
+	}
+
+	return a.Conf == b.Conf &&
+		slices.Equal(a.InSync, b.InSync) &&
+		slices.Equal(a.CaughtUp, b.CaughtUp) &&
+		slices.Equal(a.Readers, b.Readers)
 }
 
 func notLeader(leader storage.ReplicaID) *protocol.Error {

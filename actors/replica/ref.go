@@ -112,7 +112,8 @@ func (r *Ref) IsConfirmed() bool { return r.confirmed.Load() }
 // NeedsEveryTick reports whether ticks must be delivered individually, because the replica holds an
 // election permit or is transferring leadership.
 func (r *Ref) NeedsEveryTick() bool {
-	return r.holdsPermit() && r.View().Leader == 0 || r.IsTransferringLeadership()
+	isElecting := r.holdsPermit() && r.View().Leader == 0
+	return isElecting || r.IsTransferringLeadership()
 }
 
 // IsTransferringLeadership reports whether a leadership transfer is in progress.
@@ -176,5 +177,8 @@ func (t *followerReadTracker) tick(ticks uint64) {
 }
 
 func (t *followerReadTracker) wasReadRecently(ticks uint64) bool {
-	return t.readSinceTick.Load() || t.lastReadTick != 0 && ticks-t.lastReadTick < followerReadExpiryTicks
+	if t.readSinceTick.Load() {
+		return true
+	}
+	return t.lastReadTick != 0 && ticks-t.lastReadTick < followerReadExpiryTicks
 }

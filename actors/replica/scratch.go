@@ -21,7 +21,7 @@ func (s *scratchFile) Write(b []byte) (int, error) {
 
 	s.size += int64(len(b))
 	if s.run.HasScratchSpace != nil && !s.run.HasScratchSpace(s.size) {
-		return 0, &InsufficientSpaceError{s.size}
+		return 0, &InsufficientSpaceError{Bytes: s.size}
 	}
 
 	if s.file == nil {

@@ -19,9 +19,12 @@ func (r *Ref) IsStalled() bool { return r.stalled.Load() }
 // updateStalled publishes the result of IsStalled at the end of a mailbox batch.
 func (a *Actor) updateStalled() {
 	s := &a.status
-	if a.fatalErr != nil || s.Role != raft.Leader || s.Applied == s.Last || s.Applied != a.progress.applied {
-		a.progress = applyProgress{s.Applied, a.ticks}
+	isWaiting := a.fatalErr == nil && s.Role == raft.Leader && s.Applied != s.Last
+	madeProgress := s.Applied != a.progress.applied
+	if !isWaiting || madeProgress {
+		a.progress = applyProgress{applied: s.Applied, tick: a.ticks}
 	}
+
 	a.ref.stalled.Store(a.ticks-a.progress.tick >= stallTicks)
 }
 

@@ -89,8 +89,10 @@ func (s *replicaStats) onMessageReceived(m *raftpb.Message, applied uint64, batc
 			s.votes++
 		}
 	case raftpb.MsgSnap:
-		if at := m.GetSnapshot().GetMetadata().GetIndex(); at > applied && at != s.pendingSnapshot {
-			s.pendingSnapshot, s.snapshotArrival = at, batchStart
+		index := m.GetSnapshot().GetMetadata().GetIndex()
+		if index > applied && index != s.pendingSnapshot {
+			s.pendingSnapshot = index
+			s.snapshotArrival = batchStart
 		}
 	}
 }
@@ -98,7 +100,8 @@ func (s *replicaStats) onMessageReceived(m *raftpb.Message, applied uint64, batc
 // startVoteCount resets the count to the candidate's own vote if term is new.
 func (s *replicaStats) startVoteCount(term uint64) {
 	if s.voteTerm < term {
-		s.voteTerm, s.votes = term, 1
+		s.voteTerm = term
+		s.votes = 1
 	}
 }
 
@@ -108,11 +111,11 @@ func (s *replicaStats) onMessageSent(m *raftpb.Message) {
 	case raftpb.MsgApp:
 		s.counts.AppendsSent++
 		if len(m.Entries) > 0 && s.metrics != nil {
-			n := 0
+			bytes := 0
 			for _, e := range m.Entries {
-				n += len(e.Data)
+				bytes += len(e.Data)
 			}
-			s.metrics.AppendBytes.Record(int64(n))
+			s.metrics.AppendBytes.Record(int64(bytes))
 		}
 	case raftpb.MsgSnap:
 		s.counts.SnapshotsSent++
@@ -132,7 +135,8 @@ func (s *replicaStats) onWriteSubmitted(w *storage.Append) writeKind {
 		return plainWrite
 	}
 
-	s.snapshot, s.bytes = w.Checkpoint.Index, len(w.Checkpoint.Machine)
+	s.snapshot = w.Checkpoint.Index
+	s.bytes = len(w.Checkpoint.Machine)
 	if s.metrics != nil {
 		s.metrics.SnapshotBytes.Record(int64(s.bytes))
 	}
@@ -219,14 +223,21 @@ func (a *Actor) buildStatus() Status {
 
 // overwriteStatus stores the current status in s. It reuses the array of s.Followers.
 func (a *Actor) overwriteStatus(s *Status) {
-	g := &a.stats
+	stats := &a.stats
 	conf := a.replica.Members()
 	*s = Status{
-		RaftGroup: a.ref.RaftGroup, Replica: a.ref.Replica,
-		Status: a.status, Quarantined: a.fatalErr != nil, Start: g.start,
-		Voters: len(conf.GetVoters()), Members: len(conf.GetVoters()) + len(conf.GetLearners()),
-		Votes: g.votes, Followers: s.Followers[:0],
-		SnapshotIndex: g.snapshot, SnapshotBytes: g.bytes, Counts: g.counts,
+		RaftGroup:     a.ref.RaftGroup,
+		Replica:       a.ref.Replica,
+		Status:        a.status,
+		Quarantined:   a.fatalErr != nil,
+		Start:         stats.start,
+		Voters:        len(conf.GetVoters()),
+		Members:       len(conf.GetVoters()) + len(conf.GetLearners()),
+		Votes:         stats.votes,
+		Followers:     s.Followers[:0],
+		SnapshotIndex: stats.snapshot,
+		SnapshotBytes: stats.bytes,
+		Counts:        stats.counts,
 	}
 
 	a.handler.fillStatus(s)
@@ -245,13 +256,19 @@ func (a *Actor) overwriteStatus(s *Status) {
 			continue
 		}
 
-		f := FollowerStatus{Replica: p.Replica, Node: a.nodeOf(p.Replica), Learner: p.Learner, Reachable: p.Reachable}
-		f.InSync = slices.Contains(a.replica.InSync(), p.Replica)
-		if p.Match < a.status.Last {
-			f.Lag = a.status.Last - p.Match
-			f.LagTime = time.Duration(g.entryTimes.appendTime(p.Match + 1).NanosUntil(latency.Now()))
+		follower := FollowerStatus{
+			Replica:   p.Replica,
+			Node:      a.nodeOf(p.Replica),
+			Learner:   p.Learner,
+			Reachable: p.Reachable,
+			InSync:    slices.Contains(a.replica.InSync(), p.Replica),
 		}
-		s.Followers = append(s.Followers, f)
+		if p.Match < a.status.Last {
+			appendedAt := stats.entryTimes.appendTime(p.Match + 1)
+			follower.Lag = a.status.Last - p.Match
+			follower.LagTime = time.Duration(appendedAt.NanosUntil(latency.Now()))
+		}
+		s.Followers = append(s.Followers, follower)
 	}
 }
 
@@ -262,8 +279,8 @@ func (a *Actor) serveStatusRequests() {
 	}
 
 	s := a.buildStatus()
-	for _, o := range a.stats.statusRequests {
-		o.Done(s)
+	for _, request := range a.stats.statusRequests {
+		request.Done(s)
 	}
 	a.stats.statusRequests = nil
 }
@@ -286,7 +303,7 @@ const (
 
 // reset starts a new leadership term. Existing entries are treated as appended at now.
 func (t *entryTimes) reset(now latency.Timestamp) {
-	t.samples = append(t.samples[:0], entryTime{0, now})
+	t.samples = append(t.samples[:0], entryTime{index: 0, at: now})
 }
 
 // recordAppend records that the entries from index first were appended at now.
@@ -299,15 +316,17 @@ func (t *entryTimes) recordAppend(first uint64, now latency.Timestamp) {
 	if n == maxEntryTimes {
 		t.thin(now)
 	}
-	t.samples = append(t.samples, entryTime{first, now})
+	t.samples = append(t.samples, entryTime{index: first, at: now})
 }
 
 // thin discards each sample whose neighbors differ in age by at most a quarter. The ages of the
 // remaining samples grow exponentially, so fewer than maxEntryTimes cover a century.
 func (t *entryTimes) thin(now latency.Timestamp) {
-	retained, last := t.samples[:1], len(t.samples)-1
+	retained := t.samples[:1]
+	last := len(t.samples) - 1
 	for i := 1; i < last; i++ {
-		previous, next := retained[len(retained)-1].at, t.samples[i+1].at
+		previous := retained[len(retained)-1].at
+		next := t.samples[i+1].at
 		if previous.NanosUntil(next) > next.NanosUntil(now)/4 {
 			retained = append(retained, t.samples[i])
 		}

@@ -26,7 +26,8 @@ func passThrottle(t Throttle, members *raftpb.ConfState, m *raftpb.Message) bool
 		return true
 	}
 
-	to, bytes := storage.ReplicaID(m.GetTo()), len(m.GetSnapshot().GetData())
+	to := storage.ReplicaID(m.GetTo())
+	bytes := len(m.GetSnapshot().GetData())
 	for _, e := range m.Entries {
 		bytes += len(e.Data)
 	}
@@ -34,7 +35,8 @@ func passThrottle(t Throttle, members *raftpb.ConfState, m *raftpb.Message) bool
 		return true
 	}
 
-	if caughtUp := m.GetType() == raftpb.MsgApp && m.GetIndex() >= m.GetCommit(); !caughtUp && !t.Admits(to) {
+	caughtUp := m.GetType() == raftpb.MsgApp && m.GetIndex() >= m.GetCommit()
+	if !caughtUp && !t.Admits(to) {
 		return false
 	}
 

@@ -90,7 +90,8 @@ func (t *entryTracer) recordSpan(
 
 // recordChildSpan records a child of m.span.
 func (t *entryTracer) recordChildSpan(m *tracedEntry, name string, begin, end latency.Timestamp) {
-	t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.span.Span, name, begin, end)
+	child := tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}
+	t.recordSpan(m, child, m.span.Span, name, begin, end)
 }
 
 // onStaged ends the queue span of a traced request and starts tracking it.
@@ -103,32 +104,33 @@ func (t *entryTracer) onStaged(r *AppendRequest, base, next int64, batchStart la
 	at.Offset = base
 	r.Trace.SetLocation(at)
 	r.Trace.RecordStage("queue", batchStart)
-	t.staged = append(t.staged, tracedBatch{r.Trace, base, next})
+	t.staged = append(t.staged, tracedBatch{traced: r.Trace, base: base, next: next})
 }
 
 // onProposed associates the staged batches with their log entries, before these are sent or
 // written.
 func (t *entryTracer) onProposed(first, term uint64, data [][]byte) {
-	for _, s := range t.staged {
+	for _, staged := range t.staged {
 		if len(t.entries) >= maxTracedEntries {
 			break
 		}
 
-		at := 0
+		position := 0
 		for i := range data {
-			if h, ok, err := partition.ParseHeader(data[i]); ok && err == nil && h.Kind == partition.KindRecords &&
-				h.BaseOffset <= s.base {
-				at = i
+			h, ok, err := partition.ParseHeader(data[i])
+			hasRecords := ok && err == nil && h.Kind == partition.KindRecords
+			if hasRecords && h.BaseOffset <= staged.base {
+				position = i
 			}
 		}
 
-		span := tracing.Context{Trace: s.traced.Trace, Span: tracing.NewSpanID()}
+		span := tracing.Context{Trace: staged.traced.Trace, Span: tracing.NewSpanID()}
 		t.entries = append(t.entries, tracedEntry{
-			tracedBatch: s,
-			index:       first + uint64(at),
+			tracedBatch: staged,
+			index:       first + uint64(position),
 			term:        term,
 			span:        span,
-			parent:      s.traced.Span,
+			parent:      staged.traced.Span,
 		})
 	}
 }
@@ -146,17 +148,20 @@ func (t *entryTracer) onSubmitted() {
 			continue
 		}
 
-		m := &t.entries[i]
-		m.traced.SetLocation(t.spanLocation(m))
-		m.traced.RecordStage("propose", now)
-		m.submitted = now
+		entry := &t.entries[i]
+		entry.traced.SetLocation(t.spanLocation(entry))
+		entry.traced.RecordStage("propose", now)
+		entry.submitted = now
 	}
 
 	t.staged = t.staged[:0]
 }
 
 // dropPending discards the traces of unapplied entries, whose outcome depends on the next leader.
-func (t *entryTracer) dropPending() { t.entries, t.staged = nil, nil }
+func (t *entryTracer) dropPending() {
+	t.entries = nil
+	t.staged = nil
+}
 
 // tracesForMessage returns the trace contexts to send with the entries of m.
 func (t *entryTracer) tracesForMessage(m *raftpb.Message) []tracing.EntryTrace {
@@ -166,9 +171,9 @@ func (t *entryTracer) tracesForMessage(m *raftpb.Message) []tracing.EntryTrace {
 
 	var all []tracing.EntryTrace
 	first, last := m.Entries[0].GetIndex(), m.Entries[len(m.Entries)-1].GetIndex()
-	for _, k := range t.entries {
-		if k.traced != nil && k.index >= first && k.index <= last {
-			all = append(all, tracing.EntryTrace{Index: k.index, Context: k.span})
+	for _, entry := range t.entries {
+		if entry.traced != nil && entry.index >= first && entry.index <= last {
+			all = append(all, tracing.EntryTrace{Index: entry.index, Context: entry.span})
 		}
 	}
 	return all
@@ -180,18 +185,24 @@ func (t *entryTracer) onMessageReceived(s *Step) {
 		return
 	}
 
-	for _, k := range s.Traces {
+	for _, trace := range s.Traces {
 		known := slices.ContainsFunc(t.entries, func(m tracedEntry) bool {
-			return m.index == k.Index && m.parent == k.Span
+			return m.index == trace.Index && m.parent == trace.Span
 		})
 		if known || len(t.entries) >= maxTracedEntries {
 			continue
 		}
 
-		span := tracing.Context{Trace: k.Trace, Span: tracing.NewSpanID()}
-		m := tracedEntry{index: k.Index, term: s.Message.GetTerm(), span: span, parent: k.Span, arrived: s.Arrived}
+		span := tracing.Context{Trace: trace.Trace, Span: tracing.NewSpanID()}
+		m := tracedEntry{
+			index:   trace.Index,
+			term:    s.Message.GetTerm(),
+			span:    span,
+			parent:  trace.Span,
+			arrived: s.Arrived,
+		}
 
-		at, _ := slices.BinarySearchFunc(t.entries, k.Index, func(m tracedEntry, index uint64) int {
+		at, _ := slices.BinarySearchFunc(t.entries, trace.Index, func(m tracedEntry, index uint64) int {
 			return int(int64(m.index - index))
 		})
 		t.entries = slices.Insert(t.entries, at, m)
@@ -208,19 +219,20 @@ func (t *entryTracer) timingForWrite(w *storage.Append) *groupcommit.Timing {
 	var times *groupcommit.Timing
 	first, last := w.Entries[0].GetIndex(), w.Entries[len(w.Entries)-1].GetIndex()
 	for i := range t.entries {
-		m := &t.entries[i]
-		if m.index < first || m.index > last || m.times != nil {
+		entry := &t.entries[i]
+		if entry.index < first || entry.index > last || entry.times != nil {
 			continue
 		}
 
 		if times == nil {
 			times = &groupcommit.Timing{}
 		}
-		m.times, m.submitted = times, latency.Now()
+		entry.times = times
+		entry.submitted = latency.Now()
 
-		if m.traced == nil {
-			if h, ok, err := partition.ParseHeader(w.Entries[m.index-first].Data); ok && err == nil {
-				m.base = h.BaseOffset
+		if entry.traced == nil {
+			if h, ok, err := partition.ParseHeader(w.Entries[entry.index-first].Data); ok && err == nil {
+				entry.base = h.BaseOffset
 			}
 		}
 	}
@@ -230,25 +242,25 @@ func (t *entryTracer) timingForWrite(w *storage.Append) *groupcommit.Timing {
 // onWriteDurable records spans for entries that became durable.
 func (t *entryTracer) onWriteDurable() {
 	for i := range t.entries {
-		m := &t.entries[i]
-		if m.recorded || m.times == nil {
+		entry := &t.entries[i]
+		if entry.recorded || entry.times == nil {
 			continue
 		}
 
-		at, durable := m.times.Get()
+		at, durable := entry.times.Get()
 		if !durable {
 			continue
 		}
 
-		m.recorded = true
-		if m.traced == nil {
-			t.recordChildSpan(m, "receive", m.arrived, m.submitted)
-			t.recordSpan(m, m.span, m.parent, "replicate", m.arrived, at.Durable)
+		entry.recorded = true
+		if entry.traced == nil {
+			t.recordChildSpan(entry, "receive", entry.arrived, entry.submitted)
+			t.recordSpan(entry, entry.span, entry.parent, "replicate", entry.arrived, at.Durable)
 		}
 
 		// The writer can start before onSubmitted runs.
-		t.recordChildSpan(m, "append", min(m.submitted, at.Begin), at.Begin)
-		t.recordChildSpan(m, "sync", at.Begin, at.Durable)
+		t.recordChildSpan(entry, "append", min(entry.submitted, at.Begin), at.Begin)
+		t.recordChildSpan(entry, "sync", at.Begin, at.Durable)
 	}
 }
 
@@ -256,17 +268,17 @@ func (t *entryTracer) onWriteDurable() {
 func (t *entryTracer) onApplied(index uint64, batchStart latency.Timestamp) {
 	n := 0
 	for ; n < len(t.entries) && t.entries[n].index <= index; n++ {
-		m := &t.entries[n]
+		entry := &t.entries[n]
 		now := latency.Now()
-		if m.traced == nil {
-			t.recordSpan(m, tracing.Context{Trace: m.span.Trace, Span: tracing.NewSpanID()}, m.parent,
-				"apply", batchStart, now)
+		if entry.traced == nil {
+			span := tracing.Context{Trace: entry.span.Trace, Span: tracing.NewSpanID()}
+			t.recordSpan(entry, span, entry.parent, "apply", batchStart, now)
 			continue
 		}
 
-		m.traced.RecordStageAs(m.span, "commit", batchStart)
-		m.traced.RecordStage("apply", now)
-		t.addCommittedRange(tracing.TracedRange{Base: m.base, Next: m.next, Context: m.traced.Context})
+		entry.traced.RecordStageAs(entry.span, "commit", batchStart)
+		entry.traced.RecordStage("apply", now)
+		t.addCommittedRange(tracing.TracedRange{Base: entry.base, Next: entry.next, Context: entry.traced.Context})
 	}
 
 	if n > 0 {
@@ -301,7 +313,8 @@ func NewStep(from metadata.NodeID, m transport.RaftMessage) *Step {
 
 // onRoleOrTermChange discards pending traces when leadership changes.
 func (t *entryTracer) onRoleOrTermChange(before, after raft.Status) {
-	if len(t.entries) > 0 && (before.Role == raft.Leader || after.Role == raft.Leader || before.Term != after.Term) {
+	leadershipChanged := before.Role == raft.Leader || after.Role == raft.Leader || before.Term != after.Term
+	if len(t.entries) > 0 && leadershipChanged {
 		t.dropPending()
 	}
 }

@@ -81,13 +81,14 @@ func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 		return false
 	}
 
-	id, continues := b.ProducerID(), p.machine.ContinuesTransaction(b)
+	id := b.ProducerID()
+	continues := p.machine.ContinuesTransaction(b)
 	if continues && p.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
 	}
 
-	if j := p.verifier.pending[id]; j != nil {
-		j.waiting = append(j.waiting, m)
+	if pending := p.verifier.pending[id]; pending != nil {
+		pending.waiting = append(pending.waiting, m)
 		return true
 	}
 
@@ -96,20 +97,20 @@ func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	}
 
 	rejected, wasRejected := p.verifier.rejected[id]
+	mustRetry := wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID
 	switch {
 	case p.verifier.sendRequest == nil:
 		p.rejectRecords(m, errNoTransactions)
-	case wasRejected && m.Transaction.VerifyOnly && m.Transaction.TransactionalID == rejected.transactionalID &&
-		b.BaseSequence() > rejected.sequence:
+	case mustRetry && b.BaseSequence() > rejected.sequence:
 		p.rejectRecords(m, protocol.Errorf(kerr.OutOfOrderSequenceNumber,
 			"producer %d sent sequence %d, but must first retry sequence %d", id, b.BaseSequence(), rejected.sequence))
 	default:
-		j := &pendingVerification{waiting: []*AppendRequest{m}}
+		pending := &pendingVerification{waiting: []*AppendRequest{m}}
 		if p.verifier.pending == nil {
 			p.verifier.pending = make(map[int64]*pendingVerification)
 		}
-		p.verifier.pending[id] = j
-		p.requestVerification(id, j)
+		p.verifier.pending[id] = pending
+		p.requestVerification(id, pending)
 	}
 	return true
 }
@@ -123,54 +124,54 @@ var errNoTransactions = protocol.Errorf(kerr.InvalidTxnState, "transaction coord
 var errTxnEnded = protocol.Errorf(kerr.TransactionAbortable,
 	"transaction ended before the coordinator verified the partition")
 
-func (p *partitionHandler) requestVerification(id int64, j *pendingVerification) {
-	j.markerSeen = false
+func (p *partitionHandler) requestVerification(id int64, pending *pendingVerification) {
+	pending.markerSeen = false
 	sendToSelf := p.verifier.sendToSelf
-	p.verifier.sendRequest(*j.waiting[0].Transaction, func(err *protocol.Error) {
-		sendToSelf(&verificationResult{id, j, err})
+	p.verifier.sendRequest(*pending.waiting[0].Transaction, func(err *protocol.Error) {
+		sendToSelf(&verificationResult{producer: id, verification: pending, err: err})
 	})
 }
 
 // stage resumes the requests that awaited this result. Requests from an earlier term have already
 // failed.
-func (v *verificationResult) stage(c *partitionHandler) {
-	j := v.verification
+func (v *verificationResult) stage(p *partitionHandler) {
+	pending := v.verification
 	switch {
-	case c.verifier.pending[v.producer] != j:
+	case p.verifier.pending[v.producer] != pending:
 		return
-	case v.err == nil && j.markerSeen && j.waiting[0].Transaction.VerifyOnly:
+	case v.err == nil && pending.markerSeen && pending.waiting[0].Transaction.VerifyOnly:
 		v.err = errTxnEnded
-	case v.err == nil && j.markerSeen:
-		c.requestVerification(v.producer, j)
+	case v.err == nil && pending.markerSeen:
+		p.requestVerification(v.producer, pending)
 		return
 	}
 
 	// Remove the verification before resuming its requests. Otherwise deferUntilVerified could add them to it
 	// again, and they would never complete.
-	delete(c.verifier.pending, v.producer)
+	delete(p.verifier.pending, v.producer)
 
 	err := v.err
 	if err != nil {
-		c.rejectRecords(j.waiting[0], err)
+		p.rejectRecords(pending.waiting[0], err)
 	} else {
-		err = c.stageRecords(j.waiting[0])
+		err = p.stageRecords(pending.waiting[0])
 	}
 
 	if err != nil {
-		c.verifier.recordRejected(v.producer, j.waiting[0])
+		p.verifier.recordRejected(v.producer, pending.waiting[0])
 	} else {
-		delete(c.verifier.rejected, v.producer)
-		c.verifier.recordOwner(v.producer, j.waiting[0].Transaction.TransactionalID)
+		delete(p.verifier.rejected, v.producer)
+		p.verifier.recordOwner(v.producer, pending.waiting[0].Transaction.TransactionalID)
 	}
 
-	for _, r := range j.waiting[1:] {
+	for _, r := range pending.waiting[1:] {
 		// A failure also fails the producer's later batches. It does not apply to a different
 		// epoch, which may have fenced the first batch, or to a different transactional ID, because
 		// the first batch may have spoofed the producer ID.
-		if err != nil && sameProducer(r.Transaction, j.waiting[0].Transaction) {
-			c.rejectRecords(r, err)
+		if err != nil && sameProducer(r.Transaction, pending.waiting[0].Transaction) {
+			p.rejectRecords(r, err)
 		} else {
-			r.stage(c)
+			r.stage(p)
 		}
 	}
 }
@@ -193,7 +194,7 @@ func (v *txnVerifier) recordRejected(id int64, m *AppendRequest) {
 	}
 
 	b, _, _ := batch.Next(m.Batches)
-	v.rejected[id] = rejectedBatch{m.Transaction.TransactionalID, b.BaseSequence()}
+	v.rejected[id] = rejectedBatch{transactionalID: m.Transaction.TransactionalID, sequence: b.BaseSequence()}
 }
 
 // onMarker clears the producer's cached state and flags a pending verification if the marker may

@@ -94,7 +94,8 @@ func (v *viewPublisher) View() *View { return v.current.Load() }
 // Watch calls wake after every View published from now on, until cancel is called. wake must be
 // cheap and must not block; it may be called once more while cancel runs.
 func (v *viewPublisher) Watch(wake func()) (cancel func()) {
-	w := &watcher{wake}
+	w := &watcher{wake: wake}
+
 	v.mu.Lock()
 	if v.watchers == nil {
 		v.watchers = make(map[*watcher]struct{})
