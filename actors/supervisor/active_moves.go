@@ -36,10 +36,12 @@ func (s *Supervisor) countActiveMoves(in Input, throttled bool) *activeMoves {
 		if !p.IsReconfiguring() || s.stallReason(in, p) != "" {
 			continue
 		}
+
 		active.pinned = active.pinned || p.Pinned
 		if in.Image.IsThrottled(p) != throttled {
 			continue
 		}
+
 		var to []metadata.NodeID
 		for _, r := range p.Replicas {
 			if r.Pending {

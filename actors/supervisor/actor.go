@@ -104,6 +104,7 @@ func Spawn(host actors.Host, node Node, limits Limits, log *slog.Logger) (*Actor
 	if err != nil {
 		return nil, err
 	}
+
 	a.address = address
 	return a, nil
 }
@@ -122,6 +123,7 @@ func (a *Actor) Status() *Status {
 	if last == nil {
 		return nil
 	}
+
 	s := *last
 	s.Nodes = slices.Clone(s.Nodes)
 	for i := range s.Nodes {
@@ -173,17 +175,21 @@ func (a *Actor) startRound() {
 		a.status.Store(nil)
 		return
 	}
+
 	image := a.node.Image()
 	if a.inRound || image.ClusterID == "" {
 		return
 	}
+
 	if a.planner == nil {
 		a.planner, a.lastRound, a.idleImage = New(a.limits), time.Time{}, nil
 	}
+
 	unchanged := a.idleImage == image && slices.Equal(a.idleNodes, a.moveTargets(image))
 	if unchanged && a.node.Now().Sub(a.lastRound) < idleInterval {
 		return
 	}
+
 	a.inRound = true
 	a.node.StartTask(func() { a.address.Send(&reportsMsg{a.node.Reports()}) })
 }
@@ -198,20 +204,25 @@ func (a *Actor) planRound(reports []Report) {
 		Usable:   func(id metadata.NodeID) bool { return slices.Contains(targets, id) },
 		Internal: a.node.InternalReplicationFactor(),
 	}
+
 	if !a.lastRound.IsZero() {
 		in.Seconds = now.Sub(a.lastRound).Seconds()
 	}
 	a.lastRound = now
+
 	if a.planner == nil || !a.node.IsMetaLeader() {
 		a.inRound = false
 		return
 	}
+
 	out := a.planner.RunRound(in)
 	a.status.Store(&out.Status)
+
 	a.idleImage = nil
 	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Running)+len(out.Status.Rejected) == 0 {
 		a.idleImage, a.idleNodes = image, targets
 	}
+
 	a.node.StartTask(func() {
 		results := commitAll(out.Commands, a.node.Commit)
 		for _, r := range results {
@@ -226,6 +237,7 @@ func (a *Actor) finishRound(results []commandResult) {
 	if a.planner == nil {
 		return
 	}
+
 	for _, r := range results {
 		a.planner.RecordResult(r.command, r.rejection)
 	}
@@ -246,6 +258,7 @@ func commitAll(commands []metadata.Command, commit func(metadata.Command) (metad
 		if err != nil {
 			break
 		}
+
 		result := commandResult{command: c}
 		if r.Err != nil {
 			result.rejection = r.Err
@@ -267,6 +280,7 @@ func (a *Actor) logResult(r commandResult, reasons map[storage.RaftGroupID]Reaso
 		if reason, ok := reasons[c.AlterReplicas.RaftGroup]; ok { // the metadata partition has no reason
 			attrs = append(attrs, "reason", reason)
 		}
+
 		a.log.Info("reassigning partition",
 			append(attrs, "event", "partition.moving")...)
 	}
@@ -278,6 +292,7 @@ func targetAttrs(targets []metadata.Target) []any {
 	for _, t := range targets {
 		nodes[t.Role] = append(nodes[t.Role], t.Node)
 	}
+
 	attrs := []any{"voters", nodes[metadata.Voter]}
 	if learners := nodes[metadata.Reader]; len(learners) > 0 {
 		attrs = append(attrs, "learners", learners)

@@ -70,6 +70,7 @@ func (b *balancer) isUneven(load func(*planNode) int) bool {
 	if len(b.nodes) == 0 {
 		return false
 	}
+
 	lowest, highest := load(b.nodes[0]), 0
 	for _, n := range b.nodes {
 		lowest, highest = min(lowest, load(n)), max(highest, load(n))
@@ -89,6 +90,7 @@ func (b *balancer) equalize(load func(*planNode) int, edges func(maxCost moveCos
 			pass++
 			continue
 		}
+
 		for _, h := range path {
 			move(h)
 		}
@@ -102,6 +104,7 @@ func (b *balancer) balanceTotals(topics []*topicBalancer) {
 	if !b.isUneven(b.total) {
 		return
 	}
+
 	hosted := make([][moveCosts]candidates[topicBalancer], len(b.plan.nodes))
 	enqueue := func(t *topicBalancer) {
 		for _, n := range b.nodes {
@@ -114,11 +117,13 @@ func (b *balancer) balanceTotals(topics []*topicBalancer) {
 			}
 		}
 	}
+
 	byTopic := make(map[*planTopic]*topicBalancer, len(topics))
 	for _, t := range topics {
 		byTopic[t.topic] = t
 		enqueue(t)
 	}
+
 	edges := func(maxCost moveCost) edgeFunc {
 		return func(from, to *planNode) []hop {
 			t := hosted[from.index][maxCost].find(to, func(t *topicBalancer) bool {
@@ -130,6 +135,7 @@ func (b *balancer) balanceTotals(topics []*topicBalancer) {
 			return b.newSearch(t.load, t.edges(maxCost)).findPath(from, func(n *planNode) bool { return n == to })
 		}
 	}
+
 	b.equalize(b.total, edges, func(h hop) {
 		t := byTopic[h.p.topic]
 		t.move(h)
@@ -144,8 +150,11 @@ func (t *topicBalancer) canReach(from source, to *planNode) bool {
 	if t.reachable == nil {
 		t.reachable = make(map[source][]bool)
 	}
+
 	if t.reachable[from] == nil {
 		search := t.newSearch(t.load, t.edges(from.cost))
+
+		// Without a goal, the search visits every reachable node.
 		search.findPath(from.node, func(*planNode) bool { return false })
 		t.reachable[from] = search.visited
 	}
@@ -160,12 +169,14 @@ func (t *topicBalancer) edges(maxCost moveCost) edgeFunc {
 			t.enqueue(p)
 		}
 	}
+
 	return func(from, to *planNode) []hop {
 		for cost := range maxCost + 1 {
 			c := t.movable[source{from, cost}]
 			if c == nil {
 				continue
 			}
+
 			p := c.find(to, func(p *planPartition) bool {
 				current, holds := t.cost(p, p.targetIndex(from.id))
 				return holds && current == cost && t.allows(hop{p, from, to})
@@ -185,6 +196,7 @@ func (t *topicBalancer) enqueue(p *planPartition) {
 		if !holds {
 			continue
 		}
+
 		from := source{t.plan.byID[target.Node], cost}
 		if t.movable[from] == nil {
 			t.movable[from] = new(candidates[planPartition])

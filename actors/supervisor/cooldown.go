@@ -26,10 +26,12 @@ func (s *Supervisor) startCooldowns(image *metadata.Image, m Move) {
 	if m.Reason != ReasonRedirect {
 		return
 	}
+
 	for _, r := range image.RaftGroup(m.RaftGroup).Replicas {
 		if !r.Pending || m.hasTargetOn(r.Node) {
 			continue
 		}
+
 		before, known := s.cooldowns[r.Node]
 		duration := before.duration
 		if !known || s.clock >= before.until {
@@ -44,6 +46,7 @@ func (s *Supervisor) nodesInCooldown() map[metadata.NodeID]bool {
 	maps.DeleteFunc(s.cooldowns, func(_ metadata.NodeID, n cooldown) bool {
 		return s.clock > n.until+maxCooldownSeconds
 	})
+
 	active := make(map[metadata.NodeID]bool)
 	for id, n := range s.cooldowns {
 		if s.clock < n.until {

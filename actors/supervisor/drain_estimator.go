@@ -26,12 +26,14 @@ func (e *drainEstimator) estimate(nodes []NodeStatus, clock float64) {
 		if n.Drain == nil || n.Drain.Partitions == 0 {
 			continue
 		}
+
 		work := float64(n.Drain.Bytes) + float64(n.Drain.Partitions)*moveOverheadBytes
 		start := e.starts[n.ID]
 		if work > start.work { // The drain is new, or leaders reported larger logs.
 			start = drainSample{work, clock}
 		}
 		starts[n.ID], n.Drain.Seconds = start, -1
+
 		if done := start.work - work; done >= minDrainProgress*start.work {
 			n.Drain.Seconds = (clock - start.clock) * work / done
 		}

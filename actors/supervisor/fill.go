@@ -16,6 +16,7 @@ func (s *planState) redirectPendingReplicas(p *planPartition) {
 			p.targets[i].Node != r.Node || isOperatorTarget(p.current, r.Node) {
 			continue
 		}
+
 		to := s.findDepartingVoterNode(p)
 		if to == nil {
 			to = s.selectDestination(p, i)
@@ -59,11 +60,13 @@ func (s *planState) addMissingVoters(p *planPartition) {
 	if !p.stable && !p.changed {
 		return
 	}
+
 	for p.voterCount() < p.targetVoters {
 		to := s.selectDestination(p, len(p.targets))
 		if to == nil {
 			return
 		}
+
 		to.addReplicas(p, 1)
 		at := slices.IndexFunc(p.targets, func(t metadata.Target) bool { return t.Role == metadata.Reader })
 		if at < 0 {

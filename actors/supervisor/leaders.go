@@ -18,6 +18,7 @@ func (s *planState) balanceLeaders() {
 		return slices.ContainsFunc(t.partitions, s.hasIncomingReplica)
 	}))
 	user := b.balanceTopics(s.userTopics)
+
 	b.balanceTotals(user)
 	if !slices.ContainsFunc(s.partitions, s.hasIncomingReplica) {
 		b.balanceTotals(slices.Concat(user, internal))
@@ -57,6 +58,7 @@ func (leaderResource) apply(h hop) {
 	p, i := h.p, h.p.targetIndex(h.to.id)
 	p.targets[0], p.targets[i] = p.targets[i], p.targets[0]
 	p.markChanged(ReasonLead)
+
 	h.from.addLeaders(p, -1)
 	h.to.addLeaders(p, 1)
 }

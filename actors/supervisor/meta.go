@@ -27,6 +27,7 @@ func planMeta(
 		hasAvailableQuorum(image, longDown, meta.VoterNodes()) {
 		return Move{}, false
 	}
+
 	voters := chooseVoters(image, metadata.MetaVoters(eligibleNodeCount(image)), usable, isStuckVoter)
 	if !hasAvailableQuorum(image, longDown, voters) { // Raft would not enter a configuration without a quorum.
 		voters = removeStuckVoters(voters, meta, isStuckVoter)
@@ -34,6 +35,7 @@ func planMeta(
 	if !hasAvailableQuorum(image, longDown, voters) {
 		return Move{}, false
 	}
+
 	return metaMove(image, voters, isStuckVoter)
 }
 
@@ -54,6 +56,7 @@ func removeStuckVoters(
 func metaMove(image *metadata.Image, voters []metadata.NodeID, isStuckVoter func(metadata.Replica) bool) (Move, bool) {
 	c := withVoters(image, voters)
 	m := Move{Topic: "__meta", RaftGroup: c.RaftGroup, ExpectedReplicas: c.ExpectedReplicas, Targets: c.Targets}
+
 	changed := false
 	for _, r := range image.Meta.Replicas {
 		switch {
@@ -91,6 +94,7 @@ func chooseVoters(
 	for _, r := range image.Meta.Replicas {
 		switch {
 		case image.CheckNodeEligible(r.Node) != nil:
+			// Only addFallbackVoters can select an ineligible node.
 		case r.Role == metadata.Voter && !isStuckVoter(r) && len(voters) < n:
 			voters = append(voters, r.Node)
 		case isHealthy(r) && !isStuckVoter(r):
@@ -109,6 +113,7 @@ func addFallbackVoters(
 	leaving := func(r metadata.Replica) bool {
 		return isHealthy(r) && (isVoter(r) || r.Role == metadata.Reader && r.Pending)
 	}
+
 	for _, matches := range []func(metadata.Replica) bool{leaving, isVoter, isStuckVoter} {
 		for _, r := range image.Meta.Replicas {
 			if image.Nodes[r.Node] != nil && len(voters) < n && matches(r) && !slices.Contains(voters, r.Node) {
@@ -129,6 +134,7 @@ func spreadVoters(
 		return countNodes(voters, func(v metadata.NodeID) bool { return image.Nodes[v].Rack == image.Nodes[id].Rack })
 	}
 	byVotersInRack := func(a, b metadata.NodeID) int { return cmp.Compare(votersInRack(a), votersInRack(b)) }
+
 	for len(candidates) > 0 {
 		added := slices.MinFunc(candidates, byVotersInRack)
 		if len(voters) < n {
@@ -140,11 +146,13 @@ func spreadVoters(
 					replaced = i
 				}
 			}
+
 			if votersInRack(voters[replaced]) < votersInRack(added)+2 {
 				break
 			}
 			voters[replaced] = added
 		}
+
 		candidates = slices.DeleteFunc(candidates, func(c metadata.NodeID) bool { return c == added })
 	}
 	return voters

@@ -37,11 +37,13 @@ func (l *clusterLoad) placePartitions(
 		return nil, protocol.Errorf(kerr.InvalidPartitions,
 			"cannot place %d partitions: the count must be between 1 and %d", n, MaxPartitionsPerRequest)
 	}
+
 	l.selectTopic(existing)
 	placement := make([][]metadata.NodeID, n)
 	for i := range placement {
 		placement[i] = l.placePartition(replicationFactor)
 	}
+
 	l.rebalance(placement)
 	return placement, nil
 }
@@ -51,6 +53,7 @@ func (l *clusterLoad) selectTopic(partitions []*metadata.Partition) {
 	for _, b := range l.nodes {
 		b.topicReplicas, b.topicLeaders = 0, 0
 	}
+
 	for _, p := range partitions {
 		for i, r := range p.Replicas {
 			if b := l.byNode[r.Node]; b != nil {
@@ -70,10 +73,12 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 	for _, b := range l.nodes {
 		s.addNode(&planNode{id: b.node, rack: b.rack, usable: b.usable, replicas: b.replicas, leaders: b.leaders})
 	}
+
 	topic, empty := s.addTopic(false), new(metadata.Partition)
 	for i, b := range l.nodes {
 		topic.replicas[i], topic.leaders[i] = b.topicReplicas, b.topicLeaders
 	}
+
 	for _, nodes := range placement {
 		p := &planPartition{current: empty, topic: topic, stable: true}
 		for _, id := range nodes {
@@ -81,8 +86,10 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 		}
 		topic.partitions = append(topic.partitions, p)
 	}
+
 	s.balanceReplicas()
 	s.balanceLeaders()
+
 	for i, b := range l.nodes {
 		b.replicas, b.leaders = s.nodes[i].replicas, s.nodes[i].leaders
 	}
@@ -90,6 +97,7 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 		if !p.changed {
 			continue
 		}
+
 		nodes := make([]*nodeLoad, len(p.targets))
 		for j, t := range p.targets {
 			nodes[j] = l.byNode[t.Node]
@@ -124,15 +132,22 @@ type nodeLoad struct {
 
 func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *clusterLoad {
 	byNode := make(map[metadata.NodeID]*nodeLoad, len(image.Nodes))
-	l := &clusterLoad{byNode: byNode, failoverCounts: make(map[nodePair]int), followerCounts: make(map[nodePair]int)}
+	l := &clusterLoad{
+		byNode:         byNode,
+		failoverCounts: make(map[nodePair]int),
+		followerCounts: make(map[nodePair]int),
+	}
+
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		if image.CheckPlacementNode(id) != nil {
 			continue
 		}
+
 		b := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
 		byNode[id] = b
 		l.nodes = append(l.nodes, b)
 	}
+
 	for _, t := range image.Topics {
 		for _, p := range t.Partitions {
 			l.countFollowers(p.Nodes(), 1)
@@ -156,6 +171,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 	taken := make(map[metadata.NodeID]bool, replicas)
 	racks := make(map[string]int)
 	nodes := make([]*nodeLoad, 0, replicas)
+
 	for i := range replicas {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			order := preferUsable(a, b)
@@ -170,6 +186,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 					l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders),
 				cmp.Compare(a.node, b.node))
 		}, taken)
+
 		taken[best.node] = true
 		racks[best.rack]++
 		best.replicas++
@@ -178,6 +195,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 			best.leaders++
 			best.topicLeaders++
 		}
+
 		nodes = append(nodes, best)
 	}
 	return l.orderFollowers(nodes)
@@ -191,10 +209,12 @@ func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
 		return cmp.Or(preferUsable(a, b),
 			cmp.Compare(l.failoverCounts[nodePair{first, a.node}], l.failoverCounts[nodePair{first, b.node}]))
 	})
+
 	ids := make([]metadata.NodeID, len(nodes))
 	for i, b := range nodes {
 		ids[i] = b.node
 	}
+
 	l.countFollowers(ids, 1)
 	return ids
 }

@@ -45,6 +45,7 @@ func ReadReplicaRequests(image *metadata.Image, t *metadata.Topic, count int) ([
 	if err != nil {
 		return nil, err
 	}
+
 	requests := make([]Request, len(changes))
 	for i, c := range changes {
 		requests[i].ReadReplicas = &ReadReplicas{RaftGroup: c.RaftGroup, Count: count}
@@ -84,6 +85,7 @@ func (p *Placer) Place(
 		p.image = nil // load may include a partial placement
 		return nil, err
 	}
+
 	p.reserved = append(p.reserved, c)
 	if !p.markCounted(c) {
 		p.image = nil // load includes a command that will be rejected
@@ -97,6 +99,7 @@ func (p *Placer) Release(c *metadata.Command) {
 	if p.image == nil {
 		return
 	}
+
 	if _, pending := pendingTarget(p.image, c); pending || len(p.reserved) == 0 {
 		p.image = nil
 	}
@@ -110,6 +113,7 @@ func (p *Placer) refresh(image *metadata.Image, preferred func(metadata.NodeID) 
 		}
 		return
 	}
+
 	p.image, p.load, p.counted = image, newClusterLoad(image, preferred), make(map[target]bool)
 	for _, c := range p.reserved {
 		if p.markCounted(c) {
@@ -125,6 +129,7 @@ func (p *Placer) markCounted(c *metadata.Command) bool {
 	if !pending || p.counted[t] {
 		return false
 	}
+
 	p.counted[t] = true
 	return true
 }
@@ -167,6 +172,7 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadat
 		if p == nil {
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "cannot place read replicas: topic was deleted")
 		}
+
 		c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, ExpectedReplicas: p.ReplicaIDs()}
 		c.Targets, _, err = l.placeReadReplicas(image, p, r.ReadReplicas.Count)
 		return &metadata.Command{AlterReplicas: &c}, err

@@ -81,6 +81,7 @@ type planInput struct {
 func computePlan(in planInput) []Move {
 	s := newPlanState(in)
 	s.planRepairs()
+
 	if !in.image.IsRebalancingPaused() {
 		for _, p := range s.partitions {
 			s.spreadAcrossRacks(p)
@@ -88,6 +89,7 @@ func computePlan(in planInput) []Move {
 		s.balanceReplicas()
 		s.balanceLeaders()
 	}
+
 	for _, p := range s.partitions {
 		s.markLostOrigin(p) // last, so that it does not expose a running move to balancing
 	}
@@ -100,6 +102,7 @@ func (s *planState) planRepairs() {
 		s.replaceLostAndDraining(p)
 		s.redirectPendingReplicas(p)
 	}
+
 	for _, p := range s.partitions {
 		s.addMissingVoters(p)
 		for i := range p.targets {
@@ -198,10 +201,12 @@ func newPlanState(in planInput) *planState {
 		if image.CheckNodeEligible(id) != nil {
 			continue
 		}
+
 		h := &planNode{id: id, rack: n.Rack, available: usable(id), inCooldown: in.cooldown[id]}
 		h.usable = h.available && !image.IsCordoned(id)
 		s.addNode(h)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
 		topic := s.addTopic(t.Internal)
@@ -212,6 +217,7 @@ func newPlanState(in planInput) *planState {
 				topic:        topic,
 				targetVoters: targetVoterCount(image, current, in.internal),
 			}
+
 			for i, r := range current.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
 				if h := s.byID[r.Node]; h != nil {
@@ -221,10 +227,12 @@ func newPlanState(in planInput) *planState {
 					}
 				}
 			}
+
 			s.partitions = append(s.partitions, p)
 			topic.partitions = append(topic.partitions, p)
 		}
 	}
+
 	slices.SortFunc(s.partitions, func(a, b *planPartition) int {
 		return cmp.Compare(a.current.RaftGroup, b.current.RaftGroup)
 	})
@@ -292,10 +300,12 @@ func (s *planState) moveTarget(p *planPartition, i int, to *planNode, reason Rea
 			from.addLeaders(p, -1)
 		}
 	}
+
 	to.addReplicas(p, 1)
 	if i == 0 {
 		to.addLeaders(p, 1)
 	}
+
 	p.targets[i].Node = to.id
 	p.markChanged(reason)
 }
@@ -315,9 +325,12 @@ func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 }
 
 func (s *planState) compareDestinations(p *planPartition, i int, a, b *planNode) int {
-	return cmp.Or(s.compareRacks(p, i, a, b),
+	return cmp.Or(
+		s.compareRacks(p, i, a, b),
 		cmp.Compare(p.topic.replicas[a.index], p.topic.replicas[b.index]),
-		cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.leaders, b.leaders))
+		cmp.Compare(a.replicas, b.replicas),
+		cmp.Compare(a.leaders, b.leaders),
+	)
 }
 
 // isNewTarget reports whether target i is on a node that has no current replica of p.

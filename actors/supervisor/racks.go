@@ -33,6 +33,7 @@ func (s *planState) compareRacks(p *planPartition, i int, a, b *planNode) int {
 	if a.rack == b.rack {
 		return 0
 	}
+
 	x, y := s.countRackPeers(p, i, a), s.countRackPeers(p, i, b)
 	return cmp.Or(cmp.Compare(x.voters, y.voters), cmp.Compare(x.replicas, y.replicas))
 }
@@ -47,12 +48,15 @@ func (s *planState) spreadAcrossRacks(p *planPartition) {
 	if !p.allowsOptionalMoves() {
 		return
 	}
+
 	for i := range slices.Backward(p.targets) { // Move followers before the leader.
 		s.swapWithReader(p, i)
+
 		h := s.byID[p.targets[i].Node]
 		if h == nil || !h.usable || s.countRackPeers(p, i, h).replicas == 0 {
 			continue
 		}
+
 		if to := s.selectDestination(p, i); to != nil && !to.inCooldown && s.compareRacks(p, i, to, h) < 0 {
 			s.moveTarget(p, i, to, ReasonSpread)
 		}
@@ -66,10 +70,12 @@ func (s *planState) swapWithReader(p *planPartition, i int) {
 		if t.Role != metadata.Reader {
 			continue
 		}
+
 		from, to := s.byID[p.targets[i].Node], s.byID[t.Node]
 		if from == nil || to == nil || !from.usable || !to.usable || !s.separatesVoters(p, i, to, from) {
 			continue
 		}
+
 		isInRack := func(r metadata.Replica) bool {
 			n := s.image.Nodes[r.Node]
 			return n != nil && n.Rack == to.rack
@@ -88,6 +94,7 @@ func (s *planState) awaitsBetterRack(p *planPartition, i int, to *planNode) bool
 	if !p.current.Pinned || slices.ContainsFunc(p.current.CurrentVoters(), hasFailed) {
 		return false
 	}
+
 	return slices.ContainsFunc(s.nodes, func(n *planNode) bool {
 		isFree := n.id == p.targets[i].Node || !p.hasTargetOn(n.id)
 		return isFree && !n.available && !s.image.IsCordoned(n.id) && s.separatesVoters(p, i, n, to)

@@ -19,6 +19,7 @@ func planReadReplicas(
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor,
 			"invalid read replica count %d: must not be negative", n)
 	}
+
 	l := newClusterLoad(image, usable)
 	var changes []metadata.AlterReplicas
 	for _, p := range t.Partitions {
@@ -29,6 +30,7 @@ func planReadReplicas(
 		if unchanged {
 			continue
 		}
+
 		changes = append(changes, metadata.AlterReplicas{
 			RaftGroup: p.RaftGroup, Targets: targets, ExpectedReplicas: p.ReplicaIDs(),
 		})
@@ -45,6 +47,7 @@ func (l *clusterLoad) placeReadReplicas(
 	racks := make(map[string]int)
 	count := 0
 	unchanged = true
+
 	for _, r := range p.Replicas {
 		if r.Role == metadata.Reader {
 			if count == n {
@@ -53,16 +56,22 @@ func (l *clusterLoad) placeReadReplicas(
 			}
 			count++
 		}
+
 		targets = append(targets, metadata.Target{Node: r.Node, Role: r.Role})
 		taken[r.Node] = true
 		if node := image.Nodes[r.Node]; node != nil {
 			racks[node.Rack]++
 		}
 	}
+
 	for ; count < n; count++ {
 		best := l.selectNode(func(a, b *nodeLoad) int {
-			return cmp.Or(preferUsable(a, b), cmp.Compare(racks[a.rack], racks[b.rack]),
-				cmp.Compare(a.replicas, b.replicas), cmp.Compare(a.node, b.node))
+			return cmp.Or(
+				preferUsable(a, b),
+				cmp.Compare(racks[a.rack], racks[b.rack]),
+				cmp.Compare(a.replicas, b.replicas),
+				cmp.Compare(a.node, b.node),
+			)
 		}, taken)
 		if best == nil {
 			return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor,
@@ -70,6 +79,7 @@ func (l *clusterLoad) placeReadReplicas(
 					"possible, requested %d",
 				p.Topic, p.Index, p.ReplicationFactor(), len(l.nodes), len(l.nodes)-p.ReplicationFactor(), n)
 		}
+
 		taken[best.node], unchanged = true, false
 		racks[best.rack]++
 		best.replicas++

@@ -18,9 +18,11 @@ func (c *candidates[T]) find(to *planNode, matches func(*T) bool) *T {
 	if len(c.items) == 0 {
 		return nil
 	}
+
 	if missing := to.index + 1 - len(c.next); missing > 0 {
 		c.next = append(c.next, make([]int32, missing)...)
 	}
+
 	for next := &c.next[to.index]; int(*next) < len(c.items); *next++ {
 		if item := c.items[*next]; matches(item) {
 			return item
@@ -53,6 +55,7 @@ func (s *pathSearch) findPath(from *planNode, isGoal func(*planNode) bool) []hop
 		node *planNode
 		path []hop
 	}
+
 	s.visited[from.index] = true
 	for queue := []step{{node: from}}; len(queue) > 0; queue = queue[1:] {
 		at := queue[0]
@@ -60,6 +63,7 @@ func (s *pathSearch) findPath(from *planNode, isGoal func(*planNode) bool) []hop
 			if s.visited[to.index] {
 				continue
 			}
+
 			hops := s.edge(at.node, to)
 			if hops == nil {
 				continue
@@ -67,6 +71,7 @@ func (s *pathSearch) findPath(from *planNode, isGoal func(*planNode) bool) []hop
 			if isGoal(to) {
 				return slices.Concat(at.path, hops)
 			}
+
 			s.visited[to.index] = true
 			if s.load(to) > 0 {
 				queue = append(queue, step{to, slices.Concat(at.path, hops)})
@@ -83,12 +88,14 @@ func (s *pathSearch) findImprovement(tieBreak func(*planNode) int) []hop {
 	slices.SortStableFunc(s.nodes, func(a, b *planNode) int {
 		return cmp.Or(cmp.Compare(s.load(a), s.load(b)), cmp.Compare(tieBreak(a), tieBreak(b)))
 	})
+
 	for _, from := range slices.Backward(s.nodes) {
 		isGoal := func(to *planNode) bool { return s.load(to)+2 <= s.load(from) }
 		// A node that was visited from a more loaded source leads to no goal.
 		if s.visited[from.index] || !isGoal(s.nodes[0]) {
 			continue
 		}
+
 		path := s.findPath(from, isGoal)
 		if path != nil {
 			return path

@@ -38,17 +38,20 @@ func (t *stallTracker) update(in Input, m *transferTracker) {
 			downSeconds[id] = t.downSeconds[id] + in.Seconds
 		}
 	}
+
 	moves := make(map[storage.RaftGroupID]moveProgress)
 	for p := range allPartitions(in.Image) {
 		if !p.IsReconfiguring() {
 			continue
 		}
+
 		now := moveProgress{position: m.positionOf(p)}
 		if before, known := t.moves[p.RaftGroup]; known && before.position == now.position && !in.Image.IsThrottled(p) {
 			now.seconds = before.seconds + in.Seconds
 		}
 		moves[p.RaftGroup] = now
 	}
+
 	t.downSeconds, t.moves = downSeconds, moves
 }
 
@@ -61,6 +64,7 @@ func (t *transferTracker) positionOf(p *metadata.Partition) movePosition {
 		pending:       len(pending),
 		leaving:       len(p.Leaving),
 	}
+
 	for _, id := range pending {
 		upto := t.snapshotIndex[id]
 		for _, match := range t.reports[p.RaftGroup].Matches {
@@ -92,13 +96,16 @@ func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 			return fmt.Sprintf("destination node %d is down, unhealthy, recently restarted or low on disk space", r.Node)
 		}
 	}
+
 	if voters := p.CurrentVoters(); !hasUsableQuorum(in, voters) {
 		return fmt.Sprintf("no quorum available among the %d current voters", len(voters))
 	}
+
 	to := slices.DeleteFunc(slices.Clone(p.Replicas), func(r metadata.Replica) bool { return r.Role != metadata.Voter })
 	if !hasUsableQuorum(in, to) {
 		return fmt.Sprintf("no quorum available among the %d target voters", len(to))
 	}
+
 	if stalledFor := s.stalls.moves[p.RaftGroup].seconds; stalledFor >= s.limits.StallSeconds {
 		return fmt.Sprintf("no progress for %d s", int(stalledFor))
 	}
@@ -150,6 +157,7 @@ func (s *Supervisor) RecordResult(c metadata.Command, rejection error) {
 		delete(s.backoffs, k)
 		return
 	}
+
 	pause := min(maxBackoffSeconds, max(minBackoffSeconds, 2*s.backoffs[k].pause))
 	s.backoffs[k] = commandBackoff{command: c, reason: rejection.Error(), until: s.clock + pause, pause: pause}
 }

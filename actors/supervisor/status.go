@@ -87,11 +87,13 @@ func (s *Supervisor) buildStatus(in Input) Status {
 		BytesPerSec: s.transfers.rate,
 		Rejected:    s.rejectedChanges(),
 	}
+
 	nodes := make(map[metadata.NodeID]*NodeStatus)
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		nodes[id] = newNodeStatus(in, in.Image.Nodes[id])
 		nodes[id].CooldownSeconds = int(max(s.cooldowns[id].until-s.clock, 0))
 	}
+
 	for p := range allPartitions(in.Image) {
 		bytes := s.transfers.logBytes(p.RaftGroup)
 		for i, n := range p.Nodes() {
@@ -99,6 +101,7 @@ func (s *Supervisor) buildStatus(in Input) Status {
 			if node == nil {
 				continue
 			}
+
 			node.Replicas++
 			node.Bytes += bytes
 			if i == 0 {
@@ -109,10 +112,12 @@ func (s *Supervisor) buildStatus(in Input) Status {
 				node.Drain.Bytes += s.bytesToDrain(p, bytes)
 			}
 		}
+
 		if p.IsReconfiguring() {
 			out.Running = append(out.Running, s.moveStatus(in, p))
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		out.Nodes = append(out.Nodes, *nodes[id])
 	}
@@ -139,6 +144,7 @@ func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
 	if n.State == metadata.Draining {
 		s.Drain = &DrainStatus{}
 	}
+
 	if in.Image.Meta == nil {
 		return s
 	}
@@ -162,6 +168,7 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 		BytesLeft: s.transfers.remainingBytes(p.RaftGroup),
 		Stalled:   s.stallReason(in, p),
 	}
+
 	for _, r := range p.Replicas {
 		if r.Pending {
 			m.To = append(m.To, r.Node)
@@ -170,6 +177,7 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 	for _, r := range p.Leaving {
 		m.From = append(m.From, r.Node)
 	}
+
 	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
 		m.Done, m.WaitReason, m.RejectedChanges =
 			s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges

@@ -119,18 +119,21 @@ func (s *Supervisor) RunRound(in Input) Output {
 	s.transfers.update(in)
 	s.stalls.update(in, &s.transfers)
 	longDown := s.stalls.longDownNodes(s.limits.StallSeconds)
+
 	out := Output{Reasons: make(map[storage.RaftGroupID]Reason)}
 	add := func(c metadata.Command) {
 		if !s.isInBackoff(c) {
 			out.Commands = append(out.Commands, c)
 		}
 	}
+
 	for _, n := range DrainedNodes(in.Image) {
 		add(metadata.Command{RemoveNode: &metadata.RemoveNode{Node: n}})
 	}
 	if m, ok := planMeta(in.Image, in.Usable, longDown); ok && len(out.Commands) == 0 {
 		add(m.command())
 	}
+
 	moves := s.currentPlan(in, longDown)
 	started := s.selectMovesToStart(in, moves)
 	s.planned = nil
@@ -142,6 +145,7 @@ func (s *Supervisor) RunRound(in Input) Output {
 			s.planned = append(s.planned, m)
 		}
 	}
+
 	out.Status = s.buildStatus(in)
 	s.drains.estimate(out.Status.Nodes, s.clock)
 	return out
@@ -157,9 +161,11 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 			!slices.EqualFunc(m.ExpectedReplicas, p.Replicas,
 				func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID })
 	}
+
 	if len(s.planned) > 0 && slices.Equal(s.dependencies, current) && !slices.ContainsFunc(s.planned, stale) {
 		return s.planned
 	}
+
 	s.dependencies = current
 	return computePlan(planInput{in.Image, in.Usable, longDown, s.nodesInCooldown(), in.Internal})
 }
@@ -171,10 +177,13 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0, in.Image.IsCordoned(id),
 		})
 	}
+
 	paused := in.Image.IsRebalancingPaused()
 	for p := range allPartitions(in.Image) {
 		all = append(all, planDependency{
-			id: uint64(p.RaftGroup), targetVoters: targetVoterCount(in.Image, p, in.Internal), frozen: p.Pinned || paused,
+			id:           uint64(p.RaftGroup),
+			targetVoters: targetVoterCount(in.Image, p, in.Internal),
+			frozen:       p.Pinned || paused,
 		})
 	}
 	return all
@@ -183,8 +192,10 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 func (m *Move) command() metadata.Command {
 	return metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
-			RaftGroup: m.RaftGroup, ExpectedReplicas: m.ExpectedReplicas, Targets: m.Targets,
-			UnlessPinned: m.Reason.isOptional(),
+			RaftGroup:        m.RaftGroup,
+			ExpectedReplicas: m.ExpectedReplicas,
+			Targets:          m.Targets,
+			UnlessPinned:     m.Reason.isOptional(),
 		},
 	}
 }
@@ -196,6 +207,7 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 		if s.isInBackoff(m.command()) {
 			continue
 		}
+
 		if m.Reason == ReasonLead {
 			reordered++
 			if reordered <= s.limits.LeaderChanges {

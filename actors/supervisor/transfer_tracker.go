@@ -23,12 +23,14 @@ func (t *transferTracker) update(in Input) {
 	if t.reports == nil {
 		t.reports, t.snapshotIndex = make(map[storage.RaftGroupID]Report), make(map[storage.ReplicaID]uint64)
 	}
+
 	t.storeReports(in)
 	for s := range t.reports {
 		if in.Image.RaftGroup(s) == nil {
 			delete(t.reports, s)
 		}
 	}
+
 	got := make(map[storage.ReplicaID]int64)
 	t.remaining, t.totalRemaining = make(map[storage.RaftGroupID]int64), 0
 	received := int64(0)
@@ -37,6 +39,7 @@ func (t *transferTracker) update(in Input) {
 		if !reported || !p.IsReconfiguring() {
 			continue
 		}
+
 		for _, id := range pendingReplicas(p) {
 			got[id] = int64(t.completedFraction(r, []storage.ReplicaID{id}) * float64(r.Bytes))
 			if before, known := t.received[id]; known {
@@ -47,6 +50,7 @@ func (t *transferTracker) update(in Input) {
 		t.totalRemaining += t.remaining[p.RaftGroup]
 	}
 	t.received = got
+
 	if in.Seconds > 0 {
 		t.rate += rateSmoothing * (float64(received)/in.Seconds - t.rate)
 	}
@@ -63,6 +67,7 @@ func (t *transferTracker) storeReports(in Input) {
 				r.SnapshotProgress.Upto)
 		}
 	}
+
 	pending := make(map[storage.ReplicaID]uint64)
 	for p := range allPartitions(in.Image) {
 		for _, id := range pendingReplicas(p) {
@@ -88,6 +93,7 @@ func (t *transferTracker) completedFraction(r Report, members []storage.ReplicaI
 				upto = max(upto, match.Upto)
 			}
 		}
+
 		at := 0.0
 		if r.Last > r.Start {
 			at = min(1, float64(upto-r.Start)/float64(r.Last-r.Start))

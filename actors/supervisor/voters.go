@@ -22,12 +22,14 @@ func AddVoter(
 	if err != nil {
 		return metadata.AlterReplicas{}, err
 	}
+
 	target, voters := metadata.MetaVoters(eligibleNodeCount(image)), []metadata.NodeID{id}
 	for _, v := range image.Meta.Replicas {
 		if v.Role == metadata.Voter && image.Nodes[v.Node] != nil && image.Nodes[v.Node].AcceptsReplicas() {
 			voters = append(voters, v.Node)
 		}
 	}
+
 	switch node := image.Nodes[id]; {
 	case r.Role == metadata.Voter:
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.DuplicateVoter, "node %d is already a voter", id)
@@ -61,16 +63,19 @@ func RemoveVoter(
 	if r.Role != metadata.Voter {
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.VoterNotFound, "node %d is not a voter", id)
 	}
+
 	target := metadata.MetaVoters(eligibleNodeCount(image))
 	isCandidate := func(n metadata.NodeID) bool { return n != id && usable(n) }
 	remaining := slices.DeleteFunc(image.Meta.VoterNodes(), func(n metadata.NodeID) bool { return n == id })
 	voters := chooseVotersFrom(image, remaining, isCandidate)
+
 	staying := func(n metadata.NodeID) bool { return image.Nodes[n].AcceptsReplicas() }
 	if countNodes(voters, staying) < target { // Draining nodes vote only until they can be replaced.
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
 			"cannot remove voter %d: a cluster of %d nodes needs %d metadata voters and no "+
 				"replacement is available; add a node first", id, eligibleNodeCount(image), target)
 	}
+
 	if slices.Contains(chooseVotersFrom(image, voters, usable), id) {
 		return metadata.AlterReplicas{}, protocol.Errorf(kerr.InvalidRequest,
 			"cannot remove voter %d: rack %q would have too few metadata voters; add a node to that rack first",
@@ -86,12 +91,14 @@ func chooseVotersFrom(
 ) []metadata.NodeID {
 	changed, meta := *image, *image.Meta
 	changed.Meta, meta.Replicas = &meta, slices.Clone(meta.Replicas)
+
 	for i, r := range meta.Replicas {
 		meta.Replicas[i].Role = metadata.Reader
 		if slices.Contains(voters, r.Node) {
 			meta.Replicas[i].Role = metadata.Voter
 		}
 	}
+
 	target := metadata.MetaVoters(eligibleNodeCount(image))
 	return chooseVoters(&changed, target, usable, func(metadata.Replica) bool { return false })
 }
@@ -101,6 +108,7 @@ func metaReplica(image *metadata.Image, id metadata.NodeID) (metadata.Replica, e
 	if image.Meta == nil || image.Nodes[id] == nil {
 		return metadata.Replica{}, protocol.Errorf(kerr.VoterNotFound, "node %d is not a member of the cluster", id)
 	}
+
 	for _, r := range image.Meta.Replicas {
 		if r.Node == id {
 			return r, nil
@@ -136,6 +144,7 @@ func withVoters(image *metadata.Image, voters []metadata.NodeID) metadata.AlterR
 			}
 		}
 	}
+
 	for _, r := range image.Meta.Replicas {
 		c.ExpectedReplicas = append(c.ExpectedReplicas, r.ID)
 	}
