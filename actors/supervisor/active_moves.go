@@ -113,11 +113,15 @@ func (m *activeMoves) addMove(to []metadata.NodeID, isRestore bool, remainingByt
 
 // canStart reports whether another move fits within l.
 func (m *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bool {
-	incoming := m.incoming
-	if reason == ReasonRestore {
-		incoming = m.restored
-	} else if m.moves >= l.Moves || m.remainingBytes > l.Bytes || m.pinned && reason.isOptional() {
-		return false
+	incoming := m.restored
+	if reason != ReasonRestore {
+		isAtLimit := m.moves >= l.Moves || m.remainingBytes > l.Bytes
+		yieldsToPinned := m.pinned && reason.isOptional()
+		if isAtLimit || yieldsToPinned {
+			return false
+		}
+		incoming = m.incoming
 	}
+
 	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool { return incoming[n] >= l.PerNode })
 }

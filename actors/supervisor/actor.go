@@ -114,7 +114,7 @@ func (a *Actor) Tick() { a.address.Send(&tickMsg{}) }
 
 // Place selects the nodes for r and calls done exactly once. Callbacks run sequentially in placement order. If each
 // callback proposes its command directly, every prefix of the metadata log is balanced.
-func (a *Actor) Place(r Request, done PlaceFunc) { a.address.Send(&placeMsg{r, done}) }
+func (a *Actor) Place(r Request, done PlaceFunc) { a.address.Send(&placeMsg{request: r, done: done}) }
 
 // Status returns the status from the last round, or nil if the node has not run a round as the current leader.
 // Node reachability is evaluated on each call, because the last round may be several seconds old.
@@ -165,7 +165,9 @@ func (a *Actor) handlePlace(image *metadata.Image, m *placeMsg) {
 		m.done(metadata.Command{}, nil, err)
 		return
 	}
-	m.done(*c, func() { a.address.Send(&releaseMsg{c}) }, nil)
+
+	release := func() { a.address.Send(&releaseMsg{command: c}) }
+	m.done(*c, release, nil)
 }
 
 // startRound collects reports in the background if a round is due.
@@ -182,7 +184,9 @@ func (a *Actor) startRound() {
 	}
 
 	if a.planner == nil {
-		a.planner, a.lastRound, a.idleImage = New(a.limits), time.Time{}, nil
+		a.planner = New(a.limits)
+		a.lastRound = time.Time{}
+		a.idleImage = nil
 	}
 
 	unchanged := a.idleImage == image && slices.Equal(a.idleNodes, a.moveTargets(image))
@@ -191,12 +195,13 @@ func (a *Actor) startRound() {
 	}
 
 	a.inRound = true
-	a.node.StartTask(func() { a.address.Send(&reportsMsg{a.node.Reports()}) })
+	a.node.StartTask(func() { a.address.Send(&reportsMsg{reports: a.node.Reports()}) })
 }
 
 // planRound runs the planner and commits its commands in the background.
 func (a *Actor) planRound(reports []Report) {
-	now, image := a.node.Now(), a.node.Image()
+	now := a.node.Now()
+	image := a.node.Image()
 	targets := a.moveTargets(image)
 	in := Input{
 		Image:    image,
@@ -219,8 +224,10 @@ func (a *Actor) planRound(reports []Report) {
 	a.status.Store(&out.Status)
 
 	a.idleImage = nil
-	if len(out.Commands)+len(out.Status.Planned)+len(out.Status.Running)+len(out.Status.Rejected) == 0 {
-		a.idleImage, a.idleNodes = image, targets
+	workItems := len(out.Commands) + len(out.Status.Planned) + len(out.Status.Running) + len(out.Status.Rejected)
+	if workItems == 0 {
+		a.idleImage = image
+		a.idleNodes = targets
 	}
 
 	a.node.StartTask(func() {
@@ -228,7 +235,7 @@ func (a *Actor) planRound(reports []Report) {
 		for _, r := range results {
 			a.logResult(r, out.Reasons)
 		}
-		a.address.Send(&committedMsg{results})
+		a.address.Send(&committedMsg{results: results})
 	})
 }
 

@@ -73,7 +73,8 @@ func (b *balancer) isUneven(load func(*planNode) int) bool {
 
 	lowest, highest := load(b.nodes[0]), 0
 	for _, n := range b.nodes {
-		lowest, highest = min(lowest, load(n)), max(highest, load(n))
+		lowest = min(lowest, load(n))
+		highest = max(highest, load(n))
 	}
 	return highest-lowest > 1
 }
@@ -127,12 +128,14 @@ func (b *balancer) balanceTotals(topics []*topicBalancer) {
 	edges := func(maxCost moveCost) edgeFunc {
 		return func(from, to *planNode) []hop {
 			t := hosted[from.index][maxCost].find(to, func(t *topicBalancer) bool {
-				return t.load(from) > t.load(to) && t.canReach(source{from, maxCost}, to)
+				return t.load(from) > t.load(to) && t.canReach(source{node: from, cost: maxCost}, to)
 			})
 			if t == nil {
 				return nil
 			}
-			return b.newSearch(t.load, t.edges(maxCost)).findPath(from, func(n *planNode) bool { return n == to })
+
+			isDestination := func(n *planNode) bool { return n == to }
+			return b.newSearch(t.load, t.edges(maxCost)).findPath(from, isDestination)
 		}
 	}
 
@@ -172,17 +175,17 @@ func (t *topicBalancer) edges(maxCost moveCost) edgeFunc {
 
 	return func(from, to *planNode) []hop {
 		for cost := range maxCost + 1 {
-			c := t.movable[source{from, cost}]
+			c := t.movable[source{node: from, cost: cost}]
 			if c == nil {
 				continue
 			}
 
 			p := c.find(to, func(p *planPartition) bool {
 				current, holds := t.cost(p, p.targetIndex(from.id))
-				return holds && current == cost && t.allows(hop{p, from, to})
+				return holds && current == cost && t.allows(hop{p: p, from: from, to: to})
 			})
 			if p != nil {
-				return []hop{{p, from, to}}
+				return []hop{{p: p, from: from, to: to}}
 			}
 		}
 		return nil
@@ -197,7 +200,7 @@ func (t *topicBalancer) enqueue(p *planPartition) {
 			continue
 		}
 
-		from := source{t.plan.byID[target.Node], cost}
+		from := source{node: t.plan.byID[target.Node], cost: cost}
 		if t.movable[from] == nil {
 			t.movable[from] = new(candidates[planPartition])
 		}

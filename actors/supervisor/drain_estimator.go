@@ -30,10 +30,11 @@ func (e *drainEstimator) estimate(nodes []NodeStatus, clock float64) {
 		work := float64(n.Drain.Bytes) + float64(n.Drain.Partitions)*moveOverheadBytes
 		start := e.starts[n.ID]
 		if work > start.work { // The drain is new, or leaders reported larger logs.
-			start = drainSample{work, clock}
+			start = drainSample{work: work, clock: clock}
 		}
-		starts[n.ID], n.Drain.Seconds = start, -1
+		starts[n.ID] = start
 
+		n.Drain.Seconds = -1
 		if done := start.work - work; done >= minDrainProgress*start.work {
 			n.Drain.Seconds = (clock - start.clock) * work / done
 		}

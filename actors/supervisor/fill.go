@@ -11,9 +11,14 @@ import (
 // node, like any existing replica. So does a replica whose node an operator chose.
 func (s *planState) redirectPendingReplicas(p *planPartition) {
 	for i, r := range p.current.Replicas {
-		rebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
-		if !s.longDown[r.Node] || !r.Pending || r.Reinstated || r.Role != metadata.Voter || rebuilt ||
-			p.targets[i].Node != r.Node || isOperatorTarget(p.current, r.Node) {
+		isStuck := s.longDown[r.Node] && r.Pending && !r.Reinstated && r.Role == metadata.Voter
+		if !isStuck {
+			continue
+		}
+
+		isRebuilt := slices.ContainsFunc(p.current.Leaving, func(l metadata.Replica) bool { return l.Node == r.Node })
+		isRetargeted := p.targets[i].Node != r.Node
+		if isRebuilt || isRetargeted || isOperatorTarget(p.current, r.Node) {
 			continue
 		}
 
@@ -31,8 +36,8 @@ func (s *planState) redirectPendingReplicas(p *planPartition) {
 // loss in the assignment, so that the leader replaces the voter without waiting for all new replicas.
 func (s *planState) markLostOrigin(p *planPartition) {
 	for _, r := range p.current.Leaving {
-		if r.Role == metadata.Voter && !r.Lost && s.image.IsReplicaLost(r) &&
-			s.image.CheckReplaceable(p.current, r.ID) == nil {
+		isNewlyLost := r.Role == metadata.Voter && !r.Lost && s.image.IsReplicaLost(r)
+		if isNewlyLost && s.image.CheckReplaceable(p.current, r.ID) == nil {
 			p.markChanged(ReasonRestore)
 		}
 	}
@@ -47,9 +52,14 @@ func isOperatorTarget(p *metadata.Partition, n metadata.NodeID) bool {
 // nil.
 func (s *planState) findDepartingVoterNode(p *planPartition) *planNode {
 	for _, r := range p.current.Leaving {
-		if h := s.byID[r.Node]; h != nil && h.available && r.Role == metadata.Voter && !s.image.IsReplicaLost(r) &&
-			!p.hasTargetOn(r.Node) {
-			return h
+		node := s.byID[r.Node]
+		if node == nil || !node.available {
+			continue
+		}
+
+		isIntactVoter := r.Role == metadata.Voter && !s.image.IsReplicaLost(r)
+		if isIntactVoter && !p.hasTargetOn(r.Node) {
+			return node
 		}
 	}
 	return nil
@@ -80,7 +90,9 @@ func (s *planState) addMissingVoters(p *planPartition) {
 // targetVoterCount returns the voter count requested at creation. Internal topics without one use
 // the configured count, internal, unless they are pinned.
 func targetVoterCount(image *metadata.Image, p *metadata.Partition, internal int) int {
-	if t := image.Topics[p.Topic]; p.TargetVoters == 0 && t != nil && t.Internal && !p.Pinned {
+	t := image.Topics[p.Topic]
+	isInternal := t != nil && t.Internal
+	if isInternal && p.TargetVoters == 0 && !p.Pinned {
 		return internal
 	}
 	return p.TargetVoters

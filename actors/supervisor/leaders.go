@@ -28,9 +28,13 @@ func (s *planState) balanceLeaders() {
 // hasIncomingReplica reports whether p has a planned or pending replica on a usable node.
 func (s *planState) hasIncomingReplica(p *planPartition) bool {
 	for i, t := range p.targets {
-		pending := func(r metadata.Replica) bool { return r.Node == t.Node && r.Pending }
-		if h := s.byID[t.Node]; h != nil && h.usable &&
-			(p.isNewTarget(i) || slices.ContainsFunc(p.current.Replicas, pending)) {
+		node := s.byID[t.Node]
+		if node == nil || !node.usable {
+			continue
+		}
+
+		isPending := func(r metadata.Replica) bool { return r.Node == t.Node && r.Pending }
+		if p.isNewTarget(i) || slices.ContainsFunc(p.current.Replicas, isPending) {
 			return true
 		}
 	}
@@ -48,14 +52,20 @@ func (leaderResource) cost(_ *planPartition, i int) (moveCost, bool) { return co
 
 // allows requires a voting follower that can lead without copying data.
 func (leaderResource) allows(h hop) bool {
-	p, i := h.p, h.p.targetIndex(h.to.id)
+	p := h.p
+	i := p.targetIndex(h.to.id)
+	isVotingFollower := i > 0 && p.targets[i].Role == metadata.Voter
+	if !isVotingFollower || !p.allowsOptionalMoves() {
+		return false
+	}
+
 	isNewPartition := len(p.current.Replicas) == 0
-	return i > 0 && p.allowsOptionalMoves() && p.targets[i].Role == metadata.Voter &&
-		(isNewPartition || !p.isNewTarget(i))
+	return isNewPartition || !p.isNewTarget(i)
 }
 
 func (leaderResource) apply(h hop) {
-	p, i := h.p, h.p.targetIndex(h.to.id)
+	p := h.p
+	i := p.targetIndex(h.to.id)
 	p.targets[0], p.targets[i] = p.targets[i], p.targets[0]
 	p.markChanged(ReasonLead)
 

@@ -19,12 +19,18 @@ func planMeta(
 	image *metadata.Image, usable func(metadata.NodeID) bool, longDown map[metadata.NodeID]bool,
 ) (Move, bool) {
 	meta := image.Meta
-	isStuckVoter := func(r metadata.Replica) bool {
-		return r.Pending && r.Role == metadata.Voter &&
-			(longDown[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r))
+	if meta == nil {
+		return Move{}, false
 	}
-	if meta == nil || meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, isStuckVoter) &&
-		hasAvailableQuorum(image, longDown, meta.VoterNodes()) {
+
+	isStuckVoter := func(r metadata.Replica) bool {
+		if !r.Pending || r.Role != metadata.Voter {
+			return false
+		}
+		return longDown[r.Node] || image.CheckNodeEligible(r.Node) != nil || image.IsReplicaLost(r)
+	}
+	isProgressing := meta.IsReconfiguring() && !slices.ContainsFunc(meta.Replicas, isStuckVoter)
+	if isProgressing && hasAvailableQuorum(image, longDown, meta.VoterNodes()) {
 		return Move{}, false
 	}
 
@@ -67,7 +73,10 @@ func metaMove(image *metadata.Image, voters []metadata.NodeID, isStuckVoter func
 		case isStuckVoter(r):
 			m.Reason = ReasonRedirect
 		}
-		changed = changed || slices.Contains(voters, r.Node) != (r.Role == metadata.Voter)
+
+		isVoter := r.Role == metadata.Voter
+		willVote := slices.Contains(voters, r.Node)
+		changed = changed || isVoter != willVote
 	}
 	return m, changed
 }
@@ -101,7 +110,9 @@ func chooseVoters(
 			candidates = append(candidates, r.Node)
 		}
 	}
-	return addFallbackVoters(image, spreadVoters(image, voters, candidates, n, usable), n, isHealthy, isStuckVoter)
+
+	voters = spreadVoters(image, voters, candidates, n, usable)
+	return addFallbackVoters(image, voters, n, isHealthy, isStuckVoter)
 }
 
 // addFallbackVoters extends voters toward n with existing members: first healthy voters that are
@@ -111,12 +122,14 @@ func addFallbackVoters(
 ) []metadata.NodeID {
 	isVoter := func(r metadata.Replica) bool { return r.Role == metadata.Voter && !isStuckVoter(r) }
 	leaving := func(r metadata.Replica) bool {
-		return isHealthy(r) && (isVoter(r) || r.Role == metadata.Reader && r.Pending)
+		isBeingDemoted := r.Role == metadata.Reader && r.Pending
+		return isHealthy(r) && (isVoter(r) || isBeingDemoted)
 	}
 
 	for _, matches := range []func(metadata.Replica) bool{leaving, isVoter, isStuckVoter} {
 		for _, r := range image.Meta.Replicas {
-			if image.Nodes[r.Node] != nil && len(voters) < n && matches(r) && !slices.Contains(voters, r.Node) {
+			canAdd := image.Nodes[r.Node] != nil && len(voters) < n
+			if canAdd && matches(r) && !slices.Contains(voters, r.Node) {
 				voters = append(voters, r.Node)
 			}
 		}
@@ -142,7 +155,9 @@ func spreadVoters(
 		} else {
 			replaced := 0 // in the fullest rack, an unusable voter or else the last voter
 			for i, v := range voters {
-				if order := byVotersInRack(v, voters[replaced]); order > 0 || order == 0 && usable(voters[replaced]) {
+				order := byVotersInRack(v, voters[replaced])
+				winsTie := order == 0 && usable(voters[replaced])
+				if order > 0 || winsTie {
 					replaced = i
 				}
 			}

@@ -50,16 +50,17 @@ func (l *clusterLoad) placePartitions(
 
 // selectTopic sets the per-topic counts of the nodes to those of the given partitions.
 func (l *clusterLoad) selectTopic(partitions []*metadata.Partition) {
-	for _, b := range l.nodes {
-		b.topicReplicas, b.topicLeaders = 0, 0
+	for _, node := range l.nodes {
+		node.topicReplicas = 0
+		node.topicLeaders = 0
 	}
 
 	for _, p := range partitions {
 		for i, r := range p.Replicas {
-			if b := l.byNode[r.Node]; b != nil {
-				b.topicReplicas++
+			if node := l.byNode[r.Node]; node != nil {
+				node.topicReplicas++
 				if i == 0 {
-					b.topicLeaders++
+					node.topicLeaders++
 				}
 			}
 		}
@@ -70,15 +71,17 @@ func (l *clusterLoad) selectTopic(partitions []*metadata.Partition) {
 // time can leave an imbalance that the planner would otherwise correct by copying data.
 func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 	s := &planState{byID: make(map[metadata.NodeID]*planNode)}
-	for _, b := range l.nodes {
-		s.addNode(&planNode{id: b.node, rack: b.rack, usable: b.usable, replicas: b.replicas, leaders: b.leaders})
+	for _, n := range l.nodes {
+		s.addNode(&planNode{id: n.node, rack: n.rack, usable: n.usable, replicas: n.replicas, leaders: n.leaders})
 	}
 
-	topic, empty := s.addTopic(false), new(metadata.Partition)
-	for i, b := range l.nodes {
-		topic.replicas[i], topic.leaders[i] = b.topicReplicas, b.topicLeaders
+	topic := s.addTopic(false)
+	for i, n := range l.nodes {
+		topic.replicas[i] = n.topicReplicas
+		topic.leaders[i] = n.topicLeaders
 	}
 
+	empty := new(metadata.Partition)
 	for _, nodes := range placement {
 		p := &planPartition{current: empty, topic: topic, stable: true}
 		for _, id := range nodes {
@@ -90,8 +93,9 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 	s.balanceReplicas()
 	s.balanceLeaders()
 
-	for i, b := range l.nodes {
-		b.replicas, b.leaders = s.nodes[i].replicas, s.nodes[i].leaders
+	for i, n := range l.nodes {
+		n.replicas = s.nodes[i].replicas
+		n.leaders = s.nodes[i].leaders
 	}
 	for i, p := range topic.partitions {
 		if !p.changed {
@@ -143,19 +147,19 @@ func newClusterLoad(image *metadata.Image, usable func(metadata.NodeID) bool) *c
 			continue
 		}
 
-		b := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
-		byNode[id] = b
-		l.nodes = append(l.nodes, b)
+		node := &nodeLoad{node: id, rack: image.Nodes[id].Rack, usable: usable(id)}
+		byNode[id] = node
+		l.nodes = append(l.nodes, node)
 	}
 
 	for _, t := range image.Topics {
 		for _, p := range t.Partitions {
 			l.countFollowers(p.Nodes(), 1)
 			for i, r := range p.Replicas {
-				if b := byNode[r.Node]; b != nil {
-					b.replicas++
+				if node := byNode[r.Node]; node != nil {
+					node.replicas++
 					if i == 0 {
-						b.leaders++
+						node.leaders++
 					}
 				}
 			}
@@ -176,15 +180,28 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			order := preferUsable(a, b)
 			if i == 0 {
-				return cmp.Or(order, cmp.Compare(a.topicLeaders, b.topicLeaders), cmp.Compare(a.leaders, b.leaders),
-					cmp.Compare(a.topicReplicas, b.topicReplicas), cmp.Compare(a.replicas, b.replicas),
-					cmp.Compare(a.node, b.node))
+				return cmp.Or(
+					order,
+					cmp.Compare(a.topicLeaders, b.topicLeaders),
+					cmp.Compare(a.leaders, b.leaders),
+					cmp.Compare(a.topicReplicas, b.topicReplicas),
+					cmp.Compare(a.replicas, b.replicas),
+					cmp.Compare(a.node, b.node),
+				)
 			}
-			return cmp.Or(order, cmp.Compare(racks[a.rack], racks[b.rack]),
-				cmp.Compare(a.topicReplicas, b.topicReplicas), cmp.Compare(a.replicas, b.replicas),
-				cmp.Compare(l.followerCounts[nodePair{nodes[0].node, a.node}],
-					l.followerCounts[nodePair{nodes[0].node, b.node}]), cmp.Compare(a.leaders, b.leaders),
-				cmp.Compare(a.node, b.node))
+
+			leader := nodes[0].node
+			followedByA := l.followerCounts[nodePair{first: leader, second: a.node}]
+			followedByB := l.followerCounts[nodePair{first: leader, second: b.node}]
+			return cmp.Or(
+				order,
+				cmp.Compare(racks[a.rack], racks[b.rack]),
+				cmp.Compare(a.topicReplicas, b.topicReplicas),
+				cmp.Compare(a.replicas, b.replicas),
+				cmp.Compare(followedByA, followedByB),
+				cmp.Compare(a.leaders, b.leaders),
+				cmp.Compare(a.node, b.node),
+			)
 		}, taken)
 
 		taken[best.node] = true
@@ -204,10 +221,10 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 // orderFollowers sorts followers so that the leader's least used failover node comes first.
 // Otherwise one node could inherit all partitions of a failed node.
 func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
-	first := nodes[0].node
+	leader := nodes[0].node
+	failovers := func(n *nodeLoad) int { return l.failoverCounts[nodePair{first: leader, second: n.node}] }
 	slices.SortStableFunc(nodes[1:], func(a, b *nodeLoad) int {
-		return cmp.Or(preferUsable(a, b),
-			cmp.Compare(l.failoverCounts[nodePair{first, a.node}], l.failoverCounts[nodePair{first, b.node}]))
+		return cmp.Or(preferUsable(a, b), cmp.Compare(failovers(a), failovers(b)))
 	})
 
 	ids := make([]metadata.NodeID, len(nodes))
@@ -222,11 +239,12 @@ func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
 // countFollowers adds delta to the failover and follower counts of one partition's nodes.
 func (l *clusterLoad) countFollowers(nodes []metadata.NodeID, delta int) {
 	for i, n := range nodes {
+		pair := nodePair{first: nodes[0], second: n}
 		if i == 1 {
-			l.failoverCounts[nodePair{nodes[0], n}] += delta
+			l.failoverCounts[pair] += delta
 		}
 		if i > 0 {
-			l.followerCounts[nodePair{nodes[0], n}] += delta
+			l.followerCounts[pair] += delta
 		}
 	}
 }

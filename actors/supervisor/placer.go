@@ -87,7 +87,8 @@ func (p *Placer) Place(
 	}
 
 	p.reserved = append(p.reserved, c)
-	if !p.markCounted(c) {
+	counted := p.markCounted(c)
+	if !counted {
 		p.image = nil // load includes a command that will be rejected
 	}
 	return c, nil
@@ -114,9 +115,12 @@ func (p *Placer) refresh(image *metadata.Image, preferred func(metadata.NodeID) 
 		return
 	}
 
-	p.image, p.load, p.counted = image, newClusterLoad(image, preferred), make(map[target]bool)
+	p.image = image
+	p.load = newClusterLoad(image, preferred)
+	p.counted = make(map[target]bool)
 	for _, c := range p.reserved {
-		if p.markCounted(c) {
+		counted := p.markCounted(c)
+		if counted {
 			p.load.addCommand(image, c)
 		}
 	}
@@ -135,7 +139,7 @@ func (p *Placer) markCounted(c *metadata.Command) bool {
 }
 
 // pendingTarget returns the target of c and reports whether c can still be applied to image.
-func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pending bool) {
+func pendingTarget(image *metadata.Image, c *metadata.Command) (object target, pending bool) {
 	switch {
 	case c.CreateTopic != nil:
 		return target{name: c.CreateTopic.Name}, image.Topics[c.CreateTopic.Name] == nil
@@ -153,7 +157,8 @@ func pendingTarget(image *metadata.Image, c *metadata.Command) (_ target, pendin
 }
 
 // buildCommand selects the nodes for r and adds the new replicas to l.
-func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (_ *metadata.Command, err error) {
+func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (*metadata.Command, error) {
+	var err error
 	switch {
 	case r.CreateTopic != nil:
 		c := *r.CreateTopic
@@ -222,8 +227,8 @@ func (l *clusterLoad) addCommand(image *metadata.Image, c *metadata.Command) {
 		existing := image.RaftGroup(c.AlterReplicas.RaftGroup).Replicas
 		for _, t := range c.AlterReplicas.Targets {
 			exists := slices.ContainsFunc(existing, func(r metadata.Replica) bool { return r.Node == t.Node })
-			if b := l.byNode[t.Node]; b != nil && !exists {
-				b.replicas++
+			if node := l.byNode[t.Node]; node != nil && !exists {
+				node.replicas++
 			}
 		}
 	}
@@ -234,10 +239,10 @@ func (l *clusterLoad) addPartitions(placement [][]metadata.NodeID) {
 	for _, nodes := range placement {
 		l.countFollowers(nodes, 1)
 		for i, id := range nodes {
-			if b := l.byNode[id]; b != nil {
-				b.replicas++
+			if node := l.byNode[id]; node != nil {
+				node.replicas++
 				if i == 0 {
-					b.leaders++
+					node.leaders++
 				}
 			}
 		}

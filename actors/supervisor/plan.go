@@ -194,7 +194,7 @@ type planPartition struct {
 }
 
 func newPlanState(in planInput) *planState {
-	image, usable := in.image, in.usable
+	image := in.image
 	s := &planState{image: image, longDown: in.longDown, byID: make(map[metadata.NodeID]*planNode)}
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		n := image.Nodes[id]
@@ -202,9 +202,9 @@ func newPlanState(in planInput) *planState {
 			continue
 		}
 
-		h := &planNode{id: id, rack: n.Rack, available: usable(id), inCooldown: in.cooldown[id]}
-		h.usable = h.available && !image.IsCordoned(id)
-		s.addNode(h)
+		node := &planNode{id: id, rack: n.Rack, available: in.usable(id), inCooldown: in.cooldown[id]}
+		node.usable = node.available && !image.IsCordoned(id)
+		s.addNode(node)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
@@ -220,10 +220,10 @@ func newPlanState(in planInput) *planState {
 
 			for i, r := range current.Replicas {
 				p.targets = append(p.targets, metadata.Target{Node: r.Node, Role: r.Role})
-				if h := s.byID[r.Node]; h != nil {
-					h.addReplicas(p, 1)
+				if node := s.byID[r.Node]; node != nil {
+					node.addReplicas(p, 1)
 					if i == 0 {
-						h.addLeaders(p, 1)
+						node.addLeaders(p, 1)
 					}
 				}
 			}
@@ -271,7 +271,8 @@ func (p *planPartition) isReverted() bool {
 // markChanged marks p as modified. Only the first reason is recorded.
 func (p *planPartition) markChanged(reason Reason) {
 	if !p.changed {
-		p.changed, p.reason = true, reason
+		p.changed = true
+		p.reason = reason
 	}
 }
 
@@ -279,12 +280,14 @@ func (p *planPartition) markChanged(reason Reason) {
 // nodes.
 func (s *planState) replaceLostAndDraining(p *planPartition) {
 	for i, r := range p.current.Replicas {
-		h := s.byID[r.Node]
-		n := s.image.Nodes[r.Node]
+		eligible := s.byID[r.Node]
+		registered := s.image.Nodes[r.Node]
+		isBeingReplaced := registered != nil && registered.State == metadata.Replacing
+
 		switch {
-		case h != nil && h.available && s.image.IsReplicaLost(r):
+		case eligible != nil && eligible.available && s.image.IsReplicaLost(r):
 			p.markChanged(ReasonRestore)
-		case h == nil && (n == nil || n.State != metadata.Replacing):
+		case eligible == nil && !isBeingReplaced:
 			if to := s.selectDestination(p, i); to != nil && !s.awaitsBetterRack(p, i, to) {
 				s.moveTarget(p, i, to, ReasonDrain)
 			}
@@ -314,11 +317,20 @@ func (s *planState) moveTarget(p *planPartition, i int, to *planNode, reason Rea
 // cooldown, then unused racks, then fewer replicas of the topic, then fewer replicas in total.
 func (s *planState) selectDestination(p *planPartition, i int) *planNode {
 	var best *planNode
-	for _, h := range s.nodes {
+	for _, node := range s.nodes {
+		if !node.usable || p.hasTargetOn(node.id) {
+			continue
+		}
+
 		switch {
-		case !h.usable || p.hasTargetOn(h.id) || best != nil && h.inCooldown && !best.inCooldown:
-		case best == nil || best.inCooldown && !h.inCooldown || s.compareDestinations(p, i, h, best) < 0:
-			best = h
+		case best == nil:
+			best = node
+		case node.inCooldown != best.inCooldown:
+			if best.inCooldown {
+				best = node
+			}
+		case s.compareDestinations(p, i, node, best) < 0:
+			best = node
 		}
 	}
 	return best

@@ -17,7 +17,7 @@ type rackPeers struct {
 func (s *planState) countRackPeers(p *planPartition, i int, n *planNode) (peers rackPeers) {
 	votes := i == len(p.targets) || p.targets[i].Role == metadata.Voter
 	for j, t := range p.targets {
-		if h := s.byID[t.Node]; j != i && h != nil && h.rack == n.rack {
+		if node := s.byID[t.Node]; j != i && node != nil && node.rack == n.rack {
 			peers.replicas++
 			if votes && t.Role == metadata.Voter {
 				peers.voters++
@@ -34,8 +34,8 @@ func (s *planState) compareRacks(p *planPartition, i int, a, b *planNode) int {
 		return 0
 	}
 
-	x, y := s.countRackPeers(p, i, a), s.countRackPeers(p, i, b)
-	return cmp.Or(cmp.Compare(x.voters, y.voters), cmp.Compare(x.replicas, y.replicas))
+	peersOnA, peersOnB := s.countRackPeers(p, i, a), s.countRackPeers(p, i, b)
+	return cmp.Or(cmp.Compare(peersOnA.voters, peersOnB.voters), cmp.Compare(peersOnA.replicas, peersOnB.replicas))
 }
 
 // separatesVoters reports whether target i shares its rack with fewer voters on node a than on node b.
@@ -52,12 +52,13 @@ func (s *planState) spreadAcrossRacks(p *planPartition) {
 	for i := range slices.Backward(p.targets) { // Move followers before the leader.
 		s.swapWithReader(p, i)
 
-		h := s.byID[p.targets[i].Node]
-		if h == nil || !h.usable || s.countRackPeers(p, i, h).replicas == 0 {
+		from := s.byID[p.targets[i].Node]
+		if from == nil || !from.usable || s.countRackPeers(p, i, from).replicas == 0 {
 			continue
 		}
 
-		if to := s.selectDestination(p, i); to != nil && !to.inCooldown && s.compareRacks(p, i, to, h) < 0 {
+		to := s.selectDestination(p, i)
+		if to != nil && !to.inCooldown && s.compareRacks(p, i, to, from) < 0 {
 			s.moveTarget(p, i, to, ReasonSpread)
 		}
 	}
@@ -72,7 +73,8 @@ func (s *planState) swapWithReader(p *planPartition, i int) {
 		}
 
 		from, to := s.byID[p.targets[i].Node], s.byID[t.Node]
-		if from == nil || to == nil || !from.usable || !to.usable || !s.separatesVoters(p, i, to, from) {
+		bothUsable := from != nil && to != nil && from.usable && to.usable
+		if !bothUsable || !s.separatesVoters(p, i, to, from) {
 			continue
 		}
 
@@ -97,6 +99,7 @@ func (s *planState) awaitsBetterRack(p *planPartition, i int, to *planNode) bool
 
 	return slices.ContainsFunc(s.nodes, func(n *planNode) bool {
 		isFree := n.id == p.targets[i].Node || !p.hasTargetOn(n.id)
-		return isFree && !n.available && !s.image.IsCordoned(n.id) && s.separatesVoters(p, i, n, to)
+		mayReturn := !n.available && !s.image.IsCordoned(n.id)
+		return isFree && mayReturn && s.separatesVoters(p, i, n, to)
 	})
 }

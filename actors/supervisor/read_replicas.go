@@ -80,7 +80,8 @@ func (l *clusterLoad) placeReadReplicas(
 				p.Topic, p.Index, p.ReplicationFactor(), len(l.nodes), len(l.nodes)-p.ReplicationFactor(), n)
 		}
 
-		taken[best.node], unchanged = true, false
+		unchanged = false
+		taken[best.node] = true
 		racks[best.rack]++
 		best.replicas++
 		targets = append(targets, metadata.Target{Node: best.node, Role: metadata.Reader})

@@ -35,8 +35,8 @@ func (replicaResource) cost(p *planPartition, i int) (moveCost, bool) {
 
 func (r replicaResource) allows(h hop) bool {
 	i := h.p.targetIndex(h.from.id)
-	return !h.to.inCooldown && (h.p.allowsOptionalMoves() || h.p.isNewTarget(i)) &&
-		r.plan.canPlaceTarget(h.p, i, h.from, h.to)
+	mayMove := h.p.allowsOptionalMoves() || h.p.isNewTarget(i)
+	return mayMove && !h.to.inCooldown && r.plan.canPlaceTarget(h.p, i, h.from, h.to)
 }
 
 func (r replicaResource) apply(h hop) {

@@ -74,7 +74,7 @@ func (s *pathSearch) findPath(from *planNode, isGoal func(*planNode) bool) []hop
 
 			s.visited[to.index] = true
 			if s.load(to) > 0 {
-				queue = append(queue, step{to, slices.Concat(at.path, hops)})
+				queue = append(queue, step{node: to, path: slices.Concat(at.path, hops)})
 			}
 		}
 	}

@@ -31,7 +31,7 @@ type movePosition struct {
 
 // update advances the timers by one round. A throttled move can wait for any time without being
 // stalled.
-func (t *stallTracker) update(in Input, m *transferTracker) {
+func (t *stallTracker) update(in Input, transfers *transferTracker) {
 	downSeconds := make(map[metadata.NodeID]float64)
 	for id := range in.Image.Nodes {
 		if !in.Usable(id) {
@@ -45,14 +45,17 @@ func (t *stallTracker) update(in Input, m *transferTracker) {
 			continue
 		}
 
-		now := moveProgress{position: m.positionOf(p)}
-		if before, known := t.moves[p.RaftGroup]; known && before.position == now.position && !in.Image.IsThrottled(p) {
+		now := moveProgress{position: transfers.positionOf(p)}
+		before, known := t.moves[p.RaftGroup]
+		isUnchanged := known && before.position == now.position
+		if isUnchanged && !in.Image.IsThrottled(p) {
 			now.seconds = before.seconds + in.Seconds
 		}
 		moves[p.RaftGroup] = now
 	}
 
-	t.downSeconds, t.moves = downSeconds, moves
+	t.downSeconds = downSeconds
+	t.moves = moves
 }
 
 // positionOf returns the current position of the reassignment of p.
@@ -101,9 +104,10 @@ func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 		return fmt.Sprintf("no quorum available among the %d current voters", len(voters))
 	}
 
-	to := slices.DeleteFunc(slices.Clone(p.Replicas), func(r metadata.Replica) bool { return r.Role != metadata.Voter })
-	if !hasUsableQuorum(in, to) {
-		return fmt.Sprintf("no quorum available among the %d target voters", len(to))
+	isNonVoter := func(r metadata.Replica) bool { return r.Role != metadata.Voter }
+	targets := slices.DeleteFunc(slices.Clone(p.Replicas), isNonVoter)
+	if !hasUsableQuorum(in, targets) {
+		return fmt.Sprintf("no quorum available among the %d target voters", len(targets))
 	}
 
 	if stalledFor := s.stalls.moves[p.RaftGroup].seconds; stalledFor >= s.limits.StallSeconds {
@@ -152,20 +156,25 @@ func commandKey(c metadata.Command) string {
 // retried with exponential backoff, so that they neither fill the metadata log nor block other
 // commands.
 func (s *Supervisor) RecordResult(c metadata.Command, rejection error) {
-	k := commandKey(c)
+	key := commandKey(c)
 	if rejection == nil {
-		delete(s.backoffs, k)
+		delete(s.backoffs, key)
 		return
 	}
 
-	pause := min(maxBackoffSeconds, max(minBackoffSeconds, 2*s.backoffs[k].pause))
-	s.backoffs[k] = commandBackoff{command: c, reason: rejection.Error(), until: s.clock + pause, pause: pause}
+	pause := min(maxBackoffSeconds, max(minBackoffSeconds, 2*s.backoffs[key].pause))
+	s.backoffs[key] = commandBackoff{
+		command: c,
+		reason:  rejection.Error(),
+		until:   s.clock + pause,
+		pause:   pause,
+	}
 }
 
 // isInBackoff reports whether c must wait before its next attempt.
 func (s *Supervisor) isInBackoff(c metadata.Command) bool {
-	h, ok := s.backoffs[commandKey(c)]
-	return ok && s.clock < h.until
+	backoff, ok := s.backoffs[commandKey(c)]
+	return ok && s.clock < backoff.until
 }
 
 // pruneBackoffs deletes long-expired backoff state.
@@ -176,8 +185,8 @@ func (s *Supervisor) pruneBackoffs() {
 // rejectedChanges lists the recently rejected commands, sorted by key.
 func (s *Supervisor) rejectedChanges() (all []RejectedChange) {
 	for _, k := range slices.Sorted(maps.Keys(s.backoffs)) {
-		h := s.backoffs[k]
-		all = append(all, RejectedChange{Subject: k, Reason: h.reason, Seconds: max(0, h.until-s.clock)})
+		backoff := s.backoffs[k]
+		all = append(all, RejectedChange{Subject: k, Reason: backoff.reason, Seconds: max(0, backoff.until-s.clock)})
 	}
 	return all
 }

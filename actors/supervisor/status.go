@@ -149,8 +149,11 @@ func newNodeStatus(in Input, n *metadata.Node) *NodeStatus {
 		return s
 	}
 	for _, r := range in.Image.Meta.Replicas {
+		if r.Node != n.ID {
+			continue
+		}
+
 		switch {
-		case r.Node != n.ID:
 		case r.Role == metadata.Voter && !r.Pending:
 			s.Meta = "voter"
 		default:
@@ -179,8 +182,9 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 	}
 
 	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
-		m.Done, m.WaitReason, m.RejectedChanges =
-			s.transfers.completedFraction(r, pendingReplicas(p)), r.WaitReason, r.RejectedChanges
+		m.Done = s.transfers.completedFraction(r, pendingReplicas(p))
+		m.WaitReason = r.WaitReason
+		m.RejectedChanges = r.RejectedChanges
 	}
 	return m
 }

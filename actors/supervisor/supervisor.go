@@ -139,7 +139,8 @@ func (s *Supervisor) RunRound(in Input) Output {
 	s.planned = nil
 	for i, m := range moves {
 		if slices.Contains(started, i) {
-			out.Commands, out.Reasons[m.RaftGroup] = append(out.Commands, m.command()), m.Reason
+			out.Commands = append(out.Commands, m.command())
+			out.Reasons[m.RaftGroup] = m.Reason
 			s.startCooldowns(in.Image, m)
 		} else {
 			s.planned = append(s.planned, m)
@@ -157,9 +158,8 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 	current := planDependencies(in, longDown)
 	stale := func(m Move) bool {
 		p := in.Image.RaftGroup(m.RaftGroup)
-		return p == nil ||
-			!slices.EqualFunc(m.ExpectedReplicas, p.Replicas,
-				func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID })
+		hasID := func(id storage.ReplicaID, r metadata.Replica) bool { return id == r.ID }
+		return p == nil || !slices.EqualFunc(m.ExpectedReplicas, p.Replicas, hasID)
 	}
 
 	if len(s.planned) > 0 && slices.Equal(s.dependencies, current) && !slices.ContainsFunc(s.planned, stale) {
@@ -167,14 +167,27 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 	}
 
 	s.dependencies = current
-	return computePlan(planInput{in.Image, in.Usable, longDown, s.nodesInCooldown(), in.Internal})
+	return computePlan(planInput{
+		image:    in.Image,
+		usable:   in.Usable,
+		longDown: longDown,
+		cooldown: s.nodesInCooldown(),
+		internal: in.Internal,
+	})
 }
 
 func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDependency) {
 	for _, id := range slices.Sorted(maps.Keys(in.Image.Nodes)) {
 		n := in.Image.Nodes[id]
 		all = append(all, planDependency{
-			uint64(id), true, n.Incarnation, n.State, n.Rack, in.Usable(id), longDown[id], 0, in.Image.IsCordoned(id),
+			id:          uint64(id),
+			node:        true,
+			incarnation: n.Incarnation,
+			state:       n.State,
+			rack:        n.Rack,
+			usable:      in.Usable(id),
+			longDown:    longDown[id],
+			frozen:      in.Image.IsCordoned(id),
 		})
 	}
 
@@ -202,7 +215,10 @@ func (m *Move) command() metadata.Command {
 
 // selectMovesToStart returns the indexes of the moves that the limits and backoffs allow.
 func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) {
-	unthrottled, throttled, reordered := s.countActiveMoves(in, false), s.countActiveMoves(in, true), 0
+	unthrottled := s.countActiveMoves(in, false)
+	throttled := s.countActiveMoves(in, true)
+	reordered := 0
+
 	for i, m := range moves {
 		if s.isInBackoff(m.command()) {
 			continue
@@ -216,7 +232,8 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 			continue
 		}
 
-		p, to := in.Image.RaftGroup(m.RaftGroup), m.destinationNodes(in.Image)
+		p := in.Image.RaftGroup(m.RaftGroup)
+		to := m.destinationNodes(in.Image)
 		cost, isSmall := s.smallRestoreCost(in, p, to, s.transfers.logBytes(m.RaftGroup))
 		if m.Reason == ReasonRestore && isSmall {
 			if unthrottled.canStartSmallRestore(s.limits, to, cost) {
@@ -243,9 +260,8 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 func (m *Move) destinationNodes(image *metadata.Image) (nodes []metadata.NodeID) {
 	p := image.RaftGroup(m.RaftGroup)
 	for _, t := range m.Targets {
-		if !slices.ContainsFunc(p.Members(), func(r metadata.Replica) bool {
-			return r.Node == t.Node && !image.IsReplicaLost(r)
-		}) {
+		isIntactOnTarget := func(r metadata.Replica) bool { return r.Node == t.Node && !image.IsReplicaLost(r) }
+		if !slices.ContainsFunc(p.Members(), isIntactOnTarget) {
 			nodes = append(nodes, t.Node)
 		}
 	}

@@ -21,7 +21,8 @@ const rateSmoothing = 0.3
 // previous report.
 func (t *transferTracker) update(in Input) {
 	if t.reports == nil {
-		t.reports, t.snapshotIndex = make(map[storage.RaftGroupID]Report), make(map[storage.ReplicaID]uint64)
+		t.reports = make(map[storage.RaftGroupID]Report)
+		t.snapshotIndex = make(map[storage.ReplicaID]uint64)
 	}
 
 	t.storeReports(in)
@@ -31,9 +32,10 @@ func (t *transferTracker) update(in Input) {
 		}
 	}
 
-	got := make(map[storage.ReplicaID]int64)
-	t.remaining, t.totalRemaining = make(map[storage.RaftGroupID]int64), 0
-	received := int64(0)
+	bytesByReplica := make(map[storage.ReplicaID]int64)
+	t.remaining = make(map[storage.RaftGroupID]int64)
+	t.totalRemaining = 0
+	newBytes := int64(0)
 	for p := range allPartitions(in.Image) {
 		r, reported := t.reports[p.RaftGroup]
 		if !reported || !p.IsReconfiguring() {
@@ -41,18 +43,18 @@ func (t *transferTracker) update(in Input) {
 		}
 
 		for _, id := range pendingReplicas(p) {
-			got[id] = int64(t.completedFraction(r, []storage.ReplicaID{id}) * float64(r.Bytes))
+			bytesByReplica[id] = int64(t.completedFraction(r, []storage.ReplicaID{id}) * float64(r.Bytes))
 			if before, known := t.received[id]; known {
-				received += max(0, got[id]-before)
+				newBytes += max(0, bytesByReplica[id]-before)
 			}
-			t.remaining[p.RaftGroup] += r.Bytes - got[id]
+			t.remaining[p.RaftGroup] += r.Bytes - bytesByReplica[id]
 		}
 		t.totalRemaining += t.remaining[p.RaftGroup]
 	}
-	t.received = got
+	t.received = bytesByReplica
 
 	if in.Seconds > 0 {
-		t.rate += rateSmoothing * (float64(received)/in.Seconds - t.rate)
+		t.rate += rateSmoothing * (float64(newBytes)/in.Seconds - t.rate)
 	}
 }
 
@@ -63,8 +65,8 @@ func (t *transferTracker) storeReports(in Input) {
 		if r.SnapshotProgress == nil {
 			t.reports[r.RaftGroup] = r
 		} else {
-			t.snapshotIndex[r.SnapshotProgress.Replica] = max(t.snapshotIndex[r.SnapshotProgress.Replica],
-				r.SnapshotProgress.Upto)
+			progress := r.SnapshotProgress
+			t.snapshotIndex[progress.Replica] = max(t.snapshotIndex[progress.Replica], progress.Upto)
 		}
 	}
 
@@ -94,11 +96,11 @@ func (t *transferTracker) completedFraction(r Report, members []storage.ReplicaI
 			}
 		}
 
-		at := 0.0
+		fraction := 0.0
 		if r.Last > r.Start {
-			at = min(1, float64(upto-r.Start)/float64(r.Last-r.Start))
+			fraction = min(1, float64(upto-r.Start)/float64(r.Last-r.Start))
 		}
-		slowest = min(slowest, at)
+		slowest = min(slowest, fraction)
 	}
 	return slowest
 }

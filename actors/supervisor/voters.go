@@ -23,7 +23,8 @@ func AddVoter(
 		return metadata.AlterReplicas{}, err
 	}
 
-	target, voters := metadata.MetaVoters(eligibleNodeCount(image)), []metadata.NodeID{id}
+	target := metadata.MetaVoters(eligibleNodeCount(image))
+	voters := []metadata.NodeID{id}
 	for _, v := range image.Meta.Replicas {
 		if v.Role == metadata.Voter && image.Nodes[v.Node] != nil && image.Nodes[v.Node].AcceptsReplicas() {
 			voters = append(voters, v.Node)
@@ -89,8 +90,11 @@ func RemoveVoter(
 func chooseVotersFrom(
 	image *metadata.Image, voters []metadata.NodeID, usable func(metadata.NodeID) bool,
 ) []metadata.NodeID {
-	changed, meta := *image, *image.Meta
-	changed.Meta, meta.Replicas = &meta, slices.Clone(meta.Replicas)
+	// Images are shared and immutable, so change copies.
+	meta := *image.Meta
+	meta.Replicas = slices.Clone(meta.Replicas)
+	changed := *image
+	changed.Meta = &meta
 
 	for i, r := range meta.Replicas {
 		meta.Replicas[i].Role = metadata.Reader
