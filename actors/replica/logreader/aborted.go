@@ -20,10 +20,12 @@ func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.A
 	if err != nil || len(chunks) == 0 || len(readLog.src.Aborted) == 0 {
 		return chunks, nil, err
 	}
+
 	if offset < readLog.src.AbortedFrom {
 		aborted, err := readLog.scanForAborted(chunks, limits.Class)
 		return chunks, aborted, err
 	}
+
 	return chunks, partition.Overlapping(readLog.src.Aborted, offset,
 		ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})), nil
 }
@@ -49,6 +51,7 @@ func (l *Log) scanForAborted(chunks []Chunk, class iosched.Class) ([]partition.A
 		if next < readLog.LocalStart() { // The newer log no longer tracks these transactions.
 			return nil, l.toKafkaError(storage.ErrOutOfRange)
 		}
+
 		l, next = readLog, ForEachBatch(more, t.AddTrailingBatch)
 	}
 	return t.Aborted(l.src.Aborted), nil

@@ -54,12 +54,14 @@ func (c *batchCollector) releaseSparseBuffers() {
 	if b == nil {
 		return
 	}
+
 	if 2*c.aliasedBytes < b.AllocatedSince(c.mark) {
 		for i := c.chunksAtMark; i < len(c.out) && c.aliasedBytes > 0; i++ {
 			c.out[i] = bytes.Clone(c.out[i])
 		}
 		b.Rewind(c.mark)
 	}
+
 	c.mark = b.Mark()
 	c.chunksAtMark = len(c.out)
 	c.aliasedBytes = 0
@@ -79,6 +81,7 @@ func (c *batchCollector) addBatches(all []byte) bool {
 			c.full = true
 			return false
 		}
+
 		switch {
 		case b.NextOffset() <= c.offset:
 			begin += len(b)
@@ -102,6 +105,7 @@ func (c *batchCollector) addBatches(all []byte) bool {
 		}
 		rest = after
 	}
+
 	if end > begin {
 		c.out = append(c.out, c.sliceChunk(all, begin, end))
 	}

@@ -20,6 +20,7 @@ func (l *Log) ReadForConsumer(
 ) (chunks []Chunk, aborted []partition.Aborted, err error) {
 	limits.skipEmpty = true
 	limits.Class = iosched.Fetch
+
 	for next := offset; ; {
 		if committed {
 			chunks, aborted, err = l.ReadCommitted(next, limits)
@@ -29,6 +30,7 @@ func (l *Log) ReadForConsumer(
 		if err != nil || !IsGap(chunks) {
 			return chunks, aborted, err
 		}
+
 		if next = batch.Batch(chunks[0]).NextOffset(); next >= limits.Upto {
 			end := min(limits.Upto, offset+maxGapOffsets)
 			return []Chunk{Chunk(batch.Empty(offset, end, l.EpochOf(end-1)))}, nil, nil

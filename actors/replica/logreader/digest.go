@@ -18,12 +18,14 @@ func (l *Log) Digest() (applied uint64, hash string, err error) {
 	if err != nil {
 		return 0, "", err
 	}
+
 	for index <= l.src.Applied {
 		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, l.src.Applied+1, 1<<20,
 			storage.ReadOptions{Class: iosched.Scrub})
 		if err != nil {
 			return 0, "", err
 		}
+
 		for _, e := range entries {
 			var head [24]byte
 			binary.BigEndian.PutUint64(head[:], e.GetIndex())

@@ -23,13 +23,16 @@ func (l *Log) scanExpired(plan partition.ExpiryRange) (partition.ExpiryRange, er
 	if l.src.Replica == 0 || l.LocalStart() > l.LogStart {
 		return partition.ExpiryRange{}, nil
 	}
+
 	at, err := l.seekTimestamp(plan.Cutoff)
 	if err != nil {
 		return partition.ExpiryRange{}, err
 	}
+
 	// The offsets in a compaction gap have an unknown age, so the scan must include the last batch before the gap.
 	at.compacted = max(0, at.compacted-1)
 	end, scanned := plan.From, 0
+
 	err = l.scanBatches(at, nil, func(b batch.Batch) (bool, error) {
 		if b.BaseOffset() > l.src.Cleaned.Upto {
 			end = max(end, b.BaseOffset())
@@ -37,10 +40,12 @@ func (l *Log) scanExpired(plan partition.ExpiryRange) (partition.ExpiryRange, er
 		if b.NextOffset() > plan.From && b.MaxTimestamp() >= plan.Cutoff {
 			return false, nil
 		}
+
 		end = max(end, b.NextOffset())
 		scanned += len(b)
 		return end < plan.To && scanned < maxExpiryScanBytes, nil
 	})
+
 	plan.To = min(plan.To, end)
 	return plan, err
 }

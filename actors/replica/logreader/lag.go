@@ -14,11 +14,13 @@ import (
 func (l *Log) NextPending(ctx context.Context, offset int64) (lag.Next, error) {
 	uncounted := *l
 	uncounted.src.Counter = nil
+
 	search := lag.NewSearch(offset, l.HighWatermark)
 	for !search.Done() {
 		if err := ctx.Err(); err != nil {
 			return lag.Next{}, err
 		}
+
 		page, err := uncounted.readPage(search.NextRead())
 		if err != nil {
 			return lag.Next{}, err
@@ -38,6 +40,7 @@ func (l *Log) readPage(r lag.Read) (page lag.Page, err error) {
 	} else {
 		chunks, err = l.Read(r.Offset, limits)
 	}
+
 	page.Stable = l.LastStable
 	ForEachBatch(chunks, func(b batch.Batch) { page.Batches = append(page.Batches, b) })
 	for _, a := range aborted {

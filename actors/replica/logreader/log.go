@@ -139,6 +139,7 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 	if offset >= limits.Upto || l.src.Replica == 0 {
 		return nil, l, nil
 	}
+
 	r := &batchCollector{offset: offset, limits: limits}
 	if offset < l.LocalStart() {
 		if err := l.readRemote(r); err != nil {
@@ -146,6 +147,7 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		}
 		return r.result(), l, nil
 	}
+
 	at := l.findTailChunk(offset)
 	if m != nil {
 		m.CountRead(at >= 0)
@@ -158,12 +160,14 @@ func (l *Log) read(offset int64, limits Limits, m ReadCounter) ([]Chunk, *Log, e
 		}
 		return r.result(), l, nil
 	}
+
 	if err := l.WithClass(limits.Class).readStore(offset, r); err != nil {
 		if newest := l.newerLogForRetry(err); newest != nil {
 			return newest.read(offset, limits, m)
 		}
 		return nil, l, l.toKafkaError(err)
 	}
+
 	if len(r.out) == 0 && !r.full && r.skippedTo == 0 {
 		hole, err := l.emptyBatchForGap(offset, limits.Upto)
 		return hole, l, err
@@ -187,6 +191,7 @@ func (l *Log) newerLogForRetry(err error) *Log {
 	if l.shared == nil || !errors.Is(err, storage.ErrOutOfRange) {
 		return nil
 	}
+
 	if newest := l.shared.newest.Load(); newest != l {
 		return newest
 	}

@@ -8,6 +8,7 @@ func (l *Log) ObsoleteIndex() (uint64, error) {
 	live := l.src.First
 	offset := max(l.LocalStart(), l.src.Cleaned.Upto) // first live record that is not compacted
 	retained := l.src.Cleaned.Retained
+
 	switch {
 	case offset > 0 && offset < l.HighWatermark:
 		beyond := func(h partition.Header) bool { return h.BaseOffset > offset }
@@ -16,6 +17,7 @@ func (l *Log) ObsoleteIndex() (uint64, error) {
 		if err != nil || !ok || beyond(h) {
 			return 0, err
 		}
+
 		if live, err = l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, beyond); err != nil {
 			return 0, err
 		}
@@ -25,6 +27,7 @@ func (l *Log) ObsoleteIndex() (uint64, error) {
 	case len(retained) > 0:
 		live = retained[0].Index
 	}
+
 	if live <= l.src.First {
 		return 0, nil
 	}

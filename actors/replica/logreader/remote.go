@@ -58,6 +58,7 @@ func (l *Log) findSegment(offset int64, a remotecache.Access) (remotelog.Ref, *r
 	if cache == nil {
 		return remotelog.Ref{}, nil, errNoObjectStore
 	}
+
 	segment, found, err := l.Remote().Find(offset, 0, func(page remotelog.Ref) (remotelog.Manifest, error) {
 		return cache.Page(page, a)
 	})
@@ -67,6 +68,7 @@ func (l *Log) findSegment(offset int64, a remotecache.Access) (remotelog.Ref, *r
 	if !found {
 		return segment, nil, fmt.Errorf("no remote segment covers offset %d", offset)
 	}
+
 	index, err := cache.Index(segment, a)
 	return segment, index, err
 }
@@ -78,10 +80,12 @@ func (l *Log) readRemote(r *batchCollector) error {
 	if err != nil {
 		return remoteError(err)
 	}
+
 	next := index.FindBlock(r.offset)
 	if next == len(index.Blocks) {
 		r.out = []Chunk{Chunk(batch.Empty(r.offset, min(segment.End, r.limits.Upto), l.EpochOf(r.offset)))}
 	}
+
 	access.Partial = r.limits.MaxBytes != 1 // Monitoring reads one batch and does not return.
 	for more := true; more && next < len(index.Blocks); next++ {
 		var data []byte
@@ -92,12 +96,15 @@ func (l *Log) readRemote(r *batchCollector) error {
 			l.src.Cache.Release(segment, block)
 		}
 	}
+
 	if r.limits.MaxBytes > 1 && (err == nil || IsPending(err)) {
 		l.prefetch(segment, index.Blocks[next:], prefetchBlocks*int64(r.limits.MaxBytes))
 	}
+
 	if err != nil && len(r.out) == 0 {
 		return remoteError(err)
 	}
+
 	for i, c := range r.out {
 		r.out[i] = l.withLocalEpochs(c)
 	}
@@ -123,6 +130,7 @@ func (l *Log) prefetch(segment remotelog.Ref, blocks []remotelog.Block, maxBytes
 			}
 			segment, blocks = next, index.Blocks
 		}
+
 		if ahead < prefetchBlocks && maxBytes > 0 {
 			maxBytes -= blocks[0].Bytes
 			_, _ = l.src.Cache.Block(segment, blocks[0], access)
@@ -137,6 +145,7 @@ func (l *Log) withLocalEpochs(c Chunk) Chunk {
 	epochOf := func(b batch.Batch) int32 { return l.EpochOf(b.LastOffset()) }
 	differs := false
 	ForEachBatch([]Chunk{c}, func(b batch.Batch) { differs = differs || b.LeaderEpoch() != epochOf(b) })
+
 	if differs {
 		c = bytes.Clone(c)
 		ForEachBatch([]Chunk{c}, func(b batch.Batch) { b.SetLeaderEpoch(epochOf(b)) })
@@ -151,6 +160,7 @@ func (l *Log) withRemoteAborted(offset int64, chunks []Chunk) (_ []Chunk, aborte
 	if err != nil {
 		return nil, nil, remoteError(err)
 	}
+
 	end := ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})
 	for _, a := range index.Aborted {
 		if a.Last >= offset && a.First < end {
@@ -179,6 +189,7 @@ func (l *Log) scanRemote(
 	case l.src.Cache == nil:
 		return errNoObjectStore
 	}
+
 	s.releaseSlot() // A slow bucket must not delay local searches.
 	scan := remoteScan{l, s, l.src.Cache.Blocking(s.canceled), selects, visit}
 	return scan.scanManifest(l.Remote())
@@ -190,6 +201,7 @@ func (s *remoteScan) scanManifest(m remotelog.Manifest) (err error) {
 		case err != nil || r.Start >= s.log.LocalStart():
 			return err
 		case !s.selects(r.Start, r.MaxTimestamp):
+			// The search does not need this page or segment, so it is not loaded.
 		case r.Level == 0:
 			err = s.scanSegment(r)
 		default:
@@ -228,6 +240,7 @@ func (s *remoteScan) scanBlock(segment remotelog.Ref, k remotelog.Block) error {
 	if err != nil {
 		return err
 	}
+
 	err = s.search.acquireSlot()
 	defer s.search.releaseSlot()
 	ForEachBatch([]Chunk{data}, func(b batch.Batch) {
@@ -267,6 +280,7 @@ func (l *Log) findRemoteMaxTimestamp(s *timestampSearch) (TimestampOffset, bool,
 		}
 		return err
 	})
+
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}

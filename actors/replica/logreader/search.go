@@ -25,11 +25,14 @@ type timestampSearch struct {
 // acquireSlot releases any held slot and waits for a new slot or cancellation.
 func (s *timestampSearch) acquireSlot() error {
 	s.releaseSlot()
+
+	// Check for cancellation first, because a select with a free slot would choose at random.
 	select {
 	case <-s.canceled:
 		return errSearchCanceled
 	default:
 	}
+
 	select {
 	case searchSlots <- struct{}{}:
 		s.holdsSlot = true
@@ -68,9 +71,11 @@ func (l *Log) runSearch(
 	if l.src.Replica == 0 || l.HighWatermark == l.LogStart {
 		return TimestampOffset{}, false, nil
 	}
+
 	s := &timestampSearch{canceled: canceled}
 	at, found, err := f(l, s)
 	s.releaseSlot()
+
 	if newest := l.newerLogForRetry(err); newest != nil {
 		return newest.WithClass(l.class).runSearch(canceled, f)
 	}
@@ -85,6 +90,7 @@ func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffs
 	if at, found, err = l.findRemoteAtOrAfter(ms, s); found || err != nil {
 		return at, found, err
 	}
+
 	if err := s.acquireSlot(); err != nil {
 		return at, false, err
 	}
@@ -92,6 +98,7 @@ func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffs
 	if err != nil {
 		return at, false, err
 	}
+
 	err = l.scanBatches(from, s.acquireSlot, func(b batch.Batch) (bool, error) {
 		if b.NextOffset() <= l.LogStart || b.MaxTimestamp() < ms {
 			return true, nil
@@ -111,10 +118,12 @@ func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bo
 			return at, found, err
 		}
 	}
+
 	remote, inRemote, err := l.findRemoteMaxTimestamp(s)
 	if err != nil {
 		return at, false, err
 	}
+
 	at, found, err = l.scanForMaxTimestamp(s)
 	if inRemote && (!found || remote.Timestamp >= at.Timestamp) {
 		return remote, true, err
@@ -129,10 +138,12 @@ func (l *Log) scanForMaxTimestamp(s *timestampSearch) (at TimestampOffset, found
 		best.candidate == nil {
 		return best.at, best.found, err
 	}
+
 	if at, found, err = maxTimestampRecord(best.candidate, l.LogStart); err != nil ||
 		found && at.Timestamp == best.time {
 		return at, found, err
 	}
+
 	best = maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64, decodeAll: true}
 	err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch)
 	return best.at, best.found, err
@@ -156,10 +167,12 @@ func (s *maxTimestampScan) visitBatch(b batch.Batch) (more bool, err error) {
 	if b.NextOffset() <= s.from || b.Control() || b.Count() == 0 || b.MaxTimestamp() <= s.time {
 		return true, nil
 	}
+
 	if !s.decodeAll && b.BaseOffset() >= s.from {
 		s.time, s.candidate = b.MaxTimestamp(), b
 		return s.time < s.upperBound, nil
 	}
+
 	at, found, err := maxTimestampRecord(b, s.from)
 	if found && at.Timestamp > s.time {
 		s.time = at.Timestamp

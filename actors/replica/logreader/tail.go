@@ -70,6 +70,7 @@ func (t *Tail) Push(index uint64, data []byte, next int64, cache bool) (partitio
 	if !ok || err != nil || h.Kind != partition.KindRecords {
 		return h, false
 	}
+
 	c := chunk{index: index, base: h.BaseOffset, next: next, maxTimestamp: h.MaxTimestamp, data: data}
 	if cache {
 		t.push(c)
@@ -85,6 +86,7 @@ func (t *Tail) Expire() {
 	if len(t.chunks) == 0 {
 		return
 	}
+
 	n := sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].index > t.expireThrough })
 	t.expireThrough = t.chunks[len(t.chunks)-1].index
 	t.evictOldest(n, 0)
@@ -94,10 +96,12 @@ func (t *Tail) push(c chunk) {
 	t.maybeAddAnchor(c)
 	t.chunks = append(t.chunks, c)
 	t.bytes += len(c.data)
+
 	limit := TailBytes
 	if t.Limit != nil {
 		limit = t.Limit()
 	}
+
 	drop := 0
 	for remaining := t.bytes; remaining > limit && drop < len(t.chunks)-1; drop++ {
 		remaining -= len(t.chunks[drop].data)
@@ -111,11 +115,13 @@ func (t *Tail) evictOldest(n, limit int) {
 	if n == 0 {
 		return
 	}
+
 	for _, c := range t.chunks[:n] {
 		t.bytes -= len(c.data)
 		t.dropped += len(c.data)
 	}
 	t.chunks = t.chunks[n:]
+
 	if len(t.chunks) == 0 {
 		t.chunks, t.dropped = nil, 0
 	} else if t.dropped > limit/evictedSlackDivisor || len(t.chunks) == cap(t.chunks) {
@@ -129,6 +135,7 @@ func (t *Tail) maybeAddAnchor(c chunk) {
 	if len(t.anchors) > 0 && t.bytesSinceAnchor < max(t.anchorInterval, anchorBytes) {
 		return
 	}
+
 	if len(t.anchors) == maxAnchors {
 		t.halveAnchors()
 	}
@@ -143,6 +150,7 @@ func (t *Tail) halveAnchors() {
 	for i := 0; i < len(t.anchors); i += 2 {
 		retained = append(retained, t.anchors[i])
 	}
+
 	t.anchors, t.anchorInterval = retained, 2*max(t.anchorInterval, anchorBytes)
 }
 
@@ -159,6 +167,7 @@ func (t *Tail) trimAnchors(start int64) {
 	if len(t.anchors) < 2 || t.anchors[1].offset > start {
 		return
 	}
+
 	drop := sort.Search(len(t.anchors), func(i int) bool { return t.anchors[i].offset > start }) - 1
 	rest := t.anchors[drop:]
 	if drop > len(rest) {

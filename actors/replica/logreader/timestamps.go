@@ -29,6 +29,7 @@ func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 	if err != nil {
 		return p, err
 	}
+
 	if len(l.tail.chunks) > 0 && l.tail.chunks[0].maxTimestamp < ms && l.tail.chunks[0].index >= l.src.First {
 		i := sort.Search(len(l.tail.chunks), func(i int) bool { return l.tail.chunks[i].maxTimestamp >= ms })
 		p.index = l.src.Applied + 1
@@ -37,6 +38,7 @@ func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 		}
 		return p, nil
 	}
+
 	p.index, err = l.binarySearchEntries(l.src.First, l.lastSearchIndex(), func(h partition.Header) bool {
 		return h.MaxTimestamp >= ms
 	})
@@ -49,6 +51,7 @@ func (l *Log) compactedHeader(i int) (partition.Header, error) {
 	if err != nil {
 		return partition.Header{}, err
 	}
+
 	h, _, err := partition.ParseHeader(data)
 	if err != nil {
 		err = fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
@@ -68,6 +71,7 @@ func (l *Log) scanBatches(
 				if !ok {
 					return false, fmt.Errorf("%w: invalid record batch framing in log entry", storage.ErrCorrupt)
 				}
+
 				more, err := f(b)
 				if err != nil || !more {
 					return false, err
@@ -83,6 +87,7 @@ func firstRecordAtOrAfter(b batch.Batch, from, ms int64) (at TimestampOffset, fo
 	if b.Control() {
 		return TimestampOffset{}, false, nil
 	}
+
 	err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if found = r.Offset >= from && r.Timestamp >= ms; found {
 			at = TimestampOffset{r.Offset, r.Timestamp, b.LeaderEpoch()}
@@ -128,10 +133,12 @@ func (l *Log) TimeAt(offset int64) (ms int64, found bool, err error) {
 		if err != nil || len(chunks) == 0 {
 			return 0, false, err
 		}
+
 		b, _, ok := batch.Next(chunks[0])
 		if !ok {
 			return 0, false, nil
 		}
+
 		err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 			if r.Offset >= from {
 				ms, found = r.Timestamp, true
@@ -141,6 +148,7 @@ func (l *Log) TimeAt(offset int64) (ms int64, found bool, err error) {
 		if err := ignoreMalformedRecords(err); err != nil {
 			return 0, false, err
 		}
+
 		offset = b.NextOffset()
 	}
 	return ms, found, nil

@@ -21,6 +21,7 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 	if err != nil {
 		return err
 	}
+
 	err = l.collectFrom(index, offset, r)
 	if errors.Is(err, storage.ErrCorrupt) && !r.hasAdvanced() {
 		// A bookmark can refer to a corrupt entry without records, which a search skips.
@@ -28,6 +29,7 @@ func (l *Log) readStore(offset int64, r *batchCollector) error {
 			err = l.collectFrom(found, offset, r)
 		}
 	}
+
 	if errors.Is(err, storage.ErrCorrupt) && r.hasAdvanced() {
 		return nil
 	}
@@ -41,14 +43,17 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 	if at := l.src.Cleaned.FindEntry(offset); at >= 0 {
 		from.compacted = at
 	}
+
 	var alloc func(int) []byte
 	if b := r.limits.Blocks; b != nil {
 		alloc, r.mark = b.Alloc, b.Mark()
 	}
+
 	var mark *bookmark
 	err := l.walkEntries(from, readOptions{alloc: alloc, nextReadSize: r.prepareNextRead},
 		func(index uint64, data []byte) (bool, error) {
 			more := r.addEntry(data)
+
 			mark = nil
 			if index > 0 && len(r.out) > 0 {
 				mark = &bookmark{r.next, index}
@@ -56,9 +61,11 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 					mark.index++
 				}
 			}
+
 			r.full = r.full || r.remainingBytes() <= 0
 			return more && !r.full, nil
 		})
+
 	r.releaseSparseBuffers()
 	if l.shared != nil && mark != nil {
 		l.shared.bookmarks.put(mark)
@@ -74,6 +81,7 @@ func (l *Log) startIndexFor(offset int64) (uint64, error) {
 			return index, nil
 		}
 	}
+
 	if offset == 0 && l.src.Cleaned.Upto == 0 { // No record precedes it, so no search is necessary.
 		first, _ := l.searchBounds(func(a anchor) bool { return a.offset > 0 })
 		return first, nil
@@ -120,6 +128,7 @@ func (l *Log) walkEntries(
 			return err
 		}
 	}
+
 	nearCorruption := false // if set, entries are read singly, so that f receives all that precede it
 	for index := partition.SkipRetainedRun(l.src.Runs,
 		from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
@@ -130,6 +139,7 @@ func (l *Log) walkEntries(
 		if err := r.waitForRead(); err != nil {
 			return err
 		}
+
 		end := l.src.LastRecordsIndex + 1
 		if nearCorruption {
 			end = index + 1
@@ -143,6 +153,7 @@ func (l *Log) walkEntries(
 		if err != nil {
 			return err
 		}
+
 		for _, e := range entries {
 			index = e.GetIndex() + 1
 			data := raft.Payload(e)
@@ -168,6 +179,7 @@ func (l *Log) ScanRange(from, to int64, f func(batch.Batch) error) error {
 			return err
 		}
 	}
+
 	return l.scanBatches(at, nil, func(b batch.Batch) (bool, error) {
 		switch {
 		case b.BaseOffset() >= to:
@@ -243,6 +255,7 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 	if hi < lo {
 		return lo, nil
 	}
+
 	var failed error
 	n := sort.Search(int(hi-lo)+1, func(k int) bool {
 		h, ok, err := l.headerFrom(lo+uint64(k), hi)
@@ -254,6 +267,7 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 	if failed != nil {
 		return 0, failed
 	}
+
 	return lo + uint64(max(n-1, 0)), nil
 }
 
@@ -270,6 +284,7 @@ func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
 		if err != nil {
 			return partition.Header{}, false, err
 		}
+
 		h, ok, err := partition.ParseHeader(data)
 		if err != nil {
 			return h, false, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
@@ -290,6 +305,7 @@ func (l *Log) lastCorruptIndex(index, hi uint64) uint64 {
 		if index+step <= hi {
 			_, err = l.readEntry(index + step)
 		}
+
 		if errors.Is(err, storage.ErrCorrupt) {
 			index += step
 			step *= 2
