@@ -26,8 +26,8 @@ func (l *Log) ReadCommitted(offset int64, limits Limits) ([]Chunk, []partition.A
 		return chunks, aborted, err
 	}
 
-	return chunks, partition.Overlapping(readLog.src.Aborted, offset,
-		ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})), nil
+	end := ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})
+	return chunks, partition.Overlapping(readLog.src.Aborted, offset, end), nil
 }
 
 // markerScanBytes is the read size used to scan for transaction markers.
@@ -36,9 +36,9 @@ const markerScanBytes = 1 << 20
 // scanForAborted finds the aborted transactions in chunks that precede the in-memory aborted index.
 // It reads forward until it finds their markers or reaches the indexed range.
 func (l *Log) scanForAborted(chunks []Chunk, class iosched.Class) ([]partition.Aborted, error) {
-	var t partition.AbortScanner
-	next := ForEachBatch(chunks, t.AddBatch)
-	for t.HasOpen() && next < l.src.AbortedFrom {
+	var scanner partition.AbortScanner
+	next := ForEachBatch(chunks, scanner.AddBatch)
+	for scanner.HasOpen() && next < l.src.AbortedFrom {
 		limits := Limits{MaxBytes: markerScanBytes, MinOne: true, Upto: l.src.AbortedFrom, Class: class}
 		more, readLog, err := l.read(next, limits, l.src.Counter)
 		if err != nil {
@@ -52,9 +52,10 @@ func (l *Log) scanForAborted(chunks []Chunk, class iosched.Class) ([]partition.A
 			return nil, l.toKafkaError(storage.ErrOutOfRange)
 		}
 
-		l, next = readLog, ForEachBatch(more, t.AddTrailingBatch)
+		l = readLog
+		next = ForEachBatch(more, scanner.AddTrailingBatch)
 	}
-	return t.Aborted(l.src.Aborted), nil
+	return scanner.Aborted(l.src.Aborted), nil
 }
 
 // ForEachBatch calls f for each batch in chunks and returns the offset after the last batch.
@@ -66,7 +67,8 @@ func ForEachBatch(chunks []Chunk, f func(batch.Batch)) (next int64) {
 				break
 			}
 			f(b)
-			next, rest = b.NextOffset(), after
+			next = b.NextOffset()
+			rest = after
 		}
 	}
 	return next

@@ -50,19 +50,19 @@ func (c *batchCollector) prepareNextRead() uint64 {
 // read if less than half of their data is returned. This happens with oversized, partially read or
 // compaction entries. Response memory is accounted by record size, so it must not pin much more.
 func (c *batchCollector) releaseSparseBuffers() {
-	b := c.limits.Blocks
-	if b == nil {
+	arena := c.limits.Blocks
+	if arena == nil {
 		return
 	}
 
-	if 2*c.aliasedBytes < b.AllocatedSince(c.mark) {
+	if 2*c.aliasedBytes < arena.AllocatedSince(c.mark) {
 		for i := c.chunksAtMark; i < len(c.out) && c.aliasedBytes > 0; i++ {
 			c.out[i] = bytes.Clone(c.out[i])
 		}
-		b.Rewind(c.mark)
+		arena.Rewind(c.mark)
 	}
 
-	c.mark = b.Mark()
+	c.mark = arena.Mark()
 	c.chunksAtMark = len(c.out)
 	c.aliasedBytes = 0
 }
@@ -97,7 +97,8 @@ func (c *batchCollector) addBatches(all []byte) bool {
 			c.next = b.NextOffset()
 			c.skippedTo = b.NextOffset()
 		case !c.canAddBatch(len(b), end > begin):
-			more, c.full = false, true
+			more = false
+			c.full = true
 		default:
 			end += len(b)
 			c.bytes += len(b)
@@ -124,7 +125,8 @@ func (c *batchCollector) sliceChunk(all []byte, begin, end int) Chunk {
 
 // canAddBatch reports whether a batch of n bytes fits. With MinOne, the first batch always fits.
 func (c *batchCollector) canAddBatch(n int, hasBatches bool) bool {
-	return n <= c.remainingBytes() || c.limits.MinOne && len(c.out) == 0 && !hasBatches
+	isFirst := len(c.out) == 0 && !hasBatches
+	return n <= c.remainingBytes() || (c.limits.MinOne && isFirst)
 }
 
 // result returns the collected chunks. If the read found only omitted batches, it returns the last

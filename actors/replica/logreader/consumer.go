@@ -31,7 +31,8 @@ func (l *Log) ReadForConsumer(
 			return chunks, aborted, err
 		}
 
-		if next = batch.Batch(chunks[0]).NextOffset(); next >= limits.Upto {
+		next = batch.Batch(chunks[0]).NextOffset()
+		if next >= limits.Upto {
 			end := min(limits.Upto, offset+maxGapOffsets)
 			return []Chunk{Chunk(batch.Empty(offset, end, l.EpochOf(end-1)))}, nil, nil
 		}

@@ -31,7 +31,8 @@ func (l *Log) scanExpired(plan partition.ExpiryRange) (partition.ExpiryRange, er
 
 	// The offsets in a compaction gap have an unknown age, so the scan must include the last batch before the gap.
 	at.compacted = max(0, at.compacted-1)
-	end, scanned := plan.From, 0
+	end := plan.From
+	scanned := 0
 
 	err = l.scanBatches(at, nil, func(b batch.Batch) (bool, error) {
 		if b.BaseOffset() > l.src.Cleaned.Upto {

@@ -78,7 +78,8 @@ func (l *Log) SetSource(src Source) { l.src = src }
 // SetCaches attaches the tail cache and shared state, either of which may be nil. It must be called
 // before the log is published.
 func (l *Log) SetCaches(tail *Tail, shared *Shared) {
-	l.shared, l.tail = shared, tailSnapshot{}
+	l.shared = shared
+	l.tail = tailSnapshot{}
 	if tail != nil {
 		l.tail = tail.snapshot()
 	}
@@ -182,7 +183,9 @@ func (l *Log) emptyBatchForGap(offset, upto int64) ([]Chunk, error) {
 		return nil, protocol.Errorf(kerr.KafkaStorageError, "no data found at offset %d within log range [%d, %d)",
 			offset, l.LogStart, l.HighWatermark)
 	}
-	return []Chunk{Chunk(batch.Empty(offset, min(upto, l.src.Cleaned.Upto), l.EpochOf(offset)))}, nil
+
+	end := min(upto, l.src.Cleaned.Upto)
+	return []Chunk{Chunk(batch.Empty(offset, end, l.EpochOf(offset)))}, nil
 }
 
 // newerLogForRetry returns a newer Log if err indicates that entries were reclaimed by a trim or

@@ -18,7 +18,8 @@ func (l *Log) ObsoleteIndex() (uint64, error) {
 			return 0, err
 		}
 
-		if live, err = l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, beyond); err != nil {
+		live, err = l.binarySearchEntries(l.src.First, l.src.LastRecordsIndex, beyond)
+		if err != nil {
 			return 0, err
 		}
 		if len(retained) > 0 {

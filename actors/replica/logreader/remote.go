@@ -38,7 +38,8 @@ func (l *Log) Remote() remotelog.Manifest { return l.src.Remote.Manifest }
 
 // ReadBlocking is like Read, but waits a bounded time for remote records. Actors must not call it.
 func (l *Log) ReadBlocking(offset int64, limits Limits) (chunks []Chunk, err error) {
-	if chunks, err = l.Read(offset, limits); IsPending(err) {
+	chunks, err = l.Read(offset, limits)
+	if IsPending(err) {
 		// After a timeout, err describes the pending read.
 		_ = l.src.Cache.Blocking(nil)(func() error {
 			chunks, err = l.Read(offset, limits)
@@ -83,7 +84,8 @@ func (l *Log) readRemote(r *batchCollector) error {
 
 	next := index.FindBlock(r.offset)
 	if next == len(index.Blocks) {
-		r.out = []Chunk{Chunk(batch.Empty(r.offset, min(segment.End, r.limits.Upto), l.EpochOf(r.offset)))}
+		end := min(segment.End, r.limits.Upto)
+		r.out = []Chunk{Chunk(batch.Empty(r.offset, end, l.EpochOf(r.offset)))}
 	}
 
 	access.Partial = r.limits.MaxBytes != 1 // Monitoring reads one batch and does not return.
@@ -91,7 +93,10 @@ func (l *Log) readRemote(r *batchCollector) error {
 		var data []byte
 		block := index.Blocks[next]
 		data, err = l.src.Cache.Block(segment, block, access)
-		more = err == nil && r.addBatches(data) && r.nextReadSize() > 0
+		more = false
+		if err == nil && r.addBatches(data) {
+			more = r.nextReadSize() > 0
+		}
 		if r.next >= block.End {
 			l.src.Cache.Release(segment, block)
 		}
@@ -120,15 +125,18 @@ func (l *Log) prefetch(segment remotelog.Ref, blocks []remotelog.Block, maxBytes
 			if segment.End >= l.LocalStart() {
 				return
 			}
+
 			next, index, err := l.findSegment(segment.End, access)
-			if IsPending(err) && next.End > segment.End && next.Bytes <= remotelog.BlockBytes {
+			isSmallAndLoading := IsPending(err) && next.End > segment.End && next.Bytes <= remotelog.BlockBytes
+			if isSmallAndLoading {
 				segment = next // Without concurrent index loads, each small segment costs a round trip.
 				continue
 			}
 			if err != nil || len(index.Blocks) == 0 {
 				return
 			}
-			segment, blocks = next, index.Blocks
+			segment = next
+			blocks = index.Blocks
 		}
 
 		if ahead < prefetchBlocks && maxBytes > 0 {
@@ -155,12 +163,13 @@ func (l *Log) withLocalEpochs(c Chunk) Chunk {
 
 // withRemoteAborted adds the overlapping aborted transactions to the result of a remote read at
 // offset.
-func (l *Log) withRemoteAborted(offset int64, chunks []Chunk) (_ []Chunk, aborted []partition.Aborted, _ error) {
+func (l *Log) withRemoteAborted(offset int64, chunks []Chunk) ([]Chunk, []partition.Aborted, error) {
 	_, index, err := l.findSegment(offset, remotecache.Access{Waiter: l.src.Waiter})
 	if err != nil {
 		return nil, nil, remoteError(err)
 	}
 
+	var aborted []partition.Aborted
 	end := ForEachBatch(chunks[len(chunks)-1:], func(batch.Batch) {})
 	for _, a := range index.Aborted {
 		if a.Last >= offset && a.First < end {
@@ -191,7 +200,13 @@ func (l *Log) scanRemote(
 	}
 
 	s.releaseSlot() // A slow bucket must not delay local searches.
-	scan := remoteScan{l, s, l.src.Cache.Blocking(s.canceled), selects, visit}
+	scan := remoteScan{
+		log:     l,
+		search:  s,
+		await:   l.src.Cache.Blocking(s.canceled),
+		selects: selects,
+		visit:   visit,
+	}
 	return scan.scanManifest(l.Remote())
 }
 
@@ -225,18 +240,18 @@ func (s *remoteScan) scanSegment(segment remotelog.Ref) error {
 	return s.await(func() error {
 		index, err := s.log.src.Cache.Index(segment, remotecache.Access{})
 		for i, start := 0, segment.Start; err == nil && i < len(index.Blocks); i++ {
-			k := index.Blocks[i]
-			if k.End > s.log.LogStart && s.selects(start, k.MaxTimestamp) {
-				err = s.await(func() error { return s.scanBlock(segment, k) })
+			block := index.Blocks[i]
+			if block.End > s.log.LogStart && s.selects(start, block.MaxTimestamp) {
+				err = s.await(func() error { return s.scanBlock(segment, block) })
 			}
-			start = k.End
+			start = block.End
 		}
 		return err
 	})
 }
 
-func (s *remoteScan) scanBlock(segment remotelog.Ref, k remotelog.Block) error {
-	data, err := s.log.src.Cache.Block(segment, k, remotecache.Access{})
+func (s *remoteScan) scanBlock(segment remotelog.Ref, block remotelog.Block) error {
+	data, err := s.log.src.Cache.Block(segment, block, remotecache.Access{})
 	if err != nil {
 		return err
 	}
@@ -268,20 +283,21 @@ func (l *Log) findRemoteAtOrAfter(ms int64, s *timestampSearch) (at TimestampOff
 // maximum of a range is exact unless the range contains the log start.
 func (l *Log) findRemoteMaxTimestamp(s *timestampSearch) (TimestampOffset, bool, error) {
 	best := int64(math.MinInt64)
-	err := l.scanRemote(s, func(start, maxTimestamp int64) bool {
+	selects := func(start, maxTimestamp int64) bool {
 		if start > l.LogStart {
 			best = max(best, maxTimestamp)
 		}
 		return maxTimestamp > best
-	}, func(b batch.Batch) error {
+	}
+	visit := func(b batch.Batch) error {
 		at, found, err := maxTimestampRecord(b, l.LogStart)
 		if found {
 			best = max(best, at.Timestamp)
 		}
 		return err
-	})
+	}
 
-	if err != nil {
+	if err := l.scanRemote(s, selects, visit); err != nil {
 		return TimestampOffset{}, false, err
 	}
 	return l.findRemoteAtOrAfter(best, s)

@@ -87,7 +87,8 @@ func (l *Log) runSearch(
 
 // findFirstAtOrAfter returns the first record with a timestamp of at least ms.
 func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffset, found bool, err error) {
-	if at, found, err = l.findRemoteAtOrAfter(ms, s); found || err != nil {
+	at, found, err = l.findRemoteAtOrAfter(ms, s)
+	if found || err != nil {
 		return at, found, err
 	}
 
@@ -114,7 +115,8 @@ func (l *Log) findFirstAtOrAfter(ms int64, s *timestampSearch) (at TimestampOffs
 // expensive, only if the best header proves inaccurate.
 func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bool, err error) {
 	if l.src.MaxTimestamp >= 0 {
-		if at, found, err = l.findFirstAtOrAfter(l.src.MaxTimestamp, s); found || err != nil {
+		at, found, err = l.findFirstAtOrAfter(l.src.MaxTimestamp, s)
+		if found || err != nil {
 			return at, found, err
 		}
 	}
@@ -134,13 +136,14 @@ func (l *Log) findMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bo
 // scanForMaxTimestamp returns the first local record with the maximum timestamp.
 func (l *Log) scanForMaxTimestamp(s *timestampSearch) (at TimestampOffset, found bool, err error) {
 	best := maxTimestampScan{from: l.LogStart, upperBound: l.src.MaxTimestamp, time: math.MinInt64}
-	if err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch); err != nil ||
-		best.candidate == nil {
+	err = l.scanBatches(readPosition{index: l.src.First}, s.acquireSlot, best.visitBatch)
+	if err != nil || best.candidate == nil {
 		return best.at, best.found, err
 	}
 
-	if at, found, err = maxTimestampRecord(best.candidate, l.LogStart); err != nil ||
-		found && at.Timestamp == best.time {
+	at, found, err = maxTimestampRecord(best.candidate, l.LogStart)
+	isHeaderAccurate := found && at.Timestamp == best.time
+	if err != nil || isHeaderAccurate {
 		return at, found, err
 	}
 
@@ -169,7 +172,8 @@ func (s *maxTimestampScan) visitBatch(b batch.Batch) (more bool, err error) {
 	}
 
 	if !s.decodeAll && b.BaseOffset() >= s.from {
-		s.time, s.candidate = b.MaxTimestamp(), b
+		s.time = b.MaxTimestamp()
+		s.candidate = b
 		return s.time < s.upperBound, nil
 	}
 

@@ -56,7 +56,7 @@ type Tail struct {
 }
 
 func (t *Tail) snapshot() tailSnapshot {
-	return tailSnapshot{t.chunks[:len(t.chunks):len(t.chunks)], t.anchors[:len(t.anchors):len(t.anchors)]}
+	return tailSnapshot{chunks: slices.Clip(t.chunks), anchors: slices.Clip(t.anchors)}
 }
 
 // Bytes returns the size of the cached entries.
@@ -123,9 +123,11 @@ func (t *Tail) evictOldest(n, limit int) {
 	t.chunks = t.chunks[n:]
 
 	if len(t.chunks) == 0 {
-		t.chunks, t.dropped = nil, 0
+		t.chunks = nil
+		t.dropped = 0
 	} else if t.dropped > limit/evictedSlackDivisor || len(t.chunks) == cap(t.chunks) {
-		t.chunks, t.dropped = append(make([]chunk, 0, 2*len(t.chunks)+8), t.chunks...), 0
+		t.chunks = append(make([]chunk, 0, 2*len(t.chunks)+8), t.chunks...)
+		t.dropped = 0
 	}
 }
 
@@ -139,7 +141,7 @@ func (t *Tail) maybeAddAnchor(c chunk) {
 	if len(t.anchors) == maxAnchors {
 		t.halveAnchors()
 	}
-	t.anchors = append(t.anchors, anchor{c.base, c.index})
+	t.anchors = append(t.anchors, anchor{offset: c.base, index: c.index})
 	t.bytesSinceAnchor = 0
 }
 
@@ -151,13 +153,15 @@ func (t *Tail) halveAnchors() {
 		retained = append(retained, t.anchors[i])
 	}
 
-	t.anchors, t.anchorInterval = retained, 2*max(t.anchorInterval, anchorBytes)
+	t.anchors = retained
+	t.anchorInterval = 2 * max(t.anchorInterval, anchorBytes)
 }
 
 // Trim evicts the entries entirely below start, which is the log start offset or the end of the
 // compacted range.
 func (t *Tail) Trim(start int64) {
-	t.evictOldest(sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].next > start }), 0)
+	n := sort.Search(len(t.chunks), func(i int) bool { return t.chunks[i].next > start })
+	t.evictOldest(n, 0)
 	t.trimAnchors(start)
 }
 

@@ -30,11 +30,12 @@ func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 		return p, err
 	}
 
-	if len(l.tail.chunks) > 0 && l.tail.chunks[0].maxTimestamp < ms && l.tail.chunks[0].index >= l.src.First {
-		i := sort.Search(len(l.tail.chunks), func(i int) bool { return l.tail.chunks[i].maxTimestamp >= ms })
+	cached := l.tail.chunks
+	if len(cached) > 0 && cached[0].maxTimestamp < ms && cached[0].index >= l.src.First {
+		i := sort.Search(len(cached), func(i int) bool { return cached[i].maxTimestamp >= ms })
 		p.index = l.src.Applied + 1
-		if i < len(l.tail.chunks) {
-			p.index = l.tail.chunks[i].index
+		if i < len(cached) {
+			p.index = cached[i].index
 		}
 		return p, nil
 	}
@@ -64,22 +65,22 @@ func (l *Log) compactedHeader(i int) (partition.Header, error) {
 func (l *Log) scanBatches(
 	from readPosition, beforeRead func() error, f func(batch.Batch) (more bool, err error),
 ) error {
-	return l.walkEntries(from, readOptions{nextReadSize: func() uint64 { return 1 << 20 }, beforeRead: beforeRead},
-		func(_ uint64, data []byte) (bool, error) {
-			for rest := partition.Payload(data); len(rest) > 0; {
-				b, after, ok := batch.Next(rest)
-				if !ok {
-					return false, fmt.Errorf("%w: invalid record batch framing in log entry", storage.ErrCorrupt)
-				}
-
-				more, err := f(b)
-				if err != nil || !more {
-					return false, err
-				}
-				rest = after
+	options := readOptions{nextReadSize: func() uint64 { return 1 << 20 }, beforeRead: beforeRead}
+	return l.walkEntries(from, options, func(_ uint64, data []byte) (bool, error) {
+		for rest := partition.Payload(data); len(rest) > 0; {
+			b, after, ok := batch.Next(rest)
+			if !ok {
+				return false, fmt.Errorf("%w: invalid record batch framing in log entry", storage.ErrCorrupt)
 			}
-			return true, nil
-		})
+
+			more, err := f(b)
+			if err != nil || !more {
+				return false, err
+			}
+			rest = after
+		}
+		return true, nil
+	})
 }
 
 // firstRecordAtOrAfter returns the first record in b with offset >= from and timestamp >= ms.
@@ -89,8 +90,9 @@ func firstRecordAtOrAfter(b batch.Batch, from, ms int64) (at TimestampOffset, fo
 	}
 
 	err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
-		if found = r.Offset >= from && r.Timestamp >= ms; found {
-			at = TimestampOffset{r.Offset, r.Timestamp, b.LeaderEpoch()}
+		found = r.Offset >= from && r.Timestamp >= ms
+		if found {
+			at = TimestampOffset{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: b.LeaderEpoch()}
 		}
 		return !found
 	})
@@ -102,7 +104,8 @@ func firstRecordAtOrAfter(b batch.Batch, from, ms int64) (at TimestampOffset, fo
 func maxTimestampRecord(b batch.Batch, from int64) (at TimestampOffset, found bool, err error) {
 	err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Offset >= from && (!found || r.Timestamp > at.Timestamp) {
-			at, found = TimestampOffset{r.Offset, r.Timestamp, b.LeaderEpoch()}, true
+			at = TimestampOffset{Offset: r.Offset, Timestamp: r.Timestamp, Epoch: b.LeaderEpoch()}
+			found = true
 		}
 		return true
 	})
@@ -141,7 +144,8 @@ func (l *Log) TimeAt(offset int64) (ms int64, found bool, err error) {
 
 		err = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 			if r.Offset >= from {
-				ms, found = r.Timestamp, true
+				ms = r.Timestamp
+				found = true
 			}
 			return !found
 		})

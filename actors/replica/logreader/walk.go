@@ -46,7 +46,8 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 
 	var alloc func(int) []byte
 	if b := r.limits.Blocks; b != nil {
-		alloc, r.mark = b.Alloc, b.Mark()
+		alloc = b.Alloc
+		r.mark = b.Mark()
 	}
 
 	var mark *bookmark
@@ -56,7 +57,7 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 
 			mark = nil
 			if index > 0 && len(r.out) > 0 {
-				mark = &bookmark{r.next, index}
+				mark = &bookmark{offset: r.next, index: index}
 				if more {
 					mark.index++
 				}
@@ -77,7 +78,8 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 // entry if offset was compacted. It may instead return a preceding entry without records.
 func (l *Log) startIndexFor(offset int64) (uint64, error) {
 	if l.shared != nil && offset >= l.src.Cleaned.Upto {
-		if index := l.shared.bookmarks.lookupIndex(offset); index >= l.src.First && index <= l.src.LastRecordsIndex {
+		index := l.shared.bookmarks.lookupIndex(offset)
+		if index >= l.src.First && index <= l.src.LastRecordsIndex {
 			return index, nil
 		}
 	}
@@ -130,10 +132,9 @@ func (l *Log) walkEntries(
 	}
 
 	nearCorruption := false // if set, entries are read singly, so that f receives all that precede it
-	for index := partition.SkipRetainedRun(l.src.Runs,
-		from.index); index <= l.src.LastRecordsIndex; index = partition.SkipRetainedRun(l.src.Runs, index) {
-		n := r.nextReadSize()
-		if n == 0 {
+	for index := l.skipRetainedRun(from.index); index <= l.src.LastRecordsIndex; index = l.skipRetainedRun(index) {
+		maxBytes := r.nextReadSize()
+		if maxBytes == 0 {
 			return nil
 		}
 		if err := r.waitForRead(); err != nil {
@@ -144,7 +145,7 @@ func (l *Log) walkEntries(
 		if nearCorruption {
 			end = index + 1
 		}
-		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, end, n,
+		entries, err := storage.ReadEntries(l.src.Store, l.src.Replica, index, end, maxBytes,
 			storage.ReadOptions{Alloc: r.alloc, Class: l.class})
 		if errors.Is(err, storage.ErrCorrupt) && !nearCorruption {
 			nearCorruption = true
@@ -166,6 +167,11 @@ func (l *Log) walkEntries(
 		}
 	}
 	return nil
+}
+
+// skipRetainedRun advances index past a range of entries without produced records, if it is in one.
+func (l *Log) skipRetainedRun(index uint64) uint64 {
+	return partition.SkipRetainedRun(l.src.Runs, index)
 }
 
 // ScanRange calls f for each local batch that overlaps the offsets [from, to).
@@ -274,8 +280,7 @@ func (l *Log) binarySearchEntries(lo, hi uint64, beyond func(partition.Header) b
 // headerFrom returns the header of the first readable record entry in [index, hi]. A search for an
 // offset in a corrupt entry therefore ends before that entry, and the subsequent read fails.
 func (l *Log) headerFrom(index, hi uint64) (partition.Header, bool, error) {
-	for index = partition.SkipRetainedRun(l.src.Runs, index); index <= hi; index = partition.SkipRetainedRun(l.src.Runs,
-		index+1) {
+	for index = l.skipRetainedRun(index); index <= hi; index = l.skipRetainedRun(index + 1) {
 		data, err := l.readEntry(index)
 		if errors.Is(err, storage.ErrCorrupt) {
 			index = l.lastCorruptIndex(index, hi)
