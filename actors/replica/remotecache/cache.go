@@ -201,13 +201,16 @@ func (c *Cache) Stats() Stats {
 	if c == nil {
 		return Stats{}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.stats.Bytes = c.blocks.used + c.metadata.used
 	now := c.options.Runtime.Now()
 	c.stats.Failing = slices.DeleteFunc(c.stats.Failing, func(f Failure) bool {
 		return now.Sub(f.at).Abs() >= failureTTL
 	})
+
 	s := c.stats
 	s.Failing = slices.Clone(s.Failing)
 	return s
@@ -222,6 +225,7 @@ func (c *Cache) recordResultLocked(r byteRange, err error, now time.Time) {
 		c.stats.Failures++
 		failing = append(failing, Failure{r.key, err, r.offset, now})
 	}
+
 	c.stats.Failing = failing[max(len(failing)-maxFailing, 0):]
 }
 
@@ -232,6 +236,7 @@ var errWaitEnded = errors.New("remote read timed out or was canceled")
 func (c *Cache) Blocking(canceled <-chan struct{}) func(operation func() error) error {
 	r := c.options.Runtime
 	deadline := r.Now().Add(c.options.Limits().WaitTimeout)
+
 	return func(operation func() error) error {
 		for {
 			err := operation()
@@ -249,12 +254,14 @@ func (c *Cache) Blocking(canceled <-chan struct{}) func(operation func() error) 
 func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any, error)) (any, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := c.options.Runtime.Now()
 	e := c.entries[r]
 	if e != nil && e.err != nil && now.Sub(e.loaded).Abs() >= errorTTL {
 		c.removeLocked(e)
 		e = nil
 	}
+
 	if e == nil {
 		if e = c.admitLocked(p, r, a.Prefetch, now); e == nil {
 			return nil, c.busyLocked().addWaiter(a.Waiter)
@@ -265,10 +272,12 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 			return nil, context.Canceled
 		}
 	}
+
 	p.order.MoveToBack(e.element)
 	if e.pending != nil {
 		return nil, e.pending.addWaiter(a.Waiter)
 	}
+
 	e.touched = now
 	if !a.Prefetch && (!a.Partial || e.err != nil) {
 		e.markRead()
@@ -282,19 +291,24 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 	if p == &c.metadata {
 		bytes = r.length*decodedSizeFactor + entryOverhead
 	}
+
 	if prefetch {
 		limits.Loads -= max(limits.Loads/5, 1)
 	}
+
 	c.rate.SetRate(float64(limits.BytesPerSecond))
 	if c.loading >= limits.Loads || c.rate.Delay(now) > 0 {
 		return nil
 	}
+
 	p.expireUnread(now)
 	if prefetch && p.unread+bytes > p.limit/2 || !c.evictLocked(p, bytes) {
 		return nil
 	}
+
 	c.rate.Reserve(now, int(r.length))
 	c.loading++
+
 	e := &entry{byteRange: r, pool: p, bytes: bytes, pending: newPending(), unread: true}
 	c.entries[r], e.element = e, p.order.PushBack(e)
 	p.used += bytes
@@ -321,6 +335,7 @@ func (c *Cache) evictLocked(p *pool, bytes int64) bool {
 	if p.unread > 0 && p.unread+bytes > p.limit {
 		return false
 	}
+
 	for at := p.order.Front(); at != nil && p.used+bytes > p.limit; {
 		e := at.Value.(*entry)
 		at = at.Next()
@@ -367,6 +382,7 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 		value, err = decode(data)
 		err = objstore.WrapError("verify", e.key, err)
 	}
+
 	c.mu.Lock()
 	pending, now := e.pending, c.options.Runtime.Now()
 	c.loading--
@@ -374,16 +390,19 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 		value = nil
 	}
 	c.recordResultLocked(e.byteRange, err, now)
+
 	e.pending = nil
 	e.loaded = now
 	e.touched = now
 	e.value = value
 	e.err = err
+
 	report := err != nil && c.options.Context.Err() == nil && now.Sub(c.lastLogged).Abs() >= logInterval
 	if report {
 		c.lastLogged = now
 	}
 	c.mu.Unlock()
+
 	if report {
 		c.options.Logger.Warn("remote read failed; consumers retry until the object is readable",
 			"object", e.key, "error", err)
