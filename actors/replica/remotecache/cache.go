@@ -165,24 +165,24 @@ func New(o Options) *Cache {
 
 // Page returns the references in a manifest page.
 func (c *Cache) Page(page remotelog.Ref, a Access) (remotelog.Manifest, error) {
-	v, err := c.lookup(&c.metadata, byteRange{page.Key, 0, page.IndexBytes}, a,
-		func(b []byte) (any, error) { return remotelog.ParsePage(page, b) })
+	part := byteRange{key: page.Key, offset: 0, length: page.IndexBytes}
+	v, err := c.lookup(&c.metadata, part, a, func(b []byte) (any, error) { return remotelog.ParsePage(page, b) })
 	m, _ := v.(remotelog.Manifest)
 	return m, err
 }
 
 // Index returns the index of a segment.
 func (c *Cache) Index(segment remotelog.Ref, a Access) (*remotelog.Index, error) {
-	v, err := c.lookup(&c.metadata, byteRange{segment.Key, segment.Bytes, segment.IndexBytes}, a,
-		func(b []byte) (any, error) { return remotelog.ParseIndex(segment, b) })
+	part := byteRange{key: segment.Key, offset: segment.Bytes, length: segment.IndexBytes}
+	v, err := c.lookup(&c.metadata, part, a, func(b []byte) (any, error) { return remotelog.ParseIndex(segment, b) })
 	x, _ := v.(*remotelog.Index)
 	return x, err
 }
 
 // Block returns the verified batches in one block of a segment.
 func (c *Cache) Block(segment remotelog.Ref, k remotelog.Block, a Access) ([]byte, error) {
-	v, err := c.lookup(&c.blocks, byteRange{segment.Key, k.Position, k.Bytes}, a,
-		func(b []byte) (any, error) { return b, k.Verify(b) })
+	part := byteRange{key: segment.Key, offset: k.Position, length: k.Bytes}
+	v, err := c.lookup(&c.blocks, part, a, func(b []byte) (any, error) { return b, k.Verify(b) })
 	b, _ := v.([]byte)
 	return b, err
 }
@@ -191,7 +191,9 @@ func (c *Cache) Block(segment remotelog.Ref, k remotelog.Block, a Access) ([]byt
 func (c *Cache) Release(segment remotelog.Ref, k remotelog.Block) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[byteRange{segment.Key, k.Position, k.Bytes}]; e != nil && e.pending == nil {
+
+	part := byteRange{key: segment.Key, offset: k.Position, length: k.Bytes}
+	if e := c.entries[part]; e != nil && e.pending == nil {
 		e.markRead()
 	}
 }
@@ -223,7 +225,7 @@ func (c *Cache) recordResultLocked(r byteRange, err error, now time.Time) {
 	})
 	if err != nil {
 		c.stats.Failures++
-		failing = append(failing, Failure{r.key, err, r.offset, now})
+		failing = append(failing, Failure{Key: r.key, Err: err, offset: r.offset, at: now})
 	}
 
 	c.stats.Failing = failing[max(len(failing)-maxFailing, 0):]
@@ -244,7 +246,13 @@ func (c *Cache) Blocking(canceled <-chan struct{}) func(operation func() error) 
 			if !ok {
 				return err
 			}
-			if d := deadline.Sub(r.Now()); d <= 0 || r.Wait(d, p.done, canceled, c.options.Context.Done()) != 0 {
+
+			remaining := deadline.Sub(r.Now())
+			if remaining <= 0 {
+				return errWaitEnded
+			}
+			signal := r.Wait(remaining, p.done, canceled, c.options.Context.Done())
+			if signal != 0 {
 				return errWaitEnded
 			}
 		}
@@ -263,10 +271,13 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 	}
 
 	if e == nil {
-		if e = c.admitLocked(p, r, a.Prefetch, now); e == nil {
+		e = c.admitLocked(p, r, a.Prefetch, now)
+		if e == nil {
 			return nil, c.busyLocked().addWaiter(a.Waiter)
 		}
-		if !c.options.Go(func() { c.load(e, decode) }) {
+
+		started := c.options.Go(func() { c.load(e, decode) })
+		if !started {
 			c.loading--
 			c.removeLocked(e)
 			return nil, context.Canceled
@@ -279,7 +290,8 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 	}
 
 	e.touched = now
-	if !a.Prefetch && (!a.Partial || e.err != nil) {
+	mayReturnForRest := a.Partial && e.err == nil
+	if !a.Prefetch && !mayReturnForRest {
 		e.markRead()
 	}
 	return e.value, e.err
@@ -287,7 +299,8 @@ func (c *Cache) lookup(p *pool, r byteRange, a Access, decode func([]byte) (any,
 
 // admitLocked reserves the resources for a load. It returns nil if a limit is reached.
 func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) *entry {
-	limits, bytes := c.options.Limits(), r.length+entryOverhead
+	limits := c.options.Limits()
+	bytes := r.length + entryOverhead
 	if p == &c.metadata {
 		bytes = r.length*decodedSizeFactor + entryOverhead
 	}
@@ -302,7 +315,11 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 	}
 
 	p.expireUnread(now)
-	if prefetch && p.unread+bytes > p.limit/2 || !c.evictLocked(p, bytes) {
+	if prefetch && p.unread+bytes > p.limit/2 {
+		return nil
+	}
+	fits := c.evictLocked(p, bytes)
+	if !fits {
 		return nil
 	}
 
@@ -310,7 +327,8 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 	c.loading++
 
 	e := &entry{byteRange: r, pool: p, bytes: bytes, pending: newPending(), unread: true}
-	c.entries[r], e.element = e, p.order.PushBack(e)
+	e.element = p.order.PushBack(e)
+	c.entries[r] = e
 	p.used += bytes
 	p.unread += bytes
 	return e
@@ -320,12 +338,16 @@ func (c *Cache) admitLocked(p *pool, r byteRange, prefetch bool, now time.Time) 
 func (p *pool) expireUnread(now time.Time) {
 	remaining := p.unread
 	for at := p.order.Back(); remaining > 0; at = at.Prev() {
-		if e := at.Value.(*entry); e.unread {
-			remaining -= e.bytes
-			if e.pending == nil &&
-				(now.Sub(e.touched).Abs() >= unreadGrace || now.Sub(e.loaded).Abs() >= maxProtection) {
-				e.markRead()
-			}
+		e := at.Value.(*entry)
+		if !e.unread {
+			continue
+		}
+		remaining -= e.bytes
+
+		isAbandoned := now.Sub(e.touched).Abs() >= unreadGrace
+		isReadTooSlowly := now.Sub(e.loaded).Abs() >= maxProtection
+		if e.pending == nil && (isAbandoned || isReadTooSlowly) {
+			e.markRead()
 		}
 	}
 }
@@ -384,7 +406,8 @@ func (c *Cache) load(e *entry, decode func([]byte) (any, error)) {
 	}
 
 	c.mu.Lock()
-	pending, now := e.pending, c.options.Runtime.Now()
+	pending := e.pending
+	now := c.options.Runtime.Now()
 	c.loading--
 	if err != nil {
 		value = nil
