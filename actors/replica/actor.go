@@ -557,5 +557,7 @@ func (a *Actor) Stopped() {
 	a.handler.onStopped()
 
 	a.ref.FinalCounters.Store(a.buildStatus().Counts)
+
+	// No further view is published, so wake the waiting fetches to fail or be redirected.
 	a.ref.viewPublisher.notifyWatchers()
 }

@@ -125,6 +125,9 @@ func (a *Actor) HasPriority() bool {
 func (a *Actor) IsUrgent() bool { return a.ref.permit.state.Load() != permitUnused }
 
 // advanceStartDelay deducts ticks from Options.StartDelayTicks, and reports whether the delay continues.
+//
+// When many replicas start together, the fastest node would otherwise win elections that the leader
+// balancer must then repeat (ADR 5).
 func (r *Ref) advanceStartDelay(ticks int) bool {
 	if r.startDelay.Load() <= 0 {
 		return false

@@ -28,6 +28,9 @@ type resource interface {
 // balancer distributes a resource over the usable nodes, first within each topic and then in total. Every chain of
 // hops reduces the sum of the squared loads of a topic, or preserves these sums and reduces that of the totals.
 // Completed plans therefore cannot oscillate.
+//
+// Topics come first because they differ in traffic: equal totals alone could leave all leaders of
+// the busiest topic on one node (ADR 15).
 type balancer struct {
 	resource
 	plan   *planState

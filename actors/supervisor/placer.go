@@ -55,6 +55,7 @@ func ReadReplicaRequests(image *metadata.Image, t *metadata.Topic, count int) ([
 
 // Placer converts requests to metadata commands. It reserves the replicas of each command until Release is called,
 // so that it balances a new request against both the metadata image and the uncommitted commands.
+// From the image alone, concurrent requests would all select the same least loaded node (ADR 15).
 //
 // The zero value is ready to use. A Placer is not safe for concurrent use.
 type Placer struct {

@@ -208,7 +208,9 @@ func (m *Move) command() metadata.Command {
 			RaftGroup:        m.RaftGroup,
 			ExpectedReplicas: m.ExpectedReplicas,
 			Targets:          m.Targets,
-			UnlessPinned:     m.Reason.isOptional(),
+
+			// A partition can be pinned between the planning of a move and its application.
+			UnlessPinned: m.Reason.isOptional(),
 		},
 	}
 }

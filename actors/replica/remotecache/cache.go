@@ -354,6 +354,8 @@ func (p *pool) expireUnread(now time.Time) {
 
 // evictLocked frees memory for a new entry and reports whether the entry fits.
 func (c *Cache) evictLocked(p *pool, bytes int64) bool {
+	// Unread entries cannot be evicted. Without any, even an entry that exceeds the limit is
+	// admitted, because it could otherwise never be loaded.
 	if p.unread > 0 && p.unread+bytes > p.limit {
 		return false
 	}
