@@ -36,15 +36,18 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks +
 			uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
 	}
+
 	r.bytesSinceCheckpoint = 0
 	r.entriesSinceCheckpoint = 0
 	r.membersChanged = false
 	r.reclaimPending = false
+
 	start := r.clampToPins(r.reclaimableIndex())
 	// While a snapshot is being restored, its log is not yet readable.
 	if start <= r.state.Start.Index || r.Restoring() {
 		return nil
 	}
+
 	term, err := r.termOfNewStart(start)
 	if err != nil {
 		return fmt.Errorf("raft: compact up to %d: %w", start, err)
@@ -65,10 +68,12 @@ func (r *Replica) termOfNewStart(index uint64) (uint64, error) {
 	if index == r.applied.Index {
 		return r.applied.Term, nil
 	}
+
 	members := len(r.conf.GetVoters()) + len(r.conf.GetVotersOutgoing()) + len(r.conf.GetLearners())
 	if members > 1 || index >= r.log.firstRunIndex {
 		return r.log.Term(index)
 	}
+
 	entries, err := r.log.store.Entries(r.id, index, index+1, 0)
 	switch {
 	case errors.Is(err, storage.ErrCorrupt):
@@ -84,6 +89,7 @@ func (r *Replica) termOfNewStart(index uint64) (uint64, error) {
 // a trim, to release disk space promptly.
 func (r *Replica) submitCheckpoint(fx *Effects) error {
 	w := pendingWrite{start: r.state.Start}
+
 	if err := r.attachCheckpoint(&w); err != nil {
 		return err
 	}
@@ -124,10 +130,12 @@ func (r *Replica) Checkpoint() (Effects, error) {
 	if r.entriesSinceCheckpoint == 0 {
 		return fx, nil
 	}
+
 	w := pendingWrite{start: r.state.Start}
 	if err := r.attachCheckpoint(&w); err != nil {
 		return fx, err
 	}
+
 	r.submitWrite(w, &fx)
 	return fx, nil
 }

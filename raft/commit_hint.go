@@ -39,6 +39,7 @@ func (r *Replica) recordCommitHint(m *raftpb.Message) {
 	if !isVoteResponse(m.GetType()) || at.Index <= max(r.commit(), r.hint.Index) || at.Index > r.last {
 		return
 	}
+
 	wait := r.hint.ticksLeft
 	if wait == 0 {
 		wait = r.limits.ElectionTicks
@@ -55,6 +56,7 @@ func (r *Replica) tickCommitHint() {
 		r.hint = commitHint{}
 		return
 	}
+
 	r.hint.ticksLeft--
 	if r.hint.ticksLeft == 0 {
 		r.applyCommitHint(r.hint)
@@ -68,8 +70,15 @@ func (r *Replica) tickCommitHint() {
 func (r *Replica) applyCommitHint(h commitHint) {
 	r.hintedTerm = r.term()
 	_ = r.step(&raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(uint64(h.from)), To: new(uint64(r.id)), Term: new(r.term()),
-		Index: new(h.Index), LogTerm: new(h.Term), Commit: new(h.Index),
+		Type:    raftpb.MsgApp.Enum(),
+		From:    new(uint64(h.from)),
+		To:      new(uint64(r.id)),
+		Term:    new(r.term()),
+		Index:   new(h.Index),
+		LogTerm: new(h.Term),
+		Commit:  new(h.Index),
 	})
+
+	// The append made the hint's sender appear to be the leader.
 	r.ForgetLeader()
 }

@@ -140,11 +140,15 @@ func Bootstrap(s storage.RaftGroupID, r storage.ReplicaID, voters, learners []st
 	for _, l := range learners {
 		conf.Learners = append(conf.Learners, uint64(l))
 	}
+
 	return storage.Append{
 		State: storage.State{
-			RaftGroup: s, Replica: r,
-			Term: BootstrapPosition.Term, Commit: BootstrapPosition.Index,
-			Start: BootstrapPosition, Last: BootstrapPosition,
+			RaftGroup: s,
+			Replica:   r,
+			Term:      BootstrapPosition.Term,
+			Commit:    BootstrapPosition.Index,
+			Start:     BootstrapPosition,
+			Last:      BootstrapPosition,
 		},
 		Checkpoint: &storage.Checkpoint{Position: BootstrapPosition, Conf: conf},
 	}

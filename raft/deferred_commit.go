@@ -40,10 +40,12 @@ func (r *Replica) handleReaderFlag(m *raftpb.Message) {
 	if r.role != Leader || read == r.commits.hasReaders[from] {
 		return
 	}
+
 	if r.commits.hasReaders == nil {
 		r.commits.hasReaders = make(map[storage.ReplicaID]bool)
 	}
 	r.commits.hasReaders[from] = read
+
 	if deferred := r.commits.deferred[from]; deferred != nil {
 		r.outbox = append(r.outbox, deferred)
 		delete(r.commits.deferred, from)
@@ -64,6 +66,7 @@ func (r *Replica) maybeDeferCommit(m *raftpb.Message) bool {
 	case r.reconfig.proposedIndex != 0, len(r.conf.GetVotersOutgoing()) > 0, !r.isReplicating(m.GetTo()):
 		return false
 	}
+
 	if r.commits.deferred == nil {
 		r.commits.deferred = make(map[storage.ReplicaID]*raftpb.Message)
 	}

@@ -24,9 +24,11 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 	if m.GetIndex() >= r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
 		return nil
 	}
+
 	if err := r.checkCommittedTerm(m, storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}); err != nil {
 		return err
 	}
+
 	for _, e := range m.Entries {
 		if e.GetIndex() > r.state.Commit {
 			break

@@ -60,6 +60,7 @@ func (d *logDownload) windowChunks() int {
 	if d.maxChunkBytes == 0 {
 		return minWindowChunks
 	}
+
 	return int(min(max(d.windowBytes/max(d.maxChunkBytes, DefaultChunkBytes), minWindowChunks), maxWindowChunks))
 }
 
@@ -74,10 +75,12 @@ func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 	if err := r.checkSnapshotDivergence(m); err != nil {
 		return err
 	}
+
 	at := snapshotPosition(m)
 	if p.isComplete(at.Index) || m.GetTerm() < r.term() || at.Index <= r.commit() || r.containsPosition(at) {
 		return r.step(m)
 	}
+
 	r.download.startOrResume(m, at, p.start, r.state.Next)
 	return r.maybeFinishDownload()
 }
@@ -105,6 +108,7 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 	case same && start == d.start && at == d.target:
 		return // duplicate
 	}
+
 	d.snapshot = m
 	d.start = start
 	d.target = at
@@ -112,6 +116,7 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 		stored == (storage.LogRange{}) {
 		stored.Last, same = start, false // the stored range is unusable
 	}
+
 	d.requestDue = true
 	d.idleTicks = 0
 	d.retries = 0
@@ -136,6 +141,7 @@ func (d *logDownload) retry(stored storage.LogRange) {
 		d.snapshot, d.received = nil, nil
 		return
 	}
+
 	if stored.Last.Index > d.start.Index && stored.Start.Index <= d.start.Index && stored.Last.Index <= d.target.Index {
 		d.restartStream(stored.Last)
 	} else {
@@ -164,6 +170,7 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 		p.retry(r.state.Next) // a chunk was lost, or c predates a restart
 		return nil
 	}
+
 	last, bytes := p.lastReceived, int64(0)
 	for _, e := range c.Entries {
 		bytes += int64(len(e.Data))
@@ -174,10 +181,12 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 		}
 		last = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 	}
+
 	if last.Index == p.target.Index && last != p.target {
 		return fmt.Errorf("raft: %w: downloaded log ends at %v, expected snapshot position %v",
 			storage.ErrCorrupt, last, p.target)
 	}
+
 	p.received = append(p.received, c)
 	p.lastReceived = last
 	p.maxChunkBytes = max(p.maxChunkBytes, bytes)
@@ -197,9 +206,11 @@ func (r *Replica) tickDownload() {
 		p.snapshot, p.received = nil, nil // caught up by normal replication
 		return
 	}
+
 	if p.pendingWrites > 0 {
 		return // waiting for the local disk
 	}
+
 	p.idleTicks++
 	if p.idleTicks >= chunkTimeoutTicks {
 		if r.isThrottled(r.id) {
@@ -225,17 +236,21 @@ func (r *Replica) advanceDownload(fx *Effects) {
 		r.state.Next = storage.LogRange{
 			Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()},
 		}
+
 		p.pendingWrites++
 		r.submitWrite(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
 	}
 	p.received = nil
+
 	if p.snapshot == nil || p.lastReceived.Index >= p.target.Index {
 		return
 	}
+
 	credit := p.seq + uint64(max(0, p.windowChunks()-p.pendingWrites))
 	if credit <= p.grantedCredit && !p.requestDue {
 		return
 	}
+
 	p.grantedCredit, p.requestDue = max(credit, p.grantedCredit), false
 	fx.ChunkRequests = append(fx.ChunkRequests, &ChunkRequest{
 		RaftGroup: r.state.RaftGroup, From: r.id, To: storage.ReplicaID(p.snapshot.GetFrom()),
@@ -250,6 +265,7 @@ func (r *Replica) maybeFinishDownload() error {
 		r.state.Next.Last != p.target {
 		return nil
 	}
+
 	m := p.snapshot
 	p.snapshot = nil
 	return r.step(m)

@@ -34,6 +34,7 @@ func (r *Replica) shouldSkipTick() bool {
 	case !r.IsCandidate():
 		return false
 	}
+
 	slowdown := 1<<min(max(r.electionAttempts-1, 0), maxElectionBackoffShift) +
 		2*r.lastWriteTicks/r.limits.ElectionTicks
 	return (r.tracker.now-r.tracker.since)%uint64(slowdown) != 0

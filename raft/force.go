@@ -37,10 +37,12 @@ func Force(f ForceOptions) (storage.Append, error) {
 		return storage.Append{}, fmt.Errorf("raft: forced recovery term %d must exceed replica term %d",
 			f.Term, f.State.Term)
 	}
+
 	conf, err := MembersAtEnd(f.State, f.Checkpoint, f.Entries)
 	if err != nil {
 		return storage.Append{}, err
 	}
+
 	state := f.State
 	a := storage.Append{}
 	for _, change := range f.removalChanges(conf) {
@@ -50,12 +52,16 @@ func Force(f ForceOptions) (storage.Append, error) {
 		}
 		state.Last = storage.Position{Index: state.Last.Index + 1, Term: f.Term}
 		a.Entries = append(a.Entries, &raftpb.Entry{
-			Type: raftpb.EntryConfChangeV2.Enum(), Index: new(state.Last.Index), Term: new(f.Term), Data: data,
+			Type:  raftpb.EntryConfChangeV2.Enum(),
+			Index: new(state.Last.Index),
+			Term:  new(f.Term),
+			Data:  data,
 		})
 	}
 	if len(a.Entries) == 0 && !f.hasLostVoterAtCommit() {
 		return a, fmt.Errorf("raft: forced recovery: none of the lost replicas %v is a member", f.Lost)
 	}
+
 	for _, data := range f.ExtraEntries {
 		state.Last = storage.Position{Index: state.Last.Index + 1, Term: f.Term}
 		a.Entries = append(a.Entries, &raftpb.Entry{
@@ -65,6 +71,7 @@ func Force(f ForceOptions) (storage.Append, error) {
 			Data:  data,
 		})
 	}
+
 	state.Term = f.Term
 	state.Vote = 0
 	state.Commit = state.Last.Index
@@ -94,12 +101,14 @@ func MembersAt(
 	if checkpoint == nil || checkpoint.Conf == nil {
 		return nil, fmt.Errorf("raft: a checkpoint with the group membership is required")
 	}
+
 	t := tracker.MakeProgressTracker(1, 0)
 	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: t, LastIndex: 1}, checkpoint.Conf)
 	if err != nil {
 		return nil, fmt.Errorf("raft: restore membership from checkpoint: %w", err)
 	}
 	t.Config, t.Progress = cfg, progress
+
 	for next := checkpoint.Index + 1; next <= index; {
 		entries, err := log.Entries(state.Replica, next, index+1, 1<<20)
 		if err != nil {
@@ -112,6 +121,7 @@ func MembersAt(
 			}
 		}
 	}
+
 	return t.ConfState(), nil
 }
 
@@ -121,6 +131,7 @@ func applyConfChangeEntry(t *tracker.ProgressTracker, e *raftpb.Entry) error {
 	if err != nil || change == nil {
 		return err
 	}
+
 	c := change.AsV2()
 	chg := confchange.Changer{Tracker: *t, LastIndex: e.GetIndex()}
 	var cfg tracker.Config
@@ -135,6 +146,7 @@ func applyConfChangeEntry(t *tracker.ProgressTracker, e *raftpb.Entry) error {
 	if err != nil {
 		return err
 	}
+
 	t.Config, t.Progress = cfg, progress
 	return nil
 }
@@ -147,16 +159,20 @@ func (f *ForceOptions) removalChanges(conf *raftpb.ConfState) (changes []*raftpb
 			Changes: []*raftpb.ConfChangeSingle{{Type: t.Enum(), NodeId: new(r)}},
 		})
 	}
+
 	voters, learners := conf.GetVoters(), conf.GetLearners()
 	if len(conf.GetVotersOutgoing()) > 0 {
+		// An empty change leaves the joint configuration.
 		changes = append(changes, &raftpb.ConfChangeV2{})
 		learners = append(slices.Clone(learners), conf.GetLearnersNext()...)
 	}
+
 	// Promote this replica before the removals, because etcd/raft rejects the removal of the last voter.
 	if self := uint64(f.State.Replica); !slices.Contains(voters, self) &&
 		(slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
 		addChange(raftpb.ConfChangeAddNode, self) // only this replica has the recovered log
 	}
+
 	for _, r := range slices.Concat(voters, learners) {
 		if f.isLost(r) {
 			addChange(raftpb.ConfChangeRemoveNode, r)

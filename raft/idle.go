@@ -34,7 +34,7 @@ func (h *IdleHeartbeat) Expects(m *raftpb.Message) bool {
 // member that is not absent, has the entire log and has responded since the second-to-last
 // heartbeat.
 //
-// IdleHeartbeats heartbeats change only last contact times, so the owner needs to step only the latest ones
+// Idle heartbeats change only last contact times, so the owner needs to step only the latest ones
 // before the next tick. Ready must have been called since the last Step.
 func (r *Replica) IdleHeartbeats() []IdleHeartbeat {
 	if !r.isLocallyIdle() {
@@ -53,6 +53,7 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		switch m := storage.ReplicaID(id); {
 		case m == r.id:
+			// The leader sends no heartbeat to itself.
 		case r.hasEntireLog(m, &p):
 			heartbeats = append(heartbeats, IdleHeartbeat{
 				m, r.newHeartbeat(r.id, m, r.last), r.newHeartbeatResponse(m, r.id),
@@ -66,6 +67,7 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 			}
 		}
 	})
+
 	if busy || 2*absent >= len(r.conf.GetVoters()) {
 		return nil
 	}
@@ -94,6 +96,7 @@ func (r *Replica) isLocallyIdle() bool {
 	case len(r.conf.GetVotersOutgoing()) > 0 || r.role == Leader && !r.isVoter():
 		return false
 	}
+
 	return r.role != Leader || r.applied.Term == s.GetTerm()
 }
 

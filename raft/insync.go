@@ -252,11 +252,13 @@ func (r *Replica) ProgressInto(buf []Progress) []Progress {
 	if r.role != Leader {
 		return nil
 	}
+
 	all := buf[:0]
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
 		all = append(all, Progress{m, kind == raft.ProgressTypeLearner, m == r.id || r.isRecentlyActive(m), p.Match})
 	})
+
 	slices.SortFunc(all, func(a, b Progress) int { return int(int64(a.Replica - b.Replica)) })
 	return all
 }

@@ -56,6 +56,7 @@ func (r *Replica) maybeStartTransfer() {
 	if h.to == 0 || h.started || !r.canTransferTo(h.to) {
 		return
 	}
+
 	h.started = true
 	h.justRequested = true
 	h.startedAt = r.tracker.now
@@ -72,6 +73,7 @@ func (r *Replica) canTransferTo(to storage.ReplicaID) bool {
 	case r.conf.GetAutoLeave(), !slices.Contains(r.conf.GetVoters(), uint64(to)):
 		return false
 	}
+
 	eligible := false
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == uint64(to) {
@@ -90,12 +92,14 @@ func (r *Replica) transferIfRemoved() {
 	if r.role != Leader || len(r.conf.GetVotersOutgoing()) > 0 || slices.Contains(r.conf.GetVoters(), uint64(r.id)) {
 		return
 	}
+
 	var best Progress
 	for _, p := range r.Progress() {
 		if p.Replica != r.id && !p.Learner && p.Reachable && p.Match >= best.Match {
 			best = p
 		}
 	}
+
 	if best.Replica != 0 {
 		r.TransferLeadership(best.Replica)
 	}
@@ -107,6 +111,7 @@ func (r *Replica) tickTransfer() {
 	if h.to == 0 || h.justRequested {
 		return
 	}
+
 	h.ticksLeft--
 	aborted := h.started && r.node.BasicStatus().LeadTransferee == raft.None // by etcd/raft
 	switch {
@@ -148,6 +153,7 @@ type pendingTimeoutNow struct {
 // catch-up time.
 func (r *Replica) addLastIndexToTimeoutNow(m *raftpb.Message) {
 	m.Index = new(r.last)
+
 	if h := &r.transfer; !h.timeoutNowSent {
 		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.lastWriteTicks, int(r.tracker.now-h.startedAt))
 	}
@@ -168,6 +174,7 @@ func (r *Replica) maybeStepTimeoutNow() error {
 		r.timeoutNow.fresh = false
 		return nil
 	}
+
 	r.timeoutNow = pendingTimeoutNow{}
 	return r.step(m)
 }

@@ -60,7 +60,8 @@ func newDurableLog(c *Config) *durableLog {
 		last:            c.State.Last,
 		compactingIndex: c.State.Start.Index,
 		firstRunIndex:   c.State.Last.Index + 1,
-		compact:         c.Compact, chunkBytes: c.Limits.ChunkBytes,
+		compact:         c.Compact,
+		chunkBytes:      c.Limits.ChunkBytes,
 
 		cacheLimit: c.Limits.CacheBytes,
 	}
@@ -91,6 +92,7 @@ func (l *durableLog) Term(i uint64) (uint64, error) {
 	case i >= l.firstRunIndex:
 		return l.runs[l.findTermRun(i)].term, nil
 	}
+
 	entries, err := l.read(i, i+1, 0)
 	if err != nil {
 		return 0, err
@@ -112,6 +114,7 @@ func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if hi > l.last.Index+1 {
 		return nil, raft.ErrUnavailable
 	}
+
 	if n := uint64(len(l.cache)); n > 0 && lo >= l.cache[0].GetIndex() {
 		first := l.cache[0].GetIndex()
 		return limitSize(l.cache[lo-first:hi-first], maxBytes), nil
@@ -152,10 +155,12 @@ func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
 	if l.snap.Index < l.confChangeIndex {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable // a checkpoint write is in flight
 	}
+
 	p := snapshotPayload{start: l.snap.Position, machine: l.snap.Machine}
 	if !l.compact {
 		p.start, p.entries = l.start, l.inlineEntries()
 	}
+
 	return &raftpb.Snapshot{
 		Data: p.encode(),
 		Metadata: &raftpb.SnapshotMetadata{
@@ -173,6 +178,7 @@ func (l *durableLog) inlineEntries() []*raftpb.Entry {
 	if n == 0 || n > maxChunkEntries {
 		return nil
 	}
+
 	entries, err := l.store.Entries(l.replica, l.start.Index+1, l.snap.Index+1, l.chunkBytes)
 	if err != nil || uint64(len(entries)) < n {
 		return nil
@@ -186,8 +192,10 @@ func (l *durableLog) onAppended(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
 	}
+
 	l.truncate(entries[0].GetIndex())
 	l.cacheEntries(entries)
+
 	end := entries[len(entries)-1]
 	l.last = storage.Position{Index: end.GetIndex(), Term: end.GetTerm()}
 }
@@ -208,9 +216,11 @@ func (l *durableLog) truncate(from uint64) {
 	if from < l.firstRunIndex {
 		l.firstRunIndex, l.runs = from, nil
 	}
+
 	for n := len(l.runs); n > 0 && l.runs[n-1].first >= from; n = len(l.runs) {
 		l.runs = l.runs[:n-1]
 	}
+
 	for n := len(l.cache); n > 0 && l.cache[n-1].GetIndex() >= from; n = len(l.cache) {
 		l.cacheBytes -= uint64(len(l.cache[n-1].Data))
 		l.cache[n-1] = nil
@@ -244,8 +254,10 @@ func (l *durableLog) onCompacted(p storage.Position) {
 	if p.Index <= l.start.Index {
 		return
 	}
+
 	l.start = p
 	l.evictThrough(p.Index)
+
 	l.firstRunIndex = max(l.firstRunIndex, p.Index)
 	for len(l.runs) > 1 && l.runs[1].first <= p.Index {
 		l.runs = l.runs[1:]

@@ -89,12 +89,16 @@ func (r *Replica) tickPins() {
 	if len(r.pins) == 0 {
 		return // fast path
 	}
+
 	if f := r.pinFloor; f.advancesAt <= r.tracker.now {
 		r.pinFloor = pinFloor{
-			index: f.next, next: max(f.next, r.reclaimableIndex()), advancesAt: r.tracker.now + pinFloorTicks,
+			index:      f.next,
+			next:       max(f.next, r.reclaimableIndex()),
+			advancesAt: r.tracker.now + pinFloorTicks,
 		}
 		r.updateReclaimPending()
 	}
+
 	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
 		if r.pins[to].expiresAt <= r.tracker.now {
 			r.unpin(to)
@@ -115,6 +119,7 @@ func (r *Replica) clampToPins(start uint64) uint64 {
 	if r.retainsLog {
 		return min(start, r.state.Start.Index)
 	}
+
 	for _, l := range r.pins {
 		if l.from > r.pinFloor.index {
 			start = min(start, l.from-1)

@@ -50,17 +50,21 @@ func nextReconfigStep(
 	conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth,
 ) reconfigStep {
 	m := reconfigPlanner{toReplicaIDs(conf.GetVoters()), toReplicaIDs(conf.GetLearners()), w, self, health}
+
 	switch {
 	case conf.GetAutoLeave():
 		return reconfigStep{waitReason: "the joint configuration ends"}
 	case !slices.Contains(m.voters, self):
 		return m.chooseTransferee()
 	case len(conf.GetVotersOutgoing()) > 0:
+		// An empty change leaves the joint configuration.
 		return reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
+
 	if changes := m.learnerChanges(); len(changes) > 0 {
 		return reconfigStep{change: &raftpb.ConfChangeV2{Changes: changes}}
 	}
+
 	promote, missing := m.promotableLearners()
 	drop := slices.DeleteFunc(slices.Clone(m.voters), func(r storage.ReplicaID) bool {
 		return slices.Contains(w.Voters, r)
@@ -68,6 +72,7 @@ func nextReconfigStep(
 	if missing > 0 {
 		promote, drop = m.earlyChanges(promote)
 	}
+
 	switch {
 	case len(promote)+len(drop) > 0:
 		return m.changeVoters(promote, drop)
@@ -111,6 +116,7 @@ func (p *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) 
 			}
 		}
 	}
+
 	for _, r := range p.learners {
 		if !slices.Contains(p.target.Voters, r) && !slices.Contains(p.target.Learners, r) {
 			changes = append(changes, newConfChange(raftpb.ConfChangeRemoveNode, r))
@@ -125,6 +131,7 @@ func (p *reconfigPlanner) promotableLearners() (promote []storage.ReplicaID, mis
 	for _, r := range p.target.Voters {
 		switch {
 		case slices.Contains(p.voters, r):
+			// A voter needs no promotion.
 		case p.health[r].Promotable:
 			promote = append(promote, r)
 		default:
@@ -212,6 +219,7 @@ func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 			waitReason: fmt.Sprintf("a quorum of the new voters is reachable (currently %d of %d)", reachable, voters),
 		}
 	}
+
 	c := &raftpb.ConfChangeV2{}
 	if slices.Contains(drop, p.self) {
 		if len(promote) == 0 {
@@ -219,6 +227,7 @@ func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 		}
 		c.Transition = raftpb.ConfChangeTransitionJointExplicit.Enum()
 	}
+
 	for _, r := range promote {
 		c.Changes = append(c.Changes, newConfChange(raftpb.ConfChangeAddNode, r))
 	}

@@ -53,6 +53,7 @@ func parsePayload(b []byte) (p snapshotPayload, err error) {
 	if end > payloadHeaderSize { // The initial state is nil.
 		p.machine = b[payloadHeaderSize:end:end]
 	}
+
 	p.entries, err = parseEntries(b[end:], p.start.Index+1)
 	return p, err
 }
@@ -97,10 +98,12 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 			}
 			head[i], b = v, b[n:]
 		}
+
 		n := head[2]
 		if n > uint64(len(b)) {
 			return nil, errUnknownFormat
 		}
+
 		e := &raftpb.Entry{
 			Type:  raftpb.EntryType(head[0]).Enum(),
 			Term:  new(head[1]),

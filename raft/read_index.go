@@ -23,6 +23,7 @@ func (r *Replica) ReadIndex(id uint64) {
 	if r.node.BasicStatus().RaftState == raft.StateLeader && !r.servesReads() {
 		return
 	}
+
 	ctx := make([]byte, readContextBytes)
 	binary.BigEndian.PutUint64(ctx, id)
 	r.node.ReadIndex(ctx)

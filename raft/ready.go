@@ -17,6 +17,7 @@ import (
 func (r *Replica) Ready() (Effects, error) {
 	fx := Effects{Restored: r.restored}
 	r.restored = 0
+
 	for more := true; more; more = r.hasReady() || len(r.pendingSnapshots)+len(r.suspectHeartbeats) > 0 {
 		if err := r.drainReady(&fx); err != nil {
 			return fx, err
@@ -24,6 +25,7 @@ func (r *Replica) Ready() (Effects, error) {
 		if len(r.pendingSnapshots)+len(r.suspectHeartbeats) == 0 && r.timeoutNow.Message == nil && r.transfer.to == 0 {
 			break // no deferred messages or transfers remain
 		}
+
 		// These steps compare messages with the submitted log, which is current only after drainReady. Any
 		// earlier, a heartbeat that follows an append in the same batch could be mistaken for data loss.
 		if err := r.processDeferredMessages(); err != nil {
@@ -34,15 +36,19 @@ func (r *Replica) Ready() (Effects, error) {
 		}
 		r.maybeStartTransfer()
 	}
+
 	if r.membersChanged || r.reclaimDue() {
 		if err := r.submitCheckpoint(&fx); err != nil {
 			return fx, err
 		}
 	}
+
 	r.advanceDownload(&fx)
 	r.releaseCachedEntries()
+
 	fx.Messages = append(fx.Messages, r.outbox...)
 	r.outbox = nil
+
 	r.commits.heartbeatAcked = false
 	r.transfer.justRequested = false
 	return fx, r.log.readErr
@@ -113,21 +119,25 @@ func (r *Replica) drainReady(fx *Effects) error {
 			}
 			continue
 		}
+
 		ready := r.node.Ready()
 		if r.log.readErr != nil {
 			return r.log.readErr
 		}
+
 		if ready.SoftState != nil {
 			r.onSoftStateChange(ready.SoftState)
 		}
 		for _, s := range ready.ReadStates {
 			fx.addReadState(s)
 		}
+
 		for _, m := range ready.Messages {
 			if err := r.routeMessage(m, fx); err != nil {
 				return err
 			}
 		}
+
 		// etcd/raft lists vote requests before the storage append that contains their term. Queue them only
 		// after that write is submitted, or they would not wait for it.
 		if err := r.queueVoteRequests(ready.Messages); err != nil {
@@ -157,6 +167,7 @@ func (r *Replica) onSoftStateChange(s *raft.SoftState) {
 		r.elections++
 	}
 	r.role, r.leader = role, storage.ReplicaID(s.Lead)
+
 	r.trackElectionAttempts(s)
 	r.tracker.reset()
 	r.reconfig = reconfiguration{}
@@ -204,9 +215,11 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 		}
 		return r.applyEntries(m, fx)
 	}
+
 	if r.isWithheld(m) {
 		return nil
 	}
+
 	switch m.GetType() {
 	case raftpb.MsgSnap:
 		r.pinForSnapshot(m)
@@ -228,31 +241,37 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 // crash; its responses wait for earlier writes.
 func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	voted := m.Term != nil && (m.GetTerm() != r.state.Term || m.GetVote() != r.state.Vote)
+
 	// Each write stores a copy of r.state. Update the term before restoring a snapshot, whose write would
 	// otherwise contain a log with a higher term than the hard state.
 	if m.Term != nil {
 		r.state.Term, r.state.Vote = m.GetTerm(), m.GetVote()
 	}
+
 	if !raft.IsEmptySnap(m.Snapshot) {
 		if err := r.restoreSnapshot(m.Snapshot, fx); err != nil {
 			return err
 		}
 	}
+
 	// Update the commit index after restoring, which resets it to the snapshot index. The new value can refer
 	// to m.Entries, so it must not become durable before them.
 	mustSyncCommit := r.syncCommit && m.GetCommit() > r.state.Commit
 	if m.Term != nil {
 		r.state.Commit = m.GetCommit()
 	}
+
 	w := pendingWrite{entries: m.Entries, start: r.state.Start, responses: m.Responses}
 	if err := r.appendToMachine(m.Entries); err != nil {
 		return err
 	}
+
 	if !voted && !mustSyncCommit && len(m.Entries) == 0 {
 		// Even without a write of its own, a response can acknowledge entries or a vote that are still in
 		// flight, for example after a retransmission.
 		return r.deliverWhenDurable(m.Responses)
 	}
+
 	if r.checkpointDue() || r.reclaimDue() {
 		if err := r.attachCheckpoint(&w); err != nil {
 			return err
@@ -278,6 +297,7 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 	if checkpoint == nil {
 		checkpoint = w.snapshot
 	}
+
 	fx.Writes = append(fx.Writes, storage.Append{
 		State:       r.state,
 		Entries:     w.entries,
@@ -285,8 +305,10 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 		Checkpoint:  checkpoint,
 		Cold:        r.IsCold(),
 	})
+
 	w.commit, w.submittedAt = r.state.Commit, r.tracker.now
 	r.inflight = append(r.inflight, w)
+
 	// The store can delete entries before Written is called. Record the new start now, or a read in between
 	// would be mistaken for data loss and quarantine the replica.
 	r.log.compactingIndex = r.state.Start.Index
@@ -323,18 +345,22 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	if err != nil {
 		return err
 	}
+
 	snap := &storage.Checkpoint{
 		Position: storage.Position{Index: s.GetMetadata().GetIndex(), Term: s.GetMetadata().GetTerm()},
 		Conf:     s.GetMetadata().GetConfState(),
 		Machine:  p.machine,
 	}
+
 	if !p.isComplete(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
 		return fmt.Errorf("raft: cannot restore snapshot at %v: downloaded log %v is incomplete",
 			snap.Position, r.state.Next)
 	}
+
 	if err := r.machine.Restore(snap.Machine); err != nil {
 		return fmt.Errorf("raft: restore the snapshot at %d: %w", snap.Index, err)
 	}
+
 	if p.start != snap.Position {
 		r.state.Generation++
 		r.state.Next = storage.LogRange{}
@@ -343,11 +369,13 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 	r.state.Commit = snap.Index
 	r.applied, r.last = snap.Position, snap.Index
 	r.setConf(snap.Conf)
+
 	r.bytesSinceCheckpoint = 0
 	r.entriesSinceCheckpoint = 0
 	r.membersChanged = false
 	r.reclaimPending = false
 	r.log.confChangeIndex = snap.Index
+
 	r.submitWrite(pendingWrite{snapshot: snap, entries: p.entries, start: p.start}, fx)
 	return nil
 }
@@ -358,19 +386,23 @@ func (r *Replica) applyEntries(m *raftpb.Message, fx *Effects) error {
 		if e.GetIndex() <= r.applied.Index {
 			continue // a snapshot superseded the entry while it was held
 		}
+
 		if err := r.applyConfChange(e); err != nil {
 			return err
 		}
+
 		data := Payload(e)
 		result, err := r.machine.Apply(e.GetIndex(), e.GetTerm(), data)
 		if err != nil {
 			return fmt.Errorf("raft: apply entry %d of term %d: %w", e.GetIndex(), e.GetTerm(), err)
 		}
+
 		r.applied = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 		r.bytesSinceCheckpoint += uint64(len(e.Data))
 		r.entriesSinceCheckpoint++
 		fx.Applied = append(fx.Applied, Applied{e.GetIndex(), e.GetTerm(), data, result})
 	}
+
 	r.updateReclaimPending()
 	return r.deliverResponses(m.Responses)
 }
@@ -408,6 +440,7 @@ func (r *Replica) deliverResponses(responses []*raftpb.Message) error {
 		if m.GetType() == raftpb.MsgVote && (!r.IsCandidate() || m.GetTerm() != r.term()) {
 			continue // the election has ended and the log may have changed
 		}
+
 		if m.GetTo() != uint64(r.id) {
 			r.attachCommitHint(m)
 			r.attachReaderFlag(m)
@@ -426,11 +459,13 @@ func (r *Replica) Written() error {
 	if len(r.inflight) == 0 {
 		return fmt.Errorf("raft: Written called with no write in flight")
 	}
+
 	w := r.inflight[0]
 	r.inflight[0] = pendingWrite{}
 	r.inflight = r.inflight[1:]
 	r.durableCommit = w.commit
 	r.lastWriteTicks = min(int(r.tracker.now-w.submittedAt), 2*r.limits.ElectionTicks)
+
 	// Update the durable log before delivering the responses. They make etcd/raft drop its own copy of the
 	// entries and snapshot, and read them from r.log.
 	if w.snapshot != nil {
@@ -443,6 +478,7 @@ func (r *Replica) Written() error {
 		r.log.snap = w.checkpoint
 	}
 	r.log.onCompacted(w.start)
+
 	if err := r.deliverResponses(w.responses); err != nil || !w.isChunk {
 		return err
 	}

@@ -34,7 +34,7 @@ type ReconfigStatus struct {
 	WaitReason string            // awaited condition, if no step was possible
 }
 
-// Reconfigure takes the next step towards w if this replica is the leader and no change is in
+// Reconfigure takes the next step towards target if this replica is the leader and no change is in
 // flight. Call it periodically. It detects a dropped change by the unchanged membership and
 // retries. Ready must have been called since the last Step.
 //
@@ -47,6 +47,7 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 	if r.role != Leader || r.applied.Term != r.node.BasicStatus().GetTerm() {
 		return out
 	}
+
 	health := r.checkMemberHealth()
 	if at := r.reconfig.proposedIndex; at != 0 {
 		if r.applied.Index < at {
@@ -55,10 +56,12 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 		out.Rejected = proto.Equal(r.reconfig.before, r.conf)
 		r.reconfig.proposedIndex, r.reconfig.before = 0, nil
 	}
+
 	next := nextReconfigStep(r.conf, w, r.id, health)
 	if r.isAutoLeaveDropped() {
 		next = reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
+
 	switch {
 	case next.change != nil:
 		out.Proposed = r.ProposeMembers(next.change)
@@ -114,6 +117,7 @@ func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 		near[m] = r.reconfig.healthyChecks[m] + 1
 		all[m] = MemberHealth{Reachable: true, Promotable: near[m] >= minPromotionChecks}
 	})
+
 	r.reconfig.healthyChecks = near
 	return all
 }

@@ -94,6 +94,7 @@ func Open(c Config) (*Replica, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+
 	r := &Replica{
 		id:          c.State.Replica,
 		limits:      c.Limits,
@@ -113,9 +114,11 @@ func Open(c Config) (*Replica, error) {
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
 	r.durableCommit = r.state.Commit
+
 	if err := r.replayLog(); err != nil {
 		return nil, err
 	}
+
 	config := r.raftConfig()
 	r.configureTracing(config)
 	node, err := raft.NewRawNode(config)
@@ -123,6 +126,7 @@ func Open(c Config) (*Replica, error) {
 		return nil, err
 	}
 	r.node = guardedNode{node, r.log}
+
 	r.role = r.roleForState(raft.StateFollower)
 	r.updateReclaimPending() // the log may have been pinned at the last checkpoint
 	return r, nil
@@ -134,6 +138,7 @@ func (r *Replica) replayLog() error {
 	if err := r.machine.Restore(r.log.snap.Machine); err != nil {
 		return fmt.Errorf("raft: restore the checkpoint at %d: %w", r.applied.Index, err)
 	}
+
 	last := r.state.Last.Index // appendToMachine overwrites state.Last
 	for r.last < last {
 		entries, err := r.log.store.Entries(r.id, r.last+1, last+1, r.limits.MessageBytes)
@@ -153,12 +158,14 @@ func (r *Replica) Step(m *raftpb.Message) error {
 	if m.GetTo() != uint64(r.id) || raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType()) {
 		return nil
 	}
+
 	r.tracker.recordContact(storage.ReplicaID(m.GetFrom()))
 	r.recordCommitHint(m)
 	r.observeStepDown(m)
+
 	switch m.GetType() {
 	case raftpb.MsgForgetLeader:
-		return nil
+		return nil // a StepDownNotice, which observeStepDown has handled
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		if r.isUninitialized() {
 			return nil
@@ -168,7 +175,7 @@ func (r *Replica) Step(m *raftpb.Message) error {
 			return err
 		}
 	case raftpb.MsgSnap:
-		r.pendingSnapshots = append(r.pendingSnapshots, m)
+		r.pendingSnapshots = append(r.pendingSnapshots, m) // see processDeferredMessages
 		return nil
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.last {
@@ -190,6 +197,7 @@ func (r *Replica) Step(m *raftpb.Message) error {
 		r.onSnapshotAcked(m)
 		return err
 	}
+
 	return r.step(m)
 }
 
@@ -236,6 +244,7 @@ func (r *Replica) termOf(index uint64) (term uint64, ok bool) {
 	case index == r.state.Start.Index:
 		return r.state.Start.Term, true
 	}
+
 	for _, w := range slices.Backward(r.inflight) {
 		if len(w.entries) > 0 && index >= w.entries[0].GetIndex() {
 			// This is the latest write that covers index.
@@ -245,6 +254,7 @@ func (r *Replica) termOf(index uint64) (term uint64, ok bool) {
 			return w.snapshot.Term, index == w.snapshot.Index
 		}
 	}
+
 	term, err := r.log.Term(index)
 	return term, err == nil
 }
@@ -267,6 +277,7 @@ func (r *Replica) Tick() {
 	if !r.transfer.justRequested && !r.shouldSkipTick() { // etcd/raft also times out transfers
 		r.node.Tick()
 	}
+
 	r.tickLearnerTimeout()
 	r.tickCommitHint()
 	r.tickTransfer()
@@ -317,6 +328,7 @@ func (r *Replica) Propose(data ...[]byte) (first uint64, ok bool) {
 		}
 		entries[i] = &raftpb.Entry{Data: d}
 	}
+
 	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64(r.id)), Entries: entries}
 	if r.role != Leader || r.node.Step(m) != nil {
 		return 0, false

@@ -29,6 +29,7 @@ func (r *Replica) isWithheld(m *raftpb.Message) bool {
 	if !r.isResigning() {
 		return false
 	}
+
 	t := m.GetType()
 	return t == raftpb.MsgPreVote || (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() == r.resigned.term
 }

@@ -34,6 +34,7 @@ func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 	if s.streams == nil || len(s.streams) >= maxStreams {
 		s.streams, s.queue = make(map[storage.ReplicaID]*chunkStream), nil
 	}
+
 	st := s.streams[p.From]
 	queued := st != nil && st.canSend()
 	if st == nil || st.request.Stream != p.Stream || st.request.To != p.To || st.seq < p.Seq || st.seq > p.Credit {
@@ -41,6 +42,7 @@ func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 		s.streams[p.From] = st
 	}
 	st.request = *p
+
 	if st.canSend() && !queued {
 		s.queue = append(s.queue, p.From)
 	}
@@ -57,6 +59,8 @@ func (s *ChunkSource) HasPending() bool {
 		case s.IsPaused != nil && s.IsPaused(requester):
 			i++
 		default:
+			// Move the requester ahead of the paused streams, because Next serves the front of the
+			// queue.
 			copy(s.queue[1:], s.queue[:i])
 			s.queue[0] = requester
 			return true
@@ -75,6 +79,7 @@ func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	requester := s.queue[0]
 	s.queue = s.queue[1:]
 	st := s.streams[requester]
+
 	c = &Chunk{RaftGroup: st.request.RaftGroup, To: requester, Stream: st.request.Stream, Seq: st.seq, First: st.next}
 	c.Entries, err = logs.Entries(st.request.To, st.next, min(st.request.Upto+1, st.next+maxChunkEntries), s.ChunkBytes)
 	if err != nil {
@@ -85,9 +90,11 @@ func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 		}
 		return c, 0, err
 	}
+
 	for _, e := range c.Entries {
 		bytes += len(e.Data)
 	}
+
 	st.seq++
 	st.next += uint64(len(c.Entries))
 	if st.canSend() {

@@ -49,6 +49,7 @@ func (r *Replica) extendQuorumCheck() {
 	if r.role != Leader || r.isResigning() {
 		return
 	}
+
 	for _, voters := range [][]uint64{r.conf.GetVoters(), r.conf.GetVotersOutgoing()} {
 		for _, voter := range voters {
 			id := storage.ReplicaID(voter)
@@ -64,7 +65,10 @@ func (r *Replica) extendQuorumCheck() {
 // extension. The owner should send it when a leader resigns, fails or stops. It may be lost.
 func StepDownNotice(from, to storage.ReplicaID, term uint64) *raftpb.Message {
 	return &raftpb.Message{
-		Type: raftpb.MsgForgetLeader.Enum(), From: new(uint64(from)), To: new(uint64(to)), Term: &term,
+		Type: raftpb.MsgForgetLeader.Enum(),
+		From: new(uint64(from)),
+		To:   new(uint64(to)),
+		Term: &term,
 	}
 }
 
@@ -73,11 +77,13 @@ func (r *Replica) observeStepDown(m *raftpb.Message) {
 	term := m.GetTerm()
 	switch m.GetType() {
 	case raftpb.MsgForgetLeader:
+		// A notice carries the term that ended.
 	case raftpb.MsgPreVote:
 		term-- // a pre-vote carries the sender's next term
 	default:
 		return
 	}
+
 	if s := r.node.BasicStatus(); s.Lead == m.GetFrom() && term >= s.GetTerm() {
 		r.abandonedTerm = s.GetTerm()
 	}
