@@ -33,8 +33,8 @@ func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 		Machine:  r.machine.Snapshot(),
 	}
 	if r.reclaimPending {
-		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks +
-			uint64(len(w.checkpoint.Machine)/checkpointBytesPerTick)
+		sizeDelay := uint64(len(w.checkpoint.Machine) / checkpointBytesPerTick)
+		r.nextReclaimTick = r.tracker.now + reclaimIntervalTicks + sizeDelay
 	}
 
 	r.bytesSinceCheckpoint = 0
@@ -89,7 +89,6 @@ func (r *Replica) termOfNewStart(index uint64) (uint64, error) {
 // a trim, to release disk space promptly.
 func (r *Replica) submitCheckpoint(fx *Effects) error {
 	w := pendingWrite{start: r.state.Start}
-
 	if err := r.attachCheckpoint(&w); err != nil {
 		return err
 	}
@@ -107,7 +106,9 @@ const (
 
 // updateReclaimPending records whether the log start can advance.
 func (r *Replica) updateReclaimPending() {
-	r.reclaimPending = r.reclaimPending || !r.compact && r.clampToPins(r.reclaimableIndex()) > r.state.Start.Index
+	if !r.reclaimPending && !r.compact {
+		r.reclaimPending = r.clampToPins(r.reclaimableIndex()) > r.state.Start.Index
+	}
 }
 
 // reclaimDue reports whether a checkpoint that advances the log start is due.
@@ -115,10 +116,14 @@ func (r *Replica) reclaimDue() bool { return r.reclaimPending && r.tracker.now >
 
 // reclaimableIndex returns the highest index that this node no longer needs, or 0.
 func (r *Replica) reclaimableIndex() uint64 {
-	switch m, ok := r.machine.(Reclaimer); {
-	case r.compact && r.applied.Index >= r.state.Start.Index+2*r.limits.KeepEntries:
+	if r.compact {
+		if r.applied.Index < r.state.Start.Index+2*r.limits.KeepEntries {
+			return 0
+		}
 		return r.applied.Index - r.limits.KeepEntries
-	case !r.compact && ok:
+	}
+
+	if m, ok := r.machine.(Reclaimer); ok {
 		return min(m.Reclaimable(), r.applied.Index)
 	}
 	return 0

@@ -24,7 +24,8 @@ type commitHint struct {
 // attachCommitHint adds this replica's applied position to a vote response.
 func (r *Replica) attachCommitHint(m *raftpb.Message) {
 	if isVoteResponse(m.GetType()) && r.applied.Index > 0 {
-		m.Commit, m.LogTerm = new(r.applied.Index), new(r.applied.Term)
+		m.Commit = new(r.applied.Index)
+		m.LogTerm = new(r.applied.Term)
 	}
 }
 

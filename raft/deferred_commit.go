@@ -36,15 +36,16 @@ type deferredCommits struct {
 // handleReaderFlag records the reader flag of an append response. When the flag changes, it sends
 // any deferred append so that a new reader does not wait.
 func (r *Replica) handleReaderFlag(m *raftpb.Message) {
-	from, read := storage.ReplicaID(m.GetFrom()), len(m.GetContext()) > 0
-	if r.role != Leader || read == r.commits.hasReaders[from] {
+	from := storage.ReplicaID(m.GetFrom())
+	hasReaders := len(m.GetContext()) > 0
+	if r.role != Leader || hasReaders == r.commits.hasReaders[from] {
 		return
 	}
 
 	if r.commits.hasReaders == nil {
 		r.commits.hasReaders = make(map[storage.ReplicaID]bool)
 	}
-	r.commits.hasReaders[from] = read
+	r.commits.hasReaders[from] = hasReaders
 
 	if deferred := r.commits.deferred[from]; deferred != nil {
 		r.outbox = append(r.outbox, deferred)
@@ -57,13 +58,24 @@ func (r *Replica) handleReaderFlag(m *raftpb.Message) {
 // during a membership change, which takes effect when applied, or during a leadership transfer.
 func (r *Replica) maybeDeferCommit(m *raftpb.Message) bool {
 	to := storage.ReplicaID(m.GetTo())
-	switch {
-	case len(m.Entries) > 0:
+	if len(m.Entries) > 0 {
+		// This append also carries the commit index, so it supersedes a deferred append.
 		delete(r.commits.deferred, to)
 		return false
-	case r.role != Leader, r.hasReaders == nil, r.commits.hasReaders[to], r.commits.heartbeatAcked, r.transfer.to != 0:
+	}
+
+	mayHaveReaders := r.hasReaders == nil || r.commits.hasReaders[to]
+	if r.role != Leader || mayHaveReaders {
 		return false
-	case r.reconfig.proposedIndex != 0, len(r.conf.GetVotersOutgoing()) > 0, !r.isReplicating(m.GetTo()):
+	}
+
+	isReconfiguring := r.reconfig.proposedIndex != 0 || len(r.conf.GetVotersOutgoing()) > 0
+	if isReconfiguring || r.IsTransferring() {
+		return false
+	}
+
+	needsResponse := r.commits.heartbeatAcked || !r.isReplicating(m.GetTo())
+	if needsResponse {
 		return false
 	}
 

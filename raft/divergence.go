@@ -25,7 +25,8 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 		return nil
 	}
 
-	if err := r.checkCommittedTerm(m, storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}); err != nil {
+	previous := storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}
+	if err := r.checkCommittedTerm(m, previous); err != nil {
 		return err
 	}
 
@@ -33,7 +34,8 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 		if e.GetIndex() > r.state.Commit {
 			break
 		}
-		if err := r.checkCommittedTerm(m, storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}); err != nil {
+		at := storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
+		if err := r.checkCommittedTerm(m, at); err != nil {
 			return err
 		}
 	}

@@ -61,7 +61,9 @@ func (d *logDownload) windowChunks() int {
 		return minWindowChunks
 	}
 
-	return int(min(max(d.windowBytes/max(d.maxChunkBytes, DefaultChunkBytes), minWindowChunks), maxWindowChunks))
+	chunkBytes := max(d.maxChunkBytes, DefaultChunkBytes)
+	chunks := d.windowBytes / chunkBytes
+	return int(min(max(chunks, minWindowChunks), maxWindowChunks))
 }
 
 // handleSnapshot starts downloading the log for a MsgSnap. It steps the message immediately if the
@@ -77,7 +79,8 @@ func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 	}
 
 	at := snapshotPosition(m)
-	if p.isComplete(at.Index) || m.GetTerm() < r.term() || at.Index <= r.commit() || r.containsPosition(at) {
+	isStale := m.GetTerm() < r.term() || at.Index <= r.commit()
+	if p.isComplete(at.Index) || isStale || r.containsPosition(at) {
 		return r.step(m)
 	}
 
@@ -101,33 +104,43 @@ func (r *Replica) containsPosition(p storage.Position) bool {
 // startOrResume starts or resumes the download for snapshot m. stored is the range already written
 // to the next generation.
 func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Position, stored storage.LogRange) {
-	same := d.snapshot != nil && d.snapshot.GetFrom() == m.GetFrom()
+	sameSource := d.snapshot != nil && d.snapshot.GetFrom() == m.GetFrom()
 	switch {
-	case same && at.Index < d.target.Index:
+	case sameSource && at.Index < d.target.Index:
 		return // delayed older snapshot
-	case same && start == d.start && at == d.target:
+	case sameSource && start == d.start && at == d.target:
 		return // duplicate
 	}
 
 	d.snapshot = m
 	d.start = start
 	d.target = at
-	if stored.Start.Index > start.Index || stored.Last.Index < start.Index || stored.Last.Index > at.Index ||
-		stored == (storage.LogRange{}) {
-		stored.Last, same = start, false // the stored range is unusable
+
+	coversStart := stored.Start.Index <= start.Index && start.Index <= stored.Last.Index
+	canResume := stored != (storage.LogRange{}) && coversStart && stored.Last.Index <= at.Index
+	resumeAfter := start
+	if canResume {
+		resumeAfter = stored.Last
 	}
 
 	d.requestDue = true
 	d.idleTicks = 0
 	d.retries = 0
-	if !same || d.lastReceived != stored.Last {
-		d.restartStream(stored.Last)
+	if !sameSource || !canResume || d.lastReceived != resumeAfter {
+		d.restartStream(resumeAfter)
 	}
+}
+
+// cancel ends the download without a result.
+func (d *logDownload) cancel() {
+	d.snapshot = nil
+	d.received = nil
 }
 
 // restartStream starts a new stream after the given position.
 func (d *logDownload) restartStream(after storage.Position) {
-	d.lastReceived, d.received = after, nil
+	d.lastReceived = after
+	d.received = nil
 	d.stream++
 	d.grantedCredit = 0
 	d.requestDue = true
@@ -138,11 +151,12 @@ func (d *logDownload) restartStream(after storage.Position) {
 func (d *logDownload) retry(stored storage.LogRange) {
 	d.retries++
 	if d.retries > maxChunkRetries {
-		d.snapshot, d.received = nil, nil
+		d.cancel()
 		return
 	}
 
-	if stored.Last.Index > d.start.Index && stored.Start.Index <= d.start.Index && stored.Last.Index <= d.target.Index {
+	hasProgress := stored.Start.Index <= d.start.Index && d.start.Index < stored.Last.Index
+	if hasProgress && stored.Last.Index <= d.target.Index {
 		d.restartStream(stored.Last)
 	} else {
 		d.restartStream(d.start)
@@ -152,71 +166,75 @@ func (d *logDownload) retry(stored storage.LogRange) {
 // continuesWith reports whether c is the next chunk, regardless of its stream. If a retry
 // invalidated the chunks in flight, a latency above chunkTimeoutTicks would prevent all progress.
 func (d *logDownload) continuesWith(c *Chunk) bool {
-	return !c.Unavailable && c.Seq == d.seq && c.First == d.lastReceived.Index+1 &&
-		d.lastReceived.Index+uint64(len(c.Entries)) <= d.target.Index
+	isNext := c.Seq == d.seq && c.First == d.lastReceived.Index+1
+	withinTarget := d.lastReceived.Index+uint64(len(c.Entries)) <= d.target.Index
+	return !c.Unavailable && isNext && withinTarget
 }
 
 // ReceiveChunk accepts a chunk of the active download and ignores stale chunks. It returns
 // storage.ErrCorrupt if the entries are inconsistent with the snapshot.
 func (r *Replica) ReceiveChunk(c *Chunk) error {
-	p := &r.download
+	d := &r.download
 	switch {
-	case p.snapshot == nil || c.Seq < p.seq || c.Stream != p.stream && !p.continuesWith(c):
+	case d.snapshot == nil || c.Seq < d.seq:
+		return nil
+	case c.Stream != d.stream && !d.continuesWith(c):
 		return nil
 	case c.Unavailable:
-		p.snapshot, p.received = nil, nil
+		d.cancel()
 		return nil
-	case c.Seq > p.seq || c.First != p.lastReceived.Index+1:
-		p.retry(r.state.Next) // a chunk was lost, or c predates a restart
+	case c.Seq > d.seq || c.First != d.lastReceived.Index+1:
+		d.retry(r.state.Next) // a chunk was lost, or c predates a restart
 		return nil
 	}
 
-	last, bytes := p.lastReceived, int64(0)
+	last := d.lastReceived
+	var bytes int64
 	for _, e := range c.Entries {
 		bytes += int64(len(e.Data))
-		if e.GetIndex() > p.target.Index || e.GetTerm() < last.Term {
+		if e.GetIndex() > d.target.Index || e.GetTerm() < last.Term {
 			return fmt.Errorf(
 				"raft: %w: downloaded entry %d at term %d is not between previous entry %v and snapshot %v",
-				storage.ErrCorrupt, e.GetIndex(), e.GetTerm(), last, p.target)
+				storage.ErrCorrupt, e.GetIndex(), e.GetTerm(), last, d.target)
 		}
 		last = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 	}
 
-	if last.Index == p.target.Index && last != p.target {
+	if last.Index == d.target.Index && last != d.target {
 		return fmt.Errorf("raft: %w: downloaded log ends at %v, expected snapshot position %v",
-			storage.ErrCorrupt, last, p.target)
+			storage.ErrCorrupt, last, d.target)
 	}
 
-	p.received = append(p.received, c)
-	p.lastReceived = last
-	p.maxChunkBytes = max(p.maxChunkBytes, bytes)
-	p.idleTicks = 0
-	p.retries = 0
-	p.seq++
+	d.received = append(d.received, c)
+	d.lastReceived = last
+	d.maxChunkBytes = max(d.maxChunkBytes, bytes)
+	d.idleTicks = 0
+	d.retries = 0
+	d.seq++
 	return nil
 }
 
 // tickDownload retries a stalled download and cancels an obsolete download.
 func (r *Replica) tickDownload() {
-	p := &r.download
-	if p.snapshot == nil {
+	d := &r.download
+	if d.snapshot == nil {
 		return
 	}
-	if p.target.Index <= r.commit() {
-		p.snapshot, p.received = nil, nil // caught up by normal replication
+	if d.target.Index <= r.commit() {
+		d.cancel() // caught up by normal replication
 		return
 	}
 
-	if p.pendingWrites > 0 {
+	if d.pendingWrites > 0 {
 		return // waiting for the local disk
 	}
 
-	p.idleTicks++
-	if p.idleTicks >= chunkTimeoutTicks {
+	d.idleTicks++
+	if d.idleTicks >= chunkTimeoutTicks {
 		if r.isThrottled(r.id) {
-			p.retries = 0
+			d.retries = 0
 		}
-		p.retry(r.state.Next)
+		d.retry(r.state.Next)
 	}
 }
 
@@ -226,47 +244,59 @@ func (r *Replica) isThrottled(id storage.ReplicaID) bool {
 
 // advanceDownload submits writes for the received chunks and requests more chunks.
 func (r *Replica) advanceDownload(fx *Effects) {
-	p := &r.download
-	for _, c := range p.received {
+	d := &r.download
+	for _, c := range d.received {
 		last := c.Entries[len(c.Entries)-1]
 		start := r.state.Next.Start
-		if c.First == p.start.Index+1 {
-			start = p.start
+		if c.First == d.start.Index+1 {
+			start = d.start
 		}
 		r.state.Next = storage.LogRange{
 			Start: start, Last: storage.Position{Index: last.GetIndex(), Term: last.GetTerm()},
 		}
 
-		p.pendingWrites++
+		d.pendingWrites++
 		r.submitWrite(pendingWrite{isChunk: true, start: r.state.Start, chunkEntries: c.Entries}, fx)
 	}
-	p.received = nil
+	d.received = nil
 
-	if p.snapshot == nil || p.lastReceived.Index >= p.target.Index {
+	if d.snapshot == nil || d.lastReceived.Index >= d.target.Index {
 		return
 	}
 
-	credit := p.seq + uint64(max(0, p.windowChunks()-p.pendingWrites))
-	if credit <= p.grantedCredit && !p.requestDue {
+	credit := d.seq + uint64(max(0, d.windowChunks()-d.pendingWrites))
+	if credit <= d.grantedCredit && !d.requestDue {
 		return
 	}
 
-	p.grantedCredit, p.requestDue = max(credit, p.grantedCredit), false
+	d.grantedCredit = max(credit, d.grantedCredit)
+	d.requestDue = false
 	fx.ChunkRequests = append(fx.ChunkRequests, &ChunkRequest{
-		RaftGroup: r.state.RaftGroup, From: r.id, To: storage.ReplicaID(p.snapshot.GetFrom()),
-		Stream: p.stream, Seq: p.seq, Next: p.lastReceived.Index + 1, Upto: p.target.Index, Credit: p.grantedCredit,
+		RaftGroup: r.state.RaftGroup,
+		From:      r.id,
+		To:        storage.ReplicaID(d.snapshot.GetFrom()),
+		Stream:    d.stream,
+		Seq:       d.seq,
+		Next:      d.lastReceived.Index + 1,
+		Upto:      d.target.Index,
+		Credit:    d.grantedCredit,
 	})
 }
 
 // maybeFinishDownload steps the snapshot once its entire log is durable.
 func (r *Replica) maybeFinishDownload() error {
-	p := &r.download
-	if p.snapshot == nil || p.pendingWrites > 0 || len(p.received) > 0 || p.lastReceived != p.target ||
-		r.state.Next.Last != p.target {
+	d := &r.download
+	if d.snapshot == nil {
 		return nil
 	}
 
-	m := p.snapshot
-	p.snapshot = nil
+	allReceived := d.lastReceived == d.target
+	allDurable := d.pendingWrites == 0 && len(d.received) == 0 && r.state.Next.Last == d.target
+	if !allReceived || !allDurable {
+		return nil
+	}
+
+	m := d.snapshot
+	d.snapshot = nil
 	return r.step(m)
 }

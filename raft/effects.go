@@ -82,7 +82,10 @@ type Status struct {
 // can grow exponentially. Deduplicating within each Ready stops this amplification.
 func isDuplicateAppend(m *raftpb.Message, sent []*raftpb.Message) bool {
 	return slices.ContainsFunc(sent, func(s *raftpb.Message) bool {
-		return s.GetType() == raftpb.MsgApp && s.GetTo() == m.GetTo() && s.GetIndex() == m.GetIndex() &&
-			len(s.Entries) == len(m.Entries) && s.GetCommit() == m.GetCommit()
+		if s.GetType() != raftpb.MsgApp || s.GetTo() != m.GetTo() {
+			return false
+		}
+		sameRange := s.GetIndex() == m.GetIndex() && len(s.Entries) == len(m.Entries)
+		return sameRange && s.GetCommit() == m.GetCommit()
 	})
 }

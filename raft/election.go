@@ -35,7 +35,11 @@ func (r *Replica) shouldSkipTick() bool {
 		return false
 	}
 
-	slowdown := 1<<min(max(r.electionAttempts-1, 0), maxElectionBackoffShift) +
-		2*r.lastWriteTicks/r.limits.ElectionTicks
-	return (r.tracker.now-r.tracker.since)%uint64(slowdown) != 0
+	backoff := 1 << min(max(r.electionAttempts-1, 0), maxElectionBackoffShift)
+	diskDelay := 2 * r.lastWriteTicks / r.limits.ElectionTicks
+	slowdown := uint64(backoff + diskDelay)
+
+	// Passing on one tick in slowdown multiplies the election timeout by that factor.
+	elapsed := r.tracker.now - r.tracker.since
+	return elapsed%slowdown != 0
 }

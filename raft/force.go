@@ -83,7 +83,12 @@ func Force(f ForceOptions) (storage.Append, error) {
 // uncommitted entry already removes it, committing the log is sufficient.
 func (f *ForceOptions) hasLostVoterAtCommit() bool {
 	conf, err := MembersAt(f.State.Commit, f.State, f.Checkpoint, f.Entries)
-	return err == nil && slices.ContainsFunc(slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), f.isLost)
+	if err != nil {
+		return false
+	}
+
+	voters := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
+	return slices.ContainsFunc(voters, f.isLost)
 }
 
 func (f *ForceOptions) isLost(r uint64) bool { return slices.Contains(f.Lost, storage.ReplicaID(r)) }
@@ -133,15 +138,17 @@ func applyConfChangeEntry(t *tracker.ProgressTracker, e *raftpb.Entry) error {
 	}
 
 	c := change.AsV2()
-	chg := confchange.Changer{Tracker: *t, LastIndex: e.GetIndex()}
+	changer := confchange.Changer{Tracker: *t, LastIndex: e.GetIndex()}
 	var cfg tracker.Config
 	var progress tracker.ProgressMap
-	if leave, auto := c.LeaveJoint(), false; leave {
-		cfg, progress, err = chg.LeaveJoint()
-	} else if auto, leave = c.EnterJoint(); leave {
-		cfg, progress, err = chg.EnterJoint(auto, c.Changes...)
-	} else {
-		cfg, progress, err = chg.Simple(c.Changes...)
+	autoLeave, entersJoint := c.EnterJoint()
+	switch {
+	case c.LeaveJoint():
+		cfg, progress, err = changer.LeaveJoint()
+	case entersJoint:
+		cfg, progress, err = changer.EnterJoint(autoLeave, c.Changes...)
+	default:
+		cfg, progress, err = changer.Simple(c.Changes...)
 	}
 	if err != nil {
 		return err
@@ -168,8 +175,9 @@ func (f *ForceOptions) removalChanges(conf *raftpb.ConfState) (changes []*raftpb
 	}
 
 	// Promote this replica before the removals, because etcd/raft rejects the removal of the last voter.
-	if self := uint64(f.State.Replica); !slices.Contains(voters, self) &&
-		(slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
+	self := uint64(f.State.Replica)
+	isVoter := slices.Contains(voters, self)
+	if !isVoter && (slices.ContainsFunc(voters, f.isLost) || f.hasLostVoterAtCommit()) {
 		addChange(raftpb.ConfChangeAddNode, self) // only this replica has the recovered log
 	}
 

@@ -23,9 +23,15 @@ func (h *IdleHeartbeat) Absent() bool { return h.In == nil }
 // Expects reports whether m is the expected idle message, which would only update the sender's last
 // contact time. A heartbeat with a read context never matches.
 func (h *IdleHeartbeat) Expects(m *raftpb.Message) bool {
-	return !h.Absent() && m.GetType() == h.In.GetType() && m.GetFrom() == h.In.GetFrom() && m.GetTo() == h.In.GetTo() &&
-		m.GetTerm() == h.In.GetTerm() &&
-		m.GetCommit() <= h.In.GetCommit() && len(m.Context) == 0 && !m.GetReject()
+	if h.Absent() {
+		return false
+	}
+
+	sameRoute := m.GetFrom() == h.In.GetFrom() && m.GetTo() == h.In.GetTo()
+	if !sameRoute || m.GetType() != h.In.GetType() || m.GetTerm() != h.In.GetTerm() {
+		return false
+	}
+	return m.GetCommit() <= h.In.GetCommit() && len(m.Context) == 0 && !m.GetReject()
 }
 
 // IdleHeartbeats returns the replica's heartbeat exchanges, or nil if it is not idle. A replica is
@@ -49,26 +55,30 @@ func (r *Replica) IdleHeartbeats() []IdleHeartbeat {
 // leaderIdleHeartbeats implements IdleHeartbeats for a locally idle leader.
 func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 	heartbeats := []IdleHeartbeat{} // empty but non-nil for a single-member group
-	busy, absent := false, 0
+	busy := false
+	absentVoters := 0
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		switch m := storage.ReplicaID(id); {
 		case m == r.id:
 			// The leader sends no heartbeat to itself.
 		case r.hasEntireLog(m, &p):
 			heartbeats = append(heartbeats, IdleHeartbeat{
-				m, r.newHeartbeat(r.id, m, r.last), r.newHeartbeatResponse(m, r.id),
+				Peer: m,
+				Out:  r.newHeartbeat(r.id, m, r.last),
+				In:   r.newHeartbeatResponse(m, r.id),
 			})
 		case r.isRecentlyActive(m) || p.State == tracker.StateSnapshot:
 			busy = true
 		default: // Like etcd/raft, cap the commit index at the member's match index.
 			heartbeats = append(heartbeats, IdleHeartbeat{Peer: m, Out: r.newHeartbeat(r.id, m, p.Match)})
 			if kind == raft.ProgressTypePeer {
-				absent++
+				absentVoters++
 			}
 		}
 	})
 
-	if busy || 2*absent >= len(r.conf.GetVoters()) {
+	lacksQuorum := 2*absentVoters >= len(r.conf.GetVoters())
+	if busy || lacksQuorum {
 		return nil
 	}
 	return heartbeats
@@ -77,8 +87,10 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 // hasEntireLog reports whether a member has the entire log and has responded since the second-to-last
 // heartbeat.
 func (r *Replica) hasEntireLog(m storage.ReplicaID, p *tracker.Progress) bool {
-	return p.State == tracker.StateReplicate && p.Match == r.last && r.isRecentlyActive(m) &&
-		r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
+	if p.State != tracker.StateReplicate || p.Match != r.last || !r.isRecentlyActive(m) {
+		return false
+	}
+	return r.tracker.lastContact[m]+uint64(r.limits.HeartbeatTicks) >= r.tracker.now
 }
 
 // isLocallyIdle reports whether this replica has a leader and no operation in progress.
@@ -93,7 +105,9 @@ func (r *Replica) isLocallyIdle() bool {
 		return false
 	case r.hasPendingWork():
 		return false
-	case len(r.conf.GetVotersOutgoing()) > 0 || r.role == Leader && !r.isVoter():
+	case len(r.conf.GetVotersOutgoing()) > 0:
+		return false
+	case r.role == Leader && !r.isVoter():
 		return false
 	}
 
@@ -103,13 +117,18 @@ func (r *Replica) isLocallyIdle() bool {
 // hasPendingWork reports whether any input or write is unfinished. A delayed checkpoint counts
 // because it needs ticks, which idle replicas do not receive.
 func (r *Replica) hasPendingWork() bool {
-	return r.reclaimPending || len(r.inflight)+len(r.pendingSnapshots)+len(r.suspectHeartbeats)+len(r.pins) > 0 ||
-		r.hint.ticksLeft > 0 || r.restored > 0 || r.download.snapshot != nil
+	hasWrites := len(r.inflight) > 0 || r.restored > 0
+	needsTicks := r.reclaimPending || len(r.pins) > 0 || r.hint.ticksLeft > 0 || r.download.snapshot != nil
+	return hasWrites || needsTicks || r.hasDeferredMessages()
 }
 
 // followerIdleHeartbeat returns a follower's heartbeat exchange with its leader.
 func (r *Replica) followerIdleHeartbeat() IdleHeartbeat {
-	return IdleHeartbeat{r.leader, r.newHeartbeatResponse(r.id, r.leader), r.newHeartbeat(r.leader, r.id, r.last)}
+	return IdleHeartbeat{
+		Peer: r.leader,
+		Out:  r.newHeartbeatResponse(r.id, r.leader),
+		In:   r.newHeartbeat(r.leader, r.id, r.last),
+	}
 }
 
 func (r *Replica) newHeartbeat(from, to storage.ReplicaID, commit uint64) *raftpb.Message {

@@ -256,7 +256,12 @@ func (r *Replica) ProgressInto(buf []Progress) []Progress {
 	all := buf[:0]
 	r.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		all = append(all, Progress{m, kind == raft.ProgressTypeLearner, m == r.id || r.isRecentlyActive(m), p.Match})
+		all = append(all, Progress{
+			Replica:   m,
+			Learner:   kind == raft.ProgressTypeLearner,
+			Reachable: m == r.id || r.isRecentlyActive(m),
+			Match:     p.Match,
+		})
 	})
 
 	slices.SortFunc(all, func(a, b Progress) int { return int(int64(a.Replica - b.Replica)) })

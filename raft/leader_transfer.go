@@ -52,16 +52,16 @@ func (r *Replica) TransferLeadership(to storage.ReplicaID) {
 
 // maybeStartTransfer starts the pending transfer if the transferee is eligible.
 func (r *Replica) maybeStartTransfer() {
-	h := &r.transfer
-	if h.to == 0 || h.started || !r.canTransferTo(h.to) {
+	transfer := &r.transfer
+	if transfer.to == 0 || transfer.started || !r.canTransferTo(transfer.to) {
 		return
 	}
 
-	h.started = true
-	h.justRequested = true
-	h.startedAt = r.tracker.now
-	h.ticksLeft = timeoutNowTicks + 2*r.lastWriteTicks
-	r.node.TransferLeader(uint64(h.to))
+	transfer.started = true
+	transfer.justRequested = true
+	transfer.startedAt = r.tracker.now
+	transfer.ticksLeft = timeoutNowTicks + 2*r.lastWriteTicks
+	r.node.TransferLeader(uint64(transfer.to))
 }
 
 // canTransferTo reports whether to is a caught-up voter and this leader has no membership change in
@@ -89,13 +89,14 @@ func (r *Replica) IsTransferring() bool { return r.transfer.to != 0 }
 // transferIfRemoved transfers leadership to the most up-to-date reachable voter if this leader is
 // no longer a voter and therefore cannot propose.
 func (r *Replica) transferIfRemoved() {
-	if r.role != Leader || len(r.conf.GetVotersOutgoing()) > 0 || slices.Contains(r.conf.GetVoters(), uint64(r.id)) {
+	if r.role != Leader || len(r.conf.GetVotersOutgoing()) > 0 || r.isVoter() {
 		return
 	}
 
 	var best Progress
 	for _, p := range r.Progress() {
-		if p.Replica != r.id && !p.Learner && p.Reachable && p.Match >= best.Match {
+		isEligible := p.Replica != r.id && !p.Learner && p.Reachable
+		if isEligible && p.Match >= best.Match {
 			best = p
 		}
 	}
@@ -107,19 +108,19 @@ func (r *Replica) transferIfRemoved() {
 
 // tickTransfer starts, retries or aborts the pending leadership transfer.
 func (r *Replica) tickTransfer() {
-	h := &r.transfer
-	if h.to == 0 || h.justRequested {
+	transfer := &r.transfer
+	if transfer.to == 0 || transfer.justRequested {
 		return
 	}
 
-	h.ticksLeft--
-	aborted := h.started && r.node.BasicStatus().LeadTransferee == raft.None // by etcd/raft
+	transfer.ticksLeft--
+	aborted := transfer.started && r.node.BasicStatus().LeadTransferee == raft.None // by etcd/raft
 	switch {
-	case aborted, h.ticksLeft <= 0:
+	case aborted, transfer.ticksLeft <= 0:
 		r.abortTransfer()
-	case h.started:
-		to := h.to
-		h.justRequested = true
+	case transfer.started:
+		to := transfer.to
+		transfer.justRequested = true
 		// etcd/raft ignores a repeated request for the same transferee. Cancel the transfer first, so that it
 		// sends MsgTimeoutNow again.
 		r.node.TransferLeader(uint64(r.id))
@@ -154,8 +155,10 @@ type pendingTimeoutNow struct {
 func (r *Replica) addLastIndexToTimeoutNow(m *raftpb.Message) {
 	m.Index = new(r.last)
 
-	if h := &r.transfer; !h.timeoutNowSent {
-		h.timeoutNowSent, h.ticksLeft = true, timeoutNowTicks+2*max(r.lastWriteTicks, int(r.tracker.now-h.startedAt))
+	if transfer := &r.transfer; !transfer.timeoutNowSent {
+		catchUpTicks := int(r.tracker.now - transfer.startedAt)
+		transfer.timeoutNowSent = true
+		transfer.ticksLeft = timeoutNowTicks + 2*max(r.lastWriteTicks, catchUpTicks)
 	}
 }
 

@@ -115,7 +115,7 @@ func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 		return nil, raft.ErrUnavailable
 	}
 
-	if n := uint64(len(l.cache)); n > 0 && lo >= l.cache[0].GetIndex() {
+	if len(l.cache) > 0 && lo >= l.cache[0].GetIndex() {
 		first := l.cache[0].GetIndex()
 		return limitSize(l.cache[lo-first:hi-first], maxBytes), nil
 	}
@@ -125,7 +125,8 @@ func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 // limitSize returns the longest prefix of entries within maxBytes, and at least one entry. It
 // copies the slice because etcd/raft may append to it.
 func limitSize(entries []*raftpb.Entry, maxBytes uint64) []*raftpb.Entry {
-	n, bytes := 0, uint64(0)
+	n := 0
+	var bytes uint64
 	for n < len(entries) {
 		bytes += uint64(len(entries[n].Data))
 		if n > 0 && bytes > maxBytes {
@@ -142,7 +143,8 @@ func limitSize(entries []*raftpb.Entry, maxBytes uint64) []*raftpb.Entry {
 func (l *durableLog) read(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	entries, err := l.store.Entries(l.replica, lo, hi, maxBytes)
 	if err != nil {
-		if l.readErr == nil && !(lo <= l.compactingIndex && errors.Is(err, storage.ErrOutOfRange)) {
+		isCompacting := lo <= l.compactingIndex && errors.Is(err, storage.ErrOutOfRange)
+		if l.readErr == nil && !isCompacting {
 			l.readErr = err
 		}
 		return nil, raft.ErrCompacted // etcd/raft panics on ErrUnavailable
@@ -158,7 +160,8 @@ func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
 
 	p := snapshotPayload{start: l.snap.Position, machine: l.snap.Machine}
 	if !l.compact {
-		p.start, p.entries = l.start, l.inlineEntries()
+		p.start = l.start
+		p.entries = l.inlineEntries()
 	}
 
 	return &raftpb.Snapshot{
@@ -204,7 +207,7 @@ func (l *durableLog) onAppended(entries []*raftpb.Entry) {
 func (l *durableLog) cacheEntries(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		if n := len(l.runs); n == 0 || l.runs[n-1].term != e.GetTerm() {
-			l.runs = append(l.runs, termRun{e.GetIndex(), e.GetTerm()})
+			l.runs = append(l.runs, termRun{first: e.GetIndex(), term: e.GetTerm()})
 		}
 		l.cache = append(l.cache, e)
 		l.cacheBytes += uint64(len(e.Data))
@@ -214,7 +217,8 @@ func (l *durableLog) cacheEntries(entries []*raftpb.Entry) {
 // truncate discards cached terms and entries with index >= from.
 func (l *durableLog) truncate(from uint64) {
 	if from < l.firstRunIndex {
-		l.firstRunIndex, l.runs = from, nil
+		l.firstRunIndex = from
+		l.runs = nil
 	}
 
 	for n := len(l.runs); n > 0 && l.runs[n-1].first >= from; n = len(l.runs) {
@@ -267,9 +271,13 @@ func (l *durableLog) onCompacted(p storage.Position) {
 // reset replaces the log with the range (start, snap.Position].
 func (l *durableLog) reset(start storage.Position, snap *storage.Checkpoint) {
 	l.snap = snap
-	l.start, l.last = start, snap.Position
-	l.firstRunIndex, l.runs = snap.Index+1, nil
-	l.cache, l.cacheBytes = nil, 0
+	l.start = start
+	l.last = snap.Position
+
+	l.firstRunIndex = snap.Index + 1
+	l.runs = nil
+	l.cache = nil
+	l.cacheBytes = 0
 }
 
 // preload caches the next consecutive entries read during startup.

@@ -45,12 +45,12 @@ func (r *Replica) pinForSnapshot(m *raftpb.Message) {
 	r.setPin(storage.ReplicaID(m.GetTo()), logPin{snapshotIndex: at, from: p.start.Index + 1})
 }
 
-func (r *Replica) setPin(to storage.ReplicaID, l logPin) {
+func (r *Replica) setPin(to storage.ReplicaID, pin logPin) {
 	if r.pins == nil {
 		r.pins = make(map[storage.ReplicaID]logPin)
 	}
-	l.expiresAt = r.tracker.now + pinTimeoutTicks
-	r.pins[to] = l
+	pin.expiresAt = r.tracker.now + pinTimeoutTicks
+	r.pins[to] = pin
 }
 
 // unpin releases a replica's pin and schedules reclamation, because an idle partition may have no
@@ -63,12 +63,14 @@ func (r *Replica) unpin(to storage.ReplicaID) {
 // RenewLogPin records that a replica requested the log from index next. The pin is extended only
 // while the replica makes progress or is throttled.
 func (r *Replica) RenewLogPin(to storage.ReplicaID, next uint64) {
-	l, ok := r.pins[to]
-	switch {
-	case next <= r.state.Start.Index:
+	if next <= r.state.Start.Index {
 		return // already compacted
-	case !ok || next > l.from || next == l.from && r.isThrottled(to):
-		r.setPin(to, logPin{snapshotIndex: l.snapshotIndex, from: next})
+	}
+
+	pin, isPinned := r.pins[to]
+	isWaiting := isPinned && next == pin.from && r.isThrottled(to)
+	if !isPinned || next > pin.from || isWaiting {
+		r.setPin(to, logPin{snapshotIndex: pin.snapshotIndex, from: next})
 	}
 }
 
@@ -77,7 +79,12 @@ func (r *Replica) RenewLogPin(to storage.ReplicaID, next uint64) {
 // reported as failed.
 func (r *Replica) onSnapshotAcked(m *raftpb.Message) {
 	from := storage.ReplicaID(m.GetFrom())
-	if l, ok := r.pins[from]; ok && !m.GetReject() && l.snapshotIndex > 0 && m.GetIndex() >= l.snapshotIndex {
+	pin, isPinned := r.pins[from]
+	if !isPinned || m.GetReject() {
+		return
+	}
+
+	if pin.snapshotIndex > 0 && m.GetIndex() >= pin.snapshotIndex {
 		r.unpin(from)
 		r.ReportSnapshot(from, false) // no-op outside StateSnapshot
 	}

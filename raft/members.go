@@ -49,33 +49,39 @@ type reconfigStep struct {
 func nextReconfigStep(
 	conf *raftpb.ConfState, w TargetMembers, self storage.ReplicaID, health map[storage.ReplicaID]MemberHealth,
 ) reconfigStep {
-	m := reconfigPlanner{toReplicaIDs(conf.GetVoters()), toReplicaIDs(conf.GetLearners()), w, self, health}
+	planner := reconfigPlanner{
+		voters:   toReplicaIDs(conf.GetVoters()),
+		learners: toReplicaIDs(conf.GetLearners()),
+		target:   w,
+		self:     self,
+		health:   health,
+	}
 
 	switch {
 	case conf.GetAutoLeave():
 		return reconfigStep{waitReason: "the joint configuration ends"}
-	case !slices.Contains(m.voters, self):
-		return m.chooseTransferee()
+	case !slices.Contains(planner.voters, self):
+		return planner.chooseTransferee()
 	case len(conf.GetVotersOutgoing()) > 0:
 		// An empty change leaves the joint configuration.
 		return reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
 
-	if changes := m.learnerChanges(); len(changes) > 0 {
+	if changes := planner.learnerChanges(); len(changes) > 0 {
 		return reconfigStep{change: &raftpb.ConfChangeV2{Changes: changes}}
 	}
 
-	promote, missing := m.promotableLearners()
-	drop := slices.DeleteFunc(slices.Clone(m.voters), func(r storage.ReplicaID) bool {
+	promote, missing := planner.promotableLearners()
+	drop := slices.DeleteFunc(slices.Clone(planner.voters), func(r storage.ReplicaID) bool {
 		return slices.Contains(w.Voters, r)
 	})
 	if missing > 0 {
-		promote, drop = m.earlyChanges(promote)
+		promote, drop = planner.earlyChanges(promote)
 	}
 
 	switch {
 	case len(promote)+len(drop) > 0:
-		return m.changeVoters(promote, drop)
+		return planner.changeVoters(promote, drop)
 	case missing > 0:
 		return reconfigStep{waitReason: fmt.Sprintf("the new replicas catch up (%d remaining)", missing)}
 	case !w.Matches(conf):
@@ -110,8 +116,8 @@ func newConfChange(t raftpb.ConfChangeType, r storage.ReplicaID) *raftpb.ConfCha
 func (p *reconfigPlanner) learnerChanges() (changes []*raftpb.ConfChangeSingle) {
 	for _, wanted := range [][]storage.ReplicaID{p.target.Voters, p.target.Learners} {
 		for _, r := range wanted {
-			if !slices.Contains(p.voters, r) && !slices.Contains(p.learners, r) &&
-				!slices.Contains(p.target.Joined, r) {
+			isMember := slices.Contains(p.voters, r) || slices.Contains(p.learners, r)
+			if !isMember && !slices.Contains(p.target.Joined, r) {
 				changes = append(changes, newConfChange(raftpb.ConfChangeAddLearnerNode, r))
 			}
 		}

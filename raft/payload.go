@@ -44,13 +44,17 @@ func (p *snapshotPayload) encode() []byte {
 }
 
 func parsePayload(b []byte) (p snapshotPayload, err error) {
-	if len(b) < payloadHeaderSize || b[0] != payloadVersion ||
-		uint64(binary.BigEndian.Uint32(b[17:])) > uint64(len(b)-payloadHeaderSize) {
+	if len(b) < payloadHeaderSize || b[0] != payloadVersion {
 		return p, errUnknownFormat
 	}
+	machineBytes := binary.BigEndian.Uint32(b[17:])
+	if uint64(machineBytes) > uint64(len(b)-payloadHeaderSize) {
+		return p, errUnknownFormat
+	}
+
 	p.start = decodePosition(b[1:])
-	end := payloadHeaderSize + int(binary.BigEndian.Uint32(b[17:]))
-	if end > payloadHeaderSize { // The initial state is nil.
+	end := payloadHeaderSize + int(machineBytes)
+	if machineBytes > 0 { // The initial state is nil.
 		p.machine = b[payloadHeaderSize:end:end]
 	}
 
@@ -96,23 +100,27 @@ func parseEntries(b []byte, first uint64) ([]*raftpb.Entry, error) {
 			if n <= 0 {
 				return nil, errUnknownFormat
 			}
-			head[i], b = v, b[n:]
+			head[i] = v
+			b = b[n:]
 		}
 
-		n := head[2]
-		if n > uint64(len(b)) {
+		entryType := head[0]
+		term := head[1]
+		size := head[2]
+		if size > uint64(len(b)) {
 			return nil, errUnknownFormat
 		}
 
 		e := &raftpb.Entry{
-			Type:  raftpb.EntryType(head[0]).Enum(),
-			Term:  new(head[1]),
+			Type:  raftpb.EntryType(entryType).Enum(),
+			Term:  new(term),
 			Index: new(first + uint64(len(entries))),
 		}
-		if n > 0 {
-			e.Data = b[:n:n]
+		if size > 0 {
+			e.Data = b[:size:size]
 		}
-		entries, b = append(entries, e), b[n:]
+		entries = append(entries, e)
+		b = b[size:]
 	}
 	return entries, nil
 }

@@ -18,11 +18,11 @@ func (r *Replica) Ready() (Effects, error) {
 	fx := Effects{Restored: r.restored}
 	r.restored = 0
 
-	for more := true; more; more = r.hasReady() || len(r.pendingSnapshots)+len(r.suspectHeartbeats) > 0 {
+	for more := true; more; more = r.hasReady() || r.hasDeferredMessages() {
 		if err := r.drainReady(&fx); err != nil {
 			return fx, err
 		}
-		if len(r.pendingSnapshots)+len(r.suspectHeartbeats) == 0 && r.timeoutNow.Message == nil && r.transfer.to == 0 {
+		if !r.hasDeferredMessages() && r.timeoutNow.Message == nil && !r.IsTransferring() {
 			break // no deferred messages or transfers remain
 		}
 
@@ -166,7 +166,8 @@ func (r *Replica) onSoftStateChange(s *raft.SoftState) {
 	if role == Candidate && r.role != Candidate {
 		r.elections++
 	}
-	r.role, r.leader = role, storage.ReplicaID(s.Lead)
+	r.role = role
+	r.leader = storage.ReplicaID(s.Lead)
 
 	r.trackElectionAttempts(s)
 	r.tracker.reset()
@@ -245,7 +246,8 @@ func (r *Replica) handleStorageAppend(m *raftpb.Message, fx *Effects) error {
 	// Each write stores a copy of r.state. Update the term before restoring a snapshot, whose write would
 	// otherwise contain a log with a higher term than the hard state.
 	if m.Term != nil {
-		r.state.Term, r.state.Vote = m.GetTerm(), m.GetVote()
+		r.state.Term = m.GetTerm()
+		r.state.Vote = m.GetVote()
 	}
 
 	if !raft.IsEmptySnap(m.Snapshot) {
@@ -306,7 +308,8 @@ func (r *Replica) submitWrite(w pendingWrite, fx *Effects) {
 		Cold:        r.IsCold(),
 	})
 
-	w.commit, w.submittedAt = r.state.Commit, r.tracker.now
+	w.commit = r.state.Commit
+	w.submittedAt = r.tracker.now
 	r.inflight = append(r.inflight, w)
 
 	// The store can delete entries before Written is called. Record the new start now, or a read in between
@@ -352,7 +355,8 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 		Machine:  p.machine,
 	}
 
-	if !p.isComplete(snap.Index) && (r.state.Next.Last != snap.Position || r.state.Next.Start.Index > p.start.Index) {
+	isDownloaded := r.state.Next.Last == snap.Position && r.state.Next.Start.Index <= p.start.Index
+	if !p.isComplete(snap.Index) && !isDownloaded {
 		return fmt.Errorf("raft: cannot restore snapshot at %v: downloaded log %v is incomplete",
 			snap.Position, r.state.Next)
 	}
@@ -365,9 +369,11 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 		r.state.Generation++
 		r.state.Next = storage.LogRange{}
 	}
-	r.state.Start, r.state.Last = p.start, snap.Position
+	r.state.Start = p.start
+	r.state.Last = snap.Position
 	r.state.Commit = snap.Index
-	r.applied, r.last = snap.Position, snap.Index
+	r.applied = snap.Position
+	r.last = snap.Index
 	r.setConf(snap.Conf)
 
 	r.bytesSinceCheckpoint = 0
@@ -400,7 +406,7 @@ func (r *Replica) applyEntries(m *raftpb.Message, fx *Effects) error {
 		r.applied = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 		r.bytesSinceCheckpoint += uint64(len(e.Data))
 		r.entriesSinceCheckpoint++
-		fx.Applied = append(fx.Applied, Applied{e.GetIndex(), e.GetTerm(), data, result})
+		fx.Applied = append(fx.Applied, Applied{Index: e.GetIndex(), Term: e.GetTerm(), Data: data, Result: result})
 	}
 
 	r.updateReclaimPending()
@@ -415,7 +421,8 @@ func (r *Replica) applyConfChange(e *raftpb.Entry) error {
 	}
 	if change != nil {
 		r.setConf(r.node.ApplyConfChange(change))
-		r.membersChanged, r.log.confChangeIndex = true, e.GetIndex()
+		r.membersChanged = true
+		r.log.confChangeIndex = e.GetIndex()
 		r.transferIfRemoved()
 	}
 	return nil
@@ -479,8 +486,12 @@ func (r *Replica) Written() error {
 	}
 	r.log.onCompacted(w.start)
 
-	if err := r.deliverResponses(w.responses); err != nil || !w.isChunk {
+	if err := r.deliverResponses(w.responses); err != nil {
 		return err
+	}
+
+	if !w.isChunk {
+		return nil
 	}
 	r.download.pendingWrites--
 	return r.maybeFinishDownload()

@@ -42,7 +42,7 @@ type ReconfigStatus struct {
 // as a non-member until another voter has its entire log and takes over. If it stepped down
 // immediately, the remaining members might not know that the change is committed, and would need a
 // vote that it denies because its log is longer.
-func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
+func (r *Replica) Reconfigure(target TargetMembers) ReconfigStatus {
 	var out ReconfigStatus
 	if r.role != Leader || r.applied.Term != r.node.BasicStatus().GetTerm() {
 		return out
@@ -54,10 +54,11 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 			return ReconfigStatus{WaitReason: "a membership change is committed"}
 		}
 		out.Rejected = proto.Equal(r.reconfig.before, r.conf)
-		r.reconfig.proposedIndex, r.reconfig.before = 0, nil
+		r.reconfig.proposedIndex = 0
+		r.reconfig.before = nil
 	}
 
-	next := nextReconfigStep(r.conf, w, r.id, health)
+	next := nextReconfigStep(r.conf, target, r.id, health)
 	if r.isAutoLeaveDropped() {
 		next = reconfigStep{change: &raftpb.ConfChangeV2{}}
 	}
@@ -66,7 +67,8 @@ func (r *Replica) Reconfigure(w TargetMembers) ReconfigStatus {
 	case next.change != nil:
 		out.Proposed = r.ProposeMembers(next.change)
 		if out.Proposed {
-			r.reconfig.proposedIndex, r.reconfig.before = r.last+1, r.conf
+			r.reconfig.proposedIndex = r.last + 1
+			r.reconfig.before = r.conf
 		}
 	case next.transfer != 0:
 		out.Transfer = next.transfer
@@ -98,7 +100,11 @@ type Membership struct {
 
 // Membership returns the applied membership and whether it is durable.
 func (r *Replica) Membership() Membership {
-	return Membership{r.conf, r.applied.Index, r.log.snap.Index >= r.log.confChangeIndex}
+	return Membership{
+		Conf:    r.conf,
+		Applied: r.applied.Index,
+		Durable: r.log.snap.Index >= r.log.confChangeIndex,
+	}
 }
 
 // LogStart returns the index preceding the first log entry.
@@ -106,20 +112,21 @@ func (r *Replica) LogStart() uint64 { return r.state.Start.Index }
 
 // checkMemberHealth evaluates each member and updates its count of consecutive caught-up checks.
 func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
-	all := make(map[storage.ReplicaID]MemberHealth)
-	near := make(map[storage.ReplicaID]int)
+	health := make(map[storage.ReplicaID]MemberHealth)
+	healthyChecks := make(map[storage.ReplicaID]int)
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		m := storage.ReplicaID(id)
-		if m != r.id &&
-			(!r.isRecentlyActive(m) || p.Match+maxLagEntries < r.last || p.State != tracker.StateReplicate) {
-			return
+		isLagging := p.Match+maxLagEntries < r.last || p.State != tracker.StateReplicate
+		if m != r.id && (!r.isRecentlyActive(m) || isLagging) {
+			return // omitting the member resets its count
 		}
-		near[m] = r.reconfig.healthyChecks[m] + 1
-		all[m] = MemberHealth{Reachable: true, Promotable: near[m] >= minPromotionChecks}
+
+		healthyChecks[m] = r.reconfig.healthyChecks[m] + 1
+		health[m] = MemberHealth{Reachable: true, Promotable: healthyChecks[m] >= minPromotionChecks}
 	})
 
-	r.reconfig.healthyChecks = near
-	return all
+	r.reconfig.healthyChecks = healthyChecks
+	return health
 }
 
 // Matches reports whether conf is non-joint and has exactly the target voters and learners.

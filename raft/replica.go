@@ -125,7 +125,7 @@ func Open(c Config) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.node = guardedNode{node, r.log}
+	r.node = guardedNode{RawNode: node, log: r.log}
 
 	r.role = r.roleForState(raft.StateFollower)
 	r.updateReclaimPending() // the log may have been pinned at the last checkpoint
@@ -155,7 +155,8 @@ func (r *Replica) replayLog() error {
 
 // Step processes a message from another replica. It ignores local and misaddressed messages.
 func (r *Replica) Step(m *raftpb.Message) error {
-	if m.GetTo() != uint64(r.id) || raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType()) {
+	isLocal := raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType())
+	if m.GetTo() != uint64(r.id) || isLocal {
 		return nil
 	}
 
@@ -204,6 +205,11 @@ func (r *Replica) Step(m *raftpb.Message) error {
 // isUninitialized reports whether the replica has not yet learned the membership. Such a replica
 // has no log and must not vote, although etcd/raft would.
 func (r *Replica) isUninitialized() bool { return len(r.conf.GetVoters()) == 0 }
+
+// hasDeferredMessages reports whether processDeferredMessages has work.
+func (r *Replica) hasDeferredMessages() bool {
+	return len(r.pendingSnapshots) > 0 || len(r.suspectHeartbeats) > 0
+}
 
 // processDeferredMessages handles messages that must be compared with an up-to-date submitted log.
 // Each call handles one snapshot or, if none remain, all suspect heartbeats.
@@ -290,7 +296,8 @@ func (r *Replica) Tick() {
 // etcd/raft does this only for voters, so a replica removed during a network partition would report
 // its last leader indefinitely.
 func (r *Replica) tickLearnerTimeout() {
-	if r.role == Learner && r.leader != 0 && r.tracker.silence(r.leader) > 2*uint64(r.limits.ElectionTicks) {
+	timeout := 2 * uint64(r.limits.ElectionTicks)
+	if r.role == Learner && r.leader != 0 && r.tracker.silence(r.leader) > timeout {
 		r.ForgetLeader()
 	}
 }
@@ -314,7 +321,10 @@ func (r *Replica) IsCandidate() bool { return r.node.BasicStatus().RaftState == 
 // as the local log.
 func (r *Replica) IsCandidateUpToDate(request *raftpb.Message) bool {
 	last := r.state.Last
-	return request.GetLogTerm() > last.Term || request.GetLogTerm() == last.Term && request.GetIndex() >= last.Index
+	if request.GetLogTerm() != last.Term {
+		return request.GetLogTerm() > last.Term
+	}
+	return request.GetIndex() >= last.Index
 }
 
 // Propose appends entries to the leader's log and returns the first index. ok is false if the
@@ -330,7 +340,10 @@ func (r *Replica) Propose(data ...[]byte) (first uint64, ok bool) {
 	}
 
 	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64(r.id)), Entries: entries}
-	if r.role != Leader || r.node.Step(m) != nil {
+	if r.role != Leader {
+		return 0, false
+	}
+	if err := r.node.Step(m); err != nil {
 		return 0, false
 	}
 	return r.last + 1, true

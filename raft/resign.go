@@ -18,7 +18,8 @@ type resignation struct {
 // to message loss and therefore safe. If no successor emerges, the replica later campaigns again.
 func (r *Replica) Resign() {
 	if r.role == Leader {
-		r.resigned = resignation{r.term(), r.tracker.now + uint64(resignationTimeouts*r.limits.ElectionTicks)}
+		duration := uint64(resignationTimeouts * r.limits.ElectionTicks)
+		r.resigned = resignation{term: r.term(), until: r.tracker.now + duration}
 	}
 }
 
@@ -30,6 +31,11 @@ func (r *Replica) isWithheld(m *raftpb.Message) bool {
 		return false
 	}
 
-	t := m.GetType()
-	return t == raftpb.MsgPreVote || (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() == r.resigned.term
+	switch m.GetType() {
+	case raftpb.MsgPreVote:
+		return true
+	case raftpb.MsgHeartbeat, raftpb.MsgApp:
+		return m.GetTerm() == r.resigned.term
+	}
+	return false
 }

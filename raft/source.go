@@ -25,6 +25,12 @@ type chunkStream struct {
 
 func (s *chunkStream) canSend() bool { return s.seq < s.request.Credit && s.next <= s.request.Upto }
 
+// continuesWith reports whether the stream can serve p from its current position.
+func (s *chunkStream) continuesWith(p *ChunkRequest) bool {
+	sameStream := s.request.Stream == p.Stream && s.request.To == p.To
+	return sameStream && p.Seq <= s.seq && s.seq <= p.Credit
+}
+
 // maxStreams limits the number of tracked streams. At the limit, all are discarded and recreated on
 // demand.
 const maxStreams = 1024
@@ -32,18 +38,19 @@ const maxStreams = 1024
 // HandleRequest creates or updates the requester's stream and queues it if it has credit.
 func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 	if s.streams == nil || len(s.streams) >= maxStreams {
-		s.streams, s.queue = make(map[storage.ReplicaID]*chunkStream), nil
+		s.streams = make(map[storage.ReplicaID]*chunkStream)
+		s.queue = nil
 	}
 
-	st := s.streams[p.From]
-	queued := st != nil && st.canSend()
-	if st == nil || st.request.Stream != p.Stream || st.request.To != p.To || st.seq < p.Seq || st.seq > p.Credit {
-		st = &chunkStream{next: p.Next, seq: p.Seq}
-		s.streams[p.From] = st
+	stream := s.streams[p.From]
+	queued := stream != nil && stream.canSend()
+	if stream == nil || !stream.continuesWith(p) {
+		stream = &chunkStream{next: p.Next, seq: p.Seq}
+		s.streams[p.From] = stream
 	}
-	st.request = *p
+	stream.request = *p
 
-	if st.canSend() && !queued {
+	if stream.canSend() && !queued {
 		s.queue = append(s.queue, p.From)
 	}
 }
@@ -78,10 +85,17 @@ func (s *ChunkSource) HasPaused() bool { return len(s.queue) > 0 }
 func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	requester := s.queue[0]
 	s.queue = s.queue[1:]
-	st := s.streams[requester]
+	stream := s.streams[requester]
 
-	c = &Chunk{RaftGroup: st.request.RaftGroup, To: requester, Stream: st.request.Stream, Seq: st.seq, First: st.next}
-	c.Entries, err = logs.Entries(st.request.To, st.next, min(st.request.Upto+1, st.next+maxChunkEntries), s.ChunkBytes)
+	c = &Chunk{
+		RaftGroup: stream.request.RaftGroup,
+		To:        requester,
+		Stream:    stream.request.Stream,
+		Seq:       stream.seq,
+		First:     stream.next,
+	}
+	end := min(stream.request.Upto+1, stream.next+maxChunkEntries)
+	c.Entries, err = logs.Entries(stream.request.To, stream.next, end, s.ChunkBytes)
 	if err != nil {
 		c.Unavailable = true
 		delete(s.streams, requester)
@@ -95,9 +109,9 @@ func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 		bytes += len(e.Data)
 	}
 
-	st.seq++
-	st.next += uint64(len(c.Entries))
-	if st.canSend() {
+	stream.seq++
+	stream.next += uint64(len(c.Entries))
+	if stream.canSend() {
 		s.queue = append(s.queue, requester)
 	}
 	return c, bytes, nil

@@ -33,7 +33,8 @@ func (r *Replica) healthOf(id storage.ReplicaID) PeerHealth {
 // isTimeoutExtended reports whether a member has exceeded the regular timeout, but not the extended
 // timeout of a healthy node.
 func (r *Replica) isTimeoutExtended(id storage.ReplicaID) bool {
-	silence, timeout := r.tracker.silence(id), uint64(r.limits.ElectionTicks)
+	silence := r.tracker.silence(id)
+	timeout := uint64(r.limits.ElectionTicks)
 	return silence >= timeout && silence < maxSilenceTimeouts*timeout && r.healthOf(id) == PeerHealthy
 }
 
@@ -54,7 +55,8 @@ func (r *Replica) extendQuorumCheck() {
 		for _, voter := range voters {
 			id := storage.ReplicaID(voter)
 			// One response per check suffices, and each can cause a retransmission.
-			if id != r.id && r.tracker.silence(id)%uint64(r.limits.ElectionTicks) == 0 && r.isTimeoutExtended(id) {
+			isDue := r.tracker.silence(id)%uint64(r.limits.ElectionTicks) == 0
+			if id != r.id && isDue && r.isTimeoutExtended(id) {
 				_ = r.step(r.newHeartbeatResponse(id, r.id)) // Ready reports a read error
 			}
 		}
