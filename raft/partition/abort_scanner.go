@@ -20,6 +20,7 @@ func (s *AbortScanner) AddBatch(b batch.Batch) {
 		s.AddTrailingBatch(b)
 		return
 	}
+
 	if s.open == nil {
 		s.open = make(map[int64]int64)
 	}
@@ -34,6 +35,7 @@ func (s *AbortScanner) AddTrailingBatch(b batch.Batch) {
 	if !ok {
 		return
 	}
+
 	first, open := s.open[m.ProducerID]
 	delete(s.open, m.ProducerID)
 	if open && !m.Commit {
@@ -58,6 +60,7 @@ func (s *AbortScanner) Aborted(tracked []Aborted) []Aborted {
 			}
 		}
 	}
+
 	slices.SortFunc(s.aborted, func(a, b Aborted) int { return cmp.Compare(a.Last, b.Last) })
 	return s.aborted
 }

@@ -42,6 +42,7 @@ func (p *Partition) applyClock(c clockEntry) {
 // exempt, because their marker could not otherwise end it.
 func (p *Partition) expireProducers(c clockEntry) {
 	p.clockTime = c.time
+
 	for id, known := range p.producers {
 		since, idle := known.idleSince()
 		switch {
@@ -51,6 +52,7 @@ func (p *Partition) expireProducers(c clockEntry) {
 			p.expireProducer(id)
 		}
 	}
+
 	p.limitExpiredProducers()
 }
 
@@ -70,6 +72,7 @@ func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) 
 	if len(p.producers) <= maxProducers*3/4 || expiration <= minProducerExpirationMS {
 		return expiration
 	}
+
 	var idleTimes []int64
 	for _, known := range p.producers {
 		if since, idle := known.idleSince(); idle && known.txnStart == noTransaction {
@@ -77,6 +80,7 @@ func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) 
 		}
 	}
 	slices.Sort(idleTimes)
+
 	threshold := int64(minProducerExpirationMS)
 	if numRetained := len(idleTimes) - (len(p.producers) - maxProducers/2); numRetained >= 0 {
 		threshold = max(threshold, idleTimes[numRetained]-1)
@@ -94,6 +98,7 @@ func (p *Partition) ClockDue(now, expiration int64) bool {
 	if p.segments.hasUntimedRecords() {
 		return true
 	}
+
 	markDue := now-p.clockTime >= expiration/clockEntriesPerExpiration || now < p.clockTime
 	for _, known := range p.producers {
 		since, idle := known.idleSince()
@@ -109,6 +114,7 @@ func (p *Partition) StageClock(now, expiration int64) {
 	if p.staged == nil {
 		return
 	}
+
 	p.staged.finishEntry()
 	p.staged.done = append(p.staged.done, clockEntry{now, expiration}.encode())
 }

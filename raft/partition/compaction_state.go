@@ -107,19 +107,23 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 	if err != nil {
 		return err
 	}
+
 	if end.entries == 0 {
 		c.pending = pendingCompaction{term: e.term} // discard any abandoned compaction
 	}
+
 	same := c.pending.term == e.term && len(c.pending.retained) == end.entries
 	if !same || end.index >= e.index || int64(end.upto) > p.next || int64(end.upto) < c.Upto {
 		return fmt.Errorf("partition: entry %d ends a compaction of %d entries up to offset %d, which does not "+
 			"match the pending compaction of %d entries", e.index, end.entries, end.upto, len(c.pending.retained))
 	}
+
 	c.finish(end)
 	c.trim(p.LocalStart())
 	p.transactions.dropAbortedBefore(int64(end.upto))
 	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
 	c.runs.dropReclaimed(p.segments.reclaimable)
+
 	if p.segments.lastRecordsIndex <= c.Index { // The log is fully compacted, so only this output is live.
 		p.releaseEntries(p.index)
 	}
@@ -150,6 +154,7 @@ func (c *compactionState) finish(end compactionEnd) {
 // that precede the tombstone horizon, so the history spans about delete.retention.ms.
 func (c *compactionState) recordPass(time int64) {
 	c.passes = slices.DeleteFunc(c.passes, func(p compactionPass) bool { return p.upto < c.tombstonesPurgedTo })
+
 	switch n := len(c.passes); {
 	case n == 0 || c.passes[n-1].upto < c.Upto:
 		c.passes = append(c.passes, compactionPass{c.Upto, time})
@@ -157,6 +162,7 @@ func (c *compactionState) recordPass(time int64) {
 		// The pass removed the last records of some transactions. Their markers age from now.
 		c.passes[n-1].time = time
 	}
+
 	if len(c.passes) > maxCompactionPasses {
 		i := selectPassToDiscard(c.passes)
 		c.passes = slices.Delete(c.passes, i, i+1)
@@ -191,6 +197,7 @@ func (c CompactedRange) FindEntry(offset int64) int {
 	if offset >= c.Upto || len(c.Retained) == 0 {
 		return -1
 	}
+
 	return max(sort.Search(len(c.Retained), func(i int) bool { return c.Retained[i].Base > offset })-1, 0)
 }
 

@@ -79,6 +79,7 @@ func (c *Compactor) Scan(iterate BatchIterator) error {
 	if err := iterate(c.Dirty, c.Upto, c.indexDirtyBatch); err != nil || c.sorter == nil {
 		return err
 	}
+
 	c.spillOffsets()
 	c.offsets = nil
 	if c.Start < c.Dirty {
@@ -94,7 +95,11 @@ func (c *Compactor) Scan(iterate BatchIterator) error {
 func (c *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err error) {
 	counting := *c
 	counting.txnRetained = make(map[int64]bool)
-	err = counting.Write(iterate, func(entry []byte) error { bytes += int64(len(entry)); return nil })
+
+	err = counting.Write(iterate, func(entry []byte) error {
+		bytes += int64(len(entry))
+		return nil
+	})
 	return bytes, err
 }
 
@@ -112,6 +117,7 @@ func (c *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) e
 	if err != nil {
 		return err
 	}
+
 	for _, entry := range c.Finish() {
 		if err := put(entry); err != nil {
 			return err
@@ -128,6 +134,7 @@ func (c *Compactor) scanAborted(iterate BatchIterator) error {
 		if err != nil {
 			return err
 		}
+
 		err = iterate(from, to, func(b batch.Batch) error {
 			if aborts.contains(b) {
 				c.scannedAborts.add(b.BaseOffset() - c.Dirty)
@@ -137,6 +144,7 @@ func (c *Compactor) scanAborted(iterate BatchIterator) error {
 		if err != nil {
 			return err
 		}
+
 		from = to
 	}
 	return nil
@@ -155,6 +163,7 @@ func (c *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to
 		} else {
 			scanner.AddTrailingBatch(b)
 		}
+
 		if c.Keys > 0 && to == end && len(scanner.aborted) > c.Keys/4 {
 			to = min(b.NextOffset(), end)
 		}
@@ -180,6 +189,7 @@ func (c *Compactor) indexDirtyBatch(b batch.Batch) error {
 	if b.Control() || c.wasAborted(b) || !isReadable(b) {
 		return nil
 	}
+
 	err := b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Key != nil && r.Offset >= c.Dirty && r.Offset < c.Upto {
 			c.indexKey(digestKey(r.Key), r.Offset)
@@ -229,6 +239,7 @@ func (c *Compactor) spillCleanBatch(b batch.Batch) error {
 		n++
 		return true
 	})
+
 	c.countRecords(b)
 	return c.sorter.err
 }
@@ -268,6 +279,7 @@ func (c *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c.countRecords(b)
 	c.emptyTail = nil
 	if len(retained) > 0 {
@@ -276,6 +288,7 @@ func (c *Compactor) CompactBatch(b batch.Batch) (entry []byte, err error) {
 		c.emptyTail = b.WithoutRecords()
 		c.emptyTail.SetTransaction(false, false)
 	}
+
 	c.next = b.NextOffset()
 	return entry, nil
 }
@@ -291,11 +304,13 @@ func (c *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 		c.trackTxnBatch(b, false)
 		return nil, nil
 	}
+
 	before, n := c.tombstones, int64(-1)
 	retained, err := b.Filter(func(r batch.RecordInfo) bool { n++; return c.shouldRetain(r, n) })
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
+
 	limit := batch.BaseMaxBytes
 	if len(b) > limit { // The input shows that all replicas support larger batches.
 		limit = MaxBatchBytes
@@ -303,6 +318,7 @@ func (c *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 	if err != nil || len(retained) > limit { // Unreadable, or too large after recompression.
 		retained, c.tombstones = b, before
 	}
+
 	c.trackTxnBatch(b, len(retained) > 0)
 	return retained, nil
 }
@@ -318,6 +334,7 @@ func (c *Compactor) trackTxnBatch(b batch.Batch, retained bool) {
 func (c *Compactor) filterMarker(b batch.Batch) batch.Batch {
 	retained, seen := c.txnRetained[b.ProducerID()]
 	delete(c.txnRetained, b.ProducerID())
+
 	switch {
 	case retained:
 		return b
@@ -334,9 +351,11 @@ func (c *Compactor) appendBatch(b batch.Batch) (entry []byte) {
 	if len(c.open) > HeaderBytes && len(c.open)+len(b) > c.limit {
 		entry = c.finishEntry()
 	}
+
 	if c.open == nil {
 		c.open = make([]byte, HeaderBytes)
 	}
+
 	c.open = append(c.open, b...)
 	if !b.Control() {
 		c.largest = max(c.largest, b.MaxTimestamp())
@@ -354,6 +373,7 @@ func (c *Compactor) shouldRetain(r batch.RecordInfo, n int64) bool {
 	if last, ok := c.offsets.lookup(digestKey(r.Key)); ok && last > r.Offset {
 		return false
 	}
+
 	if !r.Tombstone {
 		return true
 	}
@@ -374,6 +394,7 @@ func (c *Compactor) finishEntry() []byte {
 		BaseOffset:   c.base,
 		MaxTimestamp: c.largest,
 	}.encodeTo(entry)
+
 	c.first = false
 	c.base = c.next
 	c.open = nil
@@ -391,9 +412,11 @@ func (c *Compactor) Finish() [][]byte {
 			entries = append(entries, entry)
 		}
 	}
+
 	if c.open != nil {
 		entries = append(entries, c.finishEntry())
 	}
+
 	return append(entries, compactionEnd{
 		upto: uint64(c.Upto), index: c.index, entries: c.entries, originalBytes: c.originalBytes,
 		tombstones: c.tombstones, tombstonesPurgedTo: max(c.Tombstones, 0), time: c.Time,
@@ -409,6 +432,7 @@ func (p *Partition) StageEntry(entry []byte) (int, error) {
 	case len(entry) > storage.MaxEntryBytes:
 		return 0, fmt.Errorf("partition: entry of %d bytes exceeds the maximum entry size", len(entry))
 	}
+
 	p.staged.finishEntry()
 	p.staged.done = append(p.staged.done, entry)
 	return len(p.staged.done) - 1, nil

@@ -24,10 +24,16 @@ func (p *Partition) ProducerStates() []ProducerState {
 	for id, known := range p.producers {
 		newest := known.lastBatch()
 		all = append(all, ProducerState{
-			ID: id, Epoch: known.epoch, LastSequence: newest.last, LastTimestamp: newest.time, LastOffset: newest.base,
-			TransactionStart: known.txnStart, CoordinatorEpoch: known.coordinatorEpoch,
+			ID:               id,
+			Epoch:            known.epoch,
+			LastSequence:     newest.last,
+			LastTimestamp:    newest.time,
+			LastOffset:       newest.base,
+			TransactionStart: known.txnStart,
+			CoordinatorEpoch: known.coordinatorEpoch,
 		})
 	}
+
 	slices.SortFunc(all, func(a, b ProducerState) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }

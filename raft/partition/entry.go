@@ -53,6 +53,7 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 	if len(data) < HeaderBytes || data[1] != entryVersion || data[0] < KindRecords || data[0] > KindClock {
 		return h, false, errInvalidEntry
 	}
+
 	return Header{
 		Kind:         data[0],
 		Batches:      binary.BigEndian.Uint32(data[4:]),
@@ -70,6 +71,7 @@ func (h Header) encodeTo(data []byte) {
 	if h.First {
 		data[2] = flagFirst
 	}
+
 	binary.BigEndian.PutUint32(data[4:], h.Batches)
 	binary.BigEndian.PutUint64(data[8:], uint64(h.BaseOffset))
 	binary.BigEndian.PutUint64(data[16:], uint64(h.MaxTimestamp))
@@ -88,6 +90,7 @@ func (h Header) forEachBatch(data []byte, f func(batch.Batch)) (next int64, err 
 		f(b)
 		next, rest = b.NextOffset(), after
 	}
+
 	if len(rest) > 0 {
 		return 0, fmt.Errorf("partition: %d bytes follow the last batch of an entry", len(rest))
 	}

@@ -19,6 +19,7 @@ func EpochEnd(epochs []Epoch, requested, current int32, end int64) (epoch int32,
 	case requested == current:
 		return current, end
 	}
+
 	i := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > requested })
 	if i < len(epochs) {
 		end = epochs[i].Start

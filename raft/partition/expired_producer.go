@@ -72,6 +72,7 @@ func (p *Partition) limitExpiredProducers() {
 	if surplus <= 0 {
 		return
 	}
+
 	type candidate struct{ since, id int64 }
 	var all []candidate
 	for id, f := range p.expired {
@@ -80,6 +81,7 @@ func (p *Partition) limitExpiredProducers() {
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.since, b.since), cmp.Compare(a.id, b.id))
 	})
+
 	for _, s := range all[:surplus] {
 		delete(p.expired, s.id)
 	}

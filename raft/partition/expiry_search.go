@@ -18,10 +18,12 @@ func (p *Partition) PlanExpirySearch(policy Policy, now int64) (ExpiryRange, boo
 	if !policy.Delete || p.LocalStart() > p.start || from < p.untimedEnd || i == len(p.segments.closed) {
 		return ExpiryRange{}, false
 	}
+
 	m := p.segments.closed[i]
 	if !isOlderThan(m.first, now, policy.RetentionMS) || isOlderThan(m.largest, now, policy.RetentionMS) {
 		return ExpiryRange{}, false
 	}
+
 	// The size of the oldest segment is unknown, so this uses the upper bound of selectMerge.
 	span, maxBytes := m.largest-m.first, max(p.segments.targetBytes, 4*p.Bytes()/(maxSegments-2))
 	due := span > maxActiveSpanMS && (span > policy.SegmentMS || maxBytes > policy.SegmentBytes)

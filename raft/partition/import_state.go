@@ -87,6 +87,7 @@ func (s ImportState) write(w *varintWriter) {
 	if c.CaughtUp {
 		flags |= cursorCaughtUp
 	}
+
 	w.put(int64(s.Session), int64(s.Phase), s.Base, s.End, s.Aborted, s.LogStart, flags,
 		int64(c.SourceEpoch), c.SyncedAt, int64(c.Fault), c.FaultOffset, c.SourceStart, c.VerifyTo,
 		c.Skipped, c.SkippedFrom, c.SkippedTo)
@@ -100,15 +101,29 @@ const (
 
 func readImportState(r *varintReader) ImportState {
 	s := ImportState{
-		Session: uint64(r.next()), Phase: ImportPhase(r.next()), Base: r.next(), End: r.next(), Aborted: r.next(),
+		Session:  uint64(r.next()),
+		Phase:    ImportPhase(r.next()),
+		Base:     r.next(),
+		End:      r.next(),
+		Aborted:  r.next(),
 		LogStart: r.next(),
 	}
+
 	flags := r.next()
 	s.Cursor = ImportCursor{
-		SourceEpoch: int32(r.next()), SyncedAt: r.next(), Fault: int32(r.next()), FaultOffset: r.next(),
-		SourceStart: r.next(), VerifyTo: r.next(), Skipped: r.next(), SkippedFrom: r.next(), SkippedTo: r.next(),
-		Retain: flags&cursorRetain != 0, CaughtUp: flags&cursorCaughtUp != 0,
+		SourceEpoch: int32(r.next()),
+		SyncedAt:    r.next(),
+		Fault:       int32(r.next()),
+		FaultOffset: r.next(),
+		SourceStart: r.next(),
+		VerifyTo:    r.next(),
+		Skipped:     r.next(),
+		SkippedFrom: r.next(),
+		SkippedTo:   r.next(),
+		Retain:      flags&cursorRetain != 0,
+		CaughtUp:    flags&cursorCaughtUp != 0,
 	}
+
 	r.bad = r.bad || s.Phase < NotImporting || s.Phase > Promoting
 	return s
 }
@@ -129,9 +144,11 @@ func (e tailEntry) parseImport() (tailEntry, error) {
 	if r.bad || len(r.b) > 0 {
 		return e, errInvalidEntry
 	}
+
 	if end < e.next || end > max(e.next, state.LogStart) {
 		return e, fmt.Errorf("partition: import entry %d moves the log end offset from %d to %d", e.index, e.next, end)
 	}
+
 	e.imports, e.next = &state, end
 	return e, nil
 }
@@ -142,13 +159,16 @@ func (p *Partition) applyImport(e tailEntry) {
 		maps.DeleteFunc(p.producers, func(_ int64, known *producer) bool { return known.txnStart == noTransaction })
 		clear(p.expired)
 	}
+
 	if p.imports.ReadOnly() {
 		p.rejected = nil // A leader change records the sequence numbers of staged foreign batches.
 	}
+
 	if e.next > p.next { // The skipped offsets can contain the markers of the open transactions.
 		clear(p.producers)
 		p.transactions.open = nil
 	}
+
 	p.imports, p.next = *e.imports, e.next
 	p.trim(p.imports.LogStart)
 }

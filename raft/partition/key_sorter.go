@@ -77,6 +77,7 @@ func (s *keySorter) writeRun() {
 	if len(refs) == 0 || s.err != nil {
 		return
 	}
+
 	slices.SortFunc(refs, compareKeyRefs)
 	run := &sortedRun{offset: s.written, remaining: int64(len(refs))}
 	var block []byte
@@ -87,6 +88,7 @@ func (s *keySorter) writeRun() {
 			block = binary.LittleEndian.AppendUint64(block, ref.digest[1])
 			block = binary.LittleEndian.AppendUint64(block, uint64(ref.position))
 		}
+
 		if _, err := s.scratch.Write(block); err != nil {
 			s.err = fmt.Errorf("partition: write compaction scratch file: %w", err)
 			return
@@ -94,6 +96,7 @@ func (s *keySorter) writeRun() {
 		run.wantChecksum = crc32.Update(run.wantChecksum, crc32.IEEETable, block)
 		s.written += int64(len(block))
 	}
+
 	s.runs = append(s.runs, run)
 }
 
@@ -104,6 +107,7 @@ func (s *keySorter) merge(f func(keyRef) error) error {
 	if s.err != nil {
 		return s.err
 	}
+
 	s.buffer = nil // the read buffers replace it
 	for _, run := range s.runs {
 		run.open(s.scratch, min(max(s.limit/len(s.runs), 1)*keyRefBytes, scratchBlockBytes))
@@ -111,11 +115,13 @@ func (s *keySorter) merge(f func(keyRef) error) error {
 			return err
 		}
 	}
+
 	for heap.Init(&s.runs); len(s.runs) > 0; {
 		run := s.runs[0]
 		if err := f(run.head); err != nil {
 			return err
 		}
+
 		if run.remaining == 0 {
 			heap.Pop(&s.runs)
 			continue
@@ -153,9 +159,11 @@ func (r *sortedRun) advance() error {
 	if err != nil {
 		return fmt.Errorf("partition: read compaction scratch file: %w", err)
 	}
+
 	r.head = keyRef{parseDigest(b), int64(binary.LittleEndian.Uint64(b[16:]))}
 	_, _ = r.reader.Discard(keyRefBytes) // cannot fail after Peek
 	r.remaining--
+
 	if r.remaining == 0 && r.checksum.Sum32() != r.wantChecksum {
 		return errScratchCorrupt
 	}

@@ -132,12 +132,14 @@ func (p *Partition) Append(index, term uint64, data []byte) error {
 	if index <= p.index {
 		return fmt.Errorf("partition: cannot append entry %d at or below applied index %d", index, p.index)
 	}
+
 	// Truncate first, so that parseEntry validates the offsets against the preceding entry and not against
 	// the suffix that this entry replaces.
 	p.truncate(index)
 	if last := p.lastIndex(); last > 0 && index != last+1 {
 		return fmt.Errorf("partition: entry %d does not follow entry %d", index, last)
 	}
+
 	e, err := p.parseEntry(index, term, data)
 	if err != nil {
 		return err
@@ -170,6 +172,7 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 		return e, err
 	}
 	e.header = h
+
 	if h.Kind == KindClock && len(data) < clockBytes {
 		return e, errInvalidEntry
 	}
@@ -182,6 +185,7 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 	if h.Kind != KindRecords {
 		return e, nil
 	}
+
 	if h.BaseOffset != e.next {
 		return e, fmt.Errorf("partition: entry %d has base offset %d, expected log end offset %d",
 			index, h.BaseOffset, e.next)
@@ -190,6 +194,7 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 		return e, fmt.Errorf("partition: entry %d lowers the maximum timestamp from %d to %d",
 			index, e.maxTime, h.MaxTimestamp)
 	}
+
 	e.hasRecords, e.maxTime = true, h.MaxTimestamp
 	e.next, err = h.forEachBatch(data, func(batch.Batch) {})
 	return e, err
@@ -200,10 +205,12 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 	if len(p.tail) == 0 || p.tail[0].index != index || p.tail[0].term != term {
 		return nil, fmt.Errorf("partition: entry %d of term %d is applied, but it was not appended", index, term)
 	}
+
 	e := p.tail[0]
 	p.tail[0] = tailEntry{}
 	p.tail = p.tail[1:]
 	p.index = index
+
 	switch e.header.Kind {
 	case KindRecords:
 		p.applyRecords(e)
@@ -224,6 +231,7 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 			return nil, err
 		}
 	}
+
 	return Applied{p.next, p.start}, nil
 }
 
@@ -232,9 +240,11 @@ func (p *Partition) applyRecords(e tailEntry) {
 	if n := len(p.epochs); n == 0 || p.epochs[n-1].Epoch < int32(e.term) {
 		p.epochs = append(p.epochs, Epoch{int32(e.term), e.header.BaseOffset})
 	}
+
 	// Advance the high watermark before applying the batches. applyProducerBatch uses it to release staged
 	// producer state, which would otherwise continue to override the applied state.
 	p.next, p.maxTime = e.next, e.maxTime
+
 	largest := int64(-1)
 	untimed := false
 	e.header.forEachBatch(e.data, func(b batch.Batch) {
@@ -248,6 +258,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 		largest = -1
 		p.untimedEnd = e.next
 	}
+
 	p.segments.addEntry(e.index, e.header.BaseOffset, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
 	p.segments.limitDirtySegments(p.compaction.Upto)
 }
@@ -255,6 +266,7 @@ func (p *Partition) applyRecords(e tailEntry) {
 // applyProducerBatch updates producer and transaction state for an applied batch.
 func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 	p.staged.releaseApplied(id, p.next)
+
 	before := p.producers[id]
 	after := p.imports.producerAfter(before, b)
 	if after == nil {
@@ -264,6 +276,7 @@ func (p *Partition) applyProducerBatch(id int64, b batch.Batch) {
 		delete(p.expired, id)
 		p.clearRejected(id)
 	}
+
 	if b.Transactional() {
 		p.transactions.applyBatch(before, after, b)
 		p.transactions.limitAborted(p.limits.Aborted)
@@ -276,6 +289,7 @@ func (p *Partition) trim(to int64) {
 	if to <= p.start {
 		return
 	}
+
 	p.start = to
 	p.remote.Manifest = p.remote.Manifest.From(to)
 	p.releaseRecords(to)
@@ -296,10 +310,12 @@ func (p *Partition) trimEpochs() {
 	if len(p.epochs) == 0 {
 		return
 	}
+
 	first := 0
 	for first+1 < len(p.epochs) && p.epochs[first+1].Start <= p.start {
 		first++
 	}
+
 	retained := append([]Epoch(nil), p.epochs[first:]...)
 	retained[0].Start = max(retained[0].Start, p.start)
 	p.epochs = retained

@@ -53,6 +53,7 @@ func (p *Partition) exceedsRetentionBytes(m segment, bytes int64) bool {
 	if bytes < 0 {
 		return false
 	}
+
 	remaining := p.bytesAfter(m)
 	if i := p.compaction.FindEntry(m.next); i >= 0 && p.compaction.Retained[i].Base < m.next {
 		remaining -= p.compaction.Retained[i].Bytes // All records of this entry may precede m.next.
@@ -104,21 +105,25 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 		aborted:       p.transactions.aborted,
 		Keys:          p.limits.Keys,
 	}
+
 	if !policy.Compact || len(p.remote.Manifest) > 0 { // Remote segments would retain removed keys.
 		return c, false
 	}
 	if p.imports.ReadOnly() && p.imports.Cursor.VerifyTo > 0 {
 		return c, false
 	}
+
 	due := p.compaction.tombstones > 0 && c.Tombstones == p.compaction.Upto
 	end, first, ok := p.findCompactionEnd(policy, now)
 	if !ok {
 		return c, due
 	}
+
 	clean, dirty := c.Bytes, end.bytes-p.compaction.originalBytes
 	if !policy.exceedsDirtyRatio(clean, dirty) && !isOlderThan(first, now, policy.MaxLagMS) {
 		return c, due
 	}
+
 	c.Upto = end.next
 	c.Bytes = clean + dirty
 	c.index = end.index
@@ -131,16 +136,19 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 // ok is false if no dirty segment is eligible.
 func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, first int64, ok bool) {
 	stable, clean := p.LastStable(), p.compaction.retainedBytesFrom(p.start)
+
 	// enough reports whether the plan is large enough without the segment ending at next.
 	enough := func(next int64) bool {
 		dirty := end.bytes - p.compaction.originalBytes
 		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean &&
 			policy.exceedsDirtyRatio(clean, dirty)
 	}
+
 	for _, m := range p.rolledSegments(policy, now) {
 		if m.next > stable || policy.MinLagMS > 0 && !isOlderThan(m.largest, now, policy.MinLagMS) || enough(m.next) {
 			break
 		}
+
 		if !ok {
 			first = m.first
 		}
@@ -156,6 +164,7 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 	dirty := p.segmentsFrom(p.compaction.Upto)
 	maxAge := min(policy.SegmentMS, policy.MaxLagMS)
+
 	// Kafka's active segment begins with dirty[active], at cumulative size begin.
 	active, begin := 0, max(p.compaction.originalBytes, p.segments.bytes-p.Bytes())
 	for i, m := range dirty {
@@ -166,9 +175,11 @@ func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 			active, begin = i+1, m.bytes
 		}
 	}
+
 	if active == len(dirty) {
 		return dirty
 	}
+
 	first, latest := dirty[active].first, dirty[len(dirty)-1].largest
 	if isOlderThan(first, latest, maxAge) || isOlderThan(first, now, policy.MaxLagMS) {
 		return dirty

@@ -42,6 +42,7 @@ func (p *producer) withBatch(b batch.Batch) *producer {
 	if b.Control() && !p.hasSequences() && p.openTxnStart() != noTransaction {
 		return nil
 	}
+
 	next := &producer{
 		epoch:            b.ProducerEpoch(),
 		coordinatorEpoch: -1,
@@ -54,6 +55,7 @@ func (p *producer) withBatch(b batch.Batch) *producer {
 			next.n, next.recent = p.n, p.recent
 		}
 	}
+
 	next.addBatch(batchMetadata{b.BaseSequence(), b.LastSequence(), b.BaseOffset(), b.MaxTimestamp()})
 	if b.Transactional() {
 		next.updateTxnState(b)
@@ -83,6 +85,7 @@ func (p *producer) addBatch(s batchMetadata) {
 		copy(p.recent[:], p.recent[1:])
 		p.n--
 	}
+
 	p.recent[p.n] = s
 	p.n++
 }
@@ -129,6 +132,7 @@ func (p *producer) findDuplicate(b batch.Batch) (batchMetadata, bool) {
 	if p == nil || p.epoch != b.ProducerEpoch() || b.BaseSequence() < 0 {
 		return batchMetadata{}, false
 	}
+
 	for _, s := range p.recent[:p.n] {
 		if s.first == b.BaseSequence() && s.last == b.LastSequence() {
 			return s, true
@@ -144,10 +148,12 @@ func (p *producer) validateBatch(b batch.Batch) *protocol.Error {
 	if p == nil {
 		return nil
 	}
+
 	id := b.ProducerID()
 	epoch := b.ProducerEpoch()
 	first := b.BaseSequence()
 	last := p.lastBatch().last
+
 	switch {
 	case epoch < p.epoch:
 		return protocol.Errorf(kerr.InvalidProducerEpoch, "producer %d sent epoch %d after epoch %d",

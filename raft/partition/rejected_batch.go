@@ -51,12 +51,14 @@ func (p *Partition) ExpectRetry(t RejectedBatch) {
 	if f, ok := p.expired[t.id]; ok && f.epoch == t.epoch && f.containsSequence(t.first) {
 		return // a duplicate is never staged, so the record would not be cleared
 	}
+
 	if at := p.findRejected(t.id); at >= 0 {
 		if before := p.rejected[at]; before.epoch == t.epoch && before.first < t.first {
 			return
 		}
 		p.rejected = slices.Delete(p.rejected, at, at+1)
 	}
+
 	if len(p.rejected) >= maxRejectedBatches {
 		p.rejected = slices.Delete(p.rejected, 0, 1)
 	}
@@ -82,6 +84,7 @@ func (p *Partition) ExpireRejectedBatches(now int64) {
 	p.rejected = slices.DeleteFunc(p.rejected, func(t RejectedBatch) bool {
 		return t.since > 0 && now-t.since > minProducerExpirationMS
 	})
+
 	for at := range p.rejected {
 		if t := &p.rejected[at]; t.since == 0 {
 			t.since = now

@@ -13,6 +13,7 @@ func (p *Partition) StageRelease(index uint64) {
 	if p.staged == nil || index <= p.Reclaimable() || index > p.index {
 		return
 	}
+
 	p.staged.finishEntry()
 	entry := make([]byte, HeaderBytes, releaseBytes)
 	Header{Kind: KindTrim, BaseOffset: p.start, MaxTimestamp: p.staged.maxTime}.encodeTo(entry)

@@ -63,6 +63,7 @@ func (e tailEntry) parseRemote() (tailEntry, error) {
 	if len(payload) == 0 {
 		return e, errInvalidEntry
 	}
+
 	refs, rest, err := remotelog.DecodeManifest(payload[1:])
 	e.remote = &RemoteUpdate{RemoteOp(payload[0]), e.header.BaseOffset, refs}
 	switch {
@@ -73,6 +74,7 @@ func (e tailEntry) parseRemote() (tailEntry, error) {
 	case e.next != 0:
 		return e, fmt.Errorf("partition: cannot adopt a remote log at log end offset %d", e.next)
 	}
+
 	e.next = refs.End()
 	for _, r := range refs {
 		e.maxTime = max(e.maxTime, r.MaxTimestamp)
@@ -87,14 +89,17 @@ func (p *Partition) StageRemote(u RemoteUpdate) (position int, _ *protocol.Error
 	if s == nil {
 		return 0, errNotLeader
 	}
+
 	if u.Op == RemoteAdopt && u.isValid() && s.next >= u.Refs.End() && (p.remote.Used || p.next == 0) {
 		u = RemoteUpdate{Op: RemoteTrimLocal} // Completes after the original entry.
 	}
+
 	e := tailEntry{data: u.encode(), header: Header{BaseOffset: u.Offset}, next: s.next, maxTime: s.maxTime}
 	e, err := e.parseRemote()
 	if err != nil {
 		return 0, protocol.Errorf(kerr.InvalidRequest, "invalid remote log update: %v", err)
 	}
+
 	s.finishEntry()
 	s.next = e.next
 	s.maxTime = e.maxTime
@@ -132,6 +137,7 @@ func (p *Partition) addRemoteObject(r remotelog.Ref) {
 		p.remote.Manifest, _ = m.WithPage(r)
 		return
 	}
+
 	contiguous := r.Start == m.End()
 	if len(m) == 0 {
 		contiguous = r.Start <= p.start && p.start < r.End

@@ -25,6 +25,7 @@ func TierPolicyOf(setting func(name string) configdef.Value) TierPolicy {
 		}
 		return inherited
 	}
+
 	t := TierPolicy{
 		Enabled:         setting("remote.storage.enable").Bool(),
 		CopyDisabled:    setting("remote.log.copy.disable").Bool(),
@@ -33,6 +34,7 @@ func TierPolicyOf(setting func(name string) configdef.Value) TierPolicy {
 		LocalBytes:      inherit("local.retention.bytes", -2, setting("retention.bytes").Int()),
 		SegmentMS:       setting("segment.ms").Int(),
 	}
+
 	t.LagMS = inherit("remote.copy.lag.ms", -1, t.LocalMS)
 	t.LagBytes = inherit("remote.copy.lag.bytes", -1, t.LocalBytes)
 	return t
@@ -79,12 +81,14 @@ func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	if !t.Uploads() {
 		return plan
 	}
+
 	plan.UploadTo = p.LastStable()
 	if t.delaysUploads() {
 		plan.UploadTo = max(from, p.agedOffset(t.LagMS, t.LagBytes, now, plan.UploadTo, true))
 	}
 	plan.SegmentEnd = min(plan.UploadTo, p.spanEnd(from, t.SegmentMS))
 	plan.UploadBytes = plan.PendingBytes - p.minBytesFrom(plan.UploadTo)
+
 	plan.Overdue = p.agedOffset(t.LocalMS, t.LocalBytes, now, p.next, false) > from
 	plan.TrimLocalTo = p.agedOffset(t.LocalMS, t.LocalBytes, now, from, false)
 	for _, r := range plan.Manifest.From(plan.TrimLocalTo) {
@@ -115,6 +119,7 @@ func (p *Partition) agedOffset(ms, bytes, now, upto int64, futureIsOld bool) int
 	isOld := func(t segmentTimes) bool {
 		return isOlderThan(t.largest, now, ms) || futureIsOld && ms >= 0 && t.largest > now
 	}
+
 	to := p.LocalStart()
 	for _, m := range p.segments.closed {
 		switch {
@@ -126,6 +131,7 @@ func (p *Partition) agedOffset(ms, bytes, now, upto int64, futureIsOld bool) int
 			return to
 		}
 	}
+
 	if p.next <= upto && p.segments.activeBytes > 0 && isOld(p.segments.activeTimes) {
 		return p.next
 	}
@@ -159,17 +165,20 @@ func (t TierPlan) expiredOffset(policy Policy, now int64, load remotelog.PageLoa
 	if !policy.Delete || policy.RetentionMS < 0 && policy.RetentionBytes < 0 {
 		return start, nil
 	}
+
 	remaining := t.Manifest.Bytes() + t.PendingBytes
 	loadRetained := func(page remotelog.Ref) (remotelog.Manifest, error) {
 		children, err := load(page)
 		remaining -= children.Bytes() - children.From(t.LogStart).Bytes()
 		return children, err
 	}
+
 	err := t.Manifest.Walk(t.LogStart, loadRetained, func(r remotelog.Ref) bool {
 		newest := r.MaxTimestamp
 		if newest < 0 {
 			newest = r.Created
 		}
+
 		remaining -= r.Bytes
 		expired := isOlderThan(newest, now, policy.RetentionMS) ||
 			policy.RetentionBytes >= 0 && remaining >= policy.RetentionBytes

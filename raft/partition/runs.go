@@ -27,10 +27,13 @@ func (r *retainedRuns) addEntry(index uint64) {
 	if r.open.To-r.open.From+1 < minRunLength {
 		return
 	}
+
 	n := len(r.closed)
 	if n > 0 && r.closed[n-1].From == r.open.From {
 		n--
 	}
+
+	// Limiting the capacity makes append copy the slice, which RetainedRuns may have shared.
 	r.closed = append(r.closed[:n:n], r.open)
 	if len(r.closed) > maxRuns {
 		r.closed = r.closed[1:]

@@ -66,14 +66,21 @@ type resolvedFragment struct {
 // PlanSalvage reads a damaged log and determines its losses. It fails if Scan fails, or if the readable
 // entries are inconsistent or do not determine any offset.
 func PlanSalvage(log DamagedLog) (*Salvage, error) {
-	s := &Salvage{log: log, checkpoint: New(Limits{}), final: New(Limits{}), fragments: map[int64][]resolvedFragment{}}
+	s := &Salvage{
+		log:        log,
+		checkpoint: New(Limits{}),
+		final:      New(Limits{}),
+		fragments:  map[int64][]resolvedFragment{},
+	}
 	if err := cmp.Or(s.checkpoint.Restore(log.Snapshot), s.final.Restore(log.Snapshot)); err != nil {
 		return nil, err
 	}
+
 	s.final.index = log.Applied
 	if err := log.Scan(log.Applied+1, s.replayEntry); err != nil {
 		return nil, err
 	}
+
 	if log.EndUnknown || s.final.index < log.Last {
 		s.EndUnknown, s.StartUnknown = true, true
 	}
@@ -84,6 +91,7 @@ func PlanSalvage(log DamagedLog) (*Salvage, error) {
 		c.Retained = c.pending.retained
 		s.partialCompaction = true
 	}
+
 	s.End = s.final.next
 	return s, s.findLosses()
 }
@@ -95,6 +103,7 @@ func (s *Salvage) replayEntry(index, term uint64, data []byte) error {
 		s.EndUnknown, s.StartUnknown = true, true
 		p.index = index - 1
 	}
+
 	h, _, err := ParseHeader(data)
 	if err != nil {
 		return err
@@ -102,6 +111,7 @@ func (s *Salvage) replayEntry(index, term uint64, data []byte) error {
 	if s.EndUnknown && h.Kind != KindRemote { // In other kinds, the base offset is at most the log end.
 		p.next = max(p.next, h.BaseOffset)
 	}
+
 	switch pending := &p.compaction.pending; h.Kind {
 	case KindRecords:
 		s.EndUnknown = false
@@ -112,6 +122,7 @@ func (s *Salvage) replayEntry(index, term uint64, data []byte) error {
 	case KindCompactionEnd:
 		data = s.adjustCompactionEnd(h, term, data)
 	}
+
 	if err := p.Append(index, term, data); err != nil {
 		return err
 	}
@@ -126,10 +137,12 @@ func (s *Salvage) adjustCompactionEnd(h Header, term uint64, data []byte) []byte
 	if pending.term != term || h.Batches == 0 {
 		*pending = pendingCompaction{term: term}
 	}
+
 	partial := len(pending.retained) != int(h.Batches)
 	if partial && s.log.Applied > 0 {
 		return nil
 	}
+
 	s.partialCompaction = partial
 	h.Batches = uint32(len(pending.retained))
 	data = slices.Clone(data)
@@ -147,6 +160,7 @@ func (s *Salvage) findLosses() error {
 			}
 		}
 	}
+
 	var err error
 	s.Lost, err = s.walk(resolveAll, func(batches []batch.Batch) error {
 		for _, b := range batches {
@@ -164,6 +178,7 @@ func (s *Salvage) findLosses() error {
 		}
 		return nil
 	})
+
 	if s.EndUnknown || s.log.DropOpen {
 		resolveAll(OffsetRange{s.End, math.MaxInt64})
 	}
@@ -188,6 +203,7 @@ func (s *Salvage) resolve(f TxnFragment, gap OffsetRange) bool {
 	start := c.producers[f.ProducerID].openTxnStart()
 	openAtCheckpoint := start != noTransaction && start <= f.From
 	sameProducer := func(a Aborted) bool { return a.ProducerID == f.ProducerID }
+
 	committed := false
 	switch {
 	case f.To <= s.final.compaction.Upto: // Compaction retains no aborted records.
@@ -200,6 +216,7 @@ func (s *Salvage) resolve(f TxnFragment, gap OffsetRange) bool {
 	default:
 		committed = true
 	}
+
 	s.fragments[f.ProducerID] = append(s.fragments[f.ProducerID], resolvedFragment{f.OffsetRange, committed})
 	return true
 }

@@ -48,6 +48,7 @@ func (s *Salvage) walk(onGap func(OffsetRange), onEntry func([]batch.Batch) erro
 	if err := s.walkCompacted(w); err != nil {
 		return nil, err
 	}
+
 	err := s.log.Scan(0, func(_, _ uint64, data []byte) error {
 		h, _, err := ParseHeader(data)
 		if h.Kind != KindRecords {
@@ -56,6 +57,7 @@ func (s *Salvage) walk(onGap func(OffsetRange), onEntry func([]batch.Batch) erro
 		w.loseUpTo(h.BaseOffset)
 		return w.visit(data)
 	})
+
 	w.loseUpTo(s.End)
 	s.End = max(s.End, w.next) // Without a checkpoint, only a retained entry may show the last offset.
 	return w.lost, err
@@ -70,6 +72,7 @@ func (s *Salvage) walkCompacted(w *salvageWalk) (err error) {
 			if i < 0 || unread[i].Index != index {
 				return nil
 			}
+
 			if i > 0 || s.partialCompaction {
 				w.loseUpTo(unread[i].Base)
 			}
@@ -77,6 +80,7 @@ func (s *Salvage) walkCompacted(w *salvageWalk) (err error) {
 			return w.visit(data)
 		})
 	}
+
 	if len(unread) > 0 || s.partialCompaction {
 		w.loseUpTo(s.final.compaction.Upto)
 	}
@@ -95,6 +99,7 @@ func (s *Salvage) Rewrite(index, term uint64, put func(data []byte) error) (snap
 	w.p.segments.markReclaimable(index)
 	w.p.next = s.final.LocalStart()
 	w.p.imports.Phase = Importing // tracks only the producers with an open transaction
+
 	lost, err := s.walk(func(OffsetRange) {}, func(batches []batch.Batch) error {
 		return w.writeEntry(s.resolveBatches(batches))
 	})
@@ -142,6 +147,7 @@ func (w *salvageWriter) writeEntry(batches []batch.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
+
 	p := w.p
 	p.next = min(p.next, batches[0].BaseOffset()) // The first batch can begin below the log start.
 	h := Header{Kind: KindRecords, BaseOffset: p.next, MaxTimestamp: p.maxTime}
@@ -151,6 +157,7 @@ func (w *salvageWriter) writeEntry(batches []batch.Batch) error {
 		next = b.NextOffset()
 		h.Batches++
 	}
+
 	for _, b := range batches {
 		for next < b.BaseOffset() {
 			add(batch.Empty(next, b.BaseOffset(), b.LeaderEpoch()))
@@ -161,6 +168,7 @@ func (w *salvageWriter) writeEntry(batches []batch.Batch) error {
 		}
 	}
 	h.encodeTo(data)
+
 	if err := p.Append(p.index+1, w.term, data); err != nil {
 		return err
 	}
@@ -179,6 +187,7 @@ func (w *salvageWriter) inherit(old *Partition) {
 	p.epochs = old.epochs
 	p.imports = old.imports
 	p.remote = old.remote
+
 	for id, known := range old.producers {
 		inherited := *known
 		inherited.txnStart = p.producers[id].openTxnStart()

@@ -95,6 +95,7 @@ func (s *segmentIndex) addEntry(index uint64, base, next int64, bytes int, times
 	if s.activeBytes > 0 && s.activeTimes.mustRollBefore(times) {
 		s.roll(base)
 	}
+
 	s.lastRecordsIndex = index
 	s.bytes += int64(bytes)
 	if s.activeBytes == 0 {
@@ -103,6 +104,7 @@ func (s *segmentIndex) addEntry(index uint64, base, next int64, bytes int, times
 		s.activeTimes = s.activeTimes.merge(times)
 	}
 	s.activeBytes += int64(bytes)
+
 	if s.activeBytes >= s.targetBytes {
 		s.roll(next)
 	}
@@ -130,8 +132,10 @@ func (s *segmentIndex) limitDirtySegments(compactedTo int64) {
 	if len(s.closed) <= maxSegments {
 		return
 	}
+
 	from := s.countBelow(compactedTo)
 	s.mergeExcess(from, len(s.closed))
+
 	if from < len(s.closed) && (s.bytes-s.closed[from].bytes)/maxSegments >= 2*s.targetBytes {
 		s.targetBytes *= 2
 	}
@@ -155,11 +159,13 @@ func selectMerge(segments []segment) (position int) {
 	maxBytes := 4 * (segments[last].bytes - segments[0].bytes) / int64(last-1)
 	minDelay, minBytes := int64(math.MaxInt64), int64(math.MaxInt64)
 	preceding := int64(0) // A segment cannot expire before the segments that precede it.
+
 	for i := 1; i < last; i++ {
 		previous, pair := &segments[i-1], segments[i].merge(segments[i+1].segmentTimes)
 		preceding = max(preceding, latestIfMissing(previous.largest))
 		delay := max(0, latestIfMissing(pair.largest)-max(preceding, latestIfMissing(pair.first)))
 		bytes := segments[i+1].bytes - previous.bytes
+
 		if bytes <= maxBytes && (delay < minDelay || delay == minDelay && bytes < minBytes) {
 			position = i
 			minDelay, minBytes = delay, bytes
@@ -184,6 +190,7 @@ func (s *segmentIndex) shrinkTargetSize(compactedBytes int64) {
 	if len(s.closed) > 0 {
 		begin = s.closed[0].bytes
 	}
+
 	retained := s.bytes - max(begin, compactedBytes)
 	for s.targetBytes > minSegmentBytes && retained/s.targetBytes < maxSegments/2 {
 		s.targetBytes /= 2
@@ -210,6 +217,7 @@ func (s *segmentIndex) trim(start int64, end uint64, toEnd bool, originalBytes i
 		n++
 	}
 	s.closed = slices.Delete(s.closed, 0, n)
+
 	if toEnd {
 		s.markReclaimable(end)
 		s.activeBytes = 0

@@ -20,6 +20,7 @@ func (p *Partition) estimateFirstSegmentBytes() int64 {
 	if len(p.segments.closed) > 1 {
 		return min(first.bytes, p.segments.closed[1].bytes-first.bytes)
 	}
+
 	retainedFraction := float64(first.next-p.LocalStart()) / float64(first.next)
 	return min(int64(retainedFraction*float64(first.bytes)), p.segments.targetBytes+int64(p.limits.EntryBytes))
 }

@@ -34,15 +34,18 @@ var errInvalidSnapshot = errors.New("partition: malformed or unsupported snapsho
 func (p *Partition) Snapshot() []byte {
 	w := &varintWriter{b: []byte{snapshotVersion}}
 	w.put(int64(p.index), p.next, p.start, p.maxTime, p.clockTime)
+
 	w.put(int64(len(p.epochs)))
 	for _, e := range p.epochs {
 		w.put(int64(e.Epoch), e.Start)
 	}
+
 	w.put(int64(len(p.producers)))
 	for _, id := range slices.Sorted(maps.Keys(p.producers)) {
 		w.put(id)
 		p.producers[id].write(w)
 	}
+
 	p.segments.write(w)
 	p.compaction.write(w)
 	p.writeTransactions(w, p.transactionalProducerIDs())
@@ -58,18 +61,21 @@ func (p *Partition) Restore(b []byte) error {
 	p.staged = nil
 	clear(p.expired)
 	p.rejected = nil
+
 	if len(b) == 0 {
 		return nil
 	}
 	if b[0] != snapshotVersion {
 		return errInvalidSnapshot
 	}
+
 	r := &varintReader{b: b[1:]}
 	p.index = uint64(r.next())
 	p.next = r.next()
 	p.start = r.next()
 	p.maxTime = r.next()
 	p.clockTime = r.next()
+
 	for n := r.readCount(); n > 0; n-- {
 		p.epochs = append(p.epochs, Epoch{int32(r.next()), r.next()})
 	}
@@ -77,12 +83,14 @@ func (p *Partition) Restore(b []byte) error {
 		id := r.next()
 		p.producers[id] = readProducer(r)
 	}
+
 	p.segments = readSegmentIndex(r)
 	p.compaction = readCompactionState(r)
 	p.readTransactions(r)
 	p.transactions.abortedFrom = r.next()
 	p.readSections(r)
 	p.transactions.limitAborted(p.limits.Aborted)
+
 	if r.bad || len(r.b) > 0 {
 		return errInvalidSnapshot
 	}
@@ -98,11 +106,13 @@ func (p *producer) write(w *varintWriter) {
 
 func readProducer(r *varintReader) *producer {
 	p := &producer{epoch: int16(r.next()), coordinatorEpoch: -1, idleSinceMS: r.next(), txnStart: noTransaction}
+
 	n := r.readCount()
 	if n < 1 || n > maxRecentBatches {
 		r.bad = true
 		n = 1
 	}
+
 	p.n = int8(n)
 	for i := range p.n {
 		p.recent[i] = batchMetadata{int32(r.next()), int32(r.next()), r.next(), r.next()}
@@ -123,6 +133,7 @@ func readSegmentIndex(r *varintReader) (m segmentIndex) {
 	for n := r.readCount(); n > 0; n-- {
 		m.closed = append(m.closed, segment{uint64(r.next()), r.next(), r.next(), segmentTimes{r.next(), r.next()}})
 	}
+
 	m.targetBytes = r.next()
 	m.bytes = r.next()
 	m.activeBytes = r.next()
@@ -134,12 +145,15 @@ func readSegmentIndex(r *varintReader) (m segmentIndex) {
 func (c *compactionState) write(w *varintWriter) {
 	w.put(c.Upto, int64(c.Index), c.originalBytes, c.tombstones, c.tombstonesPurgedTo)
 	writeRetained(w, c.Retained)
+
 	w.put(int64(len(c.passes)))
 	for _, p := range c.passes {
 		w.put(p.upto, p.time)
 	}
+
 	w.put(int64(c.pending.term))
 	writeRetained(w, c.pending.retained)
+
 	w.put(int64(len(c.runs.closed)))
 	for _, run := range append(slices.Clip(c.runs.closed), c.runs.open) {
 		w.put(int64(run.From), int64(run.To))
@@ -153,11 +167,14 @@ func readCompactionState(r *varintReader) (c compactionState) {
 	c.tombstones = r.next()
 	c.tombstonesPurgedTo = r.next()
 	c.Retained = readRetained(r)
+
 	for n := r.readCount(); n > 0; n-- {
 		c.passes = append(c.passes, compactionPass{r.next(), r.next()})
 	}
+
 	c.pending.term = uint64(r.next())
 	c.pending.retained = readRetained(r)
+
 	for n := r.readCount(); n > 0; n-- {
 		c.runs.closed = append(c.runs.closed, RetainedRun{uint64(r.next()), uint64(r.next())})
 	}

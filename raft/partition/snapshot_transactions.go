@@ -23,6 +23,7 @@ func (p *Partition) writeTransactions(w *varintWriter, producers []int64) {
 		known := p.producers[id]
 		w.put(id, int64(known.coordinatorEpoch), known.txnStart)
 	}
+
 	w.put(int64(len(p.transactions.aborted)))
 	for _, a := range p.transactions.aborted {
 		w.put(a.ProducerID, a.First, a.Last, a.Stable)
@@ -36,6 +37,7 @@ func (p *Partition) readTransactions(r *varintReader) {
 		id := r.next()
 		coordinator := int32(r.next())
 		open := r.next()
+
 		known := p.producers[id]
 		if known == nil {
 			r.bad = true
@@ -47,6 +49,7 @@ func (p *Partition) readTransactions(r *varintReader) {
 		}
 	}
 	slices.SortFunc(t.open, func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
+
 	for n := r.readCount(); n > 0; n-- {
 		t.aborted = append(t.aborted, Aborted{r.next(), r.next(), r.next(), r.next()})
 	}

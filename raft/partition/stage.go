@@ -80,6 +80,7 @@ func (p *Partition) atProducerLimit(limit int) bool {
 	if n+len(p.staged.producers) < limit {
 		return false
 	}
+
 	for id, known := range p.staged.producers {
 		if known.producer != nil && p.producers[id] == nil {
 			n++
@@ -110,11 +111,13 @@ func (p *Partition) DiscardStagedEntries() {
 	if s == nil {
 		return
 	}
+
 	s.next, s.maxTime = p.End(), p.endTime()
 	s.imports = p.imports
 	previous := s.producers
 	s.producers = make(map[int64]stagedProducer)
 	s.open, s.done = s.open[:0], nil
+
 	for _, e := range p.tail {
 		if e.imports != nil {
 			s.imports = *e.imports
@@ -124,6 +127,7 @@ func (p *Partition) DiscardStagedEntries() {
 		}
 		e.header.forEachBatch(e.data, func(b batch.Batch) { s.trackProducer(b, p) })
 	}
+
 	p.rejectUnstaged(previous)
 }
 
@@ -182,14 +186,17 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 	if p.staged.imports.ReadOnly() {
 		return Staged{}, ErrReadOnly
 	}
+
 	count, err := countBatches(batches)
 	if err != nil {
 		return Staged{}, err
 	}
+
 	first, _, _ := batch.Next(batches)
 	isNew := false
 	if id := first.ProducerID(); id >= 0 {
 		known := p.producer(id)
+
 		// Detect duplicates before validation and o.Rejection. A retry has an old sequence number, and an
 		// error would report a failure for records that are in the log.
 		if at, ok := known.findDuplicate(first); ok {
@@ -198,6 +205,7 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 		if f, ok := p.expired[id]; ok && known == nil && f.containsBatch(first) {
 			return f.duplicateResult(first, o)
 		}
+
 		if err := p.validateProducerBatch(known, first, o); err != nil {
 			return Staged{}, err
 		}
@@ -205,9 +213,11 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 			p.clearRejected(id)
 		}
 	}
+
 	if o.Rejection != nil {
 		return Staged{}, o.Rejection
 	}
+
 	at := p.staged.appendBatches(batches, count, o, p)
 	at.NewProducer = isNew
 	return at, nil
@@ -261,6 +271,7 @@ func (m batchMetadata) duplicateResult(o StageOptions) Staged {
 func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions, p *Partition) Staged {
 	s.reserve(len(batches), p.limits.EntryBytes)
 	at := Staged{BaseOffset: s.next, LogAppendTime: o.AppendTime}
+
 	for rest := batches; len(rest) > 0; {
 		var b batch.Batch
 		b, rest, _ = batch.Next(rest)
@@ -269,12 +280,14 @@ func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions
 		if o.AppendTime >= 0 {
 			b.SetAppendTime(o.AppendTime)
 		}
+
 		s.next = b.NextOffset()
 		if !b.Control() { // Exclude markers, because a timestamp lookup would find no record.
 			s.maxTime = max(s.maxTime, b.MaxTimestamp())
 		}
 		s.trackProducer(b, p)
 	}
+
 	s.open = append(s.open, batches...)
 	s.header.Batches += count
 	at.EndOffset = s.next
@@ -288,6 +301,7 @@ func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
 		return 0, protocol.Errorf(kerr.MessageTooLarge, "record batches of %d bytes exceed the maximum of %d",
 			len(batches), MaxBatchBytes)
 	}
+
 	idempotent := false
 	for rest := batches; len(rest) > 0; n++ {
 		var b batch.Batch
@@ -300,6 +314,7 @@ func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
 		}
 		idempotent = idempotent || b.ProducerID() >= 0
 	}
+
 	switch {
 	case n == 0:
 		return 0, protocol.Errorf(kerr.InvalidRecord, "no record batch was sent")
@@ -318,6 +333,7 @@ func (s *stagedState) reserve(n, limit int) {
 	if len(s.open) > 0 {
 		return
 	}
+
 	if b, ok := entryBuffers.Get().(*[]byte); ok && cap(*b) >= HeaderBytes+n {
 		s.open = (*b)[:HeaderBytes]
 		clear(s.open)
@@ -331,6 +347,7 @@ func (s *stagedState) finishEntry() {
 	if len(s.open) == 0 {
 		return
 	}
+
 	s.header.MaxTimestamp = s.maxTime
 	s.header.encodeTo(s.open)
 	s.done = append(s.done, s.open)
@@ -344,6 +361,7 @@ func (p *Partition) TakeStagedEntries() [][]byte {
 	if s == nil {
 		return nil
 	}
+
 	s.finishEntry()
 	done := s.done
 	s.done = nil
@@ -371,6 +389,7 @@ func (p *Partition) StageTrim(offset int64) (start int64, done bool, err *protoc
 	if p.staged == nil {
 		return 0, false, errNotLeader
 	}
+
 	if offset == -1 {
 		offset = p.next
 	}
@@ -381,6 +400,7 @@ func (p *Partition) StageTrim(offset int64) (start int64, done bool, err *protoc
 	if offset <= p.start {
 		return p.start, true, nil
 	}
+
 	p.staged.finishEntry()
 	entry := make([]byte, HeaderBytes)
 	Header{Kind: KindTrim, BaseOffset: offset, MaxTimestamp: p.staged.maxTime}.encodeTo(entry)

@@ -79,6 +79,7 @@ func (p *Partition) StageImport(r ImportRequest, now int64) (position int, _ *pr
 	if s == nil {
 		return 0, errNotLeader
 	}
+
 	state := s.imports
 	if r.Session > state.Session {
 		// The session would reject their markers, although a coordinator can still commit them.
@@ -87,6 +88,7 @@ func (p *Partition) StageImport(r ImportRequest, now int64) (position int, _ *pr
 		}
 		state = ImportState{Session: r.Session, Phase: Importing, Base: s.next}
 	}
+
 	switch {
 	case r.Session == 0 || r.Session < state.Session:
 		return 0, ErrImportEnded
@@ -97,6 +99,7 @@ func (p *Partition) StageImport(r ImportRequest, now int64) (position int, _ *pr
 	case !r.Promote || len(r.Batches) > 0 || r.End > s.next:
 		return 0, ErrImportEnded
 	}
+
 	if r.Promote {
 		p.stagePromotion(now)
 	}
@@ -110,6 +113,7 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 	if r.appends() && r.Expected != s.next {
 		return ErrImportConflict
 	}
+
 	from := s.next
 	if from == 0 || r.Restart {
 		from = max(from, r.firstOffset())
@@ -118,6 +122,7 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 	if err != nil {
 		return err
 	}
+
 	state.LogStart = max(state.LogStart, min(r.LogStart, end))
 	if r.Cursor != (ImportCursor{}) {
 		state.Cursor = r.Cursor
@@ -126,6 +131,7 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 		s.next = from
 		s.setImportState(state)
 	}
+
 	for b, rest, ok := batch.Next(r.Batches); ok; b, rest, ok = batch.Next(rest) {
 		if b.BaseOffset() >= s.next {
 			p.padTo(b.BaseOffset())
@@ -158,12 +164,14 @@ func (p *Partition) validateImport(r ImportRequest, from int64) (end int64, _ *p
 		case endsTransaction(b):
 			delete(open, b.ProducerID())
 		}
+
 		end = max(end, b.NextOffset())
 		if len(open) > MaxProducers {
 			return 0, protocol.Errorf(kerr.CorruptMessage, "more than %d transactions are open at offset %d",
 				MaxProducers, end)
 		}
 	}
+
 	end = max(end, r.End)
 	if r.firstOffset() < 0 || end > batch.MaxOffset || end-from > maxImportOffsets {
 		return 0, protocol.Errorf(kerr.CorruptMessage, "cannot import offsets %d to %d: out of range", from, end)
@@ -180,6 +188,7 @@ func (p *Partition) stagedOpenTransactions() map[int64]int16 {
 			open[id] = known.epoch
 		}
 	}
+
 	for _, t := range p.transactions.open {
 		add(t.producer)
 	}
@@ -203,6 +212,7 @@ func (p *Partition) stageCopy(b batch.Batch) {
 	s.open = append(s.open, b...)
 	batch.Batch(s.open[len(s.open)-len(b):]).SetLeaderEpoch(int32(s.term))
 	s.header.Batches++
+
 	s.next = b.NextOffset()
 	if !b.Control() && b.Count() > 0 {
 		s.maxTime = max(s.maxTime, b.MaxTimestamp())
@@ -224,12 +234,14 @@ func (p *Partition) stagePromotion(now int64) {
 			state.Aborted = int64(len(open))
 			s.setImportState(state)
 		}
+
 		for _, id := range slices.Sorted(maps.Keys(open)) {
 			marker := batch.Marker{ProducerID: id, ProducerEpoch: open[id]}.Batch(now)
 			marker.SetBaseOffset(s.next)
 			p.stageCopy(marker)
 		}
 	}
+
 	state.Phase = NotImporting
 	s.setImportState(state)
 }

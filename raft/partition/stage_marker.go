@@ -31,15 +31,18 @@ func (p *Partition) StageMarker(
 	if p.staged.imports.ReadOnly() {
 		return 0, ErrReadOnlyMarker
 	}
+
 	known := p.producer(m.ProducerID)
 	m = m.ResolveCoordinatorEpoch(known.lastCoordinatorEpoch())
 	if err := known.validateMarker(m, version); err != nil {
 		return 0, err
 	}
+
 	atLimit := limit > 0 && len(p.producers)+len(p.staged.producers) >= limit
 	if known == nil && (version >= txnVersion2 || atLimit) || known != nil && known.isDuplicateMarker(m) {
 		return p.staged.producers[m.ProducerID].next, nil
 	}
+
 	return p.staged.appendBatches(m.Batch(now), 1, StageOptions{AppendTime: -1}, p).EndOffset, nil
 }
 
@@ -85,6 +88,7 @@ func (p *Partition) BeginsTransaction(b batch.Batch) bool {
 	if p.staged == nil {
 		return false
 	}
+
 	known := p.producer(b.ProducerID())
 	if _, duplicate := known.findDuplicate(b); duplicate {
 		return false
@@ -100,6 +104,7 @@ func (p *Partition) ContinuesTransaction(b batch.Batch) bool {
 	if p.staged == nil {
 		return false
 	}
+
 	known := p.producer(b.ProducerID())
 	_, duplicate := known.findDuplicate(b)
 	return !duplicate && known.openTxnStart() != noTransaction && known.validateBatch(b) == nil
