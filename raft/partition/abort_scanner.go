@@ -39,7 +39,7 @@ func (s *AbortScanner) AddTrailingBatch(b batch.Batch) {
 	first, open := s.open[m.ProducerID]
 	delete(s.open, m.ProducerID)
 	if open && !m.Commit {
-		s.aborted = append(s.aborted, Aborted{m.ProducerID, first, b.BaseOffset(), 0})
+		s.aborted = append(s.aborted, Aborted{ProducerID: m.ProducerID, First: first, Last: b.BaseOffset()})
 	}
 }
 

@@ -82,7 +82,8 @@ func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) 
 	slices.Sort(idleTimes)
 
 	threshold := int64(minProducerExpirationMS)
-	if numRetained := len(idleTimes) - (len(p.producers) - maxProducers/2); numRetained >= 0 {
+	numToEvict := len(p.producers) - maxProducers/2
+	if numRetained := len(idleTimes) - numToEvict; numRetained >= 0 {
 		threshold = max(threshold, idleTimes[numRetained]-1)
 	}
 	return min(threshold, expiration)
@@ -99,10 +100,15 @@ func (p *Partition) ClockDue(now, expiration int64) bool {
 		return true
 	}
 
-	markDue := now-p.clockTime >= expiration/clockEntriesPerExpiration || now < p.clockTime
+	clockWentBack := now < p.clockTime
+	intervalElapsed := now-p.clockTime >= expiration/clockEntriesPerExpiration
+	timersDue := intervalElapsed || clockWentBack
+
 	for _, known := range p.producers {
 		since, idle := known.idleSince()
-		if !idle && markDue || idle && known.txnStart == noTransaction && now-since > expiration {
+		needsTimer := !idle && timersDue
+		isExpired := idle && known.txnStart == noTransaction && now-since > expiration
+		if needsTimer || isExpired {
 			return true
 		}
 	}
@@ -116,5 +122,5 @@ func (p *Partition) StageClock(now, expiration int64) {
 	}
 
 	p.staged.finishEntry()
-	p.staged.done = append(p.staged.done, clockEntry{now, expiration}.encode())
+	p.staged.done = append(p.staged.done, clockEntry{time: now, expiration: expiration}.encode())
 }

@@ -49,6 +49,16 @@ type pendingCompaction struct {
 	retained []RetainedEntry
 }
 
+// continuesWith reports whether a retained entry with the given term and base offset can follow the
+// entries so far.
+func (c *pendingCompaction) continuesWith(term uint64, base int64) bool {
+	if c.term != term {
+		return false
+	}
+	n := len(c.retained)
+	return n == 0 || c.retained[n-1].Base < base
+}
+
 // compactionEnd is the content of a KindCompactionEnd entry. See compactionState for the fields.
 type compactionEnd struct {
 	upto, index        uint64
@@ -76,33 +86,53 @@ func parseCompactionEnd(h Header, data []byte) (c compactionEnd, err error) {
 	if len(data) != compactionEndSize {
 		return c, errInvalidEntry
 	}
-	v := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[HeaderBytes+8*i:])) }
+
+	field := func(i int) int64 { return int64(binary.BigEndian.Uint64(data[HeaderBytes+8*i:])) }
 	return compactionEnd{
-		upto: uint64(h.BaseOffset), entries: int(h.Batches),
-		index: uint64(v(0)), originalBytes: v(1), tombstones: v(2), tombstonesPurgedTo: v(3), time: v(4),
+		upto:               uint64(h.BaseOffset),
+		entries:            int(h.Batches),
+		index:              uint64(field(0)),
+		originalBytes:      field(1),
+		tombstones:         field(2),
+		tombstonesPurgedTo: field(3),
+		time:               field(4),
 	}, nil
 }
 
 // applyCompactionEntry applies a KindRetained or KindCompactionEnd entry. The leader appends them
 // in order, so an out-of-sequence entry is an invariant violation.
 func (p *Partition) applyCompactionEntry(e tailEntry) error {
-	c := &p.compaction
 	if e.header.Kind == KindRetained {
-		c.runs.addEntry(e.index)
-		if e.header.First {
-			c.pending = pendingCompaction{term: e.term}
-		}
-		if n := len(c.pending.retained); c.pending.term != e.term ||
-			n > 0 && c.pending.retained[n-1].Base >= e.header.BaseOffset {
-			return fmt.Errorf("partition: retained entry %d at offset %d does not continue the pending compaction",
-				e.index, e.header.BaseOffset)
-		}
-		c.pending.retained = append(c.pending.retained, RetainedEntry{
-			e.header.BaseOffset, e.index, int64(len(e.data) - HeaderBytes),
-		})
-		p.trackUntimedBatches(e.data)
-		return nil
+		return p.applyRetained(e)
 	}
+	return p.applyCompactionEnd(e)
+}
+
+// applyRetained adds a KindRetained entry to the pending compaction.
+func (p *Partition) applyRetained(e tailEntry) error {
+	c := &p.compaction
+	c.runs.addEntry(e.index)
+
+	if e.header.First {
+		c.pending = pendingCompaction{term: e.term}
+	}
+	if !c.pending.continuesWith(e.term, e.header.BaseOffset) {
+		return fmt.Errorf("partition: retained entry %d at offset %d does not continue the pending compaction",
+			e.index, e.header.BaseOffset)
+	}
+
+	c.pending.retained = append(c.pending.retained, RetainedEntry{
+		Base:  e.header.BaseOffset,
+		Index: e.index,
+		Bytes: int64(len(e.data) - HeaderBytes),
+	})
+	p.trackUntimedBatches(e.data)
+	return nil
+}
+
+// applyCompactionEnd replaces the compacted range with the output of the pending compaction.
+func (p *Partition) applyCompactionEnd(e tailEntry) error {
+	c := &p.compaction
 	end, err := parseCompactionEnd(e.header, e.data)
 	if err != nil {
 		return err
@@ -112,8 +142,9 @@ func (p *Partition) applyCompactionEntry(e tailEntry) error {
 		c.pending = pendingCompaction{term: e.term} // discard any abandoned compaction
 	}
 
-	same := c.pending.term == e.term && len(c.pending.retained) == end.entries
-	if !same || end.index >= e.index || int64(end.upto) > p.next || int64(end.upto) < c.Upto {
+	matchesPending := c.pending.term == e.term && len(c.pending.retained) == end.entries
+	isInRange := end.index < e.index && c.Upto <= int64(end.upto) && int64(end.upto) <= p.next
+	if !matchesPending || !isInRange {
 		return fmt.Errorf("partition: entry %d ends a compaction of %d entries up to offset %d, which does not "+
 			"match the pending compaction of %d entries", e.index, end.entries, end.upto, len(c.pending.retained))
 	}
@@ -142,7 +173,7 @@ func (p *Partition) releaseEntries(index uint64) {
 
 // finish replaces the compacted range with the pending retained entries.
 func (c *compactionState) finish(end compactionEnd) {
-	c.CompactedRange = CompactedRange{int64(end.upto), end.index, c.pending.retained}
+	c.CompactedRange = CompactedRange{Upto: int64(end.upto), Index: end.index, Retained: c.pending.retained}
 	c.originalBytes = end.originalBytes
 	c.tombstones = end.tombstones
 	c.tombstonesPurgedTo = end.tombstonesPurgedTo
@@ -157,7 +188,7 @@ func (c *compactionState) recordPass(time int64) {
 
 	switch n := len(c.passes); {
 	case n == 0 || c.passes[n-1].upto < c.Upto:
-		c.passes = append(c.passes, compactionPass{c.Upto, time})
+		c.passes = append(c.passes, compactionPass{upto: c.Upto, time: time})
 	case c.tombstones > 0 && c.tombstonesPurgedTo == c.Upto:
 		// The pass removed the last records of some transactions. Their markers age from now.
 		c.passes[n-1].time = time
@@ -185,7 +216,8 @@ func selectPassToDiscard(passes []compactionPass) int {
 // trim discards retained entries below the log start offset.
 func (c *compactionState) trim(start int64) {
 	if start >= c.Upto {
-		c.Retained, c.tombstones = nil, 0
+		c.Retained = nil
+		c.tombstones = 0
 		return
 	}
 	c.Retained = c.Retained[max(c.FindEntry(start), 0):]
@@ -198,7 +230,8 @@ func (c CompactedRange) FindEntry(offset int64) int {
 		return -1
 	}
 
-	return max(sort.Search(len(c.Retained), func(i int) bool { return c.Retained[i].Base > offset })-1, 0)
+	following := sort.Search(len(c.Retained), func(i int) bool { return c.Retained[i].Base > offset })
+	return max(following-1, 0)
 }
 
 // retainedBytesFrom returns the size of the retained entries that cover offsets from onward.

@@ -76,8 +76,11 @@ func (c *Compactor) Scan(iterate BatchIterator) error {
 	if err := c.scanAborted(iterate); err != nil {
 		return err
 	}
-	if err := iterate(c.Dirty, c.Upto, c.indexDirtyBatch); err != nil || c.sorter == nil {
+	if err := iterate(c.Dirty, c.Upto, c.indexDirtyBatch); err != nil {
 		return err
+	}
+	if c.sorter == nil {
+		return nil // all keys fit in memory
 	}
 
 	c.spillOffsets()
@@ -129,7 +132,8 @@ func (c *Compactor) Write(iterate BatchIterator, put func(entry []byte) error) e
 // scanAborted finds aborted batches below AbortedFrom by reading the log. It holds a bounded number
 // of transactions at a time and records one bit per batch.
 func (c *Compactor) scanAborted(iterate BatchIterator) error {
-	for from, end := c.Dirty, min(c.AbortedFrom, c.Upto); from < end; {
+	end := min(c.AbortedFrom, c.Upto)
+	for from := c.Dirty; from < end; {
 		to, aborts, err := c.scanAbortedRange(iterate, from, end)
 		if err != nil {
 			return err
@@ -154,9 +158,12 @@ var errScanComplete = errors.New("partition: aborted transaction scan is complet
 
 // scanAbortedRange returns the aborted transactions with batches in [from, to). to is end, or lower
 // if more than Keys/4 transactions were aborted.
-func (c *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to int64, _ abortedIndex, err error) {
+func (c *Compactor) scanAbortedRange(
+	iterate BatchIterator, from, end int64,
+) (to int64, aborts abortedIndex, err error) {
 	var scanner AbortScanner
 	to = end
+
 	err = iterate(from, c.AbortedFrom, func(b batch.Batch) error {
 		if b.BaseOffset() < to {
 			scanner.AddBatch(b)
@@ -164,7 +171,8 @@ func (c *Compactor) scanAbortedRange(iterate BatchIterator, from, end int64) (to
 			scanner.AddTrailingBatch(b)
 		}
 
-		if c.Keys > 0 && to == end && len(scanner.aborted) > c.Keys/4 {
+		isFull := c.Keys > 0 && len(scanner.aborted) > c.Keys/4
+		if isFull && to == end {
 			to = min(b.NextOffset(), end)
 		}
 		if b.NextOffset() >= to && !scanner.HasOpen() {
@@ -223,7 +231,7 @@ func (c *Compactor) spillOffsets() {
 		c.sorter = &keySorter{scratch: c.Scratch, limit: c.Keys}
 	}
 	for k, offset := range c.offsets {
-		c.sorter.add(keyRef{k, offset - c.Dirty})
+		c.sorter.add(keyRef{digest: k, position: offset - c.Dirty})
 	}
 	clear(c.offsets)
 }
@@ -234,7 +242,7 @@ func (c *Compactor) spillCleanBatch(b batch.Batch) error {
 	n := int64(0)
 	_ = b.EachRecordInfo(func(r batch.RecordInfo) bool {
 		if r.Offset < c.Dirty && n < int64(b.Count()) {
-			c.sorter.add(keyRef{digestKey(r.Key), c.bitPosition(r.Offset, n)})
+			c.sorter.add(keyRef{digest: digestKey(r.Key), position: c.bitPosition(r.Offset, n)})
 		}
 		n++
 		return true
@@ -305,8 +313,12 @@ func (c *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 		return nil, nil
 	}
 
-	before, n := c.tombstones, int64(-1)
-	retained, err := b.Filter(func(r batch.RecordInfo) bool { n++; return c.shouldRetain(r, n) })
+	tombstonesBefore := c.tombstones
+	n := int64(-1)
+	retained, err := b.Filter(func(r batch.RecordInfo) bool {
+		n++
+		return c.shouldRetain(r, n)
+	})
 	if err != nil && !errors.Is(err, batch.ErrRecords) {
 		return nil, err
 	}
@@ -316,7 +328,8 @@ func (c *Compactor) filterBatch(b batch.Batch) (batch.Batch, error) {
 		limit = MaxBatchBytes
 	}
 	if err != nil || len(retained) > limit { // Unreadable, or too large after recompression.
-		retained, c.tombstones = b, before
+		retained = b
+		c.tombstones = tombstonesBefore
 	}
 
 	c.trackTxnBatch(b, len(retained) > 0)
@@ -417,10 +430,16 @@ func (c *Compactor) Finish() [][]byte {
 		entries = append(entries, c.finishEntry())
 	}
 
-	return append(entries, compactionEnd{
-		upto: uint64(c.Upto), index: c.index, entries: c.entries, originalBytes: c.originalBytes,
-		tombstones: c.tombstones, tombstonesPurgedTo: max(c.Tombstones, 0), time: c.Time,
-	}.encode())
+	end := compactionEnd{
+		upto:               uint64(c.Upto),
+		index:              c.index,
+		entries:            c.entries,
+		originalBytes:      c.originalBytes,
+		tombstones:         c.tombstones,
+		tombstonesPurgedTo: max(c.Tombstones, 0),
+		time:               c.Time,
+	}
+	return append(entries, end.encode())
 }
 
 // StageEntry stages a Compactor entry and returns its position in the next TakeStagedEntries

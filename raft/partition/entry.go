@@ -67,7 +67,8 @@ func ParseHeader(data []byte) (h Header, ok bool, err error) {
 func Payload(data []byte) []byte { return data[HeaderBytes:] }
 
 func (h Header) encodeTo(data []byte) {
-	data[0], data[1] = h.Kind, entryVersion
+	data[0] = h.Kind
+	data[1] = entryVersion
 	if h.First {
 		data[2] = flagFirst
 	}
@@ -88,7 +89,8 @@ func (h Header) forEachBatch(data []byte, f func(batch.Batch)) (next int64, err 
 			return 0, fmt.Errorf("partition: malformed or non-contiguous batch at offset %d", next)
 		}
 		f(b)
-		next, rest = b.NextOffset(), after
+		next = b.NextOffset()
+		rest = after
 	}
 
 	if len(rest) > 0 {

@@ -24,7 +24,8 @@ type expiredProducer struct {
 // numbers.
 func (p *producer) toExpired() (expiredProducer, bool) {
 	since, _ := p.idleSince()
-	return expiredProducer{p.epoch, p.recent[0].first, p.lastBatch(), since}, p.hasSequences()
+	expired := expiredProducer{epoch: p.epoch, oldest: p.recent[0].first, newest: p.lastBatch(), idleSince: since}
+	return expired, p.hasSequences()
 }
 
 // containsBatch reports whether all records of b are known to be in the log.
@@ -59,8 +60,8 @@ func (p expiredProducer) duplicateResult(b batch.Batch, o StageOptions) (Staged,
 
 // expireProducer moves an idle producer to the expired set.
 func (p *Partition) expireProducer(id int64) {
-	if f, numbered := p.producers[id].toExpired(); numbered {
-		p.expired[id] = f
+	if expired, hasSequences := p.producers[id].toExpired(); hasSequences {
+		p.expired[id] = expired
 	}
 	delete(p.producers, id)
 }
@@ -75,8 +76,8 @@ func (p *Partition) limitExpiredProducers() {
 
 	type candidate struct{ since, id int64 }
 	var all []candidate
-	for id, f := range p.expired {
-		all = append(all, candidate{f.idleSince, id})
+	for id, expired := range p.expired {
+		all = append(all, candidate{since: expired.idleSince, id: id})
 	}
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.since, b.since), cmp.Compare(a.id, b.id))

@@ -15,19 +15,24 @@ type ExpiryRange struct {
 func (p *Partition) PlanExpirySearch(policy Policy, now int64) (ExpiryRange, bool) {
 	from := p.RetentionStartOffset(policy, now)
 	i := p.segments.countBelow(from)
-	if !policy.Delete || p.LocalStart() > p.start || from < p.untimedEnd || i == len(p.segments.closed) {
+	isSearchable := p.LocalStart() <= p.start && from >= p.untimedEnd
+	if !policy.Delete || !isSearchable || i == len(p.segments.closed) {
 		return ExpiryRange{}, false
 	}
 
-	m := p.segments.closed[i]
-	if !isOlderThan(m.first, now, policy.RetentionMS) || isOlderThan(m.largest, now, policy.RetentionMS) {
+	oldest := p.segments.closed[i]
+	isPartlyExpired := isOlderThan(oldest.first, now, policy.RetentionMS) &&
+		!isOlderThan(oldest.largest, now, policy.RetentionMS)
+	if !isPartlyExpired {
 		return ExpiryRange{}, false
 	}
 
 	// The size of the oldest segment is unknown, so this uses the upper bound of selectMerge.
-	span, maxBytes := m.largest-m.first, max(p.segments.targetBytes, 4*p.Bytes()/(maxSegments-2))
-	due := span > maxActiveSpanMS && (span > policy.SegmentMS || maxBytes > policy.SegmentBytes)
-	return ExpiryRange{From: from, To: m.next, Cutoff: now - policy.RetentionMS}, due
+	maxBytes := max(p.segments.targetBytes, 4*p.Bytes()/(maxSegments-2))
+	span := oldest.largest - oldest.first
+	mayExceedKafkaSegment := span > policy.SegmentMS || maxBytes > policy.SegmentBytes
+	due := span > maxActiveSpanMS && mayExceedKafkaSegment
+	return ExpiryRange{From: from, To: oldest.next, Cutoff: now - policy.RetentionMS}, due
 }
 
 // isUntimed reports whether b has records, but none with a timestamp.

@@ -80,7 +80,8 @@ func (s ImportState) limitRetention(policy Policy, expired func(Policy) int64) i
 }
 
 func (s ImportState) write(w *varintWriter) {
-	c, flags := s.Cursor, int64(0)
+	c := s.Cursor
+	var flags int64
 	if c.Retain {
 		flags |= cursorRetain
 	}
@@ -140,16 +141,18 @@ func (s ImportState) encode(end int64) []byte {
 // all records.
 func (e tailEntry) parseImport() (tailEntry, error) {
 	r := &varintReader{b: Payload(e.data)}
-	state, end := readImportState(r), e.header.BaseOffset
+	state := readImportState(r)
 	if r.bad || len(r.b) > 0 {
 		return e, errInvalidEntry
 	}
 
+	end := e.header.BaseOffset
 	if end < e.next || end > max(e.next, state.LogStart) {
 		return e, fmt.Errorf("partition: import entry %d moves the log end offset from %d to %d", e.index, e.next, end)
 	}
 
-	e.imports, e.next = &state, end
+	e.imports = &state
+	e.next = end
 	return e, nil
 }
 
@@ -169,7 +172,8 @@ func (p *Partition) applyImport(e tailEntry) {
 		p.transactions.open = nil
 	}
 
-	p.imports, p.next = *e.imports, e.next
+	p.imports = *e.imports
+	p.next = e.next
 	p.trim(p.imports.LogStart)
 }
 

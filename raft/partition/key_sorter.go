@@ -110,13 +110,15 @@ func (s *keySorter) merge(f func(keyRef) error) error {
 
 	s.buffer = nil // the read buffers replace it
 	for _, run := range s.runs {
-		run.open(s.scratch, min(max(s.limit/len(s.runs), 1)*keyRefBytes, scratchBlockBytes))
+		refsPerRun := max(s.limit/len(s.runs), 1)
+		run.open(s.scratch, min(refsPerRun*keyRefBytes, scratchBlockBytes))
 		if err := run.advance(); err != nil {
 			return err
 		}
 	}
 
-	for heap.Init(&s.runs); len(s.runs) > 0; {
+	heap.Init(&s.runs)
+	for len(s.runs) > 0 {
 		run := s.runs[0]
 		if err := f(run.head); err != nil {
 			return err
@@ -160,7 +162,7 @@ func (r *sortedRun) advance() error {
 		return fmt.Errorf("partition: read compaction scratch file: %w", err)
 	}
 
-	r.head = keyRef{parseDigest(b), int64(binary.LittleEndian.Uint64(b[16:]))}
+	r.head = keyRef{digest: parseDigest(b), position: int64(binary.LittleEndian.Uint64(b[16:]))}
 	_, _ = r.reader.Discard(keyRefBytes) // cannot fail after Peek
 	r.remaining--
 

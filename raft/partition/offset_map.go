@@ -29,16 +29,23 @@ func (m offsetMap) lookup(k keyDigest) (offset int64, ok bool) {
 // because each record of an imported compacted log can be on its own page.
 type sparseBitset map[int64]*[16]uint64
 
+// locateBit returns the page of n, the index of its word in that page, and its mask in that word.
+func locateBit(n int64) (page, word int64, mask uint64) {
+	return n >> 10, (n >> 6) & 15, 1 << (n & 63)
+}
+
 func (s sparseBitset) add(n int64) {
-	words := s[n>>10]
+	page, word, mask := locateBit(n)
+	words := s[page]
 	if words == nil {
 		words = new([16]uint64)
-		s[n>>10] = words
+		s[page] = words
 	}
-	words[n>>6&15] |= 1 << (n & 63)
+	words[word] |= mask
 }
 
 func (s sparseBitset) has(n int64) bool {
-	words := s[n>>10]
-	return words != nil && words[n>>6&15]>>(n&63)&1 == 1
+	page, word, mask := locateBit(n)
+	words := s[page]
+	return words != nil && words[word]&mask != 0
 }

@@ -195,7 +195,8 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 			index, e.maxTime, h.MaxTimestamp)
 	}
 
-	e.hasRecords, e.maxTime = true, h.MaxTimestamp
+	e.hasRecords = true
+	e.maxTime = h.MaxTimestamp
 	e.next, err = h.forEachBatch(data, func(batch.Batch) {})
 	return e, err
 }
@@ -232,18 +233,19 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 		}
 	}
 
-	return Applied{p.next, p.start}, nil
+	return Applied{Next: p.next, Start: p.start}, nil
 }
 
 // applyRecords applies a KindRecords entry.
 func (p *Partition) applyRecords(e tailEntry) {
 	if n := len(p.epochs); n == 0 || p.epochs[n-1].Epoch < int32(e.term) {
-		p.epochs = append(p.epochs, Epoch{int32(e.term), e.header.BaseOffset})
+		p.epochs = append(p.epochs, Epoch{Epoch: int32(e.term), Start: e.header.BaseOffset})
 	}
 
 	// Advance the high watermark before applying the batches. applyProducerBatch uses it to release staged
 	// producer state, which would otherwise continue to override the applied state.
-	p.next, p.maxTime = e.next, e.maxTime
+	p.next = e.next
+	p.maxTime = e.maxTime
 
 	largest := int64(-1)
 	untimed := false
@@ -259,7 +261,8 @@ func (p *Partition) applyRecords(e tailEntry) {
 		p.untimedEnd = e.next
 	}
 
-	p.segments.addEntry(e.index, e.header.BaseOffset, e.next, len(e.data)-HeaderBytes, segmentTimes{largest, largest})
+	times := segmentTimes{first: largest, largest: largest}
+	p.segments.addEntry(e.index, e.header.BaseOffset, e.next, len(e.data)-HeaderBytes, times)
 	p.segments.limitDirtySegments(p.compaction.Upto)
 }
 

@@ -33,15 +33,19 @@ func (p *Partition) RetentionStartOffsetWith(policy Policy, now int64, expired E
 // expiredOffset returns the end of the oldest local segments that exceed the age or size limit and
 // end at or before offset upto. It returns the local start if no segment qualifies.
 func (p *Partition) expiredOffset(ms, bytes, now, upto int64) int64 {
-	to, all := p.LocalStart(), p.next <= upto
+	to := p.LocalStart()
 	for _, m := range p.segments.closed {
-		if m.next > upto || !isOlderThan(m.largest, now, ms) && !p.exceedsRetentionBytes(m, bytes) {
-			all = false
-			break
+		if m.next > upto {
+			return to
+		}
+		if !isOlderThan(m.largest, now, ms) && !p.exceedsRetentionBytes(m, bytes) {
+			return to
 		}
 		to = max(to, m.next)
 	}
-	if all && p.segments.activeBytes > 0 && isOlderThan(p.segments.activeTimes.largest, now, ms) {
+
+	includesActive := p.next <= upto && p.segments.activeBytes > 0
+	if includesActive && isOlderThan(p.segments.activeTimes.largest, now, ms) {
 		return p.next // Kafka also rolls and deletes an expired active segment
 	}
 	return to
@@ -113,15 +117,16 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 		return c, false
 	}
 
-	due := p.compaction.tombstones > 0 && c.Tombstones == p.compaction.Upto
+	tombstonesDue := p.compaction.tombstones > 0 && c.Tombstones == p.compaction.Upto
 	end, first, ok := p.findCompactionEnd(policy, now)
 	if !ok {
-		return c, due
+		return c, tombstonesDue
 	}
 
-	clean, dirty := c.Bytes, end.bytes-p.compaction.originalBytes
+	clean := c.Bytes
+	dirty := end.bytes - p.compaction.originalBytes
 	if !policy.exceedsDirtyRatio(clean, dirty) && !isOlderThan(first, now, policy.MaxLagMS) {
-		return c, due
+		return c, tombstonesDue
 	}
 
 	c.Upto = end.next
@@ -135,24 +140,30 @@ func (p *Partition) PlanCompaction(policy Policy, now int64) (CompactionPlan, bo
 // findCompactionEnd returns the last segment to compact and the first timestamp of the dirty range.
 // ok is false if no dirty segment is eligible.
 func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, first int64, ok bool) {
-	stable, clean := p.LastStable(), p.compaction.retainedBytesFrom(p.start)
+	stable := p.LastStable()
+	clean := p.compaction.retainedBytesFrom(p.start)
 
 	// enough reports whether the plan is large enough without the segment ending at next.
 	enough := func(next int64) bool {
+		if !ok {
+			return false
+		}
+		offsets := next - max(p.compaction.Upto, p.start)
 		dirty := end.bytes - p.compaction.originalBytes
-		return ok && next-max(p.compaction.Upto, p.start) > int64(p.limits.Keys) && dirty > clean &&
-			policy.exceedsDirtyRatio(clean, dirty)
+		return offsets > int64(p.limits.Keys) && dirty > clean && policy.exceedsDirtyRatio(clean, dirty)
 	}
 
 	for _, m := range p.rolledSegments(policy, now) {
-		if m.next > stable || policy.MinLagMS > 0 && !isOlderThan(m.largest, now, policy.MinLagMS) || enough(m.next) {
+		isTooRecent := policy.MinLagMS > 0 && !isOlderThan(m.largest, now, policy.MinLagMS)
+		if m.next > stable || isTooRecent || enough(m.next) {
 			break
 		}
 
 		if !ok {
 			first = m.first
 		}
-		end, ok = m, true
+		end = m
+		ok = true
 	}
 	return end, first, ok
 }
@@ -166,13 +177,16 @@ func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 	maxAge := min(policy.SegmentMS, policy.MaxLagMS)
 
 	// Kafka's active segment begins with dirty[active], at cumulative size begin.
-	active, begin := 0, max(p.compaction.originalBytes, p.segments.bytes-p.Bytes())
+	active := 0
+	begin := max(p.compaction.originalBytes, p.segments.bytes-p.Bytes())
 	for i, m := range dirty {
 		if isOlderThan(dirty[active].first, m.first, maxAge) {
-			active, begin = i, dirty[i-1].bytes
+			active = i
+			begin = dirty[i-1].bytes
 		}
 		if m.bytes-begin >= policy.SegmentBytes {
-			active, begin = i+1, m.bytes
+			active = i + 1
+			begin = m.bytes
 		}
 	}
 
@@ -180,7 +194,8 @@ func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 		return dirty
 	}
 
-	first, latest := dirty[active].first, dirty[len(dirty)-1].largest
+	first := dirty[active].first
+	latest := dirty[len(dirty)-1].largest
 	if isOlderThan(first, latest, maxAge) || isOlderThan(first, now, policy.MaxLagMS) {
 		return dirty
 	}

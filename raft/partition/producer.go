@@ -33,7 +33,10 @@ type batchMetadata struct {
 }
 
 // nextOffset returns the offset after the batch. Sequences wrap to 0 after 2³¹-1.
-func (m batchMetadata) nextOffset() int64 { return m.base + int64((m.last-m.first)&0x7fffffff) + 1 }
+func (m batchMetadata) nextOffset() int64 {
+	lastOffsetDelta := (m.last - m.first) & 0x7fffffff
+	return m.base + int64(lastOffsetDelta) + 1
+}
 
 // withBatch returns the state after b. p is nil for an unknown producer. It returns nil if b ends
 // the transaction of a producer without sequences. Such producers only commit offsets, may be
@@ -50,13 +53,20 @@ func (p *producer) withBatch(b batch.Batch) *producer {
 		txnStart:         noTransaction,
 	}
 	if p != nil {
-		next.coordinatorEpoch, next.txnStart = p.coordinatorEpoch, p.txnStart
+		next.coordinatorEpoch = p.coordinatorEpoch
+		next.txnStart = p.txnStart
 		if p.epoch == next.epoch {
-			next.n, next.recent = p.n, p.recent
+			next.n = p.n
+			next.recent = p.recent
 		}
 	}
 
-	next.addBatch(batchMetadata{b.BaseSequence(), b.LastSequence(), b.BaseOffset(), b.MaxTimestamp()})
+	next.addBatch(batchMetadata{
+		first: b.BaseSequence(),
+		last:  b.LastSequence(),
+		base:  b.BaseOffset(),
+		time:  b.MaxTimestamp(),
+	})
 	if b.Transactional() {
 		next.updateTxnState(b)
 	}
@@ -73,13 +83,14 @@ func (p *producer) hasOnlyMarkers(epoch int16) bool {
 
 // addBatch appends s to the recent batches, evicting the oldest if necessary.
 func (p *producer) addBatch(s batchMetadata) {
-	numbered := p.hasSequences()
+	hasSequences := p.hasSequences()
 	switch {
-	case s.first < 0 && numbered:
+	case s.first < 0 && hasSequences:
 		return
 	case s.first < 0:
-		s.last, p.n = -1, 0
-	case !numbered:
+		s.last = -1
+		p.n = 0
+	case !hasSequences:
 		p.n = 0
 	case p.n == maxRecentBatches:
 		copy(p.recent[:], p.recent[1:])
@@ -94,7 +105,8 @@ func (p *producer) addBatch(s batchMetadata) {
 func (p *producer) updateTxnState(b batch.Batch) {
 	switch m, marker := b.Marker(); {
 	case marker:
-		p.txnStart, p.coordinatorEpoch = noTransaction, m.CoordinatorEpoch
+		p.txnStart = noTransaction
+		p.coordinatorEpoch = m.CoordinatorEpoch
 	case !b.Control() && p.txnStart == noTransaction:
 		p.txnStart = b.BaseOffset()
 	}

@@ -48,7 +48,7 @@ func (p *Partition) ExpectRetry(t RejectedBatch) {
 	if p.producer(t.id) != nil {
 		return // normal sequence validation applies
 	}
-	if f, ok := p.expired[t.id]; ok && f.epoch == t.epoch && f.containsSequence(t.first) {
+	if expired, ok := p.expired[t.id]; ok && expired.epoch == t.epoch && expired.containsSequence(t.first) {
 		return // a duplicate is never staged, so the record would not be cleared
 	}
 
@@ -95,9 +95,10 @@ func (p *Partition) ExpireRejectedBatches(now int64) {
 // rejectUnstaged records rejections, in staging order, for staged batches that did not reach the
 // log.
 func (p *Partition) rejectUnstaged(discarded map[int64]stagedProducer) {
-	for _, id := range slices.SortedFunc(maps.Keys(discarded), func(a, b int64) int {
+	ids := slices.SortedFunc(maps.Keys(discarded), func(a, b int64) int {
 		return cmp.Compare(discarded[a].next, discarded[b].next)
-	}) {
+	})
+	for _, id := range ids {
 		if known := discarded[id].producer; known.hasSequences() {
 			p.ExpectRetry(RejectedBatch{id: id, epoch: known.epoch, first: known.recent[0].first})
 		}
@@ -108,10 +109,15 @@ func (p *Partition) rejectUnstaged(discarded map[int64]stagedProducer) {
 // awaits retry.
 func (p *Partition) checkRetryOrder(b batch.Batch) *protocol.Error {
 	at := p.findRejected(b.ProducerID())
-	if at < 0 || p.rejected[at].epoch != b.ProducerEpoch() || b.BaseSequence() <= p.rejected[at].first {
+	if at < 0 {
+		return nil
+	}
+
+	rejected := p.rejected[at]
+	if rejected.epoch != b.ProducerEpoch() || b.BaseSequence() <= rejected.first {
 		return nil
 	}
 	return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
 		"producer %d sent sequence %d before retrying rejected sequence %d",
-		b.ProducerID(), b.BaseSequence(), p.rejected[at].first)
+		b.ProducerID(), b.BaseSequence(), rejected.first)
 }

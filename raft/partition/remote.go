@@ -65,7 +65,7 @@ func (e tailEntry) parseRemote() (tailEntry, error) {
 	}
 
 	refs, rest, err := remotelog.DecodeManifest(payload[1:])
-	e.remote = &RemoteUpdate{RemoteOp(payload[0]), e.header.BaseOffset, refs}
+	e.remote = &RemoteUpdate{Op: RemoteOp(payload[0]), Offset: e.header.BaseOffset, Refs: refs}
 	switch {
 	case err != nil || len(rest) > 0 || !e.remote.isValid():
 		return e, errInvalidEntry
@@ -84,13 +84,15 @@ func (e tailEntry) parseRemote() (tailEntry, error) {
 
 // StageRemote stages u and returns the entry's position among the staged entries. Repeating an
 // adoption has no effect.
-func (p *Partition) StageRemote(u RemoteUpdate) (position int, _ *protocol.Error) {
+func (p *Partition) StageRemote(u RemoteUpdate) (int, *protocol.Error) {
 	s := p.staged
 	if s == nil {
 		return 0, errNotLeader
 	}
 
-	if u.Op == RemoteAdopt && u.isValid() && s.next >= u.Refs.End() && (p.remote.Used || p.next == 0) {
+	isAdoption := u.Op == RemoteAdopt && u.isValid()
+	mayHaveAdopted := p.remote.Used || p.next == 0
+	if isAdoption && mayHaveAdopted && s.next >= u.Refs.End() {
 		u = RemoteUpdate{Op: RemoteTrimLocal} // Completes after the original entry.
 	}
 
@@ -118,13 +120,14 @@ func (p *Partition) applyRemote(e tailEntry) {
 	case RemoteClear:
 		if u.Offset > p.remote.Cleared {
 			p.trim(p.LocalStart())
-			p.remote.Manifest, p.remote.Cleared = nil, u.Offset
+			p.remote.Manifest = nil
+			p.remote.Cleared = u.Offset
 		}
 	case RemoteAdopt:
 		p.next = e.next
 		p.maxTime = e.maxTime
 		p.remote.Manifest = u.Refs
-		p.epochs = []Epoch{{int32(e.term), u.Offset}}
+		p.epochs = []Epoch{{Epoch: int32(e.term), Start: u.Offset}}
 		p.trim(u.Offset)
 		p.trimLocal(p.next)
 	}

@@ -74,9 +74,16 @@ type TierPlan struct {
 func (p *Partition) PlanTiering(t TierPolicy, now int64) TierPlan {
 	from := max(p.remote.Manifest.End(), p.start)
 	plan := TierPlan{
-		Manifest: p.remote.Manifest, LogStart: p.start, LocalStart: p.LocalStart(), Cleared: p.remote.Cleared,
-		UploadFrom: from, UploadTo: from, PendingBytes: p.minBytesFrom(from), TrimLocalTo: p.LocalStart(),
-		SegmentEnd: from, imports: p.imports,
+		Manifest:     p.remote.Manifest,
+		LogStart:     p.start,
+		LocalStart:   p.LocalStart(),
+		Cleared:      p.remote.Cleared,
+		UploadFrom:   from,
+		UploadTo:     from,
+		SegmentEnd:   from,
+		PendingBytes: p.minBytesFrom(from),
+		TrimLocalTo:  p.LocalStart(),
+		imports:      p.imports,
 	}
 	if !t.Uploads() {
 		return plan
@@ -117,7 +124,8 @@ func (p *Partition) spanEnd(from, ms int64) int64 {
 // if futureIsOld is set.
 func (p *Partition) agedOffset(ms, bytes, now, upto int64, futureIsOld bool) int64 {
 	isOld := func(t segmentTimes) bool {
-		return isOlderThan(t.largest, now, ms) || futureIsOld && ms >= 0 && t.largest > now
+		isFuture := ms >= 0 && t.largest > now
+		return isOlderThan(t.largest, now, ms) || (futureIsOld && isFuture)
 	}
 
 	to := p.LocalStart()
@@ -151,7 +159,8 @@ func (p *Partition) minBytesFrom(offset int64) int64 {
 // RetentionStartOffset returns the log start offset that the retention policy requires, considering
 // only the remote segments. It loads the manifest pages that lead to expired segments and to the
 // first retained segment.
-func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.PageLoader) (_ int64, err error) {
+func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.PageLoader) (int64, error) {
+	var err error
 	start := t.imports.limitRetention(policy, func(policy Policy) int64 {
 		to, failure := t.expiredOffset(policy, now, load)
 		err = cmp.Or(err, failure)
@@ -162,7 +171,8 @@ func (t TierPlan) RetentionStartOffset(policy Policy, now int64, load remotelog.
 
 func (t TierPlan) expiredOffset(policy Policy, now int64, load remotelog.PageLoader) (int64, error) {
 	start := t.LogStart
-	if !policy.Delete || policy.RetentionMS < 0 && policy.RetentionBytes < 0 {
+	isUnlimited := policy.RetentionMS < 0 && policy.RetentionBytes < 0
+	if !policy.Delete || isUnlimited {
 		return start, nil
 	}
 
@@ -180,8 +190,8 @@ func (t TierPlan) expiredOffset(policy Policy, now int64, load remotelog.PageLoa
 		}
 
 		remaining -= r.Bytes
-		expired := isOlderThan(newest, now, policy.RetentionMS) ||
-			policy.RetentionBytes >= 0 && remaining >= policy.RetentionBytes
+		exceedsSize := policy.RetentionBytes >= 0 && remaining >= policy.RetentionBytes
+		expired := isOlderThan(newest, now, policy.RetentionMS) || exceedsSize
 		if expired {
 			start = r.End
 		}

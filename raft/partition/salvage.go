@@ -82,7 +82,8 @@ func PlanSalvage(log DamagedLog) (*Salvage, error) {
 	}
 
 	if log.EndUnknown || s.final.index < log.Last {
-		s.EndUnknown, s.StartUnknown = true, true
+		s.EndUnknown = true
+		s.StartUnknown = true
 	}
 	if log.Applied == 0 && s.final.next == 0 {
 		return nil, errors.New("partition: the checkpoint is lost, and no entry records the log's offsets")
@@ -100,7 +101,8 @@ func PlanSalvage(log DamagedLog) (*Salvage, error) {
 func (s *Salvage) replayEntry(index, term uint64, data []byte) error {
 	p := s.final
 	if index > p.index+1 {
-		s.EndUnknown, s.StartUnknown = true, true
+		s.EndUnknown = true
+		s.StartUnknown = true
 		p.index = index - 1
 	}
 
@@ -116,7 +118,7 @@ func (s *Salvage) replayEntry(index, term uint64, data []byte) error {
 	case KindRecords:
 		s.EndUnknown = false
 	case KindRetained:
-		if n := len(pending.retained); pending.term != term || n > 0 && pending.retained[n-1].Base >= h.BaseOffset {
+		if !pending.continuesWith(term, h.BaseOffset) {
 			*pending = pendingCompaction{term: term} // The compaction's first entry is lost.
 		}
 	case KindCompactionEnd:
@@ -155,7 +157,7 @@ func (s *Salvage) findLosses() error {
 	open := make(map[int64]OffsetRange)
 	resolveAll := func(gap OffsetRange) {
 		for id, offsets := range open {
-			if s.resolve(TxnFragment{id, offsets}, gap) {
+			if s.resolve(TxnFragment{ProducerID: id, OffsetRange: offsets}, gap) {
 				delete(open, id)
 			}
 		}
@@ -170,17 +172,18 @@ func (s *Salvage) findLosses() error {
 			case endsTransaction(b):
 				delete(open, id)
 			case !hasTransactionalRecords(b):
+			// The batch neither opens nor extends a transaction.
 			case isOpen:
-				open[id] = OffsetRange{offsets.From, b.NextOffset()}
+				open[id] = OffsetRange{From: offsets.From, To: b.NextOffset()}
 			default:
-				open[id] = OffsetRange{b.BaseOffset(), b.NextOffset()}
+				open[id] = OffsetRange{From: b.BaseOffset(), To: b.NextOffset()}
 			}
 		}
 		return nil
 	})
 
 	if s.EndUnknown || s.log.DropOpen {
-		resolveAll(OffsetRange{s.End, math.MaxInt64})
+		resolveAll(OffsetRange{From: s.End, To: math.MaxInt64})
 	}
 	slices.SortFunc(s.Withheld, func(a, b TxnFragment) int { return cmp.Compare(a.From, b.From) })
 	return err
@@ -199,8 +202,8 @@ func hasKey(b batch.Batch) (found bool) {
 // share the outcome of the producer's next transaction. The result is false if the transaction is known
 // to continue after the gap.
 func (s *Salvage) resolve(f TxnFragment, gap OffsetRange) bool {
-	c := s.checkpoint
-	start := c.producers[f.ProducerID].openTxnStart()
+	checkpoint := s.checkpoint
+	start := checkpoint.producers[f.ProducerID].openTxnStart()
 	openAtCheckpoint := start != noTransaction && start <= f.From
 	sameProducer := func(a Aborted) bool { return a.ProducerID == f.ProducerID }
 
@@ -208,15 +211,17 @@ func (s *Salvage) resolve(f TxnFragment, gap OffsetRange) bool {
 	switch {
 	case f.To <= s.final.compaction.Upto: // Compaction retains no aborted records.
 		committed = true
-	case openAtCheckpoint && gap.To <= c.next:
+	case openAtCheckpoint && gap.To <= checkpoint.next:
 		return false
-	case slices.ContainsFunc(Overlapping(c.Aborted(), f.From, f.To), sameProducer):
-	case openAtCheckpoint || f.From >= c.next || gap.From < c.AbortedFrom():
+	case slices.ContainsFunc(Overlapping(checkpoint.Aborted(), f.From, f.To), sameProducer):
+		// The transaction is known to be aborted, so dropping its records is not a loss.
+	case openAtCheckpoint || f.From >= checkpoint.next || gap.From < checkpoint.AbortedFrom():
 		s.Withheld = append(s.Withheld, f)
 	default:
 		committed = true
 	}
 
-	s.fragments[f.ProducerID] = append(s.fragments[f.ProducerID], resolvedFragment{f.OffsetRange, committed})
+	resolved := resolvedFragment{OffsetRange: f.OffsetRange, committed: committed}
+	s.fragments[f.ProducerID] = append(s.fragments[f.ProducerID], resolved)
 	return true
 }

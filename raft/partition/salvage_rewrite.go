@@ -17,7 +17,7 @@ type salvageWalk struct {
 
 // loseUpTo records that the unvisited offsets below offset are lost.
 func (w *salvageWalk) loseUpTo(offset int64) {
-	if gap := (OffsetRange{w.next, offset}); gap.From < gap.To {
+	if gap := (OffsetRange{From: w.next, To: offset}); gap.From < gap.To {
 		w.lost = append(w.lost, gap)
 		w.onGap(gap)
 		w.next = offset
@@ -64,7 +64,8 @@ func (s *Salvage) walk(onGap func(OffsetRange), onEntry func([]batch.Batch) erro
 }
 
 // walkCompacted visits the compacted range, in which absent offsets are lost only if an entry is.
-func (s *Salvage) walkCompacted(w *salvageWalk) (err error) {
+func (s *Salvage) walkCompacted(w *salvageWalk) error {
+	var err error
 	unread := s.final.compaction.Retained
 	if len(unread) > 0 {
 		err = s.log.Scan(unread[0].Index, func(index, _ uint64, data []byte) error {
@@ -93,7 +94,7 @@ func (s *Salvage) walkCompacted(w *salvageWalk) (err error) {
 // and fails if the losses differ from the plan.
 //
 // As after an import, the new log is uncompacted and has empty batches in place of absent offsets.
-func (s *Salvage) Rewrite(index, term uint64, put func(data []byte) error) (snapshot []byte, _ error) {
+func (s *Salvage) Rewrite(index, term uint64, put func(data []byte) error) (snapshot []byte, err error) {
 	w := &salvageWriter{p: New(Limits{}), term: term, put: put}
 	w.p.index = index
 	w.p.segments.markReclaimable(index)
@@ -103,15 +104,20 @@ func (s *Salvage) Rewrite(index, term uint64, put func(data []byte) error) (snap
 	lost, err := s.walk(func(OffsetRange) {}, func(batches []batch.Batch) error {
 		return w.writeEntry(s.resolveBatches(batches))
 	})
-	if err == nil && !slices.Equal(lost, s.Lost) {
-		err = errors.New("partition: the readable entries changed during the salvage")
-	}
-	if err == nil && w.p.next < s.End {
-		err = w.writeEntry([]batch.Batch{batch.Empty(s.End-1, s.End, EpochOf(s.final.epochs, s.End-1))})
-	}
 	if err != nil {
 		return nil, err
 	}
+	if !slices.Equal(lost, s.Lost) {
+		return nil, errors.New("partition: the readable entries changed during the salvage")
+	}
+
+	if w.p.next < s.End {
+		last := batch.Empty(s.End-1, s.End, EpochOf(s.final.epochs, s.End-1))
+		if err := w.writeEntry([]batch.Batch{last}); err != nil {
+			return nil, err
+		}
+	}
+
 	w.inherit(s.final)
 	return w.p.Snapshot(), nil
 }
@@ -151,7 +157,8 @@ func (w *salvageWriter) writeEntry(batches []batch.Batch) error {
 	p := w.p
 	p.next = min(p.next, batches[0].BaseOffset()) // The first batch can begin below the log start.
 	h := Header{Kind: KindRecords, BaseOffset: p.next, MaxTimestamp: p.maxTime}
-	data, next := make([]byte, HeaderBytes), p.next
+	data := make([]byte, HeaderBytes)
+	next := p.next
 	add := func(b batch.Batch) {
 		data = append(data, b...)
 		next = b.NextOffset()

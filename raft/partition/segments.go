@@ -37,9 +37,9 @@ type segmentTimes struct {
 // merge returns the timestamps of s followed by next.
 func (s segmentTimes) merge(next segmentTimes) segmentTimes {
 	if s.largest < 0 || next.largest < 0 {
-		return segmentTimes{s.first, -1}
+		return segmentTimes{first: s.first, largest: -1}
 	}
-	return segmentTimes{s.first, max(s.largest, next.largest)}
+	return segmentTimes{first: s.first, largest: max(s.largest, next.largest)}
 }
 
 // mustRollBefore reports whether adding an entry would postpone the expiration of the active segment
@@ -118,7 +118,7 @@ func (s *segmentIndex) roll(next int64) {
 
 // activeSegment returns the active segment as if it were closed at offset next.
 func (s *segmentIndex) activeSegment(next int64) segment {
-	return segment{s.lastRecordsIndex, next, s.bytes, s.activeTimes}
+	return segment{index: s.lastRecordsIndex, next: next, bytes: s.bytes, segmentTimes: s.activeTimes}
 }
 
 // countBelow returns the number of closed segments whose records are all below offset.
@@ -136,7 +136,11 @@ func (s *segmentIndex) limitDirtySegments(compactedTo int64) {
 	from := s.countBelow(compactedTo)
 	s.mergeExcess(from, len(s.closed))
 
-	if from < len(s.closed) && (s.bytes-s.closed[from].bytes)/maxSegments >= 2*s.targetBytes {
+	if from >= len(s.closed) {
+		return
+	}
+	averageBytes := (s.bytes - s.closed[from].bytes) / maxSegments
+	if averageBytes >= 2*s.targetBytes {
 		s.targetBytes *= 2
 	}
 }
@@ -157,18 +161,24 @@ func (s *segmentIndex) mergeExcess(from, to int) {
 func selectMerge(segments []segment) (position int) {
 	last := len(segments) - 1
 	maxBytes := 4 * (segments[last].bytes - segments[0].bytes) / int64(last-1)
-	minDelay, minBytes := int64(math.MaxInt64), int64(math.MaxInt64)
+	minDelay := int64(math.MaxInt64)
+	minBytes := int64(math.MaxInt64)
 	preceding := int64(0) // A segment cannot expire before the segments that precede it.
 
 	for i := 1; i < last; i++ {
-		previous, pair := &segments[i-1], segments[i].merge(segments[i+1].segmentTimes)
+		previous := &segments[i-1]
 		preceding = max(preceding, latestIfMissing(previous.largest))
-		delay := max(0, latestIfMissing(pair.largest)-max(preceding, latestIfMissing(pair.first)))
+
+		pair := segments[i].merge(segments[i+1].segmentTimes)
+		earliest := max(preceding, latestIfMissing(pair.first))
+		delay := max(0, latestIfMissing(pair.largest)-earliest)
 		bytes := segments[i+1].bytes - previous.bytes
 
-		if bytes <= maxBytes && (delay < minDelay || delay == minDelay && bytes < minBytes) {
+		isBetter := delay < minDelay || (delay == minDelay && bytes < minBytes)
+		if bytes <= maxBytes && isBetter {
 			position = i
-			minDelay, minBytes = delay, bytes
+			minDelay = delay
+			minBytes = bytes
 		}
 	}
 	return position

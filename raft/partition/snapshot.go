@@ -77,7 +77,7 @@ func (p *Partition) Restore(b []byte) error {
 	p.clockTime = r.next()
 
 	for n := r.readCount(); n > 0; n-- {
-		p.epochs = append(p.epochs, Epoch{int32(r.next()), r.next()})
+		p.epochs = append(p.epochs, Epoch{Epoch: int32(r.next()), Start: r.next()})
 	}
 	for n := r.readCount(); n > 0; n-- {
 		id := r.next()
@@ -115,7 +115,7 @@ func readProducer(r *varintReader) *producer {
 
 	p.n = int8(n)
 	for i := range p.n {
-		p.recent[i] = batchMetadata{int32(r.next()), int32(r.next()), r.next(), r.next()}
+		p.recent[i] = batchMetadata{first: int32(r.next()), last: int32(r.next()), base: r.next(), time: r.next()}
 	}
 	return p
 }
@@ -131,14 +131,20 @@ func (s *segmentIndex) write(w *varintWriter) {
 
 func readSegmentIndex(r *varintReader) (m segmentIndex) {
 	for n := r.readCount(); n > 0; n-- {
-		m.closed = append(m.closed, segment{uint64(r.next()), r.next(), r.next(), segmentTimes{r.next(), r.next()}})
+		m.closed = append(m.closed, segment{
+			index:        uint64(r.next()),
+			next:         r.next(),
+			bytes:        r.next(),
+			segmentTimes: segmentTimes{first: r.next(), largest: r.next()},
+		})
 	}
 
 	m.targetBytes = r.next()
 	m.bytes = r.next()
 	m.activeBytes = r.next()
-	m.activeTimes = segmentTimes{r.next(), r.next()}
-	m.lastRecordsIndex, m.reclaimable = uint64(r.next()), uint64(r.next())
+	m.activeTimes = segmentTimes{first: r.next(), largest: r.next()}
+	m.lastRecordsIndex = uint64(r.next())
+	m.reclaimable = uint64(r.next())
 	return m
 }
 
@@ -169,16 +175,16 @@ func readCompactionState(r *varintReader) (c compactionState) {
 	c.Retained = readRetained(r)
 
 	for n := r.readCount(); n > 0; n-- {
-		c.passes = append(c.passes, compactionPass{r.next(), r.next()})
+		c.passes = append(c.passes, compactionPass{upto: r.next(), time: r.next()})
 	}
 
 	c.pending.term = uint64(r.next())
 	c.pending.retained = readRetained(r)
 
 	for n := r.readCount(); n > 0; n-- {
-		c.runs.closed = append(c.runs.closed, RetainedRun{uint64(r.next()), uint64(r.next())})
+		c.runs.closed = append(c.runs.closed, RetainedRun{From: uint64(r.next()), To: uint64(r.next())})
 	}
-	c.runs.open = RetainedRun{uint64(r.next()), uint64(r.next())}
+	c.runs.open = RetainedRun{From: uint64(r.next()), To: uint64(r.next())}
 	return c
 }
 
@@ -191,7 +197,7 @@ func writeRetained(w *varintWriter, retained []RetainedEntry) {
 
 func readRetained(r *varintReader) (retained []RetainedEntry) {
 	for n := r.readCount(); n > 0; n-- {
-		retained = append(retained, RetainedEntry{r.next(), uint64(r.next()), r.next()})
+		retained = append(retained, RetainedEntry{Base: r.next(), Index: uint64(r.next()), Bytes: r.next()})
 	}
 	return retained
 }

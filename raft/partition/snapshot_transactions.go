@@ -35,22 +35,23 @@ func (p *Partition) readTransactions(r *varintReader) {
 	t := &p.transactions
 	for n := r.readCount(); n > 0; n-- {
 		id := r.next()
-		coordinator := int32(r.next())
-		open := r.next()
+		coordinatorEpoch := int32(r.next())
+		txnStart := r.next()
 
 		known := p.producers[id]
 		if known == nil {
 			r.bad = true
 			return
 		}
-		known.coordinatorEpoch, known.txnStart = coordinator, open
-		if open != noTransaction {
-			t.open = append(t.open, openTxn{open, id})
+		known.coordinatorEpoch = coordinatorEpoch
+		known.txnStart = txnStart
+		if txnStart != noTransaction {
+			t.open = append(t.open, openTxn{first: txnStart, producer: id})
 		}
 	}
 	slices.SortFunc(t.open, func(a, b openTxn) int { return cmp.Compare(a.first, b.first) })
 
 	for n := r.readCount(); n > 0; n-- {
-		t.aborted = append(t.aborted, Aborted{r.next(), r.next(), r.next(), r.next()})
+		t.aborted = append(t.aborted, Aborted{ProducerID: r.next(), First: r.next(), Last: r.next(), Stable: r.next()})
 	}
 }

@@ -94,7 +94,7 @@ func (p *Partition) Producers() int { return len(p.producers) }
 
 // HasProducer reports whether the producer has applied or staged state.
 func (p *Partition) HasProducer(id int64) bool {
-	return p.producers[id] != nil || p.staged != nil && p.producer(id) != nil
+	return p.producers[id] != nil || (p.staged != nil && p.producer(id) != nil)
 }
 
 // BecomeLeader initializes the staged state for term from the entire log, including uncommitted
@@ -112,11 +112,13 @@ func (p *Partition) DiscardStagedEntries() {
 		return
 	}
 
-	s.next, s.maxTime = p.End(), p.endTime()
+	s.next = p.End()
+	s.maxTime = p.endTime()
 	s.imports = p.imports
 	previous := s.producers
 	s.producers = make(map[int64]stagedProducer)
-	s.open, s.done = s.open[:0], nil
+	s.open = s.open[:0]
+	s.done = nil
 
 	for _, e := range p.tail {
 		if e.imports != nil {
@@ -137,7 +139,8 @@ func (s *stagedState) trackProducer(b batch.Batch, p *Partition) {
 	if id < 0 {
 		return
 	}
-	s.producers[id] = stagedProducer{s.imports.producerAfter(p.producer(id), b), b.NextOffset()}
+	after := s.imports.producerAfter(p.producer(id), b)
+	s.producers[id] = stagedProducer{producer: after, next: b.NextOffset()}
 }
 
 // releaseApplied discards a producer's staged state once its last batch is applied. s may be nil.
@@ -202,14 +205,15 @@ func (p *Partition) Stage(batches []byte, o StageOptions) (Staged, *protocol.Err
 		if at, ok := known.findDuplicate(first); ok {
 			return at.duplicateResult(o), nil
 		}
-		if f, ok := p.expired[id]; ok && known == nil && f.containsBatch(first) {
-			return f.duplicateResult(first, o)
+		if expired, ok := p.expired[id]; ok && known == nil && expired.containsBatch(first) {
+			return expired.duplicateResult(first, o)
 		}
 
 		if err := p.validateProducerBatch(known, first, o); err != nil {
 			return Staged{}, err
 		}
-		if isNew = known == nil && first.BaseSequence() >= 0; isNew {
+		isNew = known == nil && first.BaseSequence() >= 0
+		if isNew {
 			p.clearRejected(id)
 		}
 	}
@@ -296,23 +300,25 @@ func (s *stagedState) appendBatches(batches []byte, count uint32, o StageOptions
 
 // countBatches validates the framing of concatenated batches and counts them. As in Kafka, an
 // idempotent producer may send only one batch, so that a request cannot be a partial duplicate.
-func countBatches(batches []byte) (n uint32, _ *protocol.Error) {
+func countBatches(batches []byte) (uint32, *protocol.Error) {
 	if len(batches) > MaxBatchBytes {
 		return 0, protocol.Errorf(kerr.MessageTooLarge, "record batches of %d bytes exceed the maximum of %d",
 			len(batches), MaxBatchBytes)
 	}
 
+	var n uint32
 	idempotent := false
 	for rest := batches; len(rest) > 0; n++ {
-		var b batch.Batch
-		var ok bool
-		if b, rest, ok = batch.Next(rest); !ok || b.LastOffsetDelta() < 0 {
+		b, after, ok := batch.Next(rest)
+		if !ok || b.LastOffsetDelta() < 0 {
 			return 0, protocol.Errorf(kerr.CorruptMessage, "record batch has an invalid length or offset delta")
 		}
 		if b.ProducerID() < 0 && (b.Transactional() || b.Control()) {
 			return 0, protocol.Errorf(kerr.InvalidTxnState, "transactional or control batch has no producer ID")
 		}
+
 		idempotent = idempotent || b.ProducerID() >= 0
+		rest = after
 	}
 
 	switch {

@@ -74,7 +74,7 @@ var (
 // that completes it. now is the timestamp of abort markers, in Unix milliseconds. A rejected
 // request stages nothing. Any prefix of the entries is a valid state from which the importer can
 // continue.
-func (p *Partition) StageImport(r ImportRequest, now int64) (position int, _ *protocol.Error) {
+func (p *Partition) StageImport(r ImportRequest, now int64) (int, *protocol.Error) {
 	s := p.staged
 	if s == nil {
 		return 0, errNotLeader
@@ -127,7 +127,9 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 	if r.Cursor != (ImportCursor{}) {
 		state.Cursor = r.Cursor
 	}
-	if state != s.imports || from != s.next || from == end {
+	// Without any batches to stage, the state entry is the entry that completes the request.
+	stagesNoBatch := from == end
+	if state != s.imports || from != s.next || stagesNoBatch {
 		s.next = from
 		s.setImportState(state)
 	}
@@ -145,8 +147,8 @@ func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *pr
 
 // validateImport checks r against a log that ends at from, and returns the resulting log end
 // offset.
-func (p *Partition) validateImport(r ImportRequest, from int64) (end int64, _ *protocol.Error) {
-	end = from
+func (p *Partition) validateImport(r ImportRequest, from int64) (int64, *protocol.Error) {
+	end := from
 	open := p.stagedOpenTransactions()
 	for rest := r.Batches; len(rest) > 0; {
 		b, after, ok := batch.Next(rest)
@@ -210,7 +212,8 @@ func (p *Partition) stageCopy(b batch.Batch) {
 	s := p.staged
 	s.reserve(len(b), p.limits.EntryBytes)
 	s.open = append(s.open, b...)
-	batch.Batch(s.open[len(s.open)-len(b):]).SetLeaderEpoch(int32(s.term))
+	copied := batch.Batch(s.open[len(s.open)-len(b):])
+	copied.SetLeaderEpoch(int32(s.term))
 	s.header.Batches++
 
 	s.next = b.NextOffset()

@@ -22,9 +22,7 @@ const txnVersion2 = 2
 //
 // INVALID_PRODUCER_EPOCH and TRANSACTION_COORDINATOR_FENCED mean that the marker is stale and its
 // transaction has already ended.
-func (p *Partition) StageMarker(
-	m batch.Marker, version int8, limit int, now int64,
-) (endOffset int64, _ *protocol.Error) {
+func (p *Partition) StageMarker(m batch.Marker, version int8, limit int, now int64) (int64, *protocol.Error) {
 	if p.staged == nil {
 		return 0, errNotLeader
 	}
@@ -39,11 +37,14 @@ func (p *Partition) StageMarker(
 	}
 
 	atLimit := limit > 0 && len(p.producers)+len(p.staged.producers) >= limit
-	if known == nil && (version >= txnVersion2 || atLimit) || known != nil && known.isDuplicateMarker(m) {
+	isUnnecessary := known == nil && (version >= txnVersion2 || atLimit)
+	isDuplicate := known != nil && known.isDuplicateMarker(m)
+	if isUnnecessary || isDuplicate {
 		return p.staged.producers[m.ProducerID].next, nil
 	}
 
-	return p.staged.appendBatches(m.Batch(now), 1, StageOptions{AppendTime: -1}, p).EndOffset, nil
+	staged := p.staged.appendBatches(m.Batch(now), 1, StageOptions{AppendTime: -1}, p)
+	return staged.EndOffset, nil
 }
 
 // lastCoordinatorEpoch returns the coordinator epoch of the last marker, or -1. p may be nil.

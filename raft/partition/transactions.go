@@ -59,11 +59,14 @@ func (p *Partition) OpenTransactions() int { return len(p.transactions.open) }
 
 // applyBatch opens or closes a transaction, given the producer's state before and after b.
 func (t *txnState) applyBatch(before, after *producer, b batch.Batch) {
-	oldStart, newStart := before.openTxnStart(), after.openTxnStart()
+	oldStart := before.openTxnStart()
+	newStart := after.openTxnStart()
+
 	switch {
 	case oldStart == newStart:
+	// The batch neither opened nor closed a transaction.
 	case oldStart == noTransaction:
-		t.open = append(t.open, openTxn{newStart, b.ProducerID()})
+		t.open = append(t.open, openTxn{first: newStart, producer: b.ProducerID()})
 	default:
 		at, _ := slices.BinarySearchFunc(t.open, oldStart, func(o openTxn, first int64) int {
 			return cmp.Compare(o.first, first)
@@ -99,7 +102,9 @@ func (t *txnState) limitAborted(limit int) {
 	if len(t.aborted) <= limit {
 		return
 	}
-	t.aborted = slices.Clone(t.aborted[len(t.aborted)-(limit+1)/2:])
+
+	numRetained := (limit + 1) / 2
+	t.aborted = slices.Clone(t.aborted[len(t.aborted)-numRetained:])
 	t.abortedFrom = t.aborted[0].Last
 }
 
@@ -123,16 +128,20 @@ func Overlapping(aborted []Aborted, from, to int64) (overlapping []Aborted) {
 type abortedIndex []Aborted
 
 func newAbortedIndex(aborted []Aborted) abortedIndex {
-	f := slices.Clone(aborted)
-	slices.SortStableFunc(f, func(a, b Aborted) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
-	return f
+	sorted := slices.Clone(aborted)
+	slices.SortStableFunc(sorted, func(a, b Aborted) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	return sorted
 }
 
 // contains reports whether b belongs to an aborted transaction.
 func (a abortedIndex) contains(b batch.Batch) bool {
-	id, at := b.ProducerID(), b.BaseOffset()
+	id := b.ProducerID()
+	offset := b.BaseOffset()
 	i := sort.Search(len(a), func(i int) bool {
-		return a[i].ProducerID > id || a[i].ProducerID == id && a[i].Last >= at
+		if a[i].ProducerID != id {
+			return a[i].ProducerID > id
+		}
+		return a[i].Last >= offset
 	})
-	return b.Transactional() && i < len(a) && a[i].ProducerID == id && a[i].First <= at
+	return b.Transactional() && i < len(a) && a[i].ProducerID == id && a[i].First <= offset
 }

@@ -39,9 +39,10 @@ var partitionMutants = []Mutant{
 		MaxSeeds:    20,
 		Patches: []Patch{{
 			File: "raft/partition/stage.go",
-			Old:  `s.next, s.maxTime = p.End(), p.endTime()`,
+			Old:  `s.next = p.End(); s.maxTime = p.endTime()`,
 			New: `
-				s.next, s.maxTime = p.End(), p.endTime()
+				s.next = p.End()
+				s.maxTime = p.endTime()
 				if mutant.Enabled("append-at-high-watermark") {
 					s.next = p.next
 				}`,
