@@ -16,6 +16,7 @@ func (r *GRPCTransport) resolveBoundAddresses() {
 		}
 		return listen, Advertise(advertised, listen)
 	}
+
 	o := &r.options
 	r.listen.Control, r.advertised.Control = at(control, o.Listen.Control, o.Advertised.Control)
 	r.listen.Bulk, r.advertised.Bulk = at(bulk, o.Listen.Bulk, o.Advertised.Bulk)
@@ -27,12 +28,14 @@ func (r *GRPCTransport) resolveBoundAddresses() {
 func Advertise(advertised, bound string) string {
 	host, port, _ := net.SplitHostPort(advertised)
 	at, number, _ := net.SplitHostPort(bound)
+
 	if host == "" {
 		host = at
 		if ip := net.ParseIP(at); at == "" || ip != nil && ip.IsUnspecified() {
 			host = "localhost"
 		}
 	}
+
 	if n, err := strconv.Atoi(port); err != nil || n == 0 {
 		port = number
 	}

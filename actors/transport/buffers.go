@@ -32,6 +32,7 @@ func (p *bufferPool) Get(size int) *[]byte {
 		b := make([]byte, size)
 		return &b
 	}
+
 	if b, ok := p.sizes[n].Get().(*[]byte); ok {
 		*b = (*b)[:size]
 		return b
@@ -46,6 +47,7 @@ func (p *bufferPool) Put(b *[]byte) {
 	if n < minBufferBits || n > maxBufferBits || cap(*b) != 1<<n {
 		return
 	}
+
 	if p.onPut != nil {
 		p.onPut((*b)[:cap(*b)])
 	}

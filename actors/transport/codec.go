@@ -66,6 +66,7 @@ func encodeBatch(batch *remote.MessageBatch) mem.BufferSlice {
 	for _, e := range batch.Envelopes {
 		total += 1 + protowire.SizeBytes(envelopeSize(e))
 	}
+
 	var all mem.BufferSlice
 	capacity := 1 + protowire.SizeBytes(total) // referenced payloads are subtracted below
 	for _, e := range batch.Envelopes {
@@ -73,6 +74,7 @@ func encodeBatch(batch *remote.MessageBatch) mem.BufferSlice {
 			capacity -= len(e.MessageData)
 		}
 	}
+
 	b := protowire.AppendVarint(append(make([]byte, 0, capacity), tagBatch), uint64(total))
 	for _, name := range batch.TypeNames {
 		b = protowire.AppendString(append(b, tagTypeName), name)
@@ -80,18 +82,22 @@ func encodeBatch(batch *remote.MessageBatch) mem.BufferSlice {
 	for _, name := range batch.Targets {
 		b = protowire.AppendString(append(b, tagTarget), name)
 	}
+
 	for _, e := range batch.Envelopes {
 		b = protowire.AppendVarint(append(b, tagEnvelope), uint64(envelopeSize(e)))
 		b = protowire.AppendVarint(append(b, tagTypeID), uint64(e.TypeId))
 		b = protowire.AppendVarint(append(b, tagTargetID), uint64(e.Target))
 		b = protowire.AppendVarint(append(b, tagData), uint64(len(e.MessageData)))
+
 		if len(e.MessageData) <= maxCopyBytes {
 			b = append(b, e.MessageData...)
 			continue
 		}
+
 		all = append(all, mem.SliceBuffer(b), frameBuffers.wrapForSend(e.MessageData))
 		b = nil
 	}
+
 	if len(b) > 0 {
 		all = append(all, mem.SliceBuffer(b))
 	}
@@ -132,12 +138,14 @@ func (r batchReader) readBatch() (*remote.MessageBatch, error) {
 	if n, err := r.readLength(); err != nil || n != r.Remaining() {
 		return nil, errNotPlain
 	}
+
 	b := &remote.MessageBatch{}
 	for r.Remaining() > 0 {
 		tag, err := r.ReadByte()
 		if err != nil {
 			return nil, err
 		}
+
 		switch tag {
 		case tagTypeName, tagTarget:
 			names := &b.TypeNames
@@ -165,12 +173,14 @@ func (r batchReader) readEnvelope() (*remote.MessageEnvelope, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &remote.MessageEnvelope{}
 	for end := r.Remaining() - n; r.Remaining() != end; {
 		tag, err := r.ReadByte()
 		if err != nil || r.Remaining() < end {
 			return nil, errNotPlain
 		}
+
 		switch tag {
 		case tagTypeID, tagTargetID:
 			id, err := r.readInt32()
@@ -217,6 +227,7 @@ func (r batchReader) readName(before []string) ([]string, error) {
 	case err != nil:
 		return nil, err
 	case len(before) > 0:
+		// Only a list with a single name is shared.
 	case string(b) == messageName:
 		return frameTypes, nil
 	case string(b) == frameActorName:
@@ -239,11 +250,13 @@ func (r batchReader) readBytes() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var scratch [16][]byte
 	pieces, err := r.Peek(n, scratch[:0])
 	if err != nil {
 		return nil, errNotPlain
 	}
+
 	b := bytes.Join(pieces, nil) // unlike make, avoids zeroing
 	if _, err := r.Discard(n); err != nil {
 		return nil, errNotPlain

@@ -29,8 +29,10 @@ type connTracker struct {
 
 func newConnTracker() *connTracker {
 	return &connTracker{
-		latest: make(map[string]*grpc.ClientConn), established: make(map[string]*clientStream),
-		all: make(map[*grpc.ClientConn]time.Time), pendingPongs: make(map[string]struct{}),
+		latest:       make(map[string]*grpc.ClientConn),
+		established:  make(map[string]*clientStream),
+		all:          make(map[*grpc.ClientConn]time.Time),
+		pendingPongs: make(map[string]struct{}),
 	}
 }
 
@@ -43,6 +45,7 @@ func (t *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc
 		_ = cc.Close() // fails only if it is closed already
 		return &clientStream{conns: t}, nil
 	}
+
 	s, err := streamer(ctx, desc, cc, method, opts...)
 	if err != nil && t.isClosed() {
 		return &clientStream{conns: t}, nil
@@ -74,6 +77,7 @@ func (t *connTracker) establishedStream(address string) *clientStream {
 func (t *connTracker) setEstablished(s *clientStream, established bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	switch {
 	case established && !t.closed:
 		t.established[s.address], t.all[s.conn] = s, time.Time{}
@@ -86,11 +90,13 @@ func (t *connTracker) setEstablished(s *clientStream, established bool) {
 func (t *connTracker) trackConn(cc *grpc.ClientConn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for c := range t.all {
 		if c.GetState() == connectivity.Shutdown {
 			delete(t.all, c)
 		}
 	}
+
 	if t.closed {
 		return false
 	}
@@ -104,6 +110,7 @@ func (t *connTracker) trackConn(cc *grpc.ClientConn) bool {
 func (t *connTracker) expiredDials(now time.Time) (addresses []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for cc, since := range t.all {
 		switch {
 		case since.IsZero() || now.Sub(since) < dialTimeout || cc.GetState() == connectivity.Shutdown:
@@ -121,9 +128,11 @@ func (t *connTracker) expiredDials(now time.Time) (addresses []string) {
 func (t *connTracker) reservePong(address string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed || t.established[address] != nil {
 		return !t.closed
 	}
+
 	_, pending := t.pendingPongs[address]
 	t.pendingPongs[address] = struct{}{}
 	return !pending
@@ -148,6 +157,7 @@ func (t *connTracker) isClosed() bool {
 func (t *connTracker) disconnect(address string, notify func(established bool)) {
 	cc, established := t.removeLatest(address)
 	notify(established)
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if cc != nil && !t.closed {
@@ -159,6 +169,7 @@ func (t *connTracker) disconnect(address string, notify func(established bool)) 
 func (t *connTracker) removeLatest(address string) (cc *grpc.ClientConn, established bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	cc = t.latest[address]
 	s := t.established[address]
 	delete(t.latest, address)
@@ -181,6 +192,7 @@ func (t *connTracker) close() {
 	t.closed = true
 	t.all, t.latest, t.established, t.pendingPongs = nil, nil, nil, nil
 	t.mu.Unlock()
+
 	t.closing.Wait()
 }
 
@@ -203,9 +215,11 @@ func (s *clientStream) SendMsg(m any) error {
 	if s.ClientStream == nil {
 		return nil
 	}
+
 	s.sendMu.Lock()
 	err := s.ClientStream.SendMsg(m)
 	s.sendMu.Unlock()
+
 	if err != nil && s.conns.isClosed() {
 		return nil
 	}
@@ -227,10 +241,12 @@ func (s *clientStream) RecvMsg(m any) error {
 			return err
 		}
 	}
+
 	response, ok := m.(*remote.RemoteMessage)
 	if s.handshakeDone || !ok {
 		return io.EOF
 	}
+
 	s.handshakeDone = true
 	response.MessageType = &remote.RemoteMessage_ConnectResponse{ConnectResponse: &remote.ConnectResponse{}}
 	return nil

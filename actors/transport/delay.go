@@ -33,11 +33,13 @@ func (n *Network) deliverLocked(w route, l *memoryTransport, f func()) {
 		l.enqueueLocked(f)
 		return
 	}
+
 	d.inFlight = append(d.inFlight, f)
 	// Timers can fire out of order, so each delivers the oldest message.
 	time.AfterFunc(d.latency, panics.Guard(componentName, l.fatal, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
+
 		next := d.inFlight[0]
 		d.inFlight = d.inFlight[1:]
 		if n.nodes[w.to] == l && !n.cuts[w] {

@@ -41,11 +41,13 @@ func dialStaggered(
 ) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	type result struct {
 		conn net.Conn
 		err  error
 	}
 	first := make(chan result)
+
 	for {
 		go func() {
 			conn, err := dial(ctx)
@@ -57,12 +59,14 @@ func dialStaggered(
 				}
 			}
 		}()
+
 		select {
 		case r := <-first:
 			return r.conn, r.err
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(interval):
+			// Start another attempt.
 		}
 	}
 }

@@ -35,6 +35,7 @@ func parseMessage(b []byte, frameBytes int) (*raftpb.Message, error) {
 	if m, ok := parseCommonMessage(b, frameBytes); ok {
 		return m, nil
 	}
+
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(b, m); err != nil {
 		return nil, fmt.Errorf("%w: %v", errFrame, err)
@@ -51,9 +52,14 @@ func parseCommonMessage(b []byte, frameBytes int) (*raftpb.Message, bool) {
 	}
 	m := &raftpb.Message{}
 	fields := [...]**uint64{
-		messageTo: &m.To, messageFrom: &m.From, messageTerm: &m.Term, messageLogTerm: &m.LogTerm,
-		messageIndex: &m.Index, messageCommit: &m.Commit,
+		messageTo:      &m.To,
+		messageFrom:    &m.From,
+		messageTerm:    &m.Term,
+		messageLogTerm: &m.LogTerm,
+		messageIndex:   &m.Index,
+		messageCommit:  &m.Commit,
 	}
+
 	for len(b) > 0 {
 		f, rest := consumeField(b)
 		b = rest
@@ -87,6 +93,7 @@ func parseEntry(b []byte, frameBytes int) (*raftpb.Entry, bool) {
 		term, index uint64
 	}
 	e := &raftpb.Entry{}
+
 	for len(b) > 0 {
 		f, rest := consumeField(b)
 		b = rest
@@ -131,14 +138,17 @@ func (f wireField) isBytes(n protowire.Number) bool {
 func consumeField(b []byte) (f wireField, rest []byte) {
 	var tagBytes int
 	f.number, f.kind, tagBytes = protowire.ConsumeTag(b)
+
 	valueBytes := -1
 	switch {
 	case tagBytes < 0:
+		// The tag is malformed, so valueBytes remains negative.
 	case f.kind == protowire.VarintType:
 		f.varint, valueBytes = protowire.ConsumeVarint(b[tagBytes:])
 	case f.kind == protowire.BytesType:
 		f.bytes, valueBytes = protowire.ConsumeBytes(b[tagBytes:])
 	}
+
 	if valueBytes < 0 {
 		return wireField{}, nil
 	}

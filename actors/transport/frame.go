@@ -119,10 +119,12 @@ func appendRaft(b []byte, m RaftMessage) ([]byte, error) {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
 	at := len(b)
 	b = append(b, 0, 0, 0, 0)
+
 	if m.Wire != nil {
 		binary.BigEndian.PutUint32(b[at:], uint32(len(m.Wire)))
 		return append(b, m.Wire...), nil
 	}
+
 	b, err := proto.MarshalOptions{}.MarshalAppend(b, m.Message)
 	if err != nil {
 		return nil, fmt.Errorf("transport: encode Raft message: %w", err)

@@ -65,6 +65,7 @@ func New(o Options) (*GRPCTransport, error) {
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { o.Logger.Error("peer transport failed", "error", err) }
 	}
+
 	r := &GRPCTransport{
 		options:  o,
 		log:      o.Logger,
@@ -78,16 +79,19 @@ func New(o Options) (*GRPCTransport, error) {
 	r.versionLog.Interval = 10 * time.Second
 	r.calls.init()
 	r.calls.lastID = r.bootID // avoid matching responses addressed to a previous process
+
 	if i := o.Security.Identity; i != nil {
 		if err := ValidateIdentity(i.Get(), o.Self); err != nil {
 			return nil, err
 		}
 	}
+
 	for l := range numClasses {
 		listen, advertised := o.Listen.Control, o.Advertised.Control
 		if l == bulk {
 			listen, advertised = o.Listen.Bulk, o.Advertised.Bulk
 		}
+
 		r.conns[l] = newConnTracker()
 		r.in[l] = &inbound{transport: r, class: l, from: make(map[metadata.NodeID]*receiveState)}
 		c, err := newRemoteConfig(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.conns[l],
@@ -95,6 +99,7 @@ func New(o Options) (*GRPCTransport, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		r.systems[l] = actors.NewSystem(actors.Options{
 			Logger: newDebugLogger(o.Logger),
 			Fatal: func(name string, cause any, stack []byte) {
@@ -112,6 +117,7 @@ func (r *GRPCTransport) newCredentials(l trafficClass) credentials.TransportCred
 	if r.options.Security.Identity == nil {
 		return insecure.NewCredentials()
 	}
+
 	r.creds[l] = newPeerCredentials(r.options, func(address string) (nodes []metadata.NodeID) {
 		for _, p := range r.listPeers() {
 			if p.addressFor(l) == address {
@@ -132,12 +138,14 @@ func newDebugLogger(log *slog.Logger) *slog.Logger {
 // Start implements Transport.
 func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 	r.receiver = receiver
+
 	defer func() { // protoactor panics when it cannot listen
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%v (control.listen is %s, bulk.listen %s)",
 				cause, r.options.Listen.Control, r.options.Listen.Bulk)
 		}
 	}()
+
 	for l := range numClasses {
 		if _, err := r.systems[l].Spawn(frameActorName, r.in[l]); err != nil {
 			return err
@@ -146,12 +154,14 @@ func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 		if err != nil {
 			return err
 		}
+
 		r.remotes[l].Start()
 		r.listening[l] = true
 		// Subscribe after Start, so that protoactor removes a terminated endpoint before this
 		// handler triggers a reconnect.
 		r.systems[l].Protoactor().EventStream.Subscribe(func(event any) { r.handleEndpointEvent(l, event) })
 	}
+
 	r.resolveBoundAddresses()
 	r.startGoroutine(r.monitorPeers)
 	return nil
@@ -167,11 +177,13 @@ func (r *GRPCTransport) startGoroutine(f func()) {
 // handleEndpointEvent processes protoactor's connect and disconnect events.
 func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
 	defer panics.Recover(componentName, r.options.Fatal)
+
 	select {
 	case <-r.stopping:
 		return
 	default:
 	}
+
 	switch e := event.(type) {
 	case *remote.EndpointConnectedEvent:
 		r.conns[l].clearPendingPong(e.Address)
@@ -185,10 +197,12 @@ func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
 func (r *GRPCTransport) onConnectionChange(l trafficClass, address string, connected bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
+
 	for _, p := range r.peers {
 		if p.addressFor(l) != address {
 			continue
 		}
+
 		switch {
 		case l == control:
 			p.connected.Store(connected)
@@ -215,17 +229,20 @@ func (r *GRPCTransport) wakeMonitor() {
 func (r *GRPCTransport) monitorPeers() {
 	due := time.NewTimer(pingInterval)
 	defer due.Stop()
+
 	for {
 		for _, p := range r.listPeers() {
 			r.updatePeerState(p)
 			r.maybePing(p)
 		}
+
 		for l := range numClasses {
 			r.creds[l].closeUntrustedConns(r.startGoroutine)
 			for _, address := range r.conns[l].expiredDials(time.Now()) {
 				r.disconnect(l, address)
 			}
 		}
+
 		due.Reset(actors.UntilDue(time.Now(), r.options.Origin, pingInterval))
 		select {
 		case <-due.C:
@@ -263,9 +280,11 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 		}
 		r.RemovePeer(n)
 	}
+
 	p := &peer{id: n, address: a, metrics: r.metricsFor(n), snapshots: make(map[snapshotKey]struct{})}
 	p.windows[control].init(r.options.Window / 4)
 	p.windows[bulk].init(r.options.Window)
+
 	for l := range numClasses {
 		var o actors.Actor = &outbound{
 			transport: r,
@@ -277,6 +296,7 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 		if l == bulk {
 			o = &bulkScheduler{Actor: o, sendToSelf: func(m any) { p.out[bulk].Send(m) }}
 		}
+
 		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(l), r.spawned.Add(1)), o)
 		if err != nil {
 			r.options.Fatal(fmt.Errorf("transport: start outbound actor for node %d: %w", n, err))
@@ -284,11 +304,13 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 		}
 		p.out[l] = address
 	}
+
 	r.mu.Lock()
 	r.peers[n] = p
-	// another peer may share the address
+	// The connection can already exist, because another peer may share the address.
 	p.connected.Store(r.conns[control].establishedStream(a.Control) != nil)
 	r.mu.Unlock()
+
 	r.wakeMonitor()
 }
 
@@ -296,6 +318,7 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 func (r *GRPCTransport) metricsFor(n metadata.NodeID) *peerMetrics {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	m := r.metrics[n]
 	if m == nil {
 		m = &peerMetrics{}
@@ -313,6 +336,7 @@ func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
 	if p == nil {
 		return
 	}
+
 	for l, out := range p.out {
 		out.Stop(func() { r.disconnectIfUnused(trafficClass(l), p.addressFor(trafficClass(l))) })
 	}
@@ -326,6 +350,7 @@ func (r *GRPCTransport) disconnectIfUnused(l trafficClass, address string) {
 			r.conns[l].disconnect(address, func(bool) { r.terminateEndpoint(l, address) })
 		}
 	}
+
 	end()
 	time.AfterFunc(time.Second, panics.Guard(componentName, r.options.Fatal, func() {
 		select {
@@ -354,6 +379,7 @@ func (r *GRPCTransport) disconnect(l trafficClass, address string) {
 		return
 	default:
 	}
+
 	r.conns[l].disconnect(address, func(established bool) {
 		if !established { // Otherwise protoactor detects the closed stream itself.
 			r.terminateEndpoint(l, address)
@@ -390,6 +416,7 @@ func (r *GRPCTransport) shutdown() {
 	close(r.stopping)
 	r.done.Wait()
 	r.calls.close()
+
 	for l := range numClasses {
 		r.conns[l].close()
 		if r.listening[l] {

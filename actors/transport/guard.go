@@ -36,6 +36,7 @@ func (g guard) interceptStream(
 			err = status.Errorf(codes.InvalidArgument, "malformed message: %v", cause)
 		}
 	}()
+
 	stream := &filteredStream{ServerStream: s, guard: g}
 	defer stream.awaitDelivery()
 	return next(srv, stream)
@@ -62,6 +63,7 @@ func (s *filteredStream) awaitDelivery() {
 	if !s.delivering {
 		return
 	}
+
 	s.delivering = false
 	done := make(mailboxBarrier)
 	s.guard.in.snapshotActor.Send(done)
@@ -74,6 +76,7 @@ func (s *filteredStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
+
 	received, ok := m.(*remote.RemoteMessage)
 	if !ok {
 		return nil
@@ -82,6 +85,7 @@ func (s *filteredStream) RecvMsg(m any) error {
 	if batch == nil {
 		return nil
 	}
+
 	identity, authenticated := memberOf(s.Context())
 	dropped := 0
 	var allowed []*remote.MessageEnvelope
@@ -97,6 +101,7 @@ func (s *filteredStream) RecvMsg(m any) error {
 		}
 		dropped++
 	}
+
 	if dropped > 0 {
 		s.guard.log.Warn("dropped disallowed peer messages", "address", remoteAddress(s.Context()), "messages", dropped)
 	}
@@ -123,6 +128,7 @@ func snapshotSender(l trafficClass, b *remote.MessageBatch, e *remote.MessageEnv
 		!slices.Contains(allowed.types, b.TypeNames[e.TypeId]) {
 		return 0, false
 	}
+
 	// Use the same decoder as protoactor, so that both resolve duplicate fields identically.
 	var m snapshotpb.HeaderOnly
 	err := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(e.MessageData, &m)

@@ -30,15 +30,18 @@ func (m *RaftMessage) Decode() error {
 	if m.Message != nil {
 		return nil
 	}
+
 	heartbeat := &raftpb.Message{}
 	if err := proto.Unmarshal(m.Wire, heartbeat); err != nil {
 		return fmt.Errorf("%w: %v", errFrame, err)
 	}
+
 	t := heartbeat.GetType()
 	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 ||
 		raft.IsLocalMsgTarget(heartbeat.GetFrom()) || raft.IsLocalMsgTarget(heartbeat.GetTo()) {
 		return errInvalidHeartbeat
 	}
+
 	m.Message, m.Wire = heartbeat, nil
 	return nil
 }
@@ -66,11 +69,13 @@ func (r *GRPCTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMess
 	for _, m := range heartbeats {
 		n += m.windowBytes()
 	}
+
 	p := r.peer(to)
 	if p != nil && p.up.Load() && p.windows[control].tryAcquire(n) {
 		p.out[control].Send(heartbeats)
 		return
 	}
+
 	if p != nil {
 		p.metrics.classes[control].dropped.Add(uint64(len(heartbeats)))
 	}

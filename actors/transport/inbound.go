@@ -37,6 +37,7 @@ type receiveState struct {
 func (i *inbound) receiveStateFor(n metadata.NodeID, p *peer) *receiveState {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	a := i.from[n]
 	if a == nil {
 		a = &receiveState{}
@@ -73,6 +74,7 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	if err != nil {
 		return err
 	}
+
 	r := i.transport
 	if b[0] != frameVersion {
 		r.rejectVersion(f, b[0])
@@ -81,6 +83,7 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	if f.to != r.options.Self && !(f.to == anyNode && f.kind == frameRequest) {
 		return nil // addressed to a previous owner of this address
 	}
+
 	p := r.peer(f.from)
 	if p != nil && f.class == control && p.observeControlFrame(f) {
 		r.wakeMonitor()
@@ -88,10 +91,12 @@ func (i *inbound) dispatchFrame(b []byte) error {
 	if p != nil {
 		p.metrics.recordReceived(f.class, len(b))
 	}
+
 	switch f.kind {
 	case framePing:
 		r.sendPong(f.from, string(f.body))
 	case framePong:
+		// observeControlFrame has handled it.
 	case frameRequest:
 		return r.handleRequest(f)
 	case frameResponse:
@@ -112,6 +117,7 @@ func (r *GRPCTransport) rejectVersion(f frame, version byte) {
 	cause := fmt.Errorf("node %d uses peer protocol version %d, but node %d requires version %d: "+
 		"run compatible Troupe builds on all nodes", f.from, version, r.options.Self, frameVersion)
 	r.versionLog.Do(func() { r.log.Error("rejected incompatible peer", "peer", f.from, "error", cause) })
+
 	if q, err := parseRequest(f.body); f.kind == frameRequest && err == nil {
 		b := r.newFrame(frameResponse, control, f.from).newBuffer(0)
 		b[0] = version // Otherwise the sender would drop the response.
@@ -124,6 +130,7 @@ func (i *inbound) handleOrderedFrame(p *peer, f frame) error {
 	a := i.receiveStateFor(f.from, p)
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	switch f.kind {
 	case frameTraces:
 		return a.handleTraceFrame(f)
@@ -140,6 +147,7 @@ func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
 		return err
 	}
 	defer a.recycleMessages(messages)
+
 	a.attachTraces(messages)
 	n := 0
 	for _, m := range messages {
@@ -167,6 +175,7 @@ func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 	if err != nil {
 		return err
 	}
+
 	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() {
 		i.transport.receiver.HandleNotification(f.from, kind, body)
 	})
@@ -180,16 +189,19 @@ func (i *inbound) deliverAndCredit(p *peer, a *receiveState, f frame, n int, del
 		deliver()
 		return
 	}
+
 	if a.window == nil {
 		a.window = &receiveWindow{session: f.session}
 	}
 	if !a.window.acceptSession(f.session) {
 		return
 	}
+
 	deliver()
 	if !a.window.addReceived(n) {
 		return
 	}
+
 	c := i.transport.newFrame(frameCredit, f.class, f.from)
 	c.session = f.session
 	b := binary.BigEndian.AppendUint64(c.newBuffer(16), f.session)
@@ -212,6 +224,7 @@ func (r *GRPCTransport) sendPong(to metadata.NodeID, address string) {
 	if !r.conns[control].reservePong(address) {
 		return
 	}
+
 	f := r.newFrame(framePong, control, to)
 	f.session = r.bootIDFor(to)
 	r.sendReply(address, f.newBuffer(0))

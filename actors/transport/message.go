@@ -43,6 +43,7 @@ func registerMessageType() messageType {
 	if err != nil {
 		panic(err)
 	}
+
 	t := messageType{file.Messages().Get(0)}
 	if err := protoregistry.GlobalTypes.RegisterMessage(t); err != nil {
 		panic(err)
@@ -113,6 +114,7 @@ var methods = protoiface.Methods{
 				return protoiface.MarshalOutput{}, err
 			}
 		}
+
 		frame := m.frame
 		if in.Buf == nil {
 			return protoiface.MarshalOutput{Buf: frame}, nil

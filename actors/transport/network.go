@@ -62,6 +62,7 @@ func (n *Network) Heal(from, to metadata.NodeID) { n.setCut(from, to, false) }
 func (n *Network) Isolate(node metadata.NodeID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	for other := range n.nodes {
 		n.cuts[route{node, other}], n.cuts[route{other, node}] = true, true
 	}
@@ -91,6 +92,7 @@ func (n *Network) updateConnectivityLocked() {
 			if up == wasUp {
 				continue
 			}
+
 			l.peers[peer] = up
 			if !up {
 				l.calls.failCallsTo(peer)
@@ -105,6 +107,7 @@ func (n *Network) updateConnectivityLocked() {
 func (n *Network) routeMessage(from, to metadata.NodeID, deliver func(*memoryTransport)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	l := n.nodes[to]
 	if l == nil || n.cuts[route{from, to}] {
 		return false
@@ -144,9 +147,11 @@ func (t *memoryTransport) enqueueLocked(f func()) {
 func (t *memoryTransport) Start(r Receiver) error {
 	t.network.mu.Lock()
 	defer t.network.mu.Unlock()
+
 	if t.network.nodes[t.self] != nil {
 		return fmt.Errorf("transport: node %d is already running in this network; stop it first", t.self)
 	}
+
 	t.receiver = r
 	t.network.nodes[t.self] = t
 	t.done.Go(panics.Guard(componentName, t.fatal, t.run))
@@ -161,10 +166,12 @@ func (t *memoryTransport) run() {
 		case <-t.stopping:
 			return
 		}
+
 		t.network.mu.Lock()
 		queue := t.queue
 		t.queue = nil
 		t.network.mu.Unlock()
+
 		for _, f := range queue {
 			f()
 		}
@@ -178,6 +185,7 @@ func (t *memoryTransport) Addresses() (listen, advertised Address) { return list
 func (t *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
 	t.network.mu.Lock()
 	defer t.network.mu.Unlock()
+
 	t.network.byAddress[a.Control] = n
 	if _, known := t.peers[n]; !known {
 		t.peers[n] = false
@@ -189,6 +197,7 @@ func (t *memoryTransport) SetPeer(n metadata.NodeID, a Address) {
 func (t *memoryTransport) RemovePeer(n metadata.NodeID) {
 	t.network.mu.Lock()
 	defer t.network.mu.Unlock()
+
 	if t.peers[n] {
 		t.calls.failCallsTo(n)
 		t.enqueueLocked(func() { t.receiver.OnPeerStateChange(n, false) })
@@ -202,6 +211,7 @@ func (t *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {
 	if err != nil {
 		panic(err)
 	}
+
 	sent := t.Up(to) && t.network.routeMessage(t.self, to, func(other *memoryTransport) {
 		messages, err := parseRaft(nil, b)
 		if err != nil {
@@ -237,9 +247,11 @@ func (t *memoryTransport) Call(ctx context.Context, to metadata.NodeID, kind str
 		return nil, err
 	}
 	defer t.calls.removeCall(id)
+
 	if !t.Up(to) { // Check after registering, so that either this check or failCallsTo detects a disconnect.
 		return nil, errUnreachable(to)
 	}
+
 	t.sendRequest(to, id, kind, body)
 	return awaitResponse(ctx, to, kind, ch)
 }
@@ -259,11 +271,13 @@ func (t *memoryTransport) CallAddress(ctx context.Context, address, kind string,
 	t.network.mu.Lock()
 	to, known := t.network.byAddress[address]
 	t.network.mu.Unlock()
+
 	id, ch, err := t.calls.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
 	defer t.calls.removeCall(id)
+
 	if known {
 		t.sendRequest(to, id, kind, body)
 	}
@@ -318,6 +332,7 @@ func (t *memoryTransport) Stop() {
 		t.network.updateConnectivityLocked()
 	}
 	t.network.mu.Unlock()
+
 	t.calls.close()
 	if running {
 		close(t.stopping)

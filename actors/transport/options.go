@@ -65,24 +65,36 @@ func newRemoteConfig(
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
 	}
+
 	if number == 0 {
 		advertised = "" // protoactor then reports the bound address
 	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]" // protoactor joins host and port with a colon
 	}
+
 	dial := []grpc.DialOption{
-		grpc.WithTransportCredentials(creds), grpc.WithResolvers(passthroughResolver{}),
+		grpc.WithTransportCredentials(creds),
+		grpc.WithResolvers(passthroughResolver{}),
 		grpc.WithStreamInterceptor(conns.interceptStream),
 		grpc.WithContextDialer(newPeerDialer(in.log, peerDialer.DialContext)),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: dialTimeout, Backoff: backoff.Config{
-			BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: dialMaxDelay,
-		}}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			MinConnectTimeout: dialTimeout,
+			Backoff: backoff.Config{
+				BaseDelay:  20 * time.Millisecond,
+				Multiplier: 1.6,
+				Jitter:     0.2,
+				MaxDelay:   dialMaxDelay,
+			},
+		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
 	}
 	dial = append(dial, clientBufferOptions()...)
+
 	serve := []grpc.ServerOption{
-		grpc.Creds(creds), grpc.ForceServerCodecV2(frameCodec), grpc.ChainStreamInterceptor(in.interceptStream),
+		grpc.Creds(creds),
+		grpc.ForceServerCodecV2(frameCodec),
+		grpc.ChainStreamInterceptor(in.interceptStream),
 		grpc.ChainUnaryInterceptor(in.rejectUnary),
 		grpc.WaitForHandlers(true), // Stop waits for stream handlers
 		grpc.ConnectionTimeout(handshakeTimeout),
@@ -91,6 +103,7 @@ func newRemoteConfig(
 		}),
 	}
 	serve = append(serve, serverBufferOptions(window)...)
+
 	return remote.Configure(host, number,
 		remote.WithAdvertisedHost(advertised),
 		remote.WithDialOptions(dial...),
@@ -107,8 +120,10 @@ func newRemoteConfig(
 // clientBufferOptions returns the sender's gRPC window and buffer sizes.
 func clientBufferOptions() []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithInitialWindowSize(8 << 20), grpc.WithInitialConnWindowSize(16 << 20),
-		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10),
+		grpc.WithInitialWindowSize(8 << 20),
+		grpc.WithInitialConnWindowSize(16 << 20),
+		grpc.WithWriteBufferSize(256 << 10),
+		grpc.WithReadBufferSize(256 << 10),
 		experimental.WithBufferPool(frameBuffers),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxMessage), grpc.MaxCallRecvMsgSize(maxMessage)),
 	}
@@ -123,8 +138,12 @@ const minReceiveWindow = 8 << 20
 func serverBufferOptions(window int) []grpc.ServerOption {
 	received := int32(min(max(window, minReceiveWindow), maxMessage))
 	return []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
-		grpc.InitialWindowSize(received), grpc.InitialConnWindowSize(received),
-		grpc.ReadBufferSize(256 << 10), grpc.WriteBufferSize(64 << 10), experimental.BufferPool(frameBuffers),
+		grpc.MaxRecvMsgSize(maxMessage),
+		grpc.MaxSendMsgSize(maxMessage),
+		grpc.InitialWindowSize(received),
+		grpc.InitialConnWindowSize(received),
+		grpc.ReadBufferSize(256 << 10),
+		grpc.WriteBufferSize(64 << 10),
+		experimental.BufferPool(frameBuffers),
 	}
 }

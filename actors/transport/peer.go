@@ -126,6 +126,7 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 		b.flush()
 		remaining = remaining[:1]
 	}
+
 	if len(m.Traces) > 0 {
 		b.traces = b.o.addTraces(b.traces, m)
 	}
@@ -134,12 +135,14 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 		f.session = b.o.peer.windows[b.o.class].currentSession()
 		b.b = f.newPooledBuffer(estimateFrameBytes(remaining))
 	}
+
 	next, err := appendRaft(b.b, m)
 	if err != nil {
 		b.o.transport.options.Fatal(err) // Raft produced an unencodable message
 		return
 	}
 	b.b = next
+
 	if n >= largeMessage || len(b.b) >= frameTarget {
 		b.flush()
 	}
@@ -165,6 +168,7 @@ func estimateFrameBytes(messages []any) (capacity int) {
 				n += m[i].encodedSize()
 			}
 		}
+
 		if n >= largeMessage && capacity > 0 {
 			break
 		}
@@ -190,6 +194,7 @@ func (n notification) windowBytes() int { return 96 + len(n.body) }
 func (o *outbound) encodeNotification(t notification) []byte {
 	f := o.transport.newFrame(frameNotification, o.class, o.peer.id)
 	f.session = o.peer.windows[o.class].currentSession()
+
 	b := f.newBuffer(1 + len(t.kind) + len(t.body))
 	b = append(append(b, byte(len(t.kind))), t.kind...)
 	return append(b, t.body...)
@@ -224,10 +229,12 @@ func (o *outbound) trySendDirect(frame []byte) bool {
 	if o.last != nil && !o.last.encoded.Load() {
 		return false
 	}
+
 	s := o.transport.conns[o.class].establishedStream(o.pid.Address)
 	if s == nil {
 		return false
 	}
+
 	o.last = nil
 	o.peer.metrics.recordSent(o.class, len(frame))
 	_ = s.SendMsg(o.batch.withFrame(frame)) // protoactor's reader also detects stream failure
@@ -288,6 +295,7 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 		return
 	}
+
 	if m.Message.GetType() == raftpb.MsgSnap {
 		p.mu.Lock()
 		p.snapshots[snapshotKey{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
@@ -301,10 +309,12 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 // resetBulk starts a new bulk session and reports the previous session's snapshots as undelivered.
 func (r *GRPCTransport) resetBulk(p *peer) {
 	p.windows[bulk].reset()
+
 	p.mu.Lock()
 	lostSnapshots := p.snapshots
 	p.snapshots = make(map[snapshotKey]struct{})
 	p.mu.Unlock()
+
 	for s := range lostSnapshots {
 		r.receiver.Unreachable(s.raftGroup, s.to)
 	}
@@ -328,6 +338,7 @@ func (r *GRPCTransport) maybePing(p *peer) {
 		}
 		p.lastProbe.Store(now)
 	}
+
 	f := r.newFrame(framePing, control, p.id)
 	f.session = r.bootID
 	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
@@ -343,15 +354,18 @@ func (r *GRPCTransport) updatePeerState(p *peer) {
 	} else {
 		p.confirmed.Store(false)
 	}
+
 	if p.up.Swap(up) == up {
 		return
 	}
+
 	p.windows[control].reset()
 	r.resetBulk(p)
 	if !up {
 		r.calls.failCallsTo(p.id)
 	}
 	r.receiver.OnPeerStateChange(p.id, up)
+
 	if redial {
 		for l := range numClasses {
 			r.disconnect(l, p.addressFor(l))

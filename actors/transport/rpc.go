@@ -42,9 +42,11 @@ func (t *callTable) init() { t.pending = make(map[uint64]pendingCall) }
 func (t *callTable) registerCall(to metadata.NodeID) (uint64, chan callResult, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed {
 		return 0, nil, ErrStopped
 	}
+
 	t.lastID++
 	ch := make(chan callResult, 1)
 	t.pending[t.lastID] = pendingCall{to, ch}
@@ -63,10 +65,12 @@ func (t *callTable) handleResponse(from metadata.NodeID, b []byte) error {
 	if len(b) < 9 {
 		return errFrame
 	}
+
 	got := callResult{body: b[9:]}
 	if b[8] != 0 {
 		got = callResult{err: &RemoteError{string(b[9:])}}
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	id := binary.BigEndian.Uint64(b)
@@ -96,6 +100,7 @@ func (t *callTable) failCallsTo(to metadata.NodeID) {
 func (t *callTable) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.closed = true
 	for id, w := range t.pending {
 		delete(t.pending, id)
@@ -109,6 +114,7 @@ func (r *GRPCTransport) Call(ctx context.Context, to metadata.NodeID, kind strin
 	if p == nil {
 		return nil, fmt.Errorf("transport: unknown node %d", to)
 	}
+
 	begin := latency.Now()
 	response, err := r.callPeer(ctx, p, kind, body)
 	p.metrics.recordRPC(kind, begin, err)
@@ -120,15 +126,18 @@ func (r *GRPCTransport) callPeer(ctx context.Context, p *peer, kind string, body
 	if len(body) > maxRPCBytes {
 		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
 	}
+
 	id, ch, err := r.calls.registerCall(to)
 	if err != nil {
 		return nil, err
 	}
 	defer r.calls.removeCall(id)
+
 	// Check after registering, so that either this check or failCallsTo detects a disconnect.
 	if !p.up.Load() {
 		return nil, errUnreachable(to)
 	}
+
 	b := r.newFrame(frameRequest, control, to).newBuffer(len(body) + 64)
 	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
 	p.out[control].Send(&message{frame: b, callerCtx: ctx})
@@ -143,14 +152,17 @@ func (r *GRPCTransport) CallAddress(ctx context.Context, address, kind string, b
 	if len(body) > maxRPCBytes {
 		return nil, fmt.Errorf("transport: RPC request of %d bytes exceeds the maximum of %d", len(body), maxRPCBytes)
 	}
+
 	id, ch, err := r.calls.registerCall(anyNode)
 	if err != nil {
 		return nil, err
 	}
 	defer r.calls.removeCall(id)
+
 	b := r.newFrame(frameRequest, control, anyNode).newBuffer(len(body) + 64)
 	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
 	r.sendTo(address, &message{frame: b, callerCtx: ctx})
+
 	select {
 	case got := <-ch:
 		return got.body, got.err
@@ -190,6 +202,7 @@ func (r *GRPCTransport) handleRequest(f frame) error {
 	if err != nil {
 		return err
 	}
+
 	r.receiver.HandleRPC(f.from, q.kind, q.body, func(body []byte, err error) {
 		b := r.newFrame(frameResponse, control, f.from).newBuffer(len(body) + 64)
 		r.sendReply(q.replyAddress, appendResponse(b, q.id, body, err))

@@ -28,12 +28,15 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 			s.queue.Push(group, m, int64(bytes))
 		}
 	}
+
 	for before := s.queue.Bytes(); s.queue.Len() > 0 && before-s.queue.Bytes() < frameTarget; {
 		s.batch = append(s.batch, s.queue.Pop())
 	}
+
 	s.Actor.HandleBatch(s.batch)
 	clear(s.batch)
 	s.batch = s.batch[:0]
+
 	if s.queue.Len() > 0 {
 		s.sendToSelf(resumeSending{})
 	}

@@ -64,6 +64,7 @@ func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
 	h := m.GetHeader()
 	h.FromNode, h.ToNode = int32(o.transport.options.Self), int32(o.peer.id)
 	h.Session = o.peer.windows[o.class].currentSession()
+
 	o.peer.metrics.recordSent(o.class, proto.Size(m))
 	pid := actor.NewPID(o.peer.addressFor(o.class), snapshotActors[o.class].name)
 	o.transport.systems[o.class].Protoactor().Root.Send(pid, m)
@@ -96,18 +97,22 @@ func (snapshotActor) Stopped() {}
 func (s snapshotActor) receive(m snapshotpb.Message) {
 	// The actor must survive to release pending barriers.
 	defer panics.Recover(componentName, s.in.transport.options.Fatal)
+
 	r, h := s.in.transport, m.GetHeader()
 	if metadata.NodeID(h.GetToNode()) != r.options.Self {
 		return // The recipient is a previous owner of this address.
 	}
+
 	from := metadata.NodeID(h.GetFromNode())
 	p := r.peer(from)
 	if p != nil {
 		p.metrics.recordReceived(s.in.class, proto.Size(m))
 	}
+
 	a := s.in.receiveStateFor(from, p)
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	// Invalid messages are credited too; otherwise each would shrink the sender's window.
 	s.in.deliverAndCredit(p, a, frame{class: s.in.class, from: from, session: h.GetSession()},
 		snapshotWeight(m), func() {

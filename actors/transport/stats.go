@@ -92,6 +92,7 @@ func (m *peerMetrics) recordRPC(kind string, begin latency.Timestamp, err error)
 	if !ok {
 		a, _ = m.rpcs.LoadOrStore(kind, &rpcMetrics{})
 	}
+
 	metrics := a.(*rpcMetrics)
 	metrics.duration.Record(begin.NanosUntil(latency.Now()))
 	if err != nil {
@@ -106,6 +107,7 @@ func (r *GRPCTransport) Stats() []PeerStats {
 	r.mu.RLock()
 	peers := maps.Clone(r.peers)
 	r.mu.RUnlock()
+
 	var all []PeerStats
 	for _, id := range slices.SortedFunc(maps.Keys(peers), cmp.Compare[metadata.NodeID]) {
 		all = append(all, peers[id].collectStats())
@@ -137,9 +139,11 @@ func (p *peer) collectStats() PeerStats {
 			InFlightBytes:  p.windows[l].inFlightBytes(),
 		}
 	}
+
 	for t, typeName := range snapshotTypeNames {
 		out.Snapshots = append(out.Snapshots, SnapshotStats{typeName, p.metrics.snapshots[t].Load()})
 	}
+
 	p.metrics.rpcs.Range(func(k, v any) bool {
 		a := v.(*rpcMetrics)
 		out.RPCs = append(out.RPCs, RPCStats{k.(string), a.duration.Read(), a.failed.Load()})

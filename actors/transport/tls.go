@@ -112,6 +112,7 @@ func ValidateIdentity(own *certs.Identity, self metadata.NodeID) error {
 	if own.Certificate == nil || own.Authorities == nil {
 		return errors.New("peer TLS requires a certificate, its private key and the CA certificates")
 	}
+
 	m, err := certs.MemberOf(own.Leaf())
 	if err != nil {
 		return fmt.Errorf("invalid peer TLS certificate: %w", err)
@@ -119,6 +120,7 @@ func ValidateIdentity(own *certs.Identity, self metadata.NodeID) error {
 	if !m.Matches(m.Cluster, self) {
 		return fmt.Errorf("peer TLS certificate was issued for node %d, but this is node %d", m.Node, self)
 	}
+
 	if err := verifyChain(own.Leaf(), own.Certificate.Certificate[1:], own.Authorities); err != nil {
 		return fmt.Errorf("peer TLS certificate would be rejected by other nodes: %w", err)
 	}
@@ -144,6 +146,7 @@ func ValidateReplacement(current, next *certs.Identity, self metadata.NodeID) er
 	if err := ValidateIdentity(next, self); err != nil {
 		return err
 	}
+
 	oldMember, err := certs.MemberOf(current.Leaf())
 	// ValidateIdentity already checked the ignored error.
 	if newMember, _ := certs.MemberOf(next.Leaf()); err == nil && newMember.Cluster != oldMember.Cluster {
@@ -158,6 +161,7 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 	if len(chain) == 0 {
 		return certs.Member{}, errors.New("the peer has no certificate")
 	}
+
 	rest := make([][]byte, 0, len(chain)-1)
 	for _, c := range chain[1:] {
 		rest = append(rest, c.Raw)
@@ -166,6 +170,7 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 	if err := verifyChain(chain[0], rest, now.Authorities); err != nil {
 		return certs.Member{}, err
 	}
+
 	m, err := certs.MemberOf(chain[0])
 	if err != nil {
 		return m, err
@@ -182,8 +187,12 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 func (pc *peerCredentials) tlsConfig() *tls.Config {
 	own := pc.security.Identity.Get().Certificate
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"}, Certificates: []tls.Certificate{*own},
-		ClientAuth: tls.RequireAnyClientCert, InsecureSkipVerify: true, SessionTicketsDisabled: true,
+		MinVersion:             tls.VersionTLS13,
+		NextProtos:             []string{"h2"},
+		Certificates:           []tls.Certificate{*own},
+		ClientAuth:             tls.RequireAnyClientCert,
+		InsecureSkipVerify:     true,
+		SessionTicketsDisabled: true,
 		VerifyConnection: func(c tls.ConnectionState) error {
 			_, err := pc.authenticatePeer(c.PeerCertificates)
 			return err
@@ -198,15 +207,18 @@ func (pc *peerCredentials) ClientHandshake(
 	if pc.security.Stage == TLSAccepted {
 		return insecure.NewCredentials().ClientHandshake(ctx, address, raw)
 	}
+
 	conn := tls.Client(raw, pc.tlsConfig())
 	if err := conn.HandshakeContext(ctx); err != nil {
 		pc.recordRejection("outgoing peer TLS handshake failed", address, err)
 		return nil, nil, err
 	}
+
 	p, m, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	is := func(n metadata.NodeID) bool { return m.Matches(m.Cluster, n) }
 	if expected := pc.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
 		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d",
@@ -225,10 +237,12 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	// gRPC's deadline does not interrupt the scheduler wait
 	defer time.AfterFunc(handshakeTimeout, scheduled.End).Stop()
 	raw = scheduled
+
 	if out, full := pc.unauthenticated.Add(raw, preauth.AddressOf(raw)); full {
 		_ = out.Close() // evicted by the limiter
 	}
 	defer pc.unauthenticated.Remove(raw)
+
 	if pc.security.Stage != TLSRequired {
 		peeked, plain, err := detectPlaintext(raw)
 		if err != nil {
@@ -239,6 +253,7 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 			return insecure.NewCredentials().ServerHandshake(raw)
 		}
 	}
+
 	conn := tls.Server(raw, pc.tlsConfig())
 	err := conn.Handshake() // gRPC has set a deadline
 	scheduled.End()         // release the slot before logging
@@ -248,6 +263,7 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		}
 		return nil, nil, err
 	}
+
 	p, m, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
@@ -264,10 +280,12 @@ func (pc *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAu
 		_ = c.Close() // return the original error
 		return nil, peerAuthInfo{}, err
 	}
+
 	p := &authenticatedConn{Conn: c, owner: pc, chain: state.PeerCertificates}
 	pc.mu.Lock()
 	pc.open[p] = struct{}{}
 	pc.mu.Unlock()
+
 	return p, peerAuthInfo{
 		credentials.TLSInfo{
 			State:          state,
@@ -282,6 +300,7 @@ func (pc *peerCredentials) closeUntrustedConns(spawn func(func())) {
 	if pc == nil {
 		return
 	}
+
 	now := pc.security.Identity.Get()
 	pc.mu.Lock()
 	var untrusted []*authenticatedConn
@@ -294,6 +313,7 @@ func (pc *peerCredentials) closeUntrustedConns(spawn func(func())) {
 	}
 	pc.checkedIdentity = now
 	pc.mu.Unlock()
+
 	for _, p := range untrusted {
 		pc.rejected.Add(1)
 		pc.log.Warn("closing peer connection: certificate is no longer trusted", "address", p.RemoteAddr())
@@ -330,6 +350,7 @@ func detectPlaintext(c net.Conn) (conn net.Conn, plain bool, err error) {
 		_ = c.Close() // return the original error
 		return nil, false, err
 	}
+
 	const handshake = 0x16 // the type of TLS's first record
 	return &prefixedConn{Conn: c, first: first[:]}, first[0] != handshake, nil
 }

@@ -34,6 +34,7 @@ func parseTraces(b []byte) ([]raftGroupTrace, error) {
 	if len(b)%encodedTraceBytes != 0 || len(b) > maxTracesPerFrame*encodedTraceBytes {
 		return nil, errFrame
 	}
+
 	all := make([]raftGroupTrace, 0, len(b)/encodedTraceBytes)
 	for ; len(b) > 0; b = b[encodedTraceBytes:] {
 		k := raftGroupTrace{raftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b))}
@@ -80,6 +81,7 @@ func (s *receiveState) attachTraces(messages []RaftMessage) {
 	}
 	traces := s.traces
 	s.traces = nil
+
 	now := latency.Now()
 	for n := range messages {
 		m := &messages[n]
@@ -87,6 +89,7 @@ func (s *receiveState) attachTraces(messages []RaftMessage) {
 		if len(entries) == 0 {
 			continue
 		}
+
 		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
 		for _, k := range traces {
 			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {

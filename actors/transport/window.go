@@ -46,15 +46,19 @@ func (w *sendWindow) tryAcquire(n int) bool {
 	if n > maxFrameBytes {
 		return false
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	limit := int64(w.limit)
 	if n < largeMessage {
 		limit += limit / windowReserveDivisor
 	}
+
 	if inFlight := w.sent - w.acked; inFlight > limit/2 && inFlight+int64(n) > limit {
 		return false
 	}
+
 	w.sent += int64(n)
 	return true
 }

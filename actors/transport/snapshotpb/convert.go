@@ -47,8 +47,15 @@ func (o *Offer) ToRaft() (*raftpb.Message, error) {
 // NewChunkRequest converts p to its wire format.
 func NewChunkRequest(p *raft.ChunkRequest) *ChunkRequest {
 	return &ChunkRequest{
-		Header: &Header{}, Group: uint64(p.RaftGroup), FromReplica: uint64(p.From), ToReplica: uint64(p.To),
-		Stream: p.Stream, Sequence: p.Seq, NextIndex: p.Next, LastIndex: p.Upto, Credit: p.Credit,
+		Header:      &Header{},
+		Group:       uint64(p.RaftGroup),
+		FromReplica: uint64(p.From),
+		ToReplica:   uint64(p.To),
+		Stream:      p.Stream,
+		Sequence:    p.Seq,
+		NextIndex:   p.Next,
+		LastIndex:   p.Upto,
+		Credit:      p.Credit,
 	}
 }
 
@@ -70,8 +77,14 @@ func (r *ChunkRequest) ToRaft() *raft.ChunkRequest {
 // c.Entries.
 func NewChunk(c *raft.Chunk) *Chunk {
 	m := &Chunk{
-		Header: &Header{}, Group: uint64(c.RaftGroup), ToReplica: uint64(c.To), Stream: c.Stream, Sequence: c.Seq,
-		Unavailable: c.Unavailable, FirstIndex: c.First, Entries: c.Entries,
+		Header:      &Header{},
+		Group:       uint64(c.RaftGroup),
+		ToReplica:   uint64(c.To),
+		Stream:      c.Stream,
+		Sequence:    c.Seq,
+		Unavailable: c.Unavailable,
+		FirstIndex:  c.First,
+		Entries:     c.Entries,
 	}
 	m.Checksum = m.computeChecksum()
 	return m
@@ -84,6 +97,7 @@ func (c *Chunk) ToRaft() (*raft.Chunk, error) {
 		return nil, fmt.Errorf("%w: snapshot chunk checksum is %08x, expected %08x",
 			storage.ErrCorrupt, sum, c.Checksum)
 	}
+
 	if len(c.Entries) == 0 && !c.Unavailable {
 		return nil, errors.New("snapshot chunk contains no entries")
 	}
@@ -92,9 +106,15 @@ func (c *Chunk) ToRaft() (*raft.Chunk, error) {
 			return nil, fmt.Errorf("snapshot chunk entry has index %d, expected %d", e.GetIndex(), want)
 		}
 	}
+
 	return &raft.Chunk{
-		RaftGroup: storage.RaftGroupID(c.Group), To: storage.ReplicaID(c.ToReplica), Stream: c.Stream, Seq: c.Sequence,
-		Unavailable: c.Unavailable, First: c.FirstIndex, Entries: c.Entries,
+		RaftGroup:   storage.RaftGroupID(c.Group),
+		To:          storage.ReplicaID(c.ToReplica),
+		Stream:      c.Stream,
+		Seq:         c.Sequence,
+		Unavailable: c.Unavailable,
+		First:       c.FirstIndex,
+		Entries:     c.Entries,
 	}, nil
 }
 
@@ -110,11 +130,13 @@ func (c *Chunk) computeChecksum() (sum uint32) {
 		}
 		sum = crc32.Update(sum, castagnoli, buf)
 	}
+
 	var unavailable uint64
 	if c.Unavailable {
 		unavailable = 1
 	}
 	hashNumbers(c.Group, c.ToReplica, c.Stream, c.Sequence, unavailable, c.FirstIndex)
+
 	for _, e := range c.Entries {
 		hashNumbers(uint64(e.GetType()), e.GetTerm(), uint64(len(e.GetData())))
 		sum = crc32.Update(sum, castagnoli, e.GetData())

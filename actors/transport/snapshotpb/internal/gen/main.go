@@ -53,6 +53,7 @@ func generate(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("compile %s: %w", sourcePath, err)
 	}
+
 	request, err := proto.Marshal(&pluginpb.CodeGeneratorRequest{
 		FileToGenerate: []string{sourcePath},
 		ProtoFile: []*descriptorpb.FileDescriptorProto{
@@ -62,12 +63,14 @@ func generate(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encode protoc-gen-go request: %w", err)
 	}
+
 	plugin := exec.CommandContext(ctx, "go", "run", "google.golang.org/protobuf/cmd/protoc-gen-go")
 	plugin.Stdin, plugin.Stderr = bytes.NewReader(request), os.Stderr
 	output, err := plugin.Output()
 	if err != nil {
 		return "", fmt.Errorf("run protoc-gen-go: %w", err)
 	}
+
 	var response pluginpb.CodeGeneratorResponse
 	if err := proto.Unmarshal(output, &response); err != nil {
 		return "", fmt.Errorf("decode protoc-gen-go response: %w", err)
