@@ -27,31 +27,31 @@ var (
 
 // Get implements mem.BufferPool. The buffer contents are unspecified.
 func (p *bufferPool) Get(size int) *[]byte {
-	n := max(bits.Len(uint(max(size, 1)-1)), minBufferBits)
-	if n > maxBufferBits {
+	sizeBits := max(bits.Len(uint(max(size, 1)-1)), minBufferBits)
+	if sizeBits > maxBufferBits {
 		b := make([]byte, size)
 		return &b
 	}
 
-	if b, ok := p.sizes[n].Get().(*[]byte); ok {
+	if b, ok := p.sizes[sizeBits].Get().(*[]byte); ok {
 		*b = (*b)[:size]
 		return b
 	}
-	b := make([]byte, size, 1<<n)
+	b := make([]byte, size, 1<<sizeBits)
 	return &b
 }
 
 // Put implements mem.BufferPool. The buffer must not be used afterwards.
 func (p *bufferPool) Put(b *[]byte) {
-	n := bits.Len(uint(cap(*b))) - 1
-	if n < minBufferBits || n > maxBufferBits || cap(*b) != 1<<n {
+	sizeBits := bits.Len(uint(cap(*b))) - 1
+	if sizeBits < minBufferBits || sizeBits > maxBufferBits || cap(*b) != 1<<sizeBits {
 		return
 	}
 
 	if p.onPut != nil {
 		p.onPut((*b)[:cap(*b)])
 	}
-	p.sizes[n].Put(b)
+	p.sizes[sizeBits].Put(b)
 }
 
 // wrapForSend wraps a frame for gRPC. Raft frames have no other references and return to the pool

@@ -46,8 +46,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 // isPlainBatch reports whether b uses only the fields that encodeBatch supports.
 func isPlainBatch(b *remote.MessageBatch) bool {
 	for _, e := range b.Envelopes {
-		if e.Sender != 0 || e.SerializerId != 0 || e.MessageHeader != nil || e.TargetRequestId != 0 ||
-			e.SenderRequestId != 0 || e.TypeId < 0 || e.Target < 0 {
+		hasSender := e.Sender != 0 || e.SenderRequestId != 0
+		hasExtras := e.SerializerId != 0 || e.MessageHeader != nil || e.TargetRequestId != 0
+		if hasSender || hasExtras || e.TypeId < 0 || e.Target < 0 {
 			return false
 		}
 	}
@@ -113,7 +114,7 @@ func envelopeSize(e *remote.MessageEnvelope) int {
 // Unmarshal implements encoding.CodecV2.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if m, ok := v.(*remote.RemoteMessage); ok {
-		r := batchReader{data.Reader()}
+		r := batchReader{Reader: data.Reader()}
 		batch, err := r.readBatch()
 		r.Close()
 		if err == nil {
@@ -152,7 +153,8 @@ func (r batchReader) readBatch() (*remote.MessageBatch, error) {
 			if tag == tagTarget {
 				names = &b.Targets
 			}
-			if *names, err = r.readName(*names); err != nil {
+			*names, err = r.readName(*names)
+			if err != nil {
 				return nil, err
 			}
 		case tagEnvelope:
@@ -193,7 +195,8 @@ func (r batchReader) readEnvelope() (*remote.MessageEnvelope, error) {
 				e.Target = id
 			}
 		case tagData:
-			if e.MessageData, err = r.readBytes(); err != nil {
+			e.MessageData, err = r.readBytes()
+			if err != nil {
 				return nil, err
 			}
 		default:

@@ -80,7 +80,8 @@ func (t *connTracker) setEstablished(s *clientStream, established bool) {
 
 	switch {
 	case established && !t.closed:
-		t.established[s.address], t.all[s.conn] = s, time.Time{}
+		t.established[s.address] = s
+		t.all[s.conn] = time.Time{}
 	case t.established[s.address] == s:
 		delete(t.established, s.address)
 	}
@@ -112,11 +113,14 @@ func (t *connTracker) expiredDials(now time.Time) (addresses []string) {
 	defer t.mu.Unlock()
 
 	for cc, since := range t.all {
-		switch {
-		case since.IsZero() || now.Sub(since) < dialTimeout || cc.GetState() == connectivity.Shutdown:
-		case t.latest[cc.Target()] == cc:
+		isDialing := !since.IsZero()
+		if !isDialing || now.Sub(since) < dialTimeout || cc.GetState() == connectivity.Shutdown {
+			continue
+		}
+
+		if t.latest[cc.Target()] == cc {
 			addresses = append(addresses, cc.Target())
-		default:
+		} else {
 			t.closeAsyncLocked(cc)
 		}
 	}
@@ -129,8 +133,11 @@ func (t *connTracker) reservePong(address string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.closed || t.established[address] != nil {
-		return !t.closed
+	if t.closed {
+		return false
+	}
+	if t.established[address] != nil {
+		return true
 	}
 
 	_, pending := t.pendingPongs[address]
@@ -190,7 +197,10 @@ func (t *connTracker) close() {
 		t.closeAsyncLocked(cc)
 	}
 	t.closed = true
-	t.all, t.latest, t.established, t.pendingPongs = nil, nil, nil, nil
+	t.all = nil
+	t.latest = nil
+	t.established = nil
+	t.pendingPongs = nil
 	t.mu.Unlock()
 
 	t.closing.Wait()

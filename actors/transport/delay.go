@@ -18,32 +18,34 @@ type delayQueue struct {
 func (n *Network) Delay(from, to metadata.NodeID, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	w := n.delays[route{from, to}]
-	if w == nil {
-		w = &delayQueue{}
-		n.delays[route{from, to}] = w
+
+	w := route{from: from, to: to}
+	queue := n.delays[w]
+	if queue == nil {
+		queue = &delayQueue{}
+		n.delays[w] = queue
 	}
-	w.latency = d
+	queue.latency = d
 }
 
 // deliverLocked schedules f on l after the configured delay. The caller must hold n.mu.
-func (n *Network) deliverLocked(w route, l *memoryTransport, f func()) {
+func (n *Network) deliverLocked(w route, target *memoryTransport, f func()) {
 	d := n.delays[w]
-	if d == nil || d.latency == 0 && len(d.inFlight) == 0 {
-		l.enqueueLocked(f)
+	if d == nil || (d.latency == 0 && len(d.inFlight) == 0) {
+		target.enqueueLocked(f)
 		return
 	}
 
 	d.inFlight = append(d.inFlight, f)
 	// Timers can fire out of order, so each delivers the oldest message.
-	time.AfterFunc(d.latency, panics.Guard(componentName, l.fatal, func() {
+	time.AfterFunc(d.latency, panics.Guard(componentName, target.fatal, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 
 		next := d.inFlight[0]
 		d.inFlight = d.inFlight[1:]
-		if n.nodes[w.to] == l && !n.cuts[w] {
-			l.enqueueLocked(next)
+		if n.nodes[w.to] == target && !n.cuts[w] {
+			target.enqueueLocked(next)
 		}
 	}))
 }

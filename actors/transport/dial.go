@@ -52,7 +52,7 @@ func dialStaggered(
 		go func() {
 			conn, err := dial(ctx)
 			select {
-			case first <- result{conn, err}:
+			case first <- result{conn: conn, err: err}:
 			case <-ctx.Done():
 				if err == nil {
 					_ = conn.Close() // never used

@@ -117,11 +117,11 @@ func parseFrame(b []byte) (frame, error) {
 // appendRaft adds a message to the body of a raft frame.
 func appendRaft(b []byte, m RaftMessage) ([]byte, error) {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
-	at := len(b)
+	lengthAt := len(b)
 	b = append(b, 0, 0, 0, 0)
 
 	if m.Wire != nil {
-		binary.BigEndian.PutUint32(b[at:], uint32(len(m.Wire)))
+		binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(m.Wire)))
 		return append(b, m.Wire...), nil
 	}
 
@@ -129,32 +129,40 @@ func appendRaft(b []byte, m RaftMessage) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("transport: encode Raft message: %w", err)
 	}
-	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
+	binary.BigEndian.PutUint32(b[lengthAt:], uint32(len(b)-lengthAt-4))
 	return b, nil
 }
 
 // parseRaft appends the messages of a Raft frame body to all. It drops local-only messages and
 // leaves heartbeats encoded. The messages take ownership of b.
 func parseRaft(all []RaftMessage, b []byte) ([]RaftMessage, error) {
-	frame := len(b)
+	frameBytes := len(b)
 	for len(b) > 0 {
-		if len(b) < raftHeader || uint64(binary.BigEndian.Uint32(b[8:])) > uint64(len(b)-raftHeader) {
+		if len(b) < raftHeader {
 			return nil, errFrame
 		}
-		end := raftHeader + int(binary.BigEndian.Uint32(b[8:]))
-		if body := b[raftHeader:end:end]; isEncodedHeartbeat(body) {
-			all = append(all, RaftMessage{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Wire: body})
-			b = b[end:]
+		group := storage.RaftGroupID(binary.BigEndian.Uint64(b))
+		size := binary.BigEndian.Uint32(b[8:])
+		if uint64(size) > uint64(len(b)-raftHeader) {
+			return nil, errFrame
+		}
+
+		end := raftHeader + int(size)
+		body := b[raftHeader:end:end]
+		b = b[end:]
+		if isEncodedHeartbeat(body) {
+			all = append(all, RaftMessage{RaftGroup: group, Wire: body})
 			continue
 		}
-		m, err := parseMessage(b[raftHeader:end], frame)
+
+		m, err := parseMessage(body, frameBytes)
 		if err != nil {
 			return nil, err
 		}
-		if !raft.IsLocalMsgTarget(m.GetFrom()) && !raft.IsLocalMsgTarget(m.GetTo()) && !raft.IsLocalMsg(m.GetType()) {
-			all = append(all, RaftMessage{RaftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b)), Message: m})
+		hasLocalAddress := raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsgTarget(m.GetTo())
+		if !hasLocalAddress && !raft.IsLocalMsg(m.GetType()) {
+			all = append(all, RaftMessage{RaftGroup: group, Message: m})
 		}
-		b = b[end:]
 	}
 	return all, nil
 }
@@ -192,8 +200,8 @@ type rpcRequest struct {
 
 func (r rpcRequest) appendTo(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, r.id)
-	b = append(append(b, byte(len(r.kind))), r.kind...)
-	b = append(append(b, byte(len(r.replyAddress))), r.replyAddress...)
+	b = appendShortString(b, r.kind)
+	b = appendShortString(b, r.replyAddress)
 	return append(b, r.body...)
 }
 
@@ -201,17 +209,28 @@ func parseRequest(b []byte) (q rpcRequest, err error) {
 	if len(b) < 8 {
 		return q, errFrame
 	}
-	q.id, b = binary.BigEndian.Uint64(b), b[8:]
-	if q.kind, b, err = shortString(b); err != nil {
+	q.id = binary.BigEndian.Uint64(b)
+
+	q.kind, b, err = shortString(b[8:])
+	if err != nil {
 		return q, err
 	}
-	if q.replyAddress, b, err = shortString(b); err != nil {
+	q.replyAddress, b, err = shortString(b)
+	if err != nil {
 		return q, err
 	}
+
 	q.body = b
 	return q, nil
 }
 
+// appendShortString appends s with a one-byte length prefix.
+func appendShortString(b []byte, s string) []byte {
+	b = append(b, byte(len(s)))
+	return append(b, s...)
+}
+
+// shortString is the inverse of appendShortString. It also returns the remaining input.
 func shortString(b []byte) (string, []byte, error) {
 	if len(b) == 0 || len(b) < 1+int(b[0]) {
 		return "", nil, errFrame

@@ -86,53 +86,54 @@ func New(o Options) (*GRPCTransport, error) {
 		}
 	}
 
-	for l := range numClasses {
+	for class := range numClasses {
 		listen, advertised := o.Listen.Control, o.Advertised.Control
-		if l == bulk {
+		if class == bulk {
 			listen, advertised = o.Listen.Bulk, o.Advertised.Bulk
 		}
 
-		r.conns[l] = newConnTracker()
-		r.in[l] = &inbound{transport: r, class: l, from: make(map[metadata.NodeID]*receiveState)}
-		c, err := newRemoteConfig(listen, advertised, o.Window, guard{o.Logger, r.in[l]}, r.conns[l],
-			r.newCredentials(l))
+		r.conns[class] = newConnTracker()
+		r.in[class] = &inbound{transport: r, class: class, from: make(map[metadata.NodeID]*receiveState)}
+		filter := guard{log: o.Logger, in: r.in[class]}
+		creds := r.newCredentials(class)
+		c, err := newRemoteConfig(listen, advertised, o.Window, filter, r.conns[class], creds)
 		if err != nil {
 			return nil, err
 		}
 
-		r.systems[l] = actors.NewSystem(actors.Options{
+		r.systems[class] = actors.NewSystem(actors.Options{
 			Logger: newDebugLogger(o.Logger),
 			Fatal: func(name string, cause any, stack []byte) {
 				o.Fatal(&panics.Error{Component: "transport actor " + name, Value: cause, Stack: stack})
 			},
 		})
-		r.remotes[l] = remote.NewRemote(r.systems[l].Protoactor(), c)
+		r.remotes[class] = remote.NewRemote(r.systems[class].Protoactor(), c)
 	}
 	return r, nil
 }
 
 // newCredentials returns the gRPC credentials for a traffic class: mutual TLS if configured,
 // otherwise plaintext.
-func (r *GRPCTransport) newCredentials(l trafficClass) credentials.TransportCredentials {
+func (r *GRPCTransport) newCredentials(class trafficClass) credentials.TransportCredentials {
 	if r.options.Security.Identity == nil {
 		return insecure.NewCredentials()
 	}
 
-	r.creds[l] = newPeerCredentials(r.options, func(address string) (nodes []metadata.NodeID) {
+	r.creds[class] = newPeerCredentials(r.options, func(address string) (nodes []metadata.NodeID) {
 		for _, p := range r.listPeers() {
-			if p.addressFor(l) == address {
+			if p.addressFor(class) == address {
 				nodes = append(nodes, p.id)
 			}
 		}
 		return nodes
 	})
-	return r.creds[l]
+	return r.creds[class]
 }
 
 // newDebugLogger demotes protoactor's logs to debug level. Connection changes are reported to the
 // Receiver instead.
 func newDebugLogger(log *slog.Logger) *slog.Logger {
-	return slog.New(debugHandler{log.Handler()})
+	return slog.New(debugHandler{Handler: log.Handler()})
 }
 
 // Start implements Transport.
@@ -146,20 +147,21 @@ func (r *GRPCTransport) Start(receiver Receiver) (err error) {
 		}
 	}()
 
-	for l := range numClasses {
-		if _, err := r.systems[l].Spawn(frameActorName, r.in[l]); err != nil {
+	for class := range numClasses {
+		if _, err := r.systems[class].Spawn(frameActorName, r.in[class]); err != nil {
 			return err
 		}
-		r.in[l].snapshotActor, err = r.systems[l].Spawn(snapshotActors[l].name, snapshotActor{r.in[l]})
+		snapshots := snapshotActor{in: r.in[class]}
+		r.in[class].snapshotActor, err = r.systems[class].Spawn(snapshotActors[class].name, snapshots)
 		if err != nil {
 			return err
 		}
 
-		r.remotes[l].Start()
-		r.listening[l] = true
+		r.remotes[class].Start()
+		r.listening[class] = true
 		// Subscribe after Start, so that protoactor removes a terminated endpoint before this
 		// handler triggers a reconnect.
-		r.systems[l].Protoactor().EventStream.Subscribe(func(event any) { r.handleEndpointEvent(l, event) })
+		r.systems[class].Protoactor().EventStream.Subscribe(func(event any) { r.handleEndpointEvent(class, event) })
 	}
 
 	r.resolveBoundAddresses()
@@ -175,7 +177,7 @@ func (r *GRPCTransport) startGoroutine(f func()) {
 }
 
 // handleEndpointEvent processes protoactor's connect and disconnect events.
-func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
+func (r *GRPCTransport) handleEndpointEvent(class trafficClass, event any) {
 	defer panics.Recover(componentName, r.options.Fatal)
 
 	select {
@@ -186,25 +188,25 @@ func (r *GRPCTransport) handleEndpointEvent(l trafficClass, event any) {
 
 	switch e := event.(type) {
 	case *remote.EndpointConnectedEvent:
-		r.conns[l].clearPendingPong(e.Address)
-		r.onConnectionChange(l, e.Address, true)
+		r.conns[class].clearPendingPong(e.Address)
+		r.onConnectionChange(class, e.Address, true)
 	case *remote.EndpointTerminatedEvent:
-		r.conns[l].clearPendingPong(e.Address)
-		r.onConnectionChange(l, e.Address, false)
+		r.conns[class].clearPendingPong(e.Address)
+		r.onConnectionChange(class, e.Address, false)
 	}
 }
 
-func (r *GRPCTransport) onConnectionChange(l trafficClass, address string, connected bool) {
+func (r *GRPCTransport) onConnectionChange(class trafficClass, address string, connected bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 
 	for _, p := range r.peers {
-		if p.addressFor(l) != address {
+		if p.addressFor(class) != address {
 			continue
 		}
 
 		switch {
-		case l == control:
+		case class == control:
 			p.connected.Store(connected)
 			p.lastProbe.Store(0)
 			if !connected {
@@ -236,10 +238,10 @@ func (r *GRPCTransport) monitorPeers() {
 			r.maybePing(p)
 		}
 
-		for l := range numClasses {
-			r.creds[l].closeUntrustedConns(r.startGoroutine)
-			for _, address := range r.conns[l].expiredDials(time.Now()) {
-				r.disconnect(l, address)
+		for class := range numClasses {
+			r.creds[class].closeUntrustedConns(r.startGoroutine)
+			for _, address := range r.conns[class].expiredDials(time.Now()) {
+				r.disconnect(class, address)
 			}
 		}
 
@@ -285,24 +287,25 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 	p.windows[control].init(r.options.Window / 4)
 	p.windows[bulk].init(r.options.Window)
 
-	for l := range numClasses {
+	for class := range numClasses {
 		var o actors.Actor = &outbound{
 			transport: r,
 			peer:      p,
-			class:     l,
-			pid:       actor.NewPID(p.addressFor(l), frameActorName),
+			class:     class,
+			pid:       actor.NewPID(p.addressFor(class), frameActorName),
 			batch:     newSingleFrameBatch(),
 		}
-		if l == bulk {
+		if class == bulk {
 			o = &bulkScheduler{Actor: o, sendToSelf: func(m any) { p.out[bulk].Send(m) }}
 		}
 
-		address, err := r.systems[l].Spawn(fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(l), r.spawned.Add(1)), o)
+		name := fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(class), r.spawned.Add(1))
+		address, err := r.systems[class].Spawn(name, o)
 		if err != nil {
 			r.options.Fatal(fmt.Errorf("transport: start outbound actor for node %d: %w", n, err))
 			return
 		}
-		p.out[l] = address
+		p.out[class] = address
 	}
 
 	r.mu.Lock()
@@ -337,17 +340,17 @@ func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
 		return
 	}
 
-	for l, out := range p.out {
-		out.Stop(func() { r.disconnectIfUnused(trafficClass(l), p.addressFor(trafficClass(l))) })
+	for class := range numClasses {
+		p.out[class].Stop(func() { r.disconnectIfUnused(class, p.addressFor(class)) })
 	}
 }
 
 // disconnectIfUnused closes the connection to address unless a peer uses it. It repeats after one
 // second in case a dial was about to start.
-func (r *GRPCTransport) disconnectIfUnused(l trafficClass, address string) {
+func (r *GRPCTransport) disconnectIfUnused(class trafficClass, address string) {
 	end := func() {
-		if r.peerAt(l, address) == nil {
-			r.conns[l].disconnect(address, func(bool) { r.terminateEndpoint(l, address) })
+		if r.peerAt(class, address) == nil {
+			r.conns[class].disconnect(address, func(bool) { r.terminateEndpoint(class, address) })
 		}
 	}
 
@@ -362,9 +365,9 @@ func (r *GRPCTransport) disconnectIfUnused(l trafficClass, address string) {
 }
 
 // peerAt returns a peer with the given address, or nil.
-func (r *GRPCTransport) peerAt(l trafficClass, address string) *peer {
+func (r *GRPCTransport) peerAt(class trafficClass, address string) *peer {
 	for _, p := range r.listPeers() {
-		if p.addressFor(l) == address {
+		if p.addressFor(class) == address {
 			return p
 		}
 	}
@@ -373,23 +376,23 @@ func (r *GRPCTransport) peerAt(l trafficClass, address string) *peer {
 
 // disconnect closes the connection or dial attempt to address and drops queued messages. Protoactor
 // reconnects on the next send.
-func (r *GRPCTransport) disconnect(l trafficClass, address string) {
+func (r *GRPCTransport) disconnect(class trafficClass, address string) {
 	select {
 	case <-r.stopping:
 		return
 	default:
 	}
 
-	r.conns[l].disconnect(address, func(established bool) {
+	r.conns[class].disconnect(address, func(established bool) {
 		if !established { // Otherwise protoactor detects the closed stream itself.
-			r.terminateEndpoint(l, address)
+			r.terminateEndpoint(class, address)
 		}
 	})
 }
 
 // terminateEndpoint removes protoactor's endpoint for address.
-func (r *GRPCTransport) terminateEndpoint(l trafficClass, address string) {
-	r.systems[l].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
+func (r *GRPCTransport) terminateEndpoint(class trafficClass, address string) {
+	r.systems[class].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
 }
 
 // Up implements Transport.
@@ -417,11 +420,11 @@ func (r *GRPCTransport) shutdown() {
 	r.done.Wait()
 	r.calls.close()
 
-	for l := range numClasses {
-		r.conns[l].close()
-		if r.listening[l] {
-			r.remotes[l].Shutdown(false)
+	for class := range numClasses {
+		r.conns[class].close()
+		if r.listening[class] {
+			r.remotes[class].Shutdown(false)
 		}
-		r.systems[l].Shutdown()
+		r.systems[class].Shutdown()
 	}
 }

@@ -94,8 +94,9 @@ func (s *filteredStream) RecvMsg(m any) error {
 			s.guard.in.receiveFrame(e.MessageData)
 			continue
 		}
-		if sender, ok := snapshotSender(s.guard.in.class, batch, e); ok &&
-			(!authenticated || identity.Matches(identity.Cluster, sender)) {
+
+		sender, isSnapshot := snapshotSender(s.guard.in.class, batch, e)
+		if isSnapshot && (!authenticated || identity.Matches(identity.Cluster, sender)) {
 			allowed = append(allowed, e)
 			continue
 		}
@@ -105,15 +106,21 @@ func (s *filteredStream) RecvMsg(m any) error {
 	if dropped > 0 {
 		s.guard.log.Warn("dropped disallowed peer messages", "address", remoteAddress(s.Context()), "messages", dropped)
 	}
-	batch.Envelopes, s.delivering = allowed, len(allowed) > 0
+	batch.Envelopes = allowed
+	s.delivering = len(allowed) > 0
 	return nil
 }
 
 // isValidEnvelope reports whether e is a one-way protobuf message with in-range type and target
 // indexes.
 func isValidEnvelope(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
-	return e != nil && e.SerializerId == 0 && e.Sender == 0 && e.MessageHeader == nil && e.TargetRequestId == 0 &&
-		uint(e.TypeId) < uint(len(b.TypeNames)) && uint(e.Target) < uint(len(b.Targets))
+	if e == nil || e.SerializerId != 0 || e.MessageHeader != nil {
+		return false
+	}
+
+	isOneWay := e.Sender == 0 && e.TargetRequestId == 0
+	inRange := uint(e.TypeId) < uint(len(b.TypeNames)) && uint(e.Target) < uint(len(b.Targets))
+	return isOneWay && inRange
 }
 
 func isFrame(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
@@ -122,8 +129,8 @@ func isFrame(b *remote.MessageBatch, e *remote.MessageEnvelope) bool {
 
 // snapshotSender returns the node ID that a snapshot message claims as its sender. It returns false
 // if the traffic class's allowlist excludes the envelope or the header is invalid.
-func snapshotSender(l trafficClass, b *remote.MessageBatch, e *remote.MessageEnvelope) (metadata.NodeID, bool) {
-	allowed := snapshotActors[l]
+func snapshotSender(class trafficClass, b *remote.MessageBatch, e *remote.MessageEnvelope) (metadata.NodeID, bool) {
+	allowed := snapshotActors[class]
 	if !isValidEnvelope(b, e) || b.Targets[e.Target] != allowed.name ||
 		!slices.Contains(allowed.types, b.TypeNames[e.TypeId]) {
 		return 0, false

@@ -18,7 +18,11 @@ import (
 // isEncodedHeartbeat reports whether b starts with a heartbeat or heartbeat response type field.
 // Other valid encodings use the regular decoding path.
 func isEncodedHeartbeat(b []byte) bool {
-	return len(b) >= 2 && b[0] == 1<<3 && (b[1] == byte(raftpb.MsgHeartbeat) || b[1] == byte(raftpb.MsgHeartbeatResp))
+	const typeTag = messageKind << 3 // the wire type of a varint is 0
+	if len(b) < 2 || b[0] != typeTag {
+		return false
+	}
+	return b[1] == byte(raftpb.MsgHeartbeat) || b[1] == byte(raftpb.MsgHeartbeatResp)
 }
 
 var errInvalidHeartbeat = errors.New(
@@ -37,12 +41,14 @@ func (m *RaftMessage) Decode() error {
 	}
 
 	t := heartbeat.GetType()
-	if t != raftpb.MsgHeartbeat && t != raftpb.MsgHeartbeatResp || len(heartbeat.GetEntries()) > 0 ||
-		raft.IsLocalMsgTarget(heartbeat.GetFrom()) || raft.IsLocalMsgTarget(heartbeat.GetTo()) {
+	isHeartbeat := t == raftpb.MsgHeartbeat || t == raftpb.MsgHeartbeatResp
+	hasLocalAddress := raft.IsLocalMsgTarget(heartbeat.GetFrom()) || raft.IsLocalMsgTarget(heartbeat.GetTo())
+	if !isHeartbeat || hasLocalAddress || len(heartbeat.GetEntries()) > 0 {
 		return errInvalidHeartbeat
 	}
 
-	m.Message, m.Wire = heartbeat, nil
+	m.Message = heartbeat
+	m.Wire = nil
 	return nil
 }
 

@@ -38,14 +38,14 @@ func (i *inbound) receiveStateFor(n metadata.NodeID, p *peer) *receiveState {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	a := i.from[n]
-	if a == nil {
-		a = &receiveState{}
+	state := i.from[n]
+	if state == nil {
+		state = &receiveState{}
 		if p != nil {
-			i.from[n] = a
+			i.from[n] = state
 		}
 	}
-	return a
+	return state
 }
 
 // HandleBatch implements actors.Actor.
@@ -80,15 +80,18 @@ func (i *inbound) dispatchFrame(b []byte) error {
 		r.rejectVersion(f, b[0])
 		return nil
 	}
-	if f.to != r.options.Self && !(f.to == anyNode && f.kind == frameRequest) {
+	isForAnyNode := f.to == anyNode && f.kind == frameRequest // see CallAddress
+	if f.to != r.options.Self && !isForAnyNode {
 		return nil // addressed to a previous owner of this address
 	}
 
 	p := r.peer(f.from)
-	if p != nil && f.class == control && p.observeControlFrame(f) {
-		r.wakeMonitor()
-	}
 	if p != nil {
+		if f.class == control {
+			if changed := p.observeControlFrame(f); changed {
+				r.wakeMonitor()
+			}
+		}
 		p.metrics.recordReceived(f.class, len(b))
 	}
 
@@ -127,33 +130,33 @@ func (r *GRPCTransport) rejectVersion(f frame, version byte) {
 
 // handleOrderedFrame handles the frame kinds that require serial delivery.
 func (i *inbound) handleOrderedFrame(p *peer, f frame) error {
-	a := i.receiveStateFor(f.from, p)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	state := i.receiveStateFor(f.from, p)
+	state.mu.Lock()
+	defer state.mu.Unlock()
 
 	switch f.kind {
 	case frameTraces:
-		return a.handleTraceFrame(f)
+		return state.handleTraceFrame(f)
 	case frameRaft:
-		return i.handleRaftFrame(p, a, f)
+		return i.handleRaftFrame(p, state, f)
 	}
-	return i.handleNotification(p, a, f)
+	return i.handleNotification(p, state, f)
 }
 
 // handleRaftFrame decodes Raft messages and delivers them to the Receiver.
-func (i *inbound) handleRaftFrame(p *peer, a *receiveState, f frame) error {
-	messages, err := parseRaft(a.messages[:0], f.body)
+func (i *inbound) handleRaftFrame(p *peer, state *receiveState, f frame) error {
+	messages, err := parseRaft(state.messages[:0], f.body)
 	if err != nil {
 		return err
 	}
-	defer a.recycleMessages(messages)
+	defer state.recycleMessages(messages)
 
-	a.attachTraces(messages)
+	state.attachTraces(messages)
 	n := 0
 	for _, m := range messages {
 		n += estimateMessageBytes(m.Message)
 	}
-	i.deliverAndCredit(p, a, f, n, func() { i.transport.receiver.HandleRaft(f.from, messages) })
+	i.deliverAndCredit(p, state, f, n, func() { i.transport.receiver.HandleRaft(f.from, messages) })
 	return nil
 }
 
@@ -170,13 +173,14 @@ func (s *receiveState) recycleMessages(messages []RaftMessage) {
 }
 
 // handleNotification delivers a one-way message.
-func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
+func (i *inbound) handleNotification(p *peer, state *receiveState, f frame) error {
 	kind, body, err := shortString(f.body)
 	if err != nil {
 		return err
 	}
 
-	i.deliverAndCredit(p, a, f, notification{kind, body}.windowBytes(), func() {
+	size := notification{kind: kind, body: body}.windowBytes()
+	i.deliverAndCredit(p, state, f, size, func() {
 		i.transport.receiver.HandleNotification(f.from, kind, body)
 	})
 	return nil
@@ -184,36 +188,44 @@ func (i *inbound) handleNotification(p *peer, a *receiveState, f frame) error {
 
 // deliverAndCredit calls deliver and grants n bytes of flow control credit. It drops frames from an
 // old session, whose contents were already resent or abandoned.
-func (i *inbound) deliverAndCredit(p *peer, a *receiveState, f frame, n int, deliver func()) {
+func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int, deliver func()) {
 	if p == nil {
 		deliver()
 		return
 	}
 
-	if a.window == nil {
-		a.window = &receiveWindow{session: f.session}
+	if state.window == nil {
+		state.window = &receiveWindow{session: f.session}
 	}
-	if !a.window.acceptSession(f.session) {
+	if !state.window.acceptSession(f.session) {
 		return
 	}
 
 	deliver()
-	if !a.window.addReceived(n) {
+	if !state.window.addReceived(n) {
 		return
 	}
 
-	c := i.transport.newFrame(frameCredit, f.class, f.from)
-	c.session = f.session
-	b := binary.BigEndian.AppendUint64(c.newBuffer(16), f.session)
-	p.out[control].Send(binary.BigEndian.AppendUint64(b, uint64(a.window.received)))
+	credit := i.transport.newFrame(frameCredit, f.class, f.from)
+	credit.session = f.session
+	b := credit.newBuffer(creditBodyBytes)
+	b = binary.BigEndian.AppendUint64(b, f.session)
+	b = binary.BigEndian.AppendUint64(b, uint64(state.window.received))
+	p.out[control].Send(b)
 }
 
+// creditBodyBytes is the body size of a credit frame: the session and the received bytes.
+const creditBodyBytes = 16
+
 func handleCredit(p *peer, f frame) error {
-	if len(f.body) != 16 {
+	if len(f.body) != creditBodyBytes {
 		return errFrame
 	}
+
 	if p != nil {
-		p.windows[f.class].applyCredit(binary.BigEndian.Uint64(f.body), int64(binary.BigEndian.Uint64(f.body[8:])))
+		session := binary.BigEndian.Uint64(f.body)
+		received := int64(binary.BigEndian.Uint64(f.body[8:]))
+		p.windows[f.class].applyCredit(session, received)
 	}
 	return nil
 }

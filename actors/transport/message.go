@@ -44,7 +44,7 @@ func registerMessageType() messageType {
 		panic(err)
 	}
 
-	t := messageType{file.Messages().Get(0)}
+	t := messageType{descriptor: file.Messages().Get(0)}
 	if err := protoregistry.GlobalTypes.RegisterMessage(t); err != nil {
 		panic(err)
 	}

@@ -42,13 +42,16 @@ func NewNetwork() *Network {
 // NewTransport returns a transport for node self. Any previous transport for that node must be
 // stopped before the new transport starts. fatal receives any panic of the Receiver.
 func (n *Network) NewTransport(self metadata.NodeID, fatal func(error)) Transport {
-	l := &memoryTransport{
-		network: n, self: self, fatal: fatal,
-		peers: make(map[metadata.NodeID]bool),
-		wake:  make(chan struct{}, 1), stopping: make(chan struct{}),
+	t := &memoryTransport{
+		network:  n,
+		self:     self,
+		fatal:    fatal,
+		peers:    make(map[metadata.NodeID]bool),
+		wake:     make(chan struct{}, 1),
+		stopping: make(chan struct{}),
 	}
-	l.calls.init()
-	return l
+	t.calls.init()
+	return t
 }
 
 // Cut drops all messages from one node to another. Both nodes immediately see the connection as
@@ -64,7 +67,8 @@ func (n *Network) Isolate(node metadata.NodeID) {
 	defer n.mu.Unlock()
 
 	for other := range n.nodes {
-		n.cuts[route{node, other}], n.cuts[route{other, node}] = true, true
+		n.cuts[route{from: node, to: other}] = true
+		n.cuts[route{from: other, to: node}] = true
 	}
 	n.updateConnectivityLocked()
 }
@@ -80,24 +84,25 @@ func (n *Network) Rejoin(node metadata.NodeID) {
 func (n *Network) setCut(from, to metadata.NodeID, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cuts[route{from, to}] = on
+	n.cuts[route{from: from, to: to}] = on
 	n.updateConnectivityLocked()
 }
 
 // updateConnectivityLocked notifies nodes of changed peer connections. The caller must hold n.mu.
 func (n *Network) updateConnectivityLocked() {
-	for _, l := range n.nodes {
-		for peer, wasUp := range l.peers {
-			up := n.nodes[peer] != nil && !n.cuts[route{l.self, peer}] && !n.cuts[route{peer, l.self}]
+	for _, t := range n.nodes {
+		for peer, wasUp := range t.peers {
+			isCut := n.cuts[route{from: t.self, to: peer}] || n.cuts[route{from: peer, to: t.self}]
+			up := n.nodes[peer] != nil && !isCut
 			if up == wasUp {
 				continue
 			}
 
-			l.peers[peer] = up
+			t.peers[peer] = up
 			if !up {
-				l.calls.failCallsTo(peer)
+				t.calls.failCallsTo(peer)
 			}
-			l.enqueueLocked(func() { l.receiver.OnPeerStateChange(peer, up) })
+			t.enqueueLocked(func() { t.receiver.OnPeerStateChange(peer, up) })
 		}
 	}
 }
@@ -108,11 +113,13 @@ func (n *Network) routeMessage(from, to metadata.NodeID, deliver func(*memoryTra
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	l := n.nodes[to]
-	if l == nil || n.cuts[route{from, to}] {
+	w := route{from: from, to: to}
+	target := n.nodes[to]
+	if target == nil || n.cuts[w] {
 		return false
 	}
-	n.deliverLocked(route{from, to}, l, func() { deliver(l) })
+
+	n.deliverLocked(w, target, func() { deliver(target) })
 	return true
 }
 

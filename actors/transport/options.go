@@ -61,12 +61,12 @@ func newRemoteConfig(
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
 	}
-	number, err := strconv.Atoi(port)
+	portNumber, err := strconv.Atoi(port)
 	if err != nil {
 		return nil, fmt.Errorf("listen address %q: %w", listen, err)
 	}
 
-	if number == 0 {
+	if portNumber == 0 {
 		advertised = "" // protoactor then reports the bound address
 	}
 	if strings.Contains(host, ":") {
@@ -104,7 +104,7 @@ func newRemoteConfig(
 	}
 	serve = append(serve, serverBufferOptions(window)...)
 
-	return remote.Configure(host, number,
+	return remote.Configure(host, portNumber,
 		remote.WithAdvertisedHost(advertised),
 		remote.WithDialOptions(dial...),
 		remote.WithServerOptions(serve...),

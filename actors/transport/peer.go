@@ -65,11 +65,12 @@ func (p *peer) observeControlFrame(f frame) bool {
 		p.lost.Store(true) // the peer restarted, even if no disconnect was observed
 		return true
 	}
-	return !p.confirmed.Swap(true)
+	wasConfirmed := p.confirmed.Swap(true)
+	return !wasConfirmed
 }
 
-func (p *peer) addressFor(l trafficClass) string {
-	if l == bulk {
+func (p *peer) addressFor(class trafficClass) string {
+	if class == bulk {
 		return p.address.Bulk
 	}
 	return p.address.Control
@@ -88,20 +89,20 @@ type outbound struct {
 
 // HandleBatch implements actors.Actor.
 func (o *outbound) HandleBatch(messages []any) {
-	p := frameBuilder{o: o}
+	builder := frameBuilder{o: o}
 	for i, m := range messages {
 		switch m := m.(type) {
 		case RaftMessage:
-			p.add(m, messages[i:])
+			builder.add(m, messages[i:])
 		case []RaftMessage:
 			for _, heartbeat := range m {
-				p.add(heartbeat, messages[i:])
+				builder.add(heartbeat, messages[i:])
 			}
 		case notification:
-			p.flush() // preserve send order
+			builder.flush() // preserve send order
 			o.send(o.encodeNotification(m))
 		case snapshotpb.Message:
-			p.flush()
+			builder.flush()
 			o.sendToSnapshotActor(m)
 		case []byte:
 			o.send(m)
@@ -109,7 +110,7 @@ func (o *outbound) HandleBatch(messages []any) {
 			o.sendRequest(m)
 		}
 	}
-	p.flush()
+	builder.flush()
 }
 
 // frameBuilder accumulates a Raft frame and its preceding trace frame.
@@ -121,8 +122,8 @@ type frameBuilder struct {
 // add appends m. remaining starts with m and is used to size a new buffer. A large message gets its
 // own frame, so that the receiver need not copy its entries.
 func (b *frameBuilder) add(m RaftMessage, remaining []any) {
-	n := m.windowBytes()
-	if n >= largeMessage {
+	isLarge := m.windowBytes() >= largeMessage
+	if isLarge {
 		b.flush()
 		remaining = remaining[:1]
 	}
@@ -143,7 +144,7 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 	}
 	b.b = next
 
-	if n >= largeMessage || len(b.b) >= frameTarget {
+	if isLarge || len(b.b) >= frameTarget {
 		b.flush()
 	}
 }
@@ -152,7 +153,8 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 func (b *frameBuilder) flush() {
 	if b.b != nil {
 		b.o.sendWithTraces(b.traces, b.b)
-		b.b, b.traces = nil, nil
+		b.b = nil
+		b.traces = nil
 	}
 }
 
@@ -196,14 +198,19 @@ func (o *outbound) encodeNotification(t notification) []byte {
 	f.session = o.peer.windows[o.class].currentSession()
 
 	b := f.newBuffer(1 + len(t.kind) + len(t.body))
-	b = append(append(b, byte(len(t.kind))), t.kind...)
+	b = appendShortString(b, t.kind)
 	return append(b, t.body...)
 }
 
 // Notify implements Transport.
 func (r *GRPCTransport) Notify(to metadata.NodeID, kind string, body []byte) {
-	p, n := r.peer(to), notification{kind, body}
-	if p != nil && p.up.Load() && p.windows[control].tryAcquire(n.windowBytes()) {
+	p := r.peer(to)
+	if p == nil || !p.up.Load() {
+		return
+	}
+
+	n := notification{kind: kind, body: body}
+	if p.windows[control].tryAcquire(n.windowBytes()) {
 		p.out[control].Send(n)
 	}
 }
@@ -218,7 +225,10 @@ func (o *outbound) send(frame []byte) {
 
 // sendRequest sends an RPC request unless its context is done.
 func (o *outbound) sendRequest(m *message) {
-	if m.callerCtx.Err() == nil && !o.trySendDirect(m.frame) {
+	if m.callerCtx.Err() != nil {
+		return
+	}
+	if !o.trySendDirect(m.frame) {
 		o.sendViaProtoactor(m)
 	}
 }
@@ -276,34 +286,38 @@ func (s *singleFrameBatch) withFrame(frame []byte) *remote.RemoteMessage {
 }
 
 // newFrame returns a frame header addressed to a node.
-func (r *GRPCTransport) newFrame(k frameKind, l trafficClass, to metadata.NodeID) *frame {
-	return &frame{kind: k, class: l, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
+func (r *GRPCTransport) newFrame(kind frameKind, class trafficClass, to metadata.NodeID) *frame {
+	return &frame{kind: kind, class: class, from: r.options.Self, to: to, incarnation: r.options.Incarnation}
 }
 
 // Send implements Transport.
 func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 	p := r.peer(to)
-	l := trafficClassOf(m.Message)
-	if p == nil || !p.up.Load() || !p.windows[l].tryAcquire(estimateMessageBytes(m.Message)) {
+	class := trafficClassOf(m.Message)
+	size := estimateMessageBytes(m.Message)
+	recipient := storage.ReplicaID(m.Message.GetTo())
+
+	isUp := p != nil && p.up.Load()
+	if !isUp || !p.windows[class].tryAcquire(size) {
 		if p != nil {
-			p.metrics.classes[l].dropped.Add(1)
+			p.metrics.classes[class].dropped.Add(1)
 		}
-		if n := estimateMessageBytes(m.Message); n > maxFrameBytes {
+		if size > maxFrameBytes {
 			r.log.Error("dropping oversized Raft message; replica cannot catch up", "raft_group", m.RaftGroup, "to", to,
-				"type", m.Message.GetType().String(), "bytes", n, "limit", maxFrameBytes)
+				"type", m.Message.GetType().String(), "bytes", size, "limit", maxFrameBytes)
 		}
-		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
+		r.receiver.Unreachable(m.RaftGroup, recipient)
 		return
 	}
 
 	if m.Message.GetType() == raftpb.MsgSnap {
 		p.mu.Lock()
-		p.snapshots[snapshotKey{m.RaftGroup, storage.ReplicaID(m.Message.GetTo())}] = struct{}{}
+		p.snapshots[snapshotKey{raftGroup: m.RaftGroup, to: recipient}] = struct{}{}
 		p.mu.Unlock()
-		p.out[l].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
+		p.out[class].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
 		return
 	}
-	p.out[l].Send(m)
+	p.out[class].Send(m)
 }
 
 // resetBulk starts a new bulk session and reports the previous session's snapshots as undelivered.
@@ -341,21 +355,22 @@ func (r *GRPCTransport) maybePing(p *peer) {
 
 	f := r.newFrame(framePing, control, p.id)
 	f.session = r.bootID
-	p.out[control].Send(append(f.newBuffer(len(r.advertised.Control)), r.advertised.Control...))
+	b := f.newBuffer(len(r.advertised.Control))
+	p.out[control].Send(append(b, r.advertised.Control...))
 }
 
 // updatePeerState marks a connection up or down. On a change it resets the windows and notifies the
 // Receiver.
 func (r *GRPCTransport) updatePeerState(p *peer) {
 	redial := p.mustRedial.Swap(false)
-	up := !p.lost.Swap(false) && !redial
-	if up {
-		up = p.confirmed.Load()
-	} else {
+	lost := p.lost.Swap(false)
+	if lost || redial {
 		p.confirmed.Store(false)
 	}
+	up := !lost && !redial && p.confirmed.Load()
 
-	if p.up.Swap(up) == up {
+	wasUp := p.up.Swap(up)
+	if wasUp == up {
 		return
 	}
 
@@ -367,8 +382,8 @@ func (r *GRPCTransport) updatePeerState(p *peer) {
 	r.receiver.OnPeerStateChange(p.id, up)
 
 	if redial {
-		for l := range numClasses {
-			r.disconnect(l, p.addressFor(l))
+		for class := range numClasses {
+			r.disconnect(class, p.addressFor(class))
 		}
 	}
 }

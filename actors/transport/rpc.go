@@ -49,7 +49,7 @@ func (t *callTable) registerCall(to metadata.NodeID) (uint64, chan callResult, e
 
 	t.lastID++
 	ch := make(chan callResult, 1)
-	t.pending[t.lastID] = pendingCall{to, ch}
+	t.pending[t.lastID] = pendingCall{to: to, result: ch}
 	return t.lastID, ch, nil
 }
 
@@ -68,15 +68,15 @@ func (t *callTable) handleResponse(from metadata.NodeID, b []byte) error {
 
 	got := callResult{body: b[9:]}
 	if b[8] != 0 {
-		got = callResult{err: &RemoteError{string(b[9:])}}
+		got = callResult{err: &RemoteError{Text: string(b[9:])}}
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	id := binary.BigEndian.Uint64(b)
-	if w, ok := t.pending[id]; ok && (w.to == from || w.to == anyNode) {
+	if call, ok := t.pending[id]; ok && (call.to == from || call.to == anyNode) {
 		delete(t.pending, id)
-		w.result <- got
+		call.result <- got
 	}
 	return nil
 }
@@ -85,10 +85,10 @@ func (t *callTable) handleResponse(from metadata.NodeID, b []byte) error {
 func (t *callTable) failCallsTo(to metadata.NodeID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, w := range t.pending {
-		if w.to == to {
+	for id, call := range t.pending {
+		if call.to == to {
 			delete(t.pending, id)
-			w.result <- callResult{
+			call.result <- callResult{
 				err: fmt.Errorf(
 					"transport: connection to node %d lost before it responded; the request may have been executed",
 					to),
@@ -102,9 +102,9 @@ func (t *callTable) close() {
 	defer t.mu.Unlock()
 
 	t.closed = true
-	for id, w := range t.pending {
+	for id, call := range t.pending {
 		delete(t.pending, id)
-		w.result <- callResult{err: ErrStopped}
+		call.result <- callResult{err: ErrStopped}
 	}
 }
 
@@ -138,10 +138,16 @@ func (r *GRPCTransport) callPeer(ctx context.Context, p *peer, kind string, body
 		return nil, errUnreachable(to)
 	}
 
-	b := r.newFrame(frameRequest, control, to).newBuffer(len(body) + 64)
-	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
+	b := r.encodeRequest(to, id, kind, body)
 	p.out[control].Send(&message{frame: b, callerCtx: ctx})
 	return awaitResponse(ctx, to, kind, ch)
+}
+
+// encodeRequest returns the frame of an RPC request whose response is sent to this node.
+func (r *GRPCTransport) encodeRequest(to metadata.NodeID, id uint64, kind string, body []byte) []byte {
+	request := rpcRequest{id: id, kind: kind, replyAddress: r.advertised.Control, body: body}
+	b := r.newFrame(frameRequest, control, to).newBuffer(len(body) + 64)
+	return request.appendTo(b)
 }
 
 // anyNode is the destination of an RPC to an address with an unknown node ID.
@@ -159,8 +165,7 @@ func (r *GRPCTransport) CallAddress(ctx context.Context, address, kind string, b
 	}
 	defer r.calls.removeCall(id)
 
-	b := r.newFrame(frameRequest, control, anyNode).newBuffer(len(body) + 64)
-	b = rpcRequest{id, kind, r.advertised.Control, body}.appendTo(b)
+	b := r.encodeRequest(anyNode, id, kind, body)
 	r.sendTo(address, &message{frame: b, callerCtx: ctx})
 
 	select {

@@ -29,7 +29,8 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 		}
 	}
 
-	for before := s.queue.Bytes(); s.queue.Len() > 0 && before-s.queue.Bytes() < frameTarget; {
+	bytesBefore := s.queue.Bytes()
+	for s.queue.Len() > 0 && bytesBefore-s.queue.Bytes() < frameTarget {
 		s.batch = append(s.batch, s.queue.Pop())
 	}
 

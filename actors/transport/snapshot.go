@@ -19,8 +19,8 @@ var snapshotActors = [numClasses]struct {
 	name  string
 	types []string
 }{
-	control: {"snapshot-source", []string{"troupe.snapshot.v1.ChunkRequest"}},
-	bulk:    {"snapshot-receiver", []string{"troupe.snapshot.v1.Offer", "troupe.snapshot.v1.Chunk"}},
+	control: {name: "snapshot-source", types: []string{"troupe.snapshot.v1.ChunkRequest"}},
+	bulk:    {name: "snapshot-receiver", types: []string{"troupe.snapshot.v1.Offer", "troupe.snapshot.v1.Chunk"}},
 }
 
 // RequestChunks implements Transport.
@@ -38,11 +38,11 @@ func (r *GRPCTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 
 // enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
 // the window is full. The window also bounds protoactor's send queue, which has no limit.
-func (p *peer) enqueueSnapshotMessage(l trafficClass, m snapshotpb.Message) bool {
-	if !p.up.Load() || !p.windows[l].tryAcquire(snapshotWeight(m)) {
+func (p *peer) enqueueSnapshotMessage(class trafficClass, m snapshotpb.Message) bool {
+	if !p.up.Load() || !p.windows[class].tryAcquire(snapshotWeight(m)) {
 		return false
 	}
-	p.out[l].Send(m)
+	p.out[class].Send(m)
 	return true
 }
 
@@ -62,7 +62,8 @@ func snapshotWeight(m snapshotpb.Message) int {
 // Later frames can overtake m, because they bypass protoactor's endpoint writer.
 func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
 	h := m.GetHeader()
-	h.FromNode, h.ToNode = int32(o.transport.options.Self), int32(o.peer.id)
+	h.FromNode = int32(o.transport.options.Self)
+	h.ToNode = int32(o.peer.id)
 	h.Session = o.peer.windows[o.class].currentSession()
 
 	o.peer.metrics.recordSent(o.class, proto.Size(m))
@@ -98,7 +99,8 @@ func (s snapshotActor) receive(m snapshotpb.Message) {
 	// The actor must survive to release pending barriers.
 	defer panics.Recover(componentName, s.in.transport.options.Fatal)
 
-	r, h := s.in.transport, m.GetHeader()
+	r := s.in.transport
+	h := m.GetHeader()
 	if metadata.NodeID(h.GetToNode()) != r.options.Self {
 		return // The recipient is a previous owner of this address.
 	}
@@ -109,17 +111,17 @@ func (s snapshotActor) receive(m snapshotpb.Message) {
 		p.metrics.recordReceived(s.in.class, proto.Size(m))
 	}
 
-	a := s.in.receiveStateFor(from, p)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	state := s.in.receiveStateFor(from, p)
+	state.mu.Lock()
+	defer state.mu.Unlock()
 
 	// Invalid messages are credited too; otherwise each would shrink the sender's window.
-	s.in.deliverAndCredit(p, a, frame{class: s.in.class, from: from, session: h.GetSession()},
-		snapshotWeight(m), func() {
-			if err := s.deliver(p, from, m); err != nil {
-				r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
-			}
-		})
+	f := frame{class: s.in.class, from: from, session: h.GetSession()}
+	s.in.deliverAndCredit(p, state, f, snapshotWeight(m), func() {
+		if err := s.deliver(p, from, m); err != nil {
+			r.log.Warn("dropped invalid snapshot message", "peer", from, "error", err)
+		}
+	})
 }
 
 func (s snapshotActor) deliver(p *peer, from metadata.NodeID, m snapshotpb.Message) error {

@@ -76,14 +76,14 @@ type rpcMetrics struct {
 	failed   atomic.Uint64
 }
 
-func (m *peerMetrics) recordSent(l trafficClass, bytes int) {
-	m.classes[l].framesOut.Add(1)
-	m.classes[l].bytesOut.Add(uint64(bytes))
+func (m *peerMetrics) recordSent(class trafficClass, bytes int) {
+	m.classes[class].framesOut.Add(1)
+	m.classes[class].bytesOut.Add(uint64(bytes))
 }
 
-func (m *peerMetrics) recordReceived(l trafficClass, bytes int) {
-	m.classes[l].framesIn.Add(1)
-	m.classes[l].bytesIn.Add(uint64(bytes))
+func (m *peerMetrics) recordReceived(class trafficClass, bytes int) {
+	m.classes[class].framesIn.Add(1)
+	m.classes[class].bytesIn.Add(uint64(bytes))
 }
 
 // recordRPC records the latency and outcome of an RPC started at begin.
@@ -127,26 +127,30 @@ func (r *GRPCTransport) RejectedConnections() (n uint64) {
 
 func (p *peer) collectStats() PeerStats {
 	out := PeerStats{Peer: p.id, Up: p.up.Load()}
-	for l := range numClasses {
-		m := &p.metrics.classes[l]
-		out.Classes[l] = ClassStats{
-			Name:           classNames[l],
+	for class := range numClasses {
+		m := &p.metrics.classes[class]
+		out.Classes[class] = ClassStats{
+			Name:           classNames[class],
 			FramesSent:     m.framesOut.Load(),
 			BytesSent:      m.bytesOut.Load(),
 			FramesReceived: m.framesIn.Load(),
 			BytesReceived:  m.bytesIn.Load(),
 			Dropped:        m.dropped.Load(),
-			InFlightBytes:  p.windows[l].inFlightBytes(),
+			InFlightBytes:  p.windows[class].inFlightBytes(),
 		}
 	}
 
 	for t, typeName := range snapshotTypeNames {
-		out.Snapshots = append(out.Snapshots, SnapshotStats{typeName, p.metrics.snapshots[t].Load()})
+		out.Snapshots = append(out.Snapshots, SnapshotStats{Type: typeName, Received: p.metrics.snapshots[t].Load()})
 	}
 
 	p.metrics.rpcs.Range(func(k, v any) bool {
-		a := v.(*rpcMetrics)
-		out.RPCs = append(out.RPCs, RPCStats{k.(string), a.duration.Read(), a.failed.Load()})
+		metrics := v.(*rpcMetrics)
+		out.RPCs = append(out.RPCs, RPCStats{
+			Kind:    k.(string),
+			Latency: metrics.duration.Read(),
+			Failed:  metrics.failed.Load(),
+		})
 		return true
 	})
 	slices.SortFunc(out.RPCs, func(a, b RPCStats) int { return cmp.Compare(a.Kind, b.Kind) })

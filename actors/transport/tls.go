@@ -162,12 +162,12 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 		return certs.Member{}, errors.New("the peer has no certificate")
 	}
 
-	rest := make([][]byte, 0, len(chain)-1)
+	intermediates := make([][]byte, 0, len(chain)-1)
 	for _, c := range chain[1:] {
-		rest = append(rest, c.Raw)
+		intermediates = append(intermediates, c.Raw)
 	}
-	now := pc.security.Identity.Get()
-	if err := verifyChain(chain[0], rest, now.Authorities); err != nil {
+	identity := pc.security.Identity.Get()
+	if err := verifyChain(chain[0], intermediates, identity.Authorities); err != nil {
 		return certs.Member{}, err
 	}
 
@@ -175,7 +175,7 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 	if err != nil {
 		return m, err
 	}
-	own, err := certs.MemberOf(now.Leaf())
+	own, err := certs.MemberOf(identity.Leaf())
 	if err == nil && m.Cluster != own.Cluster {
 		err = fmt.Errorf("peer belongs to cluster %q, expected %q", m.Cluster, own.Cluster)
 	}
@@ -214,32 +214,36 @@ func (pc *peerCredentials) ClientHandshake(
 		return nil, nil, err
 	}
 
-	p, m, err := pc.registerConn(conn)
+	authenticated, member, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	is := func(n metadata.NodeID) bool { return m.Matches(m.Cluster, n) }
-	if expected := pc.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, is) {
+	isPeer := func(n metadata.NodeID) bool { return member.Matches(member.Cluster, n) }
+	if expected := pc.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, isPeer) {
 		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d",
-			expected[0], m.Node)
+			expected[0], member.Node)
 		pc.recordRejection("outgoing peer TLS handshake failed", address, err)
-		_ = p.Close() // return the original error
+		_ = authenticated.Close() // return the original error
 		return nil, nil, err
 	}
-	return p, m, nil
+	return authenticated, member, nil
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	from, scheduled := raw.RemoteAddr().String(), pc.handshakes.WrapHandshake(raw)
+	from := raw.RemoteAddr().String()
+	scheduled := pc.handshakes.WrapHandshake(raw)
 	defer scheduled.End()
-	// gRPC's deadline does not interrupt the scheduler wait
-	defer time.AfterFunc(handshakeTimeout, scheduled.End).Stop()
+
+	// gRPC's deadline does not interrupt the wait for the scheduler.
+	timeout := time.AfterFunc(handshakeTimeout, scheduled.End)
+	defer timeout.Stop()
 	raw = scheduled
 
-	if out, full := pc.unauthenticated.Add(raw, preauth.AddressOf(raw)); full {
-		_ = out.Close() // evicted by the limiter
+	evicted, full := pc.unauthenticated.Add(raw, preauth.AddressOf(raw))
+	if full {
+		_ = evicted.Close()
 	}
 	defer pc.unauthenticated.Remove(raw)
 
@@ -264,11 +268,11 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		return nil, nil, err
 	}
 
-	p, m, err := pc.registerConn(conn)
+	authenticated, member, err := pc.registerConn(conn)
 	if err != nil {
 		return nil, nil, err
 	}
-	return p, m, nil
+	return authenticated, member, nil
 }
 
 // registerConn authenticates the peer of c and tracks the connection for revalidation. It closes c
@@ -287,10 +291,11 @@ func (pc *peerCredentials) registerConn(c *tls.Conn) (*authenticatedConn, peerAu
 	pc.mu.Unlock()
 
 	return p, peerAuthInfo{
-		credentials.TLSInfo{
+		TLSInfo: credentials.TLSInfo{
 			State:          state,
 			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
-		}, m,
+		},
+		Member: m,
 	}, nil
 }
 
@@ -301,17 +306,17 @@ func (pc *peerCredentials) closeUntrustedConns(spawn func(func())) {
 		return
 	}
 
-	now := pc.security.Identity.Get()
+	identity := pc.security.Identity.Get()
 	pc.mu.Lock()
 	var untrusted []*authenticatedConn
-	if now != pc.checkedIdentity {
+	if identity != pc.checkedIdentity {
 		for p := range pc.open {
 			if _, err := pc.authenticatePeer(p.chain); err != nil {
 				untrusted = append(untrusted, p)
 			}
 		}
 	}
-	pc.checkedIdentity = now
+	pc.checkedIdentity = identity
 	pc.mu.Unlock()
 
 	for _, p := range untrusted {
@@ -325,8 +330,13 @@ func (pc *peerCredentials) closeUntrustedConns(spawn func(func())) {
 // rejected peers retry.
 func (pc *peerCredentials) recordRejection(msg, address string, cause error) {
 	pc.rejected.Add(1)
-	now, last := time.Now().UnixNano(), pc.lastLogged.Load()
-	if time.Duration(now-last) >= 5*time.Second && pc.lastLogged.CompareAndSwap(last, now) {
+
+	now := time.Now().UnixNano()
+	last := pc.lastLogged.Load()
+	if time.Duration(now-last) < 5*time.Second {
+		return
+	}
+	if pc.lastLogged.CompareAndSwap(last, now) {
 		pc.log.Warn(msg, "address", address, "error", cause)
 	}
 }

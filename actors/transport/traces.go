@@ -22,10 +22,11 @@ type raftGroupTrace struct {
 
 // appendTraces appends the trace contexts of m to a trace frame body.
 func appendTraces(b []byte, m RaftMessage) []byte {
-	for _, k := range m.Traces {
+	for _, trace := range m.Traces {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.RaftGroup))
-		b = binary.BigEndian.AppendUint64(b, k.Index)
-		b = append(append(b, k.Trace[:]...), k.Span[:]...)
+		b = binary.BigEndian.AppendUint64(b, trace.Index)
+		b = append(b, trace.Trace[:]...)
+		b = append(b, trace.Span[:]...)
 	}
 	return b
 }
@@ -37,21 +38,24 @@ func parseTraces(b []byte) ([]raftGroupTrace, error) {
 
 	all := make([]raftGroupTrace, 0, len(b)/encodedTraceBytes)
 	for ; len(b) > 0; b = b[encodedTraceBytes:] {
-		k := raftGroupTrace{raftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b))}
-		k.Index = binary.BigEndian.Uint64(b[8:])
-		copy(k.Trace[:], b[16:])
-		copy(k.Span[:], b[32:])
-		all = append(all, k)
+		trace := raftGroupTrace{raftGroup: storage.RaftGroupID(binary.BigEndian.Uint64(b))}
+		trace.Index = binary.BigEndian.Uint64(b[8:])
+		copy(trace.Trace[:], b[16:])
+		copy(trace.Span[:], b[32:])
+		all = append(all, trace)
 	}
 	return all, nil
 }
 
 // addTraces adds the trace contexts of m to trace frame b, creating the frame if b is nil.
 func (o *outbound) addTraces(b []byte, m RaftMessage) []byte {
+	size := len(m.Traces) * encodedTraceBytes
 	if b == nil {
-		b = o.transport.newFrame(frameTraces, o.class, o.peer.id).newBuffer(len(m.Traces) * encodedTraceBytes)
+		b = o.transport.newFrame(frameTraces, o.class, o.peer.id).newBuffer(size)
 	}
-	if len(b)+len(m.Traces)*encodedTraceBytes > frameHeader+maxTracesPerFrame*encodedTraceBytes {
+
+	const limit = frameHeader + maxTracesPerFrame*encodedTraceBytes
+	if len(b)+size > limit {
 		return b // drop excess traces
 	}
 	return appendTraces(b, m)
@@ -91,9 +95,10 @@ func (s *receiveState) attachTraces(messages []RaftMessage) {
 		}
 
 		first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
-		for _, k := range traces {
-			if k.raftGroup == m.RaftGroup && k.Index >= first && k.Index <= last {
-				m.Traces, m.Arrived = append(m.Traces, k.EntryTrace), now
+		for _, trace := range traces {
+			if trace.raftGroup == m.RaftGroup && trace.Index >= first && trace.Index <= last {
+				m.Traces = append(m.Traces, trace.EntryTrace)
+				m.Arrived = now
 			}
 		}
 	}

@@ -34,7 +34,10 @@ type sendWindow struct {
 
 // init sets the limit and selects a random session number, because the peer may still track
 // sessions from before a restart.
-func (w *sendWindow) init(limit int) { w.limit, w.session = max(limit, minWindow), rand.Uint64() }
+func (w *sendWindow) init(limit int) {
+	w.limit = max(limit, minWindow)
+	w.session = rand.Uint64()
+}
 
 // tryAcquire reserves n bytes and reports whether it succeeded. While at most half of the window is
 // used, it admits a message of any size, so that small messages cannot starve a large entry and
@@ -92,7 +95,8 @@ func (w *sendWindow) reset() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.session++
-	w.sent, w.acked = 0, 0
+	w.sent = 0
+	w.acked = 0
 }
 
 // receiveWindow counts the bytes received from one peer and traffic class, to grant credit. It is

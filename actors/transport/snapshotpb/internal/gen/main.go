@@ -65,7 +65,8 @@ func generate(ctx context.Context) (string, error) {
 	}
 
 	plugin := exec.CommandContext(ctx, "go", "run", "google.golang.org/protobuf/cmd/protoc-gen-go")
-	plugin.Stdin, plugin.Stderr = bytes.NewReader(request), os.Stderr
+	plugin.Stdin = bytes.NewReader(request)
+	plugin.Stderr = os.Stderr
 	output, err := plugin.Output()
 	if err != nil {
 		return "", fmt.Errorf("run protoc-gen-go: %w", err)
