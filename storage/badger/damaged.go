@@ -59,13 +59,18 @@ func OpenDamaged(o DamagedOptions) (*DamagedStore, error) {
 	if err := cmp.Or(files.CheckPlatform(), CheckFormat(o.Dir)); err != nil {
 		return nil, err
 	}
+
 	unlock, err := files.Lock(o.Dir, true)
 	if err != nil {
 		return nil, err
 	}
+
 	d := &DamagedStore{
 		Replicas: make(map[storage.ReplicaID]*DamagedReplica),
-		options:  o, unlock: unlock, problems: make(map[string]string), index: make(map[string]indexItem),
+		options:  o,
+		unlock:   unlock,
+		problems: make(map[string]string),
+		index:    make(map[string]indexItem),
 	}
 	if err := d.load(); err != nil {
 		return nil, errors.Join(err, unlock())
@@ -94,33 +99,40 @@ func (d *DamagedStore) load() error {
 	if err := errors.Join(d.readTables(), d.readMemtableLogs()); err != nil {
 		return err
 	}
+
 	records, err := d.options.WALRecords()
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(d.checkVersions(records), d.readNode(), d.loadReplicas()); err != nil {
 		return err
 	}
 	if err := d.loadLostList(); err != nil {
 		return err
 	}
+
 	for _, record := range records {
 		for i := range record.Appends {
 			d.replica(record.Appends[i].State.Replica).replay(record.Version, &record.Appends[i], record.Staged[i])
 		}
 	}
+
 	incomplete := len(d.lostKeys) > 0 || d.lostUpTo > 0
 	for _, r := range d.Removed {
 		delete(d.Replicas, r)
 	}
+
 	if err := d.checkSkipped(); err != nil {
 		return err
 	}
+
 	if incomplete || slices.ContainsFunc(slices.Collect(maps.Values(d.Replicas)), (*DamagedReplica).hasLostWrites) {
 		if err := d.searchDataFiles(); err != nil {
 			return err
 		}
 	}
+
 	for _, r := range d.Replicas {
 		r.finish()
 	}
@@ -135,10 +147,12 @@ func (d *DamagedStore) checkVersions(records []WALRecord) error {
 	for _, r := range records {
 		d.advanceVersion(r.Version-1, r.Version)
 	}
+
 	data, err := ReadDamagedFile(filepath.Join(d.options.Dir, floorName))
 	if err != nil {
 		return err
 	}
+
 	floor, err := readFloor(bytes.NewReader(data))
 	d.advanceVersion(floor.number, floor.number)
 	d.MaxCreatedReplica = floor.maxCreatedReplica
@@ -175,6 +189,7 @@ func (d *DamagedStore) readNode() (err error) {
 	if d.Node, err = readIdentity(d.options.Dir); err == nil {
 		return nil
 	}
+
 	d.addProblemf(identityName, "%v", err)
 	value, indexErr := d.readSealed(nodeKey)
 	if value == nil {
@@ -196,6 +211,7 @@ func (d *DamagedStore) loadReplicas() error {
 	for name, item := range d.index {
 		switch key := []byte(name); {
 		case item.deleted:
+			// The key no longer exists, so there is nothing to load.
 		case key[0] == 'X':
 			d.Removed = append(d.Removed, parseReplica(key))
 		case key[0] == 'L':
@@ -209,6 +225,7 @@ func (d *DamagedStore) loadReplicas() error {
 			d.replica(parseReplica(key)).setRecord(value, item)
 		}
 	}
+
 	slices.Sort(d.Removed)
 	return nil
 }
@@ -219,6 +236,7 @@ func (d *DamagedStore) loadLostList() error {
 	if _, exists := d.index[string(lostKey)]; exists && value == nil {
 		d.lostUpTo = math.MaxUint64
 	}
+
 	for at := sealBytes; at+8 <= len(value); at += 8 {
 		d.replica(storage.ReplicaID(binary.BigEndian.Uint64(value[at:]))).record.Suspect = true
 	}

@@ -47,6 +47,7 @@ func readDamaged(path string, b []byte, at int64) error {
 			b, at = b[min(n, len(b)):], at+int64(n)
 		}
 	}
+
 	if errors.Is(classifyReadError(err), errTransient) {
 		return err
 	}
@@ -101,6 +102,7 @@ func (d *DamagedStore) readSealed(key []byte) ([]byte, error) {
 	if !exists || item.deleted {
 		return nil, nil
 	}
+
 	value, path := item.inline, "index"
 	if value == nil {
 		value, path = make([]byte, item.at.Bytes), files.ValueLogPath(d.options.Dir, item.at.File)
@@ -108,11 +110,13 @@ func (d *DamagedStore) readSealed(key []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	_, err := unsealValue(value)
 	if err != nil && len(value) > sealBytes && carve.CorrectBit(value[sealBytes:], binary.BigEndian.Uint32(value[4:])) {
 		d.addProblemf(path, "corrected a single-bit error")
 		_, err = unsealValue(value)
 	}
+
 	if err != nil {
 		d.addProblemf(path, "value of key %c %x: %v", key[0], key[1:], err)
 		return nil, nil
@@ -128,12 +132,14 @@ func (d *DamagedStore) readTables() error {
 	if err != nil {
 		return err
 	}
+
 	listed, manifestErr := checkManifest(dir, badger.DefaultOptions(dir).WithLogger(nil))
 	if errors.Is(manifestErr, storage.ErrCorrupt) {
 		d.addProblemf(badger.ManifestFilename, "missing or corrupt; reading all tables")
 	} else if manifestErr != nil {
 		return manifestErr
 	}
+
 	required := make(map[string]bool) // an unlisted table may be incomplete
 	for _, path := range paths {
 		required[path] = manifestErr != nil
@@ -141,11 +147,13 @@ func (d *DamagedStore) readTables() error {
 	for _, id := range listed {
 		required[tableFile(dir, id)] = true
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(required)) {
 		data, err := ReadDamagedFile(path)
 		if err != nil {
 			return err
 		}
+
 		corrected := carve.CorrectTable(data)
 		lost := carve.ReadTable(data, func(key []byte, v y.ValueStruct) {
 			item := newIndexItem(key, v.Meta, v.Value)
@@ -153,6 +161,7 @@ func (d *DamagedStore) readTables() error {
 			d.addItem(y.ParseKey(key), item)
 			d.Version = max(d.Version, item.version)
 		})
+
 		if required[path] && len(lost) > 0 {
 			d.addProblemf(path, "the index table is missing or has corrupt blocks")
 			d.lostKeys = append(d.lostKeys, lost...)
@@ -185,21 +194,25 @@ func (d *DamagedStore) readMemtableLog(path string, data []byte) {
 			at++
 			continue
 		}
+
 		at = len(data) - r.Len()
 		if meta&bitFinTxn == 0 {
 			uncommitted[string(y.ParseKey(key))] = newIndexItem(key, meta, value)
 			continue
 		}
+
 		version := y.ParseTs(key)
 		if skipped {
 			d.addProblemf(path, "the index log is corrupt before byte %d", at)
 			d.lostUpTo = max(d.lostUpTo, version)
 			d.Version = max(d.Version, version)
 		}
+
 		d.advanceVersion(decodePrevVersion(uncommitted[string(versionKey)].inline, version), version)
 		for key, item := range uncommitted {
 			d.addItem([]byte(key), item)
 		}
+
 		clear(uncommitted)
 		skipped = false
 	}
@@ -221,6 +234,7 @@ func (d *DamagedStore) searchDataFiles() error {
 	if err != nil {
 		return err
 	}
+
 	buffer := make([]byte, searchWindowBytes+searchOverlapBytes)
 	for _, path := range append(logs, extents...) {
 		info, err := os.Stat(path)
@@ -249,6 +263,7 @@ func (d *DamagedStore) searchWindow(path string, window []byte, base int64) (at 
 	if bytes.Count(window, []byte{0}) == len(window) {
 		return limit
 	}
+
 	for at < limit {
 		offset, step := base+int64(at), 1
 		switch p := parseStoredPack(window[at:]); {
@@ -257,7 +272,7 @@ func (d *DamagedStore) searchWindow(path string, window []byte, base int64) (at 
 				p.extent = extent.Location{File: file, Block: uint32(offset / extent.BlockBytes), Bytes: uint32(p.bytes)}
 				step = d.addUnindexedPack(*p)
 			}
-			step += -step & (extent.BlockBytes - 1)
+			step += -step & (extent.BlockBytes - 1) // Round up, because every extent starts at a block.
 		case p != nil:
 			p.value = files.ValueLocation{File: file, Offset: offset, Bytes: p.bytes}
 			step = d.addUnindexedPack(*p)
@@ -274,12 +289,14 @@ func parseStoredPack(b []byte) *packRef {
 	if len(b) < sealBytes+packKeyBytes || b[sealBytes] != 'L' || b[0] != 0 {
 		return nil
 	}
+
 	p := parsePackKey(b[sealBytes:][:packKeyBytes])
 	p.bytes = p.headerBytes()
 	table, err := p.decodeHeader(b[:min(p.bytes, len(b))])
 	if err != nil || p.bytes > len(b) {
 		return nil
 	}
+
 	for i := p.from; i < p.to; i++ {
 		p.bytes += table.dataBytes(i)
 	}
@@ -306,12 +323,14 @@ func (d *DamagedStore) addCheckpointChunk(b []byte, file uint32, offset int64) {
 	if len(b) < valueAt+sealBytes {
 		return
 	}
+
 	key, version := y.ParseKey(b[:valueAt]), y.ParseTs(b[:valueAt])
 	n := sealBytes + int64(binary.BigEndian.Uint32(b[valueAt:]))
 	if version > d.Version || n < valueThreshold || n > int64(len(b)-valueAt) ||
 		version > d.lostUpTo && !d.mayLackKey(key) {
 		return
 	}
+
 	if _, err := unsealValue(b[valueAt:][:n]); err == nil {
 		at := files.ValueLocation{File: file, Offset: offset + int64(valueAt), Bytes: int(n)}
 		d.addItem(key, indexItem{version: version, at: at})

@@ -65,9 +65,11 @@ func (r *DamagedReplica) replay(version uint64, a *storage.Append, staged []Stag
 	if version <= r.recordVersion {
 		return
 	}
+
 	r.State, r.stateVersion = a.State, version
 	r.walAppends++
 	r.walCheckpoint = cmp.Or(a.Checkpoint, r.walCheckpoint)
+
 	for entries, inExtent := range SplitStaged(a.Entries, staged) {
 		p := foundPack{walVersion: version, entries: entries}
 		p.indexRange = rangeOf(a.State.Generation, entries)
@@ -96,18 +98,22 @@ func (r *DamagedReplica) isRecordUnreliable() bool {
 func (r *DamagedReplica) finish() {
 	r.Inferred = r.hasLostWrites()
 	r.EndUnknown = r.isRecordUnreliable() || r.stateVersion < r.lostUpTo()
+
 	s := &r.State
 	if r.stateVersion == 0 && len(r.packs) > 0 {
 		s.Generation = slices.MaxFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.to, b.to) }).generation
 	}
+
 	r.packs = slices.DeleteFunc(r.packs, func(p foundPack) bool {
 		_, live := r.record.spanOf(p.span)
 		return p.count() == 0 || p.generation != s.Generation || !live && !r.mayFollowRecord(p)
 	})
 	slices.SortFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.from, b.from) })
+
 	if r.stateVersion == 0 && len(r.packs) > 0 {
 		s.Start.Index = r.packs[0].from - 1
 	}
+
 	for _, p := range r.packs {
 		r.Inferred = r.Inferred || !p.indexed && p.walVersion == 0
 		if r.EndUnknown {
@@ -127,6 +133,7 @@ func (r *DamagedReplica) Checkpoint() (*storage.Checkpoint, error) {
 	if c == nil || r.walCheckpoint != nil && r.walCheckpoint.Index >= c.Index {
 		c = r.walCheckpoint
 	}
+
 	if c == nil || c.Index < r.State.Start.Index || c.Index > r.State.Last.Index && !r.EndUnknown {
 		return nil, err
 	}
@@ -142,6 +149,7 @@ func (r *DamagedReplica) readStoredCheckpoint() (*storage.Checkpoint, error) {
 		}
 		body = append(body, value[min(sealBytes, len(value)):]...)
 	}
+
 	c, _ := decodeCheckpoint(body) // nil if it is corrupt
 	return c, nil
 }
@@ -157,16 +165,19 @@ type candidate struct {
 func (r *DamagedReplica) Scan(from uint64, f func(*raftpb.Entry) error) error {
 	want := indexRange{r.State.Generation, max(from, r.State.Start.Index+1), r.State.Last.Index + 1}
 	pending, term := make(map[uint64]candidate), r.State.Start.Term
+
 	emitBefore := func(limit uint64) error {
 		for _, index := range slices.Sorted(maps.Keys(pending)) {
 			if index >= limit {
 				break
 			}
+
 			e := pending[index].entry
 			delete(pending, index)
 			if e == nil || e.GetTerm() < term { // A lower term shows a write that a crash left uncommitted.
 				continue
 			}
+
 			term = e.GetTerm()
 			if err := f(e); err != nil {
 				return err
@@ -174,6 +185,7 @@ func (r *DamagedReplica) Scan(from uint64, f func(*raftpb.Entry) error) error {
 		}
 		return nil
 	}
+
 	for _, p := range r.packs {
 		if p.intersect(want).count() == 0 {
 			continue
@@ -191,9 +203,11 @@ func (r *DamagedReplica) addCandidates(pending map[uint64]candidate, p foundPack
 	if err != nil {
 		return err
 	}
+
 	if s, _ := r.record.spanOf(p.span); !r.mayFollowRecord(p) {
 		want = want.intersect(s.indexRange)
 	}
+
 	for i := want.from; i < want.to; i++ {
 		e := entries[i-p.from]
 		c := candidate{e, [...]uint64{p.walVersion, uint64(p.epoch), boolToUint64(p.indexed), e.GetTerm()}}
@@ -209,22 +223,26 @@ func (d *DamagedStore) readPack(p foundPack, correctBits bool) ([]*raftpb.Entry,
 	if p.entries != nil {
 		return p.entries, nil
 	}
+
 	path, at := files.ValueLogPath(d.options.Dir, p.value.File), p.value.Offset
 	if p.isExtent() {
 		path = filepath.Join(d.options.Dir, extentDirName, extent.FileName(p.extent.File))
 		at = int64(p.extent.Block) * extent.BlockBytes
 	}
+
 	b := make([]byte, max(p.bytes, p.headerBytes()))
 	if err := readDamaged(path, b, at); err != nil {
 		return nil, err
 	}
 	d.options.OnRead(len(b))
+
 	entries := make([]*raftpb.Entry, p.count())
 	correct := func(data, checksum []byte) {
 		if correctBits && carve.CorrectBit(data, binary.BigEndian.Uint32(checksum)) {
 			d.addProblemf(path, "corrected a single-bit error")
 		}
 	}
+
 	correct(b[sealBytes:p.headerBytes()], b[4:])
 	table, corruption := p.decodeHeader(b[:p.headerBytes()])
 	if corruption == nil {
@@ -237,6 +255,7 @@ func (d *DamagedStore) readPack(p foundPack, correctBits bool) ([]*raftpb.Entry,
 			corruption = cmp.Or(corruption, err)
 		}
 	}
+
 	if corruption != nil && (p.indexed || p.walVersion > 0) { // Other packs may have been freed.
 		d.addProblemf(path, "pack of replica %d at byte %d: %v", p.replica, at, corruption)
 	}

@@ -25,15 +25,18 @@ func Inspect(dir string, wal WAL) (*Store, error) {
 	if err := compat.Check(); err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
+
 	release, err := files.Lock(dir, true)
 	if err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
+
 	shadow, err := os.MkdirTemp("", "troupe-inspect-")
 	if err != nil {
 		return nil, errors.Join(err, release())
 	}
 	done := func() error { return errors.Join(os.RemoveAll(shadow), release()) }
+
 	s, err := inspect(dir, shadow, wal)
 	if err != nil {
 		return nil, errors.Join(err, done())
@@ -52,9 +55,11 @@ func inspect(dir, shadow string, wal WAL) (*Store, error) {
 		WAL:      wal,
 	}
 	o.setDefaults()
+
 	if err := CheckFormat(dir); err != nil {
 		return nil, fmt.Errorf("storage/badger: inspect %s: %w", dir, err)
 	}
+
 	s, err := o.openShadow(dir)
 	if errors.Is(err, storage.ErrCorrupt) {
 		node, identityErr := readIdentity(dir)
@@ -71,6 +76,7 @@ func (o *Options) openShadow(dir string) (*Store, error) {
 	if err := buildShadowDir(dir, o.Dir); err != nil {
 		return nil, err
 	}
+
 	recorded := floorState{}
 	f, err := os.Open(filepath.Join(dir, floorName))
 	if err == nil {
@@ -80,6 +86,7 @@ func (o *Options) openShadow(dir string) (*Store, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) &&
 		files.Newest(o.Dir, "*") == "" {
 		// Badger cannot open an empty directory read-only, so create an empty store
@@ -98,6 +105,7 @@ func buildShadowDir(dir, shadow string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range all {
 		if err := linkOrCopyFile(filepath.Join(from, f.Name()), filepath.Join(shadow, f.Name())); err != nil {
 			return err
@@ -135,6 +143,7 @@ func linkOrCopyValueLog(path, dst string) error {
 		return err
 	}
 	defer f.Close()
+
 	key := make([]byte, 8)
 	switch n, err := f.ReadAt(key, 0); {
 	case err != nil && !errors.Is(err, io.EOF):
@@ -144,6 +153,7 @@ func linkOrCopyValueLog(path, dst string) error {
 	case bytes.Equal(key[:n], make([]byte, n)):
 		return os.Symlink(path, dst)
 	}
+
 	to, err := os.OpenFile(dst, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

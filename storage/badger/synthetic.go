@@ -49,6 +49,7 @@ func (h SyntheticHistory) Create(dir string) error {
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return fmt.Errorf("storage/badger: create a synthetic store: %w", err)
 	}
+
 	s, err := Open(Options{Dir: dir, Fatal: func(error) {}}) // after a fatal error, Close fails too
 	if err != nil {
 		return err
@@ -56,6 +57,7 @@ func (h SyntheticHistory) Create(dir string) error {
 	if err := errors.Join(h.writeIndex(s.db), h.writeTails(s), s.Close()); err != nil {
 		return err
 	}
+
 	// The last file is empty, because Open reads it.
 	for file, remaining := uint32(firstSyntheticFile), h.packsPerLog()*int64(h.Logs); ; file++ {
 		path, packs := files.ValueLogPath(dir, file), min(remaining, h.packsPerFile())
@@ -76,6 +78,7 @@ func (h SyntheticHistory) writeIndex(db *badger.DB) error {
 	if err := w.Prepare(); err != nil {
 		return err
 	}
+
 	for log := range int64(h.Logs) {
 		buf := z.NewBuffer(1<<10, "synthetic index")
 		for i := range h.packsPerLog() {
@@ -88,6 +91,7 @@ func (h SyntheticHistory) writeIndex(db *badger.DB) error {
 			pointer = order.AppendUint32(pointer, uint32(logHeaderBytes+n%h.packsPerFile()*syntheticValueBytes))
 			badger.KVToBuffer(&pb.KV{Key: p.key(), Value: pointer, Meta: []byte{bitValuePointer}, Version: 1}, buf)
 		}
+
 		if err := errors.Join(w.Write(buf), buf.Release()); err != nil {
 			return err
 		}
@@ -102,6 +106,7 @@ func (h SyntheticHistory) writeTails(s *Store) error {
 	for i := range tail {
 		tail[i] = &raftpb.Entry{Index: new(last.Index + uint64(i) + 1), Term: &last.Term, Data: data}
 	}
+
 	appends := make([]storage.Append, h.Logs)
 	s.mu.Lock()
 	for i := range appends {
@@ -114,6 +119,7 @@ func (h SyntheticHistory) writeTails(s *Store) error {
 		appends[i] = storage.Append{State: state, Entries: tail}
 	}
 	s.mu.Unlock()
+
 	return s.Write(appends)
 }
 
@@ -123,6 +129,7 @@ func (s *Store) ForEachPack(f func(dataBytes int64)) error {
 		return err
 	}
 	defer s.releaseDB()
+
 	return s.view(s.DurableVersion(), func(txn *badger.Txn) error {
 		return scanKeys(txn, []byte{'L'}, nil, func(item *badger.Item) bool {
 			if p, err := decodePackRef(item); err == nil { // the index scan reports invalid packs
