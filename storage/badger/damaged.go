@@ -114,11 +114,11 @@ func (d *DamagedStore) load() error {
 
 	for _, record := range records {
 		for i := range record.Appends {
-			d.replica(record.Appends[i].State.Replica).replay(record.Version, &record.Appends[i], record.Staged[i])
+			a := &record.Appends[i]
+			d.replica(a.State.Replica).replay(record.Version, a, record.Staged[i])
 		}
 	}
 
-	incomplete := len(d.lostKeys) > 0 || d.lostUpTo > 0
 	for _, r := range d.Removed {
 		delete(d.Replicas, r)
 	}
@@ -127,7 +127,9 @@ func (d *DamagedStore) load() error {
 		return err
 	}
 
-	if incomplete || slices.ContainsFunc(slices.Collect(maps.Values(d.Replicas)), (*DamagedReplica).hasLostWrites) {
+	indexIncomplete := len(d.lostKeys) > 0 || d.lostUpTo > 0
+	replicas := slices.Collect(maps.Values(d.Replicas))
+	if indexIncomplete || slices.ContainsFunc(replicas, (*DamagedReplica).hasLostWrites) {
 		if err := d.searchDataFiles(); err != nil {
 			return err
 		}

@@ -43,8 +43,10 @@ func readDamaged(path string, b []byte, at int64) error {
 		defer f.Close()
 		var n int
 		for n, err = f.ReadAt(b, at); errors.Is(err, syscall.EIO); n, err = f.ReadAt(b, at) {
+			// Continue at the block that follows the unreadable byte.
 			n += int(extent.BlockBytes - (at+int64(n))%extent.BlockBytes)
-			b, at = b[min(n, len(b)):], at+int64(n)
+			b = b[min(n, len(b)):]
+			at += int64(n)
 		}
 	}
 
@@ -70,8 +72,12 @@ type indexItem struct {
 
 func newIndexItem(versionedKey []byte, meta byte, value []byte) indexItem {
 	item := indexItem{version: y.ParseTs(versionedKey), deleted: meta&bitDelete != 0}
-	if u32 := binary.NativeEndian.Uint32; meta&bitValuePointer != 0 && len(value) == 12 {
-		item.at, _ = files.ValueAt(u32(value), u32(value[8:]), u32(value[4:]), len(versionedKey))
+	if meta&bitValuePointer != 0 && len(value) == 12 {
+		u32 := binary.NativeEndian.Uint32
+		file := u32(value)
+		length := u32(value[4:])
+		offset := u32(value[8:])
+		item.at, _ = files.ValueAt(file, offset, length, len(versionedKey))
 	} else {
 		item.inline = bytes.Clone(value)
 	}
@@ -81,7 +87,8 @@ func newIndexItem(versionedKey []byte, meta byte, value []byte) indexItem {
 // locatePack returns the pack of an 'L' key. If its location is invalid, reading it fails.
 func (i indexItem) locatePack(key []byte) packRef {
 	p := parsePackKey(key)
-	p.value, p.bytes = i.at, i.at.Bytes
+	p.value = i.at
+	p.bytes = i.at.Bytes
 	if i.inline != nil {
 		p.extent, _ = decodeLocation(i.inline)
 		p.bytes = int(p.extent.Bytes)
@@ -103,18 +110,23 @@ func (d *DamagedStore) readSealed(key []byte) ([]byte, error) {
 		return nil, nil
 	}
 
-	value, path := item.inline, "index"
+	value := item.inline
+	path := "index"
 	if value == nil {
-		value, path = make([]byte, item.at.Bytes), files.ValueLogPath(d.options.Dir, item.at.File)
+		value = make([]byte, item.at.Bytes)
+		path = files.ValueLogPath(d.options.Dir, item.at.File)
 		if err := readDamaged(path, value, item.at.Offset); err != nil {
 			return nil, err
 		}
 	}
 
 	_, err := unsealValue(value)
-	if err != nil && len(value) > sealBytes && carve.CorrectBit(value[sealBytes:], binary.BigEndian.Uint32(value[4:])) {
-		d.addProblemf(path, "corrected a single-bit error")
-		_, err = unsealValue(value)
+	if err != nil && len(value) > sealBytes {
+		corrected := carve.CorrectBit(value[sealBytes:], binary.BigEndian.Uint32(value[4:]))
+		if corrected {
+			d.addProblemf(path, "corrected a single-bit error")
+			_, err = unsealValue(value)
+		}
 	}
 
 	if err != nil {
@@ -184,7 +196,8 @@ func (d *DamagedStore) readMemtableLogs() error {
 
 // readMemtableLog indexes the entries up to the last commit marker. It continues after corrupt entries.
 func (d *DamagedStore) readMemtableLog(path string, data []byte) {
-	uncommitted, skipped := make(map[string]indexItem), false
+	uncommitted := make(map[string]indexItem)
+	skipped := false
 	written := len(bytes.TrimRight(data, "\x00"))
 	for at := logHeaderBytes; at < written; {
 		r := bytes.NewReader(data[at:])
@@ -258,18 +271,21 @@ func (d *DamagedStore) searchDataFiles() error {
 // searchWindow searches a part of a file that starts at offset base, and returns the number of bytes
 // that it covered. It skips the data of each pack, in which a client could have imitated a header.
 func (d *DamagedStore) searchWindow(path string, window []byte, base int64) (at int) {
-	file, isExtent := files.Number(path), filepath.Ext(path) == ".ext"
+	file := files.Number(path)
+	isExtent := filepath.Ext(path) == ".ext"
 	limit := min(len(window), searchWindowBytes)
 	if bytes.Count(window, []byte{0}) == len(window) {
 		return limit
 	}
 
 	for at < limit {
-		offset, step := base+int64(at), 1
+		offset := base + int64(at)
+		step := 1
 		switch p := parseStoredPack(window[at:]); {
 		case isExtent:
 			if p != nil {
-				p.extent = extent.Location{File: file, Block: uint32(offset / extent.BlockBytes), Bytes: uint32(p.bytes)}
+				block := uint32(offset / extent.BlockBytes)
+				p.extent = extent.Location{File: file, Block: block, Bytes: uint32(p.bytes)}
 				step = d.addUnindexedPack(*p)
 			}
 			step += -step & (extent.BlockBytes - 1) // Round up, because every extent starts at a block.
@@ -326,8 +342,12 @@ func (d *DamagedStore) addCheckpointChunk(b []byte, file uint32, offset int64) {
 
 	key, version := y.ParseKey(b[:valueAt]), y.ParseTs(b[:valueAt])
 	n := sealBytes + int64(binary.BigEndian.Uint32(b[valueAt:]))
-	if version > d.Version || n < valueThreshold || n > int64(len(b)-valueAt) ||
-		version > d.lostUpTo && !d.mayLackKey(key) {
+	plausibleSize := valueThreshold <= n && n <= int64(len(b)-valueAt)
+	if version > d.Version || !plausibleSize {
+		return
+	}
+	mayBeLost := version <= d.lostUpTo || d.mayLackKey(key)
+	if !mayBeLost {
 		return
 	}
 

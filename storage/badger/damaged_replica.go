@@ -54,8 +54,10 @@ type foundPack struct {
 // setRecord sets the replica record, unless it is corrupt.
 func (r *DamagedReplica) setRecord(value []byte, item indexItem) {
 	if h, err := decodeRecord(value); err == nil {
-		r.record, r.State = h, h.State
-		r.recordVersion, r.stateVersion = item.version, item.version
+		r.record = h
+		r.State = h.State
+		r.recordVersion = item.version
+		r.stateVersion = item.version
 		r.recordInTable = item.inTable
 	}
 }
@@ -66,7 +68,8 @@ func (r *DamagedReplica) replay(version uint64, a *storage.Append, staged []Stag
 		return
 	}
 
-	r.State, r.stateVersion = a.State, version
+	r.State = a.State
+	r.stateVersion = version
 	r.walAppends++
 	r.walCheckpoint = cmp.Or(a.Checkpoint, r.walCheckpoint)
 
@@ -74,7 +77,8 @@ func (r *DamagedReplica) replay(version uint64, a *storage.Append, staged []Stag
 		p := foundPack{walVersion: version, entries: entries}
 		p.indexRange = rangeOf(a.State.Generation, entries)
 		if inExtent != nil {
-			p.packRef, p.entries = inExtent.ref(), nil
+			p.packRef = inExtent.ref()
+			p.entries = nil
 		}
 		r.packs = append(r.packs, p)
 	}
@@ -90,8 +94,10 @@ func (r *DamagedReplica) lostUpTo() uint64 { return max(r.store.lostUpTo, r.skip
 
 // isRecordUnreliable reports whether the record is missing, quarantined or possibly not the latest.
 func (r *DamagedReplica) isRecordUnreliable() bool {
-	return !r.record.Known || r.record.Suspect ||
-		r.recordInTable && r.store.mayLackKey(replicaKey('H', r.State.Replica))
+	if !r.record.Known || r.record.Suspect {
+		return true
+	}
+	return r.recordInTable && r.store.mayLackKey(replicaKey('H', r.State.Replica))
 }
 
 // finish determines the log bounds and selects the packs, once all are known.
@@ -101,12 +107,14 @@ func (r *DamagedReplica) finish() {
 
 	s := &r.State
 	if r.stateVersion == 0 && len(r.packs) > 0 {
-		s.Generation = slices.MaxFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.to, b.to) }).generation
+		last := slices.MaxFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.to, b.to) })
+		s.Generation = last.generation
 	}
 
 	r.packs = slices.DeleteFunc(r.packs, func(p foundPack) bool {
 		_, live := r.record.spanOf(p.span)
-		return p.count() == 0 || p.generation != s.Generation || !live && !r.mayFollowRecord(p)
+		obsolete := !live && !r.mayFollowRecord(p)
+		return p.count() == 0 || p.generation != s.Generation || obsolete
 	})
 	slices.SortFunc(r.packs, func(a, b foundPack) int { return cmp.Compare(a.from, b.from) })
 
@@ -115,7 +123,8 @@ func (r *DamagedReplica) finish() {
 	}
 
 	for _, p := range r.packs {
-		r.Inferred = r.Inferred || !p.indexed && p.walVersion == 0
+		foundBySearch := !p.indexed && p.walVersion == 0
+		r.Inferred = r.Inferred || foundBySearch
 		if r.EndUnknown {
 			s.Last.Index = max(s.Last.Index, p.to-1)
 		}
@@ -124,17 +133,23 @@ func (r *DamagedReplica) finish() {
 
 // mayFollowRecord reports whether p can be newer than the replica record.
 func (r *DamagedReplica) mayFollowRecord(p foundPack) bool {
-	return p.walVersion > 0 || r.hasLostWrites() && p.epoch >= r.record.epoch
+	return p.walVersion > 0 || (r.hasLostWrites() && p.epoch >= r.record.epoch)
 }
 
 // Checkpoint returns the latest readable checkpoint within the log, or nil.
 func (r *DamagedReplica) Checkpoint() (*storage.Checkpoint, error) {
 	c, err := r.readStoredCheckpoint()
-	if c == nil || r.walCheckpoint != nil && r.walCheckpoint.Index >= c.Index {
+	if c == nil || (r.walCheckpoint != nil && r.walCheckpoint.Index >= c.Index) {
 		c = r.walCheckpoint
 	}
 
-	if c == nil || c.Index < r.State.Start.Index || c.Index > r.State.Last.Index && !r.EndUnknown {
+	if c == nil {
+		return nil, err
+	}
+
+	beforeStart := c.Index < r.State.Start.Index
+	afterEnd := c.Index > r.State.Last.Index && !r.EndUnknown
+	if beforeStart || afterEnd {
 		return nil, err
 	}
 	return c, err
@@ -144,7 +159,8 @@ func (r *DamagedReplica) readStoredCheckpoint() (*storage.Checkpoint, error) {
 	var body []byte
 	for i := uint32(0); len(body) == int(i)*chunkBytes; i++ { // only the last chunk is not full
 		value, err := r.store.readSealed(chunkKey(r.State.Replica, i))
-		if err != nil || value == nil && i != r.record.chunks {
+		chunkMissing := value == nil && i != r.record.chunks
+		if err != nil || chunkMissing {
 			return nil, err
 		}
 		body = append(body, value[min(sealBytes, len(value)):]...)
@@ -163,8 +179,13 @@ type candidate struct {
 // Scan calls f in order for each intact entry from the given index onward. It returns the first error
 // of f, or a read error that does not indicate corruption.
 func (r *DamagedReplica) Scan(from uint64, f func(*raftpb.Entry) error) error {
-	want := indexRange{r.State.Generation, max(from, r.State.Start.Index+1), r.State.Last.Index + 1}
-	pending, term := make(map[uint64]candidate), r.State.Start.Term
+	want := indexRange{
+		generation: r.State.Generation,
+		from:       max(from, r.State.Start.Index+1),
+		to:         r.State.Last.Index + 1,
+	}
+	pending := make(map[uint64]candidate)
+	term := r.State.Start.Term
 
 	emitBefore := func(limit uint64) error {
 		for _, index := range slices.Sorted(maps.Keys(pending)) {
@@ -210,7 +231,10 @@ func (r *DamagedReplica) addCandidates(pending map[uint64]candidate, p foundPack
 
 	for i := want.from; i < want.to; i++ {
 		e := entries[i-p.from]
-		c := candidate{e, [...]uint64{p.walVersion, uint64(p.epoch), boolToUint64(p.indexed), e.GetTerm()}}
+		c := candidate{
+			entry: e,
+			rank:  [...]uint64{p.walVersion, uint64(p.epoch), boolToUint64(p.indexed), e.GetTerm()},
+		}
 		if known := pending[i]; slices.Compare(c.rank[:], known.rank[:]) >= 0 {
 			pending[i] = c
 		}
@@ -224,7 +248,8 @@ func (d *DamagedStore) readPack(p foundPack, correctBits bool) ([]*raftpb.Entry,
 		return p.entries, nil
 	}
 
-	path, at := files.ValueLogPath(d.options.Dir, p.value.File), p.value.Offset
+	path := files.ValueLogPath(d.options.Dir, p.value.File)
+	at := p.value.Offset
 	if p.isExtent() {
 		path = filepath.Join(d.options.Dir, extentDirName, extent.FileName(p.extent.File))
 		at = int64(p.extent.Block) * extent.BlockBytes
@@ -251,7 +276,8 @@ func (d *DamagedStore) readPack(p foundPack, correctBits bool) ([]*raftpb.Entry,
 			n := min(table.dataBytes(i), len(b))
 			correct(b[:n], table.header(i)[13:])
 			e, err := table.decodeEntry(i, b[:n:n])
-			entries[i-p.from], b = e, b[n:]
+			entries[i-p.from] = e
+			b = b[n:]
 			corruption = cmp.Or(corruption, err)
 		}
 	}

@@ -87,8 +87,8 @@ func (o *Options) openShadow(dir string) (*Store, error) {
 		return nil, err
 	}
 
-	if _, err := os.Stat(filepath.Join(o.Dir, "MANIFEST")); errors.Is(err, fs.ErrNotExist) &&
-		files.Newest(o.Dir, "*") == "" {
+	_, err = os.Stat(filepath.Join(o.Dir, "MANIFEST"))
+	if errors.Is(err, fs.ErrNotExist) && files.Newest(o.Dir, "*") == "" {
 		// Badger cannot open an empty directory read-only, so create an empty store
 		o.readOnly = false
 	}
@@ -144,13 +144,13 @@ func linkOrCopyValueLog(path, dst string) error {
 	}
 	defer f.Close()
 
-	key := make([]byte, 8)
-	switch n, err := f.ReadAt(key, 0); {
+	keyID := make([]byte, 8)
+	switch n, err := f.ReadAt(keyID, 0); {
 	case err != nil && !errors.Is(err, io.EOF):
 		return err
 	case n == 0:
 		return nil // the file was never initialized
-	case bytes.Equal(key[:n], make([]byte, n)):
+	case bytes.Equal(keyID[:n], make([]byte, n)):
 		return os.Symlink(path, dst)
 	}
 

@@ -60,7 +60,8 @@ func (h SyntheticHistory) Create(dir string) error {
 
 	// The last file is empty, because Open reads it.
 	for file, remaining := uint32(firstSyntheticFile), h.packsPerLog()*int64(h.Logs); ; file++ {
-		path, packs := files.ValueLogPath(dir, file), min(remaining, h.packsPerFile())
+		path := files.ValueLogPath(dir, file)
+		packs := min(remaining, h.packsPerFile())
 		err := errors.Join(os.WriteFile(path, make([]byte, logHeaderBytes), 0o600),
 			os.Truncate(path, logHeaderBytes+packs*syntheticValueBytes))
 		if err != nil || packs == 0 {
@@ -73,7 +74,8 @@ func (h SyntheticHistory) Create(dir string) error {
 // writeIndex builds the tables directly, because a transaction cannot contain a value pointer.
 func (h SyntheticHistory) writeIndex(db *badger.DB) error {
 	const bitValuePointer = 1 << 1
-	w, order := db.NewStreamWriter(), binary.NativeEndian
+	order := binary.NativeEndian
+	w := db.NewStreamWriter()
 	defer w.Cancel()
 	if err := w.Prepare(); err != nil {
 		return err
@@ -85,10 +87,15 @@ func (h SyntheticHistory) writeIndex(db *badger.DB) error {
 			p := packRef{replica: storage.ReplicaID(log + 1)}
 			p.from = uint64(i*syntheticPackEntries + 1)
 			p.to = p.from + syntheticPackEntries
-			n := i*int64(h.Logs) + log
-			pointer := order.AppendUint32(nil, uint32(firstSyntheticFile+n/h.packsPerFile()))
+
+			// The logs have grown at equal rates, so their packs alternate in the value log.
+			position := i*int64(h.Logs) + log
+			file := firstSyntheticFile + position/h.packsPerFile()
+			offset := logHeaderBytes + position%h.packsPerFile()*syntheticValueBytes
+
+			pointer := order.AppendUint32(nil, uint32(file))
 			pointer = order.AppendUint32(pointer, syntheticValueBytes)
-			pointer = order.AppendUint32(pointer, uint32(logHeaderBytes+n%h.packsPerFile()*syntheticValueBytes))
+			pointer = order.AppendUint32(pointer, uint32(offset))
 			badger.KVToBuffer(&pb.KV{Key: p.key(), Value: pointer, Meta: []byte{bitValuePointer}, Version: 1}, buf)
 		}
 
@@ -102,7 +109,8 @@ func (h SyntheticHistory) writeIndex(db *badger.DB) error {
 // writeTails appends the entries that Open reads, which also stores the replica records.
 func (h SyntheticHistory) writeTails(s *Store) error {
 	last := storage.Position{Index: uint64(h.packsPerLog() * syntheticPackEntries), Term: 1}
-	tail, data := make([]*raftpb.Entry, storage.TailEntries), make([]byte, SyntheticEntryBytes)
+	tail := make([]*raftpb.Entry, storage.TailEntries)
+	data := make([]byte, SyntheticEntryBytes)
 	for i := range tail {
 		tail[i] = &raftpb.Entry{Index: new(last.Index + uint64(i) + 1), Term: &last.Term, Data: data}
 	}
