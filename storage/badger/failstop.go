@@ -34,6 +34,7 @@ type failStopLogger struct {
 func (l *failStopLogger) Errorf(format string, v ...any) {
 	line := strings.TrimSpace(fmt.Sprintf(format, v...))
 	l.log.Error("badger", "line", line)
+
 	switch compat.ParseMessage(slog.LevelError, format, v).Kind {
 	case compat.ValueLogSyncFailed, compat.WriteFailed, compat.MemtableDeleteFailed:
 		l.fail(line)
@@ -52,6 +53,7 @@ func (o *Options) flushRecoveredMemtables(log *failStopLogger) error {
 	if err != nil || o.readOnly || len(logs) <= maxImmutableMemtables+1 { // one memtable is dequeued immediately
 		return err
 	}
+
 	db, err := badger.OpenManaged(o.badgerOptions(log).WithNumMemtables(len(logs)))
 	if err != nil {
 		return err
@@ -101,6 +103,7 @@ func (l *failStopLogger) Debugf(format string, v ...any) {
 	if l.log.Enabled(context.Background(), traceLevel) {
 		l.log.Log(context.Background(), traceLevel, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
+
 	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tableWatcher != nil {
 		l.guard.WaitInBackground(concurrentTables * tableBytesPerKey * int64(e.Keys))
 		l.tableWatcher.TableStarted(e.Keys)

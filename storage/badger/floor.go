@@ -80,13 +80,16 @@ func readFloor(file io.ReaderAt) (r floorState, err error) {
 	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return r, err
 	}
+
 	first, valid := decodeSlot(b)
 	second, secondValid := decodeSlot(b[secondSlot:])
 	r.known = valid || secondValid
 	r.number = max(first, second)
 	r.slotCorrupt = r.known && (!valid || !secondValid)
+
 	closed, closedValid := decodeSlot(b[closedSlot:])
 	r.closed = r.known && closedValid && closed == r.number
+
 	maxReplica, _ := decodeSlot(b[maxReplicaSlot:])
 	r.maxCreatedReplica = storage.ReplicaID(maxReplica)
 	return r, nil
@@ -111,6 +114,7 @@ func openFloor(dir string) (*floorFile, floorState, error) {
 	if err != nil {
 		return nil, floorState{}, err
 	}
+
 	r, err := readFloor(file)
 	if err != nil {
 		return nil, r, errors.Join(err, file.Close())
@@ -123,6 +127,7 @@ func (f *floorFile) markOpen() error {
 	if _, err := f.file.WriteAt(make([]byte, slotSize), closedSlot); err != nil {
 		return fmt.Errorf("storage/badger: mark store as open: %w", err)
 	}
+
 	f.markDirty()
 	return f.sync()
 }
@@ -134,6 +139,7 @@ func (f *floorFile) setMaxCreatedReplica(r storage.ReplicaID) error {
 	if _, err := f.file.WriteAt(b, maxReplicaSlot); err != nil {
 		return fmt.Errorf("storage/badger: record creation of replica %d: %w", r, err)
 	}
+
 	f.markDirty()
 	return f.sync()
 }
@@ -149,6 +155,7 @@ func (f *floorFile) advance(version uint64) error {
 	if err := f.writeVersion(version); err != nil {
 		return err
 	}
+
 	f.mu.Lock()
 	due := time.Since(f.synced) >= floorSyncInterval
 	f.mu.Unlock()
@@ -165,6 +172,7 @@ func (f *floorFile) writeVersion(version uint64) error {
 	if version < f.number {
 		return nil
 	}
+
 	f.number = version
 	putSlot(f.slots[:], version)
 	putSlot(f.slots[secondSlot:], version)
@@ -183,6 +191,7 @@ func (f *floorFile) maybeSyncAsync() error {
 	if f.syncErr != nil || f.syncing || time.Since(f.synced) < floorSyncInterval {
 		return f.syncErr
 	}
+
 	f.syncing = true
 	finish := func(err error) {
 		f.mu.Lock()
@@ -198,11 +207,13 @@ func (f *floorFile) sync() error {
 	// A sync in flight has already cleared dirty, so its result determines whether the file is durable.
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
+
 	// Clear dirty before syncing. Clearing it afterwards could leave a concurrent writeVersion unsynced.
 	f.mu.Lock()
 	dirty, failed := f.dirty, f.syncErr
 	f.dirty, f.synced = false, time.Now()
 	f.mu.Unlock()
+
 	if !dirty || failed != nil {
 		return failed
 	}
@@ -218,11 +229,13 @@ func (f *floorFile) sync() error {
 // markClosed writes the clean-close marker. All data up to version must be synced.
 func (f *floorFile) markClosed(version uint64) error {
 	f.syncs.Wait()
+
 	b := make([]byte, slotSize)
 	putSlot(b, version)
 	if err := errors.Join(f.advance(version), f.sync()); err != nil {
 		return err
 	}
+
 	if _, err := f.file.WriteAt(b, closedSlot); err != nil {
 		return fmt.Errorf("storage/badger: mark store as closed: %w", err)
 	}

@@ -41,10 +41,12 @@ func CheckFormat(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	formats, err := recordedFormats(dir, entries)
 	if err != nil {
 		return err
 	}
+
 	const rebuild = "start this node with the build that wrote it, or move the data directory away to start empty"
 	switch {
 	case len(formats) == 0 && slices.ContainsFunc(entries, isStoreFile):
@@ -74,10 +76,12 @@ func recordedFormats(dir string, entries []fs.DirEntry) (formats []int, _ error)
 			}
 		}
 	}
+
 	body, err := readIdentityBody(dir)
 	if errors.Is(err, errTransient) {
 		return nil, err
 	}
+
 	var stored struct { // Other formats may give the remaining fields different types.
 		Format int `json:"Format"`
 	}
@@ -100,6 +104,7 @@ func writeFormatMarker(dir string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return err
 	}

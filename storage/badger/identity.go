@@ -30,6 +30,7 @@ func writeIdentity(dir string, n storage.Node, walActive bool) error {
 	if err != nil {
 		return err
 	}
+
 	if err := replaceFile(filepath.Join(dir, identityName),
 		sealValue(append(newValueBuffer(len(body)), body...))); err != nil {
 		return fmt.Errorf("storage/badger: write %s: %w", identityName, err)
@@ -64,12 +65,14 @@ func readIdentityBody(dir string) ([]byte, error) {
 // withoutVersions returns n normalized for comparison, without durable versions and scrub progress.
 func withoutVersions(n storage.Node) storage.Node {
 	n.Run.DurableVersion, n.Scrub = 0, storage.ScrubProgress{}
+
 	peers := make(map[storage.NodeID]storage.Run, len(n.Peers))
 	for id, run := range n.Peers {
 		run.DurableVersion = 0
 		peers[id] = run
 	}
 	n.Peers = peers
+
 	if len(n.BootstrapMembers) == 0 {
 		n.BootstrapMembers = nil
 	}
@@ -83,12 +86,14 @@ func replaceFile(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(content)
 	// Sync before the rename, or a power loss could replace the old contents with an incomplete file. The
 	// rename itself is durable only after the directory sync.
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
+
 	if err := os.Rename(next, path); err != nil {
 		return err
 	}
@@ -103,6 +108,7 @@ func (s *Store) Node() (storage.Node, error) {
 	if err == nil || !missing && !errors.Is(err, storage.ErrCorrupt) {
 		return n, err
 	}
+
 	stored, fileErr := readIdentity(s.options.Dir)
 	if errors.Is(fileErr, errTransient) {
 		return n, fileErr // do not mistake a transient error for a new disk
@@ -120,6 +126,7 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 	if reflect.DeepEqual(now, s.identityNode) && walActive == s.identityWALActive {
 		return nil
 	}
+
 	err := s.space.guard.Retry(0, func() error { return writeIdentity(s.options.Dir, n, walActive) })
 	if err != nil {
 		return err
@@ -133,6 +140,7 @@ func (s *Store) repairIdentityFile() error {
 	n, err := s.nodeRecord()
 	stored, fileErr := readIdentityFile(s.options.Dir)
 	s.walActive = fileErr != nil || stored.WALActive // until SetWALActive
+
 	switch {
 	case errors.Is(err, storage.ErrCorrupt) && fileErr == nil:
 		s.repairs = append(s.repairs,

@@ -81,11 +81,13 @@ func (s *Store) finishLoading() {
 	deferred := s.index.deferred
 	s.index.deferred = nil
 	s.index.done = make(chan struct{})
+
 	if deferred == nil {
 		s.enableMaintenance()
 		close(s.index.done)
 		return
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	s.index.cancel = cancel
 	s.index.err = storage.ErrClosed // remains after a panic
@@ -99,11 +101,13 @@ func (s *Store) loadIndexInBackground(ctx context.Context, scan *indexScan) erro
 	if wait := s.options.beforeIndexScan; wait != nil {
 		wait(ctx)
 	}
+
 	log, started := s.options.Logger, time.Now()
 	log.Info("verifying the store index in the background; space reclamation waits for it", "keys", s.tableKeys())
 	if err := cmp.Or(scan.run(ctx, nil), s.log.err()); err != nil {
 		return err
 	}
+
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	scan.install()

@@ -32,6 +32,7 @@ func (s *Store) load() error {
 	s.sizes.replicas = make(map[storage.ReplicaID]*replicaSize)
 	s.maintenance.fragments = make(map[storage.ReplicaID]*fragments)
 	s.maintenance.merges = newMergeState(s.options.MergeDelay)
+
 	logs, err := files.ListValueLogs(s.options.Dir)
 	if err != nil {
 		return err
@@ -40,6 +41,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
+
 	return s.view(s.version, func(txn *badger.Txn) error {
 		l := &loader{
 			Store:      s,
@@ -48,11 +50,13 @@ func (s *Store) load() error {
 			versions:   make(map[storage.ReplicaID]uint64),
 			unverified: unverified,
 		}
+
 		// Each scan depends on the earlier scans. Tombstones suppress resurrected records, and a pack with
 		// neither a record nor a tombstone makes its replica suspect.
 		l.scanPrefix('X', l.loadTombstone)
 		l.scanPrefix('H', l.loadRecord)
 		l.scanPrefix('C', l.countCheckpointChunk)
+
 		l.checkLastPacks()
 		l.checkCheckpoints()
 		if err := l.checkLogs(); err != nil {
@@ -70,6 +74,7 @@ func (l *loader) checkLogs() error {
 	if err := scan.referenced.addMetadata(l.txn); err != nil {
 		return err
 	}
+
 	if l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys {
 		if err := l.checkTails(); err != nil || len(l.suspect) == 0 {
 			l.index.deferred = scan
@@ -77,6 +82,7 @@ func (l *loader) checkLogs() error {
 		}
 		return l.loadIndex(scan)
 	}
+
 	// The scan comes first, because it reports a more precise cause than a failed read.
 	if err := l.loadIndex(scan); err != nil {
 		return err
@@ -93,6 +99,7 @@ func (l *loader) loadIndex(scan *indexScan) error {
 	if err := scan.run(context.Background(), l.options.progress); err != nil {
 		return err
 	}
+
 	scan.install()
 	for r, cause := range scan.corrupt {
 		l.markSuspect(r, cause)
@@ -107,6 +114,7 @@ func (l *loader) scanPrefix(kind byte, f func(*badger.Item)) {
 	o.Prefix = []byte{kind}
 	it := l.txn.NewIterator(o)
 	defer it.Close()
+
 	for it.Rewind(); it.Valid(); it.Next() {
 		l.checkValuePointer(it.Item())
 		f(it.Item())
@@ -130,6 +138,7 @@ func (s *Store) markSuspect(r storage.ReplicaID, err error) {
 	if h.Removed || h.Suspect {
 		return
 	}
+
 	h.Suspect, h.State.Replica = true, r
 	s.records[r] = h
 	s.suspect[r] = err
@@ -144,11 +153,13 @@ func (l *loader) loadRecord(item *badger.Item) {
 	if l.lookupRecord(r).Removed {
 		return // Badger resurrected a record that was deleted when the tombstone was written
 	}
+
 	value, err := valueOf(item)
 	if err != nil {
 		l.markSuspect(r, fmt.Errorf("%w: replica record: %w", storage.ErrCorrupt, err))
 		return
 	}
+
 	h, err := decodeRecord(value)
 	if err == nil && h.State.Replica != r {
 		err = fmt.Errorf("%w: record belongs to replica %d", storage.ErrCorrupt, h.State.Replica)
@@ -157,6 +168,9 @@ func (l *loader) loadRecord(item *badger.Item) {
 		l.markSuspect(r, fmt.Errorf("replica record: %w", err))
 		return
 	}
+
+	// The record may already be suspect because of its value pointer. A stored quarantine goes
+	// through markSuspect, which records no reason for a replica that is already flagged.
 	quarantined := h.Suspect
 	h.Suspect = l.records[r].Suspect
 	l.records[r] = h
@@ -178,11 +192,13 @@ func (l *loader) countCheckpointChunk(item *badger.Item) {
 func (l *loader) checkCheckpoints() {
 	l.options.progress.startStep("verifying the checkpoints", int64(len(l.records)))
 	l.onlyVoters = make(map[storage.ReplicaID]bool)
+
 	for r, h := range l.records {
 		l.options.progress.advance(1)
 		if !h.Known {
 			continue
 		}
+
 		if c, err := readCheckpoint(l.txn, h); err == nil {
 			l.onlyVoters[r] = slices.Equal(c.Conf.GetVoters(), []uint64{uint64(r)}) && len(c.Conf.GetVotersOutgoing()) == 0
 		} else if !errors.Is(err, storage.ErrNotFound) {

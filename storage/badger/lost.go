@@ -28,12 +28,14 @@ func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 	if fresh := s.version == 0; fresh && !recorded.known && s.floor != nil {
 		return errors.Join(s.floor.advance(0), s.floor.sync(), files.SyncDir(s.options.Dir))
 	}
+
 	if recorded.known && reached >= recorded.number {
 		if recorded.slotCorrupt {
 			s.repairs = append(s.repairs, floorName+" had one corrupt slot and was recovered from the other")
 		}
 		return nil
 	}
+
 	err := errNoFloor
 	if recorded.known {
 		err = nil
@@ -42,15 +44,18 @@ func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 		return errors.Join(err, fmt.Errorf("%w (recovered version %d, acknowledged version %d)",
 			lostWritesError(), reached, recorded.number))
 	}
+
 	s.options.Logger.Error("store lost recent writes; all replicas on this node must be replaced",
 		"dir", s.options.Dir, "recovered_version", reached, "acknowledged_version", recorded.number, "error", err)
 	s.lost = true
+
 	// The next transaction takes the store above the floor, which removes the evidence of the loss. It must
 	// therefore be the transaction that lists the suspect replicas.
 	s.markAllSuspect()
 	if s.floor == nil { // read-only inspection
 		return nil
 	}
+
 	s.version = max(s.version, recorded.number) // the next version must exceed the floor
 	return s.writeLost()
 }
@@ -70,6 +75,7 @@ func (s *Store) writeLost() error {
 	for _, r := range slices.Sorted(maps.Keys(s.suspect)) {
 		body = binary.BigEndian.AppendUint64(body, uint64(r))
 	}
+
 	return s.commit(func(txn *badger.Txn) error {
 		return s.replaceValue(txn, lostKey, sealValue(append(newValueBuffer(len(body)), body...)))
 	}, func() {})
@@ -81,6 +87,7 @@ func (l *loader) readLost() error {
 	if errors.Is(err, storage.ErrNotFound) {
 		return nil
 	}
+
 	var body []byte
 	if err == nil {
 		body, err = unsealValue(value)
@@ -88,6 +95,7 @@ func (l *loader) readLost() error {
 	if err != nil {
 		return fmt.Errorf("read list of replicas with lost writes: %w", err)
 	}
+
 	for ; len(body) >= 8; body = body[8:] {
 		r := storage.ReplicaID(binary.BigEndian.Uint64(body))
 		if _, ok := l.records[r]; ok {
@@ -104,6 +112,7 @@ func (s *Store) checkUnreplayed() error {
 	if err != nil {
 		return err
 	}
+
 	return s.view(s.version, func(txn *badger.Txn) error {
 		for r, writes := range skipped {
 			if item, err := txn.Get(replicaKey('H', r)); err != nil || item.Version() < writes.Version {

@@ -140,6 +140,7 @@ func (o *Options) validate() error {
 			errs = append(errs, fmt.Errorf("storage/badger: "+format, args...))
 		}
 	}
+
 	rejectIf(o.Dir == "", "Options.Dir is required")
 	rejectIf(o.Fatal == nil, "Options.Fatal is required to handle write failures")
 	rejectIf(o.MemTableBytes < minMemTableBytes,

@@ -46,11 +46,15 @@ type loadedSpan struct {
 
 func (l *loader) newIndexScan() *indexScan {
 	x := &indexScan{
-		store: l.Store, version: l.version, files: l.files, unverified: l.unverified,
+		store:      l.Store,
+		version:    l.version,
+		files:      l.files,
+		unverified: l.unverified,
 		referenced: make(referencedRanges),
 		logs:       make(map[storage.ReplicaID]*scannedLog, len(l.records)),
 		corrupt:    make(map[storage.ReplicaID]error),
 	}
+
 	for r, h := range l.records {
 		log := &scannedLog{record: h, version: l.versions[r], spans: make(map[span]*loadedSpan, len(h.spans))}
 		for _, s := range h.spans {
@@ -79,10 +83,12 @@ func (x *indexScan) run(ctx context.Context, progress *openProgress) error {
 			return ctx.Err() == nil
 		})
 	})
+
 	for r, log := range x.logs {
 		g := log.record.State.Generation
 		x.recordCorruption(r, cmp.Or(log.checkCoverage(g), log.checkCoverage(g+1)))
 	}
+
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
@@ -105,29 +111,35 @@ func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
 		log = &scannedLog{}
 		x.logs[r] = log
 	}
+
 	p, err := decodePackRef(item)
 	if err != nil {
 		return err
 	}
+
 	x.totals.addPack(p, 1)
 	locationErr := x.retainLocation(p, item)
 	versionErr := checkPackVersion(item, log.version)
+
 	s, live := log.record.spanOf(p.span)
 	if !live {
 		log.hasGarbage = true
 		return versionErr
 	}
 	x.unverified.addPack(item, s.intersect(p.indexRange))
+
 	if p.isExtent() && !x.store.extents.enabled {
 		log.rewrites = append(log.rewrites, p.span)
 	} else if log.fragments.add(p) {
 		log.rewrites = append(log.rewrites, log.fragments.span)
 	}
+
 	if loaded := log.spans[s]; p.from <= loaded.next && loaded.next < min(p.to, s.to) { // checkCoverage reports gaps
 		used := indexRange{s.generation, loaded.next, min(p.to, s.to)}
 		loaded.next = used.to
 		loaded.sizes.addRange(used.from, used.to-1, int64(p.dataBytes(used)))
 	}
+
 	if locationErr != nil {
 		return fmt.Errorf("entry %d: %w", p.from, locationErr)
 	}
@@ -186,13 +198,16 @@ func (x *indexScan) install() {
 	s := x.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.sizes.inBadger += x.totals.inBadger
 	s.sizes.inExtents += x.totals.inExtents
 	maps.DeleteFunc(x.corrupt, func(r storage.ReplicaID, _ error) bool { return s.lookupRecord(r).Removed })
+
 	for r, log := range x.logs {
 		if log.hasGarbage && x.corrupt[r] == nil {
 			s.queueDeletionOfAll(r)
 		}
+
 		h := s.records[r]
 		if !h.Known {
 			continue
@@ -201,6 +216,7 @@ func (x *indexScan) install() {
 		size.log = log.sizesWith(size.generation, &size.log)
 		size.next = log.sizesWith(size.generation+1, &size.next)
 		s.sizes.updateTotal(r, h)
+
 		for _, entries := range log.rewrites {
 			s.queueRewrite(r, entries)
 		}
@@ -238,6 +254,7 @@ func (l *loader) checkTails() error {
 			logs = append(logs, h)
 		}
 	}
+
 	l.options.progress.startStep("verifying the end of each log", int64(len(logs)))
 	errs := make([]error, len(logs))
 	var readers panics.Group
@@ -250,6 +267,7 @@ func (l *loader) checkTails() error {
 		})
 	}
 	readers.Wait()
+
 	for i, err := range errs {
 		if errors.Is(err, storage.ErrCorrupt) {
 			l.markSuspect(logs[i].State.Replica, err)
@@ -263,6 +281,7 @@ func (l *loader) checkTails() error {
 func (l *loader) checkTail(txn *badger.Txn, h replicaRecord) error {
 	reader, last := l.newLogReader(txn, h, nil), h.State.Last
 	defer reader.close()
+
 	tail := l.requiredPart(h, h.logRange(h.State.Generation))
 	for tail.from = tail.to - min(tail.count(), storage.TailEntries); tail.count() > 0; {
 		entries, err := reader.read(tail, storage.MaxPackBytes)

@@ -32,6 +32,7 @@ func (o *Options) checkFiles(log *failStopLogger, closedCleanly bool) (repairs [
 		return nil, nil
 	}
 	defer unlock()
+
 	if err := o.prefetchValueLogHeaders(); err != nil {
 		return nil, err
 	}
@@ -83,6 +84,7 @@ func (o *Options) prefetchValueLogHeaders() error {
 	if err != nil {
 		return err
 	}
+
 	o.progress.startStep("reading the value log headers", int64(len(paths)))
 	for _, path := range paths {
 		f, err := os.Open(path)
@@ -106,6 +108,7 @@ func (o *Options) recoverManifest(log *failStopLogger, check func(ids []uint64) 
 		}
 		tables, err = checkManifest(o.Dir, o.badgerOptions(log))
 	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -170,10 +173,12 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	m, end, err := replayManifest(f, o)
 	if err != nil {
 		return nil, fileReadError(path, err)
 	}
+
 	tail := make([]byte, 0, 1<<10)
 	if _, err = f.Seek(end, io.SeekStart); err == nil {
 		tail, err = io.ReadAll(f)
@@ -181,6 +186,7 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 	if err != nil {
 		return nil, fileReadError(path, err)
 	}
+
 	if containsCompleteRecord(tail) {
 		return nil, corruptFileErrorf(badger.ManifestFilename, "record at byte %d has an invalid length", end)
 	}
@@ -208,6 +214,7 @@ func containsCompleteRecord(tail []byte) bool {
 	if len(tail) < 8 {
 		return false
 	}
+
 	sum, want := uint32(0), binary.BigEndian.Uint32(tail[4:])
 	if sum == want {
 		return true // an empty record, such as the first in a new manifest
@@ -233,12 +240,14 @@ func checkMemTables(dir string, flushed uint64) error {
 	if err != nil {
 		return err
 	}
+
 	last := flushed
 	for i, f := range logs {
 		data, err := os.ReadFile(f)
 		if err != nil {
 			return fileReadError(f, err)
 		}
+
 		l := scanMemtableLog(data)
 		if l.from == 0 {
 			continue
@@ -274,6 +283,7 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 	if len(data) < logHeaderBytes {
 		return l
 	}
+
 	r := bytes.NewReader(data[logHeaderBytes:])
 	openTxn := uint64(0)
 	for {
@@ -322,11 +332,13 @@ func readLogEntry(r *bytes.Reader, data []byte) (meta byte, key, value []byte, o
 		vlen > uint64(r.Len()) || klen+vlen+crc32.Size > uint64(r.Len()) {
 		return 0, nil, nil, false
 	}
+
 	body := len(data) - r.Len()
 	end := body + int(klen+vlen)
 	if crc32.Checksum(data[at:end], castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return 0, nil, nil, false
 	}
+
 	_, err = r.Seek(int64(klen+vlen+crc32.Size), io.SeekCurrent)
 	return meta, data[body : body+int(klen)], data[body+int(klen) : end], err == nil
 }

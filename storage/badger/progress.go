@@ -35,6 +35,7 @@ func (p *openProgress) startStep(step string, total int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.step = step
 	p.done, p.total = 0, total
 	p.reportLocked()
@@ -47,6 +48,7 @@ func (p *openProgress) advance(n int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.done += n
 	if time.Since(p.reportedAt) >= progressReportInterval {
 		p.reportLocked()
@@ -58,10 +60,12 @@ func (p *openProgress) reportLocked() {
 	if p.total > 0 {
 		status = fmt.Sprintf("%s (%d%%)", p.step, min(100, 100*p.done/p.total)) // total may be an estimate
 	}
+
 	p.reportedAt = time.Now()
 	if p.report != nil {
 		p.report(status)
 	}
+
 	if p.reportedAt.Sub(p.loggedAt) >= progressLogInterval {
 		p.loggedAt = p.reportedAt
 		p.log.Info("opening the store", "progress", status)

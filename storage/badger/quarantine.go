@@ -31,12 +31,14 @@ func Quarantine(dir string, cause error, initial storage.Node) (quarantineDir st
 		return "", fmt.Errorf("storage/badger: quarantine %s: %w", dir, err)
 	}
 	defer unlock()
+
 	next := dir + nextSuffix
 	quarantineDir = fmt.Sprintf("%s%s%d", dir, quarantineInfix, lastQuarantineNumber(dir)+1)
 	removeErr := os.Remove(filepath.Join(dir, ballastName)) // the ballast has no diagnostic value
 	if errors.Is(removeErr, fs.ErrNotExist) {
 		removeErr = nil
 	}
+
 	// The new store must be complete before the first rename. From then on, finishQuarantine installs it
 	// after a crash without checking its contents.
 	for _, step := range []func() error{
@@ -97,6 +99,7 @@ func ListQuarantined(dir string) []storage.QuarantinedStore {
 	for _, d := range quarantinedDirs(dir) {
 		e := storage.QuarantinedStore{Dir: d, Bytes: files.SizeOf(d, "*"), Cause: "unknown cause"}
 		e.Bytes += files.SizeOf(filepath.Join(d, extentDirName), "*")
+
 		if cause, err := os.ReadFile(filepath.Join(d, causeFileName)); err == nil {
 			e.Cause = strings.TrimSpace(string(cause))
 		}

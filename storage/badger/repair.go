@@ -21,6 +21,7 @@ func repairBadgerMetadata(dir string) (repairs []string, err error) {
 	if err := removeEmptyLogs(dir); err != nil {
 		return nil, err
 	}
+
 	for _, f := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders} {
 		m, err := f(dir)
 		if err != nil {
@@ -39,6 +40,7 @@ func correctTables(dir string, listed []uint64) (repairs []string, _ error) {
 		if err != nil || !carve.CorrectTable(data) {
 			continue // checkTables reports the remaining errors
 		}
+
 		if err := replaceFile(path, data); err != nil {
 			return nil, fmt.Errorf("write corrected table: %w", err)
 		}
@@ -55,6 +57,7 @@ func removeEmptyLogs(dir string) error {
 		if err != nil {
 			return err
 		}
+
 		for _, path := range paths {
 			info, err := os.Stat(path)
 			if err == nil && info.Size() == 0 {
@@ -114,11 +117,13 @@ func repairLogHeader(path string) (repaired bool, err error) {
 	if n, err := readFilePrefix(path, key); err != nil || n < len(key) || bytes.Equal(key, none) {
 		return false, err // Badger reinitializes a shorter file
 	}
+
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	_, err = f.WriteAt(none, 0)
 	return true, errors.Join(err, f.Sync())
 }
@@ -147,6 +152,7 @@ func (o *Options) resetDiscardFile(log *failStopLogger) error {
 	if err != nil {
 		return err
 	}
+
 	if d.Len() > 0 {
 		clear(d.Data[:discardSlotBytes])
 	}

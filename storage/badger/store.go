@@ -94,6 +94,7 @@ func Open(o Options) (*Store, error) {
 	if err := compat.Check(); err != nil {
 		return nil, fmt.Errorf("storage/badger: open %s: %w", o.Dir, err)
 	}
+
 	o.progress = newOpenProgress(o.Logger, o.OnProgress)
 	s, err := o.openWithRetry()
 	if errors.Is(err, storage.ErrCorrupt) {
@@ -115,10 +116,12 @@ func (o *Options) openWithRetry() (*Store, error) {
 	if !storage.IsReadIOError(err) {
 		return s, err
 	}
+
 	o.Logger.Warn("disk read failed while opening the store; retrying",
 		"dir", o.Dir, "delay", o.ReadRetryDelay, "error", err)
 	o.progress.startStep("waiting to retry a failed read", 0)
 	time.Sleep(o.ReadRetryDelay) //nolint:forbidigo // no event signals the end of a disk outage
+
 	o.canRetry = false
 	return o.open()
 }
@@ -128,22 +131,26 @@ func (o *Options) open() (*Store, error) {
 	if err := cmp.Or(CheckFormat(o.Dir), checkSalvageFinished(o.Dir)); err != nil {
 		return nil, err
 	}
+
 	// An interrupted quarantine is recognized by the missing directory. Creating the directory first would
 	// start a store without the node record that Quarantine prepared.
 	if err := finishQuarantine(o.Dir); err != nil {
 		return nil, err
 	}
+
 	if err := errors.Join(os.MkdirAll(o.Dir, 0o750), o.ensureSpaceToOpen(), writeFormatMarker(o.Dir)); err != nil {
 		return nil, err
 	}
 	if err := syncPathOfNewStore(o.Dir); err != nil {
 		return nil, err
 	}
+
 	files.WarnIfDescriptorLimitLow(o.Dir, o.Logger)
 	f, recorded, err := o.prepareDir()
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := o.load(f, recorded)
 	if err != nil {
 		return nil, errors.Join(err, f.close())
@@ -181,14 +188,17 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 		return nil, floorState{}, err
 	}
 	defer unlock()
+
 	f, recorded, err := openFloor(o.Dir)
 	if err != nil {
 		return nil, recorded, err
 	}
+
 	if recorded.known && !recorded.closed && o.canRetry { // the first attempt clears the marker
 		o.Logger.Warn("previous shutdown was unclean; recovering the store", "event", "node.unclean_shutdown",
 			"dir", o.Dir)
 	}
+
 	if !recorded.closed {
 		if err := errors.Join(f.file.Close(),
 			files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
@@ -200,6 +210,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 			return nil, recorded, err
 		}
 	}
+
 	// Clear the marker before Badger writes any file. Otherwise a crash could look like a clean close, and
 	// the next Open would trust unsynced pages.
 	if err := f.markOpen(); err != nil {
@@ -208,17 +219,19 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	return f, recorded, nil
 }
 
-// load opens Badger and verifies its contents. If f is nil, the store is read-only.
+// load opens Badger and verifies its contents. If floor is nil, the store is read-only.
 func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	log := &failStopLogger{log: o.Logger, fatal: o.Fatal, guard: o.newSpaceGuard()}
 	repairs, err := o.checkFiles(log, recorded.closed)
 	if err != nil {
 		return nil, err
 	}
+
 	log.tableWatcher, err = manifest.New(o.Dir, func(err error) { log.fail(err.Error()) })
 	if err != nil {
 		return nil, err
 	}
+
 	o.progress.startStep("opening Badger", 0)
 	var db *badger.DB
 	if err = o.flushRecoveredMemtables(log); err == nil {
@@ -228,6 +241,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		log.tableWatcher.Stop()
 		return nil, err
 	}
+
 	s := &Store{
 		options:           *o,
 		log:               log,
@@ -239,6 +253,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		floor:             f,
 		maxCreatedReplica: recorded.maxCreatedReplica,
 	}
+
 	// List the files only now that Badger holds the directory lock.
 	extents, err := extent.Open(filepath.Join(o.Dir, extentDirName))
 	if err != nil {
@@ -247,20 +262,24 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	if err := s.openValueLogSpace(); err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
+
 	log.db.Store(db)
 	s.advisor = files.NewAdvisor(o.Dir, o.Advise != AdviseOff)
 	s.reclaim.pacer.LowSpace = s.spaceLow.Load
 	extents.IO = s.io
 	extents.Pacer = &s.reclaim.pacer
 	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
+
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
+
 	for _, m := range s.repairs {
 		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
 	}
 	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
+
 	s.finishLoading()
 	if f != nil {
 		s.startReclaimer()
@@ -279,12 +298,14 @@ func (s *Store) loadAll(recorded floorState) error {
 	if err == nil && s.options.canRetry {
 		err = s.findReadIOError()
 	}
+
 	// Check the version only after a complete load. After lost writes, the check marks only loaded replicas
 	// suspect and then removes the evidence of the loss.
 	if err == nil {
 		s.options.progress.startStep("replaying the WAL", 0)
 		err = errors.Join(s.checkRecoveredVersion(recorded), s.repairIdentityFile())
 	}
+
 	s.log.loaded.Store(true)
 	return cmp.Or(s.log.err(), err)
 }
@@ -320,6 +341,7 @@ func (s *Store) releaseDB() { s.closeMu.RUnlock() }
 func (s *Store) view(version uint64, f func(*badger.Txn) error) error {
 	txn := s.db.NewTransactionAt(version, false)
 	defer txn.Discard()
+
 	err := f(txn)
 	if failed := s.log.err(); failed != nil &&
 		(errors.Is(err, storage.ErrCorrupt) || errors.Is(err, badger.ErrDBClosed)) {
@@ -351,13 +373,16 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+
 	s.reclaim.superseded = s.reclaim.superseded[:0]
 	s.space.txnValueBytes = 0
+
 	txn := s.db.NewTransactionAt(s.version, true)
 	defer txn.Discard()
 	if err := errors.Join(f(txn), txn.Set(versionKey, encodePrevVersion(s.version, next))); err != nil {
 		return err
 	}
+
 	s.awaitCommitSpace()
 	err := s.io.Do(s.txnClass, int(s.space.txnValueBytes), func() error { return txn.CommitAt(next, nil) })
 	if err != nil {
@@ -366,17 +391,20 @@ func (s *Store) commitAtVersion(next uint64, f func(*badger.Txn) error, publish 
 	if err := s.log.err(); err != nil {
 		return err // Badger acknowledged a failed write
 	}
+
 	// Advance the floor after the sync, or a crash in between would be reported as data loss. Advance it
 	// before the write is acknowledged, or the loss of this transaction would look like a torn write.
 	if err := s.floor.advance(next); err != nil {
 		return err
 	}
+
 	// The version and the records change together, so that a reader never looks for a record's entries at a
 	// version that lacks them.
 	s.mu.Lock()
 	s.version = next
 	publish()
 	s.mu.Unlock()
+
 	// Discard older versions and their values only after publishing. readReplica reports missing data as
 	// corruption unless it finds a newer version to retry.
 	s.db.SetDiscardTs(next)
@@ -397,6 +425,7 @@ func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", storage.ErrCorrupt, err)
 	}
+
 	value, err := valueOf(item)
 	if err == nil && len(value) > 0 || errors.Is(err, storage.ErrCorrupt) {
 		return value, err
@@ -418,8 +447,10 @@ func (s *Store) nodeRecord() (n storage.Node, err error) {
 		return n, err
 	}
 	defer s.releaseDB()
+
 	s.mu.RLock() // prevents the release of the value
 	defer s.mu.RUnlock()
+
 	err = s.view(s.version, func(txn *badger.Txn) error {
 		value, err := getValue(txn, nodeKey)
 		if err != nil {
@@ -440,8 +471,10 @@ func (s *Store) WriteNode(n storage.Node) error {
 		return err
 	}
 	defer s.releaseDB()
+
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	if err := s.commit(func(txn *badger.Txn) error { return s.putNode(txn, n) }, func() {}); err != nil {
 		return err
 	}
@@ -460,12 +493,14 @@ func (s *Store) putNode(txn *badger.Txn, n storage.Node) error {
 func (s *Store) Replicas() ([]storage.State, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	var all []storage.State
 	for _, h := range s.records {
 		if h.Known && !h.Suspect {
 			all = append(all, h.State)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b storage.State) int { return cmp.Compare(a.Replica, b.Replica) })
 	return all, nil
 }
@@ -483,9 +518,11 @@ func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 		return err
 	}
 	defer s.releaseDB()
+
 	if err := s.floor.setMaxCreatedReplica(r); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	s.maxCreatedReplica = r
 	s.mu.Unlock()
@@ -516,14 +553,17 @@ func (s *Store) Close() error {
 	// deadlock.
 	s.index.stop()
 	s.reclaim.stop()
+
 	s.closeMu.Lock()
 	defer s.closeMu.Unlock()
 	if s.closed {
 		return nil
 	}
+
 	s.closed = true
 	s.extents.appender.Close()
 	s.extents.dir.Close()
+
 	if err := s.closeFiles(); err != nil {
 		return fmt.Errorf("storage/badger: close: %w", err)
 	}
@@ -542,6 +582,7 @@ func (s *Store) closeFiles() error {
 	if s.onClose != nil {
 		return errors.Join(err, s.onClose())
 	}
+
 	if err == nil {
 		err = errors.Join(s.floor.markClosed(s.version), s.markWALFlushed())
 	}

@@ -29,6 +29,7 @@ func checkTables(dir string, listed []uint64, progress *openProgress) (newest ui
 		if err != nil {
 			return 0, corruptFileErrorf("table "+filepath.Base(f), "%w", err)
 		}
+
 		newest = max(newest, version)
 		progress.advance(1)
 	}
@@ -65,6 +66,7 @@ func checkTable(file string) (version uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
+
 	id, _ := table.ParseFileID(filepath.Base(file))
 	defer func() {
 		if cause := recover(); cause != nil { // Badger's table reader panics on some corruption
@@ -85,12 +87,14 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 		return 0, err
 	}
 	defer s.releaseDB()
+
 	for _, t := range s.db.Tables() {
 		path := tableFile(s.options.Dir, t.ID)
 		checkErr := s.io.Do(iosched.Scrub, int(t.OnDiskSize), func() error {
 			_, err := checkTable(path)
 			return err
 		})
+
 		if errors.Is(checkErr, errTransient) {
 			continue
 		}
@@ -98,6 +102,7 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 			slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
 			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%w", checkErr))
 		}
+
 		bytes += int64(t.OnDiskSize)
 	}
 	return bytes, err

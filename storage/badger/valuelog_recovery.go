@@ -35,11 +35,13 @@ func protectNewestValueLog(dir string, closedCleanly bool) error {
 	if err != nil || len(logs) == 0 {
 		return err
 	}
+
 	newest := logs[len(logs)-1]
 	end, written, err := files.ReadableUpTo(newest)
 	if err != nil {
 		return fileReadError(newest, err)
 	}
+
 	number := files.Number(newest)
 	// The successor hides the file from the next call, so it is created last.
 	if !closedCleanly && mayLackIndexedValues(dir, number, end, written) {
@@ -47,6 +49,7 @@ func protectNewestValueLog(dir string, closedCleanly bool) error {
 			return err
 		}
 	}
+
 	if written == end {
 		return nil
 	}
@@ -67,6 +70,7 @@ func mayLackIndexedValues(dir string, file uint32, end, written int64) bool {
 	if data, err := os.ReadFile(files.Newest(dir, "*.mem")); err == nil { // checkMemTables reports errors
 		last = scanMemtableLog(data).lastValue
 	}
+
 	if last.File == 0 {
 		return written > end
 	}
@@ -79,6 +83,7 @@ func shrinkFile(path string, maxBytes int64) error {
 	if err != nil || info.Size() <= maxBytes {
 		return err
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -125,6 +130,7 @@ func (l *loader) checkUnverifiedFiles() error {
 			}
 			verified = verified && !l.records[r].Suspect
 		}
+
 		if !verified {
 			continue
 		}
@@ -140,6 +146,7 @@ func (l *loader) checkRanges(h replicaRecord, ranges []indexRange) error {
 	if h.Suspect {
 		return nil
 	}
+
 	reader := l.newLogReader(l.txn, h, nil)
 	defer reader.close()
 	for _, unread := range ranges {

@@ -52,12 +52,14 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 			return fileReadError("WAL", err)
 		}
 	}
+
 	if maxSeen > recorded.number {
 		recorded.number, recorded.known = maxSeen, true
 	}
 	if err := s.checkFloor(recovered, recorded); err != nil || s.options.WAL == nil {
 		return err
 	}
+
 	if err := s.checkUnreplayed(); err != nil {
 		return err
 	}
@@ -77,6 +79,7 @@ func (s *Store) walWasEmpty() bool {
 func (s *Store) SetWALActive(active bool) error {
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	s.walActive = active
 	n, err := s.Node()
 	if errors.Is(err, storage.ErrNotFound) || errors.Is(err, storage.ErrCorrupt) {
@@ -93,6 +96,7 @@ func (s *Store) markWALFlushed() error {
 	if !s.identityWALActive || s.floor.number > s.version {
 		return nil
 	}
+
 	n, err := readIdentity(s.options.Dir)
 	if err != nil {
 		return fmt.Errorf("storage/badger: mark WAL as flushed: %w", err)
@@ -145,8 +149,10 @@ func (s *Store) Commit(t Transaction) error {
 		return err
 	}
 	defer s.releaseDB()
+
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	if t.Version <= s.version {
 		return fmt.Errorf("storage/badger: version %d is not greater than current version %d", t.Version, s.version)
 	}
