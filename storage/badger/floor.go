@@ -75,24 +75,24 @@ type floorState struct {
 	maxCreatedReplica storage.ReplicaID
 }
 
-func readFloor(file io.ReaderAt) (r floorState, err error) {
+func readFloor(file io.ReaderAt) (state floorState, err error) {
 	b := make([]byte, maxReplicaSlot+slotSize)
 	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
-		return r, err
+		return state, err
 	}
 
-	first, valid := decodeSlot(b)
+	first, firstValid := decodeSlot(b)
 	second, secondValid := decodeSlot(b[secondSlot:])
-	r.known = valid || secondValid
-	r.number = max(first, second)
-	r.slotCorrupt = r.known && (!valid || !secondValid)
+	state.known = firstValid || secondValid
+	state.number = max(first, second)
+	state.slotCorrupt = state.known && (!firstValid || !secondValid)
 
 	closed, closedValid := decodeSlot(b[closedSlot:])
-	r.closed = r.known && closedValid && closed == r.number
+	state.closed = state.known && closedValid && closed == state.number
 
 	maxReplica, _ := decodeSlot(b[maxReplicaSlot:])
-	r.maxCreatedReplica = storage.ReplicaID(maxReplica)
-	return r, nil
+	state.maxCreatedReplica = storage.ReplicaID(maxReplica)
+	return state, nil
 }
 
 // decodeSlot returns a slot's value, or 0 and false on a checksum mismatch.
@@ -115,11 +115,11 @@ func openFloor(dir string) (*floorFile, floorState, error) {
 		return nil, floorState{}, err
 	}
 
-	r, err := readFloor(file)
+	state, err := readFloor(file)
 	if err != nil {
-		return nil, r, errors.Join(err, file.Close())
+		return nil, state, errors.Join(err, file.Close())
 	}
-	return &floorFile{file: file, number: r.number, synced: time.Now()}, r, nil
+	return &floorFile{file: file, number: state.number, synced: time.Now()}, state, nil
 }
 
 // markOpen durably clears the clean-close marker. It must be called before the first write.
@@ -196,7 +196,8 @@ func (f *floorFile) maybeSyncAsync() error {
 	finish := func(err error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.syncing, f.syncErr = false, cmp.Or(f.syncErr, err)
+		f.syncing = false
+		f.syncErr = cmp.Or(f.syncErr, err)
 	}
 	f.syncs.Go(panics.Guard("store", finish, func() { finish(f.sync()) }))
 	return nil
@@ -210,8 +211,10 @@ func (f *floorFile) sync() error {
 
 	// Clear dirty before syncing. Clearing it afterwards could leave a concurrent writeVersion unsynced.
 	f.mu.Lock()
-	dirty, failed := f.dirty, f.syncErr
-	f.dirty, f.synced = false, time.Now()
+	dirty := f.dirty
+	failed := f.syncErr
+	f.dirty = false
+	f.synced = time.Now()
 	f.mu.Unlock()
 
 	if !dirty || failed != nil {

@@ -68,7 +68,8 @@ func formatErrorf(problem, remedy string) error {
 }
 
 // recordedFormats returns the formats in the marker files and in the NODE file, if it is intact.
-func recordedFormats(dir string, entries []fs.DirEntry) (formats []int, _ error) {
+func recordedFormats(dir string, entries []fs.DirEntry) ([]int, error) {
+	var formats []int
 	for _, e := range entries {
 		if number, ok := strings.CutPrefix(e.Name(), formatMarkerPrefix); ok {
 			if format, err := strconv.Atoi(number); err == nil {

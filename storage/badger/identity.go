@@ -26,13 +26,13 @@ type identity struct {
 }
 
 func writeIdentity(dir string, n storage.Node, walActive bool) error {
-	body, err := json.Marshal(identity{n, storeFormat, walActive})
+	body, err := json.Marshal(identity{Node: n, Format: storeFormat, WALActive: walActive})
 	if err != nil {
 		return err
 	}
 
-	if err := replaceFile(filepath.Join(dir, identityName),
-		sealValue(append(newValueBuffer(len(body)), body...))); err != nil {
+	value := sealValue(append(newValueBuffer(len(body)), body...))
+	if err := replaceFile(filepath.Join(dir, identityName), value); err != nil {
 		return fmt.Errorf("storage/badger: write %s: %w", identityName, err)
 	}
 	return nil
@@ -64,7 +64,8 @@ func readIdentityBody(dir string) ([]byte, error) {
 
 // withoutVersions returns n normalized for comparison, without durable versions and scrub progress.
 func withoutVersions(n storage.Node) storage.Node {
-	n.Run.DurableVersion, n.Scrub = 0, storage.ScrubProgress{}
+	n.Run.DurableVersion = 0
+	n.Scrub = storage.ScrubProgress{}
 
 	peers := make(map[storage.NodeID]storage.Run, len(n.Peers))
 	for id, run := range n.Peers {
@@ -105,7 +106,8 @@ func replaceFile(path string, content []byte) error {
 func (s *Store) Node() (storage.Node, error) {
 	n, err := s.nodeRecord()
 	missing := errors.Is(err, storage.ErrNotFound)
-	if err == nil || !missing && !errors.Is(err, storage.ErrCorrupt) {
+	corrupt := errors.Is(err, storage.ErrCorrupt)
+	if !missing && !corrupt {
 		return n, err
 	}
 
@@ -113,7 +115,7 @@ func (s *Store) Node() (storage.Node, error) {
 	if errors.Is(fileErr, errTransient) {
 		return n, fileErr // do not mistake a transient error for a new disk
 	}
-	if fileErr != nil || missing && stored.Run.Number > 0 {
+	if fileErr != nil || (missing && stored.Run.Number > 0) {
 		return n, err
 	}
 	return stored, nil
@@ -122,8 +124,9 @@ func (s *Store) Node() (storage.Node, error) {
 // updateIdentityFile rewrites the NODE file if the WAL state or n has changed, ignoring durable
 // versions. The caller must have exclusive write access.
 func (s *Store) updateIdentityFile(n storage.Node) error {
-	now, walActive := withoutVersions(n), s.walActive && s.options.WAL != nil && !s.closed
-	if reflect.DeepEqual(now, s.identityNode) && walActive == s.identityWALActive {
+	node := withoutVersions(n)
+	walActive := s.walActive && s.options.WAL != nil && !s.closed
+	if reflect.DeepEqual(node, s.identityNode) && walActive == s.identityWALActive {
 		return nil
 	}
 
@@ -131,7 +134,8 @@ func (s *Store) updateIdentityFile(n storage.Node) error {
 	if err != nil {
 		return err
 	}
-	s.identityNode, s.identityWALActive = now, walActive
+	s.identityNode = node
+	s.identityWALActive = walActive
 	return nil
 }
 
@@ -152,7 +156,8 @@ func (s *Store) repairIdentityFile() error {
 		s.repairs = append(s.repairs,
 			fmt.Sprintf("%s was corrupt and was rewritten from the stored node record: %v", identityName, fileErr))
 	case fileErr == nil:
-		s.identityNode, s.identityWALActive = withoutVersions(stored.Node), stored.WALActive
+		s.identityNode = withoutVersions(stored.Node)
+		s.identityWALActive = stored.WALActive
 	}
 	return s.updateIdentityFile(n)
 }

@@ -102,7 +102,8 @@ func (s *Store) loadIndexInBackground(ctx context.Context, scan *indexScan) erro
 		wait(ctx)
 	}
 
-	log, started := s.options.Logger, time.Now()
+	log := s.options.Logger
+	started := time.Now()
 	log.Info("verifying the store index in the background; space reclamation waits for it", "keys", s.tableKeys())
 	if err := cmp.Or(scan.run(ctx, nil), s.log.err()); err != nil {
 		return err
@@ -120,7 +121,8 @@ func (s *Store) loadIndexInBackground(ctx context.Context, scan *indexScan) erro
 // enableMaintenance must follow the scan, which retains every indexed extent. Before that, the
 // reclaimer would free them as unreferenced.
 func (s *Store) enableMaintenance() {
-	s.reclaim.corruptAtOpen = slices.AppendSeq(slices.Collect(maps.Keys(s.suspect)), maps.Keys(s.index.corrupt))
+	suspect := slices.Collect(maps.Keys(s.suspect))
+	s.reclaim.corruptAtOpen = slices.AppendSeq(suspect, maps.Keys(s.index.corrupt))
 	if s.floor != nil {
 		s.startExtentReclaimer()
 	}

@@ -27,7 +27,8 @@ type loader struct {
 // load builds the in-memory state of a newly opened store. Errors affect the whole store;
 // corruption in one replica only marks that replica suspect.
 func (s *Store) load() error {
-	s.records, s.removed = make(map[storage.ReplicaID]replicaRecord), make(map[storage.ReplicaID]struct{})
+	s.records = make(map[storage.ReplicaID]replicaRecord)
+	s.removed = make(map[storage.ReplicaID]struct{})
 	s.suspect = make(map[storage.ReplicaID]error)
 	s.sizes.replicas = make(map[storage.ReplicaID]*replicaSize)
 	s.maintenance.fragments = make(map[storage.ReplicaID]*fragments)
@@ -75,7 +76,8 @@ func (l *loader) checkLogs() error {
 		return err
 	}
 
-	if l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys {
+	mayDefer := l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys
+	if mayDefer {
 		if err := l.checkTails(); err != nil || len(l.suspect) == 0 {
 			l.index.deferred = scan
 			return err
@@ -139,7 +141,8 @@ func (s *Store) markSuspect(r storage.ReplicaID, err error) {
 		return
 	}
 
-	h.Suspect, h.State.Replica = true, r
+	h.Suspect = true
+	h.State.Replica = r
 	s.records[r] = h
 	s.suspect[r] = err
 }
@@ -200,7 +203,8 @@ func (l *loader) checkCheckpoints() {
 		}
 
 		if c, err := readCheckpoint(l.txn, h); err == nil {
-			l.onlyVoters[r] = slices.Equal(c.Conf.GetVoters(), []uint64{uint64(r)}) && len(c.Conf.GetVotersOutgoing()) == 0
+			isSoleVoter := slices.Equal(c.Conf.GetVoters(), []uint64{uint64(r)})
+			l.onlyVoters[r] = isSoleVoter && len(c.Conf.GetVotersOutgoing()) == 0
 		} else if !errors.Is(err, storage.ErrNotFound) {
 			l.markSuspect(r, fmt.Errorf("checkpoint: %w", err))
 		}

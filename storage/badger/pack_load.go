@@ -134,8 +134,11 @@ func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
 		log.rewrites = append(log.rewrites, log.fragments.span)
 	}
 
-	if loaded := log.spans[s]; p.from <= loaded.next && loaded.next < min(p.to, s.to) { // checkCoverage reports gaps
-		used := indexRange{s.generation, loaded.next, min(p.to, s.to)}
+	// checkCoverage reports gaps.
+	loaded := log.spans[s]
+	end := min(p.to, s.to)
+	if p.from <= loaded.next && loaded.next < end {
+		used := indexRange{generation: s.generation, from: loaded.next, to: end}
 		loaded.next = used.to
 		loaded.sizes.addRange(used.from, used.to-1, int64(p.dataBytes(used)))
 	}
@@ -279,11 +282,13 @@ func (l *loader) checkTails() error {
 }
 
 func (l *loader) checkTail(txn *badger.Txn, h replicaRecord) error {
-	reader, last := l.newLogReader(txn, h, nil), h.State.Last
+	last := h.State.Last
+	reader := l.newLogReader(txn, h, nil)
 	defer reader.close()
 
 	tail := l.requiredPart(h, h.logRange(h.State.Generation))
-	for tail.from = tail.to - min(tail.count(), storage.TailEntries); tail.count() > 0; {
+	tail.from = tail.to - min(tail.count(), storage.TailEntries)
+	for tail.count() > 0 {
 		entries, err := reader.read(tail, storage.MaxPackBytes)
 		if err != nil {
 			return err

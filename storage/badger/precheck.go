@@ -108,7 +108,6 @@ func (o *Options) recoverManifest(log *failStopLogger, check func(ids []uint64) 
 		}
 		tables, err = checkManifest(o.Dir, o.badgerOptions(log))
 	}
-
 	if err != nil {
 		return nil, err
 	}
@@ -160,8 +159,8 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		tables, err := files.List(dir, "*.sst")
-		logs, err2 := files.List(dir, "*.vlog")
-		if err := errors.Join(err, err2); err != nil {
+		logs, logsErr := files.List(dir, "*.vlog")
+		if err := errors.Join(err, logsErr); err != nil {
 			return nil, err
 		}
 		if len(tables)+len(logs) > 0 || files.Newest(filepath.Join(dir, extentDirName), "*") != "" {
@@ -248,15 +247,16 @@ func checkMemTables(dir string, flushed uint64) error {
 			return fileReadError(f, err)
 		}
 
-		l := scanMemtableLog(data)
-		if l.from == 0 {
+		info := scanMemtableLog(data)
+		if info.from == 0 {
 			continue
 		}
-		if known := l.lost && i == 0; l.prevVersion > last && !known {
+		recordsLoss := info.lost && i == 0
+		if info.prevVersion > last && !recordsLoss {
 			return corruptFileErrorf(filepath.Base(f), "preceding transactions %d to %d are missing",
-				last+1, l.prevVersion)
+				last+1, info.prevVersion)
 		}
-		last = max(last, l.to)
+		last = max(last, info.to)
 	}
 	return nil
 }
@@ -279,9 +279,9 @@ type memtableLogInfo struct {
 	lastValue compat.ValuePointer // zero if no entry refers to the value log
 }
 
-func scanMemtableLog(data []byte) (l memtableLogInfo) {
+func scanMemtableLog(data []byte) (info memtableLogInfo) {
 	if len(data) < logHeaderBytes {
-		return l
+		return info
 	}
 
 	r := bytes.NewReader(data[logHeaderBytes:])
@@ -289,33 +289,37 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 	for {
 		meta, key, value, ok := readLogEntry(r, data)
 		if p, isPointer := compat.DecodeValuePointer(meta, value); isPointer {
-			l.lastValue = p
+			info.lastValue = p
 		}
 		switch {
 		case !ok:
-			return l
+			return info
 		case meta&bitTxn != 0:
-			ts := y.ParseTs(key)
-			if openTxn != 0 && openTxn != ts {
-				return l
+			version := y.ParseTs(key)
+			if openTxn != 0 && openTxn != version {
+				return info
 			}
-			if openTxn == 0 && l.from == 0 {
-				l.prevVersion = ts - 1
+
+			inFirstTxn := info.from == 0
+			if inFirstTxn && openTxn == 0 {
+				info.prevVersion = version - 1
 			}
-			openTxn = ts
-			if l.from == 0 && bytes.Equal(y.ParseKey(key), versionKey) {
-				l.prevVersion = decodePrevVersion(value, ts)
+			openTxn = version
+			if inFirstTxn && bytes.Equal(y.ParseKey(key), versionKey) {
+				info.prevVersion = decodePrevVersion(value, version)
 			}
-			l.lost = l.lost || l.from == 0 && bytes.Equal(y.ParseKey(key), lostKey)
+			if inFirstTxn && bytes.Equal(y.ParseKey(key), lostKey) {
+				info.lost = true
+			}
 		case meta&bitFinTxn != 0 && openTxn != 0:
-			if l.from == 0 {
-				l.from = openTxn
+			if info.from == 0 {
+				info.from = openTxn
 			}
-			l.to = max(l.to, openTxn)
+			info.to = max(info.to, openTxn)
 			openTxn = 0
-			l.end = len(data) - r.Len()
+			info.end = len(data) - r.Len()
 		case openTxn != 0:
-			return l
+			return info
 		}
 	}
 }
@@ -323,22 +327,29 @@ func scanMemtableLog(data []byte) (l memtableLogInfo) {
 // readLogEntry reads the next entry. ok is false if it is missing, truncated or corrupt.
 func readLogEntry(r *bytes.Reader, data []byte) (meta byte, key, value []byte, ok bool) {
 	at := len(data) - r.Len()
-	meta, err := r.ReadByte()
-	_, err2 := r.ReadByte()
-	klen, err3 := binary.ReadUvarint(r)
-	vlen, err4 := binary.ReadUvarint(r)
-	_, err5 := binary.ReadUvarint(r)
-	if errors.Join(err, err2, err3, err4, err5) != nil || klen == 0 || klen > maxKeyBytes ||
-		vlen > uint64(r.Len()) || klen+vlen+crc32.Size > uint64(r.Len()) {
+	meta, metaErr := r.ReadByte()
+	_, userMetaErr := r.ReadByte()
+	keyLen, keyErr := binary.ReadUvarint(r)
+	valueLen, valueErr := binary.ReadUvarint(r)
+	_, expiryErr := binary.ReadUvarint(r)
+	if errors.Join(metaErr, userMetaErr, keyErr, valueErr, expiryErr) != nil {
 		return 0, nil, nil, false
 	}
 
-	body := len(data) - r.Len()
-	end := body + int(klen+vlen)
+	// valueLen is also checked alone, because a corrupt length could overflow the sum.
+	remaining := uint64(r.Len())
+	validKey := keyLen > 0 && keyLen <= maxKeyBytes
+	if !validKey || valueLen > remaining || keyLen+valueLen+crc32.Size > remaining {
+		return 0, nil, nil, false
+	}
+
+	keyAt := len(data) - r.Len()
+	valueAt := keyAt + int(keyLen)
+	end := valueAt + int(valueLen)
 	if crc32.Checksum(data[at:end], castagnoli) != binary.BigEndian.Uint32(data[end:]) {
 		return 0, nil, nil, false
 	}
 
-	_, err = r.Seek(int64(klen+vlen+crc32.Size), io.SeekCurrent)
-	return meta, data[body : body+int(klen)], data[body+int(klen) : end], err == nil
+	_, err := r.Seek(int64(keyLen+valueLen+crc32.Size), io.SeekCurrent)
+	return meta, data[keyAt:valueAt], data[valueAt:end], err == nil
 }

@@ -37,7 +37,8 @@ func (p *openProgress) startStep(step string, total int64) {
 	defer p.mu.Unlock()
 
 	p.step = step
-	p.done, p.total = 0, total
+	p.done = 0
+	p.total = total
 	p.reportLocked()
 }
 

@@ -97,16 +97,16 @@ func lastQuarantineNumber(dir string) int {
 func ListQuarantined(dir string) []storage.QuarantinedStore {
 	var all []storage.QuarantinedStore
 	for _, d := range quarantinedDirs(dir) {
-		e := storage.QuarantinedStore{Dir: d, Bytes: files.SizeOf(d, "*"), Cause: "unknown cause"}
-		e.Bytes += files.SizeOf(filepath.Join(d, extentDirName), "*")
+		store := storage.QuarantinedStore{Dir: d, Bytes: files.SizeOf(d, "*"), Cause: "unknown cause"}
+		store.Bytes += files.SizeOf(filepath.Join(d, extentDirName), "*")
 
 		if cause, err := os.ReadFile(filepath.Join(d, causeFileName)); err == nil {
-			e.Cause = strings.TrimSpace(string(cause))
+			store.Cause = strings.TrimSpace(string(cause))
 		}
 		if info, err := os.Stat(filepath.Join(d, causeFileName)); err == nil {
-			e.At = info.ModTime()
+			store.At = info.ModTime()
 		}
-		all = append(all, e)
+		all = append(all, store)
 	}
 	return all
 }

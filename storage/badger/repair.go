@@ -22,18 +22,19 @@ func repairBadgerMetadata(dir string) (repairs []string, err error) {
 		return nil, err
 	}
 
-	for _, f := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders} {
-		m, err := f(dir)
+	for _, repair := range []func(string) ([]string, error){repairKeyRegistry, repairLogHeaders} {
+		descriptions, err := repair(dir)
 		if err != nil {
 			return nil, err
 		}
-		repairs = append(repairs, m...)
+		repairs = append(repairs, descriptions...)
 	}
 	return repairs, nil
 }
 
 // correctTables rewrites the listed tables that have single-bit errors, and describes each repair.
-func correctTables(dir string, listed []uint64) (repairs []string, _ error) {
+func correctTables(dir string, listed []uint64) ([]string, error) {
+	var repairs []string
 	for _, id := range listed {
 		path := tableFile(dir, id)
 		data, err := os.ReadFile(path)
@@ -85,8 +86,12 @@ func repairKeyRegistry(dir string) ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	if err != nil || len(content) >= keyRegistryIVBytes && string(content[keyRegistryIVBytes:]) == keyRegistryText {
+	if err != nil {
 		return nil, err
+	}
+
+	if len(content) >= keyRegistryIVBytes && string(content[keyRegistryIVBytes:]) == keyRegistryText {
+		return nil, nil
 	}
 	return []string{keyRegistryName + " was corrupt and will be recreated; it contains no data"}, os.Remove(path)
 }
@@ -99,11 +104,11 @@ func repairLogHeaders(dir string) (repairs []string, err error) {
 			return nil, err
 		}
 		for _, path := range paths {
-			m, err := repairLogHeader(path)
+			repaired, err := repairLogHeader(path)
 			if err != nil {
 				return nil, err
 			}
-			if m {
+			if repaired {
 				repairs = append(repairs,
 					filepath.Base(path)+" had a corrupt header and was repaired without data loss")
 			}
@@ -113,8 +118,9 @@ func repairLogHeaders(dir string) (repairs []string, err error) {
 }
 
 func repairLogHeader(path string) (repaired bool, err error) {
-	key, none := make([]byte, 8), make([]byte, 8)
-	if n, err := readFilePrefix(path, key); err != nil || n < len(key) || bytes.Equal(key, none) {
+	keyID := make([]byte, 8)
+	none := make([]byte, 8)
+	if n, err := readFilePrefix(path, keyID); err != nil || n < len(keyID) || bytes.Equal(keyID, none) {
 		return false, err // Badger reinitializes a shorter file
 	}
 

@@ -146,14 +146,14 @@ func (o *Options) open() (*Store, error) {
 	}
 
 	files.WarnIfDescriptorLimitLow(o.Dir, o.Logger)
-	f, recorded, err := o.prepareDir()
+	floor, recorded, err := o.prepareDir()
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := o.load(f, recorded)
+	s, err := o.load(floor, recorded)
 	if err != nil {
-		return nil, errors.Join(err, f.close())
+		return nil, errors.Join(err, floor.close())
 	}
 	return s, nil
 }
@@ -189,7 +189,7 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	}
 	defer unlock()
 
-	f, recorded, err := openFloor(o.Dir)
+	floor, recorded, err := openFloor(o.Dir)
 	if err != nil {
 		return nil, recorded, err
 	}
@@ -200,27 +200,27 @@ func (o *Options) prepareDir() (*floorFile, floorState, error) {
 	}
 
 	if !recorded.closed {
-		if err := errors.Join(f.file.Close(),
+		if err := errors.Join(floor.file.Close(),
 			files.DiscardUnsynced(o.Dir, append(o.walFiles(), floorName)...)); err != nil {
 			return nil, recorded, err
 		}
 		// Reopen the floor. The first read may have returned unsynced pages, and the file may have been
 		// replaced.
-		if f, recorded, err = openFloor(o.Dir); err != nil {
+		if floor, recorded, err = openFloor(o.Dir); err != nil {
 			return nil, recorded, err
 		}
 	}
 
 	// Clear the marker before Badger writes any file. Otherwise a crash could look like a clean close, and
 	// the next Open would trust unsynced pages.
-	if err := f.markOpen(); err != nil {
-		return nil, recorded, errors.Join(err, f.file.Close())
+	if err := floor.markOpen(); err != nil {
+		return nil, recorded, errors.Join(err, floor.file.Close())
 	}
-	return f, recorded, nil
+	return floor, recorded, nil
 }
 
 // load opens Badger and verifies its contents. If floor is nil, the store is read-only.
-func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
+func (o *Options) load(floor *floorFile, recorded floorState) (*Store, error) {
 	log := &failStopLogger{log: o.Logger, fatal: o.Fatal, guard: o.newSpaceGuard()}
 	repairs, err := o.checkFiles(log, recorded.closed)
 	if err != nil {
@@ -250,7 +250,7 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 		version:           db.MaxVersion(),
 		repairs:           repairs,
 		space:             spaceState{guard: log.guard},
-		floor:             f,
+		floor:             floor,
 		maxCreatedReplica: recorded.maxCreatedReplica,
 	}
 
@@ -268,20 +268,24 @@ func (o *Options) load(f *floorFile, recorded floorState) (*Store, error) {
 	s.reclaim.pacer.LowSpace = s.spaceLow.Load
 	extents.IO = s.io
 	extents.Pacer = &s.reclaim.pacer
-	s.extents = extentState{extents, extents.NewAppender(o.ExtentFileBytes), o.canWriteExtents()}
+	s.extents = extentState{
+		dir:      extents,
+		appender: extents.NewAppender(o.ExtentFileBytes),
+		enabled:  o.canWriteExtents(),
+	}
 
 	if err := s.loadAll(recorded); err != nil {
 		return nil, errors.Join(err, s.closeDB())
 	}
 
-	for _, m := range s.repairs {
-		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", m)
+	for _, repair := range s.repairs {
+		o.Logger.Warn("repaired corrupt store metadata", "dir", o.Dir, "repair", repair)
 	}
 	files.ReleaseSealedMappings(db) // Badger has scanned the newest file
 	db.SetDiscardTs(s.version)
 
 	s.finishLoading()
-	if f != nil {
+	if floor != nil {
 		s.startReclaimer()
 	}
 	return s, nil
@@ -427,7 +431,8 @@ func getValue(txn *badger.Txn, key []byte) ([]byte, error) {
 	}
 
 	value, err := valueOf(item)
-	if err == nil && len(value) > 0 || errors.Is(err, storage.ErrCorrupt) {
+	hasValue := err == nil && len(value) > 0
+	if hasValue || errors.Is(err, storage.ErrCorrupt) {
 		return value, err
 	}
 	return nil, fmt.Errorf("%w: key exists but its value is missing (%v)", storage.ErrCorrupt, err)

@@ -21,13 +21,13 @@ import (
 func checkTables(dir string, listed []uint64, progress *openProgress) (newest uint64, err error) {
 	progress.startStep("verifying the table checksums", int64(len(listed)))
 	for _, id := range listed {
-		f := tableFile(dir, id)
-		version, err := checkTable(f)
+		path := tableFile(dir, id)
+		version, err := checkTable(path)
 		if errors.Is(err, errTransient) {
 			return 0, err
 		}
 		if err != nil {
-			return 0, corruptFileErrorf("table "+filepath.Base(f), "%w", err)
+			return 0, corruptFileErrorf("table "+filepath.Base(path), "%w", err)
 		}
 
 		newest = max(newest, version)
@@ -73,7 +73,8 @@ func checkTable(file string) (version uint64, err error) {
 			err = fmt.Errorf("%v", cause)
 		}
 	}()
-	t, err := table.OpenInMemoryTable(data, id, &table.Options{ChkMode: options.OnBlockRead, Compression: options.None})
+	tableOptions := &table.Options{ChkMode: options.OnBlockRead, Compression: options.None}
+	t, err := table.OpenInMemoryTable(data, id, tableOptions)
 	if err != nil {
 		return 0, err
 	}
@@ -98,8 +99,9 @@ func (s *Store) CheckTables() (bytes int64, err error) {
 		if errors.Is(checkErr, errTransient) {
 			continue
 		}
-		if checkErr != nil &&
-			slices.ContainsFunc(s.db.Tables(), func(now badger.TableInfo) bool { return now.ID == t.ID }) {
+
+		isThisTable := func(now badger.TableInfo) bool { return now.ID == t.ID }
+		if checkErr != nil && slices.ContainsFunc(s.db.Tables(), isThisTable) {
 			err = errors.Join(err, corruptFileErrorf("table "+filepath.Base(path), "%w", checkErr))
 		}
 

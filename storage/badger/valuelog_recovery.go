@@ -74,7 +74,8 @@ func mayLackIndexedValues(dir string, file uint32, end, written int64) bool {
 	if last.File == 0 {
 		return written > end
 	}
-	return last.File > file || last.File == file && int64(last.Offset)+int64(last.Length) > end
+	lastEnd := int64(last.Offset) + int64(last.Length)
+	return last.File > file || (last.File == file && lastEnd > end)
 }
 
 // shrinkFile durably truncates a file that is longer than maxBytes.

@@ -54,7 +54,8 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 	}
 
 	if maxSeen > recorded.number {
-		recorded.number, recorded.known = maxSeen, true
+		recorded.number = maxSeen
+		recorded.known = true
 	}
 	if err := s.checkFloor(recovered, recorded); err != nil || s.options.WAL == nil {
 		return err
