@@ -22,11 +22,13 @@ func encodeCheckpoint(c *storage.Checkpoint) ([][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode checkpoint membership: %w", err)
 	}
+
 	b := make([]byte, 0, checkpointHeaderBytes+len(conf)+len(c.Machine))
 	b = binary.BigEndian.AppendUint64(b, c.Index)
 	b = binary.BigEndian.AppendUint64(b, c.Term)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(conf)))
 	b = append(append(b, conf...), c.Machine...)
+
 	var chunks [][]byte
 	for len(b) > 0 {
 		n := min(len(b), chunkBytes)
@@ -41,12 +43,14 @@ func decodeCheckpoint(body []byte) (*storage.Checkpoint, error) {
 		uint64(len(body)) < checkpointHeaderBytes+uint64(binary.BigEndian.Uint32(body[16:])) {
 		return nil, fmt.Errorf("%w: checkpoint is truncated at %d bytes", storage.ErrCorrupt, len(body))
 	}
+
 	n := checkpointHeaderBytes + int(binary.BigEndian.Uint32(body[16:]))
 	c := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
 	c.Index, c.Term = binary.BigEndian.Uint64(body), binary.BigEndian.Uint64(body[8:])
 	if err := json.Unmarshal(body[checkpointHeaderBytes:n], c.Conf); err != nil {
 		return nil, fmt.Errorf("%w: decode checkpoint membership: %v", storage.ErrCorrupt, err)
 	}
+
 	if n < len(body) {
 		c.Machine = body[n:]
 	}
@@ -85,6 +89,7 @@ func readCheckpoint(txn *badger.Txn, h replicaRecord) (*storage.Checkpoint, erro
 	if h.chunks == 0 {
 		return nil, storage.ErrNotFound
 	}
+
 	var body []byte
 	for i := range h.chunks {
 		value, err := getValue(txn, chunkKey(h.State.Replica, i))
@@ -101,6 +106,7 @@ func readCheckpoint(txn *badger.Txn, h replicaRecord) (*storage.Checkpoint, erro
 			body = append(body, chunk...)
 		}
 	}
+
 	c, err := decodeCheckpoint(body)
 	if err == nil && c.Position != h.Checkpoint {
 		err = fmt.Errorf("%w: checkpoint position is %v, expected %v", storage.ErrCorrupt, c.Position, h.Checkpoint)

@@ -44,6 +44,7 @@ func unsealValue(value []byte) ([]byte, error) {
 	if len(value) < sealBytes {
 		return nil, fmt.Errorf("%w: %d-byte value is shorter than its header", storage.ErrCorrupt, len(value))
 	}
+
 	body := value[sealBytes:]
 	if n := binary.BigEndian.Uint32(value); uint64(n) != uint64(len(body)) {
 		return nil, fmt.Errorf("%w: value has %d bytes, expected %d", storage.ErrCorrupt, len(body), n)
@@ -102,6 +103,7 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 	if len(body) < 8*recordWords {
 		return h, fmt.Errorf("%w: replica record has unexpected length %d", storage.ErrCorrupt, len(body))
 	}
+
 	v := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
 	h.Known = true
 	h.State = storage.State{
@@ -117,6 +119,7 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 	h.Checkpoint = storage.Position{Index: v(10), Term: v(11)}
 	h.chunks = uint32(v(12))
 	h.Suspect = v(17) != 0
+
 	h.layout, err = decodeLayout(body[8*recordWords:])
 	return h, err
 }

@@ -73,6 +73,7 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	if err := s.awaitIndex(ctx); err != nil {
 		return err
 	}
+
 	var rewriteErr error // owned by the maintenance job until done is closed
 	for done := s.queueErasure(&rewriteErr); done != nil; {
 		select {
@@ -86,6 +87,7 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 			}
 		}
 	}
+
 	// Only sealed files are erased, and the active file can contain deleted values. The next transaction
 	// completes the seal, so it must precede eraseValueLog.
 	s.writer.Lock()
@@ -94,10 +96,12 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 	if err := commit(); err != nil {
 		return err
 	}
+
 	erased, err := s.eraseValueLog(ctx)
 	if err := errors.Join(err, s.eraseExtents(ctx), rewriteErr); err != nil {
 		return err
 	}
+
 	// Record the pass only after the overwrites are durable. Later passes skip the recorded ranges, so they
 	// would not repeat an overwrite that a crash had reverted.
 	body, err := json.Marshal(newErasureRecord(started, erased))
@@ -113,6 +117,7 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	queue, done := &s.maintenance.queued.required, make(chan struct{})
 	for r, h := range s.records {
 		if h.Suspect {
@@ -128,6 +133,7 @@ func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 			}
 		}
 	}
+
 	// A pack that became obsolete before its rewrite has a later deletion task, so the queue is
 	// drained twice.
 	s.afterQueuedTasks(func() { s.afterQueuedTasks(func() { close(done) }) })

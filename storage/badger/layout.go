@@ -74,6 +74,7 @@ func (l *layout) addSpan(r indexRange) {
 	if r.count() == 0 {
 		return
 	}
+
 	spans := make([]span, 0, len(l.spans)+1)
 	for _, s := range l.spans {
 		if s.epoch == l.epoch && s.generation == r.generation && (s.to == r.from || s.from == r.to) {
@@ -82,6 +83,7 @@ func (l *layout) addSpan(r indexRange) {
 			spans = append(spans, s)
 		}
 	}
+
 	l.spans = append(spans, span{r, l.epoch})
 	slices.SortFunc(l.spans, func(a, b span) int {
 		return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.from, b.from))
@@ -104,6 +106,7 @@ func appendLayout(b []byte, l layout) []byte {
 	if l.epoch == 0 && len(l.spans) == 0 {
 		return b
 	}
+
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.epoch)), uint64(len(l.spans)))
 	for _, s := range l.spans {
 		for _, v := range [...]uint64{uint64(s.generation), uint64(s.epoch), s.from, s.count()} {
@@ -118,12 +121,14 @@ func decodeLayout(b []byte) (l layout, err error) {
 	if len(b) == 0 {
 		return l, nil
 	}
+
 	valid := true
 	next := func() uint64 {
 		v, n := binary.Uvarint(b)
 		b, valid = b[max(n, 0):], valid && n > 0
 		return v
 	}
+
 	l.epoch = uint32(next())
 	for n := next(); n > 0 && valid; n-- {
 		generation := uint32(next())
@@ -132,6 +137,7 @@ func decodeLayout(b []byte) (l layout, err error) {
 		count := next()
 		l.spans = append(l.spans, span{indexRange{generation, from, from + count}, epoch})
 	}
+
 	if !valid || len(b) > 0 {
 		return layout{}, fmt.Errorf("%w: replica record has an invalid layout", storage.ErrCorrupt)
 	}

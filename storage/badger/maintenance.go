@@ -104,6 +104,7 @@ func (s *Store) startMaintenance() {
 	if m.job != nil || s.floor == nil || !s.isIndexLoaded() {
 		return
 	}
+
 	for len(s.reclaim.relocations) > 0 {
 		m.queued.required = append(m.queued.required, <-s.reclaim.relocations)
 	}
@@ -118,6 +119,7 @@ func (s *Store) startMaintenance() {
 	if !optional && len(m.queued.required) == 0 {
 		return
 	}
+
 	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
 	j.maxBytes, j.maxMergedBytes = maxBytes, maxMergedBytes
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
@@ -148,6 +150,7 @@ func (s *Store) takeResult() *maintenanceJob {
 	if !j.isDone() {
 		return &maintenanceJob{}
 	}
+
 	s.cleanupBacklog.Store(false)
 	m.job, m.queued = nil, taskQueues{
 		required: append(j.tasks.required, m.queued.required...),
@@ -166,10 +169,12 @@ func (s *Store) releaseSpace(j *maintenanceJob) {
 			removed = removed || s.lookupRecord(p.replica).Removed
 		}
 	}
+
 	s.extents.dir.Release(extents)
 	if removed { // unlike after a trim, the rest of the files may never expire
 		s.extents.dir.Drain()
 	}
+
 	for _, f := range j.onCommit {
 		f()
 	}
@@ -203,6 +208,7 @@ func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first,
 	if !h.Removed && (!h.Known || h.Suspect) {
 		return nil
 	}
+
 	// Reading at the record's version hides newer packs, which the record does not list. The scan
 	// fails only after a fatal write error.
 	_ = s.view(version, func(txn *badger.Txn) error {
@@ -211,6 +217,7 @@ func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first,
 				next = item.KeyCopy(nil)
 				return false
 			}
+
 			p, err := decodePackRef(item)
 			if _, live := h.spanOf(p.span); h.Removed || err == nil && !live {
 				j.obsolete[string(item.Key())] = p
@@ -244,9 +251,11 @@ func (f *fragments) add(p packRef) (due bool) {
 	if f.packs == 0 || f.generation != p.generation || f.epoch != p.epoch || f.to != p.from {
 		*f = fragments{span: p.span}
 	}
+
 	f.to = p.to
 	f.packs++
 	f.bytes += p.bytes
+
 	switch {
 	case f.bytes >= f.packs*MinPackBytes:
 		f.packs = 0
@@ -283,8 +292,10 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		if !ok {
 			return nil
 		}
+
 		reader := s.newLogReader(txn, h, func(bytes int) []byte { return make([]byte, bytes) })
 		defer reader.close()
+
 		// If the entries have been deleted, their pack can still be live as the first or last of
 		// the span.
 		nearest := live
@@ -293,10 +304,12 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		if err != nil || old[0].intersect(entries.indexRange).count() == 0 || j.replacesAny(old) {
 			return err
 		}
+
 		live.from, live.to = max(live.from, old[0].from), min(live.to, old[len(old)-1].to)
 		if old[0].span == live && (s.extents.enabled || !old[0].isExtent()) {
 			return nil
 		}
+
 		if !s.hasSpaceFor(2*baseJobBytes + j.bytes) {
 			return errNoSpaceForRewrite
 		}
@@ -304,6 +317,7 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		if err != nil {
 			return err
 		}
+
 		packs := appendPacks(nil, r, live, retained, placement{})
 		j.rewritten = append(j.rewritten, packs...)
 		j.bytes += valueLogBytes(packs)

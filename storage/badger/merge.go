@@ -66,6 +66,7 @@ func (m *maintenanceState) stallForMerging() {
 	if m.job == nil || !m.merges.overdue || m.smallBytes < baseJobBytes {
 		return
 	}
+
 	select {
 	case <-m.job.done:
 	case <-time.After(maxMergeStall):
@@ -103,12 +104,14 @@ func (c *mergeCursor) takeDue() indexRange {
 	if c.busy || due.count() == 0 {
 		return indexRange{}
 	}
+
 	if due.from < c.skipped { // the entries did not expire as predicted
 		c.next, c.checked = 0, 0
 	}
 	if due.to == c.checked {
 		return indexRange{}
 	}
+
 	if due.from >= c.next {
 		c.skipped = due.from
 	}
@@ -122,14 +125,17 @@ func (s *Store) scheduleMerges() {
 	if time.Since(m.lastRound) < s.options.MergeDelay {
 		return
 	}
+
 	previous := m.cursors
 	m.cursors, m.lastRound = make(map[storage.ReplicaID]*mergeCursor, len(s.records)), time.Now()
 	m.overdue = false
+
 	for r, h := range s.records {
 		log, c := h.logRange(h.State.Generation), previous[r]
 		if c == nil || c.generation != log.generation {
 			c = &mergeCursor{generation: log.generation, starts: [2]uint64{log.from, log.from}}
 		}
+
 		m.cursors[r] = c
 		m.overdue = m.overdue || c.busy
 		c.startRound(log)
@@ -161,6 +167,7 @@ func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) t
 			})
 			return true
 		}
+
 		if group.isWorthMerging() {
 			if len(j.obsolete)+group.packs > maxJobDeletions {
 				return false
@@ -168,6 +175,7 @@ func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) t
 			s.rewriteOrWarn(j, r, group.span)
 			j.mergedBytes += int64(group.dataBytes)
 		}
+
 		due.from = group.to
 		j.tasks.optional = append(j.tasks.optional, s.mergeTask(r, c, due))
 		return true
@@ -193,6 +201,7 @@ func (g *mergeGroup) add(p packRef) bool {
 	} else if p.from != g.to || bytes > storage.MaxPackBytes || p.to-g.from > storage.MaxPackEntries {
 		return false
 	}
+
 	g.to, g.dataBytes = p.to, bytes
 	g.packs++
 	return true
@@ -209,6 +218,7 @@ func (s *Store) findMergeGroup(j *maintenanceJob, r storage.ReplicaID, due index
 		if !ok {
 			return nil
 		}
+
 		seek := seekKey(r, live, due.from)
 		return scanKeys(txn, seek[:epochPrefixBytes], seek, func(item *badger.Item) bool {
 			j.scannedKeys++
@@ -216,6 +226,7 @@ func (s *Store) findMergeGroup(j *maintenanceJob, r storage.ReplicaID, due index
 			if err != nil || p.from >= min(due.to, live.to) {
 				return false
 			}
+
 			if !g.add(p) {
 				complete = g.isWorthMerging() || j.isFull()
 				if complete {
@@ -224,6 +235,7 @@ func (s *Store) findMergeGroup(j *maintenanceJob, r storage.ReplicaID, due index
 				g = mergeGroup{}
 				g.add(p)
 			}
+
 			g.to = min(g.to, live.to)
 			complete = g.to == live.to && live.to < due.to
 			return !complete

@@ -117,6 +117,7 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 		})
 		p.bytes = int(p.extent.Bytes)
 	}
+
 	if err == nil && (p.count() == 0 || p.bytes < p.headerBytes()) {
 		err = errPackLength
 	}
@@ -151,6 +152,7 @@ func (p packRef) decodeHeader(header []byte) (entryTable, error) {
 	if err != nil {
 		return entryTable{}, err
 	}
+
 	headers, ok := bytes.CutPrefix(body, p.key())
 	if !ok {
 		return entryTable{}, fmt.Errorf("%w: header belongs to another pack", storage.ErrCorrupt)
@@ -170,6 +172,7 @@ func (t entryTable) decodeEntry(index uint64, data []byte) (*raftpb.Entry, error
 	if crc32.Checksum(data, castagnoli) != binary.BigEndian.Uint32(h[13:]) {
 		return nil, fmt.Errorf("%w: checksum mismatch in %d-byte entry", storage.ErrCorrupt, len(data))
 	}
+
 	// One allocation holds the entry and the targets of its pointer fields.
 	decoded := &struct {
 		entry       raftpb.Entry

@@ -89,6 +89,7 @@ func (r *logReader) readSpan(want span) error {
 func (r *logReader) readPacks(refs []packRef, want indexRange) error {
 	r.window.packs = refs
 	defer r.window.close()
+
 	first := want.from - uint64(len(r.entries))
 	for i := 0; i < len(refs) && r.budget >= 0; i++ {
 		p := refs[i]
@@ -112,10 +113,12 @@ func (r *logReader) locatePacks(want span, maxBytes uint64) (refs []packRef, _ e
 		if err != nil || p.from > want.from || p.to <= want.from {
 			return err == nil && p.to <= want.from+storage.MaxPackEntries
 		}
+
 		refs, bytes = append(refs, p), bytes+p.dataBytes(want.indexRange)
 		want.from = p.to
 		return want.count() > 0 && bytes < maxBytes
 	})
+
 	if err == nil && len(refs) == 0 {
 		err = missingEntryError(replica, want.from)
 	}
@@ -134,10 +137,12 @@ func (r *logReader) readPack(p packRef, want indexRange) error {
 	if err := r.readAt(p, b, 0); err != nil {
 		return err
 	}
+
 	table, err := p.decodeHeader(b[:p.headerBytes()])
 	if err != nil {
 		return err
 	}
+
 	want, offset, length := r.applyBudget(table, want)
 	b = b[p.headerBytes():]
 	if len(b) < length {
@@ -146,6 +151,7 @@ func (r *logReader) readPack(p packRef, want indexRange) error {
 			return err
 		}
 	}
+
 	for i := want.from; i < want.to; i++ {
 		n := table.dataBytes(i)
 		e, err := table.decodeEntry(i, b[:n:n])
@@ -165,6 +171,7 @@ func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange
 	for i := table.from; i < want.from; i++ {
 		offset += table.dataBytes(i)
 	}
+
 	for i := want.from; i < want.to; i++ {
 		r.budget -= int64(table.dataBytes(i))
 		if r.budget < 0 && (i > want.from || len(r.entries) > 0) {
@@ -199,6 +206,7 @@ func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 	if err := r.values.ReadAt(p.value, b, offset); err == nil || errors.Is(err, syscall.EIO) {
 		return packReadError(err)
 	}
+
 	// Badger needs no additional file descriptor.
 	value, err := getValue(r.txn, p.key())
 	if err == nil && copy(b, value[min(offset, len(value)):]) < len(b) {
@@ -230,6 +238,7 @@ func scanKeys(txn *badger.Txn, prefix, seek []byte, f func(*badger.Item) bool) (
 			panic(cause)
 		}
 	}()
+
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	it.Seek(seek)

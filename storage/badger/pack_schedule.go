@@ -35,14 +35,17 @@ func (r *logReader) admit(p packRef, offset, n int) {
 		if r.isCached(p, offset, n) {
 			return
 		}
+
 		// The grant for a header also covers the subsequent read of the entries.
 		bytes := max(n, int(min(int64(p.bytes), r.budget)))
 		w.grants = append(w.grants, r.io.Acquire(r.class, bytes))
+
 		// One request for a small pack costs less than separate requests for its header and entries.
 		if p.bytes <= iosched.RequestBytes {
 			r.prefetch(p)
 		}
 	}
+
 	for len(w.grants) < len(w.packs) {
 		grant, ok := r.tryPrefetch(w.packs[len(w.grants)])
 		if !ok {
@@ -57,6 +60,7 @@ func (r *logReader) tryPrefetch(p packRef) (_ iosched.Grant, ok bool) {
 	if r.isCached(p, 0, p.bytes) {
 		return iosched.Grant{}, true
 	}
+
 	grant, ok := r.io.TryAcquire(r.class, p.bytes)
 	if ok {
 		r.prefetch(p)

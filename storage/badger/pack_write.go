@@ -29,6 +29,7 @@ func isBulk(a *storage.Append, buffered bool) bool {
 	if !buffered {
 		return a.DataBytes() >= BulkBytes
 	}
+
 	var large int64
 	for _, e := range a.Entries {
 		if len(e.Data) >= BulkBytes {
@@ -50,6 +51,7 @@ func (o *Options) canWriteExtents() bool {
 	if o.DisableExtents || o.readOnly {
 		return false
 	}
+
 	supported := extent.Supported(o.Dir)
 	if !supported {
 		o.Logger.Info("hole punching is unavailable; storing all log entries in Badger", "dir", o.Dir)
@@ -68,6 +70,7 @@ func (s *Store) startExtentReclaimer() {
 	} else {
 		s.reclaim.releaseExtents = s.extents.dir.HoldUnreferenced()
 	}
+
 	s.extents.dir.StartReclaimer(s.options.Logger, s.options.Fatal, func() bool {
 		return !s.extents.enabled || s.spareBytes() <= 0
 	})
@@ -93,6 +96,7 @@ func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb
 		for n < min(len(entries), storage.MaxPackEntries) && bytes+len(entries[n].Data) <= storage.MaxPackBytes {
 			n, bytes = n+1, bytes+len(entries[n].Data)
 		}
+
 		p := packRef{replica: r, span: span{rangeOf(s.generation, entries[:n]), s.epoch}}
 		p.bytes = p.headerBytes() + bytes
 		if !to.bulk {
@@ -113,15 +117,18 @@ func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 			for _, e := range p.entries {
 				parts = append(parts, e.Data)
 			}
+
 			cold := p.cold && p.bytes/len(p.entries) >= minColdEntryBytes
 			sources = append(sources, extent.Source{Parts: parts, Cold: cold})
 			s.reclaim.pacer.RecordWrite(int64(p.bytes))
 		}
 	}
+
 	locations, err := s.appendExtents(sources, class)
 	if err != nil {
 		return fmt.Errorf("storage/badger: %w", err)
 	}
+
 	for i := range packs {
 		if packs[i].bulk && !packs[i].isExtent() {
 			packs[i].extent, locations = locations[0], locations[1:]
@@ -135,11 +142,13 @@ func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
 	if p.bulk {
 		return txn.Set(p.key(), encodeLocation(p.extent))
 	}
+
 	value := p.encodeHeader(s.scratch.alloc(p.bytes), p.entries)
 	for _, e := range p.entries {
 		value = append(value, e.Data...)
 	}
 	clear(value[len(value):p.bytes])
+
 	s.reclaim.pacer.RecordWrite(int64(p.bytes))
 	return s.setValue(txn, p.key(), value[:p.bytes])
 }

@@ -25,6 +25,7 @@ func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaReco
 		return err
 	}
 	defer s.releaseDB()
+
 	h, version, err := s.activeRecord(r)
 	for try := 1; ; try++ {
 		if err != nil {
@@ -35,6 +36,7 @@ func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaReco
 			try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO) {
 			return readErr
 		}
+
 		before := version
 		h, version, err = s.activeRecord(r)
 		if version == before {
@@ -90,6 +92,7 @@ func (s *Store) ReadEntries(
 			return fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 				lo, hi, r, start, last, storage.ErrOutOfRange)
 		}
+
 		reader := s.newLogReader(txn, h, o.Alloc)
 		reader.class = o.Class
 		defer reader.close()

@@ -51,6 +51,7 @@ func (s *Store) openValueLogSpace() (err error) {
 	if limit := files.DescriptorLimit(); limit > 0 {
 		maxFiles = min(maxFiles, limit/4)
 	}
+
 	s.reclaim.relocations = make(chan task, maxRelocations)
 	s.reclaim.space, err = vlog.Open(vlog.Options{
 		Dir:       s.options.Dir,
@@ -112,6 +113,7 @@ func (r referencedRanges) addMetadata(txn *badger.Txn) error {
 		if kind == 'L' {
 			continue
 		}
+
 		err := scanKeys(txn, []byte{byte(kind)}, nil, func(item *badger.Item) bool {
 			r.add(locateValue(item))
 			return true
@@ -131,12 +133,14 @@ func (s *Store) releaseUnreferencedValues() error {
 			return fmt.Errorf("records deleted before the restart remain until corrupt replica %d is replaced or deleted", r)
 		}
 	}
+
 	s.mu.RLock()
 	hasReplicas := len(s.records)+len(s.removed) > 0
 	s.mu.RUnlock()
 	if !hasReplicas { // the entire index may be lost
 		return nil
 	}
+
 	s.reclaim.space.ReleaseUnreferenced()
 	if release := s.reclaim.releaseExtents; release != nil {
 		release()
@@ -148,6 +152,7 @@ func (s *Store) releaseUnreferencedValues() error {
 func (s *Store) startReclaimer() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.reclaim.cancel = cancel
+
 	s.reclaim.goUnlessClosing(s.options.Fatal, func() {
 		for delay := reclaimInterval; ; {
 			select {
@@ -155,6 +160,7 @@ func (s *Store) startReclaimer() {
 				return
 			case <-time.After(delay):
 			}
+
 			delay = reclaimInterval
 			err := s.freeValueLog(ctx, time.Now())
 			if err != nil && ctx.Err() == nil {
@@ -170,6 +176,7 @@ func (s *Store) freeValueLog(ctx context.Context, now time.Time) error {
 	if err := cmp.Or(s.awaitIndex(ctx), s.checkWritable()); err != nil {
 		return err
 	}
+
 	_ = s.releaseUnreferencedValues() // Erase reports the error
 	err := s.reclaim.space.Free(ctx, now, s.spaceLow.Load())
 	s.requestRelocations(now)
@@ -192,13 +199,16 @@ func (s *Store) PrepareReclaim() (commitDue, more bool, err error) {
 		return false, false, err
 	}
 	defer s.releaseDB()
+
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	s.startMaintenance()
 	job := s.maintenance.job
 	if job == nil {
 		return false, false, s.floor.sync()
 	}
+
 	if !job.isDone() {
 		select {
 		case <-job.done:

@@ -26,11 +26,15 @@ type relocatedValue struct {
 // requestRelocations passes the sparse files to the writer.
 func (s *Store) requestRelocations(now time.Time) {
 	r := &s.reclaim
+
+	// Each iteration reserves a slot, which its task releases. The reservation that ends the loop
+	// is unused, and is released below.
 	for r.activeRelocations.Add(1) <= maxRelocations {
 		file, live := r.space.NextSparse(now)
 		if len(live) == 0 {
 			break
 		}
+
 		r.relocations <- func(j *maintenanceJob) bool {
 			live = s.readForRelocation(j, file, live)
 			if len(live) == 0 {
@@ -58,12 +62,15 @@ func (s *Store) readForRelocation(j *maintenanceJob, file uint32, live []vlog.Ra
 			s.options.Logger.Debug("postponing the relocation of a value log file", "file", file, "error", err)
 			return nil
 		}
+
 		if !s.hasSpaceFor(2 * (j.bytes + int64(e.Bytes))) {
 			return nil
 		}
+
 		at := vlog.Range{From: next.From, To: next.From + uint32(e.Bytes)}
 		j.relocated = append(j.relocated, relocatedValue{e, vlog.Value{File: file, Range: at, Version: e.Version}})
 		j.bytes += int64(e.Bytes)
+
 		next.From = at.To
 		if next.From == next.To {
 			live = live[1:]
@@ -81,6 +88,7 @@ func (s *Store) planRelocations(updates replicaUpdates, values []relocatedValue)
 		if (kind == 'L' || kind == 'H') && s.lookupRecord(parseReplica(v.Key)).Suspect {
 			continue
 		}
+
 		if kind == 'L' {
 			s.updateFor(updates, parseReplica(v.Key))
 		}
@@ -96,6 +104,7 @@ func (s *Store) putRelocated(txn *badger.Txn, values []relocatedValue) error {
 		if item, err := txn.Get(v.Key); err != nil || locateValue(item) != v.from {
 			continue
 		}
+
 		if err := s.setValue(txn, v.Key, v.Value); err != nil {
 			return err
 		}

@@ -60,10 +60,12 @@ func (t *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
 	if w != nil {
 		t.total -= w.counted
 	}
+
 	if !h.Known {
 		delete(t.replicas, r)
 		return
 	}
+
 	w = t.forReplica(r, h.State.Generation)
 	w.log.trim(h.State.Start.Index)
 	w.counted = w.log.bytesBetween(h.State.Start.Index, h.State.Last.Index) +
@@ -110,11 +112,13 @@ func (s *sizeIndex) addRange(index, last uint64, bytes int64) {
 	if n == 0 || s.samples[n-1].index < index-1 { // a gap means that the log was reset
 		s.samples, n = append(s.samples[:0], sizeSample{index: index - 1}), 1
 	}
+
 	end := sizeSample{last, s.samples[n-1].bytes + bytes}
 	if n > 1 && s.samples[n-1].bytes-s.samples[n-2].bytes < s.sampleSpacing() {
 		s.samples[n-1] = end
 		return
 	}
+
 	s.samples = append(s.samples, end)
 	if len(s.samples) > maxSizeSamples {
 		s.downsample()
@@ -131,6 +135,7 @@ func (s *sizeIndex) sampleSpacing() int64 {
 // downsample drops samples that are closer together than sampleSpacing.
 func (s *sizeIndex) downsample() {
 	step, last := s.sampleSpacing(), s.samples[len(s.samples)-1]
+
 	kept := s.samples[:1]
 	for _, m := range s.samples[1 : len(s.samples)-1] {
 		if m.bytes-kept[len(kept)-1].bytes >= step {
@@ -150,6 +155,7 @@ func (s *sizeIndex) truncate(index uint64) {
 		s.samples = s.samples[:0]
 		return
 	}
+
 	end := sizeSample{index, s.bytesUpTo(index)}
 	at := sort.Search(n, func(i int) bool { return s.samples[i].index >= index })
 	s.samples = append(s.samples[:at], end)
@@ -178,6 +184,7 @@ func (s *sizeIndex) bytesUpTo(index uint64) int64 {
 	case at == 0:
 		return s.samples[0].bytes
 	}
+
 	a, b := s.samples[at-1], s.samples[at]
 	return a.bytes + int64(float64(b.bytes-a.bytes)*float64(index-a.index)/float64(b.index-a.index))
 }

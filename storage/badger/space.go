@@ -41,7 +41,9 @@ type spaceState struct {
 // newSpaceGuard returns a guard whose headroom holds a flushed memtable.
 func (o *Options) newSpaceGuard() *spaceguard.Guard {
 	return &spaceguard.Guard{
-		Headroom: o.MemTableBytes, BallastPath: filepath.Join(o.Dir, ballastName), Logger: o.Logger,
+		Headroom:    o.MemTableBytes,
+		BallastPath: filepath.Join(o.Dir, ballastName),
+		Logger:      o.Logger,
 		FreeBytes: func() int64 {
 			if space := files.DiskSpace(o.Dir); space.Total > 0 && !o.readOnly {
 				return space.Free
@@ -86,6 +88,7 @@ func (s *Store) awaitCommitSpace() {
 			unallocated = 0
 		}
 	}
+
 	// The headroom is needed in any case, because Badger may start new files.
 	s.space.guard.Wait(unallocated)
 }
@@ -95,12 +98,14 @@ func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (loc
 	if len(sources) == 0 {
 		return nil, nil
 	}
+
 	var bytes int64
 	for _, source := range sources {
 		for _, part := range source.Parts {
 			bytes += int64(len(part))
 		}
 	}
+
 	s.space.guard.Wait(bytes)
 	err = s.space.guard.Retry(bytes, func() (err error) {
 		grant := s.io.Acquire(class, int(bytes))
@@ -124,9 +129,11 @@ func (s *Store) RestoreBallast() error {
 func (s *Store) Usage() (u storage.Usage) {
 	u.Disk = files.SizeOf(s.options.Dir, "*") - files.SizeOf(s.options.Dir, ballastName)
 	u.Free = s.DiskSpace().Free
+
 	extents := s.extents.dir.Usage()
 	u.Disk += extents.Live + extents.Dead + extents.Spare
 	u.Reclaimed = s.reclaim.space.Reclaimed() + uint64(extents.Reclaimed)
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	u.Live = s.sizes.total
@@ -160,10 +167,12 @@ func (s *Store) DiskSpace() storage.DiskSpace {
 		s.extents.dir.WakeReclaimer()
 	}
 	s.spaceLow.Store(lowSpace)
+
 	low := files.DescriptorsLow()
 	if low || s.space.guard.IsBlocked() {
 		r.Free = 0
 	}
+
 	if s.descriptorsLow.Swap(low) != low && low {
 		s.options.Logger.Error("file descriptors nearly exhausted; rejecting writes until some are released: raise "+
 			"the limit (ulimit -n, LimitNOFILE)",

@@ -63,9 +63,11 @@ func SplitStaged(entries []*raftpb.Entry, staged []StagedPack) iter.Seq2[[]*raft
 			if isPlaceholder(rest[0]) {
 				pack, end = findStaged(staged, rest[0].GetIndex())
 			}
+
 			for n < len(rest) && isPlaceholder(rest[n]) == (pack != nil) && rest[n].GetIndex() < end {
 				n++
 			}
+
 			if !yield(rest[:n], pack) {
 				return
 			}
@@ -96,6 +98,7 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 		return nil, err
 	}
 	defer s.releaseDB()
+
 	var packs []newPack
 	var owners []int // index in appends of each pack
 	s.mu.RLock()
@@ -108,9 +111,11 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 		}
 	}
 	s.mu.RUnlock()
+
 	if err := s.writeExtents(packs, iosched.Foreground); err != nil {
 		return nil, err
 	}
+
 	staged := make([][]StagedPack, len(appends))
 	for k, p := range packs {
 		staged[owners[k]] = append(staged[owners[k]], StagedPack{p.replica, p.generation, p.epoch, p.from, p.to, p.extent})
@@ -124,6 +129,7 @@ func (s *Store) ReadStaged(p *StagedPack, lo, hi, maxBytes uint64, o storage.Rea
 	r := s.newLogReader(nil, replicaRecord{}, o.Alloc)
 	defer r.close()
 	r.class, r.budget = o.Class, int64(min(maxBytes, math.MaxInt64))
+
 	if err := r.readPacks([]packRef{p.ref()}, indexRange{p.Generation, lo, hi}); err != nil {
 		return nil, err
 	}
@@ -164,10 +170,12 @@ func (s *Store) retainStaged(staged []StagedPack) {
 		if s.lost || s.suspect[p.Replica] != nil {
 			continue
 		}
+
 		err := s.extents.dir.Retain(p.Location)
 		if err == nil {
 			_, err = s.ReadStaged(&p, p.From, p.To, math.MaxUint64, storage.ReadOptions{Class: iosched.Foreground})
 		}
+
 		// Marking the replica suspect would skip its WAL records, and the next Open would not notice the loss.
 		s.reopenDue = s.reopenDue || err != nil || !s.extents.enabled
 	}

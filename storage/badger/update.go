@@ -85,18 +85,21 @@ func (s *Store) packEntries(packs []newPack, r storage.ReplicaID, u *replicaUpda
 	if u.startsEpoch() {
 		h.epoch++
 	}
+
 	h.spans = nil
 	for _, old := range u.before.spans {
 		kept := old.intersect(u.retained(old.generation))
 		if kept.count() > 0 {
 			h.spans = append(h.spans, span{kept, old.epoch})
 		}
+
 		for _, dropped := range old.around(kept) {
 			if dropped.count() > 0 && !h.Removed {
 				s.queueDeletion(r, span{dropped, old.epoch})
 			}
 		}
 	}
+
 	for i, entries := range u.added {
 		added := rangeOf(h.State.Generation+uint32(i), entries)
 		h.addSpan(added)

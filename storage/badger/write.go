@@ -25,6 +25,7 @@ func (s *Store) Write(appends []storage.Append) error {
 		return err
 	}
 	defer s.releaseDB()
+
 	s.writer.Lock()
 	defer s.writer.Unlock()
 	return s.write(Transaction{Version: s.version + 1, Appends: appends})
@@ -36,8 +37,10 @@ func (s *Store) write(t Transaction) error {
 	if err != nil {
 		return err
 	}
+
 	s.txnClass = t.ioClass()
 	defer func() { s.txnClass = iosched.Foreground }()
+
 	return s.commitUpdates(t.Version, updates, func(txn *badger.Txn) error {
 		for i := range steps {
 			if err := s.putAppend(txn, &steps[i]); err != nil {
@@ -45,6 +48,7 @@ func (s *Store) write(t Transaction) error {
 				return fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", a.Replica, a.RaftGroup, err)
 			}
 		}
+
 		if t.Node == nil {
 			return nil
 		}
@@ -72,6 +76,7 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+
 	packs := make([]newPack, 0, len(updates))
 	for r, u := range updates {
 		packs = s.packEntries(packs, r, u)
@@ -80,10 +85,12 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 	if err := s.writeExtents(packs, s.txnClass); err != nil {
 		return err
 	}
+
 	for i := range packs {
 		s.trackFragments(packs[i].packRef)
 		s.maintenance.countAppendedPack(int64(packs[i].bytes))
 	}
+
 	s.maintenance.stallForMerging()
 	job := s.takeResult()
 	s.mappedBytes += valueLogBytes(packs) + job.bytes
@@ -92,19 +99,23 @@ func (s *Store) commitUpdates(number uint64, updates replicaUpdates, f func(*bad
 		s.updateFor(updates, p.replica) // a pack must not be newer than its replica record
 		packs = append(packs, p)
 	}
+
 	err := s.commitAtVersion(number, func(txn *badger.Txn) error {
 		return errors.Join(s.putLogs(txn, updates, packs, job.obsolete), f(txn), s.putRelocated(txn, relocated))
 	}, func() { s.publish(updates, packs, job.obsolete) })
 	if err != nil {
 		return err
 	}
+
 	if s.mappedBytes >= maxMappedBytes {
 		s.mappedBytes = 0
 		s.advisor.ReleaseActiveMapping(s.db)
 	}
+
 	// If extents were freed before the commit, a crash could leave index entries that refer to holes.
 	s.releaseSpace(job)
 	s.releaseTrimmedStaged(updates)
+
 	// Deletion tasks compare packs with the published records. A job that started before the commit would
 	// find this transaction's obsolete packs still live, and skip them.
 	s.startMaintenance()
@@ -128,12 +139,14 @@ func (s *Store) planAppends(t Transaction) ([]plannedAppend, replicaUpdates, err
 		if err != nil {
 			return nil, nil, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
 		}
+
 		p.staged, u.staged = t.Staged[r], t.Staged[r]
 		steps[i] = p
 		u.merge(&p)
 		u.bulk = u.bulk || s.acceptsExtents() && isBulk(a, i < t.Buffered)
 		cost = cost.Plus(a.Cost())
 	}
+
 	if !cost.Fits() {
 		return nil, nil, fmt.Errorf("storage/badger: %w: write of %d keys and %d inline bytes exceeds the transaction "+
 			"limits of %d keys and %d bytes",
@@ -147,10 +160,12 @@ func planAppend(a *storage.Append, before replicaRecord) (p plannedAppend, err e
 	if p.after.ReplicaStatus, err = before.AfterAppend(a); err != nil {
 		return p, err
 	}
+
 	switch {
 	case p.after.Removed:
 		p.after.chunks = 0
 	case a.Quarantine:
+		// A quarantine ignores the append's checkpoint.
 	case a.Checkpoint != nil:
 		p.chunks, err = encodeCheckpoint(a.Checkpoint)
 		p.after.chunks = uint32(len(p.chunks))
@@ -167,11 +182,13 @@ func (s *Store) putLogs(txn *badger.Txn, updates replicaUpdates, packs []newPack
 			return fmt.Errorf("storage/badger: delete obsolete entries: %w", err)
 		}
 	}
+
 	for i := range packs {
 		if err := s.putPack(txn, &packs[i]); err != nil {
 			return fmt.Errorf("storage/badger: entries of replica %d: %w", packs[i].replica, err)
 		}
 	}
+
 	for r, u := range updates {
 		if !u.after.Known { // removed, or suspect because its record is missing
 			continue
@@ -201,6 +218,7 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 	case p.Quarantine:
 		return nil
 	}
+
 	w := s.sizes.forReplica(p.State.Replica, p.State.Generation)
 	for entries, pack := range SplitStaged(p.Entries, p.staged) {
 		if pack == nil {
@@ -211,6 +229,7 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 		}
 	}
 	w.next.addEntries(p.NextEntries)
+
 	if p.chunks == nil {
 		return nil
 	}
@@ -225,12 +244,14 @@ func (s *Store) putRemoval(txn *badger.Txn, p *plannedAppend) error {
 	if p.before.Removed {
 		return nil
 	}
+
 	if err := s.replaceValue(txn, replicaKey('H', r), nil); err != nil {
 		return err
 	}
 	if err := s.deleteChunks(txn, r, 0, p.before.chunks); err != nil {
 		return err
 	}
+
 	s.queueDeletionOfAll(r)
 	delete(s.maintenance.fragments, r)
 	return txn.Set(replicaKey('X', r), sealValue(newValueBuffer(0)))
@@ -244,10 +265,12 @@ func (s *Store) publish(updates replicaUpdates, packs []newPack, obsolete map[st
 	for _, p := range obsolete {
 		s.sizes.addPack(p, -1)
 	}
+
 	for r, u := range updates {
 		h := u.after
 		s.records[r] = h
 		s.sizes.updateTotal(r, h)
+
 		switch _, known := s.suspect[r]; {
 		case h.Removed:
 			delete(s.suspect, r)
