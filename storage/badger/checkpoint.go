@@ -44,15 +44,16 @@ func decodeCheckpoint(body []byte) (*storage.Checkpoint, error) {
 		return nil, fmt.Errorf("%w: checkpoint is truncated at %d bytes", storage.ErrCorrupt, len(body))
 	}
 
-	n := checkpointHeaderBytes + int(binary.BigEndian.Uint32(body[16:]))
+	confEnd := checkpointHeaderBytes + int(binary.BigEndian.Uint32(body[16:]))
 	c := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
-	c.Index, c.Term = binary.BigEndian.Uint64(body), binary.BigEndian.Uint64(body[8:])
-	if err := json.Unmarshal(body[checkpointHeaderBytes:n], c.Conf); err != nil {
+	c.Index = binary.BigEndian.Uint64(body)
+	c.Term = binary.BigEndian.Uint64(body[8:])
+	if err := json.Unmarshal(body[checkpointHeaderBytes:confEnd], c.Conf); err != nil {
 		return nil, fmt.Errorf("%w: decode checkpoint membership: %v", storage.ErrCorrupt, err)
 	}
 
-	if n < len(body) {
-		c.Machine = body[n:]
+	if confEnd < len(body) {
+		c.Machine = body[confEnd:]
 	}
 	return c, nil
 }

@@ -104,21 +104,21 @@ func decodeRecord(value []byte) (h replicaRecord, err error) {
 		return h, fmt.Errorf("%w: replica record has unexpected length %d", storage.ErrCorrupt, len(body))
 	}
 
-	v := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
+	word := func(i int) uint64 { return binary.BigEndian.Uint64(body[8*i:]) }
 	h.Known = true
 	h.State = storage.State{
-		RaftGroup: storage.RaftGroupID(v(0)), Replica: storage.ReplicaID(v(1)), Generation: uint32(v(2)),
-		Term: v(3), Vote: v(4), Commit: v(5),
-		Start: storage.Position{Index: v(6), Term: v(7)},
-		Last:  storage.Position{Index: v(8), Term: v(9)},
+		RaftGroup: storage.RaftGroupID(word(0)), Replica: storage.ReplicaID(word(1)), Generation: uint32(word(2)),
+		Term: word(3), Vote: word(4), Commit: word(5),
+		Start: storage.Position{Index: word(6), Term: word(7)},
+		Last:  storage.Position{Index: word(8), Term: word(9)},
 		Next: storage.LogRange{
-			Start: storage.Position{Index: v(13), Term: v(14)},
-			Last:  storage.Position{Index: v(15), Term: v(16)},
+			Start: storage.Position{Index: word(13), Term: word(14)},
+			Last:  storage.Position{Index: word(15), Term: word(16)},
 		},
 	}
-	h.Checkpoint = storage.Position{Index: v(10), Term: v(11)}
-	h.chunks = uint32(v(12))
-	h.Suspect = v(17) != 0
+	h.Checkpoint = storage.Position{Index: word(10), Term: word(11)}
+	h.chunks = uint32(word(12))
+	h.Suspect = word(17) != 0
 
 	h.layout, err = decodeLayout(body[8*recordWords:])
 	return h, err

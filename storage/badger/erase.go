@@ -32,7 +32,8 @@ type erasureRecord struct {
 }
 
 func newErasureRecord(started time.Time, erased map[uint32][]vlog.Range) erasureRecord {
-	record, order := erasureRecord{started, make(map[uint32][]byte)}, binary.BigEndian
+	order := binary.BigEndian
+	record := erasureRecord{Started: started, Erased: make(map[uint32][]byte)}
 	for file, ranges := range erased {
 		for _, r := range ranges {
 			record.Erased[file] = order.AppendUint32(order.AppendUint32(record.Erased[file], r.From), r.To)
@@ -42,7 +43,8 @@ func newErasureRecord(started time.Time, erased map[uint32][]vlog.Range) erasure
 }
 
 func (r erasureRecord) ranges() map[uint32][]vlog.Range {
-	erased, order := make(map[uint32][]vlog.Range), binary.BigEndian
+	order := binary.BigEndian
+	erased := make(map[uint32][]vlog.Range)
 	for file, b := range r.Erased {
 		for ; len(b) >= 8; b = b[8:] {
 			erased[file] = append(erased[file], vlog.Range{From: order.Uint32(b), To: order.Uint32(b[4:])})
@@ -118,7 +120,7 @@ func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 	s.writer.Lock()
 	defer s.writer.Unlock()
 
-	queue, done := &s.maintenance.queued.required, make(chan struct{})
+	queue := &s.maintenance.queued.required
 	for r, h := range s.records {
 		if h.Suspect {
 			continue
@@ -126,7 +128,8 @@ func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 		for _, live := range h.spans {
 			for _, index := range [...]uint64{live.from, live.to - 1} {
 				*queue = append(*queue, func(j *maintenanceJob) bool {
-					edge := span{indexRange{live.generation, index, index + 1}, live.epoch}
+					entry := indexRange{generation: live.generation, from: index, to: index + 1}
+					edge := span{indexRange: entry, epoch: live.epoch}
 					*firstErr = cmp.Or(*firstErr, s.rewritePacks(j, r, edge))
 					return true
 				})
@@ -136,6 +139,7 @@ func (s *Store) queueErasure(firstErr *error) <-chan struct{} {
 
 	// A pack that became obsolete before its rewrite has a later deletion task, so the queue is
 	// drained twice.
+	done := make(chan struct{})
 	s.afterQueuedTasks(func() { s.afterQueuedTasks(func() { close(done) }) })
 	s.startMaintenance()
 	return done

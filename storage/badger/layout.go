@@ -21,7 +21,7 @@ func (r indexRange) intersect(o indexRange) indexRange {
 	if r.generation != o.generation {
 		return indexRange{}
 	}
-	return indexRange{r.generation, max(r.from, o.from), min(r.to, o.to)}
+	return indexRange{generation: r.generation, from: max(r.from, o.from), to: min(r.to, o.to)}
 }
 
 // around returns the parts of r before and after inner, which must be empty or within r.
@@ -29,7 +29,10 @@ func (r indexRange) around(inner indexRange) [2]indexRange {
 	if inner.count() == 0 {
 		return [2]indexRange{r}
 	}
-	return [2]indexRange{{r.generation, r.from, inner.from}, {r.generation, inner.to, r.to}}
+	return [2]indexRange{
+		{generation: r.generation, from: r.from, to: inner.from},
+		{generation: r.generation, from: inner.to, to: r.to},
+	}
 }
 
 // span is a range of entries that were written in one epoch.
@@ -77,14 +80,15 @@ func (l *layout) addSpan(r indexRange) {
 
 	spans := make([]span, 0, len(l.spans)+1)
 	for _, s := range l.spans {
-		if s.epoch == l.epoch && s.generation == r.generation && (s.to == r.from || s.from == r.to) {
+		adjacent := s.generation == r.generation && (s.to == r.from || s.from == r.to)
+		if s.epoch == l.epoch && adjacent {
 			r.from, r.to = min(r.from, s.from), max(r.to, s.to)
 		} else {
 			spans = append(spans, s)
 		}
 	}
 
-	l.spans = append(spans, span{r, l.epoch})
+	l.spans = append(spans, span{indexRange: r, epoch: l.epoch})
 	slices.SortFunc(l.spans, func(a, b span) int {
 		return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.from, b.from))
 	})
@@ -94,9 +98,9 @@ func (l *layout) addSpan(r indexRange) {
 func (r *replicaRecord) logRange(generation uint32) indexRange {
 	switch s := &r.State; {
 	case r.Known && generation == s.Generation:
-		return indexRange{generation, s.Start.Index + 1, s.Last.Index + 1}
+		return indexRange{generation: generation, from: s.Start.Index + 1, to: s.Last.Index + 1}
 	case r.Known && generation == s.Generation+1:
-		return indexRange{generation, s.Next.Start.Index + 1, s.Next.Last.Index + 1}
+		return indexRange{generation: generation, from: s.Next.Start.Index + 1, to: s.Next.Last.Index + 1}
 	}
 	return indexRange{generation: generation}
 }
@@ -107,7 +111,8 @@ func appendLayout(b []byte, l layout) []byte {
 		return b
 	}
 
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.epoch)), uint64(len(l.spans)))
+	b = binary.AppendUvarint(b, uint64(l.epoch))
+	b = binary.AppendUvarint(b, uint64(len(l.spans)))
 	for _, s := range l.spans {
 		for _, v := range [...]uint64{uint64(s.generation), uint64(s.epoch), s.from, s.count()} {
 			b = binary.AppendUvarint(b, v)
@@ -125,7 +130,8 @@ func decodeLayout(b []byte) (l layout, err error) {
 	valid := true
 	next := func() uint64 {
 		v, n := binary.Uvarint(b)
-		b, valid = b[max(n, 0):], valid && n > 0
+		b = b[max(n, 0):]
+		valid = valid && n > 0
 		return v
 	}
 
@@ -135,7 +141,8 @@ func decodeLayout(b []byte) (l layout, err error) {
 		epoch := uint32(next())
 		from := next()
 		count := next()
-		l.spans = append(l.spans, span{indexRange{generation, from, from + count}, epoch})
+		entries := indexRange{generation: generation, from: from, to: from + count}
+		l.spans = append(l.spans, span{indexRange: entries, epoch: epoch})
 	}
 
 	if !valid || len(b) > 0 {

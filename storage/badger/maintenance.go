@@ -92,7 +92,12 @@ func (j *maintenanceJob) isFull() bool {
 
 // run executes and removes tasks until the job is full. A task may append to the queue.
 func (j *maintenanceJob) run(queue *[]task) {
-	for len(*queue) > 0 && !j.isFull() && (*queue)[0](j) {
+	for len(*queue) > 0 && !j.isFull() {
+		finished := (*queue)[0](j)
+		if !finished {
+			return
+		}
+
 		(*queue)[0] = nil
 		*queue = (*queue)[1:]
 	}
@@ -112,16 +117,23 @@ func (s *Store) startMaintenance() {
 
 	// Reset the counters even if no job starts. Otherwise, all appends between two rounds would
 	// enlarge the first job of the next round.
-	maxBytes, maxMergedBytes := s.jobByteLimit(), m.mergeByteLimit()
-	m.appendedBytes, m.smallBytes = 0, 0
+	maxBytes := s.jobByteLimit()
+	maxMergedBytes := m.mergeByteLimit()
+	m.appendedBytes = 0
+	m.smallBytes = 0
 
 	optional := len(m.queued.optional) > 0 && s.spareBytes() > baseJobBytes
 	if !optional && len(m.queued.required) == 0 {
 		return
 	}
 
-	j := &maintenanceJob{done: make(chan struct{}), tasks: m.queued, obsolete: make(map[string]packRef)}
-	j.maxBytes, j.maxMergedBytes = maxBytes, maxMergedBytes
+	j := &maintenanceJob{
+		done:           make(chan struct{}),
+		tasks:          m.queued,
+		maxBytes:       maxBytes,
+		maxMergedBytes: maxMergedBytes,
+		obsolete:       make(map[string]packRef),
+	}
 	started := s.reclaim.goUnlessClosing(s.options.Fatal, func() {
 		j.run(&j.tasks.required)
 		if optional {
@@ -133,7 +145,8 @@ func (s *Store) startMaintenance() {
 		close(j.done)
 	})
 	if started {
-		m.job, m.queued = j, taskQueues{}
+		m.job = j
+		m.queued = taskQueues{}
 	}
 }
 
@@ -152,7 +165,8 @@ func (s *Store) takeResult() *maintenanceJob {
 	}
 
 	s.cleanupBacklog.Store(false)
-	m.job, m.queued = nil, taskQueues{
+	m.job = nil
+	m.queued = taskQueues{
 		required: append(j.tasks.required, m.queued.required...),
 		optional: append(j.tasks.optional, m.queued.optional...),
 	}
@@ -187,7 +201,7 @@ func (s *Store) queueDeletion(r storage.ReplicaID, entries span) {
 
 // queueDeletionOfAll is like queueDeletion for all packs of a replica.
 func (s *Store) queueDeletionOfAll(r storage.ReplicaID) {
-	last := span{indexRange{generation: math.MaxUint32}, math.MaxUint32}
+	last := span{indexRange: indexRange{generation: math.MaxUint32}, epoch: math.MaxUint32}
 	s.queueDeletionBetween(r, replicaKey('L', r), seekKey(r, last, math.MaxUint64))
 }
 
@@ -203,7 +217,8 @@ func (s *Store) queueDeletionBetween(r storage.ReplicaID, next, last []byte) {
 // until it is removed.
 func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first, last []byte) (next []byte) {
 	s.mu.RLock()
-	h, version := s.lookupRecord(r), s.version
+	h := s.lookupRecord(r)
+	version := s.version
 	s.mu.RUnlock()
 	if !h.Removed && (!h.Known || h.Suspect) {
 		return nil
@@ -219,7 +234,9 @@ func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first,
 			}
 
 			p, err := decodePackRef(item)
-			if _, live := h.spanOf(p.span); h.Removed || err == nil && !live {
+			_, live := h.spanOf(p.span)
+			unused := err == nil && !live
+			if h.Removed || unused {
 				j.obsolete[string(item.Key())] = p
 			}
 			return bytes.Compare(item.Key(), last) < 0
@@ -241,14 +258,16 @@ func (s *Store) trackFragments(p packRef) {
 		f = &fragments{}
 		s.maintenance.fragments[p.replica] = f
 	}
-	if f.add(p) {
+	mergeDue := f.add(p)
+	if mergeDue {
 		s.queueRewrite(p.replica, f.span)
 	}
 }
 
 // add records the next pack of a log, and reports whether f.span should now be merged.
 func (f *fragments) add(p packRef) (due bool) {
-	if f.packs == 0 || f.generation != p.generation || f.epoch != p.epoch || f.to != p.from {
+	continues := f.packs > 0 && f.generation == p.generation && f.epoch == p.epoch && f.to == p.from
+	if !continues {
 		*f = fragments{span: p.span}
 	}
 
@@ -288,7 +307,8 @@ var errNoSpaceForRewrite = errors.New("the disk is nearly full; free some space"
 // disabled.
 func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries span) error {
 	err := s.readReplica(r, func(txn *badger.Txn, h replicaRecord) error {
-		live, ok := h.spanOf(span{indexRange{entries.generation, 0, math.MaxUint64}, entries.epoch})
+		everything := indexRange{generation: entries.generation, from: 0, to: math.MaxUint64}
+		live, ok := h.spanOf(span{indexRange: everything, epoch: entries.epoch})
 		if !ok {
 			return nil
 		}
@@ -299,14 +319,18 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 		// If the entries have been deleted, their pack can still be live as the first or last of
 		// the span.
 		nearest := live
-		nearest.from, nearest.to = min(max(entries.from, live.from), live.to-1), min(max(entries.to, live.from+1), live.to)
+		nearest.from = min(max(entries.from, live.from), live.to-1)
+		nearest.to = min(max(entries.to, live.from+1), live.to)
 		old, err := reader.locatePacks(nearest, math.MaxUint64)
 		if err != nil || old[0].intersect(entries.indexRange).count() == 0 || j.replacesAny(old) {
 			return err
 		}
 
-		live.from, live.to = max(live.from, old[0].from), min(live.to, old[len(old)-1].to)
-		if old[0].span == live && (s.extents.enabled || !old[0].isExtent()) {
+		live.from = max(live.from, old[0].from)
+		live.to = min(live.to, old[len(old)-1].to)
+		isSingleLivePack := old[0].span == live
+		mustLeaveExtent := old[0].isExtent() && !s.extents.enabled
+		if isSingleLivePack && !mustLeaveExtent {
 			return nil
 		}
 

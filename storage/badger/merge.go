@@ -93,7 +93,9 @@ func (c *mergeCursor) startRound(log indexRange) {
 	if c.rounds%expiryRounds == 0 {
 		c.starts = [2]uint64{c.starts[1], log.from}
 	}
-	c.due = indexRange{log.generation, 2*log.from - min(c.starts[0], log.from), min(c.end, log.to)}
+
+	expiring := log.from - min(c.starts[0], log.from) // see expiryRounds
+	c.due = indexRange{generation: log.generation, from: log.from + expiring, to: min(c.end, log.to)}
 	c.end = log.to
 }
 
@@ -106,7 +108,8 @@ func (c *mergeCursor) takeDue() indexRange {
 	}
 
 	if due.from < c.skipped { // the entries did not expire as predicted
-		c.next, c.checked = 0, 0
+		c.next = 0
+		c.checked = 0
 	}
 	if due.to == c.checked {
 		return indexRange{}
@@ -115,7 +118,8 @@ func (c *mergeCursor) takeDue() indexRange {
 	if due.from >= c.next {
 		c.skipped = due.from
 	}
-	due.from, c.checked = max(due.from, c.next), due.to
+	due.from = max(due.from, c.next)
+	c.checked = due.to
 	return due
 }
 
@@ -127,11 +131,13 @@ func (s *Store) scheduleMerges() {
 	}
 
 	previous := m.cursors
-	m.cursors, m.lastRound = make(map[storage.ReplicaID]*mergeCursor, len(s.records)), time.Now()
+	m.cursors = make(map[storage.ReplicaID]*mergeCursor, len(s.records))
+	m.lastRound = time.Now()
 	m.overdue = false
 
 	for r, h := range s.records {
-		log, c := h.logRange(h.State.Generation), previous[r]
+		log := h.logRange(h.State.Generation)
+		c := previous[r]
 		if c == nil || c.generation != log.generation {
 			c = &mergeCursor{generation: log.generation, starts: [2]uint64{log.from, log.from}}
 		}
@@ -162,7 +168,8 @@ func (s *Store) mergeTask(r storage.ReplicaID, c *mergeCursor, due indexRange) t
 		group, complete := s.findMergeGroup(j, r, due)
 		if !complete {
 			j.onCommit = append(j.onCommit, func() {
-				c.next, c.busy = max(due.from, group.from), false
+				c.next = max(due.from, group.from)
+				c.busy = false
 				s.queueMerge(r, c) // for the rounds that started during this task
 			})
 			return true
@@ -196,13 +203,15 @@ func (g mergeGroup) isWorthMerging() bool {
 // add extends g with p, and reports whether it fits.
 func (g *mergeGroup) add(p packRef) bool {
 	bytes := g.dataBytes + p.dataBytes(p.indexRange)
+	fits := bytes <= storage.MaxPackBytes && p.to-g.from <= storage.MaxPackEntries
 	if g.packs == 0 {
 		g.span = p.span
-	} else if p.from != g.to || bytes > storage.MaxPackBytes || p.to-g.from > storage.MaxPackEntries {
+	} else if p.from != g.to || !fits {
 		return false
 	}
 
-	g.to, g.dataBytes = p.to, bytes
+	g.to = p.to
+	g.dataBytes = bytes
 	g.packs++
 	return true
 }
@@ -227,7 +236,8 @@ func (s *Store) findMergeGroup(j *maintenanceJob, r storage.ReplicaID, due index
 				return false
 			}
 
-			if !g.add(p) {
+			added := g.add(p)
+			if !added {
 				complete = g.isWorthMerging() || j.isFull()
 				if complete {
 					return false

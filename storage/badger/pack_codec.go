@@ -109,7 +109,8 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 	p = parsePackKey(key)
 	if at, ok := compat.ValuePointerOf(item); ok {
 		p.value, _ = files.ValueAt(at.File, at.Offset, at.Length, len(key)+versionBytes) // zero if invalid
-		p.bytes, p.entry = p.value.Bytes, valueAt(at, item.Version())
+		p.bytes = p.value.Bytes
+		p.entry = valueAt(at, item.Version())
 	} else {
 		err = item.Value(func(value []byte) (err error) {
 			p.extent, err = decodeLocation(value)
@@ -133,7 +134,8 @@ func decodePackRef(item *badger.Item) (p packRef, err error) {
 func (p packRef) encodeHeader(buf []byte, entries []*raftpb.Entry) []byte {
 	b := append(buf[:sealBytes], p.key()...)
 	for _, e := range entries {
-		b = binary.BigEndian.AppendUint64(append(b, byte(e.GetType())), e.GetTerm())
+		b = append(b, byte(e.GetType()))
+		b = binary.BigEndian.AppendUint64(b, e.GetTerm())
 		b = binary.BigEndian.AppendUint32(b, uint32(len(e.Data)))
 		b = binary.BigEndian.AppendUint32(b, crc32.Checksum(e.Data, castagnoli))
 	}
@@ -157,7 +159,7 @@ func (p packRef) decodeHeader(header []byte) (entryTable, error) {
 	if !ok {
 		return entryTable{}, fmt.Errorf("%w: header belongs to another pack", storage.ErrCorrupt)
 	}
-	return entryTable{p.from, headers}, nil
+	return entryTable{from: p.from, headers: headers}, nil
 }
 
 func (t entryTable) header(index uint64) []byte { return t.headers[entryHeaderBytes*(index-t.from):] }

@@ -45,8 +45,13 @@ var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
 // newLogReader returns a reader of the Maintenance class, which the caller must close.
 func (s *Store) newLogReader(txn *badger.Txn, h replicaRecord, alloc func(bytes int) []byte) *logReader {
 	return &logReader{
-		txn: txn, record: h, alloc: alloc, io: s.io, class: iosched.Maintenance,
-		values: files.NewValueLogReader(s.options.Dir), extents: s.extents.dir.NewReader(),
+		txn:     txn,
+		record:  h,
+		alloc:   alloc,
+		values:  files.NewValueLogReader(s.options.Dir),
+		extents: s.extents.dir.NewReader(),
+		io:      s.io,
+		class:   iosched.Maintenance,
 	}
 }
 
@@ -60,16 +65,22 @@ func (r *logReader) close() {
 }
 
 // read returns a prefix of want, limited to maxBytes but at least one entry.
-func (r *logReader) read(want indexRange, maxBytes uint64) (_ []*raftpb.Entry, err error) {
-	r.entries, r.budget = nil, int64(min(maxBytes, math.MaxInt64))
-	for lo := want.from; err == nil && want.count() > 0 && r.budget >= 0; want.from = lo + uint64(len(r.entries)) {
+func (r *logReader) read(want indexRange, maxBytes uint64) ([]*raftpb.Entry, error) {
+	r.entries = nil
+	r.budget = int64(min(maxBytes, math.MaxInt64))
+
+	first := want.from
+	for want.count() > 0 && r.budget >= 0 {
 		s, ok := r.record.spanAt(want.generation, want.from)
 		if !ok {
 			return nil, missingEntryError(r.record.State.Replica, want.from)
 		}
-		err = r.readSpan(span{s.intersect(want), s.epoch})
+		if err := r.readSpan(span{indexRange: s.intersect(want), epoch: s.epoch}); err != nil {
+			return r.entries, err
+		}
+		want.from = first + uint64(len(r.entries))
 	}
-	return r.entries, err
+	return r.entries, nil
 }
 
 func missingEntryError(r storage.ReplicaID, index uint64) error {
@@ -105,16 +116,23 @@ func (r *logReader) readPacks(refs []packRef, want indexRange) error {
 
 // locatePacks returns at least one pack. The packs cover a prefix of want with about maxBytes. They
 // overlap only if Badger has resurrected a key, in which case their common entries are equal.
-func (r *logReader) locatePacks(want span, maxBytes uint64) (refs []packRef, _ error) {
+func (r *logReader) locatePacks(want span, maxBytes uint64) ([]packRef, error) {
+	var refs []packRef
+	var bytes uint64
 	replica := r.record.State.Replica
-	seek, bytes := seekKey(replica, want, want.from), uint64(0)
+	seek := seekKey(replica, want, want.from)
 	err := scanKeys(r.txn, seek[:epochPrefixBytes], seek, func(item *badger.Item) bool {
 		p, err := decodePackRef(item)
-		if err != nil || p.from > want.from || p.to <= want.from {
-			return err == nil && p.to <= want.from+storage.MaxPackEntries
+		if err != nil {
+			return false
+		}
+		if p.from > want.from || p.to <= want.from {
+			// Keys are sorted by their last entry, so a longer pack that contains want.from can follow.
+			return p.to <= want.from+storage.MaxPackEntries
 		}
 
-		refs, bytes = append(refs, p), bytes+p.dataBytes(want.indexRange)
+		refs = append(refs, p)
+		bytes += p.dataBytes(want.indexRange)
 		want.from = p.to
 		return want.count() > 0 && bytes < maxBytes
 	})
@@ -129,7 +147,9 @@ func (r *logReader) locatePacks(want span, maxBytes uint64) (refs []packRef, _ e
 func (r *logReader) readPack(p packRef, want indexRange) error {
 	var b []byte
 	var shared bool
-	if want == p.indexRange && (want.count() == 1 && len(r.entries) == 0 || p.dataBytes(want) <= uint64(r.budget)) {
+	isFirstEntry := want.count() == 1 && len(r.entries) == 0 // The budget never excludes it.
+	readWhole := want == p.indexRange && (isFirstEntry || p.dataBytes(want) <= uint64(r.budget))
+	if readWhole {
 		b, shared = r.buffer(p.bytes, want)
 	} else {
 		b = make([]byte, p.headerBytes())
@@ -161,20 +181,22 @@ func (r *logReader) readPack(p packRef, want indexRange) error {
 		if shared {
 			e.Data = bytes.Clone(e.Data)
 		}
-		r.entries, b = append(r.entries, e), b[n:]
+		r.entries = append(r.entries, e)
+		b = b[n:]
 	}
 	return nil
 }
 
 // applyBudget returns the prefix of want that fits the budget, and its position in the pack's data.
-func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange, offset, length int) {
+func (r *logReader) applyBudget(table entryTable, want indexRange) (prefix indexRange, offset, length int) {
 	for i := table.from; i < want.from; i++ {
 		offset += table.dataBytes(i)
 	}
 
 	for i := want.from; i < want.to; i++ {
 		r.budget -= int64(table.dataBytes(i))
-		if r.budget < 0 && (i > want.from || len(r.entries) > 0) {
+		isFirstEntry := i == want.from && len(r.entries) == 0
+		if r.budget < 0 && !isFirstEntry {
 			want.to = i
 			break
 		}
@@ -185,7 +207,7 @@ func (r *logReader) applyBudget(table entryTable, want indexRange) (_ indexRange
 
 // buffer returns n bytes for the given entries. If shared is true, each entry must be copied, so
 // that a caller that retains one entry does not retain its neighbors.
-func (r *logReader) buffer(n int, entries indexRange) (_ []byte, shared bool) {
+func (r *logReader) buffer(n int, entries indexRange) (b []byte, shared bool) {
 	switch {
 	case r.alloc != nil && n >= minAllocBytes:
 		return r.alloc(n), false

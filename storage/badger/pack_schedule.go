@@ -56,7 +56,7 @@ func (r *logReader) admit(p packRef, offset, n int) {
 }
 
 // tryPrefetch prefetches p under a new grant. It returns false if that would have to wait.
-func (r *logReader) tryPrefetch(p packRef) (_ iosched.Grant, ok bool) {
+func (r *logReader) tryPrefetch(p packRef) (iosched.Grant, bool) {
 	if r.isCached(p, 0, p.bytes) {
 		return iosched.Grant{}, true
 	}

@@ -65,7 +65,8 @@ func (s *Store) acceptsExtents() bool { return s.extents.enabled && s.isIndexLoa
 
 // startExtentReclaimer starts freeing extents after the index has been loaded.
 func (s *Store) startExtentReclaimer() {
-	if len(s.suspect) == 0 && len(s.index.corrupt) == 0 && !s.lost { // otherwise the index may be incomplete
+	indexComplete := len(s.suspect) == 0 && len(s.index.corrupt) == 0 && !s.lost
+	if indexComplete {
 		s.extents.dir.ReleaseUnreferenced()
 	} else {
 		s.reclaim.releaseExtents = s.extents.dir.HoldUnreferenced()
@@ -92,17 +93,22 @@ type newPack struct {
 // appendPacks divides the entries of s into packs.
 func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb.Entry, to placement) []newPack {
 	for len(entries) > 0 {
-		n, bytes := 1, len(entries[0].Data)
-		for n < min(len(entries), storage.MaxPackEntries) && bytes+len(entries[n].Data) <= storage.MaxPackBytes {
-			n, bytes = n+1, bytes+len(entries[n].Data)
+		n := 1
+		bytes := len(entries[0].Data)
+		maxEntries := min(len(entries), storage.MaxPackEntries)
+		for n < maxEntries && bytes+len(entries[n].Data) <= storage.MaxPackBytes {
+			bytes += len(entries[n].Data)
+			n++
 		}
 
-		p := packRef{replica: r, span: span{rangeOf(s.generation, entries[:n]), s.epoch}}
+		p := packRef{replica: r, span: span{indexRange: rangeOf(s.generation, entries[:n]), epoch: s.epoch}}
 		p.bytes = p.headerBytes() + bytes
 		if !to.bulk {
 			p.bytes = max(p.bytes, valueThreshold) // Erase requires that the LSM tree holds no entries.
 		}
-		packs, entries = append(packs, newPack{p, to, entries[:n]}), entries[n:]
+
+		packs = append(packs, newPack{packRef: p, placement: to, entries: entries[:n]})
+		entries = entries[n:]
 	}
 	return packs
 }
@@ -113,7 +119,8 @@ func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 	var sources []extent.Source
 	for i := range packs {
 		if p := &packs[i]; p.bulk && !p.isExtent() {
-			parts := append(make([][]byte, 0, 1+len(p.entries)), p.encodeHeader(make([]byte, 0, p.headerBytes()), p.entries))
+			header := p.encodeHeader(make([]byte, 0, p.headerBytes()), p.entries)
+			parts := append(make([][]byte, 0, 1+len(p.entries)), header)
 			for _, e := range p.entries {
 				parts = append(parts, e.Data)
 			}
@@ -131,7 +138,8 @@ func (s *Store) writeExtents(packs []newPack, class iosched.Class) error {
 
 	for i := range packs {
 		if packs[i].bulk && !packs[i].isExtent() {
-			packs[i].extent, locations = locations[0], locations[1:]
+			packs[i].extent = locations[0]
+			locations = locations[1:]
 		}
 	}
 	return nil
@@ -169,5 +177,5 @@ func rangeOf(generation uint32, entries []*raftpb.Entry) indexRange {
 		return indexRange{generation: generation}
 	}
 	from := entries[0].GetIndex()
-	return indexRange{generation, from, from + uint64(len(entries))}
+	return indexRange{generation: generation, from: from, to: from + uint64(len(entries))}
 }

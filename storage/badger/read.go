@@ -32,8 +32,11 @@ func (s *Store) readReplica(r storage.ReplicaID, f func(*badger.Txn, replicaReco
 			return err
 		}
 		readErr := s.view(version, func(txn *badger.Txn) error { return f(txn, h) })
-		if !errors.Is(readErr, storage.ErrCorrupt) || try == maxReadAttempts ||
-			try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO) {
+		if !errors.Is(readErr, storage.ErrCorrupt) {
+			return readErr
+		}
+		ioErrorPersists := try == maxIOErrorAttempts && errors.Is(readErr, syscall.EIO)
+		if try == maxReadAttempts || ioErrorPersists {
 			return readErr
 		}
 
@@ -97,7 +100,7 @@ func (s *Store) ReadEntries(
 		reader.class = o.Class
 		defer reader.close()
 		var err error
-		entries, err = reader.read(indexRange{h.State.Generation, lo, hi}, maxBytes)
+		entries, err = reader.read(indexRange{generation: h.State.Generation, from: lo, to: hi}, maxBytes)
 		return err
 	})
 	if err != nil {

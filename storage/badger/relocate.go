@@ -68,7 +68,8 @@ func (s *Store) readForRelocation(j *maintenanceJob, file uint32, live []vlog.Ra
 		}
 
 		at := vlog.Range{From: next.From, To: next.From + uint32(e.Bytes)}
-		j.relocated = append(j.relocated, relocatedValue{e, vlog.Value{File: file, Range: at, Version: e.Version}})
+		from := vlog.Value{File: file, Range: at, Version: e.Version}
+		j.relocated = append(j.relocated, relocatedValue{Entry: e, from: from})
 		j.bytes += int64(e.Bytes)
 
 		next.From = at.To

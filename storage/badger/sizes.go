@@ -37,28 +37,28 @@ type replicaSize struct {
 // forReplica returns the sizes of replica r, creating them or switching them to generation as
 // needed.
 func (t *sizeTracker) forReplica(r storage.ReplicaID, generation uint32) *replicaSize {
-	w := t.replicas[r]
+	size := t.replicas[r]
 	switch {
-	case w == nil:
-		w = &replicaSize{generation: generation}
-		t.replicas[r] = w
-	case generation == w.generation+1:
-		w.generation = generation
-		w.log = w.next
-		w.next = sizeIndex{}
-	case generation != w.generation:
-		w.generation = generation
-		w.log = sizeIndex{}
-		w.next = sizeIndex{}
+	case size == nil:
+		size = &replicaSize{generation: generation}
+		t.replicas[r] = size
+	case generation == size.generation+1:
+		size.generation = generation
+		size.log = size.next
+		size.next = sizeIndex{}
+	case generation != size.generation:
+		size.generation = generation
+		size.log = sizeIndex{}
+		size.next = sizeIndex{}
 	}
-	return w
+	return size
 }
 
 // updateTotal recomputes the replica's contribution to the total.
 func (t *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
-	w := t.replicas[r]
-	if w != nil {
-		t.total -= w.counted
+	size := t.replicas[r]
+	if size != nil {
+		t.total -= size.counted
 	}
 
 	if !h.Known {
@@ -66,11 +66,12 @@ func (t *sizeTracker) updateTotal(r storage.ReplicaID, h replicaRecord) {
 		return
 	}
 
-	w = t.forReplica(r, h.State.Generation)
-	w.log.trim(h.State.Start.Index)
-	w.counted = w.log.bytesBetween(h.State.Start.Index, h.State.Last.Index) +
-		w.next.bytesBetween(h.State.Next.Start.Index, h.State.Next.Last.Index) + w.checkpoint
-	t.total += w.counted
+	size = t.forReplica(r, h.State.Generation)
+	size.log.trim(h.State.Start.Index)
+	logBytes := size.log.bytesBetween(h.State.Start.Index, h.State.Last.Index)
+	nextBytes := size.next.bytesBetween(h.State.Next.Start.Index, h.State.Next.Last.Index)
+	size.counted = logBytes + nextBytes + size.checkpoint
+	t.total += size.counted
 }
 
 // sizeIndex estimates the byte size of log ranges by linear interpolation between cumulative
@@ -110,10 +111,11 @@ func (s *sizeIndex) addRange(index, last uint64, bytes int64) {
 	s.truncate(index - 1)
 	n := len(s.samples)
 	if n == 0 || s.samples[n-1].index < index-1 { // a gap means that the log was reset
-		s.samples, n = append(s.samples[:0], sizeSample{index: index - 1}), 1
+		s.samples = append(s.samples[:0], sizeSample{index: index - 1})
+		n = 1
 	}
 
-	end := sizeSample{last, s.samples[n-1].bytes + bytes}
+	end := sizeSample{index: last, bytes: s.samples[n-1].bytes + bytes}
 	if n > 1 && s.samples[n-1].bytes-s.samples[n-2].bytes < s.sampleSpacing() {
 		s.samples[n-1] = end
 		return
@@ -134,12 +136,13 @@ func (s *sizeIndex) sampleSpacing() int64 {
 
 // downsample drops samples that are closer together than sampleSpacing.
 func (s *sizeIndex) downsample() {
-	step, last := s.sampleSpacing(), s.samples[len(s.samples)-1]
+	step := s.sampleSpacing()
+	last := s.samples[len(s.samples)-1]
 
 	kept := s.samples[:1]
-	for _, m := range s.samples[1 : len(s.samples)-1] {
-		if m.bytes-kept[len(kept)-1].bytes >= step {
-			kept = append(kept, m)
+	for _, sample := range s.samples[1 : len(s.samples)-1] {
+		if sample.bytes-kept[len(kept)-1].bytes >= step {
+			kept = append(kept, sample)
 		}
 	}
 	s.samples = append(kept, last)
@@ -156,7 +159,7 @@ func (s *sizeIndex) truncate(index uint64) {
 		return
 	}
 
-	end := sizeSample{index, s.bytesUpTo(index)}
+	end := sizeSample{index: index, bytes: s.bytesUpTo(index)}
 	at := sort.Search(n, func(i int) bool { return s.samples[i].index >= index })
 	s.samples = append(s.samples[:at], end)
 }

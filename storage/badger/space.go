@@ -118,7 +118,8 @@ func (s *Store) appendExtents(sources []extent.Source, class iosched.Class) (loc
 
 // RestoreBallast implements storage.BallastRestorer.
 func (s *Store) RestoreBallast() error {
-	want, space := s.options.BallastBytes, files.DiskSpace(s.options.Dir)
+	want := s.options.BallastBytes
+	space := files.DiskSpace(s.options.Dir)
 	if want == 0 || space.Free < 2*want+s.options.Watermarks.LowThreshold(space.Total) {
 		return nil
 	}
@@ -161,22 +162,23 @@ func (s *Store) hasSpaceFor(bytes int64) bool {
 // DiskSpace implements storage.Store. It reports no free space while file descriptors are nearly
 // exhausted or a write is waiting for space.
 func (s *Store) DiskSpace() storage.DiskSpace {
-	r := files.DiskSpace(s.options.Dir)
-	lowSpace := s.options.spareBytes(r) <= 0
+	space := files.DiskSpace(s.options.Dir)
+	lowSpace := s.options.spareBytes(space) <= 0
 	if lowSpace && s.extents.dir.Usage().Dead > 0 {
 		s.extents.dir.WakeReclaimer()
 	}
 	s.spaceLow.Store(lowSpace)
 
-	low := files.DescriptorsLow()
-	if low || s.space.guard.IsBlocked() {
-		r.Free = 0
+	descriptorsLow := files.DescriptorsLow()
+	if descriptorsLow || s.space.guard.IsBlocked() {
+		space.Free = 0
 	}
 
-	if s.descriptorsLow.Swap(low) != low && low {
+	wereLow := s.descriptorsLow.Swap(descriptorsLow)
+	if descriptorsLow && !wereLow {
 		s.options.Logger.Error("file descriptors nearly exhausted; rejecting writes until some are released: raise "+
 			"the limit (ulimit -n, LimitNOFILE)",
 			"limit", files.DescriptorLimit())
 	}
-	return r
+	return space
 }

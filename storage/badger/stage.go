@@ -27,8 +27,10 @@ type StagedPack struct {
 
 func (p *StagedPack) ref() packRef {
 	return packRef{
-		replica: p.Replica, span: span{indexRange{p.Generation, p.From, p.To}, p.Epoch},
-		bytes: int(p.Location.Bytes), extent: p.Location,
+		replica: p.Replica,
+		span:    span{indexRange: indexRange{generation: p.Generation, from: p.From, to: p.To}, epoch: p.Epoch},
+		bytes:   int(p.Location.Bytes),
+		extent:  p.Location,
 	}
 }
 
@@ -59,12 +61,14 @@ func SplitStaged(entries []*raftpb.Entry, staged []StagedPack) iter.Seq2[[]*raft
 	return func(yield func([]*raftpb.Entry, *StagedPack) bool) {
 		for rest := entries; len(rest) > 0; {
 			var pack *StagedPack
-			end, n := uint64(math.MaxUint64), 1
+			end := uint64(math.MaxUint64)
 			if isPlaceholder(rest[0]) {
 				pack, end = findStaged(staged, rest[0].GetIndex())
 			}
 
-			for n < len(rest) && isPlaceholder(rest[n]) == (pack != nil) && rest[n].GetIndex() < end {
+			n := 1
+			isStaged := pack != nil
+			for n < len(rest) && isPlaceholder(rest[n]) == isStaged && rest[n].GetIndex() < end {
 				n++
 			}
 
@@ -77,7 +81,7 @@ func SplitStaged(entries []*raftpb.Entry, staged []StagedPack) iter.Seq2[[]*raft
 }
 
 // findStaged returns the last pack that contains index, and the index at which it stops applying.
-func findStaged(staged []StagedPack, index uint64) (_ *StagedPack, end uint64) {
+func findStaged(staged []StagedPack, index uint64) (pack *StagedPack, end uint64) {
 	end = math.MaxUint64
 	for i, p := range slices.Backward(staged) {
 		if p.From <= index && index < p.To {
@@ -104,7 +108,7 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 	s.mu.RLock()
 	for i, a := range appends {
 		r := a.State.Replica
-		to := span{rangeOf(a.State.Generation, a.Entries), s.records[r].epoch}
+		to := span{indexRange: rangeOf(a.State.Generation, a.Entries), epoch: s.records[r].epoch}
 		packs = appendPacks(packs, r, to, a.Entries, placement{bulk: true, cold: a.Cold})
 		for len(owners) < len(packs) {
 			owners = append(owners, i)
@@ -118,7 +122,14 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 
 	staged := make([][]StagedPack, len(appends))
 	for k, p := range packs {
-		staged[owners[k]] = append(staged[owners[k]], StagedPack{p.replica, p.generation, p.epoch, p.from, p.to, p.extent})
+		staged[owners[k]] = append(staged[owners[k]], StagedPack{
+			Replica:    p.replica,
+			Generation: p.generation,
+			Epoch:      p.epoch,
+			From:       p.from,
+			To:         p.to,
+			Location:   p.extent,
+		})
 	}
 	return staged, nil
 }
@@ -128,9 +139,11 @@ func (s *Store) Stage(appends []storage.Append) ([][]StagedPack, error) {
 func (s *Store) ReadStaged(p *StagedPack, lo, hi, maxBytes uint64, o storage.ReadOptions) ([]*raftpb.Entry, error) {
 	r := s.newLogReader(nil, replicaRecord{}, o.Alloc)
 	defer r.close()
-	r.class, r.budget = o.Class, int64(min(maxBytes, math.MaxInt64))
+	r.class = o.Class
+	r.budget = int64(min(maxBytes, math.MaxInt64))
 
-	if err := r.readPacks([]packRef{p.ref()}, indexRange{p.Generation, lo, hi}); err != nil {
+	want := indexRange{generation: p.Generation, from: lo, to: hi}
+	if err := r.readPacks([]packRef{p.ref()}, want); err != nil {
 		return nil, err
 	}
 	return r.entries, nil

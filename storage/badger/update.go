@@ -73,10 +73,16 @@ func (u *replicaUpdate) retained(generation uint32) indexRange {
 
 // startsEpoch reports whether the update does more than extend the logs and trim the current log.
 func (u *replicaUpdate) startsEpoch() bool {
+	if !u.before.Known {
+		return false
+	}
+
 	g := u.before.State.Generation
 	staged := u.before.logRange(g + 1)
-	return u.before.Known && (u.after.State.Generation != g || u.retained(g).to < u.before.logRange(g).to ||
-		staged.intersect(u.retained(g+1)).count() < staged.count())
+	switchesGeneration := u.after.State.Generation != g
+	truncatesLog := u.retained(g).to < u.before.logRange(g).to
+	dropsStaged := staged.intersect(u.retained(g+1)).count() < staged.count()
+	return switchesGeneration || truncatesLog || dropsStaged
 }
 
 // packEntries computes the updated layout, and appends the new entries to packs.
@@ -90,12 +96,12 @@ func (s *Store) packEntries(packs []newPack, r storage.ReplicaID, u *replicaUpda
 	for _, old := range u.before.spans {
 		kept := old.intersect(u.retained(old.generation))
 		if kept.count() > 0 {
-			h.spans = append(h.spans, span{kept, old.epoch})
+			h.spans = append(h.spans, span{indexRange: kept, epoch: old.epoch})
 		}
 
 		for _, dropped := range old.around(kept) {
 			if dropped.count() > 0 && !h.Removed {
-				s.queueDeletion(r, span{dropped, old.epoch})
+				s.queueDeletion(r, span{indexRange: dropped, epoch: old.epoch})
 			}
 		}
 	}
@@ -103,7 +109,7 @@ func (s *Store) packEntries(packs []newPack, r storage.ReplicaID, u *replicaUpda
 	for i, entries := range u.added {
 		added := rangeOf(h.State.Generation+uint32(i), entries)
 		h.addSpan(added)
-		packs = u.packAdded(packs, r, span{added, h.epoch}, entries)
+		packs = u.packAdded(packs, r, span{indexRange: added, epoch: h.epoch}, entries)
 	}
 	return packs
 }

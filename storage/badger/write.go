@@ -140,10 +140,11 @@ func (s *Store) planAppends(t Transaction) ([]plannedAppend, replicaUpdates, err
 			return nil, nil, fmt.Errorf("storage/badger: replica %d of Raft group %d: %w", r, a.State.RaftGroup, err)
 		}
 
-		p.staged, u.staged = t.Staged[r], t.Staged[r]
+		p.staged = t.Staged[r]
+		u.staged = p.staged
 		steps[i] = p
 		u.merge(&p)
-		u.bulk = u.bulk || s.acceptsExtents() && isBulk(a, i < t.Buffered)
+		u.bulk = u.bulk || (s.acceptsExtents() && isBulk(a, i < t.Buffered))
 		cost = cost.Plus(a.Cost())
 	}
 
@@ -219,21 +220,21 @@ func (s *Store) putAppend(txn *badger.Txn, p *plannedAppend) error {
 		return nil
 	}
 
-	w := s.sizes.forReplica(p.State.Replica, p.State.Generation)
+	size := s.sizes.forReplica(p.State.Replica, p.State.Generation)
 	for entries, pack := range SplitStaged(p.Entries, p.staged) {
 		if pack == nil {
-			w.log.addEntries(entries)
+			size.log.addEntries(entries)
 		} else {
 			r := rangeOf(pack.Generation, entries)
-			w.log.addRange(r.from, r.to-1, int64(pack.ref().dataBytes(r)))
+			size.log.addRange(r.from, r.to-1, int64(pack.ref().dataBytes(r)))
 		}
 	}
-	w.next.addEntries(p.NextEntries)
+	size.next.addEntries(p.NextEntries)
 
 	if p.chunks == nil {
 		return nil
 	}
-	w.checkpoint = sizeOfChunks(p.chunks)
+	size.checkpoint = sizeOfChunks(p.chunks)
 	return s.putChunks(txn, p.State.Replica, p.chunks, p.before.chunks)
 }
 
