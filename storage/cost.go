@@ -44,6 +44,7 @@ func (a *Append) Cost() Cost {
 	if a.Remove {
 		c.Keys += 2 // the tombstone and the checkpoint
 	}
+
 	if a.Checkpoint != nil {
 		chunks := len(a.Checkpoint.Machine) / checkpointChunkBytes
 		c = c.Plus(Cost{Keys: 1 + chunks, Bytes: recordCostBytes + chunks*pointerCostBytes})
@@ -58,6 +59,7 @@ func entriesCost(entries []*raftpb.Entry) Cost {
 	for _, e := range entries {
 		bytes += len(e.Data)
 	}
+
 	packs := min(len(entries), 1+len(entries)/MaxPackEntries+2*bytes/MaxPackBytes)
 	return Cost{Keys: packs, Bytes: packs * pointerCostBytes}
 }

@@ -21,6 +21,7 @@ func (m *MergedAppend) Merge(a *Append) bool {
 		*m = MergedAppend{Append: *a}
 		return true
 	}
+
 	entries := m.survivingEntries(a)
 	if len(a.Entries) > 0 {
 		if !m.ownsEntries {
@@ -29,6 +30,7 @@ func (m *MergedAppend) Merge(a *Append) bool {
 		}
 		entries = append(entries, a.Entries...)
 	}
+
 	m.State = a.State
 	m.Entries = entries
 	m.Cold = a.Cold
@@ -44,6 +46,7 @@ func (m *MergedAppend) survivingEntries(a *Append) []*raftpb.Entry {
 	if len(a.Entries) > 0 {
 		end = a.Entries[0].GetIndex()
 	}
+
 	lo, hi := 0, len(m.Entries)
 	for hi > lo && m.Entries[hi-1].GetIndex() >= end {
 		hi--
@@ -51,6 +54,7 @@ func (m *MergedAppend) survivingEntries(a *Append) []*raftpb.Entry {
 	for lo < hi && m.Entries[lo].GetIndex() <= a.State.Start.Index {
 		lo++
 	}
+
 	if hi < len(m.Entries) {
 		return m.Entries[lo:hi:hi] // cap the slice so that appends cannot overwrite a reader's entries
 	}

@@ -22,6 +22,7 @@ func MarkRestored(s Store, random uint64) (Node, error) {
 	if err != nil {
 		return n, err
 	}
+
 	states, err := s.Replicas()
 	if err != nil {
 		return n, err
@@ -29,6 +30,7 @@ func MarkRestored(s Store, random uint64) (Node, error) {
 	if err := raiseTerms(s, states, RecoveryTermGap+random%maxRestoreJitter); err != nil {
 		return n, err
 	}
+
 	// The restored metadata may predate the newest replicas on this disk and not record that they
 	// started.
 	if err := s.SetMaxCreatedReplica(0); err != nil {
@@ -45,6 +47,7 @@ func raiseTerms(s Store, states []State, gap uint64) error {
 	for _, state := range states {
 		state.Term, state.Vote = state.Term+gap, 0
 		a := Append{State: state}
+
 		if !cost.Plus(a.Cost()).Fits() {
 			if err := s.Write(appends); err != nil {
 				return err

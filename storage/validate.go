@@ -51,10 +51,12 @@ func (r ReplicaStatus) AfterAppend(a *Append) (ReplicaStatus, error) {
 	case r.Suspect:
 		return r, fmt.Errorf("%w: replica is quarantined and can only be removed", ErrCorrupt)
 	}
+
 	if err := errors.Join(validateAppend(a), r.checkContiguous(a), r.checkNextGeneration(a),
 		r.checkCheckpointInLog(a)); err != nil {
 		return r, err
 	}
+
 	after := ReplicaStatus{State: a.State, Checkpoint: r.Checkpoint, Known: true}
 	if a.Checkpoint != nil {
 		after.Checkpoint = a.Checkpoint.Position
@@ -82,10 +84,12 @@ func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 	if len(entries) == 0 {
 		return nil
 	}
+
 	first := entries[0].GetIndex()
 	if first <= bounds.Start.Index {
 		return invalidAppendf("entry %d is not after log start %d", first, bounds.Start.Index)
 	}
+
 	for i, e := range entries {
 		if e.GetIndex() != first+uint64(i) {
 			return invalidAppendf("got entry %d, expected entry %d", e.GetIndex(), first+uint64(i))
@@ -95,6 +99,7 @@ func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 				e.GetIndex(), len(e.Data), MaxEntryBytes)
 		}
 	}
+
 	if end := entryPosition(entries[len(entries)-1]); end != bounds.Last {
 		return invalidAppendf("entries end at %v, but the state specifies %v", end, bounds.Last)
 	}
@@ -115,15 +120,16 @@ func (r ReplicaStatus) checkContiguous(a *Append) error {
 	case exists && s.Generation == before.Generation && s.Start.Index < log.Start.Index:
 		return invalidAppendf("log start regresses from %d to %d", log.Start.Index, s.Start.Index)
 	case s.Last == s.Start:
-		return nil
+		return nil // An empty log has no gap.
 	}
+
 	first := s.Last.Index + 1
 	if len(a.Entries) > 0 {
 		first = a.Entries[0].GetIndex()
 	}
 	switch {
 	case first == s.Start.Index+1:
-		return nil
+		return nil // The append contains the entire log.
 	case !exists:
 		return invalidAppendf("log that starts after %d is missing entries up to %d", s.Start.Index, first-1)
 	case s.Start.Index < log.Start.Index:
@@ -176,6 +182,7 @@ func (r ReplicaStatus) checkCheckpointInLog(a *Append) error {
 	} else if at == (Position{}) {
 		return nil
 	}
+
 	if at.Index < a.State.Start.Index || at.Index > a.State.Last.Index {
 		return invalidAppendf("checkpoint index %d is outside the log range (%d, %d]",
 			at.Index, a.State.Start.Index, a.State.Last.Index)

@@ -70,8 +70,10 @@ func VerifyFrom(ctx context.Context, s Store, from VerifyCursor, onProgress func
 		return err
 	}
 	states = slices.DeleteFunc(states, func(s State) bool { return s.Replica < from.Replica })
+
 	v := &verifier{store: s, onProgress: onProgress}
 	v.progress = VerifyProgress{Total: len(states) + len(suspect), Cursor: from}
+
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		v.reportReplica(&ReplicaReport{Replica: r, Corruptions: []string{suspect[r].Error()}})
 	}
@@ -103,7 +105,7 @@ func (v *verifier) alloc(bytes int) []byte {
 	return v.buf[from:to:to]
 }
 
-// reportReplica reports a completed replica. p is nil if an intact replica was removed during
+// reportReplica reports a completed replica. report is nil if an intact replica was removed during
 // verification.
 func (v *verifier) reportReplica(p *ReplicaReport) {
 	v.progress.Replicas++
@@ -115,14 +117,17 @@ func (v *verifier) reportReplica(p *ReplicaReport) {
 func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, error) {
 	p := &ReplicaReport{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
 	v.pendingErr = nil
+
 	next := p.First
 	if from := v.progress.Cursor; from.Replica == s.Replica {
 		next, p.Last = max(next, from.Next), min(p.Last, from.Last)
 	}
+
 	for next <= p.Last {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+
 		read, err := v.verifyBatch(p, next)
 		switch {
 		case errors.Is(err, ErrNotFound):
@@ -132,10 +137,12 @@ func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, 
 		case read == 0 && !v.refreshBounds(p, &next):
 			return v.finishRemoved(p), nil
 		}
+
 		next += read
 		v.progress.Cursor = VerifyCursor{Replica: s.Replica, Next: next, Last: p.Last}
 		v.onProgress(v.progress)
 	}
+
 	c, err := v.store.Checkpoint(s.Replica)
 	switch {
 	case err == nil:
@@ -168,6 +175,7 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 	if err == nil {
 		v.pendingErr = nil // the retry succeeded
 	}
+
 	if errors.Is(err, ErrCorrupt) { // read one entry to locate the corruption
 		v.pendingErr = err
 		entries, err = v.store.Entries(p.Replica, next, next+1, 0)
@@ -177,9 +185,11 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 			return 1, nil
 		}
 	}
+
 	if errors.Is(err, ErrOutOfRange) {
 		return 0, nil
 	}
+
 	for _, e := range entries {
 		p.Bytes += int64(len(e.Data))
 		v.progress.Bytes += int64(len(e.Data))
@@ -187,8 +197,8 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 	return uint64(len(entries)), err
 }
 
-// refreshBounds updates p and next after a concurrent trim or truncation. It returns false if the
-// replica is no longer listed.
+// refreshBounds updates report and next after a concurrent trim or truncation. It returns false if
+// the replica is no longer listed.
 func (v *verifier) refreshBounds(p *ReplicaReport, next *uint64) bool {
 	states, err := v.store.Replicas()
 	if err != nil {
