@@ -33,7 +33,7 @@ const (
 )
 
 // Plus adds two costs.
-func (c Cost) Plus(d Cost) Cost { return Cost{c.Keys + d.Keys, c.Bytes + d.Bytes} }
+func (c Cost) Plus(d Cost) Cost { return Cost{Keys: c.Keys + d.Keys, Bytes: c.Bytes + d.Bytes} }
 
 // Fits reports whether c is within the limits of one Write. Every Store must accept such a write.
 func (c Cost) Fits() bool { return c.Keys <= MaxKeys && c.Bytes <= MaxBytes }
@@ -60,7 +60,9 @@ func entriesCost(entries []*raftpb.Entry) Cost {
 		bytes += len(e.Data)
 	}
 
-	packs := min(len(entries), 1+len(entries)/MaxPackEntries+2*bytes/MaxPackBytes)
+	endedByCount := len(entries) / MaxPackEntries
+	endedBySize := 2 * bytes / MaxPackBytes
+	packs := min(len(entries), 1+endedByCount+endedBySize)
 	return Cost{Keys: packs, Bytes: packs * pointerCostBytes}
 }
 

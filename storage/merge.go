@@ -13,9 +13,11 @@ type MergedAppend struct {
 // quarantine or span generations must be passed to the store separately. Previously obtained
 // Entries slices remain valid.
 func (m *MergedAppend) Merge(a *Append) bool {
+	involvesQuarantine := m.Quarantine || a.Quarantine
+	changesGeneration := !a.Remove && m.State.Generation != a.State.Generation
+	changesNext := m.State.Next != a.State.Next || len(a.NextEntries) > 0
 	switch {
-	case m.Remove || m.Quarantine || a.Quarantine || !a.Remove && m.State.Generation != a.State.Generation ||
-		m.State.Next != a.State.Next || len(a.NextEntries) > 0:
+	case m.Remove || involvesQuarantine || changesGeneration || changesNext:
 		return false
 	case a.Remove:
 		*m = MergedAppend{Append: *a}

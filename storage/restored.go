@@ -45,16 +45,19 @@ func raiseTerms(s Store, states []State, gap uint64) error {
 	var appends []Append
 	var cost Cost
 	for _, state := range states {
-		state.Term, state.Vote = state.Term+gap, 0
+		state.Term += gap
+		state.Vote = 0
 		a := Append{State: state}
 
 		if !cost.Plus(a.Cost()).Fits() {
 			if err := s.Write(appends); err != nil {
 				return err
 			}
-			appends, cost = nil, Cost{}
+			appends = nil
+			cost = Cost{}
 		}
-		appends, cost = append(appends, a), cost.Plus(a.Cost())
+		appends = append(appends, a)
+		cost = cost.Plus(a.Cost())
 	}
 	return s.Write(appends)
 }

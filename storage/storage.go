@@ -123,10 +123,14 @@ type Node struct {
 // peer runs, and reinstates the retired incarnation if its data still exists. It must be applied to
 // every disk, or peers will continue to report a rollback.
 func (n Node) Restored() Node {
-	n.Peers, n.Rewound = nil, true
+	n.Peers = nil
+	n.Rewound = true
+
 	if n.BootstrapMembers == nil && n.RetiredBootstrapMembers != nil {
-		n.Incarnation, n.BootstrapMembers = n.RetiredIncarnation, n.RetiredBootstrapMembers
-		n.RetiredIncarnation, n.Run = 0, Run{}
+		n.Incarnation = n.RetiredIncarnation
+		n.BootstrapMembers = n.RetiredBootstrapMembers
+		n.RetiredIncarnation = 0
+		n.Run = Run{}
 	}
 	n.RetiredBootstrapMembers = nil
 	return n

@@ -72,10 +72,13 @@ func invalidAppendf(format string, args ...any) error {
 // and end at Last.
 func validateAppend(a *Append) error {
 	s := a.State
-	if s.Last.Index < s.Start.Index || s.Last.Index == s.Start.Index && s.Last != s.Start {
+	sameIndex := s.Last.Index == s.Start.Index
+	if s.Last.Index < s.Start.Index || (sameIndex && s.Last != s.Start) {
 		return invalidAppendf("log that starts after %v cannot end at %v", s.Start, s.Last)
 	}
-	return errors.Join(validateEntries(a.Entries, LogRange{s.Start, s.Last}), validateEntries(a.NextEntries, s.Next))
+
+	log := LogRange{Start: s.Start, Last: s.Last}
+	return errors.Join(validateEntries(a.Entries, log), validateEntries(a.NextEntries, s.Next))
 }
 
 // validateEntries checks that entries are consecutive, within the size limit, and form a suffix of
@@ -106,7 +109,7 @@ func validateEntries(entries []*raftpb.Entry, bounds LogRange) error {
 	return nil
 }
 
-func entryPosition(e *raftpb.Entry) Position { return Position{e.GetIndex(), e.GetTerm()} }
+func entryPosition(e *raftpb.Entry) Position { return Position{Index: e.GetIndex(), Term: e.GetTerm()} }
 
 // checkContiguous checks that a continues the stored log without a gap.
 func (r ReplicaStatus) checkContiguous(a *Append) error {
@@ -146,7 +149,7 @@ func (r ReplicaStatus) checkContiguous(a *Append) error {
 func (r ReplicaStatus) logRange(generation uint32) (LogRange, bool) {
 	switch {
 	case r.Known && generation == r.State.Generation:
-		return LogRange{r.State.Start, r.State.Last}, true
+		return LogRange{Start: r.State.Start, Last: r.State.Last}, true
 	case r.Known && generation == r.State.Generation+1 && r.State.Next != LogRange{}:
 		return r.State.Next, true
 	}

@@ -78,11 +78,11 @@ func VerifyFrom(ctx context.Context, s Store, from VerifyCursor, onProgress func
 		v.reportReplica(&ReplicaReport{Replica: r, Corruptions: []string{suspect[r].Error()}})
 	}
 	for _, state := range states {
-		p, err := v.verifyReplica(ctx, state)
+		report, err := v.verifyReplica(ctx, state)
 		if err != nil {
 			return err
 		}
-		v.reportReplica(p)
+		v.reportReplica(report)
 	}
 	return nil
 }
@@ -107,70 +107,79 @@ func (v *verifier) alloc(bytes int) []byte {
 
 // reportReplica reports a completed replica. report is nil if an intact replica was removed during
 // verification.
-func (v *verifier) reportReplica(p *ReplicaReport) {
+func (v *verifier) reportReplica(report *ReplicaReport) {
 	v.progress.Replicas++
-	v.progress.Report = p
+	v.progress.Report = report
 	v.onProgress(v.progress)
 	v.progress.Report = nil
 }
 
 func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, error) {
-	p := &ReplicaReport{RaftGroup: s.RaftGroup, Replica: s.Replica, First: s.Start.Index + 1, Last: s.Last.Index}
+	report := &ReplicaReport{
+		RaftGroup: s.RaftGroup,
+		Replica:   s.Replica,
+		First:     s.Start.Index + 1,
+		Last:      s.Last.Index,
+	}
 	v.pendingErr = nil
 
-	next := p.First
+	next := report.First
 	if from := v.progress.Cursor; from.Replica == s.Replica {
-		next, p.Last = max(next, from.Next), min(p.Last, from.Last)
+		next = max(next, from.Next)
+		report.Last = min(report.Last, from.Last)
 	}
 
-	for next <= p.Last {
+	for next <= report.Last {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 
-		read, err := v.verifyBatch(p, next)
+		read, err := v.verifyBatch(report, next)
 		switch {
 		case errors.Is(err, ErrNotFound):
-			return v.finishRemoved(p), nil
+			return v.finishRemoved(report), nil
 		case err != nil:
 			return nil, err
-		case read == 0 && !v.refreshBounds(p, &next):
-			return v.finishRemoved(p), nil
+		case read == 0:
+			listed := v.refreshBounds(report, &next)
+			if !listed {
+				return v.finishRemoved(report), nil
+			}
 		}
 
 		next += read
-		v.progress.Cursor = VerifyCursor{Replica: s.Replica, Next: next, Last: p.Last}
+		v.progress.Cursor = VerifyCursor{Replica: s.Replica, Next: next, Last: report.Last}
 		v.onProgress(v.progress)
 	}
 
 	c, err := v.store.Checkpoint(s.Replica)
 	switch {
 	case err == nil:
-		p.Checkpoint = c.Index
+		report.Checkpoint = c.Index
 	case errors.Is(err, ErrCorrupt):
-		p.addCorruptionf("checkpoint: %v", err)
+		report.addCorruptionf("checkpoint: %v", err)
 	}
-	return p, nil
+	return report, nil
 }
 
 // finishRemoved returns the report of a replica that was removed during verification, or nil if no
 // corruption was found. A running node replaces a replica within milliseconds of detecting
 // corruption.
-func (v *verifier) finishRemoved(p *ReplicaReport) *ReplicaReport {
+func (v *verifier) finishRemoved(report *ReplicaReport) *ReplicaReport {
 	if v.pendingErr != nil {
-		p.addCorruptionf("%v", v.pendingErr)
+		report.addCorruptionf("%v", v.pendingErr)
 	}
-	if p.IsIntact() {
+	if report.IsIntact() {
 		return nil
 	}
-	return p
+	return report
 }
 
 // verifyBatch verifies entries starting at next. It returns the number processed, or 0 if the range
 // is no longer in the log.
-func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
+func (v *verifier) verifyBatch(report *ReplicaReport, next uint64) (uint64, error) {
 	v.buf = v.buf[:0]
-	entries, err := ReadEntries(v.store, p.Replica, next, p.Last+1, verifyBatchBytes,
+	entries, err := ReadEntries(v.store, report.Replica, next, report.Last+1, verifyBatchBytes,
 		ReadOptions{Alloc: v.alloc, Class: iosched.Scrub})
 	if err == nil {
 		v.pendingErr = nil // the retry succeeded
@@ -178,9 +187,9 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 
 	if errors.Is(err, ErrCorrupt) { // read one entry to locate the corruption
 		v.pendingErr = err
-		entries, err = v.store.Entries(p.Replica, next, next+1, 0)
+		entries, err = v.store.Entries(report.Replica, next, next+1, 0)
 		if errors.Is(err, ErrCorrupt) {
-			p.addCorruptionf("%v", err)
+			report.addCorruptionf("%v", err)
 			v.pendingErr = nil
 			return 1, nil
 		}
@@ -191,7 +200,7 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 	}
 
 	for _, e := range entries {
-		p.Bytes += int64(len(e.Data))
+		report.Bytes += int64(len(e.Data))
 		v.progress.Bytes += int64(len(e.Data))
 	}
 	return uint64(len(entries)), err
@@ -199,15 +208,16 @@ func (v *verifier) verifyBatch(p *ReplicaReport, next uint64) (uint64, error) {
 
 // refreshBounds updates report and next after a concurrent trim or truncation. It returns false if
 // the replica is no longer listed.
-func (v *verifier) refreshBounds(p *ReplicaReport, next *uint64) bool {
+func (v *verifier) refreshBounds(report *ReplicaReport, next *uint64) bool {
 	states, err := v.store.Replicas()
 	if err != nil {
 		return false
 	}
 	for _, s := range states {
-		if s.Replica == p.Replica {
-			p.First, p.Last = s.Start.Index+1, min(p.Last, s.Last.Index)
-			*next = max(*next, p.First)
+		if s.Replica == report.Replica {
+			report.First = s.Start.Index + 1
+			report.Last = min(report.Last, s.Last.Index)
+			*next = max(*next, report.First)
 			return true
 		}
 	}
