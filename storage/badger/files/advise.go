@@ -31,6 +31,7 @@ func NewAdvisor(dir string, enabled bool) *Advisor {
 	if !a.enabled {
 		return a
 	}
+
 	for k, pattern := range [2]string{memTable: "*.mem", valueLog: "*.vlog"} {
 		a.current[k] = Newest(dir, pattern)
 		if a.current[k] != "" {
@@ -50,6 +51,7 @@ func (a *Advisor) Refresh() (rotated bool) {
 			if _, err := os.Lstat(next); err != nil {
 				break
 			}
+
 			setRandomAccess(a.current[k], false)
 			a.newest[k]++
 			a.current[k] = next

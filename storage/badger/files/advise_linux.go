@@ -53,16 +53,19 @@ func mapsOf(path string) (found []mapping) {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
 	}
+
 	f, err := os.Open("/proc/self/maps")
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
+
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		line := lines.Text()
 		if !strings.HasSuffix(line, path) {
 			continue
 		}
+
 		span, _, _ := strings.Cut(line, " ")
 		from, to, _ := strings.Cut(span, "-")
 		a, err1 := strconv.ParseUint(from, 16, 64)

@@ -13,11 +13,13 @@ func IsCached(f *os.File, offset, n int64) bool {
 	page := int64(os.Getpagesize())
 	first := offset / page
 	pages := (offset+n+page-1)/page - first
+
 	var stat unix.Cachestat_t
 	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(offset), Len: uint64(n)}, &stat, 0)
 	if err == nil && stat.Cache > 0 {
 		return int64(stat.Cache) >= pages
 	}
+
 	// cachestat requires Linux 6.5, and finds no pages on overlayfs.
 	resident, ok := residentPages(f, first*page, pages*page)
 	return ok && resident == pages
@@ -30,10 +32,12 @@ func residentPages(f *os.File, offset, n int64) (count int64, ok bool) {
 		return 0, false
 	}
 	defer func() { _ = unix.Munmap(m) }()
+
 	// This also suffices on systems with larger pages.
 	resident := make([]byte, (len(m)+pageBytes-1)/pageBytes)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m[0])), uintptr(len(m)),
 		uintptr(unsafe.Pointer(&resident[0])))
+
 	for _, page := range resident {
 		count += int64(page & 1)
 	}

@@ -37,6 +37,7 @@ func punchDelallocExtents(f *os.File) error {
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), ioctlFiemap, uintptr(unsafe.Pointer(&m))); errno != 0 {
 			return nil // FIEMAP may be unsupported; later reads will report any error
 		}
+
 		for _, e := range m.found[:m.mapped] {
 			if e.flags&extentDelalloc != 0 {
 				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE|unix.FALLOC_FL_PUNCH_HOLE,
@@ -46,6 +47,7 @@ func punchDelallocExtents(f *os.File) error {
 			}
 			m.start = e.start + e.length
 		}
+
 		if m.mapped == 0 || m.found[m.mapped-1].flags&extentLast != 0 {
 			return nil
 		}

@@ -21,6 +21,7 @@ func DescriptorsLow() bool {
 	if limit == 0 {
 		return false
 	}
+
 	d, err := nextDescriptor()
 	if err != nil {
 		return err == syscall.EMFILE

@@ -25,6 +25,7 @@ func ReadEntryAt(path string, from, to int64) (Entry, error) {
 	}
 	defer f.Close()
 	DisableReadahead(f)
+
 	head := make([]byte, min(to-from, maxEntryHeaderBytes))
 	if _, err := f.ReadAt(head, from); err != nil {
 		return Entry{}, err
@@ -33,10 +34,12 @@ func ReadEntryAt(path string, from, to int64) (Entry, error) {
 	if end == 0 {
 		return Entry{}, fmt.Errorf("entry at byte %d of %s has an invalid header", from, path)
 	}
+
 	b := make([]byte, end+checksumBytes)
 	if _, err := f.ReadAt(b, from); err != nil {
 		return Entry{}, err
 	}
+
 	key := b[keyAt:valueAt]
 	if crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) || y.ParseTs(key) == 0 {
 		return Entry{}, fmt.Errorf("entry at byte %d of %s is corrupt", from, path)
@@ -58,6 +61,7 @@ func parseEntryHeader(head []byte, remaining int64) (keyAt, valueAt, checksumAt 
 		}
 		lengths[i], at = v, at+n
 	}
+
 	key, value := lengths[0], lengths[1]
 	if key == 0 || key > maxKeyBytes || value > uint64(remaining) ||
 		int64(at)+int64(key+value)+checksumBytes > remaining {

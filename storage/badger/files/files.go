@@ -18,11 +18,13 @@ func List(dir, pattern string) (paths []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, f := range all {
 		if ok, _ := filepath.Match(pattern, f.Name()); ok { // fails only for a bad pattern
 			paths = append(paths, filepath.Join(dir, f.Name()))
 		}
 	}
+
 	slices.SortStableFunc(paths, func(a, b string) int { return cmp.Compare(Number(a), Number(b)) })
 	return paths, nil
 }
@@ -52,6 +54,7 @@ func ListValueLogs(dir string) (map[uint32]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	lengths := make(map[uint32]int64)
 	for _, f := range files {
 		info, err := os.Stat(f)

@@ -28,6 +28,7 @@ func (p *Preallocator) Extend(path string, n int64) error {
 		return err
 	}
 	defer f.Close()
+
 	if path != p.path {
 		*p = Preallocator{path: path, supported: overwritesInPlace(f)}
 		// Once allocated, the zeros that readahead has cached would count as data.
@@ -36,11 +37,13 @@ func (p *Preallocator) Extend(path string, n int64) error {
 	if !p.supported {
 		return errors.ErrUnsupported
 	}
+
 	hole, err := f.Seek(p.written, unix.SEEK_HOLE)
 	if err != nil {
 		return err
 	}
 	p.written = hole
+
 	end := (hole + n + preallocationStep - 1) / preallocationStep * preallocationStep
 	for p.allocated < end {
 		err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, p.allocated, end-p.allocated)

@@ -22,6 +22,7 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 		from, to := int64(offset), int64(offset)+int64(length)
 		switch {
 		case to > int64(len(m)):
+			// The range is not mapped, so there is nothing to probe.
 		case populatePages(m[pageOf(from):to]): // does not block a scheduler P during disk retries
 			err = syscall.EIO
 		default:
@@ -32,6 +33,7 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 			err = cmp.Or(fault, err)
 		}
 	})
+
 	if err != nil {
 		return fmt.Errorf("read value log file %06d at byte %d: %w", file, offset, err)
 	}

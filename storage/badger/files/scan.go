@@ -28,16 +28,19 @@ func ReadableUpTo(path string) (end, written int64, err error) {
 		return 0, 0, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return 0, 0, err
 	}
+
 	r := bufio.NewReaderSize(f, 256<<10)
 	if _, err := r.Discard(logHeaderBytes); errors.Is(err, io.EOF) {
 		return info.Size(), info.Size(), nil
 	} else if err != nil {
 		return 0, 0, err
 	}
+
 	end = logHeaderBytes
 	for {
 		n, err := readEntry(r, info.Size()-end)
@@ -49,6 +52,7 @@ func ReadableUpTo(path string) (end, written int64, err error) {
 		}
 		end += n
 	}
+
 	written, err = endOfNonzeroData(f, end)
 	return end, written, err
 }
@@ -61,6 +65,7 @@ func readEntry(r *bufio.Reader, remaining int64) (int64, error) {
 	if err != nil || n == 0 {
 		return 0, err
 	}
+
 	sum, want := crc32.New(castagnoli), make([]byte, checksumBytes)
 	if _, err := io.CopyN(sum, r, n); err != nil {
 		return 0, err
@@ -81,6 +86,7 @@ func endOfNonzeroData(f *os.File, from int64) (end int64, err error) {
 		} else if errors.Is(err, syscall.ENXIO) {
 			return end, nil
 		}
+
 		n, err := f.ReadAt(b, from)
 		if rest := bytes.TrimRight(b[:n], "\x00"); len(rest) > 0 {
 			end = from + int64(len(rest))

@@ -22,6 +22,7 @@ func Lock(dir string, shared bool) (release func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	mode := unix.LOCK_EX
 	if shared {
 		mode = unix.LOCK_SH

@@ -29,6 +29,7 @@ func DiscardUnsynced(dir string, extraFiles ...string) error {
 	if isMemoryFS(dir) {
 		return nil
 	}
+
 	files, err := List(dir, "*.mem")
 	if err != nil {
 		return err
@@ -43,6 +44,7 @@ func DiscardUnsynced(dir string, extraFiles ...string) error {
 	if n := len(values); n > 0 {
 		files = append(files, values[n-1])
 	}
+
 	for _, path := range files {
 		if err := discardUnsyncedFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("cannot determine durable store contents after unclean shutdown: %w", err)
@@ -56,6 +58,7 @@ func discardUnsyncedFile(path string) error {
 	if err != nil {
 		return err
 	}
+
 	// Sync before evicting, because the kernel does not evict dirty pages.
 	if err = f.Sync(); err != nil {
 		err = f.Sync() // the first sync reports errors from the previous process
@@ -63,6 +66,7 @@ func discardUnsyncedFile(path string) error {
 	if err == nil {
 		err = punchDelallocExtents(f)
 	}
+
 	evicted := err == nil && evictFile(f)
 	if err := errors.Join(err, f.Close()); err != nil || evicted {
 		return err
@@ -78,11 +82,13 @@ func replaceWithCopy(path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
+
 	next := path + ".new"
 	to, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+
 	// Sync before the rename, or a power loss could replace acknowledged data with an incomplete copy.
 	// DiscardUnsynced syncs the directory.
 	if err := errors.Join(CopySparse(to, from), to.Sync(), to.Close()); err != nil {
@@ -97,6 +103,7 @@ func CopySparse(to, from *os.File) error {
 	if err != nil {
 		return err
 	}
+
 	const chunkBytes = 1 << 20
 	buffer, zeros := make([]byte, chunkBytes), make([]byte, chunkBytes)
 	for at := int64(0); at < info.Size(); at += int64(len(buffer)) {
@@ -111,5 +118,6 @@ func CopySparse(to, from *os.File) error {
 			return err
 		}
 	}
+
 	return to.Truncate(info.Size())
 }

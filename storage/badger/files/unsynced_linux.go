@@ -21,6 +21,7 @@ func evictFile(f *os.File) bool {
 	if info.Size() == 0 {
 		return true
 	}
+
 	if unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) != nil {
 		return false
 	}

@@ -27,6 +27,8 @@ const (
 // key. ok is false if they do not match Badger 4's layout.
 func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool) {
 	overhead := metaBytes + uvarintBytes(keyLen) + expiryBytes + keyLen + checksumBytes
+
+	// The size of the varint that holds the value length depends on that length, so try each size.
 	for lengthBytes := 1; lengthBytes <= binary.MaxVarintLen32; lengthBytes++ {
 		if n := int(length) - overhead - lengthBytes; n >= 0 && uvarintBytes(n) == lengthBytes {
 			return ValueLocation{file, int64(offset) + int64(overhead-checksumBytes+lengthBytes), n}, true
@@ -74,6 +76,7 @@ func (l *ValueLogReader) open(number uint32) (err error) {
 	if l.file != nil && l.number == number {
 		return nil
 	}
+
 	l.Close()
 	if l.file, err = os.Open(ValueLogPath(l.dir, number)); err != nil {
 		return err
