@@ -32,11 +32,11 @@ func NewAdvisor(dir string, enabled bool) *Advisor {
 		return a
 	}
 
-	for k, pattern := range [2]string{memTable: "*.mem", valueLog: "*.vlog"} {
-		a.current[k] = Newest(dir, pattern)
-		if a.current[k] != "" {
-			a.newest[k] = int(Number(a.current[k]))
-			setRandomAccess(a.current[k], true)
+	for kind, pattern := range [2]string{memTable: "*.mem", valueLog: "*.vlog"} {
+		a.current[kind] = Newest(dir, pattern)
+		if a.current[kind] != "" {
+			a.newest[kind] = int(Number(a.current[kind]))
+			setRandomAccess(a.current[kind], true)
 		}
 	}
 	return a
@@ -45,18 +45,18 @@ func NewAdvisor(dir string, enabled bool) *Advisor {
 // Refresh advises the files created since the last call and reports whether the value log has
 // rotated. It normally costs two system calls.
 func (a *Advisor) Refresh() (rotated bool) {
-	for k := 0; a.enabled && k < len(nameFormats); k++ {
+	for kind := 0; a.enabled && kind < len(nameFormats); kind++ {
 		for {
-			next := filepath.Join(a.dir, fmt.Sprintf(nameFormats[k], a.newest[k]+1))
+			next := filepath.Join(a.dir, fmt.Sprintf(nameFormats[kind], a.newest[kind]+1))
 			if _, err := os.Lstat(next); err != nil {
 				break
 			}
 
-			setRandomAccess(a.current[k], false)
-			a.newest[k]++
-			a.current[k] = next
+			setRandomAccess(a.current[kind], false)
+			a.newest[kind]++
+			a.current[kind] = next
 			setRandomAccess(next, true)
-			rotated = rotated || k == valueLog
+			rotated = rotated || kind == valueLog
 		}
 	}
 	return rotated

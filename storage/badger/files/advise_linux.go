@@ -68,10 +68,10 @@ func mapsOf(path string) (found []mapping) {
 
 		span, _, _ := strings.Cut(line, " ")
 		from, to, _ := strings.Cut(span, "-")
-		a, err1 := strconv.ParseUint(from, 16, 64)
-		b, err2 := strconv.ParseUint(to, 16, 64)
-		if err1 == nil && err2 == nil {
-			found = append(found, mapping{uintptr(a), uintptr(b)})
+		start, startErr := strconv.ParseUint(from, 16, 64)
+		end, endErr := strconv.ParseUint(to, 16, 64)
+		if startErr == nil && endErr == nil {
+			found = append(found, mapping{from: uintptr(start), to: uintptr(end)})
 		}
 	}
 	return found

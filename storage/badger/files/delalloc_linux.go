@@ -33,7 +33,8 @@ const (
 // pages are evicted, fails reads with EIO until remount. They are not on disk, so no data is lost.
 func punchDelallocExtents(f *os.File) error {
 	for m := (fiemap{length: ^uint64(0)}); ; {
-		m.extents, m.mapped = uint32(len(m.found)), 0
+		m.extents = uint32(len(m.found))
+		m.mapped = 0
 		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), ioctlFiemap, uintptr(unsafe.Pointer(&m))); errno != 0 {
 			return nil // FIEMAP may be unsupported; later reads will report any error
 		}

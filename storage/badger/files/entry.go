@@ -59,13 +59,20 @@ func parseEntryHeader(head []byte, remaining int64) (keyAt, valueAt, checksumAt 
 		if n <= 0 {
 			return 0, 0, 0
 		}
-		lengths[i], at = v, at+n
+		lengths[i] = v
+		at += n
 	}
 
-	key, value := lengths[0], lengths[1]
-	if key == 0 || key > maxKeyBytes || value > uint64(remaining) ||
-		int64(at)+int64(key+value)+checksumBytes > remaining {
+	keyLen, valueLen := lengths[0], lengths[1]
+	if keyLen == 0 || keyLen > maxKeyBytes || valueLen > uint64(remaining) {
 		return 0, 0, 0
 	}
-	return int64(at), int64(at) + int64(key), int64(at) + int64(key+value)
+
+	keyAt = int64(at)
+	valueAt = keyAt + int64(keyLen)
+	checksumAt = valueAt + int64(valueLen)
+	if checksumAt+checksumBytes > remaining {
+		return 0, 0, 0
+	}
+	return keyAt, valueAt, checksumAt
 }

@@ -43,7 +43,8 @@ func ProbeValue(db *badger.DB, file, offset, length uint32) (err error) {
 // checkEntryLengths verifies that the lengths in an entry's header are within the entry. Otherwise Badger
 // panics, or fails without releasing the file's lock, which blocks Close permanently.
 func checkEntryLengths(entry []byte) error {
-	rest, total := entry[min(metaBytes, len(entry)):], uint64(0)
+	rest := entry[min(metaBytes, len(entry)):]
+	var total uint64
 	for range 3 { // key length, value length and the expiry, which is zero
 		v, n := binary.Uvarint(rest)
 		total += v

@@ -66,7 +66,8 @@ func readEntry(r *bufio.Reader, remaining int64) (int64, error) {
 		return 0, err
 	}
 
-	sum, want := crc32.New(castagnoli), make([]byte, checksumBytes)
+	sum := crc32.New(castagnoli)
+	want := make([]byte, checksumBytes)
 	if _, err := io.CopyN(sum, r, n); err != nil {
 		return 0, err
 	}

@@ -37,7 +37,8 @@ func Lock(dir string, shared bool) (release func() error, err error) {
 func DiskSpace(dir string) (r storage.DiskSpace) {
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
-		r.Free, r.Total = int64(fs.Bavail)*int64(fs.Bsize), int64(fs.Blocks)*int64(fs.Bsize)
+		r.Free = int64(fs.Bavail) * int64(fs.Bsize)
+		r.Total = int64(fs.Blocks) * int64(fs.Bsize)
 	}
 	return r
 }

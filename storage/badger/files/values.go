@@ -31,7 +31,8 @@ func ValueAt(file, offset, length uint32, keyLen int) (v ValueLocation, ok bool)
 	// The size of the varint that holds the value length depends on that length, so try each size.
 	for lengthBytes := 1; lengthBytes <= binary.MaxVarintLen32; lengthBytes++ {
 		if n := int(length) - overhead - lengthBytes; n >= 0 && uvarintBytes(n) == lengthBytes {
-			return ValueLocation{file, int64(offset) + int64(overhead-checksumBytes+lengthBytes), n}, true
+			valueOffset := int64(offset) + int64(overhead-checksumBytes+lengthBytes)
+			return ValueLocation{File: file, Offset: valueOffset, Bytes: n}, true
 		}
 	}
 	return ValueLocation{}, false
