@@ -31,11 +31,13 @@ func cutChecksum(b []byte) (body []byte, sum uint32) {
 	if len(b) < maxTrailerBytes {
 		return nil, 0
 	}
+
 	end := len(b) - 4
 	n := int(binary.BigEndian.Uint32(b[end:]))
 	if n < 2 || n > maxChecksumBytes || b[end-n] != checksumTag {
 		return nil, 0
 	}
+
 	v, used := binary.Uvarint(b[end-n+1 : end])
 	if used != n-1 || v>>32 != 0 {
 		return nil, 0
@@ -49,6 +51,7 @@ func indexStart(b []byte) int {
 	if body == nil {
 		return len(b)
 	}
+
 	end := len(body) - 4
 	start := int64(end) - int64(binary.BigEndian.Uint32(body[end:]))
 	if start < 0 || crc32.Checksum(body[start:end], castagnoli) != sum {
@@ -78,12 +81,14 @@ func split(table []byte, onBlock, onCorrupt func([]byte)) {
 		if start < 0 {
 			continue
 		}
+
 		if start > 0 {
 			onCorrupt(table[from : from+start])
 		}
 		onBlock(table[from+start : end])
 		from = end
 	}
+
 	if from < limit || limit == len(table) {
 		onCorrupt(table[from:limit])
 	}
@@ -122,6 +127,7 @@ func readBlock(block []byte, f func(key []byte, v y.ValueStruct)) {
 		if i+1 < count {
 			end = int(order.Uint32(body[offsetsAt+4*(i+1):]))
 		}
+
 		entry := body[order.Uint32(body[offsetsAt+4*i:]):end]
 		valueAt := 4 + int(order.Uint16(entry[2:]))
 		var v y.ValueStruct
@@ -141,13 +147,18 @@ func correctPart(part []byte) bool {
 	if len(part) < maxTrailerBytes {
 		return false
 	}
+
 	var candidates []int
 	if body, sum := cutChecksum(part); body != nil {
 		candidates = []int{findFlippedBit(body, sum), findFlippedBit(body[:len(body)-4], sum)}
 	}
+
+	// The flipped bit may also be in the checksum or a length, so each bit of the trailer is a
+	// candidate.
 	for bit := 8 * (len(part) - maxTrailerBytes); bit < 8*len(part); bit++ {
 		candidates = append(candidates, bit)
 	}
+
 	for _, bit := range candidates {
 		flipBit(part, bit)
 		if blockStart(part) == 0 || indexStart(part) == 0 {

@@ -60,6 +60,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 	if err != nil {
 		return l, err
 	}
+
 	// Each step descends into the types that the previous step verified.
 	err = errors.Join(
 		l.levels.resolve(l.lc.typ.Elem(), "levels", "[]*badger.levelHandler"),
@@ -71,6 +72,7 @@ func resolveLayout(db, txn, item reflect.Type) (layout, error) {
 	if err != nil {
 		return l, err
 	}
+
 	levelHandler, logFile := l.levels.typ.Elem().Elem(), l.filesMap.typ.Elem().Elem()
 	err = errors.Join(
 		l.l0stall.resolve(levelHandler, "l0stall"),
@@ -90,6 +92,7 @@ func (f *opaqueField) resolve(owner reflect.Type, name, typeName string) error {
 	if owner.Kind() != reflect.Struct {
 		return fmt.Errorf("type %s is not a struct", owner)
 	}
+
 	found, ok := owner.FieldByName(name)
 	if !ok {
 		return fmt.Errorf("field %s.%s does not exist", owner, name)
@@ -97,6 +100,7 @@ func (f *opaqueField) resolve(owner reflect.Type, name, typeName string) error {
 	if found.Type.String() != typeName {
 		return fmt.Errorf("field %s.%s has type %s, expected %s", owner, name, found.Type, typeName)
 	}
+
 	f.index, f.typ = found.Index, found.Type
 	return nil
 }

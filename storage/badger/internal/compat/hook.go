@@ -24,6 +24,7 @@ func installManifestHook() error {
 	if original == nil {
 		return errors.New("variable badger.syncFunc does not exist")
 	}
+
 	syncFunc = func(manifest *os.File) error {
 		if hook, ok := manifestHooks.Load(manifest.Name()); ok {
 			return hook.(func(*os.File) error)(manifest)

@@ -34,6 +34,7 @@ func DecodeValuePointer(meta byte, b []byte) (ValuePointer, bool) {
 	if len(b) != valuePointerBytes {
 		return ValuePointer{}, true
 	}
+
 	order := binary.NativeEndian
 	return ValuePointer{File: order.Uint32(b), Length: order.Uint32(b[4:]), Offset: order.Uint32(b[8:])}, true
 }
@@ -59,15 +60,18 @@ func RemoveValueLog(db *badger.DB, number uint32, path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	file := valueLogFile(db, number)
 	if !file.IsValid() {
 		return nil
 	}
+
 	vlog := fields.vlog.value(reflect.ValueOf(db))
 	filesLock, filesMap := fields.filesLock.addr(vlog), fields.filesMap.value(vlog)
 	filesLock.Lock()
 	writable(filesMap).SetMapIndex(reflect.ValueOf(number), reflect.Value{})
 	filesLock.Unlock()
+
 	lock := fields.lock.addr(file)
 	lock.Lock() // waits for the readers of the mapping
 	defer lock.Unlock()
@@ -84,6 +88,7 @@ func WithMapping(db *badger.DB, number uint32, f func(mapping []byte)) {
 	if !file.IsValid() || file.IsNil() {
 		return
 	}
+
 	lock := fields.lock.addr(file)
 	lock.RLock()
 	defer lock.RUnlock()
@@ -109,6 +114,7 @@ func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
 	if !filesLock.TryRLock() {
 		return
 	}
+
 	var files []reflect.Value
 	maxNumber, active := uint64(0), 0
 	for it := fields.filesMap.value(vlog).MapRange(); it.Next(); {
@@ -118,6 +124,7 @@ func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
 		files = append(files, it.Value())
 	}
 	filesLock.RUnlock()
+
 	for i, file := range files {
 		if lock := fields.lock.addr(file); i != active && lock.TryRLock() {
 			if m := *fields.mmapFile.addr(file); m != nil {

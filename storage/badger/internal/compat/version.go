@@ -30,6 +30,7 @@ func init() {
 	if err == nil {
 		err = installManifestHook()
 	}
+
 	if err != nil {
 		errUnsupported = fmt.Errorf("unsupported Badger build: %w; disk storage requires unmodified Badger %s, "+
 			"because its protection against data loss depends on Badger internals; "+
@@ -49,11 +50,13 @@ func checkVersion(info *debug.BuildInfo, sourceDir string) error {
 	if info == nil {
 		info = &debug.BuildInfo{}
 	}
+
 	for _, dep := range info.Deps {
 		if dep.Path == badgerModule {
 			return checkModule(cmp.Or(dep.Replace, dep))
 		}
 	}
+
 	if _, version, ok := strings.Cut(sourceDir, badgerModule+"@"); ok {
 		return checkModule(&debug.Module{Path: badgerModule, Version: version})
 	}

@@ -42,8 +42,10 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 	if len(sources) == 0 {
 		return nil, nil
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if a.file == nil {
 		if a.file, a.number, err = a.dir.createFile(); err != nil {
 			return nil, fmt.Errorf("create extent file: %w", err)
@@ -51,8 +53,10 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 		a.end = 0
 		a.speculative = preallocatesSpeculatively(a.file)
 	}
+
 	from := a.end
 	locations, err = a.writeAndSync(sources)
+
 	// Record the append before Close, which counts the remaining spare bytes as dead and allows a file
 	// without live blocks to be deleted.
 	a.dir.recordAppend(a.number, blockRange{from, a.end}, err == nil)
@@ -144,11 +148,13 @@ func appendPadded(parts [][]byte, source Source, l Location) [][]byte {
 func (d *Dir) recordAppend(number uint32, written blockRange, durable bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	f := d.files[number]
 	f.size = int64(written.to) * blockBytes
 	overwritten := min(f.spare, written.bytes())
 	f.spare -= overwritten
 	d.usage.Spare -= overwritten
+
 	f.reusable = f.reusable && durable
 	if durable {
 		d.usage.Live += f.live.add(written)

@@ -41,6 +41,7 @@ func (s *blockSet) remove(r blockRange) int64 {
 	if lo == hi {
 		return 0
 	}
+
 	var rest blockSet
 	if from := (*s)[lo].from; from < r.from {
 		rest = append(rest, blockRange{from, r.from})
@@ -55,6 +56,7 @@ func (s *blockSet) remove(r blockRange) int64 {
 func (s *blockSet) replace(lo, hi int, ranges blockSet) int64 {
 	change := ranges.bytes() - (*s)[lo:hi].bytes()
 	*s = slices.Replace(*s, lo, hi, ranges...)
+
 	if cap(*s) > 4*len(*s)+8 {
 		*s = append(blockSet(nil), *s...)
 	}

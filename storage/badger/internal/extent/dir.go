@@ -99,10 +99,12 @@ func Open(path string) (*Dir, error) {
 		candidates: make(map[uint32]*file),
 		wake:       make(chan struct{}, 1),
 	}
+
 	paths, err := files.List(path, "*.ext")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, p := range paths {
 		number := files.Number(p)
 		if p != d.filePath(number) {
@@ -128,11 +130,13 @@ func FileName(number uint32) string { return fmt.Sprintf("%08d.ext", number) }
 func (d *Dir) Retain(l Location) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.lastNumber = max(d.lastNumber, l.File)
 	f := d.files[l.File]
 	if f == nil {
 		return fmt.Errorf("extent file %s is missing", FileName(l.File))
 	}
+
 	d.usage.Live += f.live.add(l.blocks())
 	if end := l.offset() + int64(l.Bytes); end > f.size {
 		return fmt.Errorf("extent file %s has %d bytes, expected at least %d", FileName(l.File), f.size, end)
@@ -149,6 +153,7 @@ func (d *Dir) ReleaseUnreferenced() { d.HoldUnreferenced()() }
 func (d *Dir) HoldUnreferenced() (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	held, heldBytes := make(map[uint32]blockSet), make(map[uint32]int64)
 	for number, f := range d.files {
 		allocated := min(f.size, files.AllocatedBytes(d.filePath(number)))
@@ -158,6 +163,7 @@ func (d *Dir) HoldUnreferenced() (release func()) {
 			f.live.add(r)
 		}
 	}
+
 	return sync.OnceFunc(func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -210,13 +216,16 @@ func (d *Dir) Usage() Usage {
 func (d *Dir) createFile() (*os.File, uint32, error) {
 	d.createMu.Lock()
 	defer d.createMu.Unlock()
+
 	if err := os.MkdirAll(d.path, 0o750); err != nil {
 		return nil, 0, err
 	}
+
 	d.mu.Lock()
 	d.lastNumber++
 	number := d.lastNumber
 	d.mu.Unlock()
+
 	flags, spare := os.O_WRONLY, d.renameExpiredFile(number)
 	if spare == 0 {
 		flags |= os.O_CREATE | os.O_EXCL
@@ -225,12 +234,14 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	// Appends sync only the data, so the name must be durable before the index refers to it. It must also be
 	// durable before newest advances and the previous file can be deleted, or a restart could reuse file
 	// numbers.
 	if err := errors.Join(files.SyncDir(d.path), files.SyncDir(filepath.Dir(d.path))); err != nil {
 		return nil, 0, errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.files[number], d.newest = &file{active: true, reusable: true, spare: spare}, number
@@ -248,6 +259,7 @@ func (d *Dir) renameExpiredFile(to uint32) int64 {
 	if f == nil {
 		return 0
 	}
+
 	err := os.Rename(d.filePath(number), d.filePath(to))
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -257,6 +269,7 @@ func (d *Dir) renameExpiredFile(to uint32) int64 {
 		f.reusable = false
 		return 0
 	}
+
 	d.usage.Dead -= f.dead
 	d.usage.Reclaimed += f.dead
 	return f.size

@@ -41,6 +41,7 @@ func (r *Reader) open(number uint32) (err error) {
 	if r.file != nil && r.number == number {
 		return nil
 	}
+
 	r.Close()
 	if r.file, err = os.Open(r.dir.filePath(number)); err != nil {
 		return err

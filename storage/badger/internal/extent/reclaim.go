@@ -34,6 +34,7 @@ const retryInterval = 10 * time.Second
 func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func() bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
+
 	d.reclaimer.Go(panics.Guard("extent reclaimer", fatal, func() {
 		var retry <-chan time.Time
 		failed := make(map[uint32]bool) // files to skip until the retry
@@ -46,10 +47,12 @@ func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func(
 				retry = nil
 				clear(failed)
 			}
+
 			number, err := d.reclaimNext(ctx, lowSpace(), failed)
 			if number == 0 || ctx.Err() != nil {
 				continue
 			}
+
 			if err != nil {
 				failed[number] = true
 				if retry == nil {
@@ -66,6 +69,7 @@ func (d *Dir) StartReclaimer(log *slog.Logger, fatal func(error), lowSpace func(
 func (d *Dir) reclaimNext(ctx context.Context, lowSpace bool, skip map[uint32]bool) (uint32, error) {
 	d.taskMu.Lock()
 	defer d.taskMu.Unlock()
+
 	task, ok := d.nextTask(lowSpace, skip)
 	if !ok {
 		return 0, nil
@@ -82,6 +86,7 @@ func (d *Dir) Erase(ctx context.Context) (err error) {
 	if len(numbers) == 0 {
 		return nil
 	}
+
 	for _, number := range numbers {
 		if ctx.Err() == nil {
 			err = cmp.Or(err, d.eraseFile(ctx, number))
@@ -93,6 +98,7 @@ func (d *Dir) Erase(ctx context.Context) (err error) {
 func (d *Dir) eraseFile(ctx context.Context, number uint32) error {
 	d.taskMu.Lock()
 	defer d.taskMu.Unlock()
+
 	var task reclaimTask
 	d.mu.Lock()
 	f := d.files[number]
@@ -105,8 +111,10 @@ func (d *Dir) eraseFile(ctx context.Context, number uint32) error {
 	if len(task.holes) == 0 {
 		return nil
 	}
+
 	task.sync = true
 	err := d.runTask(ctx, task)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f.erased = f.erased && err == nil
@@ -165,15 +173,18 @@ func (d *Dir) taskForLocked(number uint32) reclaimTask {
 func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	for number, f := range d.candidates {
 		switch {
 		case skip[number]:
+			// The file's last task failed, and it waits for the retry.
 		case d.isDeletableLocked(number) && !f.reusable:
 			return d.taskForLocked(number), true
 		case f.dead > task.dead:
 			task = reclaimTask{number: number, dead: f.dead}
 		}
 	}
+
 	d.draining = d.draining && task.dead > 0
 	if task.dead == 0 || !lowSpace && !d.draining && d.usage.Dead <= d.maxDeadLocked() {
 		return task, false
@@ -194,12 +205,14 @@ func (d *Dir) runTask(ctx context.Context, task reclaimTask) (err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.files[task.number]
 	f.dead -= task.dead
 	d.usage.Dead -= task.dead
 	d.usage.Reclaimed += task.dead
+
 	if task.remove {
 		delete(d.files, task.number)
 	}
@@ -224,6 +237,7 @@ func (d *Dir) punchHoles(ctx context.Context, task reclaimTask) error {
 			return &fs.PathError{Op: "punch hole in", Path: f.Name(), Err: err}
 		}
 	}
+
 	if task.sync {
 		return d.IO.Do(iosched.Maintenance, blockBytes, f.Sync)
 	}

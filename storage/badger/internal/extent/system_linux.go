@@ -44,6 +44,7 @@ func writeParts(f *os.File, parts [][]byte, l Location) error {
 	if err != nil && err != unix.EINTR {
 		return &os.PathError{Op: "write", Path: f.Name(), Err: err}
 	}
+
 	n = max(n, 0)
 	if int64(n) < l.blocks().bytes() {
 		_, err = f.WriteAt(bytes.Join(parts, nil)[n:], l.offset()+int64(n))

@@ -43,6 +43,7 @@ func readManifest(manifest io.ReaderAt) (before, now tableSet, err error) {
 	r := bufio.NewReader(io.NewSectionReader(manifest, fileHeaderBytes, math.MaxInt64-fileHeaderBytes))
 	before, now = tableSet{}, tableSet{}
 	var last *pb.ManifestChangeSet
+
 	for {
 		changes, err := readChangeSet(r)
 		if errors.Is(err, io.EOF) {
@@ -56,6 +57,7 @@ func readManifest(manifest io.ReaderAt) (before, now tableSet, err error) {
 		if proto.Size(changes) == 0 {
 			continue // After a power loss, an unwritten record can read as zeros.
 		}
+
 		before.apply(last)
 		last = changes
 	}
@@ -67,6 +69,7 @@ func readChangeSet(r io.Reader) (*pb.ManifestChangeSet, error) {
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, truncationAsEOF(err)
 	}
+
 	body, err := io.ReadAll(io.LimitReader(r, int64(binary.BigEndian.Uint32(head))))
 	switch {
 	case err != nil:
@@ -76,6 +79,7 @@ func readChangeSet(r io.Reader) (*pb.ManifestChangeSet, error) {
 	case crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(head[4:]):
 		return nil, fmt.Errorf("%w: manifest record checksum mismatch", storage.ErrCorrupt)
 	}
+
 	changes := &pb.ManifestChangeSet{}
 	return changes, proto.Unmarshal(body, changes)
 }
@@ -142,10 +146,12 @@ func revertChange(manifest *os.File, before, now tableSet) error {
 	if len(changes.Changes) == 0 {
 		changes.ProtoReflect().SetUnknown([]byte(emptyChangeBody))
 	}
+
 	body, err := proto.Marshal(changes)
 	if err != nil {
 		return err
 	}
+
 	record := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	record = binary.BigEndian.AppendUint32(record, crc32.Checksum(body, castagnoli))
 	if _, err := manifest.Write(append(record, body...)); err != nil {

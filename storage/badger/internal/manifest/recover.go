@@ -28,6 +28,7 @@ func linkBackup(dir string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	backupInfo, err2 := os.Stat(backup)
 	switch {
 	case err != nil:
@@ -40,6 +41,7 @@ func linkBackup(dir string) error {
 	if err2 != nil && !errors.Is(err2, fs.ErrNotExist) {
 		return err2
 	}
+
 	if os.Link(manifest, backup) != nil {
 		return nil
 	}
@@ -61,10 +63,12 @@ func Recover(dir string, checkTables func(ids []uint64) error) (reverted bool, e
 		return false, err
 	}
 	defer func() { err = errors.Join(err, manifest.Close()) }()
+
 	before, now, err := readManifest(manifest)
 	if err != nil {
 		return false, err
 	}
+
 	old, err := tablesBeforeRewrite(dir, manifest)
 	if err != nil {
 		return false, err
@@ -73,6 +77,7 @@ func Recover(dir string, checkTables func(ids []uint64) error) (reverted bool, e
 	if rewritten {
 		before = old
 	}
+
 	if reverted, err = needsRevert(dir, before, now, rewritten, checkTables); err != nil {
 		return false, err
 	}
@@ -82,6 +87,7 @@ func Recover(dir string, checkTables func(ids []uint64) error) (reverted bool, e
 		}
 		before, now = now, before
 	}
+
 	// Badger reuses the IDs above its highest live table. An empty change prevents the next Recover
 	// from mistaking a new file for a table that the last change removed.
 	if before.maxID() > now.maxID() {
@@ -132,6 +138,7 @@ func appendChange(manifest *os.File, from, to tableSet) error {
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
+
 	if err := manifest.Truncate(end); err != nil {
 		return err
 	}
@@ -163,11 +170,13 @@ func tablesBeforeRewrite(dir string, manifest *os.File) (before tableSet, err er
 		return nil, err
 	}
 	defer backup.Close()
+
 	currentInfo, err := manifest.Stat()
 	backupInfo, err2 := backup.Stat()
 	if err := errors.Join(err, err2); err != nil || os.SameFile(currentInfo, backupInfo) {
 		return nil, err
 	}
+
 	_, before, err = readManifest(backup)
 	return before, err
 }

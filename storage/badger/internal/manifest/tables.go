@@ -28,6 +28,7 @@ func firstMissingKey(inputs, outputs y.Iterator) []byte {
 		if inputs.Value().Meta&bitDelete != 0 {
 			continue
 		}
+
 		for outputs.Valid() && y.CompareKeys(outputs.Key(), key) < 0 {
 			outputs.Next()
 		}
@@ -55,7 +56,8 @@ func openTables(dir string, set tableSet) (*tableReader, error) {
 		}
 		levels[c.Level] = append(levels[c.Level], t)
 	}
-	// merging requires at least one iterator
+
+	// Merging requires at least one iterator.
 	iterators := []y.Iterator{table.NewConcatIterator(nil, table.NOCACHE)}
 	for level, all := range levels {
 		if level == 0 { // level 0 tables overlap
@@ -67,6 +69,7 @@ func openTables(dir string, set tableSet) (*tableReader, error) {
 		slices.SortFunc(all, func(a, b *table.Table) int { return y.CompareKeys(a.Smallest(), b.Smallest()) })
 		iterators = append(iterators, table.NewConcatIterator(all, table.NOCACHE))
 	}
+
 	o.keys = table.NewMergeIterator(iterators, false)
 	return o, nil
 }
@@ -77,6 +80,7 @@ func (r *tableReader) openTable(path string) (*table.Table, error) {
 		return nil, err
 	}
 	r.files = append(r.files, file)
+
 	t, err := table.OpenTable(file, table.Options{
 		ReadOnly: true, ChkMode: options.NoVerification, Compression: options.None,
 	})

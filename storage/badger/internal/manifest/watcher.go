@@ -31,9 +31,11 @@ func New(dir string, fail func(error)) (*Watcher, error) {
 	if err := linkBackup(dir); err != nil {
 		return nil, err
 	}
+
 	w := &Watcher{dir: dir, fail: fail, pending: map[uint64]int{}}
 	switch manifest, err := os.Open(w.path()); {
 	case errors.Is(err, fs.ErrNotExist):
+		// A new database has no tables.
 	case err != nil:
 		return nil, err
 	default:
@@ -42,6 +44,7 @@ func New(dir string, fail func(error)) (*Watcher, error) {
 			return nil, err
 		}
 	}
+
 	w.unhook = compat.InterceptManifestSync(dir, w.verifyAndSync)
 	return w, nil
 }
@@ -65,6 +68,7 @@ func (w *Watcher) TableStarted(keys uint64) {
 func (w *Watcher) markWritten(outputs *tableReader) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	known := len(outputs.counts) > 0
 	for _, keys := range outputs.counts {
 		known = known && w.pending[keys] > 0
@@ -83,11 +87,13 @@ func (w *Watcher) verifyAndSync(manifest *os.File) error {
 		w.fail(err)
 		return err
 	}
+
 	if err := verifyChange(w.dir, w.tables, now, w.markWritten); err != nil {
 		err = errors.Join(err, revertChange(manifest, w.tables, now))
 		w.fail(err)
 		return err
 	}
+
 	// Move the backup link only after verification. Until then, Recover needs the old manifest to check a
 	// change that Badger included in a rewrite.
 	if err := errors.Join(manifest.Sync(), linkBackup(w.dir)); err != nil {
@@ -96,6 +102,7 @@ func (w *Watcher) verifyAndSync(manifest *os.File) error {
 		w.fail(err)
 		return errors.Join(err, revertChange(manifest, w.tables, now))
 	}
+
 	w.tables = now
 	return nil
 }
@@ -112,6 +119,7 @@ func verifyChange(dir string, before, now tableSet, allWritten func(outputs *tab
 	if len(removed) == 0 {
 		return nil
 	}
+
 	outputs, err := openTables(dir, now.without(before))
 	if err != nil {
 		return err
@@ -120,11 +128,13 @@ func verifyChange(dir string, before, now tableSet, allWritten func(outputs *tab
 	if allWritten(outputs) {
 		return nil
 	}
+
 	inputs, err := openTables(dir, removed)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, inputs.close()) }()
+
 	if key := firstMissingKey(inputs.keys, outputs.keys); key != nil {
 		return fmt.Errorf("%w: %d input tables contain keys missing from the %d output tables, starting at key %x",
 			errDataLoss, len(inputs.files), len(outputs.files), key)

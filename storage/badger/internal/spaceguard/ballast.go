@@ -28,10 +28,12 @@ func (g *Guard) FinishStartup() {
 func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	size, missing := g.ballastBytes(), wantFree-g.FreeBytes()
 	if missing <= 0 || size-missing < g.retained {
 		return false, nil
 	}
+
 	size = max(size-missing-slackBytes, g.retained)
 	f, err := os.OpenFile(g.BallastPath, os.O_WRONLY, 0)
 	if err == nil {
@@ -41,6 +43,7 @@ func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("shrink ballast file: %w", err)
 	}
+
 	g.Logger.Warn("disk is completely full; released part of the ballast file", "remaining_bytes", size)
 	return true, nil
 }
@@ -50,6 +53,7 @@ func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 func (g *Guard) RestoreBallast(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	size := g.ballastBytes()
 	g.retained = bytes / 2
 	switch {
@@ -68,6 +72,7 @@ func appendRandom(path string, n int64) error {
 	if err != nil {
 		return err
 	}
+
 	random := rand.NewChaCha8([32]byte{})
 	chunk := make([]byte, 1<<20)
 	for n > 0 && err == nil {

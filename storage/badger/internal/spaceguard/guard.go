@@ -51,6 +51,7 @@ func (g *Guard) Ensure(bytes int64) error {
 	if g.Fits(bytes) {
 		return nil
 	}
+
 	released, err := g.shrinkBallast(bytes + g.Headroom)
 	if released {
 		time.Sleep(releaseDelay) //nolint:forbidigo // lets another program take the space first
@@ -58,6 +59,7 @@ func (g *Guard) Ensure(bytes int64) error {
 	if g.Fits(bytes) {
 		return nil
 	}
+
 	return errors.Join(err, fmt.Errorf("%w: %d MiB are free, but %d MiB are needed: free or add disk space",
 		syscall.ENOSPC, g.FreeBytes()>>20, (bytes+g.Headroom-1)>>20+1))
 }
@@ -68,9 +70,11 @@ func (g *Guard) Wait(bytes int64) {
 	if err == nil {
 		return
 	}
+
 	g.Logger.Error("disk is completely full; pausing writes until space is freed", "error", err)
 	g.blocked.Add(1)
 	defer g.blocked.Add(-1)
+
 	for g.Ensure(bytes) != nil {
 		time.Sleep(pollInterval) //nolint:forbidigo // the kernel does not signal free space
 	}

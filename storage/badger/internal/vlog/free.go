@@ -44,6 +44,7 @@ func (s *Space) Free(ctx context.Context, now time.Time, urgent bool) error {
 	err := s.updateLocked(now)
 	due := s.dueFilesLocked(now, urgent)
 	s.mu.Unlock()
+
 	for _, number := range due {
 		err = cmp.Or(err, s.advanceFile(ctx, number, punched))
 	}
@@ -58,6 +59,7 @@ func (s *Space) dueFilesLocked(now time.Time, urgent bool) (due []uint32) {
 		if !f.sealed {
 			continue
 		}
+
 		excess -= f.live / unfreedDivisor
 		switch {
 		case f.live == 0 || urgent && f.unfreed > 0:
@@ -70,11 +72,13 @@ func (s *Space) dueFilesLocked(now time.Time, urgent bool) (due []uint32) {
 			excess += f.unfreed
 		}
 	}
+
 	slices.SortFunc(waiting, func(a, b uint32) int { return cmp.Compare(s.files[b].unfreed, s.files[a].unfreed) })
 	for ; excess > 0; waiting = waiting[1:] {
 		due = append(due, waiting[0])
 		excess -= s.files[waiting[0]].unfreed
 	}
+
 	slices.SortFunc(due, func(a, b uint32) int { return cmp.Compare(s.files[a].live, s.files[b].live) })
 	return due
 }
@@ -92,9 +96,11 @@ func (s *Space) Erase(ctx context.Context, now time.Time) (map[uint32][]Range, e
 		}
 	}
 	s.mu.Unlock()
+
 	for _, number := range numbers {
 		err = cmp.Or(err, s.advanceFile(ctx, number, erased))
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	zeros := make(map[uint32][]Range)
@@ -110,10 +116,12 @@ func (s *Space) Erase(ctx context.Context, now time.Time) (map[uint32][]Range, e
 func (s *Space) advanceFile(ctx context.Context, number uint32, state gapState) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	f, path := s.files[number], s.path(number)
 	if f == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	before := files.AllocatedBytes(path)
 	if f.live == 0 {
 		// Deletion would free all blocks in one step. It frees any that remain after an error.
@@ -124,11 +132,13 @@ func (s *Space) advanceFile(ctx context.Context, number uint32, state gapState) 
 	} else {
 		err = s.advanceGaps(ctx, path, f.gaps, state)
 	}
+
 	after := files.AllocatedBytes(path)
 	s.reclaimed.Add(uint64(max(before-after, 0)))
 	if err != nil {
 		return fmt.Errorf("free dead values in value log file %06d: %w", number, err)
 	}
+
 	f.unfreed, f.wasted = 0, after-f.live
 	if f.live == 0 {
 		delete(s.files, number)
@@ -142,10 +152,12 @@ func (s *Space) advanceGaps(ctx context.Context, path string, gaps []gap, state 
 		return err
 	}
 	defer f.Close()
+
 	free := s.punchPages
 	if state == erased {
 		free = s.zeroRange
 	}
+
 	for _, g := range gaps {
 		if g.state >= state {
 			continue
@@ -154,12 +166,14 @@ func (s *Space) advanceGaps(ctx context.Context, path string, gaps []gap, state 
 			return err
 		}
 	}
+
 	// Change the states only after the sync. If it fails, the zeros may exist only in the page cache.
 	if state == erased {
 		if err := s.options.IO.Do(iosched.Maintenance, iosched.MaxBytes, f.Sync); err != nil {
 			return err
 		}
 	}
+
 	for i := range gaps {
 		gaps[i].state = max(gaps[i].state, state)
 	}
@@ -212,6 +226,7 @@ func (s *Space) zeroRange(ctx context.Context, f *os.File, r Range) (err error) 
 func (s *Space) NextSparse(now time.Time) (number uint32, live []Range) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var best *file
 	limit, minWaste := s.relocationLimitLocked(), s.options.FileBytes/sparseDivisor
 	for n, f := range s.files {
@@ -222,9 +237,11 @@ func (s *Space) NextSparse(now time.Time) (number uint32, live []Range) {
 			number, best = n, f
 		}
 	}
+
 	if best == nil {
 		return 0, nil
 	}
+
 	best.nextRelocation = now.Add(relocationRetryDelay)
 	live, _ = complement(best.rangesFrom(allocated), best.length)
 	return number, live
@@ -236,12 +253,14 @@ func (s *Space) relocationLimitLocked() int64 {
 	if len(s.files) > s.options.MaxFiles {
 		return s.options.FileBytes / 2
 	}
+
 	limit, sparse := s.options.FileBytes/sparseDivisor, 0
 	for _, f := range s.files {
 		if f.sealed && f.live < limit {
 			sparse++
 		}
 	}
+
 	if sparse <= maxSparseFiles {
 		return 0
 	}

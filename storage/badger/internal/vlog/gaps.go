@@ -39,11 +39,13 @@ type gap struct {
 // coalesce sorts gaps, limits them to a file of the given length, and joins those that touch.
 func coalesce(gaps []gap, length uint32) []gap {
 	slices.SortFunc(gaps, func(a, b gap) int { return compareRanges(a.Range, b.Range) })
+
 	joined := gaps[:0]
 	for _, g := range gaps {
 		g.From, g.To = max(g.From, headerBytes), min(g.To, length)
 		switch last := len(joined) - 1; {
 		case g.From >= g.To:
+			// Nothing remains of the gap, so it is dropped.
 		case last >= 0 && g.From <= joined[last].To:
 			joined[last].To = max(joined[last].To, g.To)
 			joined[last].state = min(joined[last].state, g.state)
@@ -66,6 +68,7 @@ func complement(ranges []Range, length uint32) (rest []Range, overlap bool) {
 		}
 		from = max(from, r.To)
 	}
+
 	if from < length {
 		rest = append(rest, Range{from, length})
 	}

@@ -84,6 +84,7 @@ func (f *file) addGaps(gaps []gap, now time.Time) {
 		f.unfreed += g.bytes()
 		f.lastDeath = now
 	}
+
 	f.gaps = coalesce(append(f.gaps, gaps...), f.length)
 	f.live = max(int64(f.length)-headerBytes, 0)
 	for _, g := range f.gaps {
@@ -97,6 +98,7 @@ func (f *file) release(gaps []gap, now time.Time) {
 		f.addGaps(gaps, now)
 		return
 	}
+
 	for _, g := range gaps {
 		if i := slices.Index(f.references, g.Range); i >= 0 {
 			f.references = slices.Delete(f.references, i, i+1)
@@ -123,11 +125,13 @@ func Open(o Options) (*Space, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Space{options: o, files: make(map[uint32]*file, len(lengths))}
 	for number, length := range lengths {
 		s.files[number] = &file{length: uint32(length), live: max(length-headerBytes, 0), sealed: true}
 		s.active = max(s.active, number)
 	}
+
 	s.firstNew = s.active
 	delete(s.files, s.active)
 	return s, nil
@@ -209,6 +213,7 @@ func (s *Space) updateLocked(now time.Time) error {
 	released := s.released
 	s.released = nil
 	s.releaseMu.Unlock()
+
 	gaps := make(map[uint32][]gap)
 	for _, v := range released {
 		gaps[v.File] = append(gaps[v.File], gap{Range: v.Range})
@@ -218,12 +223,14 @@ func (s *Space) updateLocked(now time.Time) error {
 			f.release(gaps[number], now)
 		}
 	}
+
 	for _, f := range s.files {
 		if s.indexComplete && len(f.unreferenced) > 0 {
 			f.addGaps(f.unreferenced, now)
 			f.unreferenced = nil
 		}
 	}
+
 	// Badger truncates a file to its final length before it creates the successor.
 	for ; ; s.active++ {
 		if _, err := os.Stat(s.path(s.active + 1)); errors.Is(err, fs.ErrNotExist) {
@@ -231,6 +238,7 @@ func (s *Space) updateLocked(now time.Time) error {
 		} else if err != nil {
 			return err
 		}
+
 		info, err := os.Stat(s.path(s.active))
 		if err != nil {
 			return err
