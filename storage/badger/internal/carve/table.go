@@ -75,7 +75,8 @@ func blockStart(b []byte) int {
 // split passes the intact blocks and the corrupt ranges of a table to the callbacks, in file order. It
 // does not depend on the index.
 func split(table []byte, onBlock, onCorrupt func([]byte)) {
-	from, limit := 0, indexStart(table)
+	from := 0
+	limit := indexStart(table)
 	for end := range limit + 1 {
 		start := blockStart(table[from:end])
 		if start < 0 {
@@ -98,13 +99,13 @@ func split(table []byte, onBlock, onCorrupt func([]byte)) {
 type KeyRange struct{ First, Last string }
 
 // AllKeys contains every key of a store.
-var AllKeys = KeyRange{"", "\xff"}
+var AllKeys = KeyRange{First: "", Last: "\xff"}
 
 // ReadTable calls f with the versioned key and the value of each entry in an intact block. The value
 // aliases table. It returns the ranges in which keys may be missing.
 func ReadTable(table []byte, f func(key []byte, v y.ValueStruct)) (lost []KeyRange) {
 	var previous []byte
-	split(table, func(block []byte) {
+	onBlock := func(block []byte) {
 		readBlock(block, func(key []byte, v y.ValueStruct) {
 			previous = y.ParseKey(key)
 			if n := len(lost); n > 0 && lost[n-1].Last == AllKeys.Last {
@@ -112,7 +113,13 @@ func ReadTable(table []byte, f func(key []byte, v y.ValueStruct)) (lost []KeyRan
 			}
 			f(key, v)
 		})
-	}, func([]byte) { lost = append(lost, KeyRange{string(previous), AllKeys.Last}) })
+	}
+	onCorrupt := func([]byte) {
+		// The range remains open until the next intact key ends it.
+		lost = append(lost, KeyRange{First: string(previous), Last: AllKeys.Last})
+	}
+
+	split(table, onBlock, onCorrupt)
 	return lost
 }
 
@@ -121,7 +128,9 @@ func ReadTable(table []byte, f func(key []byte, v y.ValueStruct)) (lost []KeyRan
 func readBlock(block []byte, f func(key []byte, v y.ValueStruct)) {
 	body, _ := cutChecksum(block)
 	count := int(binary.BigEndian.Uint32(body[len(body)-4:]))
-	offsetsAt, order := len(body)-4-4*count, binary.NativeEndian
+	offsetsAt := len(body) - 4 - 4*count
+	order := binary.NativeEndian
+
 	for i := range count {
 		end := offsetsAt
 		if i+1 < count {
@@ -132,7 +141,8 @@ func readBlock(block []byte, f func(key []byte, v y.ValueStruct)) {
 		valueAt := 4 + int(order.Uint16(entry[2:]))
 		var v y.ValueStruct
 		v.Decode(entry[valueAt:])
-		f(slices.Concat(body[4:4+order.Uint16(entry)], entry[4:valueAt]), v)
+		sharedPrefix := body[4 : 4+order.Uint16(entry)]
+		f(slices.Concat(sharedPrefix, entry[4:valueAt]), v)
 	}
 }
 
@@ -182,7 +192,8 @@ func CorrectBit(data []byte, sum uint32) bool {
 // findFlippedBit returns the position of the bit for CorrectBit, or -1. A CRC is linear, so a bit's
 // effect on it depends only on the bit's distance from the end.
 func findFlippedBit(data []byte, sum uint32) int {
-	syndrome, effect := crc32.Checksum(data, castagnoli)^sum, uint32(1)
+	syndrome := crc32.Checksum(data, castagnoli) ^ sum
+	effect := uint32(1)
 	for bit := 8*len(data) - 1; bit >= 0 && syndrome != 0; bit-- {
 		effect = effect>>1 ^ crc32.Castagnoli*(effect&1)
 		if effect == syndrome {

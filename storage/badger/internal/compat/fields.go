@@ -101,7 +101,8 @@ func (f *opaqueField) resolve(owner reflect.Type, name, typeName string) error {
 		return fmt.Errorf("field %s.%s has type %s, expected %s", owner, name, found.Type, typeName)
 	}
 
-	f.index, f.typ = found.Index, found.Type
+	f.index = found.Index
+	f.typ = found.Type
 	return nil
 }
 

@@ -67,7 +67,8 @@ func RemoveValueLog(db *badger.DB, number uint32, path string) error {
 	}
 
 	vlog := fields.vlog.value(reflect.ValueOf(db))
-	filesLock, filesMap := fields.filesLock.addr(vlog), fields.filesMap.value(vlog)
+	filesLock := fields.filesLock.addr(vlog)
+	filesMap := fields.filesMap.value(vlog)
 	filesLock.Lock()
 	writable(filesMap).SetMapIndex(reflect.ValueOf(number), reflect.Value{})
 	filesLock.Unlock()
@@ -116,21 +117,25 @@ func ForEachSealedMapping(db *badger.DB, f func(mapping []byte)) {
 	}
 
 	var files []reflect.Value
-	maxNumber, active := uint64(0), 0
+	var maxNumber uint64
+	active := 0 // index in files
 	for it := fields.filesMap.value(vlog).MapRange(); it.Next(); {
 		if n := it.Key().Uint(); n > maxNumber {
-			maxNumber, active = n, len(files)
+			maxNumber = n
+			active = len(files)
 		}
 		files = append(files, it.Value())
 	}
 	filesLock.RUnlock()
 
 	for i, file := range files {
-		if lock := fields.lock.addr(file); i != active && lock.TryRLock() {
-			if m := *fields.mmapFile.addr(file); m != nil {
-				f(m.Data)
-			}
-			lock.RUnlock()
+		lock := fields.lock.addr(file)
+		if i == active || !lock.TryRLock() {
+			continue
 		}
+		if m := *fields.mmapFile.addr(file); m != nil {
+			f(m.Data)
+		}
+		lock.RUnlock()
 	}
 }

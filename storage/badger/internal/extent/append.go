@@ -59,7 +59,7 @@ func (a *Appender) Append(sources []Source) (locations []Location, err error) {
 
 	// Record the append before Close, which counts the remaining spare bytes as dead and allows a file
 	// without live blocks to be deleted.
-	a.dir.recordAppend(a.number, blockRange{from, a.end}, err == nil)
+	a.dir.recordAppend(a.number, blockRange{from: from, to: a.end}, err == nil)
 	if err != nil || int64(a.end)*blockBytes >= a.fileBytes {
 		a.closeLocked()
 	}

@@ -22,15 +22,16 @@ func (s blockSet) bytes() (n int64) {
 
 // touching returns the bounds of the ranges that overlap r or are adjacent to it.
 func (s blockSet) touching(r blockRange) (lo, hi int) {
-	return sort.Search(len(s), func(i int) bool { return s[i].to >= r.from }),
-		sort.Search(len(s), func(i int) bool { return s[i].from > r.to })
+	lo = sort.Search(len(s), func(i int) bool { return s[i].to >= r.from })
+	hi = sort.Search(len(s), func(i int) bool { return s[i].from > r.to })
+	return lo, hi
 }
 
 // add inserts r and returns the number of bytes added.
 func (s *blockSet) add(r blockRange) int64 {
 	lo, hi := s.touching(r)
 	if lo < hi {
-		r = blockRange{min(r.from, (*s)[lo].from), max(r.to, (*s)[hi-1].to)}
+		r = blockRange{from: min(r.from, (*s)[lo].from), to: max(r.to, (*s)[hi-1].to)}
 	}
 	return s.replace(lo, hi, blockSet{r})
 }
@@ -44,10 +45,10 @@ func (s *blockSet) remove(r blockRange) int64 {
 
 	var rest blockSet
 	if from := (*s)[lo].from; from < r.from {
-		rest = append(rest, blockRange{from, r.from})
+		rest = append(rest, blockRange{from: from, to: r.from})
 	}
 	if to := (*s)[hi-1].to; to > r.to {
-		rest = append(rest, blockRange{r.to, to})
+		rest = append(rest, blockRange{from: r.to, to: to})
 	}
 	return -s.replace(lo, hi, rest)
 }
@@ -68,12 +69,12 @@ func (s blockSet) complement(end uint32) (gaps blockSet) {
 	from := uint32(0)
 	for _, r := range s {
 		if to := min(r.from, end); from < to {
-			gaps = append(gaps, blockRange{from, to})
+			gaps = append(gaps, blockRange{from: from, to: to})
 		}
 		from = r.to
 	}
 	if from < end {
-		gaps = append(gaps, blockRange{from, end})
+		gaps = append(gaps, blockRange{from: from, to: end})
 	}
 	return gaps
 }

@@ -38,7 +38,7 @@ type Location struct {
 func (l Location) offset() int64 { return int64(l.Block) * blockBytes }
 
 func (l Location) blocks() blockRange {
-	return blockRange{l.Block, l.Block + blocksFor(int64(l.Bytes))}
+	return blockRange{from: l.Block, to: l.Block + blocksFor(int64(l.Bytes))}
 }
 
 func blocksFor(bytes int64) uint32 { return uint32((bytes + blockBytes - 1) / blockBytes) }
@@ -115,7 +115,8 @@ func Open(path string) (*Dir, error) {
 			return nil, err
 		}
 		d.files[number] = &file{size: info.Size()}
-		d.newest, d.lastNumber = number, number
+		d.newest = number
+		d.lastNumber = number
 	}
 	return d, nil
 }
@@ -154,7 +155,8 @@ func (d *Dir) HoldUnreferenced() (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	held, heldBytes := make(map[uint32]blockSet), make(map[uint32]int64)
+	held := make(map[uint32]blockSet)
+	heldBytes := make(map[uint32]int64)
 	for number, f := range d.files {
 		allocated := min(f.size, files.AllocatedBytes(d.filePath(number)))
 		heldBytes[number] = max(0, allocated-f.live.bytes())
@@ -196,7 +198,8 @@ func (d *Dir) Release(extents []Location) {
 
 func (d *Dir) addDeadLocked(number uint32, bytes int64) {
 	f := d.files[number]
-	f.dead, f.erased = f.dead+bytes, false
+	f.dead += bytes
+	f.erased = false
 	d.usage.Dead += bytes
 	if f.dead > 0 || len(f.live) == 0 {
 		d.candidates[number] = f
@@ -226,7 +229,8 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 	number := d.lastNumber
 	d.mu.Unlock()
 
-	flags, spare := os.O_WRONLY, d.renameExpiredFile(number)
+	spare := d.renameExpiredFile(number)
+	flags := os.O_WRONLY
 	if spare == 0 {
 		flags |= os.O_CREATE | os.O_EXCL
 	}
@@ -244,7 +248,8 @@ func (d *Dir) createFile() (*os.File, uint32, error) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.files[number], d.newest = &file{active: true, reusable: true, spare: spare}, number
+	d.files[number] = &file{active: true, reusable: true, spare: spare}
+	d.newest = number
 	d.usage.Spare += spare
 	d.WakeReclaimer() // the previous file may now be deleted
 	return f, number, nil

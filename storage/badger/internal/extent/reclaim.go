@@ -105,7 +105,8 @@ func (d *Dir) eraseFile(ctx context.Context, number uint32) error {
 	if f != nil && !f.erased {
 		// Set erased before running the task, so that a concurrent Release can clear it. Setting it
 		// afterwards would cover blocks that the task did not free.
-		task, f.erased = d.taskForLocked(number), true
+		task = d.taskForLocked(number)
+		f.erased = true
 	}
 	d.mu.Unlock()
 	if len(task.holes) == 0 {
@@ -186,7 +187,8 @@ func (d *Dir) nextTask(lowSpace bool, skip map[uint32]bool) (task reclaimTask, o
 	}
 
 	d.draining = d.draining && task.dead > 0
-	if task.dead == 0 || !lowSpace && !d.draining && d.usage.Dead <= d.maxDeadLocked() {
+	tolerated := !lowSpace && !d.draining && d.usage.Dead <= d.maxDeadLocked()
+	if task.dead == 0 || tolerated {
 		return task, false
 	}
 	return d.taskForLocked(task.number), true
@@ -216,7 +218,8 @@ func (d *Dir) runTask(ctx context.Context, task reclaimTask) (err error) {
 	if task.remove {
 		delete(d.files, task.number)
 	}
-	if task.remove || f.dead == 0 && len(f.live) > 0 {
+	onlyLiveBlocks := f.dead == 0 && len(f.live) > 0
+	if task.remove || onlyLiveBlocks {
 		delete(d.candidates, task.number)
 	}
 	return nil

@@ -23,23 +23,24 @@ const backupName = badger.ManifestFilename + ".backup"
 // linkBackup points backupName at the current manifest. It does nothing if hard links are
 // unsupported.
 func linkBackup(dir string) error {
-	manifest, backup := filepath.Join(dir, badger.ManifestFilename), filepath.Join(dir, backupName)
+	manifest := filepath.Join(dir, badger.ManifestFilename)
+	backup := filepath.Join(dir, backupName)
 	currentInfo, err := os.Stat(manifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 
-	backupInfo, err2 := os.Stat(backup)
+	backupInfo, backupErr := os.Stat(backup)
 	switch {
 	case err != nil:
 		return err
-	case err2 == nil && os.SameFile(currentInfo, backupInfo):
+	case backupErr == nil && os.SameFile(currentInfo, backupInfo):
 		return nil
-	case err2 == nil:
-		err2 = os.Remove(backup)
+	case backupErr == nil:
+		backupErr = os.Remove(backup)
 	}
-	if err2 != nil && !errors.Is(err2, fs.ErrNotExist) {
-		return err2
+	if backupErr != nil && !errors.Is(backupErr, fs.ErrNotExist) {
+		return backupErr
 	}
 
 	if os.Link(manifest, backup) != nil {
@@ -98,7 +99,8 @@ func Recover(dir string, checkTables func(ids []uint64) error) (reverted bool, e
 
 // needsRevert reports whether the change from before to now is unverified and loses data.
 func needsRevert(dir string, before, now tableSet, rewritten bool, checkTables func([]uint64) error) (bool, error) {
-	inputs, outputs := before.without(now), now.without(before)
+	inputs := before.without(now)
+	outputs := now.without(before)
 	if inputsExist, err := inputs.allFilesExist(dir); err != nil || !inputsExist {
 		return false, err // inputs are truncated and deleted only after verification
 	}
@@ -172,8 +174,8 @@ func tablesBeforeRewrite(dir string, manifest *os.File) (before tableSet, err er
 	defer backup.Close()
 
 	currentInfo, err := manifest.Stat()
-	backupInfo, err2 := backup.Stat()
-	if err := errors.Join(err, err2); err != nil || os.SameFile(currentInfo, backupInfo) {
+	backupInfo, backupErr := backup.Stat()
+	if err := errors.Join(err, backupErr); err != nil || os.SameFile(currentInfo, backupInfo) {
 		return nil, err
 	}
 
@@ -185,7 +187,8 @@ func tablesBeforeRewrite(dir string, manifest *os.File) (before tableSet, err er
 func (t tableSet) allFilesExist(dir string) (bool, error) {
 	for id := range t {
 		info, err := os.Stat(table.NewFilename(id, dir))
-		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		isEmpty := err == nil && info.Size() == 0
+		if errors.Is(err, fs.ErrNotExist) || isEmpty {
 			return false, nil
 		}
 		if err != nil {

@@ -47,12 +47,12 @@ type tableReader struct {
 }
 
 func openTables(dir string, set tableSet) (*tableReader, error) {
-	o := &tableReader{}
+	reader := &tableReader{}
 	levels := map[uint32][]*table.Table{}
 	for id, c := range set {
-		t, err := o.openTable(table.NewFilename(id, dir))
+		t, err := reader.openTable(table.NewFilename(id, dir))
 		if err != nil {
-			return nil, errors.Join(err, o.close())
+			return nil, errors.Join(err, reader.close())
 		}
 		levels[c.Level] = append(levels[c.Level], t)
 	}
@@ -70,8 +70,8 @@ func openTables(dir string, set tableSet) (*tableReader, error) {
 		iterators = append(iterators, table.NewConcatIterator(all, table.NOCACHE))
 	}
 
-	o.keys = table.NewMergeIterator(iterators, false)
-	return o, nil
+	reader.keys = table.NewMergeIterator(iterators, false)
+	return reader, nil
 }
 
 func (r *tableReader) openTable(path string) (*table.Table, error) {

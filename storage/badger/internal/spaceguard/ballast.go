@@ -29,7 +29,8 @@ func (g *Guard) shrinkBallast(wantFree int64) (released bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	size, missing := g.ballastBytes(), wantFree-g.FreeBytes()
+	size := g.ballastBytes()
+	missing := wantFree - g.FreeBytes()
 	if missing <= 0 || size-missing < g.retained {
 		return false, nil
 	}

@@ -60,8 +60,10 @@ func (g *Guard) Ensure(bytes int64) error {
 		return nil
 	}
 
+	freeMiB := g.FreeBytes() >> 20
+	neededMiB := (bytes+g.Headroom-1)>>20 + 1 // rounded up
 	return errors.Join(err, fmt.Errorf("%w: %d MiB are free, but %d MiB are needed: free or add disk space",
-		syscall.ENOSPC, g.FreeBytes()>>20, (bytes+g.Headroom-1)>>20+1))
+		syscall.ENOSPC, freeMiB, neededMiB))
 }
 
 // Wait blocks until Ensure succeeds. Like a write to a stalled disk, it has no deadline.

@@ -62,9 +62,10 @@ func (s *Space) dueFilesLocked(now time.Time, urgent bool) (due []uint32) {
 
 		excess -= f.live / unfreedDivisor
 		switch {
-		case f.live == 0 || urgent && f.unfreed > 0:
+		case f.live == 0 || (urgent && f.unfreed > 0):
 			due = append(due, number)
 		case f.unfreed < minPunchBytes:
+			// So little dead data can wait for erasure.
 		case now.Sub(f.lastDeath) >= QuietPeriod || now.Sub(f.firstDeath) >= maxPunchDelay:
 			due = append(due, number)
 		default:
@@ -117,7 +118,8 @@ func (s *Space) advanceFile(ctx context.Context, number uint32, state gapState) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	f, path := s.files[number], s.path(number)
+	f := s.files[number]
+	path := s.path(number)
 	if f == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -139,7 +141,8 @@ func (s *Space) advanceFile(ctx context.Context, number uint32, state gapState) 
 		return fmt.Errorf("free dead values in value log file %06d: %w", number, err)
 	}
 
-	f.unfreed, f.wasted = 0, after-f.live
+	f.unfreed = 0
+	f.wasted = after - f.live
 	if f.live == 0 {
 		delete(s.files, number)
 	}
@@ -228,12 +231,17 @@ func (s *Space) NextSparse(now time.Time) (number uint32, live []Range) {
 	defer s.mu.Unlock()
 
 	var best *file
-	limit, minWaste := s.relocationLimitLocked(), s.options.FileBytes/sparseDivisor
+	limit := s.relocationLimitLocked()
+	minWaste := s.options.FileBytes / sparseDivisor
 	for n, f := range s.files {
-		if !f.sealed || len(f.unreferenced) > 0 || now.Before(f.nextRelocation) || now.Sub(f.lastDeath) < QuietPeriod {
+		settled := f.sealed && len(f.unreferenced) == 0 && now.Sub(f.lastDeath) >= QuietPeriod
+		if !settled || now.Before(f.nextRelocation) {
 			continue
 		}
-		if (f.live < limit || f.wasted >= max(f.live, minWaste)) && (best == nil || f.live < best.live) {
+
+		sparse := f.live < limit
+		wasteful := f.wasted >= max(f.live, minWaste)
+		if (sparse || wasteful) && (best == nil || f.live < best.live) {
 			number, best = n, f
 		}
 	}
@@ -254,7 +262,8 @@ func (s *Space) relocationLimitLocked() int64 {
 		return s.options.FileBytes / 2
 	}
 
-	limit, sparse := s.options.FileBytes/sparseDivisor, 0
+	limit := s.options.FileBytes / sparseDivisor
+	sparse := 0
 	for _, f := range s.files {
 		if f.sealed && f.live < limit {
 			sparse++

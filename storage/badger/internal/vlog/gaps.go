@@ -64,13 +64,13 @@ func complement(ranges []Range, length uint32) (rest []Range, overlap bool) {
 	for _, r := range ranges {
 		overlap = overlap || r.From < from
 		if to := min(r.From, length); from < to {
-			rest = append(rest, Range{from, to})
+			rest = append(rest, Range{From: from, To: to})
 		}
 		from = max(from, r.To)
 	}
 
 	if from < length {
-		rest = append(rest, Range{from, length})
+		rest = append(rest, Range{From: from, To: length})
 	}
 	return rest, overlap
 }

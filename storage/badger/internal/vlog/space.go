@@ -244,7 +244,8 @@ func (s *Space) updateLocked(now time.Time) error {
 			return err
 		}
 		f := s.fileLocked(s.active)
-		f.length, f.sealed = uint32(info.Size()), true
+		f.length = uint32(info.Size())
+		f.sealed = true
 		f.addGaps(nil, now)
 	}
 }
