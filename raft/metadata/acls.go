@@ -61,6 +61,7 @@ func (a *ACLs) All() []ACL {
 	if a == nil {
 		return nil
 	}
+
 	all := make([]ACL, 0, a.Count)
 	for _, list := range a.ByPrincipal {
 		all = append(all, list...)
@@ -74,12 +75,14 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 	if len(added)+len(removed) == 0 {
 		return a
 	}
+
 	next := &ACLs{ByPrincipal: map[string][]ACL{}}
 	if a != nil {
 		next.ByPrincipal = maps.Clone(a.ByPrincipal)
 		next.Count = a.Count
 		next.bytes = a.bytes
 	}
+
 	changed := make(map[string][]ACL) // additions by principal
 	for _, acl := range added {
 		changed[acl.Principal] = append(changed[acl.Principal], acl)
@@ -91,10 +94,12 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 			changed[acl.Principal] = nil
 		}
 	}
+
 	for principal, list := range changed {
 		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.ByPrincipal[principal], list),
 			func(acl ACL) bool { return removedSet[acl] }))
 	}
+
 	if next.Count == 0 {
 		return nil
 	}
@@ -105,10 +110,14 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 func (a *ACLs) setPrincipalACLs(principal string, list []ACL) {
 	slices.SortFunc(list, ACL.compare)
 	list = slices.Clip(slices.Compact(list))
+
 	before := a.ByPrincipal[principal]
+
+	// Retain an equal slice, because callers cache derived data by slice identity.
 	if slices.Equal(before, list) {
 		return
 	}
+
 	a.adjustTotals(before, -1)
 	a.adjustTotals(list, 1)
 	a.ByPrincipal[principal] = list
@@ -141,6 +150,7 @@ func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
 				n, MaxACLBytes)
 		}
 	}
+
 	next := i.ACLs.withChanges(c.ACLs, nil)
 	if next != nil && (next.Count > MaxACLs || next.bytes > maxTotalACLBytes) {
 		return protocol.Errorf(kerr.PolicyViolation,
@@ -148,6 +158,7 @@ func (c *CreateACLs) apply(i *Image, _ *Result) *protocol.Error {
 				"bytes. Use prefixed patterns or User:* to reduce the count",
 			next.Count, next.bytes, MaxACLs, maxTotalACLBytes)
 	}
+
 	i.ACLs = next
 	return nil
 }

@@ -53,6 +53,7 @@ func (c *Command) operation() operation {
 		{c.CancelMove != nil, c.CancelMove},
 		{c.RecreatePartition != nil, c.RecreatePartition},
 	}
+
 	for _, k := range all {
 		if k.set {
 			return k.op
@@ -77,6 +78,7 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 		}
 		return protocol.Errorf(kerr.TopicAlreadyExists, "topic %q already exists", c.Name)
 	}
+
 	if err := i.ValidateCreateTopic(c); err != nil {
 		return err
 	}
@@ -86,12 +88,14 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 	if c.ID == (TopicID{}) || i.ByID[c.ID] != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "topic ID must be nonzero and unique")
 	}
+
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
 	t.Mirror = c.Mirror
 	t.RestoredFrom, t.Restoring = c.RestoredFrom, c.RestoredFrom != ""
 	if err := i.recordTiering(t, partition.TierPolicy{}); err != nil {
 		return err
 	}
+
 	i.addPartitions(t, c.Placement, c.TargetVoters, c.Pin)
 	r.TopicID = c.ID
 	return nil
@@ -112,6 +116,7 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.checkMirrorCanGrow(t.Name, t.Mirror); err != nil {
 		return err
 	}
+
 	updated := *t
 	updated.Partitions = slices.Clone(t.Partitions)
 	i.addPartitions(&updated, c.Placement, c.TargetVoters, c.Pin)
@@ -122,6 +127,7 @@ func (c *CreatePartitions) apply(i *Image, _ *Result) *protocol.Error {
 // in the image. The placement must have passed ValidatePlacement.
 func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor int, pin bool) {
 	i.RaftGroups = maps.Clone(i.RaftGroups)
+
 	for _, nodes := range placement {
 		p := &Partition{
 			Topic:     t.Name,
@@ -132,6 +138,7 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 			Pinned:    pin,
 		}
 		i.NextRaftGroup++
+
 		for _, n := range nodes {
 			p.Replicas = append(p.Replicas, Replica{
 				ID: i.NextReplica, Node: n, Incarnation: i.Nodes[n].Incarnation, Bootstrap: true,
@@ -142,6 +149,7 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 		if replicationFactor > len(p.Replicas) {
 			p.TargetVoters = replicationFactor
 		}
+
 		t.Partitions = append(t.Partitions, p)
 		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 	}
@@ -159,14 +167,19 @@ func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	if t == nil {
 		return protocol.Errorf(kerr.UnknownTopicID, "topic ID not found")
 	}
+
 	i.Topics = maps.Clone(i.Topics)
 	i.ByID = maps.Clone(i.ByID)
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
+
+	// Only DeletedTopics authorizes the deletion of the topic's objects. Before the first claim,
+	// the cluster has written none.
 	if t.UsesBucket && i.Bucket.Claim.Sequence > 0 {
 		i.Bucket.DeletedTopics = append(slices.Clip(i.Bucket.DeletedTopics), t.ID)
 	}
+
 	for _, p := range t.Partitions {
 		delete(i.RaftGroups, p.RaftGroup)
 	}
@@ -183,6 +196,7 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		if err := c.Precondition.check(t.Configs); err != nil {
 			return err
 		}
+
 		altered := *t
 		altered.Configs, altered.settings = MergeConfigs(t.Configs, c.Set, c.Replace), nil
 		if err := i.recordTiering(&altered, t.Settings().Tier); err != nil {
@@ -202,10 +216,12 @@ func (c *AlterConfigs) alterNode(i *Image) *protocol.Error {
 	if err := c.Precondition.check(before); err != nil {
 		return err
 	}
+
 	after := MergeConfigs(before, c.Set, c.Replace)
 	if len(after) > maxNodeSettings {
 		return protocol.Errorf(kerr.InvalidConfig, "a broker can have at most %d dynamic settings", maxNodeSettings)
 	}
+
 	i.setNodeConfigs(*c.Node, after)
 	return nil
 }
@@ -217,6 +233,7 @@ func MergeConfigs(before map[string]string, set map[string]*string, replace bool
 	if !replace {
 		maps.Copy(after, before)
 	}
+
 	for name, value := range set {
 		if value == nil {
 			delete(after, name)
@@ -231,13 +248,16 @@ func (a *AllocateProducerIDs) apply(i *Image, r *Result) *protocol.Error {
 	if a.Count <= 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "invalid producer ID count %d: must be positive", a.Count)
 	}
+
 	switch {
 	case a.Random == 0:
+		// The caller requested no gap.
 	case i.NextProducerID < minProducerID:
 		i.NextProducerID = minProducerID + int64(a.Random%firstProducerIDSpan)
 	case i.NextProducerID < contiguousProducerIDs:
 		i.NextProducerID += int64(a.Random % maxProducerIDGap)
 	}
+
 	r.FirstProducerID = i.NextProducerID
 	i.NextProducerID += a.Count
 	i.NextRaftGroup += a.SkipRaftGroups

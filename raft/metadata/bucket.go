@@ -76,12 +76,14 @@ func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 		}
 		b.Claim = u.Claim
 	}
+
 	if u.InheritedBy == i.BucketOwnerID() {
 		b.Inheriting = false
 	}
 	if at := slices.Index(b.FormerOwnerIDs, u.CleanedOwnerID); at >= 0 {
 		b.FormerOwnerIDs = slices.Concat(b.FormerOwnerIDs[:at], b.FormerOwnerIDs[at+1:])
 	}
+
 	if len(u.Disks) > 0 {
 		disks := make(map[NodeID]string)
 		for id := range i.Nodes {
@@ -91,10 +93,12 @@ func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 		}
 		b.Disks = disks
 	}
+
 	if u.Point != "" && !slices.Contains(b.Points, u.Point) {
 		points := append(slices.Clone(b.Points), u.Point)
 		b.Points = points[max(len(points)-maxRecordedPoints, 0):]
 	}
+
 	if len(u.SweptTopics) > 0 {
 		b.DeletedTopics = slices.DeleteFunc(slices.Clone(b.DeletedTopics), func(id TopicID) bool {
 			return slices.Contains(u.SweptTopics, id)
@@ -112,6 +116,7 @@ const maxDeletedTopics = 10_000
 func (i *Image) recordTiering(t *Topic, before partition.TierPolicy) *protocol.Error {
 	i.resolveTopicSettings(t)
 	after := t.settings.Tier
+
 	if !t.UsesBucket && (after.Enabled || t.Restoring) {
 		if n := len(i.Bucket.DeletedTopics); n >= maxDeletedTopics {
 			return protocol.Errorf(kerr.PolicyViolation, "topic %q cannot be tiered or restored while the objects "+
@@ -120,6 +125,7 @@ func (i *Image) recordTiering(t *Topic, before partition.TierPolicy) *protocol.E
 		}
 		t.UsesBucket = true
 	}
+
 	if t.UsesBucket && after.DeletesRemoteLog() && !before.DeletesRemoteLog() {
 		t.RemoteDeletedAt = i.Index
 	}

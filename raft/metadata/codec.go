@@ -21,6 +21,7 @@ func (c *Command) Encode() ([]byte, error) {
 	if c.raw != nil {
 		return c.raw, nil // preserves fields added by newer versions
 	}
+
 	body, err := Marshal(c)
 	if err != nil {
 		return nil, fmt.Errorf("metadata: encode a command: %w", err)
@@ -30,6 +31,7 @@ func (c *Command) Encode() ([]byte, error) {
 			"metadata change is %d bytes, exceeding the maximum of %d: split it into smaller requests",
 			len(body), MaxCommandBytes)
 	}
+
 	return append([]byte{commandVersion}, body...), nil
 }
 
@@ -40,12 +42,14 @@ func Decode(b []byte) (Command, error) {
 	if len(b) == 0 || b[0] != commandVersion {
 		return c, upgradeRequiredError("metadata: unsupported command version: upgrade this node")
 	}
+
 	if err := Unmarshal(b[1:], &c); err != nil {
 		return c, fmt.Errorf("metadata: decode a command: %w", err)
 	}
 	if c.operation() == nil {
 		return c, upgradeRequiredError("metadata: unsupported command type: upgrade this node")
 	}
+
 	c.raw = b
 	return c, nil
 }

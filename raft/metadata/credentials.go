@@ -58,16 +58,19 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 	if c.Bootstrap && i.HadUsers() {
 		return nil
 	}
+
 	if len(c.Set) > 0 && !i.HadUsers() {
 		if len(c.Secret) < minSecretBytes {
 			return protocol.Errorf(kerr.InvalidRequest, "creating the bootstrap users requires a cluster secret")
 		}
 		i.UserSecret = c.Secret
 	}
+
 	next := maps.Clone(i.Credentials)
 	if next == nil {
 		next = make(map[CredentialKey]Credential)
 	}
+
 	for _, key := range c.Delete {
 		delete(next, key)
 	}
@@ -75,16 +78,21 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 		if err := set.Check(); err != nil {
 			return err
 		}
+
+		// An existing user retains its epoch. The lookup uses the credentials before this command,
+		// so replacing all of a user's credentials at once also counts as a password change.
 		set.UserEpoch = i.Index
 		if epoch, exists := i.UserEpoch(set.User); exists {
 			set.UserEpoch = epoch
 		}
 		next[CredentialKey{set.User, set.Mechanism}] = set
 	}
+
 	if len(next) > MaxCredentials {
 		return protocol.Errorf(kerr.PolicyViolation, "The cluster would have %d user credentials; the maximum is %d",
 			len(next), MaxCredentials)
 	}
+
 	if len(next) == 0 {
 		next = nil
 	}
@@ -101,6 +109,7 @@ func (i *Image) Decoys() *sasl.Decoys {
 	if !i.HadUsers() {
 		return nil
 	}
+
 	return sasl.NewDecoys(i.UserSecret, func(yield func(sasl.CredentialParams) bool) {
 		for key := range i.Credentials {
 			c, _ := i.Credential(key.Mechanism, key.User)

@@ -49,6 +49,7 @@ func CommonLevels(peers ...map[string]LevelRange) map[string]int16 {
 			}
 			level = min(level, supported[name].Max)
 		}
+
 		if level >= own.Min {
 			levels[name] = level
 		}
@@ -164,6 +165,7 @@ func (f *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 	if levels == nil {
 		levels = make(map[string]int16)
 	}
+
 	for at, u := range f.Updates {
 		if slices.ContainsFunc(f.Updates[:at], func(o FeatureUpdate) bool { return o.Name == u.Name }) {
 			return protocol.Errorf(kerr.InvalidRequest, "feature %s is listed twice", u.Name)
@@ -173,6 +175,7 @@ func (f *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 		}
 		levels[u.Name] = u.Level
 	}
+
 	if !maps.Equal(levels, i.Levels) {
 		i.Levels, i.LevelsAt = levels, i.Index
 	}
@@ -193,6 +196,7 @@ func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 			"Invalid update version %d for feature %s. The cluster supports %v, but does not support this feature.",
 			u.Level, u.Name, slices.Sorted(maps.Keys(Features)))
 	}
+
 	if u.Level < current && !u.Downgrade {
 		return protocol.Errorf(kerr.FeatureUpdateFailed,
 			"%s is at level %d: lowering it to %d requires an explicit downgrade", u.Name, current, u.Level)
@@ -203,6 +207,7 @@ func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 			"%s cannot be downgraded from %d to %d: a level %d build cannot read newer log entries",
 			u.Name, current, u.Level, u.Level)
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		n := i.Nodes[id]
 		if levels := n.supportedLevels(u.Name); u.Level < levels.Min || u.Level > levels.Max {

@@ -234,6 +234,7 @@ func (i *Image) RaftGroup(s storage.RaftGroupID) *Partition {
 	if s == MetaRaftGroup {
 		return i.Meta
 	}
+
 	ref, ok := i.RaftGroups[s]
 	if !ok {
 		return nil

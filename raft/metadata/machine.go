@@ -49,6 +49,7 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		m.image = m.image.cloneAt(index)
 		return Result{Index: index}, nil
 	}
+
 	c, err := Decode(data)
 	if err != nil {
 		return nil, err
@@ -58,6 +59,9 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 			return nil, err
 		}
 	}
+
+	// The command modifies a copy. A rejection can follow partial changes, so it discards the copy
+	// and advances only the index.
 	next := m.image.cloneAt(index)
 	result := Result{Index: index}
 	rejection := c.operation().apply(next, &result)
@@ -68,11 +72,13 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		next = m.image.cloneAt(index)
 		result = Result{Index: index, Err: rejection}
 	}
+
 	if next.LevelsAt != m.image.LevelsAt {
 		if err := next.checkBuildCompatible(); err != nil {
 			return nil, err
 		}
 	}
+
 	m.image = next
 	return result, nil
 }
@@ -111,12 +117,14 @@ func (m *Machine) Snapshot() []byte {
 		Bucket:              i.Bucket,
 		Unknown:             i.Unknown,
 	}
+
 	for _, n := range slices.Sorted(maps.Keys(i.Nodes)) {
 		s.Nodes = append(s.Nodes, i.Nodes[n])
 	}
 	s.Topics = slices.SortedFunc(maps.Values(i.Topics), func(a, b *Topic) int {
 		return strings.Compare(a.Name, b.Name)
 	})
+
 	body, err := Marshal(s)
 	if err != nil {
 		panic(fmt.Sprintf("metadata: encode image: %v", err)) // unreachable for plain values
@@ -130,6 +138,7 @@ func (m *Machine) Restore(b []byte) error {
 		m.image = emptyImage(m.image.local)
 		return nil
 	}
+
 	if len(b) == 0 || b[0] != snapshotVersion {
 		return upgradeRequiredError("metadata: unsupported snapshot version: upgrade this node")
 	}
@@ -137,10 +146,12 @@ func (m *Machine) Restore(b []byte) error {
 	if err := Unmarshal(b[1:], &s); err != nil {
 		return fmt.Errorf("metadata: decode a snapshot: %w", err)
 	}
+
 	i := s.toImage(m.image.local)
 	if err := i.checkBuildCompatible(); err != nil {
 		return err
 	}
+
 	m.image = i
 	return nil
 }
@@ -163,19 +174,23 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 		}
 		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
 	}
+
 	i.GroupConfigs = s.GroupConfigs
 	i.ClientMetrics = s.ClientMetrics
 	i.UserSecret = s.UserSecret
 	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
 	i.Mirrors, i.Bucket = s.Mirrors, s.Bucket
+
 	if s.RetiredIncarnations != nil {
 		i.RetiredIncarnations = s.RetiredIncarnations
 	}
 	if s.NodeConfigs != nil {
 		i.NodeConfigs = s.NodeConfigs
 	}
+
 	i.nodeValues = parseConfigs(configdef.Broker, i.NodeConfigs)
 	i.groupValues = parseConfigs(configdef.Group, i.GroupConfigs)
+
 	for _, n := range s.Nodes {
 		i.Nodes[n.ID] = n
 	}
@@ -185,6 +200,7 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 			i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
 		}
 	}
+
 	i.resolveAllSettings()
 	return i
 }

@@ -23,6 +23,7 @@ func (i *Image) setPartition(p *Partition) {
 		i.Meta = p
 		return
 	}
+
 	t := *i.ByID[p.TopicID]
 	t.Partitions = slices.Clone(t.Partitions)
 	t.Partitions[p.Index] = p
@@ -46,6 +47,7 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if err := a.validateTargets(i, before); err != nil {
 		return err
 	}
+
 	p := a.assign(i, before)
 	if p.Version != before.Version || p.TargetVoters != before.TargetVoters || p.Pinned != before.Pinned ||
 		p.Move != before.Move {
@@ -59,6 +61,7 @@ func (a *AlterReplicas) assign(i *Image, before *Partition) *Partition {
 	p := *before
 	p.Replicas, p.Leaving = nil, nil
 	p.Move = a.nextMove(before)
+
 	retained := make(map[storage.ReplicaID]bool)
 	for _, t := range a.Targets {
 		r, ok := before.findReusableReplica(i, t)
@@ -68,15 +71,18 @@ func (a *AlterReplicas) assign(i *Image, before *Partition) *Partition {
 		retained[r.ID] = true
 		p.Replicas = append(p.Replicas, r)
 	}
+
 	for _, r := range before.Members() {
 		if !retained[r.ID] {
 			p.addLeaving(r, i.IsReplicaLost(r))
 		}
 	}
+
 	if a.TargetVoters > 0 {
 		p.TargetVoters = a.TargetVoters
 	}
 	p.Pinned = before.Pinned || a.Pin
+
 	if !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving) {
 		p.Version = i.Index
 	}
@@ -87,6 +93,7 @@ func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	if r.Topic != "" && i.Topics[r.Topic] == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", r.Topic)
 	}
+
 	before := i.Topics
 	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
 	for name, t := range before {
@@ -94,6 +101,7 @@ func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
 			!slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Pinned }) {
 			continue
 		}
+
 		updated := *t
 		updated.Partitions = make([]*Partition, len(t.Partitions))
 		for n, p := range t.Partitions {
@@ -126,6 +134,7 @@ func (a *AlterReplicas) validateTargets(i *Image, p *Partition) *protocol.Error 
 			voters++
 		}
 	}
+
 	switch {
 	case voters == 0:
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "at least one replica must be a voter")
@@ -164,6 +173,7 @@ func (p *Partition) findReusableReplica(i *Image, t Target) (Replica, bool) {
 			return r, true
 		}
 	}
+
 	for _, r := range p.Leaving {
 		if r.Node == t.Node && !i.IsReplicaLost(r) {
 			r.Role = t.Role
@@ -197,6 +207,7 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 	p := *before
 	p.ReportedIndex = s.Index
 	p.Replicas, p.Leaving = slices.Clone(before.Replicas), nil
+
 	for at := range p.Replicas {
 		r := &p.Replicas[at]
 		voter, learner := slices.Contains(s.Voters, r.ID), slices.Contains(s.Learners, r.ID)
@@ -210,6 +221,7 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 			r.Pending = true
 		}
 	}
+
 	for _, r := range before.Leaving {
 		voter := slices.Contains(s.Voters, r.ID)
 		if voter { // Raft can promote a replica after its move was canceled.
@@ -220,6 +232,7 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 			p.Leaving = append(p.Leaving, r)
 		}
 	}
+
 	if p.isMoveFinished(s.Voters) {
 		p.Move = nil
 	}
@@ -242,6 +255,7 @@ func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	if before == nil {
 		return nil
 	}
+
 	p := *before
 	p.Version = i.Index
 	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == rr.Replica }); at >= 0 {
@@ -253,6 +267,7 @@ func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 		i.setPartition(&p)
 		return nil
 	}
+
 	at := slices.IndexFunc(p.Replicas, func(r Replica) bool { return r.ID == rr.Replica })
 	if at < 0 {
 		return nil // replaced already
@@ -265,6 +280,7 @@ func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.CheckReplaceable(before, old.ID); err != nil {
 		return err
 	}
+
 	p.Replicas = slices.Clone(p.Replicas)
 	p.addLeaving(old, true)
 	p.Replicas[at] = i.allocateReplica(node, old.Role)

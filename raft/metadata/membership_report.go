@@ -15,6 +15,7 @@ func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) 
 			return true
 		}
 	}
+
 	return slices.ContainsFunc(p.Leaving, func(r Replica) bool {
 		if slices.Contains(voters, r.ID) {
 			return r.Pending || r.Role != Voter

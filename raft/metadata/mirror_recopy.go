@@ -62,18 +62,31 @@ func (i *Image) emptyReplacement(old *Partition, firstTerm uint64) (*Partition, 
 		return nil, protocol.Errorf(kerr.ReassignmentInProgress,
 			"the replicas of %s-%d are changing: retry afterwards", old.Topic, old.Index)
 	}
+
 	p := &Partition{
-		Topic: old.Topic, TopicID: old.TopicID, Index: old.Index, RaftGroup: i.NextRaftGroup,
-		TargetVoters: old.TargetVoters, Pinned: old.Pinned, Version: i.Index, FirstTerm: firstTerm,
+		Topic:        old.Topic,
+		TopicID:      old.TopicID,
+		Index:        old.Index,
+		RaftGroup:    i.NextRaftGroup,
+		TargetVoters: old.TargetVoters,
+		Pinned:       old.Pinned,
+		Version:      i.Index,
+		FirstTerm:    firstTerm,
 	}
 	i.NextRaftGroup++
+
 	for _, r := range old.Replicas {
 		if err := i.CheckNodeEligible(r.Node); err != nil {
 			return nil, err
 		}
+
 		p.Replicas = append(p.Replicas, Replica{
-			ID: i.NextReplica, Node: r.Node, Incarnation: i.Nodes[r.Node].Incarnation, Role: r.Role,
-			Bootstrap: r.Role == Voter, Pending: r.Role != Voter,
+			ID:          i.NextReplica,
+			Node:        r.Node,
+			Incarnation: i.Nodes[r.Node].Incarnation,
+			Role:        r.Role,
+			Bootstrap:   r.Role == Voter,
+			Pending:     r.Role != Voter,
 		})
 		if r.Role == Voter {
 			p.InitialReplicas = append(p.InitialReplicas, i.NextReplica)

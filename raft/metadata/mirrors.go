@@ -215,6 +215,7 @@ func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
 	if a.Create != nil {
 		return a.create(i)
 	}
+
 	current, err := i.FindMirror(a.Name)
 	switch {
 	case err != nil:
@@ -239,6 +240,7 @@ func (a *AlterMirror) apply(i *Image, _ *Result) *protocol.Error {
 	case a.Recopy != nil:
 		return a.Recopy.apply(i, *current)
 	}
+
 	m := *current
 	if a.Source != nil {
 		m.Source = *a.Source
@@ -261,6 +263,7 @@ func (a *AlterMirror) create(i *Image) *protocol.Error {
 	case a.Create.SourceClusterID == i.ClusterID:
 		return protocol.Errorf(kerr.InvalidRequest, "the source of a mirror must be another cluster")
 	}
+
 	m := *a.Create
 	m.Name, m.ID = a.Name, i.Index
 	return i.setMirrorChecked(m)
@@ -281,12 +284,14 @@ func (a *AlterMirror) attach(i *Image) *protocol.Error {
 		// The partitions would reject the older import session.
 		return protocol.Errorf(kerr.InvalidRequest, "a newer mirror promoted topic %q: create a new mirror", t.Name)
 	}
+
 	if err := i.CheckOperation(t, OpBrokerWrite); err != nil {
 		return err
 	}
 	if err := a.Attach.CheckCutover(t); err != nil {
 		return err
 	}
+
 	attached := *t
 	attached.Cutover = &Cutover{TopicID: a.Attach.SourceID, MirrorID: a.Attach.Cutover}
 	attached.Mirror = &TopicMirror{Name: a.Name, SourceID: a.Attach.SourceID, Shared: a.Attach.Shared}
@@ -299,7 +304,7 @@ func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
 	case m.State == to, m.State == MirrorPromoted && to == MirrorPromoting:
 		return nil // retry
 	case m.State == MirrorPromoting && to == MirrorPromoted:
-		m.Source = MirrorSource{Brokers: m.Source.Brokers}
+		m.Source = MirrorSource{Brokers: m.Source.Brokers} // discards the credentials
 		i.updateMirrorTopics(m.Name, func(link TopicMirror) *TopicMirror {
 			link.Promoted = true
 			return &link
@@ -307,6 +312,7 @@ func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
 	case m.State.CutOver() || to != MirrorRunning && to != MirrorPaused && to != MirrorPromoting:
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q cannot change from %s to %s", m.Name, m.State, to)
 	}
+
 	m.State = to
 	i.setMirror(m)
 	return nil
@@ -321,6 +327,7 @@ func (i *Image) promoteTopics(m Mirror, ids []TopicID) *protocol.Error {
 		}
 		names = append(names, t.Name)
 	}
+
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) > len(m.CutOverTopics) && !m.State.CutOver() {
@@ -348,6 +355,7 @@ func (i *Image) deleteMirror(name string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q has %d read-only topics, including %q: promote the "+
 			"mirror or fail over to retain them, or pause it and delete them", name, len(topics), topics[0].Name)
 	}
+
 	i.updateMirrorTopics(name, func(TopicMirror) *TopicMirror { return nil })
 	i.Mirrors = maps.Clone(i.Mirrors)
 	delete(i.Mirrors, name)
@@ -374,6 +382,7 @@ func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
 		return protocol.Errorf(kerr.PolicyViolation, "the settings of a mirror must not exceed %d bytes",
 			maxMirrorBytes)
 	}
+
 	i.setMirror(m)
 	return nil
 }

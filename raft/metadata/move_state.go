@@ -82,6 +82,7 @@ func (a *AlterReplicas) nextMove(p *Partition) *Move {
 	current := p.VoterNodes()
 	target := voterNodes(a.Targets)
 	requester := a.requester()
+
 	switch {
 	case p.RaftGroup == MetaRaftGroup:
 		return nil
@@ -94,6 +95,7 @@ func (a *AlterReplicas) nextMove(p *Partition) *Move {
 		p.Move.Requester == requester && slices.Equal(p.Move.Target, target):
 		return p.Move
 	}
+
 	retargeted := *p.Move
 	retargeted.Target, retargeted.Requester = target, requester
 	return &retargeted
@@ -128,6 +130,7 @@ func (c *CancelMove) apply(i *Image, _ *Result) *protocol.Error {
 	if err := before.CheckCancelable(); err != nil || !before.isLeavingOrigin() {
 		return err
 	}
+
 	move := before.Move
 	revert := AlterReplicas{Targets: before.TargetsForVoters(move.Origin), Pin: true}
 	for _, n := range before.VoterNodes() {
@@ -135,10 +138,12 @@ func (c *CancelMove) apply(i *Image, _ *Result) *protocol.Error {
 			revert.Targets = append(revert.Targets, Target{n, Reader})
 		}
 	}
+
 	if err := revert.validateTargets(i, before); err != nil {
 		return protocol.Errorf(err.Kafka, "cannot return %s-%d to nodes %v: %s; reassign it to other nodes instead",
 			before.Topic, before.Index, move.Origin, err.Detail)
 	}
+
 	p := revert.assign(i, before)
 	p.TargetVoters = move.OriginTargetVoters
 	i.setPartition(p)

@@ -79,6 +79,7 @@ func (i *Image) ThrottleRate(side ThrottleSide, p *Partition, n NodeID) int64 {
 	if t == nil || rate == math.MaxInt64 {
 		return 0
 	}
+
 	list := t.Configs[string(side)+"replicas"] // in canonical form
 	if list == "*" || i.nodeSetting(n, configdef.ThrottleAllReplicas).Bool() ||
 		strings.Contains(","+list+",", fmt.Sprintf(",%d:%d,", p.Index, n)) {

@@ -35,6 +35,7 @@ func (p ConfigPrecondition) Record(configs map[string]string, name string) {
 	if _, ok := p[name]; ok {
 		return
 	}
+
 	p[name] = nil
 	if value, set := configs[name]; set {
 		p[name] = &value
@@ -63,6 +64,7 @@ func (g *AlterGroup) apply(i *Image, _ *Result) *protocol.Error {
 	if g.Group == "" || len(g.Group) > maxGroupBytes {
 		return protocol.Errorf(kerr.InvalidRequest, "group ID must be 1 to %d bytes", maxGroupBytes)
 	}
+
 	all := withAlteredConfigs(i.GroupConfigs, g.Group, &AlterConfigs{Set: g.Set, Replace: g.Replace})
 	i.GroupConfigs = all
 	i.groupValues = withParsed(i.groupValues, g.Group, configdef.Group, all[g.Group])
@@ -75,6 +77,7 @@ func withAlteredConfigs(
 	before map[string]map[string]string, name string, c *AlterConfigs,
 ) map[string]map[string]string {
 	after := MergeConfigs(before[name], c.Set, c.Replace)
+
 	all := maps.Clone(before)
 	delete(all, name)
 	if len(after) > 0 {
@@ -83,6 +86,7 @@ func withAlteredConfigs(
 		}
 		all[name] = after
 	}
+
 	if len(all) == 0 {
 		return nil
 	}
@@ -105,12 +109,14 @@ func (c *AlterClientMetrics) apply(i *Image, _ *Result) *protocol.Error {
 	if err := c.Precondition.check(i.ClientMetrics[c.Name]); err != nil {
 		return err
 	}
+
 	all := withAlteredConfigs(i.ClientMetrics, c.Name, &AlterConfigs{Set: c.Set, Replace: c.Replace})
 	if len(all) > maxClientMetrics {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"the maximum of %d client metrics subscriptions is reached: delete a subscription first",
 			len(i.ClientMetrics))
 	}
+
 	i.ClientMetrics = all
 	return nil
 }

@@ -22,6 +22,7 @@ func ValidateTopicName(name string) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidTopicException,
 			"Topic name is invalid: the length of '%s' is longer than the max allowed length %d", name, maxTopicName)
 	}
+
 	for _, c := range []byte(name) {
 		if !isLegalTopicChar(c) {
 			return protocol.Errorf(kerr.InvalidTopicException,
@@ -48,6 +49,7 @@ func checkEncodedSize(subject string, maxBytes int, names ...string) *protocol.E
 			n += len(encoded) - len(name) - len(`""`)
 		}
 	}
+
 	if n > maxBytes {
 		return protocol.Errorf(kerr.PolicyViolation, "The names in %s exceed %d bytes when encoded as JSON",
 			subject, maxBytes)

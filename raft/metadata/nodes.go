@@ -13,10 +13,12 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 	if i.ClusterID != "" {
 		return nil
 	}
+
 	i.ClusterID = c.ClusterID
 	if len(c.Levels) > 0 {
 		i.Levels, i.LevelsAt = maps.Clone(c.Levels), i.Index
 	}
+
 	i.Meta = &Partition{RaftGroup: MetaRaftGroup, Version: i.Index}
 	for at, n := range slices.Sorted(maps.Keys(c.InitialNodes)) {
 		r := Replica{ID: MetaReplica(n), Node: n, Incarnation: c.InitialNodes[n], Bootstrap: true}
@@ -58,9 +60,11 @@ func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 	default:
 		node.State = Active
 	}
+
 	if err := i.checkNodeCompatible(&node); err != nil {
 		return err
 	}
+
 	i.Nodes = maps.Clone(i.Nodes)
 	i.Nodes[node.ID] = &node
 	i.assignMetaReplica(&node)
@@ -78,6 +82,7 @@ func (i *Image) assignMetaReplica(n *Node) {
 	if i.Meta == nil {
 		return
 	}
+
 	meta := *i.Meta
 	meta.Version, meta.Replicas = i.Index, slices.Clone(meta.Replicas)
 	at := slices.IndexFunc(meta.Replicas, func(r Replica) bool { return r.Node == n.ID })
@@ -141,6 +146,7 @@ func (n *DrainNode) apply(i *Image, _ *Result) *protocol.Error {
 		i.setState(n.Node, Active)
 		return nil
 	}
+
 	if err := i.CheckCapacityWithout(n.Node); err != nil {
 		return err
 	}
@@ -156,10 +162,12 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 			eligible++
 		}
 	}
+
 	if eligible == 0 {
 		return protocol.Errorf(kerr.InvalidReplicationFactor,
 			"cannot decommission node %d: no other node can host its replicas; add a node first", n)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
 		for _, p := range i.Topics[name].Partitions {
 			if len(p.Replicas) > eligible {
@@ -201,10 +209,12 @@ func (n *ReplaceNode) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"cannot replace node %d: it is the only node, so no other copy of its data exists", n.Node)
 	}
+
 	staysDraining := node.State == Draining
 	if staysDraining && i.IsRetired(n.Node, node.Incarnation) {
 		return nil
 	}
+
 	i.retireIncarnation(n.Node, node.Incarnation)
 	if !staysDraining { // A draining node is not expected to return.
 		i.setState(n.Node, Replacing)
@@ -229,6 +239,7 @@ func (n *RemoveNode) apply(i *Image, _ *Result) *protocol.Error {
 	if err := i.checkDrained(n.Node); err != nil {
 		return err
 	}
+
 	i.removeMetaReplica(n.Node)
 	i.Nodes = maps.Clone(i.Nodes)
 	delete(i.Nodes, n.Node)
@@ -254,6 +265,7 @@ func (i *Image) checkDrained(n NodeID) *protocol.Error {
 			}
 		}
 	}
+
 	if i.Meta == nil {
 		return nil
 	}
@@ -270,6 +282,7 @@ func (i *Image) removeMetaReplica(n NodeID) {
 	if i.Meta == nil {
 		return
 	}
+
 	meta := *i.Meta
 	meta.Version, meta.Replicas = i.Index, nil
 	for _, r := range i.Meta.Replicas {

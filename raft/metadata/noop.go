@@ -44,10 +44,12 @@ func (a *AlterReplicas) isNoop(i *Image) bool {
 		a.Pin && !p.Pinned || a.nextMove(p) != p.Move {
 		return false
 	}
+
 	for at, t := range a.Targets {
 		if r := p.Replicas[at]; r.Node != t.Node || r.Role != t.Role || i.IsReplicaLost(r) {
 			return false
 		}
 	}
+
 	return !slices.ContainsFunc(p.Leaving, func(r Replica) bool { return i.IsReplicaLost(r) && !r.Lost })
 }

@@ -62,6 +62,7 @@ func (t *Topic) setPartitionOwners(from int, owner fairshare.ID) {
 	if owner == 0 {
 		return
 	}
+
 	owners := make([]fairshare.ID, len(t.Partitions))
 	copy(owners, t.PartitionOwners)
 	for i := from; i < len(owners); i++ {
@@ -95,6 +96,7 @@ func (i *Image) PoolLevels() []fairshare.Level {
 	}
 	perRequester := tokens.Level("principal_delegation_tokens", maxTokensPerRequester)
 	perRequester.Used = perRequester.TenantUsed
+
 	acls := fairshare.Level{Pool: "acls", Capacity: MaxACLs}
 	if i.ACLs != nil {
 		principal, n := fairshare.Largest(i.ACLs.ByPrincipal, func(all []ACL) int64 { return int64(len(all)) })
@@ -102,9 +104,12 @@ func (i *Image) PoolLevels() []fairshare.Level {
 		acls.Tenant = fairshare.IDOf(principal)
 		acls.TenantUsed = n
 	}
+
 	return []fairshare.Level{
 		i.groupConfigUsage().Level("group_configs", maxGroupsWithConfigs),
-		tokens.Level("delegation_tokens", MaxTokens), perRequester, acls,
+		tokens.Level("delegation_tokens", MaxTokens),
+		perRequester,
+		acls,
 		{Pool: "client_metrics_subscriptions", Used: int64(len(i.ClientMetrics)), Capacity: maxClientMetrics},
 	}
 }
@@ -116,12 +121,14 @@ func (i *Image) setGroupOwner(group string, owner fairshare.ID) {
 	if i.GroupOwners[group] == owner {
 		return
 	}
+
 	owners := make(map[string]fairshare.ID, len(i.GroupOwners)+1)
 	maps.Copy(owners, i.GroupOwners)
 	owners[group] = owner
 	if owner == 0 {
 		delete(owners, group)
 	}
+
 	i.GroupOwners = owners
 	if len(owners) == 0 {
 		i.GroupOwners = nil

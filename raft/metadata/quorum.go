@@ -13,6 +13,7 @@ func IsClusterQuorum(nodes []NodeID, clusterSize int, meta *Partition) bool {
 	if meta == nil || len(nodes) < 2 {
 		return false
 	}
+
 	voters, present := meta.CurrentVoters(), 0
 	for _, r := range voters {
 		if !r.Lost && slices.Contains(nodes, r.Node) {

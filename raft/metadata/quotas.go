@@ -66,6 +66,7 @@ func newQuotas(all []Quota) *Quotas {
 	if len(all) == 0 {
 		return nil
 	}
+
 	q := &Quotas{ByEntity: make(map[QuotaEntity]Quota, len(all))}
 	for _, quota := range all {
 		q.ByEntity[quota.Entity] = quota
@@ -89,6 +90,7 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 	if i.Quotas != nil {
 		next.ByEntity = maps.Clone(i.Quotas.ByEntity)
 	}
+
 	for _, e := range c.Entries {
 		if n := len(e.Entity.User) + len(e.Entity.ClientID) + len(e.Entity.IP); n > maxQuotaNamesBytes {
 			return protocol.Errorf(kerr.PolicyViolation,
@@ -96,11 +98,13 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 		}
 		next.applyChange(e)
 	}
+
 	if len(next.ByEntity) > MaxQuotas {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster would have %d quota entities; the maximum is %d. Use default user or "+
 				"client ID quotas instead", len(next.ByEntity), MaxQuotas)
 	}
+
 	i.Quotas = next
 	if len(next.ByEntity) == 0 {
 		i.Quotas = nil
@@ -114,6 +118,7 @@ func (q *Quotas) applyChange(c QuotaChange) {
 	if changed.Limits == nil {
 		changed.Limits = make(map[string]float64, len(c.Set))
 	}
+
 	for key, value := range c.Set {
 		if value == nil {
 			delete(changed.Limits, key)
@@ -121,6 +126,7 @@ func (q *Quotas) applyChange(c QuotaChange) {
 			changed.Limits[key] = *value
 		}
 	}
+
 	q.ByEntity[c.Entity] = changed
 	if len(changed.Limits) == 0 {
 		delete(q.ByEntity, c.Entity)

@@ -19,11 +19,13 @@ func (p *Partition) Reassignment() Reassignment {
 			continue
 		}
 		r.Replicas = append(r.Replicas, m.Node)
+
 		isDestination := p.Move != nil && !slices.Contains(p.Move.Origin, m.Node)
 		if isDestination || !m.hasJoined() && !p.isReplacingVoterOn(m.Node) {
 			r.Adding = append(r.Adding, m.Node)
 		}
 	}
+
 	for _, m := range p.Leaving {
 		// A leaving replica that never joined belongs to a canceled reassignment.
 		if m.Role == Voter && !m.Lost && m.hasJoined() && !slices.Contains(r.Replicas, m.Node) {

@@ -47,6 +47,7 @@ func (rr *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 			return err
 		}
 	}
+
 	i.Recoveries = append(slices.Clone(i.Recoveries), rr.Recovery)
 	for _, s := range rr.Recovery.RaftGroups {
 		i.resetReportedIndex(s.RaftGroup)

@@ -19,6 +19,7 @@ func (r *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
 		if i.ByID[id] == nil {
 			return protocol.Errorf(kerr.UnknownTopicID, "a topic was deleted during its restore")
 		}
+
 		t := *i.ByID[id]
 		t.Restoring, t.settings = false, nil
 		i.resolveTopicSettings(&t)

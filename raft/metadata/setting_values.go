@@ -73,6 +73,7 @@ func (i *Image) MalformedSettings() (found []string) {
 			}
 		}
 	}
+
 	for node, configs := range i.NodeConfigs {
 		check("broker", node, configdef.Broker, configs)
 	}
@@ -82,6 +83,7 @@ func (i *Image) MalformedSettings() (found []string) {
 	for group, configs := range i.GroupConfigs {
 		check("group", group, configdef.Group, configs)
 	}
+
 	slices.Sort(found)
 	return found
 }

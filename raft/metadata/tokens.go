@@ -79,9 +79,11 @@ func (a *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 	if next == nil {
 		next = make(map[string]Token)
 	}
+
 	maps.DeleteFunc(next, func(id string, t Token) bool {
 		return !t.IsValidAt(a.Before) || slices.Contains(a.Delete, id)
 	})
+
 	for id, at := range a.Expire {
 		t, ok := next[id]
 		if !ok {
@@ -90,12 +92,14 @@ func (a *AlterTokens) apply(i *Image, _ *Result) *protocol.Error {
 		t.Expires = min(at, t.MaxExpiry)
 		next[id] = t
 	}
+
 	for _, t := range a.Create {
 		next[t.ID] = t
 		if err := checkTokenLimits(next, t); err != nil {
 			return err
 		}
 	}
+
 	i.Tokens = next
 	if len(next) == 0 {
 		i.Tokens = nil
@@ -112,6 +116,7 @@ func checkTokenLimits(all map[string]Token, t Token) *protocol.Error {
 			requesterCount++
 		}
 	}
+
 	switch {
 	case t.ID == "" || len(t.ID) > maxTokenIDBytes || t.nameBytes() > maxTokenBytes:
 		return protocol.Errorf(kerr.PolicyViolation,
@@ -135,6 +140,7 @@ func indexTokens(all []Token) map[string]Token {
 	if len(all) == 0 {
 		return nil
 	}
+
 	tokens := make(map[string]Token, len(all))
 	for _, t := range all {
 		tokens[t.ID] = t

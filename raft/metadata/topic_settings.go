@@ -165,6 +165,7 @@ func (l LocalConfig) TopicSetting(i *Image, t *Topic, name string) configdef.Val
 	if c.Broker == "" {
 		return c.DefaultValue()
 	}
+
 	if _, set := l.ExplicitSetting(i, c.Broker); !set {
 		return l.legacyTimeSetting(i, c)
 	}
@@ -197,6 +198,7 @@ const maxInternalSegmentBytes = 64 << 10
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
 	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes())
+
 	if t.Internal {
 		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
 	}
@@ -248,7 +250,10 @@ func (i *Image) setNodeConfigs(node NodeID, configs map[string]string) {
 	if configs == nil {
 		delete(i.NodeConfigs, node)
 	}
+
 	i.nodeValues = withParsed(i.nodeValues, node, configdef.Broker, configs)
+
+	// The local settings do not depend on the configs of other nodes.
 	if node == DefaultNode || node == i.local.Node {
 		i.resolveAllSettings()
 	}

@@ -22,6 +22,8 @@ func Unmarshal(b []byte, v any) error {
 	if strict.Decode(v) == nil && !strict.More() {
 		return nil // fast path: no unknown fields
 	}
+
+	// The failed attempt may have decoded a part of v.
 	to := reflect.ValueOf(v).Elem()
 	to.SetZero()
 	if err := json.Unmarshal(b, v); err != nil {
@@ -62,6 +64,7 @@ func buildLayouts(types ...reflect.Type) map[reflect.Type]*structLayout {
 			if all[t] != nil {
 				continue
 			}
+
 			s := newLayout(t)
 			all[t] = s
 			for _, index := range s.fields {
@@ -80,6 +83,7 @@ func newLayout(t reflect.Type) *structLayout {
 		case f.Type == reflect.TypeFor[Unknown]():
 			s.unknown = f.Index
 		case f.Anonymous || !f.IsExported() || name == "-":
+			// The field has no JSON name. VisibleFields lists the fields of an embedded struct separately.
 		case name != "":
 			s.fields[name] = f.Index
 		default:
@@ -133,6 +137,7 @@ func captureUnknown(raw json.RawMessage, v reflect.Value) {
 			return
 		}
 		for _, k := range v.MapKeys() {
+			// Map elements are not addressable, so modify a copy and store it again.
 			item := reflect.New(v.Type().Elem()).Elem()
 			item.Set(v.MapIndex(k))
 			captureUnknown(items[fmt.Sprint(k.Interface())], item)
@@ -146,6 +151,7 @@ func captureUnknownFields(raw json.RawMessage, v reflect.Value) {
 	if json.Unmarshal(raw, &fields) != nil {
 		return // null, or a custom unmarshaler
 	}
+
 	s := layoutOf(v.Type())
 	for name, value := range fields {
 		if index, known := s.findField(name); known {
@@ -153,6 +159,7 @@ func captureUnknownFields(raw json.RawMessage, v reflect.Value) {
 			delete(fields, name)
 		}
 	}
+
 	if len(fields) > 0 && s.unknown != nil {
 		b, _ := json.Marshal(fields) // cannot fail for valid JSON
 		v.FieldByIndex(s.unknown).SetString(string(b))
@@ -216,6 +223,7 @@ func mergeUnknown(raw json.RawMessage, v reflect.Value) json.RawMessage {
 	if !hasUnknown(v) {
 		return raw
 	}
+
 	switch v.Kind() {
 	case reflect.Pointer:
 		return mergeUnknown(raw, v.Elem())
@@ -224,12 +232,14 @@ func mergeUnknown(raw json.RawMessage, v reflect.Value) json.RawMessage {
 		if json.Unmarshal(raw, &fields) != nil {
 			return raw
 		}
+
 		s := layoutOf(v.Type())
 		for name, index := range s.fields {
 			if value, written := fields[name]; written {
 				fields[name] = mergeUnknown(value, v.FieldByIndex(index))
 			}
 		}
+
 		if s.unknown != nil {
 			var more map[string]json.RawMessage
 			if json.Unmarshal([]byte(v.FieldByIndex(s.unknown).String()), &more) == nil {
@@ -242,6 +252,7 @@ func mergeUnknown(raw json.RawMessage, v reflect.Value) json.RawMessage {
 		if json.Unmarshal(raw, &items) != nil {
 			return raw
 		}
+
 		for at := range items {
 			items[at] = mergeUnknown(items[at], v.Index(at))
 		}
@@ -251,6 +262,7 @@ func mergeUnknown(raw json.RawMessage, v reflect.Value) json.RawMessage {
 		if json.Unmarshal(raw, &items) != nil {
 			return raw
 		}
+
 		for _, k := range v.MapKeys() {
 			name := fmt.Sprint(k.Interface())
 			items[name] = mergeUnknown(items[name], v.MapIndex(k))

@@ -29,6 +29,7 @@ func (i *Image) CheckNewTopicName(name string, internal bool) *protocol.Error {
 	if err := ValidateTopicName(name); err != nil {
 		return err
 	}
+
 	// A client's topic must not prevent the creation of a topic that serves all clients.
 	if other := i.findCollidingTopic(name); other != "" && !internal && name != Schemas {
 		return protocol.Errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, other)
@@ -44,6 +45,7 @@ func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.
 			return protocol.Errorf(kerr.InvalidReplicaAssignment,
 				"The manual partition assignment includes an empty replica list.")
 		}
+
 		for at, n := range nodes {
 			switch {
 			case i.Nodes[n] == nil:
@@ -57,6 +59,7 @@ func (i *Image) ValidatePlacement(placement [][]NodeID, replicas int) *protocol.
 				return err
 			}
 		}
+
 		if len(nodes) != replicas {
 			return protocol.Errorf(kerr.InvalidReplicaAssignment,
 				"The manual partition assignment includes a partition with %d replica(s), but this is not "+
@@ -82,6 +85,7 @@ func (i *Image) UnregisteredInitialNodes() (nodes []NodeID) {
 	if i.Meta == nil {
 		return nil
 	}
+
 	for _, r := range i.Meta.Replicas {
 		if r.Bootstrap && i.Nodes[r.Node] == nil {
 			nodes = append(nodes, r.Node)
@@ -97,6 +101,7 @@ func (i *Image) findCollidingTopic(name string) (colliding string) {
 	if !slices.ContainsFunc([]byte(name), isCollisionChar) {
 		return ""
 	}
+
 	for other := range i.Topics {
 		if namesCollide(name, other) && (colliding == "" || other < colliding) {
 			colliding = other
