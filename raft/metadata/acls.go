@@ -96,8 +96,9 @@ func (a *ACLs) withChanges(added, removed []ACL) *ACLs {
 	}
 
 	for principal, list := range changed {
-		next.setPrincipalACLs(principal, slices.DeleteFunc(slices.Concat(next.ByPrincipal[principal], list),
-			func(acl ACL) bool { return removedSet[acl] }))
+		acls := slices.Concat(next.ByPrincipal[principal], list)
+		acls = slices.DeleteFunc(acls, func(acl ACL) bool { return removedSet[acl] })
+		next.setPrincipalACLs(principal, acls)
 	}
 
 	if next.Count == 0 {

@@ -91,7 +91,8 @@ func (c *CreateTopic) apply(i *Image, r *Result) *protocol.Error {
 
 	t := &Topic{Name: c.Name, ID: c.ID, Internal: c.Internal, Configs: maps.Clone(c.Configs)}
 	t.Mirror = c.Mirror
-	t.RestoredFrom, t.Restoring = c.RestoredFrom, c.RestoredFrom != ""
+	t.RestoredFrom = c.RestoredFrom
+	t.Restoring = c.RestoredFrom != ""
 	if err := i.recordTiering(t, partition.TierPolicy{}); err != nil {
 		return err
 	}
@@ -151,15 +152,28 @@ func (i *Image) addPartitions(t *Topic, placement [][]NodeID, replicationFactor 
 		}
 
 		t.Partitions = append(t.Partitions, p)
-		i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
+		i.RaftGroups[p.RaftGroup] = RaftGroupRef{Topic: t.Name, Partition: p.Index}
 	}
 	i.setTopic(t)
 }
 
 func (i *Image) setTopic(t *Topic) {
 	i.resolveTopicSettings(t)
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
-	i.Topics[t.Name], i.ByID[t.ID] = t, t
+	i.cloneTopicMaps()
+	i.putTopic(t)
+}
+
+// cloneTopicMaps gives the image its own Topics and ByID, which it otherwise shares with the
+// previous image.
+func (i *Image) cloneTopicMaps() {
+	i.Topics = maps.Clone(i.Topics)
+	i.ByID = maps.Clone(i.ByID)
+}
+
+// putTopic stores t under its name and its ID. The maps must not be shared; see cloneTopicMaps.
+func (i *Image) putTopic(t *Topic) {
+	i.Topics[t.Name] = t
+	i.ByID[t.ID] = t
 }
 
 func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
@@ -168,8 +182,7 @@ func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 		return protocol.Errorf(kerr.UnknownTopicID, "topic ID not found")
 	}
 
-	i.Topics = maps.Clone(i.Topics)
-	i.ByID = maps.Clone(i.ByID)
+	i.cloneTopicMaps()
 	i.RaftGroups = maps.Clone(i.RaftGroups)
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
@@ -198,7 +211,8 @@ func (c *AlterConfigs) apply(i *Image, _ *Result) *protocol.Error {
 		}
 
 		altered := *t
-		altered.Configs, altered.settings = MergeConfigs(t.Configs, c.Set, c.Replace), nil
+		altered.Configs = MergeConfigs(t.Configs, c.Set, c.Replace)
+		altered.settings = nil
 		if err := i.recordTiering(&altered, t.Settings().Tier); err != nil {
 			return err
 		}

@@ -72,7 +72,8 @@ func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 	b := &i.Bucket
 	if u.Claim.Sequence == b.Claim.Sequence+1 {
 		if former := i.BucketOwnerID(); former != u.Claim.OwnerID {
-			b.FormerOwnerIDs, b.Inheriting = append(slices.Clip(b.FormerOwnerIDs), former), true
+			b.FormerOwnerIDs = append(slices.Clip(b.FormerOwnerIDs), former)
+			b.Inheriting = true
 		}
 		b.Claim = u.Claim
 	}

@@ -85,7 +85,7 @@ func (c *AlterCredentials) apply(i *Image, _ *Result) *protocol.Error {
 		if epoch, exists := i.UserEpoch(set.User); exists {
 			set.UserEpoch = epoch
 		}
-		next[CredentialKey{set.User, set.Mechanism}] = set
+		next[CredentialKey{User: set.User, Mechanism: set.Mechanism}] = set
 	}
 
 	if len(next) > MaxCredentials {
@@ -122,7 +122,11 @@ func (i *Image) Decoys() *sasl.Decoys {
 
 // Check validates the mechanism, username, iteration count and key lengths.
 func (c *Credential) Check() *protocol.Error {
-	switch size := c.Mechanism.Size(); {
+	size := c.Mechanism.Size()
+	validSalt := len(c.Salt) > 0 && len(c.Salt) <= maxSaltBytes
+	validKeys := len(c.StoredKey) == size && len(c.ServerKey) == size
+
+	switch {
 	case c.Mechanism != sasl.ScramSHA256 && c.Mechanism != sasl.ScramSHA512:
 		return protocol.Errorf(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
 	case c.User == "" || len(c.User) > MaxUserBytes:
@@ -132,7 +136,7 @@ func (c *Credential) Check() *protocol.Error {
 		return protocol.Errorf(kerr.UnacceptableCredential, "Too few iterations")
 	case c.Iterations > sasl.MaxIterations:
 		return protocol.Errorf(kerr.UnacceptableCredential, "Too many iterations")
-	case len(c.Salt) == 0 || len(c.Salt) > maxSaltBytes || len(c.StoredKey) != size || len(c.ServerKey) != size:
+	case !validSalt || !validKeys:
 		return protocol.Errorf(kerr.UnacceptableCredential, "Invalid salt or salted password length")
 	}
 	return nil
@@ -140,7 +144,7 @@ func (c *Credential) Check() *protocol.Error {
 
 // Credential returns a user's credential for a mechanism and whether it exists.
 func (i *Image) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
-	c, ok := i.Credentials[CredentialKey{user, s}]
+	c, ok := i.Credentials[CredentialKey{User: user, Mechanism: s}]
 	return sasl.Credential{Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations}, ok
 }
 
@@ -149,7 +153,7 @@ func (i *Image) Credential(s sasl.Scram, user string) (sasl.Credential, bool) {
 // re-creation, even on a node that received both in one snapshot.
 func (i *Image) UserEpoch(user string) (uint64, bool) {
 	for _, s := range sasl.ScramMechanisms {
-		if c, ok := i.Credentials[CredentialKey{user, s}]; ok {
+		if c, ok := i.Credentials[CredentialKey{User: user, Mechanism: s}]; ok {
 			return c.UserEpoch, true
 		}
 	}

@@ -19,6 +19,8 @@ type LevelRange struct {
 	Unknown Unknown `json:"-"`
 }
 
+func (r LevelRange) contains(level int16) bool { return r.Min <= level && level <= r.Max }
+
 // ClusterVersion is the feature that gates new formats of metadata commands, log entries and
 // inter-node messages. The operator raises it once every node supports the new level.
 //
@@ -88,8 +90,9 @@ func (n *Node) supportedLevels(feature string) LevelRange {
 // checkNodeCompatible returns an error if n does not support the cluster's feature levels.
 func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 	for _, name := range i.FeaturesInUse() {
-		level, levels := i.Feature(name), n.supportedLevels(name)
-		if level < levels.Min || level > levels.Max {
+		level := i.Feature(name)
+		levels := n.supportedLevels(name)
+		if !levels.contains(level) {
 			return protocol.Errorf(kerr.UnsupportedVersion,
 				"the cluster is at %s %d, but node %d (version %s) supports %d to %d: start it with a "+
 					"build that supports %d", name, level, n.ID, n.Version, levels.Min, levels.Max, level)
@@ -102,7 +105,7 @@ func (i *Image) checkNodeCompatible(n *Node) *protocol.Error {
 // feature levels. Continuing would make its image diverge.
 func (i *Image) checkBuildCompatible() error {
 	for _, name := range i.FeaturesInUse() {
-		if level, levels := i.Feature(name), Features[name]; level < levels.Min || level > levels.Max {
+		if level := i.Feature(name); !Features[name].contains(level) {
 			return errUnsupportedLevel(name, level)
 		}
 	}
@@ -113,7 +116,8 @@ func (i *Image) checkBuildCompatible() error {
 // all node registrations support. The other nodes will apply such an update.
 func (i *Image) checkUnknownFeatures(c *UpdateFeatures) error {
 	for _, u := range c.Updates {
-		if _, known := Features[u.Name]; !known && u.Level != 0 && i.allNodesSupport(u.Name, u.Level) {
+		_, known := Features[u.Name]
+		if !known && u.Level != 0 && i.allNodesSupport(u.Name, u.Level) {
 			return errUnsupportedLevel(u.Name, u.Level)
 		}
 	}
@@ -124,7 +128,7 @@ func (i *Image) checkUnknownFeatures(c *UpdateFeatures) error {
 // level.
 func (i *Image) allNodesSupport(feature string, level int16) bool {
 	for _, n := range i.Nodes {
-		if levels := n.supportedLevels(feature); level < levels.Min || level > levels.Max {
+		if !n.supportedLevels(feature).contains(level) {
 			return false
 		}
 	}
@@ -177,7 +181,8 @@ func (f *UpdateFeatures) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	if !maps.Equal(levels, i.Levels) {
-		i.Levels, i.LevelsAt = levels, i.Index
+		i.Levels = levels
+		i.LevelsAt = i.Index
 	}
 	return nil
 }
@@ -210,7 +215,7 @@ func (i *Image) validateFeatureUpdate(u FeatureUpdate) *protocol.Error {
 
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		n := i.Nodes[id]
-		if levels := n.supportedLevels(u.Name); u.Level < levels.Min || u.Level > levels.Max {
+		if levels := n.supportedLevels(u.Name); !levels.contains(u.Level) {
 			return protocol.Errorf(kerr.FeatureUpdateFailed,
 				"node %d (version %s) supports %s from %d to %d, not %d: upgrade every node first",
 				id, n.Version, u.Name, levels.Min, levels.Max, u.Level)

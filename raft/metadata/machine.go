@@ -158,7 +158,8 @@ func (m *Machine) Restore(b []byte) error {
 
 func (s *snapshot) toImage(l LocalConfig) *Image {
 	i := emptyImage(l)
-	i.Index, i.ClusterID = s.Index, s.ClusterID
+	i.Index = s.Index
+	i.ClusterID = s.ClusterID
 	i.NextRaftGroup = storage.RaftGroupID(s.NextRaftGroup)
 	i.NextReplica = storage.ReplicaID(s.NextReplica)
 	i.NextProducerID = s.NextProducerID
@@ -167,19 +168,23 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 	i.LevelsAt = s.LevelsAt
 	i.Recoveries = s.Recoveries
 	i.Unknown = s.Unknown
-	i.ACLs, i.Quotas = i.ACLs.withChanges(s.ACLs, nil), newQuotas(s.Quotas)
+	i.ACLs = i.ACLs.withChanges(s.ACLs, nil)
+	i.Quotas = newQuotas(s.Quotas)
+
 	for _, c := range s.Credentials {
 		if i.Credentials == nil {
 			i.Credentials = make(map[CredentialKey]Credential, len(s.Credentials))
 		}
-		i.Credentials[CredentialKey{c.User, c.Mechanism}] = c
+		i.Credentials[CredentialKey{User: c.User, Mechanism: c.Mechanism}] = c
 	}
 
 	i.GroupConfigs = s.GroupConfigs
 	i.ClientMetrics = s.ClientMetrics
 	i.UserSecret = s.UserSecret
-	i.GroupOwners, i.Tokens = s.GroupOwners, indexTokens(s.Tokens)
-	i.Mirrors, i.Bucket = s.Mirrors, s.Bucket
+	i.GroupOwners = s.GroupOwners
+	i.Tokens = indexTokens(s.Tokens)
+	i.Mirrors = s.Mirrors
+	i.Bucket = s.Bucket
 
 	if s.RetiredIncarnations != nil {
 		i.RetiredIncarnations = s.RetiredIncarnations
@@ -195,9 +200,9 @@ func (s *snapshot) toImage(l LocalConfig) *Image {
 		i.Nodes[n.ID] = n
 	}
 	for _, t := range s.Topics {
-		i.Topics[t.Name], i.ByID[t.ID] = t, t
+		i.putTopic(t)
 		for _, p := range t.Partitions {
-			i.RaftGroups[p.RaftGroup] = RaftGroupRef{t.Name, p.Index}
+			i.RaftGroups[p.RaftGroup] = RaftGroupRef{Topic: t.Name, Partition: p.Index}
 		}
 	}
 

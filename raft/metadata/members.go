@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,8 +48,9 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	p := a.assign(i, before)
-	if p.Version != before.Version || p.TargetVoters != before.TargetVoters || p.Pinned != before.Pinned ||
-		p.Move != before.Move {
+	changed := p.Version != before.Version || p.TargetVoters != before.TargetVoters ||
+		p.Pinned != before.Pinned || p.Move != before.Move
+	if changed {
 		i.setPartition(p)
 	}
 	return nil
@@ -59,7 +59,8 @@ func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 // assign returns a copy of the partition with the validated targets. It allocates replica IDs from i.
 func (a *AlterReplicas) assign(i *Image, before *Partition) *Partition {
 	p := *before
-	p.Replicas, p.Leaving = nil, nil
+	p.Replicas = nil
+	p.Leaving = nil
 	p.Move = a.nextMove(before)
 
 	retained := make(map[storage.ReplicaID]bool)
@@ -95,10 +96,10 @@ func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	before := i.Topics
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	i.cloneTopicMaps()
 	for name, t := range before {
-		if r.Topic != "" && r.Topic != name ||
-			!slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Pinned }) {
+		selected := r.Topic == "" || r.Topic == name
+		if !selected || !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Pinned }) {
 			continue
 		}
 
@@ -109,7 +110,7 @@ func (r *UnpinReplicas) apply(i *Image, _ *Result) *protocol.Error {
 			unpinned.Pinned = false
 			updated.Partitions[n] = &unpinned
 		}
-		i.Topics[name], i.ByID[t.ID] = &updated, &updated
+		i.putTopic(&updated)
 	}
 	return nil
 }
@@ -158,7 +159,7 @@ func sortedNodes(targets []Target) (nodes []NodeID) {
 
 func targetsOf(p *Partition) (targets []Target) {
 	for _, r := range p.Replicas {
-		targets = append(targets, Target{r.Node, r.Role})
+		targets = append(targets, Target{Node: r.Node, Role: r.Role})
 	}
 	return targets
 }
@@ -166,8 +167,10 @@ func targetsOf(p *Partition) (targets []Target) {
 // findReusableReplica returns the current or leaving replica that can serve as target t. A lost
 // replica is retained until its node rejoins with a new disk.
 func (p *Partition) findReusableReplica(i *Image, t Target) (Replica, bool) {
+	node := i.Nodes[t.Node]
+	cannotRebuild := node != nil && !node.AcceptsReplicas()
 	for _, r := range p.Replicas {
-		if n := i.Nodes[t.Node]; r.Node == t.Node && (!i.IsReplicaLost(r) || n != nil && !n.AcceptsReplicas()) {
+		if r.Node == t.Node && (!i.IsReplicaLost(r) || cannotRebuild) {
 			r.Pending = r.Pending || r.Role != t.Role
 			r.Role = t.Role
 			return r, true
@@ -194,27 +197,34 @@ func replicaIDs(replicas []Replica) []storage.ReplicaID {
 }
 
 func (m *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {
-	for _, s := range m.RaftGroups {
-		if p := i.RaftGroup(s.RaftGroup); p != nil && s.Version == p.Version && s.Index > p.ReportedIndex {
-			i.setPartition(i.applyMembershipReport(p, s))
+	for _, report := range m.RaftGroups {
+		p := i.RaftGroup(report.RaftGroup)
+		isCurrent := p != nil && report.Version == p.Version && report.Index > p.ReportedIndex
+		if isCurrent {
+			i.setPartition(i.applyMembershipReport(p, report))
 		}
 	}
 	return nil
 }
 
 // applyMembershipReport returns a copy of the partition updated with its observed membership.
-func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Partition {
+func (i *Image) applyMembershipReport(before *Partition, report MembershipReport) *Partition {
 	p := *before
-	p.ReportedIndex = s.Index
-	p.Replicas, p.Leaving = slices.Clone(before.Replicas), nil
+	p.ReportedIndex = report.Index
+	p.Replicas = slices.Clone(before.Replicas)
+	p.Leaving = nil
 
 	for at := range p.Replicas {
 		r := &p.Replicas[at]
-		voter, learner := slices.Contains(s.Voters, r.ID), slices.Contains(s.Learners, r.ID)
+		voter := slices.Contains(report.Voters, r.ID)
+		learner := slices.Contains(report.Learners, r.ID)
+		wasRemoved := !voter && !learner && r.HasJoined()
+
 		switch {
-		case r.Role == Voter && voter || r.Role == Reader && learner:
-			r.Pending, r.Reinstated = false, false
-		case !voter && !learner && (!r.Pending || r.Reinstated) && i.Nodes[r.Node] != nil:
+		case r.hasAssignedRole(voter, learner):
+			r.Pending = false
+			r.Reinstated = false
+		case wasRemoved && i.Nodes[r.Node] != nil:
 			*r = i.allocateReplica(i.Nodes[r.Node], r.Role) // the ID of a removed replica is never reused
 			p.Version = i.Index
 		default:
@@ -223,17 +233,18 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 	}
 
 	for _, r := range before.Leaving {
-		voter := slices.Contains(s.Voters, r.ID)
+		voter := slices.Contains(report.Voters, r.ID)
 		if voter { // Raft can promote a replica after its move was canceled.
 			r.Role = Voter
-			r.Pending, r.Reinstated = false, false
+			r.Pending = false
+			r.Reinstated = false
 		}
-		if voter || slices.Contains(s.Learners, r.ID) {
+		if voter || slices.Contains(report.Learners, r.ID) {
 			p.Leaving = append(p.Leaving, r)
 		}
 	}
 
-	if p.isMoveFinished(s.Voters) {
+	if p.isMoveFinished(report.Voters) {
 		p.Move = nil
 	}
 	return &p
@@ -242,9 +253,10 @@ func (i *Image) applyMembershipReport(before *Partition, s MembershipReport) *Pa
 // CheckReplaceable returns an error unless a voter other than r has the log. ReplaceReplica
 // enforces this on apply.
 func (i *Image) CheckReplaceable(p *Partition, r storage.ReplicaID) *protocol.Error {
-	if slices.ContainsFunc(p.Members(), func(o Replica) bool {
+	hasOtherCopy := slices.ContainsFunc(p.Members(), func(o Replica) bool {
 		return o.ID != r && o.Role == Voter && !o.Pending && !i.IsReplicaLost(o)
-	}) {
+	})
+	if hasOtherCopy {
 		return nil
 	}
 	return protocol.Errorf(kerr.KafkaStorageError, "cannot replace replica %d: it has the only copy of the log", r)

@@ -9,9 +9,13 @@ import (
 // NeedsMembershipReport reports whether a report of these members would change the partition.
 func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) bool {
 	for _, r := range p.Replicas {
-		voter, learner := slices.Contains(voters, r.ID), slices.Contains(learners, r.ID)
-		hasRole := r.Role == Voter && voter || r.Role == Reader && learner
-		if hasRole == r.Pending || r.Reinstated && !voter && !learner {
+		voter := slices.Contains(voters, r.ID)
+		learner := slices.Contains(learners, r.ID)
+
+		// A replica should be pending exactly if it lacks its role.
+		pendingIsStale := r.hasAssignedRole(voter, learner) == r.Pending
+		reinstatedTooLate := r.Reinstated && !voter && !learner
+		if pendingIsStale || reinstatedTooLate {
 			return true
 		}
 	}
@@ -22,4 +26,9 @@ func (p *Partition) NeedsMembershipReport(voters, learners []storage.ReplicaID) 
 		}
 		return !slices.Contains(learners, r.ID)
 	})
+}
+
+// hasAssignedRole reports whether r's observed Raft membership matches r.Role.
+func (r Replica) hasAssignedRole(voter, learner bool) bool {
+	return (r.Role == Voter && voter) || (r.Role == Reader && learner)
 }

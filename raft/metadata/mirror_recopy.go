@@ -21,7 +21,8 @@ type RecopyPartition struct {
 func (c *RecopyPartition) apply(i *Image, m Mirror) *protocol.Error {
 	ref, ok := i.RaftGroups[c.RaftGroup]
 	t := i.Topics[ref.Topic]
-	if !ok || t == nil || !t.Mirror.Active() || t.Mirror.Name != m.Name || m.IsCutOver(t.Name) {
+	isMirrored := ok && t != nil && t.Mirror.Active() && t.Mirror.Name == m.Name
+	if !isMirrored || m.IsCutOver(t.Name) {
 		return protocol.Errorf(kerr.InvalidRequest, "the partition is not being copied by mirror %q", m.Name)
 	}
 

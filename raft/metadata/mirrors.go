@@ -167,7 +167,8 @@ type Cutover struct {
 // attachment would otherwise treat the records of the current primary as divergent.
 func (a *AttachTopic) CheckCutover(t *Topic) *protocol.Error {
 	last := t.Cutover
-	if last != nil && !t.Mirror.Active() && last.TopicID == a.SourceID && last.MirrorID >= a.Cutover {
+	promotedSince := last != nil && !t.Mirror.Active() && last.TopicID == a.SourceID && last.MirrorID >= a.Cutover
+	if promotedSince {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"the cutover report is outdated, because topic %q was promoted on this cluster afterwards: "+
 				"check which cluster is the primary, and use the report of the latest promotion", t.Name)
@@ -196,7 +197,11 @@ func (i *Image) FindMirror(name string) (*Mirror, *protocol.Error) {
 
 // IsMirrorPaused reports whether t is a read-only topic of a paused mirror.
 func (i *Image) IsMirrorPaused(t *Topic) bool {
-	return t.Mirror.Active() && i.Mirrors[t.Mirror.Name] != nil && i.Mirrors[t.Mirror.Name].State == MirrorPaused
+	if !t.Mirror.Active() {
+		return false
+	}
+	m := i.Mirrors[t.Mirror.Name]
+	return m != nil && m.State == MirrorPaused
 }
 
 // checkMirrorCanGrow rejects new mirror partitions unless the topic is being copied, so that a
@@ -265,7 +270,8 @@ func (a *AlterMirror) create(i *Image) *protocol.Error {
 	}
 
 	m := *a.Create
-	m.Name, m.ID = a.Name, i.Index
+	m.Name = a.Name
+	m.ID = i.Index
 	return i.setMirrorChecked(m)
 }
 
@@ -300,6 +306,7 @@ func (a *AlterMirror) attach(i *Image) *protocol.Error {
 }
 
 func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
+	reachableBeforeCutover := to == MirrorRunning || to == MirrorPaused || to == MirrorPromoting
 	switch {
 	case m.State == to, m.State == MirrorPromoted && to == MirrorPromoting:
 		return nil // retry
@@ -309,7 +316,7 @@ func (i *Image) setMirrorState(m Mirror, to MirrorState) *protocol.Error {
 			link.Promoted = true
 			return &link
 		})
-	case m.State.CutOver() || to != MirrorRunning && to != MirrorPaused && to != MirrorPromoting:
+	case m.State.CutOver() || !reachableBeforeCutover:
 		return protocol.Errorf(kerr.InvalidRequest, "mirror %q cannot change from %s to %s", m.Name, m.State, to)
 	}
 
@@ -339,13 +346,19 @@ func (i *Image) promoteTopics(m Mirror, ids []TopicID) *protocol.Error {
 
 // releaseTopics ignores the topics that m is not promoting, which may have been deleted.
 func (i *Image) releaseTopics(m *Mirror, ids []TopicID) {
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	i.cloneTopicMaps()
 	for _, id := range ids {
-		if t := i.ByID[id]; t != nil && t.Mirror.Active() && t.Mirror.Name == m.Name && m.IsCutOver(t.Name) {
-			released, link := *t, *t.Mirror
-			released.Mirror, link.Promoted = &link, true
-			i.Topics[t.Name], i.ByID[id] = &released, &released
+		t := i.ByID[id]
+		isMirrored := t != nil && t.Mirror.Active() && t.Mirror.Name == m.Name
+		if !isMirrored || !m.IsCutOver(t.Name) {
+			continue
 		}
+
+		link := *t.Mirror
+		link.Promoted = true
+		released := *t
+		released.Mirror = &link
+		i.putTopic(&released)
 	}
 }
 
@@ -366,19 +379,21 @@ func (i *Image) deleteMirror(name string) *protocol.Error {
 }
 
 func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicMirror) {
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	i.cloneTopicMaps()
 	for _, t := range i.MirrorTopics(name) {
 		updated := *t
 		updated.Mirror = update(*t.Mirror)
 		updated.WasMirrored = t.WasMirrored || updated.Mirror == nil
-		i.Topics[t.Name], i.ByID[t.ID] = &updated, &updated
+		i.putTopic(&updated)
 	}
 }
 
 func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
-	s, o := m.Source, m.Options
-	if len(m.SourceClusterID+s.String()+s.CA+s.Certificate+s.Key+s.Mechanism+s.User+s.Password+
-		o.Topics+o.ExcludeTopics+o.Groups+o.ExcludeGroups+fmt.Sprint(o.TopicConfigs)) > maxMirrorBytes {
+	s := m.Source
+	sourceBytes := len(s.String() + s.CA + s.Certificate + s.Key + s.Mechanism + s.User + s.Password)
+	o := m.Options
+	optionBytes := len(o.Topics + o.ExcludeTopics + o.Groups + o.ExcludeGroups + fmt.Sprint(o.TopicConfigs))
+	if len(m.SourceClusterID)+sourceBytes+optionBytes > maxMirrorBytes {
 		return protocol.Errorf(kerr.PolicyViolation, "the settings of a mirror must not exceed %d bytes",
 			maxMirrorBytes)
 	}
@@ -390,5 +405,6 @@ func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
 func (i *Image) setMirror(m Mirror) {
 	mirrors := make(map[string]*Mirror, len(i.Mirrors)+1)
 	maps.Copy(mirrors, i.Mirrors)
-	mirrors[m.Name], i.Mirrors = &m, mirrors
+	mirrors[m.Name] = &m
+	i.Mirrors = mirrors
 }

@@ -88,16 +88,24 @@ func (a *AlterReplicas) nextMove(p *Partition) *Move {
 		return nil
 	case !p.isLeavingOrigin() && !sameNodes(current, target):
 		return &Move{
-			Origin: current, OriginReaders: p.ReadOnlyNodes(nil), OriginTargetVoters: p.TargetVoters,
-			Target: target, Requester: requester,
+			Origin:             current,
+			OriginReaders:      p.ReadOnlyNodes(nil),
+			OriginTargetVoters: p.TargetVoters,
+			Target:             target,
+			Requester:          requester,
 		}
-	case p.Move == nil, p.HasOperatorMove() && requester == BySupervisor,
-		p.Move.Requester == requester && slices.Equal(p.Move.Target, target):
+	case p.Move == nil:
+		return nil
+	case p.HasOperatorMove() && requester == BySupervisor:
+		// The supervisor replaced a node in an operator's move. Target remains the operator's choice.
+		return p.Move
+	case p.Move.Requester == requester && slices.Equal(p.Move.Target, target):
 		return p.Move
 	}
 
 	retargeted := *p.Move
-	retargeted.Target, retargeted.Requester = target, requester
+	retargeted.Target = target
+	retargeted.Requester = requester
 	return &retargeted
 }
 
@@ -110,13 +118,17 @@ func (p *Partition) isMoveFinished(voters []storage.ReplicaID) bool {
 			nodes = append(nodes, r.Node)
 		}
 	}
-	return sameNodes(nodes, p.VoterNodes()) && !slices.ContainsFunc(p.Leaving, func(r Replica) bool { return !r.Lost })
+
+	intactReplicaLeaving := slices.ContainsFunc(p.Leaving, func(r Replica) bool { return !r.Lost })
+	return sameNodes(nodes, p.VoterNodes()) && !intactReplicaLeaving
 }
 
 // CheckCancelable returns NO_REASSIGNMENT_IN_PROGRESS unless p has a move that CancelMove accepts. A canceled move
 // qualifies while it is still listed, which happens if data must be copied back to the origin.
 func (p *Partition) CheckCancelable() *protocol.Error {
-	if r := p.Reassignment(); p.isLeavingOrigin() || p.Move != nil && len(r.Adding)+len(r.Removing) > 0 {
+	r := p.Reassignment()
+	isListed := p.Move != nil && len(r.Adding)+len(r.Removing) > 0
+	if p.isLeavingOrigin() || isListed {
 		return nil
 	}
 	return protocol.Errorf(kerr.NoReassignmentInProgress, "%s-%d is not being reassigned", p.Topic, p.Index)
@@ -135,7 +147,7 @@ func (c *CancelMove) apply(i *Image, _ *Result) *protocol.Error {
 	revert := AlterReplicas{Targets: before.TargetsForVoters(move.Origin), Pin: true}
 	for _, n := range before.VoterNodes() {
 		if slices.Contains(move.OriginReaders, n) {
-			revert.Targets = append(revert.Targets, Target{n, Reader})
+			revert.Targets = append(revert.Targets, Target{Node: n, Role: Reader})
 		}
 	}
 

@@ -43,8 +43,8 @@ func (i *Image) NumPlacementNodes() (n int) {
 // checkReplicaNode returns an error if a replica of p cannot be created on n. A cordoned node can
 // rebuild the replicas that it already hosts, or hosted before the current move.
 func (i *Image) checkReplicaNode(p *Partition, n NodeID) *protocol.Error {
-	if slices.ContainsFunc(p.Members(), func(r Replica) bool { return r.Node == n }) ||
-		slices.Contains(p.OriginalVoters(), n) {
+	isHost := slices.ContainsFunc(p.Members(), func(r Replica) bool { return r.Node == n })
+	if isHost || slices.Contains(p.OriginalVoters(), n) {
 		return i.CheckNodeEligible(n)
 	}
 	return i.CheckPlacementNode(n)
@@ -75,15 +75,16 @@ const (
 // throttled transfers of node n, or 0 if they are unlimited. The metadata Raft group is never
 // throttled.
 func (i *Image) ThrottleRate(side ThrottleSide, p *Partition, n NodeID) int64 {
-	t, rate := i.Topics[p.Topic], i.nodeSetting(n, string(side)+"rate").Int()
+	t := i.Topics[p.Topic]
+	rate := i.nodeSetting(n, string(side)+"rate").Int()
 	if t == nil || rate == math.MaxInt64 {
 		return 0
 	}
 
 	list := t.Configs[string(side)+"replicas"] // in canonical form
-	if list == "*" || i.nodeSetting(n, configdef.ThrottleAllReplicas).Bool() ||
-		strings.Contains(","+list+",", fmt.Sprintf(",%d:%d,", p.Index, n)) {
-		return max(rate, 1)
+	allThrottled := list == "*" || i.nodeSetting(n, configdef.ThrottleAllReplicas).Bool()
+	if allThrottled || strings.Contains(","+list+",", fmt.Sprintf(",%d:%d,", p.Index, n)) {
+		return max(rate, 1) // 0 would mean unlimited
 	}
 	return 0
 }
@@ -91,11 +92,16 @@ func (i *Image) ThrottleRate(side ThrottleSide, p *Partition, n NodeID) int64 {
 // IsThrottled reports whether a throttle can delay the new replicas of p under any of its leaders.
 // planned lists the nodes of replicas that have not been added yet.
 func (i *Image) IsThrottled(p *Partition, planned ...NodeID) bool {
-	receives := func(n NodeID) bool { return i.ThrottleRate(FollowerThrottle, p, n) > 0 }
 	if !p.IsReconfiguring() && len(planned) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(planned, receives) || slices.ContainsFunc(p.Members(), func(r Replica) bool {
-		return i.ThrottleRate(LeaderThrottle, p, r.Node) > 0 || r.Pending && receives(r.Node)
+
+	limitsReceiving := func(n NodeID) bool { return i.ThrottleRate(FollowerThrottle, p, n) > 0 }
+	if slices.ContainsFunc(planned, limitsReceiving) {
+		return true
+	}
+	return slices.ContainsFunc(p.Members(), func(r Replica) bool {
+		limitsSending := i.ThrottleRate(LeaderThrottle, p, r.Node) > 0
+		return limitsSending || (r.Pending && limitsReceiving(r.Node))
 	})
 }

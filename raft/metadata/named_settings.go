@@ -45,7 +45,9 @@ func (p ConfigPrecondition) Record(configs map[string]string, name string) {
 // check returns ErrConfigConflict if configs no longer match the recorded values.
 func (p ConfigPrecondition) check(configs map[string]string) *protocol.Error {
 	for name, expected := range p {
-		if actual, set := configs[name]; set != (expected != nil) || set && actual != *expected {
+		actual, set := configs[name]
+		wasSet := expected != nil
+		if set != wasSet || (set && actual != *expected) {
 			return protocol.Errorf(ErrConfigConflict, "the settings were changed concurrently")
 		}
 	}

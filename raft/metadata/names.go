@@ -34,7 +34,9 @@ func ValidateTopicName(name string) *protocol.Error {
 }
 
 func isLegalTopicChar(c byte) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
+	isLetter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+	isDigit := c >= '0' && c <= '9'
+	return isLetter || isDigit || c == '.' || c == '_' || c == '-'
 }
 
 // checkEncodedSize returns an error if the JSON encoding of names exceeds maxBytes. Escaping can

@@ -16,7 +16,8 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 
 	i.ClusterID = c.ClusterID
 	if len(c.Levels) > 0 {
-		i.Levels, i.LevelsAt = maps.Clone(c.Levels), i.Index
+		i.Levels = maps.Clone(c.Levels)
+		i.LevelsAt = i.Index
 	}
 
 	i.Meta = &Partition{RaftGroup: MetaRaftGroup, Version: i.Index}
@@ -36,7 +37,10 @@ const RetiredDirectoryRemedy = "join again with an empty directory, but keep thi
 	"because it may have their only copy"
 
 func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
-	node, existing := n.Node, i.Nodes[n.Node.ID]
+	node := n.Node
+	existing := i.Nodes[node.ID]
+	hasOtherDisk := existing != nil && existing.Incarnation != node.Incarnation
+
 	switch {
 	case i.IsRetired(node.ID, node.Incarnation):
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
@@ -44,13 +48,12 @@ func (n *RegisterNode) apply(i *Image, _ *Result) *protocol.Error {
 				"under its old identity: %s", node.ID, RetiredDirectoryRemedy)
 	case existing != nil && existing.State == Replacing:
 		node.State = Active
-	case existing != nil && existing.Incarnation != node.Incarnation && existing.State == Draining &&
-		i.IsRetired(existing.ID, existing.Incarnation):
+	case hasOtherDisk && existing.State == Draining && i.IsRetired(existing.ID, existing.Incarnation):
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
 			"node %d is being decommissioned and its disk was declared lost: start this node with "+
 				"a different ID or, to replace the lost node, cancel the decommission first (troupe "+
 				"cluster decommission %d --cancel)", node.ID, node.ID)
-	case existing != nil && existing.Incarnation != node.Incarnation:
+	case hasOtherDisk:
 		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
 			"node id %d is taken by a node with another data directory: start this node with its "+
 				"original data or a different ID or, if the disk is lost, declare the loss first "+
@@ -84,7 +87,9 @@ func (i *Image) assignMetaReplica(n *Node) {
 	}
 
 	meta := *i.Meta
-	meta.Version, meta.Replicas = i.Index, slices.Clone(meta.Replicas)
+	meta.Version = i.Index
+	meta.Replicas = slices.Clone(meta.Replicas)
+
 	at := slices.IndexFunc(meta.Replicas, func(r Replica) bool { return r.Node == n.ID })
 	switch {
 	case at < 0:
@@ -188,7 +193,10 @@ func (i *Image) CheckCapacityWithout(n NodeID) *protocol.Error {
 // of p.
 func (i *Image) countHostsWithout(p *Partition, n NodeID) (hosts int) {
 	for id, node := range i.Nodes {
-		if id != n && node.AcceptsReplicas() && (!i.IsCordoned(id) || slices.Contains(p.Nodes(), id)) {
+		if id == n || !node.AcceptsReplicas() {
+			continue
+		}
+		if !i.IsCordoned(id) || slices.Contains(p.Nodes(), id) {
 			hosts++
 		}
 	}
@@ -270,7 +278,8 @@ func (i *Image) checkDrained(n NodeID) *protocol.Error {
 		return nil
 	}
 	for _, r := range i.Meta.Replicas {
-		if r.Node == n && (r.Role == Voter || r.Pending && !i.IsReplicaLost(r)) {
+		mayVote := r.Role == Voter || (r.Pending && !i.IsReplicaLost(r))
+		if r.Node == n && mayVote {
 			return protocol.Errorf(kerr.InvalidRequest, "node %d still votes in the metadata", n)
 		}
 	}
@@ -284,7 +293,8 @@ func (i *Image) removeMetaReplica(n NodeID) {
 	}
 
 	meta := *i.Meta
-	meta.Version, meta.Replicas = i.Index, nil
+	meta.Version = i.Index
+	meta.Replicas = nil
 	for _, r := range i.Meta.Replicas {
 		if r.Node == n {
 			meta.addLeaving(r, i.IsReplicaLost(r))

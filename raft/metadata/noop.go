@@ -40,8 +40,13 @@ func (c *AlterConfigs) isNoop(i *Image) bool {
 // if a lost replica must still be replaced or marked as lost.
 func (a *AlterReplicas) isNoop(i *Image) bool {
 	p := i.RaftGroup(a.RaftGroup)
-	if p == nil || len(a.Targets) != len(p.Replicas) || a.TargetVoters > 0 && a.TargetVoters != p.TargetVoters ||
-		a.Pin && !p.Pinned || a.nextMove(p) != p.Move {
+	if p == nil || len(a.Targets) != len(p.Replicas) {
+		return false
+	}
+
+	changesTargetVoters := a.TargetVoters > 0 && a.TargetVoters != p.TargetVoters
+	pins := a.Pin && !p.Pinned
+	if changesTargetVoters || pins || a.nextMove(p) != p.Move {
 		return false
 	}
 

@@ -39,7 +39,8 @@ func (c *Command) chargeCaller(before, after *Image) *protocol.Error {
 			after.ByID[*op.Topic].Owner = c.Caller.ID
 		}
 	case *AlterGroup:
-		if len(after.GroupConfigs) > len(before.GroupConfigs) && !before.admitsGroupConfig(c.Caller) {
+		addsGroup := len(after.GroupConfigs) > len(before.GroupConfigs)
+		if addsGroup && !before.admitsGroupConfig(c.Caller) {
 			return protocol.Errorf(kerr.PolicyViolation,
 				"the maximum of %d groups with config overrides is reached: use the broker "+
 					"group.consumer.* settings instead", maxGroupsWithConfigs)

@@ -14,7 +14,8 @@ func IsClusterQuorum(nodes []NodeID, clusterSize int, meta *Partition) bool {
 		return false
 	}
 
-	voters, present := meta.CurrentVoters(), 0
+	voters := meta.CurrentVoters()
+	present := 0
 	for _, r := range voters {
 		if !r.Lost && slices.Contains(nodes, r.Node) {
 			present++

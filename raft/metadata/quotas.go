@@ -92,7 +92,8 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	for _, e := range c.Entries {
-		if n := len(e.Entity.User) + len(e.Entity.ClientID) + len(e.Entity.IP); n > maxQuotaNamesBytes {
+		n := len(e.Entity.User) + len(e.Entity.ClientID) + len(e.Entity.IP)
+		if n > maxQuotaNamesBytes {
 			return protocol.Errorf(kerr.PolicyViolation,
 				"Quota entity names total %d bytes, exceeding the maximum of %d", n, maxQuotaNamesBytes)
 		}
@@ -114,7 +115,8 @@ func (c *AlterClientQuotas) apply(i *Image, _ *Result) *protocol.Error {
 
 func (q *Quotas) applyChange(c QuotaChange) {
 	changed := q.ByEntity[c.Entity]
-	changed.Entity, changed.Limits = c.Entity, maps.Clone(changed.Limits)
+	changed.Entity = c.Entity
+	changed.Limits = maps.Clone(changed.Limits)
 	if changed.Limits == nil {
 		changed.Limits = make(map[string]float64, len(c.Set))
 	}

@@ -21,14 +21,16 @@ func (p *Partition) Reassignment() Reassignment {
 		r.Replicas = append(r.Replicas, m.Node)
 
 		isDestination := p.Move != nil && !slices.Contains(p.Move.Origin, m.Node)
-		if isDestination || !m.hasJoined() && !p.isReplacingVoterOn(m.Node) {
+		isJoining := !m.HasJoined() && !p.isReplacingVoterOn(m.Node)
+		if isDestination || isJoining {
 			r.Adding = append(r.Adding, m.Node)
 		}
 	}
 
 	for _, m := range p.Leaving {
 		// A leaving replica that never joined belongs to a canceled reassignment.
-		if m.Role == Voter && !m.Lost && m.hasJoined() && !slices.Contains(r.Replicas, m.Node) {
+		isLiveVoter := m.Role == Voter && !m.Lost && m.HasJoined()
+		if isLiveVoter && !slices.Contains(r.Replicas, m.Node) {
 			r.Replicas = append(r.Replicas, m.Node)
 			r.Removing = append(r.Removing, m.Node)
 		}
@@ -40,12 +42,9 @@ func (p *Partition) Reassignment() Reassignment {
 // then repairs lost data and is not a reassignment.
 func (p *Partition) isReplacingVoterOn(n NodeID) bool {
 	return slices.ContainsFunc(p.Leaving, func(r Replica) bool {
-		return r.Node == n && r.Role == Voter && r.hasJoined()
+		return r.Node == n && r.Role == Voter && r.HasJoined()
 	})
 }
-
-// hasJoined reports whether the replica was observed as a member in its role.
-func (r *Replica) hasJoined() bool { return !r.Pending || r.Reinstated }
 
 // ReplicationFactor returns the number of target voters, including pending voters.
 func (p *Partition) ReplicationFactor() (n int) {
@@ -75,7 +74,7 @@ func (p *Partition) TargetsForVoters(nodes []NodeID) []Target {
 	}
 	for _, r := range p.Replicas {
 		if r.Role == Reader && !slices.Contains(nodes, r.Node) {
-			targets = append(targets, Target{r.Node, Reader})
+			targets = append(targets, Target{Node: r.Node, Role: Reader})
 		}
 	}
 	return targets

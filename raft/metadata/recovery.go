@@ -60,7 +60,8 @@ func (rr *RecordRecovery) apply(i *Image, r *Result) *protocol.Error {
 func (i *Image) resetReportedIndex(s storage.RaftGroupID) {
 	if before := i.RaftGroup(s); before != nil {
 		p := *before
-		p.ReportedIndex, p.Version = 0, i.Index
+		p.ReportedIndex = 0
+		p.Version = i.Index
 		i.setPartition(&p)
 	}
 }

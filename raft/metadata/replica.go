@@ -144,7 +144,7 @@ func (i *Image) ReplicasOnNode(n NodeID, incarnation uint64) map[storage.RaftGro
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
 			if r, ok := p.replicaOnNode(n, incarnation); ok {
-				placed[p.RaftGroup] = PlacedReplica{p, r}
+				placed[p.RaftGroup] = PlacedReplica{Partition: p, Replica: r}
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func (i *Image) MetaReplicaOnNode(n NodeID, incarnation uint64) (PlacedReplica, 
 		return PlacedReplica{}, false
 	}
 	r, ok := i.Meta.replicaOnNode(n, incarnation)
-	return PlacedReplica{i.Meta, r}, ok
+	return PlacedReplica{Partition: i.Meta, Replica: r}, ok
 }
 
 // replicaOnNode returns the replica assigned to a node incarnation, ignoring lost replicas.

@@ -1,8 +1,6 @@
 package metadata
 
 import (
-	"maps"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/protocol"
@@ -14,16 +12,17 @@ type FinishRestore struct {
 }
 
 func (r *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	i.cloneTopicMaps()
 	for _, id := range r.Topics {
 		if i.ByID[id] == nil {
 			return protocol.Errorf(kerr.UnknownTopicID, "a topic was deleted during its restore")
 		}
 
 		t := *i.ByID[id]
-		t.Restoring, t.settings = false, nil
+		t.Restoring = false
+		t.settings = nil
 		i.resolveTopicSettings(&t)
-		i.Topics[t.Name], i.ByID[id] = &t, &t
+		i.putTopic(&t)
 	}
 	return nil
 }

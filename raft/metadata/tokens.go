@@ -43,9 +43,8 @@ func (t *Token) Involves(principal string) bool {
 
 // InvolvesAny is like Involves for a set of principals. Its cost is independent of the set size.
 func (t *Token) InvolvesAny(principals map[string]bool) bool {
-	return principals[t.Requester] || principals[t.Owner] || slices.ContainsFunc(t.Renewers, func(name string) bool {
-		return principals[name]
-	})
+	isListed := func(name string) bool { return principals[name] }
+	return isListed(t.Requester) || isListed(t.Owner) || slices.ContainsFunc(t.Renewers, isListed)
 }
 
 // CanBeRenewedBy reports whether the principal may renew or expire the token.

@@ -97,7 +97,8 @@ func (t *Topic) checkNotCompactOnly() *protocol.Error {
 // read-only mirror or an unfinished restore can be deleted, because it is only a copy.
 func (i *Image) checkSchemasDeletable(t *Topic) *protocol.Error {
 	const setting = "troupe.registry.deletable"
-	if !i.RegistryOwns(t.Name) || t.Mirror.Active() || t.Restoring || i.local.TopicSetting(i, t, setting).Bool() {
+	isCopy := t.Mirror.Active() || t.Restoring
+	if !i.RegistryOwns(t.Name) || isCopy || i.local.TopicSetting(i, t, setting).Bool() {
 		return nil
 	}
 	return protocol.Errorf(kerr.PolicyViolation, "deleting topic %s would delete all schemas and let the registry "+

@@ -43,7 +43,11 @@ type SchemaRule struct {
 
 func schemaPolicyOf(value func(name string) configdef.Value) SchemaPolicy {
 	rule := func(level, subjects string) SchemaRule {
-		return SchemaRule{value(level).Text() != "none", value(level).Text() == "full", value(subjects).Text()}
+		return SchemaRule{
+			RequireID: value(level).Text() != "none",
+			Decode:    value(level).Text() == "full",
+			Subjects:  value(subjects).Text(),
+		}
 	}
 	return SchemaPolicy{
 		Key:        rule("troupe.key.schema.validation", "troupe.key.schema.subjects"),
@@ -186,7 +190,8 @@ var legacyTimeSettings = map[string][]struct {
 func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef.Value {
 	for _, o := range legacyTimeSettings[c.Broker] {
 		if v, set := l.ExplicitSetting(i, o.name); set {
-			return c.IntValue(max(v.Int()*o.unit.Milliseconds(), -1))
+			millis := v.Int() * o.unit.Milliseconds()
+			return c.IntValue(max(millis, -1)) // -1 means unlimited in every unit
 		}
 	}
 	return l.Setting(i, c.Broker)
@@ -197,7 +202,8 @@ func (l LocalConfig) legacyTimeSetting(i *Image, c *configdef.Setting) configdef
 const maxInternalSegmentBytes = 64 << 10
 
 func (l LocalConfig) topicSettings(i *Image, t *Topic) *TopicSettings {
-	s := newTopicSettings(func(name string) configdef.Value { return l.TopicSetting(i, t, name) }, l.maxBatchBytes())
+	value := func(name string) configdef.Value { return l.TopicSetting(i, t, name) }
+	s := newTopicSettings(value, l.maxBatchBytes())
 
 	if t.Internal {
 		s.Policy.SegmentBytes = min(s.Policy.SegmentBytes, maxInternalSegmentBytes)
@@ -219,26 +225,31 @@ func (l LocalConfig) brokerSettings(i *Image) *BrokerSettings {
 
 // resolveTopicSettings computes t.settings if unset. Topics without overrides share one value.
 func (i *Image) resolveTopicSettings(t *Topic) {
-	switch {
-	case t.settings != nil:
-	case len(t.Configs) == 0 && i.defaults != nil && !t.Restoring && !t.Internal:
-		t.settings = i.defaults
-	default:
-		t.settings = i.local.topicSettings(i, t)
+	if t.settings != nil {
+		return
 	}
+
+	usesDefaults := len(t.Configs) == 0 && !t.Restoring && !t.Internal
+	if usesDefaults && i.defaults != nil {
+		t.settings = i.defaults
+		return
+	}
+	t.settings = i.local.topicSettings(i, t)
 }
 
 // resolveAllSettings recomputes all effective settings after a broker config change. Unaffected
 // topics retain their pointer identity.
 func (i *Image) resolveAllSettings() {
-	i.broker, i.defaults = i.local.brokerSettings(i), i.local.topicSettings(i, &Topic{})
-	i.Topics, i.ByID = maps.Clone(i.Topics), maps.Clone(i.ByID)
+	i.broker = i.local.brokerSettings(i)
+	i.defaults = i.local.topicSettings(i, &Topic{})
+
+	i.cloneTopicMaps()
 	for _, t := range i.Topics {
 		updated := *t
 		updated.settings = nil
 		i.resolveTopicSettings(&updated)
 		if t.settings == nil || *updated.settings != *t.settings {
-			i.Topics[t.Name], i.ByID[t.ID] = &updated, &updated
+			i.putTopic(&updated)
 		}
 	}
 }

@@ -117,7 +117,8 @@ func namesCollide(a, b string) bool {
 		return false
 	}
 	for at := range len(a) {
-		if a[at] != b[at] && !(isCollisionChar(a[at]) && isCollisionChar(b[at])) {
+		bothCollide := isCollisionChar(a[at]) && isCollisionChar(b[at])
+		if a[at] != b[at] && !bothCollide {
 			return false
 		}
 	}
