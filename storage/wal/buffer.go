@@ -90,10 +90,12 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 	if w.node != nil {
 		b.node = w.node
 	}
+
 	for i := range w.appends {
 		a := &w.appends[i]
 		b.cost = b.cost.Plus(b.addedCost(&w, i))
 		b.entryBytes += a.DataBytes()
+
 		c := b.changed[a.State.Replica]
 		switch {
 		case c == nil:
@@ -102,6 +104,7 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 		case !c.Merge(a):
 			panic("storage/wal: cannot merge two WAL-eligible appends")
 		}
+
 		c.status = effects[i].after
 		c.truncated = c.truncated || effects[i].truncates
 		for _, p := range w.stagedPacks(i) {
@@ -122,6 +125,7 @@ func (b *writeBuffer) transaction() badger.Transaction {
 			staged[r] = c.staged
 		}
 	}
+
 	return badger.Transaction{Version: b.number, Appends: all, Buffered: len(all), Node: b.node, Staged: staged}
 }
 
@@ -139,10 +143,12 @@ func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int
 	if r.lo >= r.hi {
 		return entries, nil
 	}
+
 	for part, pack := range badger.SplitStaged(c.Entries[r.lo-c.firstIndex():r.hi-c.firstIndex()], c.staged) {
 		if *budget < 0 {
 			break
 		}
+
 		lo, count := part[0].GetIndex(), len(part)
 		if pack != nil {
 			// Avoid reading a large entry only to discard it.
@@ -154,6 +160,7 @@ func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int
 				return nil, err
 			}
 		}
+
 		for _, e := range part {
 			*budget -= int64(len(e.Data))
 			if *budget < 0 && len(entries) > 0 {
@@ -164,6 +171,8 @@ func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int
 			}
 			entries = append(entries, e)
 		}
+
+		// After a short read of a pack, further parts would leave a gap in the result.
 		if len(part) < count {
 			*budget = -1
 		}

@@ -38,6 +38,7 @@ func (s *Store) awaitFlush(run ioMode) error {
 	if s.isFlushIdle() {
 		return s.flushError()
 	}
+
 	job := s.lastFlush
 	return run(func() error {
 		<-job.done
@@ -57,10 +58,12 @@ func (s *Store) bypassWAL(w writeBatch) error {
 		return fmt.Errorf("storage/wal: %w: write of %d keys and %d inline bytes exceeds the transaction limits",
 			storage.ErrInvalidAppend, cost.Keys, cost.Bytes)
 	}
+
 	if w.node != nil { // a concurrent WriteNode must be compared with this record
 		s.node = w.node
 		return s.writeThrough(w, blockWAL)
 	}
+
 	if eligible && !s.changesEpoch(w, effects) {
 		if bulk, rest := s.splitBulk(w); !rest.isLarge() && w.fitsWhenStaged() {
 			return s.stageAndLog(bulk, rest, effects)
@@ -99,6 +102,7 @@ func (s *Store) stageAndLog(bulk []storage.Append, rest writeBatch, effects []ap
 		rest.staged, err = s.disk.stage(bulk)
 		return err
 	})
+
 	if err == nil && s.active.stagedBytes >= maxStagedBytes/2 {
 		// If this record fills the buffer, all writes would wait for the previous flush.
 		err = s.awaitFlush(s.releaseWAL)
@@ -106,6 +110,7 @@ func (s *Store) stageAndLog(bulk []storage.Append, rest writeBatch, effects []ap
 	if err != nil {
 		return err
 	}
+
 	return s.appendToWAL(rest, effects)
 }
 
@@ -118,6 +123,7 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 	if err != nil {
 		return err
 	}
+
 	if len(w.appends) > 0 || w.node != nil || b.isEmpty() {
 		s.directSeq = s.lastSeq.Load() + 1
 	}
@@ -129,6 +135,7 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 		return job.err
 	})
 	s.directSeq = 0
+
 	switch {
 	case err != nil || number == 0:
 		return err
@@ -149,6 +156,7 @@ func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Tra
 	if !fits || b.conflictsWith(w) {
 		return []badger.Transaction{t, {Version: number, Appends: w.appends, Node: w.node}}
 	}
+
 	t.Version = max(t.Version, number)
 	t.Appends = append(t.Appends, w.appends...)
 	t.Node = cmp.Or(w.node, t.Node)

@@ -57,9 +57,11 @@ func (w *writeBatch) encode(b []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	b = append(b, bodyVersion)
 	b = binary.AppendUvarint(b, w.overtakes)
 	b = appendBytes(b, node)
+
 	b = binary.AppendUvarint(b, uint64(len(w.appends)))
 	for i := range w.appends {
 		var err error
@@ -93,6 +95,7 @@ func encodeAppend(b []byte, a *storage.Append, staged []badger.StagedPack) ([]by
 	for _, n := range stateFields(&a.State) {
 		b = binary.AppendUvarint(b, *n)
 	}
+
 	b = binary.AppendUvarint(b, uint64(len(staged)))
 	for _, p := range slices.Backward(staged) {
 		b = binary.AppendUvarint(b, p.To-p.From)
@@ -100,6 +103,7 @@ func encodeAppend(b []byte, a *storage.Append, staged []badger.StagedPack) ([]by
 			b = binary.AppendUvarint(b, uint64(*n))
 		}
 	}
+
 	entries := a.Entries
 	if len(staged) > 0 {
 		entries = nil
@@ -110,6 +114,7 @@ func encodeAppend(b []byte, a *storage.Append, staged []badger.StagedPack) ([]by
 		b = binary.AppendUvarint(b, e.GetTerm())
 		b = appendBytes(b, e.Data)
 	}
+
 	c := a.Checkpoint
 	if c == nil {
 		return binary.AppendUvarint(b, 0), nil
@@ -136,6 +141,7 @@ func (d *decoder) readUvarint() uint64 {
 		d.b, d.failed = nil, true
 		return 0
 	}
+
 	d.b = d.b[used:]
 	return n
 }
@@ -149,6 +155,7 @@ func (d *decoder) readBytes() []byte {
 	if n == 0 || d.failed {
 		return nil
 	}
+
 	data := d.b[:n:n]
 	d.b = d.b[n:]
 	return data
@@ -169,6 +176,7 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 	if len(body) == 0 || body[0] != bodyVersion {
 		return w, fmt.Errorf("%w: unsupported version", errInvalidRecord)
 	}
+
 	r := &decoder{b: body[1:]}
 	w.overtakes = r.readUvarint()
 	if node := r.readBytes(); node != nil {
@@ -177,12 +185,14 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 			return w, fmt.Errorf("%w: decode node record: %v", errInvalidRecord, err)
 		}
 	}
+
 	w.appends = make([]storage.Append, r.readCount())
 	for i := range w.appends {
 		if err := r.readAppend(&w, i); err != nil {
 			return w, err
 		}
 	}
+
 	if r.failed || len(r.b) > 0 {
 		return w, errInvalidRecord
 	}
@@ -195,6 +205,7 @@ func (d *decoder) readAppend(w *writeBatch, i int) error {
 	for _, n := range stateFields(&a.State) {
 		*n = d.readUvarint()
 	}
+
 	if packs := d.readStagedPacks(a.State); len(packs) > 0 {
 		if w.staged == nil {
 			w.staged = make([][]badger.StagedPack, len(w.appends))
@@ -204,6 +215,7 @@ func (d *decoder) readAppend(w *writeBatch, i int) error {
 	if n := d.readCount(); n > 0 {
 		a.Entries = d.readEntries(n, a.State.Last.Index)
 	}
+
 	conf := d.readBytes()
 	if conf == nil {
 		return nil
@@ -212,6 +224,7 @@ func (d *decoder) readAppend(w *writeBatch, i int) error {
 	if err := json.Unmarshal(conf, c.Conf); err != nil {
 		return fmt.Errorf("%w: decode checkpoint membership: %v", errInvalidRecord, err)
 	}
+
 	c.Index, c.Term = d.readUvarint(), d.readUvarint()
 	c.Machine = d.readBytes()
 	a.Checkpoint = c
@@ -227,6 +240,7 @@ func (d *decoder) readStagedPacks(s storage.State) []badger.StagedPack {
 			d.b, d.failed = nil, true
 			return nil
 		}
+
 		packs[i] = badger.StagedPack{Replica: s.Replica, Generation: s.Generation, From: to - count, To: to}
 		for _, n := range packFields(&packs[i]) {
 			*n = uint32(d.readUvarint())
@@ -250,6 +264,7 @@ func (d *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 			d.failed = true
 			return nil
 		}
+
 		v := &decoded[i]
 		v.kind, d.b = raftpb.EntryType(d.b[0]), d.b[1:]
 		v.index, v.term = last-uint64(n-1-i), d.readUvarint()

@@ -29,6 +29,7 @@ func (s *Store) markSkipped(l *recoveredLog) error {
 	if len(suspect) == 0 {
 		return nil
 	}
+
 	for _, r := range l.records {
 		w, _ := decodeBatch(r.body) // replay reports the error
 		for _, a := range w.appends {
@@ -37,6 +38,7 @@ func (s *Store) markSkipped(l *recoveredLog) error {
 			}
 		}
 	}
+
 	for r, w := range skipped {
 		name := fmt.Sprintf(markerFormat, r, w.Version, w.Appends)
 		if err := os.WriteFile(filepath.Join(s.dir, name), nil, 0o600); err != nil {
@@ -69,6 +71,7 @@ func (s *Store) retainUnreplayed() error {
 	if !s.mayHoldSuspectWrites() {
 		return nil
 	}
+
 	earlier, err := files.List(s.dir, unreplayedPrefix+"*")
 	if err != nil {
 		return err
@@ -90,6 +93,7 @@ func (s *Store) mayHoldSuspectWrites() bool {
 	if len(suspect) == 0 {
 		return false
 	}
+
 	_, records, err := readSegments(s.dir)
 	return err != nil || slices.ContainsFunc(records, func(r record) bool {
 		w, _ := decodeBatch(r.body) // salvage cannot use an invalid record either
@@ -102,6 +106,7 @@ func (s *Store) eraseUnreplayed() error {
 	if len(s.SuspectReplicas()) > 0 {
 		return nil
 	}
+
 	paths, err := files.List(s.dir, unreplayedPrefix+"*")
 	for _, path := range paths {
 		err = errors.Join(err, os.Remove(path), files.SyncDir(s.dir))
@@ -113,7 +118,9 @@ func (s *Store) eraseUnreplayed() error {
 // segments. onRead is called with the size of each read from the data files.
 func OpenDamaged(dir string, onRead func(bytes int)) (*badger.DamagedStore, error) {
 	return badger.OpenDamaged(badger.DamagedOptions{
-		Dir: dir, OnRead: onRead, WAL: &recoveredLog{dir: dir},
+		Dir:        dir,
+		OnRead:     onRead,
+		WAL:        &recoveredLog{dir: dir},
 		WALRecords: func() ([]badger.WALRecord, error) { return readIntactRecords(dir) },
 	})
 }
@@ -124,6 +131,7 @@ func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	segments, salt := make([][]byte, len(paths)), uint64(0)
 	for i, path := range paths {
 		if segments[i], err = badger.ReadDamagedFile(path); err != nil {
@@ -131,6 +139,7 @@ func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
 		}
 		salt = cmp.Or(salt, saltOf(segments[i]))
 	}
+
 	for _, b := range segments {
 		for _, r := range scanRecords(b, cmp.Or(saltOf(b), salt)) {
 			if w, err := decodeBatch(r.body); err == nil && salt != 0 {
@@ -140,6 +149,7 @@ func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b badger.WALRecord) int { return cmp.Compare(a.Version, b.Version) })
 	return all, nil
 }

@@ -15,6 +15,7 @@ func openDirect(path string) (*os.File, error) {
 	if !errors.Is(err, unix.EINVAL) {
 		return f, err
 	}
+
 	if f, err = os.OpenFile(path, os.O_WRONLY|unix.O_DSYNC, 0); err == nil {
 		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 	}

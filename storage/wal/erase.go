@@ -22,6 +22,7 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	s.stopEraser = func() { cancel(); <-done }
+
 	last, interval := s.base.LastErasure(), deadline/passesPerDeadline
 	if s.DurableVersion() == 0 { // a new store has nothing to erase
 		last = time.Now()
@@ -29,6 +30,7 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 		last = time.Now().Add(-interval)
 	}
 	s.erasureDue.Store(new(last.Add(deadline)))
+
 	panics.Go("eraser", s.fatal, func() {
 		defer close(done)
 		for next := last.Add(interval); ; {
@@ -37,6 +39,7 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 				return
 			case <-time.After(time.Until(next)):
 			}
+
 			started := time.Now()
 			if err := s.Erase(ctx); err == nil {
 				next = started.Add(interval)
@@ -60,6 +63,7 @@ func (s *Store) Erase(ctx context.Context) error {
 	if !s.base.SpaceGuard().Fits(0) {
 		return errors.New("storage/wal: erase: the disk is completely full; free some space")
 	}
+
 	// Read the clock before flushing. The pass is recorded as covering all deletions up to this time, but
 	// Badger can erase only those that were flushed to it.
 	started := time.Now()
@@ -88,9 +92,11 @@ func (s *Store) eraseSegments() error {
 	if err := s.writeThrough(writeBatch{}, blockWAL); err != nil {
 		return err
 	}
+
 	if err := s.base.SyncFloor(); err != nil {
 		return err
 	}
+
 	if s.segments == nil {
 		return removeSegments(s.dir)
 	}

@@ -28,6 +28,7 @@ func (s *Store) Node() (storage.Node, error) {
 		}
 	}
 	s.mu.RUnlock()
+
 	return s.base.Node()
 }
 
@@ -36,6 +37,7 @@ func (s *Store) Replicas() ([]storage.State, error) {
 	// Hold the lock while reading Badger, so that a flush cannot drop its buffer between the two reads.
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	all, err := s.base.Replicas()
 	for i := range all {
 		if c := s.latestChangeLocked(all[i].Replica); c != nil {
@@ -52,12 +54,14 @@ func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 		if l == nil || l.changed[r] == nil || l.changed[r].Checkpoint == nil {
 			continue
 		}
+
 		c := *l.changed[r].Checkpoint
 		s.mu.RUnlock()
 		c.Conf, c.Machine = proto.CloneOf(c.Conf), bytes.Clone(c.Machine)
 		return &c, nil
 	}
 	s.mu.RUnlock()
+
 	return s.base.Checkpoint(r)
 }
 
@@ -78,6 +82,7 @@ func (s *Store) ReadEntries(
 			s.writer.Lock()
 			defer s.writer.Unlock()
 		}
+
 		// Copy the buffers before reading Badger. A buffer is dropped only after its flush, so entries that
 		// are missing from the copy are already in Badger.
 		v := s.snapshotBuffers(r)
@@ -85,6 +90,7 @@ func (s *Store) ReadEntries(
 			return read.readFromBadger()
 		}
 		entries, err := v.readEntries(read)
+
 		// Check removalSeq after the read. If it has changed, entries may have been removed or replaced since
 		// the copy, and the result could combine two different logs.
 		if s.snapshotBuffers(r).removalSeq == v.removalSeq {
@@ -118,6 +124,7 @@ func (s *bufferSnapshot) isEmpty() bool { return !s.present[0] && !s.present[1] 
 func (s *Store) snapshotBuffers(r storage.ReplicaID) (v bufferSnapshot) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	v.removalSeq = s.removalSeq
 	for i, l := range []*writeBuffer{s.active, s.flushing} {
 		if l != nil && l.changed[r] != nil {
@@ -138,6 +145,7 @@ func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 			lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
 	}
+
 	from := [2]uint64{hi, hi} // first index served by each buffer
 	for i := range s.state {
 		if i > 0 {
@@ -147,6 +155,7 @@ func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 			from[i] = min(from[i], max(lo, s.state[i].firstIndex()))
 		}
 	}
+
 	budget := int64(min(r.maxBytes, math.MaxInt64))
 	if lo < from[1] {
 		r.hi = from[1]
@@ -160,6 +169,7 @@ func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 			budget -= int64(len(e.Data))
 		}
 	}
+
 	r.lo, r.hi = from[1], from[0]
 	if entries, err = s.state[1].read(entries, r, &budget); err != nil {
 		return nil, err

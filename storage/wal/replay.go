@@ -31,6 +31,7 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 	}
 	l.salt = salt
 	slices.SortFunc(scanned, func(a, b record) int { return cmp.Compare(a.number, b.number) })
+
 	recovered = from
 	var missing uint64 // a direct write that did not become durable, or 0
 	for _, r := range scanned {
@@ -38,11 +39,13 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 		if r.number <= recovered {
 			continue
 		}
+
 		w, _ := decodeBatch(r.body) // replay reports the error
 		if missing == 0 && w.overtakes == recovered+1 && r.number == recovered+2 {
 			missing = w.overtakes
 			recovered++
 		}
+
 		// A later record that does not overtake the missing write proves that it had been durable.
 		if r.number == recovered+1 && (missing == 0 || w.overtakes == missing) {
 			l.records = append(l.records, r)
@@ -61,6 +64,7 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
+
 		w = w.without(s.SuspectReplicas())
 		effects, eligible, err := s.planAppends(w.appends)
 		if err == nil && !eligible {
@@ -69,11 +73,13 @@ func (s *Store) replay(f *recoveredLog, flush func() error) error {
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)
 		}
+
 		if s.isFull() || !s.active.canAdd(&w, effects) {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
+
 		s.active.add(r.number, w, effects, alignToBlock(recordHeaderBytes+len(r.body)))
 		s.lastSeq.Store(r.number)
 	}

@@ -85,6 +85,7 @@ func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, e
 			before = effects[k].after
 		}
 		previous[a.State.Replica] = i
+
 		eligible = eligible && isWALEligible(before, a)
 		if effects[i], err = newAppendEffect(before, a); err != nil {
 			return nil, false, fmt.Errorf("storage/wal: replica %d of Raft group %d: %w",

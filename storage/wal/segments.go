@@ -60,6 +60,7 @@ func readSegments(dir string) (salt uint64, all []record, err error) {
 	if salt == 0 {
 		return 0, nil, nil
 	}
+
 	for _, b := range contents {
 		all = append(all, scanRecords(b, salt)...)
 	}
@@ -112,11 +113,14 @@ func alignToBlock(n int) int { return (n + blockBytes - 1) / blockBytes * blockB
 // invalid. Their existing records must be obsolete.
 func openSegments(dir string, salt uint64) (s *segmentWriter, err error) {
 	s = &segmentWriter{salt: salt, offset: blockBytes}
+
+	// A salt of 0 is reserved for an invalid header.
 	for s.salt == 0 {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
 		s.salt = binary.LittleEndian.Uint64(b[:])
 	}
+
 	created := false
 	for i, name := range segmentNames {
 		var fresh bool
@@ -125,6 +129,7 @@ func openSegments(dir string, salt uint64) (s *segmentWriter, err error) {
 		}
 		created = created || fresh
 	}
+
 	// Appends sync only the file. Its name must be durable first, or a power loss could remove the segment
 	// together with acknowledged records.
 	if created {
@@ -139,12 +144,14 @@ func openSegments(dir string, salt uint64) (s *segmentWriter, err error) {
 func openSegment(path string, salt uint64) (f *os.File, created bool, err error) {
 	header := binary.LittleEndian.AppendUint64([]byte(magic), salt)
 	header = binary.LittleEndian.AppendUint32(header, crc32.Checksum(header, castagnoli))
+
 	if !isSegment(path, header) {
 		created = true
 		if err := createSegment(path, header); err != nil {
 			return nil, false, err
 		}
 	}
+
 	f, err = openDirect(path)
 	return f, created, err
 }
@@ -155,6 +162,7 @@ func isSegment(path string, header []byte) bool {
 		return false
 	}
 	defer f.Close()
+
 	actual := make([]byte, len(header))
 	_, err = f.ReadAt(actual, 0)
 	info, statErr := f.Stat()
@@ -174,12 +182,14 @@ func createSegment(path string, header []byte) (err error) {
 		}
 		err = errors.Join(err, f.Close())
 	}()
+
 	zeros := make([]byte, 1<<20)
 	for at := int64(0); at < segmentBytes; at += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros, at); err != nil {
 			return err
 		}
 	}
+
 	// isSegment checks only the header and size. Sync first, so that a crash cannot leave a valid header on a
 	// partly allocated file.
 	if err := f.Sync(); err != nil {
@@ -198,9 +208,10 @@ func (s *segmentWriter) append(number uint64, body []byte) error {
 	next := s.offset + int64(alignToBlock(n))
 	end := next
 	if end > segmentBytes+s.grown[s.current] {
-		end += -end & (segmentGrowthBytes - 1)
+		end += -end & (segmentGrowthBytes - 1) // round up to a multiple of segmentGrowthBytes
 		s.grown[s.current] = end - segmentBytes
 	}
+
 	b := s.alignedBuffer(int(end - s.offset))
 	binary.LittleEndian.PutUint64(b, s.salt)
 	binary.LittleEndian.PutUint64(b[8:], number)
@@ -208,6 +219,7 @@ func (s *segmentWriter) append(number uint64, body []byte) error {
 	copy(b[recordHeaderBytes:], body)
 	clear(b[n:])
 	binary.LittleEndian.PutUint32(b[20:], recordChecksum(b[:n]))
+
 	if _, err := s.files[s.current].WriteAt(b, s.offset); err != nil {
 		return fmt.Errorf("storage/wal: write: %w", err)
 	}
@@ -233,6 +245,7 @@ func (s *segmentWriter) rotate() { s.current, s.offset = 1-s.current, blockBytes
 func (s *segmentWriter) erase() error {
 	zeros := s.alignedBuffer(1 << 20)
 	clear(zeros)
+
 	s.grown = [2]int64{}
 	for _, f := range s.files {
 		err := f.Truncate(segmentBytes)

@@ -84,9 +84,11 @@ func Open(o badger.Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := newStore(base)
 	s.fatal, s.dir = o.Fatal, o.Dir
 	s.bufferBytes = bufferLimit(o.WriteBufferBytes, base.DiskSpace().Total)
+
 	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
 	// copy of any unflushed record.
 	if err := s.replayAndFlush(recovered); err != nil {
@@ -98,20 +100,24 @@ func Open(o badger.Options) (*Store, error) {
 		}
 		return Open(o)
 	}
+
 	if err := s.retainUnreplayed(); err != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: retain writes of suspect replicas: %w", err), base.Close())
 	}
+
 	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if s.segments, err = openSegments(o.Dir, recovered.salt); err != nil {
 		logger.Warn("WAL disabled: cannot create segments; small writes are slower until the node "+
 			"restarts with enough disk space", "dir", o.Dir, "error", err)
 	}
+
 	// Mark the WAL as active before its first write, or recovery would treat an unreadable WAL as empty.
 	// A failure to record that the WAL is disabled is harmless, and expected on a full disk.
 	if err := base.SetWALActive(s.segments != nil); err != nil && s.segments != nil {
 		return nil, errors.Join(fmt.Errorf("storage/wal: mark WAL as active: %w", err), s.segments.close(),
 			base.Close())
 	}
+
 	base.SpaceGuard().FinishStartup()
 	if o.ErasureDeadline > 0 {
 		s.startEraser(o.ErasureDeadline, logger)
@@ -127,6 +133,7 @@ func (s *Store) replayAndFlush(f *recoveredLog) error {
 	if err := s.markSkipped(f); err != nil {
 		return err
 	}
+
 	flush := func() error { return s.writeThrough(writeBatch{}, blockWAL) }
 	if err := s.replay(f, flush); err != nil || s.active.isEmpty() {
 		return err
@@ -141,6 +148,7 @@ func Inspect(dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := newStore(base)
 	if !s.base.LostWrites() {
 		err = s.replay(recovered, func() error { return nil }) // never flush
@@ -174,6 +182,7 @@ func (s *Store) tryAppendToWAL(w writeBatch) (logged bool, err error) {
 		if err != nil || !eligible {
 			return err
 		}
+
 		logged = true
 		return s.appendToWAL(w, effects)
 	})
@@ -184,8 +193,10 @@ func (s *Store) tryAppendToWAL(w writeBatch) (logged bool, err error) {
 func (s *Store) withWriter(f func() error) (err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	// After a panic, the buffer may be inconsistent. Close must not flush it.
 	defer panics.Recover("store write", func(cause error) { err, s.writeErr = cause, cause })
+
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
@@ -223,6 +234,7 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	if err != nil {
 		return err
 	}
+
 	// Switch buffers before appending, so that the record is in the segment of its own buffer. The old
 	// segment can be overwritten as soon as the old buffer is flushed.
 	if !s.active.canAdd(&w, effects) {
@@ -230,11 +242,13 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 			return err
 		}
 	}
+
 	number := max(s.lastSeq.Load(), s.directSeq) + 1
 	err = s.base.SpaceGuard().Retry(int64(len(body)), func() error { return s.disk.log(s.segments, number, body) })
 	if err != nil {
 		return err
 	}
+
 	decoded, err := decodeBatch(body) // buffer a private copy, identical to the result of replay
 	if err != nil {
 		return err
@@ -242,19 +256,23 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	for i := range decoded.appends {
 		decoded.appends[i].Cold = w.appends[i].Cold // not encoded
 	}
+
 	// Raise the floor after the record is durable, or a crash in between would be reported as data loss.
 	// Raise it before the write is acknowledged, or the loss of the last record would look like a torn write.
 	if err := s.base.RaiseFloor(number); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	if slices.ContainsFunc(effects, func(s appendEffect) bool { return s.removesEntries }) {
 		s.removalSeq++
 	}
 	s.active.add(number, decoded, effects, alignToBlock(recordHeaderBytes+len(body)))
 	s.mu.Unlock()
+
 	s.lastSeq.Store(number)
 	s.node = cmp.Or(w.node, s.node)
+
 	if s.shouldFlush() {
 		return s.startFlush()
 	}
@@ -267,6 +285,7 @@ func (s *Store) startFlush() error {
 	if err != nil {
 		return err
 	}
+
 	panics.Go("WAL flush", s.fatal, func() {
 		defer close(job.done)
 		job.err = s.commit(b, writeBatch{}, 0)
@@ -285,13 +304,16 @@ func (s *Store) switchBuffers() (*writeBuffer, *flushJob, error) {
 	if err := s.waitForFlush(); err != nil {
 		return nil, nil, err
 	}
+
 	b := s.active
 	s.mu.Lock()
 	s.flushing, s.active = b, newWriteBuffer()
 	s.mu.Unlock()
+
 	if s.segments != nil {
 		s.segments.rotate()
 	}
+
 	s.lastFlush = &flushJob{done: make(chan struct{})}
 	return b, s.lastFlush, nil
 }
@@ -307,6 +329,7 @@ func (s *Store) commit(b *writeBuffer, direct writeBatch, number uint64) (err er
 		if err != nil {
 			return err
 		}
+
 		// Drop the buffer only after Badger serves its contents, or readers would find them in neither place.
 		// Drop it before the next transaction, which can delete them.
 		s.mu.Lock()
@@ -354,6 +377,7 @@ func (s *Store) Reclaim() (more bool, err error) {
 		if err := s.awaitFlush(s.releaseWAL); err != nil {
 			return err
 		}
+
 		err := s.releaseWAL(func() (err error) {
 			commitDue, more, err = s.base.PrepareReclaim()
 			return err
@@ -361,6 +385,7 @@ func (s *Store) Reclaim() (more bool, err error) {
 		if err != nil || !commitDue && !s.active.trims {
 			return err
 		}
+
 		more = true
 		return s.writeThrough(writeBatch{}, s.releaseWAL)
 	})
@@ -377,6 +402,7 @@ func (s *Store) Usage() storage.Usage {
 	if due := s.erasureDue.Load(); due != nil {
 		u.ErasureOverdue = max(time.Since(*due), 0)
 	}
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, b := range []*writeBuffer{s.active, s.flushing} {
@@ -395,14 +421,17 @@ func (s *Store) Close() error {
 	if s.stopEraser != nil {
 		s.stopEraser()
 	}
+
 	s.bypass.Lock()
 	defer s.bypass.Unlock()
 	s.writer.Lock()
 	defer s.writer.Unlock()
+
 	if s.closed {
 		return nil
 	}
 	s.closed = true
+
 	err := errors.Join(s.writeErr, s.waitForFlush())
 	if s.segments != nil {
 		if err == nil && !s.active.isEmpty() {
