@@ -43,14 +43,14 @@ func (b *writeBuffer) isEmpty() bool { return b.number == 0 }
 // addedCost returns the increase in the buffer's transaction cost from merging append i of w.
 func (b *writeBuffer) addedCost(w *writeBatch, i int) (cost storage.Cost) {
 	a := &w.appends[i]
-	c := b.changed[a.State.Replica]
-	if c == nil {
+	change := b.changed[a.State.Replica]
+	if change == nil {
 		cost = replicaCost
 	}
 	for range w.stagedPacks(i) {
 		cost = cost.Plus(stagedPackCost)
 	}
-	if a.Checkpoint != nil && (c == nil || c.Checkpoint == nil) {
+	if a.Checkpoint != nil && (change == nil || change.Checkpoint == nil) {
 		cost = cost.Plus(checkpointCost)
 	}
 	return cost
@@ -69,8 +69,14 @@ func (b *writeBuffer) fits(w *writeBatch) bool {
 // and index its staged packs; see badger.StagedPack.
 func (b *writeBuffer) canAdd(w *writeBatch, effects []appendEffect) bool {
 	for i := range w.appends {
-		c := b.changed[w.appends[i].State.Replica]
-		if c != nil && (len(c.staged) > 0 && effects[i].truncates || c.truncated && len(w.stagedPacks(i)) > 0) {
+		change := b.changed[w.appends[i].State.Replica]
+		if change == nil {
+			continue
+		}
+
+		truncatesStaged := len(change.staged) > 0 && effects[i].truncates
+		stagesAfterTruncation := change.truncated && len(w.stagedPacks(i)) > 0
+		if truncatesStaged || stagesAfterTruncation {
 			return false
 		}
 	}
@@ -96,19 +102,21 @@ func (b *writeBuffer) add(number uint64, w writeBatch, effects []appendEffect, b
 		b.cost = b.cost.Plus(b.addedCost(&w, i))
 		b.entryBytes += a.DataBytes()
 
-		c := b.changed[a.State.Replica]
-		switch {
-		case c == nil:
-			c = &replicaChange{MergedAppend: storage.MergedAppend{Append: *a}}
-			b.changed[a.State.Replica] = c
-		case !c.Merge(a):
-			panic("storage/wal: cannot merge two WAL-eligible appends")
+		change := b.changed[a.State.Replica]
+		if change == nil {
+			change = &replicaChange{MergedAppend: storage.MergedAppend{Append: *a}}
+			b.changed[a.State.Replica] = change
+		} else {
+			merged := change.Merge(a)
+			if !merged {
+				panic("storage/wal: cannot merge two WAL-eligible appends")
+			}
 		}
 
-		c.status = effects[i].after
-		c.truncated = c.truncated || effects[i].truncates
+		change.status = effects[i].after
+		change.truncated = change.truncated || effects[i].truncates
 		for _, p := range w.stagedPacks(i) {
-			c.staged = append(c.staged, p)
+			change.staged = append(change.staged, p)
 			b.stagedBytes += p.DataBytes()
 		}
 		b.trims = b.trims || effects[i].trims
@@ -139,24 +147,31 @@ func (c *replicaChange) firstIndex() uint64 {
 
 // read appends the entries [r.lo, r.hi), which c must contain, until the byte budget is
 // negative. If entries is empty, the first entry is read regardless of its size.
-func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int64) (_ []*raftpb.Entry, err error) {
+func (c *replicaChange) read(entries []*raftpb.Entry, r readRequest, budget *int64) ([]*raftpb.Entry, error) {
 	if r.lo >= r.hi {
 		return entries, nil
 	}
 
-	for part, pack := range badger.SplitStaged(c.Entries[r.lo-c.firstIndex():r.hi-c.firstIndex()], c.staged) {
+	first := c.firstIndex()
+	requested := c.Entries[r.lo-first : r.hi-first]
+	for part, pack := range badger.SplitStaged(requested, c.staged) {
 		if *budget < 0 {
 			break
 		}
 
-		lo, count := part[0].GetIndex(), len(part)
+		lo := part[0].GetIndex()
+		count := len(part)
 		if pack != nil {
 			// Avoid reading a large entry only to discard it.
-			if len(entries) > 0 && pack.To == pack.From+1 && pack.DataBytes() > *budget {
+			isSingleEntry := pack.To == pack.From+1
+			if len(entries) > 0 && isSingleEntry && pack.DataBytes() > *budget {
 				*budget = -1
 				break
 			}
-			if part, err = r.base.ReadStaged(pack, lo, lo+uint64(count), uint64(*budget), r.options); err != nil {
+
+			var err error
+			part, err = r.base.ReadStaged(pack, lo, lo+uint64(count), uint64(*budget), r.options)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -65,7 +65,8 @@ func (s *Store) bypassWAL(w writeBatch) error {
 	}
 
 	if eligible && !s.changesEpoch(w, effects) {
-		if bulk, rest := s.splitBulk(w); !rest.isLarge() && w.fitsWhenStaged() {
+		bulk, rest := s.splitBulk(w)
+		if !rest.isLarge() && w.fitsWhenStaged() {
 			return s.stageAndLog(bulk, rest, effects)
 		}
 	}
@@ -77,7 +78,8 @@ func (s *Store) changesEpoch(w writeBatch, effects []appendEffect) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for i := range w.appends {
-		if r := w.appends[i].State.Replica; effects[i].truncates || s.active.hasTruncated(r) || s.flushing.hasTruncated(r) {
+		r := w.appends[i].State.Replica
+		if effects[i].truncates || s.active.hasTruncated(r) || s.flushing.hasTruncated(r) {
 			return true
 		}
 	}
@@ -86,10 +88,12 @@ func (s *Store) changesEpoch(w writeBatch, effects []appendEffect) bool {
 
 // splitBulk separates the entries that can be staged. Both results have an element per append of w.
 func (s *Store) splitBulk(w writeBatch) (bulk []storage.Append, rest writeBatch) {
-	bulk, rest.appends = make([]storage.Append, len(w.appends)), slices.Clone(w.appends)
+	bulk = make([]storage.Append, len(w.appends))
+	rest.appends = slices.Clone(w.appends)
 	for i := range w.appends {
 		if s.base.CanStage(&w.appends[i]) {
-			bulk[i], rest.appends[i].Entries = w.appends[i], nil
+			bulk[i] = w.appends[i]
+			rest.appends[i].Entries = nil
 		}
 	}
 	return bulk, rest
@@ -119,19 +123,20 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 	if err := s.awaitFlush(run); err != nil {
 		return err
 	}
-	b, job, err := s.switchBuffers()
+	buffer, job, err := s.switchBuffers()
 	if err != nil {
 		return err
 	}
 
-	if len(w.appends) > 0 || w.node != nil || b.isEmpty() {
+	hasDirectWrite := len(w.appends) > 0 || w.node != nil
+	if hasDirectWrite || buffer.isEmpty() {
 		s.directSeq = s.lastSeq.Load() + 1
 	}
 	number := s.directSeq
 	err = run(func() error {
 		// Complete the job before reacquiring s.writer, whose holder may be waiting for it.
 		defer close(job.done)
-		job.err = s.commit(b, w, number)
+		job.err = s.commit(buffer, w, number)
 		return job.err
 	})
 	s.directSeq = 0
@@ -152,7 +157,8 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 // sequence number. The number is 0 if there is no direct write.
 func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Transaction {
 	t := b.transaction()
-	fits := b.isEmpty() || len(w.appends) == 0 || b.cost.Plus(reservedCost).Plus(costOf(w.appends)).Fits()
+	combines := !b.isEmpty() && len(w.appends) > 0
+	fits := !combines || b.cost.Plus(reservedCost).Plus(costOf(w.appends)).Fits()
 	if !fits || b.conflictsWith(w) {
 		return []badger.Transaction{t, {Version: number, Appends: w.appends, Node: w.node}}
 	}
@@ -169,7 +175,8 @@ func (b *writeBuffer) transactionsWith(w writeBatch, number uint64) []badger.Tra
 func (b *writeBuffer) conflictsWith(w writeBatch) bool {
 	for i := range w.appends {
 		a := &w.appends[i]
-		if c := b.changed[a.State.Replica]; c != nil && (removesEntries(c.State, a) || len(c.staged) > 0) {
+		c := b.changed[a.State.Replica]
+		if c != nil && (removesEntries(c.State, a) || len(c.staged) > 0) {
 			return true
 		}
 	}

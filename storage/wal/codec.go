@@ -115,18 +115,18 @@ func encodeAppend(b []byte, a *storage.Append, staged []badger.StagedPack) ([]by
 		b = appendBytes(b, e.Data)
 	}
 
-	c := a.Checkpoint
-	if c == nil {
+	checkpoint := a.Checkpoint
+	if checkpoint == nil {
 		return binary.AppendUvarint(b, 0), nil
 	}
-	conf, err := json.Marshal(c.Conf)
+	conf, err := json.Marshal(checkpoint.Conf)
 	if err != nil {
 		return nil, fmt.Errorf("encode checkpoint membership: %w", err)
 	}
 	b = appendBytes(b, conf)
-	b = binary.AppendUvarint(b, c.Index)
-	b = binary.AppendUvarint(b, c.Term)
-	return appendBytes(b, c.Machine), nil
+	b = binary.AppendUvarint(b, checkpoint.Index)
+	b = binary.AppendUvarint(b, checkpoint.Term)
+	return appendBytes(b, checkpoint.Machine), nil
 }
 
 // decoder reads a record body. After the first failure, its methods return zero values.
@@ -135,10 +135,15 @@ type decoder struct {
 	failed bool
 }
 
+func (d *decoder) fail() {
+	d.b = nil
+	d.failed = true
+}
+
 func (d *decoder) readUvarint() uint64 {
 	n, used := binary.Uvarint(d.b)
 	if used <= 0 {
-		d.b, d.failed = nil, true
+		d.fail()
 		return 0
 	}
 
@@ -150,7 +155,7 @@ func (d *decoder) readUvarint() uint64 {
 func (d *decoder) readBytes() []byte {
 	n := d.readUvarint()
 	if n > uint64(len(d.b)) {
-		d.b, d.failed = nil, true
+		d.fail()
 	}
 	if n == 0 || d.failed {
 		return nil
@@ -165,7 +170,7 @@ func (d *decoder) readBytes() []byte {
 func (d *decoder) readCount() int {
 	n := d.readUvarint()
 	if n > uint64(len(d.b)) {
-		d.b, d.failed = nil, true
+		d.fail()
 		return 0
 	}
 	return int(n)
@@ -177,23 +182,23 @@ func decodeBatch(body []byte) (w writeBatch, err error) {
 		return w, fmt.Errorf("%w: unsupported version", errInvalidRecord)
 	}
 
-	r := &decoder{b: body[1:]}
-	w.overtakes = r.readUvarint()
-	if node := r.readBytes(); node != nil {
+	d := &decoder{b: body[1:]}
+	w.overtakes = d.readUvarint()
+	if node := d.readBytes(); node != nil {
 		w.node = &storage.Node{}
 		if err := json.Unmarshal(node, w.node); err != nil {
 			return w, fmt.Errorf("%w: decode node record: %v", errInvalidRecord, err)
 		}
 	}
 
-	w.appends = make([]storage.Append, r.readCount())
+	w.appends = make([]storage.Append, d.readCount())
 	for i := range w.appends {
-		if err := r.readAppend(&w, i); err != nil {
+		if err := d.readAppend(&w, i); err != nil {
 			return w, err
 		}
 	}
 
-	if r.failed || len(r.b) > 0 {
+	if d.failed || len(d.b) > 0 {
 		return w, errInvalidRecord
 	}
 	return w, nil
@@ -210,7 +215,8 @@ func (d *decoder) readAppend(w *writeBatch, i int) error {
 		if w.staged == nil {
 			w.staged = make([][]badger.StagedPack, len(w.appends))
 		}
-		w.staged[i], a.Entries = packs, badger.Placeholders(packs, a.State.Last.Term)
+		w.staged[i] = packs
+		a.Entries = badger.Placeholders(packs, a.State.Last.Term)
 	}
 	if n := d.readCount(); n > 0 {
 		a.Entries = d.readEntries(n, a.State.Last.Index)
@@ -220,24 +226,26 @@ func (d *decoder) readAppend(w *writeBatch, i int) error {
 	if conf == nil {
 		return nil
 	}
-	c := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
-	if err := json.Unmarshal(conf, c.Conf); err != nil {
+	checkpoint := &storage.Checkpoint{Conf: &raftpb.ConfState{}}
+	if err := json.Unmarshal(conf, checkpoint.Conf); err != nil {
 		return fmt.Errorf("%w: decode checkpoint membership: %v", errInvalidRecord, err)
 	}
 
-	c.Index, c.Term = d.readUvarint(), d.readUvarint()
-	c.Machine = d.readBytes()
-	a.Checkpoint = c
+	checkpoint.Index = d.readUvarint()
+	checkpoint.Term = d.readUvarint()
+	checkpoint.Machine = d.readBytes()
+	a.Checkpoint = checkpoint
 	return nil
 }
 
 // readStagedPacks reads consecutive packs that end at s.Last.
 func (d *decoder) readStagedPacks(s storage.State) []badger.StagedPack {
-	packs, to := make([]badger.StagedPack, d.readCount()), s.Last.Index+1
+	packs := make([]badger.StagedPack, d.readCount())
+	to := s.Last.Index + 1
 	for i := range slices.Backward(packs) {
 		count := d.readUvarint()
 		if count == 0 || count > min(storage.MaxPackEntries, to) {
-			d.b, d.failed = nil, true
+			d.fail()
 			return nil
 		}
 
@@ -266,8 +274,11 @@ func (d *decoder) readEntries(n int, last uint64) []*raftpb.Entry {
 		}
 
 		v := &decoded[i]
-		v.kind, d.b = raftpb.EntryType(d.b[0]), d.b[1:]
-		v.index, v.term = last-uint64(n-1-i), d.readUvarint()
+		v.kind = raftpb.EntryType(d.b[0])
+		d.b = d.b[1:]
+		v.index = last - uint64(n-1-i)
+		v.term = d.readUvarint()
+
 		v.entry.Type = &v.kind
 		v.entry.Index = &v.index
 		v.entry.Term = &v.term

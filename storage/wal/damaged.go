@@ -25,11 +25,12 @@ const (
 // markSkipped durably records which replicas the replay will skip. It must precede the replay, after
 // which a replica that becomes readable again would appear complete (invariant 6).
 func (s *Store) markSkipped(l *recoveredLog) error {
-	suspect, skipped := s.SuspectReplicas(), make(map[storage.ReplicaID]badger.SkippedWrites)
+	suspect := s.SuspectReplicas()
 	if len(suspect) == 0 {
 		return nil
 	}
 
+	skipped := make(map[storage.ReplicaID]badger.SkippedWrites)
 	for _, r := range l.records {
 		w, _ := decodeBatch(r.body) // replay reports the error
 		for _, a := range w.appends {
@@ -95,9 +96,14 @@ func (s *Store) mayHoldSuspectWrites() bool {
 	}
 
 	_, records, err := readSegments(s.dir)
-	return err != nil || slices.ContainsFunc(records, func(r record) bool {
+	if err != nil {
+		return true
+	}
+
+	isSuspect := func(a storage.Append) bool { return suspect[a.State.Replica] != nil }
+	return slices.ContainsFunc(records, func(r record) bool {
 		w, _ := decodeBatch(r.body) // salvage cannot use an invalid record either
-		return slices.ContainsFunc(w.appends, func(a storage.Append) bool { return suspect[a.State.Replica] != nil })
+		return slices.ContainsFunc(w.appends, isSuspect)
 	})
 }
 
@@ -126,13 +132,14 @@ func OpenDamaged(dir string, onRead func(bytes int)) (*badger.DamagedStore, erro
 }
 
 // readIntactRecords returns the records in the current and retained segments, in order.
-func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
+func readIntactRecords(dir string) ([]badger.WALRecord, error) {
 	paths, err := files.List(dir, "*wal-?.log")
 	if err != nil {
 		return nil, err
 	}
 
-	segments, salt := make([][]byte, len(paths)), uint64(0)
+	segments := make([][]byte, len(paths))
+	var salt uint64 // for segments with a damaged header
 	for i, path := range paths {
 		if segments[i], err = badger.ReadDamagedFile(path); err != nil {
 			return nil, err
@@ -140,6 +147,7 @@ func readIntactRecords(dir string) (all []badger.WALRecord, _ error) {
 		salt = cmp.Or(salt, saltOf(segments[i]))
 	}
 
+	var all []badger.WALRecord
 	for _, b := range segments {
 		for _, r := range scanRecords(b, cmp.Or(saltOf(b), salt)) {
 			if w, err := decodeBatch(r.body); err == nil && salt != 0 {

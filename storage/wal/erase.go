@@ -21,9 +21,14 @@ const (
 func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	s.stopEraser = func() { cancel(); <-done }
+	s.stopEraser = func() {
+		cancel()
+		<-done
+	}
 
-	last, interval := s.base.LastErasure(), deadline/passesPerDeadline
+	interval := deadline / passesPerDeadline
+	retryDelay := deadline / retriesPerDeadline
+	last := s.base.LastErasure()
 	if s.DurableVersion() == 0 { // a new store has nothing to erase
 		last = time.Now()
 	} else if last.IsZero() || last.After(time.Now()) {
@@ -46,9 +51,9 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 				s.erasureDue.Store(new(started.Add(deadline)))
 				log.Debug("erased deleted records", "elapsed", time.Since(started))
 			} else {
-				next = time.Now().Add(deadline / retriesPerDeadline)
+				next = time.Now().Add(retryDelay)
 				if ctx.Err() == nil {
-					log.Warn("cannot erase deleted records; retrying", "error", err, "delay", deadline/retriesPerDeadline)
+					log.Warn("cannot erase deleted records; retrying", "error", err, "delay", retryDelay)
 				}
 			}
 		}

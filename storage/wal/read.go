@@ -21,10 +21,10 @@ func (s *Store) Node() (storage.Node, error) {
 	// Search from newest to oldest. If Badger were read first, a flush could complete before the buffers are
 	// read, and both reads would miss the latest record. The same applies to Checkpoint.
 	s.mu.RLock()
-	for _, l := range []*writeBuffer{s.active, s.flushing} {
-		if l != nil && l.node != nil {
+	for _, buffer := range []*writeBuffer{s.active, s.flushing} {
+		if buffer != nil && buffer.node != nil {
 			defer s.mu.RUnlock()
-			return *l.node, nil
+			return *buffer.node, nil
 		}
 	}
 	s.mu.RUnlock()
@@ -50,14 +50,15 @@ func (s *Store) Replicas() ([]storage.State, error) {
 // Checkpoint implements storage.Store.
 func (s *Store) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, error) {
 	s.mu.RLock()
-	for _, l := range []*writeBuffer{s.active, s.flushing} {
-		if l == nil || l.changed[r] == nil || l.changed[r].Checkpoint == nil {
+	for _, buffer := range []*writeBuffer{s.active, s.flushing} {
+		if buffer == nil || buffer.changed[r] == nil || buffer.changed[r].Checkpoint == nil {
 			continue
 		}
 
-		c := *l.changed[r].Checkpoint
+		c := *buffer.changed[r].Checkpoint
 		s.mu.RUnlock()
-		c.Conf, c.Machine = proto.CloneOf(c.Conf), bytes.Clone(c.Machine)
+		c.Conf = proto.CloneOf(c.Conf)
+		c.Machine = bytes.Clone(c.Machine)
 		return &c, nil
 	}
 	s.mu.RUnlock()
@@ -75,7 +76,7 @@ func (s *Store) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb
 func (s *Store) ReadEntries(
 	r storage.ReplicaID, lo, hi, maxBytes uint64, o storage.ReadOptions,
 ) ([]*raftpb.Entry, error) {
-	read := readRequest{s.base, r, lo, hi, maxBytes, o}
+	read := readRequest{base: s.base, replica: r, lo: lo, hi: hi, maxBytes: maxBytes, options: o}
 	for attempt := 0; ; attempt++ {
 		if attempt == maxReadAttempts { // only the flush in flight can then cause another attempt
 			read.options.Class = iosched.Foreground // writes wait for this read
@@ -85,15 +86,15 @@ func (s *Store) ReadEntries(
 
 		// Copy the buffers before reading Badger. A buffer is dropped only after its flush, so entries that
 		// are missing from the copy are already in Badger.
-		v := s.snapshotBuffers(r)
-		if v.isEmpty() {
+		snapshot := s.snapshotBuffers(r)
+		if snapshot.isEmpty() {
 			return read.readFromBadger()
 		}
-		entries, err := v.readEntries(read)
+		entries, err := snapshot.readEntries(read)
 
 		// Check removalSeq after the read. If it has changed, entries may have been removed or replaced since
 		// the copy, and the result could combine two different logs.
-		if s.snapshotBuffers(r).removalSeq == v.removalSeq {
+		if s.snapshotBuffers(r).removalSeq == snapshot.removalSeq {
 			return entries, err
 		}
 	}
@@ -126,9 +127,10 @@ func (s *Store) snapshotBuffers(r storage.ReplicaID) (v bufferSnapshot) {
 	defer s.mu.RUnlock()
 
 	v.removalSeq = s.removalSeq
-	for i, l := range []*writeBuffer{s.active, s.flushing} {
-		if l != nil && l.changed[r] != nil {
-			v.state[i], v.present[i] = *l.changed[r], true
+	for i, buffer := range []*writeBuffer{s.active, s.flushing} {
+		if buffer != nil && buffer.changed[r] != nil {
+			v.state[i] = *buffer.changed[r]
+			v.present[i] = true
 		}
 	}
 	return v
@@ -146,34 +148,37 @@ func (s *bufferSnapshot) readEntries(r readRequest) (entries []*raftpb.Entry, er
 			lo, hi, state.Replica, state.Start.Index, state.Last.Index, storage.ErrOutOfRange)
 	}
 
-	from := [2]uint64{hi, hi} // first index served by each buffer
-	for i := range s.state {
-		if i > 0 {
-			from[i] = from[i-1]
-		}
-		if s.present[i] {
-			from[i] = min(from[i], max(lo, s.state[i].firstIndex()))
-		}
+	// Newer data overrides older data from its first index. Badger therefore serves
+	// [lo, flushingFrom), the flushing buffer [flushingFrom, activeFrom), and the active buffer the rest.
+	active, flushing := &s.state[0], &s.state[1]
+	activeFrom := hi
+	if s.present[0] {
+		activeFrom = min(hi, max(lo, active.firstIndex()))
+	}
+	flushingFrom := activeFrom
+	if s.present[1] {
+		flushingFrom = min(activeFrom, max(lo, flushing.firstIndex()))
 	}
 
 	budget := int64(min(r.maxBytes, math.MaxInt64))
-	if lo < from[1] {
-		r.hi = from[1]
+	if lo < flushingFrom {
+		r.hi = flushingFrom
 		if entries, err = r.readFromBadger(); err != nil {
 			return nil, err
 		}
-		if uint64(len(entries)) < from[1]-lo {
-			return entries, nil
+		if uint64(len(entries)) < flushingFrom-lo {
+			return entries, nil // buffered entries would follow a gap
 		}
 		for _, e := range entries {
 			budget -= int64(len(e.Data))
 		}
 	}
 
-	r.lo, r.hi = from[1], from[0]
-	if entries, err = s.state[1].read(entries, r, &budget); err != nil {
+	r.lo, r.hi = flushingFrom, activeFrom
+	if entries, err = flushing.read(entries, r, &budget); err != nil {
 		return nil, err
 	}
-	r.lo, r.hi = from[0], hi
-	return s.state[0].read(entries, r, &budget)
+
+	r.lo, r.hi = activeFrom, hi
+	return active.read(entries, r, &budget)
 }

@@ -41,7 +41,8 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 		}
 
 		w, _ := decodeBatch(r.body) // replay reports the error
-		if missing == 0 && w.overtakes == recovered+1 && r.number == recovered+2 {
+		skipsDirectWrite := w.overtakes == recovered+1 && r.number == recovered+2
+		if missing == 0 && skipsDirectWrite {
 			missing = w.overtakes
 			recovered++
 		}
@@ -58,8 +59,8 @@ func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) 
 
 // replay adds the recovered records to the active buffer and calls flush whenever it is full. It
 // skips suspect replicas, to preserve their data for diagnosis.
-func (s *Store) replay(f *recoveredLog, flush func() error) error {
-	for _, r := range f.records {
+func (s *Store) replay(recovered *recoveredLog, flush func() error) error {
+	for _, r := range recovered.records {
 		w, err := decodeBatch(r.body)
 		if err != nil {
 			return fmt.Errorf("replay record %d: %w", r.number, err)

@@ -57,12 +57,16 @@ func newAppendEffect(before storage.ReplicaStatus, a *storage.Append) (appendEff
 
 // removesEntries reports whether a removes or replaces existing entries.
 func removesEntries(before storage.State, a *storage.Append) bool {
-	return a.Remove || a.State.Generation != before.Generation || a.State.Start != before.Start || truncates(before, a)
+	startsGeneration := a.State.Generation != before.Generation
+	trims := a.State.Start != before.Start
+	return a.Remove || startsGeneration || trims || truncates(before, a)
 }
 
 // truncates reports whether a removes or replaces entries at the end of the log.
 func truncates(before storage.State, a *storage.Append) bool {
-	return a.State.Last.Index < before.Last.Index || len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
+	shortens := a.State.Last.Index < before.Last.Index
+	overwrites := len(a.Entries) > 0 && a.Entries[0].GetIndex() <= before.Last.Index
+	return shortens || overwrites
 }
 
 // planWrite validates w and returns its effects. eligible is false if w must commit directly to
@@ -76,7 +80,8 @@ func (s *Store) planWrite(w writeBatch) (effects []appendEffect, eligible bool, 
 // planAppends validates appends in order and returns their effects. eligible is false if any append
 // must bypass the WAL.
 func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, eligible bool, err error) {
-	effects, eligible = make([]appendEffect, len(appends)), true
+	effects = make([]appendEffect, len(appends))
+	eligible = true
 	previous := make(map[storage.ReplicaID]int, len(appends))
 	for i := range appends {
 		a := &appends[i]
@@ -98,8 +103,11 @@ func (s *Store) planAppends(appends []storage.Append) (effects []appendEffect, e
 // isWALEligible reports whether a affects only the current log of an existing, healthy replica.
 // Such appends can always be merged.
 func isWALEligible(before storage.ReplicaStatus, a *storage.Append) bool {
-	return before.Known && !before.Suspect && !a.Remove && !a.Quarantine && len(a.NextEntries) == 0 &&
-		a.State.Generation == before.State.Generation && a.State.Next == before.State.Next
+	isHealthy := before.Known && !before.Suspect
+	retiresReplica := a.Remove || a.Quarantine
+	sameGeneration := a.State.Generation == before.State.Generation
+	changesNextGeneration := len(a.NextEntries) > 0 || a.State.Next != before.State.Next
+	return isHealthy && !retiresReplica && sameGeneration && !changesNextGeneration
 }
 
 // replicaStatus returns the latest replica status, including buffered writes. The caller must have

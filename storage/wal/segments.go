@@ -69,12 +69,15 @@ func readSegments(dir string) (salt uint64, all []record, err error) {
 
 // saltOf returns the salt in a segment header, or 0 if the header is invalid.
 func saltOf(b []byte) uint64 {
-	n := len(magic)
-	if len(b) < n+12 || string(b[:n]) != magic ||
-		crc32.Checksum(b[:n+8], castagnoli) != binary.LittleEndian.Uint32(b[n+8:]) {
+	const saltAt = len(magic)
+	const checksumAt = saltAt + 8
+	if len(b) < checksumAt+4 || string(b[:saltAt]) != magic {
 		return 0
 	}
-	return binary.LittleEndian.Uint64(b[n:])
+	if crc32.Checksum(b[:checksumAt], castagnoli) != binary.LittleEndian.Uint32(b[checksumAt:]) {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(b[saltAt:])
 }
 
 // scanRecords returns all valid records in a segment. It continues past corrupt and stale records.
@@ -97,8 +100,10 @@ func parseRecord(b []byte, salt uint64) (r record, ok bool) {
 	if binary.LittleEndian.Uint64(b) != salt || length > len(b)-recordHeaderBytes {
 		return r, false
 	}
-	r = record{binary.LittleEndian.Uint64(b[8:]), b[recordHeaderBytes : recordHeaderBytes+length]}
-	return r, recordChecksum(b[:recordHeaderBytes+length]) == binary.LittleEndian.Uint32(b[20:])
+
+	encoded := b[:recordHeaderBytes+length]
+	r = record{number: binary.LittleEndian.Uint64(b[8:]), body: encoded[recordHeaderBytes:]}
+	return r, recordChecksum(encoded) == binary.LittleEndian.Uint32(b[20:])
 }
 
 // recordChecksum returns the CRC-32C of a record's number, length and body.
@@ -231,14 +236,18 @@ func (s *segmentWriter) append(number uint64, body []byte) error {
 func (s *segmentWriter) alignedBuffer(n int) []byte {
 	if n > len(s.buffer) {
 		b := make([]byte, n+blockBytes)
-		skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) & (blockBytes - 1)
+		address := int(uintptr(unsafe.Pointer(unsafe.SliceData(b))))
+		skip := -address & (blockBytes - 1) // distance to the next block boundary
 		s.buffer = b[skip : skip+n]
 	}
 	return s.buffer[:n]
 }
 
 // rotate switches to the other segment, whose records must have been flushed.
-func (s *segmentWriter) rotate() { s.current, s.offset = 1-s.current, blockBytes }
+func (s *segmentWriter) rotate() {
+	s.current = 1 - s.current
+	s.offset = blockBytes
+}
 
 // erase durably clears both segments and restores their initial size. Their records must have been
 // flushed.

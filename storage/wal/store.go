@@ -54,7 +54,11 @@ type diskWrites struct {
 }
 
 func newStore(base *badger.Store) *Store {
-	s := &Store{base: base, active: newWriteBuffer(), disk: diskWrites{(*segmentWriter).append, base.Commit, base.Stage}}
+	s := &Store{
+		base:   base,
+		active: newWriteBuffer(),
+		disk:   diskWrites{log: (*segmentWriter).append, commit: base.Commit, stage: base.Stage},
+	}
 	s.lastSeq.Store(base.DurableVersion())
 	return s
 }
@@ -86,7 +90,8 @@ func Open(o badger.Options) (*Store, error) {
 	}
 
 	s := newStore(base)
-	s.fatal, s.dir = o.Fatal, o.Dir
+	s.fatal = o.Fatal
+	s.dir = o.Dir
 	s.bufferBytes = bufferLimit(o.WriteBufferBytes, base.DiskSpace().Total)
 
 	// Flush before opening the segments. They are rewritten from the start, which destroys the only durable
@@ -126,16 +131,16 @@ func Open(o badger.Options) (*Store, error) {
 }
 
 // replayAndFlush writes the recovered WAL records to Badger.
-func (s *Store) replayAndFlush(f *recoveredLog) error {
-	if s.base.LostWrites() || len(f.records) == 0 {
+func (s *Store) replayAndFlush(recovered *recoveredLog) error {
+	if s.base.LostWrites() || len(recovered.records) == 0 {
 		return nil
 	}
-	if err := s.markSkipped(f); err != nil {
+	if err := s.markSkipped(recovered); err != nil {
 		return err
 	}
 
 	flush := func() error { return s.writeThrough(writeBatch{}, blockWAL) }
-	if err := s.replay(f, flush); err != nil || s.active.isEmpty() {
+	if err := s.replay(recovered, flush); err != nil || s.active.isEmpty() {
 		return err
 	}
 	return flush()
@@ -195,7 +200,10 @@ func (s *Store) withWriter(f func() error) (err error) {
 	defer s.writer.Unlock()
 
 	// After a panic, the buffer may be inconsistent. Close must not flush it.
-	defer panics.Recover("store write", func(cause error) { err, s.writeErr = cause, cause })
+	defer panics.Recover("store write", func(cause error) {
+		err = cause
+		s.writeErr = cause
+	})
 
 	if err := s.checkWritable(); err != nil {
 		return err
@@ -264,7 +272,7 @@ func (s *Store) appendToWAL(w writeBatch, effects []appendEffect) error {
 	}
 
 	s.mu.Lock()
-	if slices.ContainsFunc(effects, func(s appendEffect) bool { return s.removesEntries }) {
+	if slices.ContainsFunc(effects, func(e appendEffect) bool { return e.removesEntries }) {
 		s.removalSeq++
 	}
 	s.active.add(number, decoded, effects, alignToBlock(recordHeaderBytes+len(body)))
@@ -307,7 +315,8 @@ func (s *Store) switchBuffers() (*writeBuffer, *flushJob, error) {
 
 	b := s.active
 	s.mu.Lock()
-	s.flushing, s.active = b, newWriteBuffer()
+	s.flushing = b
+	s.active = newWriteBuffer()
 	s.mu.Unlock()
 
 	if s.segments != nil {
@@ -382,8 +391,11 @@ func (s *Store) Reclaim() (more bool, err error) {
 			commitDue, more, err = s.base.PrepareReclaim()
 			return err
 		})
-		if err != nil || !commitDue && !s.active.trims {
+		if err != nil {
 			return err
+		}
+		if !commitDue && !s.active.trims {
+			return nil
 		}
 
 		more = true

@@ -68,9 +68,10 @@ var (
 // isLarge reports whether w must bypass the WAL because of its size.
 func (w *writeBatch) isLarge() bool {
 	total := w.dataBytes()
-	return total-w.smallEntryBytes() >= bypassBytes ||
-		total >= denseWriteBytes && total >= denseAppendBytes*int64(len(w.appends)) ||
-		total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes || !new(writeBuffer).fits(w)
+	largeBytes := total - w.smallEntryBytes()
+	isDense := total >= denseWriteBytes && total >= denseAppendBytes*int64(len(w.appends))
+	exceedsRecord := total > maxRecordBytes || w.entryCount()*entryMemoryBytes > maxRecordBytes
+	return largeBytes >= bypassBytes || isDense || exceedsRecord || !new(writeBuffer).fits(w)
 }
 
 // fitsWhenStaged reports whether an empty buffer can hold the placeholders and the packs of w.
@@ -82,20 +83,30 @@ func (w *writeBatch) fitsWhenStaged() bool {
 
 // bufferLimit returns the maximum size of a write buffer. Either argument may be 0 if it is unknown.
 func bufferLimit(configuredBytes, diskBytes int64) int64 {
-	limit := min(cmp.Or(configuredBytes, maxFlushBytes), cmp.Or(diskBytes/bufferDiskDivisor, maxFlushBytes))
+	diskLimit := cmp.Or(diskBytes/bufferDiskDivisor, maxFlushBytes)
+	limit := min(cmp.Or(configuredBytes, maxFlushBytes), diskLimit)
 	return min(max(limit, minFlushBytes), maxFlushBytes)
 }
 
 // isFull reports whether the active buffer must be flushed before it accepts another write.
 func (s *Store) isFull() bool {
-	return s.active.stagedBytes >= maxStagedBytes ||
-		s.active.bytes > max(min(replicaFlushBytes*int64(len(s.active.changed)), s.bufferBytes), minFlushBytes)
+	forReplicas := replicaFlushBytes * int64(len(s.active.changed))
+	limit := max(min(forReplicas, s.bufferBytes), minFlushBytes)
+	return s.active.stagedBytes >= maxStagedBytes || s.active.bytes > limit
 }
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
+	return s.isFull() || (s.isCleanupDue() && s.isFlushIdle())
+}
+
+// isCleanupDue reports whether deletions have waited too long for a flush. See cleanupDelay.
+func (s *Store) isCleanupDue() bool {
 	b := s.active
-	cleanupDue := b.writes >= backlogFlushWrites && s.base.HasCleanupBacklog() ||
-		(b.trims || s.base.HasPendingCleanup()) && time.Since(b.created) >= cleanupDelay
-	return s.isFull() || cleanupDue && s.isFlushIdle()
+	if b.writes >= backlogFlushWrites && s.base.HasCleanupBacklog() {
+		return true
+	}
+
+	hasDeletions := b.trims || s.base.HasPendingCleanup()
+	return hasDeletions && time.Since(b.created) >= cleanupDelay
 }
