@@ -17,6 +17,7 @@ func Entries(dir string) error {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
+
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -32,6 +33,7 @@ func Ancestors(dir string) error {
 	if err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
+
 	for err == nil && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 		err = Entries(dir)

@@ -73,6 +73,7 @@ func (w Watermarks) NextLevel(before Level, free, total int64) Level {
 	if total == 0 || mark == 0 {
 		return OK
 	}
+
 	low, full := mark, mark/2
 	if before >= Low {
 		low = w.ResumeThreshold(total)
@@ -80,6 +81,7 @@ func (w Watermarks) NextLevel(before Level, free, total int64) Level {
 	if before >= Full {
 		full += full / 4
 	}
+
 	switch {
 	case free < full:
 		return Full

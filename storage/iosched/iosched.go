@@ -76,6 +76,7 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 	if s == nil || class == Foreground {
 		return Grant{}
 	}
+
 	grant := Grant{s, requestsFor(bytes)}
 	s.mu.Lock()
 	if s.isAvailableLocked(grant.requests) {
@@ -83,10 +84,12 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 		s.mu.Unlock()
 		return grant
 	}
+
 	admitted := make(chan struct{})
 	s.queues[class] = append(s.queues[class], waiter{grant.requests, admitted})
 	s.stats.Waiting++
 	s.mu.Unlock()
+
 	<-admitted
 	return grant
 }
@@ -97,9 +100,11 @@ func (s *Scheduler) TryAcquire(class Class, bytes int) (_ Grant, ok bool) {
 	if s == nil {
 		return Grant{}, true
 	}
+
 	requests := requestsFor(bytes)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if !s.isAvailableLocked(requests) {
 		return Grant{}, false
 	}
@@ -113,18 +118,22 @@ func (g Grant) Release() {
 	if s == nil {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stats.Outstanding -= g.requests
+
 	for ; s.stats.Waiting > 0; s.next = (s.next + 1) % classCount {
 		queue := s.queues[s.next]
 		if len(queue) == 0 {
 			continue
 		}
+
 		// The class remains next. If smaller operations could overtake this one, it might never fit.
 		if s.stats.Outstanding+queue[0].requests > Depth {
 			return
 		}
+
 		s.admitLocked(s.next, queue[0].requests)
 		close(queue[0].admitted)
 		s.queues[s.next] = queue[1:]

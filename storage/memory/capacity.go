@@ -38,6 +38,7 @@ func (s *Store) exceedsCapacity(appends []storage.Append) bool {
 	if s.limit == 0 {
 		return false
 	}
+
 	var n int64
 	for i := range appends {
 		n += appends[i].DataBytes()

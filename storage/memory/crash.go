@@ -38,17 +38,20 @@ func (s *Store) Sync(n int) {
 func (s *Store) Postpone(r storage.ReplicaID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var later []change
 	for i, write := range slices.Backward(s.pending) {
 		if !changesReplica(write, r) {
 			later = append(later, write...)
 			continue
 		}
+
 		for _, c := range later {
 			if changesReplica(write, c.after.State.Replica) {
 				panic(fmt.Sprintf("storage/memory: concurrent writes to replica %d", c.after.State.Replica))
 			}
 		}
+
 		s.pending = append(slices.Delete(s.pending, i, i+1), write)
 		return true
 	}
@@ -85,7 +88,9 @@ func (s *Store) Crash() {
 func (s *Store) CrashWithTornWrite(n int) (torn []storage.ReplicaID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.syncLocked(n)
+
 	var entries []*storedEntry
 	for _, c := range s.pending[0] {
 		entries = append(append(entries, c.entries...), c.next...)
@@ -94,11 +99,13 @@ func (s *Store) CrashWithTornWrite(n int) (torn []storage.ReplicaID) {
 	for _, it := range entries[len(entries)/2:] {
 		it.lost, half[it] = true, true
 	}
+
 	if len(entries) > 0 {
 		s.syncLocked(1)
 	}
 	s.pending = nil
 	s.openLocked()
+
 	for id, r := range s.durable.replicas {
 		if slices.ContainsFunc(append(slices.Clone(r.entries), r.next...),
 			func(it *storedEntry) bool { return half[it] }) {
@@ -120,6 +127,7 @@ func (s *Store) Reopen() {
 // openLocked verifies the durable image and makes it live. The caller must hold s.mu.
 func (s *Store) openLocked() {
 	s.closed = false
+
 	s.suspect = make(map[storage.ReplicaID]error)
 	for id, r := range s.durable.replicas {
 		err := r.verify()
@@ -128,6 +136,7 @@ func (s *Store) openLocked() {
 			s.suspect[id] = err
 		}
 	}
+
 	s.live = s.durable
 	if s.delayed {
 		s.live = s.durable.clone()
@@ -140,6 +149,7 @@ func (r *replica) verify() error {
 	if r.quarantined {
 		return storage.ErrQuarantined
 	}
+
 	for i, it := range r.entries {
 		if it.lost {
 			return fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, it.entry.GetIndex())
@@ -148,6 +158,7 @@ func (r *replica) verify() error {
 			return fmt.Errorf("%w: entry %d", storage.ErrCorrupt, it.entry.GetIndex())
 		}
 	}
+
 	for _, it := range r.next {
 		if it.lost {
 			return fmt.Errorf("%w: entry %d of the next generation is missing", storage.ErrCorrupt, it.entry.GetIndex())
@@ -181,6 +192,7 @@ func (s *Store) LoseReplica(id storage.ReplicaID) {
 func (s *Store) mutateEntry(id storage.ReplicaID, index uint64, f func(*storedEntry)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r, ok := s.live.replicas[id]
 	if !ok || index <= r.status.State.Start.Index || index > r.status.State.Last.Index {
 		panic(fmt.Sprintf("storage/memory: replica %d has no entry %d", id, index))

@@ -29,10 +29,12 @@ const (
 func (s *Store) EntryInfo(which Image, id storage.ReplicaID, index uint64) (info EntryInfo, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r := s.image(which).replicas[id]
 	if r == nil || index <= r.status.State.Start.Index || index > r.status.State.Last.Index {
 		return info, false
 	}
+
 	it := r.entryAt(index)
 	if it.lost {
 		return info, false
@@ -44,6 +46,7 @@ func (s *Store) EntryInfo(which Image, id storage.ReplicaID, index uint64) (info
 func (s *Store) State(which Image, id storage.ReplicaID) (state storage.State, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r := s.image(which).replicas[id]
 	if r == nil || !r.status.Known {
 		return state, false

@@ -31,6 +31,7 @@ func cloneEntry(e *raftpb.Entry) *raftpb.Entry {
 		term, index uint64
 		kind        raftpb.EntryType
 	}{e.GetTerm(), e.GetIndex(), e.GetType()}
+
 	c := &raftpb.Entry{Data: bytes.Clone(e.Data)}
 	if e.Term != nil {
 		c.Term = &numbers.term
@@ -74,6 +75,7 @@ func (i *image) clone() *image {
 		n := cloneNode(*i.node)
 		c.node = &n
 	}
+
 	for id, r := range i.replicas {
 		d := *r
 		d.entries = append([]*storedEntry(nil), r.entries...)
@@ -136,6 +138,7 @@ func (i *image) apply(c change) {
 		i.replicas[id] = &replica{status: c.after}
 		return
 	}
+
 	r, ok := i.replicas[id]
 	if c.quarantine {
 		if ok {
@@ -143,6 +146,7 @@ func (i *image) apply(c change) {
 		}
 		return
 	}
+
 	if !ok {
 		r = &replica{}
 		i.replicas[id] = r
@@ -172,6 +176,7 @@ func spliceLog(log []*storedEntry, start uint64, s storage.State, more []*stored
 	if len(more) > 0 {
 		first = more[0].entry.GetIndex()
 	}
+
 	n := uint64(len(log))
 	from := min(s.Start.Index-start, n)
 	to := max(from, min(first-start-1, n))

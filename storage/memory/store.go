@@ -37,6 +37,7 @@ func New() *Store {
 func (s *Store) Node() (storage.Node, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case s.closed:
 		return storage.Node{}, storage.ErrClosed
@@ -50,9 +51,11 @@ func (s *Store) Node() (storage.Node, error) {
 func (s *Store) WriteNode(n storage.Node) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+
 	n = cloneNode(n)
 	s.live.node, s.durable.node = &n, &n
 	s.durable.version++
@@ -71,9 +74,11 @@ func (s *Store) checkWritable() error {
 func (s *Store) Replicas() ([]storage.State, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed {
 		return nil, storage.ErrClosed
 	}
+
 	var all []storage.State
 	for _, r := range s.live.replicas {
 		if r.status.Known && !r.status.Suspect {
@@ -109,6 +114,7 @@ func (s *Store) MaxCreatedReplica() storage.ReplicaID {
 func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
@@ -120,9 +126,11 @@ func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 func (s *Store) Write(appends []storage.Append) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
+
 	changes, err := s.planChanges(appends)
 	if err != nil {
 		return err
@@ -130,6 +138,7 @@ func (s *Store) Write(appends []storage.Append) error {
 	if s.exceedsCapacity(appends) {
 		return ErrFull
 	}
+
 	for _, c := range changes {
 		s.live.apply(c)
 		switch r := c.after.State.Replica; {
@@ -139,6 +148,7 @@ func (s *Store) Write(appends []storage.Append) error {
 			s.suspect[r] = storage.ErrQuarantined
 		}
 	}
+
 	if s.delayed {
 		s.pending = append(s.pending, changes)
 	} else {
@@ -166,14 +176,17 @@ func (s *Store) planChanges(appends []storage.Append) ([]change, error) {
 		if !ok {
 			before = s.live.replicaStatus(id)
 		}
+
 		after, err := before.AfterAppend(a)
 		if err != nil {
 			return nil, fmt.Errorf("storage/memory: replica %d of Raft group %d: %w", id, a.State.RaftGroup, err)
 		}
+
 		statuses[id] = after
 		cost = cost.Plus(a.Cost())
 		changes = append(changes, newChange(a, after))
 	}
+
 	if !cost.Fits() {
 		return nil, fmt.Errorf(
 			"storage/memory: %w: write of %d keys and %d inline bytes exceeds the transaction limits",
@@ -187,6 +200,7 @@ func newChange(a *storage.Append, after storage.ReplicaStatus) change {
 	if after.Removed || c.quarantine {
 		return c
 	}
+
 	for _, e := range a.Entries {
 		c.entries = append(c.entries, newStoredEntry(e))
 	}
@@ -203,15 +217,18 @@ func newChange(a *storage.Append, after storage.ReplicaStatus) change {
 func (s *Store) Entries(id storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r, err := s.readableReplica(id)
 	if err != nil {
 		return nil, err
 	}
+
 	start, last := r.status.State.Start.Index, r.status.State.Last.Index
 	if lo <= start || hi > last+1 || lo >= hi {
 		return nil, fmt.Errorf("entries [%d, %d) of replica %d, which has (%d, %d]: %w",
 			lo, hi, id, start, last, storage.ErrOutOfRange)
 	}
+
 	var entries []*raftpb.Entry
 	var bytes uint64
 	for i := lo; i < hi; i++ {
@@ -233,6 +250,7 @@ func (s *Store) readableReplica(id storage.ReplicaID) (*replica, error) {
 	if s.closed {
 		return nil, storage.ErrClosed
 	}
+
 	r, ok := s.live.replicas[id]
 	if !ok || !r.status.Known {
 		return nil, fmt.Errorf("replica %d: %w", id, storage.ErrNotFound)
@@ -247,6 +265,7 @@ func (s *Store) readableReplica(id storage.ReplicaID) (*replica, error) {
 func (s *Store) Checkpoint(id storage.ReplicaID) (*storage.Checkpoint, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r, err := s.readableReplica(id)
 	switch {
 	case err != nil:

@@ -48,13 +48,18 @@ func openDirURL(ctx context.Context, u *url.URL) (Bucket, error) {
 	if u.Host != "" || u.RawQuery != "" || !filepath.IsAbs(root) {
 		return nil, errors.New("expected an absolute path without parameters, such as file:///mnt/bucket")
 	}
+
 	b := dirBucket{filepath.Clean(root), &watchdog{}, new(atomic.Bool)}
 	if ctx.Value(readOnlyKey{}) != nil {
 		return b, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // A hung mount must not prevent startup.
 	defer cancel()
-	_, _ = watch(ctx, b.watchdog, func() (any, error) { b.removeStaleUploads(); return nil, nil })
+	_, _ = watch(ctx, b.watchdog, func() (any, error) {
+		b.removeStaleUploads()
+		return nil, nil
+	})
 	return b, nil
 }
 
@@ -90,6 +95,7 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	if err := b.createRoot(); err != nil {
 		return err
 	}
+
 	f, err := os.CreateTemp(b.path(uploadDir), "")
 	if err != nil {
 		return err
@@ -103,6 +109,7 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+
 	// The caller may delete its own copy once Put returns, so the rename must be durable. renameInto may have
 	// created any directory on the path.
 	for dir := key; dir != "." && err == nil; {
@@ -130,6 +137,7 @@ func (b dirBucket) createRoot() error {
 	if _, err := os.Stat(b.path(uploadDir)); err == nil && b.rootSynced.Load() {
 		return nil
 	}
+
 	// Clear the flag first, or a concurrent Put could rely on a recreated root that is not yet durable.
 	b.rootSynced.Store(false)
 	if err := os.MkdirAll(b.path(uploadDir), 0o700); err != nil {
@@ -138,6 +146,7 @@ func (b dirBucket) createRoot() error {
 	if err := dirsync.Ancestors(b.root); err != nil {
 		return err
 	}
+
 	b.rootSynced.Store(true)
 	return nil
 }
@@ -154,11 +163,13 @@ func (b dirBucket) get(ctx context.Context, key string, offset, length int64) ([
 	if err := checkRequest(ctx, key); err != nil {
 		return nil, err
 	}
+
 	f, err := os.Open(b.path(key))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -166,6 +177,7 @@ func (b dirBucket) get(ctx context.Context, key string, offset, length int64) ([
 	if length, err = RangeLength(info.Size(), offset, length); err != nil {
 		return nil, err
 	}
+
 	data := make([]byte, length)
 	if _, err := f.ReadAt(data, offset); err != nil {
 		return nil, err
@@ -178,10 +190,12 @@ func (b dirBucket) children(ctx context.Context, prefix string) (keys []string, 
 	if err := checkRequest(ctx, prefix+"key"); err != nil {
 		return nil, err
 	}
+
 	entries, err := watch(ctx, b.watchdog, func() ([]fs.DirEntry, error) { return os.ReadDir(b.path(prefix)) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, e := range entries {
 		switch key := prefix + e.Name(); {
 		case key == uploadDir:
@@ -209,6 +223,7 @@ func (b dirBucket) walk(ctx context.Context, key string, visit func(Object) bool
 		}
 		return err == nil && visit(Object{key, info.Size()}), err
 	}
+
 	children, err := b.children(ctx, key)
 	for _, child := range children {
 		if more, err := b.walk(ctx, child, visit); !more {
@@ -237,6 +252,7 @@ func (b dirBucket) remove(ctx context.Context, key string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	for dir := path.Dir(key); dir != "."; dir = path.Dir(dir) {
 		if os.Remove(b.path(dir)) != nil {
 			break // The directory is not empty.

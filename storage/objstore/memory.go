@@ -29,10 +29,12 @@ func (m *Memory) Put(_ context.Context, key string, data []byte) error {
 func (m *Memory) Get(_ context.Context, key string, offset, length int64) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	data, ok := m.objects[key]
 	if !ok {
 		return nil, WrapError("read", key, ErrNotFound)
 	}
+
 	length, err := RangeLength(int64(len(data)), offset, length)
 	if err != nil {
 		return nil, WrapError("read", key, err)
@@ -44,6 +46,7 @@ func (m *Memory) Get(_ context.Context, key string, offset, length int64) ([]byt
 func (m *Memory) Objects(prefix string) (objects []Object) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	for key, data := range m.objects {
 		if strings.HasPrefix(key, prefix) {
 			objects = append(objects, Object{key, int64(len(data))})

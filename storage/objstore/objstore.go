@@ -62,6 +62,7 @@ func ParseURL(rawURL string) (*url.URL, error) {
 	if u.User != nil {
 		return nil, errors.New("object store URL must not contain credentials: use the provider's credential chain")
 	}
+
 	open := openers[u.Scheme]
 	if open == nil && slices.Contains([]string{"s3", "gs", "azblob"}, u.Scheme) {
 		return nil, fmt.Errorf("this binary has no driver for %s:// object stores: "+
@@ -80,6 +81,7 @@ func Open(ctx context.Context, rawURL string) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := openers[u.Scheme](ctx, u)
 	if err != nil {
 		if query := "?" + u.RawQuery; u.RawQuery != "" && strings.Contains(err.Error(), query) {
@@ -108,6 +110,7 @@ func checkReadable(ctx context.Context, b Bucket, key string, data []byte) error
 	if !bytes.Equal(got, want) {
 		return fmt.Errorf("ranged read of object %s returned %q, expected %q", key, got, want)
 	}
+
 	listed := false
 	err = b.List(ctx, key[:strings.LastIndex(key, "/")+1], func(o Object) bool {
 		listed = o.Key == key

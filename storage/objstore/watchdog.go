@@ -26,6 +26,7 @@ func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (zer
 	if w.abandoned.Load() > 0 {
 		return zero, errUnresponsive
 	}
+
 	var result T
 	done := make(chan error, 1)
 	finish := func(err error) { done <- err }
@@ -34,6 +35,7 @@ func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (zer
 		result, err = call()
 		finish(err)
 	})
+
 	var expired <-chan time.Time
 	for canceled := ctx.Done(); ; {
 		select {

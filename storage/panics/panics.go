@@ -23,8 +23,10 @@ func Recover(component string, fatal func(error)) {
 	if fatal == nil {
 		return
 	}
+
 	switch value := recover().(type) {
 	case nil:
+		// There was no panic.
 	case *Error: // forwarded from another goroutine
 		fatal(value)
 	default:

@@ -35,6 +35,7 @@ func open(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 	if u.Scheme == s3blob.Scheme {
 		return openS3(ctx, u)
 	}
+
 	b, err := blob.DefaultURLMux().OpenBucketURL(ctx, u)
 	if err != nil {
 		return nil, err
@@ -61,10 +62,12 @@ func openS3(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 		return nil, err
 	}
 	defer configured.Close()
+
 	var client *s3.Client
 	if !configured.As(&client) {
 		return nil, errors.New("the S3 driver does not expose its client")
 	}
+
 	// The SDK's logger writes unstructured warnings to standard error for successful requests.
 	client = s3.New(client.Options(), func(o *s3.Options) { o.Logger = logging.Nop{} })
 	b, err := s3blob.OpenBucket(ctx, client, u.Host, &opener.Options)
@@ -82,6 +85,7 @@ func (b s3Bucket) Put(ctx context.Context, key string, data []byte) error {
 	if b.options.KMSEncryptionID != "" {
 		request.SSEKMSKeyId = &b.options.KMSEncryptionID
 	}
+
 	_, err := b.client.PutObject(ctx, request)
 	return objstore.WrapError("write", key, err)
 }
@@ -112,6 +116,7 @@ func (b bucket) get(ctx context.Context, key string, offset, length int64) ([]by
 		return nil, err
 	}
 	defer r.Close()
+
 	if length, err = objstore.RangeLength(r.Size(), offset, length); err != nil {
 		return nil, err
 	}
