@@ -37,8 +37,9 @@ func Ancestors(dir string) error {
 	for err == nil && dir != filepath.Dir(dir) {
 		dir = filepath.Dir(dir)
 		err = Entries(dir)
-		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
-			errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) {
+		cannotSync := errors.Is(err, errors.ErrUnsupported) ||
+			errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS)
+		if errors.Is(err, fs.ErrPermission) || cannotSync {
 			err = nil
 		}
 	}

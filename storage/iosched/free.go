@@ -42,7 +42,8 @@ func (p *FreePacer) Free(ctx context.Context, from, to int64, punch func(offset,
 
 		// Steps end at aligned offsets, because a block that two steps share would stay allocated.
 		end := min((from+step)/MaxBytes*MaxBytes, to)
-		start, writtenBefore := time.Now(), p.written.Load()
+		start := time.Now()
+		writtenBefore := p.written.Load()
 		if err := punch(from, end-from); err != nil {
 			return err
 		}

@@ -60,7 +60,10 @@ type Grant struct {
 	requests  int
 }
 
-func requestsFor(bytes int) int { return (min(max(bytes, 1), MaxBytes)-1)/RequestBytes + 1 }
+func requestsFor(bytes int) int {
+	counted := min(max(bytes, 1), MaxBytes)
+	return (counted + RequestBytes - 1) / RequestBytes
+}
 
 // Do runs f, an operation of the given size, between Acquire and Release, and returns its error.
 func (s *Scheduler) Do(class Class, bytes int, f func() error) error {
@@ -77,7 +80,7 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 		return Grant{}
 	}
 
-	grant := Grant{s, requestsFor(bytes)}
+	grant := Grant{scheduler: s, requests: requestsFor(bytes)}
 	s.mu.Lock()
 	if s.isAvailableLocked(grant.requests) {
 		s.admitLocked(class, grant.requests)
@@ -86,7 +89,7 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 	}
 
 	admitted := make(chan struct{})
-	s.queues[class] = append(s.queues[class], waiter{grant.requests, admitted})
+	s.queues[class] = append(s.queues[class], waiter{requests: grant.requests, admitted: admitted})
 	s.stats.Waiting++
 	s.mu.Unlock()
 
@@ -96,7 +99,7 @@ func (s *Scheduler) Acquire(class Class, bytes int) Grant {
 
 // TryAcquire is like Acquire for optional I/O, such as prefetching. It fails, in any class, if the
 // operation would exceed Depth or overtake a waiting caller. The caller may hold other grants.
-func (s *Scheduler) TryAcquire(class Class, bytes int) (_ Grant, ok bool) {
+func (s *Scheduler) TryAcquire(class Class, bytes int) (grant Grant, ok bool) {
 	if s == nil {
 		return Grant{}, true
 	}
@@ -109,7 +112,7 @@ func (s *Scheduler) TryAcquire(class Class, bytes int) (_ Grant, ok bool) {
 		return Grant{}, false
 	}
 	s.admitLocked(class, requests)
-	return Grant{s, requests}, true
+	return Grant{scheduler: s, requests: requests}, true
 }
 
 // Release ends the operation. It must be called once.

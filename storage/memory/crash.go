@@ -93,11 +93,13 @@ func (s *Store) CrashWithTornWrite(n int) (torn []storage.ReplicaID) {
 
 	var entries []*storedEntry
 	for _, c := range s.pending[0] {
-		entries = append(append(entries, c.entries...), c.next...)
+		entries = append(entries, c.entries...)
+		entries = append(entries, c.next...)
 	}
-	half := make(map[*storedEntry]bool)
+	isLost := make(map[*storedEntry]bool)
 	for _, it := range entries[len(entries)/2:] {
-		it.lost, half[it] = true, true
+		it.lost = true
+		isLost[it] = true
 	}
 
 	if len(entries) > 0 {
@@ -107,8 +109,8 @@ func (s *Store) CrashWithTornWrite(n int) (torn []storage.ReplicaID) {
 	s.openLocked()
 
 	for id, r := range s.durable.replicas {
-		if slices.ContainsFunc(append(slices.Clone(r.entries), r.next...),
-			func(it *storedEntry) bool { return half[it] }) {
+		lostNow := func(it *storedEntry) bool { return isLost[it] }
+		if slices.ContainsFunc(r.entries, lostNow) || slices.ContainsFunc(r.next, lostNow) {
 			torn = append(torn, id)
 		}
 	}
@@ -154,7 +156,8 @@ func (r *replica) verify() error {
 		if it.lost {
 			return fmt.Errorf("%w: entry %d is missing", storage.ErrCorrupt, it.entry.GetIndex())
 		}
-		if i+storage.TailEntries >= len(r.entries) && !it.isIntact() {
+		inTail := i+storage.TailEntries >= len(r.entries)
+		if inTail && !it.isIntact() {
 			return fmt.Errorf("%w: entry %d", storage.ErrCorrupt, it.entry.GetIndex())
 		}
 	}
@@ -194,7 +197,7 @@ func (s *Store) mutateEntry(id storage.ReplicaID, index uint64, f func(*storedEn
 	defer s.mu.Unlock()
 
 	r, ok := s.live.replicas[id]
-	if !ok || index <= r.status.State.Start.Index || index > r.status.State.Last.Index {
+	if !ok || !r.hasIndex(index) {
 		panic(fmt.Sprintf("storage/memory: replica %d has no entry %d", id, index))
 	}
 	f(r.entryAt(index))

@@ -31,7 +31,7 @@ func (s *Store) EntryInfo(which Image, id storage.ReplicaID, index uint64) (info
 	defer s.mu.Unlock()
 
 	r := s.image(which).replicas[id]
-	if r == nil || index <= r.status.State.Start.Index || index > r.status.State.Last.Index {
+	if r == nil || !r.hasIndex(index) {
 		return info, false
 	}
 
@@ -39,7 +39,7 @@ func (s *Store) EntryInfo(which Image, id storage.ReplicaID, index uint64) (info
 	if it.lost {
 		return info, false
 	}
-	return EntryInfo{it.entry.GetTerm(), int32(it.entry.GetType()), it.crc, it.entry.Data}, true
+	return EntryInfo{Term: it.entry.GetTerm(), Type: int32(it.entry.GetType()), CRC: it.crc, Data: it.entry.Data}, true
 }
 
 // State returns a replica's state in the given image. ok is false if the replica is unknown.
@@ -69,7 +69,7 @@ type Backup struct{ image *image }
 func (s *Store) Backup() Backup {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Backup{s.durable.clone()}
+	return Backup{image: s.durable.clone()}
 }
 
 // RestoreBackup rolls the disk back to a backup and reopens the store, without marking it as
@@ -77,7 +77,8 @@ func (s *Store) Backup() Backup {
 func (s *Store) RestoreBackup(backup Backup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.durable = nil, backup.image.clone()
+	s.pending = nil
+	s.durable = backup.image.clone()
 	s.openLocked()
 }
 

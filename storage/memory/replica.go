@@ -30,7 +30,7 @@ func cloneEntry(e *raftpb.Entry) *raftpb.Entry {
 	numbers := &struct {
 		term, index uint64
 		kind        raftpb.EntryType
-	}{e.GetTerm(), e.GetIndex(), e.GetType()}
+	}{term: e.GetTerm(), index: e.GetIndex(), kind: e.GetType()}
 
 	c := &raftpb.Entry{Data: bytes.Clone(e.Data)}
 	if e.Term != nil {
@@ -70,7 +70,8 @@ func newImage() *image { return &image{replicas: make(map[storage.ReplicaID]*rep
 // clone returns a copy that shares entries and checkpoints, which are never changed.
 func (i *image) clone() *image {
 	c := newImage()
-	c.version, c.maxCreatedReplica = i.version, i.maxCreatedReplica
+	c.version = i.version
+	c.maxCreatedReplica = i.maxCreatedReplica
 	if i.node != nil {
 		n := cloneNode(*i.node)
 		c.node = &n
@@ -86,7 +87,8 @@ func (i *image) clone() *image {
 }
 
 func cloneNode(n storage.Node) storage.Node {
-	n.BootstrapMembers, n.Peers = maps.Clone(n.BootstrapMembers), maps.Clone(n.Peers)
+	n.BootstrapMembers = maps.Clone(n.BootstrapMembers)
+	n.Peers = maps.Clone(n.Peers)
 	n.RetiredBootstrapMembers = maps.Clone(n.RetiredBootstrapMembers)
 	return n
 }
@@ -142,7 +144,8 @@ func (i *image) apply(c change) {
 	r, ok := i.replicas[id]
 	if c.quarantine {
 		if ok {
-			r.status.Suspect, r.quarantined = true, true
+			r.status.Suspect = true
+			r.quarantined = true
 		}
 		return
 	}
@@ -151,7 +154,8 @@ func (i *image) apply(c change) {
 		r = &replica{}
 		i.replicas[id] = r
 	}
-	r.entries, r.next = r.entriesAfter(c), r.nextEntriesAfter(c)
+	r.entries = r.entriesAfter(c)
+	r.next = r.nextEntriesAfter(c)
 	r.status = c.after
 	if c.checkpoint != nil {
 		r.checkpoint = c.checkpoint
@@ -160,12 +164,15 @@ func (i *image) apply(c change) {
 
 // entriesAfter returns the current log after c: the surviving entries followed by the new ones.
 func (r *replica) entriesAfter(c change) []*storedEntry {
-	s, before := c.after.State, r.status.State
+	after, before := c.after.State, r.status.State
+	adoptsNext := after.Generation == before.Generation+1 && len(r.next) > 0 &&
+		after.Start.Index >= before.Next.Start.Index
+
 	switch {
-	case s.Generation == before.Generation:
-		return spliceLog(r.entries, before.Start.Index, s, c.entries)
-	case s.Generation == before.Generation+1 && len(r.next) > 0 && s.Start.Index >= before.Next.Start.Index:
-		return spliceLog(r.next, before.Next.Start.Index, s, c.entries)
+	case after.Generation == before.Generation:
+		return spliceLog(r.entries, before.Start.Index, after, c.entries)
+	case adoptsNext:
+		return spliceLog(r.next, before.Next.Start.Index, after, c.entries)
 	}
 	return append([]*storedEntry(nil), c.entries...) // images must not share the slice
 }
@@ -195,6 +202,10 @@ func (r *replica) nextEntriesAfter(c change) []*storedEntry {
 		return append([]*storedEntry(nil), c.next...)
 	}
 	return append(r.next, c.next...)
+}
+
+func (r *replica) hasIndex(index uint64) bool {
+	return r.status.State.Start.Index < index && index <= r.status.State.Last.Index
 }
 
 // entryAt returns the entry at index, which must be within the log.

@@ -57,7 +57,8 @@ func (s *Store) WriteNode(n storage.Node) error {
 	}
 
 	n = cloneNode(n)
-	s.live.node, s.durable.node = &n, &n
+	s.live.node = &n
+	s.durable.node = &n
 	s.durable.version++
 	return nil
 }
@@ -118,7 +119,8 @@ func (s *Store) SetMaxCreatedReplica(r storage.ReplicaID) error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	s.live.maxCreatedReplica, s.durable.maxCreatedReplica = r, r
+	s.live.maxCreatedReplica = r
+	s.durable.maxCreatedReplica = r
 	return nil
 }
 

@@ -37,7 +37,8 @@ type dirBucket struct {
 
 // FileURL returns the URL of the bucket in the directory with the given absolute path.
 func FileURL(dir string) string {
-	return (&url.URL{Scheme: "file", Path: "/" + strings.TrimPrefix(filepath.ToSlash(dir), "/")}).String()
+	urlPath := "/" + strings.TrimPrefix(filepath.ToSlash(dir), "/")
+	return (&url.URL{Scheme: "file", Path: urlPath}).String()
 }
 
 func openDirURL(ctx context.Context, u *url.URL) (Bucket, error) {
@@ -49,7 +50,7 @@ func openDirURL(ctx context.Context, u *url.URL) (Bucket, error) {
 		return nil, errors.New("expected an absolute path without parameters, such as file:///mnt/bucket")
 	}
 
-	b := dirBucket{filepath.Clean(root), &watchdog{}, new(atomic.Bool)}
+	b := dirBucket{root: filepath.Clean(root), watchdog: &watchdog{}, rootSynced: new(atomic.Bool)}
 	if ctx.Value(readOnlyKey{}) != nil {
 		return b, nil
 	}
@@ -186,7 +187,7 @@ func (b dirBucket) get(ctx context.Context, key string, offset, length int64) ([
 }
 
 // children returns the sorted keys and prefixes directly under prefix.
-func (b dirBucket) children(ctx context.Context, prefix string) (keys []string, _ error) {
+func (b dirBucket) children(ctx context.Context, prefix string) ([]string, error) {
 	if err := checkRequest(ctx, prefix+"key"); err != nil {
 		return nil, err
 	}
@@ -196,9 +197,11 @@ func (b dirBucket) children(ctx context.Context, prefix string) (keys []string, 
 		return nil, err
 	}
 
+	var keys []string
 	for _, e := range entries {
 		switch key := prefix + e.Name(); {
 		case key == uploadDir:
+			// Incomplete writes are not objects.
 		case e.IsDir():
 			keys = append(keys, key+"/")
 		default:
@@ -215,13 +218,16 @@ func (b dirBucket) List(ctx context.Context, prefix string, visit func(Object) b
 }
 
 // walk visits a key or all objects under a prefix.
-func (b dirBucket) walk(ctx context.Context, key string, visit func(Object) bool) (more bool, _ error) {
+func (b dirBucket) walk(ctx context.Context, key string, visit func(Object) bool) (more bool, err error) {
 	if key != "" && !strings.HasSuffix(key, "/") {
 		info, err := watch(ctx, b.watchdog, func() (fs.FileInfo, error) { return os.Stat(b.path(key)) })
 		if errors.Is(err, fs.ErrNotExist) {
 			return true, nil // deleted concurrently
 		}
-		return err == nil && visit(Object{key, info.Size()}), err
+		if err != nil {
+			return false, err
+		}
+		return visit(Object{Key: key, Size: info.Size()}), nil
 	}
 
 	children, err := b.children(ctx, key)

@@ -49,7 +49,7 @@ func (m *Memory) Objects(prefix string) (objects []Object) {
 
 	for key, data := range m.objects {
 		if strings.HasPrefix(key, prefix) {
-			objects = append(objects, Object{key, int64(len(data))})
+			objects = append(objects, Object{Key: key, Size: int64(len(data))})
 		}
 	}
 	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
@@ -58,12 +58,17 @@ func (m *Memory) Objects(prefix string) (objects []Object) {
 
 // List implements Bucket.
 func (m *Memory) List(_ context.Context, prefix string, visit func(Object) bool) error {
-	slices.Values(m.Objects(prefix))(visit)
+	for _, o := range m.Objects(prefix) {
+		if !visit(o) {
+			break
+		}
+	}
 	return nil
 }
 
 // ListDirs implements Bucket.
-func (m *Memory) ListDirs(_ context.Context, prefix string) (dirs []string, _ error) {
+func (m *Memory) ListDirs(_ context.Context, prefix string) ([]string, error) {
+	var dirs []string
 	for _, o := range m.Objects(prefix) {
 		if name, _, ok := strings.Cut(o.Key[len(prefix):], "/"); ok {
 			dirs = append(dirs, prefix+name+"/")

@@ -112,7 +112,8 @@ func checkReadable(ctx context.Context, b Bucket, key string, data []byte) error
 	}
 
 	listed := false
-	err = b.List(ctx, key[:strings.LastIndex(key, "/")+1], func(o Object) bool {
+	prefix := key[:strings.LastIndex(key, "/")+1]
+	err = b.List(ctx, prefix, func(o Object) bool {
 		listed = o.Key == key
 		return !listed
 	})

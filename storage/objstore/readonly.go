@@ -14,7 +14,7 @@ func OpenReadOnly(ctx context.Context, rawURL string) (Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readOnlyBucket{b}, nil
+	return readOnlyBucket{Bucket: b}, nil
 }
 
 // readOnlyKey marks the context of an Opener that must not clean up the bucket.

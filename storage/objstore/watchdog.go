@@ -22,7 +22,8 @@ type watchdog struct {
 
 // watch returns the result of call, or abandons it after ctx ends. While an abandoned call is
 // running, further calls fail immediately, which bounds the blocked threads and their buffers.
-func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (zero T, _ error) {
+func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (T, error) {
+	var zero T
 	if w.abandoned.Load() > 0 {
 		return zero, errUnresponsive
 	}
@@ -45,7 +46,8 @@ func watch[T any](ctx context.Context, w *watchdog, call func() (T, error)) (zer
 			}
 			return result, err
 		case <-canceled:
-			canceled, expired = nil, time.After(cancelGrace)
+			canceled = nil
+			expired = time.After(cancelGrace)
 		case <-expired:
 			w.abandoned.Add(1)
 			panics.Go("object store", nil, func() {

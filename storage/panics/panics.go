@@ -30,7 +30,7 @@ func Recover(component string, fatal func(error)) {
 	case *Error: // forwarded from another goroutine
 		fatal(value)
 	default:
-		fatal(&Error{component, value, debug.Stack()})
+		fatal(&Error{Component: component, Value: value, Stack: debug.Stack()})
 	}
 }
 
