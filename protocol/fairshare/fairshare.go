@@ -54,9 +54,11 @@ func (u *Usage) Add(t Tenant, n int64) {
 	if u.byTenant == nil {
 		u.byTenant = make(map[ID]tenantUsage)
 	}
+
 	before := u.Used(t)
 	u.total += n
 	u.excess += max(before+n-u.capacity, 0) - max(before-u.capacity, 0)
+
 	if before+n == 0 {
 		delete(u.byTenant, t.ID)
 	} else {
@@ -86,6 +88,7 @@ func (u *Usage) Load(t Tenant, capacity int64) int64 {
 			u.excess += max(e.used-capacity, 0)
 		}
 	}
+
 	own := u.Used(t)
 	others := u.total - u.excess - min(own, capacity)
 	others -= others / headroomDivisor

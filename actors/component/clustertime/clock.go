@@ -38,6 +38,7 @@ type reading struct {
 func combine(readings []reading, clusterSize int, meta *metadata.Partition) Time {
 	slices.SortFunc(readings, func(a, b reading) int { return cmp.Compare(a.ms, b.ms) })
 	median := readings[(len(readings)-1)/2].ms
+
 	var responding, agreeing []metadata.NodeID
 	for _, r := range readings {
 		responding = append(responding, r.node)
@@ -45,6 +46,7 @@ func combine(readings []reading, clusterSize int, meta *metadata.Partition) Time
 			agreeing = append(agreeing, r.node)
 		}
 	}
+
 	if !metadata.IsClusterQuorum(responding, clusterSize, meta) {
 		return Time{}
 	}
@@ -90,6 +92,7 @@ func (c *Clock) Measure() Time {
 	peers, local := c.node.Peers(), start.UnixMilli()
 	ctx, cancel := c.node.Timeout(c.node.Context, clockTimeout)
 	defer cancel()
+
 	clocks := nodectx.NewCollectorExpecting[reading](len(peers))
 	for _, peer := range peers {
 		query := func() {
@@ -103,6 +106,7 @@ func (c *Clock) Measure() Time {
 			clocks.Add()
 		}
 	}
+
 	t := combine(append(clocks.Wait(ctx, c.node), reading{c.node.ID, local}), len(peers)+1, c.node.Image().Meta)
 	aheadMS := local - t.MS
 	if t.OK {
@@ -113,6 +117,7 @@ func (c *Clock) Measure() Time {
 	if t.OK && c.node.Now().Sub(start) < maxMeasurementError { // otherwise this node was paused
 		c.last.Store(&measurement{t.MS, start})
 	}
+
 	skewed := t.OK && max(aheadMS, -aheadMS) > clockSkewWarnThreshold.Milliseconds()
 	if c.skewed.Swap(skewed) != skewed && skewed {
 		c.node.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+

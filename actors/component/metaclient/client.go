@@ -28,8 +28,10 @@ type Client struct {
 // maximum average number of replicas per node, or 0 for no limit.
 func New(node *nodectx.Node, proposalBytes int64, maxReplicas int) *Client {
 	return &Client{
-		node: node, proposals: proposalBudget{maxBytes: proposalBytes}, skipped: make(chan struct{}),
-		replicas: replicaLimiter{maxPerNode: maxReplicas},
+		node:      node,
+		proposals: proposalBudget{maxBytes: proposalBytes},
+		skipped:   make(chan struct{}),
+		replicas:  replicaLimiter{maxPerNode: maxReplicas},
 	}
 }
 

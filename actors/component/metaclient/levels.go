@@ -19,6 +19,7 @@ func (cl *Client) Levels() []fairshare.Level {
 func (r *replicaLimiter) level(image func() *metadata.Image) fairshare.Level {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	l := r.usage.Level("replicas", r.measureLocked(image()))
 	topic, _ := fairshare.Largest(r.measured.Topics, func(t *metadata.Topic) int64 { return int64(len(t.Partitions)) })
 	l.Object = fmt.Sprintf("topic %q", topic)

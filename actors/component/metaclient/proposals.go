@@ -23,10 +23,12 @@ const proposalOverheadBytes = 1 << 10
 func (p *proposalBudget) tryAcquire(t fairshare.Tenant, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	n, load := int64(size)+proposalOverheadBytes, p.usage.Load(t, p.maxBytes)
 	if load > 0 && load+n > p.maxBytes && (p.usage.Used(t) > 0 || load >= p.maxBytes) {
 		return false
 	}
+
 	p.usage.Add(t, n)
 	return true
 }

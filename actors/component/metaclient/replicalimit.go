@@ -29,8 +29,10 @@ func (r *replicaLimiter) reserve(c *metadata.Command, image func() *metadata.Ima
 	if added == 0 || r.maxPerNode == 0 {
 		return nil
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	capacity := r.measureLocked(image())
 	if r.usage.Load(c.Caller, capacity)+added > capacity {
 		for other := range r.pending { // A command appears in the image shortly before it completes.
@@ -44,6 +46,7 @@ func (r *replicaLimiter) reserve(c *metadata.Command, image func() *metadata.Ima
 			"The cluster holds or is creating %d replicas; adding %d would exceed the memory-based "+
 				"limit of %d replicas per node.", r.usage.Total(), added, r.maxPerNode)
 	}
+
 	if r.pending == nil {
 		r.pending = make(map[*metadata.Command]int64)
 	}
@@ -72,6 +75,7 @@ func (r *replicaLimiter) measureLocked(image *metadata.Image) (capacity int64) {
 		}
 	})
 	r.measured = image
+
 	return int64(r.maxPerNode) * int64(max(image.NumEligibleNodes(), 1))
 }
 

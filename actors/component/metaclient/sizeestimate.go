@@ -26,6 +26,7 @@ const (
 // structures that the images share.
 func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 	charge := func(owner fairshare.ID, n int) { usage.Add(fairshare.Tenant{ID: owner}, int64(n)) }
+
 	isSameTopic := func(a, b *metadata.Topic) bool { return a == b }
 	forEachChange(before.Topics, after.Topics, isSameTopic, func(name string, t *metadata.Topic, sign int) {
 		charge(t.Owner, sign*topicSize(name, t.Configs))
@@ -36,10 +37,12 @@ func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 			charge(t.Owner, sign*cutoverBytes)
 		}
 		charge(t.Owner, sign*2*len(t.RestoredFrom)) // includes the field names
+
 		for i, p := range t.Partitions {
 			charge(t.PartitionOwner(i), sign*partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving)))
 		}
 	})
+
 	forEachChange(before.GroupConfigs, after.GroupConfigs, isSameMap, func(id string, s map[string]string, sign int) {
 		owners := after.GroupOwners
 		if sign < 0 {
@@ -50,6 +53,7 @@ func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 			charge(owners[id], sign*jsonStringSize(id)) // the key in GroupOwners
 		}
 	})
+
 	forEachChange(before.Tokens, after.Tokens, hasConstantSize, func(_ string, t metadata.Token, sign int) {
 		charge(fairshare.IDOf(t.Requester), sign*tokenSize(t))
 	})
@@ -82,6 +86,7 @@ func forEachChange[K comparable, V any](before, after map[K]V, same func(a, b V)
 	if isSameMap(before, after) {
 		return
 	}
+
 	common := 0
 	for key, value := range after {
 		if old, had := before[key]; !had {
@@ -94,6 +99,7 @@ func forEachChange[K comparable, V any](before, after map[K]V, same func(a, b V)
 			}
 		}
 	}
+
 	if common == len(before) {
 		return
 	}
@@ -147,6 +153,7 @@ func settingsSize(resource string, settings map[string]string) int {
 	if len(settings) == 0 {
 		return 0
 	}
+
 	n := entityBytes + jsonStringSize(resource)
 	for name, value := range settings {
 		n += jsonStringSize(name) + jsonStringSize(value)

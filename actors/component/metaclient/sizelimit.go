@@ -40,11 +40,13 @@ func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (
 	if changing { // a pending change may delete the current settings, so count every value as new
 		before = &metadata.Image{}
 	}
+
 	growth := commandGrowth(before, c)
 	if err := s.reserve(tenant, growth, image); err != nil {
 		s.trackConfigChange(resource, -1)
 		return nil, err
 	}
+
 	return func() {
 		s.release(tenant, growth)
 		s.trackConfigChange(resource, -1)
@@ -85,11 +87,13 @@ func (s *sizeLimiter) trackConfigChange(resource any, n int) int {
 	if resource == nil {
 		return 0
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.pendingConfigChanges == nil {
 		s.pendingConfigChanges = make(map[any]int)
 	}
+
 	s.pendingConfigChanges[resource] += n
 	if s.pendingConfigChanges[resource] == 0 {
 		delete(s.pendingConfigChanges, resource)
@@ -103,8 +107,10 @@ func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *meta
 	if growth == 0 {
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.measureLocked(image())
 	n := s.usage.Total() + int64(growth)
 	if n > maxTotalMetadataBytes || s.usage.Load(t, maxMetadataBytes)+int64(growth) > maxMetadataBytes {
@@ -112,6 +118,7 @@ func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *meta
 			"The cluster metadata would grow to %d bytes, exceeding the limit of %d bytes: delete "+
 				"topics, settings, ACLs, quotas, users or tokens first", n, maxMetadataBytes)
 	}
+
 	s.usage.Add(t, int64(growth))
 	return nil
 }
@@ -127,6 +134,7 @@ func (s *sizeLimiter) release(t fairshare.Tenant, growth int) {
 	if growth == 0 {
 		return
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.usage.Add(t, -int64(growth))
@@ -182,6 +190,7 @@ func replicaGrowth(i *metadata.Image, p *metadata.Partition, targets int) int {
 	if p == nil || p.RaftGroup == metadata.MetaRaftGroup || topicOf(i, p.TopicID).Internal {
 		return 0
 	}
+
 	readers := len(p.Replicas) - p.ReplicationFactor()
 	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.TargetVoters+readers))
 }
@@ -204,6 +213,7 @@ func quotaGrowth(i *metadata.Image, e metadata.QuotaChange) int {
 	if _, has := quotasOf(i)[e.Entity]; has {
 		return 0
 	}
+
 	for _, limit := range e.Set {
 		if limit != nil {
 			return quotaSize(e.Entity)

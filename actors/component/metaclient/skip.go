@@ -14,6 +14,7 @@ func (cl *Client) ensureIDsSkipped(propose func(*replica.Command), next func(rep
 		next(replica.CommandResult{})
 		return
 	}
+
 	propose(&replica.Command{Command: metadata.SkipIDsCommand(), Done: func(r replica.CommandResult) {
 		if r.Failed == nil && !cl.idsSkipped.Swap(true) {
 			close(cl.skipped)

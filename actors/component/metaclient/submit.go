@@ -43,6 +43,7 @@ func outcomeOf(r replica.CommandResult) Outcome {
 	case r.Failed != nil:
 		return Outcome{NotLeader: true}
 	}
+
 	o := Outcome{Index: r.Index, FirstProducerID: r.FirstProducerID, TopicID: r.TopicID}
 	if r.Err != nil {
 		o.Code, o.Detail = r.Err.Kafka.Code, r.Err.Detail
@@ -84,6 +85,7 @@ func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, er
 		if ctx.Err() != nil { // otherwise the change could be applied after the client saw it fail
 			return metadata.Result{}, errExpiredBeforeSubmit
 		}
+
 		got, err := attempt()
 		switch {
 		case err == nil && got.Unknown:
@@ -93,8 +95,9 @@ func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, er
 		case err != nil && !errors.Is(err, ErrNoLeader):
 			return metadata.Result{}, leaderTimeoutError(err)
 		}
+
 		switch cl.node.Wait(submitRetryInterval, cl.node.LeadersChanged.Changed(), ctx.Done(), cl.node.Stopping) {
-		case 1:
+		case 1: // ctx ended
 			return metadata.Result{}, notAcceptedError(got.Full)
 		case 2:
 			return metadata.Result{}, protocol.Errorf(kerr.CoordinatorNotAvailable, "this node is stopping")
@@ -125,11 +128,13 @@ func (cl *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, 
 	if leader == -1 {
 		return Outcome{}, ErrNoLeader
 	}
+
 	c.Caller = metadata.CallerOf(ctx)
 	body, err := c.Encode()
 	if err != nil {
 		return Outcome{Code: protocol.Code(err), Detail: err.Error()}, nil
 	}
+
 	if leader == cl.node.ID {
 		return cl.submitLocal(ctx, c, len(body))
 	}
@@ -144,7 +149,11 @@ func (cl *Client) submitLocal(ctx context.Context, c metadata.Command, size int)
 func (cl *Client) AwaitOutcome(ctx context.Context, start func(done func(Outcome))) (Outcome, error) {
 	done := make(chan struct{})
 	var out Outcome
-	start(func(got Outcome) { out = got; close(done) })
+	start(func(got Outcome) {
+		out = got
+		close(done)
+	})
+
 	if cl.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return Outcome{}, ctx.Err()
 	}
@@ -159,6 +168,7 @@ func (cl *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
 		done(Outcome{Code: err.Kafka.Code, Detail: err.Detail})
 		return
 	}
+
 	cl.proposeAdmitted(c, size, func(got Outcome) {
 		release()
 		done(got)
@@ -170,12 +180,17 @@ func (cl *Client) admit(c *metadata.Command) (release func(), _ *protocol.Error)
 	if err := cl.replicas.reserve(c, cl.node.Image); err != nil {
 		return nil, err
 	}
+
 	releaseSize, err := cl.sizeLimiter.admit(c, cl.node.Image)
 	if err != nil {
 		cl.replicas.release(c)
 		return nil, err
 	}
-	return func() { releaseSize(); cl.replicas.release(c) }, nil
+
+	return func() {
+		releaseSize()
+		cl.replicas.release(c)
+	}, nil
 }
 
 // proposeAdmitted proposes a command that has passed the metadata size check.
@@ -184,12 +199,14 @@ func (cl *Client) proposeAdmitted(c metadata.Command, size int, done func(Outcom
 		done(Outcome{NotLeader: true, Full: true})
 		return
 	}
+
 	meta := cl.node.MetaReplica()
 	if meta == nil {
 		cl.proposals.release(c.Caller, size)
 		done(Outcome{NotLeader: true})
 		return
 	}
+
 	finish := func(r replica.CommandResult) {
 		cl.proposals.release(c.Caller, size)
 		done(outcomeOf(r))

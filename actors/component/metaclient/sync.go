@@ -43,6 +43,7 @@ func (cl *Client) syncOnce() error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := cl.node.Timeout(cl.node.Context, stepTimeout)
 	defer cancel()
 	if cl.node.WaitUntil(ctx, &cl.node.ImageChanged, func() bool { return cl.node.Image().Index >= index }) != nil {
@@ -57,10 +58,12 @@ func (cl *Client) ReadIndex() (uint64, error) {
 	if index, err := cl.directReadIndex(); err == nil {
 		return index, nil
 	}
+
 	for _, peer := range cl.node.Peers() {
 		if cl.node.Stopped() || !cl.node.Alive(peer) {
 			continue
 		}
+
 		ctx, cancel := cl.node.Timeout(cl.node.Context, stepTimeout)
 		index, err := readIndexRPC.Call(ctx, cl.node.Transport, peer, rpc.Empty{})
 		cancel()
@@ -79,11 +82,18 @@ func (cl *Client) directReadIndex() (uint64, error) {
 		index uint64
 	)
 	done := make(chan struct{})
-	deliver := func(i uint64) { once.Do(func() { index = i; close(done) }) }
+	deliver := func(i uint64) {
+		once.Do(func() {
+			index = i
+			close(done)
+		})
+	}
+
 	for attempt := 0; attempt < maxAttempts && cl.node.MetaLeader() >= 0 && !cl.node.Stopped(); attempt++ {
 		var id [8]byte
 		rand.Read(id[:]) // never fails
 		cl.node.MetaReplica().Send(&replica.ReadIndex{ID: binary.BigEndian.Uint64(id[:]), Done: deliver})
+
 		if cl.node.Wait(retryInterval, done, cl.node.Stopping) == 0 {
 			return index, nil
 		}

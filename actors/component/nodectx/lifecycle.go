@@ -41,8 +41,12 @@ func (n *Node) StartTask(f func()) bool {
 // profiles. A panic in f stops the node and is returned as an error.
 func (n *Node) RunAs(component string, f func() error) (err error) {
 	if n.onPanic != nil {
-		defer panics.Recover(component, func(cause error) { err = cause; n.onPanic(cause) })
+		defer panics.Recover(component, func(cause error) {
+			err = cause
+			n.onPanic(cause)
+		})
 	}
+
 	labels := pprof.Labels("node", strconv.Itoa(int(n.ID)), "component", component)
 	pprof.Do(n.Context, labels, func(context.Context) { err = f() })
 	return err
@@ -60,6 +64,7 @@ func (n *Node) Sleep(d time.Duration) { n.Wait(d, n.Stopping) }
 // WaitUntil blocks until ok returns true or ctx is done. It reevaluates ok each time s fires.
 func (n *Node) WaitUntil(ctx context.Context, s *Signal, ok func() bool) error {
 	for {
+		// Subscribe before evaluating ok, or a change in between would be missed.
 		next := s.Changed()
 		if ok() {
 			return nil
@@ -116,9 +121,11 @@ type taskGroup struct {
 func (t *taskGroup) run(r actors.Runtime, f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.closed {
 		return false
 	}
+
 	t.wg.Add(1)
 	r.Go(func() {
 		defer t.wg.Done()

@@ -79,6 +79,7 @@ func New(o Options) *Node {
 	stopping := make(chan struct{})
 	failed, panicked := make(chan struct{}), make(chan struct{})
 	ctx, cancel := context.WithCancel(pprof.WithLabels(context.Background(), o.ProfileLabels))
+
 	n := &Node{
 		Runtime:        o.Runtime,
 		ID:             o.ID,
@@ -96,10 +97,12 @@ func New(o Options) *Node {
 		stop:           sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
 	n.markFailed = sync.OnceFunc(func() { close(failed); n.stop() })
+
 	if o.Fatal != nil && !o.PropagatePanics {
 		n.onPanic = n.ReportFatal
 		n.Runtime = guardedRuntime{o.Runtime, n.onPanic}
 	}
+
 	n.image.Store(metadata.NewMachine().Image())
 	n.health.Store(nodehealth.HealthyView(o.ID))
 	return n
@@ -162,6 +165,7 @@ func (n *Node) MetaLeader() metadata.NodeID {
 	if meta == nil {
 		return -1
 	}
+
 	leader := meta.View().Leader
 	for _, m := range meta.Members() {
 		if m.Replica == leader && n.Alive(m.Node) {
@@ -191,6 +195,7 @@ func (n *Node) Peers() []metadata.NodeID {
 	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool {
 		return i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0
 	})
+
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if id != n.ID && !slices.Contains(peers, id) {
 			peers = append(peers, id)

@@ -83,10 +83,12 @@ func (m Method[Req, Resp]) CallWith(r Req, send func(body []byte) ([]byte, error
 	if err != nil {
 		return resp, err
 	}
+
 	b, err := send(body)
 	if err != nil {
 		return resp, err
 	}
+
 	if resp, err = m.Response.decode(b); err != nil {
 		return resp, fmt.Errorf("decode response of RPC %q: %w", m.Name, err)
 	}

@@ -62,6 +62,7 @@ func (r *Registry) Call(ctx context.Context, to metadata.NodeID, name string, bo
 	if to != r.nodeCtx.ID {
 		return r.nodeCtx.Transport.Call(ctx, to, name, body)
 	}
+
 	done := make(chan struct{})
 	var resp []byte
 	var callErr error
@@ -69,6 +70,7 @@ func (r *Registry) Call(ctx context.Context, to metadata.NodeID, name string, bo
 		resp, callErr = b, err
 		close(done)
 	})
+
 	if r.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return nil, ctx.Err()
 	}
@@ -84,7 +86,11 @@ func (m Method[Req, Resp]) Handle(t *Registry, f func(from metadata.NodeID, r Re
 // block.
 func (m Method[Req, Resp]) HandleInGoroutine(t *Registry, f func(from metadata.NodeID, r Req) (Resp, error)) {
 	m.HandleAsync(t, func(from metadata.NodeID, r Req, reply func(Resp, error)) {
-		serve := func() error { reply(f(from, r)); return nil }
+		serve := func() error {
+			reply(f(from, r))
+			return nil
+		}
+
 		// RunAs reports its only error, a panic.
 		if !t.nodeCtx.StartTask(func() { _ = t.nodeCtx.RunAs("RPC "+m.Name, serve) }) {
 			var zero Resp
@@ -99,6 +105,7 @@ func (m Method[Req, Resp]) HandleAsync(t *Registry, f func(from metadata.NodeID,
 	if _, exists := t.handlers[m.Name]; exists {
 		panic("rpc: duplicate handler for " + m.Name)
 	}
+
 	t.handlers[m.Name] = handler{
 		allowUnverified: m.AllowUnverified,
 		schema:          Schema{m.Name, m.Request.jsonType(), m.Response.jsonType()},
@@ -108,6 +115,7 @@ func (m Method[Req, Resp]) HandleAsync(t *Registry, f func(from metadata.NodeID,
 				reply(nil, fmt.Errorf("decode request of RPC %q: %w", m.Name, err))
 				return
 			}
+
 			f(from, r, func(resp Resp, err error) {
 				if err != nil {
 					reply(nil, err)

@@ -32,11 +32,13 @@ func (a *Arena) Alloc(n int) []byte {
 	if n > blockBytes {
 		return make([]byte, n)
 	}
+
 	if n > len(a.free) {
 		last := blockPool.Get().(*block)
 		a.blocks, a.free = append(a.blocks, last), last[:]
 		a.InFlight.Acquire(inflight.Buffers, 1)
 	}
+
 	buf := a.free[:n:n]
 	a.free = a.free[n:]
 	a.allocated += n
@@ -90,6 +92,7 @@ func (a *Arena) isUnderutilized(recordBytes int) bool {
 func (a *Arena) AttachToResponse(r *protocol.FetchResponse, recordBytes int) {
 	switch {
 	case len(a.blocks) == 0:
+		// The records use no pooled memory.
 	case a.isUnderutilized(recordBytes):
 		for _, topic := range r.Records {
 			for _, pieces := range topic {

@@ -48,11 +48,13 @@ func (q *Queue[T]) Push(id storage.RaftGroupID, value T, bytes int64) {
 	if f == nil {
 		f = q.addFlow(id)
 	}
+
 	f.items = append(f.items, item[T]{value, bytes})
 	if len(f.items) > len(f.initial) {
 		// The items have moved. A stale copy would retain its data while the flow is backlogged.
 		clear(f.initial[:])
 	}
+
 	q.length++
 	q.bytes += bytes
 }
@@ -69,6 +71,7 @@ func (q *Queue[T]) Pop() T {
 	first := f.items[0]
 	f.items[0] = item[T]{}
 	f.items = f.items[1:]
+
 	f.deficit -= first.bytes
 	q.bytes -= first.bytes
 	q.length--
@@ -82,10 +85,12 @@ func (q *Queue[T]) Move(id storage.RaftGroupID, to *Queue[T]) {
 	if f == nil {
 		return
 	}
+
 	for _, it := range f.items {
 		to.Push(id, it.value, it.bytes)
 		q.bytes -= it.bytes
 	}
+
 	q.length -= len(f.items)
 	clear(f.items)
 	f.items = f.items[:0]
@@ -113,6 +118,8 @@ func (q *Queue[T]) nextFlow() *flow[T] {
 		case len(f.items) == 0 && list == &q.backlogged:
 			q.removeFlow(list.pop())
 		case len(f.items) == 0:
+			// An empty sparse flow waits for a round before it is removed. Otherwise it could
+			// become sparse again immediately and starve the backlogged flows.
 			f.deficit = Quantum
 			q.backlogged.push(list.pop())
 		case f.items[0].bytes > f.deficit:
@@ -130,7 +137,9 @@ func (q *Queue[T]) addFlow(id storage.RaftGroupID) (f *flow[T]) {
 	} else {
 		f = new(flow[T])
 	}
+
 	f.id, f.deficit, f.items = id, Quantum, f.initial[:0]
+
 	if q.flows == nil {
 		q.flows = make(map[storage.RaftGroupID]*flow[T])
 	}

@@ -49,10 +49,12 @@ func (l *Limiter) Delay(now time.Time) time.Duration { return l.Reserve(now, 0) 
 func (l *Limiter) Reserve(now time.Time, bytes int) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.rate == 0 {
 		l.debt = 0
 		return 0
 	}
+
 	// The clock can jump backward.
 	l.debt, l.updated = max(l.debt-max(now.Sub(l.updated), 0).Seconds()*l.rate, 0), now
 	excess := l.debt/l.rate - burst.Seconds()

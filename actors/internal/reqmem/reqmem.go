@@ -83,6 +83,7 @@ func SetTenant(ctx context.Context, t fairshare.Tenant) {
 	if !ok {
 		return
 	}
+
 	a.budget.mu.Lock()
 	defer a.budget.mu.Unlock()
 	if a.tenant != t {
@@ -103,6 +104,7 @@ func Reserve(ctx context.Context, n int64) (release func(), err error) {
 	if !ok || n <= 0 {
 		return func() {}, nil
 	}
+
 	for retry := a.tryAdd(n); retry != nil; retry = a.tryAdd(n) {
 		if !a.wait(ctx, retry) {
 			return func() {}, ErrExhausted
@@ -128,6 +130,7 @@ func BlocksOthers(ctx context.Context) bool {
 	if !ok {
 		return false
 	}
+
 	b := a.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -142,12 +145,14 @@ func (a *account) wait(ctx context.Context, retry <-chan struct{}) bool {
 	b.mu.Lock()
 	b.waiting = append(b.waiting, a)
 	b.mu.Unlock()
+
 	defer func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		i := slices.Index(b.waiting, a)
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 	}()
+
 	select {
 	case <-retry:
 		return true
@@ -161,8 +166,10 @@ func (a *account) tryAdd(n int64) <-chan struct{} {
 	b := a.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	switch {
 	case a.closed, a.bytes+n <= SmallRequestBytes, a.fitsLocked(n), slices.Contains(b.overLimit, a):
+		// The request needs no new permission to exceed the limit.
 	case a.mayExceedLocked():
 		b.overLimit = append(b.overLimit, a)
 	default:
@@ -171,6 +178,7 @@ func (a *account) tryAdd(n int64) <-chan struct{} {
 		}
 		return b.released
 	}
+
 	a.addLocked(n)
 	return nil
 }
@@ -196,6 +204,7 @@ func (a *account) addLocked(n int64) {
 	if a.closed || n == 0 {
 		return
 	}
+
 	b := a.budget
 	before := b.usage.Used(a.tenant)
 	a.bytes += n
@@ -203,12 +212,14 @@ func (a *account) addLocked(n int64) {
 	if b.onChange != nil {
 		b.onChange(a.tenant, before, before+n)
 	}
+
 	if n > 0 {
 		return
 	}
 	b.overLimit = slices.DeleteFunc(b.overLimit, func(h *account) bool {
 		return h.bytes <= SmallRequestBytes || h.fitsLocked(0)
 	})
+
 	if b.released != nil {
 		close(b.released)
 		b.released = nil
