@@ -56,13 +56,14 @@ func (u *Usage) Add(t Tenant, n int64) {
 	}
 
 	before := u.Used(t)
+	after := before + n
 	u.total += n
-	u.excess += max(before+n-u.capacity, 0) - max(before-u.capacity, 0)
+	u.excess += max(after-u.capacity, 0) - max(before-u.capacity, 0)
 
-	if before+n == 0 {
+	if after == 0 {
 		delete(u.byTenant, t.ID)
 	} else {
-		u.byTenant[t.ID] = tenantUsage{before + n, t.Admin}
+		u.byTenant[t.ID] = tenantUsage{used: after, admin: t.Admin}
 	}
 }
 
@@ -83,7 +84,8 @@ func (u *Usage) IsBelowAverage(t Tenant) bool { return u.Used(t)*int64(len(u.byT
 // above the capacity counts only against that tenant.
 func (u *Usage) Load(t Tenant, capacity int64) int64 {
 	if capacity != u.capacity {
-		u.capacity, u.excess = capacity, 0
+		u.capacity = capacity
+		u.excess = 0
 		for _, e := range u.byTenant {
 			u.excess += max(e.used-capacity, 0)
 		}
@@ -102,10 +104,14 @@ func (u *Usage) Load(t Tenant, capacity int64) int64 {
 // is the largest tenant after the allocation, not counting the administrators' reserves. Ties select
 // t, then the highest ID. It takes time linear in the number of tenants.
 func (u *Usage) Victim(t Tenant, n int64) ID {
-	victim, peak := t.ID, u.aboveReserve(tenantUsage{u.Used(t) + n, t.Admin})
+	victim := t.ID
+	peak := u.aboveReserve(tenantUsage{used: u.Used(t) + n, admin: t.Admin})
 	for id, e := range u.byTenant {
-		if used := u.aboveReserve(e); used > peak || used == peak && victim != t.ID && id > victim {
-			victim, peak = id, used
+		used := u.aboveReserve(e)
+		winsTie := used == peak && victim != t.ID && id > victim
+		if used > peak || winsTie {
+			victim = id
+			peak = used
 		}
 	}
 	return victim

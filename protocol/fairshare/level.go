@@ -23,8 +23,10 @@ func (l Level) Ratio() float64 {
 func (u *Usage) Level(pool string, capacity int64) Level {
 	l := Level{Pool: pool, Used: u.total, Capacity: capacity}
 	for id, e := range u.byTenant {
-		if e.used > l.TenantUsed || e.used == l.TenantUsed && id < l.Tenant {
-			l.Tenant, l.TenantUsed = id, e.used
+		winsTie := e.used == l.TenantUsed && id < l.Tenant
+		if e.used > l.TenantUsed || winsTie {
+			l.Tenant = id
+			l.TenantUsed = e.used
 		}
 	}
 	return l
@@ -33,8 +35,11 @@ func (u *Usage) Level(pool string, capacity int64) Level {
 // Largest returns the name with the highest positive usage, or "". Ties select the lowest name.
 func Largest[V any](all map[string]V, usage func(V) int64) (name string, used int64) {
 	for k, v := range all {
-		if n := usage(v); n > used || n == used && k < name {
-			name, used = k, n
+		n := usage(v)
+		winsTie := n == used && k < name
+		if n > used || winsTie {
+			name = k
+			used = n
 		}
 	}
 	return name, used
