@@ -63,7 +63,8 @@ const DiagnosisTag = 29299
 func FindDiagnosisTag(tags *kmsg.Tags) (value []byte, found bool) {
 	tags.Each(func(tag uint32, v []byte) {
 		if tag == DiagnosisTag {
-			value, found = v, true
+			value = v
+			found = true
 		}
 	})
 	return value, found

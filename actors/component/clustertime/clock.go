@@ -42,7 +42,8 @@ func combine(readings []reading, clusterSize int, meta *metadata.Partition) Time
 	var responding, agreeing []metadata.NodeID
 	for _, r := range readings {
 		responding = append(responding, r.node)
-		if max(r.ms-median, median-r.ms) <= maxMajoritySkew.Milliseconds() {
+		skewMS := max(r.ms-median, median-r.ms)
+		if skewMS <= maxMajoritySkew.Milliseconds() {
 			agreeing = append(agreeing, r.node)
 		}
 	}
@@ -50,7 +51,8 @@ func combine(readings []reading, clusterSize int, meta *metadata.Partition) Time
 	if !metadata.IsClusterQuorum(responding, clusterSize, meta) {
 		return Time{}
 	}
-	confirmed := 2*len(agreeing) > len(responding) && metadata.IsClusterQuorum(agreeing, clusterSize, meta)
+	majorityAgrees := 2*len(agreeing) > len(responding)
+	confirmed := majorityAgrees && metadata.IsClusterQuorum(agreeing, clusterSize, meta)
 	return Time{MS: median, OK: true, Confirmed: confirmed}
 }
 
@@ -89,7 +91,8 @@ func (c *Clock) RegisterRPCs(t *rpc.Registry) {
 // blocks on the responses.
 func (c *Clock) Measure() Time {
 	start := c.node.Now()
-	peers, local := c.node.Peers(), start.UnixMilli()
+	local := start.UnixMilli()
+	peers := c.node.Peers()
 	ctx, cancel := c.node.Timeout(c.node.Context, clockTimeout)
 	defer cancel()
 
@@ -97,34 +100,41 @@ func (c *Clock) Measure() Time {
 	for _, peer := range peers {
 		query := func() {
 			if ms, err := clockRPC.Call(ctx, c.node.Transport, peer, rpc.Empty{}); err == nil {
-				clocks.Add(reading{peer, ms})
+				clocks.Add(reading{node: peer, ms: ms})
 			} else {
 				clocks.Add()
 			}
 		}
-		if !c.node.Alive(peer) || !c.node.StartTask(query) {
+		started := false
+		if c.node.Alive(peer) {
+			started = c.node.StartTask(query)
+		}
+		if !started {
 			clocks.Add()
 		}
 	}
 
-	t := combine(append(clocks.Wait(ctx, c.node), reading{c.node.ID, local}), len(peers)+1, c.node.Image().Meta)
-	aheadMS := local - t.MS
-	if t.OK {
+	readings := append(clocks.Wait(ctx, c.node), reading{node: c.node.ID, ms: local})
+	clusterTime := combine(readings, len(peers)+1, c.node.Image().Meta)
+
+	aheadMS := local - clusterTime.MS
+	if clusterTime.OK {
 		c.offsetMS.Store(&aheadMS)
 	} else {
 		c.offsetMS.Store(nil)
 	}
-	if t.OK && c.node.Now().Sub(start) < maxMeasurementError { // otherwise this node was paused
-		c.last.Store(&measurement{t.MS, start})
+	if clusterTime.OK && c.node.Now().Sub(start) < maxMeasurementError { // otherwise this node was paused
+		c.last.Store(&measurement{clusterMS: clusterTime.MS, at: start})
 	}
 
-	skewed := t.OK && max(aheadMS, -aheadMS) > clockSkewWarnThreshold.Milliseconds()
-	if c.skewed.Swap(skewed) != skewed && skewed {
+	skewed := clusterTime.OK && max(aheadMS, -aheadMS) > clockSkewWarnThreshold.Milliseconds()
+	wasSkewed := c.skewed.Swap(skewed)
+	if skewed && !wasSkewed {
 		c.node.Log.Warn("local clock differs from cluster time; synchronize it. Retention and log compaction "+
 			"use the time of the majority of nodes",
 			"ahead", time.Duration(aheadMS)*time.Millisecond)
 	}
-	return t
+	return clusterTime
 }
 
 // At converts a local time in Unix milliseconds using the last measured offset. ok is false if the

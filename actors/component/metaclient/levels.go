@@ -20,7 +20,8 @@ func (r *replicaLimiter) level(image func() *metadata.Image) fairshare.Level {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	l := r.usage.Level("replicas", r.measureLocked(image()))
+	capacity := r.measureLocked(image())
+	l := r.usage.Level("replicas", capacity)
 	topic, _ := fairshare.Largest(r.measured.Topics, func(t *metadata.Topic) int64 { return int64(len(t.Partitions)) })
 	l.Object = fmt.Sprintf("topic %q", topic)
 	return l

@@ -24,8 +24,11 @@ func (p *proposalBudget) tryAcquire(t fairshare.Tenant, size int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	n, load := int64(size)+proposalOverheadBytes, p.usage.Load(t, p.maxBytes)
-	if load > 0 && load+n > p.maxBytes && (p.usage.Used(t) > 0 || load >= p.maxBytes) {
+	n := int64(size) + proposalOverheadBytes
+	load := p.usage.Load(t, p.maxBytes)
+	fits := load <= 0 || load+n <= p.maxBytes
+	mayExceed := p.usage.Used(t) <= 0 && load < p.maxBytes
+	if !fits && !mayExceed {
 		return false
 	}
 

@@ -68,7 +68,8 @@ func (r *replicaLimiter) releaseLocked(c *metadata.Command) {
 
 // measureLocked updates the usage to image and returns the cluster's capacity. The caller must hold r.mu.
 func (r *replicaLimiter) measureLocked(image *metadata.Image) (capacity int64) {
-	before, isSame := cmp.Or(r.measured, &metadata.Image{}), func(a, b *metadata.Topic) bool { return a == b }
+	before := cmp.Or(r.measured, &metadata.Image{})
+	isSame := func(a, b *metadata.Topic) bool { return a == b }
 	forEachChange(before.Topics, image.Topics, isSame, func(_ string, t *metadata.Topic, sign int) {
 		for i, p := range t.Partitions {
 			r.usage.Add(fairshare.Tenant{ID: t.PartitionOwner(i)}, int64(sign*len(p.Replicas)))

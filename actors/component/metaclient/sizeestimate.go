@@ -39,7 +39,8 @@ func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 		charge(t.Owner, sign*2*len(t.RestoredFrom)) // includes the field names
 
 		for i, p := range t.Partitions {
-			charge(t.PartitionOwner(i), sign*partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving)))
+			size := partitionSize(name, len(p.InitialReplicas), len(p.Replicas)+len(p.Leaving))
+			charge(t.PartitionOwner(i), sign*size)
 		}
 	})
 
@@ -62,16 +63,17 @@ func chargeImageChanges(usage *fairshare.Usage, before, after *metadata.Image) {
 
 // unownedSizeDelta returns the estimated growth of the objects that have no owner, in bytes.
 func unownedSizeDelta(before, after *metadata.Image) int {
-	return mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap,
-		func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) }) +
-		mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize) +
-		mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice, func(_ string, list []metadata.ACL) int {
-			return sum(list, aclSize)
-		}) +
-		mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize,
-			func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) }) +
-		mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength,
-			func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) })
+	nodeConfigs := mapSizeDelta(before.NodeConfigs, after.NodeConfigs, isSameMap,
+		func(_ metadata.NodeID, s map[string]string) int { return settingsSize("", s) })
+	subscriptions := mapSizeDelta(before.ClientMetrics, after.ClientMetrics, isSameMap, settingsSize)
+	acls := mapSizeDelta(aclsOf(before), aclsOf(after), isSameSlice,
+		func(_ string, list []metadata.ACL) int { return sum(list, aclSize) })
+	quotas := mapSizeDelta(quotasOf(before), quotasOf(after), hasConstantSize,
+		func(e metadata.QuotaEntity, _ metadata.Quota) int { return quotaSize(e) })
+	credentials := mapSizeDelta(before.Credentials, after.Credentials, hasSameSaltLength,
+		func(_ metadata.CredentialKey, c metadata.Credential) int { return credentialSize(c) })
+
+	return nodeConfigs + subscriptions + acls + quotas + credentials
 }
 
 // mapSizeDelta returns the estimated size of after minus that of before. same reports whether two

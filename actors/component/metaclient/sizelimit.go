@@ -2,7 +2,6 @@ package metaclient
 
 import (
 	"cmp"
-	"maps"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,11 +32,12 @@ type sizeLimiter struct {
 
 // admit reserves capacity for a command or returns an error. The caller must call release when the
 // command completes.
-func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (release func(), _ *protocol.Error) {
+func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (release func(), err *protocol.Error) {
 	resource := configResource(c)
-	changing, before := s.trackConfigChange(resource, 1) > 1, image()
+	pendingChanges := s.trackConfigChange(resource, 1)
+	before := image()
 	tenant := chargedTenant(c)
-	if changing { // a pending change may delete the current settings, so count every value as new
+	if pendingChanges > 1 { // a pending change may delete the current settings, so count every value as new
 		before = &metadata.Image{}
 	}
 
@@ -56,8 +56,10 @@ func (s *sizeLimiter) admit(c *metadata.Command, image func() *metadata.Image) (
 // chargedTenant returns the tenant whose limit applies to c. Changes that require a cluster permission record no owner,
 // so they share the limit of the zero tenant unless the caller is an administrator.
 func chargedTenant(c *metadata.Command) fairshare.Tenant {
-	if c.Caller.Admin || c.CreateTopic != nil || c.CreatePartitions != nil || c.AlterGroup != nil ||
-		c.AlterTokens != nil || c.AlterConfigs != nil && c.AlterConfigs.Topic != nil {
+	altersTopic := c.AlterConfigs != nil && c.AlterConfigs.Topic != nil
+	recordsOwner := c.CreateTopic != nil || c.CreatePartitions != nil || altersTopic ||
+		c.AlterGroup != nil || c.AlterTokens != nil
+	if c.Caller.Admin || recordsOwner {
 		return c.Caller
 	}
 	return fairshare.Tenant{}
@@ -112,11 +114,11 @@ func (s *sizeLimiter) reserve(t fairshare.Tenant, growth int, image func() *meta
 	defer s.mu.Unlock()
 
 	s.measureLocked(image())
-	n := s.usage.Total() + int64(growth)
-	if n > maxTotalMetadataBytes || s.usage.Load(t, maxMetadataBytes)+int64(growth) > maxMetadataBytes {
+	total := s.usage.Total() + int64(growth)
+	if total > maxTotalMetadataBytes || s.usage.Load(t, maxMetadataBytes)+int64(growth) > maxMetadataBytes {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster metadata would grow to %d bytes, exceeding the limit of %d bytes: delete "+
-				"topics, settings, ACLs, quotas, users or tokens first", n, maxMetadataBytes)
+				"topics, settings, ACLs, quotas, users or tokens first", total, maxMetadataBytes)
 	}
 
 	s.usage.Add(t, int64(growth))
@@ -192,20 +194,13 @@ func replicaGrowth(i *metadata.Image, p *metadata.Partition, targets int) int {
 	}
 
 	readers := len(p.Replicas) - p.ReplicationFactor()
-	return max(0, targets-max(len(p.Replicas)+len(p.Leaving), p.TargetVoters+readers))
+	current := len(p.Replicas) + len(p.Leaving)
+	desired := p.TargetVoters + readers
+	return max(0, targets-max(current, desired))
 }
 
 func settingsGrowth(resource string, before map[string]string, set map[string]*string, replace bool) int {
-	after := make(map[string]string)
-	if !replace {
-		maps.Copy(after, before)
-	}
-	for name, value := range set {
-		delete(after, name)
-		if value != nil {
-			after[name] = *value
-		}
-	}
+	after := metadata.MergeConfigs(before, set, replace)
 	return max(0, settingsSize(resource, after)-settingsSize(resource, before))
 }
 

@@ -16,8 +16,11 @@ func (cl *Client) ensureIDsSkipped(propose func(*replica.Command), next func(rep
 	}
 
 	propose(&replica.Command{Command: metadata.SkipIDsCommand(), Done: func(r replica.CommandResult) {
-		if r.Failed == nil && !cl.idsSkipped.Swap(true) {
-			close(cl.skipped)
+		if r.Failed == nil {
+			alreadySkipped := cl.idsSkipped.Swap(true)
+			if !alreadySkipped {
+				close(cl.skipped)
+			}
 		}
 		next(r)
 	}})

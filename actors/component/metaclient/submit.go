@@ -46,7 +46,8 @@ func outcomeOf(r replica.CommandResult) Outcome {
 
 	o := Outcome{Index: r.Index, FirstProducerID: r.FirstProducerID, TopicID: r.TopicID}
 	if r.Err != nil {
-		o.Code, o.Detail = r.Err.Kafka.Code, r.Err.Detail
+		o.Code = r.Err.Kafka.Code
+		o.Detail = r.Err.Detail
 	}
 	return o
 }
@@ -86,19 +87,19 @@ func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, er
 			return metadata.Result{}, errExpiredBeforeSubmit
 		}
 
-		got, err := attempt()
+		outcome, err := attempt()
 		switch {
-		case err == nil && got.Unknown:
+		case err == nil && outcome.Unknown:
 			return metadata.Result{}, errUnknownOutcome
-		case err == nil && !got.NotLeader:
-			return got.result(), cl.waitForApplied(ctx, got)
+		case err == nil && !outcome.NotLeader:
+			return outcome.result(), cl.waitForApplied(ctx, outcome)
 		case err != nil && !errors.Is(err, ErrNoLeader):
 			return metadata.Result{}, leaderTimeoutError(err)
 		}
 
 		switch cl.node.Wait(submitRetryInterval, cl.node.LeadersChanged.Changed(), ctx.Done(), cl.node.Stopping) {
 		case 1: // ctx ended
-			return metadata.Result{}, notAcceptedError(got.Full)
+			return metadata.Result{}, notAcceptedError(outcome.Full)
 		case 2:
 			return metadata.Result{}, protocol.Errorf(kerr.CoordinatorNotAvailable, "this node is stopping")
 		}
@@ -138,7 +139,7 @@ func (cl *Client) submitOnce(ctx context.Context, c metadata.Command) (Outcome, 
 	if leader == cl.node.ID {
 		return cl.submitLocal(ctx, c, len(body))
 	}
-	return submitRPC.Call(ctx, cl.node.Transport, leader, proposal{c, body})
+	return submitRPC.Call(ctx, cl.node.Transport, leader, proposal{command: c, body: body})
 }
 
 func (cl *Client) submitLocal(ctx context.Context, c metadata.Command, size int) (Outcome, error) {
@@ -176,7 +177,7 @@ func (cl *Client) Propose(c metadata.Command, size int, done func(Outcome)) {
 }
 
 // admit reserves the replicas and the metadata size that c adds, until release is called.
-func (cl *Client) admit(c *metadata.Command) (release func(), _ *protocol.Error) {
+func (cl *Client) admit(c *metadata.Command) (release func(), err *protocol.Error) {
 	if err := cl.replicas.reserve(c, cl.node.Image); err != nil {
 		return nil, err
 	}
@@ -233,7 +234,7 @@ var submitRPC = rpc.Method[proposal, Outcome]{
 		Encode: func(p proposal) ([]byte, error) { return p.body, nil },
 		Decode: func(b []byte) (proposal, error) {
 			c, err := metadata.Decode(b)
-			return proposal{c, b}, err
+			return proposal{command: c, body: b}, err
 		},
 	},
 }
@@ -244,9 +245,9 @@ func (cl *Client) handleSubmit(_ metadata.NodeID, p proposal, reply func(Outcome
 
 // waitForApplied blocks until the local image includes the outcome's log index.
 func (cl *Client) waitForApplied(ctx context.Context, got Outcome) error {
-	switch err := cl.node.WaitUntil(ctx, &cl.node.ImageChanged, func() bool {
-		return cl.node.Image().Index >= got.Index
-	}); {
+	isApplied := func() bool { return cl.node.Image().Index >= got.Index }
+	err := cl.node.WaitUntil(ctx, &cl.node.ImageChanged, isApplied)
+	switch {
 	case err == nil:
 		return nil
 	case got.Code != 0:

@@ -46,7 +46,8 @@ func (cl *Client) syncOnce() error {
 
 	ctx, cancel := cl.node.Timeout(cl.node.Context, stepTimeout)
 	defer cancel()
-	if cl.node.WaitUntil(ctx, &cl.node.ImageChanged, func() bool { return cl.node.Image().Index >= index }) != nil {
+	isApplied := func() bool { return cl.node.Image().Index >= index }
+	if cl.node.WaitUntil(ctx, &cl.node.ImageChanged, isApplied) != nil {
 		return fmt.Errorf("applied index %d is below commit index %d; check the connection to the metadata leader",
 			cl.node.Image().Index, index)
 	}

@@ -77,7 +77,8 @@ type Node struct {
 // New returns a Node with an empty metadata image and no running tasks.
 func New(o Options) *Node {
 	stopping := make(chan struct{})
-	failed, panicked := make(chan struct{}), make(chan struct{})
+	failed := make(chan struct{})
+	panicked := make(chan struct{})
 	ctx, cancel := context.WithCancel(pprof.WithLabels(context.Background(), o.ProfileLabels))
 
 	n := &Node{
@@ -94,13 +95,19 @@ func New(o Options) *Node {
 		Panicked:       panicked,
 		markPanicked:   sync.OnceFunc(func() { close(panicked) }),
 		fatal:          o.Fatal,
-		stop:           sync.OnceFunc(func() { close(stopping); cancel() }),
 	}
-	n.markFailed = sync.OnceFunc(func() { close(failed); n.stop() })
+	n.stop = sync.OnceFunc(func() {
+		close(stopping)
+		cancel()
+	})
+	n.markFailed = sync.OnceFunc(func() {
+		close(failed)
+		n.stop()
+	})
 
 	if o.Fatal != nil && !o.PropagatePanics {
 		n.onPanic = n.ReportFatal
-		n.Runtime = guardedRuntime{o.Runtime, n.onPanic}
+		n.Runtime = guardedRuntime{Runtime: o.Runtime, onPanic: n.onPanic}
 	}
 
 	n.image.Store(metadata.NewMachine().Image())

@@ -34,7 +34,7 @@ type Schema struct {
 
 // NewRegistry returns an empty Registry.
 func NewRegistry(nodeCtx *nodectx.Node) *Registry {
-	return &Registry{nodeCtx, make(map[string]handler)}
+	return &Registry{nodeCtx: nodeCtx, handlers: make(map[string]handler)}
 }
 
 // AllowsUnverified reports whether an unverified node may call the named RPC.
@@ -48,13 +48,13 @@ func (r *Registry) Schema(name string) Schema { return r.handlers[name].schema }
 
 // Dispatch passes an already authorized request to its handler. It does not retain body.
 func (r *Registry) Dispatch(from metadata.NodeID, name string, body []byte, reply func([]byte, error)) {
-	a, known := r.handlers[name]
+	h, known := r.handlers[name]
 	if !known {
 		reply(nil, fmt.Errorf("node %d does not support RPC %q; it may be running an older version",
 			r.nodeCtx.ID, name))
 		return
 	}
-	a.handle(from, body, reply)
+	h.handle(from, body, reply)
 }
 
 // Call implements Transport. Unlike the peer transport, it also serves calls to the local node.
@@ -67,7 +67,8 @@ func (r *Registry) Call(ctx context.Context, to metadata.NodeID, name string, bo
 	var resp []byte
 	var callErr error
 	r.Dispatch(to, name, body, func(b []byte, err error) {
-		resp, callErr = b, err
+		resp = b
+		callErr = err
 		close(done)
 	})
 
@@ -92,7 +93,8 @@ func (m Method[Req, Resp]) HandleInGoroutine(t *Registry, f func(from metadata.N
 		}
 
 		// RunAs reports its only error, a panic.
-		if !t.nodeCtx.StartTask(func() { _ = t.nodeCtx.RunAs("RPC "+m.Name, serve) }) {
+		started := t.nodeCtx.StartTask(func() { _ = t.nodeCtx.RunAs("RPC "+m.Name, serve) })
+		if !started {
 			var zero Resp
 			reply(zero, nodectx.ErrStopping)
 		}
@@ -108,7 +110,7 @@ func (m Method[Req, Resp]) HandleAsync(t *Registry, f func(from metadata.NodeID,
 
 	t.handlers[m.Name] = handler{
 		allowUnverified: m.AllowUnverified,
-		schema:          Schema{m.Name, m.Request.jsonType(), m.Response.jsonType()},
+		schema:          Schema{Name: m.Name, Request: m.Request.jsonType(), Response: m.Response.jsonType()},
 		handle: func(from metadata.NodeID, body []byte, reply func([]byte, error)) {
 			r, err := m.Request.decode(body)
 			if err != nil {

@@ -35,7 +35,8 @@ func (a *Arena) Alloc(n int) []byte {
 
 	if n > len(a.free) {
 		last := blockPool.Get().(*block)
-		a.blocks, a.free = append(a.blocks, last), last[:]
+		a.blocks = append(a.blocks, last)
+		a.free = last[:]
 		a.InFlight.Acquire(inflight.Buffers, 1)
 	}
 
@@ -52,7 +53,9 @@ type Mark struct {
 }
 
 // Mark returns the current allocation position.
-func (a *Arena) Mark() Mark { return Mark{len(a.blocks), a.allocated, a.free} }
+func (a *Arena) Mark() Mark {
+	return Mark{blocks: len(a.blocks), allocated: a.allocated, free: a.free}
+}
 
 // AllocatedSince returns the number of bytes allocated from blocks after m.
 func (a *Arena) AllocatedSince(m Mark) int { return a.allocated - m.allocated }
@@ -61,13 +64,16 @@ func (a *Arena) AllocatedSince(m Mark) int { return a.allocated - m.allocated }
 func (a *Arena) Rewind(to Mark) {
 	Poison(to.free)
 	a.releaseFrom(to.blocks)
-	a.free, a.allocated = to.free, to.allocated
+	a.free = to.free
+	a.allocated = to.allocated
 }
 
 // Release returns all blocks to the pool, which invalidates all allocated buffers.
 func (a *Arena) Release() {
 	a.releaseFrom(0)
-	a.blocks, a.free, a.allocated = nil, nil, 0
+	a.blocks = nil
+	a.free = nil
+	a.allocated = 0
 }
 
 // releaseFrom returns all but the first n blocks to the pool.

@@ -49,7 +49,7 @@ func (q *Queue[T]) Push(id storage.RaftGroupID, value T, bytes int64) {
 		f = q.addFlow(id)
 	}
 
-	f.items = append(f.items, item[T]{value, bytes})
+	f.items = append(f.items, item[T]{value: value, bytes: bytes})
 	if len(f.items) > len(f.initial) {
 		// The items have moved. A stale copy would retain its data while the flow is backlogged.
 		clear(f.initial[:])
@@ -133,12 +133,15 @@ func (q *Queue[T]) nextFlow() *flow[T] {
 
 func (q *Queue[T]) addFlow(id storage.RaftGroupID) (f *flow[T]) {
 	if n := len(q.free); n > 0 {
-		f, q.free = q.free[n-1], q.free[:n-1]
+		f = q.free[n-1]
+		q.free = q.free[:n-1]
 	} else {
 		f = new(flow[T])
 	}
 
-	f.id, f.deficit, f.items = id, Quantum, f.initial[:0]
+	f.id = id
+	f.deficit = Quantum
+	f.items = f.initial[:0]
 
 	if q.flows == nil {
 		q.flows = make(map[storage.RaftGroupID]*flow[T])
@@ -170,6 +173,7 @@ func (l *flowList[T]) push(f *flow[T]) {
 
 func (l *flowList[T]) pop() *flow[T] {
 	f := l.head
-	l.head, f.next = f.next, nil
+	l.head = f.next
+	f.next = nil
 	return f
 }

@@ -56,12 +56,17 @@ func (l *Limiter) Reserve(now time.Time, bytes int) time.Duration {
 	}
 
 	// The clock can jump backward.
-	l.debt, l.updated = max(l.debt-max(now.Sub(l.updated), 0).Seconds()*l.rate, 0), now
-	excess := l.debt/l.rate - burst.Seconds()
+	elapsed := max(now.Sub(l.updated), 0)
+	l.debt = max(l.debt-elapsed.Seconds()*l.rate, 0)
+	l.updated = now
+
+	// The delay depends only on earlier operations, so an operation of any size can start.
+	excessSeconds := l.debt/l.rate - burst.Seconds()
 	l.debt = max(l.debt+float64(bytes), 0)
-	if excess <= 0 {
+	if excessSeconds <= 0 {
 		return 0
 	}
-	return time.Duration(min(excess, maxDelay.Seconds())*float64(time.Second)).Truncate(time.Millisecond) +
-		time.Millisecond
+
+	delay := time.Duration(min(excessSeconds, maxDelay.Seconds()) * float64(time.Second))
+	return delay.Truncate(time.Millisecond) + time.Millisecond
 }

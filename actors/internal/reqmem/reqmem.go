@@ -67,7 +67,7 @@ type accountKey struct{}
 
 // Open returns a context with a new account of t. The caller must call closeAccount, which releases
 // all reservations. Work that outlives the account is not charged.
-func (b *Budget) Open(ctx context.Context, t fairshare.Tenant) (_ context.Context, closeAccount func()) {
+func (b *Budget) Open(ctx context.Context, t fairshare.Tenant) (accountCtx context.Context, closeAccount func()) {
 	a := &account{budget: b, tenant: t}
 	return context.WithValue(ctx, accountKey{}, a), func() {
 		b.mu.Lock()
@@ -134,7 +134,12 @@ func BlocksOthers(ctx context.Context) bool {
 	b := a.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Contains(b.overLimit, a) && slices.ContainsFunc(b.waiting, func(w *account) bool {
+
+	if !slices.Contains(b.overLimit, a) {
+		return false
+	}
+	return slices.ContainsFunc(b.waiting, func(w *account) bool {
+		// The waiter of another tenant that is already over its limit waits for that tenant's request.
 		return w.tenant.ID == a.tenant.ID || !b.isOverLimitLocked(w.tenant)
 	})
 }
@@ -196,7 +201,9 @@ func (a *account) mayExceedLocked() bool {
 	if a.budget.isOverLimitLocked(a.tenant) {
 		return false
 	}
-	return len(holders) < maxOverLimit || a.tenant.Admin && len(holders) == maxOverLimit
+
+	adminSlotFree := len(holders) == maxOverLimit
+	return len(holders) < maxOverLimit || (a.tenant.Admin && adminSlotFree)
 }
 
 // addLocked adjusts the account by n bytes. A release wakes all waiters.
