@@ -390,7 +390,8 @@ func (i *Image) updateMirrorTopics(name string, update func(TopicMirror) *TopicM
 
 func (i *Image) setMirrorChecked(m Mirror) *protocol.Error {
 	s := m.Source
-	sourceBytes := len(s.String() + s.CA + s.Certificate + s.Key + s.Mechanism + s.User + s.Password)
+	sourceBytes := len(s.String() + s.CA + s.Certificate + s.Key + s.Mechanism + s.User + s.Password +
+		s.TokenURL + s.Scope + s.Extensions)
 	o := m.Options
 	optionBytes := len(o.Topics + o.ExcludeTopics + o.Groups + o.ExcludeGroups + fmt.Sprint(o.TopicConfigs))
 	if len(m.SourceClusterID)+sourceBytes+optionBytes > maxMirrorBytes {
