@@ -22,6 +22,7 @@ func getTelemetrySubscriptions(c *Call) {
 	if r.ClientInstanceID == ([16]byte{}) {
 		r.ClientInstanceID = uuid.New()
 	}
+
 	subscription, err := c.Cluster.ClientMetrics().Get(c.Cluster.Runtime().Now(), c.Cluster.Image(),
 		c.telemetryClient(r.ClientInstanceID), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
@@ -30,8 +31,10 @@ func getTelemetrySubscriptions(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis =
 		subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
+
 	// In order of preference: zstd, lz4, gzip, snappy. Clients use the first codec that they
 	// support.
 	r.AcceptedCompressionTypes = []int8{4, 3, 1, 2}
@@ -47,11 +50,13 @@ var reservedInstanceIDs = [][16]byte{{}, {15: 1}}
 func pushTelemetry(c *Call) {
 	request := c.Body.(*kmsg.PushTelemetryRequest)
 	r := request.ResponseKind().(*kmsg.PushTelemetryResponse)
+
 	if slices.Contains(reservedInstanceIDs, request.ClientInstanceID) {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Respond(r)
 		return
 	}
+
 	push := clientmetrics.Push{
 		SubscriptionID: request.SubscriptionID,
 		Codec:          request.CompressionType,
@@ -62,6 +67,7 @@ func pushTelemetry(c *Call) {
 		c.telemetryClient(request.ClientInstanceID), push,
 		int(intSetting(c.Cluster, "telemetry.max.bytes")), c.Connection.Closed)
 	c.removeTelemetryClientOnClose()
+
 	if err != nil {
 		r.ErrorCode = err.Kafka.Code
 	}
@@ -96,9 +102,11 @@ func (c *Call) removeTelemetryClientOnClose() {
 		receiver.RemoveConnection(closed)
 		return
 	}
+
 	if c.Connection.Values[telemetryCleanupKey] != nil {
 		return
 	}
+
 	c.Connection.Values[telemetryCleanupKey] = true
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)

@@ -33,6 +33,7 @@ func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
 		u.client.From = c.From.Host
 	}
 	c.usage = u
+
 	runtime, tracker := c.Cluster.Runtime(), c.Cluster.Quotas()
 	start := runtime.Now()
 	if r, ok := c.Body.(*kmsg.ProduceRequest); ok {
@@ -41,6 +42,7 @@ func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
 			c.pending.Throttle(0, wait)
 		}
 	}
+
 	handle(c)
 	now := runtime.Now()
 	tracker.Charge(q, now, u.client, quota.RequestTime, 100*now.Sub(start).Seconds())
@@ -86,10 +88,12 @@ func (c *Call) applyThrottle(r kmsg.Response) {
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
 		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, 0))
 	}
+
 	wait = wait.Round(time.Millisecond)
 	if wait == 0 {
 		return
 	}
+
 	if throttled, ok := r.(kmsg.SetThrottleResponse); ok {
 		throttled.SetThrottle(int32(wait.Milliseconds()))
 	}
@@ -122,11 +126,13 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 	if u == nil {
 		return nil
 	}
+
 	tracker, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
 	if c.Body.GetVersion() < minStrictVersion {
 		tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions))
 		return nil
 	}
+
 	if wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations,
 		float64(partitions)); wait > 0 {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.",
@@ -157,10 +163,12 @@ func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
 	if len(p.deferred) == 0 {
 		return
 	}
+
 	sizes := make([]int, len(p.deferred))
 	for i, part := range p.deferred {
 		sizes[i] = len(part.records.Batches)
 	}
+
 	runAtDelays(p.call.Cluster, quota.SpreadDelays(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()),
 		timeout, sizes), func(i int) {
 		p.deferred[i].replica.Append(p.deferred[i].records)
@@ -186,5 +194,6 @@ func runAtDelays(c LocalNode, delays []time.Duration, do func(i int)) {
 			do(i)
 		}
 	}
+
 	runFrom(0)
 }

@@ -21,6 +21,7 @@ const quotaTimeoutMS = 30_000
 func describeClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.DescribeClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
+
 	err := c.AuthorizeCluster(authz.DescribeConfigs)
 	if err == nil {
 		err = checkQuotaFilter(request.Components)
@@ -30,17 +31,20 @@ func describeClientQuotas(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	for _, f := range request.Components {
 		if f.EntityType == quota.IPType && f.Match != nil {
 			*f.Match, _ = quota.NormalizeIP(*f.Match)
 		}
 	}
+
 	r.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	for _, q := range c.Cluster.Image().Quotas.All() {
 		parts := quota.Parts(q.Entity)
 		if !quotaMatches(request, parts) {
 			continue
 		}
+
 		out := kmsg.NewDescribeClientQuotasResponseEntry()
 		for _, p := range parts {
 			out.Entity = append(out.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
@@ -51,6 +55,7 @@ func describeClientQuotas(c *Call) {
 		}
 		r.Entries = append(r.Entries, out)
 	}
+
 	c.Respond(r)
 }
 
@@ -74,6 +79,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) *p
 		}
 		seen[f.EntityType] = true
 	}
+
 	if seen[quota.IPType] && len(seen) > 1 {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.")
@@ -87,6 +93,7 @@ func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part)
 	if request.Strict && len(parts) != len(request.Components) {
 		return false
 	}
+
 	for _, f := range request.Components {
 		if !slices.ContainsFunc(parts, func(p quota.Part) bool {
 			if p.Type != f.EntityType || f.MatchType == kmsg.QuotasMatchTypeAny {
@@ -106,6 +113,7 @@ func alterClientQuotas(c *Call) {
 	request := c.Body.(*kmsg.AlterClientQuotasRequest)
 	r := request.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	requestErr := c.AuthorizeCluster(authz.AlterConfigs)
+
 	var changes []metadata.QuotaChange
 	seen := make(map[metadata.QuotaEntity]bool)
 	for _, e := range request.Entries {
@@ -113,6 +121,7 @@ func alterClientQuotas(c *Call) {
 		for _, p := range e.Entity {
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: p.Type, Name: p.Name})
 		}
+
 		change, err := parseQuotaChange(e)
 		if err == nil && seen[change.Entity] {
 			err = protocol.Errorf(kerr.InvalidRequest, "Ignoring duplicate entity")
@@ -120,6 +129,7 @@ func alterClientQuotas(c *Call) {
 		if requestErr != nil {
 			err = requestErr
 		}
+
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		} else {
@@ -127,13 +137,16 @@ func alterClientQuotas(c *Call) {
 		}
 		r.Entries = append(r.Entries, out)
 	}
+
 	if len(changes) == 0 || request.ValidateOnly {
 		c.Respond(r)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(quotaTimeoutMS)
 		defer cancel()
+
 		err := submitCommand(ctx, c.Cluster, metadata.Command{
 			AlterClientQuotas: &metadata.AlterClientQuotas{Entries: changes},
 		})
@@ -142,6 +155,7 @@ func alterClientQuotas(c *Call) {
 				r.Entries[i].ErrorCode, r.Entries[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 			}
 		}
+
 		c.Respond(r)
 	})
 }
@@ -152,11 +166,13 @@ func parseQuotaChange(e kmsg.AlterClientQuotasRequestEntry) (metadata.QuotaChang
 	for _, p := range e.Entity {
 		parts = append(parts, quota.Part{Type: p.Type, Name: p.Name})
 	}
+
 	entity, err := quota.ParseEntity(parts)
 	change := metadata.QuotaChange{Entity: entity, Set: make(map[string]*float64)}
 	if err == nil {
 		err = entity.CheckSize()
 	}
+
 	for _, o := range e.Ops {
 		if _, duplicate := change.Set[o.Key]; duplicate && err == nil {
 			err = protocol.Errorf(kerr.InvalidRequest, "Duplicate quota key %s", o.Key)

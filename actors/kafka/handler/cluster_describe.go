@@ -16,6 +16,7 @@ func describeCluster(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeClusterResponse)
 	r.ClusterAuthorizedOperations = c.clusterOperations(request.IncludeClusterAuthorizedOperations)
 	r.EndpointType = 1
+
 	if request.Version >= 1 && request.EndpointType != 1 {
 		r.ErrorCode = kerr.MismatchedEndpointType.Code
 		r.ErrorMessage = kmsg.StringPtr(
@@ -23,6 +24,7 @@ func describeCluster(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	image := c.Cluster.Image()
 	r.ClusterID, r.ControllerID = image.ClusterID, int32(controllerID(c.Cluster))
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -31,10 +33,12 @@ func describeCluster(c *Call) {
 		if !ok || !alive && !request.IncludeFencedBrokers {
 			continue
 		}
+
 		b := kmsg.NewDescribeClusterResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced =
 			int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
 		r.Brokers = append(r.Brokers, b)
 	}
+
 	c.Respond(r)
 }

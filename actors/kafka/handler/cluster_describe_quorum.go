@@ -34,6 +34,7 @@ func describeQuorum(c *Call) {
 			c.Respond(r)
 			return
 		}
+
 		for _, t := range distinct(request.Topics, func(t kmsg.DescribeQuorumRequestTopic) string { return t.Topic }) {
 			topic := kmsg.NewDescribeQuorumResponseTopic()
 			topic.Topic = t.Topic
@@ -43,6 +44,7 @@ func describeQuorum(c *Call) {
 			}
 			r.Topics = append(r.Topics, topic)
 		}
+
 		image := c.Cluster.Image()
 		for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 			n := kmsg.NewDescribeQuorumResponseNode()
@@ -55,6 +57,7 @@ func describeQuorum(c *Call) {
 			}
 			r.Nodes = append(r.Nodes, n)
 		}
+
 		c.Respond(r)
 	})
 }
@@ -66,16 +69,19 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
+
 	if topic != topicadmin.QuorumTopic || partition != 0 {
 		return reject(protocol.Errorf(kerr.UnknownTopicOrPartition, "DescribeQuorum supports only partition %s-0",
 			topicadmin.QuorumTopic))
 	}
+
 	ctx, cancel := c.contextWithTimeout(quorumTimeoutMS)
 	defer cancel()
 	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
 	if err != nil {
 		return reject(err)
 	}
+
 	out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(s.Leader), s.Epoch, int64(s.Commit)+1
 	now := c.Cluster.Runtime().Now().UnixMilli()
 	image := c.Cluster.Image()
@@ -90,6 +96,7 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 			state.LastFetchTimestamp = now
 			state.LastCaughtUpTimestamp = now - m.LagTime.Milliseconds()
 		}
+
 		if m.Learner {
 			out.Observers = append(out.Observers, state)
 		} else {

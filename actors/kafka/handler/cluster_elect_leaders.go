@@ -35,18 +35,22 @@ func electLeaders(c *Call) {
 			c.Respond(rejectElectLeaders(r, request.Topics, err))
 			return
 		}
+
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
+
 		requested := allPartitions(c.Cluster.Image())
 		if request.Topics != nil {
 			requested = requested[:0]
 			requested = append(requested, mergeElectionPartitions(request.Topics)...)
 		}
+
 		if request.ElectionType != uncleanElection {
 			// A lagging replica must leave time for the other elections.
 			timeout := min(catchUpTimeout, time.Duration(request.TimeoutMillis)*time.Millisecond/2)
 			awaitPreferredCaughtUp(ctx, c.Cluster, requested, timeout)
 		}
+
 		var tasks []func()
 		outcomes := make([][]error, len(requested))
 		for i, t := range requested {
@@ -58,12 +62,14 @@ func electLeaders(c *Call) {
 			}
 		}
 		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
+
 		for i, t := range requested {
 			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil ||
 				len(out.Partitions) > 0 {
 				r.Topics = append(r.Topics, out)
 			}
 		}
+
 		c.Respond(r)
 	})
 }
@@ -94,6 +100,7 @@ func mergeElectionPartitions(topics []kmsg.ElectLeadersRequestTopic) (all []topi
 		}
 		all[i].partitions = append(all[i].partitions, t.Partitions...)
 	}
+
 	for i := range all {
 		all[i].partitions = distinct(all[i].partitions, func(n int32) int32 { return n })
 	}
@@ -110,6 +117,7 @@ func electionTopicResult(t topicPartitions, outcomes []error, all bool) kmsg.Ele
 		if all && protocol.Code(err) == kerr.ElectionNotNeeded.Code {
 			continue
 		}
+
 		out := kmsg.NewElectLeadersResponseTopicPartition()
 		out.Partition, out.ErrorCode, out.ErrorMessage = n, protocol.Code(err), protocol.Detail(err)
 		topic.Partitions = append(topic.Partitions, out)
@@ -128,6 +136,7 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 	if unknown != nil {
 		return unknown
 	}
+
 	l := awaitKnownLeader(ctx, c, p.RaftGroup)
 	if electionType == uncleanElection {
 		if l.Known {
@@ -138,6 +147,7 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 				"election is not supported: restart the nodes, or use `troupe cluster recover` if "+
 				"they are permanently lost", topic, n)
 	}
+
 	preferred := p.Replicas[0].Node
 	unavailable := func(reason string) error {
 		return protocol.Errorf(kerr.PreferredLeaderNotAvailable,
@@ -167,6 +177,7 @@ const catchUpTimeout = time.Second
 func awaitPreferredCaughtUp(ctx context.Context, c Cluster, requested []topicPartitions, timeout time.Duration) {
 	ctx, cancel := c.Runtime().Timeout(ctx, timeout)
 	defer cancel()
+
 	for _, t := range requested {
 		topic, unknown := topicByName(c.Image(), t.topic)
 		if unknown != nil {
@@ -177,6 +188,7 @@ func awaitPreferredCaughtUp(ctx context.Context, c Cluster, requested []topicPar
 			if unknown != nil || !c.Alive(p.Replicas[0].Node) {
 				continue
 			}
+
 			caughtUp := func() bool { return slices.Contains(c.Leadership(p.RaftGroup).CaughtUp, p.Replicas[0].Node) }
 			if c.AwaitLeaderships(ctx, caughtUp) != nil {
 				return // electLeader reports the replicas that still lag

@@ -20,6 +20,7 @@ func addFeatures(r *kmsg.ApiVersionsResponse, image *metadata.Image) {
 		r.SupportedFeatures = append(r.SupportedFeatures, supportedFeature(name, metadata.Features[name]))
 	}
 	addKafkaFeatures(r)
+
 	for _, name := range image.FeaturesInUse() {
 		r.FinalizedFeatures = append(r.FinalizedFeatures, finalizedFeature(name, image.Feature(name)))
 	}
@@ -75,6 +76,7 @@ func (c *Call) submitFeatureUpdates(
 	if len(command.Updates) == 0 {
 		return nil
 	}
+
 	if rejected := c.Cluster.Image().ValidateFeatureUpdates(command); rejected != nil {
 		return rejected
 	}
@@ -101,11 +103,13 @@ func updateFeatures(c *Call) {
 			c.Respond(r)
 			return
 		}
+
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		if syncErr := syncMetadata(ctx, c.Cluster); syncErr != nil {
 			err = syncErr
 		}
+
 		for _, u := range request.FeatureUpdates {
 			if f, ok := kafkaFeatures[u.Feature]; ok {
 				if u.MaxVersionLevel != f.Max && err == nil {
@@ -115,6 +119,7 @@ func updateFeatures(c *Call) {
 				}
 				continue
 			}
+
 			downgrade := u.AllowDowngrade
 			if request.Version >= 1 {
 				downgrade = u.UpgradeType > 1
@@ -123,9 +128,11 @@ func updateFeatures(c *Call) {
 				Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: downgrade,
 			})
 		}
+
 		if err == nil {
 			err = c.submitFeatureUpdates(ctx, command, request)
 		}
+
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		for _, u := range request.FeatureUpdates {
 			if request.Version > 1 {
@@ -135,6 +142,7 @@ func updateFeatures(c *Call) {
 			out.Feature, out.ErrorCode, out.ErrorMessage = u.Feature, r.ErrorCode, r.ErrorMessage
 			r.Results = append(r.Results, out)
 		}
+
 		c.Respond(r)
 	})
 }

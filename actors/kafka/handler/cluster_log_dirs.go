@@ -32,9 +32,11 @@ func describeLogDirs(c *Call) {
 			c.Respond(r)
 			return
 		}
+
 		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
 		defer cancel()
 		disk := c.Cluster.Disk(ctx)
+
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
 		dir.IsCordoned = c.Cluster.Image().IsCordoned(c.Cluster.Self())
@@ -46,6 +48,7 @@ func describeLogDirs(c *Call) {
 			}
 			dir.UnknownTags.Set(clusterinfo.DiagnosisTag, []byte{low})
 		}
+
 		r.Dirs = append(r.Dirs, dir)
 		c.Respond(r)
 	})
@@ -69,6 +72,7 @@ func localReplicaSizes(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []k
 				out.Partitions = append(out.Partitions, partition)
 			}
 		}
+
 		if len(out.Partitions) > 0 {
 			all = append(all, out)
 		}
@@ -84,6 +88,7 @@ func requestedLogDirPartitions(
 	if request.Topics == nil {
 		return allTopics(image), nil
 	}
+
 	requested := make(map[*metadata.Topic]map[int32]bool)
 	for _, want := range request.Topics {
 		t, err := topicByName(image, want.Topic)
@@ -97,6 +102,7 @@ func requestedLogDirPartitions(
 			requested[t][p] = true
 		}
 	}
+
 	return slices.SortedFunc(maps.Keys(requested),
 		func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), requested
 }
@@ -109,10 +115,12 @@ func alterReplicaLogDirs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
 		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
 		defer cancel()
+
 		dataDir, denied := "", c.AuthorizeCluster(authz.Alter)
 		if denied == nil { // Unauthorized clients must not trigger disk I/O.
 			dataDir = c.Cluster.Disk(ctx).Dir
 		}
+
 		image := c.Cluster.Image()
 		for _, d := range request.Dirs {
 			for _, t := range d.Topics {
@@ -121,6 +129,7 @@ func alterReplicaLogDirs(c *Call) {
 				for _, n := range t.Partitions {
 					p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 					p.Partition = n
+
 					partition, unknown := partitionByName(image, t.Topic, n)
 					switch {
 					case denied != nil:
@@ -137,6 +146,7 @@ func alterReplicaLogDirs(c *Call) {
 				r.Topics = append(r.Topics, out)
 			}
 		}
+
 		c.Respond(r)
 	})
 }

@@ -44,9 +44,11 @@ func clusterMetadata(c *Call) {
 		c.respondWithMetadata(request, denied)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 		defer cancel()
+
 		rejected, budget := denied, &topicadmin.Budget{Caller: c.Tenant}
 		for _, name := range missing {
 			if topicadmin.IsInternal(name) {
@@ -56,6 +58,7 @@ func clusterMetadata(c *Call) {
 			n := &topicadmin.NewTopic{Name: name, Partitions: -1, Replicas: -1, Budget: budget}
 			rejected[name] = c.autoCreateTopic(ctx, n)
 		}
+
 		c.respondWithMetadata(request, rejected)
 	})
 }
@@ -78,6 +81,7 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) erro
 	if err != nil {
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // Clients retry this error.
 	}
+
 	if err = n.Plan(c.Cluster); err == nil && !n.Budget.ReservePartitions(n.Partitions) {
 		err = topicadmin.ErrTooManyPartitions
 	}
@@ -112,6 +116,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 		request.Version >= 4 && !request.AllowAutoTopicCreation {
 		return nil, denied
 	}
+
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
 		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
@@ -121,6 +126,7 @@ func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string,
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
 			continue
 		}
+
 		if anyTopic || c.authorize(authz.Create, authz.Topic, *t.Topic) {
 			names = append(names, *t.Topic)
 		} else {
@@ -138,6 +144,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		r.ClusterID = &image.ClusterID
 	}
 	r.ControllerID = int32(controllerID(c.Cluster))
+
 	_, diagnostic := clusterinfo.FindDiagnosisTag(&request.UnknownTags)
 	health := c.Cluster.Health()
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -145,6 +152,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		if !ok || !isListedBroker(c.Cluster, health, id) {
 			continue
 		}
+
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id])
 		if url := image.Nodes[id].RegistryURL; diagnostic && url != "" {
@@ -152,6 +160,7 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		}
 		r.Brokers = append(r.Brokers, b)
 	}
+
 	wanted := c.requestedMetadataTopics(image, request)
 	r.Topics = slices.Grow(r.Topics, len(wanted))
 	for _, t := range wanted {
@@ -184,6 +193,7 @@ func (c *Call) requestedMetadataTopics(
 	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
 		return distinct(request.Topics, newMetadataTopicKey)
 	}
+
 	names := c.AuthorizedTopicNames(image, authz.Describe)
 	all := make([]kmsg.MetadataRequestTopic, len(names))
 	for i := range names {
@@ -223,6 +233,7 @@ func (c *Call) describeTopic(
 	if want.TopicID != [16]byte{} {
 		out.Topic = nil // Reveal the name only after authorization.
 	}
+
 	name := metadataTopicName(want)
 	t, err := c.TopicInImage(image, name, want.TopicID, want.TopicID != [16]byte{}, authz.Describe)
 	if err != nil {
@@ -230,6 +241,7 @@ func (c *Call) describeTopic(
 		if err == errTopicDenied {
 			return out
 		}
+
 		if want.TopicID == [16]byte{} {
 			if invalid := metadata.ValidateTopicName(name); invalid != nil {
 				out.ErrorCode = invalid.Kafka.Code
@@ -244,9 +256,11 @@ func (c *Call) describeTopic(
 		}
 		return out
 	}
+
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, t.Internal
 	out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations,
 		authz.Resource{Kind: authz.Topic, Name: t.Name})
+
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
 		described := describePartition(c.Cluster, p)
@@ -305,15 +319,18 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition, out.Leader, out.LeaderEpoch = p.Index, -1, -1
 	out.OfflineReplicas = []int32{}
+
 	voters := p.Reassignment().Replicas
 	readers := p.ReadOnlyNodes(voters) // Clients fetch only from listed replicas.
 	out.Replicas = brokerIDs(append(voters, readers...))
+
 	health := c.Health()
 	for _, n := range out.Replicas {
 		if !acceptsClients(health.Of(metadata.NodeID(n))) {
 			out.OfflineReplicas = append(out.OfflineReplicas, n)
 		}
 	}
+
 	l := c.Leadership(p.RaftGroup)
 	if !l.Known || !acceptsClients(health.Of(l.Node)) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
@@ -323,6 +340,7 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 
 	isr := caughtUpFirst(l)
 	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(isr)
+
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.
 	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {

@@ -23,6 +23,7 @@ func addRaftVoter(c *Call) {
 		r := request.ResponseKind().(*kmsg.AddRaftVoterResponse)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
+
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
 			request.VoterDirectoryID, supervisor.AddVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
@@ -38,6 +39,7 @@ func removeRaftVoter(c *Call) {
 		r := request.ResponseKind().(*kmsg.RemoveRaftVoterResponse)
 		ctx, cancel := c.contextWithTimeout(removeVoterTimeoutMS)
 		defer cancel()
+
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
 			request.VoterDirectoryID, supervisor.RemoveVoter)
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
@@ -76,6 +78,7 @@ func changeVoters(
 		return protocol.Errorf(kerr.VoterNotFound,
 			"the directory ID in the request does not match the data directory of node %d", id)
 	}
+
 	alter, err := change(image, c.Alive, id)
 	if err != nil {
 		return err

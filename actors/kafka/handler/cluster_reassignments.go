@@ -24,12 +24,14 @@ func alterPartitionAssignments(c *Call) {
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 		r.AllowReplicationFactorChange = request.Version < 1 || request.AllowReplicationFactorChange
+
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		requestErr := c.authorizeAlterAndSync(ctx)
 		if requestErr != nil {
 			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
 		}
+
 		var tasks []func()
 		seen, budget := make(partitionSet), &topicadmin.Budget{Caller: c.Tenant}
 		for _, t := range request.Topics {
@@ -49,6 +51,7 @@ func alterPartitionAssignments(c *Call) {
 			}
 			r.Topics = append(r.Topics, topic)
 		}
+
 		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 		c.Respond(r)
 	})
@@ -63,10 +66,12 @@ func (c *Call) reassignPartition(
 ) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
 	out := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 	out.Partition = want.Partition
+
 	err := error(rejected)
 	if rejected == nil {
 		err = topicadmin.Reassign(ctx, c.Cluster, want)
 	}
+
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	if err == nil {
 		out.ErrorMessage = c.warnIfTwoReplicas(want.Topic, len(want.Nodes))
@@ -85,6 +90,7 @@ func listPartitionReassignments(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	image := c.Cluster.Image()
 	requested := allPartitions(image)
 	if request.Topics != nil {
@@ -94,6 +100,7 @@ func listPartitionReassignments(c *Call) {
 			requested = append(requested, topicPartitions{t.Topic, seen.insertAll(t.Topic, t.Partitions)})
 		}
 	}
+
 	for _, t := range requested {
 		topic := kmsg.NewListPartitionReassignmentsResponseTopic()
 		topic.Topic = t.topic
@@ -106,15 +113,18 @@ func listPartitionReassignments(c *Call) {
 			if len(m.Adding)+len(m.Removing) == 0 {
 				continue
 			}
+
 			out := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
 			out.Partition, out.Replicas, out.AddingReplicas, out.RemovingReplicas =
 				n, brokerIDs(m.Replicas), brokerIDs(m.Adding), brokerIDs(m.Removing)
 			topic.Partitions = append(topic.Partitions, out)
 		}
+
 		if len(topic.Partitions) > 0 {
 			r.Topics = append(r.Topics, topic)
 		}
 	}
+
 	c.Respond(r)
 }
 

@@ -69,6 +69,7 @@ func shouldDisconnect(c Cluster, age time.Duration) bool {
 	if local.State == nodehealth.Impaired && local.Overloaded {
 		return false // CPU starvation can resemble a slow disk, and reconnecting clients would add load.
 	}
+
 	return age >= minDisconnectAge && !local.Serving() && (age >= minLeaderDisconnectAge || !c.HasLeaderReplica())
 }
 
@@ -86,10 +87,12 @@ func alternativeReplica(health *nodehealth.View, p *metadata.Partition, leader m
 	if leader >= 0 {
 		return leader
 	}
+
 	fallback := metadata.NodeID(-1)
 	for _, r := range p.Replicas {
 		switch s := health.Of(r.Node); {
 		case r.Node == health.Self || r.Role != metadata.Voter:
+			// Only other voters are candidates.
 		case s.Serving():
 			return r.Node
 		case fallback < 0 && !s.Alive() && !health.Local().Serving():

@@ -20,6 +20,7 @@ func unregisterBroker(c *Call) {
 		r := request.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 		ctx, cancel := c.contextWithTimeout(unregisterTimeoutMS)
 		defer cancel()
+
 		err := error(nil)
 		if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
 			err = rejected
@@ -31,6 +32,7 @@ func unregisterBroker(c *Call) {
 				DrainNode: &metadata.DrainNode{Node: metadata.NodeID(request.BrokerID)},
 			})
 		}
+
 		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		c.Respond(r)
 	})

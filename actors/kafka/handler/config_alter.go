@@ -41,10 +41,12 @@ func alterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.AlterConfigsResponse)
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
+
 		counts := countByKey(request.Resources, func(r kmsg.AlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
+
 		r.Resources = make([]kmsg.AlterConfigsResponseResource, len(request.Resources))
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
@@ -52,16 +54,19 @@ func alterConfigs(c *Call) {
 			for _, config := range want.Configs {
 				set[config.Name] = config.Value
 			}
+
 			err := c.checkAlterable(newConfigResourceKey(want.ResourceType, want.ResourceName), counts, syncErr)
 			if err == nil {
 				err = c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
 					configChange{set: set, replace: true, validateOnly: request.ValidateOnly})
 			}
+
 			out := kmsg.NewAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
 				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
+
 		c.Respond(r)
 	})
 }
@@ -75,10 +80,12 @@ func incrementalAlterConfigs(c *Call) {
 		r := request.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
+
 		counts := countByKey(request.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) configResourceKey {
 			return newConfigResourceKey(r.ResourceType, r.ResourceName)
 		})
 		syncErr := c.syncMetadataIfNeeded(ctx, counts)
+
 		r.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(request.Resources))
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Resources), func(i int) {
 			want := request.Resources[i]
@@ -86,11 +93,13 @@ func incrementalAlterConfigs(c *Call) {
 			if err == nil {
 				err = c.incrementalAlter(ctx, want, request.ValidateOnly)
 			}
+
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
 				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
 			r.Resources[i] = out
 		})
+
 		c.Respond(r)
 	})
 }
@@ -139,6 +148,7 @@ func (c *Call) incrementalAlter(
 		}
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
+
 	for range maxAlterAttempts {
 		if err := c.tryIncrementalAlter(ctx, want, validateOnly); !errors.Is(err, metadata.ErrConfigConflict) {
 			return err
@@ -157,10 +167,12 @@ func (c *Call) tryIncrementalAlter(
 	if err != nil {
 		return err
 	}
+
 	set, err := evaluateConfigOps(want.Configs, current)
 	if err != nil {
 		return err
 	}
+
 	return c.applyConfigChange(ctx, want.ResourceType, want.ResourceName,
 		configChange{set: set, precondition: precondition, validateOnly: validateOnly})
 }
@@ -191,17 +203,20 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 		// The metadata encoding would alter an invalid name.
 		return protocol.Errorf(kerr.InvalidRequest, "the resource name must be valid UTF-8")
 	}
+
 	for key, value := range a.set {
 		if value != nil {
 			a.set[key] = new(*value) // Validation rewrites the value, and must not modify the request.
 		}
 	}
+
 	switch kind {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return c.alterGroupConfigs(ctx, name, a.set, a.replace, a.validateOnly)
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return c.alterSubscription(ctx, name, a)
 	}
+
 	target, err := c.resolveConfigResource(authz.AlterConfigs, kind, name)
 	if err != nil {
 		return err
@@ -211,24 +226,29 @@ func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceTy
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
 	}
+
 	if value := a.set[uncleanElections]; value != nil {
 		c.warnIfUncleanElections(name, *value)
 	}
+
 	command := metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
 	if target.topic != nil {
 		return c.alterTopicConfigs(ctx, target.topic, command, a.validateOnly)
 	}
+
 	for name, value := range a.set {
 		if err := checkBrokerSetting(name, value); err != nil {
 			return err
 		}
 	}
+
 	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, a.set),
 		checkPlacementSettings(ctx, c.Cluster, target.node, a.set),
 		checkListenerLimits(c.Cluster.Image(), target.node, a.set),
 		checkAddressLimits(c.Cluster, target.node, a)); err != nil {
 		return err
 	}
+
 	command.Node = &target.node
 	if a.replace {
 		command.Set = withAppliedFiles(a.set, c.Cluster.Image().NodeConfigs[target.node])
@@ -257,6 +277,7 @@ func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterCo
 	if a.validateOnly {
 		return nil
 	}
+
 	if len(changedStores(c.Cluster.Image().NodeConfigs[*command.Node], a)) > 0 {
 		defer c.Cluster.ListenerSecurity().ReloadStores() // An unchanged path also requests a reload.
 	}
@@ -301,6 +322,7 @@ func checkBrokerSetting(name string, value *string) *protocol.Error {
 	case d == nil:
 		return configdef.CheckResolved(name, *value)
 	}
+
 	if err := canonicalize(d, value); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err.Detail)
 	}
@@ -322,6 +344,7 @@ func checkUnknownSettingLimits(image *metadata.Image, target configResource, set
 			unknown[name] = true
 		}
 	}
+
 	for name, value := range set {
 		if configdef.Broker(name) != nil || value == nil {
 			continue
@@ -333,6 +356,7 @@ func checkUnknownSettingLimits(image *metadata.Image, target configResource, set
 				maxUnknownNameBytes, maxUnknownValueBytes)
 		}
 	}
+
 	if len(unknown) > maxUnknownSettings {
 		return protocol.Errorf(kerr.InvalidConfig, "too many unknown settings: the maximum is %d per broker",
 			maxUnknownSettings)
@@ -360,10 +384,12 @@ func (c *Call) newSettingLookup(
 			return configdef.ClientMetrics(name), overrides[name]
 		}, nil
 	}
+
 	target, err := c.resolveConfigResource(authz.AlterConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
 		return nil, err
 	}
+
 	return func(name string) (d *configdef.Setting, value string) {
 		if target.topic != nil {
 			if d = configdef.Topic(name); d != nil {
@@ -417,11 +443,13 @@ func evaluateConfigOp(
 	if config.Op == kmsg.IncrementalAlterConfigOpSet {
 		return config.Value, nil
 	}
+
 	d, value := current(config.Name)
 	if d == nil || d.Type != kmsg.ConfigTypeList || config.Op > kmsg.IncrementalAlterConfigOpSubtract {
 		return nil, protocol.Errorf(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.",
 			config.Op, config.Name)
 	}
+
 	after := changeList(value, *config.Value, config.Op == kmsg.IncrementalAlterConfigOpAppend)
 	return &after, nil
 }
@@ -432,6 +460,7 @@ func changeList(current, items string, add bool) string {
 	if add {
 		return strings.Join(distinct(slices.Concat(list, changed), func(s string) string { return s }), ",")
 	}
+
 	removed := make(map[string]bool, len(changed))
 	for _, item := range changed {
 		removed[item] = true

@@ -45,6 +45,7 @@ func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsRespon
 	if !isSettingRequested(names, rootLogger) {
 		return nil
 	}
+
 	level := strings.ToUpper(c.LogLevel())
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value, out.Source = rootLogger, &level, kmsg.ConfigSourceDynamicBrokerLoggerConfig
@@ -56,6 +57,7 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 	if err := checkLogger(c, want.ResourceName); err != nil {
 		return err
 	}
+
 	level := ""
 	for _, config := range want.Configs {
 		var err *protocol.Error
@@ -63,6 +65,7 @@ func alterLogger(c Cluster, want kmsg.IncrementalAlterConfigsRequestResource, va
 			return err
 		}
 	}
+
 	if level != "" && !validateOnly {
 		c.SetLogLevel(level)
 	}
@@ -83,6 +86,7 @@ func parseLoggerLevel(config kmsg.IncrementalAlterConfigsRequestResourceConfig) 
 	case config.Value == nil:
 		return "", protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", config.Name)
 	}
+
 	level, known := kafkaLogLevels[*config.Value]
 	if !known {
 		return "", protocol.Errorf(kerr.InvalidConfig,

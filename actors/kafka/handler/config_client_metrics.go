@@ -26,12 +26,14 @@ func (c *Call) describeSubscription(
 	if want.ResourceName == "" {
 		return nil, protocol.Errorf(kerr.InvalidRequest, "Client metrics subscription name must not be empty")
 	}
+
 	overrides := c.Cluster.Image().ClientMetrics[want.ResourceName]
 	for i := range configdef.ClientMetricsSettings {
 		d := &configdef.ClientMetricsSettings[i]
 		if !isSettingRequested(want.ConfigNames, d.Name) {
 			continue
 		}
+
 		synonyms := []configSynonym{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
 		if value, ok := overrides[d.Name]; ok {
 			synonyms = append([]configSynonym{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, synonyms...)
@@ -50,6 +52,7 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 	if name == "" {
 		return protocol.Errorf(kerr.InvalidRequest, "Subscription name can't be empty")
 	}
+
 	for name, value := range a.set {
 		if value == nil && a.replace {
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
@@ -60,10 +63,12 @@ func (c *Call) alterSubscription(ctx context.Context, name string, a configChang
 			}
 		}
 	}
+
 	after := metadata.MergeConfigs(c.Cluster.Image().ClientMetrics[name], a.set, a.replace)
 	if err := clientmetrics.Check(after); err != nil {
 		return err
 	}
+
 	change := metadata.Command{
 		AlterClientMetrics: &metadata.AlterClientMetrics{
 			Name: name, Set: a.set, Replace: a.replace, Precondition: a.precondition,

@@ -24,10 +24,12 @@ func describeConfigs(c *Call) {
 	resources := distinct(request.Resources, func(r kmsg.DescribeConfigsRequestResource) configResourceKey {
 		return newConfigResourceKey(r.ResourceType, r.ResourceName)
 	})
+
 	unconfiguredCount := 0 // limited by maxUnconfiguredResources
 	for _, want := range resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = want.ResourceType, want.ResourceName
+
 		unconfigured := isUnconfiguredResource(c.Cluster.Image(), want)
 		if unconfigured {
 			unconfiguredCount++
@@ -36,9 +38,11 @@ func describeConfigs(c *Call) {
 		if !unconfigured || unconfiguredCount <= maxUnconfiguredResources {
 			out.Configs, err = c.describeResourceConfigs(request, want)
 		}
+
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		r.Resources = append(r.Resources, out)
 	}
+
 	c.Respond(r)
 }
 
@@ -55,12 +59,14 @@ func (c *Call) describeResourceConfigs(
 		}
 		return describeLogger(c.Cluster, want.ConfigNames), nil
 	}
+
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return c.describeGroupConfigs(request, want)
 	case kmsg.ConfigResourceTypeClientMetrics:
 		return c.describeSubscription(request, want)
 	}
+
 	target, err := c.resolveConfigResource(authz.DescribeConfigs, want.ResourceType, want.ResourceName)
 	if err != nil {
 		return nil, err
@@ -88,12 +94,14 @@ func describeTopicOrBrokerConfigs(
 		all = configdef.TopicSettings
 		values = func(d *configdef.Setting) []configSynonym { return topicSynonyms(c.Cluster, target.topic, d) }
 	}
+
 	var out []kmsg.DescribeConfigsResponseResourceConfig
 	for i := range all {
 		d := &all[i]
 		if !isSettingRequested(names, d.Name) {
 			continue
 		}
+
 		synonyms := values(d)
 		// The cluster-wide default resource lists only explicitly configured values.
 		omitDefault := target.topic == nil && target.node == metadata.DefaultNode || isOmittedWhenUnset(names, d.Name)
@@ -102,6 +110,7 @@ func describeTopicOrBrokerConfigs(
 		}
 		out = append(out, describeConfig(request, d, synonyms))
 	}
+
 	if target.topic == nil {
 		out = append(out, describeListenerSettings(c.Cluster, request, names, target.node)...)
 		out = append(out, describeUnknownSettings(c.Cluster.Image(), names, target.node)...)
@@ -124,10 +133,12 @@ func describeConfig(
 	if request.IncludeDocumentation {
 		out.Documentation = &d.Doc
 	}
+
 	if d.Secret() {
 		out.Value, out.IsSensitive = nil, true
 		return out
 	}
+
 	for _, l := range synonyms {
 		if !request.IncludeSynonyms ||
 			l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
@@ -149,6 +160,7 @@ func describeUnknownSettings(
 	if node == metadata.DefaultNode {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(image.NodeConfigs[node])) {
 		if configdef.Broker(name) != nil || !isSettingRequested(names, name) {
 			continue

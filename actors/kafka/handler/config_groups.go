@@ -53,11 +53,13 @@ func (c *Call) describeGroupConfigs(
 	if want.ResourceName == "" {
 		return nil, errNoGroupName
 	}
+
 	for i := range configdef.GroupSettings {
 		d := &configdef.GroupSettings[i]
 		if !isSettingRequested(want.ConfigNames, d.Name) {
 			continue
 		}
+
 		synonyms := groupSynonyms(c.Cluster, want.ResourceName, d)
 		if synonyms[0].source == kmsg.ConfigSourceGroupConfig || !isOmittedWhenUnset(want.ConfigNames, d.Name) {
 			out = append(out, describeConfig(request, d, synonyms))
@@ -77,6 +79,7 @@ func (c *Call) alterGroupConfigs(
 	if id == "" {
 		return errNoGroupName
 	}
+
 	for name, value := range set {
 		if err := checkGroupConfig(c.Cluster, name, value); err != nil {
 			return err
@@ -85,9 +88,11 @@ func (c *Call) alterGroupConfigs(
 	if err := checkSessionTimeouts(c.Cluster, id, set, replace); err != nil {
 		return err
 	}
+
 	if err := c.authorizeDeadLetterChange(set); err != nil {
 		return err
 	}
+
 	deadletter.RetainSources(c.Cluster.Image().GroupConfigs[id], set, replace)
 	change := metadata.Command{AlterGroup: &metadata.AlterGroup{Group: id, Set: set, Replace: replace}}
 	if validateOnly {
@@ -111,6 +116,7 @@ func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error
 			"setting %s requires Write on topic %q for the user, not only for a Group principal",
 			configdef.DeadLetterTopic, *topic)
 	}
+
 	owner := &c.From
 	if _, disabled := c.Cluster.Authorizer().(authz.AllowAll); disabled {
 		owner = nil // The client may have no permissions once ACLs are enabled.
@@ -125,6 +131,7 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if value == nil {
 		return nil // As in Kafka, deletions are not validated.
 	}
+
 	d := configdef.Group(name)
 	if d == nil {
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown group config name: %s", name)
@@ -133,6 +140,7 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 	if err != nil {
 		return err
 	}
+
 	*value = v.Text()
 	if name == configdef.DeadLetterTopic && *value != "" {
 		if err := metadata.ValidateTopicName(*value); err != nil {
@@ -168,6 +176,7 @@ func checkSessionTimeouts(c Cluster, id string, set map[string]*string, replace 
 		}
 		return intSetting(c, d.Broker)
 	}
+
 	for _, kind := range []string{"consumer", "share", "streams"} {
 		session, interval := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
 		_, changesSession := set[session]

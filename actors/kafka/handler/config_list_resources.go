@@ -27,6 +27,7 @@ func listConfigResources(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	kinds := request.ResourceTypes
 	switch {
 	case request.Version == 0:
@@ -34,6 +35,7 @@ func listConfigResources(c *Call) {
 	case len(kinds) == 0:
 		kinds = listableResourceTypes
 	}
+
 	image := c.Cluster.Image()
 	for _, kind := range distinct(kinds, func(k int8) int8 { return k }) {
 		if !slices.Contains(listableResourceTypes, kind) {
@@ -46,6 +48,7 @@ func listConfigResources(c *Call) {
 			r.ConfigResources = append(r.ConfigResources, entry)
 		}
 	}
+
 	c.Respond(r)
 }
 

@@ -24,6 +24,7 @@ func changedStores(before map[string]string, a configChange) map[string]bool {
 			listeners[listener] = false
 		}
 	}
+
 	for name, value := range a.set {
 		if listener, ok := configdef.StoreListener(name); ok {
 			listeners[listener] = listeners[listener] || value != nil
@@ -38,6 +39,7 @@ func changedStores(before map[string]string, a configChange) map[string]bool {
 func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
 	before := c.Image().NodeConfigs[node]
 	changed, after := changedStores(before, a), metadata.MergeConfigs(before, a.set, a.replace)
+
 	for _, listener := range slices.Sorted(maps.Keys(changed)) {
 		var err error
 		if node == c.Self() {
@@ -63,6 +65,7 @@ func checkListenerLimits(image *metadata.Image, node metadata.NodeID, set map[st
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		if set[name] == nil || *set[name] == image.NodeConfigs[node][name] {
 			continue
@@ -85,6 +88,7 @@ func describeListenerSettings(
 	configs, all := c.Image().NodeConfigs, make(map[string]string)
 	maps.Copy(all, configs[metadata.DefaultNode])
 	maps.Copy(all, configs[node])
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d := configdef.Broker(name)
 		if d != nil && strings.HasPrefix(name, "listener.name.") && isSettingRequested(names, name) {

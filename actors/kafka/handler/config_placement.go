@@ -27,9 +27,11 @@ func checkPlacementSettings(
 		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs at default cluster level, "+
 			"broker id must be specified: [%s]", configdef.CordonedLogDirs)
 	}
+
 	for _, dir := range configdef.List(*dirs) {
 		switch {
 		case dir == "*":
+			// The wildcard is valid for any node.
 		case node != c.Self():
 			return protocol.Errorf(kerr.InvalidRequest,
 				"cannot verify the directories in cordoned.log.dirs: use *, or send the request to node %d", node)

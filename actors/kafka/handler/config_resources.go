@@ -40,6 +40,7 @@ func (c *Call) resolveConfigResource(
 		if name == "" {
 			return configResource{node: metadata.DefaultNode}, nil
 		}
+
 		id, err := strconv.ParseInt(name, 10, 32)
 		if err != nil {
 			return configResource{}, protocol.Errorf(kerr.InvalidRequest, "Broker id must be an integer, but it is: %s",
@@ -106,10 +107,12 @@ func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []co
 	if override, ok := d.Stored(t.Configs); ok {
 		all = append(all, configSynonym{d.Name, override.Text(), kmsg.ConfigSourceDynamicTopicConfig})
 	}
+
 	b := configdef.Broker(d.Broker)
 	if b == nil {
 		return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
 	}
+
 	all = append(all, brokerSynonyms(c, c.Self(), b)...)
 	if all[0].source != kmsg.ConfigSourceDynamicTopicConfig {
 		// Some defaults, such as retention.ms, depend on more than one broker setting.
@@ -122,6 +125,7 @@ func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []co
 func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []configSynonym) {
 	image := c.Image()
 	override, clusterDefaults := image.NodeConfigs[node], image.NodeConfigs[metadata.DefaultNode]
+
 	if v, ok := d.Stored(override); ok && node != metadata.DefaultNode {
 		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})
 	}

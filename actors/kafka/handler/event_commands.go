@@ -47,6 +47,7 @@ func (l *loggingCluster) Place(ctx context.Context, r supervisor.Request) (metad
 	case r.CreatePartitions != nil:
 		changes = append(changes, partitionsAdded(l.Image(), r.CreatePartitions, r.Partitions))
 	}
+
 	result, err := l.Cluster.Place(ctx, r)
 	l.logOutcome(changes, result, err)
 	return result, err
@@ -157,6 +158,7 @@ func brokerConfigChanged(c *metadata.AlterConfigs) adminChange {
 			set[name] = new("[redacted]")
 		}
 	}
+
 	broker := "all"
 	if c.Node != nil && *c.Node != metadata.DefaultNode {
 		broker = fmt.Sprint(*c.Node)
@@ -169,6 +171,7 @@ func replicasChanged(image *metadata.Image, c *metadata.AlterReplicas) adminChan
 	voters := slices.DeleteFunc(slices.Clone(c.Targets),
 		func(t metadata.Target) bool { return t.Role != metadata.Voter })
 	nodes := logList(voters, func(t metadata.Target) string { return fmt.Sprint(t.Node) })
+
 	if c.RaftGroup == metadata.MetaRaftGroup {
 		return newAdminChange("quorum.voters_changed", "metadata voters changed", "voters", nodes)
 	}

@@ -84,12 +84,15 @@ var repeatSeed = maphash.MakeSeed()
 // events are also recorded, so that an uninterrupted series is allowed only once.
 func (f *repeatFilter) allow(now time.Time, key [4]string, extend bool) bool {
 	hash := maphash.Comparable(repeatSeed, key)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	last, seen := f.last[hash]
 	if f.last == nil || !seen && len(f.last) >= maxRepeatKeys {
 		f.last = map[uint64]time.Time{}
 	}
+
 	allowed := !seen || now.Sub(last) >= repeatInterval
 	if allowed || extend {
 		f.last[hash] = now
@@ -103,6 +106,7 @@ func (c *Call) logDenial(o authz.Operation, k authz.Kind, name string) {
 	if c.repeats == nil || !c.repeats.allow(c.Cluster.Runtime().Now(), key, false) {
 		return
 	}
+
 	nameAttr := "resource"
 	switch k {
 	case authz.Topic:
@@ -110,6 +114,7 @@ func (c *Call) logDenial(o authz.Operation, k authz.Kind, name string) {
 	case authz.Group:
 		nameAttr = "group"
 	}
+
 	c.log.Warn("request denied by ACLs", c.requester().attrs("access.denied", "api", kmsg.NameForKey(c.Body.Key()),
 		"operation", o.String(), "resource_type", k.String(), nameAttr, logLabel(name))...)
 }

@@ -13,6 +13,7 @@ func (c *Call) logResponse(response kmsg.Response) {
 	if c.repeats == nil {
 		return
 	}
+
 	switch r := response.(type) {
 	case *kmsg.DeleteGroupsResponse:
 		for _, g := range r.Groups {
@@ -72,6 +73,7 @@ func (c *Call) logOffsetsSet(r *kmsg.OffsetCommitResponse) {
 		!c.repeats.allow(c.Cluster.Runtime().Now(), [4]string{fmt.Sprint(c.Client), request.Group}, true) {
 		return
 	}
+
 	var changed changedPartitions
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
