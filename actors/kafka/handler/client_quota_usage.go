@@ -28,24 +28,28 @@ type quotaUsage struct {
 // the connection before the next request is read. Otherwise all pipelined requests would run while
 // the first waits for the disk.
 func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
-	u := &quotaUsage{client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
+	usage := &quotaUsage{client: quota.Client{User: c.From.Principal.Name, ClientID: c.ClientID}}
 	if c.From.Principal == authz.Anonymous {
-		u.client.From = c.From.Host
+		usage.client.From = c.From.Host
 	}
-	c.usage = u
+	c.usage = usage
 
 	runtime, tracker := c.Cluster.Runtime(), c.Cluster.Quotas()
 	start := runtime.Now()
 	if r, ok := c.Body.(*kmsg.ProduceRequest); ok {
-		if wait := tracker.Charge(q, start, u.client, quota.ProduceBytes, float64(produceRecordBytes(r))); wait > 0 {
-			u.throttledUntil = start.Add(wait)
+		recordBytes := float64(produceRecordBytes(r))
+		wait := tracker.Charge(q, start, usage.client, quota.ProduceBytes, recordBytes)
+		if wait > 0 {
+			usage.throttledUntil = start.Add(wait)
 			c.pending.Throttle(0, wait)
 		}
 	}
 
 	handle(c)
 	now := runtime.Now()
-	tracker.Charge(q, now, u.client, quota.RequestTime, 100*now.Sub(start).Seconds())
+	// The request quota is a percentage of one thread's time.
+	percentSeconds := 100 * now.Sub(start).Seconds()
+	tracker.Charge(q, now, usage.client, quota.RequestTime, percentSeconds)
 }
 
 // noQuotas is the empty quota set, used if the last quota is removed while a request is in flight.
@@ -77,16 +81,21 @@ func shareFetchRecordBytes(r *kmsg.ShareFetchResponse) (n int) {
 // applyThrottle charges the fetched bytes in r. If the client exceeds a quota, it sets the throttle
 // time in r and pauses reading from the connection for that time (KIP-219).
 func (c *Call) applyThrottle(r kmsg.Response) {
-	tracker, now, u := c.Cluster.Quotas(), c.Cluster.Runtime().Now(), c.usage
-	wait := max(u.throttledUntil.Sub(now), tracker.Charge(c.currentQuotas(), now, u.client, quota.RequestTime, 0))
+	tracker := c.Cluster.Quotas()
+	now := c.Cluster.Runtime().Now()
+	charge := func(kind quota.Kind, amount int) time.Duration {
+		return tracker.Charge(c.currentQuotas(), now, c.usage.client, kind, float64(amount))
+	}
+
+	// A charge of zero returns the throttle time that earlier charges have caused.
+	wait := max(c.usage.throttledUntil.Sub(now), charge(quota.RequestTime, 0))
 	switch r := r.(type) {
 	case *protocol.FetchResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(r.RecordBytes())))
+		wait = max(wait, charge(quota.FetchBytes, r.RecordBytes()))
 	case *kmsg.ShareFetchResponse:
-		wait = max(wait,
-			tracker.Charge(c.currentQuotas(), now, u.client, quota.FetchBytes, float64(shareFetchRecordBytes(r))))
+		wait = max(wait, charge(quota.FetchBytes, shareFetchRecordBytes(r)))
 	case *kmsg.CreateTopicsResponse, *kmsg.CreatePartitionsResponse, *kmsg.DeleteTopicsResponse, *kmsg.MetadataResponse:
-		wait = max(wait, tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, 0))
+		wait = max(wait, charge(quota.ControllerMutations, 0))
 	}
 
 	wait = wait.Round(time.Millisecond)
@@ -133,8 +142,8 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 		return nil
 	}
 
-	if wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations,
-		float64(partitions)); wait > 0 {
+	wait := tracker.TryCharge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions))
+	if wait > 0 {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "The throttling quota has been exceeded: try again in %v.",
 			wait.Round(time.Millisecond))
 	}
@@ -169,8 +178,9 @@ func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
 		sizes[i] = len(part.records.Batches)
 	}
 
-	runAtDelays(p.call.Cluster, quota.SpreadDelays(p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now()),
-		timeout, sizes), func(i int) {
+	throttleTime := p.call.usage.throttledUntil.Sub(p.call.Cluster.Runtime().Now())
+	delays := quota.SpreadDelays(throttleTime, timeout, sizes)
+	runAtDelays(p.call.Cluster, delays, func(i int) {
 		p.deferred[i].replica.Append(p.deferred[i].records)
 	})
 }

@@ -95,12 +95,18 @@ func quotaMatches(request *kmsg.DescribeClientQuotasRequest, parts []quota.Part)
 	}
 
 	for _, f := range request.Components {
-		if !slices.ContainsFunc(parts, func(p quota.Part) bool {
-			if p.Type != f.EntityType || f.MatchType == kmsg.QuotasMatchTypeAny {
-				return p.Type == f.EntityType
+		matches := func(p quota.Part) bool {
+			switch {
+			case p.Type != f.EntityType:
+				return false
+			case f.MatchType == kmsg.QuotasMatchTypeAny:
+				return true
+			case p.Name == nil || f.Match == nil: // A nil name is the default entity.
+				return p.Name == nil && f.Match == nil
 			}
-			return (p.Name == nil) == (f.Match == nil) && (p.Name == nil || *p.Name == *f.Match)
-		}) {
+			return *p.Name == *f.Match
+		}
+		if !slices.ContainsFunc(parts, matches) {
 			return false
 		}
 	}

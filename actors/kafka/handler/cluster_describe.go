@@ -30,7 +30,8 @@ func describeCluster(c *Call) {
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
 		alive := c.Cluster.Alive(id)
-		if !ok || !alive && !request.IncludeFencedBrokers {
+		listed := alive || request.IncludeFencedBrokers
+		if !ok || !listed {
 			continue
 		}
 

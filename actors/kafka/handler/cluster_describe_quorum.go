@@ -77,15 +77,15 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 
 	ctx, cancel := c.contextWithTimeout(quorumTimeoutMS)
 	defer cancel()
-	s, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
+	status, err := c.Cluster.QuorumStatus(ctx, metadata.MetaRaftGroup)
 	if err != nil {
 		return reject(err)
 	}
 
-	out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(s.Leader), s.Epoch, int64(s.Commit)+1
+	out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(status.Leader), status.Epoch, int64(status.Commit)+1
 	now := c.Cluster.Runtime().Now().UnixMilli()
 	image := c.Cluster.Image()
-	for _, m := range s.Members {
+	for _, m := range status.Members {
 		state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 		state.ReplicaID, state.LogEndOffset = int32(m.Node), int64(m.Match)+1
 		state.LastFetchTimestamp, state.LastCaughtUpTimestamp = -1, -1

@@ -64,8 +64,9 @@ func electLeaders(c *Call) {
 		forEachConcurrently(c.Cluster.Runtime(), len(tasks), func(i int) { tasks[i]() })
 
 		for i, t := range requested {
-			if out := electionTopicResult(t, outcomes[i], request.Topics == nil); request.Topics == nil ||
-				len(out.Partitions) > 0 {
+			electAll := request.Topics == nil
+			out := electionTopicResult(t, outcomes[i], electAll)
+			if electAll || len(out.Partitions) > 0 {
 				r.Topics = append(r.Topics, out)
 			}
 		}
@@ -137,10 +138,10 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 		return unknown
 	}
 
-	l := awaitKnownLeader(ctx, c, p.RaftGroup)
+	leader := awaitKnownLeader(ctx, c, p.RaftGroup)
 	if electionType == uncleanElection {
-		if l.Known {
-			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d already has a leader, node %d", topic, n, l.Node)
+		if leader.Known {
+			return protocol.Errorf(kerr.ElectionNotNeeded, "%s-%d already has a leader, node %d", topic, n, leader.Node)
 		}
 		return protocol.Errorf(kerr.EligibleLeadersNotAvailable,
 			"%s-%d has no leader because a majority of its replicas is unavailable, and unclean "+
@@ -155,15 +156,15 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 			preferred, topic, n, reason)
 	}
 	switch {
-	case l.Known && l.Node == preferred:
+	case leader.Known && leader.Node == preferred:
 		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d is already the leader", topic, n)
-	case !l.Known || !c.Alive(preferred):
+	case !leader.Known || !c.Alive(preferred):
 		return unavailable("is down or the partition has no leader")
 	case c.Image().Nodes[preferred].State != metadata.Active:
 		return unavailable(fmt.Sprintf("is in state %s", c.Image().Nodes[preferred].State))
-	case !slices.Contains(l.InSync, preferred):
+	case !slices.Contains(leader.InSync, preferred):
 		return unavailable("is not in sync")
-	case !slices.Contains(l.CaughtUp, preferred):
+	case !slices.Contains(leader.CaughtUp, preferred):
 		return unavailable("is in sync but lacks recent records; retry when it has caught up")
 	}
 	return c.TransferLeadership(ctx, p.RaftGroup, preferred)

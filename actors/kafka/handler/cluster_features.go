@@ -97,7 +97,7 @@ func updateFeatures(c *Call) {
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 		command := &metadata.UpdateFeatures{}
-		err := error(nil)
+		var err error
 		if denied := c.AuthorizeCluster(authz.Alter); denied != nil {
 			r.ErrorCode, r.ErrorMessage = denied.Kafka.Code, protocol.Detail(denied)
 			c.Respond(r)

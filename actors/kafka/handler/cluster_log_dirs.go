@@ -103,8 +103,8 @@ func requestedLogDirPartitions(
 		}
 	}
 
-	return slices.SortedFunc(maps.Keys(requested),
-		func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }), requested
+	byName := func(a, b *metadata.Topic) int { return strings.Compare(a.Name, b.Name) }
+	return slices.SortedFunc(maps.Keys(requested), byName), requested
 }
 
 // alterReplicaLogDirs handles AlterReplicaLogDirs. A node has one data directory, so a move to that
@@ -116,7 +116,8 @@ func alterReplicaLogDirs(c *Call) {
 		ctx, cancel := c.contextWithTimeout(logDirsTimeoutMS)
 		defer cancel()
 
-		dataDir, denied := "", c.AuthorizeCluster(authz.Alter)
+		var dataDir string
+		denied := c.AuthorizeCluster(authz.Alter)
 		if denied == nil { // Unauthorized clients must not trigger disk I/O.
 			dataDir = c.Cluster.Disk(ctx).Dir
 		}

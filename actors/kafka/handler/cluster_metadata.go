@@ -82,7 +82,8 @@ func (c *Call) autoCreateTopic(ctx context.Context, n *topicadmin.NewTopic) erro
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%v", err) // Clients retry this error.
 	}
 
-	if err = n.Plan(c.Cluster); err == nil && !n.Budget.ReservePartitions(n.Partitions) {
+	err = n.Plan(c.Cluster)
+	if err == nil && !n.Budget.ReservePartitions(n.Partitions) {
 		err = topicadmin.ErrTooManyPartitions
 	}
 	if err == nil {
@@ -112,15 +113,15 @@ func autoCreateError(err error) error {
 // missing topic that the client is not authorized to create.
 func topicsToAutoCreate(c *Call, request *kmsg.MetadataRequest) (names []string, denied map[string]error) {
 	denied = make(map[string]error)
-	if !c.Cluster.Setting("auto.create.topics.enable").Bool() ||
-		request.Version >= 4 && !request.AllowAutoTopicCreation {
+	clientAllows := request.Version < 4 || request.AllowAutoTopicCreation
+	if !c.Cluster.Setting("auto.create.topics.enable").Bool() || !clientAllows {
 		return nil, denied
 	}
 
 	anyTopic := c.isAllowedOnCluster(authz.Create)
 	for _, t := range request.Topics {
-		if t.Topic == nil || t.TopicID != [16]byte{} || metadata.ValidateTopicName(*t.Topic) != nil ||
-			c.Cluster.Image().RegistryOwns(*t.Topic) {
+		byName := t.Topic != nil && t.TopicID == [16]byte{}
+		if !byName || metadata.ValidateTopicName(*t.Topic) != nil || c.Cluster.Image().RegistryOwns(*t.Topic) {
 			continue
 		}
 		if _, err := c.Topic(*t.Topic, t.TopicID, false, authz.Describe); err == nil || err == errTopicDenied {
@@ -190,7 +191,8 @@ func rackOrNil(n *metadata.Node) *string {
 func (c *Call) requestedMetadataTopics(
 	image *metadata.Image, request *kmsg.MetadataRequest,
 ) []kmsg.MetadataRequestTopic {
-	if request.Topics != nil && (request.Version > 0 || len(request.Topics) > 0) {
+	wantsAll := request.Topics == nil || (request.Version == 0 && len(request.Topics) == 0)
+	if !wantsAll {
 		return distinct(request.Topics, newMetadataTopicKey)
 	}
 
@@ -230,19 +232,20 @@ func (c *Call) describeTopic(
 ) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, operationsOmitted
-	if want.TopicID != [16]byte{} {
+	byID := want.TopicID != [16]byte{}
+	if byID {
 		out.Topic = nil // Reveal the name only after authorization.
 	}
 
 	name := metadataTopicName(want)
-	t, err := c.TopicInImage(image, name, want.TopicID, want.TopicID != [16]byte{}, authz.Describe)
+	t, err := c.TopicInImage(image, name, want.TopicID, byID, authz.Describe)
 	if err != nil {
 		out.ErrorCode = err.Kafka.Code
 		if err == errTopicDenied {
 			return out
 		}
 
-		if want.TopicID == [16]byte{} {
+		if !byID {
 			if invalid := metadata.ValidateTopicName(name); invalid != nil {
 				out.ErrorCode = invalid.Kafka.Code
 			}
@@ -331,21 +334,22 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 		}
 	}
 
-	l := c.Leadership(p.RaftGroup)
-	if !l.Known || !acceptsClients(health.Of(l.Node)) {
+	leader := c.Leadership(p.RaftGroup)
+	if !leader.Known || !acceptsClients(health.Of(leader.Node)) {
 		out.ErrorCode = kerr.LeaderNotAvailable.Code
 		out.ISR = []int32{}
 		return out
 	}
 
-	isr := caughtUpFirst(l)
-	out.Leader, out.LeaderEpoch, out.ISR = int32(l.Node), l.Epoch, brokerIDs(isr)
+	isr := caughtUpFirst(leader)
+	out.Leader, out.LeaderEpoch, out.ISR = int32(leader.Node), leader.Epoch, brokerIDs(isr)
 
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.
-	if len(readers) > 0 && len(l.InSync)+len(readers) == len(out.Replicas) {
-		out.ISR = brokerIDs(slices.Concat(isr,
-			slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })))
+	allVotersInSync := len(leader.InSync)+len(readers) == len(out.Replicas)
+	if len(readers) > 0 && allVotersInSync {
+		liveReaders := slices.DeleteFunc(readers, func(n metadata.NodeID) bool { return !c.Alive(n) })
+		out.ISR = brokerIDs(slices.Concat(isr, liveReaders))
 	}
 	return out
 }

@@ -40,9 +40,13 @@ func alterPartitionAssignments(c *Call) {
 				t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
 				rejected := requestErr
-				if rejected == nil && !seen.insert(t.Topic, p.Partition) {
-					rejected = errDuplicatePartition
+				if rejected == nil {
+					isNew := seen.insert(t.Topic, p.Partition)
+					if !isNew {
+						rejected = errDuplicatePartition
+					}
 				}
+
 				want := topicadmin.Reassignment{
 					Topic: t.Topic, Partition: p.Partition, Nodes: nodeIDs(p.Replicas),
 					AllowResize: r.AllowReplicationFactorChange, Budget: budget,
@@ -97,7 +101,8 @@ func listPartitionReassignments(c *Call) {
 		requested = requested[:0]
 		seen := make(partitionSet)
 		for _, t := range request.Topics {
-			requested = append(requested, topicPartitions{t.Topic, seen.insertAll(t.Topic, t.Partitions)})
+			partitions := seen.insertAll(t.Topic, t.Partitions)
+			requested = append(requested, topicPartitions{topic: t.Topic, partitions: partitions})
 		}
 	}
 
@@ -106,7 +111,11 @@ func listPartitionReassignments(c *Call) {
 		topic.Topic = t.topic
 		for _, n := range t.partitions {
 			p, unknown := partitionByName(image, t.topic, n)
-			if unknown != nil || request.Topics == nil && !p.Pinned && !p.HasOperatorMove() {
+			if unknown != nil {
+				continue
+			}
+			automatic := !p.Pinned && !p.HasOperatorMove()
+			if request.Topics == nil && automatic {
 				continue
 			}
 			m := p.Reassignment()

@@ -70,7 +70,10 @@ func shouldDisconnect(c Cluster, age time.Duration) bool {
 		return false // CPU starvation can resemble a slow disk, and reconnecting clients would add load.
 	}
 
-	return age >= minDisconnectAge && !local.Serving() && (age >= minLeaderDisconnectAge || !c.HasLeaderReplica())
+	if age < minDisconnectAge || local.Serving() {
+		return false
+	}
+	return age >= minLeaderDisconnectAge || !c.HasLeaderReplica()
 }
 
 // lacksLeader reports whether t has a leaderless partition or an error. An isolated node returns an

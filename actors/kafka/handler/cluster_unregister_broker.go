@@ -21,7 +21,7 @@ func unregisterBroker(c *Call) {
 		ctx, cancel := c.contextWithTimeout(unregisterTimeoutMS)
 		defer cancel()
 
-		err := error(nil)
+		var err error
 		if rejected := c.authorizeAlterAndSync(ctx); rejected != nil {
 			err = rejected
 		} else if c.Cluster.Image().Nodes[metadata.NodeID(request.BrokerID)] == nil {

@@ -150,7 +150,8 @@ func (c *Call) incrementalAlter(
 	}
 
 	for range maxAlterAttempts {
-		if err := c.tryIncrementalAlter(ctx, want, validateOnly); !errors.Is(err, metadata.ErrConfigConflict) {
+		err := c.tryIncrementalAlter(ctx, want, validateOnly)
+		if !errors.Is(err, metadata.ErrConfigConflict) {
 			return err
 		}
 	}
@@ -197,63 +198,63 @@ func (c *Call) alterTopicConfigs(
 }
 
 // applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
-func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, a configChange) error {
-	if !utf8.ValidString(name) &&
-		(kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics) {
+func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, change configChange) error {
+	storesName := kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics
+	if storesName && !utf8.ValidString(name) {
 		// The metadata encoding would alter an invalid name.
 		return protocol.Errorf(kerr.InvalidRequest, "the resource name must be valid UTF-8")
 	}
 
-	for key, value := range a.set {
+	for key, value := range change.set {
 		if value != nil {
-			a.set[key] = new(*value) // Validation rewrites the value, and must not modify the request.
+			change.set[key] = new(*value) // Validation rewrites the value, and must not modify the request.
 		}
 	}
 
 	switch kind {
 	case kmsg.ConfigResourceTypeGroupConfig:
-		return c.alterGroupConfigs(ctx, name, a.set, a.replace, a.validateOnly)
+		return c.alterGroupConfigs(ctx, name, change.set, change.replace, change.validateOnly)
 	case kmsg.ConfigResourceTypeClientMetrics:
-		return c.alterSubscription(ctx, name, a)
+		return c.alterSubscription(ctx, name, change)
 	}
 
 	target, err := c.resolveConfigResource(authz.AlterConfigs, kind, name)
 	if err != nil {
 		return err
 	}
-	for name, value := range a.set {
-		if value == nil && a.replace {
+	for name, value := range change.set {
+		if value == nil && change.replace {
 			return protocol.Errorf(kerr.InvalidRequest, "Null value not supported for : %s", name)
 		}
 	}
 
-	if value := a.set[uncleanElections]; value != nil {
+	if value := change.set[uncleanElections]; value != nil {
 		c.warnIfUncleanElections(name, *value)
 	}
 
-	command := metadata.AlterConfigs{Set: a.set, Replace: a.replace, Precondition: a.precondition}
+	command := metadata.AlterConfigs{Set: change.set, Replace: change.replace, Precondition: change.precondition}
 	if target.topic != nil {
-		return c.alterTopicConfigs(ctx, target.topic, command, a.validateOnly)
+		return c.alterTopicConfigs(ctx, target.topic, command, change.validateOnly)
 	}
 
-	for name, value := range a.set {
+	for name, value := range change.set {
 		if err := checkBrokerSetting(name, value); err != nil {
 			return err
 		}
 	}
 
-	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, a.set),
-		checkPlacementSettings(ctx, c.Cluster, target.node, a.set),
-		checkListenerLimits(c.Cluster.Image(), target.node, a.set),
-		checkAddressLimits(c.Cluster, target.node, a)); err != nil {
+	if err := cmp.Or(checkUnknownSettingLimits(c.Cluster.Image(), target, change.set),
+		checkPlacementSettings(ctx, c.Cluster, target.node, change.set),
+		checkListenerLimits(c.Cluster.Image(), target.node, change.set),
+		checkAddressLimits(c.Cluster, target.node, change)); err != nil {
 		return err
 	}
 
 	command.Node = &target.node
-	if a.replace {
-		command.Set = withAppliedFiles(a.set, c.Cluster.Image().NodeConfigs[target.node])
+	if change.replace {
+		command.Set = withAppliedFiles(change.set, c.Cluster.Image().NodeConfigs[target.node])
 	}
-	return c.commitBrokerChange(ctx, &command, a)
+	return c.commitBrokerChange(ctx, &command, change)
 }
 
 // withAppliedFiles returns a copy of set that retains the applied files in before. Otherwise, a
@@ -270,15 +271,15 @@ func withAppliedFiles(set map[string]*string, before map[string]string) map[stri
 
 // commitBrokerChange validates the affected TLS stores, and commits command unless a.validateOnly
 // is set.
-func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterConfigs, a configChange) error {
-	if err := checkStores(c.Cluster, *command.Node, a); err != nil {
+func (c *Call) commitBrokerChange(ctx context.Context, command *metadata.AlterConfigs, change configChange) error {
+	if err := checkStores(c.Cluster, *command.Node, change); err != nil {
 		return err
 	}
-	if a.validateOnly {
+	if change.validateOnly {
 		return nil
 	}
 
-	if len(changedStores(c.Cluster.Image().NodeConfigs[*command.Node], a)) > 0 {
+	if len(changedStores(c.Cluster.Image().NodeConfigs[*command.Node], change)) > 0 {
 		defer c.Cluster.ListenerSecurity().ReloadStores() // An unchanged path also requests a reload.
 	}
 	return submitCommand(ctx, c.Cluster, metadata.Command{AlterConfigs: command})
@@ -398,7 +399,7 @@ func (c *Call) newSettingLookup(
 			}
 		} else if d = configdef.Broker(name); d != nil {
 			precondition.Record(image.NodeConfigs[target.node], name)
-			value, _ = brokerValue(fixedImageCluster{c.Cluster, image}, target.node, d)
+			value, _ = brokerValue(fixedImageCluster{Cluster: c.Cluster, image: image}, target.node, d)
 		}
 		return d, value
 	}, nil
@@ -469,9 +470,9 @@ func changeList(current, items string, add bool) string {
 }
 
 // checkAddressLimits validates the per-address connection limits that result from a broker change.
-func checkAddressLimits(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
+func checkAddressLimits(c Cluster, node metadata.NodeID, change configChange) *protocol.Error {
 	configs := c.Image().NodeConfigs
-	after := metadata.MergeConfigs(configs[node], a.set, a.replace)
+	after := metadata.MergeConfigs(configs[node], change.set, change.replace)
 	return configdef.CheckAddressLimits(func(name string) string {
 		text, ok := after[name]
 		if !ok && node != metadata.DefaultNode {

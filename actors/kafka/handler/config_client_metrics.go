@@ -34,9 +34,10 @@ func (c *Call) describeSubscription(
 			continue
 		}
 
-		synonyms := []configSynonym{{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig}}
+		synonyms := []configSynonym{{name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig}}
 		if value, ok := overrides[d.Name]; ok {
-			synonyms = append([]configSynonym{{d.Name, value, kmsg.ConfigSourceClientMetricsConfig}}, synonyms...)
+			override := configSynonym{name: d.Name, value: value, source: kmsg.ConfigSourceClientMetricsConfig}
+			synonyms = append([]configSynonym{override}, synonyms...)
 		}
 		out = append(out, describeConfig(request, d, synonyms))
 	}

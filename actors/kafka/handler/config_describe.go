@@ -104,7 +104,8 @@ func describeTopicOrBrokerConfigs(
 
 		synonyms := values(d)
 		// The cluster-wide default resource lists only explicitly configured values.
-		omitDefault := target.topic == nil && target.node == metadata.DefaultNode || isOmittedWhenUnset(names, d.Name)
+		isClusterDefault := target.topic == nil && target.node == metadata.DefaultNode
+		omitDefault := isClusterDefault || isOmittedWhenUnset(names, d.Name)
 		if omitDefault && synonyms[0].source == kmsg.ConfigSourceDefaultConfig {
 			continue
 		}
@@ -139,9 +140,12 @@ func describeConfig(
 		return out
 	}
 
+	if !request.IncludeSynonyms {
+		return out
+	}
+
 	for _, l := range synonyms {
-		if !request.IncludeSynonyms ||
-			l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
+		if l.source == kmsg.ConfigSourceDefaultConfig && configdef.HasImplicitDefault(l.name) {
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()

@@ -106,11 +106,12 @@ func (c *Call) alterGroupConfigs(
 // because the group's subscriptions can change.
 func (c *Call) authorizeDeadLetterChange(set map[string]*string) *protocol.Error {
 	topic := set[configdef.DeadLetterTopic]
-	if topic != nil && *topic != "" && !c.authorize(authz.Write, authz.Topic, *topic) {
+	setsTopic := topic != nil && *topic != ""
+	if setsTopic && !c.authorize(authz.Write, authz.Topic, *topic) {
 		return protocol.Errorf(kerr.TopicAuthorizationFailed, "setting %s requires Write on topic %q",
 			configdef.DeadLetterTopic, *topic)
 	}
-	if topic != nil && *topic != "" && c.From.Groups != "" && !deadletter.AllowsOwner(
+	if setsTopic && c.From.Groups != "" && !deadletter.AllowsOwner(
 		c.Cluster.Authorizer(), c.From, authz.Write, authz.Resource{Kind: authz.Topic, Name: *topic}) {
 		return protocol.Errorf(kerr.TopicAuthorizationFailed,
 			"setting %s requires Write on topic %q for the user, not only for a Group principal",
@@ -152,9 +153,15 @@ func checkGroupConfig(c BrokerConfig, name string, value *string) *protocol.Erro
 
 // checkGroupBounds returns INVALID_CONFIG, with Kafka's message, if v is outside the broker's limits for setting d.
 func checkGroupBounds(c BrokerConfig, d *configdef.Setting, v configdef.Value) *protocol.Error {
+	if d.Broker == "" {
+		return nil
+	}
+
 	low, high := configdef.BoundsOf(d.Name)
+	tooLow := low != "" && v.Int() < intSetting(c, low)
+	tooHigh := high != "" && v.Int() > intSetting(c, high)
 	switch {
-	case d.Broker == "", (low == "" || v.Int() >= intSetting(c, low)) && (high == "" || v.Int() <= intSetting(c, high)):
+	case !tooLow && !tooHigh:
 		return nil
 	case low == "":
 		return protocol.Errorf(kerr.InvalidConfig, "%s must be less than or equal to %d", d.Name, intSetting(c, high))

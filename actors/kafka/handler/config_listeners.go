@@ -47,7 +47,9 @@ func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Erro
 		} else if changed[listener] {
 			err = errors.New("specify one broker and send the request to that broker")
 		}
-		if err != nil && (changed[listener] || !errors.Is(err, authn.ErrNoTLSListener)) {
+		// Deleting the stores of a listener that does not use TLS is not an error.
+		tolerated := !changed[listener] && errors.Is(err, authn.ErrNoTLSListener)
+		if err != nil && !tolerated {
 			return protocol.Errorf(kerr.InvalidRequest, "cannot update the stores of listener %.100q: %v", listener, err)
 		}
 	}

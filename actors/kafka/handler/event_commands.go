@@ -19,8 +19,9 @@ import (
 func (c *Call) logMetadataChanges() {
 	switch kmsg.Key(c.Body.Key()) {
 	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.OffsetCommit, kmsg.Heartbeat:
+	// These requests change no metadata, so they need no wrapper.
 	default:
-		c.Cluster = &loggingCluster{c.Cluster, c.requester()}
+		c.Cluster = &loggingCluster{Cluster: c.Cluster, from: c.requester()}
 	}
 }
 
@@ -98,8 +99,9 @@ func describeCommand(image *metadata.Image, c metadata.Command) []adminChange {
 		change = newAdminChange("partition.reverted", "partition reassignment canceled",
 			partitionAttrs(image, c.CancelMove.RaftGroup)...)
 	case c.UpdateFeatures != nil:
-		change = newAdminChange("feature.changed", "feature levels changed", "features", logList(
-			c.UpdateFeatures.Updates, func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }))
+		formatUpdate := func(u metadata.FeatureUpdate) string { return fmt.Sprint(u.Name, "=", u.Level) }
+		change = newAdminChange("feature.changed", "feature levels changed",
+			"features", logList(c.UpdateFeatures.Updates, formatUpdate))
 	case c.DrainNode != nil:
 		change = newAdminChange("admin.decommission", "node decommissioning requested", "peer", c.DrainNode.Node)
 	default:

@@ -34,7 +34,9 @@ type requester struct {
 	clientID  string
 }
 
-func (c *Call) requester() requester { return requester{c.log, c.From.Principal, c.Client, c.ClientID} }
+func (c *Call) requester() requester {
+	return requester{log: c.log, principal: c.From.Principal, client: c.Client, clientID: c.ClientID}
+}
 
 func (r requester) attrs(event string, attrs ...any) []any {
 	return slices.Concat([]any{"event", event}, attrs,
@@ -89,7 +91,8 @@ func (f *repeatFilter) allow(now time.Time, key [4]string, extend bool) bool {
 	defer f.mu.Unlock()
 
 	last, seen := f.last[hash]
-	if f.last == nil || !seen && len(f.last) >= maxRepeatKeys {
+	overflows := !seen && len(f.last) >= maxRepeatKeys
+	if f.last == nil || overflows {
 		f.last = map[uint64]time.Time{}
 	}
 
@@ -103,7 +106,11 @@ func (f *repeatFilter) allow(now time.Time, key [4]string, extend bool) bool {
 // logDenial logs a failed authorization, once per repeatInterval. The audit log records every denial.
 func (c *Call) logDenial(o authz.Operation, k authz.Kind, name string) {
 	key := [4]string{c.From.Principal.Name, o.String(), k.String(), name}
-	if c.repeats == nil || !c.repeats.allow(c.Cluster.Runtime().Now(), key, false) {
+	if c.repeats == nil {
+		return
+	}
+	shouldLog := c.repeats.allow(c.Cluster.Runtime().Now(), key, false)
+	if !shouldLog {
 		return
 	}
 

@@ -69,8 +69,14 @@ func (c *Call) logOffsetsSet(r *kmsg.OffsetCommitResponse) {
 			return p.ErrorCode == 0
 		})
 	}
-	if request.Generation >= 0 || !slices.ContainsFunc(r.Topics, succeeded) ||
-		!c.repeats.allow(c.Cluster.Runtime().Now(), [4]string{fmt.Sprint(c.Client), request.Group}, true) {
+	isMember := request.Generation >= 0
+	if isMember || !slices.ContainsFunc(r.Topics, succeeded) {
+		return
+	}
+
+	series := [4]string{fmt.Sprint(c.Client), request.Group}
+	isFirst := c.repeats.allow(c.Cluster.Runtime().Now(), series, true)
+	if !isFirst {
 		return
 	}
 
