@@ -63,11 +63,13 @@ func (s *fetchSessions) fetch(c *Call) {
 		f.reject(err)
 		return
 	}
+
 	s.counters.Acquire(inflight.Fetches, 1)
 	if response := f.tryComplete(f.request.MaxWaitMillis <= 0); response != nil {
 		f.finish(response)
 		return
 	}
+
 	f.releaseRequestMemory()
 	s.waiters.register(f)
 	c.Go(f.wait)
@@ -86,13 +88,16 @@ func (f *fetchState) releaseRequestMemory() {
 // with ID 0.
 func (f *fetchState) openSession() *protocol.Error {
 	r := f.request
+	// Epoch 0 requests a new session, and epoch -1 a fetch without a session.
 	f.incremental = r.Version >= 7 && r.SessionEpoch != 0 && r.SessionEpoch != -1
 	if f.incremental {
 		return f.resumeSession()
 	}
+
 	if r.SessionID != 0 && f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
 		f.sessions.close(r.SessionID)
 	}
+
 	f.session = newFetchSession()
 	f.session.creator = f.call.Principal()
 	if n := countFetchPartitions(r); n > f.sessions.maxPartitionsPerFetch() {
@@ -100,6 +105,7 @@ func (f *fetchState) openSession() *protocol.Error {
 			"fetch of %d partitions exceeds the memory-based limit of %d partitions",
 			n, f.sessions.maxPartitionsPerFetch())
 	}
+
 	f.session.update(r)
 	if r.Version >= 7 && r.SessionEpoch == 0 {
 		f.sessions.removeOnDisconnect(f.call)
@@ -132,15 +138,18 @@ func (f *fetchState) resumeSession() (err *protocol.Error) {
 	if !f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
 		return errNoSession(r.SessionID)
 	}
+
 	f.sessions.removeOnDisconnect(f.call)
 	if f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed); err != nil {
 		return err
 	}
+
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
 	if err := f.session.advanceEpoch(r.SessionEpoch); err != nil {
 		return err
 	}
+
 	before, reserved := f.session.bytes, f.session.maxGrowthBytes(r)
 	if !f.sessions.resizeReservation(f.session, reserved) {
 		return errNoSession(r.SessionID)
@@ -157,6 +166,7 @@ func (f *fetchState) reject(err *protocol.Error) {
 		f.call.CloseConnection(err)
 		return
 	}
+
 	r.ErrorCode = err.Kafka.Code
 	f.call.Respond(r)
 }
@@ -193,9 +203,11 @@ func (f *fetchState) tryComplete(expired bool) *protocol.FetchResponse {
 	defer f.session.mu.Unlock()
 	expired = expired || f.partitions == 0
 	image := f.call.Cluster.Image()
+
 	if f.session.epoch != f.epoch {
 		return f.supersededResponseLocked()
 	}
+
 	if f.incremental {
 		f.session.activateChanged(f.idleConditions(image), f.sessions.now())
 	}
@@ -221,6 +233,7 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 			return nil
 		}
 	}
+
 	g := &fetchResult{
 		response: f.newResponse(),
 		topics:   make(map[fetchKey]int),
@@ -230,12 +243,14 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	g.response.SessionID = f.session.id
 	parts := f.readActive(image, g, expired)
 	f.call.pending.SetResponseSize(g.bytes)
+
 	if !expired && !g.respondNow && !g.hasMinBytes(int(f.request.MinBytes)) {
 		f.call.pending.SetResponseSize(0)
 		g.blocks.Release()
 		f.missingBytes = int64(g.missingBytes(int(f.request.MinBytes)))
 		return nil
 	}
+
 	for _, p := range parts {
 		f.addToResponse(g, p)
 		if n := p.records.Len(); n > 0 {
@@ -249,6 +264,7 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	for _, cached := range g.served {
 		f.session.active.MoveToBack(cached.element)
 	}
+
 	g.blocks.AttachToResponse(g.response, g.bytes)
 	return g.response
 }
@@ -259,8 +275,11 @@ func (f *fetchState) readActive(image *metadata.Image, g *fetchResult, expired b
 	if !f.incremental {
 		parts = make([]partitionFetchResult, 0, f.partitions)
 	}
+
 	for next := f.session.active.Front(); next != nil; {
 		cached := next.Value.(*cachedPartition)
+
+		// The read may move this partition to the idle list, so its successor must be found first.
 		next = next.Next()
 		p := f.readPartition(image, cached, g, expired)
 		switch {
@@ -337,6 +356,7 @@ func (f *fetchState) readPartition(
 	out := &p.response
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
+
 	l, err := f.lookupReplica(image, cached)
 	cached.progress = logProgress{}
 	if l.ref == nil {
@@ -351,20 +371,25 @@ func (f *fetchState) readPartition(
 		f.addLeaderHint(l.partition, out, g)
 		return p
 	}
+
 	cached.progress = progressOf(l.view)
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset =
 		l.view.HighWatermark, l.view.LastStable, l.view.LogStart
+
 	if near, ok := f.preferredReadReplica(image, l); ok {
 		g.respondNow, out.PreferredReadReplica = true, int32(near)
 		return p
 	}
+
 	if l.view.Role != replica.Leader && cached.request.FetchOffset > l.view.HighWatermark && !expired {
 		return p // This follower lags the high watermark that the consumer saw on the leader. Wait for it.
 	}
+
 	p.ref = l.ref
 	if cached.request.FetchOffset > l.view.HighWatermark && cached.request.FetchOffset <= l.view.LogEnd() {
 		return p // Another replica learned of the commit first (see LogEnd).
 	}
+
 	offset := l.readOffset(cached.request.FetchOffset)
 	p.atEnd = g.bytes < g.maxBytes && offset == f.readableEnd(l.view)
 	p.records = f.readRecords(l.view, cached, offset, out, g)
@@ -400,6 +425,7 @@ func (f *fetchState) readRecords(
 	if f.request.IsolationLevel == isolationReadCommitted {
 		out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	}
+
 	maxBytes := min(int(cached.request.PartitionMaxBytes), g.maxBytes-g.bytes)
 	if g.maxBytes == 0 || maxBytes <= 0 && g.bytes > 0 {
 		return nil
@@ -408,6 +434,7 @@ func (f *fetchState) readRecords(
 		g.respondNow = true
 		return nil
 	}
+
 	chunks, aborted, err := f.readChunks(v, offset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
 	})
@@ -422,14 +449,17 @@ func (f *fetchState) readRecords(
 		f.call.recordFailure(kmsg.Fetch, v.RaftGroup, cached.request.FetchOffset, err)
 		return nil
 	}
+
 	for _, a := range aborted {
 		out.AbortedTransactions = append(out.AbortedTransactions,
 			kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 	}
+
 	records := make(protocol.RecordChunks, len(chunks))
 	for i, c := range chunks {
 		records[i] = c
 	}
+
 	n := records.Len()
 	if n > 0 {
 		g.bytes += n
@@ -474,6 +504,7 @@ func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
 	p.cached.offsetsSent = p.response.ErrorCode == 0
 	p.cached.hw, p.cached.logStart, p.cached.lso =
 		p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
+
 	key := fetchKey{topic: p.cached.key.topic, id: p.cached.key.id}
 	index, ok := g.topics[key]
 	if !ok {
@@ -494,16 +525,19 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 	if f.request.Version < 12 {
 		return
 	}
+
 	h := f.call.leaderHintFor(p)
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
 	if f.request.Version < 16 || h.node < 0 {
 		return
 	}
+
 	for _, b := range g.response.Brokers {
 		if b.NodeID == int32(h.node) {
 			return
 		}
 	}
+
 	b := kmsg.NewFetchResponseBroker()
 	b.NodeID, b.Host, b.Port, b.Rack = int32(h.node), h.endpoint.Host, h.endpoint.Port, h.rack
 	g.response.Brokers = append(g.response.Brokers, b)

@@ -44,6 +44,7 @@ func (s *fetchSession) activateChanged(conditions idleConditions, now time.Time)
 	if conditions == s.conditions && now.Sub(s.rechecked).Abs() < idleRecheckInterval {
 		return
 	}
+
 	s.conditions = conditions
 	s.rechecked = now
 	for s.idle.Len() > 0 {
@@ -73,10 +74,12 @@ func (s *fetchSession) watch(p *cachedPartition, ref *replica.Ref) {
 	if p.watched == ref {
 		return
 	}
+
 	if p.watched != nil {
 		p.unwatch()
 		p.unwatch = nil
 	}
+
 	p.watched = ref
 	if ref != nil {
 		p.unwatch = ref.Watch(func() { s.changes.push(p) })
@@ -94,13 +97,15 @@ type changeQueue struct {
 func (q *changeQueue) push(p *cachedPartition) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if !p.queued {
 		p.queued = true
 		q.partitions = append(q.partitions, p)
 	}
+
 	select {
 	case q.wake <- struct{}{}:
-	default:
+	default: // A signal is already pending, or no fetch has subscribed.
 	}
 }
 
@@ -108,10 +113,12 @@ func (q *changeQueue) push(p *cachedPartition) {
 func (q *changeQueue) drain(visit func(*cachedPartition)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	for _, p := range q.partitions {
 		p.queued = false
 		visit(p)
 	}
+
 	clear(q.partitions)
 	q.partitions = q.partitions[:0]
 }

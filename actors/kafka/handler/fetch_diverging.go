@@ -19,6 +19,7 @@ func checkDivergingEpoch(
 		// A follower may lag the client, and an offset before the log start is out of range anyway.
 		return false
 	}
+
 	epoch, end := v.EpochEnd(requested)
 	switch {
 	case epoch < 0:

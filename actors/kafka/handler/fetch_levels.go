@@ -18,11 +18,13 @@ func (s *fetchSessions) levels() []fairshare.Level {
 func (s *shareSessions) levels() []fairshare.Level {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var slots, memory fairshare.Usage
 	for _, session := range s.byMember {
 		slots.Add(session.tenant, 1)
 		memory.Add(session.tenant, int64(len(session.partitions))*partitionBytes)
 	}
+
 	return []fairshare.Level{
 		slots.Level("share_sessions", int64(s.maxSessions())), memory.Level("share_session_memory", s.maxBytes()),
 	}

@@ -66,6 +66,7 @@ func listOffsets(c *Call) {
 		if request.ReplicaID == debuggingReplicaID {
 			lookup = lookupAnyReplica
 		}
+
 		var remote []func()
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
@@ -76,9 +77,11 @@ func listOffsets(c *Call) {
 					c.Respond(r)
 					return
 				}
+
 				part := &out.Partitions[i]
 				part.Default()
 				part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
+
 				err := error(nil)
 				if unknown != nil {
 					err = unknown
@@ -107,6 +110,7 @@ func listOffsets(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
+
 		actors.RunInBatches(c.Cluster.Runtime(), len(remote), maxRemoteLookups, func(i int) { remote[i]() })
 		c.Respond(r)
 	})
@@ -121,6 +125,7 @@ func isDeposedRegistryLeader(c *Call, l localPartition) bool {
 	if l.view.Role != replica.Leader || !c.Cluster.Image().RegistryOwns(l.topic.Name) {
 		return false
 	}
+
 	var rejection *protocol.Error
 	done := make(chan struct{})
 	l.ref.Send(&replica.ConfirmLeadership{Epoch: l.view.Epoch, Done: func(err *protocol.Error) {
@@ -165,12 +170,14 @@ func lookupOffset(
 		}
 		return nil
 	}
+
 	search := func(closed <-chan struct{}) (logreader.TimestampOffset, bool, error) {
 		return v.WithClass(iosched.Fetch).OffsetForTime(timestamp, closed)
 	}
 	if timestamp == maxTimestampOffset {
 		search = v.WithClass(iosched.Fetch).MaxTimestamp
 	}
+
 	found, ok, err := search(c.Connection.Closed)
 	if readCommitted && found.Offset >= v.LastStable {
 		ok = false // As in Kafka, offsets at or after the last stable offset are reported as not found.

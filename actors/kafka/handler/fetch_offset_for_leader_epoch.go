@@ -19,10 +19,12 @@ import (
 func offsetForLeaderEpoch(c *Call) {
 	request := c.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	r := request.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+
 	for _, t := range request.Topics {
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
 		topic, unknown := c.topicForEpochLookup(t.Topic)
+
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			part.Partition, part.LeaderEpoch, part.EndOffset = p.Partition, -1, -1
@@ -37,6 +39,7 @@ func offsetForLeaderEpoch(c *Call) {
 		}
 		r.Topics = append(r.Topics, out)
 	}
+
 	c.Respond(r)
 }
 

@@ -28,11 +28,13 @@ func (f *fetchState) lookupReplica(image *metadata.Image, cached *cachedPartitio
 	if f.request.Version >= minFollowerReadVersion && local.Serving() {
 		lookup = lookupAnyReplica
 	}
+
 	var l localPartition
 	t, err := f.authorizedTopic(image, cached.key)
 	if err == nil {
 		l, err = lookup(f.call.Cluster, t, cached.key.partition, cached.request.CurrentLeaderEpoch)
 	}
+
 	if !acceptsClients(local) {
 		return l, errFencedFetch
 	}
@@ -45,6 +47,7 @@ func (f *fetchState) preferredReadReplica(image *metadata.Image, l localPartitio
 	if !IsRackAwareFetch(f.request) || l.view.Role != replica.Leader || !image.Broker().RackAware {
 		return 0, false
 	}
+
 	health := f.call.Cluster.Health()
 	return selectReplicaInRack(image, l, f.request.Rack, f.call.ClientID, health.Self,
 		func(id metadata.NodeID) bool { return health.Of(id).Serving() })

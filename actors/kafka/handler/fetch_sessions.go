@@ -72,14 +72,17 @@ func newFetchSessions(
 func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	e, ok := s.byID[id]
 	if !ok {
 		return nil, errNoSession(id)
 	}
+
 	s.lru.MoveToFront(e)
 	session := e.Value.(*fetchSession)
 	session.refs.Add(1)
 	session.lastUsed, session.owner = s.now(), connClosed
+
 	if isClosed(connClosed) {
 		s.removeLocked(e)
 	}
@@ -114,15 +117,18 @@ func errNoSession(id int32) *protocol.Error {
 func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	session.created, session.lastUsed, session.owner, session.reservedBytes =
 		s.now(), s.now(), connClosed, session.bytes
 	if isClosed(connClosed) || !s.evictForLocked(session) {
 		return
 	}
+
 	id := randomID()
 	for _, taken := s.byID[id]; taken || id == 0; _, taken = s.byID[id] {
 		id = randomID()
 	}
+
 	session.id = id
 	session.refs.Add(1)
 	s.byID[id] = s.lru.PushFront(session)
@@ -146,6 +152,7 @@ func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 		if slot && fits {
 			return true
 		}
+
 		oldest := s.lru.Back()
 		switch {
 		case oldest == nil:
@@ -197,16 +204,19 @@ func (s *fetchSessions) smallestEvictableLocked(t fairshare.Tenant) (smallest *l
 func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	e, ok := s.byID[session.id]
 	if !ok || e.Value != session {
 		return true // The session was evicted concurrently, so this is its last fetch.
 	}
+
 	for delta > 0 && s.memory.Total()+delta > s.maxBytes() {
 		if !s.evictLargerTenantLocked(&s.memory, session.tenant, delta) {
 			s.removeLocked(e)
 			return false
 		}
 	}
+
 	session.reservedBytes += delta
 	s.addBytesLocked(session.tenant, delta)
 	return true
@@ -217,6 +227,7 @@ func (s *fetchSessions) removeLocked(e *list.Element) {
 	session := e.Value.(*fetchSession)
 	delete(s.byID, session.id)
 	s.lru.Remove(e)
+
 	s.counters.Release(inflight.Sessions, 1)
 	s.slots.Add(session.tenant, -1)
 	s.addBytesLocked(session.tenant, -session.reservedBytes)
@@ -242,6 +253,7 @@ func (s *fetchSessions) removeOnDisconnect(c *Call) {
 	if c.Connection.Values[fetchCleanupKey] != nil {
 		return
 	}
+
 	c.Connection.Values[fetchCleanupKey] = true
 	closed := c.Connection.Closed
 	c.Go(func() {
@@ -384,6 +396,7 @@ func (s *fetchSession) update(r *kmsg.FetchRequest) {
 			s.add(key, p)
 		}
 	}
+
 	for _, t := range r.ForgottenTopics {
 		for _, n := range t.Partitions {
 			if cached := s.partitions[fetchKey{t.Topic, t.TopicID, n}]; cached != nil {
@@ -400,6 +413,7 @@ func (s *fetchSession) add(key fetchKey, want kmsg.FetchRequestTopicPartition) {
 		s.topics[topic.name] = topic
 		s.bytes += topicBytes + int64(len(topic.name))
 	}
+
 	topic.partitions++
 	key.topic = topic.name
 	f := &cachedPartition{key: key, request: want}
@@ -412,8 +426,10 @@ func (s *fetchSession) remove(f *cachedPartition) {
 	s.watch(f, nil)
 	s.activate(f) // A change that is still queued then has no effect.
 	s.active.Remove(f.element)
+
 	delete(s.partitions, f.key)
 	s.bytes -= partitionBytes
+
 	topic := s.topics[f.key.topic]
 	topic.partitions--
 	if topic.partitions == 0 {
@@ -428,10 +444,14 @@ func (s *fetchSession) advanceEpoch(epoch int32) *protocol.Error {
 	if epoch != s.epoch {
 		return errSessionEpoch(s.epoch, epoch)
 	}
+
 	s.epoch++
+
+	// On overflow, the epoch restarts at 1, because 0 and -1 denote full fetch requests.
 	if s.epoch < 0 {
 		s.epoch = 1
 	}
+
 	s.cancel.fire()
 	s.cancel = newCancelSignal()
 	return nil

@@ -17,11 +17,13 @@ func (f *fetchState) wait() {
 	r := f.call.Cluster.Runtime()
 	start := r.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
+
 	for reason := wakeReady; ; {
 		if response := f.tryComplete(reason != wakeReady); response != nil {
 			f.finish(response)
 			return
 		}
+
 		reason = f.call.awaitRecords(max(end.Sub(r.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
 		switch {
 		case f.evicted.Load():
@@ -39,9 +41,11 @@ func (f *fetchState) wait() {
 func (f *fetchState) watchActive() <-chan struct{} {
 	f.session.mu.Lock()
 	defer f.session.mu.Unlock()
+
 	if f.session.epoch != f.epoch {
 		return nil
 	}
+
 	image := f.call.Cluster.Image()
 	for e := f.session.active.Front(); e != nil; e = e.Next() {
 		cached := e.Value.(*cachedPartition)
@@ -83,6 +87,7 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 	if f.missingBytes == 0 {
 		return false
 	}
+
 	var seen, now logProgress
 	for e := f.session.active.Front(); e != nil; e = e.Next() {
 		cached := e.Value.(*cachedPartition)
@@ -93,9 +98,11 @@ func (f *fetchState) canSkipRead(image *metadata.Image) bool {
 		if _, redirect := f.preferredReadReplica(image, l); redirect {
 			return false
 		}
+
 		seen.add(cached.progress)
 		now.add(progressOf(l.view))
 	}
+
 	stableAdvanced := f.request.IsolationLevel == isolationReadCommitted && seen.hasOpenTxn && now.stable != seen.stable
 	return now.epochs == seen.epochs && !stableAdvanced && now.written-seen.written < f.missingBytes
 }
@@ -129,6 +136,7 @@ const minEvictedFetchDuration = 100 * time.Millisecond
 func (w *fetchWaiters) register(f *fetchState) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	connClosed := f.call.Connection.Closed
 	conn := w.byConnection[connClosed]
 	if conn == nil {
@@ -138,6 +146,7 @@ func (w *fetchWaiters) register(f *fetchState) {
 	}
 	conn.fetches = append(conn.fetches, f)
 	w.addBytesLocked(conn, f.bytes)
+
 	for w.usage.Total() > w.limit() {
 		largest := w.largestConnectionLocked(w.usage.Victim(conn.tenant, 0))
 		if largest == nil {
@@ -164,10 +173,12 @@ func (w *fetchWaiters) removeLocked(f *fetchState) {
 	if conn == nil {
 		return
 	}
+
 	i := slices.Index(conn.fetches, f)
 	if i < 0 {
 		return
 	}
+
 	conn.fetches = slices.Delete(conn.fetches, i, i+1)
 	w.addBytesLocked(conn, -f.bytes)
 	if len(conn.fetches) == 0 {

@@ -67,18 +67,23 @@ func produce(c *Call) {
 		release:         c.pending.Hold(),
 		counters:        c.Cluster.InFlight(),
 	}
+
 	image, requestErr := p.call.Cluster.Image(), c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
 		p.appendTopic(image, &request.Topics[i], &r.Topics[i], requestErr)
 	}
+
 	request.Topics = nil // The replicas copy the records, so the frame can be freed before they are committed.
 	p.schemas = nil
+
 	timeout := time.Duration(request.TimeoutMillis) * time.Millisecond
 	p.scheduleDeferredAppends(timeout)
 	if request.Acks != 0 {
 		p.startTimeout(timeout)
 	}
+
+	// Release the initial count, which kept early results from completing the request.
 	p.recordResult(func() {})
 }
 
@@ -104,9 +109,11 @@ func (p *produceState) startTimeout(timeout time.Duration) {
 func (p *produceState) expire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.responded {
 		return
 	}
+
 	for i := range p.response.Topics {
 		topic := &p.response.Topics[i]
 		for k := range topic.Partitions {
@@ -131,6 +138,7 @@ const pendingErrorCode = -2
 func (p *produceState) recordResult(set func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.remaining--
 	if p.remaining == 0 {
 		defer p.release()
@@ -140,6 +148,7 @@ func (p *produceState) recordResult(set func()) {
 	if p.responded {
 		return
 	}
+
 	set()
 	if p.remaining == 0 {
 		if p.timer != nil {
@@ -154,6 +163,7 @@ func (p *produceState) respondLocked() {
 	if p.timer != nil {
 		p.counters.Release(inflight.Waits, 1)
 	}
+
 	if p.acks == 0 {
 		p.finishWithoutResponse()
 		return
@@ -185,12 +195,14 @@ func (p *produceState) appendTopic(
 ) {
 	out.Topic, out.TopicID = request.Topic, request.TopicID
 	out.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(request.Partitions))
+
 	t, unknown := p.call.TopicInImage(image, request.Topic, request.TopicID, p.response.Version >= 13, authz.Write)
 	for k := range request.Partitions {
 		part := &out.Partitions[k]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition = request.Partitions[k].Partition
 		part.LogAppendTime, part.LogStartOffset, part.BaseOffset = -1, -1, -1
+
 		err := requestErr
 		if err == nil {
 			err = unknown
@@ -223,6 +235,7 @@ func (p *produceState) appendPartition(
 		p.addLeaderHint(l.partition, part)
 		return err
 	}
+
 	b, err := parseProduceBatch(request.Records, p.response.Version)
 	if err != nil {
 		p.call.logMalformedBatch(t.Name, request.Partition, err)
@@ -231,6 +244,7 @@ func (p *produceState) appendPartition(
 	if err := p.call.Cluster.Image().CheckOperation(t, metadata.OpProduce); err != nil {
 		return err
 	}
+
 	validator := newBatchValidator(p.call.Cluster, t)
 	validator.recordErrorBudget = maxRecordErrors - p.recordErrorCount
 	validator.inspector = p.beginSchemaValidation(t)
@@ -260,11 +274,13 @@ func (p *produceState) appendPartition(
 		l.ref.NotifyRejected(b)
 		return err
 	}
+
 	part.ErrorCode = pendingErrorCode
 	p.mu.Lock()
 	p.remaining++
 	p.mu.Unlock()
 	p.counters.Acquire(inflight.Records, 1)
+
 	join := p.newTxnJoinRequest(b, t, request.Partition)
 	appendRequest := &replica.AppendRequest{
 		Batches:          b,
@@ -366,16 +382,19 @@ func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.P
 	if p.response.Version < 10 {
 		return
 	}
+
 	h := p.call.leaderHintFor(partition)
 	part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
 	if h.node < 0 {
 		return
 	}
+
 	for _, b := range p.response.Brokers {
 		if b.NodeID == int32(h.node) {
 			return
 		}
 	}
+
 	b := kmsg.NewProduceResponseBroker()
 	b.NodeID, b.Host, b.Port, b.Rack = int32(h.node), h.endpoint.Host, h.endpoint.Port, h.rack
 	p.response.Brokers = append(p.response.Brokers, b)

@@ -18,6 +18,7 @@ func (p *produceState) beginSchemaValidation(t *metadata.Topic) *batch.Inspector
 	if !policy.Enabled() {
 		return nil
 	}
+
 	if p.schemas == nil {
 		service, _ := p.call.Cluster.SchemaRegistry()
 		if service == nil {
@@ -40,6 +41,7 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 	if !policy.Enabled() {
 		return nil, nil, nil
 	}
+
 	var v host.Verdict
 	if p.schemas != nil {
 		v = p.schemas.Finish(b)
@@ -48,6 +50,7 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 			p.call.Cluster.Self())
 	}
 	p.call.reportVerdict(t, v, b.Count())
+
 	switch {
 	case policy.ReportOnly || v.Valid == b.Count():
 		return nil, nil, nil
@@ -55,6 +58,7 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 		return nil, nil, protocol.Errorf(kerr.NotEnoughReplicas,
 			"cannot validate the schemas of topic %s: %v", t.Name, v.Err)
 	}
+
 	// Unlike other record errors, these have long messages.
 	if p.recordErrorCount+len(v.Violations) <= maxRecordErrors/10 {
 		p.recordErrorCount += len(v.Violations)
@@ -64,6 +68,7 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 			})
 		}
 	}
+
 	first := v.Violations[0]
 	return protocol.Errorf(kerr.InvalidRecord, "record %d failed schema validation: %s", first.Index, first.Reason),
 		records, nil
@@ -77,6 +82,7 @@ func (c *Call) reportVerdict(t *metadata.Topic, v host.Verdict, records int32) {
 	if v.Valid == records {
 		return
 	}
+
 	client := host.Violator{
 		Topic: t.Name, User: protocol.SanitizeLabel(c.Principal().Name), ClientID: protocol.SanitizeLabel(c.ClientID),
 		Action: "reject",
@@ -84,6 +90,7 @@ func (c *Call) reportVerdict(t *metadata.Topic, v host.Verdict, records int32) {
 	if t.Settings().Schemas.ReportOnly {
 		client.Action = "report"
 	}
+
 	if v.Err != nil {
 		c.log.Warn("schema validation is unavailable", "topic", t.Name, "action", client.Action, "error", v.Err)
 	}

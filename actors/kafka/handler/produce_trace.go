@@ -48,6 +48,7 @@ func (c *Call) startProduceTrace(p *metadata.Partition, b batch.Batch) *tracing.
 	if !ok {
 		return nil
 	}
+
 	s.Name = "produce"
 	s.Location = traceLocation(p, -1)
 	s.Records = b.Count()
@@ -74,6 +75,7 @@ func (r *fetchResult) addFetchSpan(
 	if len(records) == 0 || !v.HasTraces() {
 		return
 	}
+
 	next := offset
 	for rest := records[len(records)-1]; len(rest) > 0; {
 		b, after, ok := batch.Next(rest)
@@ -82,6 +84,7 @@ func (r *fetchResult) addFetchSpan(
 		}
 		next, rest = b.NextOffset(), after
 	}
+
 	var links []tracing.Context
 	for _, traced := range v.TracedRanges(offset, next) {
 		links = append(links, traced.Context)

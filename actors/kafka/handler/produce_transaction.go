@@ -51,6 +51,7 @@ func countFirstTxnBatches(r *kmsg.ProduceRequest) (n int) {
 	if r.TransactionID == nil || r.Version < minImplicitAddVersion {
 		return 0
 	}
+
 	for i := range r.Topics {
 		for k := range r.Topics[i].Partitions {
 			if b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records); ok && b.Transactional() &&
@@ -68,6 +69,7 @@ func (p *produceState) newTxnJoinRequest(b batch.Batch, topic *metadata.Topic, p
 	if !b.Transactional() {
 		return nil
 	}
+
 	r := p.call.Body.(*kmsg.ProduceRequest)
 	return &txn.JoinRequest{
 		TransactionalID: *r.TransactionID,

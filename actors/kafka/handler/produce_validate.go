@@ -54,6 +54,7 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 	if err := bv.checkSize(b); err != nil {
 		return nil, err
 	}
+
 	target := bv.settings.Codec
 	if target < 0 {
 		target = b.Codec()
@@ -62,6 +63,7 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 		compressionSlots <- struct{}{}
 		defer func() { <-compressionSlots }()
 	}
+
 	b.LimitZstdWindow()
 	v, err := b.Verify(bv.recordConstraints())
 	if err == nil {
@@ -72,6 +74,7 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 	if err != nil {
 		return nil, err
 	}
+
 	if v.MaxTimestamp != b.MaxTimestamp() {
 		b.SetMaxTimestamp(v.MaxTimestamp)
 	}
@@ -130,11 +133,13 @@ func (bv *batchValidator) rejectInvalidRecords(invalid []batch.InvalidRecord) *p
 	if len(invalid) == 0 {
 		return nil
 	}
+
 	err := protocol.Errorf(kerr.InvalidRecord,
 		"One or more records have been rejected due to %d record errors in total", len(invalid))
 	if slices.ContainsFunc(invalid, func(f batch.InvalidRecord) bool { return f.Reason == batch.InvalidTimestamp }) {
 		err = protocol.Errorf(kerr.InvalidTimestamp, "One or more records have been rejected due to invalid timestamp")
 	}
+
 	if len(invalid) > bv.recordErrorBudget {
 		return err
 	}
@@ -177,17 +182,20 @@ func Append(
 		done(err)
 		return
 	}
+
 	validator := newBatchValidator(c, t)
 	if b, err = validator.validate(b); err != nil {
 		done(err)
 		return
 	}
+
 	minISR := t.MinISR(l.partition)
 	if len(l.view.InSync) < minISR {
 		done(protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
 			len(l.view.InSync), minISR))
 		return
 	}
+
 	l.ref.Append(&replica.AppendRequest{
 		Batches:          b,
 		Epoch:            -1,

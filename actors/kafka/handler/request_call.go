@@ -58,6 +58,7 @@ func (c *Call) Go(f func()) { c.Cluster.Runtime().Go(f) }
 // connection closes. It charges metadata changes to the client. The caller must call the cancel function.
 func (c *Call) contextWithTimeout(ms int32) (context.Context, context.CancelFunc) {
 	ctx, cancel := c.Cluster.Runtime().Timeout(context.Background(), time.Duration(max(ms, 0))*time.Millisecond)
+
 	c.Cluster.InFlight().Acquire(inflight.Waits, 1)
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, c.Connection.Closed, ctx.Done())
@@ -94,12 +95,13 @@ func (c *Call) awaitRecords(d time.Duration, changed, memoryAvailable, supersede
 	case memoryAvailable != nil:
 		changed = memoryAvailable
 	}
+
 	switch c.Cluster.Runtime().Wait(d, changed, c.Connection.Closed, superseded, c.pending.Due()) {
-	case 0:
+	case 0: // changed
 		return wakeReady
-	case 1, 2:
+	case 1, 2: // the connection closed, or superseded
 		return wakeCanceled
-	default:
+	default: // d elapsed, or the response is due
 		return wakeTimeout
 	}
 }

@@ -49,17 +49,20 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 		shares:   shares,
 		handlers: make(map[int16]boundAPI, len(apis)),
 	}
+
 	t.sessions = newFetchSessions(
 		func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes,
 		func() time.Time { return c.Runtime().Now() }, c.InFlight())
 	t.shareSessions = newShareSessions(shares,
 		func() int { return int(intSetting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())
+
 	for i := range apis {
 		a := &apis[i]
 		t.handlers[int16(a.Key)] = boundAPI{a, a.bind(t)}
 		if a.RequiresMetricsReceiver && !c.ClientMetrics().HasReceiver() {
 			continue
 		}
+
 		advertised := kmsg.NewApiVersionsResponseApiKey()
 		advertised.ApiKey, advertised.MinVersion, advertised.MaxVersion = int16(a.Key), a.MinAdvertisedVersion(), a.Max
 		t.versions = append(t.versions, advertised)
@@ -92,6 +95,7 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 		pending:      p,
 	}, t.handlers[r.Body.Key()].handle
 	c.logMetadataChanges()
+
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
 	// user's quota and throttle each other.
 	if q := t.cluster.Image().Quotas; q != nil && r.Connection.Session.IsAuthenticated() {
@@ -114,26 +118,31 @@ func (t *Table) Versions() kmsg.Response {
 func (t *Table) apiVersions(c *Call) {
 	request := c.Body.(*kmsg.ApiVersionsRequest)
 	r := request.ResponseKind().(*kmsg.ApiVersionsResponse)
+
 	if c.Connection.Session.AbortExchange() {
 		r.ErrorCode = kerr.IllegalSaslState.Code
 		c.Respond(r)
 		return
 	}
+
 	if request.Version >= 3 &&
 		!(isValidSoftwareName(request.ClientSoftwareName) && isValidSoftwareName(request.ClientSoftwareVersion)) {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Respond(r)
 		return
 	}
+
 	if err := checkRequestRouting(request, c.Cluster); err != nil {
 		r.ErrorCode = err.Code
 		c.Respond(r)
 		return
 	}
+
 	// Truncate both values: Kafka sets no length limit, and they are retained until the connection
 	// closes.
 	c.Connection.SoftwareName, c.Connection.SoftwareVersion =
 		protocol.SanitizeLabel(request.ClientSoftwareName), protocol.SanitizeLabel(request.ClientSoftwareVersion)
+
 	r.ApiKeys = t.versions
 	addFeatures(r, c.Cluster.Image())
 	c.Respond(r)

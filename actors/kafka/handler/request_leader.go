@@ -36,10 +36,12 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	if err != nil {
 		return localPartition{}, err
 	}
+
 	ref := c.Replica(p.RaftGroup)
 	if ref == nil {
 		return localPartition{partition: p}, errNotLeader(p)
 	}
+
 	l := localPartition{p, t, ref, ref.View()}
 	switch {
 	case epoch >= 0 && epoch < l.view.Epoch && (l.view.Role == replica.Leader || l.view.Leader != 0):
@@ -60,6 +62,7 @@ func lookupAnyReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localP
 	if err == nil || err.Kafka != kerr.NotLeaderForPartition || l.view == nil {
 		return l, err
 	}
+
 	if v := l.view; v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner {
 		return l, err // Without a leader, the replica may be stale and receives no updates.
 	}
@@ -82,11 +85,13 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 	if p == nil {
 		return h
 	}
+
 	var localView *replica.View
 	if ref := c.Cluster.Replica(p.RaftGroup); ref != nil {
 		localView = ref.View()
 	}
 	leader, epoch := latestKnownLeader(p, c.Cluster.Leadership(p.RaftGroup), localView)
+
 	node := c.Cluster.Image().Nodes[leader]
 	switch {
 	case leader == c.Cluster.Self():
@@ -94,6 +99,7 @@ func (c *Call) leaderHintFor(p *metadata.Partition) leaderHint {
 	case node == nil || !acceptsClients(c.Cluster.Health().Of(leader)):
 		return leaderHint{node: -1, epoch: epoch}
 	}
+
 	addr, ok := clientEndpoint(node, c.Listener)
 	if !ok {
 		return leaderHint{node: -1, epoch: epoch}
@@ -115,9 +121,11 @@ func latestKnownLeader(
 	if reported.Known {
 		node, epoch = reported.Node, reported.Epoch
 	}
+
 	if localView == nil || localView.Role == replica.Leader || localView.Epoch <= epoch {
 		return node, epoch
 	}
+
 	node, epoch = -1, localView.Epoch
 	for _, r := range p.Members() {
 		if r.ID == localView.Leader {
@@ -137,6 +145,7 @@ func selectReplicaInRack(
 	if n := image.Nodes[self]; n == nil || n.Rack == rack {
 		return 0, false
 	}
+
 	nodesWithRole := func(role metadata.Role) (nodes []metadata.NodeID) {
 		for _, r := range l.partition.Replicas {
 			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self &&
@@ -146,6 +155,7 @@ func selectReplicaInRack(
 		}
 		return nodes
 	}
+
 	candidates := nodesWithRole(metadata.Reader)
 	if len(candidates) == 0 {
 		candidates = nodesWithRole(metadata.Voter)
@@ -153,6 +163,7 @@ func selectReplicaInRack(
 	if len(candidates) == 0 {
 		return 0, false
 	}
+
 	h := fnv.New32a()
 	h.Write([]byte(client))
 	return candidates[h.Sum32()%uint32(len(candidates))], true

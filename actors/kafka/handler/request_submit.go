@@ -27,6 +27,7 @@ func syncMetadata(ctx context.Context, c MetadataStore) *protocol.Error {
 	if ctx.Err() != nil {
 		return nil
 	}
+
 	if err := submitCommand(ctx, c, metadata.BarrierCommand()); err != nil {
 		// Omit the message of err, which may suggest that the client's change was applied.
 		return protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)),
@@ -73,6 +74,7 @@ func (c *noopSkippingCluster) Submit(ctx context.Context, command metadata.Comma
 	if c.synced.Load() && command.IsNoop(c.Image()) {
 		return metadata.Result{}, nil
 	}
+
 	r, err := c.Cluster.Submit(ctx, command)
 	if err == nil && r.Err == nil {
 		c.synced.Store(true)

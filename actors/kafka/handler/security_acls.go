@@ -58,6 +58,7 @@ func describeACLs(c *Call) {
 		Operation:  int8(request.Operation),
 		Permission: int8(request.PermissionType),
 	}
+
 	err := c.authorizeACLAccess(authz.Describe)
 	if err == nil {
 		err = filter.Check()
@@ -67,6 +68,7 @@ func describeACLs(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	for _, a := range filter.Select(c.Cluster.Image().ACLs.All()) {
 		if n := len(r.Resources); n == 0 || !isSameACLResource(r.Resources[n-1], a) {
 			resource := kmsg.NewDescribeACLsResponseResource()
@@ -74,6 +76,7 @@ func describeACLs(c *Call) {
 				kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
 			r.Resources = append(r.Resources, resource)
 		}
+
 		resource := &r.Resources[len(r.Resources)-1]
 		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
 			Principal:      a.Principal,
@@ -82,6 +85,7 @@ func describeACLs(c *Call) {
 			PermissionType: kmsg.ACLPermissionType(a.Permission),
 		})
 	}
+
 	c.Respond(r)
 }
 
@@ -96,6 +100,7 @@ func createACLs(c *Call) {
 	request := c.Body.(*kmsg.CreateACLsRequest)
 	r := request.ResponseKind().(*kmsg.CreateACLsResponse)
 	r.Results = make([]kmsg.CreateACLsResponseResult, len(request.Creations))
+
 	var acls []metadata.ACL
 	requestErr := c.checkACLChange(len(request.Creations))
 	for i, n := range request.Creations {
@@ -103,6 +108,7 @@ func createACLs(c *Call) {
 			Kind: int8(n.ResourceType), Pattern: int8(n.ResourcePatternType), Name: n.ResourceName,
 			Principal: n.Principal, Host: n.Host, Operation: int8(n.Operation), Permission: int8(n.PermissionType),
 		}
+
 		err := requestErr
 		if err == nil {
 			err = authz.CheckACL(a)
@@ -113,19 +119,23 @@ func createACLs(c *Call) {
 		}
 		r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 	}
+
 	if len(acls) == 0 {
 		c.Respond(r)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(aclTimeoutMS)
 		defer cancel()
+
 		err := submitCommand(ctx, c.Cluster, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
 		for i := range r.Results {
 			if err != nil && r.Results[i].ErrorCode == 0 {
 				r.Results[i].ErrorCode, r.Results[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
 			}
 		}
+
 		c.Respond(r)
 	})
 }
@@ -152,6 +162,7 @@ func deleteACLs(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	c.Go(func() {
 		if err := c.deleteMatchingACLs(request, r); err != nil {
 			failAllACLFilters(r, err)
@@ -176,6 +187,7 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return err
 	}
+
 	all, toDelete, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0
 	index, compared := authz.NewIndex(all), 0
 	for i, f := range request.Filters {
@@ -187,11 +199,13 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 			r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 			continue
 		}
+
 		candidates := index.Candidates(filter)
 		compared += len(candidates)
 		if compared > maxACLComparisons {
 			return errFiltersTooBroad
 		}
+
 		for _, a := range filter.Select(candidates) {
 			toDelete[a] = true
 			found++
@@ -201,6 +215,7 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 			return errTooManyACLs
 		}
 	}
+
 	if len(toDelete) == 0 {
 		return nil
 	}

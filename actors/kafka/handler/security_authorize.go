@@ -40,6 +40,7 @@ func (c *Call) authorize(o authz.Operation, k authz.Kind, name string) bool {
 	if !ok {
 		c.logDenial(o, k, name)
 	}
+
 	if log := c.Cluster.Audit(); log.ShouldRecord(o, ok) {
 		log.Record(audit.Decision{
 			Client: c.From, ClientID: c.ClientID, Service: "Kafka", API: kmsg.NameForKey(c.Body.Key()),
@@ -89,6 +90,7 @@ func (c *Call) TopicInImage(
 	if t == nil && byID {
 		return nil, err
 	}
+
 	if t != nil {
 		name = t.Name
 	}

@@ -82,6 +82,7 @@ func saturatingAdd(now, ms int64) int64 {
 func createDelegationToken(c *Call) {
 	request := c.Body.(*kmsg.CreateDelegationTokenRequest)
 	r := request.ResponseKind().(*kmsg.CreateDelegationTokenResponse)
+
 	t, err := c.newToken(request)
 	respond := func(err error) {
 		owner, _ := authz.ParsePrincipal(t.Owner)
@@ -95,10 +96,12 @@ func createDelegationToken(c *Call) {
 		}
 		c.Respond(r)
 	}
+
 	if err != nil {
 		respond(err)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
@@ -119,11 +122,13 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		}
 	}
 	t.Owner, t.Requester = owner.String(), c.Principal().String()
+
 	names := []string{owner.Type}
 	for _, r := range request.Renewers {
 		names = append(names, r.PrincipalType)
 		t.Renewers = append(t.Renewers, authz.Principal{Type: r.PrincipalType, Name: r.PrincipalName}.String())
 	}
+
 	err = c.checkTokenRequestsAllowed()
 	switch {
 	case err != nil && err != errTokensDisabled:
@@ -136,6 +141,7 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	case err != nil:
 		return t, err
 	}
+
 	t.ID, t.Issued = newTokenID(), c.nowMS()
 	t.MaxExpiry = c.tokenDeadline(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
 	t.Expires = min(t.MaxExpiry, c.tokenDeadline(t.Issued, "delegation.token.expiry.time.ms", 0))
@@ -154,6 +160,7 @@ func (c *Call) withToken(secret []byte, force bool, f func(context.Context, meta
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
+
 		if rejected != nil {
 			f(ctx, metadata.Token{}, rejected)
 			return
@@ -171,10 +178,12 @@ func (c *Call) findRenewableToken(ctx context.Context, secret []byte, force bool
 	if err := syncMetadata(ctx, c.Cluster); err != nil {
 		return t, err
 	}
+
 	t, ok := c.findTokenByHMAC(secret)
 	if !ok {
 		return t, protocol.Errorf(kerr.DelegationTokenNotFound, "Delegation token not found")
 	}
+
 	if !t.CanBeRenewedBy(c.Principal().String()) && (!force || c.AuthorizeCluster(authz.Alter) != nil) {
 		return t, protocol.Errorf(kerr.DelegationTokenOwnerMismatch,
 			"The principal is neither the owner nor a renewer of the token")
@@ -192,12 +201,14 @@ func renewDelegationToken(c *Call) {
 		if t.ID != "" && !t.IsValidAt(now) {
 			err = errTokenExpired
 		}
+
 		expiry := min(t.MaxExpiry, c.tokenDeadline(now, "delegation.token.expiry.time.ms", request.RenewTimeMillis))
 		if err == nil {
 			err = submitCommand(ctx, c.Cluster, metadata.Command{
 				AlterTokens: &metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}},
 			})
 		}
+
 		r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
 		if err != nil {
 			r.ExpiryTimestamp = -1
@@ -221,9 +232,11 @@ func expireDelegationToken(c *Call) {
 				expiry = min(t.MaxExpiry, saturatingAdd(expiry, request.ExpiryPeriodMillis))
 				command = metadata.AlterTokens{Expire: map[string]int64{t.ID: expiry}}
 			}
+
 			if err == nil {
 				err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
 			}
+
 			r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
 			if err != nil {
 				r.ExpiryTimestamp = -1
@@ -243,9 +256,11 @@ func describeDelegationToken(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
+
 		// Without a sync, revoking a user's tokens could miss one just created through another
 		// node.
 		if err := syncMetadata(ctx, c.Cluster); err != nil {
@@ -264,6 +279,7 @@ func (c *Call) describeTokens(
 	for _, o := range request.Owners {
 		owners[authz.Principal{Type: o.PrincipalType, Name: o.PrincipalName}.String()] = true
 	}
+
 	all := c.Cluster.Image().Tokens
 	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int {
 		return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b))
@@ -286,6 +302,7 @@ func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenRespo
 		owner.Type, owner.Name, requester.Type, requester.Name
 	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC =
 		t.Issued, t.Expires, t.MaxExpiry, t.ID, c.tokenHMAC(t.ID)
+
 	for _, name := range t.Renewers {
 		p, _ := authz.ParsePrincipal(name)
 		out.Renewers = append(out.Renewers,

@@ -18,6 +18,7 @@ func saslHandshake(c *Call) {
 	request := c.Body.(*kmsg.SASLHandshakeRequest)
 	r := request.ResponseKind().(*kmsg.SASLHandshakeResponse)
 	r.ErrorCode, r.SupportedMechanisms = kerr.IllegalSaslState.Code, []string{}
+
 	if session := c.Connection.Session; session != nil {
 		r.ErrorCode = 0
 		var err *kerr.Error
@@ -33,6 +34,7 @@ func saslAuthenticate(c *Call) {
 	request := c.Body.(*kmsg.SASLAuthenticateRequest)
 	r := request.ResponseKind().(*kmsg.SASLAuthenticateResponse)
 	r.SASLAuthBytes = []byte{}
+
 	session := c.Connection.Session
 	if session == nil {
 		r.ErrorCode = kerr.IllegalSaslState.Code
@@ -41,12 +43,14 @@ func saslAuthenticate(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	result, err := session.Authenticate(request.SASLAuthBytes)
 	if err != nil {
 		c.CloseConnection(err)
 		return
 	}
 	c.Connection.From.Principal, c.Connection.From.Groups = session.Principal(), session.Groups()
+
 	if result.Err != nil {
 		r.ErrorCode, r.ErrorMessage = result.Err.Kafka.Code, protocol.Detail(result.Err)
 	}
@@ -54,6 +58,7 @@ func saslAuthenticate(c *Call) {
 		r.SASLAuthBytes = result.Token
 	}
 	r.SessionLifetimeMillis = result.Lifetime.Milliseconds()
+
 	c.pending.Throttle(result.Delay, 0)
 	c.Respond(r)
 }

@@ -25,10 +25,12 @@ func describeUserSCRAMCredentials(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	image, counts := c.Cluster.Image(), make(map[string]int)
 	for _, u := range request.Users {
 		counts[u.Name]++
 	}
+
 	for _, u := range distinct(request.Users,
 		func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
 		user := u.Name
@@ -41,6 +43,7 @@ func describeUserSCRAMCredentials(c *Call) {
 		}
 		r.Results = append(r.Results, out)
 	}
+
 	if len(request.Users) == 0 {
 		all := make(map[string]bool)
 		for key := range image.Credentials {
@@ -50,6 +53,7 @@ func describeUserSCRAMCredentials(c *Call) {
 			r.Results = append(r.Results, describeUser(image, user))
 		}
 	}
+
 	c.Respond(r)
 }
 
@@ -63,6 +67,7 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 			out.CredentialInfos = append(out.CredentialInfos, info)
 		}
 	}
+
 	if len(out.CredentialInfos) == 0 {
 		out.ErrorCode = kerr.ResourceNotFound.Code
 		out.ErrorMessage = kmsg.StringPtr("Attempt to describe a user credential that does not exist: " + user)
@@ -78,10 +83,12 @@ func alterUserSCRAMCredentials(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(alterTimeoutMS)
 		defer cancel()
+
 		// Another node may just have created the credential.
 		if rejected == nil && len(request.Deletions) > 0 {
 			rejected = syncMetadata(ctx, c.Cluster)
 		}
+
 		a := credentialChanges{
 			image:     c.Cluster.Image(),
 			errors:    make(map[string]*protocol.Error),
@@ -89,6 +96,7 @@ func alterUserSCRAMCredentials(c *Call) {
 			seen:      make(map[metadata.CredentialKey]bool),
 		}
 		a.parseRequest(request)
+
 		if rejected != nil {
 			clear(a.errors) // Per-user errors would reveal which users exist.
 			a.rejectAll(rejected)
@@ -97,6 +105,7 @@ func alterUserSCRAMCredentials(c *Call) {
 				a.rejectAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}
 		}
+
 		c.Respond(a.buildResponse(request))
 	})
 }
@@ -124,6 +133,7 @@ func (cc *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredential
 		}
 		cc.remove = append(cc.remove, key)
 	}
+
 	for _, u := range request.Upsertions {
 		mechanism := sasl.Scram(u.Mechanism)
 		cc.trackCredential(metadata.CredentialKey{User: u.Name, Mechanism: mechanism})
@@ -136,6 +146,7 @@ func (cc *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredential
 			ServerKey:  derived.ServerKey,
 			Iterations: derived.Iterations,
 		}
+
 		if err := credential.Check(); err != nil {
 			cc.rejectUser(u.Name, err)
 		} else if len(u.SaltedPassword) != mechanism.Size() {
@@ -153,6 +164,7 @@ func (cc *credentialChanges) trackCredential(key metadata.CredentialKey) {
 	if !cc.seenUsers[key.User] {
 		cc.seenUsers[key.User], cc.users = true, append(cc.users, key.User)
 	}
+
 	switch {
 	case key.User == "":
 		cc.rejectUser(key.User, protocol.Errorf(kerr.UnacceptableCredential, "Username must not be empty"))

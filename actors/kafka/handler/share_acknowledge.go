@@ -44,6 +44,7 @@ func (s *shareAckState) addAcks(key topicIDPartition, batches []ackBatch) {
 	if len(batches) == 0 {
 		return
 	}
+
 	ack := &partitionAcks{key: key}
 	for _, b := range batches {
 		ack.batches = append(ack.batches, sharedelivery.AckBatch{
@@ -65,9 +66,11 @@ func (s *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 	if err := (member.Identity{Group: *group, ID: *id}).Validate(); err != nil {
 		return err
 	}
+
 	s.member = shareMember{*group, sharepartition.MemberKey(s.call.Principal(), *id)}
 	s.settings = shareGroupSettings(s.call.Cluster, *group)
 	renewEnabled := groupValue(s.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
+
 	for _, ack := range s.acks {
 		if err := sharedelivery.ValidateAcks(ack.batches, allowRenew); err != nil {
 			ack.err = protocol.Errorf(err, "invalid acknowledgement batches")
@@ -96,6 +99,7 @@ func (s *shareAckState) applyAcks() {
 			ack.err = err
 			continue
 		}
+
 		all = append(all, func(done func()) {
 			s.shares.Acknowledge(key, &sharepartition.AckRequest{
 				Member:   s.member.member,
@@ -108,6 +112,7 @@ func (s *shareAckState) applyAcks() {
 			})
 		})
 	}
+
 	actors.AwaitAll(s.call.Cluster.Runtime(), all...)
 }
 
@@ -119,6 +124,7 @@ func (s *shareAckState) addLeaderHint(
 	if err.Kafka != kerr.NotLeaderForPartition {
 		return -1, -1
 	}
+
 	_, l, _ := s.resolvePartition(key)
 	h := s.call.leaderHintFor(l.partition)
 	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool {
@@ -140,6 +146,7 @@ func (s *shareAckState) addLeaderHint(
 func (s *shareSessions) acknowledge(c *Call) {
 	request := c.Body.(*kmsg.ShareAcknowledgeRequest)
 	r := request.ResponseKind().(*kmsg.ShareAcknowledgeResponse)
+
 	a := &shareAckState{call: c, shares: s.shares}
 	for _, t := range request.Topics {
 		for _, p := range t.Partitions {
@@ -150,17 +157,20 @@ func (s *shareSessions) acknowledge(c *Call) {
 			a.addAcks(topicIDPartition{t.TopicID, p.Partition}, batches)
 		}
 	}
+
 	session, err := s.resumeForAcknowledge(a, request)
 	if err != nil {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
+
 	c.Go(func() {
 		a.applyAcks()
 		if request.ShareSessionEpoch == finalShareEpoch {
 			s.closeSession(session)
 		}
+
 		r.AcquisitionLockTimeoutMillis = int32(a.settings.LockMS)
 		a.respond(r)
 	})
@@ -190,6 +200,7 @@ func (s *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 			p.ErrorCode, p.ErrorMessage = ack.err.Kafka.Code, protocol.Detail(ack.err)
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = s.addLeaderHint(ack.key, ack.err, &endpoints)
 		}
+
 		i, ok := topics[ack.key.topic]
 		if !ok {
 			i = len(out.Topics)
@@ -200,6 +211,7 @@ func (s *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 		}
 		out.Topics[i].Partitions = append(out.Topics[i].Partitions, p)
 	}
+
 	for _, e := range endpoints {
 		out.NodeEndpoints = append(out.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint(e))
 	}

@@ -33,6 +33,7 @@ func (s *shareSessions) fetch(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	c.Go(f.run)
 }
 
@@ -65,9 +66,11 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 			removed = append(removed, topicIDPartition{t.TopicID, p})
 		}
 	}
+
 	if err := f.validate(r.GroupID, r.MemberID, r.IsRenewAck); err != nil {
 		return err
 	}
+
 	f.sessions.removeOnDisconnect(f.call)
 	switch {
 	case r.ShareSessionEpoch != initialShareEpoch:
@@ -93,28 +96,33 @@ func (f *shareFetchState) run() {
 		f.respond(nil)
 		return
 	}
+
 	f.releaseRequestMemory()
 	runtime := f.call.Cluster.Runtime()
 	end := runtime.Now().Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
+
 	changed := make(chan struct{}, 1)
 	cancel := f.watchPartitions(func() {
 		select {
 		case changed <- struct{}{}:
-		default:
+		default: // A signal is already pending.
 		}
 	})
 	defer cancel()
+
 	for expired := len(f.acks) > 0 || f.request.MaxWaitMillis <= 0; ; {
 		if f.call.isOverFetchQuota() {
 			f.respond(nil)
 			return
 		}
+
 		got, memoryAvailable := f.acquireRecords()
 		queued := memoryAvailable != nil && !f.call.pending.IsNextResponse() // An earlier response must be sent first.
 		if expired && !queued || slices.ContainsFunc(got, shareFetchResult.endsWait) {
 			f.respond(got)
 			return
 		}
+
 		switch f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), changed, memoryAvailable, f.superseded) {
 		case wakeCanceled:
 			f.respond(nil)
@@ -147,6 +155,7 @@ func (f *shareFetchState) watchPartitions(wake func()) (cancel func()) {
 			all = append(all, f.sessions.watchIfCurrent(f.superseded, target, f.member.member, wake))
 		}
 	}
+
 	return func() {
 		for _, cancel := range all {
 			cancel()
@@ -173,10 +182,12 @@ func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvaila
 	if r.MaxRecords <= 0 || r.MaxBytes <= 0 {
 		return nil, nil
 	}
+
 	maxBytes, memoryAvailable := f.call.pending.ReserveResponse(f.call.maxFetchBytes(r.MaxBytes))
 	if maxBytes == 0 {
 		return nil, memoryAvailable
 	}
+
 	begin, bytes := f.call.traceTimestamp(), 0
 	all = acquireFromPartitions(f.call.Cluster.Runtime(), f.partitions, maxBytes, int64(r.MaxRecords),
 		f.acquireFromPartition)
@@ -204,6 +215,7 @@ func acquireFromPartitions(
 		if bytes <= 0 || records <= 0 {
 			break
 		}
+
 		got, held, done := &shareFetchResult{key: p}, make(chan struct{}), make(chan struct{})
 		all, completions = append(all, got), append(completions, done)
 		acquire(p, &sharepartition.FetchRequest{
@@ -215,10 +227,14 @@ func acquireFromPartitions(
 				}
 				close(held)
 			},
-			Done: func(t sharepartition.FetchResult) { got.FetchResult = t; close(done) },
+			Done: func(t sharepartition.FetchResult) {
+				got.FetchResult = t
+				close(done)
+			},
 		})
 		runtime.Wait(actors.Forever, held, done)
 	}
+
 	var results []shareFetchResult
 	for i, got := range all {
 		runtime.Wait(actors.Forever, completions[i])
@@ -237,6 +253,7 @@ func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *shareparti
 		t.Done(sharepartition.FetchResult{Err: err})
 		return
 	}
+
 	t.Member, t.Settings, t.Aligned = f.member.member, f.settings, f.request.ShareAcquireMode != acquireModeRecordLimit
 	done := t.Done
 	t.Done = func(got sharepartition.FetchResult) {
@@ -251,6 +268,7 @@ func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *shareparti
 func (f *shareFetchState) respond(got []shareFetchResult) {
 	r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
 	r.AcquisitionLockTimeoutMillis = int32(f.settings.LockMS)
+
 	entries := make(map[topicIDPartition]*kmsg.ShareFetchResponseTopicPartition)
 	var order []topicIDPartition
 	entryFor := func(target topicIDPartition) *kmsg.ShareFetchResponseTopicPartition {
@@ -261,10 +279,12 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 		}
 		return entries[target]
 	}
+
 	for _, ack := range f.acks {
 		p := entryFor(ack.key)
 		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = protocol.Code(ack.asError()), protocol.Detail(ack.asError())
 	}
+
 	for _, s := range got {
 		p := entryFor(s.key)
 		if s.Err != nil {
@@ -274,11 +294,13 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 		}
 		p.Records, p.AcquiredRecords = s.Records, mergeAcquiredRanges(f.request, s.Acquired)
 	}
+
 	if f.request.ShareSessionEpoch == initialShareEpoch {
 		for _, target := range f.partitions {
 			entryFor(target)
 		}
 	}
+
 	topics := make(map[[16]byte]int) // index in r.Topics
 	for _, target := range order {
 		i, ok := topics[target.topic]
@@ -291,6 +313,7 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 		}
 		r.Topics[i].Partitions = append(r.Topics[i].Partitions, *entries[target])
 	}
+
 	f.call.Respond(r)
 }
 
@@ -327,6 +350,7 @@ func (s *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Tar
 	if err != nil {
 		return sharepartition.Target{}, l, err
 	}
+
 	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: s.call.Tenant}
 	target.Group, target.Topic, target.Partition = s.member.group, p.topic, p.partition
 	return target, l, nil

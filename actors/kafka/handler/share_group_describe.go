@@ -16,11 +16,13 @@ func shareGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.ShareGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
 	image := c.Cluster.Image()
+
 	describer := groupDescriber[kmsg.ShareGroupDescribeResponseGroup]{
 		describe: func(coord *group.Coordinator, id string) (kmsg.ShareGroupDescribeResponseGroup, *protocol.Error) {
 			out := coord.Share.Describe(id, topicNameLookup(image))
 			switch {
 			case out.ErrorCode != 0:
+				// The entry already reports the coordinator's error.
 			case !c.canDescribeShareGroupTopics(out):
 				return out, errTopicDenied
 			default:
@@ -35,6 +37,7 @@ func shareGroupDescribe(c *Call) {
 			return out
 		},
 	}
+
 	describeEachGroup(c, request.GroupIDs, describer, func(all []kmsg.ShareGroupDescribeResponseGroup) {
 		r.Groups = all
 		c.Respond(r)

@@ -21,6 +21,7 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
+
 	switch {
 	case !c.authorize(authz.Read, authz.Group, request.GroupID):
 		reject(errGroupDenied)
@@ -31,10 +32,12 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		reject(errTopicDenied)
 		return
 	}
+
 	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
 		env := lazyGroupEnv(c, tracker, request.GroupID)()
 		env.SessionTimeoutMS = GroupSetting(c.Cluster, request.GroupID, "share.session.timeout.ms")
 		env.HeartbeatIntervalMS = GroupSetting(c.Cluster, request.GroupID, "share.heartbeat.interval.ms")
+
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 			coord.Share.Heartbeat(now, c.groupClient(), request, env, func(r kmsg.Response) {
 				out := r.(*kmsg.ShareGroupHeartbeatResponse)

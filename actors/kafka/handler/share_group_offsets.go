@@ -26,6 +26,7 @@ func describeShareGroupOffsets(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	groups := distinct(request.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	r.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(groups))
+
 	lags := &shareLags{call: c}
 	all := &resultCollector{remaining: len(groups) + 1, done: func() { lags.resolveLags(func() { c.Respond(r) }) }}
 	for i, want := range groups {
@@ -35,16 +36,19 @@ func describeShareGroupOffsets(c *Call) {
 		reject := func(err *protocol.Error) {
 			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
+
 		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
 			missing := coord.Share.CheckGroupExists(want.GroupID)
 			if missing != nil && want.Topics == nil { // As in Kafka, named topics receive per-partition results.
 				reject(missing)
 				return
 			}
+
 			initialized, _ := coord.Share.InitializedTopics(want.GroupID)
 			c.readShareOffsets(want, missing == nil, initialized, out, lags, func() { all.collect(func() {}) })
 		}, reject)
 	}
+
 	all.collect(func() {})
 }
 
@@ -63,6 +67,7 @@ func (c *Call) readShareOffsets(
 			}
 		}
 	}
+
 	out.Topics = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(topics))
 	all, seen := &resultCollector{remaining: 1, done: done}, make(partitionSet)
 	for i, t := range topics {
@@ -71,6 +76,7 @@ func (c *Call) readShareOffsets(
 		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
 		o.Topic, o.Partitions =
 			t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
+
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Describe)
 		if err == nil && topic.Restoring {
 			err = errOffsetsRestoring
@@ -78,6 +84,7 @@ func (c *Call) readShareOffsets(
 		if topic != nil {
 			o.TopicID = topic.ID
 		}
+
 		for j, n := range t.Partitions {
 			p := &o.Partitions[j]
 			*p = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
@@ -89,6 +96,7 @@ func (c *Call) readShareOffsets(
 			if _, missing := partitionOf(topic, n); missing != nil || !groupExists {
 				continue // A nonexistent partition or group has no state to read.
 			}
+
 			added := sharegroup.FindTopic(initialized, topic.ID).IsAdded(n)
 			all.expectOneMore()
 			c.shares.ExecuteStateCommand(sharestate.Command{
@@ -101,6 +109,7 @@ func (c *Call) readShareOffsets(
 			})
 		}
 	}
+
 	all.collect(func() {})
 }
 
@@ -117,6 +126,7 @@ func setShareOffsetResult(
 		out.ErrorCode, out.ErrorMessage = err.Code, &err.Description
 		return
 	}
+
 	out.StartOffset, out.LeaderEpoch = state.Start, state.LeaderEpoch
 	if p, missing := partitionOf(t, out.Partition); missing == nil && state.Start != sharestate.Unset {
 		lags.add(shareLag{out: &out.Lag, raftGroup: p.RaftGroup, consumed: state.Start + int64(max(state.Done, 0))})
@@ -158,10 +168,12 @@ func (l *shareLags) resolveLags(done func()) {
 	l.call.Go(func() {
 		ctx, cancel := l.call.contextWithTimeout(shareLagTimeoutMS)
 		defer cancel()
+
 		raftGroups := make([]storage.RaftGroupID, len(l.all))
 		for i, lag := range l.all {
 			raftGroups[i] = lag.raftGroup
 		}
+
 		ends := l.call.Cluster.HighWatermarks(ctx, raftGroups)
 		for _, lag := range l.all {
 			if end, known := ends[lag.raftGroup]; known {
@@ -180,10 +192,12 @@ func alterShareGroupOffsets(c *Call) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
+
 	if !c.authorize(authz.Read, authz.Group, request.GroupID) {
 		reject(errGroupDenied)
 		return
 	}
+
 	var toInitialize []sharegroup.InitializedTopic
 	var updates []func(*resultCollector)
 	initialized, seen := make(map[string]bool), make(partitionSet)
@@ -191,10 +205,12 @@ func alterShareGroupOffsets(c *Call) {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
 		out.Topic, out.Partitions =
 			t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
+
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Read)
 		if topic != nil {
 			out.TopicID = topic.ID
 		}
+
 		for i, want := range t.Partitions {
 			p := &out.Partitions[i]
 			*p = kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
@@ -203,12 +219,14 @@ func alterShareGroupOffsets(c *Call) {
 				p.ErrorCode, p.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 				continue
 			}
+
 			if !initialized[topic.Name] {
 				initialized[topic.Name] = true
 				toInitialize = append(toInitialize, sharegroup.InitializedTopic{
 					ID: topic.ID, Name: topic.Name, Partitions: partitionIndexes(topic),
 				})
 			}
+
 			command := sharestate.Command{
 				Op:     sharestate.Set,
 				Key:    sharestate.Key{Group: request.GroupID, Topic: topic.ID, Partition: want.Partition},
@@ -227,10 +245,12 @@ func alterShareGroupOffsets(c *Call) {
 		}
 		r.Topics = append(r.Topics, out)
 	}
+
 	if len(updates) == 0 {
 		c.Respond(r)
 		return
 	}
+
 	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 			coord.Share.UpdateInitializedTopics(now, request.GroupID, toInitialize, nil, func(err *kerr.Error) {
@@ -238,6 +258,7 @@ func alterShareGroupOffsets(c *Call) {
 					reject(shareInitError(coord.Share.CheckGroupExists(request.GroupID), err))
 					return
 				}
+
 				all := &resultCollector{remaining: len(updates) + 1, done: func() { c.Respond(r) }}
 				for _, set := range updates {
 					set(all)
@@ -273,9 +294,11 @@ func validateShareOffset(
 	if missing != nil {
 		return missing
 	}
+
 	if want.StartOffset < 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "invalid start offset %d: must not be negative", want.StartOffset)
 	}
+
 	_, err := partitionOf(t, want.Partition)
 	if err == nil && !seen.insert(t.Name, want.Partition) {
 		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request",
@@ -300,6 +323,7 @@ func deleteShareGroupOffsets(c *Call) {
 		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
+
 	topics := distinct(request.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	c.Group(request.GroupID, authz.Delete).Do(func(_ int64, coord *group.Coordinator) {
 		initialized, empty := coord.Share.InitializedTopics(request.GroupID)
@@ -311,12 +335,14 @@ func deleteShareGroupOffsets(c *Call) {
 			reject(withDefaultMessage(kerr.NonEmptyGroup))
 			return
 		}
+
 		byName := make(map[string]*sharegroup.InitializedTopic, len(initialized))
 		for i, t := range initialized {
 			if byName[t.Name] == nil || c.topicIDExists(t.ID) { // A recreated topic may be listed twice.
 				byName[t.Name] = &initialized[i]
 			}
 		}
+
 		var deleted []sharegroup.InitializedTopic
 		for _, t := range topics {
 			out := kmsg.NewDeleteShareGroupOffsetsResponseTopic()
@@ -335,6 +361,7 @@ func deleteShareGroupOffsets(c *Call) {
 			}
 			r.Topics = append(r.Topics, out)
 		}
+
 		c.deleteShareState(request.GroupID, deleted, reject, func() { c.Respond(r) })
 	}, reject)
 }
@@ -360,6 +387,7 @@ func (c *Call) deleteShareState(
 			})
 		}, reject)
 	}}
+
 	for _, t := range topics {
 		for _, n := range t.Partitions {
 			all.expectOneMore()
@@ -374,6 +402,7 @@ func (c *Call) deleteShareState(
 			})
 		}
 	}
+
 	all.collect(func() {})
 }
 

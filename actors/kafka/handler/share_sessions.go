@@ -80,6 +80,7 @@ func (s *shareSessions) create(
 ) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.removeLocked(s.byMember[id])
 	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed, tenant: t}
 	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
@@ -87,6 +88,7 @@ func (s *shareSessions) create(
 		return nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"this node has reached its limit of %d share sessions", len(s.byMember))
 	}
+
 	s.byMember[id] = session
 	s.counters.Acquire(inflight.Sessions, 1)
 	s.shares.AddMember(id.group, id.member)
@@ -100,6 +102,7 @@ func (s *shareSessions) resume(
 ) (*shareSession, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	session := s.byMember[id]
 	switch {
 	case session == nil || session.owner != connClosed:
@@ -110,10 +113,12 @@ func (s *shareSessions) resume(
 		return nil, protocol.Errorf(kerr.InvalidShareSessionEpoch, "invalid share session epoch: expected %d, got %d",
 			session.epoch, epoch)
 	}
+
 	session.epoch++
 	if session.epoch < 0 {
 		session.epoch = 1
 	}
+
 	close(session.superseded)
 	session.superseded = make(chan struct{})
 	return session, nil
@@ -127,9 +132,11 @@ func (s *shareSessions) updatePartitions(
 ) (reads []topicIDPartition, superseded <-chan struct{}, _ *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.byMember[session.shareMember] != session {
 		return nil, nil, protocol.Errorf(kerr.ShareSessionNotFound, "the share session has ended")
 	}
+
 	all := make(map[topicIDPartition]bool, len(session.partitions)+len(added))
 	next := session.partitions[:0:0]
 	for _, p := range removed {
@@ -140,9 +147,11 @@ func (s *shareSessions) updatePartitions(
 			all[p], next = true, append(next, p)
 		}
 	}
+
 	if len(next) > 1 {
 		next = append(next[1:], next[0])
 	}
+
 	deltaBytes := int64(len(next)-len(session.partitions)) * partitionBytes
 	partitions, fits := func(other *shareSession) int {
 		return len(other.partitions)
@@ -152,10 +161,13 @@ func (s *shareSessions) updatePartitions(
 		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"insufficient memory for a share session with %d partitions", len(next))
 	}
+
 	before := session.partitions
 	session.partitions = next
 	s.addBytesLocked(deltaBytes)
 	if len(added)+len(removed) > 0 {
+		// Add the new references first, so that the count of a retained partition never reaches
+		// zero.
 		s.addRefsLocked(session.group, next, 1)
 		s.addRefsLocked(session.group, before, -1)
 	}
@@ -169,6 +181,7 @@ func (s *shareSessions) acquireIfCurrent(
 ) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if isClosed(superseded) {
 		t.Done(sharepartition.FetchResult{})
 		return
@@ -183,6 +196,7 @@ func (s *shareSessions) watchIfCurrent(
 ) (cancel func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if isClosed(superseded) {
 		return func() {}
 	}
@@ -221,6 +235,7 @@ func (s *shareSessions) evictForLocked(
 			usage[session.owner] += cost(session)
 			tenants.Add(session.tenant, int64(cost(session)))
 		}
+
 		largest := tenants.Victim(requester.tenant, int64(added))
 		var victim *shareSession
 		for _, session := range s.byMember {
@@ -232,6 +247,7 @@ func (s *shareSessions) evictForLocked(
 				victim = session
 			}
 		}
+
 		if victim == nil || largest == requester.tenant.ID && usage[victim.owner] <= usage[requester.owner]+added {
 			return false
 		}
@@ -255,6 +271,7 @@ func (s *shareSessions) removeLocked(session *shareSession) {
 	if session == nil {
 		return
 	}
+
 	delete(s.byMember, session.shareMember)
 	close(session.superseded)
 	s.counters.Release(inflight.Sessions, 1)
@@ -273,10 +290,12 @@ func (s *shareSessions) removeOnDisconnect(c *Call) {
 	if c.Connection.Values[shareCleanupKey] != nil {
 		return
 	}
+
 	c.Connection.Values[shareCleanupKey] = true
 	closed := c.Connection.Closed
 	c.Go(func() {
 		c.Cluster.Runtime().Wait(actors.Forever, closed)
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		var all []*shareSession
@@ -285,6 +304,7 @@ func (s *shareSessions) removeOnDisconnect(c *Call) {
 				all = append(all, session)
 			}
 		}
+
 		slices.SortFunc(all, func(a, b *shareSession) int { return a.compare(b.shareMember) })
 		for _, session := range all { // The simulator requires a deterministic order.
 			s.removeLocked(session)
