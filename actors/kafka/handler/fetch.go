@@ -120,7 +120,8 @@ func (f *fetchState) openSession() *protocol.Error {
 // shared, the caller must hold f.session.mu.
 func (f *fetchState) captureSessionState() {
 	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, len(f.session.partitions)
-	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + int64(len(f.request.Rack)+len(f.call.ClientID))
+	stringBytes := int64(len(f.request.Rack) + len(f.call.ClientID))
+	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + stringBytes
 }
 
 // countFetchPartitions returns the number of partitions listed in r.
@@ -140,7 +141,8 @@ func (f *fetchState) resumeSession() (err *protocol.Error) {
 	}
 
 	f.sessions.removeOnDisconnect(f.call)
-	if f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed); err != nil {
+	f.session, err = f.sessions.find(r.SessionID, f.call.Connection.Closed)
+	if err != nil {
 		return err
 	}
 
@@ -150,8 +152,10 @@ func (f *fetchState) resumeSession() (err *protocol.Error) {
 		return err
 	}
 
-	before, reserved := f.session.bytes, f.session.maxGrowthBytes(r)
-	if !f.sessions.resizeReservation(f.session, reserved) {
+	before := f.session.bytes
+	reserved := f.session.maxGrowthBytes(r)
+	fits := f.sessions.resizeReservation(f.session, reserved)
+	if !fits {
 		return errNoSession(r.SessionID)
 	}
 	f.session.update(r)
@@ -228,50 +232,54 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 	} else {
 		maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
 			f.call.maxFetchBytes(f.request.MaxBytes))
-		if maxBytes == 0 &&
-			(!expired || !f.evicted.Load() && !f.call.pending.IsNextResponse()) {
-			return nil
+		if maxBytes == 0 {
+			// Even an expired fetch keeps waiting for memory while an earlier response is pending,
+			// because its own response could not be sent before that one.
+			mustRespond := expired && (f.evicted.Load() || f.call.pending.IsNextResponse())
+			if !mustRespond {
+				return nil
+			}
 		}
 	}
 
-	g := &fetchResult{
+	result := &fetchResult{
 		response: f.newResponse(),
 		topics:   make(map[fetchKey]int),
 		maxBytes: maxBytes,
 		blocks:   bufpool.Arena{InFlight: f.call.Cluster.InFlight()},
 	}
-	g.response.SessionID = f.session.id
-	parts := f.readActive(image, g, expired)
-	f.call.pending.SetResponseSize(g.bytes)
+	result.response.SessionID = f.session.id
+	parts := f.readActive(image, result, expired)
+	f.call.pending.SetResponseSize(result.bytes)
 
-	if !expired && !g.respondNow && !g.hasMinBytes(int(f.request.MinBytes)) {
+	if !expired && !result.respondNow && !result.hasMinBytes(int(f.request.MinBytes)) {
 		f.call.pending.SetResponseSize(0)
-		g.blocks.Release()
-		f.missingBytes = int64(g.missingBytes(int(f.request.MinBytes)))
+		result.blocks.Release()
+		f.missingBytes = int64(result.missingBytes(int(f.request.MinBytes)))
 		return nil
 	}
 
 	for _, p := range parts {
-		f.addToResponse(g, p)
+		f.addToResponse(result, p)
 		if n := p.records.Len(); n > 0 {
 			p.ref.AddFetchedBytes(n)
 		}
 	}
-	for _, h := range g.spans {
+	for _, h := range result.spans {
 		h.Begin = begin
 		f.call.pending.TraceDelivery(h)
 	}
-	for _, cached := range g.served {
+	for _, cached := range result.served {
 		f.session.active.MoveToBack(cached.element)
 	}
 
-	g.blocks.AttachToResponse(g.response, g.bytes)
-	return g.response
+	result.blocks.AttachToResponse(result.response, result.bytes)
+	return result.response
 }
 
 // readActive reads the active partitions and returns the results that belong in the response. An incremental
 // fetch omits unchanged partitions, and marks those at the end of their log as idle.
-func (f *fetchState) readActive(image *metadata.Image, g *fetchResult, expired bool) (parts []partitionFetchResult) {
+func (f *fetchState) readActive(image *metadata.Image, result *fetchResult, expired bool) (parts []partitionFetchResult) {
 	if !f.incremental {
 		parts = make([]partitionFetchResult, 0, f.partitions)
 	}
@@ -281,7 +289,7 @@ func (f *fetchState) readActive(image *metadata.Image, g *fetchResult, expired b
 
 		// The read may move this partition to the idle list, so its successor must be found first.
 		next = next.Next()
-		p := f.readPartition(image, cached, g, expired)
+		p := f.readPartition(image, cached, result, expired)
 		switch {
 		case !f.incremental || p.isChanged():
 			parts = append(parts, p)
@@ -302,7 +310,8 @@ func (r *fetchResult) hasMinBytes(minBytes int) bool {
 		minBytes = max(minBytes, 1) // A client that does not wait for new records still expects the existing records.
 	}
 	minBytes = min(minBytes, r.maxBytes)
-	return r.bytes >= minBytes || r.bytes > 0 && r.bytes+r.truncatedBytes >= minBytes
+	reachedWithTruncation := r.bytes > 0 && r.bytes+r.truncatedBytes >= minBytes
+	return r.bytes >= minBytes || reachedWithTruncation
 }
 
 // missingBytes returns the additional bytes needed to satisfy minBytes. The result is at least 1.
@@ -342,58 +351,61 @@ type partitionFetchResult struct {
 
 // isChanged reports whether the result tells the session's client anything new.
 func (p *partitionFetchResult) isChanged() bool {
-	return !p.cached.offsetsSent || p.response.ErrorCode != 0 || p.response.PreferredReadReplica >= 0 ||
-		len(p.records) > 0 || p.response.DivergingEpoch.Epoch >= 0 ||
-		p.cached.hw != p.response.HighWatermark || p.cached.logStart != p.response.LogStartOffset ||
-		p.cached.lso != p.response.LastStableOffset
+	cached, response := p.cached, &p.response
+	needsAction := response.ErrorCode != 0 || response.PreferredReadReplica >= 0 || response.DivergingEpoch.Epoch >= 0
+	offsetsChanged := cached.hw != response.HighWatermark ||
+		cached.logStart != response.LogStartOffset ||
+		cached.lso != response.LastStableOffset
+	return !cached.offsetsSent || len(p.records) > 0 || needsAction || offsetsChanged
 }
 
 // readPartition authorizes and reads one partition, up to the response's remaining capacity.
 func (f *fetchState) readPartition(
-	image *metadata.Image, cached *cachedPartition, g *fetchResult, expired bool,
+	image *metadata.Image, cached *cachedPartition, result *fetchResult, expired bool,
 ) partitionFetchResult {
 	p := partitionFetchResult{cached: cached, response: kmsg.NewFetchResponseTopicPartition()}
 	out := &p.response
 	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
 
-	l, err := f.lookupReplica(image, cached)
+	local, err := f.lookupReplica(image, cached)
 	cached.progress = logProgress{}
-	if l.ref == nil {
+	if local.ref == nil {
 		f.session.watch(cached, nil) // Do not retain a removed replica.
 	}
 	if err != nil {
 		// A replica delays its redirect like an empty result. Otherwise a client would loop without
 		// backoff between two nodes that name each other.
-		out.PreferredReadReplica = int32(f.redirectAfterError(l, err))
-		g.respondNow = g.respondNow || out.PreferredReadReplica < 0 || l.view == nil
+		out.PreferredReadReplica = int32(f.redirectAfterError(local, err))
+		result.respondNow = result.respondNow || out.PreferredReadReplica < 0 || local.view == nil
 		out.ErrorCode = err.Kafka.Code
-		f.addLeaderHint(l.partition, out, g)
+		f.addLeaderHint(local.partition, out, result)
 		return p
 	}
 
-	cached.progress = progressOf(l.view)
+	cached.progress = progressOf(local.view)
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset =
-		l.view.HighWatermark, l.view.LastStable, l.view.LogStart
+		local.view.HighWatermark, local.view.LastStable, local.view.LogStart
 
-	if near, ok := f.preferredReadReplica(image, l); ok {
-		g.respondNow, out.PreferredReadReplica = true, int32(near)
+	if near, ok := f.preferredReadReplica(image, local); ok {
+		result.respondNow, out.PreferredReadReplica = true, int32(near)
 		return p
 	}
 
-	if l.view.Role != replica.Leader && cached.request.FetchOffset > l.view.HighWatermark && !expired {
+	aboveHighWatermark := cached.request.FetchOffset > local.view.HighWatermark
+	if local.view.Role != replica.Leader && aboveHighWatermark && !expired {
 		return p // This follower lags the high watermark that the consumer saw on the leader. Wait for it.
 	}
 
-	p.ref = l.ref
-	if cached.request.FetchOffset > l.view.HighWatermark && cached.request.FetchOffset <= l.view.LogEnd() {
+	p.ref = local.ref
+	if aboveHighWatermark && cached.request.FetchOffset <= local.view.LogEnd() {
 		return p // Another replica learned of the commit first (see LogEnd).
 	}
 
-	offset := l.readOffset(cached.request.FetchOffset)
-	p.atEnd = g.bytes < g.maxBytes && offset == f.readableEnd(l.view)
-	p.records = f.readRecords(l.view, cached, offset, out, g)
-	g.addFetchSpan(l.view, l.partition, offset, p.records)
+	offset := local.readOffset(cached.request.FetchOffset)
+	p.atEnd = result.bytes < result.maxBytes && offset == f.readableEnd(local.view)
+	p.records = f.readRecords(local.view, cached, offset, out, result)
+	result.addFetchSpan(local.view, local.partition, offset, p.records)
 	return p
 }
 
@@ -419,32 +431,34 @@ func (f *fetchState) readableEnd(v *replica.View) int64 {
 // readRecords returns a partition's batches, and sets any error or aborted transactions in out. The
 // first batch of a response may exceed the size limits.
 func (f *fetchState) readRecords(
-	v *replica.View, cached *cachedPartition, offset int64, out *kmsg.FetchResponseTopicPartition, g *fetchResult,
+	v *replica.View, cached *cachedPartition, offset int64, out *kmsg.FetchResponseTopicPartition, result *fetchResult,
 ) protocol.RecordChunks {
 	upto := f.readableEnd(v)
 	if f.request.IsolationLevel == isolationReadCommitted {
 		out.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 	}
 
-	maxBytes := min(int(cached.request.PartitionMaxBytes), g.maxBytes-g.bytes)
-	if g.maxBytes == 0 || maxBytes <= 0 && g.bytes > 0 {
+	maxBytes := min(int(cached.request.PartitionMaxBytes), result.maxBytes-result.bytes)
+	limitReached := maxBytes <= 0 && result.bytes > 0
+	if result.maxBytes == 0 || limitReached {
 		return nil
 	}
-	if checkDivergingEpoch(v, cached.request, out) {
-		g.respondNow = true
+	diverged := checkDivergingEpoch(v, cached.request, out)
+	if diverged {
+		result.respondNow = true
 		return nil
 	}
 
 	chunks, aborted, err := f.readChunks(v, offset, logreader.Limits{
-		MaxBytes: maxBytes, MinOne: g.bytes == 0, Upto: upto, Blocks: &g.blocks,
+		MaxBytes: maxBytes, MinOne: result.bytes == 0, Upto: upto, Blocks: &result.blocks,
 	})
 	if logreader.IsPending(err) {
-		g.loading = true
+		result.loading = true
 		return nil // The replica wakes the fetch when the records are loaded.
 	}
 	if err != nil {
 		// Clients retry immediately, so an object store failure is reported only after the wait.
-		g.respondNow = g.respondNow || !errors.Is(err, logreader.ErrRemote)
+		result.respondNow = result.respondNow || !errors.Is(err, logreader.ErrRemote)
 		out.ErrorCode = protocol.Code(err)
 		f.call.recordFailure(kmsg.Fetch, v.RaftGroup, cached.request.FetchOffset, err)
 		return nil
@@ -462,11 +476,12 @@ func (f *fetchState) readRecords(
 
 	n := records.Len()
 	if n > 0 {
-		g.bytes += n
-		g.served = append(g.served, cached)
+		result.bytes += n
+		result.served = append(result.served, cached)
 	}
-	if n < maxBytes && g.bytes < int(f.request.MinBytes) && nextOffset(offset, chunks) < upto {
-		g.truncatedBytes += maxBytes - n
+	belowMinBytes := result.bytes < int(f.request.MinBytes)
+	if n < maxBytes && belowMinBytes && nextOffset(offset, chunks) < upto {
+		result.truncatedBytes += maxBytes - n
 	}
 	return records
 }
@@ -500,25 +515,25 @@ func (f *fetchState) readChunks(
 }
 
 // addToResponse appends a partition result to the response.
-func (f *fetchState) addToResponse(g *fetchResult, p partitionFetchResult) {
+func (f *fetchState) addToResponse(result *fetchResult, p partitionFetchResult) {
 	p.cached.offsetsSent = p.response.ErrorCode == 0
 	p.cached.hw, p.cached.logStart, p.cached.lso =
 		p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
 
 	key := fetchKey{topic: p.cached.key.topic, id: p.cached.key.id}
-	index, ok := g.topics[key]
+	index, ok := result.topics[key]
 	if !ok {
 		t := kmsg.NewFetchResponseTopic()
 		t.Topic, t.TopicID = key.topic, key.id
-		index = g.response.AddTopic(t)
-		g.topics[key] = index
+		index = result.response.AddTopic(t)
+		result.topics[key] = index
 	}
-	g.response.AddPartition(index, p.response, p.records)
+	result.response.AddPartition(index, p.response, p.records)
 }
 
 // addLeaderHint adds the current leader to a leadership error (version 12), and the leader's
 // endpoint to the response (version 16, KIP-951).
-func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchResponseTopicPartition, g *fetchResult) {
+func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchResponseTopicPartition, result *fetchResult) {
 	if out.ErrorCode != kerr.NotLeaderForPartition.Code && out.ErrorCode != kerr.FencedLeaderEpoch.Code {
 		return
 	}
@@ -532,7 +547,7 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 		return
 	}
 
-	for _, b := range g.response.Brokers {
+	for _, b := range result.response.Brokers {
 		if b.NodeID == int32(h.node) {
 			return
 		}
@@ -540,5 +555,5 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 
 	b := kmsg.NewFetchResponseBroker()
 	b.NodeID, b.Host, b.Port, b.Rack = int32(h.node), h.endpoint.Host, h.endpoint.Port, h.rack
-	g.response.Brokers = append(g.response.Brokers, b)
+	result.response.Brokers = append(result.response.Brokers, b)
 }

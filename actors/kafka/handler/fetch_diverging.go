@@ -15,7 +15,8 @@ func checkDivergingEpoch(
 	v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
 ) bool {
 	requested, offset := want.LastFetchedEpoch, want.FetchOffset
-	if requested < 0 || offset < v.LogStart || v.Role != replica.Leader && offset > v.HighWatermark {
+	followerLags := v.Role != replica.Leader && offset > v.HighWatermark
+	if requested < 0 || offset < v.LogStart || followerLags {
 		// A follower may lag the client, and an offset before the log start is out of range anyway.
 		return false
 	}

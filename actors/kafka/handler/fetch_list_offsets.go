@@ -42,7 +42,7 @@ var specialTimestampVersions = map[int64]int16{
 
 func isTimestampSupported(timestamp int64, version int16) bool {
 	minVersion, special := specialTimestampVersions[timestamp]
-	return timestamp >= 0 || special && version >= minVersion
+	return timestamp >= 0 || (special && version >= minVersion)
 }
 
 // debuggingReplicaID is the replica ID with which tools query the offsets of a follower.
@@ -82,7 +82,7 @@ func listOffsets(c *Call) {
 				part.Default()
 				part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
 
-				err := error(nil)
+				var err error
 				if unknown != nil {
 					err = unknown
 				} else if !seen.insert(t.Topic, p.Partition) {
@@ -96,8 +96,9 @@ func listOffsets(c *Call) {
 					err = errNotLeader(l.partition)
 				} else {
 					resolve := func() {
-						part.ErrorCode = protocol.Code(lookupOffset(c, l.view, p.Timestamp,
-							request.IsolationLevel == isolationReadCommitted, topic.Settings().Tier.Enabled, part))
+						readCommitted := request.IsolationLevel == isolationReadCommitted
+						tiered := topic.Settings().Tier.Enabled
+						part.ErrorCode = protocol.Code(lookupOffset(c, l.view, p.Timestamp, readCommitted, tiered, part))
 					}
 					if searchesRemoteLog(l.view, p.Timestamp) {
 						remote = append(remote, resolve)
@@ -132,7 +133,8 @@ func isDeposedRegistryLeader(c *Call, l localPartition) bool {
 		rejection = err
 		close(done)
 	}})
-	return c.Cluster.Runtime().Wait(confirmTimeout, done, c.Connection.Closed) != 0 || rejection != nil
+	completed := c.Cluster.Runtime().Wait(confirmTimeout, done, c.Connection.Closed) == 0
+	return !completed || rejection != nil
 }
 
 // searchesRemoteLog reports whether a lookup may wait for the object store.

@@ -120,12 +120,16 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 
 	session.created, session.lastUsed, session.owner, session.reservedBytes =
 		s.now(), s.now(), connClosed, session.bytes
-	if isClosed(connClosed) || !s.evictForLocked(session) {
+	if isClosed(connClosed) {
+		return
+	}
+	fits := s.evictForLocked(session)
+	if !fits {
 		return
 	}
 
 	id := randomID()
-	for _, taken := s.byID[id]; taken || id == 0; _, taken = s.byID[id] {
+	for id == 0 || s.byID[id] != nil {
 		id = randomID()
 	}
 
@@ -148,26 +152,36 @@ func (s *fetchSessions) addBytesLocked(t fairshare.Tenant, bytes int64) {
 // smallest old session if that is smaller than the new session. The caller must hold s.mu.
 func (s *fetchSessions) evictForLocked(session *fetchSession) bool {
 	for {
-		slot, fits := s.lru.Len() < s.maxSessions(), s.memory.Total()+session.reservedBytes <= s.maxBytes()
-		if slot && fits {
+		hasSlot := s.lru.Len() < s.maxSessions()
+		hasMemory := s.memory.Total()+session.reservedBytes <= s.maxBytes()
+		if hasSlot && hasMemory {
 			return true
 		}
 
 		oldest := s.lru.Back()
-		switch {
-		case oldest == nil:
+		if oldest == nil {
 			return false
-		case s.since(oldest.Value.(*fetchSession).lastUsed) > evictAfter:
-			s.removeLocked(oldest)
-		case !fits && s.evictLargerTenantLocked(&s.memory, session.tenant, session.reservedBytes):
-		case fits && s.evictLargerTenantLocked(&s.slots, session.tenant, 1):
-		default:
-			smaller := s.smallestEvictableLocked(session.tenant)
-			if !fits || smaller == nil || smaller.Value.(*fetchSession).reservedBytes >= session.reservedBytes {
-				return false
-			}
-			s.removeLocked(smaller)
 		}
+		if s.since(oldest.Value.(*fetchSession).lastUsed) > evictAfter {
+			s.removeLocked(oldest)
+			continue
+		}
+
+		var evicted bool
+		if hasMemory {
+			evicted = s.evictLargerTenantLocked(&s.slots, session.tenant, 1)
+		} else {
+			evicted = s.evictLargerTenantLocked(&s.memory, session.tenant, session.reservedBytes)
+		}
+		if evicted {
+			continue
+		}
+
+		smaller := s.smallestEvictableLocked(session.tenant)
+		if !hasMemory || smaller == nil || smaller.Value.(*fetchSession).reservedBytes >= session.reservedBytes {
+			return false
+		}
+		s.removeLocked(smaller)
 	}
 }
 
@@ -191,8 +205,11 @@ func (s *fetchSessions) since(t time.Time) time.Duration { return s.now().Sub(t)
 func (s *fetchSessions) smallestEvictableLocked(t fairshare.Tenant) (smallest *list.Element) {
 	for e := s.lru.Front(); e != nil; e = e.Next() {
 		session := e.Value.(*fetchSession)
-		if session.tenant == t && s.since(session.created) > evictAfter &&
-			(smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes) {
+		evictable := session.tenant == t && s.since(session.created) > evictAfter
+		if !evictable {
+			continue
+		}
+		if smallest == nil || session.reservedBytes < smallest.Value.(*fetchSession).reservedBytes {
 			smallest = e
 		}
 	}
@@ -211,7 +228,8 @@ func (s *fetchSessions) resizeReservation(session *fetchSession, delta int64) bo
 	}
 
 	for delta > 0 && s.memory.Total()+delta > s.maxBytes() {
-		if !s.evictLargerTenantLocked(&s.memory, session.tenant, delta) {
+		evicted := s.evictLargerTenantLocked(&s.memory, session.tenant, delta)
+		if !evicted {
 			s.removeLocked(e)
 			return false
 		}
@@ -416,25 +434,25 @@ func (s *fetchSession) add(key fetchKey, want kmsg.FetchRequestTopicPartition) {
 
 	topic.partitions++
 	key.topic = topic.name
-	f := &cachedPartition{key: key, request: want}
-	f.element = s.active.PushBack(f)
-	s.partitions[key] = f
+	cached := &cachedPartition{key: key, request: want}
+	cached.element = s.active.PushBack(cached)
+	s.partitions[key] = cached
 	s.bytes += partitionBytes
 }
 
-func (s *fetchSession) remove(f *cachedPartition) {
-	s.watch(f, nil)
-	s.activate(f) // A change that is still queued then has no effect.
-	s.active.Remove(f.element)
+func (s *fetchSession) remove(cached *cachedPartition) {
+	s.watch(cached, nil)
+	s.activate(cached) // A change that is still queued then has no effect.
+	s.active.Remove(cached.element)
 
-	delete(s.partitions, f.key)
+	delete(s.partitions, cached.key)
 	s.bytes -= partitionBytes
 
-	topic := s.topics[f.key.topic]
+	topic := s.topics[cached.key.topic]
 	topic.partitions--
 	if topic.partitions == 0 {
-		delete(s.topics, f.key.topic)
-		s.bytes -= topicBytes + int64(len(f.key.topic))
+		delete(s.topics, cached.key.topic)
+		s.bytes -= topicBytes + int64(len(cached.key.topic))
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 // canceled.
 func (f *fetchState) wait() {
 	changed := f.watchActive()
-	r := f.call.Cluster.Runtime()
-	start := r.Now()
+	runtime := f.call.Cluster.Runtime()
+	start := runtime.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
 
 	for reason := wakeReady; ; {
@@ -24,7 +24,7 @@ func (f *fetchState) wait() {
 			return
 		}
 
-		reason = f.call.awaitRecords(max(end.Sub(r.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
+		reason = f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
 		switch {
 		case f.evicted.Load():
 			f.delayEvictedResponse(start, end)
@@ -198,7 +198,7 @@ func (w *fetchWaiters) largestConnectionLocked(tenant fairshare.ID) (largest *co
 		if conn.tenant.ID != tenant {
 			continue
 		}
-		if largest == nil || conn.bytes > largest.bytes || conn.bytes == largest.bytes && conn.seq > largest.seq {
+		if largest == nil || conn.bytes > largest.bytes || (conn.bytes == largest.bytes && conn.seq > largest.seq) {
 			largest = conn
 		}
 	}

@@ -225,14 +225,14 @@ func setProduceError(part *kmsg.ProduceResponseTopicPartition, err *protocol.Err
 func (p *produceState) appendPartition(
 	t *metadata.Topic, request *kmsg.ProduceRequestTopicPartition, part *kmsg.ProduceResponseTopicPartition,
 ) *protocol.Error {
-	l, err := lookupLeaderReplica(p.call.Cluster, t, request.Partition, -1)
+	leader, err := lookupLeaderReplica(p.call.Cluster, t, request.Partition, -1)
 	if err != nil {
-		if l.ref != nil {
-			l.ref.NotifyRejected(request.Records) // This replica may become leader soon.
+		if leader.ref != nil {
+			leader.ref.NotifyRejected(request.Records) // This replica may become leader soon.
 		}
 		p.mu.Lock() // Another partition's callback may add a leader hint concurrently.
 		defer p.mu.Unlock()
-		p.addLeaderHint(l.partition, part)
+		p.addLeaderHint(leader.partition, part)
 		return err
 	}
 
@@ -261,17 +261,17 @@ func (p *produceState) appendPartition(
 
 	minISR := 0
 	if p.acks == -1 {
-		minISR = t.MinISR(l.partition)
+		minISR = t.MinISR(leader.partition)
 	}
-	if len(l.view.InSync) < minISR {
-		l.ref.NotifyRejected(b)
+	if len(leader.view.InSync) < minISR {
+		leader.ref.NotifyRejected(b)
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
-			len(l.view.InSync), minISR)
+			len(leader.view.InSync), minISR)
 	}
 
 	rejection, recordErrors, err := p.finishSchemaValidation(t, b)
 	if err != nil {
-		l.ref.NotifyRejected(b)
+		leader.ref.NotifyRejected(b)
 		return err
 	}
 
@@ -291,25 +291,25 @@ func (p *produceState) appendPartition(
 		Transaction:      join,
 		From:             p.call.From,
 		Admin:            p.call.Tenant.Admin,
-		Trace:            p.call.startProduceTrace(l.partition, b),
+		Trace:            p.call.startProduceTrace(leader.partition, b),
 		Done: func(a replica.AppendResult) {
 			p.counters.Release(inflight.Records, 1)
 			if a.Err != nil && a.Err != rejection {
-				p.call.recordFailure(kmsg.Produce, l.partition.RaftGroup, l.ref.View().HighWatermark, a.Err)
+				p.call.recordFailure(kmsg.Produce, leader.partition.RaftGroup, leader.ref.View().HighWatermark, a.Err)
 			}
 			p.recordResult(func() {
-				p.setAppendResult(l.partition, part, a)
+				p.setAppendResult(leader.partition, part, a)
 				if a.Err == rejection {
 					part.ErrorRecords = recordErrors
 				}
 			})
 		},
 	}
-	if majority := l.partition.ReplicationFactor()/2 + 1; minISR > majority {
+	if majority := leader.partition.ReplicationFactor()/2 + 1; minISR > majority {
 		p.prepareWaitAfterCommit(appendRequest, len(request.Records))
 	}
 
-	p.appendOrDefer(partitionAppend{l.ref, appendRequest})
+	p.appendOrDefer(partitionAppend{replica: leader.ref, records: appendRequest})
 	return nil
 }
 

@@ -42,34 +42,34 @@ func (p *produceState) finishSchemaValidation(t *metadata.Topic, b batch.Batch) 
 		return nil, nil, nil
 	}
 
-	var v host.Verdict
+	var verdict host.Verdict
 	if p.schemas != nil {
-		v = p.schemas.Finish(b)
+		verdict = p.schemas.Finish(b)
 	} else {
-		v.Err = fmt.Errorf("node %d does not run the schema registry; set schema.registry.listen on every node",
+		verdict.Err = fmt.Errorf("node %d does not run the schema registry; set schema.registry.listen on every node",
 			p.call.Cluster.Self())
 	}
-	p.call.reportVerdict(t, v, b.Count())
+	p.call.reportVerdict(t, verdict, b.Count())
 
 	switch {
-	case policy.ReportOnly || v.Valid == b.Count():
+	case policy.ReportOnly || verdict.Valid == b.Count():
 		return nil, nil, nil
-	case v.Invalid == 0: // All clients retry this code, and know that nothing was appended.
+	case verdict.Invalid == 0: // All clients retry this code, and know that nothing was appended.
 		return nil, nil, protocol.Errorf(kerr.NotEnoughReplicas,
-			"cannot validate the schemas of topic %s: %v", t.Name, v.Err)
+			"cannot validate the schemas of topic %s: %v", t.Name, verdict.Err)
 	}
 
 	// Unlike other record errors, these have long messages.
-	if p.recordErrorCount+len(v.Violations) <= maxRecordErrors/10 {
-		p.recordErrorCount += len(v.Violations)
-		for _, violation := range v.Violations {
+	if p.recordErrorCount+len(verdict.Violations) <= maxRecordErrors/10 {
+		p.recordErrorCount += len(verdict.Violations)
+		for _, violation := range verdict.Violations {
 			records = append(records, kmsg.ProduceResponseTopicPartitionErrorRecord{
 				RelativeOffset: violation.Index, ErrorMessage: &violation.Reason,
 			})
 		}
 	}
 
-	first := v.Violations[0]
+	first := verdict.Violations[0]
 	return protocol.Errorf(kerr.InvalidRecord, "record %d failed schema validation: %s", first.Index, first.Reason),
 		records, nil
 }
@@ -94,7 +94,11 @@ func (c *Call) reportVerdict(t *metadata.Topic, v host.Verdict, records int32) {
 	if v.Err != nil {
 		c.log.Warn("schema validation is unavailable", "topic", t.Name, "action", client.Action, "error", v.Err)
 	}
-	if v.Invalid > 0 && meters.CountViolations(client, v.Invalid, c.Cluster.Runtime().Now()) {
+	if v.Invalid <= 0 {
+		return
+	}
+	shouldLog := meters.CountViolations(client, v.Invalid, c.Cluster.Runtime().Now())
+	if shouldLog {
 		c.log.Warn("records failed schema validation", "topic", t.Name, "action", client.Action, "client", c.Client,
 			"user", client.User, "client_id", client.ClientID, "records", v.Invalid, "reason", v.Violations[0].Reason)
 	}

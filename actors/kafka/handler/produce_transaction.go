@@ -54,8 +54,8 @@ func countFirstTxnBatches(r *kmsg.ProduceRequest) (n int) {
 
 	for i := range r.Topics {
 		for k := range r.Topics[i].Partitions {
-			if b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records); ok && b.Transactional() &&
-				b.BaseSequence() == 0 {
+			b, _, ok := batch.Next(r.Topics[i].Partitions[k].Records)
+			if ok && b.Transactional() && b.BaseSequence() == 0 {
 				n++
 			}
 		}

@@ -108,12 +108,14 @@ func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *p
 // recordConstraints returns the key, timestamp and decompressed size constraints from the topic's
 // settings.
 func (bv *batchValidator) recordConstraints() batch.VerifyOptions {
+	decompressionLimit := max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes)
 	constraints := batch.VerifyOptions{
-		Inspector:    bv.inspector,
-		Headers:      bv.headers,
-		RequireKey:   bv.settings.Policy.Compact,
-		MinTimestamp: math.MinInt64, MaxTimestamp: math.MaxInt64,
-		MaxDecompressedBytes: min(max(minDecompressionLimit, 4*bv.settings.MaxMessageBytes), batch.MaxDecompressed),
+		Inspector:            bv.inspector,
+		Headers:              bv.headers,
+		RequireKey:           bv.settings.Policy.Compact,
+		MinTimestamp:         math.MinInt64,
+		MaxTimestamp:         math.MaxInt64,
+		MaxDecompressedBytes: min(decompressionLimit, batch.MaxDecompressed),
 	}
 	if s := bv.settings; !s.AppendTime {
 		constraints.MinTimestamp = bv.now - s.BeforeMS
@@ -184,7 +186,8 @@ func Append(
 	}
 
 	validator := newBatchValidator(c, t)
-	if b, err = validator.validate(b); err != nil {
+	b, err = validator.validate(b)
+	if err != nil {
 		done(err)
 		return
 	}

@@ -50,11 +50,11 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 		handlers: make(map[int16]boundAPI, len(apis)),
 	}
 
-	t.sessions = newFetchSessions(
-		func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }, c.SessionBytes,
-		func() time.Time { return c.Runtime().Now() }, c.InFlight())
-	t.shareSessions = newShareSessions(shares,
-		func() int { return int(intSetting(c, "group.share.max.share.sessions")) }, c.SessionBytes, c.InFlight())
+	maxFetchSessions := func() int { return int(intSetting(c, "max.incremental.fetch.session.cache.slots")) }
+	maxShareSessions := func() int { return int(intSetting(c, "group.share.max.share.sessions")) }
+	now := func() time.Time { return c.Runtime().Now() }
+	t.sessions = newFetchSessions(maxFetchSessions, c.SessionBytes, now, c.InFlight())
+	t.shareSessions = newShareSessions(shares, maxShareSessions, c.SessionBytes, c.InFlight())
 
 	for i := range apis {
 		a := &apis[i]
@@ -83,7 +83,7 @@ func (t *Table) IsLongPoll(key int16) bool {
 
 // Handle implements server.Handler.
 func (t *Table) Handle(r *server.Request, p *server.Pending) {
-	c, handle := &Call{
+	c := &Call{
 		Request:      r,
 		Cluster:      t.cluster,
 		groups:       t.groups,
@@ -93,7 +93,8 @@ func (t *Table) Handle(r *server.Request, p *server.Pending) {
 		repeats:      &t.repeats,
 		failures:     &t.failures,
 		pending:      p,
-	}, t.handlers[r.Body.Key()].handle
+	}
+	handle := t.handlers[r.Body.Key()].handle
 	c.logMetadataChanges()
 
 	// Quotas do not apply before authentication. Otherwise all connecting clients would share one
@@ -119,14 +120,16 @@ func (t *Table) apiVersions(c *Call) {
 	request := c.Body.(*kmsg.ApiVersionsRequest)
 	r := request.ResponseKind().(*kmsg.ApiVersionsResponse)
 
-	if c.Connection.Session.AbortExchange() {
+	aborted := c.Connection.Session.AbortExchange()
+	if aborted {
 		r.ErrorCode = kerr.IllegalSaslState.Code
 		c.Respond(r)
 		return
 	}
 
-	if request.Version >= 3 &&
-		!(isValidSoftwareName(request.ClientSoftwareName) && isValidSoftwareName(request.ClientSoftwareVersion)) {
+	validSoftware := isValidSoftwareName(request.ClientSoftwareName) &&
+		isValidSoftwareName(request.ClientSoftwareVersion)
+	if request.Version >= 3 && !validSoftware {
 		r.ErrorCode = kerr.InvalidRequest.Code
 		c.Respond(r)
 		return
@@ -153,10 +156,11 @@ func (t *Table) apiVersions(c *Call) {
 // specify both IDs or neither.
 func checkRequestRouting(request *kmsg.ApiVersionsRequest, c Cluster) *kerr.Error {
 	hasNodeID := request.NodeID != -1
+	hasClusterID := request.ClusterID != nil
 	switch {
-	case request.Version < 5 || request.ClusterID == nil && !hasNodeID:
+	case request.Version < 5 || (!hasClusterID && !hasNodeID):
 		return nil
-	case request.ClusterID == nil || !hasNodeID:
+	case !hasClusterID || !hasNodeID:
 		return kerr.InvalidRequest
 	case *request.ClusterID != c.Image().ClusterID || request.NodeID != int32(c.Self()):
 		return kerr.RebootstrapRequired
@@ -169,8 +173,10 @@ func checkRequestRouting(request *kmsg.ApiVersionsRequest, c Cluster) *kerr.Erro
 func isValidSoftwareName(name string) bool {
 	for i := range len(name) {
 		b := name[i]
-		alphanumeric := b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9'
-		if !alphanumeric && (i == 0 || i == len(name)-1 || b != '-' && b != '.') {
+		alphanumeric := (b >= 'a' && b <= 'z') || (b >= 'A' && b <= 'Z') || (b >= '0' && b <= '9')
+		interior := i > 0 && i < len(name)-1
+		innerSeparator := interior && (b == '-' || b == '.')
+		if !alphanumeric && !innerSeparator {
 			return false
 		}
 	}

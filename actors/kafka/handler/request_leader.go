@@ -43,8 +43,9 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 	}
 
 	l := localPartition{p, t, ref, ref.View()}
+	hasLeader := l.view.Role == replica.Leader || l.view.Leader != 0
 	switch {
-	case epoch >= 0 && epoch < l.view.Epoch && (l.view.Role == replica.Leader || l.view.Leader != 0):
+	case epoch >= 0 && epoch < l.view.Epoch && hasLeader:
 		return l, protocol.Errorf(kerr.FencedLeaderEpoch,
 			"the request's leader epoch is older than the current epoch %d", l.view.Epoch)
 	case epoch >= 0 && epoch > l.view.Epoch:
@@ -63,7 +64,8 @@ func lookupAnyReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (localP
 		return l, err
 	}
 
-	if v := l.view; v.Leader == 0 || v.Role != replica.Follower && v.Role != replica.Learner {
+	follows := l.view.Role == replica.Follower || l.view.Role == replica.Learner
+	if l.view.Leader == 0 || !follows {
 		return l, err // Without a leader, the replica may be stale and receives no updates.
 	}
 	l.ref.RecordFollowerRead()
@@ -148,8 +150,10 @@ func selectReplicaInRack(
 
 	nodesWithRole := func(role metadata.Role) (nodes []metadata.NodeID) {
 		for _, r := range l.partition.Replicas {
-			if n := image.Nodes[r.Node]; n != nil && n.Rack == rack && r.Role == role && r.Node != self &&
-				healthy(r.Node) && slices.Contains(l.view.Readers, r.ID) {
+			n := image.Nodes[r.Node]
+			inRack := n != nil && n.Rack == rack
+			eligible := inRack && r.Role == role && r.Node != self
+			if eligible && healthy(r.Node) && slices.Contains(l.view.Readers, r.ID) {
 				nodes = append(nodes, r.Node)
 			}
 		}

@@ -123,9 +123,9 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 	}
 	t.Owner, t.Requester = owner.String(), c.Principal().String()
 
-	names := []string{owner.Type}
+	principalTypes := []string{owner.Type}
 	for _, r := range request.Renewers {
-		names = append(names, r.PrincipalType)
+		principalTypes = append(principalTypes, r.PrincipalType)
 		t.Renewers = append(t.Renewers, authz.Principal{Type: r.PrincipalType, Name: r.PrincipalName}.String())
 	}
 
@@ -135,7 +135,7 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		return t, err
 	case owner != c.Principal() && !c.authorize(authz.CreateTokens, authz.User, t.Owner):
 		return t, protocol.Errorf(kerr.DelegationTokenAuthorizationFailed, "Delegation Token authorization failed.")
-	case slices.ContainsFunc(names, func(kind string) bool { return kind != authz.Anonymous.Type }):
+	case slices.ContainsFunc(principalTypes, func(kind string) bool { return kind != authz.Anonymous.Type }):
 		return t, protocol.Errorf(kerr.InvalidPrincipalType,
 			"Delegation token owners and renewers must have principal type User")
 	case err != nil:
@@ -281,13 +281,20 @@ func (c *Call) describeTokens(
 	}
 
 	all := c.Cluster.Image().Tokens
-	for _, id := range slices.SortedFunc(maps.Keys(all), func(a, b string) int {
+	byIssueTime := func(a, b string) int {
 		return cmp.Or(cmp.Compare(all[a].Issued, all[b].Issued), cmp.Compare(a, b))
-	}) {
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(all), byIssueTime) {
 		t := all[id]
-		if (request.Owners == nil || t.InvolvesAny(owners)) && (t.Involves(c.Principal().String()) ||
+		requested := request.Owners == nil || t.InvolvesAny(owners)
+		if !requested {
+			continue
+		}
+
+		visible := t.Involves(c.Principal().String()) ||
 			c.isAllowed(authz.Describe, authz.DelegationToken, id) ||
-			c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)) {
+			c.isAllowed(authz.DescribeTokens, authz.User, t.Owner)
+		if visible {
 			details = append(details, c.describeToken(t))
 		}
 	}

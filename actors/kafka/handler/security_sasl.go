@@ -22,7 +22,8 @@ func saslHandshake(c *Call) {
 	if session := c.Connection.Session; session != nil {
 		r.ErrorCode = 0
 		var err *kerr.Error
-		if r.SupportedMechanisms, err = session.Handshake(request.Mechanism, request.Version); err != nil {
+		r.SupportedMechanisms, err = session.Handshake(request.Mechanism, request.Version)
+		if err != nil {
 			r.ErrorCode = err.Code
 		}
 	}

@@ -89,24 +89,24 @@ func alterUserSCRAMCredentials(c *Call) {
 			rejected = syncMetadata(ctx, c.Cluster)
 		}
 
-		a := credentialChanges{
+		changes := credentialChanges{
 			image:     c.Cluster.Image(),
 			errors:    make(map[string]*protocol.Error),
 			seenUsers: make(map[string]bool),
 			seen:      make(map[metadata.CredentialKey]bool),
 		}
-		a.parseRequest(request)
+		changes.parseRequest(request)
 
 		if rejected != nil {
-			clear(a.errors) // Per-user errors would reveal which users exist.
-			a.rejectAll(rejected)
-		} else if command := a.buildCommand(); len(command.Set)+len(command.Delete) > 0 {
+			clear(changes.errors) // Per-user errors would reveal which users exist.
+			changes.rejectAll(rejected)
+		} else if command := changes.buildCommand(); len(command.Set)+len(command.Delete) > 0 {
 			if err := submitCommand(ctx, c.Cluster, metadata.Command{AlterCredentials: command}); err != nil {
-				a.rejectAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
+				changes.rejectAll(protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err))
 			}
 		}
 
-		c.Respond(a.buildResponse(request))
+		c.Respond(changes.buildResponse(request))
 	})
 }
 

@@ -127,9 +127,8 @@ func (s *shareAckState) addLeaderHint(
 
 	_, l, _ := s.resolvePartition(key)
 	h := s.call.leaderHintFor(l.partition)
-	if h.node >= 0 && !slices.ContainsFunc(*endpoints, func(e kmsg.ShareFetchResponseNodeEndpoint) bool {
-		return e.NodeID == int32(h.node)
-	}) {
+	isLeader := func(e kmsg.ShareFetchResponseNodeEndpoint) bool { return e.NodeID == int32(h.node) }
+	if h.node >= 0 && !slices.ContainsFunc(*endpoints, isLeader) {
 		*endpoints = append(*endpoints, kmsg.ShareFetchResponseNodeEndpoint{
 			NodeID: int32(h.node), Host: h.endpoint.Host, Port: h.endpoint.Port, Rack: h.rack,
 		})

@@ -118,7 +118,8 @@ func (f *shareFetchState) run() {
 
 		got, memoryAvailable := f.acquireRecords()
 		queued := memoryAvailable != nil && !f.call.pending.IsNextResponse() // An earlier response must be sent first.
-		if expired && !queued || slices.ContainsFunc(got, shareFetchResult.endsWait) {
+		timedOut := expired && !queued
+		if timedOut || slices.ContainsFunc(got, shareFetchResult.endsWait) {
 			f.respond(got)
 			return
 		}
@@ -326,8 +327,9 @@ func mergeAcquiredRanges(
 	for _, a := range acquired {
 		if len(merged) > 0 {
 			last := &merged[len(merged)-1]
-			if last.LastOffset+1 == a.First && last.DeliveryCount == a.Count &&
-				(unlimited || a.First-last.FirstOffset < int64(r.BatchSize)) {
+			continues := last.LastOffset+1 == a.First && last.DeliveryCount == a.Count
+			hasRoom := unlimited || a.First-last.FirstOffset < int64(r.BatchSize)
+			if continues && hasRoom {
 				last.LastOffset = a.Last
 				continue
 			}

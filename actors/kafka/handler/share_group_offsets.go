@@ -72,9 +72,9 @@ func (c *Call) readShareOffsets(
 	all, seen := &resultCollector{remaining: 1, done: done}, make(partitionSet)
 	for i, t := range topics {
 		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
-		o := &out.Topics[i]
-		*o = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
-		o.Topic, o.Partitions =
+		outTopic := &out.Topics[i]
+		*outTopic = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
+		outTopic.Topic, outTopic.Partitions =
 			t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
 
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Describe)
@@ -82,11 +82,11 @@ func (c *Call) readShareOffsets(
 			err = errOffsetsRestoring
 		}
 		if topic != nil {
-			o.TopicID = topic.ID
+			outTopic.TopicID = topic.ID
 		}
 
 		for j, n := range t.Partitions {
-			p := &o.Partitions[j]
+			p := &outTopic.Partitions[j]
 			*p = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 			p.Partition, p.StartOffset = n, -1
 			if err != nil {
@@ -102,7 +102,8 @@ func (c *Call) readShareOffsets(
 			c.shares.ExecuteStateCommand(sharestate.Command{
 				Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n},
 			}, func(state sharestate.State, err *kerr.Error) {
-				if added && (err == kerr.GroupIDNotFound || err == nil && state.Uninitialized()) {
+				hasNoState := err == kerr.GroupIDNotFound || (err == nil && state.Uninitialized())
+				if added && hasNoState {
 					state.Start, err = 0, nil // the first fetch will persist this start offset
 				}
 				all.collect(func() { setShareOffsetResult(topic, p, state, err, lags) })
@@ -299,12 +300,16 @@ func validateShareOffset(
 		return protocol.Errorf(kerr.InvalidRequest, "invalid start offset %d: must not be negative", want.StartOffset)
 	}
 
-	_, err := partitionOf(t, want.Partition)
-	if err == nil && !seen.insert(t.Name, want.Partition) {
+	if _, err := partitionOf(t, want.Partition); err != nil {
+		return err
+	}
+
+	isNew := seen.insert(t.Name, want.Partition)
+	if !isNew {
 		return protocol.Errorf(kerr.InvalidRequest, "partition %d of topic %s appears more than once in the request",
 			want.Partition, t.Name)
 	}
-	return err
+	return nil
 }
 
 func partitionIndexes(t *metadata.Topic) []int32 {

@@ -83,8 +83,13 @@ func (s *shareSessions) create(
 
 	s.removeLocked(s.byMember[id])
 	session := &shareSession{shareMember: id, epoch: 1, superseded: make(chan struct{}), owner: connClosed, tenant: t}
-	unitCost, fits := func(*shareSession) int { return 1 }, func() bool { return len(s.byMember) < s.maxSessions() }
-	if isClosed(connClosed) || !s.evictForLocked(session, 1, unitCost, fits) {
+	unitCost := func(*shareSession) int { return 1 }
+	fits := func() bool { return len(s.byMember) < s.maxSessions() }
+	admitted := false
+	if !isClosed(connClosed) {
+		admitted = s.evictForLocked(session, 1, unitCost, fits)
+	}
+	if !admitted {
 		return nil, protocol.Errorf(kerr.ShareSessionLimitReached,
 			"this node has reached its limit of %d share sessions", len(s.byMember))
 	}
@@ -129,7 +134,7 @@ func (s *shareSessions) resume(
 // returns an error.
 func (s *shareSessions) updatePartitions(
 	session *shareSession, added, removed []topicIDPartition,
-) (reads []topicIDPartition, superseded <-chan struct{}, _ *protocol.Error) {
+) (reads []topicIDPartition, superseded <-chan struct{}, err *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -137,14 +142,14 @@ func (s *shareSessions) updatePartitions(
 		return nil, nil, protocol.Errorf(kerr.ShareSessionNotFound, "the share session has ended")
 	}
 
-	all := make(map[topicIDPartition]bool, len(session.partitions)+len(added))
+	skip := make(map[topicIDPartition]bool, len(session.partitions)+len(added))
 	next := session.partitions[:0:0]
 	for _, p := range removed {
-		all[p] = true
+		skip[p] = true
 	}
 	for _, p := range slices.Concat(session.partitions, added) {
-		if !all[p] {
-			all[p], next = true, append(next, p)
+		if !skip[p] {
+			skip[p], next = true, append(next, p)
 		}
 	}
 
@@ -152,14 +157,17 @@ func (s *shareSessions) updatePartitions(
 		next = append(next[1:], next[0])
 	}
 
-	deltaBytes := int64(len(next)-len(session.partitions)) * partitionBytes
-	partitions, fits := func(other *shareSession) int {
-		return len(other.partitions)
-	}, func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
-	if deltaBytes > 0 && !s.evictForLocked(session, len(next)-len(session.partitions), partitions, fits) {
-		s.removeLocked(session)
-		return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
-			"insufficient memory for a share session with %d partitions", len(next))
+	growth := len(next) - len(session.partitions)
+	deltaBytes := int64(growth) * partitionBytes
+	if growth > 0 {
+		partitionCount := func(other *shareSession) int { return len(other.partitions) }
+		fits := func() bool { return s.bytes+deltaBytes <= s.maxBytes() }
+		admitted := s.evictForLocked(session, growth, partitionCount, fits)
+		if !admitted {
+			s.removeLocked(session)
+			return nil, nil, protocol.Errorf(kerr.ShareSessionLimitReached,
+				"insufficient memory for a share session with %d partitions", len(next))
+		}
 	}
 
 	before := session.partitions
@@ -248,7 +256,11 @@ func (s *shareSessions) evictForLocked(
 			}
 		}
 
-		if victim == nil || largest == requester.tenant.ID && usage[victim.owner] <= usage[requester.owner]+added {
+		if victim == nil {
+			return false
+		}
+		requesterIsLargest := largest == requester.tenant.ID && usage[victim.owner] <= usage[requester.owner]+added
+		if requesterIsLargest {
 			return false
 		}
 		s.removeLocked(victim)
