@@ -21,9 +21,10 @@ func offsetDelete(c *Call) {
 	if hadTopics && len(request.Topics) == 0 && c.isAllowed(authz.Delete, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		r.Topics = denied
-		c.Respond(r) // All topics were denied.
+		c.Respond(r)
 		return
 	}
+
 	topics := c.authorizedTopicLookup(authz.Read)
 	c.Group(request.Group, authz.Delete).requireID().Do(func(_ int64, coord *group.Coordinator) {
 		coord.DeleteOffsets(request, topics, func(r kmsg.Response) {
@@ -45,6 +46,7 @@ func (c *Call) filterOffsetDeleteTopics(request *kmsg.OffsetDeleteRequest) (deni
 		if c.authorize(authz.Read, authz.Topic, t.Topic) {
 			return false
 		}
+
 		out := kmsg.NewOffsetDeleteResponseTopic()
 		out.Topic = t.Topic
 		for _, p := range t.Partitions {
@@ -62,6 +64,7 @@ func (c *Call) filterOffsetDeleteTopics(request *kmsg.OffsetDeleteRequest) (deni
 func describeGroups(c *Call) {
 	request := c.Body.(*kmsg.DescribeGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeGroupsResponse)
+
 	describer := groupDescriber[kmsg.DescribeGroupsResponseGroup]{
 		allowEmptyID: true,
 		describe: func(coord *group.Coordinator, id string) (kmsg.DescribeGroupsResponseGroup, *protocol.Error) {
@@ -78,6 +81,7 @@ func describeGroups(c *Call) {
 			return out
 		},
 	}
+
 	describeEachGroup(c, request.Groups, describer, func(all []kmsg.DescribeGroupsResponseGroup) {
 		r.Groups = all
 		c.Respond(r)
@@ -93,11 +97,13 @@ func listGroups(c *Call) {
 	// Results may arrive before the number of coordinators is known. Start with a count that cannot
 	// reach zero, and correct it below.
 	all.remaining = math.MaxInt32
+
 	describeAll := c.isAllowedOnCluster(authz.Describe)
 	states, types := offsets.NewNameFilter(request.StatesFilter), offsets.NewNameFilter(request.TypesFilter)
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
 		return !describeAll && !c.isAllowed(authz.Describe, authz.Group, g.Group)
 	}
+
 	requested := c.ForEachGroupCoordinator(func(_ int64, coord *group.Coordinator) {
 		groups := slices.DeleteFunc(coord.List(states, types), hidden)
 		coord.AfterCommitAll(func(err *kerr.Error) {
@@ -114,6 +120,7 @@ func listGroups(c *Call) {
 			}
 		})
 	})
+
 	all.collect(func() { all.remaining -= math.MaxInt32 - requested - 1 })
 }
 
@@ -122,6 +129,7 @@ func deleteGroups(c *Call) {
 	request := c.Body.(*kmsg.DeleteGroupsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	r.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(request.Groups))
+
 	all := &resultCollector{remaining: len(request.Groups) + 1, done: func() { c.Respond(r) }}
 	for i, id := range request.Groups {
 		out := &r.Groups[i]
@@ -130,6 +138,7 @@ func deleteGroups(c *Call) {
 		reject := func(err *protocol.Error) {
 			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
 		}
+
 		var remove Command
 		remove = func(_ int64, coord *group.Coordinator) {
 			// Delete share-partition state first, because it can be found only through the group.
@@ -137,6 +146,7 @@ func deleteGroups(c *Call) {
 				c.deleteShareState(id, initialized, reject, func() { c.Group(id, authz.Delete).Do(remove, reject) })
 				return
 			}
+
 			coord.Delete(id, func(err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
@@ -147,5 +157,6 @@ func deleteGroups(c *Call) {
 		}
 		c.Group(id, authz.Delete).Do(remove, reject)
 	}
+
 	all.collect(func() {})
 }

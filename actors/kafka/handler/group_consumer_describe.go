@@ -17,11 +17,13 @@ func consumerGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.ConsumerGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	image := c.Cluster.Image()
+
 	describer := groupDescriber[kmsg.ConsumerGroupDescribeResponseGroup]{
 		describe: func(coord *group.Coordinator, id string) (kmsg.ConsumerGroupDescribeResponseGroup, *protocol.Error) {
 			out := coord.Consumer.Describe(id, topicNameLookup(image))
 			switch {
 			case out.ErrorCode != 0:
+				// The entry already reports the coordinator's error.
 			case !c.canDescribeGroupTopics(out):
 				return out, errTopicDenied
 			default:
@@ -36,6 +38,7 @@ func consumerGroupDescribe(c *Call) {
 			return out
 		},
 	}
+
 	describeEachGroup(c, request.Groups, describer, func(all []kmsg.ConsumerGroupDescribeResponseGroup) {
 		r.Groups = all
 		c.Respond(r)
@@ -56,6 +59,7 @@ func (c *Call) canDescribeGroupTopics(g kmsg.ConsumerGroupDescribeResponseGroup)
 			}
 		}
 	}
+
 	for name := range names {
 		if !c.authorize(authz.Describe, authz.Topic, name) {
 			return false

@@ -32,6 +32,7 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		c.Respond(r)
 		return
 	}
+
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
@@ -44,6 +45,7 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		reject(errTopicDenied)
 		return
 	}
+
 	handle := c.Group(request.Group, authz.Read)
 	c.trackMemberConnection(connectedMember{
 		handle, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms"),
@@ -84,6 +86,7 @@ func (h *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
 		h.image, h.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
+
 	coord.Consumer.Heartbeat(now, h.groupClient(), request, env, func(r kmsg.Response) {
 		out := r.(*kmsg.ConsumerGroupHeartbeatResponse)
 		out.ErrorCode = h.memberErrorCode(request.Group, request.MemberEpoch, out.ErrorCode)
@@ -108,6 +111,7 @@ func (h *pendingHeartbeat) resolveAndApply() {
 				h.reject(err)
 				done()
 			}
+
 			h.group.Do(func(now int64, coord *group.Coordinator) {
 				if !leaving && isClosed(h.Connection.Closed) {
 					reject(errConnectionClosed)
@@ -124,6 +128,7 @@ func (h *pendingHeartbeat) resolveRegex() {
 	if h.image == nil {
 		return
 	}
+
 	query := coordinator.TopicQuery{Image: h.image, Regex: h.found.Regex, Client: h.From}
 	h.found.Topics = h.tracker.Search(h.Cluster.Runtime(), query, h.Connection.Closed, func(name string) bool {
 		return h.isAllowed(authz.Describe, authz.Topic, name)
@@ -161,10 +166,12 @@ func (q *heartbeatQueue) hasPending() bool {
 func (q *heartbeatQueue) add(b *pendingHeartbeat) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.pending = append(q.pending, b)
 	if len(q.pending) > 1 {
 		return
 	}
+
 	b.Go(func() {
 		for ; b != nil; b = q.next() {
 			b.resolveAndApply()
@@ -176,6 +183,7 @@ func (q *heartbeatQueue) add(b *pendingHeartbeat) {
 func (q *heartbeatQueue) next() *pendingHeartbeat {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.pending = slices.Delete(q.pending, 0, 1)
 	if len(q.pending) == 0 {
 		return nil
@@ -201,6 +209,7 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 	if (member.Identity{Group: m.group.id, ID: m.member, AllowEmptyID: true}).Validate() != nil {
 		return // Invalid IDs match no member and may be too large to retain.
 	}
+
 	last, watched := c.Connection.Values[connectedMemberKey].(*atomic.Pointer[connectedMember])
 	if watched {
 		if previous := last.Load(); previous.group.id != m.group.id || previous.member != m.member ||
@@ -209,9 +218,11 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 		}
 		return
 	}
+
 	last = new(atomic.Pointer[connectedMember])
 	last.Store(&m)
 	c.Connection.Values[connectedMemberKey] = last
+
 	runtime, connection := c.Cluster.Runtime(), c.Connection
 	runtime.Go(func() {
 		runtime.Wait(actors.Forever, connection.Closed)

@@ -55,6 +55,10 @@ func (c *Call) groupClient() member.Client {
 }
 
 // resultCollector serializes a known number of asynchronous results and calls done after the last.
+//
+// A result can arrive while the caller is still starting operations. Callers therefore count one
+// extra result, and collect it with an empty function after they have started the last operation.
+// This also calls done if there are no operations.
 type resultCollector struct {
 	mu        sync.Mutex
 	remaining int
@@ -63,12 +67,15 @@ type resultCollector struct {
 
 // expectOneMore increases the number of expected results by one. It must be called before the last
 // result arrives.
+//
+// It adds two, because collect subtracts one.
 func (c *resultCollector) expectOneMore() { c.collect(func() { c.remaining += 2 }) }
 
 // collect records one result by calling set with c.mu held. It calls done after the last result.
 func (c *resultCollector) collect(set func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	set()
 	c.remaining--
 	if c.remaining == 0 {

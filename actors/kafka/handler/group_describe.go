@@ -25,12 +25,14 @@ func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G]
 	ids = distinct(ids, func(id string) string { return id })
 	out := make([]G, len(ids))
 	all := &resultCollector{remaining: len(ids) + 1, done: func() { done(out) }}
+
 	for i, id := range ids {
 		fail := func(cause *protocol.Error) { all.collect(func() { out[i] = describer.errorEntry(id, cause) }) }
 		handle := c.Group(id, authz.Describe)
 		if !describer.allowEmptyID {
 			handle = handle.requireID()
 		}
+
 		handle.Do(func(_ int64, coord *group.Coordinator) {
 			g, cause := describer.describe(coord, id)
 			coord.AfterCommit(id, func(err *kerr.Error) {
@@ -45,5 +47,6 @@ func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G]
 			})
 		}, fail)
 	}
+
 	all.collect(func() {})
 }

@@ -45,6 +45,7 @@ func findCoordinator(c *Call) {
 		c.Respond(buildFindCoordinatorResponse(c, request))
 		return
 	}
+
 	c.withCoordinatorTopic(*kind, func(*metadata.Topic) {
 		r := buildFindCoordinatorResponse(c, request)
 		isMissing := func(e kmsg.FindCoordinatorResponseCoordinator) bool { return e.ErrorCode != 0 }
@@ -62,9 +63,11 @@ func (c *Call) withCoordinatorTopic(kind coordinatorType, then func(*metadata.To
 		then(t)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(internalTopicTimeoutMS)
 		defer cancel()
+
 		_ = topicadmin.EnsureInternal(ctx, c.Cluster, kind.topic)
 		t, _ := topicByName(c.Cluster.Image(), kind.topic)
 		then(t)
@@ -89,6 +92,7 @@ func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest)
 			entry.ErrorCode, entry.ErrorMessage, entry.NodeID, entry.Host, entry.Port
 		return r
 	}
+
 	for _, key := range request.CoordinatorKeys {
 		r.Coordinators = append(r.Coordinators, coordinatorEntry(c, request.CoordinatorType, key))
 	}
@@ -103,6 +107,7 @@ func coordinatorEntry(c *Call, kind int8, key string) kmsg.FindCoordinatorRespon
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
+
 	out.NodeID, out.Host, out.Port = int32(node), addr.Host, addr.Port
 	return out
 }
@@ -121,16 +126,19 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	case key == "" && keyType == 0:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidGroupID, "the group id is empty")
 	}
+
 	t, missing := topicByName(image, kind.topic)
 	if missing != nil {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "%s is being created", kind.topic)
 	}
+
 	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
 	node := image.Nodes[l.Node]
 	if !l.Known || node == nil || !acceptsClients(c.Cluster.Health().Of(l.Node)) {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable,
 			"the %s's partition of %s currently has no leader", kind.keyName, kind.topic)
 	}
+
 	addr, _ := clientEndpoint(node, c.Listener)
 	return addr, l.Node, nil
 }

@@ -21,14 +21,16 @@ func offsetCommit(c *Call) {
 	if request.Version >= 10 {
 		resolveCommitTopicNames(c, request)
 	}
+
 	all := request.Topics
 	denied := c.filterOffsetCommitTopics(request)
 	if len(all) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		r.Topics = denied
-		c.Respond(r) // All topics were denied.
+		c.Respond(r)
 		return
 	}
+
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		coord.Commit(now, request, topics, func(r kmsg.Response) {
 			out := markUnknownTopicIDs(request, r)

@@ -32,10 +32,12 @@ func offsetFetch(c *Call) {
 	}
 	requested = distinct(requested, newGroupDedupKeyFunc())
 	dedupOffsetFetchPartitions(requested)
+
 	if !slices.ContainsFunc(requested, c.consumesUnknownTopic) {
 		readGroupOffsets(c, requested, true)
 		return
 	}
+
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(offsetFetchSyncTimeoutMS)
 		defer cancel()
@@ -55,16 +57,19 @@ func readGroupOffsets(c *Call, requested []kmsg.OffsetFetchRequestGroup, synced 
 		}
 		c.Respond(r)
 	}}
+
 	for i, want := range requested {
 		out := &r.Groups[i]
 		*out = kmsg.NewOffsetFetchResponseGroup()
 		out.Group = want.Group
+
 		c.Group(want.Group, authz.Describe).DoLinearizable(func(_ int64, coord *group.Coordinator) {
 			if synced || !c.consumesUnknownTopic(want) {
 				fetchGroupOffsets(c, coord, request.Version, want, out)
 			} else {
 				out.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 			}
+
 			coord.AfterCommit(want.Group, func(err *kerr.Error) {
 				all.collect(func() {
 					if err != nil {
@@ -77,6 +82,7 @@ func readGroupOffsets(c *Call, requested []kmsg.OffsetFetchRequestGroup, synced 
 			all.collect(func() { out.ErrorCode = err.Kafka.Code })
 		})
 	}
+
 	all.collect(func() {})
 }
 
@@ -114,6 +120,7 @@ func legacyOffsetFetchGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRe
 	if request.Topics != nil {
 		want.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 	}
+
 	for _, t := range request.Topics {
 		topic := kmsg.NewOffsetFetchRequestGroupTopic()
 		topic.Topic, topic.Partitions = t.Topic, t.Partitions
@@ -129,6 +136,7 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 	g := r.Groups[0]
 	r.Groups = nil
 	r.ErrorCode = g.ErrorCode
+
 	if r.Version < 2 && g.ErrorCode != 0 {
 		g.Topics = nil
 		for _, t := range requested.Topics {
@@ -137,6 +145,7 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 			g.Topics = append(g.Topics, topic)
 		}
 	}
+
 	r.Topics = []kmsg.OffsetFetchResponseTopic{}
 	for _, t := range g.Topics {
 		topic := kmsg.NewOffsetFetchResponseTopic()
@@ -162,11 +171,13 @@ func fetchGroupOffsets(
 			return
 		}
 	}
+
 	topics, requireStable := c.authorizedTopicLookup(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {
 		fetchAllOffsets(c, coord, topics, want.Group, requireStable, out)
 		return
 	}
+
 	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
 	for _, t := range want.Topics {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -177,29 +188,34 @@ func fetchGroupOffsets(
 				name = known.Name
 			}
 		}
+
 		if (version < 10 || name != "") && !c.authorize(authz.Describe, authz.Topic, name) {
 			topic.Partitions = offsetFetchErrors(t.Partitions, errTopicDenied.Kafka.Code)
 			failed = append(failed, topic)
 			continue
 		}
+
 		id, partitions := topics(name)
 		if version >= 10 && partitions == 0 {
 			topic.Partitions = offsetFetchErrors(t.Partitions, kerr.UnknownTopicID.Code)
 			failed = append(failed, topic)
 			continue
 		}
+
 		// UNSTABLE_OFFSET_COMMIT delays only this topic, but clients expect it only with requireStable.
 		restoring := c.isRestoring(name)
 		if restoring && !requireStable {
 			out.ErrorCode, out.Topics = errOffsetsRestoring.Kafka.Code, nil
 			return
 		}
+
 		for _, f := range coord.Fetch(want.Group, name, id, t.Partitions) {
 			f.Unstable = f.Unstable || restoring
 			topic.Partitions = append(topic.Partitions, offsetFetchEntry(f, requireStable))
 		}
 		out.Topics = append(out.Topics, topic)
 	}
+
 	out.Topics = append(out.Topics, failed...)
 }
 
@@ -224,10 +240,12 @@ func fetchAllOffsets(
 		out.ErrorCode = errOffsetsRestoring.Kafka.Code
 		return
 	}
+
 	for _, f := range fetched {
 		if f.Offset < 0 && !f.Corrupt && !requireStable {
 			continue // The only offset belongs to an open transaction.
 		}
+
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != f.Topic {
 			topic := kmsg.NewOffsetFetchResponseGroupTopic()
 			topic.Topic = f.Topic
@@ -246,6 +264,7 @@ func offsetFetchEntry(f offsets.FetchedOffset, requireStable bool) kmsg.OffsetFe
 		// The client retries until the transaction ends.
 		return offsetFetchErrors([]int32{f.Partition}, kerr.UnstableOffsetCommit.Code)[0]
 	}
+
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	part.Partition, part.Offset, part.LeaderEpoch, part.Metadata = f.Partition, f.Offset, f.Epoch, &f.Metadata
 	if f.Corrupt {

@@ -25,6 +25,7 @@ const (
 func streamsGroupDescribe(c *Call) {
 	request := c.Body.(*kmsg.StreamsGroupDescribeRequest)
 	r := request.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+
 	describer := groupDescriber[kmsg.StreamsGroupDescribeResponseGroup]{
 		describe: func(coord *group.Coordinator, id string) (kmsg.StreamsGroupDescribeResponseGroup, *protocol.Error) {
 			out := coord.Streams.Describe(id)
@@ -38,6 +39,7 @@ func streamsGroupDescribe(c *Call) {
 					return out, err
 				}
 			}
+
 			out.AuthorizedOperations = c.authorizedOperations(request.IncludeAuthorizedOperations,
 				authz.Resource{Kind: authz.Group, Name: id})
 			return out, nil
@@ -48,6 +50,7 @@ func streamsGroupDescribe(c *Call) {
 			return out
 		},
 	}
+
 	describeEachGroup(c, request.Groups, describer, func(all []kmsg.StreamsGroupDescribeResponseGroup) {
 		r.Groups = all
 		c.Respond(r)
@@ -84,6 +87,7 @@ func (c *Call) addTopologyDescription(
 	}) {
 		return errTopicDenied
 	}
+
 	out.TopologyDescriptionStatus = descriptionAvailable
 	out.TopologyDescription = &kmsg.StreamsGroupDescribeResponseGroupTopologyDescription{
 		Subtopologies: d.Subtopologies, GlobalStores: d.GlobalStores,
@@ -100,6 +104,7 @@ func streamsGroupTopologyDescriptionUpdate(c *Call) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
+
 	c.Group(request.Group, authz.Read).Do(func(_ int64, coord *group.Coordinator) {
 		coord.Streams.UpdateDescription(request, c.Respond)
 	}, reject)

@@ -30,6 +30,7 @@ import (
 func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.StreamsGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) { c.Respond(streams.HeartbeatErrorResponse(request, err)) }
+
 	if !c.isGroupProtocolEnabled("streams") {
 		reject(&protocol.Error{Kafka: kerr.UnsupportedVersion})
 		return
@@ -40,6 +41,7 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 			return
 		}
 	}
+
 	env := newStreamsGroupEnv(c, tracker, request.Group)
 	c.Group(request.Group, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 		coord.Streams.Heartbeat(now, c.groupClient(), request, env,
@@ -49,6 +51,7 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 					c.Respond(r)
 					return
 				}
+
 				c.Go(func() {
 					streams.FilterEndpoints(request, r, env.IsUnauthorized)
 					reportCreationFailure(r, c.createStreamsInternalTopics(missing))
@@ -108,8 +111,10 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	if len(topics) == 0 {
 		return ""
 	}
+
 	ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 	defer cancel()
+
 	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
@@ -119,6 +124,7 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
 			return
 		}
+
 		n := &topicadmin.NewTopic{
 			Name:       t.Topic,
 			Partitions: int(t.NumPartitions),
@@ -129,10 +135,12 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 		for _, config := range t.Configs {
 			n.Configs[config.Key] = config.Value
 		}
+
 		if err := c.autoCreateTopic(ctx, n); err != nil {
 			failed[i] = fmt.Sprintf("%s (%v)", t.Topic, err)
 		}
 	})
+
 	for i := range topics {
 		if name := topics[i].Topic; !anyTopic && !c.isAllowed(authz.Create, authz.Topic, name) {
 			denied = append(denied, name)
@@ -141,6 +149,7 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	if len(denied) > 0 {
 		return "Unauthorized to CREATE on topics " + strings.Join(denied, ", ") + "."
 	}
+
 	failed = slices.DeleteFunc(failed, func(s string) bool { return s == "" })
 	if len(failed) > 0 {
 		return "Creation failed: " + strings.Join(failed, "; ") + "."

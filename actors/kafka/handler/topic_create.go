@@ -29,16 +29,19 @@ func createTopics(c *Call) {
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
 		requestErr, counts := checkTotalPartitions(c.Cluster, request),
 			countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		if requestErr == nil {
 			requestErr = c.syncMetadataForTopics(ctx, authz.Create)
 		}
+
 		budget := &topicadmin.Budget{Caller: c.Tenant}
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
 			t := &request.Topics[i]
 			r.Topics[i] = createTopic(ctx, c, request, t, budget, counts[t.Topic] > 1, requestErr)
 		})
+
 		c.Respond(r)
 	})
 }
@@ -57,6 +60,7 @@ func checkTotalPartitions(c BrokerConfig, request *kmsg.CreateTopicsRequest) *pr
 			total += int(max(t.NumPartitions, 0))
 		}
 	}
+
 	if total > topicadmin.MaxPartitionsPerRequest {
 		return topicadmin.ErrTooManyPartitions
 	}
@@ -71,6 +75,7 @@ func createTopic(
 ) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
+
 	n, err := parseNewTopic(t, duplicate)
 	if !duplicate && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
 		err = errTopicDenied
@@ -78,6 +83,7 @@ func createTopic(
 	if requestErr != nil && err != errTopicDenied {
 		err = requestErr
 	}
+
 	if err == nil {
 		n.Budget = budget
 		out.TopicID, err = c.planAndCreate(ctx, n, request.ValidateOnly)
@@ -86,6 +92,7 @@ func createTopic(
 		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 		return out
 	}
+
 	c.warnIfUncleanElections(n.Name, n.Configs[uncleanElections])
 	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.Name) {
 		out.NumPartitions, out.ReplicationFactor = int32(n.Partitions), int16(n.Replicas)
@@ -123,11 +130,13 @@ func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, valida
 			return id, err
 		}
 	}
+
 	n.ApplyInternalDefaults(c.Cluster)
 	n.AllowCustomLayout = topicadmin.IsSystem(c.Cluster.Image(), n.Name) && c.isAllowedOnCluster(authz.AlterConfigs)
 	if err := n.Plan(c.Cluster); err != nil || validateOnly {
 		return id, err
 	}
+
 	if err := c.chargeMutationQuota(n.Partitions, 6); err != nil {
 		return id, err
 	}
@@ -139,6 +148,7 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*topicadmi
 	if duplicate {
 		return nil, errDuplicateTopic
 	}
+
 	n := &topicadmin.NewTopic{
 		Name:       t.Topic,
 		Partitions: int(t.NumPartitions),
@@ -152,6 +162,7 @@ func parseNewTopic(t *kmsg.CreateTopicsRequestTopic, duplicate bool) (*topicadmi
 		}
 		n.Configs[config.Name] = *config.Value
 	}
+
 	if len(t.ReplicaAssignment) == 0 {
 		return n, nil
 	}

@@ -19,6 +19,7 @@ func createPartitions(c *Call) {
 		r := request.ResponseKind().(*kmsg.CreatePartitionsResponse)
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
+
 		counts := countByKey(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
 		budget, syncErr := &topicadmin.Budget{Caller: c.Tenant}, c.syncMetadataForTopics(ctx, authz.Alter)
@@ -29,10 +30,12 @@ func createPartitions(c *Call) {
 			} else if counts[t.Topic] == 1 {
 				err = c.authorizeAndAddPartitions(ctx, t, budget, request.ValidateOnly)
 			}
+
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
 			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage =
 				t.Topic, protocol.Code(err), protocol.Detail(err)
 		})
+
 		c.Respond(r)
 	})
 }
@@ -54,6 +57,7 @@ func (c *Call) authorizeAndAddPartitions(
 	if err := c.Cluster.Image().CheckOperation(t, metadata.OpCreatePartitions); err != nil {
 		return err
 	}
+
 	added := int(want.Count) - len(t.Partitions)
 	if added > 0 && !budget.ReservePartitions(added) {
 		return topicadmin.ErrTooManyPartitions
@@ -63,6 +67,7 @@ func (c *Call) authorizeAndAddPartitions(
 			return err
 		}
 	}
+
 	return addPartitions(ctx, c.Cluster, t, want, budget, validateOnly)
 }
 

@@ -16,6 +16,7 @@ func deleteTopics(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.DeleteTopicsRequest)
 		r := request.ResponseKind().(*kmsg.DeleteTopicsResponse)
+
 		topics := request.Topics
 		for _, name := range request.TopicNames {
 			t := kmsg.NewDeleteTopicsRequestTopic()
@@ -23,9 +24,11 @@ func deleteTopics(c *Call) {
 			topics = append(topics, t)
 		}
 		counts := countByKey(topics, deleteTopicKey)
+
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
 		syncErr := c.syncMetadataForTopics(ctx, authz.Delete)
+
 		r.Topics = make([]kmsg.DeleteTopicsResponseTopic, len(topics))
 		forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 			rejected := syncErr
@@ -34,6 +37,7 @@ func deleteTopics(c *Call) {
 			}
 			r.Topics[i] = c.deleteTopic(ctx, topics[i], rejected)
 		})
+
 		c.Respond(r)
 	})
 }
@@ -58,16 +62,19 @@ func (c *Call) deleteTopic(
 		out.ErrorCode, out.ErrorMessage = rejected.Kafka.Code, protocol.Detail(rejected)
 		return out
 	}
+
 	t, err := c.findDeletableTopic(want)
 	if t != nil && protocol.Code(err) != kerr.TopicAuthorizationFailed.Code {
 		out.Topic, out.TopicID = &t.Name, t.ID
 	}
+
 	if err == nil {
 		err = c.chargeMutationQuota(len(t.Partitions), 5)
 	}
 	if err == nil {
 		err = submitCommand(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
 	}
+
 	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
 	return out
 }
@@ -82,11 +89,13 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 		}
 		return nil, protocol.Errorf(code, "topic deletion is disabled (delete.topic.enable)")
 	}
+
 	name := ""
 	if want.Topic != nil {
 		name = *want.Topic
 	}
 	byID := want.TopicID != [16]byte{}
+
 	var t *metadata.Topic
 	var err *protocol.Error
 	if c.isAllowedOnCluster(authz.Delete) {
@@ -97,6 +106,7 @@ func (c *Call) findDeletableTopic(want kmsg.DeleteTopicsRequestTopic) (*metadata
 	if err != nil {
 		return nil, err
 	}
+
 	if err := c.Cluster.Image().CheckOperation(t, metadata.OpDeleteTopic); err != nil {
 		return t, err
 	}

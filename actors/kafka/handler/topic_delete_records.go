@@ -45,6 +45,7 @@ func deleteRecords(c *Call) {
 		remaining: 1,
 		release:   c.pending.Hold(),
 	}
+
 	d.response.Topics = newDeleteRecordsResults(request)
 	for i := range d.response.Topics {
 		out := &d.response.Topics[i]
@@ -53,6 +54,7 @@ func deleteRecords(c *Call) {
 			d.trimPartition(topic, &out.Partitions[k], err)
 		}
 	}
+
 	if !d.recordResult(func() {}) {
 		wait := time.Duration(request.TimeoutMillis) * time.Millisecond
 		if wait <= 0 {
@@ -69,6 +71,7 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 		topic     string
 		partition int32
 	}
+
 	byName, byKey := make(map[string]int), make(map[key]int)
 	for _, t := range request.Topics {
 		i, known := byName[t.Topic]
@@ -77,6 +80,7 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 			byName[t.Topic] = i
 			topics = append(topics, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic})
 		}
+
 		out := &topics[i]
 		for _, p := range t.Partitions {
 			k, known := byKey[key{t.Topic, p.Partition}]
@@ -110,6 +114,7 @@ func (d *deleteRecordsState) trimPartition(
 ) {
 	offset := part.LowWatermark
 	part.LowWatermark = -1
+
 	var l localPartition
 	if err == nil {
 		l, err = lookupLeaderReplica(d.call.Cluster, t, part.Partition, -1)
@@ -118,9 +123,11 @@ func (d *deleteRecordsState) trimPartition(
 		part.ErrorCode = protocol.Code(err)
 		return
 	}
+
 	d.mu.Lock()
 	d.remaining++
 	d.mu.Unlock()
+
 	counters := d.call.Cluster.InFlight()
 	counters.Acquire(inflight.Records, 1)
 	l.ref.Trim(&replica.Trim{Offset: offset, Done: func(start int64, err *protocol.Error) {
@@ -139,10 +146,12 @@ func (d *deleteRecordsState) trimPartition(
 func (d *deleteRecordsState) recordResult(set func()) (responded bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.remaining--
 	if d.remaining == 0 {
 		defer d.release()
 	}
+
 	if d.responded {
 		return true
 	}
@@ -166,11 +175,13 @@ func (d *deleteRecordsState) awaitTimeout(timeout time.Duration) {
 	if d.call.Cluster.Runtime().Wait(timeout, d.done, d.call.Connection.Closed) == 0 {
 		return
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.responded {
 		return
 	}
+
 	for i := range d.response.Topics {
 		for k := range d.response.Topics[i].Partitions {
 			if part := &d.response.Topics[i].Partitions[k]; part.ErrorCode == pendingErrorCode {

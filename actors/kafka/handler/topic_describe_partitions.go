@@ -16,6 +16,7 @@ func describeTopicPartitions(c *Call) {
 	request := c.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
 	r.Topics = []kmsg.DescribeTopicPartitionsResponseTopic{}
+
 	first := kmsg.NewDescribeTopicPartitionsRequestCursor()
 	if request.Cursor != nil {
 		first = *request.Cursor
@@ -29,6 +30,7 @@ func describeTopicPartitions(c *Call) {
 		c.Respond(r)
 		return
 	}
+
 	pageLimit := int(intSetting(c.Cluster, "max.request.partition.size.limit"))
 	image, remaining := c.Cluster.Image(), max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
@@ -36,11 +38,13 @@ func describeTopicPartitions(c *Call) {
 		if name == first.Topic {
 			from = first.Partition
 		}
+
 		t, err := c.TopicInImage(image, name, metadata.TopicID{}, false, authz.Describe)
 		if err != nil {
 			r.Topics = append(r.Topics, c.topicPageError(name, err))
 			continue
 		}
+
 		all := t.Partitions[min(int(from), len(t.Partitions)):]
 		if remaining == 0 || len(all) > remaining {
 			next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
@@ -55,6 +59,7 @@ func describeTopicPartitions(c *Call) {
 			break
 		}
 	}
+
 	c.Respond(r)
 }
 
@@ -68,6 +73,7 @@ func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPar
 	if len(names) == 0 {
 		names = c.AuthorizedTopicNames(image, authz.Describe)
 	}
+
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name < first })
 }
@@ -86,6 +92,7 @@ func (c *Call) topicPageError(name string, err *protocol.Error) kmsg.DescribeTop
 	if err == errTopicDenied {
 		return out
 	}
+
 	out.AuthorizedOperations = c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: name})
 	if err := metadata.ValidateTopicName(name); err != nil {
 		out.ErrorCode = err.Kafka.Code
@@ -100,6 +107,7 @@ func (c *Call) topicPage(
 	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations =
 		&t.Name, t.ID, t.Internal, c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
+
 	for _, p := range partitions {
 		known := describePartition(c.Cluster, p)
 		entry := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

@@ -12,6 +12,7 @@ func (c *Call) warnIfTwoReplicas(topic string, replicas int) *string {
 	if replicas != 2 {
 		return nil
 	}
+
 	c.log.Warn("topic has replication factor 2 and cannot tolerate a node failure",
 		"topic", topic, "client", c.Client, "client_id", c.ClientID)
 	text := "Warning: " + twoReplicasWarning + "."

@@ -26,6 +26,7 @@ func addOffsetsToTxn(c *Call) {
 		}
 		c.Respond(r)
 	}
+
 	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
 		respond(err.Kafka)
 		return
@@ -34,11 +35,13 @@ func addOffsetsToTxn(c *Call) {
 		respond(errGroupDenied.Kafka)
 		return
 	}
+
 	c.withCoordinatorTopic(groupCoordinators, func(t *metadata.Topic) {
 		if t == nil {
 			respond(kerr.CoordinatorNotAvailable)
 			return
 		}
+
 		a := txn.AddPartitionsRequest{
 			TransactionalID: request.TransactionalID,
 			ProducerID:      request.ProducerID,
@@ -47,6 +50,7 @@ func addOffsetsToTxn(c *Call) {
 				{Name: t.Name, Partitions: []int32{coordination.PartitionOf(request.Group, len(t.Partitions))}},
 			},
 		}
+
 		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
 			coord.AddPartitions(now, a, respond)
 		}, func(err *protocol.Error) { respond(err.Kafka) })

@@ -24,6 +24,7 @@ func addPartitionsToTxn(c *Call) {
 		c.addTxnPartitionsForBroker(request, r)
 		return
 	}
+
 	topics := make([]txn.Topic, 0, len(request.Topics))
 	for _, t := range request.Topics {
 		topics = append(topics, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
@@ -34,6 +35,7 @@ func addPartitionsToTxn(c *Call) {
 		ProducerEpoch:   request.ProducerEpoch,
 		Topics:          topics,
 	}
+
 	c.addTxnPartitionsForClient(a, false, func(errorFor partitionErrorFunc) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
@@ -60,12 +62,14 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 		c.Respond(r)
 		return
 	}
+
 	r.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(request.Transactions))
 	all := &resultCollector{remaining: len(request.Transactions) + 1, done: func() { c.Respond(r) }}
 	for i, t := range request.Transactions {
 		out := &r.Transactions[i]
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
 		out.TransactionalID = t.TransactionalID
+
 		a := txn.AddPartitionsRequest{
 			TransactionalID: t.TransactionalID,
 			ProducerID:      t.ProducerID,
@@ -75,6 +79,7 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 		for _, topic := range t.Topics {
 			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
+
 		c.addExistingTxnPartitions(a, t.VerifyOnly, func(errorFor partitionErrorFunc) {
 			all.collect(func() {
 				for _, t := range a.Topics {
@@ -93,6 +98,7 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 			})
 		})
 	}
+
 	all.collect(func() {})
 }
 
@@ -106,6 +112,7 @@ func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly b
 		}
 		return kerr.OperationNotAttempted
 	}
+
 	for _, t := range a.Topics {
 		for _, p := range t.Partitions {
 			if _, err := partitionByName(image, t.Name, p); err != nil {
@@ -131,6 +138,7 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 		done(failAllPartitions(err))
 		return
 	}
+
 	rejected := make(map[string]map[int32]*kerr.Error)
 	for _, t := range a.Topics {
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
@@ -150,6 +158,7 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 			}
 		}
 	}
+
 	if len(rejected) == 0 {
 		c.addOrVerifyTxnPartitions(a, verifyOnly, done)
 		return
@@ -171,11 +180,13 @@ func (c *Call) addOrVerifyTxnPartitions(a txn.AddPartitionsRequest, verifyOnly b
 		topic, _ := topicByName(image, t.Name)
 		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
 	}
+
 	handle.Do(func(now int64, coord *txn.Coordinator) {
 		if !verifyOnly {
 			coord.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
 			return
 		}
+
 		coord.VerifyPartitions(now, a, func(has func(string, int32) bool, err *kerr.Error) {
 			done(func(topic string, partition int32) *kerr.Error {
 				if err == nil && !has(topic, partition) {

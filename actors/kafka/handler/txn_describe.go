@@ -18,6 +18,7 @@ func describeTransactions(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	ids := distinct(request.TransactionalIDs, func(id string) string { return id })
 	r.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(ids))
+
 	all := &resultCollector{remaining: len(ids) + 1, done: func() { c.Respond(r) }}
 	for i, id := range ids {
 		reject := func(err *kerr.Error) {
@@ -25,12 +26,14 @@ func describeTransactions(c *Call) {
 			out.TransactionalID, out.ErrorCode = id, err.Code
 			all.collect(func() { r.TransactionStates[i] = out })
 		}
+
 		c.Transaction(id, authz.Describe).DoLinearizable(func(_ int64, coord *txn.Coordinator) {
 			out := coord.Describe(id)
 			out.Topics = slices.DeleteFunc(out.Topics,
 				func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
 					return !c.isAllowed(authz.Describe, authz.Topic, t.Topic)
 				})
+
 			coord.AfterCommit(id, func(err *kerr.Error) {
 				if err != nil {
 					reject(err)
@@ -40,5 +43,6 @@ func describeTransactions(c *Call) {
 			})
 		}, func(err *protocol.Error) { reject(err.Kafka) })
 	}
+
 	all.collect(func() {})
 }

@@ -17,12 +17,14 @@ func describeProducers(c *Call) {
 	request := c.Body.(*kmsg.DescribeProducersRequest)
 	r := request.ResponseKind().(*kmsg.DescribeProducersResponse)
 	r.Topics = make([]kmsg.DescribeProducersResponseTopic, len(request.Topics))
+
 	requested, seen := 1, make(partitionSet) // The extra count is released once all queries have started.
 	for i := range request.Topics {
 		t := &request.Topics[i]
 		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
 		requested += len(t.Partitions)
 	}
+
 	all := &resultCollector{remaining: requested, done: func() { c.Respond(r) }}
 	for i, t := range request.Topics {
 		out := &r.Topics[i]
@@ -34,6 +36,7 @@ func describeProducers(c *Call) {
 			})
 		}
 	}
+
 	all.collect(func() {})
 }
 
@@ -50,6 +53,7 @@ func (c *Call) queryProducerStates(topic string, n int32, done func([]partition.
 		done(nil, err)
 		return
 	}
+
 	ref := c.Cluster.Replica(p.RaftGroup)
 	if ref == nil {
 		done(nil, errNotLeader(p))
@@ -67,6 +71,7 @@ func describeProducersEntry(
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
+
 	for _, s := range states {
 		p := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 		p.ProducerID, p.ProducerEpoch, p.LastSequence, p.LastTimestamp =

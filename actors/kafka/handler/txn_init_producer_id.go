@@ -33,6 +33,7 @@ func (i *producerIDAllocator) initProducerID(c *Call) {
 		request := c.Body.(*kmsg.InitProducerIDRequest)
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 		r.ProducerID, r.ProducerEpoch = -1, -1
+
 		if request.TransactionalID != nil {
 			c.initTransactionalProducer(request)
 			return
@@ -42,6 +43,7 @@ func (i *producerIDAllocator) initProducerID(c *Call) {
 			c.Respond(r)
 			return
 		}
+
 		id, err := i.allocate(c)
 		if err != nil {
 			r.ErrorCode = protocol.Code(err)
@@ -72,13 +74,16 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 	if !c.Cluster.Health().Local().Serving() {
 		timeout = minDisconnectAge
 	}
+
 	if c.Cluster.Runtime().Wait(timeout, i.sem) < 0 {
 		return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "timed out waiting for a block of producer IDs")
 	}
 	defer i.sem.Release()
+
 	if i.next == i.end {
 		ctx, cancel := c.contextWithTimeout(int32(timeout.Milliseconds()))
 		defer cancel()
+
 		result, err := i.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
@@ -88,6 +93,7 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 		}
 		i.next, i.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
 	}
+
 	i.next++
 	return i.next - 1, nil
 }

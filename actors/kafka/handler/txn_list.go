@@ -31,6 +31,7 @@ func listTransactions(c *Call) {
 	request := c.Body.(*kmsg.ListTransactionsRequest)
 	r := request.ResponseKind().(*kmsg.ListTransactionsResponse)
 	r.TransactionStates = []kmsg.ListTransactionsResponseTransactionState{}
+
 	filter := txn.Filter{MinDurationMS: request.DurationFilterMillis, Producers: make(map[int64]bool)}
 	for _, id := range request.ProducerIDFilters {
 		filter.Producers[id] = true
@@ -45,6 +46,7 @@ func listTransactions(c *Call) {
 		}
 	}
 	filter.MatchID = func(id string) bool { return c.isAllowed(authz.Describe, authz.TransactionalID, id) }
+
 	l := &listTxnState{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
@@ -54,6 +56,7 @@ func listTransactions(c *Call) {
 			return
 		}
 	}
+
 	// Results may arrive before the number of coordinators is known. Start with a count that cannot
 	// reach zero, and correct it below.
 	l.collector = resultCollector{remaining: math.MaxInt32, done: func() { c.Go(l.respond) }}
@@ -99,6 +102,7 @@ func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
 		l.addResult(nil)
 		return
 	}
+
 	coord.AfterCommitAll(func(err *kerr.Error) {
 		switch {
 		case err != nil:
@@ -159,6 +163,7 @@ func (l *listTxnState) respond() {
 	if l.outOfMemory.Load() {
 		l.response.ErrorCode = kerr.CoordinatorLoadInProgress.Code // Clients retry this error.
 	}
+
 	if all := slices.Concat(l.results...); len(all) > 0 {
 		l.response.TransactionStates = all
 	}

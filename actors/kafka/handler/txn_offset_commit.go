@@ -29,10 +29,12 @@ func txnOffsetCommit(c *Call) {
 		allTopics: request.Topics,
 		topics:    c.authorizedTopicLookup(authz.Read),
 	}
+
 	if request.Version >= 6 {
 		t.resolveTopicNames()
 	}
 	t.denied = t.filterAuthorizedTopics()
+
 	if err := c.AuthorizeTransactionalID(request.TransactionalID, authz.Write); err != nil {
 		t.reject(err)
 		return
@@ -41,6 +43,7 @@ func txnOffsetCommit(c *Call) {
 		t.respond(&kmsg.TxnOffsetCommitResponse{Version: request.Version, Topics: t.denied})
 		return // All topics were denied.
 	}
+
 	t.group = c.Group(request.Group, authz.Read)
 	t.group.Do(t.joinAndCommit, t.reject)
 }
@@ -76,6 +79,7 @@ func (t *txnOffsetCommitState) joinAndCommit(now int64, coord *group.Coordinator
 			t.reject(err)
 			return
 		}
+
 		t.Cluster.JoinTransaction(join, func(err *protocol.Error) {
 			t.group.Do(func(now int64, coord *group.Coordinator) {
 				if err != nil {
@@ -142,6 +146,7 @@ func (t *txnOffsetCommitState) respond(r *kmsg.TxnOffsetCommitResponse) {
 			}
 		}
 	}
+
 	t.Respond(r)
 }
 

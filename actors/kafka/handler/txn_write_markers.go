@@ -24,6 +24,7 @@ func writeTxnMarkers(c *Call) {
 		c.Respond(buildWriteTxnMarkersResponse(request, func(int, string, int32) int16 { return err.Kafka.Code }))
 		return
 	}
+
 	all := make([]txnmarker.Request, len(request.Markers))
 	for i, m := range request.Markers {
 		all[i] = txnmarker.Request{
@@ -39,6 +40,7 @@ func writeTxnMarkers(c *Call) {
 			all[i].Topics = append(all[i].Topics, txnmarker.Topic{Name: t.Topic, Partitions: t.Partitions})
 		}
 	}
+
 	c.Cluster.EndTransactions(all, func(failed []txnmarker.Failure) {
 		codes := make(map[txnmarker.Failure]int16, len(failed))
 		for _, f := range failed {
