@@ -18,7 +18,8 @@ func offsetDelete(c *Call) {
 	request := c.Body.(*kmsg.OffsetDeleteRequest)
 	hadTopics := len(request.Topics) > 0
 	denied := c.filterOffsetDeleteTopics(request)
-	if hadTopics && len(request.Topics) == 0 && c.isAllowed(authz.Delete, authz.Group, request.Group) {
+	allDenied := hadTopics && len(request.Topics) == 0
+	if allDenied && c.isAllowed(authz.Delete, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetDeleteResponse)
 		r.Topics = denied
 		c.Respond(r)
@@ -93,10 +94,10 @@ func describeGroups(c *Call) {
 func listGroups(c *Call) {
 	request := c.Body.(*kmsg.ListGroupsRequest)
 	r := request.ResponseKind().(*kmsg.ListGroupsResponse)
-	all := &resultCollector{remaining: 1, done: func() { c.Respond(r) }}
+
 	// Results may arrive before the number of coordinators is known. Start with a count that cannot
 	// reach zero, and correct it below.
-	all.remaining = math.MaxInt32
+	all := &resultCollector{remaining: math.MaxInt32, done: func() { c.Respond(r) }}
 
 	describeAll := c.isAllowedOnCluster(authz.Describe)
 	states, types := offsets.NewNameFilter(request.StatesFilter), offsets.NewNameFilter(request.TypesFilter)

@@ -13,8 +13,9 @@ import (
 func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.JoinGroupRequest)
 	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.ClassicJoin(now, c.groupClient(), request, lazyGroupEnv(c, tracker, request.Group),
-			c.Respond) {
+		env := lazyGroupEnv(c, tracker, request.Group)
+		waiting := coord.Consumer.ClassicJoin(now, c.groupClient(), request, env, c.Respond)
+		if waiting {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {
@@ -30,7 +31,8 @@ func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 func syncGroup(c *Call) {
 	request := c.Body.(*kmsg.SyncGroupRequest)
 	c.Group(request.Group, authz.Read).requireID().Do(func(now int64, coord *group.Coordinator) {
-		if coord.Consumer.ClassicSync(now, request, c.Respond) {
+		waiting := coord.Consumer.ClassicSync(now, request, c.Respond)
+		if waiting {
 			c.releaseRequestMemory()
 		}
 	}, func(err *protocol.Error) {

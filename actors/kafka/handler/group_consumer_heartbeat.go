@@ -38,19 +38,22 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		c.Respond(r)
 	}
-	if c.isAllowed(authz.Read, authz.Group, request.Group) &&
-		slices.ContainsFunc(request.SubscribedTopicNames, func(name string) bool {
-			return !c.authorize(authz.Describe, authz.Topic, name)
-		}) {
+	isDenied := func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }
+	canReadGroup := c.isAllowed(authz.Read, authz.Group, request.Group)
+	if canReadGroup && slices.ContainsFunc(request.SubscribedTopicNames, isDenied) {
 		reject(errTopicDenied)
 		return
 	}
 
 	handle := c.Group(request.Group, authz.Read)
 	c.trackMemberConnection(connectedMember{
-		handle, request.MemberID, GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms"),
+		group:      handle,
+		member:     request.MemberID,
+		intervalMS: GroupSetting(c.Cluster, request.Group, "consumer.heartbeat.interval.ms"),
 	})
-	(&pendingHeartbeat{Call: c, group: handle, tracker: tracker, queue: c.heartbeatQueue(), reject: reject}).begin()
+
+	pending := &pendingHeartbeat{Call: c, group: handle, tracker: tracker, queue: c.heartbeatQueue(), reject: reject}
+	pending.begin()
 }
 
 // pendingHeartbeat is a ConsumerGroupHeartbeat request that the coordinator has not yet applied.
@@ -69,7 +72,11 @@ type pendingHeartbeat struct {
 // resolved first or earlier heartbeats are pending.
 func (h *pendingHeartbeat) begin() {
 	h.group.Do(func(now int64, coord *group.Coordinator) {
-		if h.queue.hasPending() || !h.tryApply(now, coord) {
+		applied := false
+		if !h.queue.hasPending() {
+			applied = h.tryApply(now, coord)
+		}
+		if !applied {
 			h.queue.add(h)
 		}
 	}, h.reject)
@@ -206,14 +213,16 @@ const connectedMemberKey = "member"
 // a crashed client long before its session times out. It must run on the connection's reader
 // goroutine.
 func (c *Call) trackMemberConnection(m connectedMember) {
-	if (member.Identity{Group: m.group.id, ID: m.member, AllowEmptyID: true}).Validate() != nil {
+	identity := member.Identity{Group: m.group.id, ID: m.member, AllowEmptyID: true}
+	if identity.Validate() != nil {
 		return // Invalid IDs match no member and may be too large to retain.
 	}
 
 	last, watched := c.Connection.Values[connectedMemberKey].(*atomic.Pointer[connectedMember])
 	if watched {
-		if previous := last.Load(); previous.group.id != m.group.id || previous.member != m.member ||
-			previous.intervalMS != m.intervalMS {
+		previous := last.Load()
+		sameMember := previous.group.id == m.group.id && previous.member == m.member
+		if !sameMember || previous.intervalMS != m.intervalMS {
 			last.Store(&m)
 		}
 		return

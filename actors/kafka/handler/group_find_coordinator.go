@@ -132,7 +132,8 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable, "%s is being created", kind.topic)
 	}
 
-	l := c.Cluster.Leadership(t.Partitions[coordination.PartitionOf(key, len(t.Partitions))].RaftGroup)
+	partition := t.Partitions[coordination.PartitionOf(key, len(t.Partitions))]
+	l := c.Cluster.Leadership(partition.RaftGroup)
 	node := image.Nodes[l.Node]
 	if !l.Known || node == nil || !acceptsClients(c.Cluster.Health().Of(l.Node)) {
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.CoordinatorNotAvailable,

@@ -24,7 +24,8 @@ func offsetCommit(c *Call) {
 
 	all := request.Topics
 	denied := c.filterOffsetCommitTopics(request)
-	if len(all) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
+	allDenied := len(all) > 0 && len(request.Topics) == 0
+	if allDenied && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)
 		r.Topics = denied
 		c.Respond(r)

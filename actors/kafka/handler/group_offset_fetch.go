@@ -41,7 +41,9 @@ func offsetFetch(c *Call) {
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(offsetFetchSyncTimeoutMS)
 		defer cancel()
-		readGroupOffsets(c, requested, syncMetadata(ctx, c.Cluster) == nil)
+
+		synced := syncMetadata(ctx, c.Cluster) == nil
+		readGroupOffsets(c, requested, synced)
 	})
 }
 
@@ -189,7 +191,8 @@ func fetchGroupOffsets(
 			}
 		}
 
-		if (version < 10 || name != "") && !c.authorize(authz.Describe, authz.Topic, name) {
+		hasName := version < 10 || name != "" // An unknown topic ID has no name to authorize.
+		if hasName && !c.authorize(authz.Describe, authz.Topic, name) {
 			topic.Partitions = offsetFetchErrors(t.Partitions, errTopicDenied.Kafka.Code)
 			failed = append(failed, topic)
 			continue

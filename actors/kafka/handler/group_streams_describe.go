@@ -64,9 +64,8 @@ func (c *Call) canDescribeTopology(t *kmsg.StreamsGroupDescribeResponseGroupTopo
 		for _, internal := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			names = append(names, internal.Topic)
 		}
-		if slices.ContainsFunc(names, func(name string) bool {
-			return !c.authorize(authz.Describe, authz.Topic, name)
-		}) {
+		isDenied := func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }
+		if slices.ContainsFunc(names, isDenied) {
 			return false
 		}
 	}
@@ -82,9 +81,9 @@ func (c *Call) addTopologyDescription(
 		out.TopologyDescriptionStatus = descriptionNotStored
 		return nil
 	}
-	if slices.ContainsFunc(topology.DescriptionTopics(d), func(name string) bool {
-		return !c.authorize(authz.Describe, authz.Topic, name)
-	}) {
+
+	isDenied := func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }
+	if slices.ContainsFunc(topology.DescriptionTopics(d), isDenied) {
 		return errTopicDenied
 	}
 

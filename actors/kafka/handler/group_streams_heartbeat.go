@@ -118,7 +118,7 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 	anyTopic := c.AuthorizeCluster(authz.Create) == nil
 	failed := make([]string, len(topics))
 	var denied []string
-	pending := &topicadmin.Budget{Caller: c.Tenant}
+	budget := &topicadmin.Budget{Caller: c.Tenant}
 	forEachConcurrently(c.Cluster.Runtime(), len(topics), func(i int) {
 		t := &topics[i]
 		if !anyTopic && !c.isAllowed(authz.Create, authz.Topic, t.Topic) {
@@ -130,7 +130,7 @@ func (c *Call) createStreamsInternalTopics(topics []kmsg.TopicInfo) (detail stri
 			Partitions: int(t.NumPartitions),
 			Replicas:   int(t.ReplicationFactor),
 			Configs:    make(map[string]string),
-			Budget:     pending,
+			Budget:     budget,
 		}
 		for _, config := range t.Configs {
 			n.Configs[config.Key] = config.Value

@@ -27,8 +27,8 @@ func createTopics(c *Call) {
 		request := c.Body.(*kmsg.CreateTopicsRequest)
 		r := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 		r.Topics = make([]kmsg.CreateTopicsResponseTopic, len(request.Topics))
-		requestErr, counts := checkTotalPartitions(c.Cluster, request),
-			countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
+		requestErr := checkTotalPartitions(c.Cluster, request)
+		counts := countByKey(request.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 
 		ctx, cancel := c.contextWithTimeout(request.TimeoutMillis)
 		defer cancel()
@@ -137,7 +137,8 @@ func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, valida
 		return id, err
 	}
 
-	if err := c.chargeMutationQuota(n.Partitions, 6); err != nil {
+	const minStrictVersion = 6
+	if err := c.chargeMutationQuota(n.Partitions, minStrictVersion); err != nil {
 		return id, err
 	}
 	return n.Commit(ctx, c.Cluster)

@@ -63,7 +63,8 @@ func (c *Call) authorizeAndAddPartitions(
 		return topicadmin.ErrTooManyPartitions
 	}
 	if added > 0 && !validateOnly {
-		if err := c.chargeMutationQuota(added, 3); err != nil {
+		const minStrictVersion = 3
+		if err := c.chargeMutationQuota(added, minStrictVersion); err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,8 @@ func (c *Call) deleteTopic(
 	}
 
 	if err == nil {
-		err = c.chargeMutationQuota(len(t.Partitions), 5)
+		const minStrictVersion = 5
+		err = c.chargeMutationQuota(len(t.Partitions), minStrictVersion)
 	}
 	if err == nil {
 		err = submitCommand(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})

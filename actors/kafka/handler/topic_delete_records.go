@@ -55,7 +55,9 @@ func deleteRecords(c *Call) {
 		}
 	}
 
-	if !d.recordResult(func() {}) {
+	// Release the initial count, which kept early results from completing the request.
+	responded := d.recordResult(func() {})
+	if !responded {
 		wait := time.Duration(request.TimeoutMillis) * time.Millisecond
 		if wait <= 0 {
 			wait = defaultDeleteRecordsTimeout

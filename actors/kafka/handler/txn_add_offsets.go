@@ -42,7 +42,7 @@ func addOffsetsToTxn(c *Call) {
 			return
 		}
 
-		a := txn.AddPartitionsRequest{
+		add := txn.AddPartitionsRequest{
 			TransactionalID: request.TransactionalID,
 			ProducerID:      request.ProducerID,
 			ProducerEpoch:   request.ProducerEpoch,
@@ -52,7 +52,7 @@ func addOffsetsToTxn(c *Call) {
 		}
 
 		c.Transaction(request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-			coord.AddPartitions(now, a, respond)
+			coord.AddPartitions(now, add, respond)
 		}, func(err *protocol.Error) { respond(err.Kafka) })
 	})
 }

@@ -29,14 +29,14 @@ func addPartitionsToTxn(c *Call) {
 	for _, t := range request.Topics {
 		topics = append(topics, txn.Topic{Name: t.Topic, Partitions: t.Partitions})
 	}
-	a := txn.AddPartitionsRequest{
+	add := txn.AddPartitionsRequest{
 		TransactionalID: request.TransactionalID,
 		ProducerID:      request.ProducerID,
 		ProducerEpoch:   request.ProducerEpoch,
 		Topics:          topics,
 	}
 
-	c.addTxnPartitionsForClient(a, false, func(errorFor partitionErrorFunc) {
+	c.addTxnPartitionsForClient(add, false, func(errorFor partitionErrorFunc) {
 		for _, t := range topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
 			out.Topic = t.Name
@@ -70,26 +70,26 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 		*out = kmsg.NewAddPartitionsToTxnResponseTransaction()
 		out.TransactionalID = t.TransactionalID
 
-		a := txn.AddPartitionsRequest{
+		add := txn.AddPartitionsRequest{
 			TransactionalID: t.TransactionalID,
 			ProducerID:      t.ProducerID,
 			ProducerEpoch:   t.ProducerEpoch,
 			Version:         2,
 		}
 		for _, topic := range t.Topics {
-			a.Topics = append(a.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
+			add.Topics = append(add.Topics, txn.Topic{Name: topic.Topic, Partitions: topic.Partitions})
 		}
 
-		c.addExistingTxnPartitions(a, t.VerifyOnly, func(errorFor partitionErrorFunc) {
+		c.addExistingTxnPartitions(add, t.VerifyOnly, func(errorFor partitionErrorFunc) {
 			all.collect(func() {
-				for _, t := range a.Topics {
+				for _, t := range add.Topics {
 					topic := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
 					topic.Topic = t.Name
 					for _, p := range t.Partitions {
 						part := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
 						part.Partition = p
-						if errorFor(t.Name, p) != nil {
-							part.ErrorCode = errorFor(t.Name, p).Code
+						if err := errorFor(t.Name, p); err != nil {
+							part.ErrorCode = err.Code
 						}
 						topic.Partitions = append(topic.Partitions, part)
 					}
@@ -104,7 +104,7 @@ func (c *Call) addTxnPartitionsForBroker(request *kmsg.AddPartitionsToTxnRequest
 
 // addExistingTxnPartitions adds all partitions of a broker's request, or none if any does not
 // exist. A marker for a missing partition would block the transaction's completion.
-func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
+func (c *Call) addExistingTxnPartitions(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
 	image := c.Cluster.Image()
 	rejection := func(topic string, partition int32) *kerr.Error {
 		if _, err := partitionByName(image, topic, partition); err != nil {
@@ -113,7 +113,7 @@ func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly b
 		return kerr.OperationNotAttempted
 	}
 
-	for _, t := range a.Topics {
+	for _, t := range add.Topics {
 		for _, p := range t.Partitions {
 			if _, err := partitionByName(image, t.Name, p); err != nil {
 				done(rejection)
@@ -121,7 +121,7 @@ func (c *Call) addExistingTxnPartitions(a txn.AddPartitionsRequest, verifyOnly b
 			}
 		}
 	}
-	c.addOrVerifyTxnPartitions(a, verifyOnly, done)
+	c.addOrVerifyTxnPartitions(add, verifyOnly, done)
 }
 
 // partitionErrorFunc returns the result of adding one partition: nil if it is part of the
@@ -133,14 +133,14 @@ func failAllPartitions(err *protocol.Error) partitionErrorFunc {
 }
 
 // addTxnPartitionsForClient authorizes a producer's request and adds its partitions atomically.
-func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
-	if err := c.AuthorizeTransactionalID(a.TransactionalID, authz.Write); err != nil {
+func (c *Call) addTxnPartitionsForClient(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
+	if err := c.AuthorizeTransactionalID(add.TransactionalID, authz.Write); err != nil {
 		done(failAllPartitions(err))
 		return
 	}
 
 	rejected := make(map[string]map[int32]*kerr.Error)
-	for _, t := range a.Topics {
+	for _, t := range add.Topics {
 		topic, err := c.Topic(t.Name, metadata.TopicID{}, false, authz.Write)
 		if err == nil {
 			err = c.Cluster.Image().CheckOperation(topic, metadata.OpAddToTransaction)
@@ -160,7 +160,7 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 	}
 
 	if len(rejected) == 0 {
-		c.addOrVerifyTxnPartitions(a, verifyOnly, done)
+		c.addOrVerifyTxnPartitions(add, verifyOnly, done)
 		return
 	}
 	done(func(topic string, partition int32) *kerr.Error {
@@ -173,21 +173,21 @@ func (c *Call) addTxnPartitionsForClient(a txn.AddPartitionsRequest, verifyOnly 
 
 // addOrVerifyTxnPartitions adds partitions to a transaction or, with verifyOnly, checks that it
 // contains them. The caller must have authorized the request.
-func (c *Call) addOrVerifyTxnPartitions(a txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
-	handle := TxnHandle{id: a.TransactionalID, transactions: c.transactions}
+func (c *Call) addOrVerifyTxnPartitions(add txn.AddPartitionsRequest, verifyOnly bool, done func(partitionErrorFunc)) {
+	handle := TxnHandle{id: add.TransactionalID, transactions: c.transactions}
 	image := c.Cluster.Image()
-	for _, t := range a.Topics { // Recording the Raft group now saves a coordinator write on the first batch.
+	for _, t := range add.Topics { // Recording the Raft group now saves a coordinator write on the first batch.
 		topic, _ := topicByName(image, t.Name)
-		a.RaftGroup = max(a.RaftGroup, firstRaftGroup(topic))
+		add.RaftGroup = max(add.RaftGroup, firstRaftGroup(topic))
 	}
 
 	handle.Do(func(now int64, coord *txn.Coordinator) {
 		if !verifyOnly {
-			coord.AddPartitions(now, a, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
+			coord.AddPartitions(now, add, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
 			return
 		}
 
-		coord.VerifyPartitions(now, a, func(has func(string, int32) bool, err *kerr.Error) {
+		coord.VerifyPartitions(now, add, func(has func(string, int32) bool, err *kerr.Error) {
 			done(func(topic string, partition int32) *kerr.Error {
 				if err == nil && !has(topic, partition) {
 					return kerr.TransactionAbortable

@@ -18,7 +18,8 @@ func describeProducers(c *Call) {
 	r := request.ResponseKind().(*kmsg.DescribeProducersResponse)
 	r.Topics = make([]kmsg.DescribeProducersResponseTopic, len(request.Topics))
 
-	requested, seen := 1, make(partitionSet) // The extra count is released once all queries have started.
+	seen := make(partitionSet)
+	requested := 1 // The extra count is released once all queries have started.
 	for i := range request.Topics {
 		t := &request.Topics[i]
 		t.Partitions = seen.insertAll(t.Topic, t.Partitions)

@@ -94,6 +94,7 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 		i.next, i.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
 	}
 
+	id := i.next
 	i.next++
-	return i.next - 1, nil
+	return id, nil
 }

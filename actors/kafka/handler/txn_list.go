@@ -50,7 +50,8 @@ func listTransactions(c *Call) {
 	l := &listTxnState{call: c, response: r, filter: filter}
 	if p := request.TransactionalIDPattern; p != nil && *p != "" {
 		var err error
-		if l.pattern, err = consumer.CompileAnchoredRegex(*p); err != nil {
+		l.pattern, err = consumer.CompileAnchoredRegex(*p)
+		if err != nil {
 			r.ErrorCode, r.UnknownStateFilters = kerr.InvalidRegularExpression.Code, nil
 			c.Respond(r)
 			return
@@ -97,7 +98,8 @@ func (l *listTxnState) listCoordinator(now int64, coord *txn.Coordinator) {
 	if !l.outOfMemory.Load() {
 		entries = coord.List(now, l.filter)
 	}
-	if !l.call.pending.GrowResponse(txnEntriesSize(entries)) {
+	reserved := l.call.pending.GrowResponse(txnEntriesSize(entries))
+	if !reserved {
 		l.outOfMemory.Store(true)
 		l.addResult(nil)
 		return

@@ -39,9 +39,10 @@ func txnOffsetCommit(c *Call) {
 		t.reject(err)
 		return
 	}
-	if len(t.allTopics) > 0 && len(request.Topics) == 0 && c.isAllowed(authz.Read, authz.Group, request.Group) {
+	allDenied := len(t.allTopics) > 0 && len(request.Topics) == 0
+	if allDenied && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		t.respond(&kmsg.TxnOffsetCommitResponse{Version: request.Version, Topics: t.denied})
-		return // All topics were denied.
+		return
 	}
 
 	t.group = c.Group(request.Group, authz.Read)
@@ -110,8 +111,8 @@ func (t *txnOffsetCommitState) newJoinRequest() (txn.JoinRequest, *protocol.Erro
 	}, nil
 }
 
-func (t *txnOffsetCommitState) commit(now int64, coord *group.Coordinator, a *offsets.VerificationGuard) {
-	coord.CommitInTransaction(now, t.request, a, t.topics, func(r kmsg.Response) {
+func (t *txnOffsetCommitState) commit(now int64, coord *group.Coordinator, guard *offsets.VerificationGuard) {
+	coord.CommitInTransaction(now, t.request, guard, t.topics, func(r kmsg.Response) {
 		out := r.(*kmsg.TxnOffsetCommitResponse)
 		out.Topics = append(out.Topics, t.denied...)
 		t.respond(out)
