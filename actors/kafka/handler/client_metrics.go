@@ -32,13 +32,15 @@ func getTelemetrySubscriptions(c *Call) {
 		return
 	}
 
-	r.SubscriptionID, r.RequestedMetrics, r.PushIntervalMillis =
-		subscription.ID, subscription.Metrics, int32(subscription.Interval.Milliseconds())
+	r.SubscriptionID = subscription.ID
+	r.RequestedMetrics = subscription.Metrics
+	r.PushIntervalMillis = int32(subscription.Interval.Milliseconds())
 
 	// In order of preference: zstd, lz4, gzip, snappy. Clients use the first codec that they
 	// support.
 	r.AcceptedCompressionTypes = []int8{4, 3, 1, 2}
-	r.TelemetryMaxBytes, r.DeltaTemporality = int32(intSetting(c.Cluster, "telemetry.max.bytes")), true
+	r.TelemetryMaxBytes = int32(intSetting(c.Cluster, "telemetry.max.bytes"))
+	r.DeltaTemporality = true
 	c.Respond(r)
 }
 
@@ -97,7 +99,8 @@ const telemetryCleanupKey = "client metrics"
 // removeTelemetryClientOnClose deletes the client's telemetry state when the connection closes, or
 // immediately if it is already closed.
 func (c *Call) removeTelemetryClientOnClose() {
-	closed, receiver := c.Connection.Closed, c.Cluster.ClientMetrics()
+	closed := c.Connection.Closed
+	receiver := c.Cluster.ClientMetrics()
 	if isClosed(closed) {
 		receiver.RemoveConnection(closed)
 		return

@@ -34,7 +34,8 @@ func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
 	}
 	c.usage = usage
 
-	runtime, tracker := c.Cluster.Runtime(), c.Cluster.Quotas()
+	runtime := c.Cluster.Runtime()
+	tracker := c.Cluster.Quotas()
 	start := runtime.Now()
 	if r, ok := c.Body.(*kmsg.ProduceRequest); ok {
 		recordBytes := float64(produceRecordBytes(r))
@@ -136,7 +137,8 @@ func (c *Call) chargeMutationQuota(partitions int, minStrictVersion int16) error
 		return nil
 	}
 
-	tracker, now := c.Cluster.Quotas(), c.Cluster.Runtime().Now()
+	tracker := c.Cluster.Quotas()
+	now := c.Cluster.Runtime().Now()
 	if c.Body.GetVersion() < minStrictVersion {
 		tracker.Charge(c.currentQuotas(), now, u.client, quota.ControllerMutations, float64(partitions))
 		return nil
@@ -188,7 +190,9 @@ func (p *produceState) scheduleDeferredAppends(timeout time.Duration) {
 // runAtDelays calls do(i) once delays[i] has elapsed from now. The calls are sequential and in
 // index order.
 func runAtDelays(c LocalNode, delays []time.Duration, do func(i int)) {
-	runtime, counters, start := c.Runtime(), c.InFlight(), c.Runtime().Now()
+	runtime := c.Runtime()
+	counters := c.InFlight()
+	start := c.Runtime().Now()
 	var runFrom func(i int)
 	runFrom = func(i int) {
 		for ; i < len(delays); i++ {

@@ -27,7 +27,8 @@ func describeClientQuotas(c *Call) {
 		err = checkQuotaFilter(request.Components)
 	}
 	if err != nil {
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
@@ -137,9 +138,11 @@ func alterClientQuotas(c *Call) {
 		}
 
 		if err != nil {
-			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+			out.ErrorCode = err.Kafka.Code
+			out.ErrorMessage = protocol.Detail(err)
 		} else {
-			seen[change.Entity], changes = true, append(changes, change)
+			seen[change.Entity] = true
+			changes = append(changes, change)
 		}
 		r.Entries = append(r.Entries, out)
 	}
@@ -158,7 +161,8 @@ func alterClientQuotas(c *Call) {
 		})
 		for i := range r.Entries {
 			if err != nil && r.Entries[i].ErrorCode == 0 {
-				r.Entries[i].ErrorCode, r.Entries[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+				r.Entries[i].ErrorCode = protocol.Code(err)
+				r.Entries[i].ErrorMessage = protocol.Detail(err)
 			}
 		}
 

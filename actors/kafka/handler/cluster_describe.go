@@ -26,7 +26,8 @@ func describeCluster(c *Call) {
 	}
 
 	image := c.Cluster.Image()
-	r.ClusterID, r.ControllerID = image.ClusterID, int32(controllerID(c.Cluster))
+	r.ClusterID = image.ClusterID
+	r.ControllerID = int32(controllerID(c.Cluster))
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		addr, ok := clientEndpoint(image.Nodes[id], c.Listener)
 		alive := c.Cluster.Alive(id)
@@ -36,8 +37,11 @@ func describeCluster(c *Call) {
 		}
 
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced =
-			int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id]), !alive
+		b.NodeID = int32(id)
+		b.Host = addr.Host
+		b.Port = addr.Port
+		b.Rack = rackOrNil(image.Nodes[id])
+		b.IsFenced = !alive
 		r.Brokers = append(r.Brokers, b)
 	}
 

@@ -30,7 +30,8 @@ func describeQuorum(c *Call) {
 	c.Go(func() {
 		r := request.ResponseKind().(*kmsg.DescribeQuorumResponse)
 		if err := c.AuthorizeCluster(authz.Describe); err != nil {
-			r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+			r.ErrorCode = err.Kafka.Code
+			r.ErrorMessage = protocol.Detail(err)
 			c.Respond(r)
 			return
 		}
@@ -52,7 +53,9 @@ func describeQuorum(c *Call) {
 			if host, port, err := net.SplitHostPort(image.Nodes[id].Control); err == nil {
 				l := kmsg.NewDescribeQuorumResponseNodeListener()
 				number, _ := strconv.ParseUint(port, 10, 16)
-				l.Name, l.Host, l.Port = "CONTROLLER", host, uint16(number)
+				l.Name = "CONTROLLER"
+				l.Host = host
+				l.Port = uint16(number)
 				n.Listeners = append(n.Listeners, l)
 			}
 			r.Nodes = append(r.Nodes, n)
@@ -64,9 +67,12 @@ func describeQuorum(c *Call) {
 
 func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
-	out.Partition, out.LeaderID, out.LeaderEpoch = partition, -1, -1
+	out.Partition = partition
+	out.LeaderID = -1
+	out.LeaderEpoch = -1
 	reject := func(err error) kmsg.DescribeQuorumResponseTopicPartition {
-		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		out.ErrorCode = protocol.Code(err)
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
@@ -82,13 +88,17 @@ func (c *Call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 		return reject(err)
 	}
 
-	out.LeaderID, out.LeaderEpoch, out.HighWatermark = int32(status.Leader), status.Epoch, int64(status.Commit)+1
+	out.LeaderID = int32(status.Leader)
+	out.LeaderEpoch = status.Epoch
+	out.HighWatermark = int64(status.Commit) + 1
 	now := c.Cluster.Runtime().Now().UnixMilli()
 	image := c.Cluster.Image()
 	for _, m := range status.Members {
 		state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-		state.ReplicaID, state.LogEndOffset = int32(m.Node), int64(m.Match)+1
-		state.LastFetchTimestamp, state.LastCaughtUpTimestamp = -1, -1
+		state.ReplicaID = int32(m.Node)
+		state.LogEndOffset = int64(m.Match) + 1
+		state.LastFetchTimestamp = -1
+		state.LastCaughtUpTimestamp = -1
 		if node := image.Nodes[m.Node]; node != nil {
 			state.ReplicaDirectoryID = DirectoryID(node)
 		}

@@ -97,7 +97,8 @@ func mergeElectionPartitions(topics []kmsg.ElectLeadersRequestTopic) (all []topi
 		i, known := indexByTopic[t.Topic]
 		if !known {
 			i = len(all)
-			indexByTopic[t.Topic], all = i, append(all, topicPartitions{topic: t.Topic})
+			indexByTopic[t.Topic] = i
+			all = append(all, topicPartitions{topic: t.Topic})
 		}
 		all[i].partitions = append(all[i].partitions, t.Partitions...)
 	}
@@ -120,7 +121,9 @@ func electionTopicResult(t topicPartitions, outcomes []error, all bool) kmsg.Ele
 		}
 
 		out := kmsg.NewElectLeadersResponseTopicPartition()
-		out.Partition, out.ErrorCode, out.ErrorMessage = n, protocol.Code(err), protocol.Detail(err)
+		out.Partition = n
+		out.ErrorCode = protocol.Code(err)
+		out.ErrorMessage = protocol.Detail(err)
 		topic.Partitions = append(topic.Partitions, out)
 	}
 	return topic

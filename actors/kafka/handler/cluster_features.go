@@ -53,13 +53,17 @@ func addKafkaFeatures(r *kmsg.ApiVersionsResponse) {
 
 func supportedFeature(name string, l metadata.LevelRange) kmsg.ApiVersionsResponseSupportedFeature {
 	f := kmsg.NewApiVersionsResponseSupportedFeature()
-	f.Name, f.MinVersion, f.MaxVersion = name, l.Min, l.Max
+	f.Name = name
+	f.MinVersion = l.Min
+	f.MaxVersion = l.Max
 	return f
 }
 
 func finalizedFeature(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeature {
 	f := kmsg.NewApiVersionsResponseFinalizedFeature()
-	f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
+	f.Name = name
+	f.MinVersionLevel = level
+	f.MaxVersionLevel = level
 	return f
 }
 
@@ -99,7 +103,8 @@ func updateFeatures(c *Call) {
 		command := &metadata.UpdateFeatures{}
 		var err error
 		if denied := c.AuthorizeCluster(authz.Alter); denied != nil {
-			r.ErrorCode, r.ErrorMessage = denied.Kafka.Code, protocol.Detail(denied)
+			r.ErrorCode = denied.Kafka.Code
+			r.ErrorMessage = protocol.Detail(denied)
 			c.Respond(r)
 			return
 		}
@@ -133,13 +138,16 @@ func updateFeatures(c *Call) {
 			err = c.submitFeatureUpdates(ctx, command, request)
 		}
 
-		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		r.ErrorCode = protocol.Code(err)
+		r.ErrorMessage = protocol.Detail(err)
 		for _, u := range request.FeatureUpdates {
 			if request.Version > 1 {
 				break
 			}
 			out := kmsg.NewUpdateFeaturesResponseResult()
-			out.Feature, out.ErrorCode, out.ErrorMessage = u.Feature, r.ErrorCode, r.ErrorMessage
+			out.Feature = u.Feature
+			out.ErrorCode = r.ErrorCode
+			out.ErrorMessage = r.ErrorMessage
 			r.Results = append(r.Results, out)
 		}
 

@@ -38,7 +38,9 @@ func describeLogDirs(c *Call) {
 		disk := c.Cluster.Disk(ctx)
 
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.TotalBytes, dir.UsableBytes = disk.Dir, disk.Total, disk.Free
+		dir.Dir = disk.Dir
+		dir.TotalBytes = disk.Total
+		dir.UsableBytes = disk.Free
 		dir.IsCordoned = c.Cluster.Image().IsCordoned(c.Cluster.Self())
 		dir.Topics = localReplicaSizes(c.Cluster, request)
 		if _, ok := clusterinfo.FindDiagnosisTag(&request.UnknownTags); ok {
@@ -68,7 +70,8 @@ func localReplicaSizes(c Cluster, request *kmsg.DescribeLogDirsRequest) (all []k
 			if ref := c.Replica(p.RaftGroup); ref != nil {
 				partition := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 				// OffsetLag stays 0: replicas never move between directories.
-				partition.Partition, partition.Size = p.Index, ref.Bytes()
+				partition.Partition = p.Index
+				partition.Size = ref.Bytes()
 				out.Partitions = append(out.Partitions, partition)
 			}
 		}

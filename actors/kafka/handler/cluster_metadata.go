@@ -49,7 +49,8 @@ func clusterMetadata(c *Call) {
 		ctx, cancel := c.contextWithTimeout(autoCreateTimeoutMS)
 		defer cancel()
 
-		rejected, budget := denied, &topicadmin.Budget{Caller: c.Tenant}
+		rejected := denied
+		budget := &topicadmin.Budget{Caller: c.Tenant}
 		for _, name := range missing {
 			if topicadmin.IsInternal(name) {
 				rejected[name] = autoCreateError(topicadmin.EnsureInternal(ctx, c.Cluster, name))
@@ -155,7 +156,10 @@ func buildMetadataResponse(c *Call, request *kmsg.MetadataRequest, rejected map[
 		}
 
 		b := kmsg.NewMetadataResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = int32(id), addr.Host, addr.Port, rackOrNil(image.Nodes[id])
+		b.NodeID = int32(id)
+		b.Host = addr.Host
+		b.Port = addr.Port
+		b.Rack = rackOrNil(image.Nodes[id])
 		if url := image.Nodes[id].RegistryURL; diagnostic && url != "" {
 			b.UnknownTags.Set(clusterinfo.DiagnosisTag, []byte(url))
 		}
@@ -231,7 +235,9 @@ func (c *Call) describeTopic(
 	diagnostic bool,
 ) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
-	out.Topic, out.TopicID, out.AuthorizedOperations = want.Topic, want.TopicID, operationsOmitted
+	out.Topic = want.Topic
+	out.TopicID = want.TopicID
+	out.AuthorizedOperations = operationsOmitted
 	byID := want.TopicID != [16]byte{}
 	if byID {
 		out.Topic = nil // Reveal the name only after authorization.
@@ -260,7 +266,9 @@ func (c *Call) describeTopic(
 		return out
 	}
 
-	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, t.Internal
+	out.Topic = &t.Name
+	out.TopicID = t.ID
+	out.IsInternal = t.Internal
 	out.AuthorizedOperations = c.authorizedOperations(request.IncludeTopicAuthorizedOperations,
 		authz.Resource{Kind: authz.Topic, Name: t.Name})
 
@@ -288,7 +296,8 @@ func tagReadReplicas(out *kmsg.MetadataResponseTopicPartition, p *metadata.Parti
 // omitOfflineReplicas adapts p to Metadata version 0, whose clients expect every replica to be in the broker list.
 func omitOfflineReplicas(p *kmsg.MetadataResponseTopicPartition) {
 	isOffline := func(id int32) bool { return slices.Contains(p.OfflineReplicas, id) }
-	p.Replicas, p.ISR = slices.DeleteFunc(p.Replicas, isOffline), slices.DeleteFunc(p.ISR, isOffline)
+	p.Replicas = slices.DeleteFunc(p.Replicas, isOffline)
+	p.ISR = slices.DeleteFunc(p.ISR, isOffline)
 	if p.ErrorCode == 0 && len(p.OfflineReplicas) > 0 {
 		p.ErrorCode = kerr.ReplicaNotAvailable.Code
 	}
@@ -320,7 +329,9 @@ func nodeIDs(ids []int32) []metadata.NodeID {
 
 func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {
 	out := kmsg.NewMetadataResponseTopicPartition()
-	out.Partition, out.Leader, out.LeaderEpoch = p.Index, -1, -1
+	out.Partition = p.Index
+	out.Leader = -1
+	out.LeaderEpoch = -1
 	out.OfflineReplicas = []int32{}
 
 	voters := p.Reassignment().Replicas
@@ -342,7 +353,9 @@ func describePartition(c Topology, p *metadata.Partition) kmsg.MetadataResponseT
 	}
 
 	isr := caughtUpFirst(leader)
-	out.Leader, out.LeaderEpoch, out.ISR = int32(leader.Node), leader.Epoch, brokerIDs(isr)
+	out.Leader = int32(leader.Node)
+	out.LeaderEpoch = leader.Epoch
+	out.ISR = brokerIDs(isr)
 
 	// List read-only replicas only if all voters are in sync. Otherwise they would appear to count
 	// toward min.insync.replicas.

@@ -26,7 +26,8 @@ func addRaftVoter(c *Call) {
 
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
 			request.VoterDirectoryID, supervisor.AddVoter)
-		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		r.ErrorCode = protocol.Code(err)
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	})
 }
@@ -42,7 +43,8 @@ func removeRaftVoter(c *Call) {
 
 		err := c.authorizeAndChangeVoters(ctx, request.ClusterID, metadata.NodeID(request.VoterID),
 			request.VoterDirectoryID, supervisor.RemoveVoter)
-		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		r.ErrorCode = protocol.Code(err)
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	})
 }

@@ -29,15 +29,17 @@ func alterPartitionAssignments(c *Call) {
 		defer cancel()
 		requestErr := c.authorizeAlterAndSync(ctx)
 		if requestErr != nil {
-			r.ErrorCode, r.ErrorMessage = requestErr.Kafka.Code, protocol.Detail(requestErr)
+			r.ErrorCode = requestErr.Kafka.Code
+			r.ErrorMessage = protocol.Detail(requestErr)
 		}
 
 		var tasks []func()
-		seen, budget := make(partitionSet), &topicadmin.Budget{Caller: c.Tenant}
+		seen := make(partitionSet)
+		budget := &topicadmin.Budget{Caller: c.Tenant}
 		for _, t := range request.Topics {
 			topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-			topic.Topic, topic.Partitions =
-				t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
+			topic.Topic = t.Topic
+			topic.Partitions = make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 			for i, p := range t.Partitions {
 				rejected := requestErr
 				if rejected == nil {
@@ -76,7 +78,8 @@ func (c *Call) reassignPartition(
 		err = topicadmin.Reassign(ctx, c.Cluster, want)
 	}
 
-	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+	out.ErrorCode = protocol.Code(err)
+	out.ErrorMessage = protocol.Detail(err)
 	if err == nil {
 		out.ErrorMessage = c.warnIfTwoReplicas(want.Topic, len(want.Nodes))
 	}
@@ -90,7 +93,8 @@ func listPartitionReassignments(c *Call) {
 	request := c.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	r := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	if err := c.AuthorizeCluster(authz.Describe); err != nil {
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
@@ -124,8 +128,10 @@ func listPartitionReassignments(c *Call) {
 			}
 
 			out := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-			out.Partition, out.Replicas, out.AddingReplicas, out.RemovingReplicas =
-				n, brokerIDs(m.Replicas), brokerIDs(m.Adding), brokerIDs(m.Removing)
+			out.Partition = n
+			out.Replicas = brokerIDs(m.Replicas)
+			out.AddingReplicas = brokerIDs(m.Adding)
+			out.RemovingReplicas = brokerIDs(m.Removing)
 			topic.Partitions = append(topic.Partitions, out)
 		}
 

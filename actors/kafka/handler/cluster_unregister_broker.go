@@ -33,7 +33,8 @@ func unregisterBroker(c *Call) {
 			})
 		}
 
-		r.ErrorCode, r.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		r.ErrorCode = protocol.Code(err)
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	})
 }

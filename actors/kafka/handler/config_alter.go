@@ -62,8 +62,10 @@ func alterConfigs(c *Call) {
 			}
 
 			out := kmsg.NewAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
-				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
+			out.ResourceType = want.ResourceType
+			out.ResourceName = want.ResourceName
+			out.ErrorCode = protocol.Code(err)
+			out.ErrorMessage = protocol.Detail(err)
 			r.Resources[i] = out
 		})
 
@@ -95,8 +97,10 @@ func incrementalAlterConfigs(c *Call) {
 			}
 
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage =
-				want.ResourceType, want.ResourceName, protocol.Code(err), protocol.Detail(err)
+			out.ResourceType = want.ResourceType
+			out.ResourceName = want.ResourceName
+			out.ErrorCode = protocol.Code(err)
+			out.ErrorMessage = protocol.Detail(err)
 			r.Resources[i] = out
 		})
 
@@ -457,7 +461,8 @@ func evaluateConfigOp(
 
 // changeList adds items to or removes items from the current list. Both lists are comma-separated.
 func changeList(current, items string, add bool) string {
-	list, changed := configdef.List(current), configdef.List(items)
+	list := configdef.List(current)
+	changed := configdef.List(items)
 	if add {
 		return strings.Join(distinct(slices.Concat(list, changed), func(s string) string { return s }), ",")
 	}

@@ -48,7 +48,9 @@ func describeLogger(c BrokerConfig, names []string) []kmsg.DescribeConfigsRespon
 
 	level := strings.ToUpper(c.LogLevel())
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.Source = rootLogger, &level, kmsg.ConfigSourceDynamicBrokerLoggerConfig
+	out.Name = rootLogger
+	out.Value = &level
+	out.Source = kmsg.ConfigSourceDynamicBrokerLoggerConfig
 	return []kmsg.DescribeConfigsResponseResourceConfig{out}
 }
 

@@ -28,7 +28,8 @@ func describeConfigs(c *Call) {
 	unconfiguredCount := 0 // limited by maxUnconfiguredResources
 	for _, want := range resources {
 		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = want.ResourceType, want.ResourceName
+		out.ResourceType = want.ResourceType
+		out.ResourceName = want.ResourceName
 
 		unconfigured := isUnconfiguredResource(c.Cluster.Image(), want)
 		if unconfigured {
@@ -39,7 +40,8 @@ func describeConfigs(c *Call) {
 			out.Configs, err = c.describeResourceConfigs(request, want)
 		}
 
-		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		out.ErrorCode = protocol.Code(err)
+		out.ErrorMessage = protocol.Detail(err)
 		r.Resources = append(r.Resources, out)
 	}
 
@@ -125,8 +127,11 @@ func describeConfig(
 	request *kmsg.DescribeConfigsRequest, d *configdef.Setting, synonyms []configSynonym,
 ) kmsg.DescribeConfigsResponseResourceConfig {
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.Value, out.ReadOnly, out.Source, out.ConfigType =
-		d.Name, new(configdef.RedactURL(d.Name, synonyms[0].value)), d.ReadOnly, synonyms[0].source, d.Type
+	out.Name = d.Name
+	out.Value = new(configdef.RedactURL(d.Name, synonyms[0].value))
+	out.ReadOnly = d.ReadOnly
+	out.Source = synonyms[0].source
+	out.ConfigType = d.Type
 	out.IsDefault = synonyms[0].source == kmsg.ConfigSourceDefaultConfig
 	if out.IsDefault && configdef.HasNullDefault(d.Name) {
 		out.Value = nil
@@ -136,7 +141,8 @@ func describeConfig(
 	}
 
 	if d.Secret() {
-		out.Value, out.IsSensitive = nil, true
+		out.Value = nil
+		out.IsSensitive = true
 		return out
 	}
 
@@ -149,7 +155,9 @@ func describeConfig(
 			break
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Value, s.Source = l.name, new(configdef.RedactURL(l.name, l.value)), l.source
+		s.Name = l.name
+		s.Value = new(configdef.RedactURL(l.name, l.value))
+		s.Source = l.source
 		out.ConfigSynonyms = append(out.ConfigSynonyms, s)
 	}
 	return out
@@ -170,7 +178,10 @@ func describeUnknownSettings(
 			continue
 		}
 		config := kmsg.NewDescribeConfigsResponseResourceConfig()
-		config.Name, config.ReadOnly, config.Source, config.IsSensitive = name, true, source, true
+		config.Name = name
+		config.ReadOnly = true
+		config.Source = source
+		config.IsSensitive = true
 		out = append(out, config)
 	}
 	return out

@@ -185,7 +185,8 @@ func checkSessionTimeouts(c Cluster, id string, set map[string]*string, replace 
 	}
 
 	for _, kind := range []string{"consumer", "share", "streams"} {
-		session, interval := kind+".session.timeout.ms", kind+".heartbeat.interval.ms"
+		session := kind + ".session.timeout.ms"
+		interval := kind + ".heartbeat.interval.ms"
 		_, changesSession := set[session]
 		_, changesInterval := set[interval]
 		if (changesSession || changesInterval) && effective(session) <= effective(interval) {

@@ -39,12 +39,14 @@ func listConfigResources(c *Call) {
 	image := c.Cluster.Image()
 	for _, kind := range distinct(kinds, func(k int8) int8 { return k }) {
 		if !slices.Contains(listableResourceTypes, kind) {
-			r.ErrorCode, r.ConfigResources = kerr.UnsupportedVersion.Code, nil
+			r.ErrorCode = kerr.UnsupportedVersion.Code
+			r.ConfigResources = nil
 			break
 		}
 		for _, name := range configResourceNames(image, kmsg.ConfigResourceType(kind)) {
 			entry := kmsg.NewListConfigResourcesResponseConfigResource()
-			entry.Name, entry.Type = name, kind
+			entry.Name = name
+			entry.Type = kind
 			r.ConfigResources = append(r.ConfigResources, entry)
 		}
 	}

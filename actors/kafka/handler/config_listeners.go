@@ -38,7 +38,8 @@ func changedStores(before map[string]string, a configChange) map[string]bool {
 // repaired.
 func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Error {
 	before := c.Image().NodeConfigs[node]
-	changed, after := changedStores(before, a), metadata.MergeConfigs(before, a.set, a.replace)
+	changed := changedStores(before, a)
+	after := metadata.MergeConfigs(before, a.set, a.replace)
 
 	for _, listener := range slices.Sorted(maps.Keys(changed)) {
 		var err error
@@ -87,7 +88,8 @@ func checkListenerLimits(image *metadata.Image, node metadata.NodeID, set map[st
 func describeListenerSettings(
 	c Cluster, request *kmsg.DescribeConfigsRequest, names []string, node metadata.NodeID,
 ) (out []kmsg.DescribeConfigsResponseResourceConfig) {
-	configs, all := c.Image().NodeConfigs, make(map[string]string)
+	configs := c.Image().NodeConfigs
+	all := make(map[string]string)
 	maps.Copy(all, configs[metadata.DefaultNode])
 	maps.Copy(all, configs[node])
 

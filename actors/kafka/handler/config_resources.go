@@ -124,7 +124,8 @@ func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []co
 // brokerSynonyms returns a node's values for a broker setting in order of precedence.
 func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all []configSynonym) {
 	image := c.Image()
-	override, clusterDefaults := image.NodeConfigs[node], image.NodeConfigs[metadata.DefaultNode]
+	override := image.NodeConfigs[node]
+	clusterDefaults := image.NodeConfigs[metadata.DefaultNode]
 
 	if v, ok := d.Stored(override); ok && node != metadata.DefaultNode {
 		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})

@@ -49,7 +49,8 @@ type changedPartitions struct{ topics, names []string }
 
 func (p *changedPartitions) add(topic string, partition int32, errorCode int16) {
 	if errorCode == 0 {
-		p.topics, p.names = append(p.topics, topic), append(p.names, fmt.Sprint(topic, "-", partition))
+		p.topics = append(p.topics, topic)
+		p.names = append(p.names, fmt.Sprint(topic, "-", partition))
 	}
 }
 

@@ -79,8 +79,11 @@ func (s *fetchSessions) fetch(c *Call) {
 // The session retains the partition list, and fetchWaiters accounts for the remainder.
 func (f *fetchState) releaseRequestMemory() {
 	r := f.request
-	r.Topics, r.ForgottenTopics, r.ClusterID, r.UnknownTags, r.ReplicaState.UnknownTags =
-		nil, nil, nil, kmsg.Tags{}, kmsg.Tags{}
+	r.Topics = nil
+	r.ForgottenTopics = nil
+	r.ClusterID = nil
+	r.UnknownTags = kmsg.Tags{}
+	r.ReplicaState.UnknownTags = kmsg.Tags{}
 	f.call.pending.ShrinkRequest(0)
 }
 
@@ -119,7 +122,9 @@ func (f *fetchState) openSession() *protocol.Error {
 // captureSessionState copies the session's epoch, cancel signal and size into f. If the session is
 // shared, the caller must hold f.session.mu.
 func (f *fetchState) captureSessionState() {
-	f.epoch, f.cancel, f.partitions = f.session.epoch, f.session.cancel, len(f.session.partitions)
+	f.epoch = f.session.epoch
+	f.cancel = f.session.cancel
+	f.partitions = len(f.session.partitions)
 	stringBytes := int64(len(f.request.Rack) + len(f.call.ClientID))
 	f.bytes = int64(f.partitions)*watchBytes + f.session.bytes + stringBytes
 }
@@ -351,7 +356,8 @@ type partitionFetchResult struct {
 
 // isChanged reports whether the result tells the session's client anything new.
 func (p *partitionFetchResult) isChanged() bool {
-	cached, response := p.cached, &p.response
+	cached := p.cached
+	response := &p.response
 	needsAction := response.ErrorCode != 0 || response.PreferredReadReplica >= 0 || response.DivergingEpoch.Epoch >= 0
 	offsetsChanged := cached.hw != response.HighWatermark ||
 		cached.logStart != response.LogStartOffset ||
@@ -365,8 +371,11 @@ func (f *fetchState) readPartition(
 ) partitionFetchResult {
 	p := partitionFetchResult{cached: cached, response: kmsg.NewFetchResponseTopicPartition()}
 	out := &p.response
-	out.Partition, out.PreferredReadReplica = cached.key.partition, -1
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
+	out.Partition = cached.key.partition
+	out.PreferredReadReplica = -1
+	out.HighWatermark = -1
+	out.LastStableOffset = -1
+	out.LogStartOffset = -1
 
 	local, err := f.lookupReplica(image, cached)
 	cached.progress = logProgress{}
@@ -384,11 +393,13 @@ func (f *fetchState) readPartition(
 	}
 
 	cached.progress = progressOf(local.view)
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset =
-		local.view.HighWatermark, local.view.LastStable, local.view.LogStart
+	out.HighWatermark = local.view.HighWatermark
+	out.LastStableOffset = local.view.LastStable
+	out.LogStartOffset = local.view.LogStart
 
 	if near, ok := f.preferredReadReplica(image, local); ok {
-		result.respondNow, out.PreferredReadReplica = true, int32(near)
+		result.respondNow = true
+		out.PreferredReadReplica = int32(near)
 		return p
 	}
 
@@ -517,14 +528,16 @@ func (f *fetchState) readChunks(
 // addToResponse appends a partition result to the response.
 func (f *fetchState) addToResponse(result *fetchResult, p partitionFetchResult) {
 	p.cached.offsetsSent = p.response.ErrorCode == 0
-	p.cached.hw, p.cached.logStart, p.cached.lso =
-		p.response.HighWatermark, p.response.LogStartOffset, p.response.LastStableOffset
+	p.cached.hw = p.response.HighWatermark
+	p.cached.logStart = p.response.LogStartOffset
+	p.cached.lso = p.response.LastStableOffset
 
 	key := fetchKey{topic: p.cached.key.topic, id: p.cached.key.id}
 	index, ok := result.topics[key]
 	if !ok {
 		t := kmsg.NewFetchResponseTopic()
-		t.Topic, t.TopicID = key.topic, key.id
+		t.Topic = key.topic
+		t.TopicID = key.id
 		index = result.response.AddTopic(t)
 		result.topics[key] = index
 	}
@@ -542,7 +555,8 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 	}
 
 	h := f.call.leaderHintFor(p)
-	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
+	out.CurrentLeader.LeaderID = int32(h.node)
+	out.CurrentLeader.LeaderEpoch = h.epoch
 	if f.request.Version < 16 || h.node < 0 {
 		return
 	}
@@ -554,6 +568,9 @@ func (f *fetchState) addLeaderHint(p *metadata.Partition, out *kmsg.FetchRespons
 	}
 
 	b := kmsg.NewFetchResponseBroker()
-	b.NodeID, b.Host, b.Port, b.Rack = int32(h.node), h.endpoint.Host, h.endpoint.Port, h.rack
+	b.NodeID = int32(h.node)
+	b.Host = h.endpoint.Host
+	b.Port = h.endpoint.Port
+	b.Rack = h.rack
 	result.response.Brokers = append(result.response.Brokers, b)
 }

@@ -14,7 +14,8 @@ import (
 func checkDivergingEpoch(
 	v *replica.View, want kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
 ) bool {
-	requested, offset := want.LastFetchedEpoch, want.FetchOffset
+	requested := want.LastFetchedEpoch
+	offset := want.FetchOffset
 	followerLags := v.Role != replica.Leader && offset > v.HighWatermark
 	if requested < 0 || offset < v.LogStart || followerLags {
 		// A follower may lag the client, and an offset before the log start is out of range anyway.
@@ -27,7 +28,8 @@ func checkDivergingEpoch(
 		out.ErrorCode = protocol.Code(protocol.Errorf(kerr.OffsetOutOfRange, "the end of epoch %d is not known",
 			requested))
 	case epoch < requested || end < offset:
-		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = epoch, end
+		out.DivergingEpoch.Epoch = epoch
+		out.DivergingEpoch.EndOffset = end
 	default:
 		return false
 	}

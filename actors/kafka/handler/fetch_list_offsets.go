@@ -61,7 +61,8 @@ const maxRemoteLookups = 8
 func listOffsets(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.ListOffsetsRequest)
-		r, seen := request.ResponseKind().(*kmsg.ListOffsetsResponse), make(partitionSet)
+		r := request.ResponseKind().(*kmsg.ListOffsetsResponse)
+		seen := make(partitionSet)
 		lookup := lookupLeaderReplica
 		if request.ReplicaID == debuggingReplicaID {
 			lookup = lookupAnyReplica
@@ -70,7 +71,8 @@ func listOffsets(c *Call) {
 		var remote []func()
 		for _, t := range request.Topics {
 			out := kmsg.NewListOffsetsResponseTopic()
-			out.Topic, out.Partitions = t.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
+			out.Topic = t.Topic
+			out.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 			topic, unknown := c.Topic(t.Topic, [16]byte{}, false, authz.Describe)
 			for i, p := range t.Partitions {
 				if isClosed(c.Connection.Closed) {
@@ -80,7 +82,10 @@ func listOffsets(c *Call) {
 
 				part := &out.Partitions[i]
 				part.Default()
-				part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = p.Partition, -1, -1, -1
+				part.Partition = p.Partition
+				part.Offset = -1
+				part.Timestamp = -1
+				part.LeaderEpoch = -1
 
 				var err error
 				if unknown != nil {
@@ -155,14 +160,17 @@ func lookupOffset(
 		part.LeaderEpoch = v.Epoch
 		return nil
 	case earliestOffset:
-		part.Offset, part.LeaderEpoch = v.LogStart, v.EpochOf(v.LogStart)
+		part.Offset = v.LogStart
+		part.LeaderEpoch = v.EpochOf(v.LogStart)
 		return nil
 	case earliestLocalOffset:
-		part.Offset, part.LeaderEpoch = v.LocalStart(), v.EpochOf(v.LocalStart())
+		part.Offset = v.LocalStart()
+		part.LeaderEpoch = v.EpochOf(v.LocalStart())
 		return nil
 	case latestTieredOffset:
 		if end := v.Remote().End(); end > 0 {
-			part.Offset, part.LeaderEpoch = end-1, v.EpochOf(end-1)
+			part.Offset = end - 1
+			part.LeaderEpoch = v.EpochOf(end - 1)
 		}
 		return nil
 	case pendingUploadOffset:
@@ -185,7 +193,9 @@ func lookupOffset(
 		ok = false // As in Kafka, offsets at or after the last stable offset are reported as not found.
 	}
 	if err == nil && ok {
-		part.Offset, part.Timestamp, part.LeaderEpoch = found.Offset, found.Timestamp, found.Epoch
+		part.Offset = found.Offset
+		part.Timestamp = found.Timestamp
+		part.LeaderEpoch = found.Epoch
 	}
 	return err
 }

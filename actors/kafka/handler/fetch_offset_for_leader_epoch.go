@@ -27,7 +27,9 @@ func offsetForLeaderEpoch(c *Call) {
 
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			part.Partition, part.LeaderEpoch, part.EndOffset = p.Partition, -1, -1
+			part.Partition = p.Partition
+			part.LeaderEpoch = -1
+			part.EndOffset = -1
 			if unknown != nil {
 				part.ErrorCode = protocol.Code(unknown)
 			} else if l, err := lookupLeaderReplica(c.Cluster, topic, p.Partition, p.CurrentLeaderEpoch); err != nil {

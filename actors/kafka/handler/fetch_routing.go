@@ -24,7 +24,8 @@ func IsRackAwareFetch(r kmsg.Request) bool {
 // fetches only on a healthy node. A fenced node serves none, and does not report errors that depend
 // on its outdated metadata. On error, the result contains the fields that could be resolved.
 func (f *fetchState) lookupReplica(image *metadata.Image, cached *cachedPartition) (localPartition, *protocol.Error) {
-	local, lookup := f.call.Cluster.Health().Local(), lookupLeaderReplica
+	local := f.call.Cluster.Health().Local()
+	lookup := lookupLeaderReplica
 	if f.request.Version >= minFollowerReadVersion && local.Serving() {
 		lookup = lookupAnyReplica
 	}

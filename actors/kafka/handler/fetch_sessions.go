@@ -81,7 +81,8 @@ func (s *fetchSessions) find(id int32, connClosed <-chan struct{}) (*fetchSessio
 	s.lru.MoveToFront(e)
 	session := e.Value.(*fetchSession)
 	session.refs.Add(1)
-	session.lastUsed, session.owner = s.now(), connClosed
+	session.lastUsed = s.now()
+	session.owner = connClosed
 
 	if isClosed(connClosed) {
 		s.removeLocked(e)
@@ -118,8 +119,10 @@ func (s *fetchSessions) tryInsert(session *fetchSession, connClosed <-chan struc
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	session.created, session.lastUsed, session.owner, session.reservedBytes =
-		s.now(), s.now(), connClosed, session.bytes
+	session.created = s.now()
+	session.lastUsed = s.now()
+	session.owner = connClosed
+	session.reservedBytes = session.bytes
 	if isClosed(connClosed) {
 		return
 	}

@@ -78,7 +78,9 @@ func describeGroups(c *Call) {
 		},
 		errorEntry: func(id string, err *protocol.Error) kmsg.DescribeGroupsResponseGroup {
 			out := kmsg.NewDescribeGroupsResponseGroup()
-			out.Group, out.ErrorCode, out.AuthorizedOperations = id, err.Kafka.Code, math.MinInt32
+			out.Group = id
+			out.ErrorCode = err.Kafka.Code
+			out.AuthorizedOperations = math.MinInt32
 			return out
 		},
 	}
@@ -100,7 +102,8 @@ func listGroups(c *Call) {
 	all := &resultCollector{remaining: math.MaxInt32, done: func() { c.Respond(r) }}
 
 	describeAll := c.isAllowedOnCluster(authz.Describe)
-	states, types := offsets.NewNameFilter(request.StatesFilter), offsets.NewNameFilter(request.TypesFilter)
+	states := offsets.NewNameFilter(request.StatesFilter)
+	types := offsets.NewNameFilter(request.TypesFilter)
 	hidden := func(g kmsg.ListGroupsResponseGroup) bool {
 		return !describeAll && !c.isAllowed(authz.Describe, authz.Group, g.Group)
 	}
@@ -137,7 +140,10 @@ func deleteGroups(c *Call) {
 		*out = kmsg.NewDeleteGroupsResponseGroup()
 		out.Group = id
 		reject := func(err *protocol.Error) {
-			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
+			all.collect(func() {
+				out.ErrorCode = err.Kafka.Code
+				out.ErrorMessage = protocol.Detail(err)
+			})
 		}
 
 		var remove Command

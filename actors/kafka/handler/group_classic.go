@@ -21,7 +21,10 @@ func joinGroup(c *Call, tracker *coordinator.TopicTracker) {
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 		none := ""
-		r.ErrorCode, r.Generation, r.MemberID, r.Protocol = err.Kafka.Code, -1, request.MemberID, &none
+		r.ErrorCode = err.Kafka.Code
+		r.Generation = -1
+		r.MemberID = request.MemberID
+		r.Protocol = &none
 		c.Respond(r)
 	})
 }
@@ -37,7 +40,8 @@ func syncGroup(c *Call) {
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.SyncGroupResponse)
-		r.ErrorCode, r.MemberAssignment = err.Kafka.Code, []byte{}
+		r.ErrorCode = err.Kafka.Code
+		r.MemberAssignment = []byte{}
 		c.Respond(r)
 	})
 }

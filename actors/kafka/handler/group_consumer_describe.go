@@ -34,7 +34,9 @@ func consumerGroupDescribe(c *Call) {
 		},
 		errorEntry: func(id string, err *protocol.Error) kmsg.ConsumerGroupDescribeResponseGroup {
 			out := kmsg.NewConsumerGroupDescribeResponseGroup()
-			out.Group, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
+			out.Group = id
+			out.ErrorCode = err.Kafka.Code
+			out.ErrorMessage = protocol.Detail(err)
 			return out
 		},
 	}

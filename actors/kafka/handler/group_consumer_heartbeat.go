@@ -35,7 +35,8 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	}
 	isDenied := func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }
@@ -86,11 +87,13 @@ func (h *pendingHeartbeat) begin() {
 // latest image, so that assignments are never computed from metadata older than other members have
 // seen.
 func (h *pendingHeartbeat) tryApply(now int64, coord *group.Coordinator) bool {
-	request, image := h.Body.(*kmsg.ConsumerGroupHeartbeatRequest), h.Cluster.Image()
+	request := h.Body.(*kmsg.ConsumerGroupHeartbeatRequest)
+	image := h.Cluster.Image()
 	env := newGroupEnv(image, h.Call, h.tracker, request.Group)
 	env.RegexResult = h.found
 	if regex := coord.Consumer.RegexToResolve(now, request, env); regex != "" {
-		h.image, h.found = image, &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
+		h.image = image
+		h.found = &member.RegexResult{Regex: regex, Version: env.Version, ACLVersion: env.ACLVersion}
 		return false
 	}
 
@@ -232,7 +235,8 @@ func (c *Call) trackMemberConnection(m connectedMember) {
 	last.Store(&m)
 	c.Connection.Values[connectedMemberKey] = last
 
-	runtime, connection := c.Cluster.Runtime(), c.Connection
+	runtime := c.Cluster.Runtime()
+	connection := c.Connection
 	runtime.Go(func() {
 		runtime.Wait(actors.Forever, connection.Closed)
 		last.Load().notifyDisconnected(connection.ID)

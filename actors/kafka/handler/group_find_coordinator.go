@@ -88,8 +88,11 @@ func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest)
 	r := request.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if request.Version < 4 {
 		entry := coordinatorEntry(c, request.CoordinatorType, request.CoordinatorKey)
-		r.ErrorCode, r.ErrorMessage, r.NodeID, r.Host, r.Port =
-			entry.ErrorCode, entry.ErrorMessage, entry.NodeID, entry.Host, entry.Port
+		r.ErrorCode = entry.ErrorCode
+		r.ErrorMessage = entry.ErrorMessage
+		r.NodeID = entry.NodeID
+		r.Host = entry.Host
+		r.Port = entry.Port
 		return r
 	}
 
@@ -101,21 +104,27 @@ func buildFindCoordinatorResponse(c *Call, request *kmsg.FindCoordinatorRequest)
 
 func coordinatorEntry(c *Call, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	out := kmsg.NewFindCoordinatorResponseCoordinator()
-	out.Key, out.NodeID, out.Port = key, -1, -1
+	out.Key = key
+	out.NodeID = -1
+	out.Port = -1
 	addr, node, err := locateCoordinator(c, kind, key)
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
-	out.NodeID, out.Host, out.Port = int32(node), addr.Host, addr.Port
+	out.NodeID = int32(node)
+	out.Host = addr.Host
+	out.Port = addr.Port
 	return out
 }
 
 // locateCoordinator returns the endpoint and ID of the node that leads the internal topic partition
 // for a group or transactional ID.
 func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, metadata.NodeID, *protocol.Error) {
-	kind, image := coordinatorTypes[keyType], c.Cluster.Image()
+	kind := coordinatorTypes[keyType]
+	image := c.Cluster.Image()
 	switch {
 	case keyType == 0 && !c.authorize(authz.Describe, authz.Group, key):
 		return metadata.Listener{}, -1, errGroupDenied

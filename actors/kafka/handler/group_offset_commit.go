@@ -79,10 +79,12 @@ func (c *Call) filterOffsetCommitTopics(request *kmsg.OffsetCommitRequest) (deni
 // offsetCommitTopicError returns a response entry with err set on every partition of t.
 func offsetCommitTopicError(t kmsg.OffsetCommitRequestTopic, err *protocol.Error) kmsg.OffsetCommitResponseTopic {
 	topic := kmsg.NewOffsetCommitResponseTopic()
-	topic.Topic, topic.TopicID = t.Topic, t.TopicID
+	topic.Topic = t.Topic
+	topic.TopicID = t.TopicID
 	for _, p := range t.Partitions {
 		part := kmsg.NewOffsetCommitResponseTopicPartition()
-		part.Partition, part.ErrorCode = p.Partition, err.Kafka.Code
+		part.Partition = p.Partition
+		part.ErrorCode = err.Kafka.Code
 		topic.Partitions = append(topic.Partitions, part)
 	}
 	return topic

@@ -76,7 +76,8 @@ func readGroupOffsets(c *Call, requested []kmsg.OffsetFetchRequestGroup, synced 
 				all.collect(func() {
 					if err != nil {
 						*out = kmsg.NewOffsetFetchResponseGroup()
-						out.Group, out.ErrorCode = want.Group, err.Code
+						out.Group = want.Group
+						out.ErrorCode = err.Code
 					}
 				})
 			})
@@ -125,7 +126,8 @@ func legacyOffsetFetchGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRe
 
 	for _, t := range request.Topics {
 		topic := kmsg.NewOffsetFetchRequestGroupTopic()
-		topic.Topic, topic.Partitions = t.Topic, t.Partitions
+		topic.Topic = t.Topic
+		topic.Partitions = t.Partitions
 		want.Topics = append(want.Topics, topic)
 	}
 	return want
@@ -143,7 +145,8 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 		g.Topics = nil
 		for _, t := range requested.Topics {
 			topic := kmsg.NewOffsetFetchResponseGroupTopic()
-			topic.Topic, topic.Partitions = t.Topic, offsetFetchErrors(t.Partitions, g.ErrorCode)
+			topic.Topic = t.Topic
+			topic.Partitions = offsetFetchErrors(t.Partitions, g.ErrorCode)
 			g.Topics = append(g.Topics, topic)
 		}
 	}
@@ -154,8 +157,11 @@ func toLegacyOffsetFetchResponse(r *kmsg.OffsetFetchResponse, requested kmsg.Off
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetFetchResponseTopicPartition()
-			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata, part.ErrorCode =
-				p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode
+			part.Partition = p.Partition
+			part.Offset = p.Offset
+			part.LeaderEpoch = p.LeaderEpoch
+			part.Metadata = p.Metadata
+			part.ErrorCode = p.ErrorCode
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		r.Topics = append(r.Topics, topic)
@@ -174,7 +180,8 @@ func fetchGroupOffsets(
 		}
 	}
 
-	topics, requireStable := c.authorizedTopicLookup(authz.Describe), c.Body.(*kmsg.OffsetFetchRequest).RequireStable
+	topics := c.authorizedTopicLookup(authz.Describe)
+	requireStable := c.Body.(*kmsg.OffsetFetchRequest).RequireStable
 	if want.Topics == nil {
 		fetchAllOffsets(c, coord, topics, want.Group, requireStable, out)
 		return
@@ -183,7 +190,8 @@ func fetchGroupOffsets(
 	var failed []kmsg.OffsetFetchResponseGroupTopic // listed last, as in Kafka
 	for _, t := range want.Topics {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
-		topic.Topic, topic.TopicID = t.Topic, t.TopicID
+		topic.Topic = t.Topic
+		topic.TopicID = t.TopicID
 		name := t.Topic
 		if version >= 10 {
 			if known, err := c.uncheckedTopic("", t.TopicID, true); err == nil {
@@ -208,7 +216,8 @@ func fetchGroupOffsets(
 		// UNSTABLE_OFFSET_COMMIT delays only this topic, but clients expect it only with requireStable.
 		restoring := c.isRestoring(name)
 		if restoring && !requireStable {
-			out.ErrorCode, out.Topics = errOffsetsRestoring.Kafka.Code, nil
+			out.ErrorCode = errOffsetsRestoring.Kafka.Code
+			out.Topics = nil
 			return
 		}
 
@@ -227,7 +236,11 @@ func offsetFetchErrors(partitions []int32, code int16) (all []kmsg.OffsetFetchRe
 	for _, n := range partitions {
 		part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		none := ""
-		part.Partition, part.Offset, part.LeaderEpoch, part.Metadata, part.ErrorCode = n, -1, -1, &none, code
+		part.Partition = n
+		part.Offset = -1
+		part.LeaderEpoch = -1
+		part.Metadata = &none
+		part.ErrorCode = code
 		all = append(all, part)
 	}
 	return all
@@ -269,7 +282,10 @@ func offsetFetchEntry(f offsets.FetchedOffset, requireStable bool) kmsg.OffsetFe
 	}
 
 	part := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	part.Partition, part.Offset, part.LeaderEpoch, part.Metadata = f.Partition, f.Offset, f.Epoch, &f.Metadata
+	part.Partition = f.Partition
+	part.Offset = f.Offset
+	part.LeaderEpoch = f.Epoch
+	part.Metadata = &f.Metadata
 	if f.Corrupt {
 		part.ErrorCode = kerr.UnknownServerError.Code
 	}

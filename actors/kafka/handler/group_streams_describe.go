@@ -46,7 +46,9 @@ func streamsGroupDescribe(c *Call) {
 		},
 		errorEntry: func(id string, err *protocol.Error) kmsg.StreamsGroupDescribeResponseGroup {
 			out := kmsg.NewStreamsGroupDescribeResponseGroup()
-			out.Group, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
+			out.Group = id
+			out.ErrorCode = err.Kafka.Code
+			out.ErrorMessage = protocol.Detail(err)
 			return out
 		},
 	}
@@ -100,7 +102,8 @@ func streamsGroupTopologyDescriptionUpdate(c *Call) {
 	request := c.Body.(*kmsg.StreamsGroupTopologyDescriptionUpdateRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	}
 

@@ -68,7 +68,8 @@ func produce(c *Call) {
 		counters:        c.Cluster.InFlight(),
 	}
 
-	image, requestErr := p.call.Cluster.Image(), c.checkProduce(request)
+	image := p.call.Cluster.Image()
+	requestErr := c.checkProduce(request)
 	r.Topics = make([]kmsg.ProduceResponseTopic, len(request.Topics))
 	for i := range request.Topics {
 		p.appendTopic(image, &request.Topics[i], &r.Topics[i], requestErr)
@@ -193,7 +194,8 @@ func (p *produceState) appendTopic(
 	image *metadata.Image, request *kmsg.ProduceRequestTopic, out *kmsg.ProduceResponseTopic,
 	requestErr *protocol.Error,
 ) {
-	out.Topic, out.TopicID = request.Topic, request.TopicID
+	out.Topic = request.Topic
+	out.TopicID = request.TopicID
 	out.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(request.Partitions))
 
 	t, unknown := p.call.TopicInImage(image, request.Topic, request.TopicID, p.response.Version >= 13, authz.Write)
@@ -201,7 +203,9 @@ func (p *produceState) appendTopic(
 		part := &out.Partitions[k]
 		*part = kmsg.NewProduceResponseTopicPartition()
 		part.Partition = request.Partitions[k].Partition
-		part.LogAppendTime, part.LogStartOffset, part.BaseOffset = -1, -1, -1
+		part.LogAppendTime = -1
+		part.LogStartOffset = -1
+		part.BaseOffset = -1
 
 		err := requestErr
 		if err == nil {
@@ -367,7 +371,9 @@ func (p *produceState) setAppendResult(
 	partition *metadata.Partition, part *kmsg.ProduceResponseTopicPartition, a replica.AppendResult,
 ) {
 	part.ErrorCode = 0
-	part.BaseOffset, part.LogAppendTime, part.LogStartOffset = a.BaseOffset, a.LogAppendTime, a.LogStart
+	part.BaseOffset = a.BaseOffset
+	part.LogAppendTime = a.LogAppendTime
+	part.LogStartOffset = a.LogStart
 	if a.Err != nil {
 		setProduceError(part, producerError(a.Err, p.response.Version))
 		if a.Err.Kafka == kerr.NotLeaderForPartition {
@@ -384,7 +390,8 @@ func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.P
 	}
 
 	h := p.call.leaderHintFor(partition)
-	part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = int32(h.node), h.epoch
+	part.CurrentLeader.LeaderID = int32(h.node)
+	part.CurrentLeader.LeaderEpoch = h.epoch
 	if h.node < 0 {
 		return
 	}
@@ -396,6 +403,9 @@ func (p *produceState) addLeaderHint(partition *metadata.Partition, part *kmsg.P
 	}
 
 	b := kmsg.NewProduceResponseBroker()
-	b.NodeID, b.Host, b.Port, b.Rack = int32(h.node), h.endpoint.Host, h.endpoint.Port, h.rack
+	b.NodeID = int32(h.node)
+	b.Host = h.endpoint.Host
+	b.Port = h.endpoint.Port
+	b.Rack = h.rack
 	p.response.Brokers = append(p.response.Brokers, b)
 }

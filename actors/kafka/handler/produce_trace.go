@@ -82,7 +82,8 @@ func (r *fetchResult) addFetchSpan(
 		if !ok {
 			break
 		}
-		next, rest = b.NextOffset(), after
+		next = b.NextOffset()
+		rest = after
 	}
 
 	var links []tracing.Context

@@ -89,7 +89,8 @@ const (
 func (c *Call) awaitRecords(d time.Duration, changed, memoryAvailable, superseded <-chan struct{}) wakeReason {
 	switch {
 	case memoryAvailable != nil && !c.pending.IsNextResponse():
-		changed, d = memoryAvailable, actors.Forever
+		changed = memoryAvailable
+		d = actors.Forever
 	case d == 0:
 		changed = nil
 	case memoryAvailable != nil:

@@ -64,7 +64,9 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 		}
 
 		advertised := kmsg.NewApiVersionsResponseApiKey()
-		advertised.ApiKey, advertised.MinVersion, advertised.MaxVersion = int16(a.Key), a.MinAdvertisedVersion(), a.Max
+		advertised.ApiKey = int16(a.Key)
+		advertised.MinVersion = a.MinAdvertisedVersion()
+		advertised.MaxVersion = a.Max
 		t.versions = append(t.versions, advertised)
 	}
 	return t
@@ -143,8 +145,8 @@ func (t *Table) apiVersions(c *Call) {
 
 	// Truncate both values: Kafka sets no length limit, and they are retained until the connection
 	// closes.
-	c.Connection.SoftwareName, c.Connection.SoftwareVersion =
-		protocol.SanitizeLabel(request.ClientSoftwareName), protocol.SanitizeLabel(request.ClientSoftwareVersion)
+	c.Connection.SoftwareName = protocol.SanitizeLabel(request.ClientSoftwareName)
+	c.Connection.SoftwareVersion = protocol.SanitizeLabel(request.ClientSoftwareVersion)
 
 	r.ApiKeys = t.versions
 	addFeatures(r, c.Cluster.Image())

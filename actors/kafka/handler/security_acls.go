@@ -64,7 +64,8 @@ func describeACLs(c *Call) {
 		err = filter.Check()
 	}
 	if err != nil {
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
@@ -72,8 +73,9 @@ func describeACLs(c *Call) {
 	for _, a := range filter.Select(c.Cluster.Image().ACLs.All()) {
 		if n := len(r.Resources); n == 0 || !isSameACLResource(r.Resources[n-1], a) {
 			resource := kmsg.NewDescribeACLsResponseResource()
-			resource.ResourceType, resource.ResourcePatternType, resource.ResourceName =
-				kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
+			resource.ResourceType = kmsg.ACLResourceType(a.Kind)
+			resource.ResourcePatternType = kmsg.ACLResourcePatternType(a.Pattern)
+			resource.ResourceName = a.Name
 			r.Resources = append(r.Resources, resource)
 		}
 
@@ -117,7 +119,8 @@ func createACLs(c *Call) {
 			acls = append(acls, a)
 			continue
 		}
-		r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.Results[i].ErrorCode = err.Kafka.Code
+		r.Results[i].ErrorMessage = protocol.Detail(err)
 	}
 
 	if len(acls) == 0 {
@@ -132,7 +135,8 @@ func createACLs(c *Call) {
 		err := submitCommand(ctx, c.Cluster, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
 		for i := range r.Results {
 			if err != nil && r.Results[i].ErrorCode == 0 {
-				r.Results[i].ErrorCode, r.Results[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+				r.Results[i].ErrorCode = protocol.Code(err)
+				r.Results[i].ErrorMessage = protocol.Detail(err)
 			}
 		}
 
@@ -175,7 +179,8 @@ func deleteACLs(c *Call) {
 func failAllACLFilters(r *kmsg.DeleteACLsResponse, err error) {
 	for i := range r.Results {
 		r.Results[i] = kmsg.NewDeleteACLsResponseResult()
-		r.Results[i].ErrorCode, r.Results[i].ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		r.Results[i].ErrorCode = protocol.Code(err)
+		r.Results[i].ErrorMessage = protocol.Detail(err)
 	}
 }
 
@@ -188,15 +193,19 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 		return err
 	}
 
-	all, toDelete, found := c.Cluster.Image().ACLs.All(), make(map[metadata.ACL]bool), 0
-	index, compared := authz.NewIndex(all), 0
+	all := c.Cluster.Image().ACLs.All()
+	toDelete := make(map[metadata.ACL]bool)
+	found := 0
+	index := authz.NewIndex(all)
+	compared := 0
 	for i, f := range request.Filters {
 		filter := authz.Filter{
 			Kind: int8(f.ResourceType), Pattern: int8(f.ResourcePatternType), Name: f.ResourceName,
 			Principal: f.Principal, Host: f.Host, Operation: int8(f.Operation), Permission: int8(f.PermissionType),
 		}
 		if err := filter.Check(); err != nil {
-			r.Results[i].ErrorCode, r.Results[i].ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+			r.Results[i].ErrorCode = err.Kafka.Code
+			r.Results[i].ErrorMessage = protocol.Detail(err)
 			continue
 		}
 
@@ -226,9 +235,12 @@ func (c *Call) deleteMatchingACLs(request *kmsg.DeleteACLsRequest, r *kmsg.Delet
 
 func deletedACL(a metadata.ACL) kmsg.DeleteACLsResponseResultMatchingACL {
 	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
-	out.ResourceType, out.ResourcePatternType, out.ResourceName =
-		kmsg.ACLResourceType(a.Kind), kmsg.ACLResourcePatternType(a.Pattern), a.Name
-	out.Principal, out.Host, out.Operation, out.PermissionType =
-		a.Principal, a.Host, kmsg.ACLOperation(a.Operation), kmsg.ACLPermissionType(a.Permission)
+	out.ResourceType = kmsg.ACLResourceType(a.Kind)
+	out.ResourcePatternType = kmsg.ACLResourcePatternType(a.Pattern)
+	out.ResourceName = a.Name
+	out.Principal = a.Principal
+	out.Host = a.Host
+	out.Operation = kmsg.ACLOperation(a.Operation)
+	out.PermissionType = kmsg.ACLPermissionType(a.Permission)
 	return out
 }

@@ -86,13 +86,21 @@ func createDelegationToken(c *Call) {
 	t, err := c.newToken(request)
 	respond := func(err error) {
 		owner, _ := authz.ParsePrincipal(t.Owner)
-		r.PrincipalType, r.PrincipalName = owner.Type, owner.Name
-		r.TokenRequesterPrincipalType, r.TokenRequesterPrincipalName = c.Principal().Type, c.Principal().Name
-		r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp, r.HMAC = -1, -1, -1, []byte{}
+		r.PrincipalType = owner.Type
+		r.PrincipalName = owner.Name
+		r.TokenRequesterPrincipalType = c.Principal().Type
+		r.TokenRequesterPrincipalName = c.Principal().Name
+		r.IssueTimestamp = -1
+		r.ExpiryTimestamp = -1
+		r.MaxTimestamp = -1
+		r.HMAC = []byte{}
 		r.ErrorCode = protocol.Code(err)
 		if err == nil {
-			r.IssueTimestamp, r.ExpiryTimestamp, r.MaxTimestamp = t.Issued, t.Expires, t.MaxExpiry
-			r.TokenID, r.HMAC = t.ID, c.tokenHMAC(t.ID)
+			r.IssueTimestamp = t.Issued
+			r.ExpiryTimestamp = t.Expires
+			r.MaxTimestamp = t.MaxExpiry
+			r.TokenID = t.ID
+			r.HMAC = c.tokenHMAC(t.ID)
 		}
 		c.Respond(r)
 	}
@@ -121,7 +129,8 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 			owner.Type = *request.OwnerPrincipalType
 		}
 	}
-	t.Owner, t.Requester = owner.String(), c.Principal().String()
+	t.Owner = owner.String()
+	t.Requester = c.Principal().String()
 
 	principalTypes := []string{owner.Type}
 	for _, r := range request.Renewers {
@@ -142,7 +151,8 @@ func (c *Call) newToken(request *kmsg.CreateDelegationTokenRequest) (t metadata.
 		return t, err
 	}
 
-	t.ID, t.Issued = newTokenID(), c.nowMS()
+	t.ID = newTokenID()
+	t.Issued = c.nowMS()
 	t.MaxExpiry = c.tokenDeadline(t.Issued, "delegation.token.max.lifetime.ms", request.MaxLifetimeMillis)
 	t.Expires = min(t.MaxExpiry, c.tokenDeadline(t.Issued, "delegation.token.expiry.time.ms", 0))
 	return t, t.CheckSize()
@@ -209,7 +219,8 @@ func renewDelegationToken(c *Call) {
 			})
 		}
 
-		r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
+		r.ErrorCode = protocol.Code(err)
+		r.ExpiryTimestamp = expiry
 		if err != nil {
 			r.ExpiryTimestamp = -1
 		}
@@ -224,7 +235,8 @@ func expireDelegationToken(c *Call) {
 	r := request.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
 	c.withToken(request.HMAC, request.ExpiryPeriodMillis == protocol.ForceExpireTokenMS,
 		func(ctx context.Context, t metadata.Token, err error) {
-			expiry, command := c.nowMS(), metadata.AlterTokens{Delete: []string{t.ID}}
+			expiry := c.nowMS()
+			command := metadata.AlterTokens{Delete: []string{t.ID}}
 			if request.ExpiryPeriodMillis >= 0 {
 				if err == nil && !t.IsValidAt(expiry) {
 					err = errTokenExpired
@@ -237,7 +249,8 @@ func expireDelegationToken(c *Call) {
 				err = submitCommand(ctx, c.Cluster, metadata.Command{AlterTokens: &command})
 			}
 
-			r.ErrorCode, r.ExpiryTimestamp = protocol.Code(err), expiry
+			r.ErrorCode = protocol.Code(err)
+			r.ExpiryTimestamp = expiry
 			if err != nil {
 				r.ExpiryTimestamp = -1
 			}
@@ -305,10 +318,15 @@ func (c *Call) describeToken(t metadata.Token) kmsg.DescribeDelegationTokenRespo
 	out := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
 	owner, _ := authz.ParsePrincipal(t.Owner) // Stored principals are well-formed.
 	requester, _ := authz.ParsePrincipal(t.Requester)
-	out.PrincipalType, out.PrincipalName, out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName =
-		owner.Type, owner.Name, requester.Type, requester.Name
-	out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp, out.TokenID, out.HMAC =
-		t.Issued, t.Expires, t.MaxExpiry, t.ID, c.tokenHMAC(t.ID)
+	out.PrincipalType = owner.Type
+	out.PrincipalName = owner.Name
+	out.TokenRequesterPrincipalType = requester.Type
+	out.TokenRequesterPrincipalName = requester.Name
+	out.IssueTimestamp = t.Issued
+	out.ExpiryTimestamp = t.Expires
+	out.MaxTimestamp = t.MaxExpiry
+	out.TokenID = t.ID
+	out.HMAC = c.tokenHMAC(t.ID)
 
 	for _, name := range t.Renewers {
 		p, _ := authz.ParsePrincipal(name)

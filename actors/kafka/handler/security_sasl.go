@@ -17,7 +17,8 @@ import (
 func saslHandshake(c *Call) {
 	request := c.Body.(*kmsg.SASLHandshakeRequest)
 	r := request.ResponseKind().(*kmsg.SASLHandshakeResponse)
-	r.ErrorCode, r.SupportedMechanisms = kerr.IllegalSaslState.Code, []string{}
+	r.ErrorCode = kerr.IllegalSaslState.Code
+	r.SupportedMechanisms = []string{}
 
 	if session := c.Connection.Session; session != nil {
 		r.ErrorCode = 0
@@ -50,10 +51,12 @@ func saslAuthenticate(c *Call) {
 		c.CloseConnection(err)
 		return
 	}
-	c.Connection.From.Principal, c.Connection.From.Groups = session.Principal(), session.Groups()
+	c.Connection.From.Principal = session.Principal()
+	c.Connection.From.Groups = session.Groups()
 
 	if result.Err != nil {
-		r.ErrorCode, r.ErrorMessage = result.Err.Kafka.Code, protocol.Detail(result.Err)
+		r.ErrorCode = result.Err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(result.Err)
 	}
 	if result.Token != nil {
 		r.SASLAuthBytes = result.Token

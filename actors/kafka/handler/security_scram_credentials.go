@@ -21,12 +21,14 @@ func describeUserSCRAMCredentials(c *Call) {
 	request := c.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	r := request.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	if err := c.AuthorizeCluster(authz.Describe); err != nil {
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
 
-	image, counts := c.Cluster.Image(), make(map[string]int)
+	image := c.Cluster.Image()
+	counts := make(map[string]int)
 	for _, u := range request.Users {
 		counts[u.Name]++
 	}
@@ -37,7 +39,8 @@ func describeUserSCRAMCredentials(c *Call) {
 		out := describeUser(image, user)
 		if counts[user] > 1 {
 			out = kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-			out.User, out.ErrorCode = user, kerr.DuplicateResource.Code
+			out.User = user
+			out.ErrorCode = kerr.DuplicateResource.Code
 			out.ErrorMessage = kmsg.StringPtr(
 				fmt.Sprintf("Cannot describe SCRAM credentials for the same user twice in a single request: %s", user))
 		}
@@ -63,7 +66,8 @@ func describeUser(image *metadata.Image, user string) kmsg.DescribeUserSCRAMCred
 	for _, s := range sasl.ScramMechanisms {
 		if credential, ok := image.Credential(s, user); ok {
 			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-			info.Mechanism, info.Iterations = int8(s), int32(credential.Iterations)
+			info.Mechanism = int8(s)
+			info.Iterations = int32(credential.Iterations)
 			out.CredentialInfos = append(out.CredentialInfos, info)
 		}
 	}
@@ -162,7 +166,8 @@ func (cc *credentialChanges) parseRequest(request *kmsg.AlterUserSCRAMCredential
 // alters the credential twice.
 func (cc *credentialChanges) trackCredential(key metadata.CredentialKey) {
 	if !cc.seenUsers[key.User] {
-		cc.seenUsers[key.User], cc.users = true, append(cc.users, key.User)
+		cc.seenUsers[key.User] = true
+		cc.users = append(cc.users, key.User)
 	}
 
 	switch {
@@ -204,7 +209,8 @@ func (cc *credentialChanges) buildResponse(request *kmsg.AlterUserSCRAMCredentia
 		out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 		out.User = user
 		if err := cc.errors[user]; err != nil {
-			out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+			out.ErrorCode = err.Kafka.Code
+			out.ErrorMessage = protocol.Detail(err)
 		}
 		r.Results = append(r.Results, out)
 	}

@@ -159,7 +159,8 @@ func (s *shareSessions) acknowledge(c *Call) {
 
 	session, err := s.resumeForAcknowledge(a, request)
 	if err != nil {
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
@@ -196,7 +197,8 @@ func (s *shareAckState) respond(out *kmsg.ShareAcknowledgeResponse) {
 		p := kmsg.NewShareAcknowledgeResponseTopicPartition()
 		p.Partition = ack.key.partition
 		if ack.err != nil {
-			p.ErrorCode, p.ErrorMessage = ack.err.Kafka.Code, protocol.Detail(ack.err)
+			p.ErrorCode = ack.err.Kafka.Code
+			p.ErrorMessage = protocol.Detail(ack.err)
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = s.addLeaderHint(ack.key, ack.err, &endpoints)
 		}
 

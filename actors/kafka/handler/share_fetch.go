@@ -29,7 +29,8 @@ func (s *shareSessions) fetch(c *Call) {
 	}
 	if err := f.openSession(); err != nil {
 		r := f.request.ResponseKind().(*kmsg.ShareFetchResponse)
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 		return
 	}
@@ -140,7 +141,9 @@ const ackResultBytes = 100
 // releaseRequestMemory frees the request's memory before a wait whose duration the client controls.
 // The session retains the partition list, and only the acknowledgement results are still needed.
 func (f *shareFetchState) releaseRequestMemory() {
-	f.request.Topics, f.request.ForgottenTopicsData, f.request.UnknownTags = nil, nil, kmsg.Tags{}
+	f.request.Topics = nil
+	f.request.ForgottenTopicsData = nil
+	f.request.UnknownTags = kmsg.Tags{}
 	for _, ack := range f.acks {
 		ack.batches = nil
 	}
@@ -189,7 +192,8 @@ func (f *shareFetchState) acquireRecords() (all []shareFetchResult, memoryAvaila
 		return nil, memoryAvailable
 	}
 
-	begin, bytes := f.call.traceTimestamp(), 0
+	begin := f.call.traceTimestamp()
+	bytes := 0
 	all = acquireFromPartitions(f.call.Cluster.Runtime(), f.partitions, maxBytes, int64(r.MaxRecords),
 		f.acquireFromPartition)
 	for _, got := range all {
@@ -217,8 +221,11 @@ func acquireFromPartitions(
 			break
 		}
 
-		got, held, done := &shareFetchResult{key: p}, make(chan struct{}), make(chan struct{})
-		all, completions = append(all, got), append(completions, done)
+		got := &shareFetchResult{key: p}
+		held := make(chan struct{})
+		done := make(chan struct{})
+		all = append(all, got)
+		completions = append(completions, done)
 		acquire(p, &sharepartition.FetchRequest{
 			MaxBytes: bytes, MaxRecords: records,
 			OnAcquired: func(t sharepartition.FetchResult) {
@@ -255,7 +262,9 @@ func (f *shareFetchState) acquireFromPartition(p topicIDPartition, t *shareparti
 		return
 	}
 
-	t.Member, t.Settings, t.Aligned = f.member.member, f.settings, f.request.ShareAcquireMode != acquireModeRecordLimit
+	t.Member = f.member.member
+	t.Settings = f.settings
+	t.Aligned = f.request.ShareAcquireMode != acquireModeRecordLimit
 	done := t.Done
 	t.Done = func(got sharepartition.FetchResult) {
 		l.ref.AddFetchedBytes(len(got.Records))
@@ -275,25 +284,30 @@ func (f *shareFetchState) respond(got []shareFetchResult) {
 	entryFor := func(target topicIDPartition) *kmsg.ShareFetchResponseTopicPartition {
 		if entries[target] == nil {
 			p := kmsg.NewShareFetchResponseTopicPartition()
-			p.Partition, p.Records = target.partition, []byte{}
-			entries[target], order = &p, append(order, target)
+			p.Partition = target.partition
+			p.Records = []byte{}
+			entries[target] = &p
+			order = append(order, target)
 		}
 		return entries[target]
 	}
 
 	for _, ack := range f.acks {
 		p := entryFor(ack.key)
-		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = protocol.Code(ack.asError()), protocol.Detail(ack.asError())
+		p.AcknowledgeErrorCode = protocol.Code(ack.asError())
+		p.AcknowledgeErrorMessage = protocol.Detail(ack.asError())
 	}
 
 	for _, s := range got {
 		p := entryFor(s.key)
 		if s.Err != nil {
-			p.ErrorCode, p.ErrorMessage = s.Err.Kafka.Code, protocol.Detail(s.Err)
+			p.ErrorCode = s.Err.Kafka.Code
+			p.ErrorMessage = protocol.Detail(s.Err)
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = f.addLeaderHint(s.key, s.Err, &r.NodeEndpoints)
 			continue
 		}
-		p.Records, p.AcquiredRecords = s.Records, mergeAcquiredRanges(f.request, s.Acquired)
+		p.Records = s.Records
+		p.AcquiredRecords = mergeAcquiredRanges(f.request, s.Acquired)
 	}
 
 	if f.request.ShareSessionEpoch == initialShareEpoch {
@@ -354,6 +368,8 @@ func (s *shareAckState) resolvePartition(p topicIDPartition) (sharepartition.Tar
 	}
 
 	target := sharepartition.Target{Replica: l.ref, Name: t.Name, Tenant: s.call.Tenant}
-	target.Group, target.Topic, target.Partition = s.member.group, p.topic, p.partition
+	target.Group = s.member.group
+	target.Topic = p.topic
+	target.Partition = p.partition
 	return target, l, nil
 }

@@ -33,7 +33,9 @@ func shareGroupDescribe(c *Call) {
 		},
 		errorEntry: func(id string, err *protocol.Error) kmsg.ShareGroupDescribeResponseGroup {
 			out := kmsg.NewShareGroupDescribeResponseGroup()
-			out.GroupID, out.ErrorCode, out.ErrorMessage = id, err.Kafka.Code, protocol.Detail(err)
+			out.GroupID = id
+			out.ErrorCode = err.Kafka.Code
+			out.ErrorMessage = protocol.Detail(err)
 			return out
 		},
 	}

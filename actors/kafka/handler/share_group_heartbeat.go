@@ -18,7 +18,8 @@ func shareGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 	request := c.Body.(*kmsg.ShareGroupHeartbeatRequest)
 	reject := func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
-		r.ErrorCode, r.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	}
 

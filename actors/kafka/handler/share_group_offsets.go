@@ -34,7 +34,10 @@ func describeShareGroupOffsets(c *Call) {
 		*out = kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		out.GroupID = want.GroupID
 		reject := func(err *protocol.Error) {
-			all.collect(func() { out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err) })
+			all.collect(func() {
+				out.ErrorCode = err.Kafka.Code
+				out.ErrorMessage = protocol.Detail(err)
+			})
 		}
 
 		c.Group(want.GroupID, authz.Describe).Do(func(_ int64, coord *group.Coordinator) {
@@ -69,13 +72,14 @@ func (c *Call) readShareOffsets(
 	}
 
 	out.Topics = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, len(topics))
-	all, seen := &resultCollector{remaining: 1, done: done}, make(partitionSet)
+	all := &resultCollector{remaining: 1, done: done}
+	seen := make(partitionSet)
 	for i, t := range topics {
 		t.Partitions = seen.insertAll(t.Topic, t.Partitions)
 		outTopic := &out.Topics[i]
 		*outTopic = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopic()
-		outTopic.Topic, outTopic.Partitions =
-			t.Topic, make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
+		outTopic.Topic = t.Topic
+		outTopic.Partitions = make([]kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition, len(t.Partitions))
 
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Describe)
 		if err == nil && topic.Restoring {
@@ -88,9 +92,11 @@ func (c *Call) readShareOffsets(
 		for j, n := range t.Partitions {
 			p := &outTopic.Partitions[j]
 			*p = kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
-			p.Partition, p.StartOffset = n, -1
+			p.Partition = n
+			p.StartOffset = -1
 			if err != nil {
-				p.ErrorCode, p.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+				p.ErrorCode = err.Kafka.Code
+				p.ErrorMessage = protocol.Detail(err)
 				continue
 			}
 			if _, missing := partitionOf(topic, n); missing != nil || !groupExists {
@@ -104,7 +110,8 @@ func (c *Call) readShareOffsets(
 			}, func(state sharestate.State, err *kerr.Error) {
 				hasNoState := err == kerr.GroupIDNotFound || (err == nil && state.Uninitialized())
 				if added && hasNoState {
-					state.Start, err = 0, nil // the first fetch will persist this start offset
+					state.Start = 0
+					err = nil // the first fetch will persist this start offset
 				}
 				all.collect(func() { setShareOffsetResult(topic, p, state, err, lags) })
 			})
@@ -124,11 +131,13 @@ func setShareOffsetResult(
 	case err == kerr.GroupIDNotFound: // The group has no state for this partition.
 		return
 	case err != nil:
-		out.ErrorCode, out.ErrorMessage = err.Code, &err.Description
+		out.ErrorCode = err.Code
+		out.ErrorMessage = &err.Description
 		return
 	}
 
-	out.StartOffset, out.LeaderEpoch = state.Start, state.LeaderEpoch
+	out.StartOffset = state.Start
+	out.LeaderEpoch = state.LeaderEpoch
 	if p, missing := partitionOf(t, out.Partition); missing == nil && state.Start != sharestate.Unset {
 		lags.add(shareLag{out: &out.Lag, raftGroup: p.RaftGroup, consumed: state.Start + int64(max(state.Done, 0))})
 	}
@@ -190,7 +199,9 @@ func alterShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.AlterShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
 	reject := func(err *protocol.Error) {
-		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
+		r.Topics = nil
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	}
 
@@ -201,11 +212,12 @@ func alterShareGroupOffsets(c *Call) {
 
 	var toInitialize []sharegroup.InitializedTopic
 	var updates []func(*resultCollector)
-	initialized, seen := make(map[string]bool), make(partitionSet)
+	initialized := make(map[string]bool)
+	seen := make(partitionSet)
 	for _, t := range request.Topics {
 		out := kmsg.NewAlterShareGroupOffsetsResponseTopic()
-		out.Topic, out.Partitions =
-			t.Topic, make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
+		out.Topic = t.Topic
+		out.Partitions = make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))
 
 		topic, err := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Read)
 		if topic != nil {
@@ -217,7 +229,8 @@ func alterShareGroupOffsets(c *Call) {
 			*p = kmsg.NewAlterShareGroupOffsetsResponseTopicPartition()
 			p.Partition = want.Partition
 			if err := validateShareOffset(topic, err, want, seen); err != nil {
-				p.ErrorCode, p.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+				p.ErrorCode = err.Kafka.Code
+				p.ErrorMessage = protocol.Detail(err)
 				continue
 			}
 
@@ -238,7 +251,8 @@ func alterShareGroupOffsets(c *Call) {
 				c.shares.ExecuteStateCommand(command, func(_ sharestate.State, err *kerr.Error) {
 					all.collect(func() {
 						if err != nil {
-							p.ErrorCode, p.ErrorMessage = err.Code, &err.Description
+							p.ErrorCode = err.Code
+							p.ErrorMessage = &err.Description
 						}
 					})
 				})
@@ -325,7 +339,9 @@ func deleteShareGroupOffsets(c *Call) {
 	request := c.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
 	r := request.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	reject := func(err *protocol.Error) {
-		r.Topics, r.ErrorCode, r.ErrorMessage = nil, err.Kafka.Code, protocol.Detail(err)
+		r.Topics = nil
+		r.ErrorCode = err.Kafka.Code
+		r.ErrorMessage = protocol.Detail(err)
 		c.Respond(r)
 	}
 
@@ -354,15 +370,18 @@ func deleteShareGroupOffsets(c *Call) {
 			out.Topic = t.Topic
 			switch state := byName[t.Topic]; {
 			case !c.authorize(authz.Read, authz.Topic, t.Topic):
-				out.ErrorCode, out.ErrorMessage = errTopicDenied.Kafka.Code, protocol.Detail(errTopicDenied)
+				out.ErrorCode = errTopicDenied.Kafka.Code
+				out.ErrorMessage = protocol.Detail(errTopicDenied)
 			case state == nil:
 				err := protocol.Errorf(kerr.UnknownTopicOrPartition, "There is no offset information to delete.")
 				if _, missing := c.Topic(t.Topic, metadata.TopicID{}, false, authz.Read); missing != nil {
 					err = withDefaultMessage(missing.Kafka)
 				}
-				out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+				out.ErrorCode = err.Kafka.Code
+				out.ErrorMessage = protocol.Detail(err)
 			default:
-				out.TopicID, deleted = state.ID, append(deleted, *state)
+				out.TopicID = state.ID
+				deleted = append(deleted, *state)
 			}
 			r.Topics = append(r.Topics, out)
 		}

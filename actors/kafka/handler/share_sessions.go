@@ -149,7 +149,8 @@ func (s *shareSessions) updatePartitions(
 	}
 	for _, p := range slices.Concat(session.partitions, added) {
 		if !skip[p] {
-			skip[p], next = true, append(next, p)
+			skip[p] = true
+			next = append(next, p)
 		}
 	}
 

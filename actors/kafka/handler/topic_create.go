@@ -74,7 +74,9 @@ func createTopic(
 	budget *topicadmin.Budget, duplicate bool, requestErr *protocol.Error,
 ) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
-	out.Topic, out.NumPartitions, out.ReplicationFactor = t.Topic, -1, -1
+	out.Topic = t.Topic
+	out.NumPartitions = -1
+	out.ReplicationFactor = -1
 
 	n, err := parseNewTopic(t, duplicate)
 	if !duplicate && !c.isAllowedOnCluster(authz.Create) && !c.authorize(authz.Create, authz.Topic, t.Topic) {
@@ -89,13 +91,15 @@ func createTopic(
 		out.TopicID, err = c.planAndCreate(ctx, n, request.ValidateOnly)
 	}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+		out.ErrorCode = protocol.Code(err)
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
 	c.warnIfUncleanElections(n.Name, n.Configs[uncleanElections])
 	if c.isAllowed(authz.DescribeConfigs, authz.Topic, n.Name) {
-		out.NumPartitions, out.ReplicationFactor = int32(n.Partitions), int16(n.Replicas)
+		out.NumPartitions = int32(n.Partitions)
+		out.ReplicationFactor = int16(n.Replicas)
 		out.Configs = createdConfigs(c.Cluster, n)
 	} else {
 		out.ConfigErrorCode = errTopicDenied.Kafka.Code
@@ -196,7 +200,9 @@ func createdConfigs(c Cluster, n *topicadmin.NewTopic) []kmsg.CreateTopicsRespon
 		d := &configdef.TopicSettings[i]
 		value, source := topicValue(c, t, d)
 		out := kmsg.NewCreateTopicsResponseTopicConfig()
-		out.Name, out.Value, out.Source = d.Name, &value, int8(source)
+		out.Name = d.Name
+		out.Value = &value
+		out.Source = int8(source)
 		all = append(all, out)
 	}
 	return all

@@ -22,9 +22,11 @@ func createPartitions(c *Call) {
 
 		counts := countByKey(request.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 		r.Topics = make([]kmsg.CreatePartitionsResponseTopic, len(request.Topics))
-		budget, syncErr := &topicadmin.Budget{Caller: c.Tenant}, c.syncMetadataForTopics(ctx, authz.Alter)
+		budget := &topicadmin.Budget{Caller: c.Tenant}
+		syncErr := c.syncMetadataForTopics(ctx, authz.Alter)
 		forEachConcurrently(c.Cluster.Runtime(), len(request.Topics), func(i int) {
-			t, err := request.Topics[i], error(errDuplicateTopic)
+			t := request.Topics[i]
+			err := error(errDuplicateTopic)
 			if syncErr != nil {
 				err = syncErr
 			} else if counts[t.Topic] == 1 {
@@ -32,8 +34,9 @@ func createPartitions(c *Call) {
 			}
 
 			r.Topics[i] = kmsg.NewCreatePartitionsResponseTopic()
-			r.Topics[i].Topic, r.Topics[i].ErrorCode, r.Topics[i].ErrorMessage =
-				t.Topic, protocol.Code(err), protocol.Detail(err)
+			r.Topics[i].Topic = t.Topic
+			r.Topics[i].ErrorCode = protocol.Code(err)
+			r.Topics[i].ErrorMessage = protocol.Detail(err)
 		})
 
 		c.Respond(r)

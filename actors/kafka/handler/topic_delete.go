@@ -57,15 +57,18 @@ func (c *Call) deleteTopic(
 	ctx context.Context, want kmsg.DeleteTopicsRequestTopic, rejected *protocol.Error,
 ) kmsg.DeleteTopicsResponseTopic {
 	out := kmsg.NewDeleteTopicsResponseTopic()
-	out.Topic, out.TopicID = want.Topic, want.TopicID
+	out.Topic = want.Topic
+	out.TopicID = want.TopicID
 	if rejected != nil {
-		out.ErrorCode, out.ErrorMessage = rejected.Kafka.Code, protocol.Detail(rejected)
+		out.ErrorCode = rejected.Kafka.Code
+		out.ErrorMessage = protocol.Detail(rejected)
 		return out
 	}
 
 	t, err := c.findDeletableTopic(want)
 	if t != nil && protocol.Code(err) != kerr.TopicAuthorizationFailed.Code {
-		out.Topic, out.TopicID = &t.Name, t.ID
+		out.Topic = &t.Name
+		out.TopicID = t.ID
 	}
 
 	if err == nil {
@@ -76,7 +79,8 @@ func (c *Call) deleteTopic(
 		err = submitCommand(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
 	}
 
-	out.ErrorCode, out.ErrorMessage = protocol.Code(err), protocol.Detail(err)
+	out.ErrorCode = protocol.Code(err)
+	out.ErrorMessage = protocol.Detail(err)
 	return out
 }
 

@@ -74,7 +74,8 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 		partition int32
 	}
 
-	byName, byKey := make(map[string]int), make(map[key]int)
+	byName := make(map[string]int)
+	byKey := make(map[key]int)
 	for _, t := range request.Topics {
 		i, known := byName[t.Topic]
 		if !known {
@@ -92,7 +93,8 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 				out.Partitions = append(out.Partitions,
 					kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
 			}
-			out.Partitions[k].LowWatermark, out.Partitions[k].ErrorCode = p.Offset, pendingErrorCode
+			out.Partitions[k].LowWatermark = p.Offset
+			out.Partitions[k].ErrorCode = pendingErrorCode
 		}
 	}
 	return topics
@@ -135,9 +137,11 @@ func (d *deleteRecordsState) trimPartition(
 	l.ref.Trim(&replica.Trim{Offset: offset, Done: func(start int64, err *protocol.Error) {
 		counters.Release(inflight.Records, 1)
 		d.recordResult(func() {
-			part.ErrorCode, part.LowWatermark = 0, start
+			part.ErrorCode = 0
+			part.LowWatermark = start
 			if err != nil {
-				part.ErrorCode, part.LowWatermark = err.Kafka.Code, -1
+				part.ErrorCode = err.Kafka.Code
+				part.LowWatermark = -1
 			}
 		})
 	}})

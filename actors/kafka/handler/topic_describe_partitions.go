@@ -32,7 +32,8 @@ func describeTopicPartitions(c *Call) {
 	}
 
 	pageLimit := int(intSetting(c.Cluster, "max.request.partition.size.limit"))
-	image, remaining := c.Cluster.Image(), max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
+	image := c.Cluster.Image()
+	remaining := max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
 		from := int32(0)
 		if name == first.Topic {
@@ -48,7 +49,8 @@ func describeTopicPartitions(c *Call) {
 		all := t.Partitions[min(int(from), len(t.Partitions)):]
 		if remaining == 0 || len(all) > remaining {
 			next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
-			next.Topic, next.Partition = name, from+int32(remaining)
+			next.Topic = name
+			next.Partition = from + int32(remaining)
 			r.NextCursor = &next
 		}
 		if remaining > 0 {
@@ -80,7 +82,8 @@ func (c *Call) pagedTopics(image *metadata.Image, request *kmsg.DescribeTopicPar
 
 func emptyTopicPage(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.AuthorizedOperations = &name, operationsOmitted
+	out.Topic = &name
+	out.AuthorizedOperations = operationsOmitted
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	return out
 }
@@ -104,18 +107,25 @@ func (c *Call) topicPage(
 	t *metadata.Topic, partitions []*metadata.Partition,
 ) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations =
-		&t.Name, t.ID, t.Internal, c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
+	out.Topic = &t.Name
+	out.TopicID = t.ID
+	out.IsInternal = t.Internal
+	out.AuthorizedOperations = c.authorizedOperations(true, authz.Resource{Kind: authz.Topic, Name: t.Name})
 	out.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 
 	for _, p := range partitions {
 		known := describePartition(c.Cluster, p)
 		entry := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		entry.ErrorCode, entry.Partition, entry.LeaderID, entry.LeaderEpoch =
-			known.ErrorCode, known.Partition, known.Leader, known.LeaderEpoch
-		entry.Replicas, entry.ISR, entry.OfflineReplicas = known.Replicas, known.ISR, known.OfflineReplicas
+		entry.ErrorCode = known.ErrorCode
+		entry.Partition = known.Partition
+		entry.LeaderID = known.Leader
+		entry.LeaderEpoch = known.LeaderEpoch
+		entry.Replicas = known.Replicas
+		entry.ISR = known.ISR
+		entry.OfflineReplicas = known.OfflineReplicas
 		// Raft needs no ELR: it elects only replicas that have all committed entries.
-		entry.EligibleLeaderReplicas, entry.LastKnownELR = []int32{}, []int32{}
+		entry.EligibleLeaderReplicas = []int32{}
+		entry.LastKnownELR = []int32{}
 		out.Partitions = append(out.Partitions, entry)
 	}
 	return out

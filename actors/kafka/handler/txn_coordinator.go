@@ -31,7 +31,8 @@ type Transactions interface {
 func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
 	c.transactions.WaitForProducerIDs()
 	c.Transaction(*request.TransactionalID, authz.Write).Do(func(now int64, coord *txn.Coordinator) {
-		id, from := logLabel(*request.TransactionalID), c.requester()
+		id := logLabel(*request.TransactionalID)
+		from := c.requester()
 		before := coord.Describe(*request.TransactionalID)
 		coord.InitProducerID(now, request, c.Respond)
 		if before.State == "Ongoing" && coord.Describe(before.TransactionalID).State != before.State {
@@ -39,7 +40,9 @@ func (c *Call) initTransactionalProducer(request *kmsg.InitProducerIDRequest) {
 		}
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
-		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
+		r.ErrorCode = err.Kafka.Code
+		r.ProducerID = -1
+		r.ProducerEpoch = -1
 		c.Respond(r)
 	})
 }
@@ -56,7 +59,9 @@ func endTxn(c *Call) {
 		coord.EndTxn(now, request, c.Respond)
 	}, func(err *protocol.Error) {
 		r := request.ResponseKind().(*kmsg.EndTxnResponse)
-		r.ErrorCode, r.ProducerID, r.ProducerEpoch = err.Kafka.Code, -1, -1
+		r.ErrorCode = err.Kafka.Code
+		r.ProducerID = -1
+		r.ProducerEpoch = -1
 		c.Respond(r)
 	})
 }

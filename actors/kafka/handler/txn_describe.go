@@ -23,7 +23,8 @@ func describeTransactions(c *Call) {
 	for i, id := range ids {
 		reject := func(err *kerr.Error) {
 			out := kmsg.NewDescribeTransactionsResponseTransactionState()
-			out.TransactionalID, out.ErrorCode = id, err.Code
+			out.TransactionalID = id
+			out.ErrorCode = err.Code
 			all.collect(func() { r.TransactionStates[i] = out })
 		}
 

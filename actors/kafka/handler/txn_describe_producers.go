@@ -30,7 +30,8 @@ func describeProducers(c *Call) {
 	for i, t := range request.Topics {
 		out := &r.Topics[i]
 		*out = kmsg.NewDescribeProducersResponseTopic()
-		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
+		out.Topic = t.Topic
+		out.Partitions = make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
 		for j, n := range t.Partitions {
 			c.queryProducerStates(t.Topic, n, func(states []partition.ProducerState, err *protocol.Error) {
 				all.collect(func() { out.Partitions[j] = describeProducersEntry(n, states, err) })
@@ -67,17 +68,22 @@ func describeProducersEntry(
 	n int32, states []partition.ProducerState, err *protocol.Error,
 ) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.NewDescribeProducersResponseTopicPartition()
-	out.Partition, out.ActiveProducers = n, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
+	out.Partition = n
+	out.ActiveProducers = []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 	if err != nil {
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
 	for _, s := range states {
 		p := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-		p.ProducerID, p.ProducerEpoch, p.LastSequence, p.LastTimestamp =
-			s.ID, int32(s.Epoch), s.LastSequence, s.LastTimestamp
-		p.CoordinatorEpoch, p.CurrentTxnStartOffset = s.CoordinatorEpoch, s.TransactionStart
+		p.ProducerID = s.ID
+		p.ProducerEpoch = int32(s.Epoch)
+		p.LastSequence = s.LastSequence
+		p.LastTimestamp = s.LastTimestamp
+		p.CoordinatorEpoch = s.CoordinatorEpoch
+		p.CurrentTxnStartOffset = s.TransactionStart
 		out.ActiveProducers = append(out.ActiveProducers, p)
 	}
 	return out

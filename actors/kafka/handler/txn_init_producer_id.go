@@ -32,7 +32,8 @@ func (i *producerIDAllocator) initProducerID(c *Call) {
 	c.Go(func() {
 		request := c.Body.(*kmsg.InitProducerIDRequest)
 		r := request.ResponseKind().(*kmsg.InitProducerIDResponse)
-		r.ProducerID, r.ProducerEpoch = -1, -1
+		r.ProducerID = -1
+		r.ProducerEpoch = -1
 
 		if request.TransactionalID != nil {
 			c.initTransactionalProducer(request)
@@ -49,7 +50,8 @@ func (i *producerIDAllocator) initProducerID(c *Call) {
 			r.ErrorCode = protocol.Code(err)
 			c.disconnectIfUnhealthy()
 		} else {
-			r.ProducerID, r.ProducerEpoch = id, 0
+			r.ProducerID = id
+			r.ProducerEpoch = 0
 		}
 		c.Respond(r)
 	})
@@ -91,7 +93,8 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 		if result.Err != nil {
 			return 0, result.Err
 		}
-		i.next, i.end = result.FirstProducerID, result.FirstProducerID+metadata.ProducerIDBlockSize
+		i.next = result.FirstProducerID
+		i.end = result.FirstProducerID + metadata.ProducerIDBlockSize
 	}
 
 	id := i.next

@@ -52,7 +52,8 @@ func listTransactions(c *Call) {
 		var err error
 		l.pattern, err = consumer.CompileAnchoredRegex(*p)
 		if err != nil {
-			r.ErrorCode, r.UnknownStateFilters = kerr.InvalidRegularExpression.Code, nil
+			r.ErrorCode = kerr.InvalidRegularExpression.Code
+			r.UnknownStateFilters = nil
 			c.Respond(r)
 			return
 		}

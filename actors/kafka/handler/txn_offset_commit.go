@@ -182,10 +182,12 @@ func txnOffsetCommitTopicError(
 	t kmsg.TxnOffsetCommitRequestTopic, err *protocol.Error,
 ) kmsg.TxnOffsetCommitResponseTopic {
 	topic := kmsg.NewTxnOffsetCommitResponseTopic()
-	topic.Topic, topic.TopicID = t.Topic, t.TopicID
+	topic.Topic = t.Topic
+	topic.TopicID = t.TopicID
 	for _, p := range t.Partitions {
 		part := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-		part.Partition, part.ErrorCode = p.Partition, err.Kafka.Code
+		part.Partition = p.Partition
+		part.ErrorCode = err.Kafka.Code
 		topic.Partitions = append(topic.Partitions, part)
 	}
 	return topic

@@ -74,7 +74,8 @@ func buildWriteTxnMarkersResponse(
 			topic.Topic = t.Topic
 			for _, n := range t.Partitions {
 				p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
-				p.Partition, p.ErrorCode = n, code(i, t.Topic, n)
+				p.Partition = n
+				p.ErrorCode = code(i, t.Topic, n)
 				topic.Partitions = append(topic.Partitions, p)
 			}
 			out.Topics = append(out.Topics, topic)
