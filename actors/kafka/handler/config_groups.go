@@ -18,10 +18,10 @@ import (
 // then the values of the corresponding broker setting.
 func groupSynonyms(c Cluster, id string, d *configdef.Setting) (all []configSynonym) {
 	if override, ok := c.Image().GroupOverride(id, d.Name); ok {
-		all = append(all, configSynonym{d.Name, override.Text(), kmsg.ConfigSourceGroupConfig})
+		all = append(all, configSynonym{name: d.Name, value: override.Text(), source: kmsg.ConfigSourceGroupConfig})
 	}
 	if d.Broker == "" {
-		return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+		return append(all, configSynonym{name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig})
 	}
 	return append(all, brokerSynonyms(c, c.Self(), configdef.Broker(d.Broker))...)
 }

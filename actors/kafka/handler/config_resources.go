@@ -69,7 +69,7 @@ func newConfigResourceKey(kind kmsg.ConfigResourceType, name string) configResou
 			name = strconv.FormatInt(id, 10)
 		}
 	}
-	return configResourceKey{kind, name}
+	return configResourceKey{kind: kind, name: name}
 }
 
 // maxUnconfiguredResources is the maximum number of groups and client metrics subscriptions without
@@ -105,12 +105,12 @@ type configSynonym struct {
 // then the values of the corresponding broker setting.
 func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []configSynonym) {
 	if override, ok := d.Stored(t.Configs); ok {
-		all = append(all, configSynonym{d.Name, override.Text(), kmsg.ConfigSourceDynamicTopicConfig})
+		all = append(all, configSynonym{name: d.Name, value: override.Text(), source: kmsg.ConfigSourceDynamicTopicConfig})
 	}
 
 	b := configdef.Broker(d.Broker)
 	if b == nil {
-		return append(all, configSynonym{d.Name, d.Default, kmsg.ConfigSourceDefaultConfig})
+		return append(all, configSynonym{name: d.Name, value: d.Default, source: kmsg.ConfigSourceDefaultConfig})
 	}
 
 	all = append(all, brokerSynonyms(c, c.Self(), b)...)
@@ -128,15 +128,15 @@ func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all 
 	clusterDefaults := image.NodeConfigs[metadata.DefaultNode]
 
 	if v, ok := d.Stored(override); ok && node != metadata.DefaultNode {
-		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicBrokerConfig})
+		all = append(all, configSynonym{name: d.Name, value: v.Text(), source: kmsg.ConfigSourceDynamicBrokerConfig})
 	}
 	if v, ok := d.Stored(clusterDefaults); ok {
-		all = append(all, configSynonym{d.Name, v.Text(), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+		all = append(all, configSynonym{name: d.Name, value: v.Text(), source: kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
 	if v, ok := c.StaticSetting(d.Name); ok && node == c.Self() {
-		all = append(all, configSynonym{d.Name, v, kmsg.ConfigSourceStaticBrokerConfig})
+		all = append(all, configSynonym{name: d.Name, value: v, source: kmsg.ConfigSourceStaticBrokerConfig})
 	}
-	return append(all, configSynonym{d.Name, reportedDefault(image, d), kmsg.ConfigSourceDefaultConfig})
+	return append(all, configSynonym{name: d.Name, value: reportedDefault(image, d), source: kmsg.ConfigSourceDefaultConfig})
 }
 
 // reportedDefault returns the default of a broker setting. The default replication factor is capped

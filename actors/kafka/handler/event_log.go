@@ -23,7 +23,7 @@ type adminChange struct {
 }
 
 func newAdminChange(event, message string, attrs ...any) adminChange {
-	return adminChange{event, message, attrs}
+	return adminChange{event: event, message: message, attrs: attrs}
 }
 
 // requester identifies the sender of a request in log records, without retaining the request.

@@ -395,7 +395,7 @@ func (s *fetchSession) maxGrowthBytes(r *kmsg.FetchRequest) (bytes int64) {
 			bytes += topicBytes + int64(len(t.Topic))
 		}
 		for _, p := range t.Partitions {
-			if s.partitions[fetchKey{t.Topic, t.TopicID, p.Partition}] == nil {
+			if s.partitions[fetchKey{topic: t.Topic, id: t.TopicID, partition: p.Partition}] == nil {
 				bytes += partitionBytes
 			}
 		}
@@ -408,7 +408,7 @@ func (s *fetchSession) update(r *kmsg.FetchRequest) {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			p.UnknownTags = kmsg.Tags{} // Tags alias the request buffer and would keep it alive.
-			key := fetchKey{t.Topic, t.TopicID, p.Partition}
+			key := fetchKey{topic: t.Topic, id: t.TopicID, partition: p.Partition}
 			if cached := s.partitions[key]; cached != nil {
 				cached.request = p
 				s.activate(cached)
@@ -420,7 +420,7 @@ func (s *fetchSession) update(r *kmsg.FetchRequest) {
 
 	for _, t := range r.ForgottenTopics {
 		for _, n := range t.Partitions {
-			if cached := s.partitions[fetchKey{t.Topic, t.TopicID, n}]; cached != nil {
+			if cached := s.partitions[fetchKey{topic: t.Topic, id: t.TopicID, partition: n}]; cached != nil {
 				s.remove(cached)
 			}
 		}

@@ -28,8 +28,8 @@ type coordinatorType struct {
 
 // The coordinator types. The map is keyed by FindCoordinator's key type.
 var (
-	groupCoordinators       = coordinatorType{metadata.ConsumerOffsets, authz.Group, "group"}
-	transactionCoordinators = coordinatorType{metadata.TransactionState, authz.TransactionalID, "transactional id"}
+	groupCoordinators       = coordinatorType{topic: metadata.ConsumerOffsets, kind: authz.Group, keyName: "group"}
+	transactionCoordinators = coordinatorType{topic: metadata.TransactionState, kind: authz.TransactionalID, keyName: "transactional id"}
 	coordinatorTypes        = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
 )
 

@@ -8,32 +8,32 @@ import (
 
 // The permissions used by apis, following Kafka 4.4's table of operations and resources per API.
 var (
-	alterOnCluster            = Permission{authz.Alter, authz.Cluster}
-	alterConfigsOnCluster     = Permission{authz.AlterConfigs, authz.Cluster}
-	clusterActionOnCluster    = Permission{authz.ClusterAction, authz.Cluster}
-	createOnCluster           = Permission{authz.Create, authz.Cluster}
-	deleteOnCluster           = Permission{authz.Delete, authz.Cluster}
-	describeOnCluster         = Permission{authz.Describe, authz.Cluster}
-	describeConfigsOnCluster  = Permission{authz.DescribeConfigs, authz.Cluster}
-	idempotentWriteOnCluster  = Permission{authz.IdempotentWrite, authz.Cluster}
-	alterConfigsOnGroup       = Permission{authz.AlterConfigs, authz.Group}
-	describeConfigsOnGroup    = Permission{authz.DescribeConfigs, authz.Group}
-	deleteOnGroup             = Permission{authz.Delete, authz.Group}
-	describeOnGroup           = Permission{authz.Describe, authz.Group}
-	readOnGroup               = Permission{authz.Read, authz.Group}
-	alterOnTopic              = Permission{authz.Alter, authz.Topic}
-	alterConfigsOnTopic       = Permission{authz.AlterConfigs, authz.Topic}
-	createOnTopic             = Permission{authz.Create, authz.Topic}
-	deleteOnTopic             = Permission{authz.Delete, authz.Topic}
-	describeOnTopic           = Permission{authz.Describe, authz.Topic}
-	describeConfigsOnTopic    = Permission{authz.DescribeConfigs, authz.Topic}
-	readOnTopic               = Permission{authz.Read, authz.Topic}
-	writeOnTopic              = Permission{authz.Write, authz.Topic}
-	describeOnTransactionalID = Permission{authz.Describe, authz.TransactionalID}
-	describeOnToken           = Permission{authz.Describe, authz.DelegationToken}
-	createTokensOnUser        = Permission{authz.CreateTokens, authz.User}
-	describeTokensOnUser      = Permission{authz.DescribeTokens, authz.User}
-	writeOnTransactionalID    = Permission{authz.Write, authz.TransactionalID}
+	alterOnCluster            = Permission{Operation: authz.Alter, Kind: authz.Cluster}
+	alterConfigsOnCluster     = Permission{Operation: authz.AlterConfigs, Kind: authz.Cluster}
+	clusterActionOnCluster    = Permission{Operation: authz.ClusterAction, Kind: authz.Cluster}
+	createOnCluster           = Permission{Operation: authz.Create, Kind: authz.Cluster}
+	deleteOnCluster           = Permission{Operation: authz.Delete, Kind: authz.Cluster}
+	describeOnCluster         = Permission{Operation: authz.Describe, Kind: authz.Cluster}
+	describeConfigsOnCluster  = Permission{Operation: authz.DescribeConfigs, Kind: authz.Cluster}
+	idempotentWriteOnCluster  = Permission{Operation: authz.IdempotentWrite, Kind: authz.Cluster}
+	alterConfigsOnGroup       = Permission{Operation: authz.AlterConfigs, Kind: authz.Group}
+	describeConfigsOnGroup    = Permission{Operation: authz.DescribeConfigs, Kind: authz.Group}
+	deleteOnGroup             = Permission{Operation: authz.Delete, Kind: authz.Group}
+	describeOnGroup           = Permission{Operation: authz.Describe, Kind: authz.Group}
+	readOnGroup               = Permission{Operation: authz.Read, Kind: authz.Group}
+	alterOnTopic              = Permission{Operation: authz.Alter, Kind: authz.Topic}
+	alterConfigsOnTopic       = Permission{Operation: authz.AlterConfigs, Kind: authz.Topic}
+	createOnTopic             = Permission{Operation: authz.Create, Kind: authz.Topic}
+	deleteOnTopic             = Permission{Operation: authz.Delete, Kind: authz.Topic}
+	describeOnTopic           = Permission{Operation: authz.Describe, Kind: authz.Topic}
+	describeConfigsOnTopic    = Permission{Operation: authz.DescribeConfigs, Kind: authz.Topic}
+	readOnTopic               = Permission{Operation: authz.Read, Kind: authz.Topic}
+	writeOnTopic              = Permission{Operation: authz.Write, Kind: authz.Topic}
+	describeOnTransactionalID = Permission{Operation: authz.Describe, Kind: authz.TransactionalID}
+	describeOnToken           = Permission{Operation: authz.Describe, Kind: authz.DelegationToken}
+	createTokensOnUser        = Permission{Operation: authz.CreateTokens, Kind: authz.User}
+	describeTokensOnUser      = Permission{Operation: authz.DescribeTokens, Kind: authz.User}
+	writeOnTransactionalID    = Permission{Operation: authz.Write, Kind: authz.TransactionalID}
 )
 
 // apis lists the supported APIs. An API with no required permission is open to all clients or, as

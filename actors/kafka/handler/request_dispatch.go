@@ -58,7 +58,7 @@ func NewTable(c Cluster, groups Groups, txns Transactions, shares Shares, log *s
 
 	for i := range apis {
 		a := &apis[i]
-		t.handlers[int16(a.Key)] = boundAPI{a, a.bind(t)}
+		t.handlers[int16(a.Key)] = boundAPI{API: a, handle: a.bind(t)}
 		if a.RequiresMetricsReceiver && !c.ClientMetrics().HasReceiver() {
 			continue
 		}

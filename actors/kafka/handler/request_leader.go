@@ -42,7 +42,7 @@ func lookupLeaderReplica(c LocalStorage, t *metadata.Topic, n, epoch int32) (loc
 		return localPartition{partition: p}, errNotLeader(p)
 	}
 
-	l := localPartition{p, t, ref, ref.View()}
+	l := localPartition{partition: p, topic: t, ref: ref, view: ref.View()}
 	hasLeader := l.view.Role == replica.Leader || l.view.Leader != 0
 	switch {
 	case epoch >= 0 && epoch < l.view.Epoch && hasLeader:

@@ -67,7 +67,7 @@ func (s *shareAckState) validate(group, id *string, allowRenew bool) *protocol.E
 		return err
 	}
 
-	s.member = shareMember{*group, sharepartition.MemberKey(s.call.Principal(), *id)}
+	s.member = shareMember{group: *group, member: sharepartition.MemberKey(s.call.Principal(), *id)}
 	s.settings = shareGroupSettings(s.call.Cluster, *group)
 	renewEnabled := groupValue(s.call.Cluster, *group, "share.renew.acknowledge.enable").Bool()
 
@@ -153,7 +153,7 @@ func (s *shareSessions) acknowledge(c *Call) {
 			for i, b := range p.AcknowledgementBatches {
 				batches[i] = ackBatch(b)
 			}
-			a.addAcks(topicIDPartition{t.TopicID, p.Partition}, batches)
+			a.addAcks(topicIDPartition{topic: t.TopicID, partition: p.Partition}, batches)
 		}
 	}
 

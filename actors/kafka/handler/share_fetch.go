@@ -58,13 +58,13 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 	var added, removed []topicIDPartition
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			added = append(added, topicIDPartition{t.TopicID, p.Partition})
+			added = append(added, topicIDPartition{topic: t.TopicID, partition: p.Partition})
 			f.addAcks(added[len(added)-1], p.AcknowledgementBatches)
 		}
 	}
 	for _, t := range r.ForgottenTopicsData {
 		for _, p := range t.Partitions {
-			removed = append(removed, topicIDPartition{t.TopicID, p})
+			removed = append(removed, topicIDPartition{topic: t.TopicID, partition: p})
 		}
 	}
 

@@ -24,7 +24,7 @@ type Shares interface {
 }
 
 // shareCoordinators describes the coordinators that persist share-partition state.
-var shareCoordinators = coordinatorType{metadata.ShareGroupState, authz.Group, "share partition"}
+var shareCoordinators = coordinatorType{topic: metadata.ShareGroupState, kind: authz.Group, keyName: "share partition"}
 
 // shareGroupSettings returns the effective delivery settings of a share group.
 func shareGroupSettings(c Cluster, group string) sharepartition.Settings {

@@ -48,7 +48,7 @@ func deleteTopicKey(t kmsg.DeleteTopicsRequestTopic) metadataTopicKey {
 	if t.Topic == nil {
 		return metadataTopicKey{id: t.TopicID}
 	}
-	return metadataTopicKey{t.TopicID, *t.Topic}
+	return metadataTopicKey{id: t.TopicID, name: *t.Topic}
 }
 
 // deleteTopic deletes one topic and returns its response entry. If rejected is non-nil, it only

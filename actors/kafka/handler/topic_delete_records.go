@@ -86,10 +86,10 @@ func newDeleteRecordsResults(request *kmsg.DeleteRecordsRequest) (topics []kmsg.
 
 		out := &topics[i]
 		for _, p := range t.Partitions {
-			k, known := byKey[key{t.Topic, p.Partition}]
+			k, known := byKey[key{topic: t.Topic, partition: p.Partition}]
 			if !known {
 				k = len(out.Partitions)
-				byKey[key{t.Topic, p.Partition}] = k
+				byKey[key{topic: t.Topic, partition: p.Partition}] = k
 				out.Partitions = append(out.Partitions,
 					kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition})
 			}

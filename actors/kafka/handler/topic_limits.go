@@ -22,7 +22,7 @@ type topicPartition struct {
 
 // insert adds a partition to the set and reports whether it was new.
 func (s partitionSet) insert(topic string, partition int32) bool {
-	key := topicPartition{topic, partition}
+	key := topicPartition{topic: topic, partition: partition}
 	exists := s[key]
 	s[key] = true
 	return !exists
