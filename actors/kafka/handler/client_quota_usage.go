@@ -48,7 +48,7 @@ func (c *Call) handleWithQuotas(q *metadata.Quotas, handle func(*Call)) {
 
 	handle(c)
 	now := runtime.Now()
-	// The request quota is a percentage of one thread's time.
+	// The request quota is a percentage of one core's time.
 	percentSeconds := 100 * now.Sub(start).Seconds()
 	tracker.Charge(q, now, usage.client, quota.RequestTime, percentSeconds)
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// brokerEndpointType is the EndpointType that selects brokers instead of controllers.
+const brokerEndpointType = 1
+
 // describeCluster handles DescribeCluster (KIP-700). It returns the cluster ID and the brokers. As
 // on a Kafka broker, a request for controller endpoints (version 1 and later) fails with
 // MISMATCHED_ENDPOINT_TYPE.
@@ -15,9 +18,9 @@ func describeCluster(c *Call) {
 	request := c.Body.(*kmsg.DescribeClusterRequest)
 	r := request.ResponseKind().(*kmsg.DescribeClusterResponse)
 	r.ClusterAuthorizedOperations = c.clusterOperations(request.IncludeClusterAuthorizedOperations)
-	r.EndpointType = 1
+	r.EndpointType = brokerEndpointType
 
-	if request.Version >= 1 && request.EndpointType != 1 {
+	if request.Version >= 1 && request.EndpointType != brokerEndpointType {
 		r.ErrorCode = kerr.MismatchedEndpointType.Code
 		r.ErrorMessage = kmsg.StringPtr(
 			"The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER")

@@ -202,7 +202,9 @@ func (c *Call) alterTopicConfigs(
 }
 
 // applyConfigChange authorizes and validates a change, and commits it unless validateOnly is set.
-func (c *Call) applyConfigChange(ctx context.Context, kind kmsg.ConfigResourceType, name string, change configChange) error {
+func (c *Call) applyConfigChange(
+	ctx context.Context, kind kmsg.ConfigResourceType, name string, change configChange,
+) error {
 	storesName := kind == kmsg.ConfigResourceTypeGroupConfig || kind == kmsg.ConfigResourceTypeClientMetrics
 	if storesName && !utf8.ValidString(name) {
 		// The metadata encoding would alter an invalid name.

@@ -51,7 +51,8 @@ func checkStores(c Cluster, node metadata.NodeID, a configChange) *protocol.Erro
 		// Deleting the stores of a listener that does not use TLS is not an error.
 		tolerated := !changed[listener] && errors.Is(err, authn.ErrNoTLSListener)
 		if err != nil && !tolerated {
-			return protocol.Errorf(kerr.InvalidRequest, "cannot update the stores of listener %.100q: %v", listener, err)
+			return protocol.Errorf(kerr.InvalidRequest,
+				"cannot update the stores of listener %.100q: %v", listener, err)
 		}
 	}
 	return nil
@@ -76,7 +77,8 @@ func checkListenerLimits(image *metadata.Image, node metadata.NodeID, set map[st
 		for _, limit := range []string{configdef.MaxConnections, configdef.MaxConnectionRate} {
 			prefix, ok := strings.CutSuffix(name, limit)
 			if ok && strings.HasPrefix(prefix, "listener.name.") && !prefixes[prefix] {
-				return protocol.Errorf(kerr.InvalidRequest, "cannot set %.200s: no such listener; use one of the prefixes %q",
+				return protocol.Errorf(kerr.InvalidRequest,
+					"cannot set %.200s: no such listener; use one of the prefixes %q",
 					name, slices.Sorted(maps.Keys(prefixes)))
 			}
 		}

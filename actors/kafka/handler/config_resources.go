@@ -105,7 +105,9 @@ type configSynonym struct {
 // then the values of the corresponding broker setting.
 func topicSynonyms(c Cluster, t *metadata.Topic, d *configdef.Setting) (all []configSynonym) {
 	if override, ok := d.Stored(t.Configs); ok {
-		all = append(all, configSynonym{name: d.Name, value: override.Text(), source: kmsg.ConfigSourceDynamicTopicConfig})
+		all = append(all, configSynonym{
+			name: d.Name, value: override.Text(), source: kmsg.ConfigSourceDynamicTopicConfig,
+		})
 	}
 
 	b := configdef.Broker(d.Broker)
@@ -131,12 +133,16 @@ func brokerSynonyms(c Cluster, node metadata.NodeID, d *configdef.Setting) (all 
 		all = append(all, configSynonym{name: d.Name, value: v.Text(), source: kmsg.ConfigSourceDynamicBrokerConfig})
 	}
 	if v, ok := d.Stored(clusterDefaults); ok {
-		all = append(all, configSynonym{name: d.Name, value: v.Text(), source: kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+		all = append(all, configSynonym{
+			name: d.Name, value: v.Text(), source: kmsg.ConfigSourceDynamicDefaultBrokerConfig,
+		})
 	}
 	if v, ok := c.StaticSetting(d.Name); ok && node == c.Self() {
 		all = append(all, configSynonym{name: d.Name, value: v, source: kmsg.ConfigSourceStaticBrokerConfig})
 	}
-	return append(all, configSynonym{name: d.Name, value: reportedDefault(image, d), source: kmsg.ConfigSourceDefaultConfig})
+	return append(all, configSynonym{
+		name: d.Name, value: reportedDefault(image, d), source: kmsg.ConfigSourceDefaultConfig,
+	})
 }
 
 // reportedDefault returns the default of a broker setting. The default replication factor is capped

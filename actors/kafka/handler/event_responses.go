@@ -147,7 +147,9 @@ func (c *Call) logMarkersWritten(r *kmsg.WriteTxnMarkersResponse) {
 }
 
 func transactionAborted(id string, t kmsg.DescribeTransactionsResponseTransactionState) adminChange {
-	topics := logList(t.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
+	topics := logList(t.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) string {
+		return t.Topic
+	})
 	return newAdminChange("transaction.aborted", "aborting open transaction because its ID was reinitialized",
 		"transactional_id", id, "producer_id", t.ProducerID, "topics", topics)
 }

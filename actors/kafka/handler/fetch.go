@@ -164,7 +164,10 @@ func (f *fetchState) resumeSession() (err *protocol.Error) {
 		return errNoSession(r.SessionID)
 	}
 	f.session.update(r)
-	f.sessions.resizeReservation(f.session, f.session.bytes-before-reserved) // Release removed and duplicate partitions.
+
+	// Release the memory of removed and duplicate partitions.
+	growth := f.session.bytes - before
+	f.sessions.resizeReservation(f.session, growth-reserved)
 	f.captureSessionState()
 	return nil
 }
@@ -284,7 +287,9 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 
 // readActive reads the active partitions and returns the results that belong in the response. An incremental
 // fetch omits unchanged partitions, and marks those at the end of their log as idle.
-func (f *fetchState) readActive(image *metadata.Image, result *fetchResult, expired bool) (parts []partitionFetchResult) {
+func (f *fetchState) readActive(
+	image *metadata.Image, result *fetchResult, expired bool,
+) (parts []partitionFetchResult) {
 	if !f.incremental {
 		parts = make([]partitionFetchResult, 0, f.partitions)
 	}

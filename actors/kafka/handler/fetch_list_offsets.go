@@ -103,7 +103,8 @@ func listOffsets(c *Call) {
 					resolve := func() {
 						readCommitted := request.IsolationLevel == isolationReadCommitted
 						tiered := topic.Settings().Tier.Enabled
-						part.ErrorCode = protocol.Code(lookupOffset(c, l.view, p.Timestamp, readCommitted, tiered, part))
+						lookupErr := lookupOffset(c, l.view, p.Timestamp, readCommitted, tiered, part)
+						part.ErrorCode = protocol.Code(lookupErr)
 					}
 					if searchesRemoteLog(l.view, p.Timestamp) {
 						remote = append(remote, resolve)

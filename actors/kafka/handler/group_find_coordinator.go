@@ -26,11 +26,22 @@ type coordinatorType struct {
 	keyName string
 }
 
+// The key types of a FindCoordinator request.
+const (
+	groupKeyType       = 0
+	transactionKeyType = 1
+)
+
 // The coordinator types. The map is keyed by FindCoordinator's key type.
 var (
 	groupCoordinators       = coordinatorType{topic: metadata.ConsumerOffsets, kind: authz.Group, keyName: "group"}
-	transactionCoordinators = coordinatorType{topic: metadata.TransactionState, kind: authz.TransactionalID, keyName: "transactional id"}
-	coordinatorTypes        = map[int8]*coordinatorType{0: &groupCoordinators, 1: &transactionCoordinators}
+	transactionCoordinators = coordinatorType{
+		topic: metadata.TransactionState, kind: authz.TransactionalID, keyName: "transactional id",
+	}
+	coordinatorTypes = map[int8]*coordinatorType{
+		groupKeyType:       &groupCoordinators,
+		transactionKeyType: &transactionCoordinators,
+	}
 )
 
 // internalTopicTimeoutMS is the timeout for creating an internal topic, in milliseconds.
@@ -126,13 +137,13 @@ func locateCoordinator(c *Call, keyType int8, key string) (metadata.Listener, me
 	kind := coordinatorTypes[keyType]
 	image := c.Cluster.Image()
 	switch {
-	case keyType == 0 && !c.authorize(authz.Describe, authz.Group, key):
+	case keyType == groupKeyType && !c.authorize(authz.Describe, authz.Group, key):
 		return metadata.Listener{}, -1, errGroupDenied
-	case keyType == 1 && c.AuthorizeTransactionalID(key, authz.Describe) != nil:
+	case keyType == transactionKeyType && c.AuthorizeTransactionalID(key, authz.Describe) != nil:
 		return metadata.Listener{}, -1, errTransactionalDenied
 	case kind == nil:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidRequest, "unsupported coordinator type %d", keyType)
-	case key == "" && keyType == 0:
+	case key == "" && keyType == groupKeyType:
 		return metadata.Listener{}, -1, protocol.Errorf(kerr.InvalidGroupID, "the group id is empty")
 	}
 

@@ -183,7 +183,9 @@ func (c *Call) addOrVerifyTxnPartitions(add txn.AddPartitionsRequest, verifyOnly
 
 	handle.Do(func(now int64, coord *txn.Coordinator) {
 		if !verifyOnly {
-			coord.AddPartitions(now, add, func(err *kerr.Error) { done(func(string, int32) *kerr.Error { return err }) })
+			coord.AddPartitions(now, add, func(err *kerr.Error) {
+				done(func(string, int32) *kerr.Error { return err })
+			})
 			return
 		}
 
