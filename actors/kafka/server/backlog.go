@@ -51,11 +51,13 @@ func (b *backlogBudget) reserve(t fairshare.Tenant, n int64) bool {
 	if n == 0 && b.bytes.Load() < b.limit {
 		return true
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.usage.Load(t, b.limit)+max(n, 1) > b.limit {
 		return false
 	}
+
 	b.usage.Add(t, n)
 	b.bytes.Add(n)
 	return true
@@ -93,6 +95,7 @@ var mayHaveLargeResponse = func() (all [kmsg.MaxKey + 1]bool) {
 		name := kmsg.NameForKey(int16(key))
 		all[key] = strings.Contains(name, "Describe") || strings.HasPrefix(name, "List")
 	}
+
 	all[kmsg.ListOffsets] = false
 	all[kmsg.Metadata], all[kmsg.OffsetFetch], all[kmsg.CreateTopics] = true, true, true
 	return all
@@ -106,6 +109,7 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 	if c.waiting.Load() == 0 {
 		return nil
 	}
+
 	head, err := c.in.Peek(4 + 2)
 	if err != nil {
 		return wrapIncomplete(err)
@@ -114,11 +118,13 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 	if key := binary.BigEndian.Uint16(head[4:]); int(key) < len(mayHaveLargeResponse) && mayHaveLargeResponse[key] {
 		reservation = maxConnBacklogBytes
 	}
+
 	for c.waiting.Load() > 0 {
 		if c.server.backlogBudget.reserve(grant.tenant, reservation) {
 			grant.reserved = reservation
 			return nil
 		}
+
 		select {
 		case <-c.readerWakeup:
 		case <-time.After(backlogRetryInterval):
@@ -138,6 +144,7 @@ func (b *connBacklog) trackRequest(p *Pending, key int16) {
 	if p.mayBeLarge {
 		b.largeResponses.Add(1)
 	}
+
 	if n := p.requestGrant.reserved; n != 0 {
 		p.requestGrant.reserved = 0
 		p.reserved.Store(n)
@@ -162,11 +169,13 @@ func (p *Pending) addToBacklog(response kmsg.Response) {
 	if p.conn == nil {
 		return
 	}
+
 	queued := p.responseGrant.index != p.conn.sequence.written.Load()
 	if queued && response != nil {
 		p.backlogBytes = int64(protocol.ResponseMemoryBytes(response))
 		p.conn.backlog.bytes.Add(p.backlogBytes)
 	}
+
 	if n := p.backlogBytes - p.unreserve(); n != 0 {
 		p.conn.server.backlogBudget.add(p.requestGrant.tenant, n)
 	}

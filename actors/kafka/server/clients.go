@@ -43,6 +43,7 @@ func (s *Server) Clients(filter string, upperBound int) []Client {
 	slices.SortFunc(all, func(a, b *conn) int {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.raw.RemoteAddr().String(), b.raw.RemoteAddr().String()))
 	})
+
 	matches := []Client{}
 	for _, c := range all {
 		if len(matches) >= upperBound {
@@ -63,6 +64,7 @@ func (c *conn) describeClient() Client {
 		Since:     c.since.UTC(),
 		Waiting:   c.waiting.Load(),
 	}
+
 	if identity := c.identity.Load(); identity != nil {
 		info.Principal, info.ClientID, info.Software = identity.principal.String(), identity.id, identity.software
 		if identity.version != "" {

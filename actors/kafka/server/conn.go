@@ -119,6 +119,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		handshakeConn:      metered,
 		scheduledHandshake: scheduled,
 	}
+
 	c.lastUsed.Store(int64(latency.Now()))
 	c.resolveTenant()
 	if metered != nil {
@@ -160,12 +161,14 @@ func (c *conn) hasOnlyLongPolls() bool {
 func (c *conn) release(p *Pending) {
 	c.lastUsed.Store(int64(latency.Now()))
 	c.waiting.Add(-1)
+
 	c.removeFromBacklog(p)
 	if p.releaseBuffers != nil {
 		p.releaseBuffers()
 	}
 	p.responseGrant.release()
 	p.unref()
+
 	c.wakeReader()
 	if c.server.isStopping() && c.hasOnlyLongPolls() {
 		c.close()

@@ -29,6 +29,7 @@ func descriptorOf(c net.Conn) (n int) {
 	if !ok {
 		return 0
 	}
+
 	raw, err := s.SyscallConn()
 	if err != nil || raw.Control(func(fd uintptr) { n = int(fd) }) != nil {
 		return 0

@@ -22,6 +22,7 @@ func (c *conn) setResetOnClose(reset bool) {
 	if !ok || !c.resetOnClose.CompareAndSwap(!reset, reset) {
 		return
 	}
+
 	linger := -1
 	if reset {
 		linger = 0

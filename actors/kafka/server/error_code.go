@@ -15,6 +15,7 @@ func firstErrorCode(response kmsg.Response) int16 {
 	if f, ok := response.(*protocol.FetchResponse); ok {
 		response = f.FetchResponse
 	}
+
 	switch r := response.(type) {
 	case *kmsg.ProduceResponse:
 		for i := range r.Topics {
@@ -38,6 +39,7 @@ func firstErrorCode(response kmsg.Response) int16 {
 		}
 		return 0
 	}
+
 	v := reflect.ValueOf(response).Elem()
 	return cachedLayout(v.Type()).firstCode(v)
 }
@@ -90,6 +92,7 @@ func (e *errorCodeLayout) firstCode(v reflect.Value) int16 {
 			return c
 		}
 	}
+
 	for _, l := range e.sliceFields {
 		all := v.Field(l.field)
 		for i := range all.Len() {

@@ -45,6 +45,7 @@ func detectWrongProtocol(head []byte) string {
 	if head[0] == 0x16 && head[1] == 3 && head[2] <= 4 {
 		return "received a TLS handshake on a plaintext listener: set the client's security.protocol to PLAINTEXT"
 	}
+
 	for method := range strings.FieldsSeq("GET HEAD POST PUT PATCH DELETE OPTIONS CONNECT PRI") {
 		if strings.HasPrefix(method+" ", string(head)) {
 			return "received HTTP on a Kafka listener: metrics and health checks are served at http.listen"
@@ -102,15 +103,18 @@ func (l *limitedLog) emit(level slog.Level, message string, args ...any) {
 	if now != l.period {
 		l.period, l.lines = now, 0
 	}
+
 	l.lines++
 	if l.lines > l.maxLines {
 		l.skipped++
 		l.mu.Unlock()
 		return
 	}
+
 	skipped := l.skipped
 	l.skipped = 0
 	l.mu.Unlock()
+
 	if skipped > 0 {
 		args = append(args, "suppressed_lines", skipped)
 	}

@@ -69,6 +69,7 @@ func (p *connPool) nextEvictionCandidate() evictionCandidate {
 	if p.idle.lastEmptyScan != 0 && time.Duration(p.idle.lastEmptyScan.NanosUntil(now)) < defaultMinIdleTime/10 {
 		return evictionCandidate{}
 	}
+
 	for {
 		for len(p.idle.all) > 0 {
 			first := p.idle.all[0]
@@ -77,6 +78,7 @@ func (p *connPool) nextEvictionCandidate() evictionCandidate {
 				return first
 			}
 		}
+
 		p.idle = (evictionCandidates{all: p.findIdle(now)})
 		if len(p.idle.all) == 0 {
 			p.idle.lastEmptyScan = now
@@ -114,6 +116,7 @@ func (p *connPool) findIdle(now latency.Timestamp) (all []evictionCandidate) {
 			unusedOnly && !c.isUnused() {
 			continue
 		}
+
 		at, _ := slices.BinarySearchFunc(all, since, func(i evictionCandidate, m latency.Timestamp) int {
 			return cmp.Compare(i.since, m)
 		})
@@ -143,6 +146,8 @@ func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, re
 		}
 	}
 	s.mu.Unlock()
+
+	// Closing a connection acquires s.mu, so it must follow the unlock.
 	if active != nil {
 		s.metrics.evicted.Add(1)
 		active.close()
@@ -150,6 +155,7 @@ func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, re
 			"client", active.nc.RemoteAddr(), "listener", active.listener)
 		return true, ""
 	}
+
 	if victim.c != nil {
 		s.metrics.evicted.Add(1)
 		victim.c.close()

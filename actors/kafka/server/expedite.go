@@ -62,10 +62,12 @@ func (c *conn) setHead(p *Pending) {
 	if n := p.unreserve(); n != 0 {
 		c.server.backlogBudget.add(p.requestGrant.tenant, -n)
 	}
+
 	c.head.Store(p) // store before loading expedited; expedite uses the opposite order
 	if !c.expedited.Load() {
 		return
 	}
+
 	if c.backlog.totalBytes() > 0 {
 		p.due.markDue()
 	} else {
@@ -97,10 +99,12 @@ func (s *Server) reclaimBacklog() {
 		s.backlogBudget.fullSince.Store(int64(now))
 	}
 	full := time.Duration(latency.Timestamp(s.backlogBudget.fullSince.Load()).NanosUntil(now))
+
 	largest, slow := s.largestBacklogs(now)
 	for _, c := range slow {
 		c.closeSlow()
 	}
+
 	for _, c := range largest {
 		if min(c.expedite(), full) > s.options.StallTimeout {
 			s.metrics.closedOnError.Add(1)
@@ -121,6 +125,7 @@ func (s *Server) largestBacklogs(now latency.Timestamp) (all, slow []*conn) {
 	defer s.mu.Unlock()
 	s.backlogBudget.mu.Lock()
 	defer s.backlogBudget.mu.Unlock()
+
 	peak := max(1, s.backlogBudget.limit/int64(max(50, len(s.conns))))
 	for c := range s.conns {
 		if deadline := c.receiveDeadline.Load(); deadline != 0 && deadline < int64(now) {
@@ -130,5 +135,7 @@ func (s *Server) largestBacklogs(now latency.Timestamp) (all, slow []*conn) {
 			all, peak = append(all, c), max(peak, n)
 		}
 	}
+
+	// The peak may have risen after a connection was selected.
 	return slices.DeleteFunc(all, func(c *conn) bool { return c.backlog.totalBytes() <= peak/2 }), slow
 }

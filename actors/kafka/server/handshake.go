@@ -28,6 +28,7 @@ func (c *handshakeConn) Read(b []byte) (int, error) {
 	if c.finished {
 		return c.Conn.Read(b)
 	}
+
 	c.markIdle()
 	n, err := c.Conn.Read(b)
 	c.lastRead = latency.Now()
@@ -35,11 +36,13 @@ func (c *handshakeConn) Read(b []byte) (int, error) {
 		return n, err
 	}
 	c.owner.reading.Store(true) // the server is now processing
+
 	c.received += n
 	excess := min(c.received-freeHandshakeBytes, n)
 	if excess <= 0 {
 		return n, err
 	}
+
 	if c.grant == nil {
 		c.grant = &requestGrant{
 			budget: c.owner.server.preauthBudget, tenant: c.owner.tenant, onTooSlow: c.owner.closeSlow,

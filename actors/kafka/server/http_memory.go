@@ -29,6 +29,7 @@ func (b *requestBudget) newHTTPBudget() *reqmem.Budget {
 	return reqmem.NewBudget(max(share, minHTTPBytes), func(t fairshare.Tenant, _, used int64) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
+
 		n := min(used-b.httpUsage.Used(t), share-b.httpUsage.Total())
 		b.httpUsage.Add(t, n)
 		b.usage.Add(t, n)

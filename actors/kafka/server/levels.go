@@ -14,6 +14,7 @@ func (s *Server) levels() []fairshare.Level {
 		defer mu.Unlock()
 		return usage.Level(pool, capacity)
 	}
+
 	return []fairshare.Level{
 		measure("request_memory", &s.budget.mu, &s.budget.usage, s.budget.limit),
 		measure("login_memory", &s.preauthBudget.mu, &s.preauthBudget.usage, s.preauthBudget.limit),
@@ -29,8 +30,10 @@ func (s *Server) connectionLevel() fairshare.Level {
 	if descriptors := maxClientDescriptor(s.options.Descriptors); descriptors > 0 {
 		capacity = min(capacity, descriptors)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	l := s.connsByPrincipal.usage.Level("connections", int64(capacity))
 	address, _ := fairshare.Largest(s.connsByAddress, func(n int) int64 { return int64(n) })
 	l.Used, l.Object = int64(len(s.conns)), "address "+address

@@ -35,6 +35,7 @@ func (c *conn) beginAuthentication() error {
 	if session == nil {
 		return nil
 	}
+
 	if evicted, full := c.server.preauthConns.Add(c, c.state.From.Host); full {
 		evicted.close()
 		c.server.metrics.rejected.Add(1)
@@ -42,16 +43,20 @@ func (c *conn) beginAuthentication() error {
 			"client", evicted.nc.RemoteAddr(), "listener", evicted.listener,
 			"limit", c.server.options.MaxUnauthenticated)
 	}
+
 	session.SetDisconnectProbe(c.probeDisconnect)
 	c.loginDeadline = time.Now().Add(c.server.options.LoginTimeout)
+
 	t, encrypted := c.nc.(*tls.Conn)
 	if !encrypted {
 		return nil
 	}
+
 	if err := c.setReadTimeout(c.server.options.LoginTimeout); err != nil {
 		return err
 	}
 	c.nc.SetWriteDeadline(c.loginDeadline)
+
 	err := t.Handshake()
 	c.scheduledHandshake.End()
 	c.handshakeConn.finish()
@@ -61,12 +66,15 @@ func (c *conn) beginAuthentication() error {
 		}
 		return handshakeError(err)
 	}
+
 	if err := session.OnTLSHandshake(t.ConnectionState()); err != nil {
 		return authError{err}
 	}
+
 	// The writer sets a deadline per response. Later writes by TLS itself must not hit the login
 	// deadline.
 	c.nc.SetWriteDeadline(time.Time{})
+
 	c.state.From.Principal = session.Principal()
 	c.leavePreauthIfAuthenticated()
 	return nil
@@ -88,6 +96,7 @@ func (c *conn) leavePreauthIfAuthenticated() {
 	if !c.state.Session.IsAuthenticated() {
 		return
 	}
+
 	c.server.preauthConns.Remove(c)
 	if !c.authenticated {
 		c.server.assignToPrincipal(c)
@@ -118,6 +127,7 @@ func handshakeError(err error) error {
 			"received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL",
 		}
 	}
+
 	if isConnectionError(err) || err == io.EOF || errors.Is(err, errStopped) {
 		return err
 	}
@@ -159,6 +169,7 @@ func (c *conn) checkSession() error {
 	if session == nil {
 		return nil
 	}
+
 	if err := session.Err(); err != nil {
 		return authError{err}
 	}
@@ -176,26 +187,31 @@ func (c *conn) exchangeRawSASLToken() error {
 	if _, err := io.ReadFull(c.in, size[:]); err != nil {
 		return wrapIncomplete(err)
 	}
+
 	n := int32(binary.BigEndian.Uint32(size[:]))
 	if n < 0 || int(n) > c.maxRequestBytes() {
 		return authError{fmt.Errorf("invalid SASL token size: got %d bytes, maximum is %d", n, c.maxRequestBytes())}
 	}
+
 	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
 	defer grant.release()
 	grant.budget.beginReceive(grant)
 	if err := c.acquireMemory(grant, int(n)); err != nil {
 		return err
 	}
+
 	token := make([]byte, n)
 	if _, err := io.ReadFull(progressReader{c, grant}, token); err != nil {
 		return wrapIncomplete(err)
 	}
 	grant.budget.endReceive(grant)
+
 	response, err := c.state.Session.Authenticate(token)
 	if err != nil || response.Err != nil {
 		c.server.sleepUntil(time.Now().Add(response.Delay), c.closed, c.server.stopping)
 		return c.checkSession() // v0 reports failure only by closing the connection
 	}
+
 	c.state.From.Principal, c.state.From.Groups = c.state.Session.Principal(), c.state.Session.Groups()
 	c.nc.SetWriteDeadline(time.Now().Add(c.server.options.StallTimeout))
 	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))),

@@ -78,6 +78,7 @@ func (s *Server) Stats() Stats {
 		Security:      s.options.Security.Stats(),
 		Pools:         s.levels(),
 	}
+
 	s.metrics.latencies.Range(func(outcome, latencies any) bool {
 		r.Requests = append(r.Requests, latencies.(*outcomeLatencies).read(outcome.(requestOutcome)))
 		return true
@@ -118,6 +119,7 @@ func (s *Server) handle(r *Request, p *Pending) {
 	// Set these before Handle, which shares p with the goroutine that resolves it.
 	p.key, p.read = r.Body.Key(), read
 	s.options.Handler.Handle(r, p)
+
 	if c := s.options.Stages; c != nil && r.Body.Key() == kmsg.Produce.Int16() {
 		c.Check.Record(read.NanosUntil(latency.Now()))
 	}
@@ -130,9 +132,11 @@ func (s *Server) recordSent(sent []*Pending) {
 		if p.traced != nil { // includes acks=0, which has no response
 			p.endTraces(latency.Now(), s.options.Logger)
 		}
+
 		if p.read == 0 || !p.encoded {
 			continue
 		}
+
 		if now == 0 {
 			now = latency.Now()
 		}

@@ -21,6 +21,7 @@ func (c *conn) delayIfOverloaded(key kmsg.Key) {
 	if key != kmsg.Produce || overloaded == nil || !overloaded() || time.Now().Before(c.nextOverloadDelay) {
 		return
 	}
+
 	for start := time.Now(); overloaded() && time.Since(start) < maxOverloadDelay; {
 		select {
 		case <-time.After(overloadPollInterval):
@@ -30,5 +31,6 @@ func (c *conn) delayIfOverloaded(key kmsg.Key) {
 			return
 		}
 	}
+
 	c.nextOverloadDelay = time.Now().Add(minOverloadReadTime)
 }

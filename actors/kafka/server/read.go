@@ -23,6 +23,7 @@ var errStopped = errors.New("server: stopped")
 func (c *conn) readLoop() {
 	err := c.readRequests()
 	c.logCloseReason(err)
+
 	if !c.server.isStopping() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(authError)) {
 		c.close() // after a timeout or failed login, pending responses are sent first
 	}
@@ -33,6 +34,7 @@ func (c *conn) readRequests() error {
 	if err := c.beginAuthentication(); err != nil {
 		return err
 	}
+
 	for {
 		for _, step := range []func() error{c.awaitCapacity, c.awaitRequest, c.awaitUnmuted, c.readRequest} {
 			if err := step(); err != nil {
@@ -53,6 +55,7 @@ func (c *conn) awaitCapacity() error {
 		if !c.blocked.Load() { // a blocked write has its own deadline
 			timeout = time.After(c.server.options.StallTimeout)
 		}
+
 		select {
 		case <-c.readerWakeup:
 		case <-timeout:
@@ -92,6 +95,7 @@ func (c *conn) awaitRequest() error {
 		if err := c.setReadTimeout(c.idleTimeout()); err != nil {
 			return err
 		}
+
 		_, err := c.in.Peek(1)
 		if c.server.options.Tracer != nil {
 			c.requestStart = latency.Now()
@@ -140,6 +144,7 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 	if !c.state.Session.IsAuthenticated() && (at.IsZero() || c.loginDeadline.Before(at)) {
 		at = c.loginDeadline
 	}
+
 	c.nc.SetReadDeadline(at)
 	if c.server.isStopping() {
 		return errStopped
@@ -160,6 +165,7 @@ func (r progressReader) Read(b []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n, err := r.c.in.Read(b)
 	r.grant.received.Add(int64(n))
 	return n, err
@@ -170,16 +176,19 @@ func (c *conn) readRequest() error {
 	if c.state.Session != nil && c.state.Session.ExpectsRawToken() {
 		return c.exchangeRawSASLToken()
 	}
+
 	grant, err := c.beginRequest()
 	if err != nil {
 		return err
 	}
+
 	h, err := c.readAndDispatch(grant)
 	if err != nil {
 		c.server.backlogBudget.add(grant.tenant, -grant.reserved)
 		grant.release()
 		return err
 	}
+
 	c.trackAddOffsets(h.Key)
 	err = c.checkSession()
 	c.publishIdentity(h.ClientID)
@@ -197,6 +206,7 @@ func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err erro
 		}
 		return h, err
 	}
+
 	h, rest, _, err := protocol.ParseHeader(frame)
 	if err == nil {
 		err = c.checkRequestAllowed(h)
@@ -223,6 +233,7 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 	if grant.size <= minPreallocatedBytes || grant.size > min(2*c.lastRequestBytes, maxPreallocatedBytes, limit) {
 		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
 	}
+
 	// Only a grant that holds memory may exceed the limit. In one step, smaller requests could starve this one.
 	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
 		if err := c.growGrant(grant, n); err != nil {
@@ -242,11 +253,13 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
 		return nil, err
 	}
+
 	grant, buffered := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}, false
 	head, err := c.in.Peek(4)
 	if err != nil {
 		return nil, wrapIncomplete(err)
 	}
+
 	size := int32(binary.BigEndian.Uint32(head))
 	grant.size = int(size)
 	switch {
@@ -266,6 +279,7 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 		grant.small = int16(binary.BigEndian.Uint16(head[4:])) != kmsg.Produce.Int16()
 		buffered = c.in.Buffered() >= 4+int(size)
 	}
+
 	if err := c.reserveBacklog(grant); err != nil {
 		return nil, err
 	}
@@ -311,6 +325,7 @@ func (c *conn) onMemoryWait(waited time.Duration) {
 // queued.
 func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, size int) error {
 	grant.budget.endReceive(grant)
+
 	p := NewPending()
 	p.correlationID, p.requestGrant, p.bytes, p.conn = h.CorrelationID, grant, size, c
 	p.responseGrant = responseGrant{
@@ -322,10 +337,12 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	p.tracer, p.requestStart = c.server.options.Tracer, c.requestStart
 	p.clientID = h.ClientID
 	c.server.metrics.in.Add(uint64(size))
+
 	body, err := c.decodeWithinBudget(h, rest, p)
 	if err != nil {
 		return err
 	}
+
 	c.server.options.Counters.Acquire(inflight.Requests, 1)
 	c.inFlightBytes.Add(int64(size))
 	c.waiting.Add(1)
@@ -334,6 +351,7 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 		c.longPolls.Add(1)
 		p.due.ch = make(chan struct{})
 	}
+
 	c.backlog.trackRequest(p, h.Key.Int16())
 	c.queued++
 	c.queue <- p // cannot block after awaitCapacity
@@ -357,6 +375,7 @@ func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (k
 	if len(rest) <= maxUnaccountedBodyBytes || !c.server.options.Handler.Supports(h.Key.Int16(), h.Version) {
 		return c.decode(h, rest, p)
 	}
+
 	upperBound := 2 * c.server.options.InFlightBytes
 	if h.Key != kmsg.Produce {
 		n, err := protocol.MaxDecodedBytes(h, rest)
@@ -371,10 +390,12 @@ func (c *conn) decodeWithinBudget(h protocol.Header, rest []byte, p *Pending) (k
 			return nil, err
 		}
 	}
+
 	body, err := c.decode(h, rest, p)
 	if err != nil || body == nil {
 		return body, err
 	}
+
 	n := protocol.DecodedBytes(body) * decodedMemoryFactor
 	if int64(n) > upperBound {
 		return nil, fmt.Errorf("%w: arrays in %s request of %d bytes exceed the request memory limit",
@@ -434,7 +455,9 @@ func (c *conn) logCloseReason(err error) {
 			"client", c.nc.RemoteAddr(), "listener", c.listener,
 			"pending_step", c.pendingAuthStep(), "after", time.Since(c.since).Round(time.Millisecond))
 	case err == io.EOF || errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed):
+	// The client or the server closed the connection deliberately.
 	case isConnectionError(err) && (c.server.isStopping() || !errors.As(err, new(incompleteRequestError))):
+		// A shutdown is normal, and so is a timeout or reset between requests.
 	case isConnectionError(err):
 		c.server.log.info("client connection ended mid-request",
 			"client", c.nc.RemoteAddr(), "listener", c.listener, "error", err)

@@ -164,11 +164,13 @@ func (p *Pending) unref() {
 	if p.holds.Add(-1) >= 0 || p.conn == nil {
 		return
 	}
+
 	p.conn.server.options.Counters.Release(inflight.Requests, 1)
 	p.conn.inFlightBytes.Add(-int64(p.bytes))
 	if p.paced {
 		p.conn.pacedBytes.Add(-int64(p.bytes))
 	}
+
 	p.requestGrant.release()
 	p.conn.wakeReader()
 }
@@ -185,9 +187,11 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 	if p.done.Swap(true) {
 		panic("server: request resolved twice")
 	}
+
 	if p.longPoll {
 		p.conn.longPolls.Add(-1)
 	}
+
 	p.response, p.rejectErr = response, rejectErr
 	if f, ok := response.(*protocol.FetchResponse); ok {
 		p.releaseBuffers = f.Release
@@ -195,6 +199,7 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 	if p.impairment != nil {
 		p.applyImpairment()
 	}
+
 	p.addToBacklog(p.response)
 	if p.read != 0 {
 		p.resolved = latency.Now()

@@ -79,12 +79,14 @@ func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait
 	if wait == nil {
 		return true
 	}
+
 	var tick <-chan time.Time
 	if g.budget.slowCheckInterval > 0 {
 		t := time.NewTicker(g.budget.slowCheckInterval) // shared by all attempts, which can be frequent
 		defer t.Stop()
 		tick = t.C
 	}
+
 	for start := time.Now(); wait != nil; wait = g.tryAcquire(n) {
 		select {
 		case <-wait:
@@ -106,8 +108,10 @@ func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait
 func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	b := g.budget
 	g.blockedOnDisk = !g.small && b.diskBacklogged != nil && b.diskBacklogged()
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	limit := b.limit
 	if g.small {
 		limit += b.reserve
@@ -121,6 +125,7 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 		}
 		return b.changed
 	}
+
 	g.addLocked(n)
 	return nil
 }
@@ -144,7 +149,7 @@ func (g *requestGrant) mayExceed() bool {
 	return g.isOverLimit()
 }
 
-// isOverLimit reports whether mayExceed has selected g. The caller must hold the budget's mutex.
+// isOverLimit reports whether g holds an over-limit slot. The caller must hold the budget's mutex.
 func (g *requestGrant) isOverLimit() bool {
 	return g.budget.overLimit == g || g.budget.secondOverLimit == g
 }
@@ -154,6 +159,7 @@ func (g *requestGrant) resize(n int64) {
 	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	less := n < g.bytes
 	g.addLocked(n - g.bytes)
 	if less {
@@ -197,12 +203,13 @@ func (g *requestGrant) release() {
 	b := g.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	delete(b.arriving, g) // in case the request was never fully received
 	g.addLocked(-g.bytes)
 	b.notifyReleased(g)
 }
 
-// notifyReleased wakes all waiters after c released memory. The caller must hold b.mu.
+// notifyReleased wakes all waiters after g released memory. The caller must hold b.mu.
 func (b *requestBudget) notifyReleased(c *requestGrant) {
 	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
 	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
@@ -219,6 +226,7 @@ func (b *requestBudget) wakeWaiters() {
 			*slot = nil
 		}
 	}
+
 	if b.changed != nil {
 		close(b.changed)
 		b.changed = nil
@@ -229,6 +237,7 @@ func (b *requestBudget) wakeWaiters() {
 func (b *requestBudget) beginReceive(c *requestGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.arriving == nil {
 		b.arriving = make(map[*requestGrant]struct{})
 	}
@@ -249,13 +258,16 @@ func (b *requestBudget) endReceive(c *requestGrant) {
 func (b *requestBudget) closeSlow(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	since := now.Sub(b.lastSlowCheck)
 	if since < b.slowCheckInterval*9/10 { // a tick can be early after a late tick
 		return // another waiter has just checked
 	}
 	b.lastSlowCheck = now
+
 	since = min(since, 2*b.slowCheckInterval) // checks run only while there are waiters
 	minBytes := int64(since.Seconds() * minReceiveRate)
+
 	for c := range b.arriving {
 		arrived := c.received.Load()
 		if c.sampled && !c.waited && c.bytes > 0 && (c.isOverLimit() || !b.usage.IsBelowAverage(c.tenant)) {
@@ -265,6 +277,7 @@ func (b *requestBudget) closeSlow(now time.Time) {
 				delete(b.arriving, c)
 			}
 		}
+
 		c.lastReceived, c.sampled, c.waited = arrived, true, c.waiting
 	}
 }

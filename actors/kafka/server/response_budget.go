@@ -61,13 +61,16 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	if r.budget == nil {
 		return want, nil
 	}
+
 	a := r.budget
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	r.sequence.hasWaiter.Store(true)
 	if r.index != r.sequence.written.Load() { // store before load; see advanceSequence
 		return 0, ensureChannel(&r.sequence.advanced)
 	}
+
 	used := a.usage.Load(r.tenant, a.limit)
 	if used > a.limit/pacingThresholdDivisor {
 		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(a.limit)))
@@ -76,6 +79,7 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	if n < min(int64(want), minResponseBytes)*responseCopies && used > 0 {
 		return 0, ensureChannel(&a.freed)
 	}
+
 	n = max(n, responseCopies)
 	r.add(n)
 	return int(n / responseCopies), nil
@@ -103,6 +107,7 @@ func (r *responseGrant) setUsed(bytes int) {
 	if r.budget == nil {
 		return
 	}
+
 	r.budget.mu.Lock()
 	defer r.budget.mu.Unlock()
 	r.add(int64(bytes)*responseCopies - r.bytes)
@@ -116,6 +121,7 @@ func (r *responseGrant) grow(bytes int) bool {
 	if a == nil {
 		return true
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if n > 0 && r.bytes+n > minResponseBytes*responseCopies && a.used.Load()-r.bytes > a.limit/2 &&
@@ -139,6 +145,7 @@ func (r *responseGrant) advanceSequence() {
 	if !r.sequence.hasWaiter.Load() {
 		return
 	}
+
 	r.budget.mu.Lock()
 	defer r.budget.mu.Unlock()
 	r.sequence.hasWaiter.Store(false)

@@ -38,6 +38,7 @@ func (s *Server) closeRevoked() {
 		if err == nil {
 			continue
 		}
+
 		scans := c.revocationScans.Add(1)
 		if c.waiting.Load() == 0 || c.hasOnlyLongPolls() || scans > maxRevocationScans {
 			c.logRevocation(err)

@@ -122,6 +122,7 @@ func (o *Options) setDefaults() {
 	if o.ResponseBytes <= 0 {
 		o.ResponseBytes = 512 << 20
 	}
+
 	if o.MaxPending == 0 {
 		o.MaxPending = 256
 	}
@@ -134,6 +135,7 @@ func (o *Options) setDefaults() {
 	if o.MaxUnauthenticated <= 0 {
 		o.MaxUnauthenticated = defaultMaxUnauthenticated
 	}
+
 	if o.Descriptors <= 0 {
 		o.Descriptors = descriptorLimit()
 	}
@@ -212,6 +214,7 @@ var keepAlive = net.ListenConfig{
 // Listen binds all listeners. Clients that connect before Start wait.
 func Listen(o Options) (*Server, error) {
 	o.setDefaults()
+
 	s := &Server{
 		options:          o,
 		log:              newLimitedLog(o.Logger, time.Second, linesPerSecond),
@@ -239,6 +242,7 @@ func Listen(o Options) (*Server, error) {
 		counters:          o.Counters,
 	}
 	s.httpMemory = HTTPMemory{Login: s.preauthBudget.newHTTPBudget(), Requests: s.budget.newHTTPBudget()}
+
 	for _, l := range o.Listeners {
 		ln, err := keepAlive.Listen(context.Background(), "tcp", l.Listen)
 		if err != nil {
@@ -303,9 +307,11 @@ func (s *Server) accept(name string, l net.Listener) {
 func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 	c := s.newConn(listener, nc)
 	c.setResetOnClose(true)
+
 	limits := s.options.connectionLimits(c.state.From.Host)
 	limits.listener = s.options.listenerLimits(listener).Connections
 	evicted, reason := s.evictIfFull(c, limits)
+
 	s.mu.Lock()
 	if reason == "" {
 		reason = s.checkCapacity(c, limits, evicted)
@@ -320,6 +326,7 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 		return true
 	}
 	s.mu.Unlock()
+
 	c.setResetOnClose(c.shouldReset())
 	nc.Close()
 	if reason != "" {
@@ -350,6 +357,7 @@ func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) s
 	if evicted { // the connection count is unchanged, regardless of the descriptor number
 		last += descriptorSlack
 	}
+
 	switch {
 	case len(s.poolOf(c).conns) >= limits.listener:
 		return fmt.Sprintf("listener's max.connections (%d) reached and no idle connection can be evicted",
@@ -368,6 +376,7 @@ func (s *Server) removeConn(c *conn) {
 	if c.state.Session != nil {
 		s.preauthConns.Remove(c)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, known := s.conns[c]; !known {
@@ -404,6 +413,7 @@ func (s *Server) Close() error {
 			errs = append(errs, err)
 		}
 	}
+
 	s.mu.Lock()
 	if !s.closed {
 		close(s.stopping)
@@ -413,11 +423,13 @@ func (s *Server) Close() error {
 		c.stopReading()
 	}
 	s.mu.Unlock()
+
 	for _, c := range s.openConns() {
 		if c.hasOnlyLongPolls() {
 			c.close()
 		}
 	}
+
 	abandon := time.AfterFunc(s.options.CloseGrace, panics.Guard(componentName, s.options.Fatal, s.CloseConnections))
 	s.running.Wait()
 	abandon.Stop()

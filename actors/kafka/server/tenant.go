@@ -25,6 +25,7 @@ func (t *tenantConns) add(c *conn) {
 	if t.byTenant[c.tenant.ID] == nil {
 		t.byTenant[c.tenant.ID] = list.New()
 	}
+
 	t.elements[c] = t.byTenant[c.tenant.ID].PushBack(c)
 	t.usage.Add(c.tenant, 1)
 }
@@ -35,6 +36,7 @@ func (t *tenantConns) remove(c *conn) {
 	if conns.Len() == 0 {
 		delete(t.byTenant, c.tenant.ID)
 	}
+
 	delete(t.elements, c)
 	t.usage.Add(c.tenant, -1)
 }
@@ -56,6 +58,7 @@ func (c *conn) resolveTenant() {
 		c.tenant = fairshare.Tenant{ID: fairshare.IDOf(preauth.SourcePrefix(from.Host).String())}
 		return
 	}
+
 	c.tenant = fairshare.Tenant{Admin: isAdmin != nil && isAdmin(from.Principal)}
 	if from.Principal != authz.Anonymous {
 		c.tenant.ID = fairshare.IDOf(from.Principal.String())
@@ -67,10 +70,13 @@ func (c *conn) resolveTenant() {
 func (s *Server) assignToPrincipal(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if _, open := s.conns[c]; !open { // buffered requests can still be dispatched
 		c.resolveTenant()
 		return
 	}
+
+	// The pools index connections by tenant, so c must leave them before its tenant changes.
 	s.remove(c)
 	s.poolOf(c).remove(c)
 	c.resolveTenant()
@@ -86,10 +92,12 @@ func (p *connPool) victimForLogin(c *conn) *conn {
 	if c.authenticated {
 		return nil
 	}
+
 	index := &p.connsByPrincipal
 	if p.connsBySource.usage.Total()*loginSlotsDivisor >= int64(len(p.conns)) {
 		index = &p.connsBySource
 	}
+
 	victim := index.usage.Victim(c.tenant, 1)
 	if victim == c.tenant.ID {
 		return nil

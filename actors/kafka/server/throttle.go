@@ -52,6 +52,7 @@ func (w *writer) awaitSendTime(p *Pending) error {
 	if time.Until(p.heldUntil) <= 0 {
 		return nil
 	}
+
 	if err := w.flush(); err != nil {
 		return err
 	}
@@ -67,8 +68,10 @@ func (s *Server) sleepUntil(at time.Time, ended, stopped <-chan struct{}) bool {
 	if remaining <= 0 {
 		return true
 	}
+
 	s.options.Counters.Acquire(inflight.Waits, 1)
 	defer s.options.Counters.Release(inflight.Waits, 1)
+
 	t := time.NewTimer(remaining)
 	defer t.Stop()
 	select {

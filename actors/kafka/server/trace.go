@@ -55,6 +55,7 @@ func (p *Pending) endTraces(now latency.Timestamp, log *slog.Logger) {
 	if p.code != 0 {
 		failed = kerr.ErrorForCode(p.code).Error()
 	}
+
 	for _, t := range p.traced {
 		t.End(now, failed)
 		if took := time.Duration(t.StartTime.NanosUntil(now)); failed != "" || took > slowRequestThreshold {

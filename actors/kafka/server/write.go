@@ -73,10 +73,12 @@ func (c *conn) writeLoop() {
 		w.flush()
 	}
 	w.releaseBuffer()
+
 	if !c.shouldReset() {
 		c.sendCloseNotify()
 	}
 	c.close()
+
 	for _, p := range w.sent {
 		c.release(p)
 	}
@@ -114,6 +116,7 @@ func (w *writer) writeResponses() error {
 		if p == nil || err != nil {
 			return err
 		}
+
 		err = w.await(p)
 		if err == nil {
 			err = w.awaitSendTime(p)
@@ -122,12 +125,14 @@ func (w *writer) writeResponses() error {
 			w.c.server.startGoroutine(&w.c.server.orphans, func() { <-p.ready; w.c.release(p) })
 			return err
 		}
+
 		if p.responseGrant.mustWriteBeforeNext() {
 			w.advanceAfterFlush = &p.responseGrant
 		} else {
 			p.responseGrant.advanceSequence()
 		}
 		w.sent = append(w.sent, p)
+
 		if p.rejectErr != nil {
 			w.c.unavailable.Store(errors.Is(p.rejectErr, ErrUnavailable))
 			w.c.server.metrics.closedOnError.Add(1)
@@ -141,12 +146,14 @@ func (w *writer) writeResponses() error {
 				return nil
 			}
 		}
+
 		if p.response != nil {
 			w.encode(p)
 		}
 		if p.last {
 			return nil
 		}
+
 		if w.out.Len() >= flushBytes || w.advanceAfterFlush != nil {
 			if err := w.flush(); err != nil {
 				return err
@@ -163,6 +170,7 @@ func (w *writer) encode(p *Pending) {
 	if p.response.Key() != kmsg.ApiVersions.Int16() {
 		w.c.setResetOnClose(false)
 	}
+
 	w.setBufferInUse(true)
 	w.out.Append(p.correlationID, p.response)
 	p.code, p.encoded, p.response = firstErrorCode(p.response), true, nil
@@ -176,6 +184,7 @@ func (w *writer) next() (*Pending, error) {
 		return p, nil
 	default:
 	}
+
 	if err := w.flush(); err != nil {
 		return nil, err
 	}
@@ -194,9 +203,11 @@ func (w *writer) await(p *Pending) error {
 		return nil
 	default:
 	}
+
 	if err := w.flush(); err != nil {
 		return err
 	}
+
 	w.c.setHead(p)
 	defer w.c.head.Store(nil)
 	select {
@@ -214,15 +225,18 @@ func (w *writer) flush() error {
 	w.c.sequence.pacer.beginWrite(n)
 	err := w.send()
 	w.c.sequence.pacer.endWrite(n)
+
 	if w.advanceAfterFlush != nil { // before unblocking the reader, or its next request would count as pipelined
 		w.advanceAfterFlush.advanceSequence()
 		w.advanceAfterFlush = nil
 	}
 	w.c.blocked.Store(false)
+
 	w.resetBuffer()
 	if err == nil {
 		w.c.server.recordSent(w.sent)
 	}
+
 	for _, p := range w.sent {
 		w.c.release(p)
 	}
@@ -298,6 +312,7 @@ func (w *writer) setBufferInUse(inUse bool) {
 	if inUse == w.bufferInUse {
 		return
 	}
+
 	w.bufferInUse = inUse
 	if inUse {
 		w.c.server.options.Counters.Acquire(inflight.Buffers, 1)
