@@ -97,7 +97,9 @@ var mayHaveLargeResponse = func() (all [kmsg.MaxKey + 1]bool) {
 	}
 
 	all[kmsg.ListOffsets] = false
-	all[kmsg.Metadata], all[kmsg.OffsetFetch], all[kmsg.CreateTopics] = true, true, true
+	all[kmsg.Metadata] = true
+	all[kmsg.OffsetFetch] = true
+	all[kmsg.CreateTopics] = true
 	return all
 }()
 
@@ -110,12 +112,14 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 		return nil
 	}
 
-	head, err := c.in.Peek(4 + 2)
+	head, err := c.in.Peek(sizePrefixBytes + apiKeyBytes)
 	if err != nil {
 		return wrapIncomplete(err)
 	}
+
+	key := binary.BigEndian.Uint16(head[sizePrefixBytes:])
 	reservation := int64(0)
-	if key := binary.BigEndian.Uint16(head[4:]); int(key) < len(mayHaveLargeResponse) && mayHaveLargeResponse[key] {
+	if int(key) < len(mayHaveLargeResponse) && mayHaveLargeResponse[key] {
 		reservation = maxConnBacklogBytes
 	}
 

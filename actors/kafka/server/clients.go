@@ -30,10 +30,19 @@ type clientIdentity struct {
 // publishIdentity makes the identity from the latest request visible to other goroutines. It does
 // nothing if the identity is unchanged.
 func (c *conn) publishIdentity(id string) {
-	now := clientIdentity{c.state.From.Principal, id, c.state.SoftwareName, c.state.SoftwareVersion}
-	if previous := c.identity.Load(); previous == nil || *previous != now {
-		c.identity.Store(&clientIdentity{now.principal, protocol.SanitizeLabel(id), now.software, now.version})
+	current := clientIdentity{
+		principal: c.state.From.Principal,
+		id:        id,
+		software:  c.state.SoftwareName,
+		version:   c.state.SoftwareVersion,
 	}
+	if previous := c.identity.Load(); previous != nil && *previous == current {
+		return
+	}
+
+	sanitized := current
+	sanitized.id = protocol.SanitizeLabel(id)
+	c.identity.Store(&sanitized)
 }
 
 // Clients returns up to upperBound connections, oldest first, whose address, principal, client ID
@@ -66,7 +75,9 @@ func (c *conn) describeClient() Client {
 	}
 
 	if identity := c.identity.Load(); identity != nil {
-		info.Principal, info.ClientID, info.Software = identity.principal.String(), identity.id, identity.software
+		info.Principal = identity.principal.String()
+		info.ClientID = identity.id
+		info.Software = identity.software
 		if identity.version != "" {
 			info.Software += " " + identity.version
 		}

@@ -20,7 +20,9 @@ func maxClientDescriptor(limit int) int {
 	if limit <= 0 {
 		return 0
 	}
-	return max(limit-min(max(limit/8, minReservedDescriptors), maxReservedDescriptors), limit/2)
+
+	reserved := min(max(limit/8, minReservedDescriptors), maxReservedDescriptors)
+	return max(limit-reserved, limit/2)
 }
 
 // descriptorOf returns the file descriptor of c, or 0 if unavailable.
@@ -47,7 +49,7 @@ type descriptorLimitedListener struct {
 // reserved file descriptors are free. Operators can thus connect when Kafka clients cannot.
 func LimitDescriptors(l net.Listener) net.Listener {
 	limit := descriptorLimit()
-	return &descriptorLimitedListener{l, (maxClientDescriptor(limit) + limit) / 2}
+	return &descriptorLimitedListener{Listener: l, maxDescriptor: (maxClientDescriptor(limit) + limit) / 2}
 }
 
 // Accept implements net.Listener.

@@ -79,7 +79,7 @@ func newErrorCodeLayout(t reflect.Type) *errorCodeLayout {
 			p.codeFields = append(p.codeFields, i)
 		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
 			if inner := newErrorCodeLayout(f.Type.Elem()); len(inner.codeFields) > 0 || len(inner.sliceFields) > 0 {
-				p.sliceFields = append(p.sliceFields, sliceField{i, inner})
+				p.sliceFields = append(p.sliceFields, sliceField{field: i, layout: inner})
 			}
 		}
 	}

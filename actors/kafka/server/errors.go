@@ -42,7 +42,9 @@ func (e *wrongProtocolError) Error() string { return e.message }
 // or SSH, and "" otherwise. Read as a size, these bytes are hundreds of megabytes, above the
 // default socket.request.max.bytes.
 func detectWrongProtocol(head []byte) string {
-	if head[0] == 0x16 && head[1] == 3 && head[2] <= 4 {
+	const tlsHandshakeRecord = 0x16
+	isTLSVersion := head[1] == 3 && head[2] <= 4
+	if head[0] == tlsHandshakeRecord && isTLSVersion {
 		return "received a TLS handshake on a plaintext listener: set the client's security.protocol to PLAINTEXT"
 	}
 
@@ -99,9 +101,10 @@ func (l *limitedLog) info(message string, args ...any) { l.emit(slog.LevelInfo, 
 
 func (l *limitedLog) emit(level slog.Level, message string, args ...any) {
 	l.mu.Lock()
-	now := time.Now().UnixNano() / int64(l.interval)
-	if now != l.period {
-		l.period, l.lines = now, 0
+	period := time.Now().UnixNano() / int64(l.interval)
+	if period != l.period {
+		l.period = period
+		l.lines = 0
 	}
 
 	l.lines++

@@ -74,7 +74,9 @@ func (p *connPool) nextEvictionCandidate() evictionCandidate {
 		for len(p.idle.all) > 0 {
 			first := p.idle.all[0]
 			p.idle.all = p.idle.all[1:]
-			if _, open := p.conns[first.c]; open && first.c.idleSince() == first.since && p.hasFairShare(first.c) {
+			_, open := p.conns[first.c]
+			stillIdle := open && first.c.idleSince() == first.since
+			if stillIdle && p.hasFairShare(first.c) {
 				return first
 			}
 		}
@@ -108,40 +110,50 @@ func (p *connPool) hasManyUnusedConns() bool {
 	return unused*unusedConnDivisor > len(p.conns)
 }
 
-func (p *connPool) findIdle(now latency.Timestamp) (all []evictionCandidate) {
+func (p *connPool) findIdle(now latency.Timestamp) (candidates []evictionCandidate) {
 	unusedOnly := p.hasManyUnusedConns()
 	for c := range p.conns {
 		since := c.idleSince()
-		if since == 0 || time.Duration(since.NanosUntil(now)) < p.minIdleTime || !p.hasFairShare(c) ||
-			unusedOnly && !c.isUnused() {
+		idleLongEnough := since != 0 && time.Duration(since.NanosUntil(now)) >= p.minIdleTime
+		if !idleLongEnough || !p.hasFairShare(c) {
+			continue
+		}
+		if unusedOnly && !c.isUnused() {
 			continue
 		}
 
-		at, _ := slices.BinarySearchFunc(all, since, func(i evictionCandidate, m latency.Timestamp) int {
+		at, _ := slices.BinarySearchFunc(candidates, since, func(i evictionCandidate, m latency.Timestamp) int {
 			return cmp.Compare(i.since, m)
 		})
 		if at < maxEvictionCandidates {
-			all = slices.Insert(all[:min(len(all), maxEvictionCandidates-1)], at, evictionCandidate{c, since})
+			retained := candidates[:min(len(candidates), maxEvictionCandidates-1)]
+			candidates = slices.Insert(retained, at, evictionCandidate{c: c, since: since})
 		}
 	}
-	return all
+	return candidates
 }
 
 // evictIfFull closes a connection if the server or listener has no capacity for c or the next
 // connection, and reports whether it did. A non-empty reason means that a per-address limit rejects
 // c regardless of capacity.
 func (s *Server) evictIfFull(c *conn, limits ConnectionLimits) (evicted bool, reason string) {
-	last, victim := s.isAtDescriptorLimit(), evictionCandidate{}
+	atDescriptorLimit := s.isAtDescriptorLimit()
+	var victim evictionCandidate
 	var active *conn
+
 	s.mu.Lock()
-	switch reason = s.checkAddressLimits(c, limits); {
+	reason = s.checkAddressLimits(c, limits)
+	switch {
 	case reason != "":
+		// An eviction would not admit c.
 	case len(s.poolOf(c).conns) >= limits.listener:
-		if victim = s.poolOf(c).nextEvictionCandidate(); victim.c == nil {
+		victim = s.poolOf(c).nextEvictionCandidate()
+		if victim.c == nil {
 			active = s.poolOf(c).victimForLogin(c)
 		}
-	case last || len(s.conns) >= limits.Total:
-		if victim = s.nextEvictionCandidate(); victim.c == nil {
+	case atDescriptorLimit || len(s.conns) >= limits.Total:
+		victim = s.nextEvictionCandidate()
+		if victim.c == nil {
 			active = s.victimForLogin(c)
 		}
 	}

@@ -81,7 +81,8 @@ func (c *conn) growGrant(grant *requestGrant, n int) error {
 	c.receiveDeadline.Store(0) // no deadline applies while waiting for memory
 	err := c.acquireMemory(grant, n)
 	if err == nil && grant.reserved > 0 {
-		timeout := c.server.options.SlowCheckInterval + time.Duration(n)*time.Second/minReceiveRate
+		transferTime := time.Duration(n) * time.Second / minReceiveRate
+		timeout := c.server.options.SlowCheckInterval + transferTime
 		c.receiveDeadline.Store(int64(latency.Now()) + int64(timeout))
 	}
 	return err
@@ -90,15 +91,21 @@ func (c *conn) growGrant(grant *requestGrant, n int) error {
 // reclaimBacklog is called when the backlog budget is full. It expedites the connections with the
 // largest backlogs, and closes slow senders and connections stalled beyond StallTimeout.
 func (s *Server) reclaimBacklog() {
-	now, lastCheck := latency.Now(), s.backlogBudget.lastCheck.Load()
-	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) < backlogCheckInterval ||
-		!s.backlogBudget.lastCheck.CompareAndSwap(lastCheck, int64(now)) {
+	budget := &s.backlogBudget
+	now := latency.Now()
+	lastCheck := budget.lastCheck.Load()
+	sinceLastCheck := time.Duration(latency.Timestamp(lastCheck).NanosUntil(now))
+	if sinceLastCheck < backlogCheckInterval {
 		return // another waiter has just checked
 	}
-	if time.Duration(latency.Timestamp(lastCheck).NanosUntil(now)) > backlogFullResetTime {
-		s.backlogBudget.fullSince.Store(int64(now))
+	if !budget.lastCheck.CompareAndSwap(lastCheck, int64(now)) {
+		return // another waiter is checking
 	}
-	full := time.Duration(latency.Timestamp(s.backlogBudget.fullSince.Load()).NanosUntil(now))
+
+	if sinceLastCheck > backlogFullResetTime {
+		budget.fullSince.Store(int64(now))
+	}
+	fullFor := time.Duration(latency.Timestamp(budget.fullSince.Load()).NanosUntil(now))
 
 	largest, slow := s.largestBacklogs(now)
 	for _, c := range slow {
@@ -106,7 +113,8 @@ func (s *Server) reclaimBacklog() {
 	}
 
 	for _, c := range largest {
-		if min(c.expedite(), full) > s.options.StallTimeout {
+		dueFor := c.expedite()
+		if min(dueFor, fullFor) > s.options.StallTimeout {
 			s.metrics.closedOnError.Add(1)
 			s.log.warn("closed client connection: responses queued after a stalled request hold memory "+
 				"needed by other clients",
@@ -132,7 +140,8 @@ func (s *Server) largestBacklogs(now latency.Timestamp) (all, slow []*conn) {
 			slow = append(slow, c)
 		}
 		if n := c.backlog.totalBytes(); n > peak/2 && !s.backlogBudget.usage.IsBelowAverage(c.tenant) {
-			all, peak = append(all, c), max(peak, n)
+			all = append(all, c)
+			peak = max(peak, n)
 		}
 	}
 

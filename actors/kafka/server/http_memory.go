@@ -30,7 +30,9 @@ func (b *requestBudget) newHTTPBudget() *reqmem.Budget {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 
-		n := min(used-b.httpUsage.Used(t), share-b.httpUsage.Total())
+		delta := used - b.httpUsage.Used(t)
+		remainingShare := share - b.httpUsage.Total()
+		n := min(delta, remainingShare)
 		b.httpUsage.Add(t, n)
 		b.usage.Add(t, n)
 		if n < 0 {

@@ -14,7 +14,8 @@ func (p *Pending) Impair(i Impairment) { p.impairment = &i }
 // applyImpairment applies the injected fault when the response is resolved.
 func (p *Pending) applyImpairment() {
 	if p.impairment.Lost != nil {
-		p.response, p.rejectErr = nil, p.impairment.Lost
+		p.response = nil
+		p.rejectErr = p.impairment.Lost
 	}
 	if at := time.Now().Add(p.impairment.Delay); at.After(p.heldUntil) {
 		p.heldUntil = at

@@ -34,8 +34,9 @@ func (s *Server) connectionLevel() fairshare.Level {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	l := s.connsByPrincipal.usage.Level("connections", int64(capacity))
+	level := s.connsByPrincipal.usage.Level("connections", int64(capacity))
 	address, _ := fairshare.Largest(s.connsByAddress, func(n int) int64 { return int64(n) })
-	l.Used, l.Object = int64(len(s.conns)), "address "+address
-	return l
+	level.Used = int64(len(s.conns))
+	level.Object = "address " + address
+	return level
 }

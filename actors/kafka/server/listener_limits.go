@@ -20,7 +20,7 @@ func (o *Options) listenerLimits(listener string) ListenerLimits {
 	if o.ListenerLimits != nil {
 		return o.ListenerLimits(listener)
 	}
-	return ListenerLimits{unlimited, unlimited, unlimited}
+	return ListenerLimits{Connections: unlimited, Rate: unlimited, NodeRate: unlimited}
 }
 
 func newConnectionRate() *rate.Limiter { return rate.NewLimiter(unlimited, unlimited) }

@@ -121,10 +121,10 @@ func (c *conn) pendingAuthStep() string {
 func handshakeError(err error) error {
 	if header := (tls.RecordHeaderError{}); errors.As(err, &header) {
 		if s := detectWrongProtocol(header.RecordHeader[:4]); s != "" {
-			return &wrongProtocolError{s}
+			return &wrongProtocolError{message: s}
 		}
 		return &wrongProtocolError{
-			"received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL",
+			message: "received plaintext on a TLS listener: set the client's security.protocol to SSL or SASL_SSL",
 		}
 	}
 
@@ -180,7 +180,7 @@ func (c *conn) checkSession() error {
 // exchangeRawSASLToken reads and responds to a SASL token without Kafka request headers, as used
 // after SaslHandshake v0.
 func (c *conn) exchangeRawSASLToken() error {
-	var size [4]byte
+	var size [sizePrefixBytes]byte
 	if err := c.setReadTimeout(c.server.options.StallTimeout); err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func (c *conn) exchangeRawSASLToken() error {
 	}
 
 	token := make([]byte, n)
-	if _, err := io.ReadFull(progressReader{c, grant}, token); err != nil {
+	if _, err := io.ReadFull(progressReader{c: c, grant: grant}, token); err != nil {
 		return wrapIncomplete(err)
 	}
 	grant.budget.endReceive(grant)
@@ -212,10 +212,13 @@ func (c *conn) exchangeRawSASLToken() error {
 		return c.checkSession() // v0 reports failure only by closing the connection
 	}
 
-	c.state.From.Principal, c.state.From.Groups = c.state.Session.Principal(), c.state.Session.Groups()
+	c.state.From.Principal = c.state.Session.Principal()
+	c.state.From.Groups = c.state.Session.Groups()
+
+	frame := binary.BigEndian.AppendUint32(nil, uint32(len(response.Token)))
+	frame = append(frame, response.Token...)
 	c.nc.SetWriteDeadline(time.Now().Add(c.server.options.StallTimeout))
-	if _, err := c.nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response.Token))),
-		response.Token...)); err != nil {
+	if _, err := c.nc.Write(frame); err != nil {
 		return wrapIncomplete(err)
 	}
 	return c.checkSession()

@@ -66,7 +66,7 @@ type Stats struct {
 
 // Stats returns a snapshot of the server's metrics.
 func (s *Server) Stats() Stats {
-	r := Stats{
+	stats := Stats{
 		Connections:   s.Connections(),
 		Accepted:      s.metrics.accepted.Load(),
 		ClosedOnError: s.metrics.closedOnError.Load(),
@@ -80,10 +80,10 @@ func (s *Server) Stats() Stats {
 	}
 
 	s.metrics.latencies.Range(func(outcome, latencies any) bool {
-		r.Requests = append(r.Requests, latencies.(*outcomeLatencies).read(outcome.(requestOutcome)))
+		stats.Requests = append(stats.Requests, latencies.(*outcomeLatencies).read(outcome.(requestOutcome)))
 		return true
 	})
-	return r
+	return stats
 }
 
 func (l *outcomeLatencies) read(o requestOutcome) RequestStats {
@@ -98,7 +98,7 @@ func (l *outcomeLatencies) read(o requestOutcome) RequestStats {
 
 // recordLatency records the latency of a request whose response was written at now.
 func (m *serverMetrics) recordLatency(p *Pending, now latency.Timestamp) {
-	o := requestOutcome{p.key, p.code}
+	o := requestOutcome{key: p.key, code: p.code}
 	entry, ok := m.latencies.Load(o)
 	if !ok {
 		entry, _ = m.latencies.LoadOrStore(o, &outcomeLatencies{})
@@ -117,7 +117,8 @@ func (m *serverMetrics) recordLatency(p *Pending, now latency.Timestamp) {
 func (s *Server) handle(r *Request, p *Pending) {
 	read := latency.Now()
 	// Set these before Handle, which shares p with the goroutine that resolves it.
-	p.key, p.read = r.Body.Key(), read
+	p.key = r.Body.Key()
+	p.read = read
 	s.options.Handler.Handle(r, p)
 
 	if c := s.options.Stages; c != nil && r.Body.Key() == kmsg.Produce.Int16() {

@@ -56,8 +56,10 @@ func (p *responsePacer) onNextRequest() {
 	if p.sent.Load() == 0 {
 		return
 	}
-	if n := 2 * p.sent.Swap(0); n > p.bytes.Load() && p.elapsed() < time.Second {
-		p.bytes.Store(n)
+
+	estimate := 2 * p.sent.Swap(0)
+	if estimate > p.bytes.Load() && p.elapsed() < time.Second {
+		p.bytes.Store(estimate)
 	}
 }
 

@@ -16,6 +16,12 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 )
 
+// A request starts with its size, followed by its API key.
+const (
+	sizePrefixBytes = 4
+	apiKeyBytes     = 2
+)
+
 // errStopped ends the reader when the server stops or the connection closes.
 var errStopped = errors.New("server: stopped")
 
@@ -24,8 +30,10 @@ func (c *conn) readLoop() {
 	err := c.readRequests()
 	c.logCloseReason(err)
 
-	if !c.server.isStopping() && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.As(err, new(authError)) {
-		c.close() // after a timeout or failed login, pending responses are sent first
+	// After a timeout or a failed login, the writer sends the pending responses before it closes.
+	drainResponses := c.server.isStopping() || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, new(authError))
+	if !drainResponses {
+		c.close()
 	}
 }
 
@@ -76,7 +84,8 @@ const saturatedConnectionBytes = 512 << 10
 // request is read.
 func (c *conn) isPipelineFull() bool {
 	o := &c.server.options
-	requests, bytes := c.waiting.Load(), c.inFlightBytes.Load()
+	requests := c.waiting.Load()
+	bytes := c.inFlightBytes.Load()
 	if requests >= int64(o.MaxPending) || bytes >= o.ConnectionBytes || c.pacedBytes.Load() >= maxPacedBytes {
 		return true
 	}
@@ -101,8 +110,10 @@ func (c *conn) awaitRequest() error {
 			c.requestStart = latency.Now()
 		}
 		c.reading.Store(err == nil && !c.isUnused()) // a partial first request does not prevent eviction
-		if !errors.Is(err, os.ErrDeadlineExceeded) || c.server.isStopping() || c.waiting.Load() == 0 ||
-			!c.state.Session.IsAuthenticated() {
+
+		timedOut := errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isStopping()
+		keepWaiting := timedOut && c.waiting.Load() != 0 && c.state.Session.IsAuthenticated()
+		if !keepWaiting {
 			return err
 		}
 	}
@@ -229,8 +240,10 @@ const (
 // allocated and copied bytes, so it allocates the whole frame if the previous request had at least half of its size.
 // In both cases, a client holds memory only in proportion to the bytes that it has sent.
 func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
-	r, limit := progressReader{c, grant}, c.maxRequestBytes()
-	if grant.size <= minPreallocatedBytes || grant.size > min(2*c.lastRequestBytes, maxPreallocatedBytes, limit) {
+	r := progressReader{c: c, grant: grant}
+	limit := c.maxRequestBytes()
+	maxPreallocation := min(2*c.lastRequestBytes, maxPreallocatedBytes, limit)
+	if grant.size <= minPreallocatedBytes || grant.size > maxPreallocation {
 		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
 	}
 
@@ -240,7 +253,6 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 			return nil, err
 		}
 	}
-	const sizePrefixBytes = 4
 	frame := make([]byte, sizePrefixBytes+grant.size)
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return nil, err
@@ -254,30 +266,35 @@ func (c *conn) beginRequest() (*requestGrant, error) {
 		return nil, err
 	}
 
-	grant, buffered := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}, false
-	head, err := c.in.Peek(4)
+	grant := &requestGrant{budget: c.currentBudget(), tenant: c.tenant, onTooSlow: c.closeSlow}
+	head, err := c.in.Peek(sizePrefixBytes)
 	if err != nil {
 		return nil, wrapIncomplete(err)
 	}
 
 	size := int32(binary.BigEndian.Uint32(head))
 	grant.size = int(size)
+
+	buffered := false
 	switch {
 	case int64(size) > int64(c.server.options.MaxRequestBytes):
 		if s := detectWrongProtocol(head); s != "" {
-			return nil, &wrongProtocolError{s}
+			return nil, &wrongProtocolError{message: s}
 		}
+		// Otherwise, readFrame rejects the size.
 	case int(size) > c.maxRequestBytes():
 		return nil, authError{
 			fmt.Errorf("request too large before authentication: got %d bytes, maximum is %d",
 				size, c.maxRequestBytes()),
 		}
-	case size >= 2 && size <= maxSmallRequestBytes:
-		if head, err = c.in.Peek(4 + 2); err != nil {
+	case size >= apiKeyBytes && size <= maxSmallRequestBytes:
+		head, err = c.in.Peek(sizePrefixBytes + apiKeyBytes)
+		if err != nil {
 			return nil, wrapIncomplete(err)
 		}
-		grant.small = int16(binary.BigEndian.Uint16(head[4:])) != kmsg.Produce.Int16()
-		buffered = c.in.Buffered() >= 4+int(size)
+		key := int16(binary.BigEndian.Uint16(head[sizePrefixBytes:]))
+		grant.small = key != kmsg.Produce.Int16()
+		buffered = c.in.Buffered() >= sizePrefixBytes+int(size)
 	}
 
 	if err := c.reserveBacklog(grant); err != nil {
@@ -303,7 +320,8 @@ func wrapIncomplete(err error) error {
 // acquireMemory adds n bytes to grant, blocking until they are available. It returns errStopped if
 // interrupted.
 func (c *conn) acquireMemory(grant *requestGrant, n int) error {
-	if !grant.acquire(int64(n), c.closed, c.server.stopping, c.onMemoryWait) {
+	acquired := grant.acquire(int64(n), c.closed, c.server.stopping, c.onMemoryWait)
+	if !acquired {
 		return errStopped
 	}
 	return nil
@@ -313,7 +331,8 @@ func (c *conn) acquireMemory(grant *requestGrant, n int) error {
 // a disconnect then, and the connection's earlier requests may hold the memory. Completing a long poll
 // frees memory and probes the socket. If a response stays pending for StallTimeout, the connection is closed.
 func (c *conn) onMemoryWait(waited time.Duration) {
-	if min(c.expedite(), waited) > c.server.options.StallTimeout {
+	dueFor := c.expedite()
+	if min(dueFor, waited) > c.server.options.StallTimeout {
 		c.server.metrics.closedOnError.Add(1)
 		c.server.log.warn("closed client connection: a request stalled while request memory was exhausted",
 			"client", c.nc.RemoteAddr(), "listener", c.listener)
@@ -327,15 +346,21 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 	grant.budget.endReceive(grant)
 
 	p := NewPending()
-	p.correlationID, p.requestGrant, p.bytes, p.conn = h.CorrelationID, grant, size, c
+	p.conn = c
+	p.correlationID = h.CorrelationID
+	p.clientID = h.ClientID
+	p.bytes = size
+	p.tracer = c.server.options.Tracer
+	p.requestStart = c.requestStart
+	p.requestGrant = grant
 	p.responseGrant = responseGrant{
 		budget: c.server.responseBudget, tenant: grant.tenant, sequence: &c.sequence, index: c.queued,
 	}
-	if c.queued == c.sequence.written.Load() {
+
+	pipelined := c.queued != c.sequence.written.Load()
+	if !pipelined {
 		c.sequence.pacer.onNextRequest()
 	}
-	p.tracer, p.requestStart = c.server.options.Tracer, c.requestStart
-	p.clientID = h.ClientID
 	c.server.metrics.in.Add(uint64(size))
 
 	body, err := c.decodeWithinBudget(h, rest, p)
@@ -415,7 +440,7 @@ func (c *conn) decode(h protocol.Header, rest []byte, p *Pending) (body kmsg.Req
 		p.Resolve(c.server.options.Handler.Versions())
 		return nil, nil
 	}
-	return nil, &unsupportedVersionError{h}
+	return nil, &unsupportedVersionError{h: h}
 }
 
 func (c *conn) newRequest(h protocol.Header, body kmsg.Request) *Request {
@@ -455,7 +480,7 @@ func (c *conn) logCloseReason(err error) {
 			"client", c.nc.RemoteAddr(), "listener", c.listener,
 			"pending_step", c.pendingAuthStep(), "after", time.Since(c.since).Round(time.Millisecond))
 	case err == io.EOF || errors.Is(err, errStopped) || errors.Is(err, net.ErrClosed):
-	// The client or the server closed the connection deliberately.
+		// The client or the server closed the connection deliberately.
 	case isConnectionError(err) && (c.server.isStopping() || !errors.As(err, new(incompleteRequestError))):
 		// A shutdown is normal, and so is a timeout or reset between requests.
 	case isConnectionError(err):

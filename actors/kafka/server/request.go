@@ -161,7 +161,8 @@ func (p *Pending) ShortenPipeline() {
 // unref drops a reference held by the connection or by Hold. The last reference frees the request's
 // resources.
 func (p *Pending) unref() {
-	if p.holds.Add(-1) >= 0 || p.conn == nil {
+	remaining := p.holds.Add(-1) // -1 after the last reference, because holds excludes the connection's
+	if remaining >= 0 || p.conn == nil {
 		return
 	}
 
@@ -192,7 +193,8 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 		p.conn.longPolls.Add(-1)
 	}
 
-	p.response, p.rejectErr = response, rejectErr
+	p.response = response
+	p.rejectErr = rejectErr
 	if f, ok := response.(*protocol.FetchResponse); ok {
 		p.releaseBuffers = f.Release
 	}

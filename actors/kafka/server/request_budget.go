@@ -116,8 +116,8 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	if g.small {
 		limit += b.reserve
 	}
-	load := g.tenantLoad()
-	g.waiting = g.blockedOnDisk || load+n > limit && load > 0 && !g.mayOvertake(n) && !g.mayExceed()
+
+	g.waiting = !g.admitLocked(n, limit)
 	if g.waiting {
 		g.waited = true
 		if b.changed == nil {
@@ -130,17 +130,42 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	return nil
 }
 
+// admitLocked reports whether g can acquire n more bytes now. It may claim an over-limit slot for g.
+// The caller must hold the budget's mutex.
+func (g *requestGrant) admitLocked(n, limit int64) bool {
+	if g.blockedOnDisk {
+		return false
+	}
+
+	// Without any load, there is no release to wait for, so even an oversized request proceeds.
+	load := g.tenantLoad()
+	if load <= 0 || load+n <= limit {
+		return true
+	}
+	if g.tryOvertake(n) {
+		return true
+	}
+
+	// Partially received requests could fill the budget and wait for each other forever.
+	return g.claimOverLimitSlot()
+}
+
 // tenantLoad returns the usage that counts against the limit for g. The caller must hold the budget's mutex.
 func (g *requestGrant) tenantLoad() int64 { return g.budget.usage.Load(g.tenant, g.budget.limit) }
 
-// mayExceed reports whether g may exceed the limit. One partially received request at a time is
-// allowed to, which guarantees progress. Its tenant could stall it, so one request of another tenant
-// is also allowed to, if its size is at most half of the limit.
-func (g *requestGrant) mayExceed() bool {
+// claimOverLimitSlot reports whether g may exceed the limit, and claims a slot if one is free. One
+// partially received request at a time is allowed to, which guarantees progress. Its tenant could
+// stall it, so one request of another tenant is also allowed to, if its size is at most half of the
+// limit.
+func (g *requestGrant) claimOverLimitSlot() bool {
 	b := g.budget
 	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == g.tenant }
+
 	switch {
-	case g.bytes == 0 || sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
+	case g.bytes == 0:
+		// A request without memory cannot be part of a deadlock.
+	case sameTenant(b.overLimit) || sameTenant(b.secondOverLimit):
+		// A tenant holds at most one slot.
 	case b.overLimit == nil:
 		b.overLimit = g
 	case b.secondOverLimit == nil && int64(g.size) <= b.limit/2:
@@ -160,9 +185,9 @@ func (g *requestGrant) resize(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	less := n < g.bytes
+	shrinks := n < g.bytes
 	g.addLocked(n - g.bytes)
-	if less {
+	if shrinks {
 		b.notifyReleased(g)
 	}
 }
@@ -210,10 +235,11 @@ func (g *requestGrant) release() {
 }
 
 // notifyReleased wakes all waiters after g released memory. The caller must hold b.mu.
-func (b *requestBudget) notifyReleased(c *requestGrant) {
+func (b *requestBudget) notifyReleased(g *requestGrant) {
 	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
-	if l := c.classState(); l.overLimit == c && (c.bytes == 0 || !c.receiving && c.bytes < int64(c.size)) {
-		l.overLimit = nil
+	parked := !g.receiving && g.bytes < int64(g.size)
+	if class := g.classState(); class.overLimit == g && (g.bytes == 0 || parked) {
+		class.overLimit = nil
 	}
 	b.wakeWaiters()
 }
@@ -234,22 +260,22 @@ func (b *requestBudget) wakeWaiters() {
 }
 
 // beginReceive marks the request as partially received until endReceive is called.
-func (b *requestBudget) beginReceive(c *requestGrant) {
+func (b *requestBudget) beginReceive(g *requestGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	if b.arriving == nil {
 		b.arriving = make(map[*requestGrant]struct{})
 	}
-	b.arriving[c] = struct{}{}
-	c.setReceiving(true)
+	b.arriving[g] = struct{}{}
+	g.setReceiving(true)
 }
 
-func (b *requestBudget) endReceive(c *requestGrant) {
+func (b *requestBudget) endReceive(g *requestGrant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.arriving, c)
-	c.setReceiving(false)
+	delete(b.arriving, g)
+	g.setReceiving(false)
 }
 
 // closeSlow closes connections whose requests fell below minReceiveRate since the last check, or
@@ -268,17 +294,22 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	since = min(since, 2*b.slowCheckInterval) // checks run only while there are waiters
 	minBytes := int64(since.Seconds() * minReceiveRate)
 
-	for c := range b.arriving {
-		arrived := c.received.Load()
-		if c.sampled && !c.waited && c.bytes > 0 && (c.isOverLimit() || !b.usage.IsBelowAverage(c.tenant)) {
-			c.blockingTime += since
-			if arrived-c.lastReceived < minBytes || c.blockingTime > maxReceiveTime {
-				c.onTooSlow()
-				delete(b.arriving, c)
+	for g := range b.arriving {
+		arrived := g.received.Load()
+		measurable := g.sampled && !g.waited
+		blocksOthers := measurable && g.bytes > 0 && (g.isOverLimit() || !b.usage.IsBelowAverage(g.tenant))
+		if blocksOthers {
+			g.blockingTime += since
+			belowMinRate := arrived-g.lastReceived < minBytes
+			if belowMinRate || g.blockingTime > maxReceiveTime {
+				g.onTooSlow()
+				delete(b.arriving, g)
 			}
 		}
 
-		c.lastReceived, c.sampled, c.waited = arrived, true, c.waiting
+		g.lastReceived = arrived
+		g.sampled = true
+		g.waited = g.waiting
 	}
 }
 

@@ -62,22 +62,25 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 		return want, nil
 	}
 
-	a := r.budget
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	budget := r.budget
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
 
 	r.sequence.hasWaiter.Store(true)
 	if r.index != r.sequence.written.Load() { // store before load; see advanceSequence
 		return 0, ensureChannel(&r.sequence.advanced)
 	}
 
-	used := a.usage.Load(r.tenant, a.limit)
-	if used > a.limit/pacingThresholdDivisor {
-		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(a.limit)))
+	used := budget.usage.Load(r.tenant, budget.limit)
+	if used > budget.limit/pacingThresholdDivisor {
+		want = int(min(int64(want), r.sequence.pacer.maxResponseBytes(budget.limit)))
 	}
-	n := min(int64(want)*responseCopies, max((a.limit-used)/4, 0))
-	if n < min(int64(want), minResponseBytes)*responseCopies && used > 0 {
-		return 0, ensureChannel(&a.freed)
+
+	maxGrant := max((budget.limit-used)/4, 0)
+	minGrant := min(int64(want), minResponseBytes) * responseCopies
+	n := min(int64(want)*responseCopies, maxGrant)
+	if n < minGrant && used > 0 {
+		return 0, ensureChannel(&budget.freed)
 	}
 
 	n = max(n, responseCopies)
@@ -117,17 +120,24 @@ func (r *responseGrant) setUsed(bytes int) {
 // while other responses hold more than half of the budget, unless they mostly belong to other tenants
 // and this tenant stays within its limit.
 func (r *responseGrant) grow(bytes int) bool {
-	a, n := r.budget, int64(bytes)*responseCopies
-	if a == nil {
+	budget := r.budget
+	if budget == nil {
 		return true
 	}
 
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if n > 0 && r.bytes+n > minResponseBytes*responseCopies && a.used.Load()-r.bytes > a.limit/2 &&
-		(a.usage.Used(r.tenant)-r.bytes > a.limit/2 || a.usage.Load(r.tenant, a.limit)+n > a.limit) {
-		return false
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+
+	n := int64(bytes) * responseCopies
+	growsLarge := n > 0 && r.bytes+n > minResponseBytes*responseCopies
+	othersHoldHalf := budget.used.Load()-r.bytes > budget.limit/2
+	if growsLarge && othersHoldHalf {
+		tenantHoldsHalf := budget.usage.Used(r.tenant)-r.bytes > budget.limit/2
+		if tenantHoldsHalf || budget.usage.Load(r.tenant, budget.limit)+n > budget.limit {
+			return false
+		}
 	}
+
 	r.add(n)
 	return true
 }
@@ -135,8 +145,8 @@ func (r *responseGrant) grow(bytes int) bool {
 // mustWriteBeforeNext reports whether the response must be written before the next is built. That
 // applies to a large response while other responses exceed the pacing threshold.
 func (r *responseGrant) mustWriteBeforeNext() bool {
-	return r.bytes >= minSampleBytes*responseCopies &&
-		r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
+	isLarge := r.bytes >= minSampleBytes*responseCopies
+	return isLarge && r.budget.used.Load()-r.bytes > r.budget.limit/pacingThresholdDivisor
 }
 
 // advanceSequence marks the response as being written, which allows the next to be built.

@@ -296,9 +296,11 @@ func (s *Server) accept(name string, l net.Listener) {
 		}
 		// Rejected connections are not charged, so that a blocked address cannot delay other clients.
 		if s.admitConn(name, c) {
-			limits, now := s.options.listenerLimits(name), time.Now()
-			s.pauseAccepting(max(chargeConnection(listenerRate, limits.Rate, now),
-				chargeConnection(s.connectionRate, limits.NodeRate, now)))
+			limits := s.options.listenerLimits(name)
+			now := time.Now()
+			listenerDelay := chargeConnection(listenerRate, limits.Rate, now)
+			nodeDelay := chargeConnection(s.connectionRate, limits.NodeRate, now)
+			s.pauseAccepting(max(listenerDelay, nodeDelay))
 		}
 	}
 }
@@ -353,9 +355,10 @@ func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 // that a connection was closed to admit c. The caller must hold s.mu.
 func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) string {
 	o := &s.options
-	upperBound, last := maxClientDescriptor(o.Descriptors), maxClientDescriptor(o.Descriptors)
+	upperBound := maxClientDescriptor(o.Descriptors)
+	maxDescriptor := upperBound
 	if evicted { // the connection count is unchanged, regardless of the descriptor number
-		last += descriptorSlack
+		maxDescriptor += descriptorSlack
 	}
 
 	switch {
@@ -364,7 +367,7 @@ func (s *Server) checkCapacity(c *conn, limits ConnectionLimits, evicted bool) s
 			limits.listener)
 	case len(s.conns) >= limits.Total:
 		return fmt.Sprintf("max.connections (%d) reached and no idle connection can be evicted", limits.Total)
-	case upperBound > 0 && descriptorOf(c.raw) > last:
+	case upperBound > 0 && descriptorOf(c.raw) > maxDescriptor:
 		return fmt.Sprintf("open file limit of %d nearly reached and the last %d descriptors are reserved for "+
 			"storage: raise the limit (ulimit -n, LimitNOFILE), or lower max.connections",
 			o.Descriptors, o.Descriptors-upperBound)

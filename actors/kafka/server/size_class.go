@@ -50,23 +50,28 @@ func (g *requestGrant) setReceiving(receiving bool) {
 	g.receiving = receiving
 }
 
-// mayOvertake reports whether g may acquire n bytes from a budget that is full of partially
-// received larger requests. The caller must hold the budget's mutex.
-func (g *requestGrant) mayOvertake(n int64) bool {
-	b, l := g.budget, g.classState()
-	rest := b.usage.Total()
+// tryOvertake reports whether g may acquire n bytes from a budget that is full of partially
+// received larger requests. It may claim the over-limit slot of g's size class. The caller must hold
+// the budget's mutex.
+func (g *requestGrant) tryOvertake(n int64) bool {
+	b := g.budget
+	class := g.classState()
+
+	var largerUnfinished int64
 	for _, larger := range b.classes[g.sizeClass()+1:] {
-		rest -= larger.unfinished
+		largerUnfinished += larger.unfinished
 	}
+	rest := b.usage.Total() - largerUnfinished
+
 	switch {
-	case l.overLimit == g:
+	case class.overLimit == g:
 		return true
-	case rest == b.usage.Total() || rest > b.limit:
+	case largerUnfinished == 0 || rest > b.limit:
 		return false
 	case rest == 0 || rest+n <= b.limit/overtakeDivisor:
 		return true
-	case l.overLimit == nil:
-		l.overLimit = g
+	case class.overLimit == nil:
+		class.overLimit = g
 	}
-	return l.overLimit == g
+	return class.overLimit == g
 }

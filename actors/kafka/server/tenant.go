@@ -20,7 +20,8 @@ type tenantConns struct {
 
 func (t *tenantConns) add(c *conn) {
 	if t.byTenant == nil {
-		t.byTenant, t.elements = make(map[fairshare.ID]*list.List), make(map[*conn]*list.Element)
+		t.byTenant = make(map[fairshare.ID]*list.List)
+		t.elements = make(map[*conn]*list.Element)
 	}
 	if t.byTenant[c.tenant.ID] == nil {
 		t.byTenant[c.tenant.ID] = list.New()
@@ -52,7 +53,8 @@ func (p *connPool) tenantIndexOf(c *conn) *tenantConns {
 // resolveTenant sets the connection's tenant to its principal, or to its source address before
 // authentication.
 func (c *conn) resolveTenant() {
-	from, isAdmin := c.state.From, c.server.options.IsAdmin
+	from := c.state.From
+	isAdmin := c.server.options.IsAdmin
 	c.authenticated = c.state.Session.IsAuthenticated()
 	if !c.authenticated {
 		c.tenant = fairshare.Tenant{ID: fairshare.IDOf(preauth.SourcePrefix(from.Host).String())}
@@ -94,7 +96,8 @@ func (p *connPool) victimForLogin(c *conn) *conn {
 	}
 
 	index := &p.connsByPrincipal
-	if p.connsBySource.usage.Total()*loginSlotsDivisor >= int64(len(p.conns)) {
+	manyLogins := p.connsBySource.usage.Total()*loginSlotsDivisor >= int64(len(p.conns))
+	if manyLogins {
 		index = &p.connsBySource
 	}
 

@@ -27,7 +27,10 @@ func (p *Pending) Throttle(hold, mute time.Duration) {
 func (c *conn) mute(until time.Time) {
 	for {
 		current := c.mutedUntil.Load()
-		if current != nil && !current.Before(until) || c.mutedUntil.CompareAndSwap(current, &until) {
+		if current != nil && !current.Before(until) {
+			return
+		}
+		if c.mutedUntil.CompareAndSwap(current, &until) {
 			return
 		}
 	}

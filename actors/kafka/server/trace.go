@@ -51,17 +51,17 @@ const slowRequestThreshold = time.Second
 
 // endTraces ends p's spans after the response is written, and logs failed or slow requests.
 func (p *Pending) endTraces(now latency.Timestamp, log *slog.Logger) {
-	failed := ""
+	failure := ""
 	if p.code != 0 {
-		failed = kerr.ErrorForCode(p.code).Error()
+		failure = kerr.ErrorForCode(p.code).Error()
 	}
 
 	for _, t := range p.traced {
-		t.End(now, failed)
-		if took := time.Duration(t.StartTime.NanosUntil(now)); failed != "" || took > slowRequestThreshold {
+		t.End(now, failure)
+		if took := time.Duration(t.StartTime.NanosUntil(now)); failure != "" || took > slowRequestThreshold {
 			at := t.Location()
 			log.WarnContext(tracing.ContextWith(context.Background(), t.Context), "traced request failed or was slow",
-				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failed)
+				"request", t.Name, "topic", at.Topic, "partition", at.Partition, "took", took, "error", failure)
 		}
 	}
 }

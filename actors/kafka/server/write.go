@@ -173,7 +173,10 @@ func (w *writer) encode(p *Pending) {
 
 	w.setBufferInUse(true)
 	w.out.Append(p.correlationID, p.response)
-	p.code, p.encoded, p.response = firstErrorCode(p.response), true, nil
+
+	p.code = firstErrorCode(p.response)
+	p.encoded = true
+	p.response = nil
 }
 
 // next dequeues the next request, flushing before it blocks. It returns nil at the end of the
@@ -277,7 +280,8 @@ func splitBuffers(chunk, rest net.Buffers, n int) (front, back net.Buffers) {
 	for len(rest) > 0 && n > 0 {
 		piece := rest[0]
 		if len(piece) > n {
-			rest[0], piece = piece[n:], piece[:n]
+			rest[0] = piece[n:]
+			piece = piece[:n]
 		} else {
 			rest = rest[1:]
 		}
@@ -324,9 +328,10 @@ func (w *writer) setBufferInUse(inUse bool) {
 // writeTimeout returns the time allowed for one socket write, which is shorter under memory
 // pressure.
 func (c *conn) writeTimeout() time.Duration {
-	if s := c.server; s.responseBudget.isUnderPressure() ||
-		s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0 {
+	s := c.server
+	holdsScarceBacklog := s.backlogBudget.isUnderPressure() && c.backlog.bytes.Load() > 0
+	if s.responseBudget.isUnderPressure() || holdsScarceBacklog {
 		return s.options.PressureTimeout
 	}
-	return c.server.options.StallTimeout
+	return s.options.StallTimeout
 }
