@@ -29,6 +29,7 @@ func Parts(e metadata.QuotaEntity) (all []Part) {
 	for _, p := range []struct{ kind, name string }{{ClientIDType, e.ClientID}, {IPType, e.IP}, {UserType, e.User}} {
 		switch p.name {
 		case "":
+			// The entity has no component of this type.
 		case metadata.DefaultEntity:
 			all = append(all, Part{Type: p.kind})
 		default:
@@ -45,6 +46,7 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		if p.Name != nil {
 			name = *p.Name
 		}
+
 		field := map[string]*string{UserType: &e.User, ClientIDType: &e.ClientID, IPType: &e.IP}[p.Type]
 		switch {
 		case field == nil:
@@ -57,6 +59,7 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		}
 		*field = name
 	}
+
 	switch {
 	case e == metadata.QuotaEntity{}:
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid empty client quota entity")
@@ -88,9 +91,10 @@ func CheckLimit(e metadata.QuotaEntity, name string, value float64) *protocol.Er
 		if kindNames[k] != name || (k == Connections) != (e.IP != "") {
 			continue
 		}
+
 		maxValue, integral := maxIntegerLimits[k]
 		switch {
-		case !(value > 0) || math.IsInf(value, 1):
+		case !(value > 0) || math.IsInf(value, 1): // the negation also rejects NaN
 			return protocol.Errorf(kerr.InvalidRequest, "Quota %s must be greater than 0", name)
 		case integral && value > maxValue:
 			return protocol.Errorf(kerr.InvalidRequest, "Proposed value for %s is too large.", name)

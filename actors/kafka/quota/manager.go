@@ -117,21 +117,25 @@ func (mgr *Manager) charge(
 	all := &mgr.kinds[kind]
 	all.mu.Lock()
 	defer all.mu.Unlock()
+
 	m := all.byEntity[entity]
 	own := m != nil // otherwise the meter may be shared by clients with different quotas
 	if !own {
 		m = all.add(c, entity, now)
 	}
+
 	m.drain(now)
 	if own && rate < m.rate {
 		m.level *= rate / m.rate // lowering a quota must not penalize past usage
 	}
 	m.rate = rate
+
 	if wait = m.throttleTime(maxThrottleTime[kind]); rejectIfOverQuota && wait > 0 {
 		m.throttled += wait
 		m.recordThrottle(now, wait)
 		return wait, false
 	}
+
 	m.level += amount
 	m.used += amount
 	wait = m.throttleTime(maxThrottleTime[kind])
@@ -148,6 +152,7 @@ func (s *meterSet) add(c Client, entity metadata.QuotaEntity, now time.Time) *me
 	if s.byEntity == nil {
 		s.byEntity = make(map[metadata.QuotaEntity]*meter)
 	}
+
 	if len(s.byEntity) >= maxMeters && now.Sub(s.lastEviction) >= time.Second {
 		s.lastEviction = now
 		maps.DeleteFunc(s.byEntity, func(_ metadata.QuotaEntity, m *meter) bool {
@@ -155,12 +160,14 @@ func (s *meterSet) add(c Client, entity metadata.QuotaEntity, now time.Time) *me
 			return m.level == 0
 		})
 	}
+
 	if len(s.byEntity) >= maxMeters {
 		entity = c.overflowEntity()
 	}
 	if s.byEntity[entity] == nil && len(s.byEntity) >= 2*maxMeters {
 		entity = metadata.QuotaEntity{User: metadata.DefaultEntity}
 	}
+
 	if s.byEntity[entity] == nil {
 		s.byEntity[entity] = &meter{updated: now}
 	}
@@ -197,6 +204,7 @@ func (mgr *Manager) TopUsage(n int) (all []Usage) {
 			usages = append(usages, Usage{kind, e, m.used, m.rate, m.throttled})
 		}
 		mgr.kinds[kind].mu.Unlock()
+
 		slices.SortFunc(usages, func(a, b Usage) int {
 			return cmp.Or(cmp.Compare(b.Throttled, a.Throttled), cmp.Compare(b.Used/b.Limit, a.Used/a.Limit),
 				cmp.Compare(a.Entity.User+"/"+a.Entity.ClientID+"/"+a.Entity.IP,

@@ -65,6 +65,7 @@ func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata
 			if rate, ok = q.ByEntity[metadata.QuotaEntity{User: user, ClientID: id}].Limits[kindNames[k]]; !ok {
 				continue
 			}
+
 			if user != "" {
 				shared.User = protocol.SanitizeLabel(c.User)
 			}

@@ -38,6 +38,7 @@ func (mgr *Manager) RecentThrottles(now time.Time, n int) (all []Throttle) {
 		}
 		mgr.kinds[kind].mu.Unlock()
 	}
+
 	slices.SortFunc(all, func(a, b Throttle) int {
 		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(b.Total, a.Total))
 	})
