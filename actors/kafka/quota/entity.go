@@ -33,7 +33,7 @@ func Parts(e metadata.QuotaEntity) (all []Part) {
 		case metadata.DefaultEntity:
 			all = append(all, Part{Type: p.kind})
 		default:
-			all = append(all, Part{p.kind, &p.name})
+			all = append(all, Part{Type: p.kind, Name: &p.name})
 		}
 	}
 	return all
@@ -48,13 +48,14 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 		}
 
 		field := map[string]*string{UserType: &e.User, ClientIDType: &e.ClientID, IPType: &e.IP}[p.Type]
+		namesDefault := p.Name != nil && name == metadata.DefaultEntity
 		switch {
 		case field == nil:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Unhandled client quota entity type: %s", p.Type)
 		case *field != "":
 			return e, protocol.Errorf(kerr.InvalidRequest, "Invalid client quota entity, duplicate entity entry %s",
 				p.Type)
-		case name == "" || p.Name != nil && name == metadata.DefaultEntity:
+		case name == "" || namesDefault:
 			return e, protocol.Errorf(kerr.InvalidRequest, "Empty %s not supported", p.Type)
 		}
 		*field = name
@@ -68,7 +69,8 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 			"Invalid quota entity combination, IP entity should not be combined with User or ClientId")
 	case e.IP != "" && e.IP != metadata.DefaultEntity:
 		var valid bool
-		if e.IP, valid = NormalizeIP(e.IP); !valid {
+		e.IP, valid = NormalizeIP(e.IP)
+		if !valid {
 			return e, protocol.Errorf(kerr.InvalidRequest, "%s is not a valid IP.", e.IP)
 		}
 	}
@@ -77,7 +79,7 @@ func ParseEntity(parts []Part) (e metadata.QuotaEntity, err *protocol.Error) {
 
 // NormalizeIP returns the canonical form of ip that connectionLimit looks up. Invalid input is
 // returned unchanged.
-func NormalizeIP(ip string) (_ string, valid bool) {
+func NormalizeIP(ip string) (normalized string, valid bool) {
 	a, err := netip.ParseAddr(ip)
 	if err != nil {
 		return ip, false
@@ -88,7 +90,9 @@ func NormalizeIP(ip string) (_ string, valid bool) {
 // CheckLimit validates a quota name and value for an entity, using Kafka's error messages.
 func CheckLimit(e metadata.QuotaEntity, name string, value float64) *protocol.Error {
 	for k := range numKinds {
-		if kindNames[k] != name || (k == Connections) != (e.IP != "") {
+		// IP entities have only the connection rate quota, and no other entity has it.
+		appliesToEntity := (k == Connections) == (e.IP != "")
+		if kindNames[k] != name || !appliesToEntity {
 			continue
 		}
 

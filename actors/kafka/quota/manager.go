@@ -94,8 +94,9 @@ func (mgr *Manager) ExceedsMaxThrottle(q *metadata.Quotas, now time.Time, c Clie
 // would throttle the client beyond its request timeout.
 func LimitToBurst(q *metadata.Quotas, c Client, kind Kind, want int) int {
 	rate, _, limited := c.limit(q, kind)
-	if maxValue := max(rate*burstWindow.Seconds(), 1); limited && maxValue < float64(want) {
-		return int(maxValue)
+	burst := max(rate*burstWindow.Seconds(), 1)
+	if limited && burst < float64(want) {
+		return int(burst)
 	}
 	return want
 }
@@ -114,14 +115,14 @@ func (mgr *Manager) AllowConnection(q *metadata.Quotas, now time.Time, from neti
 func (mgr *Manager) charge(
 	c Client, entity metadata.QuotaEntity, now time.Time, kind Kind, rate, amount float64, rejectIfOverQuota bool,
 ) (wait time.Duration, charged bool) {
-	all := &mgr.kinds[kind]
-	all.mu.Lock()
-	defer all.mu.Unlock()
+	meters := &mgr.kinds[kind]
+	meters.mu.Lock()
+	defer meters.mu.Unlock()
 
-	m := all.byEntity[entity]
+	m := meters.byEntity[entity]
 	own := m != nil // otherwise the meter may be shared by clients with different quotas
 	if !own {
-		m = all.add(c, entity, now)
+		m = meters.add(c, entity, now)
 	}
 
 	m.drain(now)
@@ -130,7 +131,8 @@ func (mgr *Manager) charge(
 	}
 	m.rate = rate
 
-	if wait = m.throttleTime(maxThrottleTime[kind]); rejectIfOverQuota && wait > 0 {
+	wait = m.throttleTime(maxThrottleTime[kind])
+	if rejectIfOverQuota && wait > 0 {
 		m.throttled += wait
 		m.recordThrottle(now, wait)
 		return wait, false
@@ -176,14 +178,15 @@ func (s *meterSet) add(c Client, entity metadata.QuotaEntity, now time.Time) *me
 
 func (m *meter) drain(now time.Time) {
 	if elapsed := now.Sub(m.updated); elapsed > 0 {
-		m.level, m.updated = max(0, m.level-m.rate*elapsed.Seconds()), now
+		m.level = max(0, m.level-m.rate*elapsed.Seconds())
+		m.updated = now
 	}
 }
 
 // throttleTime returns the time until usage is within the quota again, capped at maxValue.
 func (m *meter) throttleTime(maxValue time.Duration) time.Duration {
-	over := m.level/m.rate - burstWindow.Seconds()
-	return time.Duration(min(max(0, over), maxValue.Seconds()) * float64(time.Second))
+	excessSeconds := max(0, m.level/m.rate-burstWindow.Seconds())
+	return time.Duration(min(excessSeconds, maxValue.Seconds()) * float64(time.Second))
 }
 
 // Usage reports an entity's consumption of one quota.
@@ -201,7 +204,7 @@ func (mgr *Manager) TopUsage(n int) (all []Usage) {
 		var usages []Usage
 		mgr.kinds[kind].mu.Lock()
 		for e, m := range mgr.kinds[kind].byEntity {
-			usages = append(usages, Usage{kind, e, m.used, m.rate, m.throttled})
+			usages = append(usages, Usage{Kind: kind, Entity: e, Used: m.used, Limit: m.rate, Throttled: m.throttled})
 		}
 		mgr.kinds[kind].mu.Unlock()
 

@@ -59,10 +59,15 @@ func (c Client) overflowEntity() metadata.QuotaEntity {
 func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata.QuotaEntity, ok bool) {
 	for _, user := range [...]string{c.User, metadata.DefaultEntity, ""} {
 		for _, id := range [...]string{c.ClientID, metadata.DefaultEntity, ""} {
-			if user == "" && id == "" || id != "" && c.ClientID == "" {
+			emptyEntity := user == "" && id == ""
+			lacksClientID := id != "" && c.ClientID == ""
+			if emptyEntity || lacksClientID {
 				continue
 			}
-			if rate, ok = q.ByEntity[metadata.QuotaEntity{User: user, ClientID: id}].Limits[kindNames[k]]; !ok {
+
+			entity := metadata.QuotaEntity{User: user, ClientID: id}
+			rate, ok = q.ByEntity[entity].Limits[kindNames[k]]
+			if !ok {
 				continue
 			}
 
@@ -82,7 +87,8 @@ func (c Client) limit(q *metadata.Quotas, k Kind) (rate float64, shared metadata
 func connectionLimit(q *metadata.Quotas, from netip.Addr) (rate float64, shared metadata.QuotaEntity, ok bool) {
 	shared.IP = from.Unmap().WithZone("").String()
 	for _, ip := range [...]string{shared.IP, metadata.DefaultEntity} {
-		if rate, ok = q.ByEntity[metadata.QuotaEntity{IP: ip}].Limits[kindNames[Connections]]; ok {
+		rate, ok = q.ByEntity[metadata.QuotaEntity{IP: ip}].Limits[kindNames[Connections]]
+		if ok {
 			return rate, shared, true
 		}
 	}

@@ -15,7 +15,9 @@ func SpreadDelays(throttle, timeout time.Duration, sizes []int) []time.Duration 
 		total += n
 	}
 
-	period, delays, before := max(0, min(throttle/2, timeout/4, maxSpread)), make([]time.Duration, len(sizes)), 0
+	period := max(0, min(throttle/2, timeout/4, maxSpread))
+	delays := make([]time.Duration, len(sizes))
+	before := 0
 	for i, n := range sizes {
 		delays[i] = time.Duration(float64(period) * float64(before) / float64(max(total, 1)))
 		before += n

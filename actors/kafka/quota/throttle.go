@@ -23,7 +23,8 @@ const throttleReportWindow = 10 * time.Second
 
 func (m *meter) recordThrottle(now time.Time, wait time.Duration) {
 	if wait > 0 {
-		m.lastThrottle, m.throttledUntil = wait, now.Add(wait)
+		m.lastThrottle = wait
+		m.throttledUntil = now.Add(wait)
 	}
 }
 
@@ -33,7 +34,9 @@ func (mgr *Manager) RecentThrottles(now time.Time, n int) (all []Throttle) {
 		mgr.kinds[kind].mu.Lock()
 		for e, m := range mgr.kinds[kind].byEntity {
 			if m.lastThrottle > 0 && now.Sub(m.throttledUntil) < throttleReportWindow {
-				all = append(all, Throttle{kind.String(), e, m.rate, m.lastThrottle, m.throttled})
+				all = append(all, Throttle{
+					Quota: kind.String(), Entity: e, Limit: m.rate, Last: m.lastThrottle, Total: m.throttled,
+				})
 			}
 		}
 		mgr.kinds[kind].mu.Unlock()
