@@ -82,6 +82,7 @@ func (i *Instances) Get(now time.Time, c Caller) *protocol.Error {
 	if !inst.mustResubscribe && !inst.intervalElapsed(now) {
 		return throttledError(c.Instance)
 	}
+
 	inst.lastAccepted, inst.mayPushNow, inst.mustResubscribe = now, true, false
 	return nil
 }
@@ -105,11 +106,14 @@ func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protoco
 		return protocol.Errorf(kerr.InvalidRequest, "Client [%s] already sent a terminating push and cannot push again",
 			c.Instance)
 	}
+
 	inst.terminated, inst.mustResubscribe = p.Terminating, false
 	if !inst.mayPushNow && !inst.intervalElapsed(now) && !p.Terminating {
 		return throttledError(c.Instance)
 	}
+
 	inst.lastAccepted, inst.mayPushNow = now, false
+
 	switch {
 	case p.SubscriptionID != inst.Selection.subscriptionID:
 		inst.mustResubscribe = true
@@ -154,12 +158,14 @@ func (i *Instances) getOrCreate(now time.Time, c Caller) *instance {
 		i.byID[c.key()] = e
 	}
 	i.lru.MoveToFront(e)
+
 	inst := e.Value.(*instance)
 	i.detachFromConnection(inst)
 	if inst.Selection.version != c.Selection.version || inst.expired(now) {
 		*inst = instance{}
 	}
 	inst.Caller = c
+
 	if i.byConnection[c.Owner] == nil {
 		i.byConnection[c.Owner] = list.New()
 	}
@@ -172,6 +178,7 @@ func (i *Instances) detachFromConnection(inst *instance) {
 	if inst.connElement == nil {
 		return
 	}
+
 	all := i.byConnection[inst.Owner]
 	all.Remove(inst.connElement)
 	if all.Len() == 0 {

@@ -44,8 +44,11 @@ type Manager struct {
 // in Kafka.
 func NewManager(r Receiver, counters *inflight.Counters) *Manager {
 	return &Manager{
-		receiver: r, counters: counters, decodeSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
-		instances: NewInstances(), subscriptions: NewSubscriptions(nil, 1),
+		receiver:      r,
+		counters:      counters,
+		decodeSlots:   make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
+		instances:     NewInstances(),
+		subscriptions: NewSubscriptions(nil, 1),
 	}
 }
 
@@ -72,6 +75,7 @@ func (m *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
 	if image.Index <= m.index {
 		return m.subscriptions
 	}
+
 	m.index = image.Index
 	if !maps.EqualFunc(m.configs, image.ClientMetrics, maps.Equal) {
 		m.configs, m.subscriptions =
@@ -87,6 +91,7 @@ func (m *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscr
 	s := m.subscriptionsLocked(image)
 	selection, known := m.instances.CachedSelection(c, s)
 	m.mu.Unlock()
+
 	if !known {
 		selection = s.Select(c)
 	}
@@ -97,8 +102,10 @@ func (m *Manager) selectSubscriptions(image *metadata.Image, c *Client) (*Subscr
 func (m *Manager) updateInstances(update func(*Instances) *protocol.Error) *protocol.Error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	before := m.instances.Len()
 	err := update(m.instances)
+
 	m.counters.Acquire(inflight.InstanceBytes, int64(m.instances.Len()-before)*instanceBytes)
 	if err != nil && err.Kafka == kerr.ThrottlingQuotaExceeded {
 		m.throttled.Add(1)
@@ -131,8 +138,10 @@ func (m *Manager) Push(
 	if err != nil || len(p.Metrics) == 0 || m.receiver == nil {
 		return err
 	}
+
 	m.decodeSlots <- struct{}{}
 	defer func() { <-m.decodeSlots }()
+
 	plain, decodeErr := batch.Decompress(p.Codec, p.Metrics, maxBytes)
 	if errors.Is(decodeErr, batch.ErrTooLarge) {
 		return tooLargeError(c.Instance, maxBytes)
@@ -144,6 +153,7 @@ func (m *Manager) Push(
 		return protocol.Errorf(kerr.InvalidRecord, "Invalid metrics payload from the client [%s]: %v",
 			c.Instance, decodeErr)
 	}
+
 	m.pushed.Add(1)
 	return nil
 }

@@ -96,6 +96,7 @@ func Check(set map[string]string) *protocol.Error {
 			return err
 		}
 	}
+
 	_, err := parseMatchPatterns(set[configdef.SubscribedMatch])
 	return err
 }
@@ -125,6 +126,7 @@ func parseSubscription(set map[string]string) (s subscription, ok bool) {
 	if err != nil || parseErr != nil {
 		return subscription{}, false
 	}
+
 	return subscription{configdef.List(set[configdef.SubscribedMetrics]), interval.Millis(), match}, true
 }
 
@@ -176,6 +178,7 @@ func (s *Subscriptions) Select(c *Client) Selection {
 			o.matched[i/64] |= 1 << (i % 64)
 		}
 	}
+
 	w := s.Merge(o, c.Instance)
 	o.subscriptionID, o.interval = w.ID, w.Interval
 	return o
@@ -194,11 +197,13 @@ func (s *Subscriptions) Merge(o Selection, instanceID InstanceID) ClientSubscrip
 			w.Interval = s.all[i].interval
 		}
 	}
+
 	if slices.Contains(w.Metrics, allMetrics) {
 		w.Metrics = []string{allMetrics}
 	}
 	slices.Sort(w.Metrics)
 	w.Metrics, w.Interval = slices.Compact(w.Metrics), cmp.Or(w.Interval, configdef.DefaultInterval*time.Millisecond)
+
 	w.ID = w.computeID(instanceID)
 	return w
 }
