@@ -49,7 +49,7 @@ type instanceKey struct {
 	principal string
 }
 
-func (c Caller) key() instanceKey { return instanceKey{c.Instance, c.Principal} }
+func (c Caller) key() instanceKey { return instanceKey{id: c.Instance, principal: c.Principal} }
 
 // instance is the state of one client instance. It is deleted when its most recent connection
 // closes.
@@ -68,7 +68,7 @@ func (i *Instances) Len() int { return len(i.byID) }
 // CachedSelection returns the instance's Selection, or false if none is cached for the version of
 // s.
 func (i *Instances) CachedSelection(c *Client, s *Subscriptions) (Selection, bool) {
-	e := i.byID[instanceKey{c.Instance, c.Principal}]
+	e := i.byID[instanceKey{id: c.Instance, principal: c.Principal}]
 	if e != nil && e.Value.(*instance).Selection.version == s.version {
 		return e.Value.(*instance).Selection, true
 	}
@@ -83,7 +83,9 @@ func (i *Instances) Get(now time.Time, c Caller) *protocol.Error {
 		return throttledError(c.Instance)
 	}
 
-	inst.lastAccepted, inst.mayPushNow, inst.mustResubscribe = now, true, false
+	inst.lastAccepted = now
+	inst.mayPushNow = true
+	inst.mustResubscribe = false
 	return nil
 }
 
@@ -107,12 +109,15 @@ func (i *Instances) Push(now time.Time, c Caller, p Push, maxBytes int) *protoco
 			c.Instance)
 	}
 
-	inst.terminated, inst.mustResubscribe = p.Terminating, false
-	if !inst.mayPushNow && !inst.intervalElapsed(now) && !p.Terminating {
+	inst.terminated = p.Terminating
+	inst.mustResubscribe = false
+	tooEarly := !inst.mayPushNow && !inst.intervalElapsed(now)
+	if tooEarly && !p.Terminating {
 		return throttledError(c.Instance)
 	}
 
-	inst.lastAccepted, inst.mayPushNow = now, false
+	inst.lastAccepted = now
+	inst.mayPushNow = false
 
 	switch {
 	case p.SubscriptionID != inst.Selection.subscriptionID:
@@ -188,9 +193,12 @@ func (i *Instances) detachFromConnection(inst *instance) {
 
 // evict removes least recently used instances while they are expired or the cache is full.
 func (i *Instances) evict(now time.Time) {
-	for e := i.lru.Back(); e != nil &&
-		(len(i.byID) >= maxInstances || e.Value.(*instance).expired(now)); e = i.lru.Back() {
-		i.remove(e)
+	for oldest := i.lru.Back(); oldest != nil; oldest = i.lru.Back() {
+		full := len(i.byID) >= maxInstances
+		if !full && !oldest.Value.(*instance).expired(now) {
+			return
+		}
+		i.remove(oldest)
 	}
 }
 
@@ -204,6 +212,7 @@ func (i *Instances) remove(e *list.Element) {
 // RemoveConnection deletes a closed connection's instances.
 func (i *Instances) RemoveConnection(owner <-chan struct{}) {
 	for i.byConnection[owner] != nil {
-		i.remove(i.byID[i.byConnection[owner].Front().Value.(instanceKey)])
+		key := i.byConnection[owner].Front().Value.(instanceKey)
+		i.remove(i.byID[key])
 	}
 }

@@ -66,7 +66,7 @@ type Stats struct {
 func (m *Manager) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return Stats{m.instances.Len(), m.pushed.Load(), m.throttled.Load()}
+	return Stats{Instances: m.instances.Len(), Pushed: m.pushed.Load(), Throttled: m.throttled.Load()}
 }
 
 // subscriptionsLocked returns the subscriptions of the newest image seen so far. The caller must
@@ -78,8 +78,8 @@ func (m *Manager) subscriptionsLocked(image *metadata.Image) *Subscriptions {
 
 	m.index = image.Index
 	if !maps.EqualFunc(m.configs, image.ClientMetrics, maps.Equal) {
-		m.configs, m.subscriptions =
-			image.ClientMetrics, NewSubscriptions(image.ClientMetrics, m.subscriptions.version+1)
+		m.configs = image.ClientMetrics
+		m.subscriptions = NewSubscriptions(image.ClientMetrics, m.subscriptions.version+1)
 	}
 	return m.subscriptions
 }
@@ -119,7 +119,7 @@ func (m *Manager) Get(
 ) (ClientSubscription, *protocol.Error) {
 	s, selection := m.selectSubscriptions(image, c)
 	err := m.updateInstances(func(i *Instances) *protocol.Error {
-		return i.Get(now, Caller{c.Instance, selection, owner, c.Principal})
+		return i.Get(now, Caller{Instance: c.Instance, Selection: selection, Owner: owner, Principal: c.Principal})
 	})
 	if err != nil {
 		return ClientSubscription{}, err
@@ -133,7 +133,8 @@ func (m *Manager) Push(
 ) *protocol.Error {
 	_, selection := m.selectSubscriptions(image, c)
 	err := m.updateInstances(func(i *Instances) *protocol.Error {
-		return i.Push(now, Caller{c.Instance, selection, owner, c.Principal}, p, maxBytes)
+		caller := Caller{Instance: c.Instance, Selection: selection, Owner: owner, Principal: c.Principal}
+		return i.Push(now, caller, p, maxBytes)
 	})
 	if err != nil || len(p.Metrics) == 0 || m.receiver == nil {
 		return err

@@ -127,7 +127,11 @@ func parseSubscription(set map[string]string) (s subscription, ok bool) {
 		return subscription{}, false
 	}
 
-	return subscription{configdef.List(set[configdef.SubscribedMetrics]), interval.Millis(), match}, true
+	return subscription{
+		metrics:  configdef.List(set[configdef.SubscribedMetrics]),
+		interval: interval.Millis(),
+		match:    match,
+	}, true
 }
 
 // ClientSubscription is the merged result of all subscriptions that match a client.
@@ -172,40 +176,43 @@ func NewSubscriptions(configs map[string]map[string]string, version int) *Subscr
 
 // Select matches c against all subscriptions.
 func (s *Subscriptions) Select(c *Client) Selection {
-	o, attributes := Selection{version: s.version}, c.Attributes()
+	selection := Selection{version: s.version}
+	attributes := c.Attributes()
 	for i := range s.all {
 		if s.all[i].matches(attributes) {
-			o.matched[i/64] |= 1 << (i % 64)
+			selection.matched[i/64] |= 1 << (i % 64)
 		}
 	}
 
-	w := s.Merge(o, c.Instance)
-	o.subscriptionID, o.interval = w.ID, w.Interval
-	return o
+	merged := s.Merge(selection, c.Instance)
+	selection.subscriptionID = merged.ID
+	selection.interval = merged.Interval
+	return selection
 }
 
 // Merge combines the selected subscriptions into the union of their metrics and their shortest
 // interval.
-func (s *Subscriptions) Merge(o Selection, instanceID InstanceID) ClientSubscription {
-	w := ClientSubscription{}
+func (s *Subscriptions) Merge(selection Selection, instanceID InstanceID) ClientSubscription {
+	merged := ClientSubscription{}
 	for i := range s.all {
-		if o.matched[i/64]&(1<<(i%64)) == 0 {
+		if selection.matched[i/64]&(1<<(i%64)) == 0 {
 			continue
 		}
-		w.Metrics = append(w.Metrics, s.all[i].metrics...)
-		if w.Interval == 0 || s.all[i].interval < w.Interval {
-			w.Interval = s.all[i].interval
+		merged.Metrics = append(merged.Metrics, s.all[i].metrics...)
+		if merged.Interval == 0 || s.all[i].interval < merged.Interval {
+			merged.Interval = s.all[i].interval
 		}
 	}
 
-	if slices.Contains(w.Metrics, allMetrics) {
-		w.Metrics = []string{allMetrics}
+	if slices.Contains(merged.Metrics, allMetrics) {
+		merged.Metrics = []string{allMetrics}
 	}
-	slices.Sort(w.Metrics)
-	w.Metrics, w.Interval = slices.Compact(w.Metrics), cmp.Or(w.Interval, configdef.DefaultInterval*time.Millisecond)
+	slices.Sort(merged.Metrics)
+	merged.Metrics = slices.Compact(merged.Metrics)
+	merged.Interval = cmp.Or(merged.Interval, configdef.DefaultInterval*time.Millisecond)
 
-	w.ID = w.computeID(instanceID)
-	return w
+	merged.ID = merged.computeID(instanceID)
+	return merged
 }
 
 // computeID returns a checksum of the metrics, interval and instance ID.
