@@ -99,6 +99,7 @@ func (c *coordinator[C]) adjustForClockJump() {
 	// Sub uses the monotonic clock.
 	jump := now.UnixMilli() - c.lastClockCheck.Add(now.Sub(c.lastClockCheck)).UnixMilli()
 	c.lastClockCheck = now
+
 	if jump > -minClockJumpMillis && jump < minClockJumpMillis {
 		return
 	}
@@ -121,11 +122,13 @@ func (c *coordinator[C]) HasPriority() bool { return true }
 func (c *coordinator[C]) HandleBatch(messages []any) {
 	c.progress.beginStep()
 	defer c.progress.setIdle()
+
 	batchStart := c.options.Runtime.Now()
 	if c.state == serving {
 		c.adjustForClockJump()
 		c.machine.SetReadOnly(c.options.HasDiskSpace != nil && !c.options.HasDiskSpace())
 	}
+
 	for _, m := range messages {
 		switch m := m.(type) {
 		case *viewChangedMessage:
@@ -150,10 +153,12 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 	if c.state != serving {
 		return
 	}
+
 	c.adjustForClockJump()
 	c.updateConfirmMode()
 	// Expire as of the batch start, because later heartbeats are still in the mailbox.
 	c.machine.Expire(c.wallMillis(batchStart))
+
 	c.flushWrites()
 	if c.kind.AfterBatch != nil {
 		c.kind.AfterBatch(c.machine, c.epoch)
@@ -179,6 +184,7 @@ func (c *coordinator[C]) handleRequest(m *request[C]) {
 	if c.state == idle {
 		c.syncWithLeadership()
 	}
+
 	switch {
 	case c.state == serving:
 		c.runRequest(m)
@@ -197,6 +203,7 @@ func (c *coordinator[C]) runRequest(m *request[C]) {
 		c.runAfterConfirmation(m)
 		return
 	}
+
 	c.updateConfirmMode()
 	m.run(c.now(), c.machine)
 }
@@ -205,6 +212,7 @@ func (c *coordinator[C]) runRequest(m *request[C]) {
 func (c *coordinator[C]) drainQueue(rejection *protocol.Error) {
 	queued := c.queued
 	c.queued = nil
+
 	for _, m := range queued {
 		c.progress.beginStep()
 		if rejection != nil {
@@ -221,6 +229,7 @@ func (c *coordinator[C]) scheduleTimer() {
 	if next == 0 || next == c.timerAt {
 		return
 	}
+
 	c.timerAt = next
 	if c.timer != nil {
 		c.timer.Stop()

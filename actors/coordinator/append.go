@@ -37,6 +37,7 @@ func buildBatch(writes []*coordination.Write, timestamp int64) batch.Batch {
 			})
 		}
 	}
+
 	b := batch.Build(records)
 	if p := writes[0].Producer; p != coordination.NoProducer {
 		b.SetProducer(p.ID, p.Epoch, noSequence)
@@ -69,6 +70,7 @@ func (c *coordinator[C]) onAppendResult(m *appendResult) {
 		c.machine.Committed(c.now(), m.writes)
 		return
 	}
+
 	c.options.Logger.Warn("coordinator write failed; reloading state from the log",
 		"kind", c.kind.Name, "partition", c.partition, "error", m.err)
 	c.abandon(m.err)

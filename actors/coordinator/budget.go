@@ -46,6 +46,7 @@ func (b *budget) Available(t fairshare.Tenant) int64 {
 	if b.limit == 0 {
 		return math.MaxInt64
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.limit - b.usage.Load(t, b.limit)

@@ -17,11 +17,13 @@ func EndTransaction(
 	end := func(_ int64, machine *group.Coordinator) {
 		machine.EndTransaction(m, version, func(err *kerr.Error) { done(wrapEndTxnError(err, partition, m)) })
 	}
+
 	groups.DoAtPartition(partition, false, func(now int64, machine *group.Coordinator) {
 		if machine.HasOpenTransaction(m.ProducerID) {
 			end(now, machine)
 			return
 		}
+
 		// Confirm leadership before reporting that no transaction is open, because a newer
 		// coordinator may have accepted its offsets.
 		groups.DoAtPartition(partition, true, end, done)

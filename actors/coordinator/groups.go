@@ -15,13 +15,16 @@ import (
 // retention is the offset expiration interval, and memory is the node-wide limit in bytes.
 func GroupKind(config func() group.Config, retention time.Duration, memory int64) Kind[*group.Coordinator] {
 	return Kind[*group.Coordinator]{
-		Name: "groups", Topic: metadata.ConsumerOffsets, Partition: coordination.PartitionOf,
+		Name:      "groups",
+		Topic:     metadata.ConsumerOffsets,
+		Partition: coordination.PartitionOf,
 		New: func(b coordination.Budget) *group.Coordinator {
 			c := config()
 			c.Offsets.Budget = b
 			return group.New(c, uuid.NewString)
 		},
-		Retention: retention, Memory: memory,
+		Retention: retention,
+		Memory:    memory,
 	}
 }
 

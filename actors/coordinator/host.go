@@ -79,9 +79,11 @@ const retentionResumeDelay = time.Second
 func (h *Host[C]) scheduleRetention(delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.closed {
 		return
 	}
+
 	if h.retentionTimer != nil {
 		h.retentionTimer.Stop()
 	}
@@ -98,12 +100,14 @@ func (h *Host[C]) runRetention() {
 		return
 	}
 	defer h.retentionRunning.Store(false)
+
 	if h.options.SyncMetadata != nil {
 		if err := h.options.SyncMetadata(); err != nil {
 			h.options.Logger.Info("skipping coordinator state expiration", "kind", h.kind.Name, "error", err)
 			return
 		}
 	}
+
 	h.DoAll(h.applyRetention, func(*protocol.Error) {})
 }
 
@@ -117,6 +121,7 @@ func (h *Host[C]) applyRetention(now int64, machine C) {
 		}
 		now = min(now, clusterTime)
 	}
+
 	more := machine.ApplyRetention(now)
 	if more {
 		h.scheduleRetention(min(retentionResumeDelay, h.kind.Retention))
@@ -196,6 +201,7 @@ func (h *Host[C]) LedPartitions() (led []int32) {
 	if t == nil {
 		return nil
 	}
+
 	for i, p := range t.Partitions {
 		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
 			led = append(led, int32(i))
@@ -212,6 +218,7 @@ func (h *Host[C]) StartCoordinators() {
 	if t == nil {
 		return
 	}
+
 	for _, p := range t.Partitions {
 		if ref := h.options.Replica(p.RaftGroup); ref != nil && ref.View().Role == replica.Leader {
 			h.startCoordinator(p, ref)
@@ -233,6 +240,7 @@ func (h *Host[C]) routeToPartition(p *metadata.Partition, r *request[C]) {
 		r.reject(errNotCoordinator)
 		return
 	}
+
 	if err := h.send(p, ref, r); err != nil {
 		r.reject(protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err))
 	}
@@ -242,6 +250,7 @@ func (h *Host[C]) routeToPartition(p *metadata.Partition, r *request[C]) {
 func (h *Host[C]) send(p *metadata.Partition, ref *replica.Ref, r *request[C]) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	address, err := h.ensureActorLocked(p, ref)
 	if err != nil {
 		return err
@@ -260,6 +269,7 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (*r
 	if a := h.actors[p.RaftGroup]; a != nil {
 		return a, nil
 	}
+
 	a := &coordinator[C]{
 		host:      h,
 		kind:      h.kind,
@@ -271,6 +281,7 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (*r
 	if err != nil {
 		return nil, err
 	}
+
 	a.send = address.Send
 	a.unwatch = ref.Watch(func() { address.Send(viewChanged) })
 	a.progress.partition = a.partition
@@ -298,11 +309,13 @@ func (h *Host[C]) Close() {
 	if h.retentionTimer != nil {
 		h.retentionTimer.Stop()
 	}
+
 	for _, address := range h.actors {
 		stopped.Add(1)
 		address.Stop(stopped.Done)
 	}
 	h.actors = nil
 	h.mu.Unlock()
+
 	stopped.Wait()
 }

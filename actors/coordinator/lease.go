@@ -60,10 +60,12 @@ func (c *coordinator[C]) onConfirmResult(m *confirmResult[C]) {
 		return
 	}
 	c.awaitingConfirmation = slices.Delete(c.awaitingConfirmation, at, at+1)
+
 	if m.err != nil {
 		m.request.reject(errNotCoordinator)
 		return
 	}
+
 	c.renewLease(m.sentAt)
 	c.machine.SetLeadershipCheck(nil) // leadership was just confirmed
 	m.request.run(c.now(), c.machine)

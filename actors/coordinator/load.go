@@ -23,10 +23,12 @@ func (c *coordinator[C]) syncWithLeadership() {
 	if isLeader && v.Epoch == c.epoch && c.state != idle {
 		return
 	}
+
 	c.abandon(errNotCoordinator)
 	if !isLeader {
 		return
 	}
+
 	c.epoch, c.state = v.Epoch, loading
 	gen := c.generation
 	if pause := reloadBackoff - c.options.Runtime.Now().Sub(c.lastFailure); !c.lastFailure.IsZero() && pause > 0 {
@@ -59,6 +61,7 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 		c.abandon(errNotCoordinator) // the next view change or request retries
 		return
 	}
+
 	v, machine := c.ref.View(), c.kind.New(c.host.budget)
 	c.options.Runtime.Go(func() {
 		l := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
@@ -90,6 +93,7 @@ func replayLog(machine coordination.StateMachine, from committedLog, start, end 
 		if err != nil {
 			return err
 		}
+
 		before := offset
 		for _, chunk := range chunks {
 			for rest := []byte(chunk); len(rest) > 0; {
@@ -103,6 +107,7 @@ func replayLog(machine coordination.StateMachine, from committedLog, start, end 
 				offset, rest = b.NextOffset(), after
 			}
 		}
+
 		if offset <= before {
 			return fmt.Errorf("no readable batch at offset %d, before high watermark %d", offset, end)
 		}
@@ -118,6 +123,7 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRec
 	if err != nil {
 		return err
 	}
+
 	producer := producerOf(b)
 	for _, r := range records {
 		if err := machine.Replay(producer, coordination.Record{
@@ -137,6 +143,7 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 		m.OnUndelivered()
 		return
 	}
+
 	if m.err != nil {
 		c.options.Logger.Error("coordinator failed to load its partition; clients will retry",
 			"kind", c.kind.Name, "partition", c.partition, "error", m.err)
@@ -145,11 +152,13 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 		c.lastFailure = c.options.Runtime.Now()
 		return
 	}
+
 	if n := m.corrupt.records; n > 0 {
 		c.host.corruptRecords.Add(n)
 		c.options.Logger.Error("coordinator skipped unreadable records during load", "kind", c.kind.Name,
 			"partition", c.partition, "records", n, "first_error", m.corrupt.first)
 	}
+
 	c.state, c.machine, c.lastClockCheck = serving, m.machine, m.startedAt
 	c.adjustForClockJump()
 	c.drainQueue(nil)
@@ -168,6 +177,7 @@ func (c *coordinator[C]) abandon(cause *protocol.Error) {
 	if previous == serving {
 		machine.Abandon(coordination.TranslateAppendError(cause))
 	}
+
 	for _, m := range c.awaitingConfirmation {
 		m.reject(errNotCoordinator)
 	}

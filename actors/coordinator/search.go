@@ -49,12 +49,14 @@ func (t *TopicTracker) Search(
 			t.finishSearch(query, search)
 			return search.found
 		}
+
 		if r.Wait(actors.Forever, search.finished, canceled) == 1 {
 			return nil
 		}
 		if search.complete {
 			return search.found
 		}
+		// The caller that ran the search canceled it, so it must start again.
 	}
 }
 
@@ -63,6 +65,7 @@ func (t *TopicTracker) Search(
 func (t *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, running bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.semaphore == nil {
 		t.semaphore, t.searches, t.clients =
 			actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
@@ -88,16 +91,19 @@ func (t *TopicTracker) runForClient(
 ) (found []string, done bool) {
 	client := t.acquireClient(query.Client)
 	defer t.releaseClient(query.Client, client)
+
 	if r.Wait(actors.Forever, client.semaphore, canceled) == 1 {
 		return nil, false
 	}
 	defer client.semaphore.Release()
+
 	return query.matchTopics(r, t.semaphore, canceled, isAuthorized)
 }
 
 func (t *TopicTracker) acquireClient(key any) *searchClient {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	client := t.clients[key]
 	if client == nil {
 		client = &searchClient{semaphore: actors.NewSemaphore()}
@@ -125,6 +131,7 @@ func (q TopicQuery) matchTopics(
 	if err != nil {
 		return nil, true // the group coordinator reports invalid expressions
 	}
+
 	names := slices.Collect(maps.Keys(q.Image.Topics))
 	for len(names) > 0 {
 		if r.Wait(actors.Forever, semaphore, canceled) == 1 {
@@ -138,6 +145,7 @@ func (q TopicQuery) matchTopics(
 		}
 		semaphore.Release()
 	}
+
 	slices.Sort(found)
 	return found, true
 }

@@ -25,9 +25,11 @@ type TopicTracker struct {
 func (t *TopicTracker) Version(image *metadata.Image) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.image != nil && image.Index < t.image.Index {
 		return min(t.version, image.Index) // must not exceed the version of a later image
 	}
+
 	if t.image == nil || !sameTopics(t.image, image) {
 		t.version = image.Index
 	}
@@ -43,6 +45,7 @@ func sameTopics(a, b *metadata.Image) bool {
 	if len(a.ByID) != len(b.ByID) {
 		return false
 	}
+
 	for id, t := range a.ByID {
 		if now := b.ByID[id]; now == nil || len(now.Partitions) != len(t.Partitions) {
 			return false

@@ -68,6 +68,7 @@ func (w *Watchdog) Check(overloaded bool) {
 	if overloaded {
 		weight = 1
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.watched {
@@ -80,6 +81,7 @@ func (w *Watchdog) Stuck() (partitions []string) {
 	if w == nil {
 		return nil
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.watched {
@@ -87,6 +89,7 @@ func (w *Watchdog) Stuck() (partitions []string) {
 			partitions = append(partitions, p.partition)
 		}
 	}
+
 	slices.Sort(partitions)
 	return slices.Compact(partitions)
 }

@@ -56,6 +56,7 @@ func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done fu
 		done(nil)
 		return
 	}
+
 	for i, e := range requests {
 		for _, t := range e.Topics {
 			for _, n := range t.Partitions {
@@ -63,6 +64,7 @@ func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done fu
 			}
 		}
 	}
+
 	w.startTimeout(wr.After, timeout)
 }
 
@@ -74,10 +76,12 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist", n, topic))
 		return
 	}
+
 	if topic == metadata.ConsumerOffsets {
 		wr.WriteOffsetsMarker(n, e.Marker, e.Version, done)
 		return
 	}
+
 	ref := wr.Replica(p.RaftGroup)
 	if ref == nil {
 		done(notLeaderError(topic, n))
@@ -88,6 +92,7 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 		done(notLeaderError(topic, n))
 		return
 	}
+
 	// A topic created for an import must remain empty until its session begins. An attached topic
 	// must first complete its local transactions. Afterwards, the partition decides.
 	t := image.Topics[topic]
@@ -95,6 +100,7 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 		done(partition.ErrReadOnlyMarker)
 		return
 	}
+
 	ref.Send(&replica.EndTransaction{Marker: e.Marker, Version: e.Version, Epoch: v.Epoch, Done: done})
 }
 
@@ -126,6 +132,7 @@ func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
 		c.mu.Unlock()
 		return
 	}
+
 	delete(c.pending, key)
 	if err != nil {
 		c.addFailureLocked(key, err)
@@ -141,6 +148,7 @@ func (c *resultCollector) unlockAndMaybeFinish() {
 		c.timer.Stop()
 	}
 	c.mu.Unlock()
+
 	if last {
 		c.done(c.failed)
 	}
@@ -161,6 +169,7 @@ func (c *resultCollector) expire() {
 		c.addFailureLocked(key, errMarkerTimeout)
 	}
 	c.mu.Unlock()
+
 	if late != nil {
 		c.done(c.failed)
 	}
