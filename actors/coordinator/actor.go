@@ -234,7 +234,8 @@ func (c *coordinator[C]) scheduleTimer() {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	c.timer = c.options.Runtime.After(time.Duration(max(next-c.now(), 1))*time.Millisecond, func() {
+	delay := time.Duration(max(next-c.now(), 1)) * time.Millisecond
+	c.timer = c.options.Runtime.After(delay, func() {
 		c.send(deadlineReached)
 	})
 }

@@ -10,19 +10,22 @@ import (
 
 // flushWrites appends the pending writes in order, in batches that fit in a log entry.
 func (c *coordinator[C]) flushWrites() {
-	for _, writes := range coordination.SplitIntoBatches(c.machine.TakeWrites(),
-		cmp.Or(c.kind.BatchBytes, defaultBatchBytes)) {
+	batchBytes := cmp.Or(c.kind.BatchBytes, defaultBatchBytes)
+	for _, writes := range coordination.SplitIntoBatches(c.machine.TakeWrites(), batchBytes) {
 		c.appendBatch(writes)
 	}
 }
 
 func (c *coordinator[C]) appendBatch(writes []*coordination.Write) {
-	gen, n, now := c.generation, len(writes), c.options.Runtime.Now()
+	gen := c.generation
+	count := len(writes)
+	sentAt := c.options.Runtime.Now()
+
 	c.ref.Append(&replica.AppendRequest{
 		Batches: buildBatch(writes, c.now()),
 		Epoch:   c.epoch,
 		Done: func(a replica.AppendResult) {
-			c.send(&appendResult{gen, now, n, a.Err})
+			c.send(&appendResult{generation: gen, sentAt: sentAt, writes: count, err: a.Err})
 		},
 	})
 }

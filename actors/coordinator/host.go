@@ -96,7 +96,12 @@ func (h *Host[C]) scheduleRetention(delay time.Duration) {
 // runRetention applies retention after confirming that the metadata is current. A stale image would,
 // for example, make a new topic appear deleted.
 func (h *Host[C]) runRetention() {
-	if h.options.Image().Topics[h.kind.Topic] == nil || h.retentionRunning.Swap(true) {
+	if h.options.Image().Topics[h.kind.Topic] == nil {
+		return
+	}
+
+	alreadyRunning := h.retentionRunning.Swap(true)
+	if alreadyRunning {
 		return
 	}
 	defer h.retentionRunning.Store(false)
@@ -156,13 +161,13 @@ func (r *request[C]) OnUndelivered() { r.reject(errNotCoordinator) }
 // Do runs a command on the coordinator for key without blocking. Exactly one of run and reject is
 // called, once.
 func (h *Host[C]) Do(key string, run Command[C], reject func(*protocol.Error)) {
-	h.routeByKey(key, &request[C]{run, reject, false})
+	h.routeByKey(key, &request[C]{run: run, reject: reject})
 }
 
 // DoLinearizable is like Do, but first confirms leadership with a quorum. Use it for reads, which a
 // deposed leader would otherwise serve from stale state.
 func (h *Host[C]) DoLinearizable(key string, run Command[C], reject func(*protocol.Error)) {
-	h.routeByKey(key, &request[C]{run, reject, true})
+	h.routeByKey(key, &request[C]{run: run, reject: reject, linearizable: true})
 }
 
 func (h *Host[C]) routeByKey(key string, r *request[C]) {
@@ -182,7 +187,7 @@ func (h *Host[C]) DoAtPartition(partition int32, linearizable bool, run Command[
 			partition, h.kind.Topic))
 		return
 	}
-	h.routeToPartition(t.Partitions[partition], &request[C]{run, reject, linearizable})
+	h.routeToPartition(t.Partitions[partition], &request[C]{run: run, reject: reject, linearizable: linearizable})
 }
 
 // DoAll runs a command on the coordinator of every partition that this node leads, and returns
@@ -251,14 +256,14 @@ func (h *Host[C]) send(p *metadata.Partition, ref *replica.Ref, r *request[C]) e
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	address, err := h.ensureActorLocked(p, ref)
+	running, err := h.ensureActorLocked(p, ref)
 	if err != nil {
 		return err
 	}
-	if address.progress.isStuck() { // its mailbox would grow without limit
-		return fmt.Errorf("the coordinator of %s is stuck", address.progress.partition)
+	if running.progress.isStuck() { // its mailbox would grow without limit
+		return fmt.Errorf("the coordinator of %s is stuck", running.progress.partition)
 	}
-	address.Send(r)
+	running.Send(r)
 	return nil
 }
 
@@ -286,7 +291,8 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (*r
 	a.unwatch = ref.Watch(func() { address.Send(viewChanged) })
 	a.progress.partition = a.partition
 	h.options.Watchdog.watch(&a.progress)
-	h.actors[p.RaftGroup] = &runningActor{address, &a.progress}
+
+	h.actors[p.RaftGroup] = &runningActor{Address: address, progress: &a.progress}
 	address.Send(viewChanged)
 	return h.actors[p.RaftGroup], nil
 }
@@ -295,9 +301,9 @@ func (h *Host[C]) ensureActorLocked(p *metadata.Partition, ref *replica.Ref) (*r
 func (h *Host[C]) StopCoordinator(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if address := h.actors[s]; address != nil {
+	if running := h.actors[s]; running != nil {
 		delete(h.actors, s)
-		address.Stop(func() {})
+		running.Stop(func() {})
 	}
 }
 
@@ -310,9 +316,9 @@ func (h *Host[C]) Close() {
 		h.retentionTimer.Stop()
 	}
 
-	for _, address := range h.actors {
+	for _, running := range h.actors {
 		stopped.Add(1)
-		address.Stop(stopped.Done)
+		running.Stop(stopped.Done)
 	}
 	h.actors = nil
 	h.mu.Unlock()

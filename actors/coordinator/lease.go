@@ -47,7 +47,7 @@ func (c *coordinator[C]) runAfterConfirmation(m *request[C]) {
 	now := c.options.Runtime.Now()
 	c.awaitingConfirmation = append(c.awaitingConfirmation, m)
 	c.ref.Send(&replica.ConfirmLeadership{Epoch: c.epoch, Done: func(err *protocol.Error) {
-		c.send(&confirmResult[C]{m, now, err})
+		c.send(&confirmResult[C]{request: m, sentAt: now, err: err})
 	}})
 }
 

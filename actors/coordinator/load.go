@@ -18,9 +18,9 @@ const reloadBackoff = time.Second
 // syncWithLeadership starts loading when the replica leads a new epoch, and discards the state when
 // leadership is lost.
 func (c *coordinator[C]) syncWithLeadership() {
-	v := c.ref.View()
-	isLeader := v.Role == replica.Leader
-	if isLeader && v.Epoch == c.epoch && c.state != idle {
+	view := c.ref.View()
+	isLeader := view.Role == replica.Leader
+	if isLeader && view.Epoch == c.epoch && c.state != idle {
 		return
 	}
 
@@ -29,10 +29,13 @@ func (c *coordinator[C]) syncWithLeadership() {
 		return
 	}
 
-	c.epoch, c.state = v.Epoch, loading
+	c.epoch = view.Epoch
+	c.state = loading
+
 	gen := c.generation
-	if pause := reloadBackoff - c.options.Runtime.Now().Sub(c.lastFailure); !c.lastFailure.IsZero() && pause > 0 {
-		c.options.Runtime.After(pause, func() { c.send(&backoffExpired{gen}) })
+	pause := reloadBackoff - c.options.Runtime.Now().Sub(c.lastFailure)
+	if !c.lastFailure.IsZero() && pause > 0 {
+		c.options.Runtime.After(pause, func() { c.send(&backoffExpired{generation: gen}) })
 		return
 	}
 	c.sendBarrier()
@@ -50,7 +53,9 @@ func (c *coordinator[C]) onBackoffExpired(m *backoffExpired) {
 func (c *coordinator[C]) sendBarrier() {
 	gen := c.generation
 	c.leaseStart = c.options.Runtime.Now() // only used if the load succeeds
-	c.ref.Send(&replica.Barrier{Epoch: c.epoch, Done: func(err *protocol.Error) { c.send(&barrierResult{gen, err}) }})
+	c.ref.Send(&replica.Barrier{Epoch: c.epoch, Done: func(err *protocol.Error) {
+		c.send(&barrierResult{generation: gen, err: err})
+	}})
 }
 
 func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
@@ -62,15 +67,20 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 		return
 	}
 
-	v, machine := c.ref.View(), c.kind.New(c.host.budget)
+	view := c.ref.View()
+	machine := c.kind.New(c.host.budget)
 	c.options.Runtime.Go(func() {
-		l := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
+		result := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
 		replay := &progress{partition: c.partition}
 		c.options.Watchdog.watch(replay)
-		l.err = replayLog(l.machine, watchedLog{v, replay}, v.LogStart, v.HighWatermark, &l.corrupt)
-		l.machine.OnLoaded(l.startedAt.Add(leaseDuration).UnixMilli()) // the predecessor's lease may last until then
+
+		log := watchedLog{committedLog: view, progress: replay}
+		result.err = replayLog(machine, log, view.LogStart, view.HighWatermark, &result.corrupt)
+		predecessorLeaseEnd := result.startedAt.Add(leaseDuration)
+		machine.OnLoaded(predecessorLeaseEnd.UnixMilli())
+
 		c.options.Watchdog.unwatch(replay)
-		c.send(l)
+		c.send(result)
 	})
 }
 
@@ -87,7 +97,7 @@ type committedLog interface {
 
 // replayLog applies the records in [start, end) to machine. It fails if it cannot reach end,
 // because a partial load would lose acknowledged writes.
-func replayLog(machine coordination.StateMachine, from committedLog, start, end int64, d *corruptRecords) error {
+func replayLog(machine coordination.StateMachine, from committedLog, start, end int64, corrupt *corruptRecords) error {
 	for offset := start; offset < end; {
 		chunks, err := from.Read(offset, logreader.Limits{MaxBytes: loadBytes, MinOne: true, Upto: end})
 		if err != nil {
@@ -101,10 +111,11 @@ func replayLog(machine coordination.StateMachine, from committedLog, start, end 
 				if !ok {
 					break
 				}
-				if err := replayBatch(machine, b, d); err != nil {
+				if err := replayBatch(machine, b, corrupt); err != nil {
 					return err
 				}
-				offset, rest = b.NextOffset(), after
+				offset = b.NextOffset()
+				rest = after
 			}
 		}
 
@@ -118,7 +129,7 @@ func replayLog(machine coordination.StateMachine, from committedLog, start, end 
 // loadBytes is the read size used during loading.
 const loadBytes = 1 << 20
 
-func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRecords) error {
+func replayBatch(machine coordination.StateMachine, b batch.Batch, corrupt *corruptRecords) error {
 	records, err := b.Records()
 	if err != nil {
 		return err
@@ -126,12 +137,11 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, d *corruptRec
 
 	producer := producerOf(b)
 	for _, r := range records {
-		if err := machine.Replay(producer, coordination.Record{
-			Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: DecodeOwner(r.Headers),
-		}); err != nil {
-			d.records++
-			if d.first == nil {
-				d.first = err
+		record := coordination.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: DecodeOwner(r.Headers)}
+		if err := machine.Replay(producer, record); err != nil {
+			corrupt.records++
+			if corrupt.first == nil {
+				corrupt.first = err
 			}
 		}
 	}
@@ -159,7 +169,9 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 			"partition", c.partition, "records", n, "first_error", m.corrupt.first)
 	}
 
-	c.state, c.machine, c.lastClockCheck = serving, m.machine, m.startedAt
+	c.state = serving
+	c.machine = m.machine
+	c.lastClockCheck = m.startedAt
 	c.adjustForClockJump()
 	c.drainQueue(nil)
 }
@@ -170,11 +182,17 @@ func (l *loadResult[C]) OnUndelivered() { l.machine.Abandon(errNotCoordinator.Ka
 
 // abandon fails all waiting requests, discards the state machine and starts a new generation.
 func (c *coordinator[C]) abandon(cause *protocol.Error) {
-	previous, machine := c.state, c.machine
+	wasServing := c.state == serving
+	machine := c.machine
+
 	var none C
-	c.state, c.epoch, c.machine, c.generation = idle, -1, none, new(generation)
+	c.state = idle
+	c.epoch = -1
+	c.machine = none
+	c.generation = new(generation)
+
 	c.drainQueue(cause)
-	if previous == serving {
+	if wasServing {
 		machine.Abandon(coordination.TranslateAppendError(cause))
 	}
 

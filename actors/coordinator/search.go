@@ -33,6 +33,9 @@ type searchClient struct {
 // searchSliceMillis is the time slice after which a search yields.
 const searchSliceMillis = 1
 
+// waitCanceled is the result of Runtime.Wait if its second channel, canceled, is ready.
+const waitCanceled = 1
+
 // Search returns the sorted names of the authorized topics that match query, or nil if canceled is
 // closed first.
 //
@@ -50,7 +53,7 @@ func (t *TopicTracker) Search(
 			return search.found
 		}
 
-		if r.Wait(actors.Forever, search.finished, canceled) == 1 {
+		if r.Wait(actors.Forever, search.finished, canceled) == waitCanceled {
 			return nil
 		}
 		if search.complete {
@@ -67,10 +70,13 @@ func (t *TopicTracker) joinSearch(query TopicQuery) (search *topicSearch, runnin
 	defer t.mu.Unlock()
 
 	if t.semaphore == nil {
-		t.semaphore, t.searches, t.clients =
-			actors.NewSemaphore(), make(map[TopicQuery]*topicSearch), make(map[any]*searchClient)
+		t.semaphore = actors.NewSemaphore()
+		t.searches = make(map[TopicQuery]*topicSearch)
+		t.clients = make(map[any]*searchClient)
 	}
-	if search, running = t.searches[query]; !running {
+
+	search, running = t.searches[query]
+	if !running {
 		search = &topicSearch{finished: make(chan struct{})}
 		t.searches[query] = search
 	}
@@ -92,7 +98,7 @@ func (t *TopicTracker) runForClient(
 	client := t.acquireClient(query.Client)
 	defer t.releaseClient(query.Client, client)
 
-	if r.Wait(actors.Forever, client.semaphore, canceled) == 1 {
+	if r.Wait(actors.Forever, client.semaphore, canceled) == waitCanceled {
 		return nil, false
 	}
 	defer client.semaphore.Release()
@@ -134,13 +140,16 @@ func (q TopicQuery) matchTopics(
 
 	names := slices.Collect(maps.Keys(q.Image.Topics))
 	for len(names) > 0 {
-		if r.Wait(actors.Forever, semaphore, canceled) == 1 {
+		if r.Wait(actors.Forever, semaphore, canceled) == waitCanceled {
 			return nil, false
 		}
-		for end := r.Now().Add(searchSliceMillis * time.Millisecond); len(names) > 0 &&
-			!r.Now().After(end); names = names[1:] {
-			if pattern.MatchString(names[0]) && isAuthorized(names[0]) {
-				found = append(found, names[0])
+
+		sliceEnd := r.Now().Add(searchSliceMillis * time.Millisecond)
+		for len(names) > 0 && !r.Now().After(sliceEnd) {
+			name := names[0]
+			names = names[1:]
+			if pattern.MatchString(name) && isAuthorized(name) {
+				found = append(found, name)
 			}
 		}
 		semaphore.Release()

@@ -29,8 +29,9 @@ const (
 // Timeout returns the longest timeout in requests, clamped to [MinTimeout, MaxTimeout].
 func Timeout(requests []Request) time.Duration {
 	wait := MinTimeout
-	for _, e := range requests {
-		wait = max(wait, time.Duration(min(e.TimeoutMillis, MaxTimeout.Milliseconds()))*time.Millisecond)
+	for _, request := range requests {
+		millis := min(request.TimeoutMillis, MaxTimeout.Milliseconds())
+		wait = max(wait, time.Duration(millis)*time.Millisecond)
 	}
 	return wait
 }

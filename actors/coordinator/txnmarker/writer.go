@@ -44,32 +44,33 @@ func (k markerKey) compare(q markerKey) int {
 // finish or timeout expires. Unfinished markers report REQUEST_TIMED_OUT but continue to replicate,
 // and a retry waits for the same markers. WriteMarkers does not block, and done must not block.
 func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done func([]Failure)) {
-	w := &resultCollector{pending: make(map[markerKey]bool), done: done}
-	for i, e := range requests {
-		for _, t := range e.Topics {
+	results := &resultCollector{pending: make(map[markerKey]bool), done: done}
+	for i, request := range requests {
+		for _, t := range request.Topics {
 			for _, n := range t.Partitions {
-				w.pending[markerKey{i, t.Name, n}] = true
+				results.pending[markerKey{request: i, topic: t.Name, partition: n}] = true
 			}
 		}
 	}
-	if len(w.pending) == 0 {
+	if len(results.pending) == 0 {
 		done(nil)
 		return
 	}
 
-	for i, e := range requests {
-		for _, t := range e.Topics {
+	for i, request := range requests {
+		for _, t := range request.Topics {
 			for _, n := range t.Partitions {
-				wr.writeMarker(e, t.Name, n, func(err *protocol.Error) { w.recordResult(markerKey{i, t.Name, n}, err) })
+				key := markerKey{request: i, topic: t.Name, partition: n}
+				wr.writeMarker(request, t.Name, n, func(err *protocol.Error) { results.recordResult(key, err) })
 			}
 		}
 	}
 
-	w.startTimeout(wr.After, timeout)
+	results.startTimeout(wr.After, timeout)
 }
 
 // writeMarker writes one marker to partition n of topic.
-func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protocol.Error)) {
+func (wr Writer) writeMarker(request Request, topic string, n int32, done func(*protocol.Error)) {
 	image := wr.Image()
 	p := image.Partition(topic, n)
 	if p == nil {
@@ -78,7 +79,7 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 	}
 
 	if topic == metadata.ConsumerOffsets {
-		wr.WriteOffsetsMarker(n, e.Marker, e.Version, done)
+		wr.WriteOffsetsMarker(n, request.Marker, request.Version, done)
 		return
 	}
 
@@ -87,8 +88,8 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 		done(notLeaderError(topic, n))
 		return
 	}
-	v := ref.View()
-	if v.Role != replica.Leader {
+	view := ref.View()
+	if view.Role != replica.Leader {
 		done(notLeaderError(topic, n))
 		return
 	}
@@ -96,12 +97,13 @@ func (wr Writer) writeMarker(e Request, topic string, n int32, done func(*protoc
 	// A topic created for an import must remain empty until its session begins. An attached topic
 	// must first complete its local transactions. Afterwards, the partition decides.
 	t := image.Topics[topic]
-	if image.CheckOperation(t, metadata.OpBrokerWrite) != nil && t.Cutover == nil && v.Import.Session == 0 {
+	readOnly := image.CheckOperation(t, metadata.OpBrokerWrite) != nil
+	if readOnly && t.Cutover == nil && view.Import.Session == 0 {
 		done(partition.ErrReadOnlyMarker)
 		return
 	}
 
-	ref.Send(&replica.EndTransaction{Marker: e.Marker, Version: e.Version, Epoch: v.Epoch, Done: done})
+	ref.Send(&replica.EndTransaction{Marker: request.Marker, Version: request.Version, Epoch: view.Epoch, Done: done})
 }
 
 func notLeaderError(topic string, n int32) *protocol.Error {
@@ -155,7 +157,13 @@ func (c *resultCollector) unlockAndMaybeFinish() {
 }
 
 func (c *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
-	c.failed = append(c.failed, Failure{key.request, key.topic, key.partition, err.Kafka.Code, err.Error()})
+	c.failed = append(c.failed, Failure{
+		RequestIndex: key.request,
+		Topic:        key.topic,
+		Partition:    key.partition,
+		Code:         err.Kafka.Code,
+		Message:      err.Error(),
+	})
 }
 
 var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut,
