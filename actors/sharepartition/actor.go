@@ -87,6 +87,7 @@ func (a *actor) HandleBatch(messages []any) {
 	if a.isLoaded() {
 		a.syncClock(now)
 	}
+
 	for _, m := range messages {
 		switch m := m.(type) {
 		case request:
@@ -116,6 +117,7 @@ func (a *actor) HandleBatch(messages []any) {
 		}
 		a.wakeWaiters = true
 	}
+
 	a.progress.Store(nil)
 	if a.isLoaded() {
 		a.writeDeadLetters()
@@ -123,11 +125,13 @@ func (a *actor) HandleBatch(messages []any) {
 		progress := a.delivery.Progress()
 		a.progress.Store(&progress)
 	}
+
 	a.scheduleTimer(now)
 	if a.wakeWaiters && a.shouldWakeWaiters() {
 		a.wake()
 	}
 	a.wakeWaiters = false
+
 	a.stopIfUnused(now)
 }
 
@@ -152,6 +156,7 @@ func (a *actor) unloadState(cause *protocol.Error) {
 	a.requestID++
 	a.phase, a.delivery, a.stateWriteInFlight, a.loadErr = phaseUnloaded, nil, false, nil
 	a.traces.reset()
+
 	callbacks := append(a.writing, a.unsaved...)
 	for _, r := range a.queuedAcks {
 		callbacks = append(callbacks, r.fail)
@@ -212,6 +217,7 @@ func (a *actor) onStateResponse(k *stateResponse) {
 	if k.requestID != a.requestID || !a.awaitingResponse() {
 		return
 	}
+
 	a.stateWriteInFlight = false
 	if k.err == sharestate.ErrMemoryLimit && a.isLoaded() {
 		a.onMemoryLimit()
@@ -225,6 +231,7 @@ func (a *actor) onStateResponse(k *stateResponse) {
 		}
 		return
 	}
+
 	a.state = k.state
 	switch {
 	case a.isLoaded():
@@ -235,11 +242,13 @@ func (a *actor) onStateResponse(k *stateResponse) {
 	default:
 		a.initDelivery(a.defaultStartOffset())
 	}
+
 	done := a.writing
 	a.writing = nil
 	for _, f := range done {
 		f(nil)
 	}
+
 	if !a.isActive() {
 		return
 	}
@@ -259,6 +268,7 @@ const memoryLimitBackoffMS = 1000
 func (a *actor) onMemoryLimit() {
 	a.delivery.OnSaveFailed()
 	a.nextWriteAt = a.host.now() + memoryLimitBackoffMS
+
 	done := a.writing
 	a.writing = nil
 	for _, f := range done {
@@ -271,6 +281,7 @@ func (a *actor) onMemoryLimit() {
 func (a *actor) initDelivery(first int64) {
 	a.delivery = sharedelivery.New(a.group.Config, a.state.Snapshot)
 	a.syncClock(a.host.now())
+
 	switch {
 	case a.state.Start == sharestate.Unset:
 		a.delivery.Trim(first)
@@ -311,6 +322,7 @@ func (a *actor) persistState(now int64) {
 	if a.stateWriteInFlight || now < a.nextWriteAt {
 		return
 	}
+
 	saved, changed := a.delivery.Save()
 	done := a.unsaved
 	a.unsaved = nil
@@ -320,6 +332,7 @@ func (a *actor) persistState(now int64) {
 		}
 		return
 	}
+
 	a.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
 	next := a.state
 	next.Snapshot, a.writing = saved, done
@@ -342,10 +355,12 @@ func (a *actor) scheduleTimer(now int64) {
 	if due == a.timerDeadline && a.timer != nil {
 		return
 	}
+
 	if a.timer != nil {
 		a.timer.Stop()
 		a.timer = nil
 	}
+
 	a.timerDeadline = due
 	if due > 0 {
 		host, send := a.host, a.send

@@ -19,9 +19,11 @@ func (a *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
 		t.Done(out)
 		return
 	}
+
 	if t.OnAcquired != nil {
 		t.OnAcquired(out)
 	}
+
 	host := a.host
 	a.target.Replica.Send(&replica.ConfirmLeadership{Epoch: a.epoch, Done: func(err *protocol.Error) {
 		if err != nil {
@@ -40,6 +42,7 @@ func (a *actor) confirmRenewal(r *AckRequest) {
 	if !slices.ContainsFunc(r.Acks, hasRenewal) {
 		return
 	}
+
 	ref, epoch, done := a.target.Replica, a.epoch, r.Done
 	r.Done = func(err *protocol.Error) {
 		if err != nil {

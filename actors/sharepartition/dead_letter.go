@@ -23,6 +23,7 @@ func (a *actor) writeDeadLetters() {
 	if a.deadLettersInFlight || !a.isActive() {
 		return
 	}
+
 	pending := a.delivery.BeginDeadLetters()
 	if m := a.priorDeadLetters; m != nil && len(pending) > 0 {
 		a.delivery.CompleteDeadLetters(m.completedPrefix(pending))
@@ -32,6 +33,7 @@ func (a *actor) writeDeadLetters() {
 	if len(pending) == 0 {
 		return
 	}
+
 	a.deadLettersInFlight = true
 	ref, epoch := a.target.Replica, a.epoch
 	a.host.submitDeadLetters(a, a.delivery, deadletter.Request{
@@ -57,6 +59,7 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 	if busy {
 		return
 	}
+
 	var dropErr error
 	o.OnDropped = func(err error) { dropErr = err }
 	h.options.WriteDeadLetters(o, func(upto int64) {
@@ -64,6 +67,7 @@ func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Parti
 		all := h.deadLetterWaiters[o.Key]
 		delete(h.deadLetterWaiters, o.Key)
 		h.mu.Unlock()
+
 		for _, p := range all {
 			p.send(&deadLetterResult{delivery, o.Ranges, upto, dropErr})
 		}
@@ -79,6 +83,7 @@ func (a *actor) onDeadLetterResult(m *deadLetterResult) {
 		a.traces.onDeadLetterResult(m)
 		return
 	}
+
 	a.priorDeadLetters = m
 	if a.isLoaded() {
 		a.delivery.CompleteDeadLetters(0) // this state's ranges were not written; requeue them

@@ -20,6 +20,7 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 	if upto = b.NextOffset(); !delivery.NeedsScan(from, upto-1) {
 		return upto
 	}
+
 	var all []sharedelivery.DeliveryTime
 	err := b.Headers(TimeHeader, func(offset int64, value []byte) bool {
 		at := parseDeliveryTime(value)
@@ -37,6 +38,7 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 		delivery.MarkUnreadable(from, upto-1)
 		return upto
 	}
+
 	delivery.SetDeliveryTimes(now, from, upto, all)
 	return upto
 }

@@ -19,6 +19,7 @@ func (a *actor) expire(arrivedAt int64) {
 	if !a.isLoaded() || arrivedAt <= a.expiredThrough {
 		return
 	}
+
 	a.expiredThrough = arrivedAt
 	a.wakeWaiters = a.delivery.Expire(arrivedAt) || a.wakeWaiters
 	a.traces.onLocksExpired(arrivedAt, &a.group)

@@ -101,6 +101,7 @@ func (h *Host) now() int64 { return h.options.Runtime.Now().Sub(h.startTime).Mil
 func (h *Host) AddMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	a := h.groups[group]
 	if a == nil {
 		a = &localGroup{members: make(map[string]bool), actors: make(map[sharestate.Key]*actorHandle)}
@@ -113,15 +114,18 @@ func (h *Host) AddMember(group, member string) {
 func (h *Host) RemoveMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	a := h.groups[group]
 	if a == nil || !a.members[member] {
 		return
 	}
+
 	delete(a.members, member)
 	last := len(a.members) == 0
 	if last {
 		delete(h.groups, group)
 	}
+
 	for _, p := range a.sortedActors() {
 		p.send(memberLeft{member})
 		if last {
@@ -145,6 +149,7 @@ func (h *Host) Acknowledge(target Target, r *AckRequest) { h.send(target, r.Memb
 func (h *Host) Watch(target Target, member string, wake func()) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if s, err := h.getOrSpawnLocked(target, member); err == nil {
 		s.unused = false
 		return s.actor.add(wake)
@@ -164,6 +169,7 @@ func (h *Host) send(target Target, member string, isFetch bool, message request)
 		}
 	}
 	h.mu.Unlock()
+
 	if err != nil {
 		message.OnUndelivered()
 	}
@@ -175,12 +181,14 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 	if a == nil || !a.members[member] || h.closed {
 		return nil, errNotLeader
 	}
+
 	if s := a.actors[target.Key]; s != nil {
 		if s.actor.target.Replica == target.Replica {
 			return s, nil
 		}
 		s.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
+
 	h.started++
 	p := &actor{
 		host:     h,
@@ -194,6 +202,7 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 	if err != nil {
 		return nil, err
 	}
+
 	p.send, h.running[p] = address.Send, address
 	p.unwatch = target.Replica.Watch(func() { address.Send(viewChanged{}) })
 	s := &actorHandle{address, p, true}
@@ -206,6 +215,7 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 func (h *Host) RemoveRaftGroup(s storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for _, a := range h.groups {
 		maps.DeleteFunc(a.actors, func(_ sharestate.Key, handle *actorHandle) bool {
 			removed := handle.actor.target.Replica.RaftGroup == s
@@ -222,12 +232,14 @@ func (h *Host) Close() {
 	var stopped sync.WaitGroup
 	h.mu.Lock()
 	h.closed = true
+
 	for _, p := range slices.SortedFunc(maps.Keys(h.running), compareStartOrder) {
 		stopped.Add(1)
 		h.running[p].Stop(stopped.Done)
 	}
 	clear(h.running)
 	h.mu.Unlock()
+
 	stopped.Wait()
 }
 
@@ -255,6 +267,7 @@ type waiters struct {
 func (w *waiters) add(wake func()) (cancel func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.all == nil {
 		w.all = make(map[*func()]bool)
 	}

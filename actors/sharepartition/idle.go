@@ -18,10 +18,12 @@ func (h *Host) MarkUnused(key sharestate.Key) {
 func (h *Host) stopIfStillUnused(p *actor) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	s := h.lookupLocked(p.target.Key)
 	if s == nil || s.actor != p || !s.unused {
 		return
 	}
+
 	delete(h.groups[p.target.Group].actors, p.target.Key)
 	h.stopLocked(p)
 }

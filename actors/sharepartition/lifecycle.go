@@ -44,6 +44,7 @@ func (a *actor) stopIfUnused(now int64) {
 	if a.awaitingResponse() || a.deadLettersInFlight || a.isLoaded() && a.nextWriteAt > now {
 		return
 	}
+
 	switch {
 	case a.demand == demandClosing:
 		a.host.stopActor(a)

@@ -105,6 +105,7 @@ func (r *AckRequest) run(now int64, p *actor) {
 		r.fail(&protocol.Error{Kafka: err})
 		return
 	}
+
 	p.traces.onAcknowledged(now, r)
 	p.confirmRenewal(r)
 	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true
@@ -117,6 +118,7 @@ func (r *FetchRequest) run(now int64, p *actor) {
 	v := p.target.Replica.View()
 	p.delivery.Trim(v.LogStart)
 	p.traces.trim(v.LogStart)
+
 	var out FetchResult
 	for range maxReadsPerFetch {
 		more, err := r.readAndAcquire(now, p, v, &out)
@@ -130,6 +132,7 @@ func (r *FetchRequest) run(now int64, p *actor) {
 			return
 		}
 	}
+
 	p.wakeWaiters = true // the next fetch continues the scan
 	r.Done(out)
 }
@@ -147,6 +150,7 @@ func (r *FetchRequest) readAndAcquire(
 	if !ok || next >= limits.Upto {
 		return false, nil
 	}
+
 	var chunks []logreader.Chunk
 	var aborted []partition.Aborted
 	var err error
@@ -161,6 +165,7 @@ func (r *FetchRequest) readAndAcquire(
 	if err != nil {
 		return false, protocol.Errorf(kerr.TypedErrorForCode(protocol.Code(err)), "%v", err)
 	}
+
 	fetch := &sharedelivery.Fetch{Member: r.Member}
 	for _, c := range chunks {
 		for rest := []byte(c); len(rest) > 0; {
@@ -197,6 +202,7 @@ func (r *FetchRequest) acquireFromBatch(
 		delivery.Skip(from, b.LastOffset())
 		return true
 	}
+
 	upto := scanDeliveryTimes(now, delivery, b, from)
 	remaining := r.remainingRecords(out)
 	if remaining <= 0 {
@@ -205,6 +211,7 @@ func (r *FetchRequest) acquireFromBatch(
 	if r.Aligned {
 		remaining = max(remaining, b.LastOffset()-from+1)
 	}
+
 	if got := delivery.Acquire(now, fetch, from, upto-1, remaining); len(got) > 0 {
 		out.Records, out.Acquired = append(out.Records, b...), append(out.Acquired, got...)
 	}

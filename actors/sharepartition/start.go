@@ -21,6 +21,7 @@ type seekResult struct {
 func (a *actor) seekStartOffset(lookback time.Duration) {
 	a.requestID++
 	a.phase = phaseSeeking
+
 	requestID, send, v := a.requestID, a.send, a.target.Replica.View()
 	since := a.host.options.Runtime.Now().Add(-lookback).UnixMilli()
 	a.host.options.Runtime.Go(func() {
@@ -37,6 +38,7 @@ func (a *actor) onSeekResult(s *seekResult) {
 	if s.requestID != a.requestID || a.phase != phaseSeeking {
 		return
 	}
+
 	if s.err != nil {
 		err := protocol.Errorf(kerr.CoordinatorNotAvailable, "failed to look up the share group start offset: %v",
 			s.err)

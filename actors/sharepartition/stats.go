@@ -45,12 +45,14 @@ func (h *Host) Deliveries() Stats {
 // that would require a store read.
 func (h *Host) Stats(ctx context.Context) Stats {
 	r := h.Deliveries()
+
 	h.mu.Lock()
 	running := make([]*actor, 0, len(h.running))
 	for p := range h.running {
 		running = append(running, p)
 	}
 	h.mu.Unlock()
+
 	now := h.options.Runtime.Now()
 	groupIndex := make(map[string]int)
 	for _, p := range running {
@@ -58,11 +60,13 @@ func (h *Host) Stats(ctx context.Context) Stats {
 		if s == nil {
 			continue
 		}
+
 		i, known := groupIndex[p.target.Group]
 		if !known {
 			i = len(r.Groups)
 			groupIndex[p.target.Group], r.Groups = i, append(r.Groups, GroupStats{Group: p.target.Group})
 		}
+
 		g := &r.Groups[i]
 		g.Locked += s.Locked
 		if ms, ok := p.timestampAt(ctx, s.Oldest); ok {
@@ -82,10 +86,12 @@ func (a *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok boo
 	if offset >= v.HighWatermark {
 		return 0, false
 	}
+
 	offset = max(offset, v.LogStart)
 	if known := a.oldestTimestamp.Load(); known != nil && known.offset == offset {
 		return known.ms, true
 	}
+
 	if ctx.Err() != nil {
 		return 0, false
 	}

@@ -62,11 +62,13 @@ func (r *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
 	if last < first {
 		return nil
 	}
+
 	for i := 0; i < len(*r); i++ {
 		entry := (*r)[i]
 		if entry.last < first || entry.first > last {
 			continue
 		}
+
 		var rest []tracedRange
 		if entry.first < first {
 			rest = append(rest, entry.slice(entry.first, first-1))
@@ -74,10 +76,12 @@ func (r *tracedRanges) removeRange(first, last int64) (out []tracedRange) {
 		if entry.last > last {
 			rest = append(rest, entry.slice(last+1, entry.last))
 		}
+
 		out = append(out, entry.slice(max(entry.first, first), min(entry.last, last)))
 		*r = slices.Replace(*r, i, i+1, rest...)
 		i += len(rest) - 1
 	}
+
 	r.enforceLimit()
 	return out
 }
@@ -101,6 +105,7 @@ func (r tracedRanges) forEachAck(all []sharedelivery.AckBatch, f func(first, las
 	for i := range r {
 		from = min(from, r[i].first)
 	}
+
 	for _, j := range all {
 		j.ForEachRange(from, f)
 	}
@@ -127,6 +132,7 @@ func (t *traceTracker) newSpan(h *tracedRange, name string) tracing.Span {
 	if t.target.Replica != nil {
 		at.RaftGroup, at.Replica = uint64(t.target.Replica.RaftGroup), uint64(t.target.Replica.Replica)
 	}
+
 	return tracing.Span{
 		Context: h.parent.NewChild(), Parent: h.parent.Span, Name: name, Begin: h.since, Location: at,
 		Delivery: &tracing.Delivery{
@@ -144,12 +150,14 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 	if !v.HasTraces() {
 		return
 	}
+
 	at := latency.Now()
 	for _, a := range out.Acquired {
 		for _, r := range v.TracedRanges(a.First, a.Last+1) {
 			if len(out.Traced) == maxSpansPerFetch {
 				return
 			}
+
 			h := tracedRange{
 				first:        max(a.First, r.Base),
 				last:         min(a.Last, r.Next-1),
@@ -162,6 +170,7 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 			s := t.newSpan(&h, "acquire")
 			s.Context, s.Parent = h.parent, tracing.SpanID{}
 			s.Links = []tracing.Context{r.Context}
+
 			t.locked.add(h)
 			out.Traced = append(out.Traced, s)
 		}
@@ -232,6 +241,7 @@ func (t *traceTracker) traceAcks(now int64, r *AckRequest) {
 	if len(e.all) == 0 {
 		return
 	}
+
 	done := r.Done
 	r.Done = func(err *protocol.Error) {
 		failed := ""
@@ -286,10 +296,12 @@ func (t *traceTracker) onDeadLetterResult(m *deadLetterResult) {
 	if len(t.archiving) == 0 {
 		return
 	}
+
 	e, failed := &spanBatch{traceTracker: t}, ""
 	if m.dropErr != nil {
 		failed = m.dropErr.Error()
 	}
+
 	for _, l := range m.ranges {
 		for _, h := range t.archiving.removeRange(l.First, min(l.Last, m.upto-1)) {
 			e.add("dead letter", h)

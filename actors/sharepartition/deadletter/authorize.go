@@ -48,6 +48,7 @@ func ownerOf(configs map[string]string, name string) *authz.Client {
 	if len(fields) != 3 || fields[0] != configs[name] {
 		return nil
 	}
+
 	address, escaped, _ := strings.Cut(fields[1], ",")
 	groups, groupsErr := url.QueryUnescape(escaped)
 	host, _ := netip.ParseAddr(address) // empty if the client had no IP address
@@ -64,6 +65,7 @@ func DestinationOf(image *metadata.Image, group string) Destination {
 	if !ok {
 		return Destination{}
 	}
+
 	copyRecords, ok := image.GroupOverride(group, copySetting)
 	return Destination{
 		Topic:      topic.Text(),
@@ -86,6 +88,7 @@ func (d Destination) authorize(a authz.Authorizer, source string) (permissions, 
 	if d.topicOwner == nil {
 		return permissions{}, nil
 	}
+
 	owner := *d.topicOwner
 	from, to := authz.Resource{Kind: authz.Topic, Name: source}, authz.Resource{Kind: authz.Topic, Name: d.Topic}
 	if !AllowsOwner(a, owner, authz.Read, from) || !AllowsOwner(a, owner, authz.Write, to) {
@@ -93,6 +96,7 @@ func (d Destination) authorize(a authz.Authorizer, source string) (permissions, 
 			"%s set %s and therefore requires Read on topic %q and Write on topic %q (not through a Group principal)",
 			owner.Principal, configdef.DeadLetterTopic, source, d.Topic)
 	}
+
 	return permissions{
 		copyRecords: d.copyOwner != nil && AllowsOwner(a, *d.copyOwner, authz.Read, from),
 		createTopic: AllowsOwner(a, owner, authz.Create, to) ||

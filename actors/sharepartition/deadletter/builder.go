@@ -69,6 +69,7 @@ func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 		}
 		headers = append(headers, batch.Header{Key: headerHops, Value: strconv.AppendInt(nil, int64(hops), 10)})
 	}
+
 	if !b.copyRecords {
 		original = batch.Record{}
 	}
@@ -83,6 +84,7 @@ func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 		r = batch.Record{Timestamp: b.now, Headers: headers}
 		n = maxEncodedSize(r)
 	}
+
 	if len(b.records) > 0 && batch.HeaderBytes+b.bytes+n > b.targetBytes {
 		return false
 	}
@@ -133,6 +135,7 @@ func (b *batchBuilder) fill(ranges []sharedelivery.DeadLetter, read ReadFunc) (u
 	if read != nil {
 		original, upto = readOriginals(ranges, read, b.targetBytes, b.maxBytes)
 	}
+
 	for _, l := range ranges {
 		for offset := l.First; offset <= min(l.Last, upto-1); offset++ {
 			if !b.add(l, offset, original[offset]) {

@@ -40,6 +40,7 @@ func ParseOrigin(r *kgo.Record) (o Origin, ok bool) {
 			o.Offset, ok = n, true
 		}
 	}
+
 	o.HeadersOnly = r.Key == nil && r.Value == nil && len(userHeaders(r.Headers)) == 0
 	return o, ok && o.Group != "" && o.Topic != ""
 }
@@ -59,6 +60,7 @@ func NewRedriveRecord(deadLetter, original *kgo.Record) *kgo.Record {
 	if original != nil {
 		from = original
 	}
+
 	mark := kgo.RecordHeader{
 		Key:   HeaderRedriven,
 		Value: fmt.Appendf(nil, "%s-%d-%d", deadLetter.Topic, deadLetter.Partition, deadLetter.Offset),

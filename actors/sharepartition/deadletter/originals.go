@@ -24,6 +24,7 @@ func readOriginals(
 		if err != nil || b == nil {
 			break
 		}
+
 		full := int64(-1)
 		// A record that reaches this header limit already exceeds maxBytes. The error is ignored
 		// because unreadable records are omitted.
@@ -42,6 +43,7 @@ func readOriginals(
 		if full >= 0 {
 			return found, full
 		}
+
 		next = nextOffsetInRanges(ranges, max(b.NextOffset(), next+1))
 	}
 	return found, end

@@ -69,6 +69,7 @@ func RetainSources(before map[string]string, set map[string]*string, replace boo
 	for name, topic := range before {
 		switch {
 		case !strings.HasPrefix(name, sourcePrefix):
+			// The entry does not record a source.
 		case topic != destination:
 			set[name] = nil
 		case replace:
@@ -88,6 +89,7 @@ func (w *Writer) recordSource(ctx context.Context, t *task, source string) {
 		configs[sourcePrefix+source] == t.To.Topic {
 		return
 	}
+
 	set, err := evictSources(image, configs)
 	if err == nil {
 		set[sourcePrefix+source] = new(t.To.Topic)
@@ -117,6 +119,7 @@ func evictSources(image *metadata.Image, configs map[string]string) (map[string]
 			}
 		}
 	}
+
 	if count < maxSources {
 		clear(deleted)
 	} else if len(deleted) == 0 {

@@ -123,6 +123,7 @@ func (w *Writer) startTasksLocked() {
 // runTask performs one attempt and then starts any waiting tasks.
 func (w *Writer) runTask(t *task) {
 	w.attemptTask(t)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.busy, t.To.Topic)
@@ -135,10 +136,12 @@ func (w *Writer) attemptTask(t *task) {
 		t.done(t.Ranges[0].First)
 		return
 	}
+
 	upto, err := w.writeBatch(t)
 	t.attempts++
 	switch {
 	case w.options.Context.Err() != nil:
+		// The node is stopping, so the task is abandoned without a result.
 	case err == nil:
 		w.written.Add(countBelow(t.Ranges, upto))
 		t.done(upto)
@@ -155,12 +158,14 @@ func (w *Writer) dropRecords(t *task, upto int64, err error) {
 	if upto == 0 {
 		upto = t.Ranges[len(t.Ranges)-1].Last + 1
 	}
+
 	n := countBelow(t.Ranges, upto)
 	w.failed.Add(n)
 	w.options.Logger.Error(
 		"failed to write dead-letter records; the group skips them and they remain in the source topic",
 		"group", t.Group, "topic", w.sourceTopicName(t), "partition", t.Partition, "first", t.Ranges[0].First,
 		"last", upto-1, "records", n, "dead_letter_topic", t.To.Topic, "error", err)
+
 	if t.OnDropped != nil {
 		t.OnDropped(err)
 	}
@@ -195,6 +200,7 @@ func (w *Writer) sourceTopicName(t *task) string {
 func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	ctx, cancel := w.options.Runtime.Timeout(w.options.Context, attemptTimeout)
 	defer cancel()
+
 	source := w.sourceTopicName(t)
 	allowed, err := t.To.authorize(w.options.Authorizer(), source)
 	if err != nil {
@@ -205,10 +211,12 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 			"set the group's dead-letter settings again as a user with Read on the source topic",
 			"group", t.Group, "topic", source, "dead_letter_topic", t.To.Topic)
 	}
+
 	to, err := w.ensureTopic(ctx, t.To.Topic, allowed.createTopic)
 	if err != nil {
 		return 0, err
 	}
+
 	maxBytes := to.Settings().MaxMessageBytes
 	sourceTopic := w.options.Image().ByID[t.Topic]
 	s := batchBuilder{
@@ -225,6 +233,7 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 		return 0, protocol.Errorf(kerr.InvalidConfig,
 			"the dead-letter topic is the source topic, which would redeliver records indefinitely")
 	}
+
 	var readErr error
 	read := func(offset int64) (b batch.Batch, _ error) {
 		b, readErr = t.Read(offset)
@@ -233,6 +242,7 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 	if t.Read == nil || !s.copyRecords && !s.countHops {
 		read = nil
 	}
+
 	upto = s.fill(t.Ranges, read)
 	if errors.Is(readErr, logreader.ErrRemote) && t.attempts+1 < maxAttempts {
 		return 0, readErr // Only the last attempt omits the contents.
@@ -243,6 +253,7 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
 				maxHops)
 	}
+
 	if s.copyRecords { // After the append, a reader could receive a record before access to its schema.
 		w.recordSource(ctx, t, source)
 	}
@@ -260,6 +271,7 @@ func (w *Writer) ensureTopic(ctx context.Context, name string, mayCreate bool) (
 		if err := validateDestination(name, t, w.options.Setting); err != nil {
 			return nil, err
 		}
+
 		switch {
 		case t != nil:
 			return t, nil
@@ -271,6 +283,7 @@ func (w *Writer) ensureTopic(ctx context.Context, name string, mayCreate bool) (
 			return nil, protocol.Errorf(kerr.UnknownTopicOrPartition,
 				"topic %q was created but is not yet in the local metadata", name)
 		}
+
 		if err := w.options.Create(ctx, name, maps.Clone(newTopicSettings)); err != nil {
 			return nil, err
 		}
