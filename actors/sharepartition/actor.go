@@ -154,14 +154,20 @@ func (a *actor) checkLeadership() {
 // unloadState discards the in-memory state and fails all pending acknowledgements with cause.
 func (a *actor) unloadState(cause *protocol.Error) {
 	a.requestID++
-	a.phase, a.delivery, a.stateWriteInFlight, a.loadErr = phaseUnloaded, nil, false, nil
+	a.phase = phaseUnloaded
+	a.delivery = nil
+	a.stateWriteInFlight = false
+	a.loadErr = nil
 	a.traces.reset()
 
 	callbacks := append(a.writing, a.unsaved...)
 	for _, r := range a.queuedAcks {
 		callbacks = append(callbacks, r.fail)
 	}
-	a.writing, a.unsaved, a.queuedAcks = nil, nil, nil
+	a.writing = nil
+	a.unsaved = nil
+	a.queuedAcks = nil
+
 	for _, fail := range callbacks {
 		fail(cause)
 	}
@@ -205,34 +211,36 @@ func (a *actor) handleRequest(now int64, r request) {
 // sendStateCommand sends a command to the share coordinator. The result arrives as a stateResponse.
 func (a *actor) sendStateCommand(op sharestate.Op, state sharestate.State) {
 	a.requestID++
-	requestID, send := a.requestID, a.send
+	requestID := a.requestID
+	send := a.send
+
 	a.host.options.State(sharestate.Command{Op: op, Key: a.target.Key, State: state, Caller: a.target.Tenant},
 		func(state sharestate.State, err *kerr.Error) {
-			send(&stateResponse{requestID, state, err})
+			send(&stateResponse{requestID: requestID, state: state, err: err})
 		})
 }
 
 // onStateResponse handles a completed state read or write.
-func (a *actor) onStateResponse(k *stateResponse) {
-	if k.requestID != a.requestID || !a.awaitingResponse() {
+func (a *actor) onStateResponse(response *stateResponse) {
+	if response.requestID != a.requestID || !a.awaitingResponse() {
 		return
 	}
 
 	a.stateWriteInFlight = false
-	if k.err == sharestate.ErrMemoryLimit && a.isLoaded() {
+	if response.err == sharestate.ErrMemoryLimit && a.isLoaded() {
 		a.onMemoryLimit()
 		return
 	}
-	if k.err != nil {
+	if response.err != nil {
 		reading := a.phase == phaseLoading
-		a.unloadState(translateStateError(k.err))
+		a.unloadState(translateStateError(response.err))
 		if reading {
-			a.loadErr = translateStateError(k.err)
+			a.loadErr = translateStateError(response.err)
 		}
 		return
 	}
 
-	a.state = k.state
+	a.state = response.state
 	switch {
 	case a.isLoaded():
 		a.delivery.OnSaved()
@@ -243,9 +251,9 @@ func (a *actor) onStateResponse(k *stateResponse) {
 		a.initDelivery(a.defaultStartOffset())
 	}
 
-	done := a.writing
+	callbacks := a.writing
 	a.writing = nil
-	for _, f := range done {
+	for _, f := range callbacks {
 		f(nil)
 	}
 
@@ -282,17 +290,23 @@ func (a *actor) initDelivery(first int64) {
 	a.delivery = sharedelivery.New(a.group.Config, a.state.Snapshot)
 	a.syncClock(a.host.now())
 
-	switch {
-	case a.state.Start == sharestate.Unset:
+	if a.state.Start == sharestate.Unset {
 		a.delivery.Trim(first)
 		a.phase = phaseInitializing
-	case a.state.Done != sharestate.Untouched && a.delivery.Truncate(a.target.Replica.View().HighWatermark):
-		// The state extended beyond the log, so committed records were lost. A start offset set by an
-		// administrator (Untouched) is allowed to be beyond the log.
-		a.phase = phaseInitializing
-	default:
-		a.phase = phaseActive
+		return
 	}
+
+	// If the state extends beyond the log, committed records were lost. A start offset set by an
+	// administrator (Untouched) is allowed to be beyond the log.
+	if a.state.Done != sharestate.Untouched {
+		truncated := a.delivery.Truncate(a.target.Replica.View().HighWatermark)
+		if truncated {
+			a.phase = phaseInitializing
+			return
+		}
+	}
+
+	a.phase = phaseActive
 }
 
 // syncClock updates the delivery state's wall clock offset.
@@ -335,7 +349,8 @@ func (a *actor) persistState(now int64) {
 
 	a.nextWriteAt = now + int64(len(saved.Batches))/stateBatchesPerMS
 	next := a.state
-	next.Snapshot, a.writing = saved, done
+	next.Snapshot = saved
+	a.writing = done
 	a.stateWriteInFlight = true
 	a.sendStateCommand(sharestate.Write, next)
 }
@@ -347,8 +362,9 @@ const maxTimerMS = 24 * 60 * 60 * 1000
 func (a *actor) scheduleTimer(now int64) {
 	due := int64(0)
 	if a.isLoaded() {
-		if due = a.delivery.NextDeadline(); !a.stateWriteInFlight && a.nextWriteAt > now &&
-			(due == 0 || a.nextWriteAt < due) {
+		due = a.delivery.NextDeadline()
+		writeDelayed := !a.stateWriteInFlight && a.nextWriteAt > now
+		if writeDelayed && (due == 0 || a.nextWriteAt < due) {
 			due = a.nextWriteAt
 		}
 	}
@@ -363,8 +379,10 @@ func (a *actor) scheduleTimer(now int64) {
 
 	a.timerDeadline = due
 	if due > 0 {
-		host, send := a.host, a.send
-		a.timer = host.options.Runtime.After(time.Duration(min(max(due-now, 1), maxTimerMS))*time.Millisecond, func() {
+		host := a.host
+		send := a.send
+		delay := time.Duration(min(max(due-now, 1), maxTimerMS)) * time.Millisecond
+		a.timer = host.options.Runtime.After(delay, func() {
 			host.sendTimerFired(send)
 		})
 	}

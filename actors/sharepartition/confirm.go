@@ -14,24 +14,24 @@ import (
 //
 // The wait ends no later than the leadership. If confirmation fails but the replica stays leader,
 // the records are redelivered when their locks expire, as after a lost response.
-func (a *actor) confirmAndDeliver(t *FetchRequest, out FetchResult) {
+func (a *actor) confirmAndDeliver(request *FetchRequest, out FetchResult) {
 	if len(out.Acquired) == 0 {
-		t.Done(out)
+		request.Done(out)
 		return
 	}
 
-	if t.OnAcquired != nil {
-		t.OnAcquired(out)
+	if request.OnAcquired != nil {
+		request.OnAcquired(out)
 	}
 
 	host := a.host
 	a.target.Replica.Send(&replica.ConfirmLeadership{Epoch: a.epoch, Done: func(err *protocol.Error) {
 		if err != nil {
-			t.fail(errNotLeader)
+			request.fail(errNotLeader)
 			return
 		}
 		host.recordDeliveries(out.Acquired)
-		t.Done(out)
+		request.Done(out)
 	}})
 }
 
@@ -43,7 +43,9 @@ func (a *actor) confirmRenewal(r *AckRequest) {
 		return
 	}
 
-	ref, epoch, done := a.target.Replica, a.epoch, r.Done
+	ref := a.target.Replica
+	epoch := a.epoch
+	done := r.Done
 	r.Done = func(err *protocol.Error) {
 		if err != nil {
 			done(err)
@@ -58,6 +60,6 @@ func (a *actor) confirmRenewal(r *AckRequest) {
 	}
 }
 
-func hasRenewal(j sharedelivery.AckBatch) bool {
-	return slices.Contains(j.Types, int8(sharedelivery.Renew))
+func hasRenewal(ack sharedelivery.AckBatch) bool {
+	return slices.Contains(ack.Types, int8(sharedelivery.Renew))
 }

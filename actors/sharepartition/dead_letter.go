@@ -25,8 +25,8 @@ func (a *actor) writeDeadLetters() {
 	}
 
 	pending := a.delivery.BeginDeadLetters()
-	if m := a.priorDeadLetters; m != nil && len(pending) > 0 {
-		a.delivery.CompleteDeadLetters(m.completedPrefix(pending))
+	if prior := a.priorDeadLetters; prior != nil && len(pending) > 0 {
+		a.delivery.CompleteDeadLetters(prior.completedPrefix(pending))
 		pending = a.delivery.BeginDeadLetters()
 	}
 	a.priorDeadLetters = nil
@@ -35,7 +35,8 @@ func (a *actor) writeDeadLetters() {
 	}
 
 	a.deadLettersInFlight = true
-	ref, epoch := a.target.Replica, a.epoch
+	ref := a.target.Replica
+	epoch := a.epoch
 	a.host.submitDeadLetters(a, a.delivery, deadletter.Request{
 		Key:    a.target.Key,
 		To:     a.group.DeadLetter,
@@ -51,25 +52,25 @@ func (a *actor) writeDeadLetters() {
 // submitDeadLetters starts a dead-letter write and sends the result to requester. If a previous
 // actor's write for the partition is in flight, requester receives that result instead. Otherwise
 // each rejoining member would add a duplicate while the dead-letter topic is unavailable.
-func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Partition, o deadletter.Request) {
+func (h *Host) submitDeadLetters(requester *actor, delivery *sharedelivery.Partition, request deadletter.Request) {
 	h.mu.Lock()
-	waiting, busy := h.deadLetterWaiters[o.Key]
-	h.deadLetterWaiters[o.Key] = append(waiting, requester)
+	waiting, busy := h.deadLetterWaiters[request.Key]
+	h.deadLetterWaiters[request.Key] = append(waiting, requester)
 	h.mu.Unlock()
 	if busy {
 		return
 	}
 
 	var dropErr error
-	o.OnDropped = func(err error) { dropErr = err }
-	h.options.WriteDeadLetters(o, func(upto int64) {
+	request.OnDropped = func(err error) { dropErr = err }
+	h.options.WriteDeadLetters(request, func(upto int64) {
 		h.mu.Lock()
-		all := h.deadLetterWaiters[o.Key]
-		delete(h.deadLetterWaiters, o.Key)
+		all := h.deadLetterWaiters[request.Key]
+		delete(h.deadLetterWaiters, request.Key)
 		h.mu.Unlock()
 
 		for _, p := range all {
-			p.send(&deadLetterResult{delivery, o.Ranges, upto, dropErr})
+			p.send(&deadLetterResult{delivery: delivery, ranges: request.Ranges, upto: upto, dropErr: dropErr})
 		}
 	})
 }

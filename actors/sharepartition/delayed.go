@@ -17,21 +17,22 @@ const maxDeliveryTimesPerScan = 4096
 // scanDeliveryTimes passes the delivery times in b, starting at offset from, to the state machine.
 // It returns the exclusive end offset of the scan.
 func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Batch, from int64) (upto int64) {
-	if upto = b.NextOffset(); !delivery.NeedsScan(from, upto-1) {
+	upto = b.NextOffset()
+	if !delivery.NeedsScan(from, upto-1) {
 		return upto
 	}
 
-	var all []sharedelivery.DeliveryTime
+	var times []sharedelivery.DeliveryTime
 	err := b.Headers(TimeHeader, func(offset int64, value []byte) bool {
 		at := parseDeliveryTime(value)
 		if at == 0 || offset < from {
 			return true
 		}
-		if len(all) == maxDeliveryTimesPerScan {
+		if len(times) == maxDeliveryTimesPerScan {
 			upto = offset
 			return false
 		}
-		all = append(all, sharedelivery.DeliveryTime{Offset: offset, At: at})
+		times = append(times, sharedelivery.DeliveryTime{Offset: offset, At: at})
 		return true
 	})
 	if err != nil { // unreadable records are delivered without delay
@@ -39,7 +40,7 @@ func scanDeliveryTimes(now int64, delivery *sharedelivery.Partition, b batch.Bat
 		return upto
 	}
 
-	delivery.SetDeliveryTimes(now, from, upto, all)
+	delivery.SetDeliveryTimes(now, from, upto, times)
 	return upto
 }
 

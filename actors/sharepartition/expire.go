@@ -10,7 +10,7 @@ func (a *arrival) arrivalTime() *arrival { return a }
 func (h *Host) sendTimerFired(send func(message any)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	send(timerFired{h.now()})
+	send(timerFired{at: h.now()})
 }
 
 // expire processes the deadlines up to a message's arrival time. Using the processing time would
@@ -21,6 +21,8 @@ func (a *actor) expire(arrivedAt int64) {
 	}
 
 	a.expiredThrough = arrivedAt
-	a.wakeWaiters = a.delivery.Expire(arrivedAt) || a.wakeWaiters
+	if a.delivery.Expire(arrivedAt) {
+		a.wakeWaiters = true
+	}
 	a.traces.onLocksExpired(arrivedAt, &a.group)
 }

@@ -102,12 +102,12 @@ func (h *Host) AddMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	a := h.groups[group]
-	if a == nil {
-		a = &localGroup{members: make(map[string]bool), actors: make(map[sharestate.Key]*actorHandle)}
-		h.groups[group] = a
+	local := h.groups[group]
+	if local == nil {
+		local = &localGroup{members: make(map[string]bool), actors: make(map[sharestate.Key]*actorHandle)}
+		h.groups[group] = local
 	}
-	a.members[member] = true
+	local.members[member] = true
 }
 
 // RemoveMember releases a member's unacknowledged records and rejects its later requests.
@@ -115,19 +115,19 @@ func (h *Host) RemoveMember(group, member string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	a := h.groups[group]
-	if a == nil || !a.members[member] {
+	local := h.groups[group]
+	if local == nil || !local.members[member] {
 		return
 	}
 
-	delete(a.members, member)
-	last := len(a.members) == 0
+	delete(local.members, member)
+	last := len(local.members) == 0
 	if last {
 		delete(h.groups, group)
 	}
 
-	for _, p := range a.sortedActors() {
-		p.send(memberLeft{member})
+	for _, p := range local.sortedActors() {
+		p.send(memberLeft{member: member})
 		if last {
 			p.send(closeRequested{})
 		}
@@ -150,9 +150,9 @@ func (h *Host) Watch(target Target, member string, wake func()) (cancel func()) 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if s, err := h.getOrSpawnLocked(target, member); err == nil {
-		s.unused = false
-		return s.actor.add(wake)
+	if handle, err := h.getOrSpawnLocked(target, member); err == nil {
+		handle.unused = false
+		return handle.actor.add(wake)
 	}
 	return func() {}
 }
@@ -160,12 +160,15 @@ func (h *Host) Watch(target Target, member string, wake func()) (cancel func()) 
 // send enqueues a request for target's actor. Only a fetch marks the partition as in use.
 func (h *Host) send(target Target, member string, isFetch bool, message request) {
 	h.mu.Lock()
-	s, err := h.getOrSpawnLocked(target, member)
+	handle, err := h.getOrSpawnLocked(target, member)
 	if err == nil {
-		s.unused, message.arrivalTime().at = s.unused && !isFetch, h.now()
-		s.Send(message)
-		if s.unused {
-			s.Send(partitionUnused{})
+		if isFetch {
+			handle.unused = false
+		}
+		message.arrivalTime().at = h.now()
+		handle.Send(message)
+		if handle.unused {
+			handle.Send(partitionUnused{})
 		}
 	}
 	h.mu.Unlock()
@@ -177,16 +180,16 @@ func (h *Host) send(target Target, member string, isFetch bool, message request)
 
 // getOrSpawnLocked returns target's actor, starting it if necessary. The caller must hold h.mu.
 func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, error) {
-	a := h.groups[target.Group]
-	if a == nil || !a.members[member] || h.closed {
+	local := h.groups[target.Group]
+	if local == nil || !local.members[member] || h.closed {
 		return nil, errNotLeader
 	}
 
-	if s := a.actors[target.Key]; s != nil {
-		if s.actor.target.Replica == target.Replica {
-			return s, nil
+	if handle := local.actors[target.Key]; handle != nil {
+		if handle.actor.target.Replica == target.Replica {
+			return handle, nil
 		}
-		s.Send(closeRequested{}) // the replica was removed from this node and recreated
+		handle.Send(closeRequested{}) // the replica was removed from this node and recreated
 	}
 
 	h.started++
@@ -203,22 +206,24 @@ func (h *Host) getOrSpawnLocked(target Target, member string) (*actorHandle, err
 		return nil, err
 	}
 
-	p.send, h.running[p] = address.Send, address
+	p.send = address.Send
+	h.running[p] = address
 	p.unwatch = target.Replica.Watch(func() { address.Send(viewChanged{}) })
-	s := &actorHandle{address, p, true}
-	a.actors[target.Key] = s
-	return s, nil
+
+	handle := &actorHandle{Address: address, actor: p, unused: true}
+	local.actors[target.Key] = handle
+	return handle, nil
 }
 
 // RemoveRaftGroup stops the actors of a partition that was deleted or moved, without waiting for
 // the members to leave.
-func (h *Host) RemoveRaftGroup(s storage.RaftGroupID) {
+func (h *Host) RemoveRaftGroup(raftGroup storage.RaftGroupID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	for _, a := range h.groups {
-		maps.DeleteFunc(a.actors, func(_ sharestate.Key, handle *actorHandle) bool {
-			removed := handle.actor.target.Replica.RaftGroup == s
+	for _, local := range h.groups {
+		maps.DeleteFunc(local.actors, func(_ sharestate.Key, handle *actorHandle) bool {
+			removed := handle.actor.target.Replica.RaftGroup == raftGroup
 			if removed {
 				handle.Send(closeRequested{})
 			}

@@ -8,9 +8,9 @@ import "github.com/troupe-mq/troupe/protocol/coordination/sharestate"
 func (h *Host) MarkUnused(key sharestate.Key) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s := h.lookupLocked(key); s != nil {
-		s.unused = true
-		s.Send(partitionUnused{})
+	if handle := h.lookupLocked(key); handle != nil {
+		handle.unused = true
+		handle.Send(partitionUnused{})
 	}
 }
 
@@ -19,8 +19,8 @@ func (h *Host) stopIfStillUnused(p *actor) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	s := h.lookupLocked(p.target.Key)
-	if s == nil || s.actor != p || !s.unused {
+	handle := h.lookupLocked(p.target.Key)
+	if handle == nil || handle.actor != p || !handle.unused {
 		return
 	}
 
@@ -30,8 +30,8 @@ func (h *Host) stopIfStillUnused(p *actor) {
 
 // lookupLocked returns the actor for key, or nil. The caller must hold h.mu.
 func (h *Host) lookupLocked(key sharestate.Key) *actorHandle {
-	if a := h.groups[key.Group]; a != nil {
-		return a.actors[key]
+	if local := h.groups[key.Group]; local != nil {
+		return local.actors[key]
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func (a *actor) awaitingResponse() bool {
 // stopIfUnused stops the actor if no member needs it and all writes have completed. Members that no
 // longer fetch from the partition can still acknowledge the records that they hold.
 func (a *actor) stopIfUnused(now int64) {
-	if a.awaitingResponse() || a.deadLettersInFlight || a.isLoaded() && a.nextWriteAt > now {
+	writeDelayed := a.isLoaded() && a.nextWriteAt > now
+	if a.awaitingResponse() || a.deadLettersInFlight || writeDelayed {
 		return
 	}
 

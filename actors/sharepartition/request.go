@@ -108,26 +108,27 @@ func (r *AckRequest) run(now int64, p *actor) {
 
 	p.traces.onAcknowledged(now, r)
 	p.confirmRenewal(r)
-	p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true
+	p.wakeWaiters = true
+	p.unsaved = append(p.unsaved, r.Done)
 }
 
 // maxReadsPerFetch limits the log reads of a fetch that finds no deliverable records.
 const maxReadsPerFetch = 16
 
 func (r *FetchRequest) run(now int64, p *actor) {
-	v := p.target.Replica.View()
-	p.delivery.Trim(v.LogStart)
-	p.traces.trim(v.LogStart)
+	view := p.target.Replica.View()
+	p.delivery.Trim(view.LogStart)
+	p.traces.trim(view.LogStart)
 
 	var out FetchResult
 	for range maxReadsPerFetch {
-		more, err := r.readAndAcquire(now, p, v, &out)
+		more, err := r.readAndAcquire(now, p, view, &out)
 		if err != nil {
 			r.fail(err)
 			return
 		}
 		if !more || len(out.Acquired) > 0 {
-			p.traces.onAcquired(now, r, v, &out)
+			p.traces.onAcquired(now, r, view, &out)
 			p.confirmAndDeliver(r, out)
 			return
 		}
@@ -140,11 +141,11 @@ func (r *FetchRequest) run(now int64, p *actor) {
 // readAndAcquire reads from the next available offset and adds acquired records to out. It reports
 // whether more records may follow.
 func (r *FetchRequest) readAndAcquire(
-	now int64, p *actor, v *replica.View, out *FetchResult,
-) (more bool, _ *protocol.Error) {
-	limits := logreader.Limits{MaxBytes: r.MaxBytes, MinOne: true, Upto: v.HighWatermark, Class: iosched.Fetch}
+	now int64, p *actor, view *replica.View, out *FetchResult,
+) (bool, *protocol.Error) {
+	limits := logreader.Limits{MaxBytes: r.MaxBytes, MinOne: true, Upto: view.HighWatermark, Class: iosched.Fetch}
 	if r.ReadCommitted {
-		limits.Upto = v.LastStable
+		limits.Upto = view.LastStable
 	}
 	next, ok := p.delivery.Next()
 	if !ok || next >= limits.Upto {
@@ -155,9 +156,9 @@ func (r *FetchRequest) readAndAcquire(
 	var aborted []partition.Aborted
 	var err error
 	if r.ReadCommitted {
-		chunks, aborted, err = v.ReadCommitted(next, limits)
+		chunks, aborted, err = view.ReadCommitted(next, limits)
 	} else {
-		chunks, err = v.Read(next, limits)
+		chunks, err = view.Read(next, limits)
 	}
 	if logreader.IsPending(err) {
 		return false, nil // The replica notifies the actor when the records are loaded.
@@ -170,10 +171,16 @@ func (r *FetchRequest) readAndAcquire(
 	for _, c := range chunks {
 		for rest := []byte(c); len(rest) > 0; {
 			b, after, whole := batch.Next(rest)
-			if !whole || !r.acquireFromBatch(now, p.delivery, fetch, b, next, aborted, out) {
-				return whole && r.remainingRecords(out) > 0, nil
+			if !whole {
+				return false, nil
 			}
-			next, rest = b.NextOffset(), after
+
+			proceed := r.acquireFromBatch(now, p.delivery, fetch, b, next, aborted, out)
+			if !proceed {
+				return r.remainingRecords(out) > 0, nil
+			}
+			next = b.NextOffset()
+			rest = after
 		}
 	}
 	return len(chunks) > 0, nil
@@ -212,8 +219,10 @@ func (r *FetchRequest) acquireFromBatch(
 		remaining = max(remaining, b.LastOffset()-from+1)
 	}
 
-	if got := delivery.Acquire(now, fetch, from, upto-1, remaining); len(got) > 0 {
-		out.Records, out.Acquired = append(out.Records, b...), append(out.Acquired, got...)
+	acquired := delivery.Acquire(now, fetch, from, upto-1, remaining)
+	if len(acquired) > 0 {
+		out.Records = append(out.Records, b...)
+		out.Acquired = append(out.Acquired, acquired...)
 	}
 	return upto == b.NextOffset() && !fetch.Full()
 }

@@ -22,14 +22,16 @@ func (a *actor) seekStartOffset(lookback time.Duration) {
 	a.requestID++
 	a.phase = phaseSeeking
 
-	requestID, send, v := a.requestID, a.send, a.target.Replica.View()
+	requestID := a.requestID
+	send := a.send
+	v := a.target.Replica.View()
 	since := a.host.options.Runtime.Now().Add(-lookback).UnixMilli()
 	a.host.options.Runtime.Go(func() {
 		at, found, err := v.OffsetForTime(since, nil)
 		if !found {
 			at.Offset = v.HighWatermark
 		}
-		send(&seekResult{requestID, at.Offset, err})
+		send(&seekResult{requestID: requestID, offset: at.Offset, err: err})
 	})
 }
 

@@ -44,7 +44,7 @@ func (h *Host) Deliveries() Stats {
 // Stats returns the metrics of the loaded share partitions. After ctx is canceled, it omits ages
 // that would require a store read.
 func (h *Host) Stats(ctx context.Context) Stats {
-	r := h.Deliveries()
+	stats := h.Deliveries()
 
 	h.mu.Lock()
 	running := make([]*actor, 0, len(h.running))
@@ -56,24 +56,25 @@ func (h *Host) Stats(ctx context.Context) Stats {
 	now := h.options.Runtime.Now()
 	groupIndex := make(map[string]int)
 	for _, p := range running {
-		s := p.progress.Load()
-		if s == nil {
+		progress := p.progress.Load()
+		if progress == nil {
 			continue
 		}
 
 		i, known := groupIndex[p.target.Group]
 		if !known {
-			i = len(r.Groups)
-			groupIndex[p.target.Group], r.Groups = i, append(r.Groups, GroupStats{Group: p.target.Group})
+			i = len(stats.Groups)
+			groupIndex[p.target.Group] = i
+			stats.Groups = append(stats.Groups, GroupStats{Group: p.target.Group})
 		}
 
-		g := &r.Groups[i]
-		g.Locked += s.Locked
-		if ms, ok := p.timestampAt(ctx, s.Oldest); ok {
+		g := &stats.Groups[i]
+		g.Locked += progress.Locked
+		if ms, ok := p.timestampAt(ctx, progress.Oldest); ok {
 			g.Oldest = max(g.Oldest, now.Sub(time.UnixMilli(ms)))
 		}
 	}
-	return r
+	return stats
 }
 
 // offsetTimestamp is the timestamp of the record at an offset.
@@ -99,6 +100,6 @@ func (a *actor) timestampAt(ctx context.Context, offset int64) (ms int64, ok boo
 	if !ok || err != nil {
 		return 0, false
 	}
-	a.oldestTimestamp.Store(&offsetTimestamp{offset, ms})
+	a.oldestTimestamp.Store(&offsetTimestamp{offset: offset, ms: ms})
 	return ms, true
 }

@@ -117,7 +117,10 @@ func (r tracedRange) slice(first, last int64) tracedRange {
 }
 
 // reset drops all tracked ranges. Their records will be acquired again.
-func (t *traceTracker) reset() { t.locked, t.archiving = nil, nil }
+func (t *traceTracker) reset() {
+	t.locked = nil
+	t.archiving = nil
+}
 
 // trim drops the locked ranges below the log start offset.
 func (t *traceTracker) trim(start int64) {
@@ -130,7 +133,8 @@ func (t *traceTracker) trim(start int64) {
 func (t *traceTracker) newSpan(h *tracedRange, name string) tracing.Span {
 	at := tracing.Location{Topic: t.target.Name, Partition: t.target.Partition, Offset: h.first}
 	if t.target.Replica != nil {
-		at.RaftGroup, at.Replica = uint64(t.target.Replica.RaftGroup), uint64(t.target.Replica.Replica)
+		at.RaftGroup = uint64(t.target.Replica.RaftGroup)
+		at.Replica = uint64(t.target.Replica.Replica)
 	}
 
 	return tracing.Span{
@@ -158,7 +162,7 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 				return
 			}
 
-			h := tracedRange{
+			tracked := tracedRange{
 				first:        max(a.First, r.Base),
 				last:         min(a.Last, r.Next-1),
 				parent:       tracing.NewRoot(),
@@ -167,11 +171,12 @@ func (t *traceTracker) onAcquired(now int64, req *FetchRequest, v *replica.View,
 				since:        at,
 				lockDeadline: now + req.LockMS,
 			}
-			s := t.newSpan(&h, "acquire")
-			s.Context, s.Parent = h.parent, tracing.SpanID{}
+			s := t.newSpan(&tracked, "acquire")
+			s.Context = tracked.parent
+			s.Parent = tracing.SpanID{}
 			s.Links = []tracing.Context{r.Context}
 
-			t.locked.add(h)
+			t.locked.add(tracked)
 			out.Traced = append(out.Traced, s)
 		}
 	}
@@ -188,7 +193,8 @@ type spanBatch struct {
 func (b *spanBatch) add(name string, h tracedRange) {
 	for i := range b.all {
 		if s := &b.all[i]; s.Parent == h.parent.Span && s.Name == name {
-			s.Location.Offset, s.Delivery.Last = min(s.Location.Offset, h.first), max(s.Delivery.Last, h.last)
+			s.Location.Offset = min(s.Location.Offset, h.first)
+			s.Delivery.Last = max(s.Delivery.Last, h.last)
 			s.Delivery.Records += h.last - h.first + 1
 			return
 		}
@@ -199,7 +205,9 @@ func (b *spanBatch) add(name string, h tracedRange) {
 func (b *spanBatch) record(failed string) {
 	now := latency.Now()
 	for _, s := range b.all {
-		s.Kind, s.End, s.Error = b.kind, now, failed
+		s.Kind = b.kind
+		s.End = now
+		s.Error = failed
 		b.tracer.Record(s)
 	}
 }
@@ -221,24 +229,26 @@ func (t *traceTracker) onAcknowledged(now int64, r *AckRequest) {
 }
 
 func (t *traceTracker) traceAcks(now int64, r *AckRequest) {
-	e, at := &spanBatch{traceTracker: t, kind: tracing.Server}, latency.Now()
+	spans := &spanBatch{traceTracker: t, kind: tracing.Server}
+	at := latency.Now()
 	t.locked.forEachAck(r.Acks, func(first, last int64, v sharedelivery.AckType) {
-		for _, h := range t.locked.removeRange(first, last) {
-			lockedSince := h.since
-			h.since = at
-			e.add(ackSpanNames[v], h)
+		for _, tracked := range t.locked.removeRange(first, last) {
+			lockedSince := tracked.since
+			tracked.since = at
+			spans.add(ackSpanNames[v], tracked)
 			switch v {
 			case sharedelivery.Renew:
-				h.since, h.lockDeadline = lockedSince, now+r.LockMS
-				t.locked.add(h)
+				tracked.since = lockedSince
+				tracked.lockDeadline = now + r.LockMS
+				t.locked.add(tracked)
 			case sharedelivery.Release:
-				t.onReleased(h, &r.Settings)
+				t.onReleased(tracked, &r.Settings)
 			case sharedelivery.Reject:
-				t.trackDeadLetter(h, &r.Settings)
+				t.trackDeadLetter(tracked, &r.Settings)
 			}
 		}
 	})
-	if len(e.all) == 0 {
+	if len(spans.all) == 0 {
 		return
 	}
 
@@ -248,7 +258,7 @@ func (t *traceTracker) traceAcks(now int64, r *AckRequest) {
 		if err != nil {
 			failed = err.Error()
 		}
-		e.record(failed)
+		spans.record(failed)
 		done(err)
 	}
 }
@@ -283,12 +293,12 @@ func (t *traceTracker) onMemberLeft(member string, s *Settings) {
 }
 
 func (t *traceTracker) releaseMatching(name string, s *Settings, matches func(*tracedRange) bool) {
-	e := &spanBatch{traceTracker: t}
+	spans := &spanBatch{traceTracker: t}
 	for _, h := range t.locked.removeFunc(matches) {
-		e.add(name, h)
+		spans.add(name, h)
 		t.onReleased(h, s)
 	}
-	e.record("")
+	spans.record("")
 }
 
 // onDeadLetterResult records spans for written or dropped dead-letter records.
@@ -297,15 +307,16 @@ func (t *traceTracker) onDeadLetterResult(m *deadLetterResult) {
 		return
 	}
 
-	e, failed := &spanBatch{traceTracker: t}, ""
+	spans := &spanBatch{traceTracker: t}
+	failed := ""
 	if m.dropErr != nil {
 		failed = m.dropErr.Error()
 	}
 
 	for _, l := range m.ranges {
 		for _, h := range t.archiving.removeRange(l.First, min(l.Last, m.upto-1)) {
-			e.add("dead letter", h)
+			spans.add("dead letter", h)
 		}
 	}
-	e.record(failed)
+	spans.record(failed)
 }

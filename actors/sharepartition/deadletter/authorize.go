@@ -90,7 +90,8 @@ func (d Destination) authorize(a authz.Authorizer, source string) (permissions, 
 	}
 
 	owner := *d.topicOwner
-	from, to := authz.Resource{Kind: authz.Topic, Name: source}, authz.Resource{Kind: authz.Topic, Name: d.Topic}
+	from := authz.Resource{Kind: authz.Topic, Name: source}
+	to := authz.Resource{Kind: authz.Topic, Name: d.Topic}
 	if !AllowsOwner(a, owner, authz.Read, from) || !AllowsOwner(a, owner, authz.Write, to) {
 		return permissions{}, protocol.Errorf(kerr.TopicAuthorizationFailed,
 			"%s set %s and therefore requires Read on topic %q and Write on topic %q (not through a Group principal)",

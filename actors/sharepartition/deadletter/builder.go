@@ -79,16 +79,17 @@ func (b *batchBuilder) add(l sharedelivery.DeadLetter, offset int64, original ba
 		Value:     original.Value,
 		Headers:   slices.Concat(headers, withoutReservedHeaders(original.Headers)),
 	}
-	n := maxEncodedSize(r)
-	if batch.HeaderBytes+n > b.maxBytes { // too large to copy; write only the context headers
+	size := maxEncodedSize(r)
+	if batch.HeaderBytes+size > b.maxBytes { // too large to copy; write only the context headers
 		r = batch.Record{Timestamp: b.now, Headers: headers}
-		n = maxEncodedSize(r)
+		size = maxEncodedSize(r)
 	}
 
-	if len(b.records) > 0 && batch.HeaderBytes+b.bytes+n > b.targetBytes {
+	if len(b.records) > 0 && batch.HeaderBytes+b.bytes+size > b.targetBytes {
 		return false
 	}
-	b.records, b.bytes = append(b.records, r), b.bytes+n
+	b.records = append(b.records, r)
+	b.bytes += size
 	return true
 }
 

@@ -30,10 +30,12 @@ type Destination struct {
 // does not exist. As in Kafka, the name prefix and the topic's setting serve as the opt-in.
 func validateDestination(name string, t *metadata.Topic, setting func(string) configdef.Value) *protocol.Error {
 	prefix := setting(prefixSetting).Text()
+	internal := strings.HasPrefix(name, "__") || (t != nil && t.Internal)
+
 	switch {
 	case name == "":
 		return protocol.Errorf(kerr.InvalidConfig, "the group no longer has a dead-letter topic")
-	case strings.HasPrefix(name, "__") || t != nil && t.Internal:
+	case internal:
 		return protocol.Errorf(kerr.InvalidConfig, "topic %q is internal", name)
 	case !strings.HasPrefix(name, prefix):
 		return protocol.Errorf(kerr.InvalidConfig, "dead-letter topic name %q does not begin with %q (%s)",

@@ -37,7 +37,8 @@ func ParseOrigin(r *kgo.Record) (o Origin, ok bool) {
 			if err != nil || n < 0 {
 				return o, false
 			}
-			o.Offset, ok = n, true
+			o.Offset = n
+			ok = true
 		}
 	}
 

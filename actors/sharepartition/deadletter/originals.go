@@ -19,29 +19,32 @@ func readOriginals(
 ) (found map[int64]batch.Record, upto int64) {
 	found = make(map[int64]batch.Record)
 	end := ranges[len(ranges)-1].Last + 1
-	for next, remaining := ranges[0].First, targetBytes; next < end; {
+
+	remaining := targetBytes
+	for next := ranges[0].First; next < end; {
 		b, err := read(next)
 		if err != nil || b == nil {
 			break
 		}
 
-		full := int64(-1)
+		fullAt := int64(-1)
 		// A record that reaches this header limit already exceeds maxBytes. The error is ignored
 		// because unreadable records are omitted.
 		_ = b.EachWithMaxHeaders(maxBytes/maxHeaderOverhead+1, func(r batch.Record) bool {
-			if n := maxEncodedSize(r); r.Offset >= next && n <= maxBytes &&
-				nextOffsetInRanges(ranges, r.Offset) == r.Offset {
-				remaining -= n
+			size := maxEncodedSize(r)
+			wanted := r.Offset >= next && nextOffsetInRanges(ranges, r.Offset) == r.Offset
+			if wanted && size <= maxBytes {
+				remaining -= size
 				if remaining < 0 && len(found) > 0 {
-					full = r.Offset
+					fullAt = r.Offset
 					return false
 				}
 				found[r.Offset] = cloneRecord(r)
 			}
 			return r.Offset < end
 		})
-		if full >= 0 {
-			return found, full
+		if fullAt >= 0 {
+			return found, fullAt
 		}
 
 		next = nextOffsetInRanges(ranges, max(b.NextOffset(), next+1))
@@ -63,7 +66,9 @@ func nextOffsetInRanges(ranges []sharedelivery.DeadLetter, offset int64) int64 {
 
 // cloneRecord copies r so that it does not retain its batch's memory.
 func cloneRecord(r batch.Record) batch.Record {
-	r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+	r.Key = bytes.Clone(r.Key)
+	r.Value = bytes.Clone(r.Value)
+	r.Headers = slices.Clone(r.Headers)
 	for i := range r.Headers {
 		r.Headers[i].Value = bytes.Clone(r.Headers[i].Value)
 	}

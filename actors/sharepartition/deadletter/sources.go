@@ -45,7 +45,8 @@ func RoutesOf(image *metadata.Image) Routes {
 // dead-letter topics. It follows a route only if its owners may still copy the records and
 // isExcluded returns false for them.
 func (r Routes) Destinations(a authz.Authorizer, source string, isExcluded func(owner authz.Client) bool) []string {
-	topics, seen := []string{source}, map[string]bool{source: true}
+	topics := []string{source}
+	seen := map[string]bool{source: true}
 	for i := 0; i < len(topics); i++ {
 		for _, to := range r[topics[i]] {
 			if seen[to.Topic] || !to.hasOwners() || isExcluded(*to.topicOwner) || isExcluded(*to.copyOwner) {
@@ -85,8 +86,9 @@ func RetainSources(before map[string]string, set map[string]*string, replace boo
 func (w *Writer) recordSource(ctx context.Context, t *task, source string) {
 	image := w.options.Image()
 	configs := image.GroupConfigs[t.Group]
-	if !t.To.hasOwners() || configs[configdef.DeadLetterTopic] != t.To.Topic ||
-		configs[sourcePrefix+source] == t.To.Topic {
+	stillConfigured := configs[configdef.DeadLetterTopic] == t.To.Topic
+	recorded := configs[sourcePrefix+source] == t.To.Topic
+	if !t.To.hasOwners() || !stillConfigured || recorded {
 		return
 	}
 
@@ -110,7 +112,8 @@ func (w *Writer) recordSource(ctx context.Context, t *task, source string) {
 // evictSources returns the config change that frees capacity for another source. It retains deleted
 // topics until the limit is reached, because their copies can still exist.
 func evictSources(image *metadata.Image, configs map[string]string) (map[string]*string, error) {
-	deleted, count := map[string]*string{}, 0
+	deleted := map[string]*string{}
+	count := 0
 	for name := range configs {
 		if source, ok := strings.CutPrefix(name, sourcePrefix); ok {
 			count++

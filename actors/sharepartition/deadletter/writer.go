@@ -94,7 +94,7 @@ const (
 func New(o Options) *Writer { return &Writer{options: o, busy: make(map[string]bool)} }
 
 // Stats returns the totals since the Writer was created.
-func (w *Writer) Stats() Stats { return Stats{w.written.Load(), w.failed.Load()} }
+func (w *Writer) Stats() Stats { return Stats{Written: w.written.Load(), Failed: w.failed.Load()} }
 
 // Write asynchronously writes as much of o as fits in one batch. Unless the node stops first, it
 // calls done once, on any goroutine, with the offset below which all records were written or
@@ -112,11 +112,15 @@ func (w *Writer) enqueue(t *task) {
 // does not block the rest. The caller must hold w.mu.
 func (w *Writer) startTasksLocked() {
 	w.waiting = slices.DeleteFunc(w.waiting, func(t *task) bool {
-		if len(w.busy) == maxConcurrentWrites || w.busy[t.To.Topic] || !w.options.Do(func() { w.runTask(t) }) {
+		if len(w.busy) == maxConcurrentWrites || w.busy[t.To.Topic] {
 			return false
 		}
-		w.busy[t.To.Topic] = true
-		return true
+
+		started := w.options.Do(func() { w.runTask(t) })
+		if started {
+			w.busy[t.To.Topic] = true
+		}
+		return started
 	})
 }
 
@@ -146,7 +150,8 @@ func (w *Writer) attemptTask(t *task) {
 		w.written.Add(countBelow(t.Ranges, upto))
 		t.done(upto)
 	case isRetriable(err) && t.attempts < maxAttempts:
-		w.options.Runtime.After(min(minBackoff<<(t.attempts-1), maxBackoff), func() { w.enqueue(t) })
+		backoff := min(minBackoff<<(t.attempts-1), maxBackoff)
+		w.options.Runtime.After(backoff, func() { w.enqueue(t) })
 	default:
 		w.dropRecords(t, upto, err)
 	}
@@ -219,7 +224,7 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 
 	maxBytes := to.Settings().MaxMessageBytes
 	sourceTopic := w.options.Image().ByID[t.Topic]
-	s := batchBuilder{
+	builder := batchBuilder{
 		group:       t.Group,
 		topic:       source,
 		partition:   t.Partition,
@@ -229,36 +234,39 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 		copyRecords: t.To.Copy && allowed.copyRecords,
 		countHops:   sourceTopic != nil && sourceTopic.Settings().DeadLetters,
 	}
-	if s.topic == to.Name {
+	if builder.topic == to.Name {
 		return 0, protocol.Errorf(kerr.InvalidConfig,
 			"the dead-letter topic is the source topic, which would redeliver records indefinitely")
 	}
 
 	var readErr error
-	read := func(offset int64) (b batch.Batch, _ error) {
-		b, readErr = t.Read(offset)
-		return b, readErr
+	read := func(offset int64) (batch.Batch, error) {
+		b, err := t.Read(offset)
+		readErr = err
+		return b, err
 	}
-	if t.Read == nil || !s.copyRecords && !s.countHops {
+	needsOriginals := builder.copyRecords || builder.countHops
+	if t.Read == nil || !needsOriginals {
 		read = nil
 	}
 
-	upto = s.fill(t.Ranges, read)
+	upto = builder.fill(t.Ranges, read)
 	if errors.Is(readErr, logreader.ErrRemote) && t.attempts+1 < maxAttempts {
 		return 0, readErr // Only the last attempt omits the contents.
 	}
-	if len(s.records) == 0 {
+	if len(builder.records) == 0 {
 		return upto + 1,
 			protocol.Errorf(kerr.InvalidConfig,
 				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
 				maxHops)
 	}
 
-	if s.copyRecords { // After the append, a reader could receive a record before access to its schema.
+	if builder.copyRecords { // After the append, a reader could receive a record before access to its schema.
 		w.recordSource(ctx, t, source)
 	}
-	if err := w.options.Append(ctx, to.Name, t.Partition%int32(len(to.Partitions)),
-		batch.Build(s.records)); err != nil {
+
+	partition := t.Partition % int32(len(to.Partitions))
+	if err := w.options.Append(ctx, to.Name, partition, batch.Build(builder.records)); err != nil {
 		return 0, err
 	}
 	return upto, nil

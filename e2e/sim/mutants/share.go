@@ -10,9 +10,9 @@ var shareMutants = []Mutant{
 		KnownSeed:   4,
 		Patches: []Patch{{
 			File: "actors/sharepartition/request.go",
-			Old:  `p.unsaved, p.wakeWaiters = append(p.unsaved, r.Done), true`,
+			Old:  `p.unsaved = append(p.unsaved, r.Done)`,
 			New: `
-				if p.wakeWaiters = true; mutant.Enabled("share-ack-before-durable") {
+				if mutant.Enabled("share-ack-before-durable") {
 					r.Done(nil)
 					return
 				}
