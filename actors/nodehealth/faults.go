@@ -69,6 +69,7 @@ func (c *condition) observe(faulty bool) {
 	if c.active {
 		limit = c.checksToClear
 	}
+
 	c.streak++
 	if faulty == c.active || c.streak >= limit {
 		c.active, c.streak = faulty, 0
@@ -81,9 +82,11 @@ func (m *Machine) checkDisk() {
 	if m.disk.active {
 		threshold = suspectDiskLatency
 	}
+
 	faster := m.countReports(func(p *peer) bool { return slowDiskRatio*p.report.diskLatency <= latency })
 	slow := m.probingDisk && latency >= threshold && m.isLiveMajority(faster)
 	m.disk.observe(slow)
+
 	m.probingDisk = m.canCompare() && (m.disk.suspected() || m.input.DiskWait >= suspectDiskLatency)
 }
 
@@ -95,6 +98,7 @@ func (m *Machine) checkBulk() {
 		if !p.hasReport() || m.now-p.reportedAt > checkInterval {
 			continue
 		}
+
 		if l := p.report.linkTo(m.self); l != nil {
 			if l.bulkReceived == p.bulkDelivered {
 				blocked++
@@ -102,6 +106,7 @@ func (m *Machine) checkBulk() {
 			p.bulkDelivered = l.bulkReceived
 		}
 	}
+
 	m.bulk.observe(m.probingBulk && m.isLiveMajority(blocked))
 	m.probingBulk = m.canCompare() && (m.bulk.suspected() || m.input.HasStalledLeader())
 }

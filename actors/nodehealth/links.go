@@ -54,6 +54,7 @@ func (m *Machine) brokenLink(p *peer) (r rank, broken bool) {
 	if !p.member || m.reaches(p) {
 		return r, false
 	}
+
 	for _, witness := range m.peers {
 		if !witness.hasReport() || !m.reaches(witness) {
 			continue
@@ -74,11 +75,13 @@ func (m *Machine) checkLinks() {
 			p.brokenChecks = 0
 			continue
 		}
+
 		p.brokenChecks++
 		if local.isBelow(other, m.self > p.id) && (local.reached < other.reached || p.brokenChecks > tieChecks) {
 			mustYield, m.yieldsTo = true, p.id
 		}
 	}
+
 	m.link.observe(mustYield)
 }
 
@@ -99,6 +102,7 @@ func (m *Machine) isCutOff() bool {
 	if m.input.MetaLeader >= 0 {
 		return false
 	}
+
 	reached := []metadata.NodeID{m.self}
 	for _, p := range m.peers {
 		if _, indirect := m.brokenLink(p); indirect || p.member && m.reaches(p) {

@@ -120,9 +120,11 @@ func (m *Machine) update(p *peer, change func()) bool {
 	before := p.state()
 	change()
 	after := p.state()
+
 	if (before == Down) != (after == Down) {
 		p.since = m.now
 	}
+
 	switch {
 	case before == after:
 		return false
@@ -162,6 +164,7 @@ func (m *Machine) ObserveReport(from metadata.NodeID, r *Report) bool {
 	if p.report != nil && r.rank.reached < p.report.rank.reached {
 		m.expectFailover()
 	}
+
 	p.stopping = p.stopping || r.stopping
 	return m.update(p, func() { p.report, p.reportedAt = r, m.now })
 }
@@ -179,6 +182,7 @@ func (m *Machine) ObserveShutdown(id metadata.NodeID) {
 func (m *Machine) Round(in Input) (a Actions) {
 	m.now++
 	m.input = in
+
 	if in.Late {
 		m.load = min(m.load+latePenalty, maxLoad)
 	} else {
@@ -196,6 +200,7 @@ func (m *Machine) Round(in Input) (a Actions) {
 			a.Reconnect = append(a.Reconnect, p.id)
 		}
 	}
+
 	m.cutOffFor++
 	if !m.isCutOff() {
 		m.cutOffFor = 0
@@ -213,6 +218,7 @@ func (m *Machine) Round(in Input) (a Actions) {
 		m.checkLinks()
 		a.ProbeDisk = m.probingDisk || m.countReports(func(p *peer) bool { return p.report.probingDisk }) > 0
 	}
+
 	a.SendReport = m.now%reportInterval == 0 || in.Late
 	a.ProbeBulk = a.SendReport && m.probingBulk
 	return a
@@ -282,6 +288,7 @@ func (m *Machine) View() *View {
 	for _, p := range m.peers {
 		nodes[p.id] = p.status(m.now)
 	}
+
 	local := Status{
 		State: f.state(), Cause: f.cause(), Stopping: m.stopping, Overloaded: m.isOverloaded(), UpFor: m.now.duration(),
 		Starved: m.isStarved(),
@@ -296,6 +303,7 @@ func (m *Machine) View() *View {
 		local.Cause = fmt.Sprintf("it cannot connect to node %d, which its other peers can reach; "+
 			"check the network between the nodes", m.yieldsTo)
 	}
+
 	nodes[m.self] = local
 	return &View{Self: m.self, Nodes: nodes, FailingOver: m.now < m.failoverUntil}
 }
@@ -306,10 +314,12 @@ func (m *Machine) Report() *Report {
 		fault: m.localFault(), stopping: m.stopping, overloaded: m.isOverloaded(), probingDisk: m.probingDisk,
 		starved: m.isStarved(), diskLatency: m.input.DiskLatency, rank: m.rank(), links: make([]link, 0, len(m.peers)),
 	}
+
 	for _, p := range m.peers {
 		if !p.alive() {
 			continue
 		}
+
 		l := link{node: p.id, bulkReceived: p.bulkReceived}
 		if p.report != nil {
 			l.rank = p.report.rank

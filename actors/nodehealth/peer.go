@@ -59,6 +59,7 @@ func (p *peer) status(now rounds) Status {
 	if !p.alive() {
 		return s
 	}
+
 	s.UpFor = (now - p.since).duration()
 	if p.report != nil {
 		s.Cause, s.Overloaded = p.report.fault.cause(), p.report.overloaded
@@ -74,23 +75,27 @@ func (m *Machine) advancePeer(p *peer) (reconnect bool) {
 	if m.isOverloaded() || p.report != nil && p.report.overloaded { // messages may be waiting for a CPU
 		patience = 2
 	}
+
 	if p.connected {
 		p.silentFor++
 	}
 	if p.silentFor >= patience*downAfter {
 		m.update(p, func() { p.suspected = true })
 	}
+
 	if p.alive() && p.silentFor >= unreliableAfter { // Raft can time out before the peer is down
 		m.expectFailover()
 	}
 	if p.silentFor >= unreliableAfter || !m.reaches(p) {
 		p.unreliableUntil = m.now + unreliablePeriod
 	}
+
 	if p.state() == Healthy {
 		p.backoff.onHealthyRound()
 	} else if m.link.active || m.cutOffFor >= isolatedAfter {
 		p.backoff.blamed = false // the fault is local
 	}
+
 	if reconnect = p.silentFor >= patience*reconnectAfter; reconnect {
 		p.silentFor = 0
 	}
@@ -118,6 +123,7 @@ func (b *backoff) onRecovery() {
 	if !b.blamed {
 		return
 	}
+
 	b.blamed, b.failures = false, min(b.failures+1, maxFailures)
 	if b.failures > 1 {
 		b.hold = min(minHoldDown<<b.failures, maxHoldDown)

@@ -82,9 +82,11 @@ func DecodeReport(b []byte) (*Report, error) {
 	if d.next() != reportVersion {
 		return nil, errInvalidReport
 	}
+
 	r := &Report{fault: fault(d.next())}
 	d.flags(&r.stopping, &r.overloaded, &r.probingDisk, &r.starved)
 	r.diskLatency, r.rank = time.Duration(d.next()), d.rank()
+
 	count := d.next()
 	if count > uint64(len(d.rest)/minLinkBytes) {
 		return nil, errInvalidReport
@@ -93,6 +95,7 @@ func DecodeReport(b []byte) (*Report, error) {
 	for i := range r.links {
 		r.links[i] = link{node: metadata.NodeID(d.next()), bulkReceived: d.next(), rank: d.rank()}
 	}
+
 	if d.failed {
 		return nil, errInvalidReport
 	}

@@ -39,10 +39,12 @@ func (l *metadataLag) observe(applied, committed uint64, connected bool) {
 	if applied >= committed {
 		return
 	}
+
 	l.failed++
 	if !connected {
 		l.disconnected++
 	}
+
 	// A stale node must reach the latest index, so that partial progress does not unfence it.
 	if l.missing == 0 || l.stale() {
 		l.missing = committed
