@@ -72,17 +72,19 @@ func (c *condition) observe(faulty bool) {
 
 	c.streak++
 	if faulty == c.active || c.streak >= limit {
-		c.active, c.streak = faulty, 0
+		c.active = faulty
+		c.streak = 0
 	}
 }
 
 // checkDisk compares the probe writes of the local node with those of its peers.
 func (m *Machine) checkDisk() {
-	threshold, latency := slowDiskLatency, m.input.DiskLatency
+	threshold := slowDiskLatency
 	if m.disk.active {
 		threshold = suspectDiskLatency
 	}
 
+	latency := m.input.DiskLatency
 	faster := m.countReports(func(p *peer) bool { return slowDiskRatio*p.report.diskLatency <= latency })
 	slow := m.probingDisk && latency >= threshold && m.isLiveMajority(faster)
 	m.disk.observe(slow)

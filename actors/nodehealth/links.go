@@ -60,7 +60,8 @@ func (m *Machine) brokenLink(p *peer) (r rank, broken bool) {
 			continue
 		}
 		if l := witness.report.linkTo(p.id); l != nil && (!broken || l.rank.reached > r.reached) {
-			r, broken = l.rank, true
+			r = l.rank
+			broken = true
 		}
 	}
 	return r, broken
@@ -68,7 +69,8 @@ func (m *Machine) brokenLink(p *peer) (r rank, broken bool) {
 
 // checkLinks decides whether the local node is the worse end of a broken link.
 func (m *Machine) checkLinks() {
-	local, mustYield := m.rank(), false
+	local := m.rank()
+	mustYield := false
 	for _, p := range m.peers {
 		other, broken := m.brokenLink(p)
 		if !broken {
@@ -77,8 +79,10 @@ func (m *Machine) checkLinks() {
 		}
 
 		p.brokenChecks++
-		if local.isBelow(other, m.self > p.id) && (local.reached < other.reached || p.brokenChecks > tieChecks) {
-			mustYield, m.yieldsTo = true, p.id
+		decided := local.reached < other.reached || p.brokenChecks > tieChecks
+		if decided && local.isBelow(other, m.self > p.id) {
+			mustYield = true
+			m.yieldsTo = p.id
 		}
 	}
 
@@ -105,7 +109,9 @@ func (m *Machine) isCutOff() bool {
 
 	reached := []metadata.NodeID{m.self}
 	for _, p := range m.peers {
-		if _, indirect := m.brokenLink(p); indirect || p.member && m.reaches(p) {
+		_, indirect := m.brokenLink(p)
+		direct := p.member && m.reaches(p)
+		if direct || indirect {
 			reached = append(reached, p.id)
 		}
 	}

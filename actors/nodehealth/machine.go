@@ -144,15 +144,22 @@ func (m *Machine) expectFailover() { m.failoverUntil = m.now + failoverPeriod }
 func (m *Machine) SetConnected(id metadata.NodeID, connected bool) {
 	p := m.peer(id)
 	m.update(p, func() {
-		p.connected, p.silentFor, p.report = connected, 0, nil
-		p.stopping = p.stopping && !connected
+		p.connected = connected
+		p.silentFor = 0
+		p.report = nil
+		if connected {
+			p.stopping = false
+		}
 	})
 }
 
 // ObserveControl records control traffic from a peer, and reports whether its state changed.
 func (m *Machine) ObserveControl(from metadata.NodeID) bool {
 	p := m.peer(from)
-	return m.update(p, func() { p.silentFor, p.suspected = 0, false })
+	return m.update(p, func() {
+		p.silentFor = 0
+		p.suspected = false
+	})
 }
 
 // ObserveBulk records a frame of replication traffic from a peer.
@@ -166,7 +173,10 @@ func (m *Machine) ObserveReport(from metadata.NodeID, r *Report) bool {
 	}
 
 	p.stopping = p.stopping || r.stopping
-	return m.update(p, func() { p.report, p.reportedAt = r, m.now })
+	return m.update(p, func() {
+		p.report = r
+		p.reportedAt = m.now
+	})
 }
 
 // ObserveShutdown records that the local node or a peer has begun a graceful shutdown.
@@ -179,7 +189,7 @@ func (m *Machine) ObserveShutdown(id metadata.NodeID) {
 }
 
 // Round advances time by one round. The caller must not make up for missed rounds.
-func (m *Machine) Round(in Input) (a Actions) {
+func (m *Machine) Round(in Input) (actions Actions) {
 	m.now++
 	m.input = in
 
@@ -197,7 +207,7 @@ func (m *Machine) Round(in Input) (a Actions) {
 	m.setMembers(in.Members)
 	for _, p := range m.peers {
 		if m.advancePeer(p) {
-			a.Reconnect = append(a.Reconnect, p.id)
+			actions.Reconnect = append(actions.Reconnect, p.id)
 		}
 	}
 
@@ -216,12 +226,13 @@ func (m *Machine) Round(in Input) (a Actions) {
 		m.checkDisk()
 		m.checkBulk()
 		m.checkLinks()
-		a.ProbeDisk = m.probingDisk || m.countReports(func(p *peer) bool { return p.report.probingDisk }) > 0
+		peersProbing := m.countReports(func(p *peer) bool { return p.report.probingDisk })
+		actions.ProbeDisk = m.probingDisk || peersProbing > 0
 	}
 
-	a.SendReport = m.now%reportInterval == 0 || in.Late
-	a.ProbeBulk = a.SendReport && m.probingBulk
-	return a
+	actions.SendReport = m.now%reportInterval == 0 || in.Late
+	actions.ProbeBulk = actions.SendReport && m.probingBulk
+	return actions
 }
 
 func (m *Machine) setMembers(members []metadata.NodeID) {
@@ -284,14 +295,19 @@ func (m *Machine) Connected() []metadata.NodeID {
 
 // View returns the current result.
 func (m *Machine) View() *View {
-	nodes, f := make(map[metadata.NodeID]Status, len(m.peers)+1), m.localFault()
+	nodes := make(map[metadata.NodeID]Status, len(m.peers)+1)
 	for _, p := range m.peers {
 		nodes[p.id] = p.status(m.now)
 	}
 
+	f := m.localFault()
 	local := Status{
-		State: f.state(), Cause: f.cause(), Stopping: m.stopping, Overloaded: m.isOverloaded(), UpFor: m.now.duration(),
-		Starved: m.isStarved(),
+		State:      f.state(),
+		Cause:      f.cause(),
+		Stopping:   m.stopping,
+		Overloaded: m.isOverloaded(),
+		Starved:    m.isStarved(),
+		UpFor:      m.now.duration(),
 	}
 	if m.disk.active {
 		local.SlowDiskLatency = m.input.DiskLatency
@@ -311,8 +327,14 @@ func (m *Machine) View() *View {
 // Report returns the local node's report to its peers.
 func (m *Machine) Report() *Report {
 	r := &Report{
-		fault: m.localFault(), stopping: m.stopping, overloaded: m.isOverloaded(), probingDisk: m.probingDisk,
-		starved: m.isStarved(), diskLatency: m.input.DiskLatency, rank: m.rank(), links: make([]link, 0, len(m.peers)),
+		fault:       m.localFault(),
+		stopping:    m.stopping,
+		overloaded:  m.isOverloaded(),
+		starved:     m.isStarved(),
+		probingDisk: m.probingDisk,
+		diskLatency: m.input.DiskLatency,
+		rank:        m.rank(),
+		links:       make([]link, 0, len(m.peers)),
 	}
 
 	for _, p := range m.peers {

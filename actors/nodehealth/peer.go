@@ -62,7 +62,8 @@ func (p *peer) status(now rounds) Status {
 
 	s.UpFor = (now - p.since).duration()
 	if p.report != nil {
-		s.Cause, s.Overloaded = p.report.fault.cause(), p.report.overloaded
+		s.Cause = p.report.fault.cause()
+		s.Overloaded = p.report.overloaded
 		s.Starved = p.report.starved
 		s.RejectsAllClients = p.report.fault == faultClosed
 	}
@@ -72,7 +73,8 @@ func (p *peer) status(now rounds) Status {
 // advancePeer accounts for one round, and reports whether the peer's connection must be replaced.
 func (m *Machine) advancePeer(p *peer) (reconnect bool) {
 	patience := rounds(1)
-	if m.isOverloaded() || p.report != nil && p.report.overloaded { // messages may be waiting for a CPU
+	peerOverloaded := p.report != nil && p.report.overloaded
+	if m.isOverloaded() || peerOverloaded { // messages may be waiting for a CPU
 		patience = 2
 	}
 
@@ -96,7 +98,8 @@ func (m *Machine) advancePeer(p *peer) (reconnect bool) {
 		p.backoff.blamed = false // the fault is local
 	}
 
-	if reconnect = p.silentFor >= patience*reconnectAfter; reconnect {
+	reconnect = p.silentFor >= patience*reconnectAfter
+	if reconnect {
 		p.silentFor = 0
 	}
 	return reconnect
@@ -114,7 +117,8 @@ func (b *backoff) remaining() rounds { return max(b.hold-b.healthyFor, 0) }
 
 func (b *backoff) onOutage(graceful bool) {
 	if b.healthyFor >= minHoldDown { // otherwise the previous outage continues
-		b.blamed, b.hold = !graceful, max(b.remaining(), minHoldDown)
+		b.blamed = !graceful
+		b.hold = max(b.remaining(), minHoldDown)
 	}
 	b.healthyFor = 0
 }
@@ -124,7 +128,8 @@ func (b *backoff) onRecovery() {
 		return
 	}
 
-	b.blamed, b.failures = false, min(b.failures+1, maxFailures)
+	b.blamed = false
+	b.failures = min(b.failures+1, maxFailures)
 	if b.failures > 1 {
 		b.hold = min(minHoldDown<<b.failures, maxHoldDown)
 	}

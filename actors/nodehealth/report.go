@@ -47,9 +47,12 @@ func (r *Report) Encode() []byte {
 	b := make([]byte, 0, 16+2*minLinkBytes*len(r.links))
 	b = appendUvarints(b, reportVersion, uint64(r.fault),
 		packFlags(r.stopping, r.overloaded, r.probingDisk, r.starved), uint64(r.diskLatency))
-	b = appendUvarints(r.rank.appendTo(b), uint64(len(r.links)))
+	b = r.rank.appendTo(b)
+
+	b = appendUvarints(b, uint64(len(r.links)))
 	for _, l := range r.links {
-		b = l.rank.appendTo(appendUvarints(b, uint64(l.node), l.bulkReceived))
+		b = appendUvarints(b, uint64(l.node), l.bulkReceived)
+		b = l.rank.appendTo(b)
 	}
 	return b
 }
@@ -85,7 +88,8 @@ func DecodeReport(b []byte) (*Report, error) {
 
 	r := &Report{fault: fault(d.next())}
 	d.flags(&r.stopping, &r.overloaded, &r.probingDisk, &r.starved)
-	r.diskLatency, r.rank = time.Duration(d.next()), d.rank()
+	r.diskLatency = time.Duration(d.next())
+	r.rank = d.rank()
 
 	count := d.next()
 	if count > uint64(len(d.rest)/minLinkBytes) {
@@ -109,7 +113,11 @@ type decoder struct {
 
 func (d *decoder) next() uint64 {
 	v, n := binary.Uvarint(d.rest)
-	d.rest, d.failed = d.rest[max(n, 0):], d.failed || n <= 0
+	if n <= 0 {
+		d.failed = true
+	} else {
+		d.rest = d.rest[n:]
+	}
 	return v
 }
 

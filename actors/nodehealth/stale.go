@@ -32,8 +32,9 @@ func (l *metadataLag) stale() bool {
 
 // observe records a check. committed is the read index, or 0 if the quorum was unreachable.
 func (l *metadataLag) observe(applied, committed uint64, connected bool) {
-	// The second condition covers forced recovery, which can move the commit index backward.
-	if applied >= l.missing || committed != 0 && applied >= committed {
+	// Forced recovery can move the commit index backward, below the missing index.
+	caughtUp := committed != 0 && applied >= committed
+	if applied >= l.missing || caughtUp {
 		*l = metadataLag{}
 	}
 	if applied >= committed {
