@@ -28,6 +28,7 @@ func AlterConfigs(
 		}
 		change.Set[name] = new(v.Text())
 	}
+
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
 	if err := cmp.Or(checkConfigs(c, t.Name, t, after), checkSchemasConfigs(c, t, after)); err != nil {
 		return err
@@ -35,15 +36,18 @@ func AlterConfigs(
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
 		return err
 	}
+
 	if change.Precondition == nil && !change.Replace {
 		change.Precondition = metadata.ConfigPrecondition{}
 	}
 	if err := checkRetentionPolicy(c, t, after, change.Precondition); err != nil {
 		return err
 	}
+
 	if validateOnly {
 		return nil
 	}
+
 	addCompactionLagPrecondition(change, t.Configs)
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{AlterConfigs: &change}))
 }
@@ -89,8 +93,10 @@ func checkCompactionLagRange(c Cluster, name string, configs map[string]string) 
 func addCompactionLagPrecondition(a metadata.AlterConfigs, overrides map[string]string) {
 	_, setsMin := a.Set[minLagSetting]
 	_, setsMax := a.Set[maxLagSetting]
+
 	switch {
 	case a.Replace || setsMin == setsMax:
+		// The change determines both settings or neither.
 	case setsMin:
 		a.Precondition.Record(overrides, maxLagSetting)
 	default:

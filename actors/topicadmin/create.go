@@ -58,6 +58,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if IsInternal(n.Name) && !n.internal {
 		return protocol.Errorf(kerr.InvalidTopicException, "%s is the name of an internal topic", n.Name)
 	}
+
 	n.Configs = maps.Clone(n.Configs) // The caller may share the map.
 	for name, text := range n.Configs {
 		v, err := configdef.ParseTopic(name, text)
@@ -66,12 +67,14 @@ func (n *NewTopic) Plan(c Cluster) error {
 		}
 		n.Configs[name] = v.Text()
 	}
+
 	if err := n.checkConfigs(c); err != nil {
 		return err
 	}
 	if err := checkSchemaValidation(c, nil, n.Configs); err != nil && n.Mirror == nil && n.RestoredFrom == "" {
 		return err
 	}
+
 	layoutErr := n.checkSystemLayout(c) // applies to the request, which resolveCounts overwrites
 	if err := n.resolveCounts(c); err != nil {
 		return err
@@ -85,6 +88,7 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := n.checkPolicy(c); err != nil {
 		return err
 	}
+
 	if l, _ := systemLayout(c, n.Name); n.internal && n.Partitions <= l.partitions {
 		return nil // Internal topics of up to the configured size are exempt from the replica limit.
 	}
@@ -175,6 +179,7 @@ func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, err
 			id, err = n.submit(ctx, c)
 		}
 	}
+
 	if err == nil && n.Mirror == nil { // A mirror can create thousands of topics, and no client waits for them.
 		awaitLeaders(ctx, c, n.Name)
 	}
@@ -200,6 +205,7 @@ func (n *NewTopic) submit(ctx context.Context, c Cluster) (_ metadata.TopicID, e
 func awaitLeaders(ctx context.Context, c Cluster, topic string) {
 	ctx, cancel := c.Runtime().Timeout(ctx, newTopicLeaderTimeout)
 	defer cancel()
+
 	next := 0 // every election triggers a check, so rechecking earlier partitions would take quadratic time
 	_ = c.AwaitLeaderships(ctx, func() bool {
 		t := c.Image().Topics[topic]

@@ -29,9 +29,11 @@ func (n *NewTopic) ApplyInternalDefaults(c Cluster) {
 	if !n.internal {
 		return
 	}
+
 	l, _ := systemLayout(c, n.Name)
 	maps.Copy(l.configs, n.Configs)
 	n.Configs = l.configs
+
 	if n.Partitions == -1 {
 		n.Partitions = l.partitions
 	}
@@ -47,6 +49,7 @@ func EnsureInternal(ctx context.Context, c Cluster, name string) error {
 	if err := c.AwaitBootstrap(ctx); err != nil {
 		return err
 	}
+
 	n := NewTopic{Name: name, Partitions: -1, Replicas: -1}
 	n.ApplyInternalDefaults(c)
 	return ignoreExists(Create(ctx, c, n))

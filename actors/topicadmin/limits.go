@@ -38,6 +38,7 @@ type Budget struct {
 func (b *Budget) ReservePartitions(partitions int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.partitions+partitions > MaxPartitionsPerRequest {
 		return false
 	}
@@ -55,12 +56,15 @@ func (b *Budget) reserveReplicas(c Cluster, added int) error {
 	if b == nil {
 		b = new(Budget)
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	image := c.Image()
 	if !b.counted {
 		b.replicas, b.counted = countReplicas(image), true
 	}
+
 	nodes, limit := image.NumEligibleNodes(), c.MaxReplicasPerNode()
 	tenant, capacity := b.Caller, int64(limit*max(nodes, 1))
 	if b.replicas.Load(tenant, capacity)+int64(added) > capacity {
@@ -69,6 +73,7 @@ func (b *Budget) reserveReplicas(c Cluster, added int) error {
 				"limit of %d replicas per node.",
 			nodes, b.replicas.Total(), added, limit)
 	}
+
 	b.replicas.Add(tenant, int64(added))
 	return nil
 }

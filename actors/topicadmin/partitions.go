@@ -26,12 +26,14 @@ func AddPartitions(
 	if err := checkPartitionCount(c, t, count); err != nil {
 		return err
 	}
+
 	first := t.Partitions[0]
 	if placement != nil && len(placement) != added {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			added, len(placement))
 	}
+
 	eligibleNodes := c.Image().NumPlacementNodes()
 	replicas := max(first.ReplicationFactor(), min(first.TargetVoters, eligibleNodes))
 	if placement == nil {
@@ -41,10 +43,12 @@ func AddPartitions(
 	} else if rejected := c.Image().ValidatePlacement(placement, first.ReplicationFactor()); rejected != nil {
 		return rejected
 	}
+
 	readers := len(first.Replicas) - first.ReplicationFactor()
 	if err := budget.reserveReplicas(c, added*(replicas+readers)); err != nil || validateOnly {
 		return err
 	}
+
 	command := &metadata.CreatePartitions{
 		ID: t.ID, From: current, Placement: placement, TargetVoters: first.TargetVoters, Pin: placement != nil,
 	}
@@ -58,6 +62,7 @@ func AddPartitions(
 	if err != nil {
 		return err
 	}
+
 	awaitLeaders(ctx, c, t.Name)
 	return addReadOnlyReplicas(ctx, c, t.Name, current, readers)
 }
@@ -86,6 +91,7 @@ func addReadOnlyReplicas(ctx context.Context, c Cluster, topic string, from, rea
 	if readers == 0 || image.Topics[topic] == nil { // The topic can be deleted concurrently.
 		return nil
 	}
+
 	added := *image.Topics[topic]
 	added.Partitions = added.Partitions[min(from, len(added.Partitions)):]
 	requests, err := supervisor.ReadReplicaRequests(image, &added, readers)
@@ -108,10 +114,12 @@ func SetReadOnlyReplicas(ctx context.Context, c Cluster, topic string, readers i
 	if t == nil {
 		return errUnknownTopic(topic)
 	}
+
 	requests, err := supervisor.ReadReplicaRequests(image, t, readers)
 	if err != nil {
 		return err
 	}
+
 	added := 0
 	for _, p := range t.Partitions {
 		added += p.ReplicationFactor() + readers - len(p.Replicas)
@@ -119,6 +127,7 @@ func SetReadOnlyReplicas(ctx context.Context, c Cluster, topic string, readers i
 	if err := (&Budget{Caller: metadata.CallerOf(ctx)}).reserveReplicas(c, added); err != nil {
 		return err
 	}
+
 	return placeAll(ctx, c, requests)
 }
 

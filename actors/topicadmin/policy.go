@@ -43,8 +43,10 @@ func (q quantity) check(c Cluster, topic string, before, after int64) *protocol.
 		return protocol.Errorf(kerr.PolicyViolation, "topic %q violates topic.policy.%s.%s: %s would be %s; "+
 			"specify %s %d, or have an administrator change the policy", topic, bound, q, q, value, relation, limit)
 	}
+
 	switch low, high := q.limits(c); {
 	case after == absent || isExempt(c, topic) || q.isSystemValue(c, topic, after):
+		// The policy does not apply.
 	case after < low && (before == absent || after < before):
 		return violation("min", "at least", low)
 	case high != absent && after > max(high, before):
@@ -71,11 +73,13 @@ func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 	if n.Mirror != nil || n.RestoredFrom != "" || isExempt(c, n.Name) {
 		return nil
 	}
+
 	_, reserved := systemLayout(c, n.Name)
 	if pattern := c.Setting("topic.policy.name.pattern"); !reserved && pattern.Text() != "" && !pattern.Matches(n.Name) {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"topic %q violates topic.policy.name.pattern: choose a name that matches %s", n.Name, pattern.Text())
 	}
+
 	return cmp.Or(
 		partitionCount.check(c, n.Name, absent, int64(n.Partitions)),
 		replicationFactor.check(c, n.Name, absent, int64(max(n.Replicas, n.TargetReplicas))),
@@ -92,6 +96,7 @@ func checkRetentionPolicy(
 		if low, high := q.limits(c); low == absent && high == absent || t.Mirror.Active() {
 			continue
 		}
+
 		if err := q.check(c, t.Name, effectiveRetention(c, q, t.Configs), effectiveRetention(c, q, configs)); err != nil {
 			return err
 		}

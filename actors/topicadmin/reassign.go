@@ -44,6 +44,7 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	if p == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", r.Topic, r.Partition)
 	}
+
 	if nodes == nil {
 		if err := p.CheckCancelable(); err != nil {
 			return err
@@ -51,6 +52,7 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 		cancel := metadata.Command{CancelMove: &metadata.CancelMove{RaftGroup: p.RaftGroup}}
 		return metadata.CommandError(c.Submit(ctx, cancel))
 	}
+
 	nodes = selectVoterNodes(p, nodes)
 	if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
 		return err
@@ -61,6 +63,7 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
 		return err
 	}
+
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{
 		AlterReplicas: &metadata.AlterReplicas{
 			RaftGroup:        p.RaftGroup,

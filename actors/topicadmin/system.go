@@ -26,6 +26,7 @@ type layout struct {
 // returns false for other topics.
 func systemLayout(c Cluster, name string) (layout, bool) {
 	number := func(setting string) int { return int(c.Setting(setting).Int()) }
+
 	switch prefix := internalTopics[name]; {
 	case prefix != "":
 		configs := map[string]string{"cleanup.policy": "compact"}
@@ -49,11 +50,13 @@ func (n *NewTopic) checkSystemLayout(c Cluster) error {
 	if !IsSystem(c.Image(), n.Name) || n.AllowCustomLayout || n.Mirror != nil || n.RestoredFrom != "" {
 		return nil
 	}
+
 	want, _ := systemLayout(c, n.Name)
 	if n.Placement == nil && n.Partitions == want.partitions &&
 		want.hasReplicas(c, max(n.Replicas, n.TargetReplicas)) && maps.Equal(n.Configs, want.configs) {
 		return nil
 	}
+
 	return protocol.Errorf(kerr.PolicyViolation, "topic %s serves all clients, and the broker creates it on first "+
 		"use with %d partition(s) and replication factor %d: other values, assignments and settings require "+
 		"AlterConfigs on the cluster", n.Name, want.partitions, want.replicas)

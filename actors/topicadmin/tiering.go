@@ -18,6 +18,7 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 	setting := func(name string) configdef.Value { return c.TopicSetting(topic, name) }
 	tier, policy := partition.TierPolicyOf(setting), partition.PolicyOf(setting)
 	wasEnabled := current != nil && current.Settings().Tier.Enabled
+
 	switch {
 	case current != nil && current.Restoring && tier.Enabled != wasEnabled:
 		return protocol.Errorf(kerr.InvalidConfig, "remote.storage.enable cannot be changed while topic %q is being "+
@@ -35,6 +36,7 @@ func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]s
 		return protocol.Errorf(kerr.InvalidConfig, "Remote log storage only supports topics with "+
 			"cleanup.policy=delete or cleanup.policy being an empty list.")
 	}
+
 	return cmp.Or(
 		checkTieringLimits("bytes", tier.LagBytes, tier.LocalBytes, policy.RetentionBytes, tier.CopyDisabled),
 		checkTieringLimits("ms", tier.LagMS, tier.LocalMS, policy.RetentionMS, tier.CopyDisabled))
