@@ -17,7 +17,8 @@ import (
 func AlterConfigs(
 	ctx context.Context, c Cluster, t *metadata.Topic, change metadata.AlterConfigs, validateOnly bool,
 ) error {
-	change.Topic, change.Set = &t.ID, maps.Clone(change.Set)
+	change.Topic = &t.ID
+	change.Set = maps.Clone(change.Set)
 	for name, text := range change.Set {
 		if text == nil {
 			continue // MirrorMaker deletes all settings that have default values at the source, even unknown ones.

@@ -71,7 +71,8 @@ func (n *NewTopic) Plan(c Cluster) error {
 	if err := n.checkConfigs(c); err != nil {
 		return err
 	}
-	if err := checkSchemaValidation(c, nil, n.Configs); err != nil && n.Mirror == nil && n.RestoredFrom == "" {
+	reproducesSource := n.Mirror != nil || n.RestoredFrom != ""
+	if err := checkSchemaValidation(c, nil, n.Configs); err != nil && !reproducesSource {
 		return err
 	}
 
@@ -187,8 +188,9 @@ func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, err
 }
 
 // submit sends the topic with its manual assignment, or through the supervisor if it has none.
-func (n *NewTopic) submit(ctx context.Context, c Cluster) (_ metadata.TopicID, err error) {
+func (n *NewTopic) submit(ctx context.Context, c Cluster) (metadata.TopicID, error) {
 	var result metadata.Result
+	var err error
 	if n.Placement != nil {
 		result, err = c.Submit(ctx, metadata.Command{CreateTopic: n.command()})
 	} else {

@@ -62,19 +62,21 @@ func (b *Budget) reserveReplicas(c Cluster, added int) error {
 
 	image := c.Image()
 	if !b.counted {
-		b.replicas, b.counted = countReplicas(image), true
+		b.replicas = countReplicas(image)
+		b.counted = true
 	}
 
-	nodes, limit := image.NumEligibleNodes(), c.MaxReplicasPerNode()
-	tenant, capacity := b.Caller, int64(limit*max(nodes, 1))
-	if b.replicas.Load(tenant, capacity)+int64(added) > capacity {
+	nodes := image.NumEligibleNodes()
+	limit := c.MaxReplicasPerNode()
+	capacity := int64(limit * max(nodes, 1))
+	if b.replicas.Load(b.Caller, capacity)+int64(added) > capacity {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"The cluster's %d nodes hold %d replicas; adding %d would exceed the memory-based "+
 				"limit of %d replicas per node.",
 			nodes, b.replicas.Total(), added, limit)
 	}
 
-	b.replicas.Add(tenant, int64(added))
+	b.replicas.Add(b.Caller, int64(added))
 	return nil
 }
 

@@ -63,8 +63,18 @@ func isExempt(c Cluster, topic string) bool {
 // policy must not prevent that.
 func (q quantity) isSystemValue(c Cluster, topic string, value int64) bool {
 	l, ok := systemLayout(c, topic)
-	return ok && (q == partitionCount && value == int64(l.partitions) ||
-		q == replicationFactor && l.hasReplicas(c, int(value)))
+	if !ok {
+		return false
+	}
+
+	switch q {
+	case partitionCount:
+		return value == int64(l.partitions)
+	case replicationFactor:
+		return l.hasReplicas(c, int(value))
+	default:
+		return false
+	}
 }
 
 // checkPolicy applies the topic policy to a topic whose counts are resolved. Mirrors and restores
@@ -75,7 +85,8 @@ func (n *NewTopic) checkPolicy(c Cluster) *protocol.Error {
 	}
 
 	_, reserved := systemLayout(c, n.Name)
-	if pattern := c.Setting("topic.policy.name.pattern"); !reserved && pattern.Text() != "" && !pattern.Matches(n.Name) {
+	pattern := c.Setting("topic.policy.name.pattern")
+	if !reserved && pattern.Text() != "" && !pattern.Matches(n.Name) {
 		return protocol.Errorf(kerr.PolicyViolation,
 			"topic %q violates topic.policy.name.pattern: choose a name that matches %s", n.Name, pattern.Text())
 	}
@@ -93,11 +104,15 @@ func checkRetentionPolicy(
 	c Cluster, t *metadata.Topic, configs map[string]string, precondition metadata.ConfigPrecondition,
 ) *protocol.Error {
 	for _, q := range []quantity{retentionMS, retentionBytes} {
-		if low, high := q.limits(c); low == absent && high == absent || t.Mirror.Active() {
+		low, high := q.limits(c)
+		unrestricted := low == absent && high == absent
+		if unrestricted || t.Mirror.Active() {
 			continue
 		}
 
-		if err := q.check(c, t.Name, effectiveRetention(c, q, t.Configs), effectiveRetention(c, q, configs)); err != nil {
+		before := effectiveRetention(c, q, t.Configs)
+		after := effectiveRetention(c, q, configs)
+		if err := q.check(c, t.Name, before, after); err != nil {
 			return err
 		}
 		if precondition != nil {
@@ -112,7 +127,10 @@ func checkRetentionPolicy(
 // only compacted.
 func effectiveRetention(c Cluster, q quantity, configs map[string]string) int64 {
 	t := &metadata.Topic{Configs: configs}
-	switch cleanup, limit := c.TopicSetting(t, "cleanup.policy").Text(), c.TopicSetting(t, string(q)).Int(); {
+	cleanup := c.TopicSetting(t, "cleanup.policy").Text()
+	limit := c.TopicSetting(t, string(q)).Int()
+
+	switch {
 	case cleanup == "compact":
 		return absent
 	case cleanup == "" || limit < 0:

@@ -27,7 +27,8 @@ type Reassignment struct {
 func Reassign(ctx context.Context, c Cluster, r Reassignment) (err error) {
 	for range maxReassignmentAttempts {
 		// INVALID_REQUEST indicates that ExpectedReplicas did not match.
-		if err = tryReassignment(ctx, c, r); protocol.Code(err) != kerr.InvalidRequest.Code {
+		err = tryReassignment(ctx, c, r)
+		if protocol.Code(err) != kerr.InvalidRequest.Code {
 			break
 		}
 	}
@@ -40,12 +41,12 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 	if image.Topics[r.Topic] == nil {
 		return errUnknownTopic(r.Topic)
 	}
-	p, nodes := image.Partition(r.Topic, r.Partition), r.Nodes
+	p := image.Partition(r.Topic, r.Partition)
 	if p == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q has no partition %d", r.Topic, r.Partition)
 	}
 
-	if nodes == nil {
+	if r.Nodes == nil {
 		if err := p.CheckCancelable(); err != nil {
 			return err
 		}
@@ -53,14 +54,15 @@ func tryReassignment(ctx context.Context, c Cluster, r Reassignment) error {
 		return metadata.CommandError(c.Submit(ctx, cancel))
 	}
 
-	nodes = selectVoterNodes(p, nodes)
+	nodes := selectVoterNodes(p, r.Nodes)
 	if err := validateReassignment(p, nodes, r.AllowResize); err != nil {
 		return err
 	}
 	if err := replicationFactor.check(c, r.Topic, int64(len(p.OriginalVoters())), int64(len(nodes))); err != nil {
 		return err
 	}
-	if err := r.Budget.reserveReplicas(c, len(p.TargetsForVoters(nodes))-len(p.Replicas)); err != nil {
+	added := len(p.TargetsForVoters(nodes)) - len(p.Replicas)
+	if err := r.Budget.reserveReplicas(c, added); err != nil {
 		return err
 	}
 

@@ -27,6 +27,7 @@ var errSchemasPolicy = protocol.Errorf(kerr.InvalidConfig,
 func (n *NewTopic) checkSchemas(c Cluster) error {
 	switch {
 	case !c.Image().RegistryOwns(n.Name) || n.Mirror != nil || n.RestoredFrom != "":
+		return nil
 	case n.Partitions != 1:
 		return protocol.Errorf(kerr.InvalidPartitions,
 			"topic %s stores the built-in schema registry: use one partition, or let the registry create it", n.Name)
@@ -39,8 +40,8 @@ func (n *NewTopic) checkSchemas(c Cluster) error {
 // checkSchemasConfigs rejects a change of the registry's cleanup.policy to any value but compact.
 func checkSchemasConfigs(c Cluster, t *metadata.Topic, configs map[string]string) *protocol.Error {
 	policy := configs["cleanup.policy"]
-	if c.Image().RegistryOwns(t.Name) && !t.Mirror.Active() &&
-		policy != "compact" && policy != t.Configs["cleanup.policy"] {
+	stopsCompacting := policy != "compact" && policy != t.Configs["cleanup.policy"]
+	if stopsCompacting && c.Image().RegistryOwns(t.Name) && !t.Mirror.Active() {
 		return errSchemasPolicy
 	}
 	return nil

@@ -29,19 +29,23 @@ func systemLayout(c Cluster, name string) (layout, bool) {
 
 	switch prefix := internalTopics[name]; {
 	case prefix != "":
-		configs := map[string]string{"cleanup.policy": "compact"}
-		return layout{number(prefix + ".num.partitions"), number(prefix + ".replication.factor"), configs}, true
+		return layout{
+			partitions: number(prefix + ".num.partitions"),
+			replicas:   number(prefix + ".replication.factor"),
+			configs:    map[string]string{"cleanup.policy": "compact"},
+		}, true
 	case name == metadata.Schemas:
 		// Every node replays the topic at startup, so compaction must start early.
 		configs := map[string]string{"cleanup.policy": "compact", "segment.bytes": "16777216"}
-		return layout{1, number("offsets.topic.replication.factor"), configs}, true
+		return layout{partitions: 1, replicas: number("offsets.topic.replication.factor"), configs: configs}, true
 	}
 	return layout{}, false
 }
 
 // hasReplicas reports whether l results in the given replication factor.
 func (l layout) hasReplicas(c Cluster, replicas int) bool {
-	return replicas == l.replicas || l.replicas == 2 && replicas == 3 && c.Setting(configdef.RaiseTwoReplicas).Bool()
+	raised := l.replicas == 2 && replicas == 3 && c.Setting(configdef.RaiseTwoReplicas).Bool()
+	return replicas == l.replicas || raised
 }
 
 // checkSystemLayout rejects a system topic whose requested layout differs from the configured
@@ -52,8 +56,8 @@ func (n *NewTopic) checkSystemLayout(c Cluster) error {
 	}
 
 	want, _ := systemLayout(c, n.Name)
-	if n.Placement == nil && n.Partitions == want.partitions &&
-		want.hasReplicas(c, max(n.Replicas, n.TargetReplicas)) && maps.Equal(n.Configs, want.configs) {
+	sameCounts := n.Partitions == want.partitions && want.hasReplicas(c, max(n.Replicas, n.TargetReplicas))
+	if n.Placement == nil && sameCounts && maps.Equal(n.Configs, want.configs) {
 		return nil
 	}
 

@@ -16,7 +16,8 @@ import (
 func checkTieringConfig(c Cluster, current *metadata.Topic, configs map[string]string) *protocol.Error {
 	topic := &metadata.Topic{Configs: configs}
 	setting := func(name string) configdef.Value { return c.TopicSetting(topic, name) }
-	tier, policy := partition.TierPolicyOf(setting), partition.PolicyOf(setting)
+	tier := partition.TierPolicyOf(setting)
+	policy := partition.PolicyOf(setting)
 	wasEnabled := current != nil && current.Settings().Tier.Enabled
 
 	switch {

@@ -12,9 +12,11 @@ import (
 func checkSchemaValidation(c Cluster, current, configs map[string]string) *protocol.Error {
 	for _, name := range []string{"troupe.key.schema.validation", "troupe.value.schema.validation"} {
 		level, isSet := configs[name]
-		if isSet && level != "none" && level != current[name] && !c.Image().RegistryOwns(metadata.Schemas) {
+		enables := isSet && level != "none" && level != current[name]
+		if enables && !c.Image().RegistryOwns(metadata.Schemas) {
 			return protocol.Errorf(kerr.InvalidConfig,
-				"%s=%s requires the built-in schema registry: set schema.registry.listen on every node first", name, level)
+				"%s=%s requires the built-in schema registry: set schema.registry.listen on every node first",
+				name, level)
 		}
 	}
 	return nil
