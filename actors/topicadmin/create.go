@@ -76,8 +76,8 @@ func (n *NewTopic) Plan(c Cluster) error {
 		return err
 	}
 
-	layoutErr := n.checkSystemLayout(c) // applies to the request, which resolveCounts overwrites
-	if err := n.resolveCounts(c); err != nil {
+	layoutErr := n.checkSystemLayout(c) // applies to the request, which planCounts overwrites
+	if err := n.planCounts(c); err != nil {
 		return err
 	}
 	if err := cmp.Or(n.checkSchemas(c), layoutErr); err != nil {
@@ -106,54 +106,32 @@ func (n *NewTopic) checkConfigs(c Cluster) *protocol.Error {
 	return nil
 }
 
-// resolveCounts determines and validates the partition count and the replication factor.
-func (n *NewTopic) resolveCounts(c Cluster) error {
+// planCounts replaces the requested counts of n with those that the cluster can provide now.
+func (n *NewTopic) planCounts(c Cluster) error {
 	if n.Placement != nil {
-		n.Partitions, n.Replicas = len(n.Placement), len(n.Placement[0])
+		n.Partitions = len(n.Placement)
+		n.Replicas = len(n.Placement[0])
 		return nil
 	}
-	if n.Partitions == -1 {
-		n.Partitions = int(c.Setting("num.partitions").Int())
-	}
-	if n.Replicas == -1 {
-		n.useDefaultReplicationFactor(c)
-	}
-	if n.TargetReplicas > 0 && (n.internal || n.Name == metadata.Schemas) {
-		// Clients cannot see why such a topic is missing, so it starts without the cordoned nodes.
-		n.Replicas = min(n.Replicas, max(2, c.Image().NumPlacementNodes()))
-	}
-	if n.Raised { // Commit is retrying, possibly with fewer nodes.
-		n.Replicas = min(n.Replicas, 2)
-	}
-	if eligible := c.Image().NumEligibleNodes(); n.Replicas > eligible && eligible > 0 &&
-		c.Setting("replication.factor.clamp.enable").Bool() {
-		n.TargetReplicas, n.Replicas, n.Clamped = n.Replicas, eligible, true
-	}
-	if n.Partitions < 1 {
-		return protocol.Errorf(kerr.InvalidPartitions,
-			"Number of partitions must be larger than 0, or -1 to use the default value.")
-	}
-	if n.Partitions > MaxPartitionsPerRequest {
-		return ErrTooManyPartitions
-	}
-	n.raiseTwoReplicas(c)
-	return supervisor.CheckReplicationFactor(n.Replicas, c.Image().NumPlacementNodes())
-}
 
-// raiseTwoReplicas replaces a replication factor of 2, which tolerates a failure in Kafka but not
-// in Raft, with 3. Without a third node, the replica is added when one joins.
-func (n *NewTopic) raiseTwoReplicas(c Cluster) {
-	if n.Raised || max(n.Replicas, n.TargetReplicas) == 2 && c.Setting(configdef.RaiseTwoReplicas).Bool() {
-		n.Raised, n.TargetReplicas = true, 3
-		n.Replicas = max(n.Replicas, min(3, c.Image().NumPlacementNodes()))
+	request := counts{
+		partitions:     n.Partitions,
+		replicas:       n.Replicas,
+		targetReplicas: n.TargetReplicas,
+		system:         n.internal || n.Name == metadata.Schemas,
+		clamped:        n.Clamped,
+		raised:         n.Raised,
 	}
-}
+	image := c.Image()
+	nodes := nodeCounts{eligible: image.NumEligibleNodes(), placeable: image.NumPlacementNodes()}
+	resolved, err := resolveCounts(request, nodes, countSettingsOf(c))
 
-// useDefaultReplicationFactor takes the target replication factor from the broker default, unless
-// it is already set. The initial factor is capped at the node count, and grows as nodes join.
-func (n *NewTopic) useDefaultReplicationFactor(c Cluster) {
-	n.TargetReplicas = cmp.Or(n.TargetReplicas, int(c.Setting("default.replication.factor").Int()))
-	n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
+	n.Partitions = resolved.partitions
+	n.Replicas = resolved.replicas
+	n.TargetReplicas = resolved.targetReplicas
+	n.Clamped = resolved.clamped
+	n.Raised = resolved.raised
+	return err
 }
 
 // command returns the metadata command for the planned topic, with a new topic ID.
@@ -176,7 +154,8 @@ func (n *NewTopic) command() *metadata.CreateTopic {
 func (n *NewTopic) Commit(ctx context.Context, c Cluster) (metadata.TopicID, error) {
 	id, err := n.submit(ctx, c)
 	if n.Placement == nil && protocol.Code(err) == kerr.InvalidReplicaAssignment.Code {
-		if err = n.resolveCounts(c); err == nil {
+		err = n.planCounts(c)
+		if err == nil {
 			id, err = n.submit(ctx, c)
 		}
 	}

@@ -278,12 +278,12 @@ var replicationMutants = []Mutant{
 		MaxSeeds:    75,
 		KnownSeed:   6,
 		Patches: []Patch{{
-			File: "actors/topicadmin/create.go",
-			Old:  `n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))`,
+			File: "actors/topicadmin/counts.go",
+			Old:  `result.replicas = min(result.targetReplicas, max(1, nodes.eligible))`,
 			New: `
-				n.Replicas = min(n.TargetReplicas, max(1, c.Image().NumEligibleNodes()))
+				result.replicas = min(result.targetReplicas, max(1, nodes.eligible))
 				if mutant.Enabled("bootstrap-under-replication") {
-					n.TargetReplicas = n.Replicas
+					result.targetReplicas = result.replicas
 				}`,
 		}, {
 			File: "actors/node/internal/membership/formation.go",
