@@ -80,9 +80,11 @@ func (a *Account) Charge(key string, bytes int64) {
 	if bytes == 0 {
 		return
 	}
+
 	e := a.allocationOf(key)
 	a.chargeOwner(e.owner, bytes)
 	e.bytes += bytes
+
 	if e.bytes == 0 {
 		delete(a.byKey, key)
 		a.endLoan(key)
@@ -114,10 +116,12 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 	if bytes <= 0 {
 		return true
 	}
+
 	e := a.allocationOf(key)
 	if a.reserve != nil && e.bytes+bytes > a.reserve.PoolBytes/maxKeyDivisor {
 		return false
 	}
+
 	if a.hasCaller && a.caller.ID != e.owner {
 		switch available := a.Available(a.caller.ID); {
 		case available >= e.bytes+bytes:
@@ -127,6 +131,7 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 			return false
 		}
 	}
+
 	return a.Available(e.owner) >= bytes
 }
 
@@ -150,6 +155,7 @@ func (a *Account) Close() {
 		a.chargeOwner(e.owner, -e.bytes)
 	}
 	clear(a.byKey)
+
 	for key := range a.loans {
 		a.endLoan(key)
 	}

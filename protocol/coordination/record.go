@@ -60,6 +60,7 @@ func SplitIntoBatches(writes []*Write, limit int) (batches [][]*Write) {
 			bytes += writes[n].Bytes()
 			n++
 		}
+
 		batches, writes = append(batches, writes[:n]), writes[n:]
 	}
 	return batches

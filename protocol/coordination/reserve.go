@@ -44,6 +44,7 @@ func (a *Account) AdmitWithReserve(key string, bytes int64, p Priority) bool {
 		a.endLoan(key)
 		return true
 	}
+
 	e := a.allocationOf(key)
 	l, ok := a.loans[key]
 	if !ok {
@@ -52,6 +53,7 @@ func (a *Account) AdmitWithReserve(key string, bytes int64, p Priority) bool {
 	if !a.canBorrow(l, bytes, p) {
 		return false
 	}
+
 	if _, exists := a.byKey[a.lastBorrower]; !exists { // its write failed
 		a.endLoan(a.lastBorrower)
 	}
@@ -69,6 +71,7 @@ func (a *Account) canBorrow(l loan, bytes int64, p Priority) bool {
 	case a.hasCaller && a.caller.ID != l.owner && a.Available(a.caller.ID) < bytes: // see AdmitGrowth
 		return false
 	}
+
 	withheld := r.Bytes * int64(Transient-p) / int64(Transient)
 	return r.Budget.Available(fairshare.Tenant{ID: l.owner})-withheld >= bytes
 }

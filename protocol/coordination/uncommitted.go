@@ -53,8 +53,10 @@ func (u *Uncommitted) Committed(now int64, n int) {
 	if n > u.inFlight {
 		panic("coordination: committed count exceeds the number of in-flight writes")
 	}
+
 	done := u.writes[:n]
 	u.writes, u.inFlight = slices.Clone(u.writes[n:]), u.inFlight-n
+
 	for _, w := range done {
 		u.untrackWrite(w)
 		for _, h := range w.callbacks {
@@ -91,6 +93,7 @@ func (u *Uncommitted) Writable() bool { return !u.readOnly }
 func (u *Uncommitted) Abandon(cause *kerr.Error) {
 	writes := u.writes
 	u.writes, u.inFlight, u.lastWriteByKey, u.checkLeadership = nil, 0, nil, nil
+
 	for _, w := range writes {
 		for _, h := range w.callbacks {
 			h.fail(cause)

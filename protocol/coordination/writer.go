@@ -69,10 +69,13 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 	if w.uncommitted.readOnly {
 		return kerr.CoordinatorNotAvailable
 	}
+
 	write := &Write{Producer: producer, Records: records, key: key}
 	if !w.FitsInWrite(write.Bytes()) {
 		return kerr.RecordListTooLarge
 	}
+
+	// Verify every record before applying any, because an applied change cannot be rolled back.
 	changes, owner := make([]Change, len(records)), w.memory.Owner(key)
 	for i, r := range records {
 		change, err := w.verifyRoundTrip(producer, key, r)
@@ -81,6 +84,7 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 		}
 		changes[i], records[i].Owner = change, owner
 	}
+
 	for _, change := range changes {
 		change.Apply()
 	}
@@ -97,6 +101,7 @@ func (w *Writer) WriteAll(key string, records []Record, trailer ...Record) *kerr
 			bytes += records[n].Bytes()
 			n++
 		}
+
 		if err := w.Write(key, slices.Concat(records[:n], trailer)); err != nil {
 			return err
 		}
@@ -117,6 +122,7 @@ func (w *Writer) verifyRoundTrip(producer Producer, key string, r Record) (Chang
 	case change.Key() != key:
 		return nil, fmt.Errorf("coordination: record for key %q decodes to different key %q", key, change.Key())
 	}
+
 	if encoded := change.Record(); !bytes.Equal(encoded.Key, r.Key) || !bytes.Equal(encoded.Value, r.Value) ||
 		(encoded.Value == nil) != (r.Value == nil) {
 		return nil, fmt.Errorf("coordination: record for key %q differs after decoding and re-encoding", key)

@@ -19,6 +19,7 @@ func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.Top
 	for i := range all {
 		g := &all[i]
 		committed, added := g.Offsets, map[offsets.PartitionOffset]bool{}
+
 		c.forEachConsumed(g, topicName, func(topic string, partitions ...int32) {
 			_, count := topics(topic)
 			for _, index := range partitions {
