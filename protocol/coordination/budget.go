@@ -70,7 +70,7 @@ func (a *Account) setOwner(key string, owner fairshare.ID) {
 	if e, ok := a.byKey[key]; ok && e.owner != owner {
 		a.chargeOwner(e.owner, -e.bytes)
 		a.chargeOwner(owner, e.bytes)
-		a.byKey[key] = allocation{owner, e.bytes}
+		a.byKey[key] = allocation{owner: owner, bytes: e.bytes}
 	}
 }
 
@@ -81,16 +81,16 @@ func (a *Account) Charge(key string, bytes int64) {
 		return
 	}
 
-	e := a.allocationOf(key)
-	a.chargeOwner(e.owner, bytes)
-	e.bytes += bytes
+	alloc := a.allocationOf(key)
+	a.chargeOwner(alloc.owner, bytes)
+	alloc.bytes += bytes
 
-	if e.bytes == 0 {
+	if alloc.bytes == 0 {
 		delete(a.byKey, key)
 		a.endLoan(key)
 	} else {
-		a.byKey[key] = e
-		a.resizeLoan(key, e.bytes)
+		a.byKey[key] = alloc
+		a.resizeLoan(key, alloc.bytes)
 	}
 }
 
@@ -106,7 +106,8 @@ func (a *Account) Available(owner fairshare.ID) int64 {
 	if a.budget == nil {
 		return math.MaxInt64
 	}
-	return a.budget.Available(fairshare.Tenant{ID: owner, Admin: a.caller.Admin && a.caller.ID == owner})
+	isAdmin := a.caller.Admin && a.caller.ID == owner
+	return a.budget.Available(fairshare.Tenant{ID: owner, Admin: isAdmin})
 }
 
 // AdmitGrowth reports whether key may grow by bytes. The caller becomes the owner if the entire key
@@ -117,14 +118,14 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 		return true
 	}
 
-	e := a.allocationOf(key)
-	if a.reserve != nil && e.bytes+bytes > a.reserve.PoolBytes/maxKeyDivisor {
+	alloc := a.allocationOf(key)
+	if a.reserve != nil && alloc.bytes+bytes > a.reserve.PoolBytes/maxKeyDivisor {
 		return false
 	}
 
-	if a.hasCaller && a.caller.ID != e.owner {
+	if a.hasCaller && a.caller.ID != alloc.owner {
 		switch available := a.Available(a.caller.ID); {
-		case available >= e.bytes+bytes:
+		case available >= alloc.bytes+bytes:
 			a.setOwner(key, a.caller.ID)
 			return true
 		case available < bytes:
@@ -132,13 +133,15 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 		}
 	}
 
-	return a.Available(e.owner) >= bytes
+	return a.Available(alloc.owner) >= bytes
 }
 
 // WithinFairShare reports whether, after charging bytes, the caller's remaining budget would be at
 // least as large as its usage in this account.
 func (a *Account) WithinFairShare(bytes int64) bool {
-	return a.Available(a.caller.ID)-bytes >= a.usage.Used(a.caller)+bytes
+	remaining := a.Available(a.caller.ID) - bytes
+	used := a.usage.Used(a.caller) + bytes
+	return remaining >= used
 }
 
 // Used returns the number of bytes currently charged.

@@ -61,7 +61,8 @@ func SplitIntoBatches(writes []*Write, limit int) (batches [][]*Write) {
 			n++
 		}
 
-		batches, writes = append(batches, writes[:n]), writes[n:]
+		batches = append(batches, writes[:n])
+		writes = writes[n:]
 	}
 	return batches
 }

@@ -45,10 +45,10 @@ func (a *Account) AdmitWithReserve(key string, bytes int64, p Priority) bool {
 		return true
 	}
 
-	e := a.allocationOf(key)
+	alloc := a.allocationOf(key)
 	l, ok := a.loans[key]
 	if !ok {
-		l = loan{owner: e.owner, baseline: e.bytes}
+		l = loan{owner: alloc.owner, baseline: alloc.bytes}
 	}
 	if !a.canBorrow(l, bytes, p) {
 		return false

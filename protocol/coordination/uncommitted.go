@@ -59,8 +59,8 @@ func (u *Uncommitted) Committed(now int64, n int) {
 
 	for _, w := range done {
 		u.untrackWrite(w)
-		for _, h := range w.callbacks {
-			h.done(now)
+		for _, callback := range w.callbacks {
+			callback.done(now)
 		}
 	}
 }
@@ -95,8 +95,8 @@ func (u *Uncommitted) Abandon(cause *kerr.Error) {
 	u.writes, u.inFlight, u.lastWriteByKey, u.checkLeadership = nil, 0, nil, nil
 
 	for _, w := range writes {
-		for _, h := range w.callbacks {
-			h.fail(cause)
+		for _, callback := range w.callbacks {
+			callback.fail(cause)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (u *Uncommitted) AfterCommitAll(done func(*kerr.Error)) {
 func (u *Uncommitted) afterWrite(w *Write, done func(*kerr.Error)) {
 	switch {
 	case w != nil:
-		w.callbacks = append(w.callbacks, commitCallback{func(int64) { done(nil) }, done})
+		w.callbacks = append(w.callbacks, commitCallback{done: func(int64) { done(nil) }, fail: done})
 	case u.checkLeadership != nil:
 		u.checkLeadership(done)
 	default:
@@ -148,7 +148,7 @@ func (u *Uncommitted) DeferReply(key string, reply Reply, errorResponse func(*ke
 func (u *Uncommitted) OnCommit(key string, done func(now int64)) bool {
 	w := u.lastWriteByKey[key]
 	if w != nil {
-		w.callbacks = append(w.callbacks, commitCallback{done, func(*kerr.Error) {}})
+		w.callbacks = append(w.callbacks, commitCallback{done: done, fail: func(*kerr.Error) {}})
 	}
 	return w != nil
 }

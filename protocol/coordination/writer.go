@@ -42,7 +42,7 @@ func NewWriter(u *Uncommitted, memory *Account, decode Decode, limit int) Writer
 	if limit == 0 {
 		limit = MaxWriteBytes
 	}
-	return Writer{u, memory, decode, limit}
+	return Writer{uncommitted: u, memory: memory, decode: decode, maxBytes: limit}
 }
 
 // Replay applies a record from the log. See StateMachine.Replay.
@@ -123,8 +123,11 @@ func (w *Writer) verifyRoundTrip(producer Producer, key string, r Record) (Chang
 		return nil, fmt.Errorf("coordination: record for key %q decodes to different key %q", key, change.Key())
 	}
 
-	if encoded := change.Record(); !bytes.Equal(encoded.Key, r.Key) || !bytes.Equal(encoded.Value, r.Value) ||
-		(encoded.Value == nil) != (r.Value == nil) {
+	encoded := change.Record()
+	sameBytes := bytes.Equal(encoded.Key, r.Key) && bytes.Equal(encoded.Value, r.Value)
+	// bytes.Equal does not distinguish a tombstone from an empty value.
+	sameKind := (encoded.Value == nil) == (r.Value == nil)
+	if !sameBytes || !sameKind {
 		return nil, fmt.Errorf("coordination: record for key %q differs after decoding and re-encoding", key)
 	}
 	return change, nil

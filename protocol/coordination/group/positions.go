@@ -24,8 +24,9 @@ func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.Top
 			_, count := topics(topic)
 			for _, index := range partitions {
 				p := offsets.PartitionOffset{Topic: topic, Partition: index, Offset: -1}
-				_, found := slices.BinarySearchFunc(committed, p, offsets.ComparePartitions)
-				if !found && !added[p] && index >= 0 && int(index) < count {
+				_, isCommitted := slices.BinarySearchFunc(committed, p, offsets.ComparePartitions)
+				exists := index >= 0 && int(index) < count
+				if exists && !isCommitted && !added[p] {
 					added[p] = true
 					g.Offsets = append(g.Offsets, p)
 				}
