@@ -73,12 +73,14 @@ func Uniform(g Group) [][]Partition {
 	if len(g.Members) == 0 {
 		return nil
 	}
+
 	assigned, unassigned := g.retainPrevious()
 	if g.isHomogeneous() {
 		assigned = g.balanceHomogeneous(assigned, unassigned)
 	} else {
 		assigned = g.balanceHeterogeneous(assigned, unassigned)
 	}
+
 	for _, partitions := range assigned {
 		slices.SortFunc(partitions, comparePartitions)
 	}
@@ -98,6 +100,7 @@ func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition)
 			taken[t] = make([]bool, g.Topics[t])
 		}
 	}
+
 	assigned = make([][]Partition, len(g.Members))
 	for i := range g.Members {
 		m := &g.Members[i]
@@ -108,6 +111,7 @@ func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition)
 			}
 		}
 	}
+
 	for topic, partitions := range taken {
 		for i, owned := range partitions {
 			if !owned {
@@ -128,6 +132,7 @@ func (g Group) balanceHomogeneous(assigned [][]Partition, unassigned []Partition
 		order[i] = i
 		total += len(partitions)
 	}
+
 	minQuota := total / len(assigned)
 	slices.SortFunc(order, func(a, b int) int {
 		if len(assigned[a]) == len(assigned[b]) && len(assigned[a]) > minQuota {
@@ -135,6 +140,7 @@ func (g Group) balanceHomogeneous(assigned [][]Partition, unassigned []Partition
 		}
 		return cmp.Or(len(assigned[b])-len(assigned[a]), a-b)
 	})
+
 	quotas := make([]int, len(assigned))
 	for i, m := range order {
 		quotas[m] = quota(total, len(assigned), i)
@@ -143,6 +149,7 @@ func (g Group) balanceHomogeneous(assigned [][]Partition, unassigned []Partition
 			assigned[m] = assigned[m][:quotas[m]]
 		}
 	}
+
 	slices.SortFunc(unassigned, comparePartitions)
 	for m, part := range quotas {
 		n := part - len(assigned[m])

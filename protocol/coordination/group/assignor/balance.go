@@ -18,6 +18,7 @@ func (g Group) balanceHeterogeneous(assigned [][]Partition, unassigned []Partiti
 	slices.SortStableFunc(unassigned, func(x, y Partition) int {
 		return cmp.Or(cmp.Compare(order[x.Topic], order[y.Topic]), cmp.Compare(x.Index, y.Index))
 	})
+
 	for len(unassigned) > 0 {
 		topic, n := unassigned[0].Topic, 0
 		leastLoaded := b.classesByLoad(topic)
@@ -27,6 +28,7 @@ func (g Group) balanceHeterogeneous(assigned [][]Partition, unassigned []Partiti
 		}
 		unassigned = unassigned[n:]
 	}
+
 	b.rebalanceAll(order)
 	return b.result()
 }
@@ -53,12 +55,14 @@ func newBalancer(g Group, assigned [][]Partition) *balancer {
 		ownerPositions: make([]int, len(assigned)),
 	}
 	b.classesByTopic, b.classPositions = g.classesByTopic(b.classes), make([]int, len(b.classes))
+
 	for m, partitions := range assigned {
 		b.loads[m] = len(partitions)
 		for _, p := range partitions {
 			b.recordOwner(m, p)
 		}
 	}
+
 	positions := make([]int, len(assigned))
 	for i, c := range b.classes {
 		for _, m := range c.members {
@@ -95,6 +99,7 @@ func (b *balancer) revokePartition(m, topic int) Partition {
 	if last == 0 {
 		delete(b.owned[topic], m)
 	}
+
 	b.adjustLoad(m, -1)
 	return Partition{topic, owned[last]}
 }
@@ -127,11 +132,13 @@ func (b *balancer) topicRanks(g Group) []int {
 			subscribers[t] += len(b.classes[c].members)
 		}
 	}
+
 	slices.SortStableFunc(topics, func(x, y int) int {
 		// Cross-multiply to compare partitions per subscriber.
 		delta := int64(g.Topics[y])*int64(subscribers[x]) - int64(g.Topics[x])*int64(subscribers[y])
 		return cmp.Or(cmp.Compare(delta, 0), subscribers[x]-subscribers[y])
 	})
+
 	ranks := make([]int, len(topics))
 	for rank, t := range topics {
 		ranks[t] = rank
@@ -145,6 +152,7 @@ func (b *balancer) rebalanceAll(order []int) {
 	for t, rank := range order {
 		topics[rank] = t
 	}
+
 	for range maxBalanceRounds {
 		moved := false
 		for _, t := range topics {
@@ -163,6 +171,7 @@ func (b *balancer) isUnbalanced(topic int) bool {
 	for m := range b.owned[topic] {
 		maxLoad = max(maxLoad, b.loads[m])
 	}
+
 	return slices.ContainsFunc(b.classesByTopic[topic], func(c int) bool {
 		return maxLoad-b.loads[b.queues[c].items[0]] > 1
 	})
@@ -174,6 +183,7 @@ func (b *balancer) rebalanceTopic(topic int) (moved bool) {
 	if !b.isUnbalanced(topic) {
 		return false
 	}
+
 	var owners []int
 	for m := range b.owned[topic] {
 		owners = append(owners, m)
@@ -182,17 +192,20 @@ func (b *balancer) rebalanceTopic(topic int) (moved bool) {
 	mostLoaded := newIndexedHeap(owners, b.ownerPositions, func(x, y int) bool {
 		return cmp.Or(cmp.Compare(b.loads[y], b.loads[x]), cmp.Compare(x, y)) < 0
 	})
+
 	for mostLoaded.Len() > 0 {
 		from, to := mostLoaded.items[0], b.leastLoadedMember(leastLoaded)
 		if b.loads[from]-b.loads[to] <= 1 {
 			break
 		}
+
 		p := b.revokePartition(from, topic)
 		leastLoaded.fix(b.classOf[from])
 		heap.Fix(mostLoaded, 0)
 		if len(b.owned[topic][from]) == 0 {
 			heap.Remove(mostLoaded, b.ownerPositions[from])
 		}
+
 		b.assignPartition(to, p)
 		leastLoaded.fix(b.classOf[to])
 		mostLoaded.fix(to)

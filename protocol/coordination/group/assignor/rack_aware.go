@@ -28,15 +28,19 @@ func (ta *taskAssigner) assignStandbysByTags() {
 func (ta *taskAssigner) mostDiverseWorker(t Partition, fairLoad int) int {
 	tags := ta.holderTags(t)
 	previous := slices.Concat(ta.previousOwner[ta.taskIndex(t)], ta.stateHolders[ta.taskIndex(t)])
+
 	best, bestCost := -1, [3]int{}
 	for w := range ta.Workers {
 		if !ta.canHoldTask(w, t) {
 			continue
 		}
+
 		moves := 1
 		if ta.loads[w] < fairLoad && slices.Contains(previous, w) {
 			moves = 0
 		}
+
+		// Costs compare lexicographically, so the elements are in order of importance.
 		cost := [3]int{ta.countSharedTags(w, tags), moves, ta.loads[w]}
 		if best < 0 || cmp.Or(slices.Compare(cost[:], bestCost[:]), cmp.Compare(ta.ranks[w], ta.ranks[best])) < 0 {
 			best, bestCost = w, cost

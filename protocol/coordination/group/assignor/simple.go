@@ -12,6 +12,7 @@ func Simple(g Group) [][]Partition {
 			memberCounts[p]++
 		}
 	}
+
 	for _, find := range []func(Member, map[Partition]int) (Partition, bool){
 		g.retainablePartition, g.leastSharedPartition,
 	} {

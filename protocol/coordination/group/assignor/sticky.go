@@ -45,10 +45,12 @@ func Sticky(a Application) []Tasks {
 	if len(a.Workers) == 0 {
 		return nil
 	}
+
 	s := newTaskAssigner(&a)
 	s.assignActive(s.listTasks(true))
 	s.assignActive(s.listTasks(false))
 	s.assignStandbys()
+
 	for i := range s.assignments {
 		slices.SortFunc(s.assignments[i].Active, comparePartitions)
 		slices.SortFunc(s.assignments[i].Standby, comparePartitions)
@@ -80,6 +82,7 @@ func newTaskAssigner(a *Application) *taskAssigner {
 		ranks:       make([]int, n),
 		processes:   make([]int, n),
 	}
+
 	tasks := 0
 	for _, sub := range a.Subtopologies {
 		s.firstTaskIndex = append(s.firstTaskIndex, tasks)
@@ -87,6 +90,7 @@ func newTaskAssigner(a *Application) *taskAssigner {
 	}
 	s.holderProcesses, s.previousOwner, s.stateHolders =
 		make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
+
 	numbers, threads := make(map[string]int), make(map[string]int)
 	for i, w := range a.Workers {
 		if threads[w.Process] == 0 {
@@ -94,6 +98,7 @@ func newTaskAssigner(a *Application) *taskAssigner {
 		}
 		s.processes[i], s.ranks[i] = numbers[w.Process], threads[w.Process]*n+i
 		threads[w.Process]++
+
 		for _, t := range w.Active {
 			s.previousOwner[s.taskIndex(t)] = []int{i}
 		}
@@ -140,6 +145,7 @@ func (ta *taskAssigner) assignActive(all []Partition) {
 	for _, n := range ta.loads {
 		limit.recordLoad(n)
 	}
+
 	// Interleave the subtopologies, so that a worker above its quota releases tasks of each.
 	slices.SortStableFunc(all, func(a, b Partition) int { return cmp.Compare(a.Index, b.Index) })
 	tryAssign := func(t Partition, candidates ...int) bool {
@@ -152,6 +158,7 @@ func (ta *taskAssigner) assignActive(all []Partition) {
 	}
 	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, ta.previousOwner[ta.taskIndex(t)]...) })
 	all = slices.DeleteFunc(all, func(t Partition) bool { return tryAssign(t, ta.stateHolders[ta.taskIndex(t)]...) })
+
 	slices.SortFunc(all, comparePartitions) // distribute each subtopology round-robin
 	ta.buildProcessHeap()
 	for _, t := range all {
@@ -166,10 +173,12 @@ func (ta *taskAssigner) assignStandbys() {
 	if ta.Standbys == 0 || len(all) == 0 {
 		return
 	}
+
 	if len(ta.Workers[0].Tags) > 0 && len(all)*ta.Standbys*len(ta.Workers) <= maxTagComparisons {
 		ta.assignStandbysByTags()
 		return
 	}
+
 	limit := ta.quotaWith(len(all) * ta.Standbys)
 	var rest []Partition
 	for _, t := range all {
@@ -184,6 +193,7 @@ func (ta *taskAssigner) assignStandbys() {
 			limit.recordLoad(ta.loads[w])
 		}
 	}
+
 	ta.buildProcessHeap()
 	for _, t := range rest {
 		ta.assignToLeastLoaded(t, false)
@@ -213,6 +223,7 @@ func (ta *taskAssigner) assignToLeastLoaded(t Partition, active bool) {
 			break
 		}
 	}
+
 	for _, p := range popped {
 		heap.Push(ta.processHeap, p)
 	}
@@ -222,12 +233,14 @@ func (ta *taskAssigner) buildProcessHeap() {
 	ta.processHeap = &minHeap[*process]{less: func(a, b *process) bool {
 		return ta.isLessLoaded(a.items[0], b.items[0])
 	}}
+
 	for w, number := range ta.processes {
 		if number == len(ta.processHeap.items) {
 			ta.processHeap.items = append(ta.processHeap.items, &process{less: ta.isLessLoaded})
 		}
 		ta.processHeap.items[number].items = append(ta.processHeap.items[number].items, w)
 	}
+
 	for _, p := range ta.processHeap.items {
 		heap.Init(p)
 	}

@@ -13,12 +13,14 @@ func (g Group) subscriptionClasses() (all []subscriptionClass) {
 		first *int
 		n     int
 	}
+
 	known := make(map[list]int)
 	for i := range g.Members {
 		topics := g.Members[i].Topics
 		if len(topics) == 0 {
 			continue
 		}
+
 		at, ok := known[list{&topics[0], len(topics)}]
 		if !ok {
 			at = len(all)
@@ -52,6 +54,7 @@ func firstMembers(classes []subscriptionClass, indexes []int, n int) (first []in
 		}
 		first = append(first, members...)
 	}
+
 	slices.Sort(first)
 	return first[:min(n, len(first))], count
 }
