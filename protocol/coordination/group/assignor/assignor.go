@@ -51,7 +51,7 @@ func Range(g Group) [][]Partition {
 		subscribers, count := firstMembers(classes, classIndexes, n) // only the first n subscribers receive a partition
 		for i, m := range subscribers {
 			for range quota(n, count, i) {
-				all[m] = append(all[m], Partition{topic, next})
+				all[m] = append(all[m], Partition{Topic: topic, Index: next})
 				next++
 			}
 		}
@@ -105,7 +105,8 @@ func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition)
 	for i := range g.Members {
 		m := &g.Members[i]
 		for _, p := range m.Previous {
-			if m.subscribesTo(p.Topic) && p.Index < g.Topics[p.Topic] && !taken[p.Topic][p.Index] {
+			isValid := m.subscribesTo(p.Topic) && p.Index < g.Topics[p.Topic]
+			if isValid && !taken[p.Topic][p.Index] {
 				taken[p.Topic][p.Index] = true
 				assigned[i] = append(assigned[i], p)
 			}
@@ -115,7 +116,7 @@ func (g Group) retainPrevious() (assigned [][]Partition, unassigned []Partition)
 	for topic, partitions := range taken {
 		for i, owned := range partitions {
 			if !owned {
-				unassigned = append(unassigned, Partition{topic, int32(i)})
+				unassigned = append(unassigned, Partition{Topic: topic, Index: int32(i)})
 			}
 		}
 	}
@@ -152,8 +153,9 @@ func (g Group) balanceHomogeneous(assigned [][]Partition, unassigned []Partition
 
 	slices.SortFunc(unassigned, comparePartitions)
 	for m, part := range quotas {
-		n := part - len(assigned[m])
-		assigned[m], unassigned = append(assigned[m], unassigned[:n]...), unassigned[n:]
+		missing := part - len(assigned[m])
+		assigned[m] = append(assigned[m], unassigned[:missing]...)
+		unassigned = unassigned[missing:]
 	}
 	return assigned
 }

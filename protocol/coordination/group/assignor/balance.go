@@ -101,7 +101,7 @@ func (b *balancer) revokePartition(m, topic int) Partition {
 	}
 
 	b.adjustLoad(m, -1)
-	return Partition{topic, owned[last]}
+	return Partition{Topic: topic, Index: owned[last]}
 }
 
 func (b *balancer) adjustLoad(m, delta int) {
@@ -219,7 +219,7 @@ func (b *balancer) result() [][]Partition {
 	for t, members := range b.owned {
 		for m, partitions := range members {
 			for _, p := range partitions {
-				all[m] = append(all[m], Partition{t, p})
+				all[m] = append(all[m], Partition{Topic: t, Index: p})
 			}
 		}
 	}
@@ -234,7 +234,7 @@ type indexedHeap struct {
 }
 
 func newIndexedHeap(items, positions []int, less func(x, y int) bool) *indexedHeap {
-	q := &indexedHeap{items, positions, less}
+	q := &indexedHeap{items: items, positions: positions, less: less}
 	for i, x := range items {
 		positions[x] = i
 	}

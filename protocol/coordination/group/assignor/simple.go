@@ -32,7 +32,9 @@ func Simple(g Group) [][]Partition {
 // retainablePartition returns a previous partition of m that has fewer members than average.
 func (g Group) retainablePartition(m Member, memberCounts map[Partition]int) (Partition, bool) {
 	for _, p := range m.Previous {
-		if count := memberCounts[p]; count > 0 && m.subscribesTo(p.Topic) && count*len(memberCounts) < len(g.Members) {
+		count := memberCounts[p]
+		belowAverage := count*len(memberCounts) < len(g.Members)
+		if count > 0 && belowAverage && m.subscribesTo(p.Topic) {
 			return p, true
 		}
 	}
@@ -43,7 +45,8 @@ func (g Group) retainablePartition(m Member, memberCounts map[Partition]int) (Pa
 func (g Group) leastSharedPartition(m Member, memberCounts map[Partition]int) (best Partition, found bool) {
 	for _, t := range m.Topics {
 		for i := range g.Topics[t] {
-			if p := (Partition{t, i}); !found || memberCounts[p] < memberCounts[best] {
+			p := Partition{Topic: t, Index: i}
+			if !found || memberCounts[p] < memberCounts[best] {
 				best, found = p, true
 			}
 		}

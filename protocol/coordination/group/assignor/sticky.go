@@ -91,12 +91,12 @@ func newTaskAssigner(a *Application) *taskAssigner {
 	s.holderProcesses, s.previousOwner, s.stateHolders =
 		make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
 
-	numbers, threads := make(map[string]int), make(map[string]int)
+	processIndexes, threads := make(map[string]int), make(map[string]int)
 	for i, w := range a.Workers {
 		if threads[w.Process] == 0 {
-			numbers[w.Process] = len(numbers)
+			processIndexes[w.Process] = len(processIndexes)
 		}
-		s.processes[i], s.ranks[i] = numbers[w.Process], threads[w.Process]*n+i
+		s.processes[i], s.ranks[i] = processIndexes[w.Process], threads[w.Process]*n+i
 		threads[w.Process]++
 
 		for _, t := range w.Active {
@@ -121,7 +121,7 @@ func (ta *taskAssigner) listTasks(stateful bool) (all []Partition) {
 	for i, sub := range ta.Subtopologies {
 		for t := range sub.Tasks {
 			if sub.Stateful == stateful {
-				all = append(all, Partition{i, t})
+				all = append(all, Partition{Topic: i, Index: t})
 			}
 		}
 	}
@@ -174,7 +174,8 @@ func (ta *taskAssigner) assignStandbys() {
 		return
 	}
 
-	if len(ta.Workers[0].Tags) > 0 && len(all)*ta.Standbys*len(ta.Workers) <= maxTagComparisons {
+	comparisons := len(all) * ta.Standbys * len(ta.Workers)
+	if len(ta.Workers[0].Tags) > 0 && comparisons <= maxTagComparisons {
 		ta.assignStandbysByTags()
 		return
 	}
@@ -203,7 +204,8 @@ func (ta *taskAssigner) assignStandbys() {
 // leastLoadedCandidate returns the least loaded candidate that is below limit and can hold t.
 func (ta *taskAssigner) leastLoadedCandidate(t Partition, candidates []int, limit int) (best int, ok bool) {
 	for _, w := range candidates {
-		if ta.loads[w] < limit && ta.canHoldTask(w, t) && (!ok || ta.loads[w] < ta.loads[best]) {
+		eligible := ta.loads[w] < limit && ta.canHoldTask(w, t)
+		if eligible && (!ok || ta.loads[w] < ta.loads[best]) {
 			best, ok = w, true
 		}
 	}

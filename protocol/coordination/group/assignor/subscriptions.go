@@ -21,10 +21,11 @@ func (g Group) subscriptionClasses() (all []subscriptionClass) {
 			continue
 		}
 
-		at, ok := known[list{&topics[0], len(topics)}]
+		identity := list{first: &topics[0], n: len(topics)}
+		at, ok := known[identity]
 		if !ok {
 			at = len(all)
-			known[list{&topics[0], len(topics)}] = at
+			known[identity] = at
 			all = append(all, subscriptionClass{topics: topics})
 		}
 		all[at].members = append(all[at].members, i)
