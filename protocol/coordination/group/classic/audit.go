@@ -12,10 +12,12 @@ func (g *Group) Audit(w io.Writer) error {
 	if err := g.checkInvariants(); err != nil {
 		return err
 	}
+
 	downgraded := g.state == stable && g.leader == "" // about to rebalance
 	if g.state == stable && !downgraded && g.members[g.leader] == nil {
 		return fmt.Errorf("leader %q of a stable group is not a member", g.leader)
 	}
+
 	if g.WriteDeferred || downgraded || g.state != stable && g.state != empty {
 		return nil
 	}
@@ -38,6 +40,7 @@ func (g *Group) checkInvariants() error {
 			supported[p.Name]++
 		}
 	}
+
 	if !maps.Equal(supported, g.protocolCounts) {
 		return fmt.Errorf("actual protocol counts %v differ from cached counts %v", supported, g.protocolCounts)
 	}
@@ -57,6 +60,7 @@ func (g *Group) dumpState(w io.Writer) {
 	if g.protocolType != "" && g.state == empty {
 		fmt.Fprintf(w, "since %d\n", g.stateTime)
 	}
+
 	for _, m := range g.sortedMembers() {
 		instance := "none"
 		if m.Instance != nil {

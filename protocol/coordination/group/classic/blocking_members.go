@@ -7,6 +7,7 @@ func (g *Group) BlockingMembers(func(id [16]byte) string) (all []offsets.Blockin
 	if g.state != preparingRebalance || g.inInitialDelay {
 		return nil
 	}
+
 	for _, m := range g.sortedMembers() {
 		if m.pendingJoin == nil {
 			all = append(all, offsets.BlockingMember{

@@ -12,6 +12,7 @@ func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponse
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group, out.State, out.AuthorizedOperations = id, dead.String(), math.MinInt32
 	out.Members = []kmsg.DescribeGroupsResponseGroupMember{}
+
 	g := s.lookupGroup(id)
 	if g == nil {
 		if version >= 6 {
@@ -23,10 +24,12 @@ func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponse
 		}
 		return out
 	}
+
 	out.State, out.ProtocolType = g.state.String(), g.protocolType
 	if g.state == stable {
 		out.Protocol = g.protocol
 	}
+
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewDescribeGroupsResponseGroupMember()
 		d.MemberID, d.InstanceID, d.ClientID, d.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost

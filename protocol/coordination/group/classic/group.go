@@ -127,6 +127,7 @@ func (g *Group) ValidateOffsetCommit(now int64, r *kmsg.OffsetCommitRequest) *ke
 	case r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil:
 		return kerr.UnknownMemberID
 	}
+
 	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case memberErr != nil:
@@ -136,6 +137,7 @@ func (g *Group) ValidateOffsetCommit(now int64, r *kmsg.OffsetCommitRequest) *ke
 	case g.state == completingRebalance:
 		return kerr.RebalanceInProgress
 	}
+
 	m.renewSession(now)
 	return nil
 }
@@ -174,6 +176,7 @@ func (g *Group) OffsetRetentionStart() (startTime func(topic string) int64, ok b
 	case g.state != stable || g.protocolType != ConsumerType:
 		return nil, false
 	}
+
 	topics, known := g.subscribedTopics()
 	return func(topic string) int64 {
 		if topics[topic] {
@@ -208,18 +211,21 @@ func (g *Group) Expire(now int64) {
 	if g.WriteDeferred && g.state == empty {
 		g.writeEmpty()
 	}
+
 	for id, until := range g.pending {
 		if until <= now {
 			g.removePendingMember(id)
 		}
 	}
 	g.maybeCompleteJoin(now)
+
 	for _, m := range g.sortedMembers() {
 		if m.canSessionExpire() && m.sessionDeadline <= now && g.members[m.ID] == m {
 			g.recordMemberExpiry(now, m)
 			g.removeMemberAndRebalance(now, m, kerr.UnknownMemberID)
 		}
 	}
+
 	if g.state == preparingRebalance && g.joinDeadline != 0 && g.joinDeadline <= now {
 		g.onJoinTimeout(now)
 	}

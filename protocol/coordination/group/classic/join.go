@@ -30,9 +30,10 @@ func (s *Service) handleJoin(now int64, client member.Client, w *pendingRequest,
 		w.rejectJoin(r.MemberID, err)
 		return
 	}
-	// release the request buffer before a long wait
+	// Release the request buffer before a long wait.
 	r.Protocols, r.Reason, r.UnknownTags = CloneUniqueProtocols(r.Protocols), nil, kmsg.Tags{}
 	client = client.WithTruncatedID()
+
 	g := s.lookupGroup(r.Group)
 	if g == nil {
 		switch {
@@ -48,6 +49,7 @@ func (s *Service) handleJoin(now int64, client member.Client, w *pendingRequest,
 		}
 		g = s.lookupGroup(r.Group)
 	}
+
 	switch {
 	case !g.supportsProtocols(r.ProtocolType, r.Protocols):
 		w.rejectJoin(r.MemberID, kerr.InconsistentGroupProtocol)
@@ -83,6 +85,7 @@ func (g *Group) fitsMemoryBudget(r *kmsg.JoinGroupRequest) bool {
 	if r.InstanceID != nil && m == nil {
 		m = g.members[g.static[*r.InstanceID]]
 	}
+
 	if m == nil {
 		return g.HasCapacity(next.size())
 	}
@@ -97,6 +100,7 @@ func (g *Group) joinNewMember(now int64, client member.Client, w *pendingRequest
 		prefix = *r.InstanceID
 	}
 	id := prefix + "-" + g.service.newID()
+
 	switch {
 	case r.InstanceID != nil && g.static[*r.InstanceID] != "":
 		g.replaceStaticMember(now, id, client, w, r)
@@ -119,11 +123,13 @@ func (g *Group) joinExistingMember(now int64, client member.Client, w *pendingRe
 		g.addMember(now, r.MemberID, client, w, r)
 		return
 	}
+
 	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, anyGeneration)
 	if memberErr != nil {
 		w.rejectJoin(r.MemberID, memberErr)
 		return
 	}
+
 	switch {
 	case g.state == preparingRebalance:
 		g.updateMemberAndRebalance(now, m, w, r)
@@ -152,6 +158,7 @@ func (g *Group) validateMember(id string, instance *string, generation int32) (*
 	if err != nil {
 		return nil, err
 	}
+
 	m := g.members[id]
 	if m == nil {
 		return nil, kerr.UnknownMemberID
@@ -162,6 +169,7 @@ func (g *Group) validateMember(id string, instance *string, generation int32) (*
 func (g *Group) addMember(now int64, id string, client member.Client, w *pendingRequest, r *kmsg.JoinGroupRequest) {
 	m := &groupMember{Member: Member{ID: id, Instance: r.InstanceID, ClientID: client.ID, ClientHost: client.Host}}
 	g.appendMember(m)
+
 	g.protocolType = r.ProtocolType
 	g.newMemberAdded = true
 	g.updateMemberAndRebalance(now, m, w, r)
@@ -175,6 +183,7 @@ func (g *Group) updateMemberAndRebalance(now int64, m *groupMember, w *pendingRe
 	if m.pendingJoin != nil {
 		m.pendingJoin.rejectJoin(m.ID, kerr.RebalanceInProgress)
 	}
+
 	m.pendingJoin = w
 	m.renewSession(now)
 	g.prepareRebalance(now)
@@ -187,6 +196,7 @@ func (g *Group) updateMember(now int64, m *groupMember, r *kmsg.JoinGroupRequest
 	if m.SessionMS == 0 || r.SessionTimeoutMillis < m.SessionMS { // first join or reduced timeout
 		m.sessionDeadline = now + int64(r.SessionTimeoutMillis)
 	}
+
 	m.SessionMS = r.SessionTimeoutMillis
 	m.RebalanceMS = r.RebalanceTimeoutMillis
 	if r.Version == 0 || m.RebalanceMS < 0 {
@@ -203,6 +213,7 @@ func (g *Group) replaceStaticMember(
 	old := g.members[g.static[*r.InstanceID]]
 	old.rejectPendingRequests(kerr.FencedInstanceID)
 	wasLeader := g.leader == old.ID
+
 	m := &groupMember{
 		Member:    Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment},
 		joinOrder: old.joinOrder,
@@ -213,12 +224,16 @@ func (g *Group) replaceStaticMember(
 	if wasLeader {
 		g.leader = id
 	}
+
 	g.updateMember(now, m, r)
 	if g.state != stable || g.selectProtocol() != g.protocol ||
 		!sameTopics(old.metadata(g.protocol), m.metadata(g.protocol), g.protocolType) {
 		g.updateMemberAndRebalance(now, m, w, r)
 		return
 	}
+
+	// No rebalance will persist the new member ID, so write it now. The member was replaced in
+	// memory first, which a failed write must undo.
 	if err := g.Write([]coordination.Record{g.metadataRecord(now, nil)}); err != nil {
 		g.unindexMember(m)
 		g.indexMember(old)
@@ -228,6 +243,7 @@ func (g *Group) replaceStaticMember(
 		w.rejectJoin(id, err)
 		return
 	}
+
 	g.updateMemoryUsage(m)
 	g.sendJoinResponse(now, m, w)
 }
@@ -239,6 +255,7 @@ func sameTopics(a, b []byte, protocolType string) bool {
 	if protocolType != ConsumerType || bytes.Equal(a, b) {
 		return true
 	}
+
 	x, known := decodeSubscribedTopics(a)
 	y, ok := decodeSubscribedTopics(b)
 	return known && ok && maps.Equal(x, y)
@@ -247,6 +264,7 @@ func sameTopics(a, b []byte, protocolType string) bool {
 // sendJoinResponse sends the current generation to m, including the member list if m is the leader.
 func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
 	g.renewSessionThroughCommit(m, now)
+
 	request := w.request.(*kmsg.JoinGroupRequest)
 	r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 	// Copy these fields: the group may change while the response is deferred.
@@ -254,6 +272,7 @@ func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
 	r.Generation, r.LeaderID, r.MemberID = g.generation, g.leader, m.ID
 	r.Protocol, r.ProtocolType = &protocol, &protocolType
 	r.Members = []kmsg.JoinGroupResponseMember{}
+
 	if m.ID == g.leader {
 		for _, other := range g.sortedMembers() {
 			out := kmsg.NewJoinGroupResponseMember()
@@ -263,6 +282,7 @@ func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
 		// A static leader that rejoins a stable group need not recompute the assignment (KIP-814).
 		r.SkipAssignment = g.state == stable && request.Version >= 9
 	}
+
 	w.respond(r)
 }
 

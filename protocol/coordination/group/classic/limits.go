@@ -34,6 +34,7 @@ func (s *Service) ValidateJoin(r *kmsg.JoinGroupRequest) *kerr.Error {
 	case len(r.ProtocolType) > maxTypeBytes || len(r.Protocols) > maxProtocols:
 		return kerr.InconsistentGroupProtocol
 	}
+
 	metadataBytes := 0
 	for _, p := range r.Protocols {
 		if len(p.Name) > maxTypeBytes {

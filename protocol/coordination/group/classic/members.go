@@ -48,12 +48,18 @@ func (s *Service) AllowsGroupSize(members int) bool { return members <= s.config
 // which forces a rebalance on load. The group needs a leader to detect new partitions.
 func (s *Service) DowngradeRecord(group *offsets.Group, now int64, gen Generation) coordination.Record {
 	g := &Group{
-		Group: group, service: s, generation: gen.Number, protocolType: gen.ProtocolType,
-		members: make(map[string]*groupMember), static: make(map[string]string), protocolCounts: make(map[string]int),
+		Group:          group,
+		service:        s,
+		generation:     gen.Number,
+		protocolType:   gen.ProtocolType,
+		members:        make(map[string]*groupMember),
+		static:         make(map[string]string),
+		protocolCounts: make(map[string]int),
 	}
 	for i, m := range gen.Members {
 		g.indexMember(&groupMember{Member: m, joinOrder: i})
 	}
+
 	g.protocol = g.selectProtocol()
 	return g.metadataRecord(now, nil)
 }
@@ -107,6 +113,7 @@ func (g *Group) supportsProtocols(protocolType string, protocols []kmsg.JoinGrou
 	if g.protocolType != protocolType {
 		return false
 	}
+
 	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
 		return g.isSupportedByAll(p.Name)
 	})
@@ -128,6 +135,7 @@ func (g *Group) selectProtocol() string {
 			}
 		}
 	}
+
 	best := ""
 	for _, name := range slices.Sorted(maps.Keys(votes)) {
 		if best == "" || votes[name] > votes[best] {

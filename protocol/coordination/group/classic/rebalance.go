@@ -11,14 +11,17 @@ func (g *Group) prepareRebalance(now int64) {
 	if g.state == preparingRebalance {
 		return
 	}
+
 	first := g.state == empty
 	if g.state == completingRebalance {
 		g.abortSync(now, kerr.RebalanceInProgress)
 	}
+
 	g.transitionTo(preparingRebalance, now)
 	g.syncDeadline = 0
 	g.inInitialDelay, g.newMemberAdded = false, false
 	g.joinDeadline = now + g.rebalanceTimeout()
+
 	if delay := g.service.config.InitialRebalanceDelayMS; first && delay > 0 &&
 		now >= g.service.manager.LoadedAt()+delay {
 		g.inInitialDelay = true
@@ -46,6 +49,7 @@ func (g *Group) maybeCompleteJoin(now int64) {
 	if g.state != preparingRebalance || g.inInitialDelay || len(g.pending) > 0 {
 		return
 	}
+
 	for _, m := range g.members {
 		if m.pendingJoin == nil {
 			return
@@ -62,6 +66,7 @@ func (g *Group) onJoinTimeout(now int64) {
 		g.joinDeadline = min(now+g.service.config.InitialRebalanceDelayMS, g.maxInitialDeadline)
 		return
 	}
+
 	g.inInitialDelay = false
 	g.completeJoin(now)
 }
@@ -78,11 +83,13 @@ func (g *Group) completeJoin(now int64) {
 			g.removeMember(m)
 		}
 	}
+
 	if len(g.members) > 0 && !g.hasJoinedMember() {
 		// Only absent static members remain. Wait until they rejoin or expire.
 		g.joinDeadline = now + max(g.rebalanceTimeout(), minJoinRetryMS)
 		return
 	}
+
 	g.joinDeadline, g.inInitialDelay = 0, false
 	g.generation++
 	g.generationFromLog = false
@@ -91,12 +98,14 @@ func (g *Group) completeJoin(now int64) {
 		g.becomeEmpty(now)
 		return
 	}
+
 	if m := g.members[g.leader]; m == nil || m.pendingJoin == nil {
 		g.electLeader()
 	}
 	g.protocol = g.selectProtocol()
 	g.transitionTo(completingRebalance, now)
 	g.syncDeadline = now + g.rebalanceTimeout()
+
 	for _, m := range g.sortedMembers() {
 		if m.pendingJoin == nil {
 			continue
@@ -143,6 +152,7 @@ func (g *Group) writeEmpty() {
 func (g *Group) removeMemberAndRebalance(now int64, m *groupMember, err *kerr.Error) {
 	m.rejectPendingRequests(err)
 	g.removeMember(m)
+
 	switch g.state {
 	case stable, completingRebalance:
 		g.prepareRebalance(now)
@@ -167,6 +177,7 @@ func (g *Group) onSyncTimeout(now int64) {
 			g.removeMember(m)
 		}
 	}
+
 	g.prepareRebalance(now)
 	g.maybeCompleteJoin(now)
 }

@@ -35,6 +35,7 @@ func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordin
 	if g.leader != "" {
 		v.Leader = &g.leader
 	}
+
 	for _, m := range g.sortedMembers() {
 		out := kmsg.NewGroupMetadataValueMember()
 		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
@@ -43,6 +44,7 @@ func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordin
 		if assignments != nil {
 			out.Assignment = assignments[m.ID]
 		}
+
 		if out.Subscription == nil {
 			out.Subscription = []byte{}
 		}
@@ -51,6 +53,7 @@ func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordin
 		}
 		v.Members = append(v.Members, out)
 	}
+
 	return coordination.Record{Key: groupRecordKey(g.ID), Value: v.AppendTo(nil)}
 }
 
@@ -66,14 +69,17 @@ func (s *Service) Decode(r coordination.Record) (coordination.Change, error) {
 	if binary.BigEndian.Uint16(r.Key) != groupKeyVersion {
 		return nil, nil
 	}
+
 	k := kmsg.NewGroupMetadataKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
 		return nil, fmt.Errorf("group: decoding group metadata key: %w", offsets.KeyDecodeError(err))
 	}
+
 	change := &metadataChange{service: s, group: k.Group}
 	if r.Value == nil {
 		return change, nil
 	}
+
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(r.Value); err != nil {
 		return change, fmt.Errorf("group: decoding group metadata value: %w", err)
@@ -106,6 +112,7 @@ func (m *metadataChange) Apply() {
 			m.service.ResetMembership(group, 0)
 			g = m.service.lookupGroup(group.ID)
 		}
+
 		g.Tombstoned = m.metadata == nil
 		if g.Tombstoned {
 			g.replaceMembers(nil)
@@ -127,7 +134,9 @@ func (g *Group) applyMetadata(v *kmsg.GroupMetadataValue) {
 	if v.Leader != nil {
 		g.leader = *v.Leader
 	}
+
 	g.replaceMembers(v.Members)
+
 	g.joinDeadline, g.syncDeadline, g.inInitialDelay = 0, 0, false
 	g.transitionTo(empty, v.CurrentStateTimestamp)
 	if len(g.members) > 0 {
@@ -140,6 +149,7 @@ func (g *Group) replaceMembers(recorded []kmsg.GroupMetadataValueMember) {
 	before := g.members
 	g.members, g.static, g.protocolCounts = make(map[string]*groupMember), make(map[string]string), make(map[string]int)
 	g.nextJoinOrder = len(recorded)
+
 	for i, v := range recorded {
 		m := before[v.MemberID]
 		if m == nil {
@@ -151,6 +161,7 @@ func (g *Group) replaceMembers(recorded []kmsg.GroupMetadataValueMember) {
 		g.indexMember(m)
 		g.updateMemoryUsage(m)
 	}
+
 	for _, m := range before {
 		g.Charge(-m.bytes)
 	}
@@ -161,6 +172,7 @@ func (m *groupMember) applyRecord(v kmsg.GroupMetadataValueMember, protocol stri
 	m.Instance, m.ClientID, m.ClientHost = v.InstanceID, v.ClientID, v.ClientHost
 	m.RebalanceMS, m.SessionMS = v.RebalanceTimeoutMillis, v.SessionTimeoutMillis
 	m.Assignment = bytes.Clone(v.Assignment) // do not retain the log buffer
+
 	if current := m.metadata(protocol); current != nil && bytes.Equal(current, v.Subscription) {
 		return // retain the other protocols, which are not persisted
 	}

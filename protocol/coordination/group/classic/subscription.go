@@ -16,6 +16,7 @@ func decodeSubscribedTopics(metadata []byte) (topics map[string]bool, ok bool) {
 		topics[r.String()] = true
 	}
 	r.NullableBytes() // user data
+
 	if !r.Ok() {
 		return nil, false
 	}

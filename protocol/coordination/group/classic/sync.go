@@ -24,6 +24,7 @@ func (s *Service) handleSync(now int64, w *pendingRequest, r *kmsg.SyncGroupRequ
 		w.rejectSync(kerr.UnknownMemberID)
 		return
 	}
+
 	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case memberErr != nil:
@@ -33,7 +34,8 @@ func (s *Service) handleSync(now int64, w *pendingRequest, r *kmsg.SyncGroupRequ
 		w.rejectSync(kerr.RebalanceInProgress)
 	case r.Generation != g.generation:
 		w.rejectSync(kerr.IllegalGeneration)
-	case r.ProtocolType != nil && *r.ProtocolType != g.protocolType, r.Protocol != nil && *r.Protocol != g.protocol:
+	case r.ProtocolType != nil && *r.ProtocolType != g.protocolType,
+		r.Protocol != nil && *r.Protocol != g.protocol:
 		w.rejectSync(kerr.InconsistentGroupProtocol)
 	case g.state == preparingRebalance:
 		w.rejectSync(kerr.RebalanceInProgress)
@@ -53,6 +55,7 @@ func (g *Group) awaitAssignment(now int64, m *groupMember, w *pendingRequest, r 
 	}
 	m.pendingSync = w
 	m.renewSession(now)
+
 	leaderAssignments := r.GroupAssignment
 	r.GroupAssignment, r.UnknownTags = nil, kmsg.Tags{} // release the request buffer while waiting
 	if m.ID == g.leader {
@@ -72,6 +75,7 @@ func (g *Group) completeSync(now int64, leaderAssignments []kmsg.SyncGroupReques
 		g.maybeCompleteJoin(now)
 		return
 	}
+
 	for _, m := range g.sortedMembers() {
 		if w := m.pendingSync; w != nil {
 			m.pendingSync = nil
@@ -92,6 +96,7 @@ func (g *Group) writeAssignments(now int64, leaderAssignments []kmsg.SyncGroupRe
 			assignments[a.MemberID] = a.MemberAssignment
 		}
 	}
+
 	newBytes, oldBytes := int64(0), int64(0)
 	for id, m := range g.members {
 		newBytes, oldBytes = newBytes+int64(len(assignments[id])), oldBytes+int64(len(m.Assignment))
@@ -99,11 +104,13 @@ func (g *Group) writeAssignments(now int64, leaderAssignments []kmsg.SyncGroupRe
 	if !g.HasCapacity(newBytes - max(oldBytes, member.GuaranteedMemberBytes*int64(len(g.members)))) {
 		return kerr.CoordinatorNotAvailable
 	}
+
 	return g.Write([]coordination.Record{g.metadataRecord(now, assignments)})
 }
 
 func (g *Group) sendSyncResponse(now int64, m *groupMember, w *pendingRequest) {
 	g.renewSessionThroughCommit(m, now)
+
 	r := w.request.ResponseKind().(*kmsg.SyncGroupResponse)
 	protocol, protocolType := g.protocol, g.protocolType
 	r.MemberAssignment, r.Protocol, r.ProtocolType = m.Assignment, &protocol, &protocolType
@@ -131,6 +138,7 @@ func (s *Service) Heartbeat(now int64, r *kmsg.HeartbeatRequest, reply coordinat
 		out.ErrorCode = err.Code
 		return out
 	})
+
 	out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 	if err := s.handleHeartbeat(now, r); err != nil {
 		out.ErrorCode = err.Code
@@ -143,6 +151,7 @@ func (s *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Err
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
+
 	m, memberErr := g.validateMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case memberErr != nil:
@@ -155,6 +164,7 @@ func (s *Service) handleHeartbeat(now int64, r *kmsg.HeartbeatRequest) *kerr.Err
 	case r.Generation != g.generation:
 		return kerr.IllegalGeneration
 	}
+
 	m.renewSession(now)
 	g.OnSessionRenewed(m.sessionDeadline)
 	if g.state == preparingRebalance {
@@ -171,6 +181,7 @@ func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination
 		out.ErrorCode = err.Code
 		return out
 	})
+
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 	g := s.lookupGroup(r.Group)
 	if r.Version < 3 {
@@ -180,6 +191,7 @@ func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination
 		reply(out)
 		return
 	}
+
 	for _, m := range r.Members {
 		result := kmsg.NewLeaveGroupResponseMember()
 		result.MemberID, result.InstanceID = m.MemberID, m.InstanceID
@@ -195,11 +207,13 @@ func (g *Group) handleMemberLeave(now int64, id string, instance *string) *kerr.
 	if g == nil {
 		return kerr.UnknownMemberID
 	}
+
 	if instance == nil && g.removePendingMember(id) {
 		g.maybeCompleteJoin(now)
 		g.service.manager.FinishRequest(g.ID)
 		return nil
 	}
+
 	if instance != nil && id == "" {
 		id = g.static[*instance]
 	}
@@ -207,6 +221,7 @@ func (g *Group) handleMemberLeave(now int64, id string, instance *string) *kerr.
 	if memberErr != nil {
 		return memberErr
 	}
+
 	g.removeMemberAndRebalance(now, m, kerr.UnknownMemberID)
 	return nil
 }
