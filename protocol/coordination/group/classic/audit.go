@@ -18,7 +18,8 @@ func (g *Group) Audit(w io.Writer) error {
 		return fmt.Errorf("leader %q of a stable group is not a member", g.leader)
 	}
 
-	if g.WriteDeferred || downgraded || g.state != stable && g.state != empty {
+	rebalancing := g.state != stable && g.state != empty
+	if g.WriteDeferred || downgraded || rebalancing {
 		return nil
 	}
 	g.dumpState(w)

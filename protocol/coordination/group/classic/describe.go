@@ -31,13 +31,13 @@ func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponse
 	}
 
 	for _, m := range g.sortedMembers() {
-		d := kmsg.NewDescribeGroupsResponseGroupMember()
-		d.MemberID, d.InstanceID, d.ClientID, d.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
-		d.ProtocolMetadata, d.MemberAssignment = []byte{}, []byte{}
+		described := kmsg.NewDescribeGroupsResponseGroupMember()
+		described.MemberID, described.InstanceID, described.ClientID, described.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
+		described.ProtocolMetadata, described.MemberAssignment = []byte{}, []byte{}
 		if g.state == stable {
-			d.ProtocolMetadata, d.MemberAssignment = m.metadata(g.protocol), m.Assignment
+			described.ProtocolMetadata, described.MemberAssignment = m.metadata(g.protocol), m.Assignment
 		}
-		out.Members = append(out.Members, d)
+		out.Members = append(out.Members, described)
 	}
 	return out
 }

@@ -69,7 +69,7 @@ type Service struct {
 
 // New returns a Service for the classic groups in manager.
 func New(manager *offsets.Manager, config Config, newID func() string) *Service {
-	return &Service{manager, config, newID}
+	return &Service{manager: manager, config: config, newID: newID}
 }
 
 // ResetMembership makes g an empty classic group.

@@ -215,7 +215,13 @@ func (g *Group) replaceStaticMember(
 	wasLeader := g.leader == old.ID
 
 	m := &groupMember{
-		Member:    Member{id, r.InstanceID, client.ID, client.Host, 0, 0, nil, old.Assignment},
+		Member: Member{
+			ID:         id,
+			Instance:   r.InstanceID,
+			ClientID:   client.ID,
+			ClientHost: client.Host,
+			Assignment: old.Assignment,
+		},
 		joinOrder: old.joinOrder,
 		bytes:     old.bytes,
 	}
@@ -256,9 +262,9 @@ func sameTopics(a, b []byte, protocolType string) bool {
 		return true
 	}
 
-	x, known := decodeSubscribedTopics(a)
-	y, ok := decodeSubscribedTopics(b)
-	return known && ok && maps.Equal(x, y)
+	topicsA, okA := decodeSubscribedTopics(a)
+	topicsB, okB := decodeSubscribedTopics(b)
+	return okA && okB && maps.Equal(topicsA, topicsB)
 }
 
 // sendJoinResponse sends the current generation to m, including the member list if m is the leader.

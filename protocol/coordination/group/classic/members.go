@@ -266,11 +266,13 @@ func (g *Group) removePendingMember(id string) bool {
 // renewSessionThroughCommit renews the session now and again when a deferred response is sent.
 func (g *Group) renewSessionThroughCommit(m *groupMember, now int64) {
 	m.renewSession(now)
-	if g.OnCommit(func(now int64) int64 {
+
+	onCommit := func(now int64) int64 {
 		m.pendingResponses--
 		m.renewSession(now)
 		return m.sessionDeadline
-	}) {
+	}
+	if g.OnCommit(onCommit) {
 		m.pendingResponses++
 	}
 }

@@ -12,7 +12,7 @@ func (g *Group) prepareRebalance(now int64) {
 		return
 	}
 
-	first := g.state == empty
+	wasEmpty := g.state == empty
 	if g.state == completingRebalance {
 		g.abortSync(now, kerr.RebalanceInProgress)
 	}
@@ -22,8 +22,8 @@ func (g *Group) prepareRebalance(now int64) {
 	g.inInitialDelay, g.newMemberAdded = false, false
 	g.joinDeadline = now + g.rebalanceTimeout()
 
-	if delay := g.service.config.InitialRebalanceDelayMS; first && delay > 0 &&
-		now >= g.service.manager.LoadedAt()+delay {
+	delay := g.service.config.InitialRebalanceDelayMS
+	if wasEmpty && delay > 0 && now >= g.service.manager.LoadedAt()+delay {
 		g.inInitialDelay = true
 		g.maxInitialDeadline = g.joinDeadline
 		g.joinDeadline = min(now+delay, g.maxInitialDeadline)

@@ -146,23 +146,25 @@ func (g *Group) applyMetadata(v *kmsg.GroupMetadataValue) {
 
 // replaceMembers replaces the members with recorded, preserving its order.
 func (g *Group) replaceMembers(recorded []kmsg.GroupMetadataValueMember) {
-	before := g.members
-	g.members, g.static, g.protocolCounts = make(map[string]*groupMember), make(map[string]string), make(map[string]int)
+	previous := g.members
+	g.members = make(map[string]*groupMember)
+	g.static = make(map[string]string)
+	g.protocolCounts = make(map[string]int)
 	g.nextJoinOrder = len(recorded)
 
 	for i, v := range recorded {
-		m := before[v.MemberID]
+		m := previous[v.MemberID]
 		if m == nil {
 			m = &groupMember{Member: Member{ID: v.MemberID}}
 		}
-		delete(before, v.MemberID)
+		delete(previous, v.MemberID)
 		m.applyRecord(v, g.protocol)
 		m.joinOrder = i
 		g.indexMember(m)
 		g.updateMemoryUsage(m)
 	}
 
-	for _, m := range before {
+	for _, m := range previous {
 		g.Charge(-m.bytes)
 	}
 }

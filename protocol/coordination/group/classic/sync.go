@@ -99,9 +99,11 @@ func (g *Group) writeAssignments(now int64, leaderAssignments []kmsg.SyncGroupRe
 
 	newBytes, oldBytes := int64(0), int64(0)
 	for id, m := range g.members {
-		newBytes, oldBytes = newBytes+int64(len(assignments[id])), oldBytes+int64(len(m.Assignment))
+		newBytes += int64(len(assignments[id]))
+		oldBytes += int64(len(m.Assignment))
 	}
-	if !g.HasCapacity(newBytes - max(oldBytes, member.GuaranteedMemberBytes*int64(len(g.members)))) {
+	guaranteedBytes := member.GuaranteedMemberBytes * int64(len(g.members))
+	if !g.HasCapacity(newBytes - max(oldBytes, guaranteedBytes)) {
 		return kerr.CoordinatorNotAvailable
 	}
 
