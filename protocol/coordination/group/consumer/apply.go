@@ -60,6 +60,7 @@ func (g *group) setCurrentAssignment(m *groupMember, v *member.CurrentAssignment
 		}
 		g.AdjustMemory(-2 * set.Size())
 	}
+
 	m.CurrentAssignment = *v
 	for _, set := range []member.Partitions{m.Assigned, m.Revoking} {
 		for _, p := range set.All() {

@@ -26,6 +26,7 @@ func (g *group) updateSubscription(
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return err
 	}
+
 	found, err := g.refreshRegex(now, updated.Regex, ctx)
 	if err != nil {
 		return &protocol.Error{Kafka: err}
@@ -34,17 +35,21 @@ func (g *group) updateSubscription(
 	if len(records) == 0 && found == nil && g.metadataVersion == ctx.Version {
 		return nil
 	}
+
 	regexes, regexRecords := g.withResolvedRegex(updated.Regex, found)
 	records = append(records, regexRecords...)
 	hasUpdates := len(records) > 0
+
 	all := member.CollectMetadata(m.id, updated, g.members)
 	if err := member.CheckSubscriptionLimit(all, &m.Metadata, regexes); err != nil {
 		return err
 	}
+
 	hash, ids, assignmentBytes := member.ComputeMetadataHash(all, regexes, ctx.Topics)
 	if changed && !member.FitsMemoryBudget(g.Group, all, previous, regexes, ctx.Topics, assignmentBytes+found.Size()) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
+
 	if found != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
 		records = append(records,
 			g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}))
@@ -52,6 +57,7 @@ func (g *group) updateSubscription(
 	if err := g.WriteUpdate(ctx.Version, hasUpdates, append(records, g.unusedRegexTombstones(all)...)); err != nil {
 		return err
 	}
+
 	g.metadataVersion, g.topicIDs = ctx.Version, ids
 	return nil
 }
@@ -89,6 +95,7 @@ func (g *group) needsEpochBump(
 	if joinRecords != nil && (len(joinRecords) == 0 || g.members[m.id] != nil) {
 		return true
 	}
+
 	return hash != g.Hash || g.changesPreferredAssignor(m.Assignor, updated.Assignor) ||
 		!slices.Equal(m.SubscribedTopics(regexes), updated.SubscribedTopics(regexes))
 }
@@ -101,6 +108,7 @@ func (g *group) unusedRegexTombstones(all []*member.Metadata) (records []coordin
 			used[*s.Regex] = true
 		}
 	}
+
 	for _, regex := range slices.Sorted(maps.Keys(g.regexes)) {
 		if !used[regex] {
 			records = append(records, g.Key(regexType, regex).Record(nil))
@@ -114,6 +122,7 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
+
 	topics := topicIndex{byName: make(map[string]int), byID: make(map[[16]byte]int)}
 	var spec assignor.Group
 	for _, name := range slices.Sorted(maps.Keys(g.topicIDs)) {
@@ -122,11 +131,13 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 			topics.names, spec.Topics = append(topics.names, name), append(spec.Topics, int32(n))
 		}
 	}
+
 	name, members := g.preferredAssignor(), g.sortedMembers()
 	if name == "uniform" { // this assignor moves partitions of earlier members first
 		members = g.membersByNextHeartbeat(now)
 	}
 	spec.Members = g.assignorMembers(members, topics)
+
 	var records []coordination.Record
 	for i, assigned := range assignor.ByName[name](spec) {
 		var all []member.Partition
@@ -138,6 +149,7 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 			records = append(records, g.Key(targetType, id).Record(next))
 		}
 	}
+
 	g.hasUnownedPartitions = false
 	return g.WriteTargetAssignments(records,
 		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.Epoch, Timestamp: now}))
@@ -208,6 +220,7 @@ func (g *group) changesPreferredAssignor(from, to *string) bool {
 	if to != nil {
 		votes[*to]++
 	}
+
 	return g.electAssignor(votes) != before
 }
 

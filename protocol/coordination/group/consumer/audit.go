@@ -15,6 +15,7 @@ func (g *group) Audit(w io.Writer) error {
 	for _, regex := range slices.Sorted(maps.Keys(g.regexes)) {
 		fmt.Fprintf(w, "%s %+v\n", regex, *g.regexes[regex])
 	}
+
 	sum, owners, nonClassic := int64(0), make(map[member.Partition]string), 0
 	for _, m := range g.sortedMembers() {
 		if m.Classic == nil {
@@ -29,10 +30,12 @@ func (g *group) Audit(w io.Writer) error {
 			owners[p] = m.id
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
 		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id].Partitions)
 		sum += g.targets[id].Partitions.Size()
 	}
+
 	fmt.Fprintf(w, "static %v\n", g.static)
 	for _, m := range g.regexes {
 		sum += m.Size()
@@ -42,6 +45,7 @@ func (g *group) Audit(w io.Writer) error {
 			return fmt.Errorf("unused regular expression %q is still cached", regex)
 		}
 	}
+
 	switch {
 	case nonClassic != g.nonClassicCount:
 		return fmt.Errorf("found %d consumer protocol members, but the cached count is %d",

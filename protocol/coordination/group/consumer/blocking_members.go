@@ -15,12 +15,14 @@ func (g *group) BlockingMembers(topicName func(id [16]byte) string) (all []offse
 		if m.State != member.Unrevoked || deadline == 0 {
 			continue
 		}
+
 		var names []string
 		for _, p := range m.Revoking.All() {
 			if topic := topicName(p.Topic); topic != "" {
 				names = append(names, fmt.Sprintf("%s-%d", topic, p.Index))
 			}
 		}
+
 		if len(names) > 0 { // deleted topics do not block other members
 			all = append(all, offsets.BlockingMember{
 				Group:      g.ID,

@@ -17,6 +17,7 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
+
 	g := s.lookupGroup(id)
 	if g == nil {
 		err := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
@@ -26,21 +27,25 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
+
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName =
 		g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.Epoch
 	}
+
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
 		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
 			m.ClientID, m.ClientHost, m.Topics, cmp.Or(m.Regex, new(string))
+
 		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
 		d.Assignment = member.DescribeAssignment(owned, topicName)
 		if t := g.targets[m.id]; t != nil {
 			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
 		}
+
 		d.MemberType = 1
 		if m.Classic != nil {
 			d.MemberType = 0

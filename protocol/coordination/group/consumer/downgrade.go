@@ -17,15 +17,18 @@ func (s *Service) lookupOrDowngrade(now int64, id string) *group {
 		g.failedDowngradeEpoch == g.Epoch || !s.manager.Writable() || g.state() != member.StableState {
 		return g
 	}
+
 	converted := classic.Generation{Number: g.Epoch, ProtocolType: classic.ConsumerType}
 	for _, m := range g.sortedMembers() {
 		converted.Members = append(converted.Members, g.toClassicMember(m))
 	}
+
 	if !s.classic.AllowsGroupSize(len(converted.Members)) ||
 		g.Write(append(g.Tombstones(), s.classic.DowngradeRecord(g.Group, now, converted))) != nil {
 		g.failedDowngradeEpoch = g.Epoch
 		return g
 	}
+
 	s.manager.Membership(id).OnLoaded(max(now, s.manager.LoadedAt())) // do not shorten sessions
 	return nil
 }

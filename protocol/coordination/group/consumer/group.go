@@ -110,6 +110,7 @@ func (g *group) state() string {
 	case g.Epoch > g.targetEpoch.Epoch:
 		return member.AssigningState
 	}
+
 	for _, m := range g.members {
 		if m.State != member.Stable || m.Epoch != g.targetEpoch.Epoch {
 			return member.ReconcilingState
@@ -142,6 +143,7 @@ func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr
 	if r.Generation < 0 && len(g.members) == 0 {
 		return nil
 	}
+
 	m := g.members[r.MemberID]
 	switch {
 	case m == nil:
@@ -166,6 +168,7 @@ func (g *group) ownedSinceEpoch(m *groupMember, r *kmsg.OffsetCommitRequest) boo
 			if !has {
 				assignedEpoch, has = m.Revoking.Epoch(partition)
 			}
+
 			if !known || !has || assignedEpoch == 0 || assignedEpoch > r.Generation {
 				return false
 			}
@@ -194,6 +197,7 @@ func (g *group) SubscriptionFilter() (func(topic string) bool, *kerr.Error) {
 	for _, m := range g.members {
 		all = append(all, &m.Metadata)
 	}
+
 	topics := make(map[string]bool)
 	member.ForEachSubscribedTopic(all, g.regexes, func(name string) { topics[name] = true })
 	return func(topic string) bool { return topics[topic] }, nil
@@ -214,12 +218,14 @@ func (g *group) Tombstones() (records []coordination.Record) {
 		}
 	}
 	records = append(records, g.Key(targetEpochType, "").Record(nil))
+
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		records = append(records, g.Key(memberType, id).Record(nil))
 	}
 	for _, regex := range slices.Sorted(maps.Keys(g.regexes)) {
 		records = append(records, g.Key(regexType, regex).Record(nil))
 	}
+
 	return append(records, g.Key(epochType, "").Record(nil))
 }
 

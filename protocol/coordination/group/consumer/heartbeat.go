@@ -31,6 +31,7 @@ func (s *Service) handleHeartbeat(
 	if err := s.validateHeartbeat(r); err != nil {
 		return nil, err
 	}
+
 	g, err := s.getOrCreateGroup(now, r, ctx.Topics)
 	if err != nil {
 		return nil, err
@@ -38,22 +39,28 @@ func (s *Service) handleHeartbeat(
 	if r.MemberEpoch < 0 {
 		return g.handleLeave(now, r)
 	}
+
 	m, joined, err := g.getOrCreateMember(r)
 	if err != nil {
 		return nil, err
 	}
 	g.touchMember(now, m, r.Topics, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
+
 	updated, previous := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
 	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
 		return nil, err
 	}
+
+	// Look up the member again: for a join, m was a temporary value, and applying its records has
+	// created the registered member.
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
 	if err := g.reconcileMember(now, m, r.Topics, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 	// A full request indicates a join or a lost response, so it needs the full assignment.
 	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil &&
@@ -75,10 +82,12 @@ func (g *group) reconcileMember(
 			return err
 		}
 	}
+
 	next := g.nextAssignment(m, reported)
 	if next.Equal(&m.CurrentAssignment) {
 		return nil
 	}
+
 	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
@@ -114,6 +123,7 @@ func (g *group) scheduleNextHeartbeat(now int64, m *groupMember, joined bool, in
 	case len(g.members) > 1:
 		intervalMS = staggeredInterval(now, m.id, intervalMS)
 	}
+
 	m.nextHeartbeatAt = now + intervalMS
 	return int32(intervalMS)
 }
@@ -128,6 +138,7 @@ func (g *group) heartbeatResponse(
 	if !full {
 		return out
 	}
+
 	assignment := kmsg.NewConsumerGroupHeartbeatResponseAssignment()
 	assignment.Topics = []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{}
 	for _, t := range m.Assigned {
@@ -145,6 +156,7 @@ func mergeHeartbeatMetadata(
 ) *member.Metadata {
 	updated := *v
 	updated.ClientID, updated.ClientHost, updated.Classic = client.ID, client.Host, nil
+
 	for _, s := range []struct{ current, new **string }{
 		{&updated.Instance, &r.InstanceID}, {&updated.Rack, &r.RackID}, {&updated.Regex, &r.SubscribedTopicRegex},
 		{&updated.Assignor, &r.ServerAssignor},
@@ -156,6 +168,7 @@ func mergeHeartbeatMetadata(
 	if updated.Regex != nil && *updated.Regex == "" {
 		updated.Regex = nil
 	}
+
 	if r.RebalanceTimeoutMillis != -1 {
 		updated.RebalanceMS = r.RebalanceTimeoutMillis
 	}

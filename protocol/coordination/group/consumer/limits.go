@@ -56,6 +56,7 @@ func (s *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 	if err := sender.Validate(); err != nil {
 		return err
 	}
+
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
 		return protocol.Errorf(kerr.InvalidRequest, "RebalanceTimeoutMs can't be negative.")
@@ -66,6 +67,7 @@ func (s *Service) validateHeartbeat(r *kmsg.ConsumerGroupHeartbeatRequest) *prot
 			*r.ServerAssignor,
 			strings.Join(s.config.Assignors, ", "))
 	}
+
 	if r.MemberEpoch == member.JoinEpoch {
 		if err := validateJoinHeartbeat(r); err != nil {
 			return err
@@ -99,6 +101,7 @@ func validateSubscription(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error
 			return protocol.Errorf(kerr.InvalidRequest, "Subscribed topic name is too long: %d bytes.", len(t))
 		}
 	}
+
 	if r.SubscribedTopicRegex == nil || *r.SubscribedTopicRegex == "" {
 		return nil
 	}
@@ -122,11 +125,13 @@ func CompileAnchoredRegex(regex string) (*regexp.Regexp, error) {
 	if _, err := syntax.Parse(regex, syntax.Perl); err != nil {
 		return nil, err // validate first: an unbalanced parenthesis could close the wrapper
 	}
+
 	anchored := startAnchor + `(?:` + regex + `)\z`
 	parsed, err := syntax.Parse(anchored, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
+
 	program, err := syntax.Compile(parsed.Simplify())
 	if err != nil {
 		return nil, err

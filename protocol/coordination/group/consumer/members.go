@@ -19,10 +19,12 @@ func (s *Service) getOrCreateGroup(
 	if g := s.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
+
 	existing := s.manager.Membership(r.Group)
 	if r.MemberEpoch != member.JoinEpoch || existing != nil && existing.Type() == offsets.Share {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
+
 	if existing != nil && !existing.IsEmpty() {
 		old, isClassic := existing.(*classic.Group)
 		if !s.manager.Writable() {
@@ -37,6 +39,7 @@ func (s *Service) getOrCreateGroup(
 					"Please refer to the documentation or switch to a default assignor before re-attempting the "+
 					"upgrade.", r.Group)
 		}
+
 		if err := s.upgradeClassicGroup(now, old, topics); err != nil {
 			return nil, protocol.Errorf(err,
 				"Cannot upgrade classic group %s while it has its current members. Stop them before "+
@@ -44,6 +47,7 @@ func (s *Service) getOrCreateGroup(
 		}
 		return s.lookupGroup(r.Group), nil
 	}
+
 	base, err := s.manager.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
@@ -63,6 +67,7 @@ func (g *group) getOrCreateMember(
 		}
 		return m, joinRecords, err
 	}
+
 	m = g.members[r.MemberID]
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
@@ -89,6 +94,7 @@ func (g *group) validateStaticMember(r *kmsg.ConsumerGroupHeartbeatRequest) (*gr
 	case static == nil && !isJoin:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
 	case static == nil || static.id == r.MemberID:
+		// The instance ID is unused or already belongs to the sender.
 	case !isJoin:
 		return nil, protocol.Errorf(kerr.FencedInstanceID,
 			"Static member %s with instance id %s was fenced by member %s.", r.MemberID, *r.InstanceID, static.id)
@@ -134,6 +140,7 @@ func (g *group) replaceStaticMember(old *groupMember, id string) (*groupMember, 
 	if t := g.targets[old.id]; t != nil {
 		target = t
 	}
+
 	return m, append(g.memberTombstones(old), g.Key(targetType, id).Record(target),
 		g.Key(currentType, id).Record(&m.CurrentAssignment))
 }
@@ -152,16 +159,19 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 	for _, m := range removed {
 		records, leaving[m] = append(records, g.memberTombstones(m)...), true
 	}
+
 	var remaining []*member.Metadata
 	for _, m := range g.members {
 		if !leaving[m] {
 			remaining = append(remaining, &m.Metadata)
 		}
 	}
+
 	epoch := g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
 	if err := g.WriteMemberRemovals(append(records, g.unusedRegexTombstones(remaining)...), epoch); err != nil {
 		return err
 	}
+
 	g.metadataVersion, g.hasUnownedPartitions, g.EmptySince = 0, true, now
 	return nil
 }
@@ -184,6 +194,7 @@ func (g *group) handleLeave(
 	if m == nil {
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	}
+
 	var err *kerr.Error
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.Instance != nil {
 		departed := m.CurrentAssignment
@@ -197,6 +208,7 @@ func (g *group) handleLeave(
 	if err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+
 	out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	id := r.MemberID
 	out.MemberID, out.MemberEpoch = &id, r.MemberEpoch

@@ -34,14 +34,17 @@ func (s *Service) ClassicJoin(
 	if g == nil {
 		return s.classic.Join(now, client, r, reply)
 	}
+
 	reject := func(id string, err *kerr.Error) { reply(classic.JoinErrorResponse(r, id, err)) }
 	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return classic.JoinErrorResponse(r, r.MemberID, err)
 	})
+
 	id := r.MemberID
 	if id == "" {
 		id = client.WithTruncatedID().ID + "-" + s.newID()
 	}
+
 	updated, reported, err := g.parseClassicJoin(client, r, ctx().Topics)
 	switch {
 	case err != nil:
@@ -63,16 +66,19 @@ func (g *group) parseClassicJoin(
 	if err := g.service.classic.ValidateJoin(r); err != nil {
 		return nil, nil, err
 	}
+
 	protocols := classic.CloneUniqueProtocols(r.Protocols)
 	if g.service.config.DisableMixedGroups || r.ProtocolType != classic.ConsumerType || len(protocols) == 0 ||
 		!g.supportsClassicProtocols(r.MemberID, protocols) {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
+
 	var subscription kmsg.ConsumerMemberMetadata
 	if err := subscription.ReadFrom(protocols[0].Metadata); err != nil ||
 		len(subscription.Topics) > member.MaxSubscribedTopics {
 		return nil, nil, kerr.InconsistentGroupProtocol
 	}
+
 	updated := &member.Metadata{
 		Instance:   r.InstanceID,
 		Rack:       subscription.Rack,
@@ -84,11 +90,13 @@ func (g *group) parseClassicJoin(
 	if r.Version == 0 || updated.RebalanceMS < 0 {
 		updated.RebalanceMS = r.SessionTimeoutMillis
 	}
+
 	updated.Classic = &member.ClassicMetadata{SessionMS: r.SessionTimeoutMillis}
 	for _, p := range protocols {
 		updated.Classic.Protocols = append(updated.Classic.Protocols,
 			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
+
 	reported := ownedPartitions{}
 	for _, t := range subscription.OwnedPartitions {
 		if id, n := topics(t.Topic); n > 0 {
@@ -111,6 +119,7 @@ func (g *group) supportsClassicProtocols(id string, protocols []kmsg.JoinGroupRe
 			votes[p.Name]++
 		}
 	}
+
 	for _, p := range protocols {
 		if votes[p.Name] == others {
 			return true
@@ -136,23 +145,29 @@ func (g *group) joinClassic(
 			m, joinRecords = g.replaceStaticMember(static, id)
 		}
 	}
+
 	if m == nil {
 		if len(g.members) >= g.service.config.MaxSize {
 			return kerr.GroupMaxSizeReached
 		}
 		m, joinRecords = &groupMember{id: id}, []coordination.Record{}
 	}
+
 	g.touchMember(now, m, reported, int64(r.SessionTimeoutMillis))
 	if err := g.updateSubscription(now, m, updated, joinRecords, ctx); err != nil {
 		return err.Kafka
 	}
+
+	// Look up the member again, as in handleHeartbeat.
 	m = g.members[id]
 	m.Touch(now, int64(r.SessionTimeoutMillis))
 	if err := g.reconcileMember(now, m, reported, ctx); err != nil {
 		return err
 	}
+
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 	m.joinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
+
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
 	protocol, kind := m.Classic.Protocols[0].Name, classic.ConsumerType
 	out.MemberID, out.Generation, out.Protocol, out.ProtocolType = id, m.Epoch, &protocol, &kind
@@ -166,6 +181,7 @@ func (g *group) validateClassicMember(id string, instance *string, generation in
 	if err := member.ValidateInstanceID(g.static, instance, id); err != nil {
 		return nil, err
 	}
+
 	m := g.members[id]
 	switch {
 	case m == nil || m.Classic == nil:
@@ -204,6 +220,7 @@ func (s *Service) ClassicHeartbeat(
 		s.classic.Heartbeat(now, r, reply)
 		return
 	}
+
 	response := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.HeartbeatResponse)
 		if err != nil {
@@ -212,6 +229,7 @@ func (s *Service) ClassicHeartbeat(
 		return out
 	}
 	reply = s.manager.BeginRequest(r.Group, reply, response)
+
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
@@ -231,10 +249,12 @@ func (s *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordin
 	if g == nil {
 		return s.classic.Sync(now, r, reply)
 	}
+
 	reject := func(err *kerr.Error) { reply(classic.SyncErrorResponse(r, err)) }
 	reply = s.manager.BeginRequest(r.Group, reply, func(err *kerr.Error) kmsg.Response {
 		return classic.SyncErrorResponse(r, err)
 	})
+
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
@@ -266,11 +286,13 @@ func (g *group) encodeClassicAssignment(m *groupMember) []byte {
 	for name, id := range g.topicIDs {
 		names[id] = name
 	}
+
 	out := kmsg.NewConsumerMemberAssignment()
 	var subscription kmsg.ConsumerMemberMetadata
 	if subscription.ReadFrom(m.Classic.Protocols[0].Metadata) == nil {
 		out.Version = min(max(subscription.Version, 0), maxClassicAssignmentVersion)
 	}
+
 	for _, t := range m.Assigned {
 		if name := names[t.Topic]; name != "" {
 			out.Topics = append(out.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: t.Indexes})
@@ -286,12 +308,14 @@ func (s *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coord
 		s.classic.Leave(now, r, reply)
 		return
 	}
+
 	reject := func(err *kerr.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 		out.ErrorCode = err.Code
 		return out
 	}
 	reply = s.manager.BeginRequest(r.Group, reply, reject)
+
 	out := r.ResponseKind().(*kmsg.LeaveGroupResponse)
 	if r.Version < 3 {
 		if err := g.leaveClassic(now, r.MemberID, nil); err != nil {
@@ -322,6 +346,7 @@ func (g *group) leaveClassic(now int64, id string, instance *string) *kerr.Error
 			id = ownerID
 		}
 	}
+
 	m := g.members[id]
 	if m == nil {
 		return kerr.UnknownMemberID

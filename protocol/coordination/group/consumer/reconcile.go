@@ -56,10 +56,12 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 	case m.State == member.Unrevoked:
 		epoch++
 	}
+
 	var target member.Partitions
 	if t := g.targets[m.id]; t != nil {
 		target = t.Partitions
 	}
+
 	assignedEpoch := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
 	retained, revoked := m.Assigned.SplitBy(target)
 	if revoking := member.NewPartitions(revoked, assignedEpoch); len(revoked) > 0 &&
@@ -69,6 +71,7 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 			member.Unrevoked, member.NewPartitions(retained, assignedEpoch), revoking
 		return next
 	}
+
 	next := m.WithEpoch(g.targetEpoch.Epoch)
 	next.State, next.Revoking = member.Stable, nil
 	_, missing := target.SplitBy(m.Assigned)
@@ -79,6 +82,7 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 			next.State = member.Unreleased
 		}
 	}
+
 	next.Assigned = member.NewPartitions(retained, func(p member.Partition) int32 {
 		if epoch, owned := m.Assigned.Epoch(p); owned {
 			return epoch

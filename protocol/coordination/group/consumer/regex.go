@@ -30,6 +30,7 @@ func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.JoinEpoch {
 		return ""
 	}
+
 	if g != nil {
 		m, _, err := g.getOrCreateMember(r)
 		if err != nil {
@@ -39,6 +40,7 @@ func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 			regex = m.Regex
 		}
 	}
+
 	switch {
 	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex,
 		g != nil && !g.isRegexStale(now, *regex, ctx), s.validateHeartbeat(r) != nil:
@@ -53,6 +55,7 @@ func (g *group) isRegexStale(now int64, regex string, ctx member.RequestContext)
 	if l == nil || g.regexes[regex] == nil || l.writeBlocked && g.Writable() {
 		return true
 	}
+
 	aclsChanged := l.aclVersion.All != ctx.ACLVersion.All && l.aclVersion.Own != ctx.ACLVersion.Own
 	return aclsChanged || l.version != ctx.Version || now-l.resolvedAt >= regexRefreshIntervalMS
 }
@@ -69,14 +72,17 @@ func (g *group) refreshRegex(now int64, regex *string, ctx member.RequestContext
 		}
 		return nil, nil
 	}
+
 	found, err := matchTopics(*regex, ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	before := g.regexes[*regex]
 	if before != nil && g.regexCache[*regex].isNewerThan(found) {
 		return nil, nil // the next heartbeat resolves it again
 	}
+
 	g.regexCache[*regex] = &regexCacheEntry{version: found.Version, aclVersion: found.ACLVersion, resolvedAt: now}
 	if before != nil && slices.Equal(before.Topics, found.Topics) {
 		return nil, nil
@@ -100,6 +106,7 @@ func matchTopics(regex string, ctx member.RequestContext) (*member.RegexResult, 
 	if ctx.RegexResult != nil && ctx.RegexResult.Regex == regex {
 		return ctx.RegexResult, nil
 	}
+
 	found := &member.RegexResult{Regex: regex, Version: ctx.Version, ACLVersion: ctx.ACLVersion}
 	for _, name := range ctx.AuthorizedTopics() {
 		if pattern.MatchString(name) {

@@ -17,6 +17,7 @@ func staggeredInterval(now int64, id string, intervalMS int64) int64 {
 	if phase < 0 {
 		phase += intervalMS
 	}
+
 	if tolerance := intervalMS / 50; phase <= tolerance || phase >= intervalMS-tolerance {
 		return intervalMS
 	}
@@ -32,6 +33,7 @@ func (g *group) membersByNextHeartbeat(now int64) []*groupMember {
 		}
 		return m.nextHeartbeatAt
 	}
+
 	all := g.sortedMembers()
 	slices.SortStableFunc(all, func(a, b *groupMember) int { return cmp.Compare(expectedAt(a), expectedAt(b)) })
 	return all

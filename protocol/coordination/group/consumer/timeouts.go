@@ -37,9 +37,12 @@ func (g *group) Expire(now int64) {
 			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
 		}
 	}
+
 	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {
 		return
 	}
+
+	// The removal could not be written. Postpone the expired deadlines to retry it later.
 	for _, m := range removed {
 		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeDeadline, &m.joinDeadline)
 	}
@@ -58,6 +61,7 @@ func (s *Service) OnDisconnect(now int64, group, id string, connection uint64, i
 	if m == nil || connection != m.connection {
 		return
 	}
+
 	m.nextHeartbeatAt = 0
 	if m.Instance == nil {
 		m.OnDisconnect(now, intervalMS)
@@ -96,6 +100,7 @@ func (g *group) touchMember(now int64, m *groupMember, reported ownedPartitions,
 	if g.service.manager.Writable() {
 		return
 	}
+
 	if reported.isDisjointFrom(m.Revoking) {
 		g.resetRevokeDeadline(now, m)
 	}

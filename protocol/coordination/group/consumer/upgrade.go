@@ -20,12 +20,14 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 		len(generation.Members) > s.config.MaxSize {
 		return kerr.GroupIDNotFound
 	}
+
 	epoch := max(generation.Number, 1)
 	taken := make(map[member.Partition]bool)
 	key := func(t *member.RecordType, subject string) member.Key {
 		return member.Key{RecordType: t, Group: old.ID, Subject: subject}
 	}
 	records := old.Tombstones()
+
 	var all []*member.Metadata
 	for i := range generation.Members {
 		m := &generation.Members[i]
@@ -34,6 +36,7 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 			return kerr.GroupIDNotFound
 		}
 		all = append(all, metadata)
+
 		var retained []member.Partition
 		for _, p := range owned {
 			if !taken[p] { // the leader may have assigned it twice
@@ -41,6 +44,7 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 				retained = append(retained, p)
 			}
 		}
+
 		assignedEpoch := func(member.Partition) int32 { return epoch }
 		records = append(records, key(memberType, m.ID).Record(metadata),
 			key(targetType, m.ID).Record(&member.TargetAssignment{Partitions: member.NewPartitions(retained, nil)}),
@@ -50,11 +54,14 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 				Assigned:      member.NewPartitions(retained, assignedEpoch),
 			}))
 	}
+
 	if member.CountSubscriptions(all, nil) > member.MaxGroupSubscriptions {
 		return kerr.GroupMaxSizeReached
 	}
+
 	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}),
 		key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
+
 	if !s.manager.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -89,6 +96,7 @@ func fromClassicMember(
 	if err := subscription.ReadFrom(m.Protocols[0].Metadata); err != nil {
 		return nil, nil, false
 	}
+
 	metadata = &member.Metadata{
 		Instance:    m.Instance,
 		Rack:        subscription.Rack,
@@ -102,6 +110,7 @@ func fromClassicMember(
 		metadata.Classic.Protocols = append(metadata.Classic.Protocols,
 			member.ClassicProtocol{Name: p.Name, Metadata: p.Metadata})
 	}
+
 	add := func(topic string, indexes []int32) {
 		id, n := topics(topic)
 		for _, i := range indexes {
@@ -110,6 +119,7 @@ func fromClassicMember(
 			}
 		}
 	}
+
 	var assigned kmsg.ConsumerMemberAssignment
 	if len(m.Assignment) > 0 && assigned.ReadFrom(m.Assignment) == nil {
 		for _, t := range assigned.Topics {
