@@ -18,8 +18,10 @@ import (
 func (g *group) updateSubscription(
 	now int64, m *groupMember, updated *member.Metadata, joinRecords []coordination.Record, ctx member.RequestContext,
 ) *protocol.Error {
-	records, previous := g.memberMetadataRecords(m, updated, joinRecords), &m.Metadata
-	changed, isNew := len(records) > 0, joinRecords != nil && len(joinRecords) == 0
+	records := g.memberMetadataRecords(m, updated, joinRecords)
+	changed := len(records) > 0
+	isNew := joinRecords != nil && len(joinRecords) == 0
+	previous := &m.Metadata
 	if isNew {
 		previous = nil
 	}
@@ -27,16 +29,16 @@ func (g *group) updateSubscription(
 		return err
 	}
 
-	found, err := g.refreshRegex(now, updated.Regex, ctx)
+	resolved, err := g.refreshRegex(now, updated.Regex, ctx)
 	if err != nil {
 		return &protocol.Error{Kafka: err}
 	}
-	defer g.invalidateUnwrittenRegex(updated.Regex, found)
-	if len(records) == 0 && found == nil && g.metadataVersion == ctx.Version {
+	defer g.invalidateUnwrittenRegex(updated.Regex, resolved)
+	if len(records) == 0 && resolved == nil && g.metadataVersion == ctx.Version {
 		return nil
 	}
 
-	regexes, regexRecords := g.withResolvedRegex(updated.Regex, found)
+	regexes, regexRecords := g.withResolvedRegex(updated.Regex, resolved)
 	records = append(records, regexRecords...)
 	hasUpdates := len(records) > 0
 
@@ -46,15 +48,17 @@ func (g *group) updateSubscription(
 	}
 
 	hash, ids, assignmentBytes := member.ComputeMetadataHash(all, regexes, ctx.Topics)
-	if changed && !member.FitsMemoryBudget(g.Group, all, previous, regexes, ctx.Topics, assignmentBytes+found.Size()) {
+	neededBytes := assignmentBytes + resolved.Size()
+	if changed && !member.FitsMemoryBudget(g.Group, all, previous, regexes, ctx.Topics, neededBytes) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 
-	if found != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
+	if resolved != nil || g.needsEpochBump(m, updated, joinRecords, regexes, hash) {
 		records = append(records,
 			g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}))
 	}
-	if err := g.WriteUpdate(ctx.Version, hasUpdates, append(records, g.unusedRegexTombstones(all)...)); err != nil {
+	records = append(records, g.unusedRegexTombstones(all)...)
+	if err := g.WriteUpdate(ctx.Version, hasUpdates, records); err != nil {
 		return err
 	}
 

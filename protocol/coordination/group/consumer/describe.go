@@ -35,22 +35,22 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 	}
 
 	for _, m := range g.sortedMembers() {
-		d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
-		d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex =
+		described := kmsg.NewConsumerGroupDescribeResponseGroupMember()
+		described.MemberID, described.InstanceID, described.RackID, described.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
+		described.ClientID, described.ClientHost, described.SubscribedTopics, described.SubscribedTopicRegex =
 			m.ClientID, m.ClientHost, m.Topics, cmp.Or(m.Regex, new(string))
 
 		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
-		d.Assignment = member.DescribeAssignment(owned, topicName)
+		described.Assignment = member.DescribeAssignment(owned, topicName)
 		if t := g.targets[m.id]; t != nil {
-			d.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
+			described.TargetAssignment = member.DescribeAssignment(t.Partitions, topicName)
 		}
 
-		d.MemberType = 1
+		described.MemberType = 1
 		if m.Classic != nil {
-			d.MemberType = 0
+			described.MemberType = 0
 		}
-		out.Members = append(out.Members, d)
+		out.Members = append(out.Members, described)
 	}
 	return out
 }

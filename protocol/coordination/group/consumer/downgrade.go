@@ -13,8 +13,12 @@ import (
 // request calls this, so cheap checks precede the member scan.
 func (s *Service) lookupOrDowngrade(now int64, id string) *group {
 	g := s.lookupGroup(id)
-	if g == nil || !s.config.EnableDowngrade || g.nonClassicCount > 0 || g.metadataVersion == 0 ||
-		g.failedDowngradeEpoch == g.Epoch || !s.manager.Writable() || g.state() != member.StableState {
+	if g == nil || !s.config.EnableDowngrade || g.nonClassicCount > 0 {
+		return g
+	}
+	topicsResolved := g.metadataVersion != 0
+	alreadyFailed := g.failedDowngradeEpoch == g.Epoch
+	if !topicsResolved || alreadyFailed || !s.manager.Writable() || g.state() != member.StableState {
 		return g
 	}
 
@@ -23,8 +27,13 @@ func (s *Service) lookupOrDowngrade(now int64, id string) *group {
 		converted.Members = append(converted.Members, g.toClassicMember(m))
 	}
 
-	if !s.classic.AllowsGroupSize(len(converted.Members)) ||
-		g.Write(append(g.Tombstones(), s.classic.DowngradeRecord(g.Group, now, converted))) != nil {
+	if !s.classic.AllowsGroupSize(len(converted.Members)) {
+		g.failedDowngradeEpoch = g.Epoch
+		return g
+	}
+
+	records := append(g.Tombstones(), s.classic.DowngradeRecord(g.Group, now, converted))
+	if err := g.Write(records); err != nil {
 		g.failedDowngradeEpoch = g.Epoch
 		return g
 	}

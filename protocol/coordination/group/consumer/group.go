@@ -73,7 +73,7 @@ type Service struct {
 // New returns a Service for the consumer groups in manager. It delegates requests for classic
 // groups to classic.
 func New(manager *offsets.Manager, classic *classic.Service, config Config, newID func() string) *Service {
-	return &Service{manager, classic, config, newID}
+	return &Service{manager: manager, classic: classic, config: config, newID: newID}
 }
 
 // convertGroup makes base an empty consumer group.

@@ -63,9 +63,12 @@ func (s *Service) handleHeartbeat(
 
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 	// A full request indicates a join or a lost response, so it needs the full assignment.
-	full := r.MemberEpoch == member.JoinEpoch || r.RebalanceTimeoutMillis != -1 && r.Topics != nil &&
-		(r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil)
-	out := g.heartbeatResponse(r, m, full || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(previous.Assigned))
+	hasSubscription := r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil
+	hasAllFields := r.RebalanceTimeoutMillis != -1 && r.Topics != nil && hasSubscription
+	isFullRequest := r.MemberEpoch == member.JoinEpoch || hasAllFields
+	sendAssignment := isFullRequest || r.MemberEpoch != m.Epoch || !m.Assigned.Equal(previous.Assigned)
+
+	out := g.heartbeatResponse(r, m, sendAssignment)
 	out.HeartbeatIntervalMillis = g.scheduleNextHeartbeat(now, m, joined != nil, ctx.HeartbeatIntervalMS)
 	g.OnSessionRenewed(m.nextDeadline())
 	return out, nil
@@ -116,8 +119,9 @@ func (g *group) shouldAssignNow(now int64, m *groupMember) bool {
 // milliseconds. The interval is shorter for members awaiting partitions and for new members, since
 // more joins usually follow.
 func (g *group) scheduleNextHeartbeat(now int64, m *groupMember, joined bool, intervalMS int64) int32 {
+	awaitsTarget := m.Epoch < g.Epoch && m.State == member.Stable
 	switch {
-	case joined || m.State == member.Unreleased || m.Epoch < g.Epoch && m.State == member.Stable:
+	case joined || m.State == member.Unreleased || awaitsTarget:
 		// Limit the group to about 1,000 expedited heartbeats per second.
 		intervalMS = min(intervalMS, max(member.MinHeartbeatIntervalMS, int64(len(g.members))))
 	case len(g.members) > 1:

@@ -21,7 +21,8 @@ func (s *Service) getOrCreateGroup(
 	}
 
 	existing := s.manager.Membership(r.Group)
-	if r.MemberEpoch != member.JoinEpoch || existing != nil && existing.Type() == offsets.Share {
+	isShareGroup := existing != nil && existing.Type() == offsets.Share
+	if r.MemberEpoch != member.JoinEpoch || isShareGroup {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a consumer group.", r.Group)
 	}
 
@@ -61,11 +62,13 @@ func (s *Service) getOrCreateGroup(
 func (g *group) getOrCreateMember(
 	r *kmsg.ConsumerGroupHeartbeatRequest,
 ) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
-	if static, err := g.validateStaticMember(r); err != nil || static != nil && static.id != r.MemberID {
-		if err == nil {
-			m, joinRecords = g.replaceStaticMember(static, g.memberIDForJoin(r))
-		}
-		return m, joinRecords, err
+	static, err := g.validateStaticMember(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	if static != nil && static.id != r.MemberID {
+		m, joinRecords = g.replaceStaticMember(static, g.memberIDForJoin(r))
+		return m, joinRecords, nil
 	}
 
 	m = g.members[r.MemberID]
@@ -168,7 +171,8 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 	}
 
 	epoch := g.Key(epochType, "").Record(&member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash})
-	if err := g.WriteMemberRemovals(append(records, g.unusedRegexTombstones(remaining)...), epoch); err != nil {
+	records = append(records, g.unusedRegexTombstones(remaining)...)
+	if err := g.WriteMemberRemovals(records, epoch); err != nil {
 		return err
 	}
 
@@ -199,7 +203,8 @@ func (g *group) handleLeave(
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.Instance != nil {
 		departed := m.CurrentAssignment
 		departed.Epoch, departed.State, departed.Revoking = member.StaticLeaveEpoch, member.Stable, nil
-		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)}); err == nil {
+		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
+		if err == nil {
 			m.revokeDeadline, m.nextHeartbeatAt = 0, 0
 		}
 	} else {

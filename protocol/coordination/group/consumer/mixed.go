@@ -21,8 +21,9 @@ func (s *Service) ClassicJoin(
 	reply coordination.Reply,
 ) (pending bool) {
 	g := s.lookupOrDowngrade(now, r.Group)
-	kind := s.manager.Membership(r.Group)
-	if kind != nil && (g != nil || kind.Type() == offsets.Streams) && kind.IsEmpty() {
+	existing := s.manager.Membership(r.Group)
+	isConvertible := existing != nil && (g != nil || existing.Type() == offsets.Streams)
+	if isConvertible && existing.IsEmpty() {
 		switch err := s.manager.DeleteMembership(r.Group); {
 		case err == nil:
 			g = nil

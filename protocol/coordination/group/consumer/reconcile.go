@@ -64,8 +64,8 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 
 	assignedEpoch := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
 	retained, revoked := m.Assigned.SplitBy(target)
-	if revoking := member.NewPartitions(revoked, assignedEpoch); len(revoked) > 0 &&
-		!reported.isDisjointFrom(revoking) {
+	revoking := member.NewPartitions(revoked, assignedEpoch)
+	if len(revoked) > 0 && !reported.isDisjointFrom(revoking) {
 		next := m.WithEpoch(epoch)
 		next.State, next.Assigned, next.Revoking =
 			member.Unrevoked, member.NewPartitions(retained, assignedEpoch), revoking

@@ -27,7 +27,7 @@ const regexRefreshIntervalMS = 10 * 60 * 1000
 // coordinator for a second, so the caller does it elsewhere and sets RequestContext.RegexResult.
 func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) string {
 	g, regex := s.lookupGroup(r.Group), r.SubscribedTopicRegex
-	if r.MemberEpoch < 0 || g == nil && r.MemberEpoch != member.JoinEpoch {
+	if r.MemberEpoch < 0 || (g == nil && r.MemberEpoch != member.JoinEpoch) {
 		return ""
 	}
 
@@ -42,8 +42,13 @@ func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 	}
 
 	switch {
-	case regex == nil, ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex,
-		g != nil && !g.isRegexStale(now, *regex, ctx), s.validateHeartbeat(r) != nil:
+	case regex == nil:
+		return ""
+	case ctx.RegexResult != nil && ctx.RegexResult.Regex == *regex: // already resolved by the caller
+		return ""
+	case g != nil && !g.isRegexStale(now, *regex, ctx):
+		return ""
+	case s.validateHeartbeat(r) != nil:
 		return ""
 	}
 	return *regex
@@ -51,13 +56,13 @@ func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatReques
 
 // isRegexStale reports whether the stored matches of regex may be outdated.
 func (g *group) isRegexStale(now int64, regex string, ctx member.RequestContext) bool {
-	l := g.regexCache[regex]
-	if l == nil || g.regexes[regex] == nil || l.writeBlocked && g.Writable() {
+	cached := g.regexCache[regex]
+	if cached == nil || g.regexes[regex] == nil || (cached.writeBlocked && g.Writable()) {
 		return true
 	}
 
-	aclsChanged := l.aclVersion.All != ctx.ACLVersion.All && l.aclVersion.Own != ctx.ACLVersion.Own
-	return aclsChanged || l.version != ctx.Version || now-l.resolvedAt >= regexRefreshIntervalMS
+	aclsChanged := cached.aclVersion.All != ctx.ACLVersion.All && cached.aclVersion.Own != ctx.ACLVersion.Own
+	return aclsChanged || cached.version != ctx.Version || now-cached.resolvedAt >= regexRefreshIntervalMS
 }
 
 // refreshRegex resolves regex if it is stale. It returns the new matches, or nil if they are
@@ -123,7 +128,7 @@ func (g *group) invalidateUnwrittenRegex(regex *string, found *member.ResolvedRe
 		return
 	}
 	switch known := g.regexes[*regex]; {
-	case known == nil || g.Writable() && !slices.Equal(known.Topics, found.Topics):
+	case known == nil || (g.Writable() && !slices.Equal(known.Topics, found.Topics)):
 		delete(g.regexCache, *regex)
 	case !g.Writable():
 		g.regexCache[*regex].writeBlocked = true

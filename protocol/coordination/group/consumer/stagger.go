@@ -18,7 +18,9 @@ func staggeredInterval(now int64, id string, intervalMS int64) int64 {
 		phase += intervalMS
 	}
 
-	if tolerance := intervalMS / 50; phase <= tolerance || phase >= intervalMS-tolerance {
+	tolerance := intervalMS / 50
+	inPhase := phase <= tolerance || phase >= intervalMS-tolerance
+	if inPhase {
 		return intervalMS
 	}
 	return intervalMS - phase

@@ -25,7 +25,10 @@ func (m *groupMember) nextDeadline() int64 {
 // isExpired reports whether the session, revocation or rejoin deadline has passed.
 func (m *groupMember) isExpired(now int64) bool {
 	expired := func(deadline int64) bool { return deadline != 0 && deadline <= now }
-	return expired(m.revokeDeadline) || m.PendingResponses == 0 && (expired(m.ExpiresAt) || expired(m.joinDeadline))
+	if expired(m.revokeDeadline) {
+		return true
+	}
+	return m.PendingResponses == 0 && (expired(m.ExpiresAt) || expired(m.joinDeadline))
 }
 
 // Expire implements offsets.Membership.
@@ -38,7 +41,11 @@ func (g *group) Expire(now int64) {
 		}
 	}
 
-	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {
+	if len(removed) == 0 {
+		return
+	}
+
+	if err := g.removeMembers(now, removed...); err == nil {
 		return
 	}
 

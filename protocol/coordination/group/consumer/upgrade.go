@@ -16,8 +16,8 @@ import (
 // REBALANCE_IN_PROGRESS.
 func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offsets.TopicLookup) *kerr.Error {
 	generation := old.Generation()
-	if s.config.DisableMixedGroups || s.config.DisableUpgrade || generation.ProtocolType != classic.ConsumerType ||
-		len(generation.Members) > s.config.MaxSize {
+	allowed := !s.config.DisableMixedGroups && !s.config.DisableUpgrade
+	if !allowed || generation.ProtocolType != classic.ConsumerType || len(generation.Members) > s.config.MaxSize {
 		return kerr.GroupIDNotFound
 	}
 
