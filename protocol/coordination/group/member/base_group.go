@@ -35,6 +35,7 @@ func (g *BaseGroup) WriteUpdate(
 			return &protocol.Error{Kafka: err}
 		}
 	}
+
 	g.blockedVersion = 0
 	return nil
 }

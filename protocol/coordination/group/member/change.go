@@ -33,6 +33,7 @@ func Decode[K RecordApplier](
 	if err != nil || k.RecordType == nil {
 		return nil, err
 	}
+
 	c := &change[K]{manager: manager, convert: convert, key: k, timestamp: r.Timestamp}
 	if r.Value != nil {
 		c.value, err = k.DecodeValue(r.Value)
@@ -51,6 +52,7 @@ func (c *change[K]) Record() coordination.Record { return c.key.Record(c.value) 
 func (c *change[K]) Apply() {
 	c.manager.ApplyChange(c.key.Group, c.value == nil, func(base *offsets.Group) {
 		base.EmptySince = max(base.EmptySince, c.timestamp)
+
 		g, sameType := c.manager.Membership(base.ID).(K)
 		switch {
 		case c.value != nil:

@@ -50,6 +50,7 @@ func truncateUTF8(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}
+
 	for limit > 0 && !utf8.RuneStart(s[limit]) {
 		limit--
 	}

@@ -14,6 +14,7 @@ func AppendTags(b []byte, tags ...[]byte) []byte {
 			n++
 		}
 	}
+
 	b = kbin.AppendUvarint(b, uint32(n))
 	for i, t := range tags {
 		if t != nil {
@@ -41,6 +42,7 @@ func EachTag(b *kbin.Reader, read func(tag uint32, field *kbin.Reader)) {
 			b.Span(len(b.Src) + 1) // truncated input: force a reader error
 			return
 		}
+
 		in := kbin.Reader{Src: b.Span(int(size))}
 		read(tag, &in)
 	}

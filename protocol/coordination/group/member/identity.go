@@ -18,6 +18,7 @@ type Identity struct {
 // Validate returns INVALID_REQUEST if a field is empty, too long or out of range.
 func (i Identity) Validate() *protocol.Error {
 	invalid := func(s *string, limit int) bool { return s != nil && (*s == "" || len(*s) > limit) }
+
 	reason := ""
 	switch {
 	case i.Group == "":
@@ -35,5 +36,6 @@ func (i Identity) Validate() *protocol.Error {
 	default:
 		return nil
 	}
+
 	return protocol.Errorf(kerr.InvalidRequest, "%s", reason)
 }

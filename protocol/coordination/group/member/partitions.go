@@ -38,6 +38,7 @@ func NewPartitions(all []Partition, epoch func(Partition) int32) (s Partitions) 
 		if n := len(s); n == 0 || s[n-1].Topic != p.Topic {
 			s = append(s, TopicPartitions{Topic: p.Topic})
 		}
+
 		last := &s[len(s)-1]
 		last.Indexes = append(last.Indexes, p.Index)
 		if epoch != nil {
@@ -65,6 +66,7 @@ func (parts Partitions) Epoch(p Partition) (epoch int32, ok bool) {
 	if !ok {
 		return 0, false
 	}
+
 	i, ok := slices.BinarySearch(parts[at].Indexes, p.Index)
 	if ok && i < len(parts[at].Epochs) {
 		epoch = parts[at].Epochs[i]
@@ -110,6 +112,7 @@ func (parts Partitions) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(parts))
 	for _, t := range parts {
 		b = AppendInt32s(kbin.AppendUuid(b, t.Topic), t.Indexes)
+
 		var epochs []byte
 		if t.Epochs != nil {
 			epochs = AppendInt32s(nil, t.Epochs)

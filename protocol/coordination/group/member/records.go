@@ -66,11 +66,13 @@ func readKey(types []*RecordType, key []byte) (Key, error) {
 		if len(key) < 2 || uint16(t.Number) != binary.BigEndian.Uint16(key) {
 			continue
 		}
+
 		b := kbin.Reader{Src: key[2:]}
 		k := Key{RecordType: t, Group: b.String()}
 		if t.HasSubject {
 			k.Subject = b.String()
 		}
+
 		if err := b.Complete(); err != nil || !bytes.Equal(k.encode(), key) {
 			return k, fmt.Errorf("group: decoding key of record type %d: %w", t.Number, offsets.KeyDecodeError(err))
 		}
@@ -86,6 +88,7 @@ func (t *RecordType) DecodeValue(value []byte) (Value, error) {
 	if version := b.Int16(); version != 0 {
 		return nil, fmt.Errorf("group: unsupported version %d of record type %d", version, t.Number)
 	}
+
 	v.ReadFrom(&b)
 	if err := b.Complete(); err != nil {
 		return nil, fmt.Errorf("group: decoding value of record type %d: %w", t.Number, err)

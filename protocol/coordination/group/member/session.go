@@ -81,6 +81,7 @@ func PostponeExpired(now int64, deadlines ...*int64) {
 // otherDeadline, if non-nil, is another member deadline that is suspended until then.
 func (s *Session) RenewThroughCommit(now int64, g *offsets.Group, otherDeadline *int64) {
 	s.renew(now)
+
 	if g.OnCommit(func(now int64) int64 {
 		s.PendingResponses--
 		s.renew(now)

@@ -25,6 +25,7 @@ func CheckSubscriptionLimit(all []*Metadata, previous *Metadata, regexes map[str
 		after <= CountSubscriptions(append([]*Metadata{previous}, all[1:]...), regexes) {
 		return nil
 	}
+
 	return protocol.Errorf(kerr.GroupMaxSizeReached,
 		"A group can have at most %d topic subscriptions across all members; a shared regular "+
 			"expression counts once.", MaxGroupSubscriptions)
@@ -70,6 +71,7 @@ func (m *Metadata) SubscribedTopics(regexes map[string]*ResolvedRegex) []string 
 	case len(m.Topics) == 0:
 		return regexes[*m.Regex].Topics
 	}
+
 	all := slices.Concat(m.Topics, regexes[*m.Regex].Topics)
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -91,6 +93,7 @@ func FitsMemoryBudget(
 	if g.HasCapacity(delta + assignmentBytes) {
 		return true
 	}
+
 	_, _, previousBytes := ComputeMetadataHash(before, regexes, topics)
 	return g.HasCapacity(delta + assignmentBytes - previousBytes)
 }
@@ -108,6 +111,7 @@ func ForEachSubscribedTopic(all []*Metadata, regexes map[string]*ResolvedRegex, 
 		for _, name := range s.Topics {
 			visit(name)
 		}
+
 		if s.Regex == nil || visited[*s.Regex] || regexes[*s.Regex] == nil {
 			continue
 		}
@@ -133,9 +137,11 @@ func ComputeMetadataHash(
 			ids[name] = id
 		}
 	})
+
 	if len(ids) == 0 {
 		return 0, ids, 0
 	}
+
 	h := fnv.New64a()
 	for _, name := range slices.Sorted(maps.Keys(ids)) {
 		id, n := topics(name)

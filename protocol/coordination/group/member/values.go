@@ -72,6 +72,7 @@ func (m *ClassicMetadata) encode() []byte {
 	if m == nil {
 		return nil
 	}
+
 	b := kbin.AppendCompactArrayLen(kbin.AppendInt32([]byte{1}, m.SessionMS), len(m.Protocols))
 	for _, p := range m.Protocols {
 		b = AppendTags(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata))
@@ -83,6 +84,7 @@ func readClassicMetadata(b *kbin.Reader) *ClassicMetadata {
 	if b.Int8() != 1 {
 		return nil
 	}
+
 	v := &ClassicMetadata{SessionMS: b.Int32()}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		v.Protocols = append(v.Protocols, ClassicProtocol{b.CompactString(), bytes.Clone(b.CompactBytes())})
@@ -100,9 +102,11 @@ func (m *Metadata) Size() int64 {
 			n += len(*s)
 		}
 	}
+
 	for _, t := range m.Topics {
 		n += len(t) + 16
 	}
+
 	if m.Classic != nil {
 		for _, p := range m.Classic.Protocols {
 			n += len(p.Name) + len(p.Metadata) + IDOverhead
