@@ -42,7 +42,7 @@ type Client struct {
 
 // WithTruncatedID returns c with its ID truncated to maxClientBytes.
 func (c Client) WithTruncatedID() Client {
-	return Client{truncateUTF8(c.ID, maxClientBytes), c.Host, c.Connection}
+	return Client{ID: truncateUTF8(c.ID, maxClientBytes), Host: c.Host, Connection: c.Connection}
 }
 
 // truncateUTF8 truncates s to at most limit bytes at a rune boundary.
@@ -97,7 +97,7 @@ func SortedUnique(names []string) []string {
 // ValidateInstanceID returns an error unless member id currently owns instance. static maps
 // instance IDs to member IDs. A nil instance denotes a dynamic member and is always valid.
 func ValidateInstanceID(static map[string]string, instance *string, id string) *kerr.Error {
-	if instance == nil || static[*instance] == id && id != "" {
+	if instance == nil || (static[*instance] == id && id != "") {
 		return nil
 	}
 	if static[*instance] == "" {

@@ -18,7 +18,9 @@ func AppendTags(b []byte, tags ...[]byte) []byte {
 	b = kbin.AppendUvarint(b, uint32(n))
 	for i, t := range tags {
 		if t != nil {
-			b = append(kbin.AppendUvarint(kbin.AppendUvarint(b, uint32(i)), uint32(len(t))), t...)
+			b = kbin.AppendUvarint(b, uint32(i))
+			b = kbin.AppendUvarint(b, uint32(len(t)))
+			b = append(b, t...)
 		}
 	}
 	return b

@@ -29,7 +29,7 @@ func (i Identity) Validate() *protocol.Error {
 		reason = "InstanceId can't be empty, or longer than 255 bytes."
 	case invalid(i.Rack, MaxRackBytes):
 		reason = "RackId can't be empty, or longer than 255 bytes."
-	case i.ID == "" && !i.AllowEmptyID || len(i.ID) > MaxMemberBytes:
+	case i.ID == "" && !i.AllowEmptyID, len(i.ID) > MaxMemberBytes:
 		reason = "MemberId can't be empty, or longer than 255 bytes."
 	case i.Epoch < StaticLeaveEpoch:
 		reason = "MemberEpoch is invalid."

@@ -52,7 +52,7 @@ func NewPartitions(all []Partition, epoch func(Partition) int32) (s Partitions) 
 func (parts Partitions) All() (all []Partition) {
 	for _, t := range parts {
 		for _, i := range t.Indexes {
-			all = append(all, Partition{t.Topic, i})
+			all = append(all, Partition{Topic: t.Topic, Index: i})
 		}
 	}
 	return all

@@ -41,7 +41,8 @@ type Session struct {
 // crash. A live member reconnects and renews it. The session is unchanged if the shorter timeout
 // would not cover two heartbeat intervals.
 func (s *Session) OnDisconnect(now, intervalMS int64) {
-	if graceMS := s.SessionMS / disconnectTimeoutDivisor; s.ExpiresAt != 0 && 2*intervalMS <= graceMS {
+	graceMS := s.SessionMS / disconnectTimeoutDivisor
+	if s.ExpiresAt != 0 && 2*intervalMS <= graceMS {
 		s.ExpiresAt = min(s.ExpiresAt, now+graceMS)
 	}
 }
@@ -82,14 +83,15 @@ func PostponeExpired(now int64, deadlines ...*int64) {
 func (s *Session) RenewThroughCommit(now int64, g *offsets.Group, otherDeadline *int64) {
 	s.renew(now)
 
-	if g.OnCommit(func(now int64) int64 {
+	onCommit := func(now int64) int64 {
 		s.PendingResponses--
 		s.renew(now)
 		if otherDeadline != nil {
 			return coordination.EarlierDeadline(s.ExpiresAt, *otherDeadline)
 		}
 		return s.ExpiresAt
-	}) {
+	}
+	if g.OnCommit(onCommit) {
 		s.PendingResponses++
 	}
 }

@@ -53,10 +53,15 @@ func CountSubscriptions(all []*Metadata, regexes map[string]*ResolvedRegex) (n i
 	counted := make(map[string]bool)
 	for _, s := range all {
 		n += len(s.Topics)
-		if s.Regex == nil || regexes[*s.Regex] == nil || len(s.Topics) == 0 && counted[*s.Regex] {
+		if s.Regex == nil || regexes[*s.Regex] == nil {
 			continue
 		}
-		counted[*s.Regex] = counted[*s.Regex] || len(s.Topics) == 0
+
+		regexOnly := len(s.Topics) == 0
+		if regexOnly && counted[*s.Regex] {
+			continue
+		}
+		counted[*s.Regex] = counted[*s.Regex] || regexOnly
 		n += len(regexes[*s.Regex].Topics)
 	}
 	return n

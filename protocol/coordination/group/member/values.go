@@ -53,10 +53,15 @@ type ClassicProtocol struct {
 
 // AppendTo implements Value.
 func (m *Metadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.Instance), m.Rack)
-	b = AppendStrings(kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost), m.Topics)
-	b = kbin.AppendInt32(kbin.AppendCompactNullableString(b, m.Regex), m.RebalanceMS)
-	return AppendTags(kbin.AppendCompactNullableString(b, m.Assignor), m.Classic.encode())
+	b = kbin.AppendCompactNullableString(b, m.Instance)
+	b = kbin.AppendCompactNullableString(b, m.Rack)
+	b = kbin.AppendCompactString(b, m.ClientID)
+	b = kbin.AppendCompactString(b, m.ClientHost)
+	b = AppendStrings(b, m.Topics)
+	b = kbin.AppendCompactNullableString(b, m.Regex)
+	b = kbin.AppendInt32(b, m.RebalanceMS)
+	b = kbin.AppendCompactNullableString(b, m.Assignor)
+	return AppendTags(b, m.Classic.encode())
 }
 
 // ReadFrom implements Value.
@@ -87,7 +92,9 @@ func readClassicMetadata(b *kbin.Reader) *ClassicMetadata {
 
 	v := &ClassicMetadata{SessionMS: b.Int32()}
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		v.Protocols = append(v.Protocols, ClassicProtocol{b.CompactString(), bytes.Clone(b.CompactBytes())})
+		name := b.CompactString()
+		metadata := bytes.Clone(b.CompactBytes())
+		v.Protocols = append(v.Protocols, ClassicProtocol{Name: name, Metadata: metadata})
 		ReadTags(b)
 	}
 	ReadTags(b)
@@ -172,8 +179,12 @@ type CurrentAssignment struct {
 
 // AppendTo implements Value.
 func (a *CurrentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.Epoch), a.PreviousEpoch), int8(a.State))
-	return AppendTags(a.Revoking.AppendTo(a.Assigned.AppendTo(b)))
+	b = kbin.AppendInt32(b, a.Epoch)
+	b = kbin.AppendInt32(b, a.PreviousEpoch)
+	b = kbin.AppendInt8(b, int8(a.State))
+	b = a.Assigned.AppendTo(b)
+	b = a.Revoking.AppendTo(b)
+	return AppendTags(b)
 }
 
 // ReadFrom implements Value.
@@ -208,7 +219,10 @@ type ResolvedRegex struct {
 
 // AppendTo implements Value.
 func (r *ResolvedRegex) AppendTo(b []byte) []byte {
-	return AppendTags(kbin.AppendInt64(kbin.AppendInt64(AppendStrings(b, r.Topics), r.Version), r.Timestamp))
+	b = AppendStrings(b, r.Topics)
+	b = kbin.AppendInt64(b, r.Version)
+	b = kbin.AppendInt64(b, r.Timestamp)
+	return AppendTags(b)
 }
 
 // ReadFrom implements Value.
