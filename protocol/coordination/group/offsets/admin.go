@@ -21,6 +21,7 @@ func (mgr *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGrou
 		if !matchesFilter(kind.Type(), types) || !matchesFilter(s.State, states) {
 			continue
 		}
+
 		out := kmsg.NewListGroupsResponseGroup()
 		out.Group, out.ProtocolType, out.GroupState, out.GroupType = id, s.ProtocolType, s.State, kind.Type()
 		all = append(all, out)
@@ -65,6 +66,7 @@ func (mgr *Manager) deleteGroup(id string) *kerr.Error {
 	case !g.membership.IsEmpty():
 		return kerr.NonEmptyGroup
 	}
+
 	return mgr.writer.WriteAll(id, append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...))
 }
 
@@ -85,6 +87,7 @@ func (mgr *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLooku
 		return out
 	}
 	reply = mgr.BeginRequest(r.Group, reply, reject)
+
 	g := mgr.groups[r.Group]
 	if g == nil {
 		reply(reject(kerr.GroupIDNotFound))
@@ -95,6 +98,7 @@ func (mgr *Manager) DeleteOffsets(r *kmsg.OffsetDeleteRequest, topics TopicLooku
 		reply(reject(err))
 		return
 	}
+
 	out, keys := g.planOffsetDeletion(r, topics, consumed)
 	if err := mgr.writer.WriteAll(r.Group, g.offsetTombstones(keys)); err != nil {
 		reply(reject(err))
@@ -117,6 +121,7 @@ func (g *Group) planOffsetDeletion(
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetDeleteResponseTopicPartition()
 			part.Partition = p.Partition
+
 			k := offsetKey{t.Topic, p.Partition}
 			switch _, has := g.offsets.get(k); {
 			case p.Partition < 0 || int(p.Partition) >= partitions:

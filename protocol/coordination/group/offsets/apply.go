@@ -16,6 +16,7 @@ func (mgr *Manager) decode(producer coordination.Producer, r coordination.Record
 	if len(r.Key) < 2 {
 		return nil, fmt.Errorf("group: record key too short: got %d bytes, need at least 2", len(r.Key))
 	}
+
 	switch binary.BigEndian.Uint16(r.Key) {
 	case 0, offsetKeyVersion:
 		return mgr.decodeOffset(producer, r)
@@ -42,9 +43,11 @@ func (mgr *Manager) ApplyChange(id string, deletion bool, change func(*Group)) {
 		}
 		g = mgr.addGroup(0, id)
 	}
+
 	g.persisted = true
 	g.InvalidateDeadline()
 	change(g)
+
 	if !g.Tombstoned || len(g.offsets) > 0 || len(g.pendingOffsets) > 0 {
 		return
 	}

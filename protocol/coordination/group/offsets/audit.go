@@ -28,6 +28,7 @@ func (mgr *Manager) Audit() (map[string]StateDump, error) {
 		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && mgr.active[id] != g {
 			return nil, fmt.Errorf("group %s with deadline %d is missing from the active set", id, g.deadline)
 		}
+
 		var members strings.Builder
 		if err := g.membership.Audit(&members); err != nil {
 			return nil, fmt.Errorf("group %s: %w", id, err)
@@ -38,9 +39,11 @@ func (mgr *Manager) Audit() (map[string]StateDump, error) {
 			all[id] = StateDump{offsets, members.String()}
 		}
 	}
+
 	if sum != mgr.memory.Used() {
 		return nil, fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", mgr.memory.Used(), sum)
 	}
+
 	var producers strings.Builder
 	for _, id := range slices.Sorted(maps.Keys(mgr.producers)) {
 		p := mgr.producers[id]

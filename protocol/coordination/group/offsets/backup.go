@@ -30,6 +30,7 @@ func (mgr *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, 
 	case g.membership.Type() == Share:
 		return kerr.InconsistentGroupProtocol
 	}
+
 	records := make([]coordination.Record, len(all))
 	for i, r := range all {
 		k := offsetKey{topic, r.Partition}
@@ -39,6 +40,7 @@ func (mgr *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, 
 		growth += g.offsetMemoryDelta(coordination.NoProducer, k, o)
 		records[i] = offsetRecord(group, k, o)
 	}
+
 	if !mgr.memory.AdmitGrowth(group, growth) {
 		return kerr.CoordinatorNotAvailable
 	}

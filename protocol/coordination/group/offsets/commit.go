@@ -55,11 +55,13 @@ func (mgr *Manager) commitOffsets(
 ) {
 	reject := func(err *kerr.Error) kmsg.Response { return commitErrorResponse(r, err) }
 	reply = mgr.BeginRequest(r.Group, reply, reject)
+
 	g := mgr.groups[r.Group]
 	if err := validateCommit(g, now, producer, r); err != nil {
 		reply(reject(err))
 		return
 	}
+
 	expires := requestedExpireTime(now, r)
 	var records []coordination.Record
 	var memoryDelta, retainedDelta int64 // growth now, and after any transaction has committed
@@ -70,6 +72,7 @@ func (mgr *Manager) commitOffsets(
 	if producer.Transactional && mgr.producers[producer.ID] == nil {
 		memoryDelta += producerOverhead
 	}
+
 	out := buildCommitResponse(r,
 		func(t kmsg.OffsetCommitRequestTopic, p kmsg.OffsetCommitRequestTopicPartition) *kerr.Error {
 			o, err := mgr.offsetFromRequest(now, t, p, topics)
@@ -80,16 +83,19 @@ func (mgr *Manager) commitOffsets(
 			k := offsetKey{t.Topic, p.Partition}
 			memoryDelta += g.offsetMemoryDelta(producer, k, o)
 			retainedDelta += g.offsetMemoryDelta(coordination.NoProducer, k, o)
+
 			if mgr.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
 				record := offsetRecord(r.Group, k, o)
 				records, bytes = append(records, record), bytes+record.Bytes()
 			}
 			return nil
 		})
+
 	if !mgr.memory.AdmitWithReserve(r.Group, memoryDelta, commitPriority(g, retainedDelta)) {
 		reply(reject(kerr.CoordinatorNotAvailable))
 		return
 	}
+
 	if len(records) > 0 {
 		if err := mgr.writer.WriteAsProducer(producer, r.Group, records); err != nil {
 			reply(reject(commitError(err)))
@@ -118,6 +124,7 @@ func (mgr *Manager) offsetFromRequest(
 	if p.Partition < 0 || int(p.Partition) >= partitions {
 		return committedOffset{}, kerr.UnknownTopicOrPartition
 	}
+
 	o := committedOffset{offset: p.Offset, leaderEpoch: p.LeaderEpoch, commitTime: now, topicID: id}
 	if p.Metadata != nil {
 		o.metadata = *p.Metadata
@@ -253,6 +260,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 	if g == nil {
 		return nil
 	}
+
 	var all []FetchedOffset
 	for _, k := range g.allOffsetKeys() {
 		f := FetchedOffset{
@@ -262,6 +270,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 			Epoch:     -1,
 			Unstable:  g.hasPendingOffset(k),
 		}
+
 		id, n := topics(k.topic)
 		o, ok := g.offsets.get(k)
 		ok = ok && o.matchesTopicID(id)
@@ -282,6 +291,7 @@ func (mgr *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.
 	if member != nil {
 		id = *member
 	}
+
 	if g == nil || id == "" && epoch < 0 {
 		return nil
 	}

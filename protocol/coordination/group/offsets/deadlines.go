@@ -21,6 +21,7 @@ func (mgr *Manager) Expire(now int64) {
 		at := g.cachedDeadline()
 		return at != 0 && at <= now || g.WriteDeferred && mgr.Writable()
 	}
+
 	for _, id := range matchingGroupIDs(mgr.active, due) {
 		g := mgr.groups[id]
 		members := g.membership.Summary().Members
@@ -28,6 +29,7 @@ func (mgr *Manager) Expire(now int64) {
 		if expired := members - g.membership.Summary().Members; expired > 0 {
 			g.pendingEvent().ExpiredMembers += expired
 		}
+
 		g.InvalidateDeadline()
 		mgr.FinishRequest(id)
 	}

@@ -45,12 +45,14 @@ func (mgr *Manager) TakeEvents() []Event {
 	if len(mgr.events) == 0 {
 		return nil
 	}
+
 	var all []Event
 	for _, id := range slices.Sorted(maps.Keys(mgr.events)) {
 		g, e := mgr.groups[id], *mgr.events[id]
 		if g == nil {
 			continue
 		}
+
 		topics := map[string]bool{}
 		for k := range g.offsets.all() {
 			topics[k.topic] = true
@@ -58,6 +60,7 @@ func (mgr *Manager) TakeEvents() []Event {
 		e.Type, e.Summary, e.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
 		all = append(all, e)
 	}
+
 	mgr.events = nil
 	return all
 }

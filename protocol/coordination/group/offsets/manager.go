@@ -130,6 +130,7 @@ func (mgr *Manager) HandleRequest(
 	reply = mgr.BeginRequest(id, reply, func(err *kerr.Error) kmsg.Response {
 		return reject(&protocol.Error{Kafka: err})
 	})
+
 	out, err := handle()
 	mgr.FinishRequest(id)
 	if err != nil {
@@ -163,6 +164,7 @@ func (mgr *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.
 	if !mgr.Writable() {
 		return nil, unavailable
 	}
+
 	if mgr.groups[id] != nil {
 		if err := mgr.DeleteMembership(id); err != nil {
 			return nil, &protocol.Error{Kafka: err}
@@ -172,6 +174,7 @@ func (mgr *Manager) ResetOrCreateGroup(now int64, id string) (*Group, *protocol.
 		}
 		return mgr.addGroup(now, id), nil // the tombstones removed the previous group
 	}
+
 	if g := mgr.CreateGroup(now, id); g != nil {
 		return g, nil
 	}
@@ -193,6 +196,7 @@ func (mgr *Manager) removeGroup(g *Group) {
 	for k := range g.pendingOffsets {
 		g.clearPendingOffsets(k)
 	}
+
 	delete(mgr.groups, g.ID)
 	delete(mgr.active, g.ID)
 	delete(mgr.events, g.ID)
@@ -210,6 +214,7 @@ func (mgr *Manager) FinishRequest(id string) {
 	if !g.membership.IsEmpty() {
 		return
 	}
+
 	if !g.persisted {
 		mgr.removeGroup(g)
 	} else if g.Tombstoned && g.membership.Type() != Classic {

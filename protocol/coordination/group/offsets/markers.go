@@ -35,6 +35,7 @@ func (mgr *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	case p != nil && m.ProducerEpoch < p.epoch, open && version >= 2 && m.ProducerEpoch == p.epoch:
 		return kerr.InvalidProducerEpoch
 	}
+
 	mgr.invalidateGuards(m, version)
 	var groupIDs []string
 	if open {
@@ -42,10 +43,14 @@ func (mgr *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	} else if !mgr.needsFencingMarker(p, m, version) {
 		return nil
 	}
+
 	producer := coordination.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch, Transactional: true, Control: true}
 	if err := mgr.writer.WriteAsProducer(producer, markersKey, []coordination.Record{markerRecord(m)}); err != nil {
 		return err
 	}
+
+	// The marker is written under markersKey but changes the offsets of these groups, so their
+	// responses must also wait for it.
 	mgr.AddAffectedKeys(groupIDs...)
 	return nil
 }
@@ -106,5 +111,6 @@ func (m *markerChange) Apply() {
 	for _, id := range p.sortedGroupIDs() {
 		m.manager.ApplyChange(id, true, func(g *Group) { g.completeTransaction(m.ProducerID, m.Commit) })
 	}
+
 	p.epoch, p.coordinatorEpoch, p.groups, p.idleSince = m.ProducerEpoch, m.CoordinatorEpoch, nil, 0
 }

@@ -60,10 +60,12 @@ func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.E
 			return hasMoved(offsetKey{o.Topic, o.Partition})
 		})
 	}
+
 	if err := mgr.writeMirrored(now, m); err != nil {
 		done(err)
 		return
 	}
+
 	mgr.AfterCommit(m.ID, func(err *kerr.Error) {
 		if err == nil && len(m.Offsets) < n {
 			err = kerr.NonEmptyGroup
@@ -84,11 +86,13 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 	default:
 		stored = g.offsets
 	}
+
 	var records []coordination.Record
 	for _, o := range m.Offsets {
 		if len(o.Metadata) > min(mgr.config.MaxMetadataBytes, math.MaxInt16) {
 			return kerr.OffsetMetadataTooLarge
 		}
+
 		k := offsetKey{o.Topic, o.Partition}
 		next := committedOffset{
 			offset: o.Offset, leaderEpoch: -1, metadata: o.Metadata, commitTime: now, topicID: o.TopicID,
@@ -99,6 +103,7 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 			records = append(records, offsetRecord(m.ID, k, next))
 		}
 	}
+
 	if !mgr.memory.AdmitGrowth(m.ID, growth) {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -121,6 +126,7 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 			return func(offsetKey) bool { return true }
 		}
 	}
+
 	return func(k offsetKey) bool {
 		o, ok := g.offsets.get(k)
 		return ok && o.mirrorVersion == 0 && o.commitTime >= since || g.hasPendingOffset(k) || subscribes(k.topic)
@@ -143,6 +149,7 @@ func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic str
 	if g == nil {
 		return nil
 	}
+
 	for _, k := range g.offsetKeys(everyOffset) {
 		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt {
 			all = append(all,

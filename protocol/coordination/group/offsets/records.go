@@ -28,6 +28,7 @@ func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Rec
 	v := kmsg.NewOffsetCommitValue()
 	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID =
 		offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
+
 	if o.mirrorVersion != 0 {
 		v.UnknownTags.Set(mirrorVersionTag, binary.BigEndian.AppendUint64(nil, o.mirrorVersion))
 	}
@@ -84,16 +85,19 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
 		return nil, fmt.Errorf("group: decoding offset record key: %w", KeyDecodeError(err))
 	}
+
 	change := &offsetChange{manager: mgr, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
 	if change.deleted {
 		return change, nil
 	}
+
 	v := kmsg.NewOffsetCommitValue()
 	if err := v.ReadFrom(r.Value); err != nil {
 		// A corrupt offset never expires, because clients would then see no committed offset.
 		change.offset = committedOffset{offset: -1, leaderEpoch: -1, commitTime: math.MaxInt64, corrupt: true}
 		return change, fmt.Errorf("group: decoding offset record value: %w", err)
 	}
+
 	change.offset = committedOffset{
 		v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0,
 		decodeMirrorVersion(&v),

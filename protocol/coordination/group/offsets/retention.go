@@ -16,6 +16,7 @@ import (
 // The scan pauses after maxTombstonesPerScan records and resumes at the next call.
 func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 	mgr.expireProducers(now)
+
 	ids, written := matchingGroupIDs(mgr.groups, anyGroup), 0
 	from, _ := slices.BinarySearch(ids, mgr.retentionCursor)
 	for _, id := range slices.Concat(ids[from:], ids[:from]) {
@@ -23,11 +24,13 @@ func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 			mgr.retentionCursor = id
 			return true
 		}
+
 		g := mgr.groups[id]
 		retentionStart, ok := g.membership.OffsetRetentionStart()
 		if !ok {
 			continue
 		}
+
 		keys := g.offsetKeys(func(k offsetKey, o committedOffset) bool {
 			return o.isExpired(now, now-mgr.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
 		})
@@ -35,11 +38,13 @@ func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 		if g.membership.IsEmpty() && len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0 {
 			records = append(records, g.membership.Tombstones()...)
 		}
+
 		if mgr.writer.WriteAll(id, records) != nil {
 			return false // retry in a later scan
 		}
 		written += len(records)
 	}
+
 	mgr.retentionCursor = ""
 	return false
 }
@@ -70,6 +75,7 @@ func (g *Group) offsetKeys(ok func(offsetKey, committedOffset) bool) []offsetKey
 			keys = append(keys, k)
 		}
 	}
+
 	slices.SortFunc(keys, func(a, b offsetKey) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 	})

@@ -33,6 +33,7 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 	for _, name := range slices.Sorted(maps.Keys(mgr.groups)) {
 		g := mgr.groups[name]
 		s := GroupStats{Group: name, Kind: g.membership.Type(), Summary: g.membership.Summary()}
+
 		s.Offsets = slices.Grow(s.Offsets, len(g.offsets))
 		for k, o := range g.offsets.all() {
 			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {
@@ -40,6 +41,7 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 			}
 		}
 		slices.SortFunc(s.Offsets, ComparePartitions)
+
 		all = append(all, s)
 	}
 	return all

@@ -97,6 +97,7 @@ func (g *Group) allOffsetKeys() []offsetKey {
 	if len(g.pendingOffsets) == 0 {
 		return g.offsetKeys(everyOffset)
 	}
+
 	keys := maps.Clone(g.offsets)
 	for k := range g.pendingOffsets {
 		keys.set(k, committedOffset{})
@@ -107,12 +108,14 @@ func (g *Group) allOffsetKeys() []offsetKey {
 // addPendingOffset stores an offset that takes effect when the producer's transaction commits.
 func (g *Group) addPendingOffset(k offsetKey, producerID int64, o committedOffset) {
 	g.removePendingOffset(k, producerID)
+
 	if g.pendingOffsets == nil {
 		g.pendingOffsets = make(map[offsetKey]offsetsByProducer)
 	}
 	if g.pendingOffsets[k] == nil {
 		g.pendingOffsets[k] = make(offsetsByProducer)
 	}
+
 	g.pendingOffsets[k][producerID] = o
 	g.Charge(pendingOffsetBytes(k, o))
 }
@@ -122,6 +125,7 @@ func (g *Group) removePendingOffset(k offsetKey, producerID int64) (o committedO
 	if o, ok = g.pendingOffsets[k][producerID]; !ok {
 		return o, false
 	}
+
 	g.Charge(-pendingOffsetBytes(k, o))
 	delete(g.pendingOffsets[k], producerID)
 	if len(g.pendingOffsets[k]) == 0 {
@@ -167,6 +171,7 @@ func (p *pendingChange) Apply() {
 	if p.deleted {
 		return
 	}
+
 	producer.groups[p.group] = struct{}{}
 	p.manager.ApplyChange(p.group, false, func(g *Group) { g.addPendingOffset(p.key, p.producer.ID, p.offset) })
 }

@@ -44,6 +44,7 @@ func (mgr *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*Verificatio
 		joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch &&
 			p.verifiedID == sha256.Sum256([]byte(r.TransactionalID)),
 	}
+
 	if mgr.guards == nil {
 		mgr.guards = make(map[int64][]*VerificationGuard)
 	}
@@ -59,6 +60,7 @@ func (mgr *Manager) ReleaseGuard(guard *VerificationGuard) bool {
 	if at < 0 {
 		return false
 	}
+
 	all = slices.Delete(all, at, at+1)
 	if len(all) == 0 {
 		delete(mgr.guards, guard.producer)
@@ -93,10 +95,12 @@ func (mgr *Manager) CommitInTransaction(
 		reject(kerr.ConcurrentTransactions)
 		return
 	}
+
 	producer := coordination.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch, Transactional: true}
 	mgr.commitOffsets(now, producer, toOffsetCommitRequest(r), topics, func(out kmsg.Response) {
 		reply(toTxnCommitResponse(r, out.(*kmsg.OffsetCommitResponse)))
 	})
+
 	if p := mgr.producers[r.ProducerID]; p != nil {
 		p.verifiedID = sha256.Sum256([]byte(r.TransactionalID))
 	}
@@ -120,6 +124,7 @@ func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitReq
 	if r.Version >= 6 {
 		out.Version = 10
 	}
+
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetCommitRequestTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
@@ -168,6 +173,7 @@ func validateTxnCommit(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.E
 	if g == nil {
 		return validateCommit(nil, now, coordination.NoProducer, r)
 	}
+
 	// Every TxnOffsetCommit version can carry a member epoch, but older clients do not recognize
 	// STALE_MEMBER_EPOCH.
 	withEpoch := *r
