@@ -16,14 +16,14 @@ import (
 func (mgr *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGroup {
 	var all []kmsg.ListGroupsResponseGroup
 	for _, id := range slices.Sorted(maps.Keys(mgr.groups)) {
-		kind := mgr.groups[id].membership
-		s := kind.Summary()
-		if !matchesFilter(kind.Type(), types) || !matchesFilter(s.State, states) {
+		membership := mgr.groups[id].membership
+		summary := membership.Summary()
+		if !matchesFilter(membership.Type(), types) || !matchesFilter(summary.State, states) {
 			continue
 		}
 
 		out := kmsg.NewListGroupsResponseGroup()
-		out.Group, out.ProtocolType, out.GroupState, out.GroupType = id, s.ProtocolType, s.State, kind.Type()
+		out.Group, out.ProtocolType, out.GroupState, out.GroupType = id, summary.ProtocolType, summary.State, membership.Type()
 		all = append(all, out)
 	}
 	return all
@@ -67,7 +67,8 @@ func (mgr *Manager) deleteGroup(id string) *kerr.Error {
 		return kerr.NonEmptyGroup
 	}
 
-	return mgr.writer.WriteAll(id, append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...))
+	records := append(g.offsetTombstones(g.allOffsetKeys()), g.membership.Tombstones()...)
+	return mgr.writer.WriteAll(id, records)
 }
 
 // offsetTombstones returns a tombstone for each key.
@@ -122,7 +123,7 @@ func (g *Group) planOffsetDeletion(
 			part := kmsg.NewOffsetDeleteResponseTopicPartition()
 			part.Partition = p.Partition
 
-			k := offsetKey{t.Topic, p.Partition}
+			k := offsetKey{topic: t.Topic, partition: p.Partition}
 			switch _, has := g.offsets.get(k); {
 			case p.Partition < 0 || int(p.Partition) >= partitions:
 				part.ErrorCode = kerr.UnknownTopicOrPartition.Code

@@ -21,11 +21,12 @@ type StateDump struct {
 func (mgr *Manager) Audit() (map[string]StateDump, error) {
 	all, sum := make(map[string]StateDump), int64(len(mgr.producers))*producerOverhead
 	for id, g := range mgr.groups {
-		if at := g.membership.Deadline(); !g.deadlineStale &&
-			coordination.EarlierDeadline(g.deadline, at) != g.deadline {
+		at := g.membership.Deadline()
+		if !g.deadlineStale && coordination.EarlierDeadline(g.deadline, at) != g.deadline {
 			return nil, fmt.Errorf("group %s: actual deadline %d precedes cached deadline %d", id, at, g.deadline)
 		}
-		if (g.deadlineStale || g.deadline != 0 || g.WriteDeferred) && mgr.active[id] != g {
+		mustBeActive := g.deadlineStale || g.deadline != 0 || g.WriteDeferred
+		if mustBeActive && mgr.active[id] != g {
 			return nil, fmt.Errorf("group %s with deadline %d is missing from the active set", id, g.deadline)
 		}
 
@@ -36,7 +37,7 @@ func (mgr *Manager) Audit() (map[string]StateDump, error) {
 		offsets, bytes := g.dumpOffsets()
 		sum += bytes + g.membership.MemoryBytes()
 		if g.persisted {
-			all[id] = StateDump{offsets, members.String()}
+			all[id] = StateDump{Offsets: offsets, Members: members.String()}
 		}
 	}
 
@@ -49,7 +50,7 @@ func (mgr *Manager) Audit() (map[string]StateDump, error) {
 		p := mgr.producers[id]
 		fmt.Fprintf(&producers, "%d: %d %d %q\n", id, p.epoch, p.coordinatorEpoch, p.sortedGroupIDs())
 	}
-	all[""] = StateDump{producers.String(), ""}
+	all[""] = StateDump{Offsets: producers.String()}
 	return all, nil
 }
 

@@ -33,7 +33,7 @@ func (mgr *Manager) RestoreOffsets(now int64, group, topic string, id [16]byte, 
 
 	records := make([]coordination.Record, len(all))
 	for i, r := range all {
-		k := offsetKey{topic, r.Partition}
+		k := offsetKey{topic: topic, partition: r.Partition}
 		o := committedOffset{
 			offset: r.Offset, leaderEpoch: -1, metadata: string(r.Metadata), commitTime: now, topicID: id,
 		}

@@ -236,14 +236,15 @@ func (mgr *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) 
 	g := mgr.groups[group]
 	var all []FetchedOffset
 	for _, p := range partitions {
-		f := FetchedOffset{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
+		fetched := FetchedOffset{Topic: topic, Partition: p, Offset: -1, Epoch: -1}
 		if g != nil {
-			f.Unstable = g.hasPendingOffset(offsetKey{topic, p})
-			if o, ok := g.offsets.get(offsetKey{topic, p}); ok && o.matchesTopicID(id) {
-				f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
+			k := offsetKey{topic: topic, partition: p}
+			fetched.Unstable = g.hasPendingOffset(k)
+			if o, ok := g.offsets.get(k); ok && o.matchesTopicID(id) {
+				fetched.Offset, fetched.Epoch, fetched.Metadata, fetched.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 			}
 		}
-		all = append(all, f)
+		all = append(all, fetched)
 	}
 	return all
 }
@@ -263,7 +264,7 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 
 	var all []FetchedOffset
 	for _, k := range g.allOffsetKeys() {
-		f := FetchedOffset{
+		fetched := FetchedOffset{
 			Topic:     k.topic,
 			Partition: k.partition,
 			Offset:    -1,
@@ -271,14 +272,14 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 			Unstable:  g.hasPendingOffset(k),
 		}
 
-		id, n := topics(k.topic)
+		id, partitions := topics(k.topic)
 		o, ok := g.offsets.get(k)
 		ok = ok && o.matchesTopicID(id)
 		if ok {
-			f.Offset, f.Epoch, f.Metadata, f.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
+			fetched.Offset, fetched.Epoch, fetched.Metadata, fetched.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
 		}
-		if n > 0 && (ok || f.Unstable) {
-			all = append(all, f)
+		if partitions > 0 && (ok || fetched.Unstable) {
+			all = append(all, fetched)
 		}
 	}
 	return all
@@ -292,7 +293,8 @@ func (mgr *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.
 		id = *member
 	}
 
-	if g == nil || id == "" && epoch < 0 {
+	isAnonymous := id == "" && epoch < 0
+	if g == nil || isAnonymous {
 		return nil
 	}
 	return g.membership.ValidateOffsetFetch(id, epoch)

@@ -19,7 +19,9 @@ func (mgr *Manager) NextDeadline() (next int64) {
 func (mgr *Manager) Expire(now int64) {
 	due := func(g *Group) bool {
 		at := g.cachedDeadline()
-		return at != 0 && at <= now || g.WriteDeferred && mgr.Writable()
+		timedOut := at != 0 && at <= now
+		canRetryWrite := g.WriteDeferred && mgr.Writable()
+		return timedOut || canRetryWrite
 	}
 
 	for _, id := range matchingGroupIDs(mgr.active, due) {

@@ -30,14 +30,14 @@ func (g *Group) RecordExpiry(m ExpiredMember) { g.pendingEvent().LastExpired = m
 func (g *Group) RecordRebalance() { g.pendingEvent().Rebalanced = true }
 
 func (g *Group) pendingEvent() *Event {
-	c := g.manager
-	if c.events == nil {
-		c.events = map[string]*Event{}
+	mgr := g.manager
+	if mgr.events == nil {
+		mgr.events = map[string]*Event{}
 	}
-	if c.events[g.ID] == nil {
-		c.events[g.ID] = &Event{Group: g.ID}
+	if mgr.events[g.ID] == nil {
+		mgr.events[g.ID] = &Event{Group: g.ID}
 	}
-	return c.events[g.ID]
+	return mgr.events[g.ID]
 }
 
 // TakeEvents returns the changes since the last call, with at most one event per group.
@@ -48,7 +48,7 @@ func (mgr *Manager) TakeEvents() []Event {
 
 	var all []Event
 	for _, id := range slices.Sorted(maps.Keys(mgr.events)) {
-		g, e := mgr.groups[id], *mgr.events[id]
+		g, event := mgr.groups[id], *mgr.events[id]
 		if g == nil {
 			continue
 		}
@@ -57,8 +57,8 @@ func (mgr *Manager) TakeEvents() []Event {
 		for k := range g.offsets.all() {
 			topics[k.topic] = true
 		}
-		e.Type, e.Summary, e.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
-		all = append(all, e)
+		event.Type, event.Summary, event.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
+		all = append(all, event)
 	}
 
 	mgr.events = nil

@@ -45,7 +45,7 @@ type Manager struct {
 
 // New returns a Manager without groups.
 func New(config Config, groupTypes GroupTypes) *Manager {
-	c := &Manager{
+	mgr := &Manager{
 		config:     config,
 		memory:     coordination.NewAccount(config.Budget),
 		groupTypes: groupTypes,
@@ -53,8 +53,8 @@ func New(config Config, groupTypes GroupTypes) *Manager {
 		active:     make(map[string]*Group),
 		loadTime:   math.MinInt64 / 2,
 	}
-	c.writer = coordination.NewWriter(&c.Uncommitted, &c.memory, c.decode, config.MaxWriteBytes)
-	return c
+	mgr.writer = coordination.NewWriter(&mgr.Uncommitted, &mgr.memory, mgr.decode, config.MaxWriteBytes)
+	return mgr
 }
 
 // RunAs calls f and attributes the memory that it allocates to caller.

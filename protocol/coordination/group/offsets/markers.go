@@ -32,7 +32,9 @@ func (mgr *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 	switch {
 	case p != nil && m.CoordinatorEpoch < p.coordinatorEpoch:
 		return kerr.TransactionCoordinatorFenced
-	case p != nil && m.ProducerEpoch < p.epoch, open && version >= 2 && m.ProducerEpoch == p.epoch:
+	case p != nil && m.ProducerEpoch < p.epoch:
+		return kerr.InvalidProducerEpoch
+	case open && version >= 2 && m.ProducerEpoch == p.epoch:
 		return kerr.InvalidProducerEpoch
 	}
 
@@ -94,7 +96,7 @@ func markerRecord(m batch.Marker) coordination.Record {
 // decodeMarker decodes a transaction marker. It returns nil for other control records.
 func (mgr *Manager) decodeMarker(producer coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	if m, ok := batch.ParseMarker(producer.ID, producer.Epoch, r.Key, r.Value); ok {
-		return &markerChange{mgr, m}, nil
+		return &markerChange{manager: mgr, Marker: m}, nil
 	}
 	return nil, nil
 }

@@ -53,11 +53,11 @@ func decodeMirrorVersion(v *kmsg.OffsetCommitValue) (version uint64) {
 // CommitMirrored stores the offsets that changed and calls done when they are committed. It skips
 // the partitions that the group consumes on this cluster, and then reports NON_EMPTY_GROUP.
 func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.Error)) {
-	n := len(m.Offsets)
+	requested := len(m.Offsets)
 	if g := mgr.groups[m.ID]; g != nil {
 		hasMoved := g.movedFilter(m.Since)
 		m.Offsets = slices.DeleteFunc(slices.Clone(m.Offsets), func(o MirroredOffset) bool {
-			return hasMoved(offsetKey{o.Topic, o.Partition})
+			return hasMoved(offsetKey{topic: o.Topic, partition: o.Partition})
 		})
 	}
 
@@ -67,7 +67,7 @@ func (mgr *Manager) CommitMirrored(now int64, m MirroredGroup, done func(*kerr.E
 	}
 
 	mgr.AfterCommit(m.ID, func(err *kerr.Error) {
-		if err == nil && len(m.Offsets) < n {
+		if err == nil && len(m.Offsets) < requested {
 			err = kerr.NonEmptyGroup
 		}
 		done(err)
@@ -93,7 +93,7 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 			return kerr.OffsetMetadataTooLarge
 		}
 
-		k := offsetKey{o.Topic, o.Partition}
+		k := offsetKey{topic: o.Topic, partition: o.Partition}
 		next := committedOffset{
 			offset: o.Offset, leaderEpoch: -1, metadata: o.Metadata, commitTime: now, topicID: o.TopicID,
 			mirrorVersion: m.Version,
@@ -112,8 +112,14 @@ func (mgr *Manager) writeMirrored(now int64, m MirroredGroup) *kerr.Error {
 
 // replaces reports whether the mirrored offset o must be written over old, which may be zero.
 func (o committedOffset) replaces(old committedOffset, refreshMS int64) bool {
-	return o.mirrorVersion >= old.mirrorVersion && (old.mirrorVersion == 0 || o.offset != old.offset ||
-		o.metadata != old.metadata || o.topicID != old.topicID || o.commitTime-old.commitTime > refreshMS)
+	if o.mirrorVersion < old.mirrorVersion {
+		return false
+	}
+
+	notMirrored := old.mirrorVersion == 0
+	changed := o.offset != old.offset || o.metadata != old.metadata || o.topicID != old.topicID
+	needsRefresh := o.commitTime-old.commitTime > refreshMS
+	return notMirrored || changed || needsRefresh
 }
 
 // movedFilter returns a function that reports whether the group consumes a partition on this
@@ -129,7 +135,8 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 
 	return func(k offsetKey) bool {
 		o, ok := g.offsets.get(k)
-		return ok && o.mirrorVersion == 0 && o.commitTime >= since || g.hasPendingOffset(k) || subscribes(k.topic)
+		committedLocally := ok && o.mirrorVersion == 0 && o.commitTime >= since
+		return committedLocally || g.hasPendingOffset(k) || subscribes(k.topic)
 	}
 }
 
@@ -152,8 +159,13 @@ func (mgr *Manager) LocalOffsets(id string, since int64, selected func(topic str
 
 	for _, k := range g.offsetKeys(everyOffset) {
 		if o, _ := g.offsets.get(k); selected(k.topic) && !o.corrupt {
-			all = append(all,
-				LocalOffset{k.topic, o.topicID, k.partition, o.offset, o.mirrorVersion == 0 && o.commitTime >= since})
+			all = append(all, LocalOffset{
+				Topic:     k.topic,
+				TopicID:   o.topicID,
+				Partition: k.partition,
+				Offset:    o.offset,
+				Moved:     o.mirrorVersion == 0 && o.commitTime >= since,
+			})
 		}
 	}
 	return all

@@ -69,7 +69,7 @@ func (mgr *Manager) decodeOffset(producer coordination.Producer, r coordination.
 	if change == nil || !producer.Transactional {
 		return changeOrNil(change), err
 	}
-	return &pendingChange{change, producer}, err
+	return &pendingChange{offsetChange: change, producer: producer}, err
 }
 
 // changeOrNil converts o to a Change, avoiding a typed nil interface.
@@ -86,7 +86,12 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 		return nil, fmt.Errorf("group: decoding offset record key: %w", KeyDecodeError(err))
 	}
 
-	change := &offsetChange{manager: mgr, group: k.Group, key: offsetKey{k.Topic, k.Partition}, deleted: r.Value == nil}
+	change := &offsetChange{
+		manager: mgr,
+		group:   k.Group,
+		key:     offsetKey{topic: k.Topic, partition: k.Partition},
+		deleted: r.Value == nil,
+	}
 	if change.deleted {
 		return change, nil
 	}
@@ -99,8 +104,13 @@ func (mgr *Manager) readOffset(r coordination.Record) (*offsetChange, error) {
 	}
 
 	change.offset = committedOffset{
-		v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, decodeExpireTime(&v), v.TopicID, false, 0,
-		decodeMirrorVersion(&v),
+		offset:        v.Offset,
+		leaderEpoch:   v.LeaderEpoch,
+		metadata:      v.Metadata,
+		commitTime:    v.CommitTimestamp,
+		expireTime:    decodeExpireTime(&v),
+		topicID:       v.TopicID,
+		mirrorVersion: decodeMirrorVersion(&v),
 	}
 	return change, nil
 }

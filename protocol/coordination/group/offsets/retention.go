@@ -35,11 +35,12 @@ func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 			return o.isExpired(now, now-mgr.config.RetentionMS, retentionStart(k.topic)) && !g.hasPendingOffset(k)
 		})
 		records := g.offsetTombstones(keys)
-		if g.membership.IsEmpty() && len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0 {
+		expiresAllOffsets := len(keys) == len(g.offsets) && len(g.pendingOffsets) == 0
+		if g.membership.IsEmpty() && expiresAllOffsets {
 			records = append(records, g.membership.Tombstones()...)
 		}
 
-		if mgr.writer.WriteAll(id, records) != nil {
+		if err := mgr.writer.WriteAll(id, records); err != nil {
 			return false // retry in a later scan
 		}
 		written += len(records)

@@ -37,7 +37,7 @@ func (mgr *Manager) Stats(topics TopicLookup) []GroupStats {
 		s.Offsets = slices.Grow(s.Offsets, len(g.offsets))
 		for k, o := range g.offsets.all() {
 			if id, n := topics(k.topic); n > 0 && o.matchesTopicID(id) && !o.corrupt {
-				s.Offsets = append(s.Offsets, PartitionOffset{k.topic, k.partition, o.offset})
+				s.Offsets = append(s.Offsets, PartitionOffset{Topic: k.topic, Partition: k.partition, Offset: o.offset})
 			}
 		}
 		slices.SortFunc(s.Offsets, ComparePartitions)

@@ -29,7 +29,9 @@ type offsetExtras struct {
 	mirrorVersion uint64
 }
 
-func (k offsetKey) pack() packedKey { return packedKey{unique.Make(k.topic), k.partition} }
+func (k offsetKey) pack() packedKey {
+	return packedKey{topic: unique.Make(k.topic), partition: k.partition}
+}
 
 func (o committedOffset) hasExtras() bool {
 	return o.metadata != "" || o.expireTime != 0 || o.mirrorVersion != 0
@@ -59,7 +61,7 @@ func (t offsetTable) set(k offsetKey, o committedOffset) {
 		topicID: unique.Make(o.topicID), leaderEpoch: o.leaderEpoch, corrupt: o.corrupt,
 	}
 	if o.hasExtras() {
-		p.extras = &offsetExtras{o.metadata, o.expireTime, o.mirrorVersion}
+		p.extras = &offsetExtras{metadata: o.metadata, expireTime: o.expireTime, mirrorVersion: o.mirrorVersion}
 	}
 	t[k.pack()] = p
 }
@@ -70,7 +72,7 @@ func (t offsetTable) remove(k offsetKey) { delete(t, k.pack()) }
 func (t offsetTable) all() iter.Seq2[offsetKey, committedOffset] {
 	return func(yield func(offsetKey, committedOffset) bool) {
 		for k, p := range t {
-			if !yield(offsetKey{k.topic.Value(), k.partition}, p.unpack()) {
+			if !yield(offsetKey{topic: k.topic.Value(), partition: k.partition}, p.unpack()) {
 				return
 			}
 		}

@@ -72,9 +72,11 @@ func (mgr *Manager) openTransaction(producer coordination.Producer) *producerSta
 func (mgr *Manager) expireProducers(now int64) {
 	overLimit := len(mgr.producers) > maxProducers
 	for id, p := range mgr.producers {
+		idleTooLong := p.idleSince > 0 && now-p.idleSince >= producerRetentionMS
 		switch {
 		case p.groups != nil:
-		case overLimit || p.idleSince > 0 && now-p.idleSince >= producerRetentionMS:
+		// A producer with an open transaction never expires.
+		case overLimit || idleTooLong:
 			delete(mgr.producers, id)
 			mgr.memory.Charge(producerAccountKey(id), -producerOverhead)
 		case p.idleSince == 0 || p.idleSince > now:
@@ -122,7 +124,8 @@ func (g *Group) addPendingOffset(k offsetKey, producerID int64, o committedOffse
 
 // removePendingOffset removes and returns the producer's pending offset for k, if any.
 func (g *Group) removePendingOffset(k offsetKey, producerID int64) (o committedOffset, ok bool) {
-	if o, ok = g.pendingOffsets[k][producerID]; !ok {
+	o, ok = g.pendingOffsets[k][producerID]
+	if !ok {
 		return o, false
 	}
 

@@ -37,12 +37,13 @@ func (mgr *Manager) BeginTxnCommit(r *kmsg.TxnOffsetCommitRequest) (*Verificatio
 	case p != nil && r.ProducerEpoch < p.epoch:
 		return nil, kerr.InvalidProducerEpoch
 	}
+
 	// The previous transaction may still be open here. Verification waits for its completion.
+	isOpen := p != nil && p.groups != nil && p.epoch == r.ProducerEpoch
 	guard := &VerificationGuard{
 		producer: r.ProducerID,
 		epoch:    r.ProducerEpoch,
-		joined: p != nil && p.groups != nil && p.epoch == r.ProducerEpoch &&
-			p.verifiedID == sha256.Sum256([]byte(r.TransactionalID)),
+		joined:   isOpen && p.verifiedID == sha256.Sum256([]byte(r.TransactionalID)),
 	}
 
 	if mgr.guards == nil {
@@ -87,7 +88,7 @@ func (mgr *Manager) CommitInTransaction(
 		reject(kerr.NotCoordinator) // another Manager issued the guard
 		return
 	}
-	if !mgr.ReleaseGuard(guard) {
+	if valid := mgr.ReleaseGuard(guard); !valid {
 		reject(invalidatedGuardError(r))
 		return
 	}
@@ -167,7 +168,8 @@ func TxnCommitErrorResponse(r *kmsg.TxnOffsetCommitRequest, err *kerr.Error) *km
 // and reject all commits.
 func validateTxnCommit(g *Group, now int64, r *kmsg.OffsetCommitRequest) *kerr.Error {
 	isShareGroup := g != nil && g.membership.Type() == Share
-	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil && !isShareGroup {
+	isAnonymous := r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil
+	if isAnonymous && !isShareGroup {
 		return nil
 	}
 	if g == nil {
