@@ -10,6 +10,7 @@ import (
 // Audit implements offsets.Membership.
 func (g *group) Audit(w io.Writer) error {
 	fmt.Fprintf(w, "epoch=%+v target=%+v initialized=%+v\n", g.GroupEpoch, g.targetEpoch, g.initialized)
+
 	sum := g.initialized.size()
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
@@ -20,6 +21,7 @@ func (g *group) Audit(w io.Writer) error {
 		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id].Partitions)
 		sum += g.targets[id].Partitions.Size()
 	}
+
 	if sum != g.MemoryBytes() {
 		return fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", g.MemoryBytes(), sum)
 	}

@@ -17,16 +17,19 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Sha
 	out := kmsg.NewShareGroupDescribeResponseGroup()
 	out.GroupID, out.AuthorizedOperations, out.Assignor = id, math.MinInt32, "simple"
 	out.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
+
 	g := s.lookupGroup(id)
 	if g == nil {
 		err := s.CheckGroupExists(id)
 		out.Assignor, out.ErrorCode, out.ErrorMessage = "", err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
+
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = g.state(), g.Epoch, g.targetEpoch.Epoch
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.Epoch
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
 		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames =

@@ -155,9 +155,12 @@ func (g *group) Expire(now int64) {
 			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.ClientID, m.ClientHost))
 		}
 	}
+
 	if len(removed) == 0 || g.removeMembers(removed...) == nil {
 		return
 	}
+
+	// The removal could not be written. Postpone the expired deadlines to retry it later.
 	for _, m := range removed {
 		member.PostponeExpired(now, &m.ExpiresAt)
 	}
@@ -169,6 +172,7 @@ func (g *group) removeMembers(removed ...*groupMember) *kerr.Error {
 	for _, m := range removed {
 		records = append(records, g.memberTombstones(m.id)...)
 	}
+
 	err := g.WriteMemberRemovals(records,
 		g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
 	if err == nil {

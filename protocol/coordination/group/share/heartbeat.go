@@ -36,6 +36,7 @@ func (s *Service) handleHeartbeat(
 	if err := validateHeartbeat(r); err != nil {
 		return nil, err
 	}
+
 	g, err := s.getOrCreateGroup(now, r.GroupID, r.MemberEpoch == member.JoinEpoch)
 	if err != nil {
 		return nil, err
@@ -47,19 +48,25 @@ func (s *Service) handleHeartbeat(
 	if r.MemberEpoch == member.LeaveEpoch {
 		return g.handleLeave(m, r)
 	}
+
 	m.Touch(now, ctx.SessionTimeoutMS)
 	if err := g.updateSubscription(m, mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r),
 		ctx); err != nil {
 		return nil, err
 	}
+
+	// Look up the member again: for a join, m was a temporary value, and applying its record has
+	// created the registered member.
 	m = g.members[r.MemberID]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	previous, missedResponse := m.Assigned, r.MemberEpoch != m.Epoch
 	if err := g.reconcileMember(now, m, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+
 	m.RenewThroughCommit(now, g.Group, nil)
 	g.OnSessionRenewed(m.ExpiresAt)
+
 	full := missedResponse || r.SubscribedTopicNames != nil || !m.Assigned.Equal(previous)
 	return g.heartbeatResponse(r, m, ctx, full), nil
 }
@@ -91,6 +98,7 @@ func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 	}).Validate(); err != nil {
 		return err
 	}
+
 	switch {
 	case r.MemberEpoch < member.LeaveEpoch:
 		return protocol.Errorf(kerr.InvalidRequest, "MemberEpoch is invalid.")
@@ -100,6 +108,7 @@ func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
 		return protocol.Errorf(kerr.InvalidRequest, "A member can subscribe to at most %d topics.",
 			member.MaxSubscribedTopics)
 	}
+
 	for _, t := range r.SubscribedTopicNames {
 		if len(t) > member.MaxTopicBytes {
 			return protocol.Errorf(kerr.InvalidRequest, "Subscribed topic name is too long: %d bytes.", len(t))
@@ -114,9 +123,11 @@ func (s *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *
 	if g := s.lookupGroup(id); g != nil {
 		return g, nil
 	}
+
 	if kind := s.manager.Membership(id); !create || kind != nil && (!kind.IsEmpty() || s.manager.HasOffsets(id)) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a share group.", id)
 	}
+
 	base, err := s.manager.ResetOrCreateGroup(now, id)
 	if err != nil {
 		return nil, err
@@ -152,6 +163,7 @@ func (g *group) updateSubscription(
 	if isNew || !m.Metadata.Equal(updated) {
 		records = append(records, g.Key(memberType, m.id).Record(&memberMetadata{*updated}))
 	}
+
 	changed := len(records) > 0
 	if !changed && g.metadataVersion == ctx.Version {
 		return nil
@@ -159,14 +171,17 @@ func (g *group) updateSubscription(
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return err
 	}
+
 	all := member.CollectMetadata(m.id, updated, g.members)
 	if err := member.CheckSubscriptionLimit(all, &m.Metadata, nil); err != nil {
 		return err
 	}
+
 	hash, _, assignmentBytes := member.ComputeMetadataHash(all, nil, ctx.Topics)
 	if changed && !member.FitsMemoryBudget(g.Group, all, previous, nil, ctx.Topics, assignmentBytes) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
+
 	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
 		records = append(records,
 			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}}))
@@ -174,6 +189,7 @@ func (g *group) updateSubscription(
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
 	}
+
 	g.metadataVersion = ctx.Version
 	return nil
 }
@@ -188,9 +204,11 @@ func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestCon
 			return err
 		}
 	}
+
 	if m.Epoch == g.Epoch {
 		return nil
 	}
+
 	next := currentAssignment{m.CurrentAssignment}
 	if m.Epoch != g.targetEpoch.Epoch {
 		next = currentAssignment{m.WithEpoch(g.targetEpoch.Epoch)}
@@ -202,6 +220,7 @@ func (g *group) reconcileMember(now int64, m *groupMember, ctx member.RequestCon
 	if g.Epoch > g.targetEpoch.Epoch {
 		next.Assigned = m.filterSubscribed(next.Assigned, ctx.Topics)
 	}
+
 	if next.Epoch == m.Epoch && next.Assigned.Equal(m.Assigned) {
 		return nil
 	}
@@ -215,6 +234,7 @@ func (m *groupMember) filterSubscribed(all member.Partitions, topics offsets.Top
 		id, n := topics(name)
 		subscribed[id] = n > 0
 	}
+
 	for _, t := range all {
 		if subscribed[t.Topic] {
 			kept = append(kept, t)
@@ -229,8 +249,10 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
+
 	members := slices.Sorted(maps.Keys(g.members))
 	all, spec := g.buildAssignorInput(members, topics)
+
 	var records []coordination.Record
 	for i, assigned := range assignor.Simple(spec) {
 		var partitions []member.Partition
@@ -242,6 +264,7 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 			records = append(records, g.Key(targetType, members[i]).Record(next))
 		}
 	}
+
 	if initialized := g.initialized.mergeTopics(all); !slices.EqualFunc(initialized, g.initialized,
 		InitializedTopic.equal) {
 		records = append(records, g.Key(initializedType, "").Record(&initialized))
@@ -274,6 +297,7 @@ func (g *group) buildAssignorInput(
 		slices.Sort(memberSpec.Topics)
 		spec.Members = append(spec.Members, memberSpec)
 	}
+
 	for i, id := range members {
 		if before := g.targets[id]; before != nil {
 			for _, p := range before.Partitions.All() {
@@ -308,6 +332,7 @@ func (it initializedTopics) mergeTopics(added []InitializedTopic) initializedTop
 			all = append(all, t)
 		}
 	}
+
 	all = append(all, it.trackAdded(added)...)
 	slices.SortFunc(all, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	return all
@@ -325,9 +350,11 @@ func (g *group) heartbeatResponse(
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
 			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
+
 	if !full {
 		return out
 	}
+
 	assignment := kmsg.NewShareGroupHeartbeatResponseAssignment()
 	assignment.TopicPartitions = []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{}
 	for _, t := range m.Assigned {
@@ -346,6 +373,7 @@ func (g *group) handleLeave(
 	if err := g.removeMembers(m); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := r.MemberID
 	out.MemberID, out.MemberEpoch = &id, r.MemberEpoch

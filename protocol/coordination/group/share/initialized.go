@@ -27,6 +27,7 @@ func (s *Service) UpdateInitializedTopics(
 ) {
 	outcome := s.updateInitializedTopics(now, id, added, deleted)
 	s.manager.FinishRequest(id)
+
 	s.manager.AfterCommit(id, func(err *kerr.Error) {
 		if outcome == nil {
 			outcome = err
@@ -41,6 +42,7 @@ func (s *Service) updateInitializedTopics(
 	if id == "" || len(id) > offsets.MaxGroupIDBytes {
 		return kerr.InvalidGroupID
 	}
+
 	g, err := s.getOrCreateGroup(now, id, len(added) > 0)
 	switch {
 	case err != nil:
@@ -60,6 +62,7 @@ func (s *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.E
 	if err != nil {
 		return err.Kafka
 	}
+
 	// A member that subscribed during the restore has recorded all partitions as original.
 	if known := FindTopic(g.initialized, t.ID); len(known.Partitions) > len(t.Partitions) {
 		t.Partitions, t.FirstAdded = known.Partitions, cmp.Or(t.FirstAdded, int32(len(t.Partitions)))
@@ -79,6 +82,7 @@ func (g *group) replaceInitializedTopics(added []InitializedTopic, deleted [][16
 	})
 	next = append(next, added...)
 	slices.SortFunc(next, func(a, b InitializedTopic) int { return slices.Compare(a.ID[:], b.ID[:]) })
+
 	if !g.HasCapacity(next.size() - g.initialized.size()) {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -94,6 +98,7 @@ func (s *Service) PruneDeletedTopics() {
 	if s.config.Topics == nil {
 		return
 	}
+
 	for _, listed := range s.manager.List(nil, offsets.NameFilter{offsets.Share: true}) {
 		g := s.lookupGroup(listed.Group)
 		next := slices.DeleteFunc(slices.Clone(g.initialized), func(t InitializedTopic) bool {

@@ -121,9 +121,10 @@ func (it *initializedTopics) ReadFrom(b *kbin.Reader) {
 		}
 		return all
 	}
-	read(true)
+
+	read(true) // initializing topics
 	*it = read(true)
-	read(false)
+	read(false) // deleting topics
 	member.ReadTags(b)
 }
 
