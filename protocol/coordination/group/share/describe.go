@@ -31,15 +31,15 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Sha
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		m, d := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
-		d.MemberID, d.RackID, d.MemberEpoch, d.ClientID, d.ClientHost, d.SubscribedTopicNames =
+		m, described := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
+		described.MemberID, described.RackID, described.MemberEpoch, described.ClientID, described.ClientHost, described.SubscribedTopicNames =
 			m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
 		for _, t := range member.DescribeAssignment(m.Assigned, topicName).TopicPartitions {
 			assigned := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
 			assigned.TopicID, assigned.Topic, assigned.Partitions = t.TopicID, t.Topic, t.Partitions
-			d.Assignment.TopicPartitions = append(d.Assignment.TopicPartitions, assigned)
+			described.Assignment.TopicPartitions = append(described.Assignment.TopicPartitions, assigned)
 		}
-		out.Members = append(out.Members, d)
+		out.Members = append(out.Members, described)
 	}
 	return out
 }

@@ -56,7 +56,9 @@ type Service struct {
 }
 
 // New returns a Service for the share groups in manager.
-func New(manager *offsets.Manager, config Config) *Service { return &Service{manager, config} }
+func New(manager *offsets.Manager, config Config) *Service {
+	return &Service{manager: manager, config: config}
+}
 
 // convertGroup makes base an empty share group.
 func (s *Service) convertGroup(base *offsets.Group) *group {
@@ -156,7 +158,11 @@ func (g *group) Expire(now int64) {
 		}
 	}
 
-	if len(removed) == 0 || g.removeMembers(removed...) == nil {
+	if len(removed) == 0 {
+		return
+	}
+
+	if err := g.removeMembers(removed...); err == nil {
 		return
 	}
 
@@ -173,8 +179,8 @@ func (g *group) removeMembers(removed ...*groupMember) *kerr.Error {
 		records = append(records, g.memberTombstones(m.id)...)
 	}
 
-	err := g.WriteMemberRemovals(records,
-		g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}))
+	epoch := &groupEpoch{GroupEpoch: member.GroupEpoch{Epoch: g.Epoch + 1, Hash: g.Hash}}
+	err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(epoch))
 	if err == nil {
 		g.metadataVersion = 0
 	}

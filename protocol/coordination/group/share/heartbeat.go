@@ -50,8 +50,8 @@ func (s *Service) handleHeartbeat(
 	}
 
 	m.Touch(now, ctx.SessionTimeoutMS)
-	if err := g.updateSubscription(m, mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r),
-		ctx); err != nil {
+	updated := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r)
+	if err := g.updateSubscription(m, updated, ctx); err != nil {
 		return nil, err
 	}
 
@@ -93,9 +93,8 @@ func (g *group) getOrCreateMember(r *kmsg.ShareGroupHeartbeatRequest) (*groupMem
 
 // validateHeartbeat checks the fields of r independently of group state.
 func validateHeartbeat(r *kmsg.ShareGroupHeartbeatRequest) *protocol.Error {
-	if err := (member.Identity{
-		Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch,
-	}).Validate(); err != nil {
+	sender := member.Identity{Group: r.GroupID, ID: r.MemberID, Rack: r.RackID, Epoch: r.MemberEpoch}
+	if err := sender.Validate(); err != nil {
 		return err
 	}
 
@@ -124,7 +123,9 @@ func (s *Service) getOrCreateGroup(now int64, id string, create bool) (*group, *
 		return g, nil
 	}
 
-	if kind := s.manager.Membership(id); !create || kind != nil && (!kind.IsEmpty() || s.manager.HasOffsets(id)) {
+	existing := s.manager.Membership(id)
+	inUse := existing != nil && (!existing.IsEmpty() || s.manager.HasOffsets(id))
+	if !create || inUse {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a share group.", id)
 	}
 
@@ -183,8 +184,8 @@ func (g *group) updateSubscription(
 	}
 
 	if isNew || hash != g.Hash || !slices.Equal(m.Topics, updated.Topics) {
-		records = append(records,
-			g.Key(epochType, "").Record(&groupEpoch{member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}}))
+		epoch := &groupEpoch{GroupEpoch: member.GroupEpoch{Epoch: g.NextEpoch(g.Epoch), Hash: hash}}
+		records = append(records, g.Key(epochType, "").Record(epoch))
 	}
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
@@ -265,8 +266,8 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 		}
 	}
 
-	if initialized := g.initialized.mergeTopics(all); !slices.EqualFunc(initialized, g.initialized,
-		InitializedTopic.equal) {
+	initialized := g.initialized.mergeTopics(all)
+	if !slices.EqualFunc(initialized, g.initialized, InitializedTopic.equal) {
 		records = append(records, g.Key(initializedType, "").Record(&initialized))
 	}
 	return g.WriteTargetAssignments(records,
@@ -288,9 +289,12 @@ func (g *group) buildAssignorInput(
 				if n == 0 {
 					continue
 				}
-				t, byName[name], ids[topic] = len(all), len(all), len(all)
-				all, spec.Topics = append(all, InitializedTopic{ID: topic, Name: name, Partitions: partitionRange(n)}),
-					append(spec.Topics, int32(n))
+
+				t = len(all)
+				byName[name] = t
+				ids[topic] = t
+				all = append(all, InitializedTopic{ID: topic, Name: name, Partitions: partitionRange(n)})
+				spec.Topics = append(spec.Topics, int32(n))
 			}
 			memberSpec.Topics = append(memberSpec.Topics, t)
 		}
@@ -347,8 +351,8 @@ func (g *group) heartbeatResponse(
 	id := m.id
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(ctx.HeartbeatIntervalMS)
 	if m.Epoch < g.Epoch {
-		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
-			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+		expeditedMS := max(member.MinHeartbeatIntervalMS, int64(len(g.members)))
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, expeditedMS))
 	}
 
 	if !full {

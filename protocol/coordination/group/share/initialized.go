@@ -65,7 +65,8 @@ func (s *Service) RestoreTopic(now int64, id string, t InitializedTopic) *kerr.E
 
 	// A member that subscribed during the restore has recorded all partitions as original.
 	if known := FindTopic(g.initialized, t.ID); len(known.Partitions) > len(t.Partitions) {
-		t.Partitions, t.FirstAdded = known.Partitions, cmp.Or(t.FirstAdded, int32(len(t.Partitions)))
+		t.FirstAdded = cmp.Or(t.FirstAdded, int32(len(t.Partitions)))
+		t.Partitions = known.Partitions
 	}
 	return g.replaceInitializedTopics([]InitializedTopic{t}, nil)
 }

@@ -43,8 +43,11 @@ type memberMetadata struct{ member.Metadata }
 
 // AppendTo implements member.Value.
 func (m *memberMetadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactString(kbin.AppendCompactNullableString(b, m.Rack), m.ClientID)
-	return member.AppendTags(member.AppendStrings(kbin.AppendCompactString(b, m.ClientHost), m.Topics))
+	b = kbin.AppendCompactNullableString(b, m.Rack)
+	b = kbin.AppendCompactString(b, m.ClientID)
+	b = kbin.AppendCompactString(b, m.ClientHost)
+	b = member.AppendStrings(b, m.Topics)
+	return member.AppendTags(b)
 }
 
 // ReadFrom implements member.Value.
@@ -59,7 +62,9 @@ type currentAssignment struct{ member.CurrentAssignment }
 
 // AppendTo implements member.Value.
 func (a *currentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.Epoch), a.PreviousEpoch), int8(a.State))
+	b = kbin.AppendInt32(b, a.Epoch)
+	b = kbin.AppendInt32(b, a.PreviousEpoch)
+	b = kbin.AppendInt8(b, int8(a.State))
 	return member.AppendTags(a.Assigned.AppendTo(b))
 }
 
@@ -91,9 +96,13 @@ const firstAddedTag = 1000
 
 // AppendTo implements member.Value.
 func (it *initializedTopics) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactArrayLen(kbin.AppendCompactArrayLen(b, 0), len(*it))
+	b = kbin.AppendCompactArrayLen(b, 0) // initializing topics
+
+	b = kbin.AppendCompactArrayLen(b, len(*it))
 	for _, t := range *it {
-		b = member.AppendInt32s(kbin.AppendCompactString(kbin.AppendUuid(b, t.ID), t.Name), t.Partitions)
+		b = kbin.AppendUuid(b, t.ID)
+		b = kbin.AppendCompactString(b, t.Name)
+		b = member.AppendInt32s(b, t.Partitions)
 		if t.FirstAdded == 0 {
 			b = member.AppendTags(b)
 			continue
@@ -101,7 +110,9 @@ func (it *initializedTopics) AppendTo(b []byte) []byte {
 		b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), firstAddedTag) // field count, tag
 		b = kbin.AppendInt32(kbin.AppendUvarint(b, 4), t.FirstAdded)    // size, value
 	}
-	return member.AppendTags(kbin.AppendCompactArrayLen(b, 0))
+
+	b = kbin.AppendCompactArrayLen(b, 0) // deleting topics
+	return member.AppendTags(b)
 }
 
 // ReadFrom implements member.Value.
