@@ -10,6 +10,7 @@ import (
 // ApplyRecord implements member.RecordApplier.
 func (g *group) ApplyRecord(subject string, v member.Value) {
 	g.endpoints.valid, g.interimStale = false, true
+
 	switch v := v.(type) {
 	case *groupEpoch:
 		g.groupEpoch = *v
@@ -59,6 +60,7 @@ func (g *group) setCurrentAssignment(m *groupMember, v *currentAssignment) {
 		}
 		g.AdjustMemory(-4 * w.size())
 	}
+
 	m.currentAssignment = *v
 	for _, w := range []tasksByRole{m.assigned, m.revoking} {
 		for role, s := range w {
@@ -87,6 +89,7 @@ func (g *group) removeTaskHolder(t task, id string) {
 // ApplyTombstone implements member.RecordApplier. A member metadata tombstone removes the member.
 func (g *group) ApplyTombstone(k member.Key) {
 	g.endpoints.valid = false
+
 	switch k.RecordType {
 	case epochType:
 		g.MarkTombstoned()

@@ -28,6 +28,7 @@ func (g *group) updateMemberAndTopology(
 	if joinRecords != nil || !bytes.Equal(m.memberMetadata.AppendTo(nil), updated.AppendTo(nil)) {
 		records, changed = append(records, g.Key(memberType, m.id).Record(updated)), true
 	}
+
 	topo, err := g.resolveTopology(m, proposed)
 	if err != nil {
 		return err
@@ -35,6 +36,7 @@ func (g *group) updateMemberAndTopology(
 	if topo != g.topology {
 		records, changed = append(records, g.Key(topologyType, "").Record(&topologyValue{Topology: topo})), true
 	}
+
 	plan, next, err := g.planTopology(topo, changed, ctx)
 	if err != nil {
 		return err
@@ -42,11 +44,13 @@ func (g *group) updateMemberAndTopology(
 	if changed && !g.fitsMemoryBudget(m, updated, topo, plan, ctx.Standbys) {
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
+
 	if changed || next != g.groupEpoch || plan.Ready() && g.initialDelayEnd == 0 && g.epoch == g.targetEpoch.Epoch &&
 		g.hasNoActiveTargets() {
 		next.epoch = g.NextEpoch(next.epoch)
 		records = append(records, g.Key(epochType, "").Record(&next))
 	}
+
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
 	}
@@ -62,6 +66,7 @@ func (g *group) planTopology(
 	if err := g.CheckWriteBlocked(ctx.Version, changed); err != nil {
 		return plan, next, err
 	}
+
 	plan, next = g.plan, g.groupEpoch
 	next.standbys, next.tags = strconv.Itoa(ctx.Standbys), strings.Join(ctx.Tags, ",")
 	if topo != g.topology || g.metadataVersion != ctx.Version {
@@ -70,6 +75,7 @@ func (g *group) planTopology(
 		}
 		next.hash = computeMetadataHash(topo, ctx.Topics)
 	}
+
 	next.validatedTopologyEpoch = -1
 	if plan.Ready() {
 		next.validatedTopologyEpoch = topo.Epoch
@@ -92,6 +98,7 @@ func (g *group) fitsMemoryBudget(
 	if topo != g.topology && g.topology != nil {
 		delta -= topology.Size(g.topology)
 	}
+
 	return g.HasCapacity(delta)
 }
 
@@ -124,6 +131,7 @@ func (g *group) resolveTopology(m *groupMember, updated *topology.Topology) (*to
 	case updated == nil, g.topology != nil && updated.Epoch < g.topology.Epoch:
 		return g.topology, nil
 	}
+
 	updated = topology.Sorted(updated)
 	soleMember := len(g.members) == 0 || len(g.members) == 1 && g.members[m.id] != nil
 	switch {
@@ -141,6 +149,7 @@ func (g *group) resolveTopology(m *groupMember, updated *topology.Topology) (*to
 func computeMetadataHash(t *topology.Topology, topics offsets.TopicLookup) int64 {
 	names := topology.Topics(t)
 	slices.Sort(names)
+
 	h := fnv.New64a()
 	for _, name := range slices.Compact(names) {
 		if id, n := topics(name); n > 0 {
@@ -160,6 +169,7 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable
 	}
+
 	members := g.sortedMembers()
 	targets := make([]tasksByRole, len(members))
 	canAssign := g.canAssignTasks()
@@ -172,6 +182,7 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 				Tasks: g.plan.Tasks[i], Stateful: len(s.StateChangelogTopics) > 0,
 			})
 		}
+
 		for _, m := range members {
 			previous := g.targets[m.id]
 			copies := slices.Concat(previous[standby], previous[warmup], m.assigned[active], m.assigned[standby],
@@ -183,10 +194,12 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 				Tags:    m.tagValues(ctx.Tags),
 			})
 		}
+
 		for i, t := range assignor.Sticky(a) {
 			targets[i][active], targets[i][standby] = g.fromAssignorTasks(t.Active), g.fromAssignorTasks(t.Standby)
 		}
 	}
+
 	var records []coordination.Record
 	for i, m := range members {
 		if before, known := g.targets[m.id]; !known || !before.equal(targets[i]) {
@@ -197,6 +210,7 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})); err != nil {
 		return err
 	}
+
 	g.warmupConfig = ctx.Warmups
 	g.setInterimTargets(g.computeInterimTargets(ctx.Warmups))
 	for _, m := range members {

@@ -17,11 +17,13 @@ func (g *group) Audit(w io.Writer) error {
 		fmt.Fprintf(w, "%x\n", topology.AppendWithDescription(nil, g.topology, g.description))
 		sum += topology.Size(g.topology) + topology.DescriptionSize(g.description)
 	}
+
 	for _, m := range g.sortedMembers() {
 		fmt.Fprintf(w, "%s %x %+v\n", m.id, m.memberMetadata.AppendTo(nil), m.currentAssignment)
 		sum += int64(2*len(m.id)) + m.memberMetadata.size() + 4*m.assigned.size() + 4*m.revoking.size() +
 			int64(len(m.taskOffsets))*taskOffsetBytes
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(g.targets)) {
 		fmt.Fprintf(w, "%s target=%v\n", id, g.targets[id])
 		sum += g.targets[id].size()
@@ -29,6 +31,7 @@ func (g *group) Audit(w io.Writer) error {
 	for _, interim := range g.interim {
 		sum += interim.size()
 	}
+
 	fmt.Fprintf(w, "static %v\n", g.static)
 	if sum != g.MemoryBytes() {
 		return fmt.Errorf("memory accounting mismatch: charged %d bytes, want %d", g.MemoryBytes(), sum)
@@ -53,6 +56,7 @@ func (g *group) auditTasks() error {
 			}
 		}
 	}
+
 	if !maps.Equal(owners, g.activeOwners) {
 		return fmt.Errorf("actual active task owners %v differ from the index %v", owners, g.activeOwners)
 	}

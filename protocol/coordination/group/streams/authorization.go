@@ -31,6 +31,7 @@ func FilterEndpoints(
 		changed = changed || denied
 		return denied
 	}
+
 	for i := range filtered {
 		e := &filtered[i]
 		e.ActivePartitions = slices.DeleteFunc(slices.Clone(e.ActivePartitions),
@@ -42,6 +43,7 @@ func FilterEndpoints(
 				return omit(p.Topic)
 			})
 	}
+
 	if !changed {
 		return
 	}

@@ -12,12 +12,14 @@ func (g *group) BlockingMembers(func(id [16]byte) string) (all []offsets.Blockin
 		if m.revokeDeadline == 0 {
 			continue
 		}
+
 		var names []string
 		for _, role := range m.revoking {
 			for _, t := range role {
 				names = append(names, fmt.Sprintf("task %s_%d", t.subtopology, t.index))
 			}
 		}
+
 		all = append(all, offsets.BlockingMember{
 			Group:      g.ID,
 			Member:     m.id,

@@ -14,6 +14,7 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
 	out.Group, out.AuthorizedOperations = id, math.MinInt32
 	out.Members = []kmsg.StreamsGroupDescribeResponseGroupMember{}
+
 	g := svc.lookupGroup(id)
 	if g == nil {
 		err := protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", id)
@@ -23,12 +24,14 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
 		return out
 	}
+
 	assignor := "sticky"
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.epoch, g.targetEpoch.Epoch, &assignor
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.epoch
 	}
 	out.Topology = g.describeTopology()
+
 	for _, m := range g.sortedMembers() {
 		d := kmsg.NewStreamsGroupDescribeResponseGroupMember()
 		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.instance, m.rack, m.epoch
@@ -38,10 +41,12 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 				Host: m.endpoint.Host, Port: m.endpoint.Port,
 			}
 		}
+
 		for _, t := range m.tags {
 			d.ClientTags = append(d.ClientTags,
 				kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: t.Key, Value: t.Value})
 		}
+
 		for _, s := range m.taskOffsets {
 			if s.offset != unknownOffset {
 				d.TaskOffsets = append(d.TaskOffsets, kmsg.TaskOffset{
@@ -54,6 +59,7 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 				})
 			}
 		}
+
 		d.Assignment, d.TargetAssignment = m.assigned.toStreamsAssignment(), g.targets[m.id].toStreamsAssignment()
 		out.Members = append(out.Members, d)
 	}
@@ -73,6 +79,7 @@ func (g *group) describeTopology() *kmsg.StreamsGroupDescribeResponseGroupTopolo
 	if g.topology == nil {
 		return &out
 	}
+
 	out.Epoch = g.topology.Epoch
 	for _, s := range g.topology.Subtopologies {
 		out.Subtopologies = append(out.Subtopologies, kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{

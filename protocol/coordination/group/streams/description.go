@@ -35,6 +35,7 @@ func (g *group) maybeRequestDescription(now int64, m *groupMember) bool {
 	if g.description != nil && !a.refresh || m.topologyEpoch != g.topology.Epoch || now < a.nextAt {
 		return false
 	}
+
 	a.backoffMS = min(max(2*a.backoffMS, minDescriptionBackoffMS), maxDescriptionBackoffMS)
 	a.nextAt = now + a.backoffMS
 	return true
@@ -76,6 +77,7 @@ func (g *group) storeDescription(d *topology.Description) *protocol.Error {
 	if err := topology.CheckDescription(d); err != nil {
 		return err
 	}
+
 	if g.description != nil &&
 		bytes.Equal(topology.AppendDescription(nil, d), topology.AppendDescription(nil, g.description)) {
 		g.descriptionRequest = descriptionRequest{received: true}
@@ -85,11 +87,13 @@ func (g *group) storeDescription(d *topology.Description) *protocol.Error {
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
 			"The group already has a topology description and did not request an update.")
 	}
+
 	if !g.HasCapacity(topology.DescriptionSize(d) - topology.DescriptionSize(g.description)) {
 		// Use an error that the client does not retry immediately.
 		return protocol.Errorf(kerr.StreamsTopologyDescriptionUpdateFailed,
 			"The group coordinator has insufficient memory to store the topology description.")
 	}
+
 	if err := g.Write([]coordination.Record{
 		g.Key(topologyType, "").Record(&topologyValue{g.topology, d}),
 	}); err != nil {

@@ -35,10 +35,12 @@ func (g *group) refreshEndpoints(topics offsets.TopicLookup) {
 	if g.endpoints.valid {
 		return
 	}
+
 	sources := make(map[string][]string)
 	for i := range g.topology.Subtopologies {
 		sources[g.topology.Subtopologies[i].SubtopologyID] = topology.Sources(&g.topology.Subtopologies[i])
 	}
+
 	byEndpoint := make(map[endpoint]*[2]partitionsByTopic)
 	for _, m := range g.members {
 		if m.endpoint == nil {
@@ -48,6 +50,7 @@ func (g *group) refreshEndpoints(topics offsets.TopicLookup) {
 		if byEndpoint[e] == nil {
 			byEndpoint[e] = &[2]partitionsByTopic{{}, {}}
 		}
+
 		for role, s := range m.assigned {
 			role = min(role, standby) // report warm-up tasks as standbys
 			for _, t := range s {
@@ -59,6 +62,7 @@ func (g *group) refreshEndpoints(topics offsets.TopicLookup) {
 			}
 		}
 	}
+
 	g.endpoints = newEndpointCache(byEndpoint)
 }
 
@@ -70,6 +74,7 @@ func newEndpointCache(byEndpoint map[endpoint]*[2]partitionsByTopic) endpointCac
 	for _, e := range slices.SortedFunc(maps.Keys(byEndpoint), inOrder) {
 		entry := kmsg.NewStreamsGroupHeartbeatResponsePartitionsByUserEndpoint()
 		entry.UserEndpoint = kmsg.Endpoint{Host: e.host, Port: e.port}
+
 		for _, name := range slices.Sorted(maps.Keys(byEndpoint[e][active])) {
 			entry.ActivePartitions = append(entry.ActivePartitions,
 				kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition{
@@ -84,6 +89,7 @@ func newEndpointCache(byEndpoint map[endpoint]*[2]partitionsByTopic) endpointCac
 		}
 		all = append(all, entry)
 	}
+
 	return endpointCache{valid: true, epoch: endpointEpoch(all), entries: all}
 }
 

@@ -115,6 +115,7 @@ func (g *group) state() string {
 	case g.epoch > g.targetEpoch.Epoch, g.initialDelayEnd != 0:
 		return member.AssigningState
 	}
+
 	for _, m := range g.members {
 		if m.memberState != member.Stable || m.epoch != g.targetEpoch.Epoch {
 			return member.ReconcilingState
@@ -145,6 +146,7 @@ func (g *group) ValidateOffsetCommit(_ int64, r *kmsg.OffsetCommitRequest) *kerr
 	if r.Generation < 0 && len(g.members) == 0 {
 		return nil
 	}
+
 	m := g.members[r.MemberID]
 	switch {
 	case m == nil:
@@ -168,6 +170,7 @@ func (g *group) ownedSinceEpoch(m *groupMember, r *kmsg.OffsetCommitRequest) boo
 			if !ok {
 				owned, ok = m.revoking[active].find(id)
 			}
+
 			if !known || !ok || owned.assignmentEpoch == 0 || owned.assignmentEpoch > r.Generation {
 				return false
 			}

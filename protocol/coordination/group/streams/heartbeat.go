@@ -74,6 +74,7 @@ func (svc *Service) handleHeartbeat(
 	if err := validateHeartbeat(r); err != nil {
 		return nil, false, err
 	}
+
 	g, err := svc.getOrCreateGroup(now, r)
 	if err != nil {
 		return nil, false, err
@@ -82,6 +83,7 @@ func (svc *Service) handleHeartbeat(
 		out, err = g.handleLeave(now, r)
 		return out, false, err
 	}
+
 	m, joinRecords, err := g.getOrCreateMember(r)
 	if err != nil {
 		return nil, false, err
@@ -89,26 +91,33 @@ func (svc *Service) handleHeartbeat(
 	reported := reportedTasks(r)
 	g.touchMember(now, m, reported, ctx.SessionTimeoutMS)
 	g.updateInitialDelay(now)
+
 	previous := m.currentAssignment
 	updated := m.memberMetadata.mergeHeartbeat(client.WithTruncatedID(), r)
 	if err := g.updateMemberAndTopology(m, updated, joinRecords, r.Topology, ctx); err != nil {
 		return nil, false, err
 	}
+
+	// Look up the member again: for a join, m was a temporary value, and applying its records has
+	// created the registered member.
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	if createTopics, err = g.shouldCreateTopics(m, r.Topology, ctx.Principal, client.Host); err != nil {
 		return nil, false, err
 	}
+
 	g.updateTaskOffsets(m, r)
 	g.sampleRestoreProgress(now, m, ctx)
 	if err := g.reconcileMember(now, m, reported, ctx); err != nil {
 		return nil, false, &protocol.Error{Kafka: err}
 	}
+
 	m.RenewThroughCommit(now, g.Group, nil)
 	g.OnSessionRenewed(coordination.EarlierDeadline(m.revokeDeadline, m.ExpiresAt))
 	if r.ShutdownApplication {
 		g.shutdownRequester = m.id
 	}
+
 	full := r.MemberEpoch != m.epoch || !m.assigned.equal(previous.assigned) || g.shouldResendTasks(m, reported)
 	out = g.heartbeatResponse(r, m, ctx, full)
 	out.TopologyDescriptionRequired = r.Version >= 1 && g.maybeRequestDescription(now, m)
@@ -151,12 +160,14 @@ func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole
 			return err
 		}
 	}
+
 	g.advanceWarmups(now, ctx)
 	next := g.nextAssignment(m, reported)
 	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.memberState == m.memberState &&
 		next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
 		return nil
 	}
+
 	if err := g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&next)}); err != nil {
 		return err
 	}
@@ -184,14 +195,17 @@ func (g *group) heartbeatResponse(
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
 			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
 	}
+
 	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy =
 		ctx.Warmups.AcceptableLag, int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
 	out.TaskOffsetIntervalMillis = ctx.TaskOffsetIntervalMS
 	out.Status = g.buildStatuses(m, ctx)
+
 	if full {
 		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks =
 			m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
 	}
+
 	g.refreshEndpoints(ctx.Topics)
 	out.EndpointInformationEpoch = g.endpoints.epoch
 	if r.EndpointInformationEpoch != g.endpoints.epoch {
@@ -209,6 +223,7 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 			StatusCode: int8(s), StatusDetail: fmt.Sprintf(detail, args...),
 		})
 	}
+
 	if m.topologyEpoch < g.topology.Epoch {
 		addStatus(topology.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.",
 			m.topologyEpoch, g.topology.Epoch)
@@ -235,6 +250,7 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 func (m *memberMetadata) mergeHeartbeat(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *memberMetadata {
 	updated := *m
 	updated.clientID, updated.clientHost = client.ID, client.Host
+
 	if r.InstanceID != nil {
 		updated.instance = r.InstanceID
 	}

@@ -29,6 +29,7 @@ func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 	if err := sender.Validate(); err != nil {
 		return err
 	}
+
 	invalid := func(reason string) *protocol.Error { return protocol.Errorf(kerr.InvalidRequest, "%s", reason) }
 	switch {
 	case r.RebalanceTimeoutMillis < -1:
@@ -47,6 +48,7 @@ func validateHeartbeat(r *kmsg.StreamsGroupHeartbeatRequest) *protocol.Error {
 			return invalid("ClientTags can't be longer than 255 bytes.")
 		}
 	}
+
 	if r.MemberEpoch == member.JoinEpoch {
 		return validateJoinHeartbeat(r)
 	}

@@ -19,10 +19,12 @@ func (svc *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatReq
 	if g := svc.lookupGroup(r.Group); g != nil {
 		return g, nil
 	}
+
 	if existing := svc.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch ||
 		existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share) {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
+
 	base, err := svc.manager.ResetOrCreateGroup(now, r.Group)
 	if err != nil {
 		return nil, err
@@ -39,6 +41,7 @@ func (g *group) getOrCreateMember(
 	if m, joinRecords, err = g.maybeReplaceStaticMember(r); m != nil || err != nil {
 		return m, joinRecords, err
 	}
+
 	m = g.members[r.MemberID]
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
@@ -54,6 +57,7 @@ func (g *group) getOrCreateMember(
 			reportedTasks(r).isSubsetOf(m.assigned):
 		return m, nil, nil
 	}
+
 	relation := "smaller"
 	if r.MemberEpoch > m.epoch {
 		relation = "greater"
@@ -72,6 +76,7 @@ func (g *group) maybeReplaceStaticMember(
 	if r.InstanceID == nil {
 		return nil, nil, nil
 	}
+
 	switch previous := g.members[g.static[*r.InstanceID]]; {
 	case previous == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
@@ -91,6 +96,7 @@ func (g *group) maybeReplaceStaticMember(
 			g.AdjustMemory(next.size() - g.interim[m.id].size())
 			g.interim[m.id] = next
 		}
+
 		return m, append(g.memberTombstones(previous.id),
 			g.Key(targetType, m.id).Record(&targetAssignment{g.targets[previous.id]}),
 			g.Key(currentType, m.id).Record(&m.currentAssignment)), nil
@@ -103,11 +109,13 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 	for _, m := range removed {
 		records = append(records, g.memberTombstones(m.id)...)
 	}
+
 	after := g.groupEpoch
 	after.epoch++
 	if err := g.WriteMemberRemovals(records, g.Key(epochType, "").Record(&after)); err != nil {
 		return err
 	}
+
 	g.EmptySince = now
 	if len(g.members) == 0 {
 		g.shutdownRequester, g.initialDelayEnd, g.descriptionRequest = "", 0, descriptionRequest{refresh: true}
@@ -130,6 +138,7 @@ func (g *group) handleLeave(
 	if m == nil {
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
 	}
+
 	var err *kerr.Error
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.instance != nil {
 		departed := m.currentAssignment
@@ -143,9 +152,11 @@ func (g *group) handleLeave(
 	if err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
+
 	if r.ShutdownApplication && !g.IsEmpty() {
 		g.shutdownRequester = m.id
 	}
+
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch = r.MemberID, r.MemberEpoch
 	return out, nil

@@ -15,8 +15,10 @@ func (g *group) computeInterimTargets(config WarmupConfig) map[string]tasksByRol
 	if config.MaxTasks == 0 {
 		return nil
 	}
+
 	all := g.pendingMigrations(config.AcceptableLag)
 	g.allocateWarmups(all, config.MaxTasks)
+
 	added, removed := make(map[string]*tasksByRole), make(map[string]*tasksByRole)
 	interimProcess := make(map[task]string) // process of each task's interim owner
 	for _, v := range all {
@@ -27,6 +29,7 @@ func (g *group) computeInterimTargets(config WarmupConfig) map[string]tasksByRol
 		}
 		interimProcess[v.task] = v.from.process
 	}
+
 	for _, m := range g.members { // a process must not hold a task twice
 		for _, t := range g.targets[m.id][standby] {
 			if process, migrating := interimProcess[t.task]; migrating && process == m.process {
@@ -34,6 +37,7 @@ func (g *group) computeInterimTargets(config WarmupConfig) map[string]tasksByRol
 			}
 		}
 	}
+
 	interim := make(map[string]tasksByRole)
 	for id := range added {
 		interim[id] = g.targets[id].withChanges(added[id], removed[id])
@@ -57,6 +61,7 @@ func (g *group) pendingMigrations(lag int64) (all []taskMigration) {
 	for _, s := range g.topology.Subtopologies {
 		stateful[s.SubtopologyID] = len(s.StateChangelogTopics) > 0
 	}
+
 	for _, m := range g.sortedMembers() {
 		for _, t := range g.targets[m.id][active] {
 			if _, isActive := m.assigned[active].find(t.task); isActive || !stateful[t.subtopology] {
@@ -78,6 +83,7 @@ func (g *group) interimOwner(t task, to *groupMember, lag int64) *groupMember {
 	if g.lacksOffsetReports(to) || owner != nil && owner.process == to.process {
 		return nil
 	}
+
 	var ready *groupMember
 	for _, id := range g.taskHolders[t] {
 		m := g.members[id]
@@ -91,6 +97,7 @@ func (g *group) interimOwner(t task, to *groupMember, lag int64) *groupMember {
 			ready = m
 		}
 	}
+
 	if owner != nil && owner.isTaskRestored(t, lag) {
 		return owner
 	}
@@ -126,6 +133,7 @@ func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
 		warmupCount[m] = len(m.assigned[warmup]) + len(m.revoking[warmup])
 		free -= warmupCount[m]
 	}
+
 	kept := 0
 	for i := range all {
 		if all[i].interimRole != warmup {
@@ -136,6 +144,7 @@ func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
 			all[i].interimRole = numRoles
 		}
 	}
+
 	for ; free > 0; free-- {
 		var next *taskMigration
 		for i := range all {

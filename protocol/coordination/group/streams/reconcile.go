@@ -20,6 +20,7 @@ func (g *group) nextAssignment(m *groupMember, reported *tasksByRole) currentAss
 	case m.memberState == member.Unrevoked:
 		epoch++
 	}
+
 	target := g.effectiveTarget(m.id)
 	retained, revoked := m.assigned.splitBy(target)
 	roleChanges, revoked := revoked.splitRoleChanges(target)
@@ -29,6 +30,7 @@ func (g *group) nextAssignment(m *groupMember, reported *tasksByRole) currentAss
 		next.memberState, next.revoking = member.Unrevoked, revoked
 		return next
 	}
+
 	next := m.withEpoch(g.targetEpoch.Epoch)
 	next.revoking = tasksByRole{}
 	next.assigned, next.memberState = g.acquireTasks(m, retained, roleChanges, target)
@@ -43,6 +45,7 @@ func (g *group) acquireTasks(
 	for role := range retained {
 		assigned[role] = slices.Clone(retained[role])
 	}
+
 	_, missing := target.splitBy(m.assigned)
 	for role, s := range missing {
 		for _, t := range s {
@@ -53,12 +56,14 @@ func (g *group) acquireTasks(
 					continue
 				}
 			}
+
 			if newRole == active {
 				t.assignmentEpoch = g.targetEpoch.Epoch
 			}
 			assigned[newRole] = append(assigned[newRole], t)
 		}
 	}
+
 	for role := range assigned {
 		assigned[role] = newTaskSet(assigned[role])
 	}

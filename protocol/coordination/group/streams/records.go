@@ -48,6 +48,7 @@ func (e *groupEpoch) AppendTo(b []byte) []byte {
 	if e.validatedTopologyEpoch != -1 {
 		validated = kbin.AppendInt32(nil, e.validatedTopologyEpoch)
 	}
+
 	n := 0
 	for _, s := range [][2]string{{standbysSetting, e.standbys}, {tagsSetting, e.tags}} {
 		if s[1] != "" {
@@ -58,6 +59,7 @@ func (e *groupEpoch) AppendTo(b []byte) []byte {
 	if n > 0 {
 		settings = append(kbin.AppendCompactArrayLen(nil, n), settings...)
 	}
+
 	return member.AppendTags(kbin.AppendInt64(kbin.AppendInt32(b, e.epoch), e.hash), validated, settings)
 }
 
@@ -94,12 +96,14 @@ func (m *memberMetadata) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.instance), m.rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
 	b = kbin.AppendCompactString(kbin.AppendInt32(kbin.AppendInt32(b, m.rebalanceMS), m.topologyEpoch), m.process)
+
 	if m.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
 		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), m.endpoint.Host),
 			m.endpoint.Port))
 	}
+
 	b = kbin.AppendCompactArrayLen(b, len(m.tags))
 	for _, t := range m.tags {
 		b = member.AppendTags(kbin.AppendCompactString(kbin.AppendCompactString(b, t.Key), t.Value))
@@ -112,10 +116,12 @@ func (m *memberMetadata) ReadFrom(b *kbin.Reader) {
 	m.instance, m.rack = b.CompactNullableString(), b.CompactNullableString()
 	m.clientID, m.clientHost = b.CompactString(), b.CompactString()
 	m.rebalanceMS, m.topologyEpoch, m.process = b.Int32(), b.Int32(), b.CompactString()
+
 	if b.Int8() == 1 {
 		m.endpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: b.CompactString(), Port: b.Uint16()}
 		member.ReadTags(b)
 	}
+
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		m.tags = append(m.tags, kmsg.StreamsGroupHeartbeatRequestClientTag{
 			Key: b.CompactString(), Value: b.CompactString(),

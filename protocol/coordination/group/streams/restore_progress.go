@@ -25,17 +25,21 @@ func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatCo
 	if m.reporting != reportingEnabled {
 		return
 	}
+
 	lag := ctx.Warmups.AcceptableLag
 	periodMS := int64(ctx.TaskOffsetIntervalMS) + 2*ctx.HeartbeatIntervalMS // includes at least one report
+
 	// Clients pause warm-ups while they restore active tasks.
 	paused := slices.ContainsFunc(m.assigned[active], func(t assignedTask) bool {
 		return !m.isTaskRestored(t.task, lag)
 	})
+
 	for _, t := range g.targets[m.id][active] {
 		reported := m.offsetFor(t.task)
 		if reported.end != unknownOffset || m.assigned.withoutActive().roleOf(t.task) == numRoles {
 			continue
 		}
+
 		p, sampled := previous[t.task]
 		switch {
 		case !sampled, now < p.sampledAt: // the clock may have been set back
@@ -46,6 +50,7 @@ func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatCo
 			p.caughtUp = idle || p.elapsedMS >= maxUnknownLagMS
 			g.interimStale = g.interimStale || p.caughtUp
 		}
+
 		if m.progress == nil {
 			m.progress = make(map[task]restoreProgress)
 		}

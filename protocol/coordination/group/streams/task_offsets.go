@@ -49,6 +49,7 @@ func (g *group) updateTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatR
 	if isJoin || r.Version < minOffsetReportingVersion {
 		m.reporting = reportingDisabled
 	}
+
 	if r.TaskOffsets == nil && r.TaskEndOffsets == nil || !isJoin && r.Version < minOffsetReportingVersion {
 		return
 	}
@@ -60,6 +61,7 @@ func (g *group) updateTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatR
 			m.reporting = reportingDisabled
 		}
 	}
+
 	g.interimStale = true
 }
 
@@ -70,6 +72,7 @@ func (g *group) mergeTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatRe
 	for i, n := range g.plan.Tasks {
 		sizes[g.topology.Subtopologies[i].SubtopologyID] = n
 	}
+
 	all := make(map[task]taskOffset)
 	merge := func(t task, offset, end int64) {
 		if s, known := all[t]; known {
@@ -79,6 +82,7 @@ func (g *group) mergeTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatRe
 			all[t] = taskOffset{t, offset, end}
 		}
 	}
+
 	for _, s := range m.taskOffsets {
 		if r.TaskOffsets == nil && s.offset != unknownOffset {
 			merge(s.task, s.offset, unknownOffset)
@@ -87,12 +91,14 @@ func (g *group) mergeTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatRe
 			merge(s.task, unknownOffset, s.end)
 		}
 	}
+
 	for _, o := range r.TaskOffsets {
 		merge(task{o.SubtopologyID, o.Partition}, o.Offset, unknownOffset)
 	}
 	for _, o := range r.TaskEndOffsets {
 		merge(task{o.SubtopologyID, o.Partition}, unknownOffset, o.Offset)
 	}
+
 	return slices.SortedFunc(maps.Values(all), func(a, b taskOffset) int { return a.compare(b.task) })
 }
 
@@ -114,6 +120,7 @@ func (g *group) storeTaskOffsets(m *groupMember, offsets []taskOffset) int {
 	if delta > 0 && !g.HasCapacity(delta) {
 		delta, offsets = int64(-len(m.taskOffsets))*taskOffsetBytes, nil
 	}
+
 	g.AdjustMemory(delta)
 	m.taskOffsets = offsets
 	return len(offsets)

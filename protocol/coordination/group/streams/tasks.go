@@ -80,6 +80,7 @@ func (s taskSet) AppendTo(b []byte) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(parts))
 	for _, p := range parts {
 		b = member.AppendInt32s(kbin.AppendCompactString(b, p[0].subtopology), p.indexes())
+
 		var epochs []byte
 		if p[0].assignmentEpoch != 0 {
 			epochs = kbin.AppendCompactArrayLen(nil, len(p))
@@ -97,6 +98,7 @@ func readTasks(b *kbin.Reader) (s taskSet) {
 		subtopology, indexes := b.CompactString(), member.ReadInt32s(b)
 		var epochs []int32
 		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadInt32s(in) })
+
 		for i, index := range indexes {
 			t := assignedTask{task: task{subtopology, index}}
 			if i < len(epochs) {
@@ -148,6 +150,7 @@ func reportedTasks(r *kmsg.StreamsGroupHeartbeatRequest) *tasksByRole {
 	if r.ActiveTasks == nil || r.StandbyTasks == nil || r.WarmupTasks == nil {
 		return nil
 	}
+
 	var w tasksByRole
 	for role, reported := range [numRoles][]kmsg.TaskIDs{r.ActiveTasks, r.StandbyTasks, r.WarmupTasks} {
 		var all []assignedTask

@@ -26,9 +26,12 @@ func (g *group) Expire(now int64) {
 			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.clientID, m.clientHost))
 		}
 	}
+
 	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {
 		return
 	}
+
+	// The removal could not be written. Postpone the expired deadlines to retry it later.
 	for _, m := range removed {
 		member.PostponeExpired(now, &m.ExpiresAt, &m.revokeDeadline)
 	}
@@ -45,6 +48,7 @@ func (g *group) ShiftDeadlines(deltaMS int64) {
 	if g.offsetReportDeadline != 0 {
 		g.offsetReportDeadline += deltaMS
 	}
+
 	for _, m := range g.members {
 		m.ExpiresAt += deltaMS
 		if m.revokeDeadline != 0 {
@@ -57,6 +61,7 @@ func (g *group) ShiftDeadlines(deltaMS int64) {
 func (g *group) OnLoaded(now int64) {
 	g.descriptionRequest.refresh = len(g.members) == 0
 	g.offsetReportDeadline = now + g.service.config.SessionTimeoutMS(g.ID)
+
 	for _, m := range g.members {
 		m.SessionMS = g.service.config.SessionTimeoutMS(g.ID)
 		m.ExpiresAt = now + m.SessionMS

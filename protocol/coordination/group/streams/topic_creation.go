@@ -38,6 +38,7 @@ func (g *group) shouldCreateTopics(
 	if reported != nil && reported.Epoch == g.topology.Epoch { // a different topology would have been rejected
 		m.senderDigest = g.digestWithSender(principal, host)
 	}
+
 	switch {
 	case len(g.plan.Missing) == 0, m.topologyEpoch < g.topology.Epoch:
 		return false, nil

@@ -47,6 +47,7 @@ func (g *group) setInterimTargets(interim map[string]tasksByRole) {
 	for _, w := range interim {
 		g.AdjustMemory(w.size())
 	}
+
 	g.interim, g.interimComputed, g.interimStale = interim, true, true
 }
 
@@ -64,10 +65,12 @@ func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 	if w.warmupConfig != ctx.Warmups {
 		w.warmupConfig, w.interimStale = ctx.Warmups, true
 	}
+
 	needsUpdate := w.interimStale && (w.checkAfterFailover || len(w.interim) > 0)
 	if !needsUpdate || g.epoch != g.targetEpoch.Epoch || !g.allMembersAtTargetEpoch() || !g.Writable() {
 		return
 	}
+
 	diverged := w.checkAfterFailover && g.hasDivergentMember()
 	w.interimStale, w.checkAfterFailover = false, false
 	if interim := g.computeInterimTargets(ctx.Warmups); diverged ||
