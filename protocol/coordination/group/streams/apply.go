@@ -49,8 +49,8 @@ func (g *group) ensureMember(id string) *groupMember {
 
 // setCurrentAssignment replaces the assignment of m and updates the task indexes and memory usage.
 func (g *group) setCurrentAssignment(m *groupMember, v *currentAssignment) {
-	for _, w := range []tasksByRole{m.assigned, m.revoking} {
-		for role, s := range w {
+	for _, tasks := range []tasksByRole{m.assigned, m.revoking} {
+		for role, s := range tasks {
 			for _, t := range s {
 				if role == active && g.activeOwners[t.task] == m.id {
 					delete(g.activeOwners, t.task)
@@ -58,12 +58,12 @@ func (g *group) setCurrentAssignment(m *groupMember, v *currentAssignment) {
 				g.removeTaskHolder(t.task, m.id)
 			}
 		}
-		g.AdjustMemory(-4 * w.size())
+		g.AdjustMemory(-4 * tasks.size())
 	}
 
 	m.currentAssignment = *v
-	for _, w := range []tasksByRole{m.assigned, m.revoking} {
-		for role, s := range w {
+	for _, tasks := range []tasksByRole{m.assigned, m.revoking} {
+		for role, s := range tasks {
 			for _, t := range s {
 				if role == active {
 					g.activeOwners[t.task] = m.id
@@ -71,7 +71,7 @@ func (g *group) setCurrentAssignment(m *groupMember, v *currentAssignment) {
 				g.taskHolders[t.task] = append(g.taskHolders[t.task], m.id)
 			}
 		}
-		g.AdjustMemory(4 * w.size())
+		g.AdjustMemory(4 * tasks.size())
 	}
 }
 

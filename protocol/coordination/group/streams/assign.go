@@ -45,8 +45,9 @@ func (g *group) updateMemberAndTopology(
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 
-	if changed || next != g.groupEpoch || plan.Ready() && g.initialDelayEnd == 0 && g.epoch == g.targetEpoch.Epoch &&
-		g.hasNoActiveTargets() {
+	hasUnassignedTasks := g.initialDelayEnd == 0 && plan.Ready() &&
+		g.epoch == g.targetEpoch.Epoch && g.hasNoActiveTargets()
+	if changed || next != g.groupEpoch || hasUnassignedTasks {
 		next.epoch = g.NextEpoch(next.epoch)
 		records = append(records, g.Key(epochType, "").Record(&next))
 	}
@@ -70,7 +71,12 @@ func (g *group) planTopology(
 	plan, next = g.plan, g.groupEpoch
 	next.standbys, next.tags = strconv.Itoa(ctx.Standbys), strings.Join(ctx.Tags, ",")
 	if topo != g.topology || g.metadataVersion != ctx.Version {
-		if plan, err = topology.Plan(topo, func(name string) int { _, n := ctx.Topics(name); return n }); err != nil {
+		partitionCount := func(name string) int {
+			_, n := ctx.Topics(name)
+			return n
+		}
+		plan, err = topology.Plan(topo, partitionCount)
+		if err != nil {
 			return plan, next, err
 		}
 		next.hash = computeMetadataHash(topo, ctx.Topics)
@@ -89,11 +95,14 @@ func (g *group) fitsMemoryBudget(
 	m *groupMember, updated *memberMetadata, topo *topology.Topology, plan topology.PlanResult, standbys int,
 ) bool {
 	delta := updated.size()
-	if g.members[m.id] != nil || updated.instance != nil && g.static[*updated.instance] != "" {
+	replacesStatic := updated.instance != nil && g.static[*updated.instance] != ""
+	if g.members[m.id] != nil || replacesStatic {
 		delta -= max(m.memberMetadata.size(), member.GuaranteedMemberBytes)
 	}
+
 	if topo != g.topology {
-		delta += topology.Size(topo) + (countTasks(plan)-countTasks(g.plan))*taskBytes*int64(1+standbys)
+		addedTasks := countTasks(plan) - countTasks(g.plan)
+		delta += topology.Size(topo) + addedTasks*taskBytes*int64(1+standbys)
 	}
 	if topo != g.topology && g.topology != nil {
 		delta -= topology.Size(g.topology)
@@ -133,7 +142,7 @@ func (g *group) resolveTopology(m *groupMember, updated *topology.Topology) (*to
 	}
 
 	updated = topology.Sorted(updated)
-	soleMember := len(g.members) == 0 || len(g.members) == 1 && g.members[m.id] != nil
+	soleMember := len(g.members) == 0 || (len(g.members) == 1 && g.members[m.id] != nil)
 	switch {
 	case g.topology != nil && bytes.Equal(topology.Append(nil, updated), topology.Append(nil, g.topology)):
 		return g.topology, nil
@@ -174,11 +183,11 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 	targets := make([]tasksByRole, len(members))
 	canAssign := g.canAssignTasks()
 	if canAssign {
-		a := assignor.Application{Standbys: ctx.Standbys}
+		app := assignor.Application{Standbys: ctx.Standbys}
 		subtopologyIndex := make(map[string]int)
 		for i, s := range g.topology.Subtopologies {
 			subtopologyIndex[s.SubtopologyID] = i
-			a.Subtopologies = append(a.Subtopologies, assignor.Subtopology{
+			app.Subtopologies = append(app.Subtopologies, assignor.Subtopology{
 				Tasks: g.plan.Tasks[i], Stateful: len(s.StateChangelogTopics) > 0,
 			})
 		}
@@ -187,7 +196,7 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 			previous := g.targets[m.id]
 			copies := slices.Concat(previous[standby], previous[warmup], m.assigned[active], m.assigned[standby],
 				m.assigned[warmup], m.tasksWithLocalState())
-			a.Workers = append(a.Workers, assignor.Worker{
+			app.Workers = append(app.Workers, assignor.Worker{
 				Process: m.process,
 				Active:  g.toAssignorTasks(previous[active], subtopologyIndex),
 				Standby: g.toAssignorTasks(copies, subtopologyIndex),
@@ -195,7 +204,7 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 			})
 		}
 
-		for i, t := range assignor.Sticky(a) {
+		for i, t := range assignor.Sticky(app) {
 			targets[i][active], targets[i][standby] = g.fromAssignorTasks(t.Active), g.fromAssignorTasks(t.Standby)
 		}
 	}
@@ -206,8 +215,9 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 			records = append(records, g.Key(targetType, m.id).Record(&targetAssignment{targets[i]}))
 		}
 	}
-	if err := g.WriteTargetAssignments(records,
-		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})); err != nil {
+
+	epoch := g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: g.epoch, Timestamp: now})
+	if err := g.WriteTargetAssignments(records, epoch); err != nil {
 		return err
 	}
 

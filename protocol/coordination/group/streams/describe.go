@@ -33,35 +33,35 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	out.Topology = g.describeTopology()
 
 	for _, m := range g.sortedMembers() {
-		d := kmsg.NewStreamsGroupDescribeResponseGroupMember()
-		d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.id, m.instance, m.rack, m.epoch
-		d.ClientID, d.ClientHost, d.TopologyEpoch, d.ProcessID = m.clientID, m.clientHost, m.topologyEpoch, m.process
+		described := kmsg.NewStreamsGroupDescribeResponseGroupMember()
+		described.MemberID, described.InstanceID, described.RackID, described.MemberEpoch = m.id, m.instance, m.rack, m.epoch
+		described.ClientID, described.ClientHost, described.TopologyEpoch, described.ProcessID = m.clientID, m.clientHost, m.topologyEpoch, m.process
 		if m.endpoint != nil {
-			d.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{
+			described.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{
 				Host: m.endpoint.Host, Port: m.endpoint.Port,
 			}
 		}
 
 		for _, t := range m.tags {
-			d.ClientTags = append(d.ClientTags,
+			described.ClientTags = append(described.ClientTags,
 				kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: t.Key, Value: t.Value})
 		}
 
 		for _, s := range m.taskOffsets {
 			if s.offset != unknownOffset {
-				d.TaskOffsets = append(d.TaskOffsets, kmsg.TaskOffset{
+				described.TaskOffsets = append(described.TaskOffsets, kmsg.TaskOffset{
 					SubtopologyID: s.subtopology, Partition: s.index, Offset: s.offset,
 				})
 			}
 			if s.end != unknownOffset {
-				d.TaskEndOffsets = append(d.TaskEndOffsets, kmsg.TaskOffset{
+				described.TaskEndOffsets = append(described.TaskEndOffsets, kmsg.TaskOffset{
 					SubtopologyID: s.subtopology, Partition: s.index, Offset: s.end,
 				})
 			}
 		}
 
-		d.Assignment, d.TargetAssignment = m.assigned.toStreamsAssignment(), g.targets[m.id].toStreamsAssignment()
-		out.Members = append(out.Members, d)
+		described.Assignment, described.TargetAssignment = m.assigned.toStreamsAssignment(), g.targets[m.id].toStreamsAssignment()
+		out.Members = append(out.Members, described)
 	}
 	return out
 }

@@ -31,13 +31,14 @@ const minDescriptionBackoffMS, maxDescriptionBackoffMS = 30_000, 3_600_000
 // maybeRequestDescription reports whether m should send the topology description now and, if so,
 // advances the backoff.
 func (g *group) maybeRequestDescription(now int64, m *groupMember) bool {
-	a := &g.descriptionRequest
-	if g.description != nil && !a.refresh || m.topologyEpoch != g.topology.Epoch || now < a.nextAt {
+	request := &g.descriptionRequest
+	upToDate := g.description != nil && !request.refresh
+	if upToDate || m.topologyEpoch != g.topology.Epoch || now < request.nextAt {
 		return false
 	}
 
-	a.backoffMS = min(max(2*a.backoffMS, minDescriptionBackoffMS), maxDescriptionBackoffMS)
-	a.nextAt = now + a.backoffMS
+	request.backoffMS = min(max(2*request.backoffMS, minDescriptionBackoffMS), maxDescriptionBackoffMS)
+	request.nextAt = now + request.backoffMS
 	return true
 }
 
@@ -94,9 +95,8 @@ func (g *group) storeDescription(d *topology.Description) *protocol.Error {
 			"The group coordinator has insufficient memory to store the topology description.")
 	}
 
-	if err := g.Write([]coordination.Record{
-		g.Key(topologyType, "").Record(&topologyValue{g.topology, d}),
-	}); err != nil {
+	record := g.Key(topologyType, "").Record(&topologyValue{Topology: g.topology, description: d})
+	if err := g.Write([]coordination.Record{record}); err != nil {
 		return &protocol.Error{Kafka: err}
 	}
 	g.descriptionRequest = descriptionRequest{received: true}

@@ -46,7 +46,7 @@ func (g *group) refreshEndpoints(topics offsets.TopicLookup) {
 		if m.endpoint == nil {
 			continue
 		}
-		e := endpoint{m.endpoint.Host, m.endpoint.Port}
+		e := endpoint{host: m.endpoint.Host, port: m.endpoint.Port}
 		if byEndpoint[e] == nil {
 			byEndpoint[e] = &[2]partitionsByTopic{{}, {}}
 		}

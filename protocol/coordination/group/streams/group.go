@@ -78,7 +78,9 @@ type Service struct {
 }
 
 // New returns a Service for the streams groups in manager.
-func New(manager *offsets.Manager, config Config) *Service { return &Service{manager, config} }
+func New(manager *offsets.Manager, config Config) *Service {
+	return &Service{manager: manager, config: config}
+}
 
 // convertGroup makes base an empty streams group.
 func (svc *Service) convertGroup(base *offsets.Group) *group {
@@ -165,7 +167,7 @@ func (g *group) ownedSinceEpoch(m *groupMember, r *kmsg.OffsetCommitRequest) boo
 	for _, t := range r.Topics {
 		subtopology, known := g.subtopologyByTopic[t.Topic]
 		for _, p := range t.Partitions {
-			id := task{subtopology, p.Partition}
+			id := task{subtopology: subtopology, index: p.Partition}
 			owned, ok := m.assigned[active].find(id)
 			if !ok {
 				owned, ok = m.revoking[active].find(id)

@@ -102,7 +102,8 @@ func (svc *Service) handleHeartbeat(
 	// created the registered member.
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
-	if createTopics, err = g.shouldCreateTopics(m, r.Topology, ctx.Principal, client.Host); err != nil {
+	createTopics, err = g.shouldCreateTopics(m, r.Topology, ctx.Principal, client.Host)
+	if err != nil {
 		return nil, false, err
 	}
 
@@ -137,8 +138,10 @@ func (g *group) shouldExpediteHeartbeat(m *groupMember) bool {
 	if g.plan.Status == topology.MissingSourceTopics {
 		return false // Kafka Streams fails if the topics are still missing after two intervals
 	}
-	return g.initialDelayEnd != 0 || len(g.plan.Missing) > 0 || m.memberState == member.Unreleased ||
-		m.epoch < g.epoch && m.memberState == member.Stable
+
+	groupIsWaiting := g.initialDelayEnd != 0 || len(g.plan.Missing) > 0
+	awaitsTarget := m.epoch < g.epoch && m.memberState == member.Stable
+	return groupIsWaiting || m.memberState == member.Unreleased || awaitsTarget
 }
 
 // updateInitialDelay starts the initial rebalance delay when the first member joins and clears it
@@ -163,8 +166,9 @@ func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole
 
 	g.advanceWarmups(now, ctx)
 	next := g.nextAssignment(m, reported)
-	if next.epoch == m.epoch && next.previousEpoch == m.previousEpoch && next.memberState == m.memberState &&
-		next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking) {
+	sameEpochs := next.epoch == m.epoch && next.previousEpoch == m.previousEpoch
+	sameTasks := next.assigned.equal(m.assigned) && next.revoking.equal(m.revoking)
+	if sameEpochs && sameTasks && next.memberState == m.memberState {
 		return nil
 	}
 
@@ -179,8 +183,10 @@ func (g *group) reconcileMember(now int64, m *groupMember, reported *tasksByRole
 // limited to batch concurrent joins, unless tasks are available and no task is assigned.
 func (g *group) shouldAssignNow(now int64) bool {
 	last := g.targetEpoch
-	return last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) ||
-		g.canAssignTasks() && g.hasNoActiveTargets()
+	if last.Epoch == 0 || g.service.config.AssignmentInterval.HasElapsed(g.ID, last.Timestamp, now) {
+		return true
+	}
+	return g.canAssignTasks() && g.hasNoActiveTargets()
 }
 
 // heartbeatResponse builds a response with the member's epoch, the group status and, if full is
@@ -192,8 +198,8 @@ func (g *group) heartbeatResponse(
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
 	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
 	if g.shouldExpediteHeartbeat(m) {
-		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS,
-			max(member.MinHeartbeatIntervalMS, int64(len(g.members)))))
+		expeditedMS := max(member.MinHeartbeatIntervalMS, int64(len(g.members)))
+		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, expeditedMS))
 	}
 
 	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy =

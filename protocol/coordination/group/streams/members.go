@@ -20,8 +20,9 @@ func (svc *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatReq
 		return g, nil
 	}
 
-	if existing := svc.manager.Membership(r.Group); r.MemberEpoch != member.JoinEpoch ||
-		existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share) {
+	existing := svc.manager.Membership(r.Group)
+	inUse := existing != nil && (!existing.IsEmpty() || existing.Type() == offsets.Share)
+	if r.MemberEpoch != member.JoinEpoch || inUse {
 		return nil, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found, or not a streams group.", r.Group)
 	}
 
@@ -38,7 +39,8 @@ func (svc *Service) getOrCreateGroup(now int64, r *kmsg.StreamsGroupHeartbeatReq
 func (g *group) getOrCreateMember(
 	r *kmsg.StreamsGroupHeartbeatRequest,
 ) (m *groupMember, joinRecords []coordination.Record, err *protocol.Error) {
-	if m, joinRecords, err = g.maybeReplaceStaticMember(r); m != nil || err != nil {
+	m, joinRecords, err = g.maybeReplaceStaticMember(r)
+	if m != nil || err != nil {
 		return m, joinRecords, err
 	}
 
@@ -52,9 +54,11 @@ func (g *group) getOrCreateMember(
 			"The streams group has reached its maximum capacity of %d members.", g.service.config.MaxSize)
 	case m == nil:
 		return &groupMember{id: r.MemberID}, []coordination.Record{}, nil
-	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.JoinEpoch,
-		r.MemberEpoch == m.previousEpoch && m.epoch != member.StaticLeaveEpoch &&
-			reportedTasks(r).isSubsetOf(m.assigned):
+	case r.MemberEpoch == m.epoch, r.MemberEpoch == member.JoinEpoch:
+		return m, nil, nil
+	case r.MemberEpoch == m.previousEpoch && m.epoch != member.StaticLeaveEpoch &&
+		reportedTasks(r).isSubsetOf(m.assigned):
+		// The member may have missed the response with its current epoch.
 		return m, nil, nil
 	}
 
@@ -143,7 +147,8 @@ func (g *group) handleLeave(
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.instance != nil {
 		departed := m.currentAssignment
 		departed.epoch, departed.memberState, departed.revoking = member.StaticLeaveEpoch, member.Stable, tasksByRole{}
-		if err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)}); err == nil {
+		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
+		if err == nil {
 			m.revokeDeadline = 0
 		}
 	} else {

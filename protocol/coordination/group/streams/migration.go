@@ -21,13 +21,13 @@ func (g *group) computeInterimTargets(config WarmupConfig) map[string]tasksByRol
 
 	added, removed := make(map[string]*tasksByRole), make(map[string]*tasksByRole)
 	interimProcess := make(map[task]string) // process of each task's interim owner
-	for _, v := range all {
-		addTask(added, v.from, active, v.task)
-		addTask(removed, v.to, active, v.task)
-		if v.interimRole != numRoles {
-			addTask(added, v.to, v.interimRole, v.task)
+	for _, migration := range all {
+		addTask(added, migration.from, active, migration.task)
+		addTask(removed, migration.to, active, migration.task)
+		if migration.interimRole != numRoles {
+			addTask(added, migration.to, migration.interimRole, migration.task)
 		}
-		interimProcess[v.task] = v.from.process
+		interimProcess[migration.task] = migration.from.process
 	}
 
 	for _, m := range g.members { // a process must not hold a task twice
@@ -68,7 +68,8 @@ func (g *group) pendingMigrations(lag int64) (all []taskMigration) {
 				continue
 			}
 			if owner := g.interimOwner(t.task, m, lag); owner != nil {
-				all = append(all, taskMigration{t.task, owner, m, m.assigned.withoutActive().roleOf(t.task)})
+				role := m.assigned.withoutActive().roleOf(t.task)
+				all = append(all, taskMigration{task: t.task, from: owner, to: m, interimRole: role})
 			}
 		}
 	}
@@ -80,7 +81,8 @@ func (g *group) pendingMigrations(lag int64) (all []taskMigration) {
 // offsets, or no other member is caught up.
 func (g *group) interimOwner(t task, to *groupMember, lag int64) *groupMember {
 	owner := g.activeOwner(t)
-	if g.lacksOffsetReports(to) || owner != nil && owner.process == to.process {
+	sameProcess := owner != nil && owner.process == to.process
+	if g.lacksOffsetReports(to) || sameProcess {
 		return nil
 	}
 
@@ -115,7 +117,8 @@ func (g *group) activeOwner(t task) *groupMember {
 
 // lacksOffsetReports reports whether no task offset reports can be expected from m.
 func (g *group) lacksOffsetReports(m *groupMember) bool {
-	return m.reporting == reportingDisabled || m.reporting == reportingUnknown && g.offsetReportDeadline == 0
+	gracePeriodOver := g.offsetReportDeadline == 0
+	return m.reporting == reportingDisabled || (m.reporting == reportingUnknown && gracePeriodOver)
 }
 
 // isTaskRestored reports whether m has restored active task t to within lag. Members stop reporting
@@ -148,10 +151,12 @@ func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
 	for ; free > 0; free-- {
 		var next *taskMigration
 		for i := range all {
-			v := &all[i]
-			if v.interimRole == numRoles && v.to.reporting == reportingEnabled &&
-				v.to.epoch != member.StaticLeaveEpoch && (next == nil || warmupCount[v.to] < warmupCount[next.to]) {
-				next = v
+			candidate := &all[i]
+			to := candidate.to
+			canWarmUp := to.reporting == reportingEnabled && to.epoch != member.StaticLeaveEpoch
+			hasFewest := next == nil || warmupCount[to] < warmupCount[next.to]
+			if candidate.interimRole == numRoles && canWarmUp && hasFewest {
+				next = candidate
 			}
 		}
 		if next == nil {

@@ -52,7 +52,8 @@ func (g *group) acquireTasks(
 			newRole := role
 			if g.isTaskUnreleased(t.task, m, role) {
 				memberState = member.Unreleased
-				if newRole = roleChanges.roleOf(t.task); newRole == numRoles {
+				newRole = roleChanges.roleOf(t.task)
+				if newRole == numRoles {
 					continue
 				}
 			}

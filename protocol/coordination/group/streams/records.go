@@ -93,15 +93,21 @@ type memberMetadata struct {
 
 // AppendTo implements member.Value.
 func (m *memberMetadata) AppendTo(b []byte) []byte {
-	b = kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(b, m.instance), m.rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.clientID), m.clientHost)
-	b = kbin.AppendCompactString(kbin.AppendInt32(kbin.AppendInt32(b, m.rebalanceMS), m.topologyEpoch), m.process)
+	b = kbin.AppendCompactNullableString(b, m.instance)
+	b = kbin.AppendCompactNullableString(b, m.rack)
+	b = kbin.AppendCompactString(b, m.clientID)
+	b = kbin.AppendCompactString(b, m.clientHost)
+	b = kbin.AppendInt32(b, m.rebalanceMS)
+	b = kbin.AppendInt32(b, m.topologyEpoch)
+	b = kbin.AppendCompactString(b, m.process)
 
 	if m.endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = member.AppendTags(kbin.AppendUint16(kbin.AppendCompactString(kbin.AppendInt8(b, 1), m.endpoint.Host),
-			m.endpoint.Port))
+		b = kbin.AppendInt8(b, 1)
+		b = kbin.AppendCompactString(b, m.endpoint.Host)
+		b = kbin.AppendUint16(b, m.endpoint.Port)
+		b = member.AppendTags(b)
 	}
 
 	b = kbin.AppendCompactArrayLen(b, len(m.tags))
@@ -160,8 +166,12 @@ type currentAssignment struct {
 
 // AppendTo implements member.Value.
 func (a *currentAssignment) AppendTo(b []byte) []byte {
-	b = kbin.AppendInt8(kbin.AppendInt32(kbin.AppendInt32(b, a.epoch), a.previousEpoch), int8(a.memberState))
-	return member.AppendTags(a.revoking.AppendTo(a.assigned.AppendTo(b)))
+	b = kbin.AppendInt32(b, a.epoch)
+	b = kbin.AppendInt32(b, a.previousEpoch)
+	b = kbin.AppendInt8(b, int8(a.memberState))
+	b = a.assigned.AppendTo(b)
+	b = a.revoking.AppendTo(b)
+	return member.AppendTags(b)
 }
 
 // ReadFrom implements member.Value.

@@ -40,21 +40,21 @@ func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatCo
 			continue
 		}
 
-		p, sampled := previous[t.task]
+		progress, sampled := previous[t.task]
 		switch {
-		case !sampled, now < p.sampledAt: // the clock may have been set back
-			p.offset, p.sampledAt = reported.offset, now
-		case !p.caughtUp && now-p.sampledAt >= periodMS:
-			idle := !paused && reported.offset >= p.offset && reported.offset-p.offset <= lag
-			p.offset, p.sampledAt, p.elapsedMS = reported.offset, now, p.elapsedMS+periodMS
-			p.caughtUp = idle || p.elapsedMS >= maxUnknownLagMS
-			g.interimStale = g.interimStale || p.caughtUp
+		case !sampled, now < progress.sampledAt: // the clock may have been set back
+			progress.offset, progress.sampledAt = reported.offset, now
+		case !progress.caughtUp && now-progress.sampledAt >= periodMS:
+			idle := !paused && reported.offset >= progress.offset && reported.offset-progress.offset <= lag
+			progress.offset, progress.sampledAt, progress.elapsedMS = reported.offset, now, progress.elapsedMS+periodMS
+			progress.caughtUp = idle || progress.elapsedMS >= maxUnknownLagMS
+			g.interimStale = g.interimStale || progress.caughtUp
 		}
 
 		if m.progress == nil {
 			m.progress = make(map[task]restoreProgress)
 		}
-		m.progress[t.task] = p
+		m.progress[t.task] = progress
 	}
 }
 

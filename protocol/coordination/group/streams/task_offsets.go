@@ -50,12 +50,16 @@ func (g *group) updateTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatR
 		m.reporting = reportingDisabled
 	}
 
-	if r.TaskOffsets == nil && r.TaskEndOffsets == nil || !isJoin && r.Version < minOffsetReportingVersion {
+	hasOffsets := r.TaskOffsets != nil || r.TaskEndOffsets != nil
+	reportsPeriodically := r.Version >= minOffsetReportingVersion
+	if !hasOffsets || (!isJoin && !reportsPeriodically) {
 		return
 	}
+
 	reported := g.mergeTaskOffsets(m, r)
-	if kept := g.storeTaskOffsets(m, reported[:g.taskOffsetCapacity(m,
-		len(reported))]); r.Version >= minOffsetReportingVersion && r.TaskOffsets != nil {
+	capacity := g.taskOffsetCapacity(m, len(reported))
+	kept := g.storeTaskOffsets(m, reported[:capacity])
+	if reportsPeriodically && r.TaskOffsets != nil {
 		m.reporting = reportingEnabled
 		if kept < len(reported) { // incomplete offsets cannot show that it has caught up
 			m.reporting = reportingDisabled
@@ -79,7 +83,7 @@ func (g *group) mergeTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatRe
 			offset, end = min(offset, s.offset), min(end, s.end) // unknownOffset is the maximum value
 		}
 		if t.index >= 0 && t.index < sizes[t.subtopology] {
-			all[t] = taskOffset{t, offset, end}
+			all[t] = taskOffset{task: t, offset: offset, end: end}
 		}
 	}
 
@@ -93,10 +97,10 @@ func (g *group) mergeTaskOffsets(m *groupMember, r *kmsg.StreamsGroupHeartbeatRe
 	}
 
 	for _, o := range r.TaskOffsets {
-		merge(task{o.SubtopologyID, o.Partition}, o.Offset, unknownOffset)
+		merge(task{subtopology: o.SubtopologyID, index: o.Partition}, o.Offset, unknownOffset)
 	}
 	for _, o := range r.TaskEndOffsets {
-		merge(task{o.SubtopologyID, o.Partition}, unknownOffset, o.Offset)
+		merge(task{subtopology: o.SubtopologyID, index: o.Partition}, unknownOffset, o.Offset)
 	}
 
 	return slices.SortedFunc(maps.Values(all), func(a, b taskOffset) int { return a.compare(b.task) })
@@ -130,7 +134,7 @@ func (g *group) storeTaskOffsets(m *groupMember, offsets []taskOffset) int {
 func (m *groupMember) offsetFor(t task) taskOffset {
 	at, ok := slices.BinarySearchFunc(m.taskOffsets, t, func(s taskOffset, t task) int { return s.compare(t) })
 	if !ok {
-		return taskOffset{t, unknownOffset, unknownOffset}
+		return taskOffset{task: t, offset: unknownOffset, end: unknownOffset}
 	}
 	return m.taskOffsets[at]
 }

@@ -100,7 +100,7 @@ func readTasks(b *kbin.Reader) (s taskSet) {
 		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadInt32s(in) })
 
 		for i, index := range indexes {
-			t := assignedTask{task: task{subtopology, index}}
+			t := assignedTask{task: task{subtopology: subtopology, index: index}}
 			if i < len(epochs) {
 				t.assignmentEpoch = epochs[i]
 			}
@@ -151,17 +151,17 @@ func reportedTasks(r *kmsg.StreamsGroupHeartbeatRequest) *tasksByRole {
 		return nil
 	}
 
-	var w tasksByRole
+	var owned tasksByRole
 	for role, reported := range [numRoles][]kmsg.TaskIDs{r.ActiveTasks, r.StandbyTasks, r.WarmupTasks} {
 		var all []assignedTask
 		for _, t := range reported {
 			for _, index := range t.Partitions {
-				all = append(all, assignedTask{task: task{t.SubtopologyID, index}})
+				all = append(all, assignedTask{task: task{subtopology: t.SubtopologyID, index: index}})
 			}
 		}
-		w[role] = newTaskSet(all)
+		owned[role] = newTaskSet(all)
 	}
-	return &w
+	return &owned
 }
 
 // isDisjointFrom reports whether r is non-nil and shares no task with other in the same role.

@@ -21,13 +21,19 @@ func (g *group) Deadline() (next int64) {
 func (g *group) Expire(now int64) {
 	var removed []*groupMember
 	for _, m := range g.sortedMembers() {
-		if m.revokeDeadline != 0 && m.revokeDeadline <= now || m.PendingResponses == 0 && m.ExpiresAt <= now {
+		revocationExpired := m.revokeDeadline != 0 && m.revokeDeadline <= now
+		sessionExpired := m.PendingResponses == 0 && m.ExpiresAt <= now
+		if revocationExpired || sessionExpired {
 			removed = append(removed, m)
 			g.RecordExpiry(m.DescribeExpiry(now, m.id, m.clientID, m.clientHost))
 		}
 	}
 
-	if len(removed) == 0 || g.removeMembers(now, removed...) == nil {
+	if len(removed) == 0 {
+		return
+	}
+
+	if err := g.removeMembers(now, removed...); err == nil {
 		return
 	}
 

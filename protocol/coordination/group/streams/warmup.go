@@ -73,8 +73,8 @@ func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 
 	diverged := w.checkAfterFailover && g.hasDivergentMember()
 	w.interimStale, w.checkAfterFailover = false, false
-	if interim := g.computeInterimTargets(ctx.Warmups); diverged ||
-		!maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
+	interim := g.computeInterimTargets(ctx.Warmups)
+	if diverged || !maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
 		g.bumpEpochWithInterim(now, interim)
 	}
 }
@@ -84,8 +84,9 @@ func (g *group) bumpEpochWithInterim(now int64, interim map[string]tasksByRole) 
 	after := g.groupEpoch
 	after.epoch++
 	epoch := []coordination.Record{g.Key(epochType, "").Record(&after)}
-	if g.WriteTargetAssignments(epoch,
-		g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})) == nil {
+	targetEpoch := g.Key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: after.epoch, Timestamp: now})
+
+	if err := g.WriteTargetAssignments(epoch, targetEpoch); err == nil {
 		g.setInterimTargets(interim)
 	}
 }
@@ -94,7 +95,9 @@ func (g *group) bumpEpochWithInterim(now int64, interim map[string]tasksByRole) 
 // no pending revocation.
 func (g *group) allMembersAtTargetEpoch() bool {
 	for _, m := range g.members {
-		if m.epoch != member.StaticLeaveEpoch && (m.epoch != g.targetEpoch.Epoch || m.memberState == member.Unrevoked) {
+		isPresent := m.epoch != member.StaticLeaveEpoch
+		isBehind := m.epoch != g.targetEpoch.Epoch || m.memberState == member.Unrevoked
+		if isPresent && isBehind {
 			return false
 		}
 	}
