@@ -43,12 +43,14 @@ func Check(t *Topology) *protocol.Error {
 	if err := checkStringLengths(t); err != nil {
 		return err
 	}
+
 	ids, read := make(map[string]bool), make(map[string]bool)
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		if len(s.SourceTopicRegex) > 0 {
 			return protocol.Errorf(kerr.InvalidRequest, "Regular expressions for source topics are not supported yet.")
 		}
+
 		if ids[s.SubtopologyID] {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Duplicate subtopology ID %s.", s.SubtopologyID)
 		}
@@ -57,6 +59,7 @@ func Check(t *Topology) *protocol.Error {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.",
 				maxIDBytes)
 		}
+
 		for _, name := range Sources(s) {
 			if read[name] {
 				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is used as a source more than once.",
@@ -64,6 +67,7 @@ func Check(t *Topology) *protocol.Error {
 			}
 			read[name] = true
 		}
+
 		if err := checkTopics(s); err != nil {
 			return err
 		}
@@ -77,6 +81,7 @@ func checkStringLengths(t *Topology) *protocol.Error {
 		return protocol.Errorf(kerr.StreamsInvalidTopology, "A topic name in a topology must not exceed %d bytes.",
 			maxNameBytes)
 	}
+
 	for _, s := range t.Subtopologies {
 		for _, topic := range slices.Concat(s.StateChangelogTopics, s.RepartitionSourceTopics) {
 			for _, c := range topic.Configs {
@@ -99,12 +104,14 @@ func checkTopics(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) *proto
 				c.Topic, c.NumPartitions)
 		}
 	}
+
 	for _, r := range s.RepartitionSourceTopics {
 		if r.NumPartitions < 0 {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Repartition topic %s cannot have %d partitions.",
 				r.Topic, r.NumPartitions)
 		}
 	}
+
 	for _, g := range s.CopartitionGroups {
 		if !indexesInRange(g.SourceTopics, s.SourceTopics) ||
 			!indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {

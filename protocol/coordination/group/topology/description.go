@@ -34,6 +34,7 @@ func CheckDescription(d *Description) *protocol.Error {
 		nodes, topics = nodes+1, topics+len(n.SourceTopics)
 		known = known && n.NodeType >= firstNodeType && n.NodeType <= lastNodeType
 	})
+
 	if !known { // Kafka's clients could not read it
 		return protocol.Errorf(kerr.InvalidRequest, "A topology node must be a source, a processor or a sink.")
 	}
@@ -57,6 +58,7 @@ func maxStringLength(d *Description) (maxLen int) {
 			maxLen = max(maxLen, len(name))
 		}
 	}
+
 	for _, s := range d.Subtopologies {
 		measure(s.SubtopologyID)
 	}
@@ -90,6 +92,7 @@ func DescriptionTopics(d *Description) (all []string) {
 			all = append(all, *n.SinkTopic)
 		}
 	})
+
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -99,6 +102,7 @@ func DescriptionSize(d *Description) int64 {
 	if d == nil {
 		return 0
 	}
+
 	// Slice capacity can be twice the length.
 	size := len(AppendDescription(nil, d)) + 100*len(d.Subtopologies)
 	eachNode(d, func(n *Node) { size += 250 + 40*(len(n.SourceTopics)+len(n.Stores)+len(n.Successors)) })

@@ -54,6 +54,7 @@ func Plan(t *Topology, partitionCounts func(topic string) int) (PlanResult, *pro
 			DetailTopics: firstTopicNames(missing),
 		}, nil
 	}
+
 	if err := p.planRepartitionTopics(); err != nil {
 		return PlanResult{}, err
 	}
@@ -101,11 +102,13 @@ func (p *planner) planRepartitionTopics() *protocol.Error {
 			}
 		}
 	}
+
 	if !p.propagatePartitionCounts() {
 		return protocol.Errorf(kerr.StreamsInvalidTopology,
 			"Failed to compute number of partitions for all repartition topics. "+
 				"There may be loops in the topology that cannot be resolved.")
 	}
+
 	for i := range all {
 		for _, t := range all[i].RepartitionSourceTopics {
 			if p.plannedCounts[t.Topic] == 0 {
@@ -130,12 +133,14 @@ func (p *planner) propagatePartitionCounts() bool {
 			readers[t.Topic] = append(readers[t.Topic], i)
 		}
 	}
+
 	for progress := true; progress; {
 		progress = false
 		for i := range all {
 			if !pending[i] || !resolvable[i] {
 				continue
 			}
+
 			pending[i], progress = false, true
 			n := p.maxSourcePartitions(&all[i])
 			for _, sink := range all[i].RepartitionSinkTopics {
@@ -183,6 +188,7 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 	for _, at := range g.SourceTopics {
 		fixed[s.SourceTopics[at]] = p.partitionCount(s.SourceTopics[at])
 	}
+
 	n := 0
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
@@ -192,6 +198,7 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 			fixed[t.Topic] = internal[t.Topic]
 		}
 	}
+
 	names := slices.Sorted(maps.Keys(fixed))
 	for _, name := range names {
 		if n = fixed[name]; n != fixed[names[0]] {
@@ -199,6 +206,7 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 				formatPartitionCounts(fixed)), names
 		}
 	}
+
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
 		if t.NumPartitions > 0 && internal[t.Topic] != n {
@@ -235,12 +243,14 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"No source topics found for subtopology %s", s.SubtopologyID)
 		}
+
 		total += n
 		if total > MaxTasks {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"The topology requires more than the maximum of %d tasks.", MaxTasks)
 		}
 		tasks = append(tasks, int32(n))
+
 		for _, t := range s.RepartitionSourceTopics {
 			internal[t.Topic] = topicToCreate(t, p.plannedCounts[t.Topic])
 		}
@@ -248,10 +258,12 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 			internal[t.Topic] = topicToCreate(t, n)
 		}
 	}
+
 	var missing []kmsg.TopicInfo
 	for _, name := range slices.Sorted(maps.Keys(internal)) {
 		switch t, n := internal[name], p.existingCount(name); n {
 		case int(t.NumPartitions):
+			// The topic exists with the planned partition count.
 		case 0:
 			missing = append(missing, t)
 		default:
@@ -260,9 +272,11 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 					name, t.NumPartitions, n)}, nil
 		}
 	}
+
 	if len(missing) == 0 {
 		return PlanResult{Tasks: tasks}, nil
 	}
+
 	names := make([]string, len(missing))
 	for i := range missing {
 		names[i] = missing[i].Topic

@@ -27,9 +27,11 @@ func AppendWithDescription(b []byte, t *Topology, d *Description) []byte {
 					g.RepartitionSourceTopics)
 			})
 	})
+
 	if d == nil {
 		return appendEmptyTags(b)
 	}
+
 	tag := AppendDescription(nil, d)
 	b = kbin.AppendUvarint(kbin.AppendUvarint(b, 1), descriptionTag)
 	return append(kbin.AppendUvarint(b, uint32(len(tag))), tag...)
@@ -50,6 +52,7 @@ func Read(b *kbin.Reader) (t *Topology, d *Description) {
 		})
 		return s
 	})
+
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
 		in := kbin.Reader{Src: b.Span(int(min(size, uint32(len(b.Src)+1))))}
