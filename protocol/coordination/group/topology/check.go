@@ -44,28 +44,28 @@ func Check(t *Topology) *protocol.Error {
 		return err
 	}
 
-	ids, read := make(map[string]bool), make(map[string]bool)
+	seenIDs, seenSources := make(map[string]bool), make(map[string]bool)
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		if len(s.SourceTopicRegex) > 0 {
 			return protocol.Errorf(kerr.InvalidRequest, "Regular expressions for source topics are not supported yet.")
 		}
 
-		if ids[s.SubtopologyID] {
+		if seenIDs[s.SubtopologyID] {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "Duplicate subtopology ID %s.", s.SubtopologyID)
 		}
-		ids[s.SubtopologyID] = true
+		seenIDs[s.SubtopologyID] = true
 		if len(s.SubtopologyID) > maxIDBytes {
 			return protocol.Errorf(kerr.StreamsInvalidTopology, "A subtopology ID must not exceed %d bytes.",
 				maxIDBytes)
 		}
 
 		for _, name := range Sources(s) {
-			if read[name] {
+			if seenSources[name] {
 				return protocol.Errorf(kerr.StreamsInvalidTopology, "Topic %s is used as a source more than once.",
 					name)
 			}
-			read[name] = true
+			seenSources[name] = true
 		}
 
 		if err := checkTopics(s); err != nil {
@@ -113,8 +113,9 @@ func checkTopics(s *kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) *proto
 	}
 
 	for _, g := range s.CopartitionGroups {
-		if !indexesInRange(g.SourceTopics, s.SourceTopics) ||
-			!indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics) || len(g.SourceTopicRegex) > 0 {
+		inRange := indexesInRange(g.SourceTopics, s.SourceTopics) &&
+			indexesInRange(g.RepartitionSourceTopics, s.RepartitionSourceTopics)
+		if !inRange || len(g.SourceTopicRegex) > 0 {
 			return protocol.Errorf(kerr.StreamsInvalidTopology,
 				"A copartition group of subtopology %s names topics that the subtopology does not read.",
 				s.SubtopologyID)

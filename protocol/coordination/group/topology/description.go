@@ -139,8 +139,12 @@ func readDescription(b *kbin.Reader) *Description {
 }
 
 func appendNode(b []byte, n Node) []byte {
-	b = appendStrings(kbin.AppendInt8(kbin.AppendCompactString(b, n.Name), n.NodeType), n.SourceTopics)
-	return appendStrings(appendStrings(kbin.AppendCompactNullableString(b, n.SinkTopic), n.Stores), n.Successors)
+	b = kbin.AppendCompactString(b, n.Name)
+	b = kbin.AppendInt8(b, n.NodeType)
+	b = appendStrings(b, n.SourceTopics)
+	b = kbin.AppendCompactNullableString(b, n.SinkTopic)
+	b = appendStrings(b, n.Stores)
+	return appendStrings(b, n.Successors)
 }
 
 func readNode(b *kbin.Reader) (n Node) {

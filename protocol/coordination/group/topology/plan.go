@@ -189,11 +189,11 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 		fixed[s.SourceTopics[at]] = p.partitionCount(s.SourceTopics[at])
 	}
 
-	n := 0
+	common := 0
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
 		internal[t.Topic] = p.partitionCount(t.Topic)
-		n = max(n, internal[t.Topic])
+		common = max(common, internal[t.Topic])
 		if t.NumPartitions > 0 && len(g.SourceTopics) == 0 {
 			fixed[t.Topic] = internal[t.Topic]
 		}
@@ -201,7 +201,8 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 
 	names := slices.Sorted(maps.Keys(fixed))
 	for _, name := range names {
-		if n = fixed[name]; n != fixed[names[0]] {
+		common = fixed[name]
+		if common != fixed[names[0]] {
 			return fmt.Sprintf("Following topics do not have the same number of partitions: [%s]",
 				formatPartitionCounts(fixed)), names
 		}
@@ -209,12 +210,12 @@ func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (
 
 	for _, at := range g.RepartitionSourceTopics {
 		t := &s.RepartitionSourceTopics[at]
-		if t.NumPartitions > 0 && internal[t.Topic] != n {
+		if t.NumPartitions > 0 && internal[t.Topic] != common {
 			return fmt.Sprintf(
 				"Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.",
-				internal[t.Topic], t.Topic, n), append(names, t.Topic)
+				internal[t.Topic], t.Topic, common), append(names, t.Topic)
 		}
-		p.plannedCounts[t.Topic] = n
+		p.plannedCounts[t.Topic] = common
 	}
 	return "", nil
 }
@@ -235,27 +236,27 @@ func (p *planner) buildResult() (PlanResult, *protocol.Error) {
 	total := 0
 	for i := range p.topology.Subtopologies {
 		s := &p.topology.Subtopologies[i]
-		n := 0
+		taskCount := 0
 		for _, name := range Sources(s) {
-			n = max(n, p.partitionCount(name))
+			taskCount = max(taskCount, p.partitionCount(name))
 		}
-		if n == 0 {
+		if taskCount == 0 {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"No source topics found for subtopology %s", s.SubtopologyID)
 		}
 
-		total += n
+		total += taskCount
 		if total > MaxTasks {
 			return PlanResult{}, protocol.Errorf(kerr.StreamsInvalidTopology,
 				"The topology requires more than the maximum of %d tasks.", MaxTasks)
 		}
-		tasks = append(tasks, int32(n))
+		tasks = append(tasks, int32(taskCount))
 
 		for _, t := range s.RepartitionSourceTopics {
 			internal[t.Topic] = topicToCreate(t, p.plannedCounts[t.Topic])
 		}
 		for _, t := range s.StateChangelogTopics {
-			internal[t.Topic] = topicToCreate(t, n)
+			internal[t.Topic] = topicToCreate(t, taskCount)
 		}
 	}
 

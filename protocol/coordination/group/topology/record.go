@@ -18,13 +18,17 @@ func Append(b []byte, t *Topology) []byte { return AppendWithDescription(b, t, n
 // AppendWithDescription is like Append but includes d if it is non-nil.
 func AppendWithDescription(b []byte, t *Topology, d *Description) []byte {
 	b = appendStructs(kbin.AppendInt32(b, t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
-		b = appendStrings(appendStrings(kbin.AppendCompactString(b, s.SubtopologyID), s.SourceTopics),
-			s.SourceTopicRegex)
-		b = appendStrings(appendStructs(b, s.StateChangelogTopics, appendTopic), s.RepartitionSinkTopics)
-		return appendStructs(appendStructs(b, s.RepartitionSourceTopics, appendTopic), s.CopartitionGroups,
+		b = kbin.AppendCompactString(b, s.SubtopologyID)
+		b = appendStrings(b, s.SourceTopics)
+		b = appendStrings(b, s.SourceTopicRegex)
+		b = appendStructs(b, s.StateChangelogTopics, appendTopic)
+		b = appendStrings(b, s.RepartitionSinkTopics)
+		b = appendStructs(b, s.RepartitionSourceTopics, appendTopic)
+		return appendStructs(b, s.CopartitionGroups,
 			func(b []byte, g CopartitionGroup) []byte {
-				return appendIndexes(appendIndexes(appendIndexes(b, g.SourceTopics), g.SourceTopicRegex),
-					g.RepartitionSourceTopics)
+				b = appendIndexes(b, g.SourceTopics)
+				b = appendIndexes(b, g.SourceTopicRegex)
+				return appendIndexes(b, g.RepartitionSourceTopics)
 			})
 	})
 
@@ -55,7 +59,9 @@ func Read(b *kbin.Reader) (t *Topology, d *Description) {
 
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag, size := b.Uvarint(), b.Uvarint()
-		in := kbin.Reader{Src: b.Span(int(min(size, uint32(len(b.Src)+1))))}
+		// Reading one byte past the end marks b as failed if the field is truncated.
+		size = min(size, uint32(len(b.Src)+1))
+		in := kbin.Reader{Src: b.Span(int(size))}
 		if tag != descriptionTag {
 			continue
 		}
@@ -67,7 +73,9 @@ func Read(b *kbin.Reader) (t *Topology, d *Description) {
 }
 
 func appendTopic(b []byte, t kmsg.TopicInfo) []byte {
-	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Topic), t.NumPartitions), t.ReplicationFactor)
+	b = kbin.AppendCompactString(b, t.Topic)
+	b = kbin.AppendInt32(b, t.NumPartitions)
+	b = kbin.AppendInt16(b, t.ReplicationFactor)
 	return appendStructs(b, t.Configs, func(b []byte, c kmsg.TopicInfoConfig) []byte {
 		return kbin.AppendCompactString(kbin.AppendCompactString(b, c.Key), c.Value)
 	})
