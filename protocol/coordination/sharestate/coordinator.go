@@ -148,6 +148,7 @@ func (c *Coordinator) Execute(now int64, command Command, done Callback) {
 func (c *Coordinator) execute(now int64, command Command, done Callback) {
 	k, state := command.Key, c.states[command.Key]
 	var err *kerr.Error
+
 	switch command.Op {
 	case Describe:
 		if state == nil {
@@ -182,6 +183,7 @@ func (c *Coordinator) execute(now int64, command Command, done Callback) {
 	default:
 		err = kerr.InvalidRequest
 	}
+
 	c.respondAfterCommit(k, err, done)
 }
 
@@ -193,6 +195,7 @@ func (c *Coordinator) mirrorStart(now int64, k Key, state *State, start int64) *
 	if !next.Mirrored() {
 		return nil
 	}
+
 	next.Start = start
 	return c.write(now, k, next)
 }
@@ -205,6 +208,7 @@ func (c *Coordinator) readAndFence(now int64, k Key, state *State, leader int32)
 	if next.LeaderEpoch > leader {
 		return kerr.FencedLeaderEpoch
 	}
+
 	next.LeaderEpoch = leader
 	if err := c.write(now, k, next); err != ErrMemoryLimit {
 		return err
@@ -221,6 +225,7 @@ func (c *Coordinator) compareAndWrite(now int64, k Key, state *State, update Sta
 	case state.LeaderEpoch != update.LeaderEpoch || state.SnapshotEpoch != update.SnapshotEpoch:
 		return kerr.FencedLeaderEpoch
 	}
+
 	next := *state
 	next.Snapshot = update.Snapshot
 	return c.write(now, k, next)
@@ -232,6 +237,7 @@ func (c *Coordinator) respondAfterCommit(k Key, err *kerr.Error, done Callback) 
 	if s := c.states[k]; s != nil {
 		state = *s
 	}
+
 	c.AfterCommit(k.String(), func(failed *kerr.Error) {
 		if err == nil {
 			err = failed
@@ -257,6 +263,7 @@ func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
 	if !c.memory.AdmitWithReserve(k.String(), growth, priority) {
 		return ErrMemoryLimit
 	}
+
 	next.SnapshotEpoch++
 	next.written = now
 	return c.writer.Write(k.String(), []coordination.Record{k.encodeRecord(&next)})
@@ -295,6 +302,7 @@ func (c *change) Apply() {
 		growth += c.state.size(c.key)
 		c.coordinator.states[c.key] = c.state
 	}
+
 	c.coordinator.memory.Charge(c.Key(), growth)
 }
 
@@ -317,12 +325,14 @@ func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	for _, k := range slices.SortedFunc(maps.Keys(c.states), Key.compare) {
 		switch {
 		case now-c.states[k].written <= minIdleBeforeDeleteMS:
+			// The state was written too recently to be deleted.
 		case !c.config.IsTopicDeleted(k.Topic):
 			idle = append(idle, k)
 		case c.deleteState(k) != nil:
 			return false // retry in the next pass
 		}
 	}
+
 	c.checkOrphans(idle)
 	return false
 }
@@ -338,6 +348,7 @@ func (c *Coordinator) checkOrphans(idle []Key) {
 		return cmp.Or(k.compare(last), -1) // resume after lastChecked
 	})
 	idle = append(idle[next:], idle[:next]...)
+
 	for _, k := range idle[:min(len(idle), maxOrphanChecks)] {
 		c.lastChecked = k
 		c.config.CheckOrphan(k, c.states[k].SnapshotEpoch)

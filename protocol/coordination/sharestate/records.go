@@ -41,6 +41,7 @@ func (k Key) encodeRecord(s *State) coordination.Record {
 	if s == nil {
 		return r
 	}
+
 	b := kbin.AppendInt16(nil, 0)
 	for _, n := range []int32{s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch} {
 		b = kbin.AppendInt32(b, n)
@@ -48,11 +49,13 @@ func (k Key) encodeRecord(s *State) coordination.Record {
 	for _, n := range []int64{s.Start, s.created, s.written} {
 		b = kbin.AppendInt64(b, n)
 	}
+
 	b = kbin.AppendCompactArrayLen(b, len(s.Batches))
 	for _, batch := range s.Batches {
 		b = kbin.AppendInt64(kbin.AppendInt64(b, batch.First), batch.Last)
 		b = append(kbin.AppendInt16(kbin.AppendInt8(b, int8(batch.State)), batch.Count), 0)
 	}
+
 	tags := byte(1)
 	if s.Delay != nil {
 		tags++
@@ -95,13 +98,16 @@ func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (c
 	if kind := b.Int16(); by.Control || b.Ok() && kind != snapshotType {
 		return nil, nil
 	}
+
 	k := Key{Group: b.String(), Topic: b.Uuid(), Partition: b.Int32()}
 	if err := b.Complete(); err != nil || !bytes.Equal(k.encodeRecord(nil).Key, r.Key) {
 		return nil, fmt.Errorf("share: decode state key: %w", cmp.Or(err, errors.New("non-canonical encoding")))
 	}
+
 	if r.Value == nil {
 		return &change{c, k, nil}, nil
 	}
+
 	s, err := readState(r.Value)
 	if err != nil {
 		return nil, fmt.Errorf("share: decode state value: %w", err)
@@ -114,6 +120,7 @@ func readState(value []byte) (*State, error) {
 	if version := b.Int16(); version != 0 {
 		return nil, fmt.Errorf("unsupported version %d", version)
 	}
+
 	s := &State{SnapshotEpoch: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
 	s.Start, s.created, s.written = b.Int64(), b.Int64(), b.Int64()
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
@@ -125,6 +132,7 @@ func readState(value []byte) (*State, error) {
 		})
 		readTags(&b, nil)
 	}
+
 	var tagErr error
 	readTags(&b, func(tag uint32, in *kbin.Reader) {
 		switch tag {
