@@ -328,8 +328,10 @@ func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 			// The state was written too recently to be deleted.
 		case !c.config.IsTopicDeleted(k.Topic):
 			idle = append(idle, k)
-		case c.deleteState(k) != nil:
-			return false // retry in the next pass
+		default:
+			if err := c.deleteState(k); err != nil {
+				return false // retry in the next pass
+			}
 		}
 	}
 

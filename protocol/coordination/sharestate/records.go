@@ -52,18 +52,24 @@ func (k Key) encodeRecord(s *State) coordination.Record {
 
 	b = kbin.AppendCompactArrayLen(b, len(s.Batches))
 	for _, batch := range s.Batches {
-		b = kbin.AppendInt64(kbin.AppendInt64(b, batch.First), batch.Last)
-		b = append(kbin.AppendInt16(kbin.AppendInt8(b, int8(batch.State)), batch.Count), 0)
+		b = kbin.AppendInt64(b, batch.First)
+		b = kbin.AppendInt64(b, batch.Last)
+		b = kbin.AppendInt8(b, int8(batch.State))
+		b = kbin.AppendInt16(b, batch.Count)
+		b = append(b, 0) // no tagged fields
 	}
 
 	tags := byte(1)
 	if s.Delay != nil {
 		tags++
 	}
-	r.Value = kbin.AppendInt32(append(b, tags, doneTag, 4), s.Done)
+	b = append(b, tags, doneTag, 4) // field count, tag, size
+	r.Value = kbin.AppendInt32(b, s.Done)
 	if s.Delay != nil {
 		delay := appendDelayState(nil, s.Delay)
-		r.Value = append(kbin.AppendUvarint(kbin.AppendUvarint(r.Value, delayStateTag), uint32(len(delay))), delay...)
+		r.Value = kbin.AppendUvarint(r.Value, delayStateTag)
+		r.Value = kbin.AppendUvarint(r.Value, uint32(len(delay)))
+		r.Value = append(r.Value, delay...)
 	}
 	return r
 }
@@ -74,10 +80,15 @@ const (
 )
 
 func appendDelayState(b []byte, l *sharedelivery.DelayState) []byte {
-	b = kbin.AppendCompactArrayLen(kbin.AppendInt64(kbin.AppendInt64(b, l.DueWatermark), l.EnforcedFrom),
-		len(l.Deferred))
+	b = kbin.AppendInt64(b, l.DueWatermark)
+	b = kbin.AppendInt64(b, l.EnforcedFrom)
+
+	b = kbin.AppendCompactArrayLen(b, len(l.Deferred))
 	for _, p := range l.Deferred {
-		b = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(b, p.First), p.Last), p.Due), p.Done)
+		b = kbin.AppendInt64(b, p.First)
+		b = kbin.AppendInt64(b, p.Last)
+		b = kbin.AppendInt64(b, p.Due)
+		b = kbin.AppendInt64(b, p.Done)
 	}
 	return b
 }
@@ -95,7 +106,9 @@ func readDelayState(b *kbin.Reader) *sharedelivery.DelayState {
 // decode is coordination.Decode for __share_group_state.
 func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (coordination.Change, error) {
 	b := kbin.Reader{Src: r.Key}
-	if kind := b.Int16(); by.Control || b.Ok() && kind != snapshotType {
+	kind := b.Int16()
+	isOtherType := b.Ok() && kind != snapshotType
+	if by.Control || isOtherType {
 		return nil, nil
 	}
 
@@ -105,14 +118,14 @@ func (c *Coordinator) decode(by coordination.Producer, r coordination.Record) (c
 	}
 
 	if r.Value == nil {
-		return &change{c, k, nil}, nil
+		return &change{coordinator: c, key: k}, nil
 	}
 
 	s, err := readState(r.Value)
 	if err != nil {
 		return nil, fmt.Errorf("share: decode state value: %w", err)
 	}
-	return &change{c, k, s}, nil
+	return &change{coordinator: c, key: k, state: s}, nil
 }
 
 func readState(value []byte) (*State, error) {
@@ -156,7 +169,9 @@ func readTags(b *kbin.Reader, read func(tag uint32, in *kbin.Reader)) {
 			b.Span(len(b.Src) + 1) // truncated field: force a reader error
 			return
 		}
-		if in := (kbin.Reader{Src: b.Span(int(size))}); read != nil {
+
+		in := kbin.Reader{Src: b.Span(int(size))}
+		if read != nil {
 			read(tag, &in)
 		}
 	}
