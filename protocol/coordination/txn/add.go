@@ -33,11 +33,13 @@ func (c *Coordinator) AddPartitions(now int64, req AddPartitionsRequest, done fu
 		done(tooManyPartitionsError(req.Version))
 		return
 	}
+
 	t := c.transactions[req.TransactionalID]
 	if t != nil && t.isPrepared() {
 		c.waiters.enqueue(now, t.id, func(now int64) { c.AddPartitions(now, req, done) }, done)
 		return
 	}
+
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
 	if err == nil && countPartitions(req.Topics) > 0 &&
 		!(t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup) {
@@ -51,6 +53,7 @@ func (c *Coordinator) addPartitions(now int64, t *transaction, req AddPartitions
 	if countPartitions(updated.topics) > MaxPartitions {
 		return tooManyPartitionsError(req.Version)
 	}
+
 	grown := transaction{id: t.id, txnMetadata: updated}
 	if !c.ensureMemoryForPartitions(now, t, grown.memoryBytes()-t.memoryBytes()) {
 		return kerr.CoordinatorNotAvailable
@@ -101,10 +104,12 @@ func (c *Coordinator) VerifyPartitions(
 			func(err *kerr.Error) { done(nil, err) })
 		return
 	}
+
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
 	if err == nil && t.state == ongoing && req.RaftGroup > t.raftGroup && t.hasAllPartitions(req.Topics) {
 		err = c.writeMetadata(t.id, t.withMinRaftGroup(req.RaftGroup)) // the topic was recreated after it was added
 	}
+
 	var metadata *txnMetadata
 	if err == nil {
 		metadata = t.txnMetadata
@@ -126,6 +131,7 @@ func (c *Coordinator) JoinPartition(now int64, j JoinRequest, done func(*kerr.Er
 		c.AddPartitions(now, req, done)
 		return
 	}
+
 	c.VerifyPartitions(now, req, func(has func(string, int32) bool, err *kerr.Error) {
 		if err == nil && !has(j.Topic, j.Partition) {
 			err = kerr.TransactionAbortable
@@ -140,5 +146,6 @@ func (c *Coordinator) JoinPartitions(now int64, j JoinBatchRequest, done func(*k
 	for _, name := range slices.Sorted(maps.Keys(j.Topics)) {
 		req.Topics = append(req.Topics, Topic{name, j.Topics[name]})
 	}
+
 	c.AddPartitions(now, req, done)
 }

@@ -14,6 +14,7 @@ import (
 func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	out := kmsg.NewDescribeTransactionsResponseTransactionState()
 	out.TransactionalID, out.Topics = id, []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
+
 	t := c.transactions[id]
 	if t == nil {
 		out.ErrorCode = kerr.TransactionalIDNotFound.Code
@@ -23,6 +24,7 @@ func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTrans
 		out.StartTimestamp, out.ProducerID, out.ProducerEpoch = None, None, None
 		return out
 	}
+
 	out.State, out.TimeoutMillis, out.StartTimestamp = t.state.String(), t.timeoutMS, t.startTime
 	out.ProducerID, out.ProducerEpoch = t.producerID, t.epoch
 	for _, added := range t.topics {
@@ -58,6 +60,7 @@ func (c *Coordinator) List(now int64, f Filter) []kmsg.ListTransactionsResponseT
 		out.TransactionalID, out.ProducerID, out.TransactionState = t.id, t.producerID, t.state.String()
 		all = append(all, out)
 	}
+
 	slices.SortFunc(all, func(a, b kmsg.ListTransactionsResponseTransactionState) int {
 		return cmp.Compare(a.TransactionalID, b.TransactionalID)
 	})
@@ -103,6 +106,7 @@ func (c *Coordinator) Stats(limit int) Stats {
 	open := slices.SortedFunc(maps.Values(c.open), func(a, b *transaction) int {
 		return cmp.Or(cmp.Compare(a.startTime, b.startTime), cmp.Compare(a.id, b.id))
 	})
+
 	for _, t := range open[:min(limit, len(open))] {
 		info := OpenTransaction{t.id, t.producerID, t.epoch, t.state.String(), t.startTime, 0, t.topics}
 		if t.state == ongoing {

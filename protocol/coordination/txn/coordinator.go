@@ -125,17 +125,20 @@ func (c *Coordinator) setMetadata(id string, metadata *txnMetadata) {
 		c.chargeMemory(t, -1)
 		return
 	}
+
 	keepDeadline := t.heapIndex != None && t.state == ongoing // the deadline may already be adjusted to this clock
 	before := t.partitionBytes()
 	t.txnMetadata = metadata
 	growth := t.partitionBytes() - before
 	c.memory.Charge(id, growth)
 	c.partitionBytes += growth
+
 	delete(c.open, id)
 	if !metadata.isIdle() {
 		c.open[id] = t
 	}
 	c.evictable.update(t, c.memory.Owner(id))
+
 	switch {
 	case metadata.state != ongoing:
 		c.deadlines.set(t, 0)
@@ -187,6 +190,7 @@ func (c *Coordinator) Expire(now int64) {
 	if c.pause.deadline <= now {
 		c.ResumeCommits(now, c.pause.token)
 	}
+
 	for len(c.deadlines) > 0 && c.deadlines[0].deadline <= now {
 		t := c.deadlines[0]
 		var err *kerr.Error
@@ -199,6 +203,7 @@ func (c *Coordinator) Expire(now int64) {
 			c.deadlines.set(t, now+retryBackoffMS)
 		}
 	}
+
 	c.waiters.expire(now)
 }
 
@@ -213,6 +218,7 @@ func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	if c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS || !c.Writable() {
 		return false
 	}
+
 	var expired []string
 	for id, t := range c.transactions {
 		if t.isIdle() && now-t.updateTime >= c.config.ExpirationMS {
@@ -220,10 +226,12 @@ func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 		}
 	}
 	slices.SortFunc(expired, cmp.Compare)
+
 	more = len(expired) > maxExpirationsPerScan
 	if !more {
 		c.lastExpirationScan = now
 	}
+
 	for _, id := range expired[:min(len(expired), maxExpirationsPerScan)] {
 		if c.writeMetadata(id, nil) != nil {
 			return false // retry in a later scan

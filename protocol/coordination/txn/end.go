@@ -15,12 +15,14 @@ const minEndTxnVersionV2 = 5
 // are written.
 func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response { return endTxnResponse(r, None, None, err) }
+
 	t := c.transactions[r.TransactionalID]
 	if key, wait := c.endWaitKey(t, r.Commit); wait {
 		c.waiters.enqueue(now, key, func(now int64) { c.EndTxn(now, r, reply) },
 			func(err *kerr.Error) { reply(reject(err)) })
 		return
 	}
+
 	err := c.endTxn(now, t, r)
 	out := reject(err)
 	if err == nil {
@@ -50,9 +52,11 @@ func (c *Coordinator) endTxn(now int64, t *transaction, r *kmsg.EndTxnRequest) *
 	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
 		return t.retriedEndResultV2(r.Commit)
 	}
+
 	if err := t.validateProducer(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
+
 	switch {
 	case t.state == ongoing:
 		return c.endTxnV2(now, t, r.Commit)
@@ -80,6 +84,7 @@ func (c *Coordinator) endTxnV1(now int64, t *transaction, r *kmsg.EndTxnRequest)
 	if err := t.validateProducer(r.ProducerID, r.ProducerEpoch); err != nil {
 		return err
 	}
+
 	switch {
 	case t.state == ongoing:
 		return c.prepareTxn(t, t.prepareEndV1(now, r.Commit), CauseProducer)

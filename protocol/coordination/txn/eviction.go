@@ -31,6 +31,7 @@ func (i evictionIndex) update(t *transaction, owner fairshare.ID) {
 	if !t.isIdle() {
 		return
 	}
+
 	if i[owner] == nil {
 		i[owner] = new(evictionLists)
 	}
@@ -38,6 +39,7 @@ func (i evictionIndex) update(t *transaction, owner fairshare.ID) {
 	if t.unused {
 		lru = &i[owner].unused
 	}
+
 	t.lruOwner, t.lruList, t.lruElement = owner, lru, lru.PushBack(t)
 }
 
@@ -45,6 +47,7 @@ func (i evictionIndex) remove(t *transaction) {
 	if t.lruList == nil {
 		return
 	}
+
 	t.lruList.Remove(t.lruElement)
 	t.lruList, t.lruElement = nil, nil
 	if f := i[t.lruOwner]; f.unused.Len()+f.idle.Len() == 0 {
@@ -79,12 +82,14 @@ func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
 	if own := c.evictable[requester]; own != nil {
 		victim = own.nextVictim(now, exclude)
 	}
+
 	largest, minAvailable := requester, c.memory.Available(requester)
 	for owner, lists := range c.evictable {
 		t := lists.nextVictim(now, exclude)
 		if t == nil || owner == requester {
 			continue
 		}
+
 		available := c.memory.Available(owner)
 		if available < minAvailable || available == minAvailable && largest != requester && owner > largest {
 			victim, largest, minAvailable = t, owner, available
@@ -126,6 +131,7 @@ func (c *Coordinator) ensureMemoryForID(now int64, id string) bool {
 			break
 		}
 	}
+
 	return freed >= bytes || c.memory.AdmitGrowth(id, bytes)
 }
 
@@ -139,6 +145,7 @@ func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes
 	if c.partitionBytes+bytes <= guaranteedPartitionBytes {
 		return true
 	}
+
 	for freed := int64(0); freed < bytes && !c.memory.AdmitGrowth(t.id, bytes); {
 		n := c.evictOne(now, t.id)
 		freed += n

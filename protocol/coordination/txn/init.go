@@ -11,6 +11,7 @@ import (
 // then makes the requester the owner of the transactional ID.
 func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response { return initProducerIDResponse(r, None, None, err) }
+
 	id := ""
 	if r.TransactionalID != nil {
 		id = *r.TransactionalID
@@ -19,6 +20,7 @@ func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, r
 		reply(reject(err))
 		return
 	}
+
 	if t := c.transactions[id]; t != nil && !t.isIdle() {
 		err := c.fenceProducer(now, t, r)
 		if err == nil {
@@ -29,6 +31,7 @@ func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, r
 		c.DeferReply(id, reply, reject)(reject(err))
 		return
 	}
+
 	err := c.initProducer(now, id, r)
 	out := reject(err)
 	if err == nil {
@@ -73,6 +76,7 @@ func (c *Coordinator) fenceProducer(now int64, t *transaction, r *kmsg.InitProdu
 	if t.isPrepared() {
 		return nil
 	}
+
 	last := int16(None)
 	if r.ProducerID >= 0 {
 		if r.ProducerID != t.producerID || r.ProducerEpoch != t.epoch {
@@ -89,9 +93,11 @@ func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDR
 	if t == nil {
 		return c.createTransactionalID(now, id, r.TransactionTimeoutMillis)
 	}
+
 	last := int16(None)
 	switch {
-	case r.ProducerID < 0: // new producer instance
+	case r.ProducerID < 0:
+		// A new producer instance has no previous epoch.
 	case r.ProducerID == t.producerID && r.ProducerEpoch == t.epoch:
 		last = t.epoch
 	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
@@ -99,6 +105,7 @@ func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDR
 	default:
 		return kerr.ProducerFenced
 	}
+
 	next := int64(None)
 	if t.epoch >= maxProducerEpoch {
 		var err *kerr.Error
@@ -114,10 +121,12 @@ func (c *Coordinator) createTransactionalID(now int64, id string, timeout int32)
 	if !c.ensureMemoryForID(now, id) {
 		return kerr.CoordinatorNotAvailable
 	}
+
 	producer, err := c.allocateProducerID()
 	if err != nil {
 		return err
 	}
+
 	return c.writeMetadata(id, &txnMetadata{
 		state:             empty,
 		unused:            true,

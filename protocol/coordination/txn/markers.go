@@ -66,6 +66,9 @@ func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause En
 		return err
 	}
 	t.cause = cause
+
+	// Markers must wait until the decision is durable. Otherwise a new coordinator could decide
+	// differently after partitions had already applied them.
 	c.AfterCommit(t.id, func(err *kerr.Error) {
 		if err == nil {
 			c.pendingMarkers = append(c.pendingMarkers, t.newPendingMarkers())
@@ -94,6 +97,7 @@ func (c *Coordinator) OnMarkersWritten(now int64, e *PendingMarkers) {
 	if t == nil || !t.isPrepared() || t.markers != e {
 		return
 	}
+
 	if c.completeTxn(now, t) != nil {
 		c.deadlines.set(t, now+retryBackoffMS)
 	}
@@ -104,6 +108,7 @@ func (c *Coordinator) completeTxn(now int64, t *transaction) *kerr.Error {
 	if err := c.writeMetadata(t.id, t.prepareComplete(now)); err != nil {
 		return err
 	}
+
 	t.markers = nil
 	c.waiters.resumeWaiters(now, t.id)
 	return nil

@@ -82,11 +82,13 @@ func (m *txnMetadata) encodeRecord(id string) coordination.Record {
 	if m == nil {
 		return coordination.Record{Key: recordKey(id)}
 	}
+
 	v := kmsg.NewTxnMetadataValue()
 	v.Version, v.State, v.ClientTransactionVersion = valueVersion, m.state, m.version
 	v.ProducerID, v.PreviousProducerID, v.NextProducerID = m.producerID, m.prevProducerID, m.nextProducerID
 	v.ProducerEpoch, v.TimeoutMillis = m.epoch, m.timeoutMS
 	v.LastUpdateTimestamp, v.StartTimestamp = m.updateTime, m.startTime
+
 	if m.lastProducerEpoch != None {
 		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(m.lastProducerEpoch)))
 	}
@@ -96,6 +98,7 @@ func (m *txnMetadata) encodeRecord(id string) coordination.Record {
 	if m.raftGroup != 0 {
 		v.UnknownTags.Set(raftGroupTag, binary.BigEndian.AppendUint64(nil, m.raftGroup))
 	}
+
 	if m.state != empty {
 		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(m.topics))
 	}
@@ -121,13 +124,16 @@ func (c *Coordinator) decode(_ coordination.Producer, r coordination.Record) (co
 	if binary.BigEndian.Uint16(r.Key) != keyVersion {
 		return nil, nil // skip keys written by a newer version
 	}
+
 	k := kmsg.NewTxnMetadataKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
 		return nil, fmt.Errorf("txn: decoding transactional ID record key: %w", errors.Join(err))
 	}
+
 	if r.Value == nil {
 		return &metadataChange{c, k.TransactionalID, nil}, nil
 	}
+
 	metadata, err := decodeMetadata(r.Value)
 	if err != nil {
 		return nil, fmt.Errorf("txn: decoding metadata of transactional ID %q: %w", k.TransactionalID, err)
@@ -155,6 +161,7 @@ func decodeMetadata(b []byte) (*txnMetadata, error) {
 		updateTime:        v.LastUpdateTimestamp,
 		startTime:         v.StartTimestamp,
 	}
+
 	e.unused = e.isInitial()
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == lastEpochTag && len(b) == 2 {
@@ -165,6 +172,7 @@ func decodeMetadata(b []byte) (*txnMetadata, error) {
 		}
 		e.unused = e.unused || tag == unusedTag
 	})
+
 	for _, t := range v.Topics {
 		e.topics = append(e.topics, Topic{t.Topic, t.Partitions})
 	}

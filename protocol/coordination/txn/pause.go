@@ -26,6 +26,7 @@ func (c *Coordinator) PauseCommits(now int64, token string) (drained bool) {
 		c.pause.deadline = now + MaxPauseMS
 	}
 	c.pause.token = token
+
 	for _, t := range c.open {
 		if t.state == prepareCommit {
 			return false
@@ -41,12 +42,14 @@ func (c *Coordinator) PendingCommits() (all []*PendingMarkers) {
 	for _, t := range c.open {
 		switch {
 		case t.state != prepareCommit:
+			// Ongoing and aborting transactions have no commit markers.
 		case t.markers != nil:
 			all = append(all, t.markers)
 		default:
 			all = append(all, &PendingMarkers{TransactionalID: t.id, Topics: t.topics, PrepareTime: t.updateTime})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *PendingMarkers) int { return cmp.Compare(a.TransactionalID, b.TransactionalID) })
 	return all
 }
@@ -58,6 +61,7 @@ func (c *Coordinator) ResumeCommits(now int64, token string) (intact bool) {
 	if token == "" || c.pause.token != token {
 		return false
 	}
+
 	c.pause = commitPause{}
 	c.waiters.resumeWaiters(now, pauseKey)
 	return true

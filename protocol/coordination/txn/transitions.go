@@ -31,6 +31,7 @@ func (m *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
 	if epoch == None || epoch != m.lastProducerEpoch {
 		return false
 	}
+
 	return producer == m.producerID && epoch+1 == m.epoch ||
 		producer == m.prevProducerID && epoch >= maxProducerEpoch && m.epoch == 0
 }
@@ -42,6 +43,7 @@ func (m *txnMetadata) prepareAddPartitions(now int64, version int16, topics []To
 	if m.state != ongoing {
 		n.state, n.startTime, n.topics, n.raftGroup = ongoing, now, nil, 0
 	}
+
 	n.version, n.lastProducerEpoch, n.updateTime, n.unused = version, None, now, false
 	n.topics = mergeTopics(n.topics, topics)
 	return &n
@@ -62,6 +64,7 @@ func (m *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastPr
 	n := *m
 	n.state, n.topics, n.startTime, n.updateTime = empty, nil, None, now
 	n.timeoutMS, n.lastProducerEpoch = timeout, lastProducerEpoch
+
 	if m.epoch >= maxProducerEpoch {
 		n.prevProducerID, n.producerID, n.epoch = m.producerID, nextID, 0
 	} else {
@@ -99,9 +102,11 @@ func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastPro
 func (m *txnMetadata) prepareComplete(now int64) *txnMetadata {
 	n := *m
 	n.state, n.topics, n.raftGroup, n.updateTime = completeAbort, nil, 0, now
+
 	if m.state == prepareCommit {
 		n.state = completeCommit
 	}
+
 	if m.nextProducerID != None {
 		n.prevProducerID, n.producerID, n.nextProducerID, n.epoch = m.producerID, m.nextProducerID, None, 0
 	}
@@ -135,12 +140,14 @@ func normalizeTopics(topics []Topic) []Topic {
 	if len(topics) == 1 && len(topics[0].Partitions) == 1 {
 		return []Topic{{strings.Clone(topics[0].Name), topics[0].Partitions}}
 	}
+
 	byTopic := make(map[string][]int32)
 	for _, t := range topics {
 		if len(t.Partitions) > 0 {
 			byTopic[t.Name] = append(byTopic[t.Name], t.Partitions...)
 		}
 	}
+
 	all := make([]Topic, 0, len(byTopic))
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		slices.Sort(byTopic[name])

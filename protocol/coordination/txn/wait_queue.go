@@ -31,9 +31,11 @@ func (w *waitQueue) enqueue(now int64, id string, run func(now int64), reject fu
 		reject(kerr.ConcurrentTransactions)
 		return
 	}
+
 	if w.byID == nil {
 		w.byID = make(map[string][]*waiter)
 	}
+
 	pending := &waiter{id: id, deadline: now + maxWaitMS, run: run, reject: reject}
 	w.fifo, w.byID[id] = append(w.fifo, pending), append(w.byID[id], pending)
 }
@@ -42,6 +44,7 @@ func (w *waitQueue) enqueue(now int64, id string, run func(now int64), reject fu
 func (w *waitQueue) resumeWaiters(now int64, id string) {
 	all := w.byID[id]
 	delete(w.byID, id)
+
 	for _, pending := range all {
 		if !pending.done {
 			pending.done = true
@@ -74,12 +77,14 @@ func (w *waitQueue) expire(now int64) {
 		if pending.done {
 			continue
 		}
+
 		w.byID[pending.id] = w.byID[pending.id][1:]
 		if len(w.byID[pending.id]) == 0 {
 			delete(w.byID, pending.id)
 		}
 		pending.fail(kerr.ConcurrentTransactions)
 	}
+
 	w.dropFinished()
 }
 
