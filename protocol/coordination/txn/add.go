@@ -41,9 +41,11 @@ func (c *Coordinator) AddPartitions(now int64, req AddPartitionsRequest, done fu
 	}
 
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
-	if err == nil && countPartitions(req.Topics) > 0 &&
-		!(t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup) {
-		err = c.addPartitions(now, t, req)
+	if err == nil && countPartitions(req.Topics) > 0 {
+		alreadyAdded := t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup
+		if !alreadyAdded {
+			err = c.addPartitions(now, t, req)
+		}
 	}
 	c.respondAfterCommit(req.TransactionalID, err, done)
 }
@@ -125,7 +127,12 @@ func (c *Coordinator) VerifyPartitions(
 // partition leader.
 func (c *Coordinator) JoinPartition(now int64, j JoinRequest, done func(*kerr.Error)) {
 	req := AddPartitionsRequest{
-		j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, []Topic{{j.Topic, []int32{j.Partition}}}, j.RaftGroup,
+		TransactionalID: j.TransactionalID,
+		ProducerID:      j.ProducerID,
+		ProducerEpoch:   j.ProducerEpoch,
+		Version:         2,
+		Topics:          []Topic{{Name: j.Topic, Partitions: []int32{j.Partition}}},
+		RaftGroup:       j.RaftGroup,
 	}
 	if !j.VerifyOnly {
 		c.AddPartitions(now, req, done)
@@ -142,9 +149,15 @@ func (c *Coordinator) JoinPartition(now int64, j JoinRequest, done func(*kerr.Er
 
 // JoinPartitions atomically adds several partitions to a transaction on behalf of their leaders.
 func (c *Coordinator) JoinPartitions(now int64, j JoinBatchRequest, done func(*kerr.Error)) {
-	req := AddPartitionsRequest{j.TransactionalID, j.ProducerID, j.ProducerEpoch, 2, nil, j.RaftGroup}
+	req := AddPartitionsRequest{
+		TransactionalID: j.TransactionalID,
+		ProducerID:      j.ProducerID,
+		ProducerEpoch:   j.ProducerEpoch,
+		Version:         2,
+		RaftGroup:       j.RaftGroup,
+	}
 	for _, name := range slices.Sorted(maps.Keys(j.Topics)) {
-		req.Topics = append(req.Topics, Topic{name, j.Topics[name]})
+		req.Topics = append(req.Topics, Topic{Name: name, Partitions: j.Topics[name]})
 	}
 
 	c.AddPartitions(now, req, done)

@@ -108,7 +108,14 @@ func (c *Coordinator) Stats(limit int) Stats {
 	})
 
 	for _, t := range open[:min(limit, len(open))] {
-		info := OpenTransaction{t.id, t.producerID, t.epoch, t.state.String(), t.startTime, 0, t.topics}
+		info := OpenTransaction{
+			TransactionalID: t.id,
+			ProducerID:      t.producerID,
+			ProducerEpoch:   t.epoch,
+			State:           t.state.String(),
+			StartTime:       t.startTime,
+			Topics:          t.topics,
+		}
 		if t.state == ongoing {
 			info.Deadline = t.deadline
 		}

@@ -215,7 +215,8 @@ const maxExpirationsPerScan = 10_000
 // and have not been updated for Config.ExpirationMS.
 func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	elapsed := now - c.lastExpirationScan
-	if c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS || !c.Writable() {
+	scannedRecently := c.lastExpirationScan != 0 && elapsed >= 0 && elapsed < c.config.ExpirationIntervalMS
+	if scannedRecently || !c.Writable() {
 		return false
 	}
 
@@ -233,7 +234,7 @@ func (c *Coordinator) ApplyRetention(now int64) (more bool) {
 	}
 
 	for _, id := range expired[:min(len(expired), maxExpirationsPerScan)] {
-		if c.writeMetadata(id, nil) != nil {
+		if err := c.writeMetadata(id, nil); err != nil {
 			return false // retry in a later scan
 		}
 	}

@@ -47,7 +47,8 @@ func (d *deadlineHeap) Push(x any) {
 func (d *deadlineHeap) Pop() any {
 	last := len(*d) - 1
 	t := (*d)[last]
-	(*d)[last], *d = nil, (*d)[:last]
+	(*d)[last] = nil
+	*d = (*d)[:last]
 	t.heapIndex = None
 	return t
 }

@@ -91,7 +91,10 @@ func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
 		}
 
 		available := c.memory.Available(owner)
-		if available < minAvailable || available == minAvailable && largest != requester && owner > largest {
+		usesMore := available < minAvailable
+		// Ties are broken by owner ID, so that the result does not depend on map order.
+		winsTie := available == minAvailable && largest != requester && owner > largest
+		if usesMore || winsTie {
 			victim, largest, minAvailable = t, owner, available
 		}
 	}
@@ -101,7 +104,10 @@ func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
 // evictOne deletes an ID for the benefit of id and returns the bytes freed, or 0 if no ID was evicted.
 func (c *Coordinator) evictOne(now int64, id string) int64 {
 	t := c.selectVictim(now, id)
-	if t == nil || c.writeMetadata(t.id, nil) != nil {
+	if t == nil {
+		return 0
+	}
+	if err := c.writeMetadata(t.id, nil); err != nil {
 		return 0
 	}
 	return t.memoryBytes()

@@ -61,8 +61,9 @@ func compatibleErrorCode(err *kerr.Error, supportsProducerFenced bool) int16 {
 
 // validateInitRequest checks the transactional ID, producer fields and timeout of r.
 func (c *Coordinator) validateInitRequest(id string, r *kmsg.InitProducerIDRequest) *kerr.Error {
+	partialIdentity := (r.ProducerID < 0) != (r.ProducerEpoch < 0)
 	switch {
-	case id == "" || len(id) > maxIDBytes || (r.ProducerID < 0) != (r.ProducerEpoch < 0):
+	case id == "" || len(id) > maxIDBytes || partialIdentity:
 		return kerr.InvalidRequest
 	case r.TransactionTimeoutMillis <= 0 || r.TransactionTimeoutMillis > c.config.MaxTimeoutMS:
 		return kerr.InvalidTransactionTimeout
@@ -77,14 +78,14 @@ func (c *Coordinator) fenceProducer(now int64, t *transaction, r *kmsg.InitProdu
 		return nil
 	}
 
-	last := int16(None)
+	lastEpoch := int16(None)
 	if r.ProducerID >= 0 {
 		if r.ProducerID != t.producerID || r.ProducerEpoch != t.epoch {
 			return kerr.ProducerFenced
 		}
-		last = t.epoch
+		lastEpoch = t.epoch
 	}
-	return c.abortAndFence(now, t, last, CauseFenced)
+	return c.abortAndFence(now, t, lastEpoch, CauseFenced)
 }
 
 // initProducer creates id or bumps its epoch. The ID must have no open transaction.
@@ -94,26 +95,27 @@ func (c *Coordinator) initProducer(now int64, id string, r *kmsg.InitProducerIDR
 		return c.createTransactionalID(now, id, r.TransactionTimeoutMillis)
 	}
 
-	last := int16(None)
+	lastEpoch := int16(None)
 	switch {
 	case r.ProducerID < 0:
 		// A new producer instance has no previous epoch.
 	case r.ProducerID == t.producerID && r.ProducerEpoch == t.epoch:
-		last = t.epoch
+		lastEpoch = t.epoch
 	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
 		return nil // retry after a lost response
 	default:
 		return kerr.ProducerFenced
 	}
 
-	next := int64(None)
+	nextID := int64(None)
 	if t.epoch >= maxProducerEpoch {
 		var err *kerr.Error
-		if next, err = c.allocateProducerID(); err != nil {
+		nextID, err = c.allocateProducerID()
+		if err != nil {
 			return err
 		}
 	}
-	return c.writeMetadata(id, t.prepareInit(now, r.TransactionTimeoutMillis, next, last))
+	return c.writeMetadata(id, t.prepareInit(now, r.TransactionTimeoutMillis, nextID, lastEpoch))
 }
 
 // createTransactionalID allocates a producer ID and writes the initial metadata for id.

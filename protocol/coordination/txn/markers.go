@@ -98,7 +98,7 @@ func (c *Coordinator) OnMarkersWritten(now int64, e *PendingMarkers) {
 		return
 	}
 
-	if c.completeTxn(now, t) != nil {
+	if err := c.completeTxn(now, t); err != nil {
 		c.deadlines.set(t, now+retryBackoffMS)
 	}
 }

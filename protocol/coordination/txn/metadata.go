@@ -131,14 +131,14 @@ func (c *Coordinator) decode(_ coordination.Producer, r coordination.Record) (co
 	}
 
 	if r.Value == nil {
-		return &metadataChange{c, k.TransactionalID, nil}, nil
+		return &metadataChange{coordinator: c, id: k.TransactionalID}, nil
 	}
 
 	metadata, err := decodeMetadata(r.Value)
 	if err != nil {
 		return nil, fmt.Errorf("txn: decoding metadata of transactional ID %q: %w", k.TransactionalID, err)
 	}
-	return &metadataChange{c, k.TransactionalID, metadata}, nil
+	return &metadataChange{coordinator: c, id: k.TransactionalID, metadata: metadata}, nil
 }
 
 func decodeMetadata(b []byte) (*txnMetadata, error) {
@@ -149,7 +149,8 @@ func decodeMetadata(b []byte) (*txnMetadata, error) {
 	if v.Version < 0 || v.Version > valueVersion || v.State < empty || v.State > completeAbort {
 		return nil, fmt.Errorf("unsupported record version %d or transaction state %d", v.Version, v.State)
 	}
-	e := &txnMetadata{
+
+	metadata := &txnMetadata{
 		state:             v.State,
 		version:           v.ClientTransactionVersion,
 		epoch:             v.ProducerEpoch,
@@ -162,21 +163,21 @@ func decodeMetadata(b []byte) (*txnMetadata, error) {
 		startTime:         v.StartTimestamp,
 	}
 
-	e.unused = e.isInitial()
+	metadata.unused = metadata.isInitial()
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == lastEpochTag && len(b) == 2 {
-			e.lastProducerEpoch = int16(binary.BigEndian.Uint16(b))
+			metadata.lastProducerEpoch = int16(binary.BigEndian.Uint16(b))
 		}
 		if tag == raftGroupTag && len(b) == 8 {
-			e.raftGroup = binary.BigEndian.Uint64(b)
+			metadata.raftGroup = binary.BigEndian.Uint64(b)
 		}
-		e.unused = e.unused || tag == unusedTag
+		metadata.unused = metadata.unused || tag == unusedTag
 	})
 
 	for _, t := range v.Topics {
-		e.topics = append(e.topics, Topic{t.Topic, t.Partitions})
+		metadata.topics = append(metadata.topics, Topic{Name: t.Topic, Partitions: t.Partitions})
 	}
-	return e, nil
+	return metadata, nil
 }
 
 // Key implements coordination.Change.

@@ -32,56 +32,57 @@ func (m *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
 		return false
 	}
 
-	return producer == m.producerID && epoch+1 == m.epoch ||
-		producer == m.prevProducerID && epoch >= maxProducerEpoch && m.epoch == 0
+	bumpedEpoch := producer == m.producerID && epoch+1 == m.epoch
+	rotatedID := producer == m.prevProducerID && epoch >= maxProducerEpoch && m.epoch == 0
+	return bumpedEpoch || rotatedID
 }
 
 // prepareAddPartitions returns metadata with topics added, starting a transaction if necessary. It
 // clears lastProducerEpoch because the producer has used its current epoch.
 func (m *txnMetadata) prepareAddPartitions(now int64, version int16, topics []Topic) *txnMetadata {
-	n := *m
+	next := *m
 	if m.state != ongoing {
-		n.state, n.startTime, n.topics, n.raftGroup = ongoing, now, nil, 0
+		next.state, next.startTime, next.topics, next.raftGroup = ongoing, now, nil, 0
 	}
 
-	n.version, n.lastProducerEpoch, n.updateTime, n.unused = version, None, now, false
-	n.topics = mergeTopics(n.topics, topics)
-	return &n
+	next.version, next.lastProducerEpoch, next.updateTime, next.unused = version, None, now, false
+	next.topics = mergeTopics(next.topics, topics)
+	return &next
 }
 
 // withMinRaftGroup returns a copy of m whose Raft group ID is at least raftGroup. See
 // AddPartitionsRequest.RaftGroup.
 func (m *txnMetadata) withMinRaftGroup(raftGroup uint64) *txnMetadata {
-	n := *m
-	n.raftGroup = max(m.raftGroup, raftGroup)
-	return &n
+	next := *m
+	next.raftGroup = max(m.raftGroup, raftGroup)
+	return &next
 }
 
 // prepareInit returns metadata with a bumped epoch, or with producer ID nextID if the epoch is
 // exhausted. lastProducerEpoch is the requester's previous epoch, or None for a new producer
 // instance.
 func (m *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastProducerEpoch int16) *txnMetadata {
-	n := *m
-	n.state, n.topics, n.startTime, n.updateTime = empty, nil, None, now
-	n.timeoutMS, n.lastProducerEpoch = timeout, lastProducerEpoch
+	next := *m
+	next.state, next.topics, next.startTime, next.updateTime = empty, nil, None, now
+	next.timeoutMS, next.lastProducerEpoch = timeout, lastProducerEpoch
 
 	if m.epoch >= maxProducerEpoch {
-		n.prevProducerID, n.producerID, n.epoch = m.producerID, nextID, 0
+		next.prevProducerID, next.producerID, next.epoch = m.producerID, nextID, 0
 	} else {
-		n.epoch++
+		next.epoch++
 	}
-	return &n
+	return &next
 }
 
 // prepareEndV1 returns the PrepareCommit or PrepareAbort entry with an unchanged producer epoch. The
 // markers use protocol V1, regardless of the version with which the partitions were added.
 func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
-	n := *m
-	n.state, n.version, n.updateTime = prepareAbort, 0, now
+	next := *m
+	next.state, next.version, next.updateTime = prepareAbort, 0, now
 	if commit {
-		n.state = prepareCommit
+		next.state = prepareCommit
 	}
-	return &n
+	return &next
 }
 
 // prepareEndV2 is like prepareEndV1 but bumps the producer epoch, so that earlier requests cannot
@@ -89,28 +90,28 @@ func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 // version. nextID is the new producer ID if the epoch is exhausted. See prepareInit for
 // lastProducerEpoch.
 func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
-	n := m.prepareEndV1(now, commit)
-	n.version = 2
-	n.lastProducerEpoch, n.epoch = lastProducerEpoch, m.epoch+1
+	next := m.prepareEndV1(now, commit)
+	next.version = 2
+	next.lastProducerEpoch, next.epoch = lastProducerEpoch, m.epoch+1
 	if m.epoch >= maxProducerEpoch {
-		n.nextProducerID, n.epoch = nextID, math.MaxInt16
+		next.nextProducerID, next.epoch = nextID, math.MaxInt16
 	}
-	return n
+	return next
 }
 
 // prepareComplete returns the CompleteCommit or CompleteAbort metadata for a prepared transaction.
 func (m *txnMetadata) prepareComplete(now int64) *txnMetadata {
-	n := *m
-	n.state, n.topics, n.raftGroup, n.updateTime = completeAbort, nil, 0, now
+	next := *m
+	next.state, next.topics, next.raftGroup, next.updateTime = completeAbort, nil, 0, now
 
 	if m.state == prepareCommit {
-		n.state = completeCommit
+		next.state = completeCommit
 	}
 
 	if m.nextProducerID != None {
-		n.prevProducerID, n.producerID, n.nextProducerID, n.epoch = m.producerID, m.nextProducerID, None, 0
+		next.prevProducerID, next.producerID, next.nextProducerID, next.epoch = m.producerID, m.nextProducerID, None, 0
 	}
-	return &n
+	return &next
 }
 
 // mergeTopics returns the sorted, deduplicated union of a and b. a must be normalized; b may be raw
@@ -127,7 +128,7 @@ func mergeTopics(a, b []Topic) []Topic {
 		default:
 			partitions := slices.Concat(a[0].Partitions, b[0].Partitions)
 			slices.Sort(partitions)
-			all = append(all, Topic{a[0].Name, slices.Compact(partitions)})
+			all = append(all, Topic{Name: a[0].Name, Partitions: slices.Compact(partitions)})
 			a, b = a[1:], b[1:]
 		}
 	}
@@ -138,7 +139,7 @@ func mergeTopics(a, b []Topic) []Topic {
 // partition.
 func normalizeTopics(topics []Topic) []Topic {
 	if len(topics) == 1 && len(topics[0].Partitions) == 1 {
-		return []Topic{{strings.Clone(topics[0].Name), topics[0].Partitions}}
+		return []Topic{{Name: strings.Clone(topics[0].Name), Partitions: topics[0].Partitions}}
 	}
 
 	byTopic := make(map[string][]int32)
@@ -151,7 +152,7 @@ func normalizeTopics(topics []Topic) []Topic {
 	all := make([]Topic, 0, len(byTopic))
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
 		slices.Sort(byTopic[name])
-		all = append(all, Topic{strings.Clone(name), slices.Compact(byTopic[name])})
+		all = append(all, Topic{Name: strings.Clone(name), Partitions: slices.Compact(byTopic[name])})
 	}
 	return all
 }

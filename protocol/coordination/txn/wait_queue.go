@@ -57,7 +57,8 @@ func (w *waitQueue) resumeWaiters(now int64, id string) {
 // dropFinished removes finished waiters from the front of the queue.
 func (w *waitQueue) dropFinished() {
 	for len(w.fifo) > 0 && w.fifo[0].done {
-		w.fifo[0], w.fifo = nil, w.fifo[1:]
+		w.fifo[0] = nil
+		w.fifo = w.fifo[1:]
 	}
 }
 
@@ -73,7 +74,8 @@ func (w *waitQueue) nextDeadline() int64 {
 func (w *waitQueue) expire(now int64) {
 	for len(w.fifo) > 0 && w.fifo[0].deadline <= now {
 		pending := w.fifo[0]
-		w.fifo[0], w.fifo = nil, w.fifo[1:]
+		w.fifo[0] = nil
+		w.fifo = w.fifo[1:]
 		if pending.done {
 			continue
 		}
