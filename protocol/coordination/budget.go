@@ -49,9 +49,11 @@ func NewAccount(b Budget) Account {
 // RunAs calls f with caller as the requesting tenant. Outside of RunAs, growth is attributed to the
 // key's owner. Calls must not be nested.
 func (a *Account) RunAs(caller fairshare.Tenant, f func()) {
-	a.caller, a.hasCaller = caller, true
+	a.caller = caller
+	a.hasCaller = true
 	f()
-	a.caller, a.hasCaller = fairshare.Tenant{}, false
+	a.caller = fairshare.Tenant{}
+	a.hasCaller = false
 }
 
 // allocationOf returns the allocation of key. A new key belongs to the caller.

@@ -57,7 +57,8 @@ func (a *Account) AdmitWithReserve(key string, bytes int64, p Priority) bool {
 	if _, exists := a.byKey[a.lastBorrower]; !exists { // its write failed
 		a.endLoan(a.lastBorrower)
 	}
-	a.loans[key], a.lastBorrower = l, key
+	a.loans[key] = l
+	a.lastBorrower = key
 	return true
 }
 

@@ -28,7 +28,8 @@ func (u *Uncommitted) enqueueWrite(w *Write) {
 	if u.lastWriteByKey == nil {
 		u.lastWriteByKey = make(map[string]*Write)
 	}
-	u.writes, u.lastWriteByKey[w.key] = append(u.writes, w), w
+	u.writes = append(u.writes, w)
+	u.lastWriteByKey[w.key] = w
 }
 
 // AddAffectedKeys makes responses for keys also wait for the latest write. It must be called
@@ -55,7 +56,8 @@ func (u *Uncommitted) Committed(now int64, n int) {
 	}
 
 	done := u.writes[:n]
-	u.writes, u.inFlight = slices.Clone(u.writes[n:]), u.inFlight-n
+	u.writes = slices.Clone(u.writes[n:])
+	u.inFlight = u.inFlight - n
 
 	for _, w := range done {
 		u.untrackWrite(w)
@@ -92,7 +94,10 @@ func (u *Uncommitted) Writable() bool { return !u.readOnly }
 // its own waiters, so that their responses are sent immediately.
 func (u *Uncommitted) Abandon(cause *kerr.Error) {
 	writes := u.writes
-	u.writes, u.inFlight, u.lastWriteByKey, u.checkLeadership = nil, 0, nil, nil
+	u.writes = nil
+	u.inFlight = 0
+	u.lastWriteByKey = nil
+	u.checkLeadership = nil
 
 	for _, w := range writes {
 		for _, callback := range w.callbacks {

@@ -76,13 +76,15 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 	}
 
 	// Verify every record before applying any, because an applied change cannot be rolled back.
-	changes, owner := make([]Change, len(records)), w.memory.Owner(key)
+	changes := make([]Change, len(records))
+	owner := w.memory.Owner(key)
 	for i, r := range records {
 		change, err := w.verifyRoundTrip(producer, key, r)
 		if err != nil {
 			return kerr.UnknownServerError
 		}
-		changes[i], records[i].Owner = change, owner
+		changes[i] = change
+		records[i].Owner = owner
 	}
 
 	for _, change := range changes {
