@@ -18,7 +18,8 @@ func (c *Coordinator) Positions(topics offsets.TopicLookup, topicName member.Top
 	all := c.Stats(topics)
 	for i := range all {
 		g := &all[i]
-		committed, added := g.Offsets, map[offsets.PartitionOffset]bool{}
+		committed := g.Offsets
+		added := map[offsets.PartitionOffset]bool{}
 
 		c.forEachConsumed(g, topicName, func(topic string, partitions ...int32) {
 			_, count := topics(topic)
