@@ -47,7 +47,8 @@ func Range(g Group) [][]Partition {
 	all := make([][]Partition, len(g.Members))
 	classes := g.subscriptionClasses()
 	for topic, classIndexes := range g.classesByTopic(classes) {
-		next, n := int32(0), int(g.Topics[topic])
+		next := int32(0)
+		n := int(g.Topics[topic])
 		subscribers, count := firstMembers(classes, classIndexes, n) // only the first n subscribers receive a partition
 		for i, m := range subscribers {
 			for range quota(n, count, i) {

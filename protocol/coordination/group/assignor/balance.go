@@ -20,7 +20,8 @@ func (g Group) balanceHeterogeneous(assigned [][]Partition, unassigned []Partiti
 	})
 
 	for len(unassigned) > 0 {
-		topic, n := unassigned[0].Topic, 0
+		topic := unassigned[0].Topic
+		n := 0
 		leastLoaded := b.classesByLoad(topic)
 		for ; n < len(unassigned) && unassigned[n].Topic == topic; n++ {
 			b.assignPartition(b.leastLoadedMember(leastLoaded), unassigned[n])
@@ -54,7 +55,8 @@ func newBalancer(g Group, assigned [][]Partition) *balancer {
 		classOf:        make([]int, len(assigned)),
 		ownerPositions: make([]int, len(assigned)),
 	}
-	b.classesByTopic, b.classPositions = g.classesByTopic(b.classes), make([]int, len(b.classes))
+	b.classesByTopic = g.classesByTopic(b.classes)
+	b.classPositions = make([]int, len(b.classes))
 
 	for m, partitions := range assigned {
 		b.loads[m] = len(partitions)
@@ -125,7 +127,8 @@ func (b *balancer) leastLoadedMember(classes *indexedHeap) int {
 // topicRanks returns each topic's position in assignment order. Topics with the most partitions per
 // subscriber come first because they are the most constrained.
 func (b *balancer) topicRanks(g Group) []int {
-	topics, subscribers := make([]int, len(g.Topics)), make([]int, len(g.Topics))
+	topics := make([]int, len(g.Topics))
+	subscribers := make([]int, len(g.Topics))
 	for t := range topics {
 		topics[t] = t
 		for _, c := range b.classesByTopic[t] {
@@ -254,7 +257,8 @@ func (h *indexedHeap) Len() int           { return len(h.items) }
 func (h *indexedHeap) Less(i, j int) bool { return h.less(h.items[i], h.items[j]) }
 func (h *indexedHeap) Swap(i, j int) {
 	h.items[i], h.items[j] = h.items[j], h.items[i]
-	h.positions[h.items[i]], h.positions[h.items[j]] = i, j
+	h.positions[h.items[i]] = i
+	h.positions[h.items[j]] = j
 }
 func (h *indexedHeap) Push(any) {}
 func (h *indexedHeap) Pop() any {

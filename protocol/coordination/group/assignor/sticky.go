@@ -88,15 +88,18 @@ func newTaskAssigner(a *Application) *taskAssigner {
 		s.firstTaskIndex = append(s.firstTaskIndex, tasks)
 		tasks += int(sub.Tasks)
 	}
-	s.holderProcesses, s.previousOwner, s.stateHolders =
-		make([][]int, tasks), make([][]int, tasks), make([][]int, tasks)
+	s.holderProcesses = make([][]int, tasks)
+	s.previousOwner = make([][]int, tasks)
+	s.stateHolders = make([][]int, tasks)
 
-	processIndexes, threads := make(map[string]int), make(map[string]int)
+	processIndexes := make(map[string]int)
+	threads := make(map[string]int)
 	for i, w := range a.Workers {
 		if threads[w.Process] == 0 {
 			processIndexes[w.Process] = len(processIndexes)
 		}
-		s.processes[i], s.ranks[i] = processIndexes[w.Process], threads[w.Process]*n+i
+		s.processes[i] = processIndexes[w.Process]
+		s.ranks[i] = threads[w.Process]*n + i
 		threads[w.Process]++
 
 		for _, t := range w.Active {
@@ -298,7 +301,8 @@ func (q *taskQuota) recompute() {
 // recordLoad updates the quota after a worker's task count reaches n.
 func (q *taskQuota) recordLoad(n int) {
 	if n == q.perWorker {
-		q.tasks, q.workers = q.tasks-n, q.workers-1
+		q.tasks = q.tasks - n
+		q.workers = q.workers - 1
 		q.recompute()
 	}
 }
