@@ -10,7 +10,9 @@ import (
 // Describe returns the DescribeGroups result for id. An unknown group has state Dead.
 func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
-	out.Group, out.State, out.AuthorizedOperations = id, dead.String(), math.MinInt32
+	out.Group = id
+	out.State = dead.String()
+	out.AuthorizedOperations = math.MinInt32
 	out.Members = []kmsg.DescribeGroupsResponseGroupMember{}
 
 	g := s.lookupGroup(id)
@@ -20,22 +22,29 @@ func (s *Service) Describe(id string, version int16) kmsg.DescribeGroupsResponse
 			if s.manager.Membership(id) != nil {
 				message = "Group " + id + " is not a classic group."
 			}
-			out.ErrorCode, out.ErrorMessage = kerr.GroupIDNotFound.Code, &message
+			out.ErrorCode = kerr.GroupIDNotFound.Code
+			out.ErrorMessage = &message
 		}
 		return out
 	}
 
-	out.State, out.ProtocolType = g.state.String(), g.protocolType
+	out.State = g.state.String()
+	out.ProtocolType = g.protocolType
 	if g.state == stable {
 		out.Protocol = g.protocol
 	}
 
 	for _, m := range g.sortedMembers() {
 		described := kmsg.NewDescribeGroupsResponseGroupMember()
-		described.MemberID, described.InstanceID, described.ClientID, described.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
-		described.ProtocolMetadata, described.MemberAssignment = []byte{}, []byte{}
+		described.MemberID = m.ID
+		described.InstanceID = m.Instance
+		described.ClientID = m.ClientID
+		described.ClientHost = m.ClientHost
+		described.ProtocolMetadata = []byte{}
+		described.MemberAssignment = []byte{}
 		if g.state == stable {
-			described.ProtocolMetadata, described.MemberAssignment = m.metadata(g.protocol), m.Assignment
+			described.ProtocolMetadata = m.metadata(g.protocol)
+			described.MemberAssignment = m.Assignment
 		}
 		out.Members = append(out.Members, described)
 	}

@@ -31,7 +31,9 @@ func (s *Service) handleJoin(now int64, client member.Client, w *pendingRequest,
 		return
 	}
 	// Release the request buffer before a long wait.
-	r.Protocols, r.Reason, r.UnknownTags = CloneUniqueProtocols(r.Protocols), nil, kmsg.Tags{}
+	r.Protocols = CloneUniqueProtocols(r.Protocols)
+	r.Reason = nil
+	r.UnknownTags = kmsg.Tags{}
 	client = client.WithTruncatedID()
 
 	g := s.lookupGroup(r.Group)
@@ -274,15 +276,21 @@ func (g *Group) sendJoinResponse(now int64, m *groupMember, w *pendingRequest) {
 	request := w.request.(*kmsg.JoinGroupRequest)
 	r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 	// Copy these fields: the group may change while the response is deferred.
-	protocol, protocolType := g.protocol, g.protocolType
-	r.Generation, r.LeaderID, r.MemberID = g.generation, g.leader, m.ID
-	r.Protocol, r.ProtocolType = &protocol, &protocolType
+	protocol := g.protocol
+	protocolType := g.protocolType
+	r.Generation = g.generation
+	r.LeaderID = g.leader
+	r.MemberID = m.ID
+	r.Protocol = &protocol
+	r.ProtocolType = &protocolType
 	r.Members = []kmsg.JoinGroupResponseMember{}
 
 	if m.ID == g.leader {
 		for _, other := range g.sortedMembers() {
 			out := kmsg.NewJoinGroupResponseMember()
-			out.MemberID, out.InstanceID, out.ProtocolMetadata = other.ID, other.Instance, other.metadata(g.protocol)
+			out.MemberID = other.ID
+			out.InstanceID = other.Instance
+			out.ProtocolMetadata = other.metadata(g.protocol)
 			r.Members = append(r.Members, out)
 		}
 		// A static leader that rejoins a stable group need not recompute the assignment (KIP-814).
@@ -301,7 +309,9 @@ func (p *pendingRequest) rejectJoin(memberID string, err *kerr.Error) {
 func JoinErrorResponse(request *kmsg.JoinGroupRequest, memberID string, err *kerr.Error) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.JoinGroupResponse)
 	none := ""
-	r.ErrorCode, r.Generation, r.MemberID = err.Code, -1, memberID
+	r.ErrorCode = err.Code
+	r.Generation = -1
+	r.MemberID = memberID
 	r.Protocol = &none
 	if r.Version >= 7 {
 		r.Protocol = nil

@@ -19,7 +19,8 @@ func (g *Group) prepareRebalance(now int64) {
 
 	g.transitionTo(preparingRebalance, now)
 	g.syncDeadline = 0
-	g.inInitialDelay, g.newMemberAdded = false, false
+	g.inInitialDelay = false
+	g.newMemberAdded = false
 	g.joinDeadline = now + g.rebalanceTimeout()
 
 	delay := g.service.config.InitialRebalanceDelayMS
@@ -90,7 +91,8 @@ func (g *Group) completeJoin(now int64) {
 		return
 	}
 
-	g.joinDeadline, g.inInitialDelay = 0, false
+	g.joinDeadline = 0
+	g.inInitialDelay = false
 	g.generation++
 	g.generationFromLog = false
 	g.RecordRebalance()
@@ -137,8 +139,10 @@ func (g *Group) electLeader() {
 // becomeEmpty transitions to Empty and persists that state.
 func (g *Group) becomeEmpty(now int64) {
 	g.transitionTo(empty, now)
-	g.protocol, g.leader = "", ""
-	g.joinDeadline, g.syncDeadline = 0, 0
+	g.protocol = ""
+	g.leader = ""
+	g.joinDeadline = 0
+	g.syncDeadline = 0
 	g.writeEmpty()
 }
 

@@ -19,7 +19,8 @@ const (
 
 func groupRecordKey(group string) []byte {
 	key := kmsg.NewGroupMetadataKey()
-	key.Version, key.Group = groupKeyVersion, group
+	key.Version = groupKeyVersion
+	key.Group = group
 	return key.AppendTo(nil)
 }
 
@@ -27,8 +28,10 @@ func groupRecordKey(group string) []byte {
 // nil.
 func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordination.Record {
 	v := kmsg.NewGroupMetadataValue()
-	v.Version, v.ProtocolType, v.Generation, v.CurrentStateTimestamp =
-		groupValueVersion, g.protocolType, g.generation, now
+	v.Version = groupValueVersion
+	v.ProtocolType = g.protocolType
+	v.Generation = g.generation
+	v.CurrentStateTimestamp = now
 	if g.protocol != "" {
 		v.Protocol = &g.protocol
 	}
@@ -38,9 +41,14 @@ func (g *Group) metadataRecord(now int64, assignments map[string][]byte) coordin
 
 	for _, m := range g.sortedMembers() {
 		out := kmsg.NewGroupMetadataValueMember()
-		out.MemberID, out.InstanceID, out.ClientID, out.ClientHost = m.ID, m.Instance, m.ClientID, m.ClientHost
-		out.RebalanceTimeoutMillis, out.SessionTimeoutMillis = m.RebalanceMS, m.SessionMS
-		out.Subscription, out.Assignment = m.metadata(g.protocol), m.Assignment
+		out.MemberID = m.ID
+		out.InstanceID = m.Instance
+		out.ClientID = m.ClientID
+		out.ClientHost = m.ClientHost
+		out.RebalanceTimeoutMillis = m.RebalanceMS
+		out.SessionTimeoutMillis = m.SessionMS
+		out.Subscription = m.metadata(g.protocol)
+		out.Assignment = m.Assignment
 		if assignments != nil {
 			out.Assignment = assignments[m.ID]
 		}
@@ -117,7 +125,10 @@ func (m *metadataChange) Apply() {
 		if g.Tombstoned {
 			g.replaceMembers(nil)
 			g.transitionTo(empty, g.stateTime)
-			g.generation, g.protocolType, g.protocol, g.leader = 0, "", "", ""
+			g.generation = 0
+			g.protocolType = ""
+			g.protocol = ""
+			g.leader = ""
 			return
 		}
 		g.applyMetadata(m.metadata)
@@ -127,7 +138,10 @@ func (m *metadataChange) Apply() {
 // applyMetadata replaces the persisted state with v. Existing members retain their volatile state.
 func (g *Group) applyMetadata(v *kmsg.GroupMetadataValue) {
 	g.WriteDeferred = false
-	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, "", ""
+	g.generation = v.Generation
+	g.protocolType = v.ProtocolType
+	g.protocol = ""
+	g.leader = ""
 	if v.Protocol != nil {
 		g.protocol = *v.Protocol
 	}
@@ -137,7 +151,9 @@ func (g *Group) applyMetadata(v *kmsg.GroupMetadataValue) {
 
 	g.replaceMembers(v.Members)
 
-	g.joinDeadline, g.syncDeadline, g.inInitialDelay = 0, 0, false
+	g.joinDeadline = 0
+	g.syncDeadline = 0
+	g.inInitialDelay = false
 	g.transitionTo(empty, v.CurrentStateTimestamp)
 	if len(g.members) > 0 {
 		g.state = stable
@@ -171,14 +187,18 @@ func (g *Group) replaceMembers(recorded []kmsg.GroupMetadataValueMember) {
 
 // applyRecord updates m from its persisted representation.
 func (m *groupMember) applyRecord(v kmsg.GroupMetadataValueMember, protocol string) {
-	m.Instance, m.ClientID, m.ClientHost = v.InstanceID, v.ClientID, v.ClientHost
-	m.RebalanceMS, m.SessionMS = v.RebalanceTimeoutMillis, v.SessionTimeoutMillis
+	m.Instance = v.InstanceID
+	m.ClientID = v.ClientID
+	m.ClientHost = v.ClientHost
+	m.RebalanceMS = v.RebalanceTimeoutMillis
+	m.SessionMS = v.SessionTimeoutMillis
 	m.Assignment = bytes.Clone(v.Assignment) // do not retain the log buffer
 
 	if current := m.metadata(protocol); current != nil && bytes.Equal(current, v.Subscription) {
 		return // retain the other protocols, which are not persisted
 	}
 	p := kmsg.NewJoinGroupRequestProtocol()
-	p.Name, p.Metadata = protocol, bytes.Clone(v.Subscription)
+	p.Name = protocol
+	p.Metadata = bytes.Clone(v.Subscription)
 	m.Protocols = []kmsg.JoinGroupRequestProtocol{p}
 }

@@ -114,8 +114,11 @@ func (g *Group) sendSyncResponse(now int64, m *groupMember, w *pendingRequest) {
 	g.renewSessionThroughCommit(m, now)
 
 	r := w.request.ResponseKind().(*kmsg.SyncGroupResponse)
-	protocol, protocolType := g.protocol, g.protocolType
-	r.MemberAssignment, r.Protocol, r.ProtocolType = m.Assignment, &protocol, &protocolType
+	protocol := g.protocol
+	protocolType := g.protocolType
+	r.MemberAssignment = m.Assignment
+	r.Protocol = &protocol
+	r.ProtocolType = &protocolType
 	if r.MemberAssignment == nil {
 		r.MemberAssignment = []byte{}
 	}
@@ -129,7 +132,8 @@ func (p *pendingRequest) rejectSync(err *kerr.Error) {
 // SyncErrorResponse returns a SyncGroup response with err.
 func SyncErrorResponse(request *kmsg.SyncGroupRequest, err *kerr.Error) kmsg.Response {
 	r := request.ResponseKind().(*kmsg.SyncGroupResponse)
-	r.ErrorCode, r.MemberAssignment = err.Code, []byte{}
+	r.ErrorCode = err.Code
+	r.MemberAssignment = []byte{}
 	return r
 }
 
@@ -196,7 +200,8 @@ func (s *Service) Leave(now int64, r *kmsg.LeaveGroupRequest, reply coordination
 
 	for _, m := range r.Members {
 		result := kmsg.NewLeaveGroupResponseMember()
-		result.MemberID, result.InstanceID = m.MemberID, m.InstanceID
+		result.MemberID = m.MemberID
+		result.InstanceID = m.InstanceID
 		if err := g.handleMemberLeave(now, m.MemberID, m.InstanceID); err != nil {
 			result.ErrorCode = err.Code
 		}
