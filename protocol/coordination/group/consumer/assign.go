@@ -62,7 +62,8 @@ func (g *group) updateSubscription(
 		return err
 	}
 
-	g.metadataVersion, g.topicIDs = ctx.Version, ids
+	g.metadataVersion = ctx.Version
+	g.topicIDs = ids
 	return nil
 }
 
@@ -131,12 +132,15 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 	var spec assignor.Group
 	for _, name := range slices.Sorted(maps.Keys(g.topicIDs)) {
 		if id, n := ctx.Topics(name); n > 0 {
-			topics.byName[name], topics.byID[id] = len(topics.names), len(topics.names)
-			topics.names, spec.Topics = append(topics.names, name), append(spec.Topics, int32(n))
+			topics.byName[name] = len(topics.names)
+			topics.byID[id] = len(topics.names)
+			topics.names = append(topics.names, name)
+			spec.Topics = append(spec.Topics, int32(n))
 		}
 	}
 
-	name, members := g.preferredAssignor(), g.sortedMembers()
+	name := g.preferredAssignor()
+	members := g.sortedMembers()
 	if name == "uniform" { // this assignor moves partitions of earlier members first
 		members = g.membersByNextHeartbeat(now)
 	}
@@ -148,7 +152,8 @@ func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *ke
 		for _, p := range assigned {
 			all = append(all, member.Partition{Topic: g.topicIDs[topics.names[p.Topic]], Index: p.Index})
 		}
-		id, next := members[i].id, &member.TargetAssignment{Partitions: member.NewPartitions(all, nil)}
+		id := members[i].id
+		next := &member.TargetAssignment{Partitions: member.NewPartitions(all, nil)}
 		if before := g.targets[id]; before == nil || !before.Partitions.Equal(next.Partitions) {
 			records = append(records, g.Key(targetType, id).Record(next))
 		}

@@ -16,7 +16,9 @@ func (g *group) Audit(w io.Writer) error {
 		fmt.Fprintf(w, "%s %+v\n", regex, *g.regexes[regex])
 	}
 
-	sum, owners, nonClassic := int64(0), make(map[member.Partition]string), 0
+	sum := int64(0)
+	owners := make(map[member.Partition]string)
+	nonClassic := 0
 	for _, m := range g.sortedMembers() {
 		if m.Classic == nil {
 			nonClassic++

@@ -15,7 +15,8 @@ import (
 // await revocation and omit deleted topics.
 func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ConsumerGroupDescribeResponseGroup {
 	out := kmsg.NewConsumerGroupDescribeResponseGroup()
-	out.Group, out.AuthorizedOperations = id, math.MinInt32
+	out.Group = id
+	out.AuthorizedOperations = math.MinInt32
 	out.Members = []kmsg.ConsumerGroupDescribeResponseGroupMember{}
 
 	g := s.lookupGroup(id)
@@ -24,21 +25,29 @@ func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.Con
 		if s.manager.Membership(id) != nil {
 			err = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 		}
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName =
-		g.state(), g.Epoch, g.targetEpoch.Epoch, g.preferredAssignor()
+	out.State = g.state()
+	out.Epoch = g.Epoch
+	out.AssignmentEpoch = g.targetEpoch.Epoch
+	out.AssignorName = g.preferredAssignor()
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.Epoch
 	}
 
 	for _, m := range g.sortedMembers() {
 		described := kmsg.NewConsumerGroupDescribeResponseGroupMember()
-		described.MemberID, described.InstanceID, described.RackID, described.MemberEpoch = m.id, m.Instance, m.Rack, m.Epoch
-		described.ClientID, described.ClientHost, described.SubscribedTopics, described.SubscribedTopicRegex =
-			m.ClientID, m.ClientHost, m.Topics, cmp.Or(m.Regex, new(string))
+		described.MemberID = m.id
+		described.InstanceID = m.Instance
+		described.RackID = m.Rack
+		described.MemberEpoch = m.Epoch
+		described.ClientID = m.ClientID
+		described.ClientHost = m.ClientHost
+		described.SubscribedTopics = m.Topics
+		described.SubscribedTopicRegex = cmp.Or(m.Regex, new(string))
 
 		owned := member.NewPartitions(append(m.Assigned.All(), m.Revoking.All()...), nil)
 		described.Assignment = member.DescribeAssignment(owned, topicName)

@@ -55,7 +55,8 @@ func (g *group) toClassicMember(m *groupMember) classic.Member {
 	}
 	for _, p := range m.Classic.Protocols {
 		out := kmsg.NewJoinGroupRequestProtocol()
-		out.Name, out.Metadata = p.Name, p.Metadata
+		out.Name = p.Name
+		out.Metadata = p.Metadata
 		converted.Protocols = append(converted.Protocols, out)
 	}
 	return converted

@@ -17,7 +17,8 @@ func (s *Service) Heartbeat(
 ) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 	s.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {
@@ -47,7 +48,8 @@ func (s *Service) handleHeartbeat(
 	g.touchMember(now, m, r.Topics, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)
 
-	updated, previous := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r), m.CurrentAssignment
+	updated := mergeHeartbeatMetadata(&m.Metadata, client.WithTruncatedID(), r)
+	previous := m.CurrentAssignment
 	if err := g.updateSubscription(now, m, updated, joined, ctx); err != nil {
 		return nil, err
 	}
@@ -138,7 +140,8 @@ func (g *group) heartbeatResponse(
 ) *kmsg.ConsumerGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	id := m.id
-	out.MemberID, out.MemberEpoch = &id, m.Epoch
+	out.MemberID = &id
+	out.MemberEpoch = m.Epoch
 	if !full {
 		return out
 	}
@@ -147,7 +150,8 @@ func (g *group) heartbeatResponse(
 	assignment.Topics = []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{}
 	for _, t := range m.Assigned {
 		topic := kmsg.NewConsumerGroupHeartbeatResponseAssignmentTopic()
-		topic.TopicID, topic.Partitions = t.Topic, t.Indexes
+		topic.TopicID = t.Topic
+		topic.Partitions = t.Indexes
 		assignment.Topics = append(assignment.Topics, topic)
 	}
 	out.Assignment = &assignment
@@ -159,7 +163,9 @@ func mergeHeartbeatMetadata(
 	v *member.Metadata, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest,
 ) *member.Metadata {
 	updated := *v
-	updated.ClientID, updated.ClientHost, updated.Classic = client.ID, client.Host, nil
+	updated.ClientID = client.ID
+	updated.ClientHost = client.Host
+	updated.Classic = nil
 
 	for _, s := range []struct{ current, new **string }{
 		{&updated.Instance, &r.InstanceID}, {&updated.Rack, &r.RackID}, {&updated.Regex, &r.SubscribedTopicRegex},

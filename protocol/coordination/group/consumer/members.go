@@ -92,7 +92,8 @@ func (g *group) validateStaticMember(r *kmsg.ConsumerGroupHeartbeatRequest) (*gr
 	if r.InstanceID == nil {
 		return nil, nil
 	}
-	static, isJoin := g.members[g.static[*r.InstanceID]], r.MemberEpoch == member.JoinEpoch
+	static := g.members[g.static[*r.InstanceID]]
+	isJoin := r.MemberEpoch == member.JoinEpoch
 	switch {
 	case static == nil && !isJoin:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Instance id %s is unknown.", *r.InstanceID)
@@ -160,7 +161,8 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 	var records []coordination.Record
 	leaving := make(map[*groupMember]bool)
 	for _, m := range removed {
-		records, leaving[m] = append(records, g.memberTombstones(m)...), true
+		records = append(records, g.memberTombstones(m)...)
+		leaving[m] = true
 	}
 
 	var remaining []*member.Metadata
@@ -176,7 +178,9 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 		return err
 	}
 
-	g.metadataVersion, g.hasUnownedPartitions, g.EmptySince = 0, true, now
+	g.metadataVersion = 0
+	g.hasUnownedPartitions = true
+	g.EmptySince = now
 	return nil
 }
 
@@ -202,10 +206,13 @@ func (g *group) handleLeave(
 	var err *kerr.Error
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.Instance != nil {
 		departed := m.CurrentAssignment
-		departed.Epoch, departed.State, departed.Revoking = member.StaticLeaveEpoch, member.Stable, nil
+		departed.Epoch = member.StaticLeaveEpoch
+		departed.State = member.Stable
+		departed.Revoking = nil
 		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
 		if err == nil {
-			m.revokeDeadline, m.nextHeartbeatAt = 0, 0
+			m.revokeDeadline = 0
+			m.nextHeartbeatAt = 0
 		}
 	} else {
 		err = g.removeMembers(now, m)
@@ -216,6 +223,7 @@ func (g *group) handleLeave(
 
 	out := r.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 	id := r.MemberID
-	out.MemberID, out.MemberEpoch = &id, r.MemberEpoch
+	out.MemberID = &id
+	out.MemberEpoch = r.MemberEpoch
 	return out, nil
 }

@@ -110,7 +110,8 @@ func (g *group) parseClassicJoin(
 // supportsClassicProtocols reports whether all other classic members support one of protocols, as a
 // later downgrade requires.
 func (g *group) supportsClassicProtocols(id string, protocols []kmsg.JoinGroupRequestProtocol) bool {
-	votes, others := make(map[string]int), 0
+	votes := make(map[string]int)
+	others := 0
 	for _, m := range g.members {
 		if m.Classic == nil || m.id == id {
 			continue
@@ -134,7 +135,8 @@ func (g *group) joinClassic(
 	now int64, id string, r *kmsg.JoinGroupRequest, updated *member.Metadata, reported ownedPartitions,
 	ctx member.RequestContext, reply coordination.Reply,
 ) *kerr.Error {
-	m, joinRecords := g.members[id], []coordination.Record(nil)
+	m := g.members[id]
+	joinRecords := []coordination.Record(nil)
 	if r.InstanceID != nil {
 		static := g.members[g.static[*r.InstanceID]]
 		switch {
@@ -151,7 +153,8 @@ func (g *group) joinClassic(
 		if len(g.members) >= g.service.config.MaxSize {
 			return kerr.GroupMaxSizeReached
 		}
-		m, joinRecords = &groupMember{id: id}, []coordination.Record{}
+		m = &groupMember{id: id}
+		joinRecords = []coordination.Record{}
 	}
 
 	g.touchMember(now, m, reported, int64(r.SessionTimeoutMillis))
@@ -170,8 +173,12 @@ func (g *group) joinClassic(
 	m.joinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
 
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
-	protocol, kind := m.Classic.Protocols[0].Name, classic.ConsumerType
-	out.MemberID, out.Generation, out.Protocol, out.ProtocolType = id, m.Epoch, &protocol, &kind
+	protocol := m.Classic.Protocols[0].Name
+	kind := classic.ConsumerType
+	out.MemberID = id
+	out.Generation = m.Epoch
+	out.Protocol = &protocol
+	out.ProtocolType = &kind
 	out.Members = []kmsg.JoinGroupResponseMember{}
 	reply(out)
 	return nil
@@ -272,7 +279,9 @@ func (s *Service) ClassicSync(now int64, r *kmsg.SyncGroupRequest, reply coordin
 		m.joinDeadline = 0
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 		out := r.ResponseKind().(*kmsg.SyncGroupResponse)
-		out.Protocol, out.ProtocolType, out.MemberAssignment = r.Protocol, r.ProtocolType, g.encodeClassicAssignment(m)
+		out.Protocol = r.Protocol
+		out.ProtocolType = r.ProtocolType
+		out.MemberAssignment = g.encodeClassicAssignment(m)
 		reply(out)
 	}
 	return false
@@ -325,7 +334,8 @@ func (s *Service) ClassicLeave(now int64, r *kmsg.LeaveGroupRequest, reply coord
 	}
 	for _, m := range r.Members {
 		response := kmsg.NewLeaveGroupResponseMember()
-		response.MemberID, response.InstanceID = m.MemberID, m.InstanceID
+		response.MemberID = m.MemberID
+		response.InstanceID = m.InstanceID
 		if err := g.leaveClassic(now, m.MemberID, m.InstanceID); err != nil {
 			response.ErrorCode = err.Code
 		}

@@ -67,13 +67,15 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 	revoking := member.NewPartitions(revoked, assignedEpoch)
 	if len(revoked) > 0 && !reported.isDisjointFrom(revoking) {
 		next := m.WithEpoch(epoch)
-		next.State, next.Assigned, next.Revoking =
-			member.Unrevoked, member.NewPartitions(retained, assignedEpoch), revoking
+		next.State = member.Unrevoked
+		next.Assigned = member.NewPartitions(retained, assignedEpoch)
+		next.Revoking = revoking
 		return next
 	}
 
 	next := m.WithEpoch(g.targetEpoch.Epoch)
-	next.State, next.Revoking = member.Stable, nil
+	next.State = member.Stable
+	next.Revoking = nil
 	_, missing := target.SplitBy(m.Assigned)
 	for _, p := range missing {
 		if owner := g.owners[p]; owner == "" || owner == m.id {

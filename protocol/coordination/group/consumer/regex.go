@@ -26,7 +26,8 @@ const regexRefreshIntervalMS = 10 * 60 * 1000
 // resolution is needed or r will be rejected. Matching thousands of topics could block the
 // coordinator for a second, so the caller does it elsewhere and sets RequestContext.RegexResult.
 func (s *Service) RegexToResolve(now int64, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext) string {
-	g, regex := s.lookupGroup(r.Group), r.SubscribedTopicRegex
+	g := s.lookupGroup(r.Group)
+	regex := r.SubscribedTopicRegex
 	if r.MemberEpoch < 0 || (g == nil && r.MemberEpoch != member.JoinEpoch) {
 		return ""
 	}
