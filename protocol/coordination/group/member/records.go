@@ -84,7 +84,8 @@ func readKey(types []*RecordType, key []byte) (Key, error) {
 // DecodeValue decodes a record value. Only version 0 exists: Kafka extends these schemas with
 // tagged fields, and unknown tags are skipped.
 func (t *RecordType) DecodeValue(value []byte) (Value, error) {
-	b, v := kbin.Reader{Src: value}, t.New()
+	b := kbin.Reader{Src: value}
+	v := t.New()
 	if version := b.Int16(); version != 0 {
 		return nil, fmt.Errorf("group: unsupported version %d of record type %d", version, t.Number)
 	}

@@ -90,7 +90,8 @@ func FitsMemoryBudget(
 	g *offsets.Group, all []*Metadata, previous *Metadata, regexes map[string]*ResolvedRegex,
 	topics offsets.TopicLookup, assignmentBytes int64,
 ) bool {
-	delta, before := all[0].Size(), all[1:]
+	delta := all[0].Size()
+	before := all[1:]
 	if previous != nil {
 		delta -= max(previous.Size(), GuaranteedMemberBytes)
 		before = append([]*Metadata{previous}, before...)

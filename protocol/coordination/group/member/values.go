@@ -66,9 +66,14 @@ func (m *Metadata) AppendTo(b []byte) []byte {
 
 // ReadFrom implements Value.
 func (m *Metadata) ReadFrom(b *kbin.Reader) {
-	m.Instance, m.Rack = b.CompactNullableString(), b.CompactNullableString()
-	m.ClientID, m.ClientHost, m.Topics = b.CompactString(), b.CompactString(), ReadStrings(b)
-	m.Regex, m.RebalanceMS, m.Assignor = b.CompactNullableString(), b.Int32(), b.CompactNullableString()
+	m.Instance = b.CompactNullableString()
+	m.Rack = b.CompactNullableString()
+	m.ClientID = b.CompactString()
+	m.ClientHost = b.CompactString()
+	m.Topics = ReadStrings(b)
+	m.Regex = b.CompactNullableString()
+	m.RebalanceMS = b.Int32()
+	m.Assignor = b.CompactNullableString()
 	ReadTags(b, func(in *kbin.Reader) { m.Classic = readClassicMetadata(in) })
 }
 
@@ -189,8 +194,11 @@ func (a *CurrentAssignment) AppendTo(b []byte) []byte {
 
 // ReadFrom implements Value.
 func (a *CurrentAssignment) ReadFrom(b *kbin.Reader) {
-	a.Epoch, a.PreviousEpoch, a.State = b.Int32(), b.Int32(), State(b.Int8())
-	a.Assigned, a.Revoking = ReadPartitions(b), ReadPartitions(b)
+	a.Epoch = b.Int32()
+	a.PreviousEpoch = b.Int32()
+	a.State = State(b.Int8())
+	a.Assigned = ReadPartitions(b)
+	a.Revoking = ReadPartitions(b)
 	ReadTags(b)
 }
 
@@ -198,7 +206,8 @@ func (a *CurrentAssignment) ReadFrom(b *kbin.Reader) {
 // acknowledges the new epoch.
 func (a CurrentAssignment) WithEpoch(epoch int32) CurrentAssignment {
 	if epoch != a.Epoch {
-		a.PreviousEpoch, a.Epoch = a.Epoch, epoch
+		a.PreviousEpoch = a.Epoch
+		a.Epoch = epoch
 	}
 	return a
 }
@@ -227,7 +236,9 @@ func (r *ResolvedRegex) AppendTo(b []byte) []byte {
 
 // ReadFrom implements Value.
 func (r *ResolvedRegex) ReadFrom(b *kbin.Reader) {
-	r.Topics, r.Version, r.Timestamp = ReadStrings(b), b.Int64(), b.Int64()
+	r.Topics = ReadStrings(b)
+	r.Version = b.Int64()
+	r.Timestamp = b.Int64()
 	ReadTags(b)
 }
 
