@@ -23,7 +23,10 @@ func (mgr *Manager) List(states, types NameFilter) []kmsg.ListGroupsResponseGrou
 		}
 
 		out := kmsg.NewListGroupsResponseGroup()
-		out.Group, out.ProtocolType, out.GroupState, out.GroupType = id, summary.ProtocolType, summary.State, membership.Type()
+		out.Group = id
+		out.ProtocolType = summary.ProtocolType
+		out.GroupState = summary.State
+		out.GroupType = membership.Type()
 		all = append(all, out)
 	}
 	return all
@@ -130,7 +133,8 @@ func (g *Group) planOffsetDeletion(
 			case consumed(t.Topic):
 				part.ErrorCode = kerr.GroupSubscribedToTopic.Code
 			case (has || g.hasPendingOffset(k)) && !seen[k]:
-				keys, seen[k] = append(keys, k), true
+				keys = append(keys, k)
+				seen[k] = true
 			}
 			topic.Partitions = append(topic.Partitions, part)
 		}

@@ -19,7 +19,8 @@ type StateDump struct {
 // compare it with a replay after every step. It returns an error if counters, caches or memory
 // accounting are inconsistent.
 func (mgr *Manager) Audit() (map[string]StateDump, error) {
-	all, sum := make(map[string]StateDump), int64(len(mgr.producers))*producerOverhead
+	all := make(map[string]StateDump)
+	sum := int64(len(mgr.producers)) * producerOverhead
 	for id, g := range mgr.groups {
 		at := g.membership.Deadline()
 		if !g.deadlineStale && coordination.EarlierDeadline(g.deadline, at) != g.deadline {

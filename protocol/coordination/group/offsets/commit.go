@@ -86,7 +86,8 @@ func (mgr *Manager) commitOffsets(
 
 			if mgr.writer.FitsInWrite(bytes) { // stop encoding an oversized write, which could reach a gigabyte
 				record := offsetRecord(r.Group, k, o)
-				records, bytes = append(records, record), bytes+record.Bytes()
+				records = append(records, record)
+				bytes = bytes + record.Bytes()
 			}
 			return nil
 		})
@@ -183,7 +184,8 @@ func buildCommitResponse(
 	out := r.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetCommitResponseTopic()
-		topic.Topic, topic.TopicID = t.Topic, t.TopicID
+		topic.Topic = t.Topic
+		topic.TopicID = t.TopicID
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetCommitResponseTopicPartition()
 			part.Partition = p.Partition
@@ -241,7 +243,10 @@ func (mgr *Manager) Fetch(group, topic string, id [16]byte, partitions []int32) 
 			k := offsetKey{topic: topic, partition: p}
 			fetched.Unstable = g.hasPendingOffset(k)
 			if o, ok := g.offsets.get(k); ok && o.matchesTopicID(id) {
-				fetched.Offset, fetched.Epoch, fetched.Metadata, fetched.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
+				fetched.Offset = o.offset
+				fetched.Epoch = o.leaderEpoch
+				fetched.Metadata = o.metadata
+				fetched.Corrupt = o.corrupt
 			}
 		}
 		all = append(all, fetched)
@@ -276,7 +281,10 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 		o, ok := g.offsets.get(k)
 		ok = ok && o.matchesTopicID(id)
 		if ok {
-			fetched.Offset, fetched.Epoch, fetched.Metadata, fetched.Corrupt = o.offset, o.leaderEpoch, o.metadata, o.corrupt
+			fetched.Offset = o.offset
+			fetched.Epoch = o.leaderEpoch
+			fetched.Metadata = o.metadata
+			fetched.Corrupt = o.corrupt
 		}
 		if partitions > 0 && (ok || fetched.Unstable) {
 			all = append(all, fetched)
@@ -288,7 +296,8 @@ func (mgr *Manager) FetchAll(group string, topics TopicLookup) []FetchedOffset {
 // CheckFetch validates the member ID and epoch of an OffsetFetch request (KIP-447; version 9). It
 // returns nil if the request specifies neither, or if the group does not exist.
 func (mgr *Manager) CheckFetch(group string, member *string, epoch int32) *kerr.Error {
-	g, id := mgr.groups[group], ""
+	g := mgr.groups[group]
+	id := ""
 	if member != nil {
 		id = *member
 	}

@@ -55,7 +55,8 @@ func (g *Group) markActive() {
 // scanning the members and pending member IDs of unchanged groups.
 func (g *Group) cachedDeadline() int64 {
 	if g.deadlineStale {
-		g.deadline, g.deadlineStale = g.membership.Deadline(), false
+		g.deadline = g.membership.Deadline()
+		g.deadlineStale = false
 	}
 	return g.deadline
 }

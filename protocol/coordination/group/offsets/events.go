@@ -48,7 +48,8 @@ func (mgr *Manager) TakeEvents() []Event {
 
 	var all []Event
 	for _, id := range slices.Sorted(maps.Keys(mgr.events)) {
-		g, event := mgr.groups[id], *mgr.events[id]
+		g := mgr.groups[id]
+		event := *mgr.events[id]
 		if g == nil {
 			continue
 		}
@@ -57,7 +58,9 @@ func (mgr *Manager) TakeEvents() []Event {
 		for k := range g.offsets.all() {
 			topics[k.topic] = true
 		}
-		event.Type, event.Summary, event.Topics = g.membership.Type(), g.membership.Summary(), slices.Sorted(maps.Keys(topics))
+		event.Type = g.membership.Type()
+		event.Summary = g.membership.Summary()
+		event.Topics = slices.Sorted(maps.Keys(topics))
 		all = append(all, event)
 	}
 

@@ -35,7 +35,9 @@ func (g *Group) SetMembership(k Membership) {
 	if g.membership != nil {
 		g.Charge(-g.membership.MemoryBytes())
 	}
-	g.membership, g.deadlineWasValid, g.WriteDeferred = k, false, false
+	g.membership = k
+	g.deadlineWasValid = false
+	g.WriteDeferred = false
 	g.InvalidateDeadline()
 }
 
@@ -92,8 +94,9 @@ func (g *Group) OnCommit(callback func(now int64) int64) bool {
 // deadline. The cached deadline may then be early, causing a harmless Expire call.
 func (g *Group) OnSessionRenewed(deadline int64) {
 	if g.deadlineWasValid {
-		g.deadline, g.deadlineStale, g.deadlineWasValid =
-			coordination.EarlierDeadline(g.deadline, deadline), false, false
+		g.deadline = coordination.EarlierDeadline(g.deadline, deadline)
+		g.deadlineStale = false
+		g.deadlineWasValid = false
 	}
 }
 

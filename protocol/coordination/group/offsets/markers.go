@@ -114,5 +114,8 @@ func (m *markerChange) Apply() {
 		m.manager.ApplyChange(id, true, func(g *Group) { g.completeTransaction(m.ProducerID, m.Commit) })
 	}
 
-	p.epoch, p.coordinatorEpoch, p.groups, p.idleSince = m.ProducerEpoch, m.CoordinatorEpoch, nil, 0
+	p.epoch = m.ProducerEpoch
+	p.coordinatorEpoch = m.CoordinatorEpoch
+	p.groups = nil
+	p.idleSince = 0
 }

@@ -20,14 +20,21 @@ const (
 
 func offsetRecordKey(group string, k offsetKey) []byte {
 	key := kmsg.NewOffsetCommitKey()
-	key.Version, key.Group, key.Topic, key.Partition = offsetKeyVersion, group, k.topic, k.partition
+	key.Version = offsetKeyVersion
+	key.Group = group
+	key.Topic = k.topic
+	key.Partition = k.partition
 	return key.AppendTo(nil)
 }
 
 func offsetRecord(group string, k offsetKey, o committedOffset) coordination.Record {
 	v := kmsg.NewOffsetCommitValue()
-	v.Version, v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.TopicID =
-		offsetValueVersion, o.offset, o.leaderEpoch, o.metadata, o.commitTime, o.topicID
+	v.Version = offsetValueVersion
+	v.Offset = o.offset
+	v.LeaderEpoch = o.leaderEpoch
+	v.Metadata = o.metadata
+	v.CommitTimestamp = o.commitTime
+	v.TopicID = o.topicID
 
 	if o.mirrorVersion != 0 {
 		v.UnknownTags.Set(mirrorVersionTag, binary.BigEndian.AppendUint64(nil, o.mirrorVersion))

@@ -17,7 +17,8 @@ import (
 func (mgr *Manager) ApplyRetention(now int64) (more bool) {
 	mgr.expireProducers(now)
 
-	ids, written := matchingGroupIDs(mgr.groups, anyGroup), 0
+	ids := matchingGroupIDs(mgr.groups, anyGroup)
+	written := 0
 	from, _ := slices.BinarySearch(ids, mgr.retentionCursor)
 	for _, id := range slices.Concat(ids[from:], ids[:from]) {
 		if written >= maxTombstonesPerScan {

@@ -43,7 +43,9 @@ func (p packedOffset) unpack() committedOffset {
 		topicID: p.topicID.Value(), leaderEpoch: p.leaderEpoch, corrupt: p.corrupt,
 	}
 	if e := p.extras; e != nil {
-		o.metadata, o.expireTime, o.mirrorVersion = e.metadata, e.expireTime, e.mirrorVersion
+		o.metadata = e.metadata
+		o.expireTime = e.expireTime
+		o.mirrorVersion = e.mirrorVersion
 	}
 	return o
 }

@@ -62,7 +62,8 @@ func (mgr *Manager) openTransaction(producer coordination.Producer) *producerSta
 	if p.groups == nil {
 		p.groups = make(map[string]struct{})
 	}
-	p.epoch, p.idleSince = producer.Epoch, 0
+	p.epoch = producer.Epoch
+	p.idleSince = 0
 	return p
 }
 

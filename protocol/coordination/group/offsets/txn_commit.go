@@ -120,19 +120,25 @@ func invalidatedGuardError(r *kmsg.TxnOffsetCommitRequest) *kerr.Error {
 // toOffsetCommitRequest converts r to the equivalent OffsetCommit request.
 func toOffsetCommitRequest(r *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	out := kmsg.NewPtrOffsetCommitRequest()
-	out.Group, out.Generation, out.MemberID, out.InstanceID, out.Version =
-		r.Group, r.Generation, r.MemberID, r.InstanceID, 8
+	out.Group = r.Group
+	out.Generation = r.Generation
+	out.MemberID = r.MemberID
+	out.InstanceID = r.InstanceID
+	out.Version = 8
 	if r.Version >= 6 {
 		out.Version = 10
 	}
 
 	for _, t := range r.Topics {
 		topic := kmsg.NewOffsetCommitRequestTopic()
-		topic.Topic, topic.TopicID = t.Topic, t.TopicID
+		topic.Topic = t.Topic
+		topic.TopicID = t.TopicID
 		for _, p := range t.Partitions {
 			part := kmsg.NewOffsetCommitRequestTopicPartition()
-			part.Partition, part.Offset, part.LeaderEpoch, part.Metadata =
-				p.Partition, p.Offset, p.LeaderEpoch, p.Metadata
+			part.Partition = p.Partition
+			part.Offset = p.Offset
+			part.LeaderEpoch = p.LeaderEpoch
+			part.Metadata = p.Metadata
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		out.Topics = append(out.Topics, topic)
@@ -147,10 +153,12 @@ func toTxnCommitResponse(
 	out := r.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range from.Topics {
 		topic := kmsg.NewTxnOffsetCommitResponseTopic()
-		topic.Topic, topic.TopicID = t.Topic, t.TopicID
+		topic.Topic = t.Topic
+		topic.TopicID = t.TopicID
 		for _, p := range t.Partitions {
 			part := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-			part.Partition, part.ErrorCode = p.Partition, p.ErrorCode
+			part.Partition = p.Partition
+			part.ErrorCode = p.ErrorCode
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		out.Topics = append(out.Topics, topic)
