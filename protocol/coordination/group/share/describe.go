@@ -15,28 +15,41 @@ import (
 // Describe returns the ShareGroupDescribe result for id. Assignments omit deleted topics.
 func (s *Service) Describe(id string, topicName member.TopicNameLookup) kmsg.ShareGroupDescribeResponseGroup {
 	out := kmsg.NewShareGroupDescribeResponseGroup()
-	out.GroupID, out.AuthorizedOperations, out.Assignor = id, math.MinInt32, "simple"
+	out.GroupID = id
+	out.AuthorizedOperations = math.MinInt32
+	out.Assignor = "simple"
 	out.Members = []kmsg.ShareGroupDescribeResponseGroupMember{}
 
 	g := s.lookupGroup(id)
 	if g == nil {
 		err := s.CheckGroupExists(id)
-		out.Assignor, out.ErrorCode, out.ErrorMessage = "", err.Kafka.Code, protocol.Detail(err)
+		out.Assignor = ""
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = g.state(), g.Epoch, g.targetEpoch.Epoch
+	out.GroupState = g.state()
+	out.GroupEpoch = g.Epoch
+	out.AssignmentEpoch = g.targetEpoch.Epoch
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.Epoch
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
-		m, described := g.members[id], kmsg.NewShareGroupDescribeResponseGroupMember()
-		described.MemberID, described.RackID, described.MemberEpoch, described.ClientID, described.ClientHost, described.SubscribedTopicNames =
-			m.id, m.Rack, m.Epoch, m.ClientID, m.ClientHost, m.Topics
+		m := g.members[id]
+		described := kmsg.NewShareGroupDescribeResponseGroupMember()
+		described.MemberID = m.id
+		described.RackID = m.Rack
+		described.MemberEpoch = m.Epoch
+		described.ClientID = m.ClientID
+		described.ClientHost = m.ClientHost
+		described.SubscribedTopicNames = m.Topics
 		for _, t := range member.DescribeAssignment(m.Assigned, topicName).TopicPartitions {
 			assigned := kmsg.NewShareGroupDescribeResponseGroupMemberAssignmentTopicPartition()
-			assigned.TopicID, assigned.Topic, assigned.Partitions = t.TopicID, t.Topic, t.Partitions
+			assigned.TopicID = t.TopicID
+			assigned.Topic = t.Topic
+			assigned.Partitions = t.Partitions
 			described.Assignment.TopicPartitions = append(described.Assignment.TopicPartitions, assigned)
 		}
 		out.Members = append(out.Members, described)

@@ -22,7 +22,8 @@ func (s *Service) Heartbeat(
 ) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 	s.manager.HandleRequest(r.GroupID, reply, reject, func() (kmsg.Response, *protocol.Error) {
@@ -59,7 +60,8 @@ func (s *Service) handleHeartbeat(
 	// created the registered member.
 	m = g.members[r.MemberID]
 	m.Touch(now, ctx.SessionTimeoutMS)
-	previous, missedResponse := m.Assigned, r.MemberEpoch != m.Epoch
+	previous := m.Assigned
+	missedResponse := r.MemberEpoch != m.Epoch
 	if err := g.reconcileMember(now, m, ctx); err != nil {
 		return nil, &protocol.Error{Kafka: err}
 	}
@@ -74,7 +76,8 @@ func (s *Service) handleHeartbeat(
 // getOrCreateMember validates and returns the sender of r, creating an unregistered member for a
 // join.
 func (g *group) getOrCreateMember(r *kmsg.ShareGroupHeartbeatRequest) (*groupMember, *protocol.Error) {
-	m, maxSize := g.members[r.MemberID], g.service.config.MaxSize
+	m := g.members[r.MemberID]
+	maxSize := g.service.config.MaxSize
 	switch {
 	case m == nil && r.MemberEpoch != member.JoinEpoch:
 		return nil, protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, g.ID)
@@ -141,7 +144,8 @@ func mergeHeartbeatMetadata(
 	v *member.Metadata, client member.Client, r *kmsg.ShareGroupHeartbeatRequest,
 ) *member.Metadata {
 	updated := *v
-	updated.ClientID, updated.ClientHost = client.ID, client.Host
+	updated.ClientID = client.ID
+	updated.ClientHost = client.Host
 	if r.RackID != nil {
 		updated.Rack = r.RackID
 	}
@@ -157,7 +161,8 @@ func (g *group) updateSubscription(
 	m *groupMember, updated *member.Metadata, ctx member.RequestContext,
 ) *protocol.Error {
 	var records []coordination.Record
-	isNew, previous := g.members[m.id] == nil, &m.Metadata
+	isNew := g.members[m.id] == nil
+	previous := &m.Metadata
 	if isNew {
 		previous = nil
 	}
@@ -279,7 +284,8 @@ func (g *group) updateTargetAssignment(now int64, topics offsets.TopicLookup) *k
 func (g *group) buildAssignorInput(
 	members []string, topics offsets.TopicLookup,
 ) (all []InitializedTopic, spec assignor.Group) {
-	byName, ids := make(map[string]int), make(map[[16]byte]int)
+	byName := make(map[string]int)
+	ids := make(map[[16]byte]int)
 	for _, id := range members {
 		var memberSpec assignor.Member
 		for _, name := range g.members[id].Topics {
@@ -349,7 +355,9 @@ func (g *group) heartbeatResponse(
 ) *kmsg.ShareGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := m.id
-	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = &id, m.Epoch, int32(ctx.HeartbeatIntervalMS)
+	out.MemberID = &id
+	out.MemberEpoch = m.Epoch
+	out.HeartbeatIntervalMillis = int32(ctx.HeartbeatIntervalMS)
 	if m.Epoch < g.Epoch {
 		expeditedMS := max(member.MinHeartbeatIntervalMS, int64(len(g.members)))
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, expeditedMS))
@@ -363,7 +371,8 @@ func (g *group) heartbeatResponse(
 	assignment.TopicPartitions = []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{}
 	for _, t := range m.Assigned {
 		topic := kmsg.NewShareGroupHeartbeatResponseAssignmentTopicPartition()
-		topic.TopicID, topic.Partitions = t.Topic, t.Indexes
+		topic.TopicID = t.Topic
+		topic.Partitions = t.Indexes
 		assignment.TopicPartitions = append(assignment.TopicPartitions, topic)
 	}
 	out.Assignment = &assignment
@@ -380,6 +389,7 @@ func (g *group) handleLeave(
 
 	out := r.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
 	id := r.MemberID
-	out.MemberID, out.MemberEpoch = &id, r.MemberEpoch
+	out.MemberID = &id
+	out.MemberEpoch = r.MemberEpoch
 	return out, nil
 }

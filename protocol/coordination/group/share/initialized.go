@@ -141,7 +141,8 @@ func (it initializedTopics) trackAdded(current []InitializedTopic) []Initialized
 			t.FirstAdded = cmp.Or(known.FirstAdded, int32(len(known.Partitions)))
 		} else {
 			// Topics never shrink, so a lower partition count comes from stale metadata.
-			t.Partitions, t.FirstAdded = known.Partitions, known.FirstAdded
+			t.Partitions = known.Partitions
+			t.FirstAdded = known.FirstAdded
 		}
 	}
 	return tracked

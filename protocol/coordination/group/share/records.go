@@ -34,7 +34,8 @@ func (e *groupEpoch) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (e *groupEpoch) ReadFrom(b *kbin.Reader) {
-	e.Epoch, e.Hash = b.Int32(), b.Int64()
+	e.Epoch = b.Int32()
+	e.Hash = b.Int64()
 	member.ReadTags(b)
 }
 
@@ -52,8 +53,10 @@ func (m *memberMetadata) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (m *memberMetadata) ReadFrom(b *kbin.Reader) {
-	m.Rack, m.ClientID, m.ClientHost, m.Topics =
-		b.CompactNullableString(), b.CompactString(), b.CompactString(), member.ReadStrings(b)
+	m.Rack = b.CompactNullableString()
+	m.ClientID = b.CompactString()
+	m.ClientHost = b.CompactString()
+	m.Topics = member.ReadStrings(b)
 	member.ReadTags(b)
 }
 
@@ -70,8 +73,10 @@ func (a *currentAssignment) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (a *currentAssignment) ReadFrom(b *kbin.Reader) {
-	a.Epoch, a.PreviousEpoch, a.State, a.Assigned =
-		b.Int32(), b.Int32(), member.State(b.Int8()), member.ReadPartitions(b)
+	a.Epoch = b.Int32()
+	a.PreviousEpoch = b.Int32()
+	a.State = member.State(b.Int8())
+	a.Assigned = member.ReadPartitions(b)
 	member.ReadTags(b)
 }
 
