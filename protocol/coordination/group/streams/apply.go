@@ -9,7 +9,8 @@ import (
 
 // ApplyRecord implements member.RecordApplier.
 func (g *group) ApplyRecord(subject string, v member.Value) {
-	g.endpoints.valid, g.interimStale = false, true
+	g.endpoints.valid = false
+	g.interimStale = true
 
 	switch v := v.(type) {
 	case *groupEpoch:
@@ -18,8 +19,9 @@ func (g *group) ApplyRecord(subject string, v member.Value) {
 		g.targetEpoch = *v
 	case *topologyValue:
 		g.ApplyTombstone(g.Key(topologyType, ""))
-		g.topology, g.description, g.subtopologyByTopic =
-			v.Topology, v.description, topology.SubtopologyBySource(v.Topology)
+		g.topology = v.Topology
+		g.description = v.description
+		g.subtopologyByTopic = topology.SubtopologyBySource(v.Topology)
 		g.topologyDigest = hashTopology(g.topology)
 		g.AdjustMemory(topology.Size(g.topology) + topology.DescriptionSize(g.description))
 	case *targetAssignment:
@@ -98,7 +100,10 @@ func (g *group) ApplyTombstone(k member.Key) {
 	case topologyType:
 		if g.topology != nil {
 			g.AdjustMemory(-topology.Size(g.topology) - topology.DescriptionSize(g.description))
-			g.topology, g.description, g.subtopologyByTopic, g.descriptionRequest = nil, nil, nil, descriptionRequest{}
+			g.topology = nil
+			g.description = nil
+			g.subtopologyByTopic = nil
+			g.descriptionRequest = descriptionRequest{}
 		}
 	case targetType:
 		g.AdjustMemory(-g.targets[k.Subject].size())

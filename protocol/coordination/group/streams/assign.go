@@ -24,9 +24,11 @@ func (g *group) updateMemberAndTopology(
 	m *groupMember, updated *memberMetadata, joinRecords []coordination.Record, proposed *topology.Topology,
 	ctx HeartbeatContext,
 ) *protocol.Error {
-	records, changed := joinRecords, false
+	records := joinRecords
+	changed := false
 	if joinRecords != nil || !bytes.Equal(m.memberMetadata.AppendTo(nil), updated.AppendTo(nil)) {
-		records, changed = append(records, g.Key(memberType, m.id).Record(updated)), true
+		records = append(records, g.Key(memberType, m.id).Record(updated))
+		changed = true
 	}
 
 	topo, err := g.resolveTopology(m, proposed)
@@ -34,7 +36,8 @@ func (g *group) updateMemberAndTopology(
 		return err
 	}
 	if topo != g.topology {
-		records, changed = append(records, g.Key(topologyType, "").Record(&topologyValue{Topology: topo})), true
+		records = append(records, g.Key(topologyType, "").Record(&topologyValue{Topology: topo}))
+		changed = true
 	}
 
 	plan, next, err := g.planTopology(topo, changed, ctx)
@@ -55,7 +58,8 @@ func (g *group) updateMemberAndTopology(
 	if err := g.WriteUpdate(ctx.Version, changed, records); err != nil {
 		return err
 	}
-	g.metadataVersion, g.plan = ctx.Version, plan
+	g.metadataVersion = ctx.Version
+	g.plan = plan
 	return nil
 }
 
@@ -68,8 +72,10 @@ func (g *group) planTopology(
 		return plan, next, err
 	}
 
-	plan, next = g.plan, g.groupEpoch
-	next.standbys, next.tags = strconv.Itoa(ctx.Standbys), strings.Join(ctx.Tags, ",")
+	plan = g.plan
+	next = g.groupEpoch
+	next.standbys = strconv.Itoa(ctx.Standbys)
+	next.tags = strings.Join(ctx.Tags, ",")
 	if topo != g.topology || g.metadataVersion != ctx.Version {
 		partitionCount := func(name string) int {
 			_, n := ctx.Topics(name)
@@ -205,7 +211,8 @@ func (g *group) updateTargetAssignment(now int64, ctx HeartbeatContext) *kerr.Er
 		}
 
 		for i, t := range assignor.Sticky(app) {
-			targets[i][active], targets[i][standby] = g.fromAssignorTasks(t.Active), g.fromAssignorTasks(t.Standby)
+			targets[i][active] = g.fromAssignorTasks(t.Active)
+			targets[i][standby] = g.fromAssignorTasks(t.Standby)
 		}
 	}
 

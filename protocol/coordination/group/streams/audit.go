@@ -41,7 +41,8 @@ func (g *group) Audit(w io.Writer) error {
 
 // auditTasks verifies the task indexes and that no task is active on two members.
 func (g *group) auditTasks() error {
-	owners, holders := make(map[task]string), make(map[task][]string)
+	owners := make(map[task]string)
+	holders := make(map[task][]string)
 	for _, m := range g.sortedMembers() {
 		for _, all := range []tasksByRole{m.assigned, m.revoking} {
 			for role, s := range all {

@@ -47,7 +47,8 @@ func FilterEndpoints(
 	if !changed {
 		return
 	}
-	out.EndpointInformationEpoch, out.PartitionsByUserEndpoint = endpointEpoch(filtered), filtered
+	out.EndpointInformationEpoch = endpointEpoch(filtered)
+	out.PartitionsByUserEndpoint = filtered
 	if out.EndpointInformationEpoch == r.EndpointInformationEpoch {
 		out.PartitionsByUserEndpoint = nil
 	}

@@ -12,7 +12,8 @@ import (
 // Describe returns the StreamsGroupDescribe result for id.
 func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 	out := kmsg.NewStreamsGroupDescribeResponseGroup()
-	out.Group, out.AuthorizedOperations = id, math.MinInt32
+	out.Group = id
+	out.AuthorizedOperations = math.MinInt32
 	out.Members = []kmsg.StreamsGroupDescribeResponseGroupMember{}
 
 	g := svc.lookupGroup(id)
@@ -21,12 +22,16 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 		if svc.manager.Membership(id) != nil {
 			err = protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a streams group.", id)
 		}
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 
 	assignor := "sticky"
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = g.state(), g.epoch, g.targetEpoch.Epoch, &assignor
+	out.State = g.state()
+	out.Epoch = g.epoch
+	out.AssignmentEpoch = g.targetEpoch.Epoch
+	out.AssignorName = &assignor
 	if g.IsEmpty() { // no assignment is pending
 		out.AssignmentEpoch = g.epoch
 	}
@@ -34,8 +39,14 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 
 	for _, m := range g.sortedMembers() {
 		described := kmsg.NewStreamsGroupDescribeResponseGroupMember()
-		described.MemberID, described.InstanceID, described.RackID, described.MemberEpoch = m.id, m.instance, m.rack, m.epoch
-		described.ClientID, described.ClientHost, described.TopologyEpoch, described.ProcessID = m.clientID, m.clientHost, m.topologyEpoch, m.process
+		described.MemberID = m.id
+		described.InstanceID = m.instance
+		described.RackID = m.rack
+		described.MemberEpoch = m.epoch
+		described.ClientID = m.clientID
+		described.ClientHost = m.clientHost
+		described.TopologyEpoch = m.topologyEpoch
+		described.ProcessID = m.process
 		if m.endpoint != nil {
 			described.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{
 				Host: m.endpoint.Host, Port: m.endpoint.Port,
@@ -60,7 +71,8 @@ func (svc *Service) Describe(id string) kmsg.StreamsGroupDescribeResponseGroup {
 			}
 		}
 
-		described.Assignment, described.TargetAssignment = m.assigned.toStreamsAssignment(), g.targets[m.id].toStreamsAssignment()
+		described.Assignment = m.assigned.toStreamsAssignment()
+		described.TargetAssignment = g.targets[m.id].toStreamsAssignment()
 		out.Members = append(out.Members, described)
 	}
 	return out

@@ -47,7 +47,8 @@ func (g *group) maybeRequestDescription(now int64, m *groupMember) bool {
 func (svc *Service) UpdateDescription(r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest, reply coordination.Reply) {
 	reject := func(err *protocol.Error) kmsg.Response {
 		out := r.ResponseKind().(*kmsg.StreamsGroupTopologyDescriptionUpdateResponse)
-		out.ErrorCode, out.ErrorMessage = err.Kafka.Code, protocol.Detail(err)
+		out.ErrorCode = err.Kafka.Code
+		out.ErrorMessage = protocol.Detail(err)
 		return out
 	}
 	svc.manager.HandleRequest(r.Group, reply, reject, func() (kmsg.Response, *protocol.Error) {

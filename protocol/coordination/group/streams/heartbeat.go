@@ -59,7 +59,8 @@ func (svc *Service) Heartbeat(
 // HeartbeatErrorResponse returns the response that rejects r. As in Kafka, its status list is empty instead of null.
 func HeartbeatErrorResponse(r *kmsg.StreamsGroupHeartbeatRequest, err *protocol.Error) kmsg.Response {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-	out.ErrorCode, out.Status = err.Kafka.Code, []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	out.ErrorCode = err.Kafka.Code
+	out.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	if err.Detail != "" {
 		out.ErrorMessage = protocol.Detail(err)
 	}
@@ -196,20 +197,23 @@ func (g *group) heartbeatResponse(
 	r *kmsg.StreamsGroupHeartbeatRequest, m *groupMember, ctx HeartbeatContext, full bool,
 ) *kmsg.StreamsGroupHeartbeatResponse {
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-	out.MemberID, out.MemberEpoch, out.HeartbeatIntervalMillis = m.id, m.epoch, int32(ctx.HeartbeatIntervalMS)
+	out.MemberID = m.id
+	out.MemberEpoch = m.epoch
+	out.HeartbeatIntervalMillis = int32(ctx.HeartbeatIntervalMS)
 	if g.shouldExpediteHeartbeat(m) {
 		expeditedMS := max(member.MinHeartbeatIntervalMS, int64(len(g.members)))
 		out.HeartbeatIntervalMillis = int32(min(ctx.HeartbeatIntervalMS, expeditedMS))
 	}
 
-	out.AcceptableRecoveryLag, out.AcceptableRecoveryLagLegacy =
-		ctx.Warmups.AcceptableLag, int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
+	out.AcceptableRecoveryLag = ctx.Warmups.AcceptableLag
+	out.AcceptableRecoveryLagLegacy = int32(min(ctx.Warmups.AcceptableLag, math.MaxInt32))
 	out.TaskOffsetIntervalMillis = ctx.TaskOffsetIntervalMS
 	out.Status = g.buildStatuses(m, ctx)
 
 	if full {
-		out.ActiveTasks, out.StandbyTasks, out.WarmupTasks =
-			m.assigned[active].toTaskIDs(), m.assigned[standby].toTaskIDs(), m.assigned[warmup].toTaskIDs()
+		out.ActiveTasks = m.assigned[active].toTaskIDs()
+		out.StandbyTasks = m.assigned[standby].toTaskIDs()
+		out.WarmupTasks = m.assigned[warmup].toTaskIDs()
 	}
 
 	g.refreshEndpoints(ctx.Topics)
@@ -255,7 +259,8 @@ func (g *group) buildStatuses(m *groupMember, ctx HeartbeatContext) []kmsg.Strea
 // mergeHeartbeat returns a copy of m updated with the fields present in r.
 func (m *memberMetadata) mergeHeartbeat(client member.Client, r *kmsg.StreamsGroupHeartbeatRequest) *memberMetadata {
 	updated := *m
-	updated.clientID, updated.clientHost = client.ID, client.Host
+	updated.clientID = client.ID
+	updated.clientHost = client.Host
 
 	if r.InstanceID != nil {
 		updated.instance = r.InstanceID

@@ -122,7 +122,9 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 
 	g.EmptySince = now
 	if len(g.members) == 0 {
-		g.shutdownRequester, g.initialDelayEnd, g.descriptionRequest = "", 0, descriptionRequest{refresh: true}
+		g.shutdownRequester = ""
+		g.initialDelayEnd = 0
+		g.descriptionRequest = descriptionRequest{refresh: true}
 	}
 	return nil
 }
@@ -146,7 +148,9 @@ func (g *group) handleLeave(
 	var err *kerr.Error
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.instance != nil {
 		departed := m.currentAssignment
-		departed.epoch, departed.memberState, departed.revoking = member.StaticLeaveEpoch, member.Stable, tasksByRole{}
+		departed.epoch = member.StaticLeaveEpoch
+		departed.memberState = member.Stable
+		departed.revoking = tasksByRole{}
 		err = g.Write([]coordination.Record{g.Key(currentType, m.id).Record(&departed)})
 		if err == nil {
 			m.revokeDeadline = 0
@@ -163,7 +167,8 @@ func (g *group) handleLeave(
 	}
 
 	out := r.ResponseKind().(*kmsg.StreamsGroupHeartbeatResponse)
-	out.MemberID, out.MemberEpoch = r.MemberID, r.MemberEpoch
+	out.MemberID = r.MemberID
+	out.MemberEpoch = r.MemberEpoch
 	return out, nil
 }
 

@@ -19,7 +19,8 @@ func (g *group) computeInterimTargets(config WarmupConfig) map[string]tasksByRol
 	all := g.pendingMigrations(config.AcceptableLag)
 	g.allocateWarmups(all, config.MaxTasks)
 
-	added, removed := make(map[string]*tasksByRole), make(map[string]*tasksByRole)
+	added := make(map[string]*tasksByRole)
+	removed := make(map[string]*tasksByRole)
 	interimProcess := make(map[task]string) // process of each task's interim owner
 	for _, migration := range all {
 		addTask(added, migration.from, active, migration.task)
@@ -131,7 +132,8 @@ func (m *groupMember) isTaskRestored(t task, lag int64) bool {
 // allocateWarmups assigns up to maxWarmups warm-up tasks in the group. Existing warm-ups are
 // retained. Free slots go to the offset-reporting members with the fewest warm-ups.
 func (g *group) allocateWarmups(all []taskMigration, maxWarmups int) {
-	free, warmupCount := maxWarmups, make(map[*groupMember]int)
+	free := maxWarmups
+	warmupCount := make(map[*groupMember]int)
 	for _, m := range g.members {
 		warmupCount[m] = len(m.assigned[warmup]) + len(m.revoking[warmup])
 		free -= warmupCount[m]

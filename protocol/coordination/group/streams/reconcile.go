@@ -27,7 +27,8 @@ func (g *group) nextAssignment(m *groupMember, reported *tasksByRole) currentAss
 	if revoked.len() > 0 && !reported.isDisjointFrom(revoked) {
 		next := m.withEpoch(epoch)
 		_, next.assigned = m.assigned.splitBy(revoked)
-		next.memberState, next.revoking = member.Unrevoked, revoked
+		next.memberState = member.Unrevoked
+		next.revoking = revoked
 		return next
 	}
 
@@ -84,7 +85,8 @@ func (g *group) isTaskUnreleased(t task, m *groupMember, role int) bool {
 // withEpoch returns a copy of a at epoch. See member.CurrentAssignment.WithEpoch.
 func (a currentAssignment) withEpoch(epoch int32) currentAssignment {
 	if epoch != a.epoch {
-		a.previousEpoch, a.epoch = a.epoch, epoch
+		a.previousEpoch = a.epoch
+		a.epoch = epoch
 	}
 	return a
 }

@@ -65,7 +65,9 @@ func (e *groupEpoch) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (e *groupEpoch) ReadFrom(b *kbin.Reader) {
-	e.epoch, e.hash, e.validatedTopologyEpoch = b.Int32(), b.Int64(), -1
+	e.epoch = b.Int32()
+	e.hash = b.Int64()
+	e.validatedTopologyEpoch = -1
 	member.ReadTags(b, func(in *kbin.Reader) { e.validatedTopologyEpoch = in.Int32() }, func(in *kbin.Reader) {
 		for n := in.CompactArrayLen(); n > 0 && in.Ok(); n-- {
 			switch name, value := in.CompactString(), in.CompactString(); name {
@@ -119,9 +121,13 @@ func (m *memberMetadata) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (m *memberMetadata) ReadFrom(b *kbin.Reader) {
-	m.instance, m.rack = b.CompactNullableString(), b.CompactNullableString()
-	m.clientID, m.clientHost = b.CompactString(), b.CompactString()
-	m.rebalanceMS, m.topologyEpoch, m.process = b.Int32(), b.Int32(), b.CompactString()
+	m.instance = b.CompactNullableString()
+	m.rack = b.CompactNullableString()
+	m.clientID = b.CompactString()
+	m.clientHost = b.CompactString()
+	m.rebalanceMS = b.Int32()
+	m.topologyEpoch = b.Int32()
+	m.process = b.CompactString()
 
 	if b.Int8() == 1 {
 		m.endpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: b.CompactString(), Port: b.Uint16()}
@@ -176,8 +182,11 @@ func (a *currentAssignment) AppendTo(b []byte) []byte {
 
 // ReadFrom implements member.Value.
 func (a *currentAssignment) ReadFrom(b *kbin.Reader) {
-	a.epoch, a.previousEpoch, a.memberState = b.Int32(), b.Int32(), member.State(b.Int8())
-	a.assigned, a.revoking = readTasksByRole(b), readTasksByRole(b)
+	a.epoch = b.Int32()
+	a.previousEpoch = b.Int32()
+	a.memberState = member.State(b.Int8())
+	a.assigned = readTasksByRole(b)
+	a.revoking = readTasksByRole(b)
 	member.ReadTags(b)
 }
 

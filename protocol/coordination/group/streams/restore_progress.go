@@ -43,10 +43,13 @@ func (g *group) sampleRestoreProgress(now int64, m *groupMember, ctx HeartbeatCo
 		progress, sampled := previous[t.task]
 		switch {
 		case !sampled, now < progress.sampledAt: // the clock may have been set back
-			progress.offset, progress.sampledAt = reported.offset, now
+			progress.offset = reported.offset
+			progress.sampledAt = now
 		case !progress.caughtUp && now-progress.sampledAt >= periodMS:
 			idle := !paused && reported.offset >= progress.offset && reported.offset-progress.offset <= lag
-			progress.offset, progress.sampledAt, progress.elapsedMS = reported.offset, now, progress.elapsedMS+periodMS
+			progress.offset = reported.offset
+			progress.sampledAt = now
+			progress.elapsedMS = progress.elapsedMS + periodMS
 			progress.caughtUp = idle || progress.elapsedMS >= maxUnknownLagMS
 			g.interimStale = g.interimStale || progress.caughtUp
 		}

@@ -122,7 +122,8 @@ func (g *group) taskOffsetCapacity(m *groupMember, n int) int {
 func (g *group) storeTaskOffsets(m *groupMember, offsets []taskOffset) int {
 	delta := int64(len(offsets)-len(m.taskOffsets)) * taskOffsetBytes
 	if delta > 0 && !g.HasCapacity(delta) {
-		delta, offsets = int64(-len(m.taskOffsets))*taskOffsetBytes, nil
+		delta = int64(-len(m.taskOffsets)) * taskOffsetBytes
+		offsets = nil
 	}
 
 	g.AdjustMemory(delta)

@@ -61,7 +61,8 @@ func (s taskSet) groupBySubtopology() (all []taskSet) {
 	from := 0
 	for i := range s {
 		if i+1 == len(s) || s[i+1].subtopology != s[i].subtopology {
-			all, from = append(all, s[from:i+1]), i+1
+			all = append(all, s[from:i+1])
+			from = i + 1
 		}
 	}
 	return all
@@ -95,7 +96,8 @@ func (s taskSet) AppendTo(b []byte) []byte {
 
 func readTasks(b *kbin.Reader) (s taskSet) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		subtopology, indexes := b.CompactString(), member.ReadInt32s(b)
+		subtopology := b.CompactString()
+		indexes := member.ReadInt32s(b)
 		var epochs []int32
 		member.ReadTags(b, func(in *kbin.Reader) { epochs = member.ReadInt32s(in) })
 

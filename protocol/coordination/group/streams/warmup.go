@@ -48,7 +48,9 @@ func (g *group) setInterimTargets(interim map[string]tasksByRole) {
 		g.AdjustMemory(w.size())
 	}
 
-	g.interim, g.interimComputed, g.interimStale = interim, true, true
+	g.interim = interim
+	g.interimComputed = true
+	g.interimStale = true
 }
 
 // advanceWarmups recomputes the interim targets once all members have reached the target epoch, and
@@ -56,14 +58,17 @@ func (g *group) setInterimTargets(interim map[string]tasksByRole) {
 func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 	w := &g.warmupState
 	if w.offsetReportDeadline != 0 && now >= w.offsetReportDeadline {
-		w.offsetReportDeadline, w.interimStale = 0, true
+		w.offsetReportDeadline = 0
+		w.interimStale = true
 	}
 	if !w.interimComputed && g.canAssignTasks() {
-		w.warmupConfig, w.checkAfterFailover = ctx.Warmups, true
+		w.warmupConfig = ctx.Warmups
+		w.checkAfterFailover = true
 		g.setInterimTargets(g.computeInterimTargets(ctx.Warmups))
 	}
 	if w.warmupConfig != ctx.Warmups {
-		w.warmupConfig, w.interimStale = ctx.Warmups, true
+		w.warmupConfig = ctx.Warmups
+		w.interimStale = true
 	}
 
 	needsUpdate := w.interimStale && (w.checkAfterFailover || len(w.interim) > 0)
@@ -72,7 +77,8 @@ func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 	}
 
 	diverged := w.checkAfterFailover && g.hasDivergentMember()
-	w.interimStale, w.checkAfterFailover = false, false
+	w.interimStale = false
+	w.checkAfterFailover = false
 	interim := g.computeInterimTargets(ctx.Warmups)
 	if diverged || !maps.EqualFunc(interim, w.interim, tasksByRole.equal) {
 		g.bumpEpochWithInterim(now, interim)
