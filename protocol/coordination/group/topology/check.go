@@ -44,7 +44,8 @@ func Check(t *Topology) *protocol.Error {
 		return err
 	}
 
-	seenIDs, seenSources := make(map[string]bool), make(map[string]bool)
+	seenIDs := make(map[string]bool)
+	seenSources := make(map[string]bool)
 	for i := range t.Subtopologies {
 		s := &t.Subtopologies[i]
 		if len(s.SourceTopicRegex) > 0 {

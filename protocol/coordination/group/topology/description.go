@@ -29,9 +29,12 @@ const firstNodeType, lastNodeType = 1, 3
 
 // CheckDescription validates the node types and size of d.
 func CheckDescription(d *Description) *protocol.Error {
-	nodes, topics, known := 0, 0, true
+	nodes := 0
+	topics := 0
+	known := true
 	eachNode(d, func(n *Node) {
-		nodes, topics = nodes+1, topics+len(n.SourceTopics)
+		nodes = nodes + 1
+		topics = topics + len(n.SourceTopics)
 		known = known && n.NodeType >= firstNodeType && n.NodeType <= lastNodeType
 	})
 
@@ -124,7 +127,8 @@ func AppendDescription(b []byte, d *Description) []byte {
 func readDescription(b *kbin.Reader) *Description {
 	d := &Description{}
 	d.Subtopologies = readStructs(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionSubtopology) {
-		s.SubtopologyID, s.Nodes = b.CompactString(), readStructs(b, readNode)
+		s.SubtopologyID = b.CompactString()
+		s.Nodes = readStructs(b, readNode)
 		return s
 	})
 	d.GlobalStores = readStructs(b, func(b *kbin.Reader) (s kmsg.TopologyDescriptionGlobalStore) {
@@ -148,7 +152,11 @@ func appendNode(b []byte, n Node) []byte {
 }
 
 func readNode(b *kbin.Reader) (n Node) {
-	n.Name, n.NodeType, n.SourceTopics = b.CompactString(), b.Int8(), readStrings(b)
-	n.SinkTopic, n.Stores, n.Successors = b.CompactNullableString(), readStrings(b), readStrings(b)
+	n.Name = b.CompactString()
+	n.NodeType = b.Int8()
+	n.SourceTopics = readStrings(b)
+	n.SinkTopic = b.CompactNullableString()
+	n.Stores = readStrings(b)
+	n.Successors = readStrings(b)
 	return n
 }

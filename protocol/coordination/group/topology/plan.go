@@ -126,9 +126,12 @@ func (p *planner) planRepartitionTopics() *protocol.Error {
 // the sources of a long topology.
 func (p *planner) propagatePartitionCounts() bool {
 	all := p.topology.Subtopologies
-	readers, pending, resolvable := make(map[string][]int), make([]bool, len(all)), make([]bool, len(all))
+	readers := make(map[string][]int)
+	pending := make([]bool, len(all))
+	resolvable := make([]bool, len(all))
 	for i := range all {
-		pending[i], resolvable[i] = len(all[i].RepartitionSinkTopics) > 0, p.maxSourcePartitions(&all[i]) > 0
+		pending[i] = len(all[i].RepartitionSinkTopics) > 0
+		resolvable[i] = p.maxSourcePartitions(&all[i]) > 0
 		for _, t := range all[i].RepartitionSourceTopics {
 			readers[t.Topic] = append(readers[t.Topic], i)
 		}
@@ -141,7 +144,8 @@ func (p *planner) propagatePartitionCounts() bool {
 				continue
 			}
 
-			pending[i], progress = false, true
+			pending[i] = false
+			progress = true
 			n := p.maxSourcePartitions(&all[i])
 			for _, sink := range all[i].RepartitionSinkTopics {
 				if p.plannedCounts[sink] > 0 {
@@ -184,7 +188,8 @@ func (p *planner) enforceCopartitioning() (mismatch string, mentioned []string) 
 
 func (p *planner) enforceCopartitionGroup(s *Subtopology, g *CopartitionGroup) (mismatch string, mentioned []string) {
 	// Only the counts in fixed constrain the group.
-	fixed, internal := make(map[string]int), make(map[string]int)
+	fixed := make(map[string]int)
+	internal := make(map[string]int)
 	for _, at := range g.SourceTopics {
 		fixed[s.SourceTopics[at]] = p.partitionCount(s.SourceTopics[at])
 	}

@@ -46,12 +46,16 @@ func AppendWithDescription(b []byte, t *Topology, d *Description) []byte {
 func Read(b *kbin.Reader) (t *Topology, d *Description) {
 	t = &Topology{Epoch: b.Int32()}
 	t.Subtopologies = readStructs(b, func(b *kbin.Reader) (s Subtopology) {
-		s.SubtopologyID, s.SourceTopics, s.SourceTopicRegex = b.CompactString(), readStrings(b), readStrings(b)
-		s.StateChangelogTopics, s.RepartitionSinkTopics = readStructs(b, readTopic), readStrings(b)
+		s.SubtopologyID = b.CompactString()
+		s.SourceTopics = readStrings(b)
+		s.SourceTopicRegex = readStrings(b)
+		s.StateChangelogTopics = readStructs(b, readTopic)
+		s.RepartitionSinkTopics = readStrings(b)
 		s.RepartitionSourceTopics = readStructs(b, readTopic)
 		s.CopartitionGroups = readStructs(b, func(b *kbin.Reader) (g CopartitionGroup) {
-			g.SourceTopics, g.SourceTopicRegex, g.RepartitionSourceTopics =
-				readIndexes(b), readIndexes(b), readIndexes(b)
+			g.SourceTopics = readIndexes(b)
+			g.SourceTopicRegex = readIndexes(b)
+			g.RepartitionSourceTopics = readIndexes(b)
 			return g
 		})
 		return s
@@ -82,9 +86,12 @@ func appendTopic(b []byte, t kmsg.TopicInfo) []byte {
 }
 
 func readTopic(b *kbin.Reader) (t kmsg.TopicInfo) {
-	t.Topic, t.NumPartitions, t.ReplicationFactor = b.CompactString(), b.Int32(), b.Int16()
+	t.Topic = b.CompactString()
+	t.NumPartitions = b.Int32()
+	t.ReplicationFactor = b.Int16()
 	t.Configs = readStructs(b, func(b *kbin.Reader) (c kmsg.TopicInfoConfig) {
-		c.Key, c.Value = b.CompactString(), b.CompactString()
+		c.Key = b.CompactString()
+		c.Value = b.CompactString()
 		return c
 	})
 	return t
