@@ -146,7 +146,8 @@ func (c *Coordinator) Execute(now int64, command Command, done Callback) {
 }
 
 func (c *Coordinator) execute(now int64, command Command, done Callback) {
-	k, state := command.Key, c.states[command.Key]
+	k := command.Key
+	state := c.states[command.Key]
 	var err *kerr.Error
 
 	switch command.Op {
@@ -255,7 +256,8 @@ var ErrMemoryLimit = kerr.ThrottlingQuotaExceeded
 const guaranteedStateBytes = 4 << 10
 
 func (c *Coordinator) write(now int64, k Key, next State) *kerr.Error {
-	growth, priority := next.size(k), coordination.NewKey
+	growth := next.size(k)
+	priority := coordination.NewKey
 	if state := c.states[k]; state != nil {
 		growth -= max(state.size(k), guaranteedStateBytes)
 		priority = coordination.Unreserved // the large states of one group must not consume the reserve

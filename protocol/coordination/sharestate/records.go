@@ -135,7 +135,9 @@ func readState(value []byte) (*State, error) {
 	}
 
 	s := &State{SnapshotEpoch: b.Int32(), StateEpoch: b.Int32(), LeaderEpoch: b.Int32()}
-	s.Start, s.created, s.written = b.Int64(), b.Int64(), b.Int64()
+	s.Start = b.Int64()
+	s.created = b.Int64()
+	s.written = b.Int64()
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		s.Batches = append(s.Batches, sharedelivery.Batch{
 			First: b.Int64(),
