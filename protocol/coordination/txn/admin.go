@@ -13,7 +13,8 @@ import (
 // caller must defer the response with AfterCommit.
 func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	out := kmsg.NewDescribeTransactionsResponseTransactionState()
-	out.TransactionalID, out.Topics = id, []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
+	out.TransactionalID = id
+	out.Topics = []kmsg.DescribeTransactionsResponseTransactionStateTopic{}
 
 	t := c.transactions[id]
 	if t == nil {
@@ -21,15 +22,21 @@ func (c *Coordinator) Describe(id string) kmsg.DescribeTransactionsResponseTrans
 		if id == "" {
 			out.ErrorCode = kerr.InvalidRequest.Code
 		}
-		out.StartTimestamp, out.ProducerID, out.ProducerEpoch = None, None, None
+		out.StartTimestamp = None
+		out.ProducerID = None
+		out.ProducerEpoch = None
 		return out
 	}
 
-	out.State, out.TimeoutMillis, out.StartTimestamp = t.state.String(), t.timeoutMS, t.startTime
-	out.ProducerID, out.ProducerEpoch = t.producerID, t.epoch
+	out.State = t.state.String()
+	out.TimeoutMillis = t.timeoutMS
+	out.StartTimestamp = t.startTime
+	out.ProducerID = t.producerID
+	out.ProducerEpoch = t.epoch
 	for _, added := range t.topics {
 		topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-		topic.Topic, topic.Partitions = added.Name, slices.Clone(added.Partitions)
+		topic.Topic = added.Name
+		topic.Partitions = slices.Clone(added.Partitions)
 		out.Topics = append(out.Topics, topic)
 	}
 	return out
@@ -57,7 +64,9 @@ func (c *Coordinator) List(now int64, f Filter) []kmsg.ListTransactionsResponseT
 			continue
 		}
 		out := kmsg.NewListTransactionsResponseTransactionState()
-		out.TransactionalID, out.ProducerID, out.TransactionState = t.id, t.producerID, t.state.String()
+		out.TransactionalID = t.id
+		out.ProducerID = t.producerID
+		out.TransactionState = t.state.String()
 		all = append(all, out)
 	}
 

@@ -33,7 +33,8 @@ func (d deadlineHeap) Less(i, j int) bool {
 // Swap implements heap.Interface.
 func (d deadlineHeap) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].heapIndex, d[j].heapIndex = i, j
+	d[i].heapIndex = i
+	d[j].heapIndex = j
 }
 
 // Push implements heap.Interface.

@@ -34,7 +34,8 @@ func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordinatio
 
 func endTxnResponse(r *kmsg.EndTxnRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
 	out := r.ResponseKind().(*kmsg.EndTxnResponse)
-	out.ProducerID, out.ProducerEpoch = producer, epoch
+	out.ProducerID = producer
+	out.ProducerEpoch = epoch
 	if err != nil {
 		out.ErrorCode = compatibleErrorCode(err, r.Version >= 2)
 	}

@@ -49,7 +49,8 @@ func (i evictionIndex) remove(t *transaction) {
 	}
 
 	t.lruList.Remove(t.lruElement)
-	t.lruList, t.lruElement = nil, nil
+	t.lruList = nil
+	t.lruElement = nil
 	if f := i[t.lruOwner]; f.unused.Len()+f.idle.Len() == 0 {
 		delete(i, t.lruOwner)
 	}
@@ -78,12 +79,14 @@ func oldestExcept(lru *list.List, exclude *transaction) *transaction {
 // selectVictim returns the ID to evict for the benefit of id, or nil. It prefers the largest owner, and
 // never selects an owner that uses less memory than the owner of id.
 func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
-	requester, exclude := c.memory.Owner(id), c.transactions[id]
+	requester := c.memory.Owner(id)
+	exclude := c.transactions[id]
 	if own := c.evictable[requester]; own != nil {
 		victim = own.nextVictim(now, exclude)
 	}
 
-	largest, minAvailable := requester, c.memory.Available(requester)
+	largest := requester
+	minAvailable := c.memory.Available(requester)
 	for owner, lists := range c.evictable {
 		t := lists.nextVictim(now, exclude)
 		if t == nil || owner == requester {
@@ -95,7 +98,9 @@ func (c *Coordinator) selectVictim(now int64, id string) (victim *transaction) {
 		// Ties are broken by owner ID, so that the result does not depend on map order.
 		winsTie := available == minAvailable && largest != requester && owner > largest
 		if usesMore || winsTie {
-			victim, largest, minAvailable = t, owner, available
+			victim = t
+			largest = owner
+			minAvailable = available
 		}
 	}
 	return victim
@@ -126,7 +131,8 @@ const maxEvictionsPerNewID = 4
 // The ID is always admitted if eviction freed at least its size. Otherwise a node far over budget
 // after a failover would reject all new IDs.
 func (c *Coordinator) ensureMemoryForID(now int64, id string) bool {
-	bytes, freed := int64(len(id))+idOverhead, int64(0)
+	bytes := int64(len(id)) + idOverhead
+	freed := int64(0)
 	for range maxEvictionsPerNewID {
 		if c.memory.WithinFairShare(bytes) {
 			return true

@@ -43,7 +43,8 @@ func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, r
 
 func initProducerIDResponse(r *kmsg.InitProducerIDRequest, producer int64, epoch int16, err *kerr.Error) kmsg.Response {
 	out := r.ResponseKind().(*kmsg.InitProducerIDResponse)
-	out.ProducerID, out.ProducerEpoch = producer, epoch
+	out.ProducerID = producer
+	out.ProducerEpoch = epoch
 	if err != nil {
 		out.ErrorCode = compatibleErrorCode(err, r.Version >= 4)
 	}

@@ -73,7 +73,8 @@ func (m *txnMetadata) isInitial() bool {
 
 func recordKey(id string) []byte {
 	k := kmsg.NewTxnMetadataKey()
-	k.Version, k.TransactionalID = keyVersion, id
+	k.Version = keyVersion
+	k.TransactionalID = id
 	return k.AppendTo(nil)
 }
 
@@ -84,10 +85,16 @@ func (m *txnMetadata) encodeRecord(id string) coordination.Record {
 	}
 
 	v := kmsg.NewTxnMetadataValue()
-	v.Version, v.State, v.ClientTransactionVersion = valueVersion, m.state, m.version
-	v.ProducerID, v.PreviousProducerID, v.NextProducerID = m.producerID, m.prevProducerID, m.nextProducerID
-	v.ProducerEpoch, v.TimeoutMillis = m.epoch, m.timeoutMS
-	v.LastUpdateTimestamp, v.StartTimestamp = m.updateTime, m.startTime
+	v.Version = valueVersion
+	v.State = m.state
+	v.ClientTransactionVersion = m.version
+	v.ProducerID = m.producerID
+	v.PreviousProducerID = m.prevProducerID
+	v.NextProducerID = m.nextProducerID
+	v.ProducerEpoch = m.epoch
+	v.TimeoutMillis = m.timeoutMS
+	v.LastUpdateTimestamp = m.updateTime
+	v.StartTimestamp = m.startTime
 
 	if m.lastProducerEpoch != None {
 		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(m.lastProducerEpoch)))
@@ -103,7 +110,8 @@ func (m *txnMetadata) encodeRecord(id string) coordination.Record {
 		v.Topics = make([]kmsg.TxnMetadataValueTopic, len(m.topics))
 	}
 	for i, t := range m.topics {
-		v.Topics[i].Topic, v.Topics[i].Partitions = t.Name, t.Partitions
+		v.Topics[i].Topic = t.Name
+		v.Topics[i].Partitions = t.Partitions
 	}
 	return coordination.Record{Key: recordKey(id), Value: v.AppendTo(nil)}
 }

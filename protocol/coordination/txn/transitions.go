@@ -42,10 +42,16 @@ func (m *txnMetadata) isEpochBumpRetry(producer int64, epoch int16) bool {
 func (m *txnMetadata) prepareAddPartitions(now int64, version int16, topics []Topic) *txnMetadata {
 	next := *m
 	if m.state != ongoing {
-		next.state, next.startTime, next.topics, next.raftGroup = ongoing, now, nil, 0
+		next.state = ongoing
+		next.startTime = now
+		next.topics = nil
+		next.raftGroup = 0
 	}
 
-	next.version, next.lastProducerEpoch, next.updateTime, next.unused = version, None, now, false
+	next.version = version
+	next.lastProducerEpoch = None
+	next.updateTime = now
+	next.unused = false
 	next.topics = mergeTopics(next.topics, topics)
 	return &next
 }
@@ -63,11 +69,17 @@ func (m *txnMetadata) withMinRaftGroup(raftGroup uint64) *txnMetadata {
 // instance.
 func (m *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastProducerEpoch int16) *txnMetadata {
 	next := *m
-	next.state, next.topics, next.startTime, next.updateTime = empty, nil, None, now
-	next.timeoutMS, next.lastProducerEpoch = timeout, lastProducerEpoch
+	next.state = empty
+	next.topics = nil
+	next.startTime = None
+	next.updateTime = now
+	next.timeoutMS = timeout
+	next.lastProducerEpoch = lastProducerEpoch
 
 	if m.epoch >= maxProducerEpoch {
-		next.prevProducerID, next.producerID, next.epoch = m.producerID, nextID, 0
+		next.prevProducerID = m.producerID
+		next.producerID = nextID
+		next.epoch = 0
 	} else {
 		next.epoch++
 	}
@@ -78,7 +90,9 @@ func (m *txnMetadata) prepareInit(now int64, timeout int32, nextID int64, lastPr
 // markers use protocol V1, regardless of the version with which the partitions were added.
 func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 	next := *m
-	next.state, next.version, next.updateTime = prepareAbort, 0, now
+	next.state = prepareAbort
+	next.version = 0
+	next.updateTime = now
 	if commit {
 		next.state = prepareCommit
 	}
@@ -92,9 +106,11 @@ func (m *txnMetadata) prepareEndV1(now int64, commit bool) *txnMetadata {
 func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastProducerEpoch int16) *txnMetadata {
 	next := m.prepareEndV1(now, commit)
 	next.version = 2
-	next.lastProducerEpoch, next.epoch = lastProducerEpoch, m.epoch+1
+	next.lastProducerEpoch = lastProducerEpoch
+	next.epoch = m.epoch + 1
 	if m.epoch >= maxProducerEpoch {
-		next.nextProducerID, next.epoch = nextID, math.MaxInt16
+		next.nextProducerID = nextID
+		next.epoch = math.MaxInt16
 	}
 	return next
 }
@@ -102,14 +118,20 @@ func (m *txnMetadata) prepareEndV2(now int64, commit bool, nextID int64, lastPro
 // prepareComplete returns the CompleteCommit or CompleteAbort metadata for a prepared transaction.
 func (m *txnMetadata) prepareComplete(now int64) *txnMetadata {
 	next := *m
-	next.state, next.topics, next.raftGroup, next.updateTime = completeAbort, nil, 0, now
+	next.state = completeAbort
+	next.topics = nil
+	next.raftGroup = 0
+	next.updateTime = now
 
 	if m.state == prepareCommit {
 		next.state = completeCommit
 	}
 
 	if m.nextProducerID != None {
-		next.prevProducerID, next.producerID, next.nextProducerID, next.epoch = m.producerID, m.nextProducerID, None, 0
+		next.prevProducerID = m.producerID
+		next.producerID = m.nextProducerID
+		next.nextProducerID = None
+		next.epoch = 0
 	}
 	return &next
 }
@@ -122,9 +144,11 @@ func mergeTopics(a, b []Topic) []Topic {
 	for len(a) > 0 && len(b) > 0 {
 		switch c := strings.Compare(a[0].Name, b[0].Name); {
 		case c < 0:
-			all, a = append(all, a[0]), a[1:]
+			all = append(all, a[0])
+			a = a[1:]
 		case c > 0:
-			all, b = append(all, b[0]), b[1:]
+			all = append(all, b[0])
+			b = b[1:]
 		default:
 			partitions := slices.Concat(a[0].Partitions, b[0].Partitions)
 			slices.Sort(partitions)

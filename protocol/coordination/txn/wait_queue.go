@@ -37,7 +37,8 @@ func (w *waitQueue) enqueue(now int64, id string, run func(now int64), reject fu
 	}
 
 	pending := &waiter{id: id, deadline: now + maxWaitMS, run: run, reject: reject}
-	w.fifo, w.byID[id] = append(w.fifo, pending), append(w.byID[id], pending)
+	w.fifo = append(w.fifo, pending)
+	w.byID[id] = append(w.byID[id], pending)
 }
 
 // resumeWaiters runs the requests waiting for the transaction of id.
@@ -92,7 +93,8 @@ func (w *waitQueue) expire(now int64) {
 
 func (w *waitQueue) failAll(cause *kerr.Error) {
 	order := w.fifo
-	w.fifo, w.byID = nil, nil
+	w.fifo = nil
+	w.byID = nil
 	for _, pending := range order {
 		pending.fail(cause)
 	}
