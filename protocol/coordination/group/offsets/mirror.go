@@ -128,7 +128,8 @@ func (g *Group) movedFilter(since int64) func(offsetKey) bool {
 	subscribes := func(string) bool { return false }
 	if !g.membership.IsEmpty() || g.membership.Type() == Share {
 		var err *kerr.Error
-		if subscribes, err = g.membership.SubscriptionFilter(); err != nil {
+		subscribes, err = g.membership.SubscriptionFilter()
+		if err != nil {
 			return func(offsetKey) bool { return true }
 		}
 	}

@@ -88,7 +88,8 @@ func (mgr *Manager) CommitInTransaction(
 		reject(kerr.NotCoordinator) // another Manager issued the guard
 		return
 	}
-	if valid := mgr.ReleaseGuard(guard); !valid {
+	valid := mgr.ReleaseGuard(guard)
+	if !valid {
 		reject(invalidatedGuardError(r))
 		return
 	}
