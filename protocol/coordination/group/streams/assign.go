@@ -252,7 +252,8 @@ func (g *group) toAssignorTasks(s taskSet, subtopologyIndex map[string]int) (all
 func (g *group) fromAssignorTasks(s []assignor.Partition) taskSet {
 	var all []assignedTask
 	for _, p := range s {
-		all = append(all, assignedTask{task: task{g.topology.Subtopologies[p.Topic].SubtopologyID, p.Index}})
+		subtopology := g.topology.Subtopologies[p.Topic].SubtopologyID
+		all = append(all, assignedTask{task: task{subtopology: subtopology, index: p.Index}})
 	}
 	return newTaskSet(all)
 }
