@@ -103,6 +103,7 @@ func (b *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
 	if len(all) == 0 {
 		return
 	}
+
 	b.send(all, func(err *kerr.Error) {
 		for _, j := range all {
 			j.done(err)
@@ -116,16 +117,19 @@ func (b *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
 func (b *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []pendingJoin) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	t := b.byTxn[key]
 	if t == nil {
 		t = &joinBatch{}
 		b.byTxn[key] = t
 	}
+
 	change(t)
 	if len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
 		all, t.waiting = t.waiting, nil
 		t.inFlight++
 	}
+
 	if t.inFlight == 0 && len(t.waiting) == 0 {
 		delete(b.byTxn, key)
 	}

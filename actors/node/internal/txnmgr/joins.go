@@ -51,6 +51,7 @@ func (m *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
 		m.joinBatchLocal(mergeJoins(all), done)
 		return
 	}
+
 	m.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartition(now, all[0].JoinRequest, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
@@ -69,6 +70,7 @@ func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 		ProducerEpoch:   j.ProducerEpoch,
 		Topics:          map[string][]int32{},
 	}
+
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
 		out.RaftGroup = max(out.RaftGroup, j.RaftGroup)
@@ -84,6 +86,7 @@ func (m *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
 		m.sendJoins([]pendingJoin{pending}, pending.done)
 		return
 	}
+
 	m.joins.join(pending)
 }
 
@@ -99,13 +102,16 @@ func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Du
 			done(err)
 			return
 		}
+
 		m.nodeCtx.After(backoff, func() { m.tryJoin(all, deadline, min(2*backoff, 16*initialJoinBackoff), done) })
 	}
+
 	p := m.coordinatorOf(all[0].TransactionalID)
 	if p == nil {
 		onResult(kerr.CoordinatorNotAvailable)
 		return
 	}
+
 	switch l := m.Leaders.LeaderOf(p.RaftGroup); {
 	case !l.Known:
 		onResult(kerr.CoordinatorNotAvailable)
@@ -120,6 +126,7 @@ func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Du
 func (m *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline time.Time) *kerr.Error {
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, deadline.Sub(m.nodeCtx.Now()))
 	defer cancel()
+
 	code, err := int16(0), error(nil)
 	if len(all) == 1 {
 		code, err = joinRPC.Call(ctx, m.nodeCtx.Transport, node, all[0].JoinRequest)
@@ -131,6 +138,7 @@ func (m *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline t
 			"node", node, "transactional_id", all[0].TransactionalID, "error", err)
 		return kerr.CoordinatorNotAvailable
 	}
+
 	return kerr.TypedErrorForCode(code)
 }
 

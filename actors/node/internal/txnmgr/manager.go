@@ -62,6 +62,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 		inFlight:      make(map[string]*pendingTxn),
 		queues:        make(map[queueKey]*markerQueue),
 	}
+
 	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
 		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
 		New: t.newCoordinator, Memory: o.Memory, AfterBatch: t.afterBatch,
@@ -120,6 +121,7 @@ func (m *Manager) afterBatch(c *txn.Coordinator, epoch int32) {
 		if e.Cause == txn.CauseTimeout {
 			eventlog.TransactionTimeout(m.nodeCtx.Log, e)
 		}
+
 		m.sender.sendMarkers(&pendingTxn{
 			PendingMarkers: e, epoch: epoch, statePartition: m.coordinatorOf(e.TransactionalID),
 		})
@@ -152,6 +154,7 @@ func (m *Manager) isCoordinator(e *pendingTxn) bool {
 	if ref == nil || m.nodeCtx.Stopped() {
 		return false
 	}
+
 	v := ref.View()
 	return v.Role == replica.Leader && v.Epoch == e.epoch
 }

@@ -32,12 +32,14 @@ type idBlock struct{ next, end int64 }
 func (p *producerIDAllocator) next() (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.available <= producerIDPrefetchThreshold {
 		p.startFetchLocked()
 	}
 	if p.available == 0 {
 		return 0, false
 	}
+
 	p.available--
 	id := p.blocks[0].next
 	p.blocks[0].next++
@@ -52,6 +54,7 @@ func (p *producerIDAllocator) startFetchLocked() {
 	if p.fetching != nil {
 		return
 	}
+
 	done := make(chan struct{})
 	if p.mgr.nodeCtx.StartTask(func() { p.fetchBlock(done) }) {
 		p.fetching = done
@@ -62,10 +65,12 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	nodeCtx := p.mgr.nodeCtx
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
 	defer cancel()
+
 	result, err := p.mgr.Metadata.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
@@ -74,6 +79,7 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	} else {
 		nodeCtx.Log.Warn("failed to allocate producer IDs for transactions; will retry", "error", err)
 	}
+
 	p.fetching = nil
 	close(done)
 }
@@ -87,6 +93,7 @@ func (m *Manager) WaitForProducerIDs() {
 	}
 	done, empty := p.fetching, p.available == 0
 	p.mu.Unlock()
+
 	if empty && done != nil {
 		m.nodeCtx.Wait(producerIDFetchTimeout, done, m.nodeCtx.Stopping)
 	}

@@ -97,6 +97,7 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 	if s.mergeIfInFlight(e) {
 		return
 	}
+
 	var all []marker
 	for _, t := range e.Topics {
 		for _, p := range t.Partitions {
@@ -107,6 +108,7 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 		s.onComplete(e)
 		return
 	}
+
 	s.trackTxn(e, all)
 	s.routeMarkers(all)
 }
@@ -115,6 +117,7 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 func (s *markerSender) trackTxn(e *pendingTxn, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.PendingMarkers, e
 	e.remainingByTopic = make(map[string]int, len(e.Topics))
 	for _, t := range e.Topics {
@@ -127,6 +130,7 @@ func (s *markerSender) trackTxn(e *pendingTxn, all []marker) {
 func (s *markerSender) unmarkedTopics(e *txn.PendingMarkers) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	sent := s.inFlight[e.TransactionalID]
 	for _, t := range e.Topics {
 		if sent == nil || sent.latest != e || sent.remainingByTopic[t.Name] > 0 {
@@ -145,6 +149,7 @@ func (s *markerSender) mergeIfInFlight(e *pendingTxn) bool {
 	if !e.isSameDecision(existing) {
 		return false
 	}
+
 	existing.latest = e.PendingMarkers
 	return true
 }
@@ -171,6 +176,7 @@ func (s *markerSender) routeMarkers(all []marker) {
 			later = append(later, m)
 		}
 	}
+
 	for _, w := range slices.SortedFunc(maps.Keys(byQueue), queueKey.compare) {
 		s.enqueue(w, byQueue[w])
 	}
@@ -203,6 +209,7 @@ func (s *markerSender) scheduleRetry(all []marker) {
 		m.backoff = min(2*m.backoff, maxMarkerBackoff)
 		after[backoff] = append(after[backoff], m)
 	}
+
 	for _, backoff := range slices.Sorted(maps.Keys(after)) {
 		s.nodeCtx.After(backoff, func() { s.routeMarkers(after[backoff]) })
 	}
@@ -217,6 +224,7 @@ func (s *markerSender) resolveMissingPartitions(all []marker) {
 		s.scheduleRetry(all)
 		return
 	}
+
 	var present []marker
 	for _, m := range all {
 		if s.nodeCtx.Image().Partition(m.topic, m.partition) == nil {
@@ -234,6 +242,7 @@ func (s *markerSender) markCommitted(m markerTarget) {
 	m.pending.remaining--
 	m.pending.remainingByTopic[m.topic]--
 	s.unsent--
+
 	complete := m.pending.remaining == 0
 	completed := &pendingTxn{
 		PendingMarkers: m.pending.latest,
@@ -244,6 +253,7 @@ func (s *markerSender) markCommitted(m markerTarget) {
 		s.untrackLocked(m.pending)
 	}
 	s.mu.Unlock()
+
 	if complete {
 		s.onComplete(completed)
 	}
@@ -257,11 +267,13 @@ func (k queueKey) compare(v queueKey) int {
 func (s *markerSender) enqueue(w queueKey, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	l := s.queues[w]
 	if l == nil {
 		l = &markerQueue{}
 		s.queues[w] = l
 	}
+
 	l.waiting = append(l.waiting, all...)
 	if l.workers < maxRPCsPerQueue && s.nodeCtx.StartTask(func() { s.drainQueue(w, l) }) {
 		l.workers++
@@ -281,6 +293,7 @@ func (s *markerSender) drainQueue(w queueKey, l *markerQueue) {
 			return
 		}
 		s.mu.Unlock()
+
 		s.sendBatch(w.node, all)
 	}
 }
@@ -289,6 +302,7 @@ func (s *markerSender) drainQueue(w queueKey, l *markerQueue) {
 func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, markerRPCTimeout)
 	defer cancel()
+
 	requests, txns := buildMarkerRequests(all)
 	failures, err := s.write(ctx, node, requests)
 	if err != nil {
@@ -297,6 +311,7 @@ func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 		s.retryUnknownOutcome(all)
 		return
 	}
+
 	failed := make(map[markerTarget]bool)
 	for _, f := range failures {
 		if f.RequestIndex < 0 || f.RequestIndex >= len(txns) {
@@ -311,6 +326,7 @@ func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 		}
 		failed[m] = true
 	}
+
 	var retry []marker
 	for _, m := range all {
 		if failed[m.markerTarget] {
@@ -335,6 +351,7 @@ func (s *markerSender) retryUnknownOutcome(all []marker) {
 		m.backoff = maxMarkerBackoff
 		v1 = append(v1, m)
 	}
+
 	s.scheduleRetry(v2)
 	s.scheduleRetry(v1)
 }
@@ -362,9 +379,11 @@ func buildMarkerRequests(all []marker) (requests []txnmarker.Request, txns []*pe
 					CoordinatorEpoch: m.pending.epoch,
 					Commit:           m.pending.Commit,
 				},
-				Version: int8(m.pending.Version), TimeoutMillis: (txnmarker.MinTimeout + m.backoff).Milliseconds(),
+				Version:       int8(m.pending.Version),
+				TimeoutMillis: (txnmarker.MinTimeout + m.backoff).Milliseconds(),
 			})
 		}
+
 		topics := requests[i].Topics
 		if n := len(topics); n > 0 && topics[n-1].Name == m.topic {
 			topics[n-1].Partitions = append(topics[n-1].Partitions, m.partition)

@@ -72,6 +72,7 @@ func (m *Manager) Stats() Stats {
 	for i := range r.Aborted {
 		r.Aborted[i] = m.counts.aborted[i].Load()
 	}
+
 	m.sender.mu.Lock()
 	r.Markers = m.sender.unsent
 	m.sender.mu.Unlock()
@@ -86,12 +87,14 @@ func (m *Manager) Read(ctx context.Context) OpenStats {
 		func(*protocol.Error) { responses.Add() })
 	responses.Expect(count)
 	received := responses.Wait(ctx, m.nodeCtx)
+
 	r := OpenStats{Complete: len(received) == count}
 	for _, s := range received {
 		r.IDs += s.IDs
 		r.Open += s.OpenCount
 		r.Oldest = append(r.Oldest, s.Open...)
 	}
+
 	slices.SortFunc(r.Oldest, func(a, b txn.OpenTransaction) int {
 		return cmp.Or(cmp.Compare(a.StartTime, b.StartTime), cmp.Compare(a.TransactionalID, b.TransactionalID))
 	})
@@ -112,17 +115,21 @@ func (m *Manager) ProducersWithOpenTxns(ctx context.Context, producers []int64) 
 	for _, id := range producers {
 		filter.Producers[id] = true
 	}
+
 	var failed atomic.Bool
 	responses := nodectx.NewCollector[[]kmsg.ListTransactionsResponseTransactionState]()
-	count := m.DoAll(func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) }, func(*protocol.Error) {
-		failed.Store(true)
-		responses.Add()
-	})
+	count := m.DoAll(
+		func(now int64, c *txn.Coordinator) { responses.Add(c.List(now, filter)) },
+		func(*protocol.Error) {
+			failed.Store(true)
+			responses.Add()
+		})
 	responses.Expect(count)
 	got := responses.Wait(ctx, m.nodeCtx)
 	if failed.Load() || len(got) < count {
 		return nil, errCoordinatorUnavailable
 	}
+
 	var known []int64
 	for _, all := range got {
 		for _, x := range all {
