@@ -35,7 +35,7 @@ type txnKey struct {
 }
 
 func txnKeyOf(j txn.JoinRequest) txnKey {
-	return txnKey{j.TransactionalID, j.ProducerID, j.ProducerEpoch}
+	return txnKey{id: j.TransactionalID, producer: j.ProducerID, epoch: j.ProducerEpoch}
 }
 
 // joinBatcher batches the joins of a transaction that come from one request or accumulate under
@@ -99,13 +99,13 @@ func (b *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
 
 // updateAndSend applies change to a transaction's state and sends its batch if it is ready.
 func (b *joinBatcher) updateAndSend(key txnKey, change func(*joinBatch)) {
-	all := b.updateAndTake(key, change)
-	if len(all) == 0 {
+	joins := b.updateAndTake(key, change)
+	if len(joins) == 0 {
 		return
 	}
 
-	b.send(all, func(err *kerr.Error) {
-		for _, j := range all {
+	b.send(joins, func(err *kerr.Error) {
+		for _, j := range joins {
 			j.done(err)
 		}
 		b.updateAndSend(key, func(t *joinBatch) { t.inFlight-- })
@@ -125,8 +125,10 @@ func (b *joinBatcher) updateAndTake(key txnKey, change func(*joinBatch)) (all []
 	}
 
 	change(t)
-	if len(t.waiting) > 0 && t.expected == nil && t.inFlight < maxInFlightJoins {
-		all, t.waiting = t.waiting, nil
+	isComplete := len(t.waiting) > 0 && t.expected == nil
+	if isComplete && t.inFlight < maxInFlightJoins {
+		all = t.waiting
+		t.waiting = nil
 		t.inFlight++
 	}
 

@@ -52,7 +52,9 @@ func (m *Manager) joinLocal(all []pendingJoin, done func(*kerr.Error)) {
 		return
 	}
 
-	m.Do(all[0].TransactionalID, func(now int64, c *txn.Coordinator) { c.JoinPartition(now, all[0].JoinRequest, done) },
+	j := all[0].JoinRequest
+	m.Do(j.TransactionalID,
+		func(now int64, c *txn.Coordinator) { c.JoinPartition(now, j, done) },
 		func(err *protocol.Error) { done(err.Kafka) })
 }
 
@@ -81,7 +83,10 @@ func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 // Join adds a locally led partition to a transaction, or verifies it, at the coordinator on any
 // node; see txn.Join. It does not block, and calls done exactly once on any goroutine.
 func (m *Manager) Join(j txn.JoinRequest, done func(*protocol.Error)) {
-	pending := pendingJoin{j, func(err *kerr.Error) { done(joinError(j, err)) }}
+	pending := pendingJoin{
+		JoinRequest: j,
+		done:        func(err *kerr.Error) { done(joinError(j, err)) },
+	}
 	if j.VerifyOnly { // not batched: it writes nothing and needs a per-partition result
 		m.sendJoins([]pendingJoin{pending}, pending.done)
 		return
@@ -103,7 +108,8 @@ func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Du
 			return
 		}
 
-		m.nodeCtx.After(backoff, func() { m.tryJoin(all, deadline, min(2*backoff, 16*initialJoinBackoff), done) })
+		nextBackoff := min(2*backoff, 16*initialJoinBackoff)
+		m.nodeCtx.After(backoff, func() { m.tryJoin(all, deadline, nextBackoff, done) })
 	}
 
 	p := m.coordinatorOf(all[0].TransactionalID)
@@ -112,13 +118,16 @@ func (m *Manager) tryJoin(all []pendingJoin, deadline time.Time, backoff time.Du
 		return
 	}
 
-	switch l := m.Leaders.LeaderOf(p.RaftGroup); {
-	case !l.Known:
+	switch leader := m.Leaders.LeaderOf(p.RaftGroup); {
+	case !leader.Known:
 		onResult(kerr.CoordinatorNotAvailable)
-	case l.Node == m.nodeCtx.ID:
+	case leader.Node == m.nodeCtx.ID:
 		m.joinLocal(all, onResult)
-	case !m.nodeCtx.StartTask(func() { onResult(m.joinRemote(l.Node, all, deadline)) }):
-		done(kerr.CoordinatorNotAvailable)
+	default:
+		started := m.nodeCtx.StartTask(func() { onResult(m.joinRemote(leader.Node, all, deadline)) })
+		if !started {
+			done(kerr.CoordinatorNotAvailable)
+		}
 	}
 }
 
@@ -127,7 +136,8 @@ func (m *Manager) joinRemote(node metadata.NodeID, all []pendingJoin, deadline t
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, deadline.Sub(m.nodeCtx.Now()))
 	defer cancel()
 
-	code, err := int16(0), error(nil)
+	var code int16
+	var err error
 	if len(all) == 1 {
 		code, err = joinRPC.Call(ctx, m.nodeCtx.Transport, node, all[0].JoinRequest)
 	} else {

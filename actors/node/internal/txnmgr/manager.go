@@ -49,26 +49,30 @@ type Manager struct {
 
 // New returns a Manager for the node.
 func New(nodeCtx *nodectx.Node, o Options) *Manager {
-	t := &Manager{Options: o, nodeCtx: nodeCtx}
-	t.producers.mgr = t
-	t.joins = joinBatcher{send: t.sendJoins, after: nodeCtx.After, byTxn: make(map[txnKey]*joinBatch)}
-	t.sender = markerSender{
+	m := &Manager{Options: o, nodeCtx: nodeCtx}
+	m.producers.mgr = m
+	m.joins = joinBatcher{send: m.sendJoins, after: nodeCtx.After, byTxn: make(map[txnKey]*joinBatch)}
+	m.sender = markerSender{
 		nodeCtx:       nodeCtx,
 		leaders:       o.Leaders,
-		write:         t.writeMarkers,
-		refresh:       t.refreshImage,
-		isCoordinator: t.isCoordinator,
-		onComplete:    t.completeTxn,
+		write:         m.writeMarkers,
+		refresh:       m.refreshImage,
+		isCoordinator: m.isCoordinator,
+		onComplete:    m.completeTxn,
 		inFlight:      make(map[string]*pendingTxn),
 		queues:        make(map[queueKey]*markerQueue),
 	}
 
-	t.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
-		Name: "transactions", Topic: metadata.TransactionState, Partition: coordination.PartitionOf,
-		New: t.newCoordinator, Memory: o.Memory, AfterBatch: t.afterBatch,
-		Retention: min(retentionInterval, nodeCtx.Settings().Millis(expirationIntervalSetting)),
+	m.Host = coordinator.New(coordinator.Kind[*txn.Coordinator]{
+		Name:       "transactions",
+		Topic:      metadata.TransactionState,
+		Partition:  coordination.PartitionOf,
+		New:        m.newCoordinator,
+		Memory:     o.Memory,
+		AfterBatch: m.afterBatch,
+		Retention:  min(retentionInterval, nodeCtx.Settings().Millis(expirationIntervalSetting)),
 	}, o.Coordinator)
-	return t
+	return m
 }
 
 func (m *Manager) newCoordinator(b coordination.Budget) *txn.Coordinator {

@@ -74,7 +74,8 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
-		p.blocks = append(p.blocks, idBlock{result.FirstProducerID, result.FirstProducerID + producerIDBlockSize})
+		first := result.FirstProducerID
+		p.blocks = append(p.blocks, idBlock{next: first, end: first + producerIDBlockSize})
 		p.available += producerIDBlockSize
 	} else {
 		nodeCtx.Log.Warn("failed to allocate producer IDs for transactions; will retry", "error", err)
@@ -91,7 +92,8 @@ func (m *Manager) WaitForProducerIDs() {
 	if p.available == 0 {
 		p.startFetchLocked()
 	}
-	done, empty := p.fetching, p.available == 0
+	done := p.fetching
+	empty := p.available == 0
 	p.mu.Unlock()
 
 	if empty && done != nil {

@@ -42,8 +42,12 @@ type pendingTxn struct {
 
 // isSameDecision reports whether o is the same decision, reissued by a reloaded coordinator.
 func (t *pendingTxn) isSameDecision(o *pendingTxn) bool {
-	return o != nil && t.epoch == o.epoch && t.ProducerID == o.ProducerID && t.ProducerEpoch == o.ProducerEpoch &&
-		t.PrepareTime == o.PrepareTime
+	if o == nil {
+		return false
+	}
+
+	sameProducer := t.ProducerID == o.ProducerID && t.ProducerEpoch == o.ProducerEpoch
+	return sameProducer && t.epoch == o.epoch && t.PrepareTime == o.PrepareTime
 }
 
 // markerTarget is one partition of a transaction, and marker adds its retry state.
@@ -101,7 +105,8 @@ func (s *markerSender) sendMarkers(e *pendingTxn) {
 	var all []marker
 	for _, t := range e.Topics {
 		for _, p := range t.Partitions {
-			all = append(all, marker{markerTarget{e, t.Name, p}, initialMarkerBackoff})
+			target := markerTarget{pending: e, topic: t.Name, partition: p}
+			all = append(all, marker{markerTarget: target, backoff: initialMarkerBackoff})
 		}
 	}
 	if len(all) == 0 {
@@ -118,7 +123,9 @@ func (s *markerSender) trackTxn(e *pendingTxn, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	e.remaining, e.latest, s.inFlight[e.TransactionalID] = len(all), e.PendingMarkers, e
+	s.inFlight[e.TransactionalID] = e
+	e.latest = e.PendingMarkers
+	e.remaining = len(all)
 	e.remainingByTopic = make(map[string]int, len(e.Topics))
 	for _, t := range e.Topics {
 		e.remainingByTopic[t.Name] += len(t.Partitions)
@@ -132,8 +139,9 @@ func (s *markerSender) unmarkedTopics(e *txn.PendingMarkers) (names []string) {
 	defer s.mu.Unlock()
 
 	sent := s.inFlight[e.TransactionalID]
+	isTracked := sent != nil && sent.latest == e
 	for _, t := range e.Topics {
-		if sent == nil || sent.latest != e || sent.remainingByTopic[t.Name] > 0 {
+		if !isTracked || sent.remainingByTopic[t.Name] > 0 {
 			names = append(names, t.Name)
 		}
 	}
@@ -161,24 +169,35 @@ func (s *markerSender) routeMarkers(all []marker) {
 	byQueue := make(map[queueKey][]marker)
 	var later, missing []marker
 	for _, m := range all {
-		p := image.Partition(m.topic, m.partition)
 		if !s.isCoordinator(m.pending) {
 			s.abandonMarker(m.pending)
-		} else if m.pending.RaftGroup != 0 && uint64(image.NextRaftGroup) <= m.pending.RaftGroup {
-			// stale image: the name may refer to a deleted topic, which would accept the marker
-			later = append(later, m)
-		} else if p == nil {
-			missing = append(missing, m)
-		} else if l := s.leaders.LeaderOf(p.RaftGroup); l.Known {
-			w := queueKey{l.Node, m.backoff}
-			byQueue[w] = append(byQueue[w], m)
-		} else {
-			later = append(later, m)
+			continue
 		}
+
+		// In a stale image, the name may refer to a deleted topic, which would accept the marker.
+		isImageStale := m.pending.RaftGroup != 0 && uint64(image.NextRaftGroup) <= m.pending.RaftGroup
+		if isImageStale {
+			later = append(later, m)
+			continue
+		}
+
+		p := image.Partition(m.topic, m.partition)
+		if p == nil {
+			missing = append(missing, m)
+			continue
+		}
+		leader := s.leaders.LeaderOf(p.RaftGroup)
+		if !leader.Known {
+			later = append(later, m)
+			continue
+		}
+
+		key := queueKey{node: leader.Node, backoff: m.backoff}
+		byQueue[key] = append(byQueue[key], m)
 	}
 
-	for _, w := range slices.SortedFunc(maps.Keys(byQueue), queueKey.compare) {
-		s.enqueue(w, byQueue[w])
+	for _, key := range slices.SortedFunc(maps.Keys(byQueue), queueKey.compare) {
+		s.enqueue(key, byQueue[key])
 	}
 	s.scheduleRetry(later)
 	if len(missing) > 0 {
@@ -203,15 +222,15 @@ func (s *markerSender) untrackLocked(e *pendingTxn) {
 
 // scheduleRetry resends each marker after its backoff, which it doubles.
 func (s *markerSender) scheduleRetry(all []marker) {
-	after := make(map[time.Duration][]marker)
+	byBackoff := make(map[time.Duration][]marker)
 	for _, m := range all {
 		backoff := m.backoff
 		m.backoff = min(2*m.backoff, maxMarkerBackoff)
-		after[backoff] = append(after[backoff], m)
+		byBackoff[backoff] = append(byBackoff[backoff], m)
 	}
 
-	for _, backoff := range slices.Sorted(maps.Keys(after)) {
-		s.nodeCtx.After(backoff, func() { s.routeMarkers(after[backoff]) })
+	for _, backoff := range slices.Sorted(maps.Keys(byBackoff)) {
+		s.nodeCtx.After(backoff, func() { s.routeMarkers(byBackoff[backoff]) })
 	}
 }
 
@@ -264,37 +283,40 @@ func (k queueKey) compare(v queueKey) int {
 }
 
 // enqueue adds markers to a queue and starts a worker if fewer than maxRPCsPerQueue are running.
-func (s *markerSender) enqueue(w queueKey, all []marker) {
+func (s *markerSender) enqueue(key queueKey, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	l := s.queues[w]
-	if l == nil {
-		l = &markerQueue{}
-		s.queues[w] = l
+	queue := s.queues[key]
+	if queue == nil {
+		queue = &markerQueue{}
+		s.queues[key] = queue
 	}
 
-	l.waiting = append(l.waiting, all...)
-	if l.workers < maxRPCsPerQueue && s.nodeCtx.StartTask(func() { s.drainQueue(w, l) }) {
-		l.workers++
+	queue.waiting = append(queue.waiting, all...)
+	if queue.workers >= maxRPCsPerQueue {
+		return
+	}
+	if s.nodeCtx.StartTask(func() { s.drainQueue(key, queue) }) {
+		queue.workers++
 	}
 }
 
 // drainQueue sends batches until the queue is empty.
-func (s *markerSender) drainQueue(w queueKey, l *markerQueue) {
+func (s *markerSender) drainQueue(key queueKey, queue *markerQueue) {
 	for {
 		s.mu.Lock()
-		n := min(len(l.waiting), maxMarkersPerRPC)
-		all := l.waiting[:n:n]
-		l.waiting = l.waiting[n:]
+		n := min(len(queue.waiting), maxMarkersPerRPC)
+		all := queue.waiting[:n:n]
+		queue.waiting = queue.waiting[n:]
 		if n == 0 {
-			l.workers--
+			queue.workers--
 			s.mu.Unlock()
 			return
 		}
 		s.mu.Unlock()
 
-		s.sendBatch(w.node, all)
+		s.sendBatch(key.node, all)
 	}
 }
 
@@ -317,7 +339,7 @@ func (s *markerSender) sendBatch(node metadata.NodeID, all []marker) {
 		if f.RequestIndex < 0 || f.RequestIndex >= len(txns) {
 			continue
 		}
-		m := markerTarget{txns[f.RequestIndex], f.Topic, f.Partition}
+		m := markerTarget{pending: txns[f.RequestIndex], topic: f.Topic, partition: f.Partition}
 		if isFencedCode(f.Code) {
 			s.nodeCtx.Log.Info("transaction marker fenced by a newer epoch", "partition", f.Partition, "topic", f.Topic,
 				"transactional_id", m.pending.TransactionalID, "producer", m.pending.ProducerID,

@@ -32,7 +32,8 @@ func (c *txnCounters) recordDecision(e *txn.PendingMarkers) {
 }
 
 func (c *txnCounters) recordCompletion(now int64, e *txn.PendingMarkers) {
-	c.markerLatency.Record(max(now-e.PrepareTime, 0) * 1e6)
+	elapsedMS := max(now-e.PrepareTime, 0)
+	c.markerLatency.Record(elapsedMS * int64(time.Millisecond))
 }
 
 // OpenStats describes the current state of the local transaction coordinators.
@@ -63,20 +64,20 @@ const maxOldestTxns = 100
 
 // Stats returns the node's transaction statistics. It does not block.
 func (m *Manager) Stats() Stats {
-	r := Stats{
+	stats := Stats{
 		Committed:      m.counts.committed.Load(),
 		MarkerLatency:  m.counts.markerLatency.Read(),
 		Bytes:          m.Bytes(),
 		CorruptRecords: m.CorruptRecords(),
 	}
-	for i := range r.Aborted {
-		r.Aborted[i] = m.counts.aborted[i].Load()
+	for i := range stats.Aborted {
+		stats.Aborted[i] = m.counts.aborted[i].Load()
 	}
 
 	m.sender.mu.Lock()
-	r.Markers = m.sender.unsent
+	stats.Markers = m.sender.unsent
 	m.sender.mu.Unlock()
-	return r
+	return stats
 }
 
 // Read queries the local coordinators. It omits those that fail or do not respond before ctx is
@@ -88,21 +89,22 @@ func (m *Manager) Read(ctx context.Context) OpenStats {
 	responses.Expect(count)
 	received := responses.Wait(ctx, m.nodeCtx)
 
-	r := OpenStats{Complete: len(received) == count}
+	stats := OpenStats{Complete: len(received) == count}
 	for _, s := range received {
-		r.IDs += s.IDs
-		r.Open += s.OpenCount
-		r.Oldest = append(r.Oldest, s.Open...)
+		stats.IDs += s.IDs
+		stats.Open += s.OpenCount
+		stats.Oldest = append(stats.Oldest, s.Open...)
 	}
 
-	slices.SortFunc(r.Oldest, func(a, b txn.OpenTransaction) int {
+	slices.SortFunc(stats.Oldest, func(a, b txn.OpenTransaction) int {
 		return cmp.Or(cmp.Compare(a.StartTime, b.StartTime), cmp.Compare(a.TransactionalID, b.TransactionalID))
 	})
-	r.Oldest = r.Oldest[:min(len(r.Oldest), maxOldestTxns)]
-	if len(r.Oldest) > 0 {
-		r.Age = time.Duration(max(m.nodeCtx.Now().UnixMilli()-r.Oldest[0].StartTime, 0)) * time.Millisecond
+	stats.Oldest = stats.Oldest[:min(len(stats.Oldest), maxOldestTxns)]
+	if len(stats.Oldest) > 0 {
+		ageMS := max(m.nodeCtx.Now().UnixMilli()-stats.Oldest[0].StartTime, 0)
+		stats.Age = time.Duration(ageMS) * time.Millisecond
 	}
-	return r
+	return stats
 }
 
 // errCoordinatorUnavailable is returned when a local coordinator fails or times out.
