@@ -26,6 +26,7 @@ func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
 			delete(unreachable, id)
 			continue
 		}
+
 		unreachable[id]++
 		switch unreachable[id] % (2 * checksPerAddress) {
 		case checksPerAddress:

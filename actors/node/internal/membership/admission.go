@@ -91,10 +91,12 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 		// Its registration would redirect the member's clients and peers.
 		return joinResponse{RetryReason: cloneError{node: req.Node.ID}.Error()}, nil
 	}
+
 	commands, retryReason := m.admissionCommands(req)
 	if retryReason != "" {
 		return joinResponse{RetryReason: retryReason}, nil
 	}
+
 	for _, c := range commands {
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		r, err := m.Metadata.Submit(ctx, c)
@@ -106,6 +108,7 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 			return joinResponse{}, r.Err
 		}
 	}
+
 	i := m.nodeCtx.Image()
 	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: i.Meta}
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
@@ -130,7 +133,9 @@ func (m *Manager) admissionCommands(req joinRequest) (commands []metadata.Comman
 			ReplaceNode: &metadata.ReplaceNode{Node: req.Node.ID, Incarnation: existing.Incarnation},
 		})
 	}
+
 	commands = append(commands, metadata.Command{RegisterNode: &metadata.RegisterNode{Node: req.Node}})
+
 	p, ok := m.nodeCtx.Image().MetaReplicaOnNode(req.Node.ID, req.Node.Incarnation)
 	if ok && req.LostMetaReplica == p.Replica.ID {
 		commands = append(commands, metadata.Command{
@@ -194,12 +199,14 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 			errors.New("the data directory has no usable metadata replica and no other node is configured " +
 				"(join, peers): restore the directory, or recover its intact records with `troupe salvage`")
 	}
+
 	req := m.newJoinRequest(lost)
 	reported := m.nodeCtx.Now()
 	if (req.RetiredIncarnation != 0 || req.ReplaceDisk) && req.BootstrapMembers == nil &&
 		m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
 		return joinResponse{}, context.Canceled
 	}
+
 	for {
 		resp, err := m.requestJoin(req)
 		var rejected *transport.RemoteError
@@ -212,11 +219,13 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 		case err == nil:
 			err = errors.New(resp.RetryReason)
 		}
+
 		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
 			m.nodeCtx.Log.Warn("waiting to join the cluster", "join", m.Join, "error", err)
 			reported = m.nodeCtx.Now()
 		}
 		m.lastJoinError.Store(new(err.Error()))
+
 		if m.nodeCtx.Wait(joinRetryInterval, m.nodeCtx.Stopping) == 0 {
 			return joinResponse{}, context.Canceled
 		}
@@ -237,6 +246,7 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 			foreign = got
 			continue
 		}
+
 		resp, err = got, callErr
 		responded = responded || err == nil
 		if err != nil {
@@ -252,6 +262,7 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 			m.joinTimeouts.reset(i)
 		}
 	}
+
 	if foreign.OtherCluster && !responded && !errors.As(err, new(*transport.RemoteError)) {
 		return foreign, nil
 	}
@@ -286,18 +297,22 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 			m.peerAddrs[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
 		}
 	}
+
 	placed, ok := m.assignedMetaReplica(resp)
 	if !ok {
 		return placed, errors.New("the cluster admitted this node without assigning it a metadata replica")
 	}
+
 	if m.isDiskRetired() {
 		if err := m.quarantineAllExcept(placed.Replica.ID); err != nil {
 			return placed, err
 		}
 	}
+
 	if _, err := replicamgr.State(m.Disk, placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
 		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{replicamgr.InitialAppend(placed)})
 	}
+
 	if id.BootstrapMembers == nil {
 		if err := m.updateRecord(func(id *storage.Node) {
 			id.BootstrapMembers, id.RetiredBootstrapMembers =
@@ -356,6 +371,7 @@ func (m *Manager) MetaState() (state storage.State, members replica.Members, ver
 	if err != nil {
 		return state, nil, 0, err
 	}
+
 	for _, s := range all { // the newest has the highest id
 		if s.RaftGroup == metadata.MetaRaftGroup && !m.isDiskRetired() {
 			state = s
@@ -364,6 +380,7 @@ func (m *Manager) MetaState() (state storage.State, members replica.Members, ver
 	if state.Last.Index > 0 {
 		return state, nodectx.MetaMembers(m.nodeCtx.Identity().BootstrapMembers), 0, nil
 	}
+
 	placed, err := m.joinCluster(state.Replica == 0)
 	if err != nil {
 		return state, nil, 0, err

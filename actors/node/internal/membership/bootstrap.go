@@ -58,9 +58,12 @@ func decideBootstrap(
 			return bootstrapDecision{}, err
 		}
 	}
+
 	if self.BootstrapMembers != nil {
 		return bootstrapDecision{bootstrap: true, initialMembers: self.BootstrapMembers}, nil
 	}
+
+	// If the cluster exists, this disk must be one of those that formed it.
 	var initialMembers map[metadata.NodeID]uint64
 	for _, n := range slices.Sorted(maps.Keys(responses)) {
 		if f := responses[n].BootstrapMembers; f != nil {
@@ -73,6 +76,8 @@ func decideBootstrap(
 	if initialMembers != nil {
 		return bootstrapDecision{bootstrap: true, initialMembers: initialMembers}, nil
 	}
+
+	// No responder belongs to a cluster. A retired disk once did, so it does not count as new.
 	initialMembers = map[metadata.NodeID]uint64{self.Node: self.Incarnation}
 	var missing []metadata.NodeID
 	for _, n := range expected {
@@ -102,10 +107,12 @@ func decideBootstrapWithSeeds(
 			missing = append(missing, address)
 		}
 	}
+
 	clusterExists := false
 	for _, resp := range responses {
 		clusterExists = clusterExists || resp.BootstrapMembers != nil
 	}
+
 	d, err := decideBootstrap(self, expected, responses)
 	d.clusterExists = clusterExists
 	if !clusterExists && len(missing) > 0 {

@@ -79,6 +79,7 @@ func (m *Manager) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known 
 	if !leader.Known || leader.Node == m.nodeCtx.ID {
 		return false, false
 	}
+
 	cached, ok := m.expendableCache[leader.Node]
 	if !ok || m.nodeCtx.Now().Sub(cached.receivedAt) > expendableCacheTTL {
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/3)
@@ -95,6 +96,7 @@ func (m *Manager) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known 
 func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/3)
 	defer cancel()
+
 	expendableRaftGroups := m.ledGroupsWithQuorumWithout(id)
 	var mu sync.Mutex
 	var calls []func()
@@ -113,10 +115,12 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 		})
 	}
 	actors.RunConcurrently(m.nodeCtx, calls...)
+
 	needed := partitionsNeedingNode(m.nodeCtx.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""
 	}
+
 	shown := needed[:min(len(needed), 5)]
 	more := ""
 	if n := len(needed) - len(shown); n > 0 {

@@ -25,6 +25,7 @@ func (m *Manager) initialFeatureLevels() map[string]int16 {
 	if cached := m.bootstrapHandshakes.Load(); cached != nil {
 		maps.Copy(handshakes, *cached)
 	}
+
 	var unresponsive []metadata.NodeID
 	for round := range maxFeatureQueryRounds {
 		unresponsive = slices.DeleteFunc(m.nodeCtx.ConfiguredPeers(), func(id metadata.NodeID) bool {
@@ -36,6 +37,7 @@ func (m *Manager) initialFeatureLevels() map[string]int16 {
 		}
 		maps.Copy(handshakes, m.handshakeAll(unresponsive))
 	}
+
 	levels := commonFeatureLevels(m.nodeCtx.ConfiguredPeers(), handshakes)
 	if newest := metadata.LatestLevels(); !maps.Equal(levels, newest) {
 		m.nodeCtx.Log.Warn("bootstrapping below the latest feature levels because an initial member runs an "+
@@ -67,11 +69,13 @@ func (m *Manager) AwaitFormed(ctx context.Context) error {
 	if len(missing) == 0 {
 		return nil
 	}
+
 	remaining := formationTimeout - m.nodeCtx.Now().Sub(m.servingSince)
 	m.logMissingMembers(missing, remaining)
 	if remaining <= 0 {
 		return nil
 	}
+
 	wait, cancel := m.nodeCtx.Timeout(ctx, remaining)
 	defer cancel()
 	err := m.nodeCtx.WaitUntil(wait, &m.nodeCtx.ImageChanged, func() bool {
@@ -109,6 +113,7 @@ type logThrottle struct {
 func (t *logThrottle) shouldLog(now time.Time, timedOut bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.timedOut || !timedOut && !t.lastLogged.IsZero() && now.Sub(t.lastLogged) < waitLogInterval {
 		return false
 	}

@@ -39,10 +39,12 @@ func (m *Manager) Start() error {
 		}
 	}
 	m.rollbackChecked.Store(true)
+
 	switch bootstrapped := m.nodeCtx.Identity().BootstrapMembers != nil; {
 	case bootstrapped && m.isJoinOnly():
 		m.nodeCtx.StartTask(m.confirmMembership)
 	case bootstrapped:
+		// The disk already belongs to a cluster, so there is nothing to bootstrap or join.
 	case m.isJoinOnly():
 		if _, err := m.joinCluster(false); err != nil {
 			return err
@@ -52,6 +54,7 @@ func (m *Manager) Start() error {
 			return err
 		}
 	}
+
 	if m.ClaimBootstrap != nil {
 		m.nodeCtx.StartTask(m.restoreBootstrapClaim)
 	}
@@ -66,6 +69,7 @@ func (m *Manager) authorizeBootstrap(initialMembers map[metadata.NodeID]uint64) 
 	case m.ClaimBootstrap == nil:
 		return nil
 	}
+
 	if err := m.ClaimBootstrap(m.nodeCtx.Context, formatDisks(initialMembers)); err != nil {
 		return fmt.Errorf("cannot form a new cluster: %w", err)
 	}
@@ -102,6 +106,7 @@ func (m *Manager) bootstrapOrJoin() error {
 		_, err := m.joinCluster(false)
 		return err
 	}
+
 	initialMembers, err := m.agreeOnInitialMembers()
 	if foreign := (errForeignDisk{}); errors.As(err, &foreign) {
 		m.nodeCtx.Log.Info("cluster was bootstrapped without this data directory; requesting to join",
@@ -144,6 +149,7 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if d.bootstrap && !d.clusterExists {
 			if err := m.authorizeBootstrap(d.initialMembers); err != nil {
 				return nil, err
@@ -153,6 +159,7 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 			m.bootstrapHandshakes.Store(&responses)
 			return d.initialMembers, nil
 		}
+
 		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
 			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with",
 				"nodes", d.missing, "join", d.missingSeeds, "peers", formatPeerList(m.nodeCtx.InitialMembers))
@@ -187,6 +194,7 @@ func (m *Manager) handshakeAll(nodes []metadata.NodeID) map[metadata.NodeID]hand
 			}
 		})
 	}
+
 	actors.RunConcurrently(m.nodeCtx, calls...)
 	return responses
 }
@@ -197,6 +205,7 @@ func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
 	if len(addresses) == 0 {
 		return nil
 	}
+
 	self := m.newHandshake()
 	responses := make(map[string]*handshake)
 	var mu sync.Mutex
@@ -212,6 +221,7 @@ func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
 			}
 		})
 	}
+
 	actors.RunConcurrently(m.nodeCtx, calls...)
 	return responses
 }
@@ -240,6 +250,7 @@ func (m *Manager) bootstrapMeta(initialMembers map[metadata.NodeID]uint64) error
 	if _, err := replicamgr.State(m.Disk, metadata.MetaReplica(m.nodeCtx.ID)); err != nil {
 		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{bootstrapMetaAppend(m.nodeCtx.ID, initialMembers)})
 	}
+
 	if err := m.updateRecord(func(id *storage.Node) { id.BootstrapMembers = initialMembers }); err != nil {
 		return err
 	}

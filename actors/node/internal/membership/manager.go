@@ -125,9 +125,11 @@ func (m *Manager) LoadIdentity() error {
 				"to start a new node, use an empty directory",
 			m.Dir, id.NodeID, m.nodeCtx.ID)
 	}
+
 	m.assignNextRun(&id)
 	m.peerRuns.runs = make(map[metadata.NodeID]storage.Run)
 	maps.Copy(m.peerRuns.runs, id.Peers)
+
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write node record for node %d: %w", m.nodeCtx.ID, err)
 	}

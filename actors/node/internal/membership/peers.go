@@ -28,6 +28,7 @@ func (m *Manager) UpdatePeers(i *metadata.Image) {
 		}
 		m.peerAddrs[id] = a
 	}
+
 	for id, a := range m.peerAddrs {
 		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) &&
 			id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
@@ -72,19 +73,23 @@ func (m *Manager) WatchForRemoval() {
 	leaderlessChecks, unreachable := 0, make(unreachableCounts)
 	m.nodeCtx.Every(removalCheckInterval, func(time.Time) {
 		m.alternatePeerAddresses(unreachable)
+
 		leaderlessChecks++
 		if m.nodeCtx.MetaLeader() >= 0 {
 			leaderlessChecks = 0
 			m.sawMetaLeader.Store(true)
 			m.restoreRegisteredAddresses()
 		}
+
 		if m.nodeCtx.IsMetaLeader() { // Only a leader's image is known to be current.
 			m.FailIfStandalone()
 		}
+
 		m.verifyConnectedPeers()
 		if leaderlessChecks < 2 {
 			return
 		}
+
 		m.exchangeAddressesWithSeeds()
 		m.connectToAnnouncedPeers(unreachable)
 		for _, other := range m.handshakeAll(m.nodeCtx.Peers()) {
@@ -105,10 +110,12 @@ func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handsh
 	if self.BootstrapMembers == nil && !m.isJoinOnly() && checkCompatible(self, other) != nil {
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}
+
 	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation &&
 		maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.handleRemoval(m.nodeCtx.Image())
 	}
+
 	if from == other.Node {
 		m.recordAddress(other)
 	}

@@ -35,7 +35,12 @@ func retiredNodeRecord(old storage.Node, incarnation uint64) storage.Node {
 	if old.BootstrapMembers == nil && old.RetiredIncarnation != 0 {
 		retired = old.RetiredIncarnation
 	}
-	return storage.Node{NodeID: old.NodeID, Incarnation: incarnation, RetiredIncarnation: retired, Peers: old.Peers}
+	return storage.Node{
+		NodeID:             old.NodeID,
+		Incarnation:        incarnation,
+		RetiredIncarnation: retired,
+		Peers:              old.Peers,
+	}
 }
 
 // QuarantineStore replaces the unreadable store in dir with an empty store by calling replace,
@@ -49,6 +54,7 @@ func QuarantineStore(
 			"(troupe salvage), or declare it lost (troupe cluster replace %d) and start with an empty directory",
 			u, reason, nodeCtx.ID)
 	}
+
 	path, err := replace(retiredNodeRecord(u.Node, newIncarnation()))
 	if err != nil {
 		return fmt.Errorf("%w; failed to quarantine the store: %w", u, err)
@@ -71,9 +77,11 @@ func (m *Manager) PruneQuarantinedStores() {
 	if !ok {
 		return
 	}
+
 	m.nodeCtx.Every(quarantineCheckInterval, func(now time.Time) {
 		all, admitted := k.QuarantinedStores(), m.nodeCtx.Identity().BootstrapMembers != nil
 		mayRetain := m.Space.LocalLevel() == diskspace.OK && !isErasureDue(all, now, m.ErasureDeadline)
+
 		for _, e := range deletableStores(all, admitted, mayRetain, m.Disk.DiskSpace().Free) {
 			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
 			if err := k.DeleteQuarantined(e); err != nil {

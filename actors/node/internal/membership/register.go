@@ -29,6 +29,7 @@ func (m *Manager) Register() bool {
 			m.awaitImage()
 		}
 	}
+
 	m.servingSince = m.nodeCtx.Now()
 	return !m.nodeCtx.Stopped()
 }
@@ -54,10 +55,12 @@ func (m *Manager) MaintainRegistration() {
 			backoff = minReregisterBackoff
 			continue
 		}
+
 		backoff = min(2*backoff, maxReregisterBackoff)
 		if backoff > 2*minReregisterBackoff {
 			m.nodeCtx.Log.Warn("node registration is incomplete; retrying", "backoff", backoff)
 		}
+
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 		_, err := m.Metadata.Submit(ctx, m.registerCommand())
 		cancel()
@@ -82,6 +85,7 @@ func (m *Manager) isRegistered() bool {
 	if current == nil {
 		return m.nodeCtx.Stopped()
 	}
+
 	want := m.nodeCtx.Registration()
 	want.State = current.State
 	return m.nodeCtx.Stopped() || reflect.DeepEqual(*current, want)
@@ -92,6 +96,7 @@ func (m *Manager) isRegistered() bool {
 func (m *Manager) trySubmit(c metadata.Command) bool {
 	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
+
 	result, err := m.Metadata.Submit(ctx, c)
 	switch {
 	case err != nil && !m.nodeCtx.Stopped():

@@ -78,10 +78,12 @@ type peerRuns struct {
 func (r *peerRuns) checkAndRecord(n metadata.NodeID, report runReport) (isNewRun bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	known := r.runs[n]
 	if err := detectRollback(known, report); err != nil {
 		return false, err
 	}
+
 	r.runs[n] = mergeRun(known, report)
 	return known.ID != report.ID, nil
 }
@@ -143,13 +145,17 @@ func (m *Manager) HandleRunReport(from metadata.NodeID, body []byte) error {
 func (m *Manager) updateRecord(change func(*storage.Node)) error {
 	m.recordMu.Lock()
 	defer m.recordMu.Unlock()
+
 	id := *m.nodeCtx.Identity()
 	change(&id)
 	id.Peers = m.peerRuns.snapshot()
+
 	version := m.Disk.DurableVersion()
 	if err := m.Disk.WriteNode(id); err != nil {
 		return fmt.Errorf("write the node's record: %w", err)
 	}
+
+	// The write of the record must not count as another write in shouldPersistPeerRuns.
 	m.recordVersion = version + 1
 	m.nodeCtx.SetIdentity(&id)
 	return nil
@@ -227,10 +233,12 @@ var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "rollback-check"
 func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
 	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
+
 	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())
 	if err != nil {
 		return "", err
 	}
+
 	// ignore a result for the run before the disk was retired
 	isCurrentRun := resp.RunID == m.nodeCtx.Identity().Run.ID
 	if resp.RollbackReason != "" && isCurrentRun {
@@ -274,6 +282,7 @@ func (m *Manager) checkRollback() error {
 			})
 		}
 		actors.RunConcurrently(m.nodeCtx, calls...)
+
 		var retry []metadata.NodeID
 		for i, peer := range pending {
 			if rollbacks[i] != "" {
@@ -283,6 +292,7 @@ func (m *Manager) checkRollback() error {
 				retry = append(retry, peer)
 			}
 		}
+
 		if pending = retry; len(pending) > 0 && m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
 			return nil
 		}
@@ -298,6 +308,7 @@ func (m *Manager) startupPeers() []metadata.NodeID {
 	if i == nil {
 		return peers
 	}
+
 	peers = slices.DeleteFunc(peers, func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Nodes) > 0 })
 	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
 		if id == m.nodeCtx.ID || slices.Contains(peers, id) {
@@ -319,6 +330,7 @@ func (m *Manager) lastImage() *metadata.Image {
 		if s.RaftGroup != metadata.MetaRaftGroup {
 			continue
 		}
+
 		c, err := m.Disk.Checkpoint(s.Replica)
 		machine := metadata.NewMachine()
 		if err == nil && machine.Restore(c.Machine) == nil {
@@ -359,6 +371,7 @@ func (m *Manager) quarantineAllExcept(except storage.ReplicaID) error {
 	if err != nil {
 		return err
 	}
+
 	var all []storage.Append
 	for _, s := range states {
 		if s.Replica != except {
@@ -381,6 +394,7 @@ var errRolledBack = errors.New(
 func (m *Manager) SendRunReports() {
 	m.nodeCtx.Every(runReportInterval, func(time.Time) {
 		m.failExpiredRPCs()
+
 		body, err := json.Marshal(m.newRunReport())
 		if err != nil {
 			return
@@ -388,6 +402,7 @@ func (m *Manager) SendRunReports() {
 		for _, peer := range m.nodeCtx.Peers() {
 			m.nodeCtx.Transport.Notify(peer, RunReportKind, body)
 		}
+
 		if m.shouldPersistPeerRuns() {
 			m.RewriteRecord()
 		}

@@ -26,11 +26,13 @@ func (a *adaptiveTimeouts[Target]) begin(
 	a.mu.Lock()
 	timeout := min(max(base, 2*a.last[to]), maxTimeoutFactor*base)
 	a.mu.Unlock()
+
 	start := r.Now()
 	ctx, cancel := r.Timeout(parent, timeout)
 	return ctx, func() {
 		cancel()
 		elapsed := r.Now().Sub(start)
+
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if 2*elapsed <= base {

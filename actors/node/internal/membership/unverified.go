@@ -48,9 +48,11 @@ type unverifiedQueue struct {
 func (u *unverifiedQueue) add(from metadata.NodeID, q queuedRPC) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	if len(u.byPeer[from]) >= maxQueuedRPCsPerPeer || u.bytes+len(q.body) > maxQueuedRPCBytes {
 		return false
 	}
+
 	if u.byPeer == nil {
 		u.byPeer = make(map[metadata.NodeID][]queuedRPC)
 	}
@@ -75,12 +77,14 @@ func (u *unverifiedQueue) removePeer(from metadata.NodeID) []queuedRPC {
 func (u *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
 	for _, from := range slices.Sorted(maps.Keys(u.byPeer)) { // sorted for deterministic simulation
 		waiting := u.byPeer[from]
 		fresh := slices.IndexFunc(waiting, func(q queuedRPC) bool { return !q.queuedAt.Before(before) })
 		if fresh < 0 {
 			fresh = len(waiting)
 		}
+
 		for _, q := range waiting[:fresh] {
 			u.bytes -= len(q.body)
 		}
@@ -107,10 +111,12 @@ func (m *Manager) HandleRPC(from metadata.NodeID, kind string, body []byte, repl
 		m.rpcs.Dispatch(from, kind, body, reply)
 		return
 	}
+
 	if !m.unverified.add(from, queuedRPC{kind, bytes.Clone(body), reply, m.nodeCtx.Now()}) {
 		reply(nil, errUnverified)
 		return
 	}
+
 	m.startVerification(from)
 	if m.verified.Has(from) { // verification may have finished before the RPC was queued
 		m.dispatchQueuedRPCs(from)

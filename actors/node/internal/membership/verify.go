@@ -49,13 +49,16 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 	if m.nodeCtx.Identity().BootstrapMembers == nil || !m.rollbackChecked.Load() || !m.verifying.AddIfAbsent(peer) {
 		return
 	}
+
 	m.nodeCtx.StartTask(func() {
 		defer m.verifying.Set(peer, false)
+
 		self := m.newHandshake()
 		other, ok := m.handshakePeer(peer, self)
 		if !ok {
 			return
 		}
+
 		m.foreign.Set(peer, other.BootstrapMembers != nil && !maps.Equal(other.BootstrapMembers, self.BootstrapMembers))
 		if other.BootstrapMembers == nil {
 			return
@@ -69,6 +72,7 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 			m.nodeCtx.Sleep(waitLogInterval)
 			return
 		}
+
 		switch rollback, err := m.checkRun(peer); {
 		case rollback != "":
 			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback),
