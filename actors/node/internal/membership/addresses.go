@@ -19,9 +19,9 @@ const checksPerAddress = 2
 // member was replaced elsewhere. The registered address is stale if the members have moved, since
 // the metadata cannot be updated until they connect.
 func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
-	i := m.nodeCtx.Image()
+	image := m.nodeCtx.Image()
 	for _, id := range m.nodeCtx.ConfiguredPeers() {
-		node := i.Nodes[id]
+		node := image.Nodes[id]
 		if node == nil || m.nodeCtx.Transport.Up(id) {
 			delete(unreachable, id)
 			continue
@@ -32,7 +32,7 @@ func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
 		case checksPerAddress:
 			m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
 		case 0:
-			if a := m.nodeCtx.InitialMembers[id]; !m.isAddressReused(i, a) {
+			if a := m.nodeCtx.InitialMembers[id]; !m.isAddressReused(image, a) {
 				m.nodeCtx.Transport.SetPeer(id, a)
 			}
 		}
@@ -44,8 +44,8 @@ func (m *Manager) alternatePeerAddresses(unreachable unreachableCounts) {
 // ignored.
 func (m *Manager) isAddressReused(i *metadata.Image, a transport.Address) bool {
 	for id, node := range i.Nodes {
-		if _, isInitial := m.nodeCtx.InitialMembers[id]; !isInitial && node.Control == a.Control &&
-			m.nodeCtx.Transport.Up(id) {
+		_, isInitial := m.nodeCtx.InitialMembers[id]
+		if !isInitial && node.Control == a.Control && m.nodeCtx.Transport.Up(id) {
 			return true
 		}
 	}

@@ -78,9 +78,9 @@ func (m *Manager) handleJoin(from metadata.NodeID, req joinRequest, reply func(j
 // admitNode registers a joining node in the metadata. An error is a permanent rejection.
 func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, error) {
 	self := m.nodeCtx.Identity()
+	bothHaveCluster := req.BootstrapMembers != nil && self.BootstrapMembers != nil
 	switch {
-	case req.BootstrapMembers != nil && self.BootstrapMembers != nil &&
-		!maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
+	case bothHaveCluster && !maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
 		return joinResponse{OtherCluster: true, RetryReason: fmt.Sprintf(
 			"the data directory of node %d belongs to another cluster than node %d (cluster %s): check join and "+
 				"peers; if node %[2]d lost its disk and formed a new cluster, stop it and keep this directory",
@@ -109,10 +109,10 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 		}
 	}
 
-	i := m.nodeCtx.Image()
-	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: i.Meta}
-	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
-		resp.Nodes = append(resp.Nodes, i.Nodes[id])
+	image := m.nodeCtx.Image()
+	resp := joinResponse{BootstrapMembers: self.BootstrapMembers, Meta: image.Meta}
+	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
+		resp.Nodes = append(resp.Nodes, image.Nodes[id])
 	}
 	return resp, nil
 }
@@ -181,13 +181,14 @@ func (m *Manager) assignedMetaReplica(resp joinResponse) (metadata.PlacedReplica
 // newJoinRequest builds this node's join request. lost is the lost metadata replica, or 0.
 func (m *Manager) newJoinRequest(lost storage.ReplicaID) joinRequest {
 	id := m.nodeCtx.Identity()
+	isUnusedDisk := id.BootstrapMembers == nil && id.RetiredIncarnation == 0
 	return joinRequest{
 		Node:               m.nodeCtx.Registration(),
 		RunID:              id.Run.ID,
 		BootstrapMembers:   id.BootstrapMembers,
 		RetiredIncarnation: id.RetiredIncarnation,
 		LostMetaReplica:    lost,
-		ReplaceDisk:        m.AutoReplaceDisk && id.BootstrapMembers == nil && id.RetiredIncarnation == 0,
+		ReplaceDisk:        m.AutoReplaceDisk && isUnusedDisk,
 	}
 }
 
@@ -201,10 +202,12 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 	}
 
 	req := m.newJoinRequest(lost)
-	reported := m.nodeCtx.Now()
-	if (req.RetiredIncarnation != 0 || req.ReplaceDisk) && req.BootstrapMembers == nil &&
-		m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
-		return joinResponse{}, context.Canceled
+	lastLogged := m.nodeCtx.Now()
+	replacesDisk := req.RetiredIncarnation != 0 || req.ReplaceDisk
+	if replacesDisk && req.BootstrapMembers == nil {
+		if m.nodeCtx.Wait(rejoinDelay, m.nodeCtx.Stopping) == 0 {
+			return joinResponse{}, context.Canceled
+		}
 	}
 
 	for {
@@ -220,9 +223,9 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 			err = errors.New(resp.RetryReason)
 		}
 
-		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
+		if m.nodeCtx.Now().Sub(lastLogged) > waitLogInterval {
 			m.nodeCtx.Log.Warn("waiting to join the cluster", "join", m.Join, "error", err)
-			reported = m.nodeCtx.Now()
+			lastLogged = m.nodeCtx.Now()
 		}
 		m.lastJoinError.Store(new(err.Error()))
 
@@ -236,6 +239,7 @@ func (m *Manager) requestJoinWithRetry(lost storage.ReplicaID) (joinResponse, er
 // the response of another cluster only if no other seed responded.
 func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	responded := false
+	rejected := false
 	var failed []int
 	var foreign joinResponse
 	for i, send := range m.seeds() {
@@ -252,7 +256,9 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 		if err != nil {
 			failed = append(failed, i)
 		}
-		if err == nil && resp.RetryReason == "" || errors.As(err, new(*transport.RemoteError)) {
+		accepted := err == nil && resp.RetryReason == ""
+		rejected = errors.As(err, new(*transport.RemoteError))
+		if accepted || rejected {
 			break
 		}
 	}
@@ -263,7 +269,7 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 		}
 	}
 
-	if foreign.OtherCluster && !responded && !errors.As(err, new(*transport.RemoteError)) {
+	if foreign.OtherCluster && !responded && !rejected {
 		return foreign, nil
 	}
 	return resp, err
@@ -293,8 +299,9 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 	id := *m.nodeCtx.Identity()
 	for _, node := range resp.Nodes {
 		if node.ID != m.nodeCtx.ID {
-			m.nodeCtx.Transport.SetPeer(node.ID, transport.Address{Control: node.Control, Bulk: node.Bulk})
-			m.peerAddrs[node.ID] = transport.Address{Control: node.Control, Bulk: node.Bulk}
+			address := transport.Address{Control: node.Control, Bulk: node.Bulk}
+			m.nodeCtx.Transport.SetPeer(node.ID, address)
+			m.peerAddrs[node.ID] = address
 		}
 	}
 
@@ -314,10 +321,11 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 	}
 
 	if id.BootstrapMembers == nil {
-		if err := m.updateRecord(func(id *storage.Node) {
-			id.BootstrapMembers, id.RetiredBootstrapMembers =
-				resp.BootstrapMembers, nil
-		}); err != nil {
+		err := m.updateRecord(func(id *storage.Node) {
+			id.BootstrapMembers = resp.BootstrapMembers
+			id.RetiredBootstrapMembers = nil
+		})
+		if err != nil {
 			return placed, err
 		}
 		m.nodeCtx.Log.Info("joined the cluster", "nodes", len(resp.Nodes), "event", "node.joined")
@@ -381,7 +389,8 @@ func (m *Manager) MetaState() (state storage.State, members replica.Members, ver
 		return state, nodectx.MetaMembers(m.nodeCtx.Identity().BootstrapMembers), 0, nil
 	}
 
-	placed, err := m.joinCluster(state.Replica == 0)
+	lostMeta := state.Replica == 0
+	placed, err := m.joinCluster(lostMeta)
 	if err != nil {
 		return state, nil, 0, err
 	}

@@ -66,11 +66,11 @@ func decideBootstrap(
 	// If the cluster exists, this disk must be one of those that formed it.
 	var initialMembers map[metadata.NodeID]uint64
 	for _, n := range slices.Sorted(maps.Keys(responses)) {
-		if f := responses[n].BootstrapMembers; f != nil {
-			if f[self.Node] != self.Incarnation {
-				return bootstrapDecision{}, errForeignDisk{self.Node, n}
+		if members := responses[n].BootstrapMembers; members != nil {
+			if members[self.Node] != self.Incarnation {
+				return bootstrapDecision{}, errForeignDisk{node: self.Node, peer: n}
 			}
-			initialMembers = f
+			initialMembers = members
 		}
 	}
 	if initialMembers != nil {
@@ -113,19 +113,20 @@ func decideBootstrapWithSeeds(
 		clusterExists = clusterExists || resp.BootstrapMembers != nil
 	}
 
-	d, err := decideBootstrap(self, expected, responses)
-	d.clusterExists = clusterExists
+	decision, err := decideBootstrap(self, expected, responses)
+	decision.clusterExists = clusterExists
 	if !clusterExists && len(missing) > 0 {
-		d.bootstrap, d.missingSeeds = false, missing
+		decision.bootstrap = false
+		decision.missingSeeds = missing
 	}
-	return d, err
+	return decision, err
 }
 
 // checkCompatible returns an error if the two nodes cannot belong to the same cluster.
 func checkCompatible(self, other handshake) error {
+	bothHaveCluster := self.BootstrapMembers != nil && other.BootstrapMembers != nil
 	switch {
-	case self.BootstrapMembers != nil && other.BootstrapMembers != nil &&
-		!maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
+	case bothHaveCluster && !maps.Equal(self.BootstrapMembers, other.BootstrapMembers):
 		return fmt.Errorf(
 			"node %d belongs to another cluster than the data directory of this node %d: check the peers of both",
 			other.Node, self.Node)

@@ -31,7 +31,8 @@ type announcedPeers struct {
 // add records the sender of a handshake, unless the image has removed it.
 func (a *announcedPeers) add(i *metadata.Image, h handshake) {
 	const maxAddressBytes = 512
-	if h.Control == "" || max(len(h.Control), len(h.Bulk)) > maxAddressBytes || i.IsRetired(h.Node, h.Incarnation) {
+	hasValidAddress := h.Control != "" && max(len(h.Control), len(h.Bulk)) <= maxAddressBytes
+	if !hasValidAddress || i.IsRetired(h.Node, h.Incarnation) {
 		return
 	}
 	p := announcedPeer{
@@ -40,8 +41,10 @@ func (a *announcedPeers) add(i *metadata.Image, h handshake) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.peers = append(slices.DeleteFunc(a.peers, func(old announcedPeer) bool { return old.id == p.id }), p)
-	a.peers = a.peers[max(len(a.peers)-maxAnnouncedPeers, 0):]
+	a.peers = slices.DeleteFunc(a.peers, func(old announcedPeer) bool { return old.id == p.id })
+	a.peers = append(a.peers, p)
+	excess := max(len(a.peers)-maxAnnouncedPeers, 0)
+	a.peers = a.peers[excess:]
 }
 
 // take removes all peers, and returns those that the image has not removed since.

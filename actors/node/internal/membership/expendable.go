@@ -44,8 +44,13 @@ func (m *Manager) ledGroupsWithQuorumWithout(id metadata.NodeID) []storage.RaftG
 	m.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
 		p := i.RaftGroup(ref.RaftGroup)
-		if v.Role == replica.Leader && p != nil && clusterhealth.HasQuorumWithout(
-			replicamgr.VoterSets(m.nodeCtx, ref), m.Leaders.LiveNodesOf(ref.RaftGroup, v.CaughtUp), id) {
+		if v.Role != replica.Leader || p == nil {
+			return
+		}
+
+		voters := replicamgr.VoterSets(m.nodeCtx, ref)
+		caughtUp := m.Leaders.LiveNodesOf(ref.RaftGroup, v.CaughtUp)
+		if clusterhealth.HasQuorumWithout(voters, caughtUp, id) {
 			expendableRaftGroups = append(expendableRaftGroups, ref.RaftGroup)
 		}
 	})
@@ -85,7 +90,7 @@ func (m *Manager) IsReplicaExpendable(s storage.RaftGroupID) (expendable, known 
 		ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, joinTimeout/3)
 		defer cancel()
 		raftGroups, err := expendableRPC.Call(ctx, m.nodeCtx.Transport, leader.Node, m.nodeCtx.ID)
-		cached = expendableResponse{m.nodeCtx.Now(), raftGroups, err == nil}
+		cached = expendableResponse{receivedAt: m.nodeCtx.Now(), raftGroups: raftGroups, known: err == nil}
 		m.expendableCache[leader.Node] = cached
 	}
 	return slices.Contains(cached.raftGroups, s), cached.known

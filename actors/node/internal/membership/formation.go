@@ -32,7 +32,10 @@ func (m *Manager) initialFeatureLevels() map[string]int16 {
 			_, known := handshakes[id]
 			return known
 		})
-		if len(unresponsive) == 0 || round > 0 && m.nodeCtx.Wait(handshakeRetryInterval, m.nodeCtx.Stopping) == 0 {
+		if len(unresponsive) == 0 {
+			break
+		}
+		if round > 0 && m.nodeCtx.Wait(handshakeRetryInterval, m.nodeCtx.Stopping) == 0 {
 			break
 		}
 		maps.Copy(handshakes, m.handshakeAll(unresponsive))
@@ -91,13 +94,16 @@ func (m *Manager) AwaitFormed(ctx context.Context) error {
 
 // logMissingMembers logs, with throttling, the initial members that have not registered.
 func (m *Manager) logMissingMembers(missing []metadata.NodeID, remaining time.Duration) {
-	switch {
-	case !m.missingMembersLog.shouldLog(m.nodeCtx.Now(), remaining <= 0):
-	case remaining > 0:
+	timedOut := remaining <= 0
+	if !m.missingMembersLog.tryAcquire(m.nodeCtx.Now(), timedOut) {
+		return
+	}
+
+	if !timedOut {
 		m.nodeCtx.Log.Warn("topic creation is waiting for initial members to register: start them, or replace a "+
 			"lost member with a node that has the same ID and an empty data directory",
 			"nodes", missing, "remaining", remaining)
-	default:
+	} else {
 		m.nodeCtx.Log.Warn("creating topics without unregistered initial members; missing replicas will be added "+
 			"when they register", "nodes", missing)
 	}
@@ -110,13 +116,20 @@ type logThrottle struct {
 	timedOut   bool
 }
 
-func (t *logThrottle) shouldLog(now time.Time, timedOut bool) bool {
+// tryAcquire reports whether the caller may log now, and records that it did.
+func (t *logThrottle) tryAcquire(now time.Time, timedOut bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.timedOut || !timedOut && !t.lastLogged.IsZero() && now.Sub(t.lastLogged) < waitLogInterval {
+	if t.timedOut {
 		return false
 	}
-	t.lastLogged, t.timedOut = now, timedOut
+	loggedRecently := !t.lastLogged.IsZero() && now.Sub(t.lastLogged) < waitLogInterval
+	if loggedRecently && !timedOut {
+		return false
+	}
+
+	t.lastLogged = now
+	t.timedOut = timedOut
 	return true
 }

@@ -93,8 +93,8 @@ func TestLogThrottle(t *testing.T) {
 		{0, false, true}, {waitLogInterval - 1, false, false}, {waitLogInterval, false, true},
 		{waitLogInterval, true, true}, {2 * waitLogInterval, true, false}, {9 * waitLogInterval, false, false},
 	} {
-		if due := r.shouldLog(now.Add(c.after), c.timedOut); due != c.due {
-			t.Errorf("after %v, timed out %v: unexpected shouldLog = %v", c.after, c.timedOut, due)
+		if due := r.tryAcquire(now.Add(c.after), c.timedOut); due != c.due {
+			t.Errorf("after %v, timed out %v: unexpected tryAcquire = %v", c.after, c.timedOut, due)
 		}
 	}
 }

@@ -108,7 +108,8 @@ func (m *Manager) bootstrapOrJoin() error {
 	}
 
 	initialMembers, err := m.agreeOnInitialMembers()
-	if foreign := (errForeignDisk{}); errors.As(err, &foreign) {
+	var foreign errForeignDisk
+	if errors.As(err, &foreign) {
 		m.nodeCtx.Log.Info("cluster was bootstrapped without this data directory; requesting to join",
 			"peer", foreign.peer)
 		_, err = m.joinCluster(false)
@@ -122,7 +123,8 @@ func (m *Manager) bootstrapOrJoin() error {
 
 // newHandshake returns this node's handshake message.
 func (m *Manager) newHandshake() handshake {
-	id, self := m.nodeCtx.Identity(), m.nodeCtx.Registration()
+	id := m.nodeCtx.Identity()
+	self := m.nodeCtx.Registration()
 	return handshake{
 		Node:             m.nodeCtx.ID,
 		Incarnation:      id.Incarnation,
@@ -140,32 +142,33 @@ func (m *Manager) newHandshake() handshake {
 // members' incarnations.
 func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 	expected := m.expectedMembers()
-	reported := m.nodeCtx.Now()
+	lastLogged := m.nodeCtx.Now()
 	for {
-		next := m.nodeCtx.PeerConnChanged.Changed()
+		connChanged := m.nodeCtx.PeerConnChanged.Changed()
 		seeds := m.handshakeAddresses(m.Join)
 		responses := m.handshakeAll(expected)
-		d, err := decideBootstrapWithSeeds(m.newHandshake(), expected, responses, seeds)
+		decision, err := decideBootstrapWithSeeds(m.newHandshake(), expected, responses, seeds)
 		if err != nil {
 			return nil, err
 		}
 
-		if d.bootstrap && !d.clusterExists {
-			if err := m.authorizeBootstrap(d.initialMembers); err != nil {
+		if decision.bootstrap && !decision.clusterExists {
+			if err := m.authorizeBootstrap(decision.initialMembers); err != nil {
 				return nil, err
 			}
 		}
-		if d.bootstrap {
+		if decision.bootstrap {
 			m.bootstrapHandshakes.Store(&responses)
-			return d.initialMembers, nil
+			return decision.initialMembers, nil
 		}
 
-		if m.nodeCtx.Now().Sub(reported) > waitLogInterval {
+		if m.nodeCtx.Now().Sub(lastLogged) > waitLogInterval {
 			m.nodeCtx.Log.Info("waiting for nodes to form the cluster with",
-				"nodes", d.missing, "join", d.missingSeeds, "peers", formatPeerList(m.nodeCtx.InitialMembers))
-			reported = m.nodeCtx.Now()
+				"nodes", decision.missing, "join", decision.missingSeeds,
+				"peers", formatPeerList(m.nodeCtx.InitialMembers))
+			lastLogged = m.nodeCtx.Now()
 		}
-		if m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
+		if m.nodeCtx.Wait(handshakeRetryInterval, connChanged, m.nodeCtx.Stopping) == 1 {
 			return nil, context.Canceled
 		}
 	}

@@ -23,15 +23,17 @@ func (m *Manager) UpdatePeers(i *metadata.Image) {
 		a := transport.Address{Control: node.Control, Bulk: node.Bulk}
 		before, known := m.peerAddrs[id]
 		_, configured := m.nodeCtx.InitialMembers[id]
-		if id != m.nodeCtx.ID && before != a && (known || !configured) {
+		isConfiguredAddressInUse := configured && !known
+		if id != m.nodeCtx.ID && before != a && !isConfiguredAddressInUse {
 			m.nodeCtx.Transport.SetPeer(id, a)
 		}
 		m.peerAddrs[id] = a
 	}
 
 	for id, a := range m.peerAddrs {
-		if i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0 && a != (transport.Address{}) &&
-			id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
+		isRemoved := i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0
+		hasAddress := a != (transport.Address{})
+		if isRemoved && hasAddress && id != m.nodeCtx.ID && !m.nodeCtx.Transport.Up(id) {
 			m.nodeCtx.Transport.RemovePeer(id)
 			// forces a reconnect if the node returns, even for an initial member
 			m.peerAddrs[id] = transport.Address{}
@@ -56,7 +58,8 @@ var errRemoved = errors.New("this node's data directory was removed from the clu
 // otherwise.
 func (m *Manager) handleRemoval(i *metadata.Image) {
 	self := i.Nodes[m.nodeCtx.ID]
-	if m.sawMetaLeader.Load() && (self == nil || self.State == metadata.Draining) {
+	isDecommissioned := self == nil || self.State == metadata.Draining
+	if m.sawMetaLeader.Load() && isDecommissioned {
 		m.markRemoved()
 		return
 	}
@@ -70,7 +73,8 @@ func (m *Manager) Removed() <-chan struct{} { return m.removed }
 // WatchForRemoval polls the peers while no metadata leader is known, until the node stops. The node
 // may have missed its own removal, or the addresses of new nodes, one of which may be the leader.
 func (m *Manager) WatchForRemoval() {
-	leaderlessChecks, unreachable := 0, make(unreachableCounts)
+	leaderlessChecks := 0
+	unreachable := make(unreachableCounts)
 	m.nodeCtx.Every(removalCheckInterval, func(time.Time) {
 		m.alternatePeerAddresses(unreachable)
 
@@ -111,8 +115,8 @@ func (m *Manager) handleHandshake(from metadata.NodeID, other handshake) (handsh
 		m.nodeCtx.Log.Error("rejected node with a different peer list", "error", errPeerListMismatch(self, other))
 	}
 
-	if other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation &&
-		maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
+	namesThisDisk := other.RemovedIncarnation != 0 && other.RemovedIncarnation == self.Incarnation
+	if namesThisDisk && maps.Equal(other.BootstrapMembers, self.BootstrapMembers) {
 		m.handleRemoval(m.nodeCtx.Image())
 	}
 

@@ -73,19 +73,21 @@ const quarantineCheckInterval = 5 * time.Second // interval of PruneQuarantinedS
 // PruneQuarantinedStores periodically deletes the stores selected by deletableStores, until the
 // node stops.
 func (m *Manager) PruneQuarantinedStores() {
-	k, ok := m.Disk.(storage.QuarantineManager)
+	quarantine, ok := m.Disk.(storage.QuarantineManager)
 	if !ok {
 		return
 	}
 
 	m.nodeCtx.Every(quarantineCheckInterval, func(now time.Time) {
-		all, admitted := k.QuarantinedStores(), m.nodeCtx.Identity().BootstrapMembers != nil
+		all := quarantine.QuarantinedStores()
+		admitted := m.nodeCtx.Identity().BootstrapMembers != nil
 		mayRetain := m.Space.LocalLevel() == diskspace.OK && !isErasureDue(all, now, m.ErasureDeadline)
 
-		for _, e := range deletableStores(all, admitted, mayRetain, m.Disk.DiskSpace().Free) {
-			m.nodeCtx.Log.Warn("deleting quarantined store", "dir", e.Dir, "bytes", e.Bytes, "cause", e.Cause)
-			if err := k.DeleteQuarantined(e); err != nil {
-				m.nodeCtx.Log.Warn("failed to delete quarantined store", "dir", e.Dir, "error", err)
+		for _, store := range deletableStores(all, admitted, mayRetain, m.Disk.DiskSpace().Free) {
+			m.nodeCtx.Log.Warn("deleting quarantined store",
+				"dir", store.Dir, "bytes", store.Bytes, "cause", store.Cause)
+			if err := quarantine.DeleteQuarantined(store); err != nil {
+				m.nodeCtx.Log.Warn("failed to delete quarantined store", "dir", store.Dir, "error", err)
 			}
 		}
 	})
@@ -94,7 +96,11 @@ func (m *Manager) PruneQuarantinedStores() {
 // isErasureDue reports whether the newest store was quarantined at least half the erasure deadline
 // ago. Its deleted records may have used the other half before the quarantine.
 func isErasureDue(all []storage.QuarantinedStore, now time.Time, deadline time.Duration) bool {
-	return len(all) > 0 && deadline > 0 && now.Sub(all[len(all)-1].At) >= deadline/2
+	if len(all) == 0 || deadline <= 0 {
+		return false
+	}
+	newest := all[len(all)-1]
+	return now.Sub(newest.At) >= deadline/2
 }
 
 // deletableStores returns the quarantined stores that may be deleted. All are retained until the

@@ -23,8 +23,11 @@ func (m *Manager) Register() bool {
 				InitialNodes: m.nodeCtx.Identity().BootstrapMembers,
 				Levels:       m.initialFeatureLevels(),
 			}})
-		case formed && m.trySubmit(m.registerCommand()):
-			registered = true
+		case formed:
+			registered = m.trySubmit(m.registerCommand())
+			if !registered {
+				m.awaitImage()
+			}
 		default:
 			m.awaitImage()
 		}
@@ -51,7 +54,8 @@ func (m *Manager) MaintainRegistration() {
 	backoff := minReregisterBackoff
 	for m.nodeCtx.Wait(backoff, m.nodeCtx.Stopping) != 0 {
 		current := m.nodeCtx.Image().Nodes[m.nodeCtx.ID]
-		if current == nil || current.Incarnation != m.nodeCtx.Identity().Incarnation || m.isRegistered() {
+		isSameDisk := current != nil && current.Incarnation == m.nodeCtx.Identity().Incarnation
+		if !isSameDisk || m.isRegistered() {
 			backoff = minReregisterBackoff
 			continue
 		}

@@ -117,15 +117,16 @@ func (m *Manager) assignNextRun(id *storage.Node) {
 		id.Run = storage.Run{Incarnation: id.Incarnation}
 	}
 	id.Run.Number++
-	id.Run.ID, id.Run.DurableVersion = newIncarnation(), m.Disk.DurableVersion()
+	id.Run.ID = newIncarnation()
+	id.Run.DurableVersion = m.Disk.DurableVersion()
 }
 
 // newRunReport returns the report for this node's current run.
 func (m *Manager) newRunReport() runReport {
 	run := m.nodeCtx.Identity().Run
-	opened := run.DurableVersion
+	initialVersion := run.DurableVersion
 	run.DurableVersion = m.Disk.DurableVersion()
-	return runReport{run, opened}
+	return runReport{Run: run, InitialVersion: initialVersion}
 }
 
 // RunReportKind is the wire name of the one-way runReport notification.
@@ -270,15 +271,17 @@ const (
 // has seen a newer state, the disk is retired and the node continues as if it were empty.
 func (m *Manager) checkRollback() error {
 	pending := m.startupPeers()
-	for deadline := m.nodeCtx.Now().Add(rollbackCheckTimeout); len(pending) > 0 && m.nodeCtx.Now().Before(deadline); {
-		next := m.nodeCtx.PeerConnChanged.Changed()
+	deadline := m.nodeCtx.Now().Add(rollbackCheckTimeout)
+	for len(pending) > 0 && m.nodeCtx.Now().Before(deadline) {
+		connChanged := m.nodeCtx.PeerConnChanged.Changed()
 		rollbacks := make([]string, len(pending))
-		seen := make([]bool, len(pending))
+		checked := make([]bool, len(pending))
 		var calls []func()
 		for i, peer := range pending {
 			calls = append(calls, func() {
 				rollback, err := m.checkRun(peer)
-				rollbacks[i], seen[i] = rollback, err == nil
+				rollbacks[i] = rollback
+				checked[i] = err == nil
 			})
 		}
 		actors.RunConcurrently(m.nodeCtx, calls...)
@@ -288,12 +291,13 @@ func (m *Manager) checkRollback() error {
 			if rollbacks[i] != "" {
 				return m.retireDisk(peer, rollbacks[i])
 			}
-			if !seen[i] {
+			if !checked[i] {
 				retry = append(retry, peer)
 			}
 		}
 
-		if pending = retry; len(pending) > 0 && m.nodeCtx.Wait(handshakeRetryInterval, next, m.nodeCtx.Stopping) == 1 {
+		pending = retry
+		if len(pending) > 0 && m.nodeCtx.Wait(handshakeRetryInterval, connChanged, m.nodeCtx.Stopping) == 1 {
 			return nil
 		}
 	}
@@ -304,17 +308,19 @@ func (m *Manager) checkRollback() error {
 // configuration and the last checkpoint.
 func (m *Manager) startupPeers() []metadata.NodeID {
 	peers := m.nodeCtx.ConfiguredPeers()
-	i := m.lastImage()
-	if i == nil {
+	image := m.lastImage()
+	if image == nil {
 		return peers
 	}
 
-	peers = slices.DeleteFunc(peers, func(id metadata.NodeID) bool { return i.Nodes[id] == nil && len(i.Nodes) > 0 })
-	for _, id := range slices.Sorted(maps.Keys(i.Nodes)) {
+	isAbsent := func(id metadata.NodeID) bool { return image.Nodes[id] == nil && len(image.Nodes) > 0 }
+	peers = slices.DeleteFunc(peers, isAbsent)
+	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		if id == m.nodeCtx.ID || slices.Contains(peers, id) {
 			continue
 		}
-		m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: i.Nodes[id].Control, Bulk: i.Nodes[id].Bulk})
+		node := image.Nodes[id]
+		m.nodeCtx.Transport.SetPeer(id, transport.Address{Control: node.Control, Bulk: node.Bulk})
 		peers = append(peers, id)
 	}
 	return peers
@@ -416,5 +422,6 @@ func (m *Manager) SendRunReports() {
 func (m *Manager) shouldPersistPeerRuns() bool {
 	m.recordMu.Lock()
 	defer m.recordMu.Unlock()
-	return m.Disk.DurableVersion() > m.recordVersion && !maps.Equal(m.peerRuns.snapshot(), m.nodeCtx.Identity().Peers)
+	hasOtherWrites := m.Disk.DurableVersion() > m.recordVersion
+	return hasOtherWrites && !maps.Equal(m.peerRuns.snapshot(), m.nodeCtx.Identity().Peers)
 }

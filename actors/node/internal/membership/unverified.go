@@ -80,16 +80,16 @@ func (u *unverifiedQueue) removeOlderThan(before time.Time) (all []queuedRPC) {
 
 	for _, from := range slices.Sorted(maps.Keys(u.byPeer)) { // sorted for deterministic simulation
 		waiting := u.byPeer[from]
-		fresh := slices.IndexFunc(waiting, func(q queuedRPC) bool { return !q.queuedAt.Before(before) })
-		if fresh < 0 {
-			fresh = len(waiting)
+		firstFresh := slices.IndexFunc(waiting, func(q queuedRPC) bool { return !q.queuedAt.Before(before) })
+		if firstFresh < 0 {
+			firstFresh = len(waiting)
 		}
 
-		for _, q := range waiting[:fresh] {
+		for _, q := range waiting[:firstFresh] {
 			u.bytes -= len(q.body)
 		}
-		all = append(all, waiting[:fresh]...)
-		u.byPeer[from] = waiting[fresh:]
+		all = append(all, waiting[:firstFresh]...)
+		u.byPeer[from] = waiting[firstFresh:]
 		if len(u.byPeer[from]) == 0 {
 			delete(u.byPeer, from)
 		}
@@ -112,7 +112,8 @@ func (m *Manager) HandleRPC(from metadata.NodeID, kind string, body []byte, repl
 		return
 	}
 
-	if !m.unverified.add(from, queuedRPC{kind, bytes.Clone(body), reply, m.nodeCtx.Now()}) {
+	queued := queuedRPC{kind: kind, body: bytes.Clone(body), reply: reply, queuedAt: m.nodeCtx.Now()}
+	if !m.unverified.add(from, queued) {
 		reply(nil, errUnverified)
 		return
 	}

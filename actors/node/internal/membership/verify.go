@@ -46,7 +46,10 @@ func (m *Manager) OnPeerDisconnected(peer metadata.NodeID) {
 // startVerification checks a peer's cluster identity and disk in the background, unless a check is
 // in progress.
 func (m *Manager) startVerification(peer metadata.NodeID) {
-	if m.nodeCtx.Identity().BootstrapMembers == nil || !m.rollbackChecked.Load() || !m.verifying.AddIfAbsent(peer) {
+	if m.nodeCtx.Identity().BootstrapMembers == nil || !m.rollbackChecked.Load() {
+		return
+	}
+	if !m.verifying.AddIfAbsent(peer) {
 		return
 	}
 
@@ -59,7 +62,8 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 			return
 		}
 
-		m.foreign.Set(peer, other.BootstrapMembers != nil && !maps.Equal(other.BootstrapMembers, self.BootstrapMembers))
+		isForeign := other.BootstrapMembers != nil && !maps.Equal(other.BootstrapMembers, self.BootstrapMembers)
+		m.foreign.Set(peer, isForeign)
 		if other.BootstrapMembers == nil {
 			return
 		}
@@ -75,8 +79,8 @@ func (m *Manager) startVerification(peer metadata.NodeID) {
 
 		switch rollback, err := m.checkRun(peer); {
 		case rollback != "":
-			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback),
-				m.retireDisk(peer, rollback)))
+			retireErr := m.retireDisk(peer, rollback)
+			m.nodeCtx.FatalUnlessStopping(errors.Join(fmt.Errorf("%w: %s", errRolledBack, rollback), retireErr))
 		case err != nil:
 			m.nodeCtx.Log.Warn("peer verification failed; will retry", "peer", peer, "error", err)
 			m.nodeCtx.Sleep(handshakeTimeout)
