@@ -34,6 +34,7 @@ func joinNames(names []string, limit int) string {
 		return 0
 	}
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a, b)) })
+
 	names = slices.Compact(names)
 	if len(names) > limit {
 		names = append(names[:limit], fmt.Sprintf("(%d more)", len(names)-limit))
@@ -53,6 +54,7 @@ func partitionAttrs(partitions []*metadata.Partition) []any {
 	if names == nil {
 		return nil
 	}
+
 	return []any{
 		"partition_count", len(topics), "topics", joinNames(topics, maxTopics),
 		"partitions", joinNames(names, maxPartitions),
@@ -87,6 +89,7 @@ func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []cluste
 			partitions[s.Phase] = append(partitions[s.Phase], p)
 		}
 	}
+
 	for _, phase := range slices.Sorted(maps.Keys(longest)) {
 		s := longest[phase]
 		attrs := []any{"phase", string(phase)}
@@ -111,6 +114,7 @@ func Groups(log *slog.Logger, events []offsets.Event) {
 				"member_id", protocol.SanitizeLabel(m.ID), "client_id", protocol.SanitizeLabel(m.ClientID),
 				"client_host", m.ClientHost, "session_timeout", time.Duration(m.SessionMS)*time.Millisecond)
 		}
+
 		if e.Rebalanced {
 			log.Info("group rebalanced", "event", "group.rebalanced", "group", group, "type", e.Type,
 				"generation", e.Epoch, "members", e.Members, "topics", topics)

@@ -79,6 +79,7 @@ func (sums summaries) add(e event, p *metadata.Partition, duration time.Duration
 	if sums[e] == nil {
 		sums[e] = &summary{nodes: map[string][]int32{}}
 	}
+
 	s := sums[e]
 	if p.RaftGroup != metadata.MetaRaftGroup {
 		s.partitions = append(s.partitions, p)
@@ -104,6 +105,7 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view clusterhe
 	maps.DeleteFunc(parts.states, func(id storage.RaftGroupID, _ *partitionState) bool {
 		return view.Image.RaftGroup(id) == nil
 	})
+
 	changes, allHealthy := summaries{}, true
 	clusterhealth.ForEachPartition(view.Image, func(p *metadata.Partition) {
 		s := parts.states[p.RaftGroup]
@@ -111,12 +113,16 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view clusterhe
 			s = &partitionState{leader: -1}
 			parts.states[p.RaftGroup] = s
 		}
+
 		c, leader, missing := classify(view, p)
 		s.updateLeader(changes, p, leader)
 		s.updateCondition(changes, p, now, c, missing)
 		allHealthy = allHealthy && c == healthy
 	})
-	bySeverity := func(a, b event) int { return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.name, a.name)) }
+
+	bySeverity := func(a, b event) int {
+		return cmp.Or(cmp.Compare(b.level, a.level), cmp.Compare(b.name, a.name))
+	}
 	for _, e := range slices.SortedFunc(maps.Keys(changes), bySeverity) {
 		s := changes[e]
 		var attrs []any
@@ -137,6 +143,7 @@ func classify(view clusterhealth.Snapshot, p *metadata.Partition) (_ condition, 
 	if e.Leader >= 0 && len(e.OutOfSync) == 0 {
 		return healthy, e.Leader, nil
 	}
+
 	down := slices.DeleteFunc(slices.Clone(e.Voters), func(id int32) bool {
 		return id >= 0 && view.Alive(metadata.NodeID(id))
 	})
@@ -157,6 +164,7 @@ func (s *partitionState) updateLeader(changes summaries, p *metadata.Partition, 
 	if leader < 0 || leader == s.leader {
 		return
 	}
+
 	if s.leader >= 0 {
 		e := leaderChanged
 		if p.RaftGroup == metadata.MetaRaftGroup {
@@ -174,6 +182,7 @@ func (s *partitionState) updateCondition(
 		s.changedAt = now
 	}
 	s.current, s.wasHealthy = c, s.wasHealthy || c == healthy
+
 	delay := degradedDelay
 	if !s.wasHealthy && s.logged == healthy {
 		delay = initialDelay
@@ -181,6 +190,7 @@ func (s *partitionState) updateCondition(
 	if c == s.logged || c != healthy && now.Sub(s.changedAt) < delay {
 		return
 	}
+
 	if s.logged == healthy {
 		s.degradedAt = s.changedAt
 	}
@@ -189,6 +199,7 @@ func (s *partitionState) updateCondition(
 	if c == healthy {
 		duration = now.Sub(s.degradedAt)
 	}
+
 	e := conditionEvents[c]
 	if p.RaftGroup == metadata.MetaRaftGroup {
 		e = map[condition]event{healthy: quorumRestored, leaderless: metaLeaderless, noQuorum: quorumLost}[c]

@@ -37,6 +37,7 @@ func (p *Peers) Disconnected(
 	if _, known := p.outages.LoadOrStore(peer, outage{now, graceful}); known {
 		return
 	}
+
 	// Failover waits for this call, so it does not format or sort partition names.
 	var topics []string
 	onPeer := func(r metadata.Replica) bool { return r.Node == peer }
@@ -47,6 +48,7 @@ func (p *Peers) Disconnected(
 			topics = append(topics, name)
 		}
 	}
+
 	e := event{slog.LevelWarn, "node.lost", "lost connection to peer node: it has failed or is unreachable"}
 	if graceful {
 		e = event{slog.LevelInfo, "node.stopped", "peer node shut down gracefully"}
