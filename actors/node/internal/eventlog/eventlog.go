@@ -74,8 +74,11 @@ func (e event) log(log *slog.Logger, partitions []*metadata.Partition, attrs ...
 
 // Stalls logs one record per phase for the stalls that have started and ended.
 func Stalls(log *slog.Logger, image *metadata.Image, started, ended []clusterhealth.Stall) {
-	logStalls(log, image, event{slog.LevelWarn, "replica.stalled", "replica operation stalled"}, started)
-	logStalls(log, image, event{slog.LevelInfo, "replica.resumed", "replica operation is no longer stalled"}, ended)
+	stalled := event{level: slog.LevelWarn, name: "replica.stalled", message: "replica operation stalled"}
+	logStalls(log, image, stalled, started)
+
+	resumed := event{level: slog.LevelInfo, name: "replica.resumed", message: "replica operation is no longer stalled"}
+	logStalls(log, image, resumed, ended)
 }
 
 func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []clusterhealth.Stall) {
@@ -96,16 +99,19 @@ func logStalls(log *slog.Logger, image *metadata.Image, e event, stalls []cluste
 		if e.level >= slog.LevelWarn { // The detail is stale after the stall ends.
 			attrs = append(attrs, "detail", s.Detail)
 		}
-		e.log(log, partitions[phase], append(attrs, "duration", time.Duration(s.MS)*time.Millisecond)...)
+		attrs = append(attrs, "duration", time.Duration(s.MS)*time.Millisecond)
+		e.log(log, partitions[phase], attrs...)
 	}
 }
 
 // Groups logs rebalances and member timeouts.
 func Groups(log *slog.Logger, events []offsets.Event) {
 	for _, e := range events {
-		group, topics := protocol.SanitizeLabel(e.Group), joinNames(e.Topics, maxTopics)
+		group := protocol.SanitizeLabel(e.Group)
+		topics := joinNames(e.Topics, maxTopics)
 		if e.ExpiredMembers > 0 {
-			m, message := e.LastExpired, "removed group members that exceeded the rebalance timeout"
+			m := e.LastExpired
+			message := "removed group members that exceeded the rebalance timeout"
 			if m.SessionExpired {
 				message = "removed group members that sent no heartbeat within the session timeout"
 			}

@@ -32,24 +32,28 @@ const (
 
 var (
 	conditionEvents = map[condition]event{
-		healthy:         {slog.LevelInfo, "isr.restored", "partitions are fully replicated again"},
-		underReplicated: {slog.LevelWarn, "isr.shrunk", "partitions are under-replicated but accept writes"},
-		belowMinISR: {
-			slog.LevelError, "isr.below_minimum", "partitions are below min.insync.replicas and reject acks=all writes",
-		},
-		leaderless: {slog.LevelWarn, "partition.leaderless", "partitions have a quorum but no leader"},
-		noQuorum: {
-			slog.LevelError, "partition.offline", "partitions are unavailable: this node cannot reach their quorum",
-		},
+		healthy: {level: slog.LevelInfo, name: "isr.restored",
+			message: "partitions are fully replicated again"},
+		underReplicated: {level: slog.LevelWarn, name: "isr.shrunk",
+			message: "partitions are under-replicated but accept writes"},
+		belowMinISR: {level: slog.LevelError, name: "isr.below_minimum",
+			message: "partitions are below min.insync.replicas and reject acks=all writes"},
+		leaderless: {level: slog.LevelWarn, name: "partition.leaderless",
+			message: "partitions have a quorum but no leader"},
+		noQuorum: {level: slog.LevelError, name: "partition.offline",
+			message: "partitions are unavailable: this node cannot reach their quorum"},
 	}
-	partitionOnline = event{slog.LevelInfo, "partition.online", "partitions are available again"}
-	leaderChanged   = event{slog.LevelInfo, "leader.changed", "partition leaders changed"}
+	partitionOnline = event{level: slog.LevelInfo, name: "partition.online", message: "partitions are available again"}
+	leaderChanged   = event{level: slog.LevelInfo, name: "leader.changed", message: "partition leaders changed"}
 
-	quorumLost = event{slog.LevelError, "quorum.lost",
-		"metadata quorum lost: a majority of the voters is down, or this node is isolated from them"}
-	quorumRestored    = event{slog.LevelInfo, "quorum.restored", "metadata quorum restored"}
-	metaLeaderless    = event{slog.LevelWarn, "quorum.leaderless", "metadata has a quorum but no leader"}
-	metaLeaderChanged = event{slog.LevelInfo, "quorum.leader_changed", "metadata leader changed"}
+	quorumLost = event{level: slog.LevelError, name: "quorum.lost",
+		message: "metadata quorum lost: a majority of the voters is down, or this node is isolated from them"}
+	quorumRestored = event{level: slog.LevelInfo, name: "quorum.restored",
+		message: "metadata quorum restored"}
+	metaLeaderless = event{level: slog.LevelWarn, name: "quorum.leaderless",
+		message: "metadata has a quorum but no leader"}
+	metaLeaderChanged = event{level: slog.LevelInfo, name: "quorum.leader_changed",
+		message: "metadata leader changed"}
 )
 
 // Partitions logs changes in the availability and leadership of all partitions. The zero value is
@@ -106,7 +110,8 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view clusterhe
 		return view.Image.RaftGroup(id) == nil
 	})
 
-	changes, allHealthy := summaries{}, true
+	changes := summaries{}
+	allHealthy = true
 	clusterhealth.ForEachPartition(view.Image, func(p *metadata.Partition) {
 		s := parts.states[p.RaftGroup]
 		if s == nil {
@@ -138,26 +143,26 @@ func (parts *Partitions) Observe(log *slog.Logger, now time.Time, view clusterhe
 }
 
 // classify returns a partition's condition, its leader or -1, and the nodes that cause the condition.
-func classify(view clusterhealth.Snapshot, p *metadata.Partition) (_ condition, leader int32, missing []int32) {
-	e := view.PartitionEvidence(p)
-	if e.Leader >= 0 && len(e.OutOfSync) == 0 {
-		return healthy, e.Leader, nil
+func classify(view clusterhealth.Snapshot, p *metadata.Partition) (c condition, leader int32, missing []int32) {
+	evidence := view.PartitionEvidence(p)
+	if evidence.Leader >= 0 && len(evidence.OutOfSync) == 0 {
+		return healthy, evidence.Leader, nil
 	}
 
-	down := slices.DeleteFunc(slices.Clone(e.Voters), func(id int32) bool {
+	down := slices.DeleteFunc(slices.Clone(evidence.Voters), func(id int32) bool {
 		return id >= 0 && view.Alive(metadata.NodeID(id))
 	})
 	switch {
-	case 2*len(down) >= len(e.Voters):
-		return noQuorum, e.Leader, down
-	case e.Leader < 0:
-		return leaderless, e.Leader, down
+	case 2*len(down) >= len(evidence.Voters):
+		return noQuorum, evidence.Leader, down
+	case evidence.Leader < 0:
+		return leaderless, evidence.Leader, down
 	case p.RaftGroup == metadata.MetaRaftGroup:
-		return healthy, e.Leader, nil
-	case e.InSync < e.MinISR:
-		return belowMinISR, e.Leader, e.OutOfSync
+		return healthy, evidence.Leader, nil
+	case evidence.InSync < evidence.MinISR:
+		return belowMinISR, evidence.Leader, evidence.OutOfSync
 	}
-	return underReplicated, e.Leader, e.OutOfSync
+	return underReplicated, evidence.Leader, evidence.OutOfSync
 }
 
 func (s *partitionState) updateLeader(changes summaries, p *metadata.Partition, leader int32) {
@@ -181,13 +186,15 @@ func (s *partitionState) updateCondition(
 	if s.current == s.logged {
 		s.changedAt = now
 	}
-	s.current, s.wasHealthy = c, s.wasHealthy || c == healthy
+	s.current = c
+	s.wasHealthy = s.wasHealthy || c == healthy
 
 	delay := degradedDelay
 	if !s.wasHealthy && s.logged == healthy {
 		delay = initialDelay
 	}
-	if c == s.logged || c != healthy && now.Sub(s.changedAt) < delay {
+	mayBeTransient := c != healthy && now.Sub(s.changedAt) < delay
+	if c == s.logged || mayBeTransient {
 		return
 	}
 

@@ -34,24 +34,25 @@ func (p *Peers) Connected(log *slog.Logger, now time.Time, peer metadata.NodeID)
 func (p *Peers) Disconnected(
 	log *slog.Logger, now time.Time, image *metadata.Image, peer metadata.NodeID, graceful bool,
 ) {
-	if _, known := p.outages.LoadOrStore(peer, outage{now, graceful}); known {
+	_, known := p.outages.LoadOrStore(peer, outage{since: now, graceful: graceful})
+	if known {
 		return
 	}
 
 	// Failover waits for this call, so it does not format or sort partition names.
 	var topics []string
 	onPeer := func(r metadata.Replica) bool { return r.Node == peer }
+	hasReplicaOnPeer := func(p *metadata.Partition) bool { return slices.ContainsFunc(p.Replicas, onPeer) }
 	for name, t := range image.Topics {
-		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
-			return slices.ContainsFunc(p.Replicas, onPeer)
-		}) {
+		if slices.ContainsFunc(t.Partitions, hasReplicaOnPeer) {
 			topics = append(topics, name)
 		}
 	}
 
-	e := event{slog.LevelWarn, "node.lost", "lost connection to peer node: it has failed or is unreachable"}
+	e := event{level: slog.LevelWarn, name: "node.lost",
+		message: "lost connection to peer node: it has failed or is unreachable"}
 	if graceful {
-		e = event{slog.LevelInfo, "node.stopped", "peer node shut down gracefully"}
+		e = event{level: slog.LevelInfo, name: "node.stopped", message: "peer node shut down gracefully"}
 	}
 	e.log(log, nil, "peer", peer, "topics", joinNames(topics, maxTopics))
 }
