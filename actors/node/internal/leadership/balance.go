@@ -28,6 +28,7 @@ func (mgr *Manager) balanceOnce(wasIneligible bool) (ineligible bool) {
 	if mgr.draining.Load() {
 		return wasIneligible
 	}
+
 	ineligible = mgr.transferIfIneligible(wasIneligible)
 	if !ineligible { // also under overload, which the extra leaderships may be causing
 		mgr.rebalanceIfDue()
@@ -78,6 +79,7 @@ func displacedLeader(ref *replica.Ref) (preferred replica.Member, ok bool) {
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(members) == 0 {
 		return replica.Member{}, false
 	}
+
 	preferred = members[0]
 	return preferred, preferred.Replica != ref.Replica && slices.Contains(v.CaughtUp, preferred.Replica)
 }

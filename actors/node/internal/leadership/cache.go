@@ -61,6 +61,7 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	if v.Role != replica.Leader {
 		return
 	}
+
 	l.mu.Lock()
 	prev, ok := l.leaders[v.RaftGroup]
 	sameLeader := ok && prev.epoch == v.Epoch && prev.node == l.self
@@ -87,7 +88,7 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	l.updated.Fire()
 	select {
 	case l.sendReady <- struct{}{}:
-	default:
+	default: // RunGossip already has a wake-up pending.
 	}
 }
 
@@ -103,6 +104,7 @@ func (l *leaderCache) updateRemote(from metadata.NodeID, announcements []announc
 		}
 	}
 	l.mu.Unlock()
+
 	if changed {
 		l.updated.Fire()
 	}
@@ -128,6 +130,7 @@ func (l *leaderCache) removeLocal(s storage.RaftGroupID) {
 func (l *leaderCache) pruneDeleted(i *metadata.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for s := range l.leaders {
 		if s != metadata.MetaRaftGroup && s < i.NextRaftGroup && i.RaftGroup(s) == nil {
 			delete(l.leaders, s)
@@ -141,6 +144,7 @@ func (l *leaderCache) pruneDeleted(i *metadata.Image) {
 func (l *leaderCache) announcementsToSend(all bool) []announcement {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	var announcements []announcement
 	if all {
 		for _, s := range slices.Sorted(maps.Keys(l.leaders)) {
@@ -150,6 +154,7 @@ func (l *leaderCache) announcementsToSend(all bool) []announcement {
 		}
 		return announcements
 	}
+
 	for _, s := range slices.Sorted(maps.Keys(l.unsent)) {
 		if a := l.leaders[s]; a.node == l.self {
 			announcements = append(announcements, a)

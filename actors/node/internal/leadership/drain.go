@@ -24,8 +24,10 @@ func (mgr *Manager) Drain(ctx context.Context, announce func()) error {
 	rest := &replica.SetDraining{On: true}
 	mgr.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
 	announce()
+
 	start, h := mgr.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
 	err := mgr.transferAll(ctx, &h)
+
 	now := mgr.nodeCtx.Now()
 	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !mgr.isLocalLeader(s) })
 	mgr.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration,
@@ -74,6 +76,7 @@ func (mgr *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 	for {
 		now, led := mgr.nodeCtx.Now(), mgr.drainableLeaders()
 		h.recordCompleted(now, mgr.hasNewLeader)
+
 		switch {
 		case len(led) > 0:
 			drainedAt = time.Time{}
@@ -83,6 +86,7 @@ func (mgr *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 		if len(led) == 0 && (len(h.pending) == 0 || now.Sub(drainedAt) >= drainConfirmTimeout) {
 			return nil
 		}
+
 		if len(led) > 0 && now.Sub(lastAttempt) > drainRetryInterval {
 			lastAttempt = now
 			for _, r := range led {

@@ -42,6 +42,7 @@ func (mgr *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
 	if !ineligible {
 		return false
 	}
+
 	for _, r := range mgr.transferableLeaders() {
 		if to := mgr.successor(r.RaftGroup, r.View()); to != 0 {
 			r.Send(&replica.TransferLeadership{To: to})

@@ -74,6 +74,7 @@ func (mgr *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
 	if !ok || !mgr.isCurrent(w) {
 		return clusterinfo.LeaderAndISR{}
 	}
+
 	return clusterinfo.LeaderAndISR{
 		Known:    true,
 		Node:     w.node,
@@ -89,10 +90,13 @@ func (mgr *Manager) isCurrent(a announcement) bool {
 	if a.node == mgr.nodeCtx.ID {
 		return mgr.isLeaderInEpoch(a.raftGroup, a.epoch)
 	}
+
 	view := mgr.nodeCtx.Health()
 	if leader := view.Of(a.node); leader.State != nodehealth.Isolated {
 		return leader.Alive()
 	}
+
+	// An isolated leader counts only while a majority of its voters is alive.
 	p := mgr.nodeCtx.Image().RaftGroup(a.raftGroup)
 	if p == nil {
 		return false

@@ -16,6 +16,7 @@ func (mgr *Manager) SuspendedWork() (all []clusterhealth.Stall) {
 		if !ok || mgr.IsIneligible(preferred.Node) {
 			return
 		}
+
 		if reason := mgr.balancingBlocker(preferred.Node); reason != "" {
 			all = append(all, clusterhealth.Stall{
 				RaftGroup: ref.RaftGroup, Phase: clusterhealth.BalancingLeaders, Detail: reason,

@@ -29,12 +29,14 @@ type transferRequest struct {
 func (mgr *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to metadata.NodeID) error {
 	ctx, cancel := mgr.nodeCtx.Timeout(ctx, transferTimeout)
 	defer cancel()
+
 	transferred := func() bool {
 		leader := mgr.LeaderOf(s)
 		return leader.Known && leader.Node == to
 	}
 	for ctx.Err() == nil {
 		mgr.requestTransfer(ctx, transferRequest{s, to})
+
 		waitCtx, cancelWait := mgr.nodeCtx.Timeout(ctx, transferRetryInterval)
 		err := mgr.WaitUntil(waitCtx, transferred)
 		cancelWait()
@@ -42,6 +44,7 @@ func (mgr *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to meta
 			return nil
 		}
 	}
+
 	return protocol.Errorf(kerr.RequestTimedOut,
 		"timed out transferring leadership to node %d: check that it is up and has caught up", to)
 }
@@ -51,6 +54,7 @@ func (mgr *Manager) requestTransfer(ctx context.Context, t transferRequest) {
 	leader := mgr.LeaderOf(t.RaftGroup)
 	switch {
 	case !leader.Known:
+		// Transfer retries, and the leader may be known by then.
 	case leader.Node == mgr.nodeCtx.ID:
 		_, _ = mgr.handleTransfer(mgr.nodeCtx.ID, t)
 	default:
@@ -70,6 +74,7 @@ func (mgr *Manager) handleTransfer(_ metadata.NodeID, t transferRequest) (empty 
 	if ref == nil {
 		return empty, nil
 	}
+
 	for _, m := range ref.Members() {
 		if m.Node == t.To {
 			ref.Send(&replica.TransferLeadership{To: m.Replica})
