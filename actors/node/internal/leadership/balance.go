@@ -40,9 +40,16 @@ func (mgr *Manager) balanceOnce(wasIneligible bool) (ineligible bool) {
 // maxTransfersPerRound continues in the next round.
 func (mgr *Manager) rebalanceIfDue() {
 	mgr.sinceRebalance += balanceInterval
-	if mgr.nodeCtx.Setting("auto.leader.rebalance.enable").Bool() &&
-		int64(mgr.sinceRebalance/time.Second) >= mgr.nodeCtx.Setting("leader.imbalance.check.interval.seconds").Int() &&
-		mgr.transferToPreferredLeaders() < maxTransfersPerRound {
+	if !mgr.nodeCtx.Setting("auto.leader.rebalance.enable").Bool() {
+		return
+	}
+	intervalSeconds := mgr.nodeCtx.Setting("leader.imbalance.check.interval.seconds").Int()
+	if int64(mgr.sinceRebalance/time.Second) < intervalSeconds {
+		return
+	}
+
+	started := mgr.transferToPreferredLeaders()
+	if started < maxTransfersPerRound {
 		mgr.sinceRebalance = 0
 	}
 }
@@ -75,7 +82,8 @@ func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 
 // displacedLeader returns the preferred replica of a partition if it is caught up, but ref is the leader.
 func displacedLeader(ref *replica.Ref) (preferred replica.Member, ok bool) {
-	v, members := ref.View(), ref.Members()
+	v := ref.View()
+	members := ref.Members()
 	if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || len(members) == 0 {
 		return replica.Member{}, false
 	}

@@ -100,7 +100,8 @@ func (l *leaderCache) updateRemote(from metadata.NodeID, announcements []announc
 	for _, a := range announcements {
 		a.node = from
 		if prev, ok := l.leaders[a.raftGroup]; !ok || a.supersedes(prev) {
-			l.leaders[a.raftGroup], changed = a, true
+			l.leaders[a.raftGroup] = a
+			changed = true
 		}
 	}
 	l.mu.Unlock()
@@ -111,7 +112,10 @@ func (l *leaderCache) updateRemote(from metadata.NodeID, announcements []announc
 }
 
 func (a announcement) supersedes(other announcement) bool {
-	return a.epoch > other.epoch || a.epoch == other.epoch && a.node == other.node && a.seq > other.seq
+	if a.epoch != other.epoch {
+		return a.epoch > other.epoch
+	}
+	return a.node == other.node && a.seq > other.seq
 }
 
 // removeLocal drops the local announcement after a replica leaves this node. A remote announcement
@@ -132,7 +136,8 @@ func (l *leaderCache) pruneDeleted(i *metadata.Image) {
 	defer l.mu.Unlock()
 
 	for s := range l.leaders {
-		if s != metadata.MetaRaftGroup && s < i.NextRaftGroup && i.RaftGroup(s) == nil {
+		knownToImage := s != metadata.MetaRaftGroup && s < i.NextRaftGroup
+		if knownToImage && i.RaftGroup(s) == nil {
 			delete(l.leaders, s)
 			delete(l.unsent, s)
 		}

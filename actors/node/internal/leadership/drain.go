@@ -21,17 +21,18 @@ const (
 // duration. It calls announce, which must notify the peers, before the first transfer.
 func (mgr *Manager) Drain(ctx context.Context, announce func()) error {
 	mgr.draining.Store(true)
-	rest := &replica.SetDraining{On: true}
-	mgr.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
+	setDraining := &replica.SetDraining{On: true}
+	mgr.replicas.Each(func(r *replica.Ref) { r.Send(setDraining) })
 	announce()
 
-	start, h := mgr.nodeCtx.Now(), transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
-	err := mgr.transferAll(ctx, &h)
+	start := mgr.nodeCtx.Now()
+	transfers := transferTracker{pending: make(map[storage.RaftGroupID]time.Time)}
+	err := mgr.transferAll(ctx, &transfers)
 
 	now := mgr.nodeCtx.Now()
-	h.recordCompleted(now, func(s storage.RaftGroupID) bool { return !mgr.isLocalLeader(s) })
-	mgr.nodeCtx.Log.Info("leadership drain finished", "transferred", h.completed, "max_duration", h.maxDuration,
-		"elapsed", now.Sub(start), "remaining", len(h.pending))
+	transfers.recordCompleted(now, func(s storage.RaftGroupID) bool { return !mgr.isLocalLeader(s) })
+	mgr.nodeCtx.Log.Info("leadership drain finished", "transferred", transfers.completed,
+		"max_duration", transfers.maxDuration, "elapsed", now.Sub(start), "remaining", len(transfers.pending))
 	return err
 }
 
@@ -48,11 +49,14 @@ func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 	var eligible, ineligible []storage.ReplicaID
 	v := r.View()
 	for _, m := range mgr.nodeCtx.Members(r.RaftGroup) {
-		switch {
-		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.CaughtUp, m.Replica) || mgr.cannotLead(m.Node):
-		case mgr.IsIneligible(m.Node):
+		isCaughtUpPeer := m.Node != mgr.nodeCtx.ID && slices.Contains(v.CaughtUp, m.Replica)
+		if !isCaughtUpPeer || mgr.cannotLead(m.Node) {
+			continue
+		}
+
+		if mgr.IsIneligible(m.Node) {
 			ineligible = append(ineligible, m.Replica)
-		default:
+		} else {
 			eligible = append(eligible, m.Replica)
 		}
 	}
@@ -74,7 +78,8 @@ func (mgr *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
 func (mgr *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 	var lastAttempt, drainedAt time.Time // drainedAt is when the last drainable leadership ended
 	for {
-		now, led := mgr.nodeCtx.Now(), mgr.drainableLeaders()
+		now := mgr.nodeCtx.Now()
+		led := mgr.drainableLeaders()
 		h.recordCompleted(now, mgr.hasNewLeader)
 
 		switch {
@@ -83,7 +88,8 @@ func (mgr *Manager) transferAll(ctx context.Context, h *transferTracker) error {
 		case drainedAt.IsZero():
 			drainedAt = now
 		}
-		if len(led) == 0 && (len(h.pending) == 0 || now.Sub(drainedAt) >= drainConfirmTimeout) {
+		doneConfirming := len(h.pending) == 0 || now.Sub(drainedAt) >= drainConfirmTimeout
+		if len(led) == 0 && doneConfirming {
 			return nil
 		}
 

@@ -16,7 +16,8 @@ const (
 func (mgr *Manager) RunGossip() {
 	nextFull := mgr.nodeCtx.Now().Add(fullGossipInterval)
 	for {
-		switch mgr.nodeCtx.Wait(max(nextFull.Sub(mgr.nodeCtx.Now()), 0), mgr.cache.sendReady, mgr.nodeCtx.Stopping) {
+		untilFull := max(nextFull.Sub(mgr.nodeCtx.Now()), 0)
+		switch mgr.nodeCtx.Wait(untilFull, mgr.cache.sendReady, mgr.nodeCtx.Stopping) {
 		case 0:
 			mgr.nodeCtx.Sleep(gossipBatchDelay) // batch simultaneous elections
 			mgr.broadcast(mgr.cache.announcementsToSend(false))
@@ -56,7 +57,7 @@ var announceRPC = rpc.Method[[]announcement, rpc.Empty]{
 	Request: rpc.Codec[[]announcement]{Encode: encodeAnnouncements, Decode: decodeAnnouncements},
 }
 
-func (mgr *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (empty rpc.Empty, err error) {
+func (mgr *Manager) handleAnnounce(from metadata.NodeID, announcements []announcement) (rpc.Empty, error) {
 	mgr.cache.updateRemote(from, announcements)
-	return empty, nil
+	return rpc.Empty{}, nil
 }

@@ -13,7 +13,8 @@ import (
 // administrative state or its disk space.
 func (mgr *Manager) IsIneligible(id metadata.NodeID) bool {
 	node := mgr.nodeCtx.Image().Nodes[id]
-	return mgr.cannotLead(id) || node != nil && node.State != metadata.Active || mgr.space.IsLow(id)
+	isInactive := node != nil && node.State != metadata.Active
+	return mgr.cannotLead(id) || isInactive || mgr.space.IsLow(id)
 }
 
 func (mgr *Manager) cannotLead(id metadata.NodeID) bool {
@@ -36,8 +37,8 @@ func (mgr *Manager) isFaulty() bool {
 func (mgr *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
 	ineligible = mgr.IsIneligible(mgr.nodeCtx.ID)
 	if ineligible || wasIneligible {
-		rest := &replica.SetDraining{On: ineligible}
-		mgr.replicas.Each(func(r *replica.Ref) { r.Send(rest) })
+		setDraining := &replica.SetDraining{On: ineligible}
+		mgr.replicas.Each(func(r *replica.Ref) { r.Send(setDraining) })
 	}
 	if !ineligible {
 		return false
@@ -66,9 +67,11 @@ func (mgr *Manager) resignStalledLeaders() {
 
 // hasHealthyRemoteQuorum reports whether a majority of the voters is on peers that can lead.
 func (mgr *Manager) hasHealthyRemoteQuorum(r *replica.Ref) bool {
-	voters, healthy := r.View().Conf.GetVoters(), 0
+	voters := r.View().Conf.GetVoters()
+	healthy := 0
 	for _, m := range r.Members() {
-		if slices.Contains(voters, uint64(m.Replica)) && m.Node != mgr.nodeCtx.ID && !mgr.cannotLead(m.Node) {
+		isRemoteVoter := slices.Contains(voters, uint64(m.Replica)) && m.Node != mgr.nodeCtx.ID
+		if isRemoteVoter && !mgr.cannotLead(m.Node) {
 			healthy++
 		}
 	}
@@ -93,11 +96,15 @@ func (mgr *Manager) hasLeader() (found bool) {
 // qualifies. Stable nodes take precedence.
 func (mgr *Manager) successor(s storage.RaftGroupID, v *replica.View) (fallback storage.ReplicaID) {
 	for _, m := range mgr.nodeCtx.Members(s) {
-		switch {
-		case m.Node == mgr.nodeCtx.ID || !slices.Contains(v.CaughtUp, m.Replica) || mgr.IsIneligible(m.Node):
-		case mgr.isStable(m.Node):
+		isCaughtUpPeer := m.Node != mgr.nodeCtx.ID && slices.Contains(v.CaughtUp, m.Replica)
+		if !isCaughtUpPeer || mgr.IsIneligible(m.Node) {
+			continue
+		}
+
+		if mgr.isStable(m.Node) {
 			return m.Replica
-		case fallback == 0:
+		}
+		if fallback == 0 {
 			fallback = m.Replica
 		}
 	}

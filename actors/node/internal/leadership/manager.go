@@ -70,17 +70,17 @@ func (mgr *Manager) OnReplicaRemoved(s storage.RaftGroupID) { mgr.cache.removeLo
 // LeaderOf returns the leader and ISR of a Raft group, or the zero value if the leader is unknown
 // or down.
 func (mgr *Manager) LeaderOf(s storage.RaftGroupID) clusterinfo.LeaderAndISR {
-	w, ok := mgr.cache.get(s)
-	if !ok || !mgr.isCurrent(w) {
+	latest, ok := mgr.cache.get(s)
+	if !ok || !mgr.isCurrent(latest) {
 		return clusterinfo.LeaderAndISR{}
 	}
 
 	return clusterinfo.LeaderAndISR{
 		Known:    true,
-		Node:     w.node,
-		Epoch:    w.epoch,
-		InSync:   mgr.LiveNodesOf(s, w.inSync),
-		CaughtUp: mgr.LiveNodesOf(s, w.caughtUp),
+		Node:     latest.node,
+		Epoch:    latest.epoch,
+		InSync:   mgr.LiveNodesOf(s, latest.inSync),
+		CaughtUp: mgr.LiveNodesOf(s, latest.caughtUp),
 	}
 }
 
@@ -101,7 +101,8 @@ func (mgr *Manager) isCurrent(a announcement) bool {
 	if p == nil {
 		return false
 	}
-	voters, alive := clusterhealth.VoterNodes(p), 0
+	voters := clusterhealth.VoterNodes(p)
+	alive := 0
 	for _, id := range voters {
 		if view.Of(id).Alive() {
 			alive++
@@ -139,8 +140,8 @@ func (mgr *Manager) LiveNodesOf(s storage.RaftGroupID, replicas []storage.Replic
 
 // InSync reports whether the leader's latest announcement lists the replica as in sync.
 func (mgr *Manager) InSync(s storage.RaftGroupID, r storage.ReplicaID) bool {
-	w, ok := mgr.cache.get(s)
-	return ok && slices.Contains(w.inSync, r)
+	latest, ok := mgr.cache.get(s)
+	return ok && slices.Contains(latest.inSync, r)
 }
 
 // CaughtUp reports whether the leader's latest announcement lists the replica as caught up.

@@ -35,7 +35,7 @@ func (mgr *Manager) Transfer(ctx context.Context, s storage.RaftGroupID, to meta
 		return leader.Known && leader.Node == to
 	}
 	for ctx.Err() == nil {
-		mgr.requestTransfer(ctx, transferRequest{s, to})
+		mgr.requestTransfer(ctx, transferRequest{RaftGroup: s, To: to})
 
 		waitCtx, cancelWait := mgr.nodeCtx.Timeout(ctx, transferRetryInterval)
 		err := mgr.WaitUntil(waitCtx, transferred)
