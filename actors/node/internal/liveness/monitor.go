@@ -51,7 +51,10 @@ type Monitor struct {
 // New returns a Monitor for the node.
 func New(node *nodectx.Node, o Options) *Monitor {
 	return &Monitor{
-		node: node, options: o, disk: diskProbe{node: node, write: o.ProbeDisk}, machine: nodehealth.NewMachine(node.ID),
+		node:    node,
+		options: o,
+		disk:    diskProbe{node: node, write: o.ProbeDisk},
+		machine: nodehealth.NewMachine(node.ID),
 	}
 }
 
@@ -65,9 +68,12 @@ func (m *Monitor) Run() {
 
 		wait, diskLatency := m.disk.read(now)
 		m.runRound(nodehealth.Input{
-			Members: m.node.Peers(), Meta: m.node.Image().Meta, MetaLeader: m.node.MetaLeader(),
-			Late:     now.Sub(previous) >= 2*nodehealth.RoundInterval,
-			DiskWait: max(wait, m.options.Writer.CommitElapsed()), DiskLatency: diskLatency,
+			Members:          m.node.Peers(),
+			Meta:             m.node.Image().Meta,
+			MetaLeader:       m.node.MetaLeader(),
+			Late:             now.Sub(previous) >= 2*nodehealth.RoundInterval,
+			DiskWait:         max(wait, m.options.Writer.CommitElapsed()),
+			DiskLatency:      diskLatency,
 			TimerLateness:    lateness,
 			HasStalledLeader: m.options.Leaders.HasStalledLeader,
 		})
@@ -119,21 +125,25 @@ func (m *Monitor) observe(input func() (changed bool)) {
 func (m *Monitor) publish(input func()) {
 	m.publishMu.Lock()
 	defer m.publishMu.Unlock()
+
 	var after *nodehealth.View
 	m.locked(func() {
 		input()
 		after = m.machine.View()
 	})
+
 	before := m.node.Health()
 	m.node.SetHealth(after)
 	if maps.EqualFunc(before.Nodes, after.Nodes, isSameState) {
 		return
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(after.Nodes)) {
 		if s := after.Of(id); s.Alive() != before.Of(id).Alive() {
 			m.options.OnPeerChange(id, s)
 		}
 	}
+
 	if !isSameState(before.Local(), after.Local()) {
 		m.sendReport()
 		m.node.StartTask(func() { m.logChange(before.Local(), after.Local()) }) // the log may be on a hung disk
@@ -147,6 +157,7 @@ func (m *Monitor) logChange(before, after nodehealth.Status) {
 	log := m.node.Log
 	switch before.State {
 	case after.State, nodehealth.Healthy, nodehealth.Down:
+		// No fault has ended.
 	case nodehealth.Stale:
 		log.Info("node unfenced because its metadata is current", "applied", m.node.Image().Index,
 			"event", "node.unfenced")
@@ -157,8 +168,10 @@ func (m *Monitor) logChange(before, after nodehealth.Status) {
 			log.Info("node is no longer impaired: accepting leadership", "event", "node.unimpaired")
 		}
 	}
+
 	switch after.State {
 	case nodehealth.Healthy, nodehealth.Down:
+		// No fault has begun.
 	case nodehealth.Stale:
 		log.Error("node fenced because its metadata is stale: rejecting clients and transferring leadership",
 			"applied", m.node.Image().Index, "event", "node.fenced")

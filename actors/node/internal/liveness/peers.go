@@ -32,10 +32,12 @@ func (m *Monitor) RegisterRPCs(t *rpc.Registry) {
 // nodes that stop together from transferring leaderships back and forth.
 func (m *Monitor) AnnounceShutdown() {
 	m.publish(func() { m.machine.ObserveShutdown(m.node.ID) })
+
 	var calls []func()
 	for _, peer := range m.connectedPeers() {
 		calls = append(calls, func() { rpc.Notify(m.node, peer, stoppingRPC, rpc.Empty{}) })
 	}
+
 	done := make(chan struct{})
 	m.node.StartTask(func() {
 		actors.RunConcurrently(m.node, calls...)

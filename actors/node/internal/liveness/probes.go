@@ -29,10 +29,12 @@ const (
 func (m *Monitor) AwaitCurrentMetadata() {
 	ctx, cancel := m.node.Timeout(m.node.Context, startupQuorumTimeout)
 	defer cancel()
+
 	committed, err := m.options.Metadata.ReadIndex()
 	for err != nil && m.node.Wait(startupRetryInterval, ctx.Done(), m.node.LeadersChanged.Changed()) != 0 {
 		committed, err = m.options.Metadata.ReadIndex()
 	}
+
 	for {
 		changed := m.node.ImageChanged.Changed()
 		if m.node.Image().Index >= committed || m.node.Fenced() ||
@@ -48,6 +50,7 @@ func (m *Monitor) ProbeMetadata() {
 	m.node.Every(metadataInterval, func(time.Time) {
 		suspected := false
 		m.locked(func() { suspected = m.machine.SuspectsMetadata() })
+
 		ticks++
 		if suspected || ticks%idleIntervals == 0 {
 			committed, _ := m.options.Metadata.ReadIndex() // 0 if the quorum is unreachable
@@ -86,6 +89,7 @@ func (d *diskProbe) start() {
 
 func (d *diskProbe) run() {
 	d.write()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.latency, d.started = d.node.Now().Sub(d.started), time.Time{}
