@@ -37,8 +37,10 @@ func (m *Monitor) AwaitCurrentMetadata() {
 
 	for {
 		changed := m.node.ImageChanged.Changed()
-		if m.node.Image().Index >= committed || m.node.Fenced() ||
-			m.node.Wait(metadataInterval, m.node.Stopping, changed) == 0 {
+		if m.node.Image().Index >= committed || m.node.Fenced() {
+			return
+		}
+		if m.node.Wait(metadataInterval, m.node.Stopping, changed) == 0 {
 			return
 		}
 	}
@@ -92,7 +94,8 @@ func (d *diskProbe) run() {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.latency, d.started = d.node.Now().Sub(d.started), time.Time{}
+	d.latency = d.node.Now().Sub(d.started)
+	d.started = time.Time{}
 }
 
 // read returns the age of the write in flight, and the latency of the disk.
