@@ -71,6 +71,7 @@ func (m *Manager) appendToLeader(ctx context.Context, topic string, partition in
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "partition %d of topic %q does not exist",
 			partition, topic)
 	}
+
 	l := m.options.Leaders.LeaderOf(p.RaftGroup)
 	switch {
 	case !l.Known:
@@ -82,12 +83,14 @@ func (m *Manager) appendToLeader(ctx context.Context, topic string, partition in
 		}
 		return got.error()
 	}
+
 	var failed *protocol.Error
 	done := make(chan struct{})
 	m.options.Client.Append(topic, partition, b, func(err *protocol.Error) {
 		failed = err
 		close(done)
 	})
+
 	if m.nodeCtx.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return ctx.Err()
 	}
@@ -111,6 +114,7 @@ func (m *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, rep
 		reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
 		return
 	}
+
 	write := func() {
 		m.options.Client.Append(p.Topic, p.Partition, b, func(err *protocol.Error) {
 			if err != nil {

@@ -29,6 +29,7 @@ func (m *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Call
 		m.sendStateCommand(c, deadline, done)
 		return
 	}
+
 	first := c
 	first.MustExist = true
 	m.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
@@ -48,11 +49,13 @@ func (m *Manager) initialize(read sharestate.Command, deadline time.Time, done s
 			done(sharestate.State{}, err)
 			return
 		}
+
 		m.sendStateCommand(read, deadline, func(state sharestate.State, err *kerr.Error) {
 			if err != nil || !added || !state.Uninitialized() {
 				done(state, err)
 				return
 			}
+
 			state.Start = 0
 			m.sendStateCommand(sharestate.Command{Op: sharestate.Write, Key: read.Key, State: state}, deadline, done)
 		})
@@ -62,8 +65,12 @@ func (m *Manager) initialize(read sharestate.Command, deadline time.Time, done s
 // sendStateCommand routes a command to its share coordinator, with retries until the deadline.
 func (m *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Callback) {
 	e := &coordinatorCall[sharestate.State]{
-		Manager: m, topic: metadata.ShareGroupState, key: c.Key.String(), deadline: deadline, done: done,
-		local: func(done func(sharestate.State, *kerr.Error)) { m.executeLocal(c, done) },
+		Manager:  m,
+		topic:    metadata.ShareGroupState,
+		key:      c.Key.String(),
+		deadline: deadline,
+		done:     done,
+		local:    func(done func(sharestate.State, *kerr.Error)) { m.executeLocal(c, done) },
 		remote: func(node metadata.NodeID) (sharestate.State, *kerr.Error) {
 			got, err := callCoordinator(m, shareStateRPC, node, c, deadline)
 			if err != nil {
@@ -94,12 +101,14 @@ func (c *coordinatorCall[T]) run(backoff time.Duration) {
 		}
 		nodeCtx.After(backoff, func() { c.run(min(2*backoff, 16*initialRetryBackoff)) })
 	}
+
 	var zero T
 	topic := nodeCtx.Image().Topics[c.topic]
 	if topic == nil {
 		onResult(zero, kerr.CoordinatorNotAvailable)
 		return
 	}
+
 	l := c.options.Leaders.LeaderOf(topic.Partitions[coordination.PartitionOf(c.key, len(topic.Partitions))].RaftGroup)
 	switch {
 	case !l.Known:
@@ -118,6 +127,7 @@ func callCoordinator[Req, Resp any](
 ) (Resp, error) {
 	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, deadline.Sub(s.nodeCtx.Now()))
 	defer cancel()
+
 	got, err := q.Call(ctx, s.nodeCtx.Transport, node, r)
 	if err != nil {
 		s.nodeCtx.Log.Debug("share or group coordinator RPC failed", "node", node, "rpc", q.Name, "error", err)

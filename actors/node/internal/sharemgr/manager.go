@@ -67,6 +67,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 		},
 		Retention: retentionInterval, Memory: o.Memory,
 	}, o.Coordinator)
+
 	s.deadLetters = s.newDeadLetterWriter()
 	s.Host = sharepartition.New(sharepartition.Options{
 		Host:             o.Coordinator.Host,
@@ -129,6 +130,7 @@ func (m *Manager) executeLocal(c sharestate.Command, done sharestate.Callback) {
 	if c.Op == sharestate.Describe { // no write would reveal a newer coordinator, so confirm leadership
 		run = m.states.DoLinearizable
 	}
-	run(c.Key.String(), func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) },
+	run(c.Key.String(),
+		func(now int64, coord *sharestate.Coordinator) { coord.Execute(now, c, done) },
 		func(err *protocol.Error) { done(sharestate.State{}, err.Kafka) })
 }

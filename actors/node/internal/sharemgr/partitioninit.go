@@ -37,8 +37,12 @@ func (m *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply
 // the partition. added is true if the partition was added after the group started to consume the topic.
 func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
 	e := &coordinatorCall[bool]{
-		Manager: m, topic: metadata.ConsumerOffsets, key: k.Group, deadline: deadline, done: done,
-		local: func(done func(bool, *kerr.Error)) { m.queryPartitionInitLocal(k, done) },
+		Manager:  m,
+		topic:    metadata.ConsumerOffsets,
+		key:      k.Group,
+		deadline: deadline,
+		done:     done,
+		local:    func(done func(bool, *kerr.Error)) { m.queryPartitionInitLocal(k, done) },
 		remote: func(node metadata.NodeID) (bool, *kerr.Error) {
 			resp, err := callCoordinator(m, partitionInitRPC, node, k, deadline)
 			if err != nil {
