@@ -72,12 +72,13 @@ func (m *Manager) appendToLeader(ctx context.Context, topic string, partition in
 			partition, topic)
 	}
 
-	l := m.options.Leaders.LeaderOf(p.RaftGroup)
+	leader := m.options.Leaders.LeaderOf(p.RaftGroup)
 	switch {
-	case !l.Known:
+	case !leader.Known:
 		return protocol.Errorf(kerr.LeaderNotAvailable, "%s-%d has no leader", topic, partition)
-	case l.Node != m.nodeCtx.ID:
-		got, err := deadLetterRPC.Call(ctx, m.nodeCtx.Transport, l.Node, appendRequest{topic, partition, b})
+	case leader.Node != m.nodeCtx.ID:
+		req := appendRequest{Topic: topic, Partition: partition, Batch: b}
+		got, err := deadLetterRPC.Call(ctx, m.nodeCtx.Transport, leader.Node, req)
 		if err != nil {
 			return err
 		}
@@ -111,20 +112,20 @@ func (r appendResponse) error() error {
 func (m *Manager) handleDeadLetterAppend(_ metadata.NodeID, p appendRequest, reply func(appendResponse, error)) {
 	b, err := batch.Check(p.Batch)
 	if err != nil {
-		reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
+		reply(appendResponse{Code: err.Kafka.Code, Message: err.Error()}, nil)
 		return
 	}
 
 	write := func() {
 		m.options.Client.Append(p.Topic, p.Partition, b, func(err *protocol.Error) {
 			if err != nil {
-				reply(appendResponse{err.Kafka.Code, err.Error()}, nil)
+				reply(appendResponse{Code: err.Kafka.Code, Message: err.Error()}, nil)
 				return
 			}
 			reply(appendResponse{}, nil)
 		})
 	}
 	if !m.nodeCtx.StartTask(write) { // the batch may have to be compressed
-		reply(appendResponse{kerr.NotLeaderForPartition.Code, "this node is stopping"}, nil)
+		reply(appendResponse{Code: kerr.NotLeaderForPartition.Code, Message: "this node is stopping"}, nil)
 	}
 }

@@ -33,7 +33,8 @@ func (m *Manager) ExecuteStateCommand(c sharestate.Command, done sharestate.Call
 	first := c
 	first.MustExist = true
 	m.sendStateCommand(first, deadline, func(state sharestate.State, err *kerr.Error) {
-		if err == kerr.GroupIDNotFound || err == nil && state.Uninitialized() {
+		isUninitialized := err == nil && state.Uninitialized()
+		if err == kerr.GroupIDNotFound || isUninitialized {
 			m.initialize(c, deadline, done)
 			return
 		}
@@ -64,7 +65,7 @@ func (m *Manager) initialize(read sharestate.Command, deadline time.Time, done s
 
 // sendStateCommand routes a command to its share coordinator, with retries until the deadline.
 func (m *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, done sharestate.Callback) {
-	e := &coordinatorCall[sharestate.State]{
+	call := &coordinatorCall[sharestate.State]{
 		Manager:  m,
 		topic:    metadata.ShareGroupState,
 		key:      c.Key.String(),
@@ -79,7 +80,7 @@ func (m *Manager) sendStateCommand(c sharestate.Command, deadline time.Time, don
 			return got.State, kerr.TypedErrorForCode(got.Code)
 		},
 	}
-	e.run(initialRetryBackoff)
+	call.run(initialRetryBackoff)
 }
 
 // coordinatorCall is a retried request to the local or remote coordinator of a key.
@@ -109,28 +110,32 @@ func (c *coordinatorCall[T]) run(backoff time.Duration) {
 		return
 	}
 
-	l := c.options.Leaders.LeaderOf(topic.Partitions[coordination.PartitionOf(c.key, len(topic.Partitions))].RaftGroup)
+	partition := topic.Partitions[coordination.PartitionOf(c.key, len(topic.Partitions))]
+	leader := c.options.Leaders.LeaderOf(partition.RaftGroup)
 	switch {
-	case !l.Known:
+	case !leader.Known:
 		onResult(zero, kerr.CoordinatorNotAvailable)
-	case l.Node == nodeCtx.ID:
+	case leader.Node == nodeCtx.ID:
 		c.local(onResult)
-	case !nodeCtx.StartTask(func() { onResult(c.remote(l.Node)) }):
-		c.done(zero, kerr.CoordinatorNotAvailable)
+	default:
+		started := nodeCtx.StartTask(func() { onResult(c.remote(leader.Node)) })
+		if !started {
+			c.done(zero, kerr.CoordinatorNotAvailable)
+		}
 	}
 }
 
 // callCoordinator sends an RPC to a remote coordinator. After an error, the outcome is unknown.
 // Retrying is safe: a write based on outdated state is rejected, and its sender reads again.
 func callCoordinator[Req, Resp any](
-	s *Manager, q rpc.Method[Req, Resp], node metadata.NodeID, r Req, deadline time.Time,
+	m *Manager, method rpc.Method[Req, Resp], node metadata.NodeID, req Req, deadline time.Time,
 ) (Resp, error) {
-	ctx, cancel := s.nodeCtx.Timeout(s.nodeCtx.Context, deadline.Sub(s.nodeCtx.Now()))
+	ctx, cancel := m.nodeCtx.Timeout(m.nodeCtx.Context, deadline.Sub(m.nodeCtx.Now()))
 	defer cancel()
 
-	got, err := q.Call(ctx, s.nodeCtx.Transport, node, r)
+	got, err := method.Call(ctx, m.nodeCtx.Transport, node, req)
 	if err != nil {
-		s.nodeCtx.Log.Debug("share or group coordinator RPC failed", "node", node, "rpc", q.Name, "error", err)
+		m.nodeCtx.Log.Debug("share or group coordinator RPC failed", "node", node, "rpc", method.Name, "error", err)
 	}
 	return got, err
 }

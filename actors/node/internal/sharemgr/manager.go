@@ -57,26 +57,26 @@ const retentionInterval = 10 * time.Minute
 
 // New returns a Manager for the node.
 func New(nodeCtx *nodectx.Node, o Options) *Manager {
-	s := &Manager{options: o, nodeCtx: nodeCtx}
-	s.states = coordinator.New(coordinator.Kind[*sharestate.Coordinator]{
+	m := &Manager{options: o, nodeCtx: nodeCtx}
+	m.states = coordinator.New(coordinator.Kind[*sharestate.Coordinator]{
 		Name: "shares", Topic: metadata.ShareGroupState, Partition: coordination.PartitionOf,
 		New: func(b coordination.Budget) *sharestate.Coordinator {
 			return sharestate.New(sharestate.Config{
-				Budget: b, IsTopicDeleted: s.isTopicDeleted, CheckOrphan: s.deleteStateIfUnused,
+				Budget: b, IsTopicDeleted: m.isTopicDeleted, CheckOrphan: m.deleteStateIfUnused,
 			})
 		},
 		Retention: retentionInterval, Memory: o.Memory,
 	}, o.Coordinator)
 
-	s.deadLetters = s.newDeadLetterWriter()
-	s.Host = sharepartition.New(sharepartition.Options{
+	m.deadLetters = m.newDeadLetterWriter()
+	m.Host = sharepartition.New(sharepartition.Options{
 		Host:             o.Coordinator.Host,
 		Runtime:          nodeCtx,
-		State:            s.ExecuteStateCommand,
-		WriteDeadLetters: s.deadLetters.Write,
+		State:            m.ExecuteStateCommand,
+		WriteDeadLetters: m.deadLetters.Write,
 		Tracer:           o.Tracer,
 	})
-	return s
+	return m
 }
 
 // isTopicDeleted reports whether the topic ID is absent from the local image.

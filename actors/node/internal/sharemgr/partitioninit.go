@@ -36,7 +36,7 @@ func (m *Manager) handlePartitionInit(_ metadata.NodeID, k sharestate.Key, reply
 // queryPartitionInit queries the group coordinator. It calls done with INVALID_REQUEST if the group does not consume
 // the partition. added is true if the partition was added after the group started to consume the topic.
 func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done func(added bool, err *kerr.Error)) {
-	e := &coordinatorCall[bool]{
+	call := &coordinatorCall[bool]{
 		Manager:  m,
 		topic:    metadata.ConsumerOffsets,
 		key:      k.Group,
@@ -51,7 +51,7 @@ func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done 
 			return resp.Added, kerr.TypedErrorForCode(resp.Code)
 		},
 	}
-	e.run(initialRetryBackoff)
+	call.run(initialRetryBackoff)
 }
 
 // deleteStateIfUnused deletes a state from the local share coordinator if its group does not
