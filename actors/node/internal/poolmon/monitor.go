@@ -77,6 +77,7 @@ func (m *Monitor) Sample(now time.Time) {
 		w := m.advance(m.warnings[p.Pool], p, now)
 		warnings[p.Pool], all = w, append(all, Status{p.Pool, p.Ratio(), w.largestUser})
 	}
+
 	m.warnings = warnings
 	m.latest.Store(&all)
 }
@@ -90,6 +91,7 @@ func (m *Monitor) advance(w warning, p Pool, now time.Time) warning {
 	case !active && p.Ratio() < warnRatio:
 		return warning{}
 	}
+
 	w.highSamples++
 	if w.highSamples >= minHighSamples && now.Sub(w.logged).Abs() >= refreshInterval {
 		w.largestUser, w.logged = m.describeLargestUser(p), now
@@ -105,12 +107,14 @@ func (m *Monitor) describeLargestUser(p Pool) string {
 	if p.TenantUsed > 0 {
 		names = append(names, m.TenantName(p.Tenant))
 	}
+
 	if p.FindObject != nil {
 		p.Object = p.FindObject()
 	}
 	if p.Object != "" {
 		names = append(names, p.Object)
 	}
+
 	if names == nil {
 		return "unknown"
 	}
