@@ -75,7 +75,8 @@ func (m *Monitor) Sample(now time.Time) {
 	warnings := make(map[string]warning)
 	for _, p := range m.Measure() {
 		w := m.advance(m.warnings[p.Pool], p, now)
-		warnings[p.Pool], all = w, append(all, Status{p.Pool, p.Ratio(), w.largestUser})
+		warnings[p.Pool] = w
+		all = append(all, Status{Pool: p.Pool, Ratio: p.Ratio(), LargestUser: w.largestUser})
 	}
 
 	m.warnings = warnings
@@ -94,7 +95,8 @@ func (m *Monitor) advance(w warning, p Pool, now time.Time) warning {
 
 	w.highSamples++
 	if w.highSamples >= minHighSamples && now.Sub(w.logged).Abs() >= refreshInterval {
-		w.largestUser, w.logged = m.describeLargestUser(p), now
+		w.largestUser = m.describeLargestUser(p)
+		w.logged = now
 		m.Log.Warn("resource pool is nearly full", "event", "pool.nearly_full", "pool", p.Pool,
 			"used", p.Used, "capacity", p.Capacity, "largest_user", w.largestUser)
 	}
