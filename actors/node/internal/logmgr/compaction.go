@@ -90,11 +90,13 @@ func (c *compactionWorker) compactAll(now int64) {
 		if c.nodeCtx.Image().IsMirrorPaused(t) { // The source may no longer compact the topic.
 			return reasonMirrorPaused
 		}
+
 		throttled := ""
 		if policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p) {
 			policy.DirtyRatio = max(policy.DirtyRatio, throttledDirtyRatio)
 			throttled = reasonThrottledMove
 		}
+
 		reason := c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
 		return cmp.Or(reason, throttled)
 	})
@@ -141,6 +143,7 @@ func (c *compactionWorker) compactPartition(
 	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue {
 		return ""
 	}
+
 	if c.stillLacksSpace(ref, t.Compaction) {
 		return reasonNoSpace
 	}
@@ -150,6 +153,7 @@ func (c *compactionWorker) compactPartition(
 	if c.MaxCompactionKeys > 0 {
 		t.Compaction.Keys = min(t.Compaction.Keys, c.MaxCompactionKeys)
 	}
+
 	begin, pacer := c.nodeCtx.Now(), newOverloadPacer(c.nodeCtx)
 	read, kept, err := (&replica.Compactor{
 		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.Metadata.Sync,
@@ -167,9 +171,11 @@ func (c *compactionWorker) compactPartition(
 	c.releaseSpace(ref.RaftGroup)
 	elapsed := c.nodeCtx.Now().Sub(begin)
 	delete(c.deferred, ref.RaftGroup)
+
 	var spaceErr *replica.InsufficientSpaceError
 	switch {
 	case c.nodeCtx.Stopped():
+		// An interruption by the shutdown is not worth reporting.
 	case errors.As(err, &spaceErr):
 		c.deferred[ref.RaftGroup] = deferredCompaction{t.Compaction, spaceErr.Bytes}
 		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
@@ -202,6 +208,7 @@ func (mgr *Manager) mayCompact(s storage.RaftGroupID, started partition.Policy) 
 	if p == nil || image.Topics[p.Topic] == nil {
 		return false
 	}
+
 	current := image.Topics[p.Topic].Settings().Policy
 	return current.Compact && current.MinLagMS <= started.MinLagMS && current.TombstoneMS <= started.TombstoneMS
 }

@@ -40,6 +40,7 @@ func (mgr *Manager) RunErasure() {
 	if mgr.ErasureDeadline > 0 {
 		interval = min(interval, mgr.ErasureDeadline/erasurePassesPerDeadline)
 	}
+
 	var released releasedPrefixes
 	mgr.nodeCtx.Every(interval, func(time.Time) { released = mgr.releaseObsoleteEntries(released) })
 }
@@ -55,6 +56,7 @@ func (mgr *Manager) releaseObsoleteEntries(previous releasedPrefixes) releasedPr
 			released[ref.RaftGroup] = prefix
 			return
 		}
+
 		switch index, err := v.ObsoleteIndex(); {
 		case err != nil: // usually a concurrent trim
 			mgr.nodeCtx.Log.Debug("search for obsolete log entries failed; it will be retried",

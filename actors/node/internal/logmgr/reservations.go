@@ -79,11 +79,13 @@ func (mgr *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, m
 	c := &mgr.Space.reservations
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for other, n := range c.raftGroups {
 		if other != s {
 			bytes, mustYield = bytes+n, mustYield || other < s
 		}
 	}
+
 	for peer, w := range c.peers {
 		if w.reserved > 0 && mgr.nodeCtx.Alive(peer) {
 			bytes, mustYield = bytes+w.reserved, mustYield || peer < mgr.nodeCtx.ID
@@ -101,10 +103,13 @@ func (mgr *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool
 	if !mgr.hasSpaceFor(ref, remaining, started) {
 		return false
 	}
+
 	mgr.Space.reservations.set(ref.RaftGroup, remaining)
 	if started {
 		return true
 	}
+
+	// Check again after the peers know of the reservation, because they may have made their own.
 	actors.RunConcurrently(mgr.nodeCtx, mgr.Space.peerNotifications()...)
 	for deadline := mgr.nodeCtx.Now().Add(reservationTimeout); !mgr.hasSpaceFor(ref, remaining,
 		false); mgr.nodeCtx.Sleep(spaceCheckInterval) {
@@ -139,9 +144,11 @@ func (mgr *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool)
 			headroom = min(headroom, mgr.Space.reservations.peerHeadroom(m.Node))
 		}
 	}
+
 	if started {
 		return !low || remaining <= mgr.Space.compactionHeadroom(true)
 	}
+
 	if low {
 		headroom = math.MaxInt64 // no headroom is left; the low-disk allowance applies
 	}

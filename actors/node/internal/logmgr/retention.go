@@ -18,6 +18,7 @@ const maintenanceTimeout = time.Second
 func (mgr *Manager) RunRetention() {
 	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
 	mgr.Clock.Measure() // initializes the offset used by Clock.At
+
 	if d := mgr.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms"); d < interval {
 		mgr.nodeCtx.StartTask(func() { mgr.nodeCtx.Every(d, func(time.Time) { mgr.expireState(false) }) })
 	}
@@ -32,10 +33,12 @@ func (mgr *Manager) expireState(deleteRecords bool) {
 	if !current {
 		return
 	}
+
 	expiration := mgr.nodeCtx.Settings().Number("producer.id.expiration.ms")
 	if !now.Confirmed {
 		expiration = 0 // prevents writing a timestamp to the log
 	}
+
 	pending := make(map[storage.RaftGroupID]*pendingMaintenance)
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
 		policy := mgr.nodeCtx.Image().RetentionPolicy(t)
@@ -46,6 +49,7 @@ func (mgr *Manager) expireState(deleteRecords bool) {
 			Expiration: expiration,
 		})
 	})
+
 	if deleteRecords {
 		mgr.searchExpired(pending, now.MS)
 	}
@@ -70,6 +74,7 @@ func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m 
 		pending.search, pending.searchDue = t.Search, t.SearchDue
 		close(pending.done)
 	}
+
 	ref.Send(&m)
 	return pending
 }
@@ -82,6 +87,7 @@ func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMainte
 		if m == nil || mgr.nodeCtx.Stopped() || mgr.nodeCtx.Wait(timeout, m.done) != 0 || !m.searchDue {
 			return
 		}
+
 		policy := mgr.nodeCtx.Image().RetentionPolicy(t)
 		switch expired, err := ref.View().WithClass(iosched.Maintenance).FindExpired(m.search); {
 		case err != nil:

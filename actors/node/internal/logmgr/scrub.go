@@ -42,15 +42,18 @@ func (mgr *Manager) RunScrubber() {
 	if mgr.Scrub.Interval <= 0 {
 		return
 	}
+
 	for progress := mgr.nodeCtx.Identity().Scrub; ; progress = (storage.ScrubProgress{}) {
 		if progress.Cursor == (storage.VerifyCursor{}) {
 			mgr.waitForScrub(progress.IdleSince)
 		}
+
 		mgr.scrubLogs(progress.Cursor)
 		mgr.scrubTables()
 		if mgr.nodeCtx.Stopped() {
 			return
 		}
+
 		mgr.scrubbed.passes.Add(1)
 	}
 }
@@ -63,6 +66,7 @@ func (mgr *Manager) waitForScrub(idleSince int64) {
 		idleSince = now.UnixMilli()
 		mgr.Membership.SaveScrubProgress(storage.ScrubProgress{IdleSince: idleSince})
 	}
+
 	if remaining := mgr.Scrub.Interval - now.Sub(time.UnixMilli(idleSince)); remaining > 0 {
 		mgr.nodeCtx.Sleep(remaining)
 	}
@@ -74,14 +78,17 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 	if mgr.nodeCtx.Stopped() {
 		return
 	}
+
 	savedAt := mgr.nodeCtx.Now()
 	r := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
 	before, pacer := int64(0), newOverloadPacer(mgr.nodeCtx)
+
 	// fails only when the node stops
 	_ = storage.VerifyFrom(mgr.nodeCtx.Context, mgr.Store, from, func(v storage.VerifyProgress) {
 		mgr.scrubbed.bytes.Add(v.Bytes - before)
 		r.Reserve(mgr.nodeCtx.Now(), int(v.Bytes-before))
 		before = v.Bytes
+
 		// Raft group 0 marks previously known corruption
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
 			mgr.scrubbed.corruptions.Add(1)
@@ -89,10 +96,12 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 				"partition", mgr.nodeCtx.RaftGroupName(p.RaftGroup),
 				"raft_group", p.RaftGroup, "replica", p.Replica, "corruptions", p.Corruptions)
 		}
+
 		if mgr.nodeCtx.Now().Sub(savedAt) >= scrubSaveInterval {
 			mgr.Membership.SaveScrubProgress(storage.ScrubProgress{Cursor: v.Cursor})
 			savedAt = mgr.nodeCtx.Now()
 		}
+
 		pacer.yield()
 		if wait := r.Delay(mgr.nodeCtx.Now()); wait > 0 {
 			mgr.nodeCtx.Sleep(wait)
@@ -108,6 +117,7 @@ func (mgr *Manager) scrubTables() {
 	if !ok || mgr.nodeCtx.Stopped() {
 		return
 	}
+
 	bytes, err := t.CheckTables()
 	if storage.IsReadIOError(err) {
 		mgr.nodeCtx.Log.Warn("disk read failed while verifying the tables; retrying", "error", err)
@@ -118,6 +128,7 @@ func (mgr *Manager) scrubTables() {
 	if err == nil || mgr.nodeCtx.Stopped() {
 		return
 	}
+
 	mgr.scrubbed.corruptions.Add(1)
 	if reason := mgr.Membership.DiskLossBlocker(mgr.nodeCtx.ID); reason != "" {
 		mgr.nodeCtx.Log.Error("store is corrupt; continuing with the readable data because the cluster needs it",

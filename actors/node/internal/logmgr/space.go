@@ -99,12 +99,14 @@ func (s *SpaceMonitor) Run() { s.nodeCtx.Every(spaceCheckInterval, s.checkAndBro
 func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	before := s.LocalLevel()
 	level := s.refreshLevel()
+
 	hadImportSpace, hasImportSpace := !s.noImports.Has(s.nodeCtx.ID), s.CheckRestoreSpace() == nil
 	s.noImports.Set(s.nodeCtx.ID, !hasImportSpace)
 	if level != before || hasImportSpace != hadImportSpace || now.Sub(s.lastBroadcast) >= spaceResendInterval {
 		s.lastBroadcast = now
 		s.broadcast()
 	}
+
 	if level != s.logged {
 		s.logged = level
 		s.logLevelChange(level)
@@ -117,6 +119,7 @@ func (s *SpaceMonitor) MaintainBallast() {
 	if !ok || s.options.Disk.BallastBytes == 0 {
 		return
 	}
+
 	s.nodeCtx.Every(spaceResendInterval, func(time.Time) {
 		if s.LocalLevel() != diskspace.OK {
 			return
@@ -143,6 +146,7 @@ func (s *SpaceMonitor) refreshLevel() diskspace.Level {
 	space := s.options.Store.DiskSpace()
 	free := space.Free - s.options.Writer.UnwrittenBytes()
 	level := s.options.Disk.Watermarks.NextLevel(s.LocalLevel(), free, space.Total)
+
 	s.level.Store(uint32(level))
 	s.free.Store(space.Free)
 	s.total.Store(space.Total)
@@ -166,6 +170,7 @@ func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
 		attributes = append(attributes, "needed", marks.ResumeThreshold(space.Total),
 			"settings", "disk.free.min.bytes, disk.free.min.percent")
 	}
+
 	switch level {
 	case diskspace.OK:
 		s.nodeCtx.Log.Info("disk space recovered; accepting writes",
@@ -243,6 +248,7 @@ func (s *SpaceMonitor) compactionHeadroom(low bool) int64 {
 	if space.Total == 0 || mark == 0 {
 		return math.MaxInt64
 	}
+
 	free := space.Free - s.options.Writer.UnwrittenBytes()
 	if low {
 		return min(mark/8, free-mark*5/8)

@@ -40,6 +40,7 @@ type compactionPass struct {
 func (s *suspensions) recordRetention(now clustertime.Time, metadataCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	switch {
 	case !metadataCurrent:
 		s.retention = clusterhealth.Stall{Phase: clusterhealth.EnforcingRetention, Detail: reasonStaleMetadata}
@@ -74,6 +75,7 @@ func (s *suspensions) endPass(internal bool, skipped []clusterhealth.Stall) {
 func (s *suspensions) list(now time.Time) (all []clusterhealth.Stall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.retention.Phase != "" {
 		all = append(all, s.retention)
 	}
