@@ -198,14 +198,11 @@ var partitionMutants = []Mutant{
 		KnownSeed:   19,
 		Patches: []Patch{{
 			File: "actors/node/internal/logmgr/compaction.go",
-			Old:  `ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) { t = got; close(done) }})`,
+			Old:  `close(done)`,
 			New: `
-				ref.Send(&replica.Maintain{Policy: policy, Now: now, Done: func(got replica.MaintenanceResult) {
-					t = got
-					if t.Err == nil || !mutant.Enabled("compaction-hangs") {
-						close(done)
-					}
-				}})`,
+				if result.Err == nil || !mutant.Enabled("compaction-hangs") {
+					close(done)
+				}`,
 		}},
 	},
 	{

@@ -21,8 +21,9 @@ import (
 // from the internal logs.
 func (mgr *Manager) RunCompaction() {
 	limiter := newCompactionLimiter(mgr.nodeCtx.Settings())
-	actors.RunConcurrently(mgr.nodeCtx, mgr.newCompactionWorker(true, limiter).run,
-		mgr.newCompactionWorker(false, limiter).run)
+	internal := mgr.newCompactionWorker(true, limiter)
+	user := mgr.newCompactionWorker(false, limiter)
+	actors.RunConcurrently(mgr.nodeCtx, internal.run, user.run)
 }
 
 // newCompactionLimiter returns the rate limiter that the workers share.
@@ -45,7 +46,12 @@ type deferredCompaction struct {
 }
 
 func (mgr *Manager) newCompactionWorker(internal bool, limiter *ratelimit.Limiter) *compactionWorker {
-	return &compactionWorker{mgr, internal, limiter, map[storage.RaftGroupID]deferredCompaction{}}
+	return &compactionWorker{
+		Manager:  mgr,
+		internal: internal,
+		limiter:  limiter,
+		deferred: map[storage.RaftGroupID]deferredCompaction{},
+	}
 }
 
 func (c *compactionWorker) run() {
@@ -97,7 +103,8 @@ func (c *compactionWorker) compactAll(now int64) {
 			throttled = reasonThrottledMove
 		}
 
-		reason := c.compactPartition(p, ref, policy, now+c.nodeCtx.Now().Sub(start).Milliseconds())
+		elapsedMS := c.nodeCtx.Now().Sub(start).Milliseconds()
+		reason := c.compactPartition(p, ref, policy, now+elapsedMS)
 		return cmp.Or(reason, throttled)
 	})
 }
@@ -118,8 +125,10 @@ const (
 // log.cleaner.backoff.ms. It returns false if the node stops.
 func (mgr *Manager) waitForNextPass() bool {
 	for {
-		remaining := actors.UntilDue(mgr.nodeCtx.Now(), mgr.nodeCtx.StartTime,
-			max(mgr.nodeCtx.Settings().Millis("log.cleaner.backoff.ms"), minCompactionBackoff))
+		now := mgr.nodeCtx.Now()
+		backoff := max(mgr.nodeCtx.Settings().Millis("log.cleaner.backoff.ms"), minCompactionBackoff)
+		remaining := actors.UntilDue(now, mgr.nodeCtx.StartTime, backoff)
+
 		if mgr.nodeCtx.Wait(min(remaining, backoffRecheckInterval), mgr.nodeCtx.Stopping) >= 0 {
 			return false
 		}
@@ -133,30 +142,40 @@ func (mgr *Manager) waitForNextPass() bool {
 func (c *compactionWorker) compactPartition(
 	p *metadata.Partition, ref *replica.Ref, policy partition.Policy, now int64,
 ) (reason string) {
-	var t replica.MaintenanceResult
+	var result replica.MaintenanceResult
 	done := make(chan struct{})
 	ref.Send(&replica.Maintain{
 		Policy: policy,
 		Now:    now,
-		Done:   func(got replica.MaintenanceResult) { t = got; close(done) },
+		Done: func(got replica.MaintenanceResult) {
+			result = got
+			close(done)
+		},
 	})
-	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 || t.Err != nil || !t.CompactionDue {
+	if c.nodeCtx.Wait(actors.Forever, done, c.nodeCtx.Stopping) != 0 {
+		return ""
+	}
+	if result.Err != nil || !result.CompactionDue {
 		return ""
 	}
 
-	if c.stillLacksSpace(ref, t.Compaction) {
+	if c.stillLacksSpace(ref, result.Compaction) {
 		return reasonNoSpace
 	}
 	if c.Backups != nil && c.Backups.PostponesCompaction(ref.RaftGroup) {
 		return reasonBackup
 	}
 	if c.MaxCompactionKeys > 0 {
-		t.Compaction.Keys = min(t.Compaction.Keys, c.MaxCompactionKeys)
+		result.Compaction.Keys = min(result.Compaction.Keys, c.MaxCompactionKeys)
 	}
 
-	begin, pacer := c.nodeCtx.Now(), newOverloadPacer(c.nodeCtx)
-	read, kept, err := (&replica.Compactor{
-		Runtime: c.nodeCtx, Stop: c.nodeCtx.Stopping, Limiter: c.limiter, SyncMetadata: c.Metadata.Sync,
+	begin := c.nodeCtx.Now()
+	pacer := newOverloadPacer(c.nodeCtx)
+	compactor := &replica.Compactor{
+		Runtime:      c.nodeCtx,
+		Stop:         c.nodeCtx.Stopping,
+		Limiter:      c.limiter,
+		SyncMetadata: c.Metadata.Sync,
 		ShouldContinue: func() bool {
 			if !c.internal { // a longer log would slow coordinator failover
 				pacer.yield()
@@ -167,7 +186,8 @@ func (c *compactionWorker) compactPartition(
 
 		ScratchDir:      c.ScratchDir,
 		HasScratchSpace: func(bytes int64) bool { return c.hasSpaceFor(ref, bytes, false) },
-	}).Compact(ref, t)
+	}
+	read, kept, err := compactor.Compact(ref, result)
 	c.releaseSpace(ref.RaftGroup)
 	elapsed := c.nodeCtx.Now().Sub(begin)
 	delete(c.deferred, ref.RaftGroup)
@@ -177,7 +197,7 @@ func (c *compactionWorker) compactPartition(
 	case c.nodeCtx.Stopped():
 		// An interruption by the shutdown is not worth reporting.
 	case errors.As(err, &spaceErr):
-		c.deferred[ref.RaftGroup] = deferredCompaction{t.Compaction, spaceErr.Bytes}
+		c.deferred[ref.RaftGroup] = deferredCompaction{CompactionPlan: result.Compaction, outputBytes: spaceErr.Bytes}
 		c.nodeCtx.Log.Warn("skipping log compaction: insufficient disk space",
 			"topic", p.Topic, "partition", p.Index, "bytes", spaceErr.Bytes)
 		return reasonNoSpace
@@ -186,8 +206,8 @@ func (c *compactionWorker) compactPartition(
 			"topic", p.Topic, "partition", p.Index, "error", err)
 		return "the last attempt was interrupted and will be retried: " + err.Error()
 	default:
-		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index, "end", t.Compaction.Upto,
-			"bytes_read", read, "bytes_retained", kept, "elapsed", elapsed)
+		c.nodeCtx.Log.Info("log compaction finished", "topic", p.Topic, "partition", p.Index,
+			"end", result.Compaction.Upto, "bytes_read", read, "bytes_retained", kept, "elapsed", elapsed)
 	}
 	return ""
 }
@@ -195,9 +215,13 @@ func (c *compactionWorker) compactPartition(
 // stillLacksSpace reports whether a similar compaction was deferred and still does not fit. This
 // avoids rereading the whole log to compute the output size.
 func (c *compactionWorker) stillLacksSpace(ref *replica.Ref, next partition.CompactionPlan) bool {
-	t, ok := c.deferred[ref.RaftGroup]
-	return ok && next.Bytes < t.Bytes+t.Bytes/4 && next.Tombstones == t.Tombstones &&
-		!c.hasSpaceFor(ref, t.outputBytes, false)
+	last, ok := c.deferred[ref.RaftGroup]
+	if !ok {
+		return false
+	}
+
+	isSimilar := next.Bytes < last.Bytes+last.Bytes/4 && next.Tombstones == last.Tombstones
+	return isSimilar && !c.hasSpaceFor(ref, last.outputBytes, false)
 }
 
 // mayCompact reports whether a compaction that started under the given policy deletes only records

@@ -15,7 +15,8 @@ func (s *SpaceMonitor) DiskUsage() clusterinfo.DiskUsage {
 		d.Dir = dir
 	}
 	if usage.Free > 0 {
-		d.Total, d.Free = usage.Disk+usage.Free, usage.Free
+		d.Total = usage.Disk + usage.Free
+		d.Free = usage.Free
 	}
 	return d
 }

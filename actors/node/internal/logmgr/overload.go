@@ -19,7 +19,9 @@ type overloadPacer struct {
 	resumed time.Time
 }
 
-func newOverloadPacer(node *nodectx.Node) *overloadPacer { return &overloadPacer{node, node.Now()} }
+func newOverloadPacer(node *nodectx.Node) *overloadPacer {
+	return &overloadPacer{node: node, resumed: node.Now()}
+}
 
 // yield pauses the task if that is due. Call it between small units of work.
 func (p *overloadPacer) yield() {

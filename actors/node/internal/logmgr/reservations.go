@@ -82,13 +82,15 @@ func (mgr *Manager) competingReservations(s storage.RaftGroupID) (bytes int64, m
 
 	for other, n := range c.raftGroups {
 		if other != s {
-			bytes, mustYield = bytes+n, mustYield || other < s
+			bytes += n
+			mustYield = mustYield || other < s
 		}
 	}
 
-	for peer, w := range c.peers {
-		if w.reserved > 0 && mgr.nodeCtx.Alive(peer) {
-			bytes, mustYield = bytes+w.reserved, mustYield || peer < mgr.nodeCtx.ID
+	for peer, report := range c.peers {
+		if report.reserved > 0 && mgr.nodeCtx.Alive(peer) {
+			bytes += report.reserved
+			mustYield = mustYield || peer < mgr.nodeCtx.ID
 		}
 	}
 	return bytes, mustYield
@@ -111,13 +113,14 @@ func (mgr *Manager) reserveSpace(ref *replica.Ref, remaining int64, started bool
 
 	// Check again after the peers know of the reservation, because they may have made their own.
 	actors.RunConcurrently(mgr.nodeCtx, mgr.Space.peerNotifications()...)
-	for deadline := mgr.nodeCtx.Now().Add(reservationTimeout); !mgr.hasSpaceFor(ref, remaining,
-		false); mgr.nodeCtx.Sleep(spaceCheckInterval) {
-		if _, mustYield := mgr.competingReservations(ref.RaftGroup); mustYield || mgr.nodeCtx.Stopped() ||
-			!mgr.nodeCtx.Now().Before(deadline) {
+	deadline := mgr.nodeCtx.Now().Add(reservationTimeout)
+	for !mgr.hasSpaceFor(ref, remaining, false) {
+		_, mustYield := mgr.competingReservations(ref.RaftGroup)
+		if mustYield || mgr.nodeCtx.Stopped() || !mgr.nodeCtx.Now().Before(deadline) {
 			mgr.releaseSpace(ref.RaftGroup)
 			return false
 		}
+		mgr.nodeCtx.Sleep(spaceCheckInterval)
 	}
 	return true
 }
@@ -137,7 +140,8 @@ func (mgr *Manager) releaseSpace(s storage.RaftGroupID) {
 // aborting would waste its output. Nodes that are down or full receive no data and are ignored;
 // waiting for them would let the other disks fill up.
 func (mgr *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool) bool {
-	low, headroom := false, int64(math.MaxInt64)
+	low := false
+	headroom := int64(math.MaxInt64)
 	for _, m := range ref.Members() {
 		if !mgr.Space.IsPeerFull(m.Node) && mgr.nodeCtx.Alive(m.Node) {
 			low = low || mgr.Space.IsLow(m.Node)
@@ -153,5 +157,6 @@ func (mgr *Manager) hasSpaceFor(ref *replica.Ref, remaining int64, started bool)
 		headroom = math.MaxInt64 // no headroom is left; the low-disk allowance applies
 	}
 	reserved, _ := mgr.competingReservations(ref.RaftGroup)
-	return remaining <= min(headroom, mgr.Space.compactionHeadroom(low))-reserved
+	available := min(headroom, mgr.Space.compactionHeadroom(low)) - reserved
+	return remaining <= available
 }

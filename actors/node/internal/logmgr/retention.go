@@ -19,8 +19,11 @@ func (mgr *Manager) RunRetention() {
 	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
 	mgr.Clock.Measure() // initializes the offset used by Clock.At
 
-	if d := mgr.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms"); d < interval {
-		mgr.nodeCtx.StartTask(func() { mgr.nodeCtx.Every(d, func(time.Time) { mgr.expireState(false) }) })
+	producerInterval := mgr.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms")
+	if producerInterval < interval {
+		mgr.nodeCtx.StartTask(func() {
+			mgr.nodeCtx.Every(producerInterval, func(time.Time) { mgr.expireState(false) })
+		})
 	}
 	mgr.nodeCtx.Every(interval, func(time.Time) { mgr.expireState(true) })
 }
@@ -71,7 +74,8 @@ func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m 
 			mgr.nodeCtx.Log.Info("retention deleted records",
 				"topic", p.Topic, "partition", p.Index, "log_start", t.NewLogStart)
 		}
-		pending.search, pending.searchDue = t.Search, t.SearchDue
+		pending.search = t.Search
+		pending.searchDue = t.SearchDue
 		close(pending.done)
 	}
 
@@ -83,8 +87,13 @@ func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m 
 func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMaintenance, now int64) {
 	deadline := mgr.nodeCtx.Now().Add(maintenanceTimeout)
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {
-		m, timeout := pending[ref.RaftGroup], max(deadline.Sub(mgr.nodeCtx.Now()), time.Millisecond)
-		if m == nil || mgr.nodeCtx.Stopped() || mgr.nodeCtx.Wait(timeout, m.done) != 0 || !m.searchDue {
+		m := pending[ref.RaftGroup]
+		timeout := max(deadline.Sub(mgr.nodeCtx.Now()), time.Millisecond)
+		if m == nil || mgr.nodeCtx.Stopped() {
+			return
+		}
+		responded := mgr.nodeCtx.Wait(timeout, m.done) == 0
+		if !responded || !m.searchDue {
 			return
 		}
 

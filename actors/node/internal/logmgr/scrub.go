@@ -30,7 +30,11 @@ type ScrubStats struct {
 
 // ScrubStats returns the scrub totals since the node started.
 func (mgr *Manager) ScrubStats() ScrubStats {
-	return ScrubStats{mgr.scrubbed.bytes.Load(), mgr.scrubbed.passes.Load(), mgr.scrubbed.corruptions.Load()}
+	return ScrubStats{
+		Bytes:       mgr.scrubbed.bytes.Load(),
+		Passes:      mgr.scrubbed.passes.Load(),
+		Corruptions: mgr.scrubbed.corruptions.Load(),
+	}
 }
 
 // scrubSaveInterval bounds the work that a scrub repeats after a restart.
@@ -43,7 +47,8 @@ func (mgr *Manager) RunScrubber() {
 		return
 	}
 
-	for progress := mgr.nodeCtx.Identity().Scrub; ; progress = (storage.ScrubProgress{}) {
+	progress := mgr.nodeCtx.Identity().Scrub
+	for {
 		if progress.Cursor == (storage.VerifyCursor{}) {
 			mgr.waitForScrub(progress.IdleSince)
 		}
@@ -55,6 +60,7 @@ func (mgr *Manager) RunScrubber() {
 		}
 
 		mgr.scrubbed.passes.Add(1)
+		progress = storage.ScrubProgress{}
 	}
 }
 
@@ -80,14 +86,16 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 	}
 
 	savedAt := mgr.nodeCtx.Now()
-	r := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
-	before, pacer := int64(0), newOverloadPacer(mgr.nodeCtx)
+	limiter := ratelimit.New(float64(mgr.Scrub.BytesPerSecond))
+	pacer := newOverloadPacer(mgr.nodeCtx)
+	var bytesBefore int64
 
 	// fails only when the node stops
 	_ = storage.VerifyFrom(mgr.nodeCtx.Context, mgr.Store, from, func(v storage.VerifyProgress) {
-		mgr.scrubbed.bytes.Add(v.Bytes - before)
-		r.Reserve(mgr.nodeCtx.Now(), int(v.Bytes-before))
-		before = v.Bytes
+		read := v.Bytes - bytesBefore
+		bytesBefore = v.Bytes
+		mgr.scrubbed.bytes.Add(read)
+		limiter.Reserve(mgr.nodeCtx.Now(), int(read))
 
 		// Raft group 0 marks previously known corruption
 		if p := v.Report; p != nil && !p.IsIntact() && p.RaftGroup != 0 {
@@ -103,7 +111,7 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 		}
 
 		pacer.yield()
-		if wait := r.Delay(mgr.nodeCtx.Now()); wait > 0 {
+		if wait := limiter.Delay(mgr.nodeCtx.Now()); wait > 0 {
 			mgr.nodeCtx.Sleep(wait)
 		}
 	})
@@ -113,16 +121,16 @@ func (mgr *Manager) scrubLogs(from storage.VerifyCursor) {
 // open. If the cluster does not need this node's data, the node fails so that a restart quarantines
 // the store and rebuilds it. Otherwise the node continues to serve the readable data.
 func (mgr *Manager) scrubTables() {
-	t, ok := mgr.Disk.(storage.TableChecker)
+	checker, ok := mgr.Disk.(storage.TableChecker)
 	if !ok || mgr.nodeCtx.Stopped() {
 		return
 	}
 
-	bytes, err := t.CheckTables()
+	bytes, err := checker.CheckTables()
 	if storage.IsReadIOError(err) {
 		mgr.nodeCtx.Log.Warn("disk read failed while verifying the tables; retrying", "error", err)
 		mgr.nodeCtx.Sleep(storage.ReadRetryDelay)
-		bytes, err = t.CheckTables()
+		bytes, err = checker.CheckTables()
 	}
 	mgr.scrubbed.bytes.Add(bytes)
 	if err == nil || mgr.nodeCtx.Stopped() {

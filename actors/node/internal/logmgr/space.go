@@ -100,9 +100,12 @@ func (s *SpaceMonitor) checkAndBroadcast(now time.Time) {
 	before := s.LocalLevel()
 	level := s.refreshLevel()
 
-	hadImportSpace, hasImportSpace := !s.noImports.Has(s.nodeCtx.ID), s.CheckRestoreSpace() == nil
+	hadImportSpace := !s.noImports.Has(s.nodeCtx.ID)
+	hasImportSpace := s.CheckRestoreSpace() == nil
 	s.noImports.Set(s.nodeCtx.ID, !hasImportSpace)
-	if level != before || hasImportSpace != hadImportSpace || now.Sub(s.lastBroadcast) >= spaceResendInterval {
+
+	changed := level != before || hasImportSpace != hadImportSpace
+	if changed || now.Sub(s.lastBroadcast) >= spaceResendInterval {
 		s.lastBroadcast = now
 		s.broadcast()
 	}
@@ -162,7 +165,8 @@ func (s *SpaceMonitor) broadcast() {
 
 // logLevelChange logs a transition to the given space level.
 func (s *SpaceMonitor) logLevelChange(level diskspace.Level) {
-	space, marks := s.options.Store.DiskSpace(), s.options.Disk.Watermarks
+	space := s.options.Store.DiskSpace()
+	marks := s.options.Disk.Watermarks
 	attributes := []any{
 		"free", space.Free, "watermark", marks.LowThreshold(space.Total), "size", space.Total, "dir", s.options.Dir,
 	}
@@ -197,7 +201,10 @@ func (s *SpaceMonitor) peerNotifications() (all []func()) {
 // NotifyPeer sends the local space report to a peer, for example after it reconnects.
 func (s *SpaceMonitor) NotifyPeer(peer metadata.NodeID) {
 	rpc.Notify(s.nodeCtx, peer, spaceRPC, spaceReport{
-		s.LocalLevel(), s.compactionHeadroom(false), s.reservations.localBytes(), s.noImports.Has(s.nodeCtx.ID),
+		level:     s.LocalLevel(),
+		headroom:  s.compactionHeadroom(false),
+		reserved:  s.reservations.localBytes(),
+		noImports: s.noImports.Has(s.nodeCtx.ID),
 	})
 }
 
@@ -261,5 +268,6 @@ func ConsumesDiskSpace(raftGroup storage.RaftGroupID, m *raftpb.Message) bool {
 	if raftGroup == metadata.MetaRaftGroup {
 		return false // exempt, because deleting a topic requires a metadata write
 	}
-	return m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
+	hasEntries := m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
+	return hasEntries || m.GetType() == raftpb.MsgSnap
 }

@@ -82,7 +82,8 @@ func (s *suspensions) list(now time.Time) (all []clusterhealth.Stall) {
 	if s.internal.isOverdue(now) || s.user.isOverdue(now) {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Compacting, Detail: reasonSlowPass})
 	}
-	return append(append(all, s.internal.skipped...), s.user.skipped...)
+	all = append(all, s.internal.skipped...)
+	return append(all, s.user.skipped...)
 }
 
 func (p *compactionPass) isOverdue(now time.Time) bool {
