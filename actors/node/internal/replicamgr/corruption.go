@@ -74,6 +74,7 @@ func (mgr *Manager) classifyReadError(r storage.ReplicaID, err error, retry func
 	case !errors.Is(err, storage.ErrCorrupt):
 		return fmt.Errorf("%w: %w", errTransient, err)
 	}
+
 	mgr.reportCorruption(r, err, retry)
 	return err
 }

@@ -20,6 +20,7 @@ func (mgr *Manager) shouldDropAppends() bool {
 func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transport.RaftMessage) {
 	full := mgr.shouldDropAppends()
 	running, responses := mgr.replicas.snapshot(), heartbeatBatcher{capacity: len(messages)}
+
 	for i := range messages {
 		m := &messages[i]
 		if full && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message) {
@@ -29,6 +30,7 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 		if h == nil {
 			continue
 		}
+
 		resp, ok := h.ref.HandleIdleHeartbeat(m)
 		if !ok && m.Message == nil {
 			if err := m.Decode(); err != nil {
@@ -38,6 +40,7 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 			}
 			resp, ok = h.ref.HandleIdleHeartbeat(m)
 		}
+
 		switch {
 		case !ok:
 			h.ref.Send(replica.NewStep(from, *m))
@@ -45,6 +48,7 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 			responses.add(m.RaftGroup, resp)
 		}
 	}
+
 	responses.send(mgr.nodeCtx.Transport)
 	mgr.nodeCtx.Transport.Flush()
 }

@@ -30,6 +30,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 	h := mgr.replicas.snapshot().byRaftGroup[s.RaftGroup]
 	switch {
 	case h == nil && mgr.isStoredButUnopened(s):
+		// There is no actor to stop.
 	case h == nil || h.ref.Replica != s.Replica:
 		return fmt.Errorf("replica %d is no longer running on this node", s.Replica)
 	case h.ref.View().Leader != 0:
@@ -37,6 +38,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 	default:
 		mgr.stopReplica(s.RaftGroup, h)
 	}
+
 	a, err := mgr.buildRecoveryAppend(s)
 	if err == nil {
 		mgr.nodeCtx.Log.Warn("forcing replica recovery without quorum at operator request",
@@ -44,6 +46,7 @@ func (mgr *Manager) forceReplica(s recovery.Step) error {
 			"lost", s.Lost, "commit_index", a.State.Commit, "term", a.State.Term, "event", "replica.force_recovered")
 		mgr.write([]storage.Append{a})
 	}
+
 	if s.RaftGroup != metadata.MetaRaftGroup {
 		return err // the next reconciliation reopens the replica
 	}
@@ -87,6 +90,7 @@ func (mgr *Manager) buildRecoveryAppend(s recovery.Step) (storage.Append, error)
 	if err != nil {
 		return storage.Append{}, err
 	}
+
 	f := raft.ForceOptions{State: state, Checkpoint: checkpoint, Entries: mgr.Disk, Lost: s.Lost, Term: s.Term}
 	// The lost nodes may have allocated IDs that this replica has not seen. They must not be
 	// reused.
@@ -122,9 +126,13 @@ func (mgr *Manager) ForceRecovery(ctx context.Context, s recovery.Step) error {
 		_, err := forceRPC.Call(ctx, mgr.nodeCtx.Transport, s.Node, s)
 		return err
 	}
+
 	var failed error
 	done := make(chan struct{})
-	mgr.ForceLocal(s, func(err error) { failed = err; close(done) })
+	mgr.ForceLocal(s, func(err error) {
+		failed = err
+		close(done)
+	})
 	if mgr.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
 		return ctx.Err()
 	}

@@ -25,6 +25,7 @@ func (mgr *Manager) hasSpaceForRecords(raftGroup storage.RaftGroupID) bool {
 	if !mgr.Space.HasSpace() {
 		return false
 	}
+
 	p := mgr.tieredPartition(raftGroup)
 	if p == nil {
 		return true
@@ -64,6 +65,7 @@ func (mgr *Manager) replaceObsolete() {
 	if mgr.Space.LocalLevel() != diskspace.Full || !mgr.upToDate.Load() {
 		return
 	}
+
 	for _, ref := range mgr.replicas.All() {
 		if err := mgr.replaceIfObsolete(ref.View()); err != nil {
 			mgr.nodeCtx.Log.Warn("failed to release a tiered replica from the full disk; will retry",
@@ -78,16 +80,19 @@ func (mgr *Manager) replaceIfObsolete(v *replica.View) error {
 	if p == nil {
 		return nil
 	}
+
 	local := localRange{v.RaftGroup, v.Replica, v.LocalStart(), v.HighWatermark}
 	leader := replica.MembersOf(p).NodeOf(v.Leader)
 	if local.Start == local.End || leader == mgr.nodeCtx.ID || !mgr.nodeCtx.Transport.Up(leader) {
 		return nil
 	}
+
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
 	if obsolete, err := obsoleteRPC.Call(ctx, mgr.nodeCtx.Transport, leader, local); err != nil || !obsolete {
 		return err
 	}
+
 	mgr.nodeCtx.Log.Warn("replacing a replica to free the full disk; its records are in the object store",
 		"topic", p.Topic, "partition", p.Index, "replica", v.Replica)
 	r, err := mgr.Metadata.Submit(ctx, metadata.Command{
@@ -120,6 +125,7 @@ func (mgr *Manager) hasQuorumWithout(follower storage.ReplicaID, leader *replica
 	if slices.Contains(leader.CaughtUp, follower) || len(leader.Conf.GetVotersOutgoing()) > 0 {
 		return false
 	}
+
 	voters, healthy := leader.Conf.GetVoters(), 0
 	for _, m := range p.Replicas { // excludes leaving replicas
 		if slices.Contains(voters, uint64(m.ID)) && slices.Contains(leader.CaughtUp, m.ID) &&

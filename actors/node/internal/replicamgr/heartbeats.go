@@ -27,6 +27,7 @@ func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHear
 	if i == len(b.batches) {
 		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.RaftMessage, 0, b.capacity)})
 	}
+
 	b.batches[i].messages = append(b.batches[i].messages, transport.RaftMessage{
 		RaftGroup: s, Message: heartbeat.Message, Wire: heartbeat.Wire,
 	})

@@ -32,6 +32,7 @@ func (mgr *Manager) reportToRunningReplicas(pending map[storage.ReplicaID]error)
 			delete(pending, ref.Replica)
 		}
 	})
+
 	suspect := mgr.Disk.SuspectReplicas()
 	maps.DeleteFunc(pending, func(r storage.ReplicaID, _ error) bool {
 		return suspect[r] != nil || mgr.Disk.IsRemoved(r)

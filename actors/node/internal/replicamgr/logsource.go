@@ -56,6 +56,7 @@ func (mgr *Manager) startLogSource(t *throttle) error {
 		l.source.ChunkBytes = raft.DefaultChunkBytes
 	}
 	l.rate.SetRate(float64(cmp.Or(mgr.RebuildBytesPerSecond, DefaultRebuildBytesPerSecond)))
+
 	address, err := mgr.Host.Spawn("log-source", l)
 	if err != nil {
 		return err
@@ -70,6 +71,7 @@ func (mgr *Manager) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkReques
 	if mgr.Space.IsPeerFull(from) {
 		return
 	}
+
 	if ref := mgr.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
 		ref.Send(&replica.PinLog{To: p.From, Next: p.Next})
 	}
@@ -99,6 +101,7 @@ func (l *logSource) HandleBatch(messages []any) {
 			l.polling = false
 		}
 	}
+
 	for !l.throttled && l.source.HasPending() {
 		if wait := l.rate.Delay(l.mgr.nodeCtx.Now()); wait > 0 {
 			l.throttled = true
@@ -107,6 +110,7 @@ func (l *logSource) HandleBatch(messages []any) {
 		}
 		l.sendNextChunk()
 	}
+
 	if !l.throttled && !l.polling && l.source.HasPaused() {
 		l.polling = true
 		l.mgr.nodeCtx.After(throttlePollInterval, func() { l.address.Send(&pollThrottle{}) })
@@ -128,11 +132,13 @@ func (l *logSource) sendNextChunk() {
 	c, bytes, err := l.source.Next(copyReader{l.mgr.Store()})
 	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
 	l.throttle.Charge(c.To, bytes)
+
 	if err != nil {
 		l.mgr.nodeCtx.Log.Error("failed to read log chunk for a rebuilding replica",
 			"partition", l.mgr.nodeCtx.RaftGroupName(c.RaftGroup),
 			"raft_group", c.RaftGroup, "error", err)
 	}
+
 	if ref := l.mgr.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
 		ref.Send(&replica.SnapshotFailed{To: c.To})
 	}

@@ -128,6 +128,7 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 		lost:      newLossTracker(),
 		tasks:     taskQueue{ready: make(chan struct{}, 1)},
 	}
+
 	t := &throttle{self: nodeCtx.ID, now: nodeCtx.Now, image: nodeCtx.Image, leaderOf: o.LeaderOf}
 	mgr.Replica.Throttle = t
 	return mgr, mgr.startLogSource(t)
@@ -159,12 +160,14 @@ func Write(nodeCtx *nodectx.Node, w GroupCommitWriter, appends []storage.Append)
 	if len(appends) == 0 {
 		return
 	}
+
 	done := make(chan struct{})
 	writes := make([]groupcommit.Write, len(appends))
 	for i, a := range appends {
 		writes[i] = groupcommit.Write{Append: a}
 	}
 	writes[len(writes)-1].Done = func() { close(done) }
+
 	w.WriteAll(writes)
 	awaitDurable(nodeCtx, done)
 }
@@ -196,6 +199,7 @@ func loadStates(disk storage.Store) (map[storage.ReplicaID]storage.State, error)
 	if err != nil {
 		return nil, fmt.Errorf("list the replicas on disk: %w", err)
 	}
+
 	states := make(map[storage.ReplicaID]storage.State, len(list))
 	for _, s := range list {
 		states[s.Replica] = s

@@ -31,10 +31,12 @@ func (mgr *Manager) ReportMembershipChanges() {
 func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
 	i := mgr.nodeCtx.Image()
 	reports, rewound := mgr.collectMembershipChanges(i, i == last)
+
 	last = i
 	if len(reports)+len(rewound) > 0 {
 		last = nil
 	}
+
 	reports = mgr.filterDurable(append(reports, mgr.filterStillLeader(rewound)...))
 	if len(reports) > 0 {
 		mgr.submitMembershipReports(reports)
@@ -54,10 +56,12 @@ func (mgr *Manager) collectMembershipChanges(
 		if idle := ref.StayedIdle(); idle && sameImage || v.Role != replica.Leader {
 			continue
 		}
+
 		p, g := i.RaftGroup(ref.RaftGroup), ref.Membership()
 		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
 			continue
 		}
+
 		s := metadata.MembershipReport{
 			RaftGroup: ref.RaftGroup,
 			Version:   g.Version,
@@ -93,6 +97,7 @@ func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadat
 	if len(reports) == 0 {
 		return nil
 	}
+
 	byNode := make(map[metadata.NodeID][]metadata.MembershipReport) // reports to confirm with each peer
 	votes := make(map[storage.RaftGroupID]int)
 	for _, s := range reports {
@@ -105,6 +110,7 @@ func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadat
 			}
 		}
 	}
+
 	var mu sync.Mutex
 	var calls []func()
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
@@ -118,6 +124,7 @@ func (mgr *Manager) filterDurable(reports []metadata.MembershipReport) []metadat
 		})
 	}
 	actors.RunConcurrently(mgr.nodeCtx, calls...)
+
 	return slices.DeleteFunc(reports, func(s metadata.MembershipReport) bool {
 		return votes[s.RaftGroup] <= len(s.Voters)/2
 	})
@@ -131,6 +138,7 @@ func (mgr *Manager) queryDurableMembership(
 	if !mgr.nodeCtx.Alive(node) {
 		return nil
 	}
+
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, membershipConfirmTimeout)
 	defer cancel()
 	durable, err := durableMembershipRPC.Call(ctx, mgr.nodeCtx.Transport, node, reports)
@@ -153,6 +161,7 @@ func (mgr *Manager) handleDurableMembership(
 		if ref == nil {
 			continue
 		}
+
 		g := ref.Membership()
 		if g != nil && g.Durable && len(g.Conf.GetVotersOutgoing()) == 0 &&
 			equalReplicaSets(g.Conf.GetVoters(), s.Voters) && equalReplicaSets(g.Conf.GetLearners(), s.Learners) {
@@ -180,6 +189,7 @@ func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport)
 		}
 		return
 	}
+
 	for _, s := range reports {
 		mgr.nodeCtx.Log.Info("Raft group membership changed", "partition", mgr.nodeCtx.RaftGroupName(s.RaftGroup),
 			"voters", s.Voters, "learners", s.Learners)
@@ -194,11 +204,13 @@ func VoterSets(nodeCtx *nodectx.Node, ref *replica.Ref) (sets [][]metadata.NodeI
 	if g == nil || g.Conf == nil {
 		return nil
 	}
+
 	members := nodeCtx.Members(ref.RaftGroup)
 	lost := func(id storage.ReplicaID) bool {
 		p := nodeCtx.Image().RaftGroup(ref.RaftGroup)
 		return p != nil && slices.ContainsFunc(p.Leaving, func(r metadata.Replica) bool { return r.ID == id && r.Lost })
 	}
+
 	for _, voters := range [][]uint64{g.Conf.GetVoters(), g.Conf.GetVotersOutgoing()} {
 		var nodes []metadata.NodeID
 		for _, id := range voters {

@@ -39,9 +39,11 @@ type corruptReads struct {
 func (c *corruptReads) add(read corruptRead) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if _, known := c.byReplica[read.ref.Replica]; known {
 		return false
 	}
+
 	if c.byReplica == nil {
 		c.byReplica = make(map[storage.ReplicaID]corruptRead)
 	}
@@ -80,9 +82,11 @@ func (mgr *Manager) tolerateCorruption(ref *replica.Ref, cause error, retry func
 	if !mgr.corruptReads.add(corruptRead{ref, cause, retry, mgr.nodeCtx.Now()}) {
 		return
 	}
+
 	mgr.nodeCtx.Log.Error("the only copy of a log is corrupt; serving its intact records",
 		"partition", mgr.nodeCtx.RaftGroupName(ref.RaftGroup), "raft_group", ref.RaftGroup, "replica", ref.Replica,
 		"error", cause, "remedy", salvageRemedy, "event", "replica.corrupt")
+
 	// A restart could not replay a corrupt entry that follows the checkpoint.
 	ref.Send(&replica.Checkpoint{Done: func() {}})
 }
@@ -105,9 +109,11 @@ func (mgr *Manager) recheckCorruptReads() {
 func (mgr *Manager) CorruptLogs() (all []clusterhealth.Stall) {
 	for _, read := range mgr.corruptReads.list() {
 		all = append(all, clusterhealth.Stall{
-			RaftGroup: read.ref.RaftGroup, Replica: read.ref.Replica, Phase: clusterhealth.CorruptLog,
-			MS:     mgr.nodeCtx.Now().Sub(read.since).Milliseconds(),
-			Detail: fmt.Sprintf("%v; %s", read.cause, salvageRemedy),
+			RaftGroup: read.ref.RaftGroup,
+			Replica:   read.ref.Replica,
+			Phase:     clusterhealth.CorruptLog,
+			MS:        mgr.nodeCtx.Now().Sub(read.since).Milliseconds(),
+			Detail:    fmt.Sprintf("%v; %s", read.cause, salvageRemedy),
 		})
 	}
 	return all
@@ -120,6 +126,7 @@ func (mgr *Manager) CheckpointOnlyVoters(ctx context.Context) {
 	if !mgr.Space.HasSpace() {
 		return
 	}
+
 	var pending []chan struct{}
 	mgr.replicas.Each(func(ref *replica.Ref) {
 		if mgr.isOnlyVoter(ref.RaftGroup, ref.Replica) {
@@ -128,6 +135,7 @@ func (mgr *Manager) CheckpointOnlyVoters(ctx context.Context) {
 			ref.Send(&replica.Checkpoint{Done: func() { close(done) }})
 		}
 	})
+
 	for _, done := range pending {
 		mgr.nodeCtx.Wait(actors.Forever, done, ctx.Done(), mgr.nodeCtx.Failed)
 	}

@@ -15,6 +15,7 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	o := mgr.Replica
 	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version =
 		state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
+
 	o.TailCacheBytes = func() int { return mgr.Memory.CacheBytes(mgr.AssignedCount()) }
 	if o.Limits.CacheBytes == 0 {
 		// mostly the same entries as the tail cache
@@ -24,8 +25,10 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 		o.Limits.CheckpointBytes = checkpointBytes(mgr.AssignedCount())
 	}
 	o.Limits.MaxLagTicks = ticksAtLeast(mgr.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax))
+
 	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
 	o.Elections, o.Health = mgr.elections, mgr.nodeCtx.Health
+
 	raftGroup := state.RaftGroup
 	if p := mgr.nodeCtx.Image().RaftGroup(raftGroup); p != nil {
 		o.Topic = p.Topic
@@ -67,6 +70,7 @@ func (mgr *Manager) OpenMeta() error {
 	if err != nil {
 		return fmt.Errorf("load local metadata replica: %w", err)
 	}
+
 	h := &localReplica{members: members, version: version, minImageIndex: max(state.Commit, version)}
 	h.ref, err = replica.OpenMetadata(mgr.replicaOptions(state, h), mgr.nodeCtx.Config, mgr.spawner(h),
 		mgr.onImageApplied)
@@ -76,6 +80,7 @@ func (mgr *Manager) OpenMeta() error {
 	if err != nil {
 		return err
 	}
+
 	mgr.replicas.update(map[storage.RaftGroupID]*localReplica{metadata.MetaRaftGroup: h}, nil)
 	mgr.nodeCtx.SetMetaReplica(h.ref)
 	return nil

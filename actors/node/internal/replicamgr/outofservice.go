@@ -53,13 +53,15 @@ func newLossTracker() *lossTracker {
 func (l *lossTracker) add(loss Loss) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if _, known := l.byReplica[loss.Replica]; known {
 		return false
 	}
+
 	l.byReplica[loss.Replica] = loss
 	select {
 	case l.added <- struct{}{}:
-	default:
+	default: // ReplaceLost already has a wake-up pending.
 	}
 	return true
 }
@@ -104,10 +106,12 @@ func (l *lossTracker) backOff(r storage.ReplicaID, now time.Time) {
 func (l *lossTracker) setNotReplacedReason(r storage.ReplicaID, reason string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	loss, ok := l.byReplica[r]
 	if !ok || loss.NotReplacedReason == reason {
 		return false
 	}
+
 	loss.NotReplacedReason = reason
 	l.byReplica[r] = loss
 	return true
@@ -118,6 +122,7 @@ func (l *lossTracker) setNotReplacedReason(r storage.ReplicaID, reason string) b
 func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.ReplicaID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	for r, loss := range l.byReplica {
 		p := i.RaftGroup(loss.RaftGroup)
 		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool {
@@ -156,6 +161,7 @@ func (mgr *Manager) ReplaceLost() {
 				wait = replaceRetryInterval
 			}
 		}
+
 		mgr.replaceObsolete()
 		mgr.recheckCorruptReads()
 		if mgr.nodeCtx.Wait(wait, mgr.lost.added, mgr.nodeCtx.Stopping) == 1 {
@@ -175,11 +181,13 @@ func (mgr *Manager) requestReplacement(l Loss) bool {
 		mgr.recordNotReplaced(l, err)
 		return !errors.Is(err, errNoRemoteLeader)
 	}
+
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
 	r, err := mgr.Metadata.Submit(ctx, metadata.Command{
 		ReplaceReplica: &metadata.ReplaceReplica{RaftGroup: l.RaftGroup, Replica: l.Replica},
 	})
+
 	switch {
 	case err != nil:
 		return false
@@ -209,12 +217,14 @@ func (mgr *Manager) checkReplaceable(l Loss) error {
 	if p == nil {
 		return nil
 	}
+
 	if err := i.CheckReplaceable(p, l.Replica); err != nil {
 		return fmt.Errorf("%w; %s", err, salvageRemedy)
 	}
 	if len(p.CurrentVoters()) < 3 {
 		return nil
 	}
+
 	switch expendable, known := mgr.Membership.IsReplicaExpendable(l.RaftGroup); {
 	case !known:
 		return errNoRemoteLeader
@@ -271,12 +281,14 @@ func (mgr *Manager) quarantinedRemovals(i *metadata.Image) []storage.Append {
 	if len(suspect) == 0 {
 		return nil
 	}
+
 	clusterhealth.ForEachPartition(i, func(p *metadata.Partition) {
 		for _, m := range p.Members() {
 			delete(suspect, m.ID)
 		}
 	})
 	mgr.replicas.Each(func(ref *replica.Ref) { delete(suspect, ref.Replica) })
+
 	var removes []storage.Append
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		removes = append(removes, storage.Append{
@@ -297,6 +309,7 @@ func (mgr *Manager) unopenedRemovals(resolved []storage.ReplicaID) (removes []st
 	if err != nil {
 		return nil // the next startup cleanup deletes them
 	}
+
 	for _, s := range states {
 		runs := func(ref *replica.Ref) bool { return ref.Replica == s.Replica }
 		if slices.Contains(resolved, s.Replica) && !slices.ContainsFunc(mgr.replicas.All(), runs) {
@@ -319,6 +332,7 @@ func (mgr *Manager) orphanRemovals(placed map[storage.RaftGroupID]metadata.Place
 	for _, h := range mgr.replicas.snapshot().byRaftGroup {
 		retained[h.ref.Replica] = true
 	}
+
 	var removes []storage.Append
 	states, err := mgr.Disk.Replicas()
 	if err != nil {
@@ -331,6 +345,7 @@ func (mgr *Manager) orphanRemovals(placed map[storage.RaftGroupID]metadata.Place
 			})
 		}
 	}
+
 	suspect := mgr.Disk.SuspectReplicas()
 	for _, r := range slices.Sorted(maps.Keys(suspect)) {
 		if !retained[r] {

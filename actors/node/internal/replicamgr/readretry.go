@@ -38,9 +38,11 @@ func (rr *readRetries) get(r storage.ReplicaID) *readRetry {
 func (rr *readRetries) getOrCreate(r storage.ReplicaID) (_ *readRetry, created bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
+
 	if known := rr.byReplica[r]; known != nil {
 		return known, false
 	}
+
 	if rr.byReplica == nil {
 		rr.byReplica = make(map[storage.ReplicaID]*readRetry)
 	}
@@ -62,10 +64,12 @@ func (rr *readRetries) markCorrupt(r storage.ReplicaID, corruption error) {
 func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
+
 	retry := rr.byReplica[r]
 	if corruption != nil {
 		retry.corruption = corruption
 	}
+
 	if retry.corruption == nil {
 		delete(rr.byReplica, r)
 	}
@@ -79,6 +83,7 @@ func (mgr *Manager) hasFailedRetry(r storage.ReplicaID, read func() error) bool 
 	if created {
 		mgr.nodeCtx.StartTask(func() { mgr.retryRead(r, read) })
 	}
+
 	select {
 	case <-m.done:
 		return m.corruption != nil
@@ -92,12 +97,14 @@ func (mgr *Manager) retryRead(r storage.ReplicaID, read func() error) {
 	if mgr.nodeCtx.Stopped() {
 		return
 	}
+
 	err := read()
 	if !errors.Is(err, storage.ErrCorrupt) {
 		mgr.nodeCtx.Log.Warn("disk read error was transient; retry found no corruption", "replica", r, "error", err)
 		mgr.readRetries.finish(r, nil)
 		return
 	}
+
 	mgr.readRetries.finish(r, err)
 	mgr.reportCorruption(r, err, read)
 }
@@ -108,6 +115,7 @@ func (mgr *Manager) handleTransientReadError(s storage.RaftGroupID, r storage.Re
 	mgr.nodeCtx.Log.Warn("replica suspended after a log read error; waiting for retry",
 		"partition", mgr.nodeCtx.RaftGroupName(s),
 		"raft_group", s, "replica", r, "error", cause)
+
 	m := mgr.readRetries.get(r)
 	mgr.nodeCtx.StartTask(func() {
 		if m != nil && mgr.nodeCtx.Wait(actors.Forever, m.done, mgr.nodeCtx.Stopping) != 0 {

@@ -23,6 +23,7 @@ func (mgr *Manager) Reconcile() {
 			mgr.nodeCtx.FatalUnlessStopping(err)
 			return
 		}
+
 		timeout := actors.Forever
 		if mgr.retryOpen {
 			timeout = openRetryInterval
@@ -43,11 +44,13 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 	if mgr.Membership.CheckRemoved(i) {
 		return nil
 	}
+
 	placed := i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation)
 	mgr.assigned.Store(int64(len(placed)))
 	if p, ok := i.MetaReplicaOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation); ok {
 		placed[metadata.MetaRaftGroup] = p
 	}
+
 	var unassigned []storage.RaftGroupID
 	missing := make(map[storage.RaftGroupID]metadata.PlacedReplica)
 	running := mgr.replicas.snapshot()
@@ -61,13 +64,18 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 			unassigned = append(unassigned, s)
 		}
 	}
+
 	for s, p := range placed {
 		if h := running.byRaftGroup[s]; s != metadata.MetaRaftGroup && (h == nil || h.ref.Replica != p.Replica.ID) {
 			missing[s] = p
 		}
 	}
+
 	resolved := mgr.lost.pruneResolved(i)
 	mgr.removeReplicas(unassigned)
+
+	// Stored replicas are deleted only on the basis of a confirmed image, never during metadata
+	// replay.
 	if index := mgr.cleanupIndex.Load(); index != 0 && i.Index >= index {
 		mgr.cleanupIndex.Store(0)
 		mgr.write(mgr.orphanRemovals(placed))
@@ -76,6 +84,7 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 	if mgr.upToDate.Load() {
 		mgr.write(append(mgr.quarantinedRemovals(i), mgr.unopenedRemovals(resolved)...))
 	}
+
 	return mgr.addReplicas(missing)
 }
 
@@ -92,8 +101,10 @@ func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 	if len(raftGroups) == 0 {
 		return
 	}
+
 	running := mgr.replicas.snapshot().byRaftGroup
 	mgr.replicas.update(nil, raftGroups)
+
 	var stops []func(done func())
 	var removes []storage.Append
 	for _, s := range raftGroups {
@@ -105,6 +116,7 @@ func (mgr *Manager) removeReplicas(raftGroups []storage.RaftGroupID) {
 			State: storage.State{RaftGroup: s, Replica: h.ref.Replica}, Remove: true,
 		})
 	}
+
 	actors.AwaitAll(mgr.nodeCtx, stops...)
 	mgr.write(removes)
 }
@@ -115,11 +127,13 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 	if len(missing) == 0 {
 		return nil
 	}
+
 	states, err := loadStates(mgr.Disk)
 	if err != nil {
 		return err
 	}
 	suspect := mgr.Disk.SuspectReplicas()
+
 	var initial []storage.Append
 	newest := mgr.Disk.MaxCreatedReplica()
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
@@ -141,6 +155,7 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 			initial = append(initial, a)
 		}
 	}
+
 	if err := mgr.createReplicas(initial, newest); err != nil {
 		return err
 	}
@@ -178,6 +193,7 @@ func (mgr *Manager) openAll(
 			added[s] = r
 		}
 	}
+
 	if transientErr != nil && !mgr.nodeCtx.Stopped() {
 		mgr.retryOpen = true
 		mgr.nodeCtx.Log.Error("failed to open replicas; will retry", "error", transientErr)
@@ -244,6 +260,7 @@ func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State,
 	default:
 		o.StartDelayTicks = min(count/replicasPerStartDelayTick, maxStartDelayTicks)
 	}
+
 	var err error
 	h.ref, err = replica.OpenPartition(o, mgr.spawner(h))
 	if err != nil {

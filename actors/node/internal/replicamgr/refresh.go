@@ -47,6 +47,7 @@ func (mgr *Manager) ServeMemberRefreshes() {
 			}
 			next, timeout = nil, membershipReportInterval
 		}
+
 		if mgr.nodeCtx.Wait(timeout, next, mgr.nodeCtx.Stopping) == 1 {
 			return
 		}
@@ -61,6 +62,7 @@ func (mgr *Manager) refreshMembers(requests map[*replica.Ref]uint64) bool {
 	if _, err := mgr.Metadata.Submit(ctx, metadata.BarrierCommand()); err != nil {
 		return false
 	}
+
 	i := mgr.nodeCtx.Image()
 	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int {
 		return cmp.Compare(a.Replica, b.Replica)

@@ -28,6 +28,7 @@ func (h replicaHost) Send(to metadata.NodeID, m transport.RaftMessage) bool {
 	case h.mgr.Space.IsPeerFull(to) && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message):
 		return true // the peer would drop it
 	}
+
 	h.mgr.nodeCtx.Transport.Send(to, m)
 	return true
 }
@@ -62,12 +63,14 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		h.mgr.handleTransientReadError(s, r, cause)
 		return
 	}
+
 	if errors.Is(cause, metadata.ErrUpgradeRequired) || errors.Is(cause, errTransient) {
 		// The data may be intact. An upgrade, or a restart once the disk is readable, can resume
 		// it.
 		h.mgr.nodeCtx.FatalUnlessStopping(cause)
 		return
 	}
+
 	h.mgr.nodeCtx.Log.Error("replica quarantined; it no longer votes or serves requests",
 		"partition", h.mgr.nodeCtx.RaftGroupName(s),
 		"raft_group", s, "replica", r, "error", cause, "event", "replica.quarantined")
@@ -75,6 +78,7 @@ func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, caus
 		h.persistQuarantine(s, r, cause)
 		return
 	}
+
 	// A partition's only voter cannot be rebuilt. It stays in the store, so that the operator can restore the
 	// unreadable files and restart the node. Every read still verifies its data.
 	p := h.mgr.nodeCtx.Image().RaftGroup(s)

@@ -67,6 +67,7 @@ func (r *Replicas) All() []*replica.Ref { return r.snapshot().refs }
 func (r *Replicas) update(add map[storage.RaftGroupID]*localReplica, remove []storage.RaftGroupID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	before := r.snapshot().byRaftGroup
 	next := make(map[storage.RaftGroupID]*localReplica, len(before)+len(add))
 	for s, h := range before {
@@ -78,6 +79,7 @@ func (r *Replicas) update(add map[storage.RaftGroupID]*localReplica, remove []st
 	for _, s := range remove {
 		delete(next, s)
 	}
+
 	all := &replicaTable{byRaftGroup: next, raftGroups: slices.Sorted(maps.Keys(next))}
 	for _, s := range all.raftGroups {
 		all.refs = append(all.refs, next[s].ref)

@@ -40,6 +40,7 @@ func (mgr *Manager) filterStillLeader(all []rewoundReport) (reports []metadata.M
 	if len(all) == 0 {
 		return nil
 	}
+
 	var mu sync.Mutex
 	responses, leads, done := 0, make([]bool, len(all)), make(chan struct{})
 	for i, s := range all {
@@ -53,7 +54,9 @@ func (mgr *Manager) filterStillLeader(all []rewoundReport) (reports []metadata.M
 			}
 		}})
 	}
+
 	mgr.nodeCtx.Wait(membershipConfirmTimeout, done)
+
 	mu.Lock()
 	defer mu.Unlock()
 	for i, s := range all {

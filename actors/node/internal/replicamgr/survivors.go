@@ -27,6 +27,7 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 	if err := mgr.checkAllOpen(i, table, maxCreated, states); err != nil {
 		return nil, err
 	}
+
 	var all []recovery.Survivor
 	for _, s := range table.raftGroups {
 		ref := table.byRaftGroup[s].ref
@@ -40,11 +41,13 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 		}
 		all = append(all, survivor)
 	}
+
 	for _, l := range mgr.Lost() {
 		all = append(all, recovery.Survivor{
 			RaftGroup: l.RaftGroup, Replica: l.Replica, Node: mgr.nodeCtx.ID, OutOfService: true,
 		})
 	}
+
 	unopened, err := mgr.survivorsNewerThanImage(i, states)
 	return append(all, unopened...), err
 }
@@ -59,6 +62,7 @@ func (mgr *Manager) survivorsNewerThanImage(
 		if r < i.NextReplica || states[r].RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
+
 		survivor, err := mgr.describeSurvivor(states[r], nil)
 		switch {
 		case errors.Is(err, errTransient):
@@ -85,6 +89,7 @@ func (mgr *Manager) checkAllOpen(
 	if meta := table.byRaftGroup[metadata.MetaRaftGroup]; meta == nil || i.Index < meta.minImageIndex {
 		return errLoadingMetadata
 	}
+
 	pending := 0
 	for s, p := range i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation) {
 		r, h := p.Replica.ID, table.byRaftGroup[s]
@@ -95,6 +100,7 @@ func (mgr *Manager) checkAllOpen(
 			pending++
 		}
 	}
+
 	if pending > 0 {
 		return fmt.Errorf("%d replicas are not open yet: retry later", pending)
 	}
@@ -109,10 +115,12 @@ func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (r
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
+
 	conf, err := raft.MembersAtEnd(state, checkpoint, disk)
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
+
 	commit, highWatermark, err := commitPosition(state, checkpoint, view)
 	if err != nil {
 		return recovery.Survivor{}, err
@@ -121,6 +129,7 @@ func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (r
 	if err != nil {
 		return recovery.Survivor{}, err
 	}
+
 	return recovery.Survivor{
 		RaftGroup:               state.RaftGroup,
 		Replica:                 state.Replica,
@@ -146,6 +155,7 @@ func commitPosition(
 	if view != nil {
 		return max(state.Commit, view.Applied()), view.HighWatermark, nil
 	}
+
 	p := partition.New(partition.Limits{})
 	if err := p.Restore(c.Machine); err != nil {
 		return 0, 0, err
@@ -169,6 +179,7 @@ func (mgr *Manager) handleMetaLost(metadata.NodeID, rpc.Empty) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	has := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
 	return mgr.nodeCtx.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, has), nil
 }

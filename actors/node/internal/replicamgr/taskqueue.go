@@ -13,9 +13,10 @@ func (q *taskQueue) add(f func()) {
 	q.mu.Lock()
 	q.queue = append(q.queue, f)
 	q.mu.Unlock()
+
 	select {
 	case q.ready <- struct{}{}:
-	default:
+	default: // Reconcile already has a wake-up pending.
 	}
 }
 
@@ -25,6 +26,7 @@ func (q *taskQueue) run() {
 	queue := q.queue
 	q.queue = nil
 	q.mu.Unlock()
+
 	for _, f := range queue {
 		f()
 	}

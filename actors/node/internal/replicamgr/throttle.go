@@ -66,6 +66,7 @@ func (t *throttle) delay(to storage.ReplicaID) (d time.Duration) {
 func (t *throttle) lookup(to storage.ReplicaID) (_ []*ratelimit.Limiter, throttled bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	image := t.image()
 	if image != t.builtFrom || len(t.limiters) > 0 && t.now().Sub(t.builtAt).Abs() >= throttleRefreshInterval {
 		t.builtFrom, t.builtAt = image, t.now()
@@ -90,6 +91,7 @@ func (t *throttle) addPartition(p *metadata.Partition, senders map[metadata.Node
 		if !r.Pending || r.Reinstated {
 			continue
 		}
+
 		var limiters []*ratelimit.Limiter
 		if rate := t.builtFrom.ThrottleRate(metadata.LeaderThrottle, p, t.self); rate > 0 {
 			t.leader.SetRate(float64(rate))
@@ -103,6 +105,7 @@ func (t *throttle) addPartition(p *metadata.Partition, senders map[metadata.Node
 			l.SetRate(float64(rate) / float64(len(senders[r.Node])))
 			limiters = append(limiters, l)
 		}
+
 		t.limiters[r.ID] = limiters
 	}
 }

@@ -26,12 +26,14 @@ func ticksAtLeast(ms int64) uint64 {
 func (mgr *Manager) RunTicker() {
 	singleTick, tick, phases := &replica.Tick{Ticks: 1}, uint64(0), uint64(1)
 	lastBatchSize := 0 // capacity hint for the next heartbeat batch
+
 	mgr.nodeCtx.Every(tickInterval, func(time.Time) {
 		tick++
 		all := mgr.replicas.snapshot().refs
 		for phases < stableTickBatch && len(all) > replicasPerPhase*int(phases) {
 			phases *= 2 // never decreases, because changing phase distorts one heartbeat interval
 		}
+
 		batcher := heartbeatBatcher{capacity: lastBatchSize}
 		for _, r := range all {
 			switch {
@@ -41,6 +43,7 @@ func (mgr *Manager) RunTicker() {
 				mgr.advanceStableReplica(r, &batcher)
 			}
 		}
+
 		if size := batcher.send(mgr.nodeCtx.Transport); size > 0 {
 			lastBatchSize = size
 		}
