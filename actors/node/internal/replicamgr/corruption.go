@@ -49,8 +49,11 @@ func (s checkedStore) Checkpoint(r storage.ReplicaID) (*storage.Checkpoint, erro
 // checkReadError returns the error to report to a reader. A first EIO is transient and schedules
 // retry, which repeats the read.
 func (s checkedStore) checkReadError(r storage.ReplicaID, err error, retry func() error) error {
-	if storage.IsReadIOError(err) && !s.mgr.hasFailedRetry(r, retry) {
-		return fmt.Errorf("%w: %w", errTransient, err)
+	if storage.IsReadIOError(err) {
+		confirmed := s.mgr.confirmByRetry(r, retry)
+		if !confirmed {
+			return fmt.Errorf("%w: %w", errTransient, err)
+		}
 	}
 
 	if isUnreadable(err) {
@@ -84,15 +87,16 @@ func (mgr *Manager) classifyReadError(r storage.ReplicaID, err error, retry func
 func (mgr *Manager) reportCorruption(r storage.ReplicaID, cause error, retry func() error) {
 	mgr.readRetries.markCorrupt(r, cause)
 	mgr.replicas.Each(func(ref *replica.Ref) {
-		switch {
-		case ref.Replica != r:
-		case mgr.isOnlyVoter(ref.RaftGroup, r):
+		if ref.Replica != r {
+			return
+		}
+		if mgr.isOnlyVoter(ref.RaftGroup, r) {
 			mgr.tolerateCorruption(ref, cause, retry)
-		default:
+		} else {
 			ref.Send(&replica.CorruptionDetected{Cause: cause})
 		}
 	})
 }
 
 // Store returns the node's store with corruption reporting. The caller must not write to it.
-func (mgr *Manager) Store() storage.Store { return checkedStore{mgr.Disk, mgr} }
+func (mgr *Manager) Store() storage.Store { return checkedStore{Store: mgr.Disk, mgr: mgr} }

@@ -19,7 +19,8 @@ func (mgr *Manager) shouldDropAppends() bool {
 // for idle replicas without waking their actors.
 func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transport.RaftMessage) {
 	full := mgr.shouldDropAppends()
-	running, responses := mgr.replicas.snapshot(), heartbeatBatcher{capacity: len(messages)}
+	running := mgr.replicas.snapshot()
+	responses := heartbeatBatcher{capacity: len(messages)}
 
 	for i := range messages {
 		m := &messages[i]
@@ -31,18 +32,18 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 			continue
 		}
 
-		resp, ok := h.ref.HandleIdleHeartbeat(m)
-		if !ok && m.Message == nil {
+		resp, handled := h.ref.HandleIdleHeartbeat(m)
+		if !handled && m.Message == nil {
 			if err := m.Decode(); err != nil {
 				mgr.nodeCtx.Log.Warn("dropping undecodable Raft message",
 					"peer", from, "partition", mgr.nodeCtx.RaftGroupName(m.RaftGroup), "error", err)
 				continue
 			}
-			resp, ok = h.ref.HandleIdleHeartbeat(m)
+			resp, handled = h.ref.HandleIdleHeartbeat(m)
 		}
 
 		switch {
-		case !ok:
+		case !handled:
 			h.ref.Send(replica.NewStep(from, *m))
 		case resp.Message != nil:
 			responses.add(m.RaftGroup, resp)

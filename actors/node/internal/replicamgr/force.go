@@ -67,8 +67,8 @@ func (mgr *Manager) reopenMeta() error {
 // corrupt. The caller has checked that it is not running.
 func (mgr *Manager) isStoredButUnopened(s recovery.Step) bool {
 	state, err := State(mgr.Disk, s.Replica)
-	return err == nil && state.RaftGroup == s.RaftGroup && s.RaftGroup != metadata.MetaRaftGroup &&
-		!mgr.lost.has(s.Replica)
+	isStored := err == nil && state.RaftGroup == s.RaftGroup
+	return isStored && s.RaftGroup != metadata.MetaRaftGroup && !mgr.lost.has(s.Replica)
 }
 
 // stopReplica stops a replica and waits until its writes are durable.

@@ -37,7 +37,9 @@ func (mgr *Manager) hasSpaceForRecords(raftGroup storage.RaftGroupID) bool {
 // quorumNeedsLowDisk reports whether commits depend on a voter with a low disk. More records would
 // fill that disk, and the partition could then never commit the uploads that free it (ADR 26).
 func (mgr *Manager) quorumNeedsLowDisk(p *metadata.Partition, caughtUp []storage.ReplicaID) bool {
-	voters, anyLow, healthy := p.CurrentVoters(), false, 0
+	voters := p.CurrentVoters()
+	anyLow := false
+	healthy := 0
 	for _, m := range voters {
 		if mgr.Space.IsLow(m.Node) {
 			anyLow = true
@@ -81,7 +83,7 @@ func (mgr *Manager) replaceIfObsolete(v *replica.View) error {
 		return nil
 	}
 
-	local := localRange{v.RaftGroup, v.Replica, v.LocalStart(), v.HighWatermark}
+	local := localRange{RaftGroup: v.RaftGroup, Replica: v.Replica, Start: v.LocalStart(), End: v.HighWatermark}
 	leader := replica.MembersOf(p).NodeOf(v.Leader)
 	if local.Start == local.End || leader == mgr.nodeCtx.ID || !mgr.nodeCtx.Transport.Up(leader) {
 		return nil
@@ -89,7 +91,8 @@ func (mgr *Manager) replaceIfObsolete(v *replica.View) error {
 
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if obsolete, err := obsoleteRPC.Call(ctx, mgr.nodeCtx.Transport, leader, local); err != nil || !obsolete {
+	obsolete, err := obsoleteRPC.Call(ctx, mgr.nodeCtx.Transport, leader, local)
+	if err != nil || !obsolete {
 		return err
 	}
 
@@ -105,7 +108,8 @@ func (mgr *Manager) replaceIfObsolete(v *replica.View) error {
 }
 
 func (mgr *Manager) handleObsolete(_ metadata.NodeID, r localRange) (bool, error) {
-	ref, p := mgr.replicas.Get(r.RaftGroup), mgr.nodeCtx.Image().RaftGroup(r.RaftGroup)
+	ref := mgr.replicas.Get(r.RaftGroup)
+	p := mgr.nodeCtx.Image().RaftGroup(r.RaftGroup)
 	if ref == nil || p == nil {
 		return false, nil
 	}
@@ -116,7 +120,13 @@ func (mgr *Manager) handleObsolete(_ metadata.NodeID, r localRange) (bool, error
 // isObsolete reports whether all records in r are uploaded and the leader retains at most three
 // quarters as many locally. Otherwise, the new copy could fill the disk again.
 func (r localRange) isObsolete(leader *replica.View) bool {
-	return r.End <= leader.Remote().End() && 4*(leader.HighWatermark-leader.LocalStart()) <= 3*(r.End-r.Start)
+	if r.End > leader.Remote().End() {
+		return false
+	}
+
+	leaderRecords := leader.HighWatermark - leader.LocalStart()
+	followerRecords := r.End - r.Start
+	return 4*leaderRecords <= 3*followerRecords
 }
 
 // hasQuorumWithout reports whether a follower is not caught up and the other voters can commit its
@@ -126,10 +136,11 @@ func (mgr *Manager) hasQuorumWithout(follower storage.ReplicaID, leader *replica
 		return false
 	}
 
-	voters, healthy := leader.Conf.GetVoters(), 0
+	voters := leader.Conf.GetVoters()
+	healthy := 0
 	for _, m := range p.Replicas { // excludes leaving replicas
-		if slices.Contains(voters, uint64(m.ID)) && slices.Contains(leader.CaughtUp, m.ID) &&
-			!mgr.Space.IsPeerFull(m.Node) {
+		isCaughtUpVoter := slices.Contains(voters, uint64(m.ID)) && slices.Contains(leader.CaughtUp, m.ID)
+		if isCaughtUpVoter && !mgr.Space.IsPeerFull(m.Node) {
 			healthy++
 		}
 	}

@@ -25,7 +25,8 @@ func (b *heartbeatBatcher) add(s storage.RaftGroupID, heartbeat replica.IdleHear
 		i++
 	}
 	if i == len(b.batches) {
-		b.batches = append(b.batches, heartbeatBatch{heartbeat.To, make([]transport.RaftMessage, 0, b.capacity)})
+		messages := make([]transport.RaftMessage, 0, b.capacity)
+		b.batches = append(b.batches, heartbeatBatch{node: heartbeat.To, messages: messages})
 	}
 
 	b.batches[i].messages = append(b.batches[i].messages, transport.RaftMessage{

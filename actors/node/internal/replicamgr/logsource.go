@@ -61,7 +61,8 @@ func (mgr *Manager) startLogSource(t *throttle) error {
 	if err != nil {
 		return err
 	}
-	l.address, mgr.source = address, address
+	l.address = address
+	mgr.source = address
 	return nil
 }
 
@@ -75,7 +76,7 @@ func (mgr *Manager) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkReques
 	if ref := mgr.replicas.Get(p.RaftGroup); ref != nil && ref.Replica == p.To {
 		ref.Send(&replica.PinLog{To: p.From, Next: p.Next})
 	}
-	mgr.source.Send(&peerChunkRequest{from, p})
+	mgr.source.Send(&peerChunkRequest{from: from, request: p})
 }
 
 // HandleChunk delivers a log chunk to the local replica. The replica requests dropped chunks again.
@@ -129,7 +130,7 @@ func (c copyReader) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*ra
 // sendNextChunk reads and sends one chunk. If it is lost or exceeds the send window, the receiver
 // requests it again.
 func (l *logSource) sendNextChunk() {
-	c, bytes, err := l.source.Next(copyReader{l.mgr.Store()})
+	c, bytes, err := l.source.Next(copyReader{store: l.mgr.Store()})
 	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
 	l.throttle.Charge(c.To, bytes)
 

@@ -29,15 +29,16 @@ func (mgr *Manager) ReportMembershipChanges() {
 // reportMembershipOnce runs one reporting round. It returns the current image if no change was
 // found, and nil otherwise. last is the previous round's result.
 func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
-	i := mgr.nodeCtx.Image()
-	reports, rewound := mgr.collectMembershipChanges(i, i == last)
+	image := mgr.nodeCtx.Image()
+	reports, rewound := mgr.collectMembershipChanges(image, image == last)
 
-	last = i
+	last = image
 	if len(reports)+len(rewound) > 0 {
 		last = nil
 	}
 
-	reports = mgr.filterDurable(append(reports, mgr.filterStillLeader(rewound)...))
+	reports = append(reports, mgr.filterStillLeader(rewound)...)
+	reports = mgr.filterDurable(reports)
 	if len(reports) > 0 {
 		mgr.submitMembershipReports(reports)
 	}
@@ -53,32 +54,43 @@ func (mgr *Manager) collectMembershipChanges(
 ) (reports []metadata.MembershipReport, rewound []rewoundReport) {
 	for _, ref := range mgr.replicas.snapshot().refs {
 		v := ref.View()
-		if idle := ref.StayedIdle(); idle && sameImage || v.Role != replica.Leader {
+		stayedIdle := ref.StayedIdle()
+		if (stayedIdle && sameImage) || v.Role != replica.Leader {
 			continue
 		}
 
-		p, g := i.RaftGroup(ref.RaftGroup), ref.Membership()
-		if p == nil || g == nil || g.Version != p.Version || !g.Durable || len(g.Conf.GetVotersOutgoing()) > 0 {
+		p := i.RaftGroup(ref.RaftGroup)
+		membership := ref.Membership()
+		if p == nil || !isSettled(membership) || membership.Version != p.Version {
 			continue
 		}
 
-		s := metadata.MembershipReport{
+		report := metadata.MembershipReport{
 			RaftGroup: ref.RaftGroup,
-			Version:   g.Version,
-			Index:     membershipIndex(v, g),
-			Voters:    ReplicaIDs(g.Conf.GetVoters()),
-			Learners:  ReplicaIDs(g.Conf.GetLearners()),
+			Version:   membership.Version,
+			Index:     membershipIndex(v, membership),
+			Voters:    ReplicaIDs(membership.Conf.GetVoters()),
+			Learners:  ReplicaIDs(membership.Conf.GetLearners()),
 		}
+		if !p.NeedsMembershipReport(report.Voters, report.Learners) {
+			continue
+		}
+
 		switch {
-		case !p.NeedsMembershipReport(s.Voters, s.Learners):
-		case s.Index > p.ReportedIndex:
-			reports = append(reports, s)
-		case v.Conf == g.Conf && s.RaftGroup != metadata.MetaRaftGroup:
-			s.Index = p.ReportedIndex + 1
-			rewound = append(rewound, rewoundReport{ref, v.Epoch, s})
+		case report.Index > p.ReportedIndex:
+			reports = append(reports, report)
+		case v.Conf == membership.Conf && report.RaftGroup != metadata.MetaRaftGroup:
+			report.Index = p.ReportedIndex + 1
+			rewound = append(rewound, rewoundReport{ref: ref, epoch: v.Epoch, report: report})
 		}
 	}
 	return reports, rewound
+}
+
+// isSettled reports whether a published membership is durable and not in joint consensus. m may be
+// nil.
+func isSettled(m *replica.Membership) bool {
+	return m != nil && m.Durable && len(m.Conf.GetVotersOutgoing()) == 0
 }
 
 // ReplicaIDs converts Raft node IDs to replica IDs.
@@ -162,9 +174,12 @@ func (mgr *Manager) handleDurableMembership(
 			continue
 		}
 
-		g := ref.Membership()
-		if g != nil && g.Durable && len(g.Conf.GetVotersOutgoing()) == 0 &&
-			equalReplicaSets(g.Conf.GetVoters(), s.Voters) && equalReplicaSets(g.Conf.GetLearners(), s.Learners) {
+		membership := ref.Membership()
+		if !isSettled(membership) {
+			continue
+		}
+		conf := membership.Conf
+		if equalReplicaSets(conf.GetVoters(), s.Voters) && equalReplicaSets(conf.GetLearners(), s.Learners) {
 			durable = append(durable, s.RaftGroup)
 		}
 	}
@@ -181,9 +196,8 @@ func equalReplicaSets(a []uint64, b []storage.ReplicaID) bool {
 func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport) {
 	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	if _, err := mgr.Metadata.Submit(ctx, metadata.Command{
-		ReportMembership: &metadata.ReportMembership{RaftGroups: reports},
-	}); err != nil {
+	command := metadata.Command{ReportMembership: &metadata.ReportMembership{RaftGroups: reports}}
+	if _, err := mgr.Metadata.Submit(ctx, command); err != nil {
 		if !mgr.nodeCtx.Stopped() {
 			mgr.nodeCtx.Log.Debug("failed to report Raft group membership to the metadata", "error", err)
 		}
@@ -200,8 +214,8 @@ func (mgr *Manager) submitMembershipReports(reports []metadata.MembershipReport)
 // joint consensus. Lost or unknown replicas appear as -1. It returns nil if the configuration is
 // unknown.
 func VoterSets(nodeCtx *nodectx.Node, ref *replica.Ref) (sets [][]metadata.NodeID) {
-	g := ref.Membership()
-	if g == nil || g.Conf == nil {
+	membership := ref.Membership()
+	if membership == nil || membership.Conf == nil {
 		return nil
 	}
 
@@ -211,7 +225,7 @@ func VoterSets(nodeCtx *nodectx.Node, ref *replica.Ref) (sets [][]metadata.NodeI
 		return p != nil && slices.ContainsFunc(p.Leaving, func(r metadata.Replica) bool { return r.ID == id && r.Lost })
 	}
 
-	for _, voters := range [][]uint64{g.Conf.GetVoters(), g.Conf.GetVotersOutgoing()} {
+	for _, voters := range [][]uint64{membership.Conf.GetVoters(), membership.Conf.GetVotersOutgoing()} {
 		var nodes []metadata.NodeID
 		for _, id := range voters {
 			node := metadata.NodeID(-1)

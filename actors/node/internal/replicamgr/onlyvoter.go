@@ -79,7 +79,8 @@ func (mgr *Manager) isOnlyVoter(s storage.RaftGroupID, r storage.ReplicaID) bool
 
 // tolerateCorruption records a corrupt read of a replica that remains in service.
 func (mgr *Manager) tolerateCorruption(ref *replica.Ref, cause error, retry func() error) {
-	if !mgr.corruptReads.add(corruptRead{ref, cause, retry, mgr.nodeCtx.Now()}) {
+	read := corruptRead{ref: ref, cause: cause, retry: retry, since: mgr.nodeCtx.Now()}
+	if !mgr.corruptReads.add(read) {
 		return
 	}
 

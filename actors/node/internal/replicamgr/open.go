@@ -13,8 +13,11 @@ import (
 // replicaOptions returns the options for opening a local replica.
 func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica.Options {
 	o := mgr.Replica
-	o.RaftGroup, o.Replica, o.Self, o.Members, o.Version =
-		state.RaftGroup, state.Replica, mgr.nodeCtx.ID, h.members, h.version
+	o.RaftGroup = state.RaftGroup
+	o.Replica = state.Replica
+	o.Self = mgr.nodeCtx.ID
+	o.Members = h.members
+	o.Version = h.version
 
 	o.TailCacheBytes = func() int { return mgr.Memory.CacheBytes(mgr.AssignedCount()) }
 	if o.Limits.CacheBytes == 0 {
@@ -26,8 +29,11 @@ func (mgr *Manager) replicaOptions(state storage.State, h *localReplica) replica
 	}
 	o.Limits.MaxLagTicks = ticksAtLeast(mgr.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax))
 
-	o.State, o.Store, o.Node = state, mgr.Store(), replicaHost{mgr}
-	o.Elections, o.Health = mgr.elections, mgr.nodeCtx.Health
+	o.State = state
+	o.Store = mgr.Store()
+	o.Node = replicaHost{mgr: mgr}
+	o.Elections = mgr.elections
+	o.Health = mgr.nodeCtx.Health
 
 	raftGroup := state.RaftGroup
 	if p := mgr.nodeCtx.Image().RaftGroup(raftGroup); p != nil {
@@ -49,7 +55,8 @@ const (
 
 // checkpointBytes returns the log bytes between checkpoints, given the number of local replicas.
 func checkpointBytes(replicas int64) uint64 {
-	return uint64(min(max(totalReplayBytes/max(replicas, 1), minCheckpointBytes), maxCheckpointBytes))
+	share := totalReplayBytes / max(replicas, 1)
+	return uint64(min(max(share, minCheckpointBytes), maxCheckpointBytes))
 }
 
 // spawner returns a function that starts a replica's actor and stores its address in h.

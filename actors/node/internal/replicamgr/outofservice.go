@@ -98,7 +98,7 @@ func (l *lossTracker) backOff(r storage.ReplicaID, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delay := min(maxReplaceBackoff, max(minReplaceBackoff, 2*l.backoffs[r].delay))
-	l.backoffs[r] = replaceBackoff{now.Add(delay), delay}
+	l.backoffs[r] = replaceBackoff{until: now.Add(delay), delay: delay}
 }
 
 // setNotReplacedReason records why a replica is not replaced and reports whether the reason
@@ -125,9 +125,8 @@ func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.Repli
 
 	for r, loss := range l.byReplica {
 		p := i.RaftGroup(loss.RaftGroup)
-		if p == nil || !slices.ContainsFunc(p.Members(), func(m metadata.Replica) bool {
-			return m.ID == r && !m.Lost
-		}) {
+		isUnreplaced := func(m metadata.Replica) bool { return m.ID == r && !m.Lost }
+		if p == nil || !slices.ContainsFunc(p.Members(), isUnreplaced) {
 			delete(l.byReplica, r)
 			delete(l.backoffs, r)
 			resolved = append(resolved, r)
@@ -138,7 +137,13 @@ func (l *lossTracker) pruneResolved(i *metadata.Image) (resolved []storage.Repli
 
 // markLost takes a replica with unusable data out of service and queues it for replacement.
 func (mgr *Manager) markLost(p metadata.PlacedReplica, cause error) {
-	loss := Loss{p.Partition.RaftGroup, p.Replica.ID, p.Partition.Topic, p.Partition.Index, cause.Error(), ""}
+	loss := Loss{
+		RaftGroup: p.Partition.RaftGroup,
+		Replica:   p.Replica.ID,
+		Topic:     p.Partition.Topic,
+		Partition: p.Partition.Index,
+		Cause:     cause.Error(),
+	}
 	if mgr.lost.add(loss) {
 		mgr.nodeCtx.Log.Error("replica is out of service and will be replaced",
 			"topic", loss.Topic, "partition", loss.Partition,

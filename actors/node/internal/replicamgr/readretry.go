@@ -35,7 +35,7 @@ func (rr *readRetries) get(r storage.ReplicaID) *readRetry {
 }
 
 // getOrCreate returns a replica's retry and whether this call created it.
-func (rr *readRetries) getOrCreate(r storage.ReplicaID) (_ *readRetry, created bool) {
+func (rr *readRetries) getOrCreate(r storage.ReplicaID) (retry *readRetry, created bool) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 
@@ -76,17 +76,17 @@ func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
 	close(retry.done)
 }
 
-// hasFailedRetry reports whether a completed retry has confirmed corruption. If no retry exists, it
+// confirmByRetry reports whether a completed retry has confirmed corruption. If no retry exists, it
 // schedules read after storage.ReadRetryDelay, and the replica is notified if that fails.
-func (mgr *Manager) hasFailedRetry(r storage.ReplicaID, read func() error) bool {
-	m, created := mgr.readRetries.getOrCreate(r)
+func (mgr *Manager) confirmByRetry(r storage.ReplicaID, read func() error) bool {
+	retry, created := mgr.readRetries.getOrCreate(r)
 	if created {
 		mgr.nodeCtx.StartTask(func() { mgr.retryRead(r, read) })
 	}
 
 	select {
-	case <-m.done:
-		return m.corruption != nil
+	case <-retry.done:
+		return retry.corruption != nil
 	default:
 		return false
 	}
@@ -116,13 +116,13 @@ func (mgr *Manager) handleTransientReadError(s storage.RaftGroupID, r storage.Re
 		"partition", mgr.nodeCtx.RaftGroupName(s),
 		"raft_group", s, "replica", r, "error", cause)
 
-	m := mgr.readRetries.get(r)
+	retry := mgr.readRetries.get(r)
 	mgr.nodeCtx.StartTask(func() {
-		if m != nil && mgr.nodeCtx.Wait(actors.Forever, m.done, mgr.nodeCtx.Stopping) != 0 {
+		if retry != nil && mgr.nodeCtx.Wait(actors.Forever, retry.done, mgr.nodeCtx.Stopping) != 0 {
 			return
 		}
-		if m != nil && m.corruption != nil {
-			replicaHost{mgr}.Quarantine(s, r, m.corruption)
+		if retry != nil && retry.corruption != nil {
+			replicaHost{mgr: mgr}.Quarantine(s, r, retry.corruption)
 			return
 		}
 		mgr.tasks.add(func() { mgr.reopen(s, r) })
@@ -147,7 +147,9 @@ type retryingStore struct{ checkedStore }
 
 // RetryingStore is like Store, but a failed read blocks for several seconds until it has been
 // retried. Actors must not use it.
-func (mgr *Manager) RetryingStore() storage.Store { return retryingStore{checkedStore{mgr.Disk, mgr}} }
+func (mgr *Manager) RetryingStore() storage.Store {
+	return retryingStore{checkedStore: checkedStore{Store: mgr.Disk, mgr: mgr}}
+}
 
 // Entries implements storage.Store.
 func (s retryingStore) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
@@ -173,6 +175,9 @@ func (s retryingStore) waitForRetry(r storage.ReplicaID, err error) bool {
 	if !errors.Is(err, errTransient) || !errors.Is(err, storage.ErrCorrupt) {
 		return false
 	}
-	m, nodeCtx := s.mgr.readRetries.get(r), s.mgr.nodeCtx
-	return m == nil || nodeCtx.Wait(actors.Forever, m.done, nodeCtx.Stopping) == 0
+	retry := s.mgr.readRetries.get(r)
+	if retry == nil {
+		return true
+	}
+	return s.mgr.nodeCtx.Wait(actors.Forever, retry.done, s.mgr.nodeCtx.Stopping) == 0
 }

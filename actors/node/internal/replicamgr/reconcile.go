@@ -17,7 +17,7 @@ import (
 // Reconcile aligns the running replicas with each new image until the node stops.
 func (mgr *Manager) Reconcile() {
 	for {
-		next := mgr.nodeCtx.ImageChanged.Changed()
+		imageChanged := mgr.nodeCtx.ImageChanged.Changed()
 		mgr.tasks.run()
 		if err := mgr.reconcileImage(mgr.nodeCtx.Image()); err != nil {
 			mgr.nodeCtx.FatalUnlessStopping(err)
@@ -28,7 +28,7 @@ func (mgr *Manager) Reconcile() {
 		if mgr.retryOpen {
 			timeout = openRetryInterval
 		}
-		if mgr.nodeCtx.Wait(timeout, next, mgr.nodeCtx.Stopping, mgr.tasks.ready) == 1 {
+		if mgr.nodeCtx.Wait(timeout, imageChanged, mgr.nodeCtx.Stopping, mgr.tasks.ready) == 1 {
 			return
 		}
 	}
@@ -39,15 +39,15 @@ const openRetryInterval = 5 * time.Second
 
 // reconcileImage starts newly assigned replicas, removes unassigned replicas, and notifies the rest
 // of membership changes.
-func (mgr *Manager) reconcileImage(i *metadata.Image) error {
-	mgr.Membership.UpdatePeers(i)
-	if mgr.Membership.CheckRemoved(i) {
+func (mgr *Manager) reconcileImage(image *metadata.Image) error {
+	mgr.Membership.UpdatePeers(image)
+	if mgr.Membership.CheckRemoved(image) {
 		return nil
 	}
 
-	placed := i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation)
+	placed := image.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation)
 	mgr.assigned.Store(int64(len(placed)))
-	if p, ok := i.MetaReplicaOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation); ok {
+	if p, ok := image.MetaReplicaOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation); ok {
 		placed[metadata.MetaRaftGroup] = p
 	}
 
@@ -59,30 +59,33 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 		p, ok := placed[s]
 		switch {
 		case ok && p.Replica.ID == h.ref.Replica:
-			mgr.notifyMembersChanged(h, p.Partition, i.Index)
+			mgr.notifyMembersChanged(h, p.Partition, image.Index)
 		case s != metadata.MetaRaftGroup:
 			unassigned = append(unassigned, s)
 		}
 	}
 
 	for s, p := range placed {
-		if h := running.byRaftGroup[s]; s != metadata.MetaRaftGroup && (h == nil || h.ref.Replica != p.Replica.ID) {
+		h := running.byRaftGroup[s]
+		isRunning := h != nil && h.ref.Replica == p.Replica.ID
+		if s != metadata.MetaRaftGroup && !isRunning {
 			missing[s] = p
 		}
 	}
 
-	resolved := mgr.lost.pruneResolved(i)
+	resolved := mgr.lost.pruneResolved(image)
 	mgr.removeReplicas(unassigned)
 
 	// Stored replicas are deleted only on the basis of a confirmed image, never during metadata
 	// replay.
-	if index := mgr.cleanupIndex.Load(); index != 0 && i.Index >= index {
+	if index := mgr.cleanupIndex.Load(); index != 0 && image.Index >= index {
 		mgr.cleanupIndex.Store(0)
 		mgr.write(mgr.orphanRemovals(placed))
 		mgr.upToDate.Store(true)
 	}
 	if mgr.upToDate.Load() {
-		mgr.write(append(mgr.quarantinedRemovals(i), mgr.unopenedRemovals(resolved)...))
+		removes := append(mgr.quarantinedRemovals(image), mgr.unopenedRemovals(resolved)...)
+		mgr.write(removes)
 	}
 
 	return mgr.addReplicas(missing)
@@ -91,7 +94,8 @@ func (mgr *Manager) reconcileImage(i *metadata.Image) error {
 func (mgr *Manager) notifyMembersChanged(h *localReplica, p *metadata.Partition, index uint64) {
 	members := replica.MembersOf(p)
 	if h.version != p.Version || !slices.Equal(h.members, members) {
-		h.members, h.version = members, p.Version
+		h.members = members
+		h.version = p.Version
 		h.ref.Send(&replica.MembersChanged{Members: members, Version: p.Version, Index: index})
 	}
 }
@@ -139,17 +143,21 @@ func (mgr *Manager) addReplicas(missing map[storage.RaftGroupID]metadata.PlacedR
 	for _, s := range slices.Sorted(maps.Keys(missing)) {
 		p := missing[s]
 		newest = max(newest, p.Replica.ID)
-		cause, bad := suspect[p.Replica.ID]
-		_, known := states[p.Replica.ID]
+		cause, isSuspect := suspect[p.Replica.ID]
+		_, isStored := states[p.Replica.ID]
 		switch {
 		case mgr.Disk.IsRemoved(p.Replica.ID):
 			delete(missing, s) // stale image: the metadata log is being replayed after a restart
-		case bad:
+		case isSuspect:
 			delete(missing, s)
 			mgr.markLost(p, cause)
-		case !known && mgr.checkMissingState(p):
-			delete(missing, s)
-		case !known:
+		case !isStored:
+			mayHaveExisted := mgr.checkMissingState(p)
+			if mayHaveExisted {
+				delete(missing, s)
+				continue
+			}
+
 			a := InitialAppend(p)
 			states[p.Replica.ID] = a.State
 			initial = append(initial, a)

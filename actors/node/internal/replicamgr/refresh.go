@@ -40,12 +40,17 @@ func (q *refreshQueue) drain() (all map[*replica.Ref]uint64) {
 // ServeMemberRefreshes serves queued refresh requests in batches until the node stops.
 func (mgr *Manager) ServeMemberRefreshes() {
 	for {
-		next, timeout := mgr.refreshes.added.Changed(), actors.Forever
-		if requests := mgr.refreshes.drain(); len(requests) > 0 && !mgr.refreshMembers(requests) {
+		next := mgr.refreshes.added.Changed()
+		timeout := actors.Forever
+
+		requests := mgr.refreshes.drain()
+		if len(requests) > 0 && !mgr.refreshMembers(requests) {
 			for r, term := range requests {
 				mgr.refreshes.add(r, term)
 			}
-			next, timeout = nil, membershipReportInterval
+			// Requeuing has fired the signal, so waiting on it would retry without a delay.
+			next = nil
+			timeout = membershipReportInterval
 		}
 
 		if mgr.nodeCtx.Wait(timeout, next, mgr.nodeCtx.Stopping) == 1 {
@@ -64,9 +69,8 @@ func (mgr *Manager) refreshMembers(requests map[*replica.Ref]uint64) bool {
 	}
 
 	i := mgr.nodeCtx.Image()
-	for _, r := range slices.SortedFunc(maps.Keys(requests), func(a, b *replica.Ref) int {
-		return cmp.Compare(a.Replica, b.Replica)
-	}) {
+	byReplica := func(a, b *replica.Ref) int { return cmp.Compare(a.Replica, b.Replica) }
+	for _, r := range slices.SortedFunc(maps.Keys(requests), byReplica) {
 		if p := i.RaftGroup(r.RaftGroup); p != nil {
 			r.Send(&replica.MembersChanged{
 				Members: replica.MembersOf(p), Version: p.Version, Index: i.Index, Term: requests[r],

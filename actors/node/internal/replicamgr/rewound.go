@@ -42,7 +42,9 @@ func (mgr *Manager) filterStillLeader(all []rewoundReport) (reports []metadata.M
 	}
 
 	var mu sync.Mutex
-	responses, leads, done := 0, make([]bool, len(all)), make(chan struct{})
+	responses := 0
+	leads := make([]bool, len(all))
+	done := make(chan struct{})
 	for i, s := range all {
 		s.ref.Send(&replica.ConfirmLeadership{Epoch: s.epoch, Done: func(err *protocol.Error) {
 			mu.Lock()

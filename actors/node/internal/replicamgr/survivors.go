@@ -18,13 +18,14 @@ import (
 // Survivors returns the persisted state of the local replicas and lists the corrupt replicas. It
 // fails while any replica is still unopened, because a recovery treats unreported replicas as lost.
 func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
-	table, maxCreated := mgr.replicas.snapshot(), mgr.Disk.MaxCreatedReplica()
+	table := mgr.replicas.snapshot()
+	maxCreated := mgr.Disk.MaxCreatedReplica()
 	states, err := loadStates(mgr.Disk) // read second, so it covers all running and created replicas
 	if err != nil {
 		return nil, err
 	}
-	i := mgr.nodeCtx.Image() // read last, so it covers the replicas created so far
-	if err := mgr.checkAllOpen(i, table, maxCreated, states); err != nil {
+	image := mgr.nodeCtx.Image() // read last, so it covers the replicas created so far
+	if err := mgr.checkAllOpen(image, table, maxCreated, states); err != nil {
 		return nil, err
 	}
 
@@ -48,7 +49,7 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 		})
 	}
 
-	unopened, err := mgr.survivorsNewerThanImage(i, states)
+	unopened, err := mgr.survivorsNewerThanImage(image, states)
 	return append(all, unopened...), err
 }
 
@@ -57,7 +58,8 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 // without a metadata leader.
 func (mgr *Manager) survivorsNewerThanImage(
 	i *metadata.Image, states map[storage.ReplicaID]storage.State,
-) (all []recovery.Survivor, _ error) {
+) ([]recovery.Survivor, error) {
+	var all []recovery.Survivor
 	for _, r := range slices.Sorted(maps.Keys(states)) {
 		if r < i.NextReplica || states[r].RaftGroup == metadata.MetaRaftGroup {
 			continue
@@ -92,11 +94,14 @@ func (mgr *Manager) checkAllOpen(
 
 	pending := 0
 	for s, p := range i.ReplicasOnNode(mgr.nodeCtx.ID, mgr.nodeCtx.Identity().Incarnation) {
-		r, h := p.Replica.ID, table.byRaftGroup[s]
+		r := p.Replica.ID
+		h := table.byRaftGroup[s]
+		running := h != nil && h.ref.Replica == r
+
 		_, known := states[r]
 		// A stale image may list a deleted replica.
 		deleted := !known && (r <= maxCreated || mgr.Disk.IsRemoved(r))
-		if runs := h != nil && h.ref.Replica == r; !runs && !deleted && !mgr.lost.has(r) {
+		if !running && !deleted && !mgr.lost.has(r) {
 			pending++
 		}
 	}
@@ -151,7 +156,7 @@ func (mgr *Manager) describeSurvivor(state storage.State, view *replica.View) (r
 // not running, the high watermark is a lower bound from its checkpoint.
 func commitPosition(
 	state storage.State, c *storage.Checkpoint, view *replica.View,
-) (index uint64, highWatermark int64, _ error) {
+) (index uint64, highWatermark int64, err error) {
 	if view != nil {
 		return max(state.Commit, view.Applied()), view.HighWatermark, nil
 	}
@@ -180,6 +185,6 @@ func (mgr *Manager) handleMetaLost(metadata.NodeID, rpc.Empty) (bool, error) {
 		return false, err
 	}
 
-	has := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
-	return mgr.nodeCtx.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, has), nil
+	isUsableMeta := func(s storage.State) bool { return s.RaftGroup == metadata.MetaRaftGroup && s.Last.Index > 0 }
+	return mgr.nodeCtx.Identity().BootstrapMembers != nil && !slices.ContainsFunc(states, isUsableMeta), nil
 }

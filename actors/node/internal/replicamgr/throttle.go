@@ -63,25 +63,37 @@ func (t *throttle) delay(to storage.ReplicaID) (d time.Duration) {
 	return d
 }
 
-func (t *throttle) lookup(to storage.ReplicaID) (_ []*ratelimit.Limiter, throttled bool) {
+func (t *throttle) lookup(to storage.ReplicaID) (limiters []*ratelimit.Limiter, throttled bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	image := t.image()
-	if image != t.builtFrom || len(t.limiters) > 0 && t.now().Sub(t.builtAt).Abs() >= throttleRefreshInterval {
-		t.builtFrom, t.builtAt = image, t.now()
-		t.limiters = make(map[storage.ReplicaID][]*ratelimit.Limiter)
-		senders := make(map[metadata.NodeID][]metadata.NodeID)
-		for _, topic := range image.Topics {
-			for _, p := range topic.Partitions {
-				if image.IsThrottled(p) {
-					t.addPartition(p, senders)
-				}
+	isStale := image != t.builtFrom
+	if !isStale && len(t.limiters) > 0 {
+		isStale = t.now().Sub(t.builtAt).Abs() >= throttleRefreshInterval
+	}
+	if isStale {
+		t.rebuildLocked(image)
+	}
+
+	limiters, throttled = t.limiters[to]
+	return limiters, throttled
+}
+
+// rebuildLocked assigns limiters to all throttled replicas in the image. The caller must hold t.mu.
+func (t *throttle) rebuildLocked(image *metadata.Image) {
+	t.builtFrom = image
+	t.builtAt = t.now()
+	t.limiters = make(map[storage.ReplicaID][]*ratelimit.Limiter)
+
+	senders := make(map[metadata.NodeID][]metadata.NodeID)
+	for _, topic := range image.Topics {
+		for _, p := range topic.Partitions {
+			if image.IsThrottled(p) {
+				t.addPartition(p, senders)
 			}
 		}
 	}
-	limiters, throttled := t.limiters[to]
-	return limiters, throttled
 }
 
 // addPartition assigns limiters to the new replicas of p. senders accumulates the sending nodes of

@@ -24,7 +24,9 @@ func ticksAtLeast(ms int64) uint64 {
 // small number of replicas ticks together, so that their heartbeats share a frame. Larger numbers
 // are spread over several phases.
 func (mgr *Manager) RunTicker() {
-	singleTick, tick, phases := &replica.Tick{Ticks: 1}, uint64(0), uint64(1)
+	singleTick := &replica.Tick{Ticks: 1}
+	tick := uint64(0)
+	phases := uint64(1)
 	lastBatchSize := 0 // capacity hint for the next heartbeat batch
 
 	mgr.nodeCtx.Every(tickInterval, func(time.Time) {
@@ -35,11 +37,15 @@ func (mgr *Manager) RunTicker() {
 		}
 
 		batcher := heartbeatBatcher{capacity: lastBatchSize}
+		ticksPerPhase := stableTickBatch / phases
 		for _, r := range all {
-			switch {
-			case r.NeedsEveryTick():
+			if r.NeedsEveryTick() {
 				r.Send(singleTick)
-			case (uint64(r.RaftGroup)%phases*(stableTickBatch/phases)+tick)%stableTickBatch == 0:
+				continue
+			}
+
+			phase := uint64(r.RaftGroup) % phases
+			if (tick+phase*ticksPerPhase)%stableTickBatch == 0 {
 				mgr.advanceStableReplica(r, &batcher)
 			}
 		}
