@@ -29,10 +29,12 @@ func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 		MetaLeader: ctl.nodeCtx.MetaLeader(),
 		Lost:       ctl.ReplicaMgr.Lost(),
 	}
+
 	err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), func() bool { return ctl.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
 		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
+
 	leader := ctl.nodeCtx.MetaLeader()
 	if leader == ctl.nodeCtx.ID {
 		s.Status, err = ctl.Placer.handlePlan(leader, rpc.Empty{})
@@ -63,6 +65,7 @@ func (ctl *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) 
 	if node == nil {
 		return Replacement{}, protocol.Errorf(kerr.BrokerIDNotRegistered, "node %d does not exist in the cluster", id)
 	}
+
 	r := Replacement{Consequences: []string{}, Incarnation: node.Incarnation, Draining: node.State == metadata.Draining}
 	if !image.IsRetired(id, node.Incarnation) {
 		r.Running = ctl.nodeCtx.Alive(id)

@@ -188,6 +188,7 @@ func queryCoordinator[C coordination.StateMachine, T any](
 	if p == nil {
 		return zero, errNotLeader
 	}
+
 	return awaitResult(r.nodeCtx, func(done func(T, *protocol.Error)) {
 		var none T
 		host.DoAtPartition(p.Index, true,

@@ -109,6 +109,7 @@ func (r *Recreator) withoutCoordinator(
 		if len(open) == 0 {
 			break
 		}
+
 		query := producersQuery{RaftGroup: p.RaftGroup, Producers: producersOf(open)}
 		known, err := callLeader(ctx, r, p, coordinatedProducersRPC, query)
 		if err != nil {
@@ -138,6 +139,7 @@ func (r *Recreator) endTransaction(ctx context.Context, t openTransaction, commi
 		Topics:        []txnmarker.Topic{{Name: t.partition.Topic, Partitions: []int32{t.partition.Index}}},
 		TimeoutMillis: txnmarker.MaxTimeout.Milliseconds(),
 	}
+
 	err := r.retryAtLeader(ctx, t.partition, func(leader metadata.NodeID) error {
 		failures, err := replicamgr.WriteMarkersRPC.Call(ctx, r.RPCs, leader, []txnmarker.Request{request})
 		if err != nil || len(failures) == 0 {

@@ -55,12 +55,17 @@ func (pl *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done 
 		done(outcome{NotLeader: true})
 		return
 	}
+
 	actor.Place(r, func(c metadata.Command, release func(), err error) {
 		if err != nil {
 			done(failedOutcome(err))
 			return
 		}
-		finish := func(got outcome) { release(); done(got) }
+
+		finish := func(got outcome) {
+			release()
+			done(got)
+		}
 		c.Caller = metadata.CallerOf(ctx)
 		switch body, err := c.Encode(); {
 		case err != nil:

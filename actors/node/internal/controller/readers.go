@@ -18,6 +18,7 @@ func (ctl *Controller) Promote(ctx context.Context, topic string, partition int3
 	if p == nil {
 		return errNoTopic(topic)
 	}
+
 	c := metadata.AlterReplicas{RaftGroup: p.RaftGroup, TargetVoters: p.ReplicationFactor() + 1}
 	found := false
 	for _, r := range p.Replicas {
@@ -31,6 +32,7 @@ func (ctl *Controller) Promote(ctx context.Context, topic string, partition int3
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)
 	}
+
 	return ctl.Metadata.Commit(ctx, metadata.Command{AlterReplicas: &c})
 }
 
@@ -59,6 +61,7 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 	if t == nil {
 		return nil, errNoTopic(topic)
 	}
+
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
 		l := ctl.Leaders.LeaderOf(p.RaftGroup)
@@ -69,6 +72,7 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 			if leaving && (r.Lost || !slices.Contains(removing, r.Node)) {
 				continue
 			}
+
 			status := ReplicaStatus{
 				Partition: p.Index,
 				Node:      r.Node,
@@ -85,6 +89,7 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 			case l.Known && l.Node == r.Node:
 				status.Role = "leader"
 			}
+
 			if i := slices.IndexFunc(s.Members,
 				func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
 				m := s.Members[i]

@@ -29,6 +29,7 @@ func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID)
 	if err != nil {
 		return recovery.Plan{}, fmt.Errorf("list surviving replicas on node %d: %w", ctl.nodeCtx.ID, err)
 	}
+
 	image := ctl.nodeCtx.Image() // read after Survivors: just after startup the image lacks nodes
 	if slices.Contains(lost, ctl.nodeCtx.ID) {
 		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost",
@@ -37,11 +38,13 @@ func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID)
 	if lost, err = validateLostNodes(image, lost, ctl.nodeCtx.Alive); err != nil {
 		return recovery.Plan{}, err
 	}
+
 	remote, withoutMeta, err := ctl.collectSurvivors(ctx, image, lost)
 	if err != nil {
 		return recovery.Plan{}, err
 	}
 	survivors = append(survivors, remote...)
+
 	if len(withoutMeta) == 0 {
 		return recovery.NewPlan(image, lost, survivors), nil
 	}
@@ -68,6 +71,7 @@ func (ctl *Controller) collectSurvivors(
 		if id == ctl.nodeCtx.ID || slices.Contains(lost, id) || ctl.hasNoDisk(image, id) {
 			continue
 		}
+
 		remote, err := replicamgr.SurvivorsRPC.Call(ctx, ctl.nodeCtx.Transport, id, rpc.Empty{})
 		switch {
 		case err == nil && !slices.ContainsFunc(remote, isInitializedMetaReplica):
@@ -169,6 +173,7 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 	if !ctl.recovering.CompareAndSwap(false, true) {
 		return protocol.Errorf(kerr.InvalidRequest, "a recovery is already in progress: review the plan again later")
 	}
+
 	var failed error
 	done := make(chan struct{})
 	if !ctl.nodeCtx.StartTask(func() {
@@ -182,6 +187,7 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 	}) {
 		return nodectx.ErrStopping
 	}
+
 	if ctl.nodeCtx.Wait(actors.Forever, done, ctx.Done()) != 0 {
 		return protocol.Errorf(kerr.RequestTimedOut,
 			"timed out waiting for the recovery, which continues in the background: review the plan again later")
@@ -200,9 +206,11 @@ func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit 
 		}
 		steps = steps[1:]
 	}
+
 	if err := ctl.commitRecoveryRecord(ctx, r, submit); err != nil {
 		return fmt.Errorf("failed to record the recovery; no partition was attempted: %w", err)
 	}
+
 	var failed []string
 	for _, s := range steps {
 		if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
@@ -214,6 +222,7 @@ func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit 
 			failed = append(failed, err.Error())
 		}
 	}
+
 	if len(failed) > 0 {
 		return fmt.Errorf("recovery incomplete, review the plan again: %s", strings.Join(failed, "; "))
 	}
@@ -232,13 +241,16 @@ func (ctl *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metad
 		return err
 	}
 	s.ExtraCommands = [][]byte{data}
+
 	if err := ctl.ReplicaMgr.ForceRecovery(ctx, s); err != nil {
 		return err
 	}
+
 	if err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(),
 		func() bool { return ctl.nodeCtx.MetaLeader() >= 0 }); err != nil {
 		return err
 	}
+
 	timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctx, recoveryRecordTimeout)
 	defer cancel()
 	// On timeout, commitRecoveryRecord submits the record.
@@ -258,7 +270,10 @@ func hasRecoveryRecord(i *metadata.Image, r metadata.Recovery) bool {
 // newRecoveryRecord returns the metadata record for a plan.
 func (ctl *Controller) newRecoveryRecord(p recovery.Plan) metadata.Recovery {
 	r := metadata.Recovery{
-		At: ctl.nodeCtx.Now().UnixMilli(), Lost: p.Lost, Recreated: p.RecreatedNames(), Unrecoverable: p.Unrecoverable,
+		At:            ctl.nodeCtx.Now().UnixMilli(),
+		Lost:          p.Lost,
+		Recreated:     p.RecreatedNames(),
+		Unrecoverable: p.Unrecoverable,
 	}
 	for _, s := range p.Steps {
 		r.RaftGroups = append(r.RaftGroups, metadata.RecoveredRaftGroup{

@@ -85,6 +85,7 @@ func classifyPartitions(
 	clusterhealth.ForEachPartition(image, func(p *metadata.Partition) {
 		switch {
 		case p.RaftGroup == metadata.MetaRaftGroup:
+			// The metadata is never recreated, and holds no offsets or transactions to query.
 		case isLost[p.RaftGroup] && p.Topic == metadata.TransactionState:
 			txnCoordinators = append(txnCoordinators, p)
 		case isLost[p.RaftGroup]:
@@ -151,6 +152,7 @@ func (r *Recreator) recreatePartition(ctx context.Context, lost *metadata.Partit
 	if t == nil {
 		return nil
 	}
+
 	metaTerm := uint64(r.nodeCtx.MetaReplica().View().Epoch)
 	c := metadata.RecreatePartition{RaftGroup: lost.RaftGroup, FirstTerm: recovery.FirstTerm(image, lost, metaTerm)}
 
@@ -179,6 +181,7 @@ func (r *Recreator) recreatePartition(ctx context.Context, lost *metadata.Partit
 	if err := metadata.CommandError(r.Placer.Place(ctx, supervisor.Request{RecreatePartition: &c})); err != nil {
 		return err
 	}
+
 	r.nodeCtx.Log.Warn("recreated a partition that lost all replicas, at operator request",
 		"topic", lost.Topic, "partition", lost.Index, "first_offset", log.End, "tiered_bytes", log.Remote.Bytes(),
 		"event", "partition.recreated")
@@ -217,6 +220,7 @@ func (r *Recreator) retryAtLeader(
 		if err == nil {
 			break
 		}
+
 		if r.nodeCtx.Wait(leaderRetryInterval, ctx.Done()) == 0 {
 			return fmt.Errorf("%s: %w", clusterhealth.PartitionName(p), err)
 		}

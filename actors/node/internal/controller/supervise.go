@@ -59,6 +59,7 @@ func (pl *Placer) Supervise() {
 		pl.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
+
 	pl.supervisor.Store(actor)
 	pl.nodeCtx.Every(supervisor.TickInterval, func(time.Time) { actor.Tick() })
 	actors.AwaitAll(pl.nodeCtx, actor.Stop)
@@ -101,6 +102,7 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 		if !pl.nodeCtx.Alive(peer) {
 			continue
 		}
+
 		calls = append(calls, func() {
 			ctx, cancel := pl.nodeCtx.Timeout(pl.nodeCtx.Context, movesTimeout)
 			defer cancel()
@@ -108,11 +110,13 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 			if err != nil {
 				return
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			reports = append(reports, resp...)
 		})
 	}
+
 	actors.RunConcurrently(pl.nodeCtx, calls...)
 	return reports
 }
@@ -136,6 +140,7 @@ func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, 
 			}
 			continue
 		}
+
 		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
 		if g := ref.Membership(); g != nil && g.IsLeader {
 			r.Last, r.Start, r.WaitReason, r.RejectedChanges = g.Last, g.Start, g.WaitReason, g.RejectedChanges
@@ -156,6 +161,7 @@ func (pl *Placer) handlePlan(metadata.NodeID, rpc.Empty) (supervisor.Status, err
 	if actor := pl.supervisor.Load(); actor != nil {
 		s = actor.Status()
 	}
+
 	if s == nil {
 		return supervisor.Status{},
 			errors.New("this node is not the metadata leader or was only just elected: retry the request")

@@ -24,14 +24,17 @@ func suspendedMoves(image *metadata.Image, s supervisor.Status) (all []clusterhe
 	add := func(group storage.RaftGroupID, reason string) {
 		all = append(all, clusterhealth.Stall{RaftGroup: group, Phase: clusterhealth.MovingReplicas, Detail: reason})
 	}
+
 	for _, m := range s.Running {
 		if p := image.Partition(m.Topic, m.Partition); p != nil && m.Stalled != "" {
 			add(p.RaftGroup, m.Stalled)
 		}
 	}
+
 	for _, c := range s.Rejected {
 		add(0, fmt.Sprintf("a planned change was rejected and will be retried: %s: %s", c.Subject, c.Reason))
 	}
+
 	for _, n := range s.Nodes {
 		if n.Up && n.CooldownSeconds > 0 {
 			add(0, fmt.Sprintf("rebalancing avoids node %d for another %d s, because a move to it failed",
