@@ -24,7 +24,7 @@ type ClusterStatus struct {
 
 // Cluster returns the cluster status from the supervisor on the metadata leader.
 func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
-	s := ClusterStatus{
+	status := ClusterStatus{
 		ClusterID:  ctl.nodeCtx.Image().ClusterID,
 		MetaLeader: ctl.nodeCtx.MetaLeader(),
 		Lost:       ctl.ReplicaMgr.Lost(),
@@ -32,19 +32,19 @@ func (ctl *Controller) Cluster(ctx context.Context) (ClusterStatus, error) {
 
 	err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), func() bool { return ctl.nodeCtx.MetaLeader() >= 0 })
 	if err != nil {
-		return s, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
+		return status, fmt.Errorf("the metadata has no leader: a majority of the metadata voters must be up: %w", err)
 	}
 
 	leader := ctl.nodeCtx.MetaLeader()
 	if leader == ctl.nodeCtx.ID {
-		s.Status, err = ctl.Placer.handlePlan(leader, rpc.Empty{})
+		status.Status, err = ctl.Placer.handlePlan(leader, rpc.Empty{})
 	} else {
-		s.Status, err = planRPC.Call(ctx, ctl.nodeCtx.Transport, leader, rpc.Empty{})
+		status.Status, err = planRPC.Call(ctx, ctl.nodeCtx.Transport, leader, rpc.Empty{})
 	}
 	if err == nil {
-		s.MetaLeader = leader
+		status.MetaLeader = leader
 	}
-	return s, err
+	return status, err
 }
 
 // Replacement describes the effects of declaring a node's disk lost.

@@ -108,7 +108,8 @@ func (r *Recreator) handleOpenTransactions(
 	_ metadata.NodeID, raftGroup storage.RaftGroupID,
 ) ([]partition.ProducerState, error) {
 	_, producers, err := r.describeProducers(raftGroup)
-	return slices.DeleteFunc(producers, func(p partition.ProducerState) bool { return p.TransactionStart < 0 }), err
+	isClosed := func(p partition.ProducerState) bool { return p.TransactionStart < 0 }
+	return slices.DeleteFunc(producers, isClosed), err
 }
 
 func (r *Recreator) handleLatestMarkers(_ metadata.NodeID, q producersQuery) ([]batch.Marker, error) {
@@ -183,22 +184,22 @@ func (r *Recreator) describeProducers(raftGroup storage.RaftGroupID) (*replica.V
 // queryCoordinator runs query on the local coordinator of a Raft group, after confirming its leadership.
 func queryCoordinator[C coordination.StateMachine, T any](
 	r *Recreator, host *coordinator.Host[C], raftGroup storage.RaftGroupID, query func(now int64, c C) T,
-) (zero T, _ error) {
+) (T, error) {
+	var zero T
 	p := r.nodeCtx.Image().RaftGroup(raftGroup)
 	if p == nil {
 		return zero, errNotLeader
 	}
 
 	return awaitResult(r.nodeCtx, func(done func(T, *protocol.Error)) {
-		var none T
 		host.DoAtPartition(p.Index, true,
 			func(now int64, c C) { done(query(now, c), nil) },
-			func(err *protocol.Error) { done(none, err) })
+			func(err *protocol.Error) { done(zero, err) })
 	})
 }
 
 // awaitResult calls start and waits up to queryTimeout for the result that is passed to done.
-func awaitResult[T any](nodeCtx *nodectx.Node, start func(done func(T, *protocol.Error))) (zero T, _ error) {
+func awaitResult[T any](nodeCtx *nodectx.Node, start func(done func(T, *protocol.Error))) (T, error) {
 	type result struct {
 		value T
 		err   *protocol.Error
@@ -208,6 +209,7 @@ func awaitResult[T any](nodeCtx *nodectx.Node, start func(done func(T, *protocol
 
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, queryTimeout)
 	defer cancel()
+	var zero T
 	switch got := results.Wait(ctx, nodeCtx); {
 	case len(got) == 0:
 		return zero, context.DeadlineExceeded

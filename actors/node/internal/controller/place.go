@@ -40,12 +40,14 @@ func (pl *Placer) placeOnce(ctx context.Context, r supervisor.Request) (outcome,
 		if _, err := (&metadata.Command{CreateTopic: r.CreateTopic}).Encode(); err != nil {
 			return failedOutcome(err), nil
 		}
-		return placeRPC.Call(ctx, pl.nodeCtx.Transport, leader, placeRequest{r, metadata.CallerOf(ctx)})
+		req := placeRequest{Request: r, Caller: metadata.CallerOf(ctx)}
+		return placeRPC.Call(ctx, pl.nodeCtx.Transport, leader, req)
 	}
 }
 
 func (pl *Placer) handlePlace(_ metadata.NodeID, r placeRequest, reply func(outcome, error)) {
-	pl.placeAsLeader(metadata.WithCaller(pl.nodeCtx.Context, r.Caller), r.Request, func(got outcome) { reply(got, nil) })
+	ctx := metadata.WithCaller(pl.nodeCtx.Context, r.Caller)
+	pl.placeAsLeader(ctx, r.Request, func(got outcome) { reply(got, nil) })
 }
 
 // placeAsLeader places r and proposes the command to the local metadata replica. It does not block.

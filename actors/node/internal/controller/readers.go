@@ -24,10 +24,11 @@ func (ctl *Controller) Promote(ctx context.Context, topic string, partition int3
 	for _, r := range p.Replicas {
 		role := r.Role
 		if r.Node == node && role == metadata.Reader {
-			role, found = metadata.Voter, true
+			role = metadata.Voter
+			found = true
 		}
-		c.Targets, c.ExpectedReplicas =
-			append(c.Targets, metadata.Target{Node: r.Node, Role: role}), append(c.ExpectedReplicas, r.ID)
+		c.Targets = append(c.Targets, metadata.Target{Node: r.Node, Role: role})
+		c.ExpectedReplicas = append(c.ExpectedReplicas, r.ID)
 	}
 	if !found {
 		return protocol.Errorf(kerr.InvalidRequest, "%s-%d has no read-only replica on node %d", topic, partition, node)
@@ -64,8 +65,8 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 
 	all := []ReplicaStatus{}
 	for _, p := range t.Partitions {
-		l := ctl.Leaders.LeaderOf(p.RaftGroup)
-		s, _ := ctl.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
+		leader := ctl.Leaders.LeaderOf(p.RaftGroup)
+		quorum, _ := ctl.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		removing := p.Reassignment().Removing
 		for at, r := range p.Members() {
 			leaving := at >= len(p.Replicas)
@@ -86,16 +87,17 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 			switch {
 			case r.Role == metadata.Reader:
 				status.Role = "reader"
-			case l.Known && l.Node == r.Node:
+			case leader.Known && leader.Node == r.Node:
 				status.Role = "leader"
 			}
 
-			if i := slices.IndexFunc(s.Members,
-				func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID }); i >= 0 {
-				m := s.Members[i]
-				status.Lag, status.LagMS = int64(m.Lag), m.LagTime.Milliseconds()
-				isNear := m.Lag == 0 || !r.Pending && m.Lag <= maxInSyncLagEntries // a new replica may be empty
-				status.InSync = m.RecentActive && isNear || slices.Contains(l.InSync, r.Node)
+			i := slices.IndexFunc(quorum.Members, func(m clusterinfo.ReplicaProgress) bool { return m.Replica == r.ID })
+			if i >= 0 {
+				m := quorum.Members[i]
+				status.Lag = int64(m.Lag)
+				status.LagMS = m.LagTime.Milliseconds()
+				isNear := m.Lag == 0 || (!r.Pending && m.Lag <= maxInSyncLagEntries) // a new replica may be empty
+				status.InSync = (m.RecentActive && isNear) || slices.Contains(leader.InSync, r.Node)
 			}
 			all = append(all, status)
 		}

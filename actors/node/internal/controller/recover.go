@@ -35,7 +35,8 @@ func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID)
 		return recovery.Plan{}, invalidRequestf("node %d is serving this request and cannot be listed as lost",
 			ctl.nodeCtx.ID)
 	}
-	if lost, err = validateLostNodes(image, lost, ctl.nodeCtx.Alive); err != nil {
+	lost, err = validateLostNodes(image, lost, ctl.nodeCtx.Alive)
+	if err != nil {
 		return recovery.Plan{}, err
 	}
 
@@ -66,7 +67,7 @@ func invalidRequestf(format string, args ...any) error {
 // live nodes that have lost their metadata replica.
 func (ctl *Controller) collectSurvivors(
 	ctx context.Context, image *metadata.Image, lost []metadata.NodeID,
-) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, _ error) {
+) (survivors []recovery.Survivor, withoutMeta []metadata.NodeID, err error) {
 	for id := range image.Nodes {
 		if id == ctl.nodeCtx.ID || slices.Contains(lost, id) || ctl.hasNoDisk(image, id) {
 			continue
@@ -118,7 +119,8 @@ func (ctl *Controller) hasLostMetadata(ctx context.Context, id metadata.NodeID) 
 // survivor; rejecting it would prevent resuming an interrupted recovery.
 func validateLostNodes(
 	i *metadata.Image, named []metadata.NodeID, alive func(metadata.NodeID) bool,
-) (lost []metadata.NodeID, _ error) {
+) ([]metadata.NodeID, error) {
+	var lost []metadata.NodeID
 	for _, id := range named {
 		previouslyLost := slices.ContainsFunc(i.Recoveries, func(r metadata.Recovery) bool {
 			return slices.Contains(r.Lost, id)
@@ -176,15 +178,18 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 
 	var failed error
 	done := make(chan struct{})
-	if !ctl.nodeCtx.StartTask(func() {
+	started := ctl.nodeCtx.StartTask(func() {
 		defer close(done)
 		defer ctl.recovering.Store(false)
+
 		timeoutCtx, cancel := ctl.nodeCtx.Timeout(ctl.nodeCtx.Context, recoveryTimeout(p))
 		defer cancel()
-		if failed = ctl.executePlan(timeoutCtx, p, submit); failed != nil {
+		failed = ctl.executePlan(timeoutCtx, p, submit)
+		if failed != nil {
 			ctl.nodeCtx.Log.Error("recovery incomplete", "error", failed)
 		}
-	}) {
+	})
+	if !started {
 		return nodectx.ErrStopping
 	}
 
@@ -199,15 +204,16 @@ func (ctl *Controller) runRecovery(ctx context.Context, p recovery.Plan, submit 
 // recreates the partitions. If the record came last and failed, a retry would find nothing to recover
 // and never write it. A failure after the record can be retried.
 func (ctl *Controller) executePlan(ctx context.Context, p recovery.Plan, submit submitFunc) error {
-	steps, r := p.Steps, ctl.newRecoveryRecord(p)
+	steps := p.Steps
+	record := ctl.newRecoveryRecord(p)
 	if len(steps) > 0 && steps[0].RaftGroup == metadata.MetaRaftGroup {
-		if err := ctl.recoverMeta(ctx, steps[0], r); err != nil {
+		if err := ctl.recoverMeta(ctx, steps[0], record); err != nil {
 			return fmt.Errorf("metadata recovery failed; no partition was attempted: %w", err)
 		}
 		steps = steps[1:]
 	}
 
-	if err := ctl.commitRecoveryRecord(ctx, r, submit); err != nil {
+	if err := ctl.commitRecoveryRecord(ctx, record, submit); err != nil {
 		return fmt.Errorf("failed to record the recovery; no partition was attempted: %w", err)
 	}
 
@@ -246,8 +252,8 @@ func (ctl *Controller) recoverMeta(ctx context.Context, s recovery.Step, r metad
 		return err
 	}
 
-	if err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(),
-		func() bool { return ctl.nodeCtx.MetaLeader() >= 0 }); err != nil {
+	hasLeader := func() bool { return ctl.nodeCtx.MetaLeader() >= 0 }
+	if err := ctl.nodeCtx.WaitUntil(ctx, ctl.Leaders.Updates(), hasLeader); err != nil {
 		return err
 	}
 

@@ -54,7 +54,8 @@ func (pl *Placer) RegisterRPCs(t *rpc.Registry) {
 // Supervise runs the supervisor actor until the node stops.
 func (pl *Placer) Supervise() {
 	limits := supervisor.DefaultLimits.WithRebuildRate(pl.RebuildBytesPerSecond)
-	actor, err := supervisor.Spawn(pl.Host, supervisorNode{pl.nodeCtx, pl}, limits, pl.nodeCtx.Log)
+	node := supervisorNode{Node: pl.nodeCtx, placer: pl}
+	actor, err := supervisor.Spawn(pl.Host, node, limits, pl.nodeCtx.Log)
 	if err != nil {
 		pl.nodeCtx.FatalUnlessStopping(err)
 		return
@@ -143,7 +144,10 @@ func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, 
 
 		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
 		if g := ref.Membership(); g != nil && g.IsLeader {
-			r.Last, r.Start, r.WaitReason, r.RejectedChanges = g.Last, g.Start, g.WaitReason, g.RejectedChanges
+			r.Last = g.Last
+			r.Start = g.Start
+			r.WaitReason = g.WaitReason
+			r.RejectedChanges = g.RejectedChanges
 			for _, p := range g.Progress {
 				r.Matches = append(r.Matches, supervisor.Match{Replica: p.Replica, Upto: p.Match})
 			}

@@ -40,7 +40,8 @@ func suspendedMoves(image *metadata.Image, s supervisor.Status) (all []clusterhe
 			add(0, fmt.Sprintf("rebalancing avoids node %d for another %d s, because a move to it failed",
 				n.ID, n.CooldownSeconds))
 		}
-		if n.Drain != nil && n.Drain.Partitions > 0 && len(s.Running)+len(s.Planned) == 0 {
+		hasReplicasToDrain := n.Drain != nil && n.Drain.Partitions > 0
+		if hasReplicasToDrain && len(s.Running)+len(s.Planned) == 0 {
 			add(0, fmt.Sprintf("no node can receive the replicas of draining node %d; "+
 				"start, uncordon or add a node with free disk space", n.ID))
 		}
