@@ -24,6 +24,7 @@ func (n *Node) Addresses() Addresses {
 		a.Control = Endpoint{listen.Control, advertised.Control}
 		a.Bulk = Endpoint{listen.Bulk, advertised.Bulk}
 	}
+
 	return a
 }
 
@@ -33,6 +34,7 @@ func (svc *services) setBoundAddresses(addrs []net.Addr) {
 	for i, a := range addrs {
 		l := &svc.config.Listeners[i]
 		l.Listen = a.String()
+
 		advertised := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
 		host, port, _ := net.SplitHostPort(transport.Advertise(advertised, l.Listen))
 		number, _ := strconv.ParseInt(port, 10, 32) // always numeric: the bound or configured port
@@ -55,11 +57,13 @@ func (n *Node) registration() metadata.Node {
 		RegistryURL:     n.local.config.Registry.URL,
 		StartedCordoned: cordoned != "",
 	}
+
 	for _, l := range addrs.Listeners {
 		d.Listeners = append(d.Listeners, metadata.Listener{
 			Name: l.Name, Host: l.AdvertisedHost, Port: l.AdvertisedPort,
 		})
 	}
+
 	describeNext(&d)
 	return d
 }

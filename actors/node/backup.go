@@ -39,6 +39,7 @@ func (b *builder) openBackupSource() error {
 	if url == "" {
 		return nil
 	}
+
 	open := b.env.Bucket
 	if open == nil {
 		open = objstore.OpenReadOnly
@@ -47,6 +48,7 @@ func (b *builder) openBackupSource() error {
 	if err != nil {
 		return fmt.Errorf("backup.source.url: %w", err)
 	}
+
 	b.tiered.source = tiering.NewMeteredBucket(bucket, b.nodeCtx,
 		b.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
 	b.register(component{name: "backup source", close: bucket.Close})

@@ -75,6 +75,7 @@ func newNode(w Env, c Config) (*Node, error) {
 	if c.Logger == nil || c.Fatal == nil || len(c.Listeners) == 0 {
 		return nil, errors.New("node: Config requires Logger, Fatal and at least one listener")
 	}
+
 	static, err := configdef.ParseBroker(kafkaSettings(c))
 	if err != nil {
 		return nil, fmt.Errorf("node: invalid configuration: %w", err)
@@ -83,13 +84,18 @@ func newNode(w Env, c Config) (*Node, error) {
 	for name, v := range static {
 		c.Settings[name] = v.Text()
 	}
+
 	nodeCtx := nodectx.New(nodectx.Options{
 		ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
 		Config:          metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
 		PropagatePanics: w.PropagatePanics, ProfileLabels: c.ProfileLabels,
 	})
+
+	// The components receive ReportFatal instead of the caller's function, which may return without
+	// stopping anything. ReportFatal also cancels the node context.
 	c.Fatal = nodeCtx.ReportFatal
 	rpcs := rpc.NewRegistry(nodeCtx)
+
 	b := &builder{
 		services:  &services{nodeCtx: nodeCtx, config: c, rpcs: rpcs},
 		lifecycle: &lifecycle{nodeCtx: nodeCtx, rpcs: rpcs},
@@ -99,6 +105,7 @@ func newNode(w Env, c Config) (*Node, error) {
 	if !w.PropagatePanics {
 		b.lifecycle.closeTimeout = closeTimeoutAfterPanic
 	}
+
 	return b.build()
 }
 
@@ -121,9 +128,12 @@ func (b *builder) build() (*Node, error) {
 		{"status", withoutError(b.initObserver)},
 	} {
 		if err := b.nodeCtx.RunAs(step.name, step.run); err != nil {
+			// Release whatever the earlier steps have opened, such as the data directory and the
+			// ports.
 			return nil, errors.Join(err, b.lifecycle.close())
 		}
 	}
+
 	return &Node{
 		State:   b.cluster(),
 		Monitor: b.observer,
@@ -164,13 +174,16 @@ func (b *builder) initServices() error {
 	if enabled {
 		b.guard = authz.NewRulesCache(acls)
 	}
+
 	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
 	b.producers = replica.NewProducerLimiter(maxProducers(b.config.Memory))
 	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
+
 	b.meta = metaclient.New(b.nodeCtx, b.config.maxProposalBytes(), b.MaxReplicasPerNode())
 	b.register(component{name: "metadata client", rpcs: b.meta.RegisterRPCs})
 	b.clock = clustertime.New(b.nodeCtx)
 	b.register(component{name: "cluster clock", rpcs: b.clock.RegisterRPCs})
+
 	b.host = b.env.Host(actors.Options{Logger: b.nodeCtx.Log, Fatal: b.onActorPanic})
 	b.register(component{name: "actor system", close: withoutError(b.host.Shutdown)})
 	return nil
@@ -178,6 +191,7 @@ func (b *builder) initServices() error {
 
 func (b *builder) openStore() error {
 	store, err := b.env.Store(b.config)
+
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
 	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !b.nodeCtx.Stopped() {
@@ -191,12 +205,14 @@ func (b *builder) openStore() error {
 	if err != nil {
 		return err
 	}
+
 	b.store = store
 	b.register(component{name: "store", close: store.Close})
 	for r, cause := range store.SuspectReplicas() {
 		b.nodeCtx.Log.Error("local replica failed its integrity check and stays out of service",
 			"replica", r, "error", cause)
 	}
+
 	b.writer = b.env.Writer(store, groupcommit.Options{
 		MaxBulkGroupBytes: b.config.bulkBytes(),
 
@@ -206,6 +222,7 @@ func (b *builder) openStore() error {
 		OnStall:        func(s groupcommit.Stall) { logmgr.LogStall(b.nodeCtx.Log, s) },
 	})
 	b.register(component{name: "group commit writer", close: withoutError(b.writer.Close)})
+
 	b.space = logmgr.NewSpaceMonitor(b.nodeCtx, logmgr.SpaceOptions{
 		Disk:   b.config.Disk,
 		Dir:    b.config.Dir,
@@ -232,13 +249,16 @@ func (b *builder) initMembership() error {
 		name: "leadership", rpcs: b.leaders.RegisterRPCs,
 		run: tasks{b.leaders.RunGossip}, runAsMember: tasks{b.leaders.RunBalancer},
 	})
+
 	b.LeaderClient = status.NewLeaderClient(b.nodeCtx, b.leaders, b.replicas)
 	b.register(component{name: "leader client", rpcs: b.LeaderClient.RegisterRPCs})
+
 	b.placer = controller.NewPlacer(b.nodeCtx, controller.PlacerOptions{
 		Host: b.host, Metadata: b.meta, Leaders: b.leaders, Replicas: b.replicas, Space: b.space,
 		RebuildBytesPerSecond: cmp.Or(b.config.RebuildBytesPerSecond, replicamgr.DefaultRebuildBytesPerSecond),
 	})
 	b.register(component{name: "supervisor", rpcs: b.placer.RegisterRPCs, runAsMember: tasks{b.placer.Supervise}})
+
 	b.members = membership.New(b.nodeCtx, membership.Options{
 		Join:     b.config.seeds(),
 		Dir:      b.config.Dir,
@@ -259,6 +279,7 @@ func (b *builder) initMembership() error {
 		run:         tasks{b.join, b.members.PruneQuarantinedStores, b.members.SendRunReports},
 		runAsMember: tasks{b.members.WatchForRemoval, b.members.MarkIDsSkipped},
 	})
+
 	b.initLiveness()
 	return b.members.LoadIdentity()
 }
@@ -268,6 +289,7 @@ func (b *builder) initLiveness() {
 	if probeDisk == nil {
 		probeDisk = b.members.RewriteRecord
 	}
+
 	b.liveness = liveness.New(b.nodeCtx, liveness.Options{
 		Writer: b.writer, Leaders: b.leaders, Metadata: b.meta, ProbeDisk: probeDisk, Overloaded: b.isOverloaded,
 		LocalFault:    b.describeStuckCoordinators,
@@ -291,6 +313,7 @@ func (b *builder) join() {
 		b.nodeCtx.FatalUnlessStopping(err)
 		return
 	}
+
 	b.lifecycle.startAsMember()
 }
 
@@ -309,6 +332,7 @@ func (b *builder) openTransport() error {
 	if err != nil {
 		return fmt.Errorf("create peer transport: %w", err)
 	}
+
 	b.nodeCtx.Transport = tr
 	b.register(component{name: "peer transport", close: withoutError(tr.Stop)})
 	// Replicas stop after the coordinators, which use them, and before the transport.
@@ -349,6 +373,7 @@ func (b *builder) initManagers() (err error) {
 	if err != nil {
 		return err
 	}
+
 	b.register(component{
 		name: "replica manager", rpcs: b.replicaMgr.RegisterRPCs,
 		run: tasks{b.replicaMgr.RunTicker},
@@ -357,13 +382,17 @@ func (b *builder) initManagers() (err error) {
 			b.replicaMgr.ServeMemberRefreshes,
 		},
 	})
+
 	if checker, ok := b.store.(storage.IndexChecker); ok {
 		b.register(component{name: "index check", run: tasks{func() { b.replicaMgr.ReportIndexCorruptions(checker) }}})
 	}
+
 	b.backups = b.newBackupManager()
 	b.register(component{name: "backups", rpcs: b.backups.RegisterRPCs, runAsMember: tasks{b.backups.Run}})
+
 	b.mirrors = b.newMirrorService()
 	b.register(component{name: "mirrors", rpcs: b.mirrors.RegisterRPCs, runAsMember: tasks{b.mirrors.Run}})
+
 	b.logMgr = logmgr.New(b.nodeCtx, logmgr.Options{
 		Metadata:          b.meta,
 		Clock:             b.clock,
@@ -422,6 +451,7 @@ func (b *builder) initObserver() {
 
 		MaxLagSampleBytes: b.config.Memory / lagSampleMemoryDivisor,
 	})
+
 	b.register(component{
 		name: "status", rpcs: b.observer.RegisterRPCs,
 		runAsMember: tasks{b.observer.WatchStalls, b.observer.WatchOutOfService, b.observer.RunSampler},

@@ -69,6 +69,7 @@ func (l *lifecycle) startTasks(name string, all tasks) {
 // close stops the tasks and closes every component, even if others fail to close.
 func (l *lifecycle) close() error {
 	l.nodeCtx.Stop()
+
 	var errs []error
 	for _, c := range slices.Backward(l.components) {
 		if c.close != nil {
@@ -84,6 +85,7 @@ func (l *lifecycle) closeComponent(c component) error {
 	if l.closeTimeout == 0 {
 		return c.close()
 	}
+
 	var err error
 	done := make(chan struct{})
 	l.nodeCtx.Go(func() {

@@ -75,10 +75,14 @@ func (n *Node) start() error {
 	if err := nodeCtx.RunAs("peer transport", func() error { return nodeCtx.Transport.Start(n.receiver) }); err != nil {
 		return fmt.Errorf("listen for the other nodes: %w", err)
 	}
+
+	// The registration is built after the transport has started, because it contains the ports that
+	// were actually bound.
 	nodeCtx.SetRegistration(n.registration())
 	for _, id := range nodeCtx.ConfiguredPeers() {
 		nodeCtx.Transport.SetPeer(id, nodeCtx.InitialMembers[id])
 	}
+
 	n.lifecycle.start()
 	return nil
 }
@@ -118,9 +122,11 @@ func (n *Node) Drain(ctx context.Context) error {
 	if !n.local.Setting("controlled.shutdown.enable").Bool() {
 		return nil
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.local.nodeCtx.Context, cancel)() // a failed node cannot transfer leaderships
+
 	return n.local.leaders.Drain(ctx, n.receiver.liveness.AnnounceShutdown)
 }
 
@@ -149,6 +155,7 @@ func (n *Node) IsBrokerDown(address string) (down bool) {
 			if net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) != address {
 				continue
 			}
+
 			if n.local.Alive(id) {
 				return false
 			}

@@ -40,10 +40,12 @@ func (b *builder) measurePools() []poolmon.Pool {
 			Pool: "pending_writes", Used: b.writer.UnwrittenBytes(), Capacity: b.config.Memory / backlogMemoryDivisor,
 		}},
 	}
+
 	levels := slices.Concat(b.producers.Levels(), b.server.Stats().Pools, b.handlers.Levels(), b.meta.Levels())
 	if b.registry != nil {
 		levels = append(levels, b.registry.Levels()...)
 	}
+
 	for _, l := range levels {
 		all = append(all, poolmon.Pool{Level: l})
 	}
@@ -65,20 +67,24 @@ func coordinatorPool[C keyedStateMachine](n *nodectx.Node, h *coordinator.Host[C
 		key   string
 		bytes int64
 	}
+
 	return poolmon.Pool{Level: h.Level(pool), FindObject: func() string {
 		ctx, cancel := n.Timeout(n.Context, largestKeyTimeout)
 		defer cancel()
+
 		responses := nodectx.NewCollector[usage]()
 		responses.Expect(h.DoAll(func(_ int64, machine C) {
 			key, bytes := machine.LargestKey()
 			responses.Add(usage{key, bytes})
 		}, func(*protocol.Error) { responses.Add() }))
+
 		var largest usage
 		for _, u := range responses.Wait(ctx, n) {
 			if u.bytes > largest.bytes || u.bytes == largest.bytes && u.key < largest.key {
 				largest = u
 			}
 		}
+
 		if largest.bytes == 0 {
 			return ""
 		}
@@ -92,6 +98,7 @@ func (b *builder) tenantName(id fairshare.ID) string {
 	if id == 0 {
 		return authz.Anonymous.String()
 	}
+
 	var names []string
 	image := b.Image()
 	for key := range image.Credentials {
@@ -111,6 +118,7 @@ func (b *builder) tenantName(id fairshare.ID) string {
 			names = append(names, preauth.SourcePrefix(address.Addr()).String())
 		}
 	}
+
 	if i := slices.IndexFunc(names, func(name string) bool { return fairshare.IDOf(name) == id }); i >= 0 {
 		return protocol.SanitizeLabel(names[i])
 	}

@@ -38,9 +38,11 @@ func (r receiver) HandleRaft(from metadata.NodeID, messages []transport.RaftMess
 // HandleNotification implements transport.Receiver.
 func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []byte) {
 	r.liveness.OnControlReceived(from)
+
 	var err error
 	switch {
 	case !r.members.CheckVerified(from):
+		// Notifications from nodes that are not verified members are ignored.
 	case kind == liveness.ReportKind:
 		err = r.liveness.HandleReport(from, body)
 	case kind == membership.RunReportKind:
@@ -48,6 +50,7 @@ func (r receiver) HandleNotification(from metadata.NodeID, kind string, body []b
 	default:
 		err = errors.New("unknown notification type; the peer may be running a newer version")
 	}
+
 	if err != nil {
 		r.nodeCtx.Log.Warn("failed to handle peer notification", "from", from, "type", kind, "error", err)
 	}
@@ -84,6 +87,7 @@ func (r receiver) OnPeerStateChange(peer metadata.NodeID, up bool) {
 	if !up {
 		r.members.OnPeerDisconnected(peer)
 	}
+
 	r.liveness.OnConnectionChange(peer, up)
 	r.nodeCtx.PeerConnChanged.Fire()
 }
@@ -99,5 +103,6 @@ func (r receiver) onPeerHealthChange(peer metadata.NodeID, s nodehealth.Status) 
 		r.nodeCtx.Transport.FailCalls(peer)
 		r.replicaMgr.ReportNodeDown(peer)
 	}
+
 	r.observer.LogPeerState(peer, s.Alive(), s.Stopping)
 }

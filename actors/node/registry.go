@@ -36,9 +36,11 @@ func (svc *services) OverdueSchemaWork() []host.OverdueJob {
 func (b *builder) initRegistry() {
 	log := host.NewLog(b.nodeCtx, b.services, b.rpcs, b.meta.Sync)
 	b.register(component{name: "schema log", rpcs: log.RegisterRPCs})
+
 	if b.config.Registry.New == nil {
 		return
 	}
+
 	b.registry = b.config.Registry.New(host.Node{
 		Node: b.nodeCtx, Schemas: log, Meters: &b.schemaMeters, Ready: b.ready,
 		MaxBytes: cmp.Or(b.config.Memory/registryMemoryDivisor, defaultRegistryBytes),

@@ -47,14 +47,17 @@ func (b *builder) openServer() error {
 	if err != nil {
 		return err
 	}
+
 	b.security = security
 	b.register(component{
 		name:        "security",
 		run:         tasks{func() { security.Watch(b.nodeCtx.Context, b.nodeCtx) }},
 		runAsMember: tasks{b.bootstrapUsers, b.expireTokens},
 	})
+
 	// Shutdown waits for the tasks after it closes the server, and before it closes anything that they use.
 	b.register(component{name: "tasks", close: withoutError(b.nodeCtx.WaitForTasks)})
+
 	b.handlers = handler.NewTable(b.cluster(), b.groups, b.transactions, b.shares, b.nodeCtx.Log)
 	o := server.Options{
 		Security: security,
@@ -81,10 +84,12 @@ func (b *builder) openServer() error {
 	for _, l := range b.config.Listeners {
 		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
+
 	s, err := b.env.Server(o)
 	if err != nil {
 		return err
 	}
+
 	b.server = s
 	b.register(component{name: "Kafka server", runAsMember: tasks{b.serve}, close: s.Close})
 	b.setBoundAddresses(s.Addresses())
@@ -97,18 +102,22 @@ func (b *builder) serve() {
 	if !b.members.Register() {
 		return
 	}
+
 	b.liveness.AwaitCurrentMetadata()
 	b.members.FailIfStandalone()
 	if b.nodeCtx.Stopped() {
 		return
 	}
+
 	b.warnMalformedSettings()
 	b.warnIgnoredSettings()
 	b.nodeCtx.Log.Info("node started", "event", "node.started", "version", b.config.Version,
 		"cluster_id", b.Image().ClusterID, "elapsed", b.nodeCtx.Now().Sub(b.nodeCtx.StartTime))
+
 	b.security.ReloadStores()
 	b.server.Start()
 	close(b.ready)
+
 	b.replicaMgr.ScheduleOrphanCleanup()
 	b.members.MaintainRegistration()
 }
@@ -148,11 +157,13 @@ func (b *builder) openCoordinators() error {
 		SyncMetadata: b.meta.Sync,
 	}
 	b.register(component{name: "coordinator watchdog", runAsMember: tasks{b.watchCoordinators}})
+
 	b.groups = coordinator.New(kind, options)
 	// A coordinator treats its load time as the time of failover, when sessions restart and the initial
 	// rebalance delay is skipped, so loading must not wait for the first request.
 	loadGroups := func() { b.nodeCtx.Every(time.Second, func(time.Time) { b.groups.StartCoordinators() }) }
 	b.register(component{name: "groups", runAsMember: tasks{loadGroups}, close: withoutError(b.groups.Close)})
+
 	b.transactions = txnmgr.New(b.nodeCtx, txnmgr.Options{
 		Coordinator: options,
 		Leaders:     b.leaders,
@@ -164,6 +175,7 @@ func (b *builder) openCoordinators() error {
 		name: "transactions", rpcs: b.transactions.RegisterRPCs,
 		runAsMember: tasks{b.transactions.RunCoordinators}, close: withoutError(b.transactions.Close),
 	})
+
 	b.shares = sharemgr.New(b.nodeCtx, sharemgr.Options{
 		Coordinator: options,
 		Groups:      b.groups,
@@ -186,6 +198,7 @@ func (c internalClient) Append(topic string, partition int32, b batch.Batch, don
 		done(protocol.Errorf(kerr.UnknownTopicOrPartition, "topic %q does not exist", topic))
 		return
 	}
+
 	handler.Append(c, c, image, t, partition, b, done)
 }
 
@@ -212,6 +225,7 @@ func (svc *services) groupConfig() group.Config {
 	groupSetting := func(setting string) func(group string) int64 {
 		return func(group string) int64 { return handler.GroupSetting(svc, group, setting) }
 	}
+
 	return group.Config{
 		Offsets: offsets.Config{
 			InitialEpoch:     1,

@@ -23,6 +23,7 @@ func kafkaSettings(c Config) map[string]string {
 	if c.Rack != "" {
 		all["broker.rack"] = c.Rack
 	}
+
 	var listen, advertised, protocols []string
 	for _, l := range c.Listeners {
 		listen = append(listen, l.Name+"://"+l.Listen)
@@ -36,9 +37,12 @@ func kafkaSettings(c Config) map[string]string {
 		all["listeners"], all["advertised.listeners"] = strings.Join(listen, ","), strings.Join(advertised, ",")
 		all["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	}
+
 	if c.Settings["object.store.url"] != "" {
 		all["remote.log.storage.system.enable"] = "true"
 	}
+
+	// The explicit settings are copied last, so that they override the derived values.
 	maps.Copy(all, c.Settings)
 	return all
 }
@@ -72,6 +76,7 @@ func (svc *services) warnMalformedSettings() {
 // warnIgnoredSettings logs the names of the static and dynamic settings that are not applicable.
 func (svc *services) warnIgnoredSettings() {
 	image, names := svc.nodeCtx.Image(), make(map[string]bool)
+
 	collect := func(lookup func(string) *configdef.Setting, configs map[string]string) {
 		for name := range configs {
 			if s := lookup(name); s != nil && s.Support == configdef.NotApplicable {
@@ -79,6 +84,7 @@ func (svc *services) warnIgnoredSettings() {
 			}
 		}
 	}
+
 	collect(configdef.Broker, svc.config.Settings)
 	collect(configdef.Broker, image.NodeConfigs[svc.nodeCtx.ID])
 	collect(configdef.Broker, image.NodeConfigs[metadata.DefaultNode])
@@ -88,6 +94,7 @@ func (svc *services) warnIgnoredSettings() {
 	for _, configs := range image.GroupConfigs {
 		collect(configdef.Group, configs)
 	}
+
 	if len(names) > 0 {
 		svc.nodeCtx.Log.Warn("ignoring broker, topic or group settings that have no effect in Troupe",
 			"settings", slices.Sorted(maps.Keys(names)))

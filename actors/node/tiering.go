@@ -45,6 +45,7 @@ func (b *builder) initArchiver() {
 	if b.env.DiskID != nil {
 		o.DiskID = b.env.DiskID(b.config)
 	}
+
 	a := archiver.New(b.nodeCtx, o)
 	b.tiered.archiver = a
 	b.register(component{name: "archiver", rpcs: a.RegisterRPCs, runAsMember: tasks{a.Run}})
@@ -56,6 +57,7 @@ func (b *builder) openTieredStorage() error {
 	if err := b.openBackupSource(); err != nil {
 		return err
 	}
+
 	url := b.Setting("object.store.url").Text()
 	if url == "" {
 		if b.Setting("remote.log.storage.system.enable").Bool() {
@@ -63,6 +65,7 @@ func (b *builder) openTieredStorage() error {
 		}
 		return nil
 	}
+
 	open := b.env.Bucket
 	if open == nil {
 		open = objstore.Open
@@ -71,9 +74,11 @@ func (b *builder) openTieredStorage() error {
 	if err != nil {
 		return err
 	}
+
 	b.tiered.bucket = tiering.NewMeteredBucket(bucket, b.nodeCtx,
 		b.nodeCtx.Settings().Millis("object.store.request.timeout.ms"))
 	b.register(component{name: "object store", close: b.tiered.bucket.Close})
+
 	b.tiered.cache = remotecache.New(remotecache.Options{
 		Runtime:  b.nodeCtx,
 		Context:  b.nodeCtx.Context,

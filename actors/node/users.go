@@ -62,10 +62,12 @@ func (svc *services) expireTokens() {
 		if svc.MetaLeader() != svc.nodeCtx.ID || len(svc.Image().Tokens) == 0 {
 			return
 		}
+
 		now := svc.clock.Measure()
 		if !now.OK || !svc.hasExpiredTokens(now.MS) {
 			return
 		}
+
 		ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
 		if _, err := svc.Submit(ctx, metadata.Command{
@@ -94,15 +96,18 @@ func (svc *services) bootstrapUsers() {
 	if file == "" {
 		return
 	}
+
 	formed := func() bool { return svc.Image().ClusterID != "" }
 	if svc.nodeCtx.WaitUntil(svc.nodeCtx.Context, &svc.nodeCtx.ImageChanged, formed) != nil {
 		return
 	}
+
 	for !svc.nodeCtx.Stopped() && !svc.Image().HadUsers() {
 		err := svc.createUsersFromFile(file)
 		if err == nil {
 			return
 		}
+
 		svc.nodeCtx.Log.Warn("failed to create initial users; retrying", "file", file, "error", err)
 		svc.nodeCtx.Sleep(nodectx.CommandTimeout)
 	}
@@ -118,6 +123,7 @@ func (svc *services) createUsersFromFile(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
+
 	c := metadata.AlterCredentials{Bootstrap: true, Secret: authn.NewSecret()}
 	for _, u := range all {
 		for _, mechanism := range sasl.ScramMechanisms {
@@ -128,6 +134,7 @@ func (svc *services) createUsersFromFile(file string) error {
 			c.Set = append(c.Set, credential)
 		}
 	}
+
 	ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
 	result, err := svc.Submit(ctx, metadata.Command{AlterCredentials: &c})
@@ -148,6 +155,7 @@ func newCredential(mechanism sasl.Scram, u authn.User) (metadata.Credential, err
 	if err != nil {
 		return metadata.Credential{}, err
 	}
+
 	c := mechanism.NewCredential(salted, salt, sasl.MinIterations)
 	return metadata.Credential{
 		User:       u.Name,

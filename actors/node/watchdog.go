@@ -15,6 +15,7 @@ func (b *builder) watchCoordinators() {
 	previous := 0
 	b.nodeCtx.Every(coordinator.WatchdogInterval, func(time.Time) {
 		b.watchdog.Check(b.nodeCtx.Health().Local().Overloaded)
+
 		stuck := b.watchdog.Stuck()
 		if len(stuck) > previous {
 			b.server.CloseConnections()

@@ -19,6 +19,7 @@ func discardableCorruptReplicas(image *metadata.Image, survivors []Survivor) map
 				slices.ContainsFunc(part.CurrentVoters(), votes)
 		}
 	}
+
 	discardable := make(map[storage.ReplicaID]bool)
 	for _, s := range survivors {
 		discardable[s.Replica] = discardable[s.Replica] || s.OutOfService && hasIntactVoter[s.RaftGroup]

@@ -86,16 +86,19 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 		Unrecoverable: []string{},
 	}
 	slices.Sort(p.Lost)
+
 	isExpected := func(storage.ReplicaID) bool { return false }
 	if len(lost) == 0 {
 		isExpected = intactInMetadata(image)
 	}
+
 	byRaftGroup := make(map[storage.RaftGroupID][]Survivor)
 	for _, s := range survivors {
 		if !slices.Contains(lost, s.Node) && !s.IsBlank() {
 			byRaftGroup[s.RaftGroup] = append(byRaftGroup[s.RaftGroup], s)
 		}
 	}
+
 	discardable := discardableCorruptReplicas(image, survivors)
 	mayReport := func(r storage.ReplicaID) bool { return isExpected(r) && !discardable[r] }
 	for _, raftGroup := range slices.Sorted(maps.Keys(byRaftGroup)) { // __meta has ID 1, so it comes first
@@ -105,12 +108,16 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 			p.Intact++
 		}
 	}
+
 	clusterhealth.ForEachPartition(image, func(part *metadata.Partition) {
 		has := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
 		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
 			p.addLostPartition(image, part, survivors)
 		}
 	})
+
+	// The operator confirms a plan by its ID. Deriving the ID from the content ensures that a
+	// confirmation does not apply to a plan that has changed since the review.
 	b, _ := json.Marshal(p)
 	sum := sha256.Sum256(b)
 	p.ID = hex.EncodeToString(sum[:8])
@@ -127,6 +134,7 @@ func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, sur
 			(*list)[i].Lost = r.Lost || slices.Contains(withoutMeta, r.Node)
 		}
 	}
+
 	var remaining []Survivor
 	for _, s := range survivors {
 		if s.RaftGroup == metadata.MetaRaftGroup {
@@ -162,6 +170,7 @@ func hasUnreportedVoter(image *metadata.Image, remaining []Survivor, isExpected 
 	for _, s := range remaining {
 		voters = slices.Concat(voters, s.Voters, s.OutgoingVoters, s.CommittedVoters, s.CommittedOutgoingVoters)
 	}
+
 	return slices.ContainsFunc(voters, func(r storage.ReplicaID) bool {
 		return isExpected(r) && !slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
 	})
@@ -176,9 +185,13 @@ func planRaftGroup(
 	if hasUnreportedVoter(image, remaining, isExpected) {
 		return Step{}, false
 	}
+
+	// The most up-to-date log continues. As in a Raft election, the term of the last entry takes
+	// precedence over the length.
 	best := slices.MaxFunc(remaining, func(a, b Survivor) int {
 		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.Last, b.Last))
 	})
+
 	survives := func(r storage.ReplicaID) bool { // an expected learner may still be unreported
 		return isExpected(r) || slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
 	}
@@ -188,6 +201,7 @@ func planRaftGroup(
 	} else if hasMajority(best.Voters, survives) && hasMajority(best.OutgoingVoters, survives) {
 		return Step{}, false
 	}
+
 	step := Step{
 		RaftGroup:     best.RaftGroup,
 		Name:          fmt.Sprintf("Raft group %d", best.RaftGroup),
@@ -203,12 +217,14 @@ func planRaftGroup(
 	} else if best.RaftGroup == metadata.MetaRaftGroup {
 		step.Name = "__meta"
 	}
+
 	for _, r := range slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters,
 		learnersOn(image, lost, best)) {
 		if !survives(r) && !slices.Contains(step.Lost, r) {
 			step.Lost = append(step.Lost, r)
 		}
 	}
+
 	// The new term must exceed any term of the lost replicas. Nodes trust the leader with the
 	// highest epoch, and partitions reject markers from an older coordinator epoch.
 	for _, s := range remaining {
@@ -225,6 +241,7 @@ func learnersOn(image *metadata.Image, nodes []metadata.NodeID, s Survivor) (lea
 	if part == nil {
 		return nil
 	}
+
 	for _, r := range part.Members() {
 		if slices.Contains(s.Learners, r.ID) && slices.Contains(nodes, r.Node) {
 			learners = append(learners, r.ID)
