@@ -19,10 +19,10 @@ type Addresses struct {
 // Addresses returns the node's listen and advertised addresses.
 func (n *Node) Addresses() Addresses {
 	c := &n.local.config
-	a := Addresses{slices.Clone(c.Listeners), c.Control, c.Bulk}
+	a := Addresses{Listeners: slices.Clone(c.Listeners), Control: c.Control, Bulk: c.Bulk}
 	if listen, advertised := n.local.nodeCtx.Transport.Addresses(); listen != (transport.Address{}) {
-		a.Control = Endpoint{listen.Control, advertised.Control}
-		a.Bulk = Endpoint{listen.Bulk, advertised.Bulk}
+		a.Control = Endpoint{Listen: listen.Control, Advertised: advertised.Control}
+		a.Bulk = Endpoint{Listen: listen.Bulk, Advertised: advertised.Bulk}
 	}
 
 	return a
@@ -46,7 +46,7 @@ func (svc *services) setBoundAddresses(addrs []net.Addr) {
 func (n *Node) registration() metadata.Node {
 	addrs := n.Addresses()
 	cordoned, _ := n.local.StaticSetting("cordoned.log.dirs")
-	d := metadata.Node{
+	record := metadata.Node{
 		ID:       n.local.nodeCtx.ID,
 		Rack:     n.local.config.Rack,
 		Control:  addrs.Control.Advertised,
@@ -59,11 +59,11 @@ func (n *Node) registration() metadata.Node {
 	}
 
 	for _, l := range addrs.Listeners {
-		d.Listeners = append(d.Listeners, metadata.Listener{
+		record.Listeners = append(record.Listeners, metadata.Listener{
 			Name: l.Name, Host: l.AdvertisedHost, Port: l.AdvertisedPort,
 		})
 	}
 
-	describeNext(&d)
-	return d
+	describeNext(&record)
+	return record
 }

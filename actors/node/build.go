@@ -71,7 +71,7 @@ type builder struct {
 }
 
 // newNode constructs a node and its components without contacting peers or accepting clients.
-func newNode(w Env, c Config) (*Node, error) {
+func newNode(env Env, c Config) (*Node, error) {
 	if c.Logger == nil || c.Fatal == nil || len(c.Listeners) == 0 {
 		return nil, errors.New("node: Config requires Logger, Fatal and at least one listener")
 	}
@@ -86,9 +86,9 @@ func newNode(w Env, c Config) (*Node, error) {
 	}
 
 	nodeCtx := nodectx.New(nodectx.Options{
-		ID: c.ID, Runtime: w.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
+		ID: c.ID, Runtime: env.Runtime, Log: c.Logger, Peers: c.Peers, Fatal: c.Fatal,
 		Config:          metadata.LocalConfig{Node: c.ID, Static: static, Memory: c.Memory},
-		PropagatePanics: w.PropagatePanics, ProfileLabels: c.ProfileLabels,
+		PropagatePanics: env.PropagatePanics, ProfileLabels: c.ProfileLabels,
 	})
 
 	// The components receive ReportFatal instead of the caller's function, which may return without
@@ -99,10 +99,10 @@ func newNode(w Env, c Config) (*Node, error) {
 	b := &builder{
 		services:  &services{nodeCtx: nodeCtx, config: c, rpcs: rpcs},
 		lifecycle: &lifecycle{nodeCtx: nodeCtx, rpcs: rpcs},
-		env:       w,
+		env:       env,
 		ready:     make(chan struct{}),
 	}
-	if !w.PropagatePanics {
+	if !env.PropagatePanics {
 		b.lifecycle.closeTimeout = closeTimeoutAfterPanic
 	}
 
@@ -158,11 +158,11 @@ func (b *builder) build() (*Node, error) {
 func (b *builder) register(c component) { b.lifecycle.register(c) }
 
 func (b *builder) receiver() receiver {
-	return receiver{b.services, b.liveness, b.replicaMgr, b.observer}
+	return receiver{services: b.services, liveness: b.liveness, replicaMgr: b.replicaMgr, observer: b.observer}
 }
 
 func (b *builder) cluster() handler.Cluster {
-	return cluster{b.services, b.transactions, b.replicaMgr, b.security}
+	return cluster{services: b.services, transactions: b.transactions, replicaMgr: b.replicaMgr, security: b.security}
 }
 
 // initServices creates the services that depend on no other component.
@@ -175,7 +175,8 @@ func (b *builder) initServices() error {
 		b.guard = authz.NewRulesCache(acls)
 	}
 
-	b.replicas, b.quotas = &replicamgr.Replicas{}, quota.NewManager()
+	b.replicas = &replicamgr.Replicas{}
+	b.quotas = quota.NewManager()
 	b.producers = replica.NewProducerLimiter(maxProducers(b.config.Memory))
 	b.clientMetrics = clientmetrics.NewManager(b.config.ClientMetrics, &b.counters)
 
@@ -194,11 +195,13 @@ func (b *builder) openStore() error {
 
 	// A write failure during open is fatal and stops the node. The resulting error is no evidence
 	// of corruption, so the store must not be quarantined in that case.
-	if u := (*storage.UnreadableError)(nil); errors.As(err, &u) && !b.nodeCtx.Stopped() {
+	var unreadable *storage.UnreadableError
+	if errors.As(err, &unreadable) && !b.nodeCtx.Stopped() {
 		replace := func(initial storage.Node) (string, error) {
-			return b.env.QuarantineStore(b.config, u.Cause, initial)
+			return b.env.QuarantineStore(b.config, unreadable.Cause, initial)
 		}
-		if err = membership.QuarantineStore(b.nodeCtx, b.config.Dir, b.config.seeds(), u, replace); err == nil {
+		err = membership.QuarantineStore(b.nodeCtx, b.config.Dir, b.config.seeds(), unreadable, replace)
+		if err == nil {
 			store, err = b.env.Store(b.config)
 		}
 	}
@@ -347,7 +350,7 @@ func (b *builder) initManagers() (err error) {
 		Writer:       b.writer,
 		Host:         b.host,
 		Leaders:      b.leaders,
-		Coordinators: coordinators{b.groups, b.transactions, b.shares},
+		Coordinators: coordinators{groups: b.groups, transactions: b.transactions, shares: b.shares},
 		Space:        b.space,
 		Membership:   b.members,
 		Metadata:     b.meta,
@@ -384,7 +387,8 @@ func (b *builder) initManagers() (err error) {
 	})
 
 	if checker, ok := b.store.(storage.IndexChecker); ok {
-		b.register(component{name: "index check", run: tasks{func() { b.replicaMgr.ReportIndexCorruptions(checker) }}})
+		reportCorruptions := func() { b.replicaMgr.ReportIndexCorruptions(checker) }
+		b.register(component{name: "index check", run: tasks{reportCorruptions}})
 	}
 
 	b.backups = b.newBackupManager()

@@ -131,7 +131,8 @@ func (svc *services) Replica(s storage.RaftGroupID) *replica.Ref { return svc.re
 
 // HasLeaderReplica implements handler.LocalStorage.
 func (svc *services) HasLeaderReplica() bool {
-	return slices.ContainsFunc(svc.replicas.All(), func(r *replica.Ref) bool { return r.View().Role == replica.Leader })
+	isLeader := func(r *replica.Ref) bool { return r.View().Role == replica.Leader }
+	return slices.ContainsFunc(svc.replicas.All(), isLeader)
 }
 
 // StaticSetting implements handler.BrokerConfig.
@@ -150,9 +151,13 @@ func (svc *services) LogLevel() string {
 
 // SetLogLevel implements handler.BrokerConfig.
 func (svc *services) SetLogLevel(level string) {
-	if svc.config.Level == nil || svc.config.Level.UnmarshalText([]byte(level)) != nil {
+	if svc.config.Level == nil {
 		return
 	}
+	if err := svc.config.Level.UnmarshalText([]byte(level)); err != nil {
+		return
+	}
+
 	svc.nodeCtx.Log.Warn("log level changed by client request", "level", level)
 }
 

@@ -132,6 +132,7 @@ func (b *builder) scratchDir() string {
 func storeDir(c Config) string { return filepath.Join(c.Dir, "store") }
 
 func openBadger(c Config) (storage.Store, error) {
+	hasOtherNodes := len(c.seeds()) > 0 || len(c.Peers) >= 2
 	store, err := wal.Open(badger.Options{
 		Dir:          storeDir(c),
 		Logger:       c.Logger,
@@ -140,7 +141,7 @@ func openBadger(c Config) (storage.Store, error) {
 		BallastBytes: c.Disk.BallastBytes,
 		Watermarks:   c.Disk.Watermarks,
 
-		Irreplaceable:    len(c.seeds()) == 0 && len(c.Peers) < 2,
+		Irreplaceable:    !hasOtherNodes,
 		DisableExtents:   c.Disk.DisableExtents,
 		ErasureDeadline:  c.Disk.ErasureDeadline,
 		WriteBufferBytes: c.Memory / writeBufferMemoryDivisor,

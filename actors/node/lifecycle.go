@@ -92,10 +92,16 @@ func (l *lifecycle) closeComponent(c component) error {
 		defer close(done)
 		err = l.nodeCtx.RunAs(c.name, c.close)
 	})
-	if l.nodeCtx.Wait(actors.Forever, done, l.nodeCtx.Panicked) != 0 && l.nodeCtx.Wait(l.closeTimeout, done) != 0 {
-		return fmt.Errorf("abandoned %s, which did not stop within %s after a panic", c.name, l.closeTimeout)
+
+	// A normal shutdown waits without a limit. The timeout starts only once a panic is known, which
+	// can be before or during this call.
+	if closedFirst := l.nodeCtx.Wait(actors.Forever, done, l.nodeCtx.Panicked) == 0; closedFirst {
+		return err
 	}
-	return err
+	if closedInTime := l.nodeCtx.Wait(l.closeTimeout, done) == 0; closedInTime {
+		return err
+	}
+	return fmt.Errorf("abandoned %s, which did not stop within %s after a panic", c.name, l.closeTimeout)
 }
 
 func withoutError(f func()) func() error {

@@ -110,11 +110,12 @@ func (svc *services) windowBytes() int {
 // to 1/8 of the send window; otherwise the transport would drop entries that Raft must then reread
 // and resend.
 func (svc *services) raftLimits() raft.Limits {
-	l, window := svc.config.Limits, svc.windowBytes()
-	if l.InflightBytes == 0 && window > 0 {
-		l.InflightBytes = uint64(max(window/8, 1<<20))
+	limits := svc.config.Limits
+	window := svc.windowBytes()
+	if limits.InflightBytes == 0 && window > 0 {
+		limits.InflightBytes = uint64(max(window/8, 1<<20))
 	}
-	return l
+	return limits
 }
 
 // Bounds on a replica's tail cache. A larger cache has no benefit, and with a smaller one every
@@ -138,7 +139,9 @@ func (svc *services) MaxReplicasPerNode() int {
 	if svc.config.Memory == 0 {
 		return maxReplicaLimit
 	}
-	return int(min(max(svc.config.Memory/2/replicaBytes, minReplicaLimit), maxReplicaLimit))
+
+	fitting := svc.config.Memory / 2 / replicaBytes
+	return int(min(max(fitting, minReplicaLimit), maxReplicaLimit))
 }
 
 // InFlight implements handler.LocalNode.
@@ -168,7 +171,9 @@ func (svc *services) CacheBytes(replicas int64) int {
 	if svc.config.Memory == 0 {
 		return maxCacheBytes
 	}
-	return int(min(max(svc.config.Memory/cacheMemoryDivisor/replicas, minCacheBytes), maxCacheBytes))
+
+	perReplica := svc.config.Memory / cacheMemoryDivisor / replicas
+	return int(min(max(perReplica, minCacheBytes), maxCacheBytes))
 }
 
 // requestBytes returns the maximum total size of in-flight requests. Zero selects the server

@@ -59,8 +59,8 @@ type State interface {
 func Start(c Config) (*Node, error) { return StartWithEnv(DefaultEnv(), c) }
 
 // StartWithEnv is like Start but runs in the given environment, such as the simulator.
-func StartWithEnv(w Env, c Config) (*Node, error) {
-	n, err := newNode(w, c)
+func StartWithEnv(env Env, c Config) (*Node, error) {
+	n, err := newNode(env, c)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,8 @@ func StartWithEnv(w Env, c Config) (*Node, error) {
 
 func (n *Node) start() error {
 	nodeCtx := n.local.nodeCtx
-	if err := nodeCtx.RunAs("peer transport", func() error { return nodeCtx.Transport.Start(n.receiver) }); err != nil {
+	startTransport := func() error { return nodeCtx.Transport.Start(n.receiver) }
+	if err := nodeCtx.RunAs("peer transport", startTransport); err != nil {
 		return fmt.Errorf("listen for the other nodes: %w", err)
 	}
 

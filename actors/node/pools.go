@@ -75,12 +75,13 @@ func coordinatorPool[C keyedStateMachine](n *nodectx.Node, h *coordinator.Host[C
 		responses := nodectx.NewCollector[usage]()
 		responses.Expect(h.DoAll(func(_ int64, machine C) {
 			key, bytes := machine.LargestKey()
-			responses.Add(usage{key, bytes})
+			responses.Add(usage{key: key, bytes: bytes})
 		}, func(*protocol.Error) { responses.Add() }))
 
 		var largest usage
 		for _, u := range responses.Wait(ctx, n) {
-			if u.bytes > largest.bytes || u.bytes == largest.bytes && u.key < largest.key {
+			winsTie := u.bytes == largest.bytes && u.key < largest.key
+			if u.bytes > largest.bytes || winsTie {
 				largest = u
 			}
 		}

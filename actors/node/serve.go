@@ -59,11 +59,9 @@ func (b *builder) openServer() error {
 	b.register(component{name: "tasks", close: withoutError(b.nodeCtx.WaitForTasks)})
 
 	b.handlers = handler.NewTable(b.cluster(), b.groups, b.transactions, b.shares, b.nodeCtx.Log)
-	o := server.Options{
-		Security: security,
-		Handler: fencingHandler{
-			b.handlers, b.nodeCtx,
-		},
+	options := server.Options{
+		Security:        security,
+		Handler:         fencingHandler{Handler: b.handlers, node: b.nodeCtx},
 		Logger:          b.nodeCtx.Log,
 		Fatal:           b.config.Fatal,
 		MaxRequestBytes: int(b.nodeCtx.Settings().Number("socket.request.max.bytes")),
@@ -79,13 +77,13 @@ func (b *builder) openServer() error {
 		Tracer:          b.config.Tracer,
 		IdleTimeout:     b.nodeCtx.Settings().Millis("connections.max.idle.ms"),
 	}
-	o.ConnectionLimits = b.connectionLimits
-	o.ListenerLimits = b.listenerLimits
+	options.ConnectionLimits = b.connectionLimits
+	options.ListenerLimits = b.listenerLimits
 	for _, l := range b.config.Listeners {
-		o.Listeners = append(o.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
+		options.Listeners = append(options.Listeners, server.Listener{Name: l.Name, Listen: l.Listen})
 	}
 
-	s, err := b.env.Server(o)
+	s, err := b.env.Server(options)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,8 @@ func kafkaSettings(c Config) map[string]string {
 		protocols = append(protocols, l.Name+":"+string(p))
 	}
 	if len(listen) > 0 {
-		all["listeners"], all["advertised.listeners"] = strings.Join(listen, ","), strings.Join(advertised, ",")
+		all["listeners"] = strings.Join(listen, ",")
+		all["advertised.listeners"] = strings.Join(advertised, ",")
 		all["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	}
 
@@ -75,7 +76,8 @@ func (svc *services) warnMalformedSettings() {
 
 // warnIgnoredSettings logs the names of the static and dynamic settings that are not applicable.
 func (svc *services) warnIgnoredSettings() {
-	image, names := svc.nodeCtx.Image(), make(map[string]bool)
+	image := svc.nodeCtx.Image()
+	names := make(map[string]bool)
 
 	collect := func(lookup func(string) *configdef.Setting, configs map[string]string) {
 		for name := range configs {

@@ -36,11 +36,15 @@ func (u *userStore) UserEpoch(user string) (uint64, bool) { return u.n.Image().U
 
 // Decoys implements authn.Users.
 func (u *userStore) Decoys() *sasl.Decoys {
-	image, cached := u.n.Image(), u.decoys.Load()
+	image := u.n.Image()
+	cached := u.decoys.Load()
+
 	// Successive images share the credential map until it changes, so comparing pointers is
 	// sufficient.
-	if cached == nil || reflect.ValueOf(cached.credentials).Pointer() != reflect.ValueOf(image.Credentials).Pointer() {
-		cached = &cachedDecoys{image.Credentials, image.Decoys()}
+	isCurrent := cached != nil &&
+		reflect.ValueOf(cached.credentials).Pointer() == reflect.ValueOf(image.Credentials).Pointer()
+	if !isCurrent {
+		cached = &cachedDecoys{credentials: image.Credentials, Decoys: image.Decoys()}
 		u.decoys.Store(cached)
 	}
 	return cached.Decoys
@@ -70,9 +74,8 @@ func (svc *services) expireTokens() {
 
 		ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 		defer cancel()
-		if _, err := svc.Submit(ctx, metadata.Command{
-			AlterTokens: &metadata.AlterTokens{Before: now.MS},
-		}); err != nil {
+		command := metadata.Command{AlterTokens: &metadata.AlterTokens{Before: now.MS}}
+		if _, err := svc.Submit(ctx, command); err != nil {
 			svc.nodeCtx.Log.Warn(
 				"failed to delete expired delegation tokens; they remain invalid and deletion will be retried",
 				"error", err)
@@ -119,31 +122,31 @@ func (svc *services) createUsersFromFile(file string) error {
 	if err != nil {
 		return err
 	}
-	all, err := authn.ReadUsers(text)
+	users, err := authn.ReadUsers(text)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 
-	c := metadata.AlterCredentials{Bootstrap: true, Secret: authn.NewSecret()}
-	for _, u := range all {
+	alter := metadata.AlterCredentials{Bootstrap: true, Secret: authn.NewSecret()}
+	for _, u := range users {
 		for _, mechanism := range sasl.ScramMechanisms {
 			credential, err := newCredential(mechanism, u)
 			if err != nil {
 				return err
 			}
-			c.Set = append(c.Set, credential)
+			alter.Set = append(alter.Set, credential)
 		}
 	}
 
 	ctx, cancel := svc.nodeCtx.Timeout(svc.nodeCtx.Context, nodectx.CommandTimeout)
 	defer cancel()
-	result, err := svc.Submit(ctx, metadata.Command{AlterCredentials: &c})
+	result, err := svc.Submit(ctx, metadata.Command{AlterCredentials: &alter})
 	if err == nil && result.Err != nil {
 		err = result.Err
 	}
 	if err == nil {
 		svc.nodeCtx.Log.Info("created initial users; the users file is no longer needed",
-			"file", file, "users", len(all))
+			"file", file, "users", len(users))
 	}
 	return err
 }

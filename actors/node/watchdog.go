@@ -12,16 +12,16 @@ import (
 // stuck, it disconnects the clients. Their pending requests would otherwise block their connections
 // until they time out, which takes five minutes for JoinGroup.
 func (b *builder) watchCoordinators() {
-	previous := 0
+	previouslyStuck := 0
 	b.nodeCtx.Every(coordinator.WatchdogInterval, func(time.Time) {
 		b.watchdog.Check(b.nodeCtx.Health().Local().Overloaded)
 
 		stuck := b.watchdog.Stuck()
-		if len(stuck) > previous {
+		if len(stuck) > previouslyStuck {
 			b.server.CloseConnections()
 			b.nodeCtx.Log.Error("coordinator is stuck: closed all client connections", "partitions", stuck)
 		}
-		previous = len(stuck)
+		previouslyStuck = len(stuck)
 	})
 }
 

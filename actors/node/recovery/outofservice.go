@@ -22,7 +22,8 @@ func discardableCorruptReplicas(image *metadata.Image, survivors []Survivor) map
 
 	discardable := make(map[storage.ReplicaID]bool)
 	for _, s := range survivors {
-		discardable[s.Replica] = discardable[s.Replica] || s.OutOfService && hasIntactVoter[s.RaftGroup]
+		isDiscardable := s.OutOfService && hasIntactVoter[s.RaftGroup]
+		discardable[s.Replica] = discardable[s.Replica] || isDiscardable
 	}
 	return discardable
 }

@@ -110,8 +110,8 @@ func NewPlan(image *metadata.Image, lost []metadata.NodeID, survivors []Survivor
 	}
 
 	clusterhealth.ForEachPartition(image, func(part *metadata.Partition) {
-		has := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
-		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), has) {
+		isExpectedMember := func(r metadata.Replica) bool { return !r.Pending && isExpected(r.ID) }
+		if len(byRaftGroup[part.RaftGroup]) == 0 && !slices.ContainsFunc(part.Members(), isExpectedMember) {
 			p.addLostPartition(image, part, survivors)
 		}
 	})
@@ -141,8 +141,9 @@ func NewMetaPlan(image *metadata.Image, lost, withoutMeta []metadata.NodeID, sur
 			remaining = append(remaining, s)
 		}
 	}
-	return NewPlan(&metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta},
-		lost, remaining)
+
+	metaOnly := &metadata.Image{Nodes: image.Nodes, RetiredIncarnations: image.RetiredIncarnations, Meta: &meta}
+	return NewPlan(metaOnly, lost, remaining)
 }
 
 // intactInMetadata returns a predicate for the replicas that the metadata lists and does not
@@ -172,8 +173,12 @@ func hasUnreportedVoter(image *metadata.Image, remaining []Survivor, isExpected 
 	}
 
 	return slices.ContainsFunc(voters, func(r storage.ReplicaID) bool {
-		return isExpected(r) && !slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
+		return isExpected(r) && !containsReplica(remaining, r)
 	})
+}
+
+func containsReplica(survivors []Survivor, id storage.ReplicaID) bool {
+	return slices.ContainsFunc(survivors, func(s Survivor) bool { return s.Replica == id })
 }
 
 // planRaftGroup returns the recovery step for one Raft group. It returns false if both the latest
@@ -193,12 +198,15 @@ func planRaftGroup(
 	})
 
 	survives := func(r storage.ReplicaID) bool { // an expected learner may still be unreported
-		return isExpected(r) || slices.ContainsFunc(remaining, func(s Survivor) bool { return s.Replica == r })
+		return isExpected(r) || containsReplica(remaining, r)
 	}
+	hasCommittedQuorum := hasMajority(best.CommittedVoters, survives) &&
+		hasMajority(best.CommittedOutgoingVoters, survives)
+	hasLatestQuorum := hasMajority(best.Voters, survives) && hasMajority(best.OutgoingVoters, survives)
 	voters := best.Voters
-	if !hasMajority(best.CommittedVoters, survives) || !hasMajority(best.CommittedOutgoingVoters, survives) {
+	if !hasCommittedQuorum {
 		voters = best.CommittedVoters
-	} else if hasMajority(best.Voters, survives) && hasMajority(best.OutgoingVoters, survives) {
+	} else if hasLatestQuorum {
 		return Step{}, false
 	}
 
@@ -218,8 +226,9 @@ func planRaftGroup(
 		step.Name = "__meta"
 	}
 
-	for _, r := range slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters,
-		learnersOn(image, lost, best)) {
+	candidates := slices.Concat(best.Voters, best.CommittedVoters, best.CommittedOutgoingVoters,
+		learnersOn(image, lost, best))
+	for _, r := range candidates {
 		if !survives(r) && !slices.Contains(step.Lost, r) {
 			step.Lost = append(step.Lost, r)
 		}
