@@ -44,6 +44,7 @@ func (c *cachedAssessment) ifYoungerThan(maxAge time.Duration, now time.Time) *A
 	if c == nil {
 		return nil
 	}
+
 	a := c.Assessment
 	a.AgeMS += now.Sub(c.cached).Milliseconds()
 	if a.AgeMS >= maxAge.Milliseconds() {
@@ -69,6 +70,7 @@ func (o *Observer) handleAssessment(metadata.NodeID, rpc.Empty) (Assessment, err
 		if a := o.assessments.computed.ifYoungerThan(assessmentInterval, o.nodeCtx.Now()); a != nil {
 			return *a
 		}
+
 		c := o.Health(o.nodeCtx.Context)
 		a := Assessment{Causes: c.CountCauses(), Quorum: c.MetaLeader >= 0}
 		o.assessments.computed = &cachedAssessment{a, o.nodeCtx.Now()}
@@ -106,6 +108,7 @@ func (o *Observer) fetchAssessment(id metadata.NodeID) (Assessment, error) {
 	if id == o.nodeCtx.ID {
 		return o.handleAssessment(id, rpc.Empty{})
 	}
+
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, assessmentTimeout)
 	defer cancel()
 	return assessmentRPC.Call(ctx, o.nodeCtx.Transport, id, rpc.Empty{})
@@ -117,6 +120,7 @@ func (o *Observer) assessingNode() metadata.NodeID {
 	if leader := o.nodeCtx.MetaLeader(); leader >= 0 {
 		return leader
 	}
+
 	lowest := o.nodeCtx.ID
 	for id := range o.nodeCtx.Image().Nodes {
 		if o.nodeCtx.Alive(id) {

@@ -40,6 +40,7 @@ func (o *Observer) collectBlockedGroups(
 	}
 	slices.Sort(raftGroups)
 	raftGroups = slices.Compact(raftGroups)
+
 	var mu sync.Mutex
 	var calls []func()
 	for _, id := range slices.Sorted(maps.Keys(p.Reports)) {
@@ -70,6 +71,7 @@ func (o *Observer) handleBlockedGroups(
 ) (all []clusterhealth.BlockedGroup, _ error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
+
 	image := o.nodeCtx.Image()
 	raftGroup := func(committed offsets.PartitionOffset) storage.RaftGroupID {
 		if p := image.Partition(committed.Topic, committed.Partition); p != nil &&
@@ -78,12 +80,14 @@ func (o *Observer) handleBlockedGroups(
 		}
 		return 0
 	}
+
 	surveyed := o.listGroups(ctx)
 	for i := range surveyed {
 		surveyed[i].Offsets = slices.DeleteFunc(surveyed[i].Offsets, func(committed offsets.PartitionOffset) bool {
 			return committed.Offset < 0 || raftGroup(committed) == 0
 		})
 	}
+
 	ends := o.collectLogEnds(ctx, surveyed, false)
 	for _, g := range surveyed {
 		for _, committed := range g.Offsets {

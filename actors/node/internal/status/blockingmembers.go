@@ -30,6 +30,7 @@ func (o *Observer) blockingMembers(ctx context.Context) []clusterhealth.Blocker 
 			responses.Add(memberBlockers(c.BlockingMembers(topicName), now)...)
 		},
 		func(*protocol.Error) { responses.Add() }))
+
 	all := responses.Wait(ctx, o.nodeCtx)
 	slices.SortStableFunc(all, func(a, b clusterhealth.Blocker) int { return cmp.Compare(b.MS, a.MS) })
 	return all[:min(len(all), maxBlockingMembers)]
@@ -42,6 +43,7 @@ func memberBlockers(members []offsets.BlockingMember, now int64) (all []clusterh
 		if now-m.Since < clusterhealth.StallThresholdMS {
 			continue
 		}
+
 		remaining := time.Duration(max(m.Deadline-now, 0)) * time.Millisecond
 		all = append(all, clusterhealth.Blocker{MS: now - m.Since, Reason: fmt.Sprintf(
 			"member %q of group %q, client %q at %s, must still %s and is blocking other members: "+

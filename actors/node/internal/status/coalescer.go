@@ -31,8 +31,12 @@ func (c *coalescer[T]) get(r actors.Runtime, compute func() T) T {
 		r.Wait(actors.Forever, call.done)
 		return call.value
 	}
+
 	c.running.AcquireBlocking(r)
 	defer c.running.Release()
+
+	// Callers may join until the previous computation ends. Anyone who arrives after this point
+	// needs a newer result, so the call is detached before it computes.
 	c.detachNext()
 	call.value = compute()
 	close(call.done)

@@ -25,11 +25,14 @@ func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.I
 	if h.last == nil {
 		h.last, h.stopped = make(map[*replica.FinalCounters]topicCounters), make(map[string]replica.Counters)
 	}
+
 	listed := make(map[*replica.FinalCounters]bool, len(read))
 	for i := range read {
 		r := &read[i]
 		listed[r.total], h.last[r.total] = true, topicCounters{r.Topic, r.Status.Counts}
 	}
+
+	// An unlisted replica that has not published its final counters yet retains its last reading.
 	unlisted := make(map[string]replica.Counters)
 	for final, c := range h.last {
 		if listed[final] {
@@ -44,6 +47,8 @@ func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.I
 		}
 		unlisted[c.topic] = unlisted[c.topic].Plus(c.counts)
 	}
+
+	// Merging the totals of deleted topics bounds the map without decreasing the sum.
 	for topic, c := range h.stopped {
 		if image.Topics[topic] == nil && topic != nodectx.MetaTopic {
 			delete(h.stopped, topic)
@@ -51,6 +56,7 @@ func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.I
 			h.stopped[topic] = h.stopped[topic].Plus(c)
 		}
 	}
+
 	for topic, c := range h.stopped {
 		unlisted[topic] = unlisted[topic].Plus(c)
 	}

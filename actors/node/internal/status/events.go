@@ -32,15 +32,19 @@ func (o *Observer) newPartitionLogger() func(now time.Time) {
 		changed  <-chan struct{}
 		nextScan time.Time
 	)
+
 	return func(now time.Time) {
 		select {
 		case <-changed:
 			nextScan = now
 		default:
 		}
+
 		if now.Before(nextScan) || o.Leaders.Draining() || !o.nodeCtx.Log.Enabled(o.nodeCtx.Context, slog.LevelError) {
 			return
 		}
+
+		// Subscribe before the scan, so that a change during the scan causes another one.
 		changed = o.Leaders.Updates().Changed()
 		if healthy := tracker.Observe(o.nodeCtx.Log, now, o.localSnapshot()); healthy {
 			nextScan = now.Add(maxPartitionScanInterval)

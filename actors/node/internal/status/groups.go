@@ -79,6 +79,7 @@ func (l *PartitionLag) update(p lag.Partition, now time.Time, withTimeLag bool) 
 		l.TimeLag, l.Unread = p.TimeLag(now), unread
 		l.measured = now
 	}
+
 	l.Uncommitted = p.Committed < 0
 	switch {
 	case !l.Uncommitted:
@@ -133,8 +134,10 @@ type groupListing struct {
 func (o *Observer) queryCoordinators(ctx context.Context, partitions []int32, timeout time.Duration) []groupListing {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, timeout)
 	defer cancel()
+
 	image := o.nodeCtx.Image()
 	topics, topicName := coordinator.TopicLookup(image), topicNameLookup(image)
+
 	responses := nodectx.NewCollectorExpecting[groupListing](len(partitions))
 	for _, p := range partitions {
 		o.Groups.DoAtPartition(p, false,
@@ -175,12 +178,14 @@ func (o *Observer) publishGroups(
 	omitted := limitSample(listings, previous, o.MaxLagSampleBytes)
 	positions := o.measurePositions(ctx, listings, withTimeLag)
 	now := o.nodeCtx.Now()
+
 	next := make(groupsByCoordinator, len(led))
 	for _, partition := range led {
 		if groups, sampled := previous[partition]; sampled {
 			next[partition] = groups
 		}
 	}
+
 	complete = len(listings) == len(led)
 	for _, l := range listings {
 		groups := make([]GroupStats, len(l.groups))
@@ -197,9 +202,11 @@ func (o *Observer) publishGroups(
 			complete = complete && measured
 			groups[i] = g
 		}
+
 		slices.SortFunc(groups, compareGroups)
 		next[l.partition] = groups
 	}
+
 	o.samples.groups.store(next, now)
 	return totalLag, complete
 }
@@ -228,6 +235,7 @@ func (o *Observer) measurePositions(ctx context.Context, listings []groupListing
 			}
 		}
 	}
+
 	rotate(consumers, actors.Random())
 	rotate(shares, actors.Random())
 	logEnds := func(groups []offsets.GroupStats) map[logPosition]logEnd {
@@ -235,6 +243,7 @@ func (o *Observer) measurePositions(ctx context.Context, listings []groupListing
 		defer cancel()
 		return o.collectLogEnds(ctx, groups, withTimeLag)
 	}
+
 	m := measuredPositions{image: o.nodeCtx.Image(), withTimeLag: withTimeLag}
 	// An unavailable share coordinator must not use up the timeout of the other groups.
 	actors.RunConcurrently(o.nodeCtx,
@@ -260,6 +269,7 @@ func (m *measuredPositions) lagOf(g *offsets.GroupStats, p *metadata.Partition, 
 	if g.Kind != offsets.Share {
 		return m.consumerEnds[at].lagAt(offset), m.consumerEnds[at].Known
 	}
+
 	completed, loaded := m.completed[groupPartition{g.Group, p.Topic, p.Index}]
 	l := m.shareEnds[at].lagAt(offset)
 	l.Completed = completed
@@ -278,6 +288,7 @@ func (m *measuredPositions) updateGroup(
 	if s.AssignmentTime > 0 {
 		g.Age = time.Duration(max(now.UnixMilli()-s.AssignmentTime, 0)) * time.Millisecond
 	}
+
 	allMeasured = true
 	for _, committed := range s.Offsets {
 		p := m.image.Partition(committed.Topic, committed.Partition)
@@ -285,11 +296,13 @@ func (m *measuredPositions) updateGroup(
 			continue
 		}
 		g.Partitions++
+
 		l := PartitionLag{Topic: p.Topic, Partition: p.Index}
 		i, retained := slices.BinarySearchFunc(previous.Lags, l, comparePartitionLags)
 		if retained {
 			l = previous.Lags[i]
 		}
+
 		input, measured := m.lagOf(&s, p, committed.Offset)
 		if measured {
 			l.update(input, now, m.withTimeLag)
@@ -297,11 +310,13 @@ func (m *measuredPositions) updateGroup(
 		if measured || retained {
 			g.Lags = append(g.Lags, l)
 		}
+
 		if at := cmp.Or(l.measured, previous.measured, now); at.Before(g.measured) {
 			g.measured = at
 		}
 		allMeasured = allMeasured && measured
 	}
+
 	slices.SortFunc(g.Lags, comparePartitionLags)
 	return g, allMeasured
 }

@@ -72,6 +72,7 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 
 	p.SetEmptyDisks(emptyDisks)
 	p.ConfirmISRs(o.Leaders.InSync)
+
 	// Use a new timeout, because an unresponsive node exhausts the first.
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
@@ -86,9 +87,11 @@ func (o *Observer) collectReports(
 ) (all map[metadata.NodeID]clusterhealth.Report, emptyDisks map[metadata.NodeID]bool) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
+
 	all, emptyDisks = make(map[metadata.NodeID]clusterhealth.Report), make(map[metadata.NodeID]bool)
 	var mu sync.Mutex
 	var calls []func()
+
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		calls = append(calls, func() {
 			if o.Membership.HasEmptyDisk(ctx, image.Nodes[id]) {
@@ -110,6 +113,7 @@ func (o *Observer) fetchReport(ctx context.Context, id metadata.NodeID) (r clust
 	if !o.nodeCtx.Alive(id) {
 		return r, false
 	}
+
 	if id == o.nodeCtx.ID {
 		short, cancel := o.nodeCtx.Timeout(ctx, observeTimeout)
 		defer cancel()

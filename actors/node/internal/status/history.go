@@ -28,6 +28,7 @@ func (o *Observer) handleHistory(_ metadata.NodeID, q history.Query) (history.Re
 func (o *Observer) History(ctx context.Context, q history.Query) (all []history.Report, missing []metadata.NodeID) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
+
 	ids := slices.Sorted(maps.Keys(o.nodeCtx.Image().Nodes))
 	reports, errs := make([]history.Report, len(ids)), make([]error, len(ids))
 	var calls []func()
@@ -35,6 +36,7 @@ func (o *Observer) History(ctx context.Context, q history.Query) (all []history.
 		calls = append(calls, func() { reports[i], errs[i] = o.fetchHistory(ctx, id, q) })
 	}
 	actors.RunConcurrently(o.nodeCtx, calls...)
+
 	for i, id := range ids {
 		if errs[i] != nil {
 			missing = append(missing, id)

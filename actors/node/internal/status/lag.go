@@ -76,9 +76,11 @@ func (c *timestampCache) get(p logPosition) (cachedSearch, bool) {
 func (c *timestampCache) put(p logPosition, t cachedSearch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.timestamps == nil {
 		c.timestamps = make(map[logPosition]cachedSearch)
 	}
+
 	for other := range c.timestamps { // evict an arbitrary entry
 		if len(c.timestamps) >= maxCachedTimestamps {
 			delete(c.timestamps, other)
@@ -106,11 +108,14 @@ func (c *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 	if v == nil {
 		return logEnd{}
 	}
+
 	e := logEnd{Known: true, Start: v.LogStart, End: v.HighWatermark, Stable: v.LastStable}
 	l := e.lagAt(p.Offset)
 	if !l.NeedsSearch(true) {
 		return e
 	}
+
+	// The search starts at the effective position, so that offset is the cache key.
 	p.Offset = l.Position()
 	current := cachedSearch{e, v.Source().Cleaned.Upto}
 	if cached, ok := c.get(p); ok && cached.isValid(current) {
@@ -136,6 +141,7 @@ func (c *timestampCache) logEnds(
 ) []logEnd {
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, timestampReadTimeout)
 	defer cancel()
+
 	all := make([]logEnd, len(positions))
 	for i, p := range positions {
 		all[i] = c.logEndFor(ctx, leaderView(p.RaftGroup), p)

@@ -68,6 +68,7 @@ func (c *LeaderClient) logBounds(ctx context.Context, raftGroups []storage.RaftG
 			requests[l.Node] = append(requests[l.Node], logPosition{s, boundsOnlyOffset})
 		}
 	}
+
 	all := logEndResults{ends: make(map[logPosition]logEnd)}
 	c.queryNodes(requests, func(node metadata.NodeID, positions []logPosition) {
 		c.queryInBatches(ctx, node, positions, all.put)
@@ -92,6 +93,7 @@ func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 	image, seen := c.nodeCtx.Image(), make(map[logPosition]bool)
 	requests := make(map[metadata.NodeID][]logPosition)
 	remaining := slices.Clone(groups)
+
 	for i := 0; len(remaining) > 0; i++ {
 		remaining = slices.DeleteFunc(remaining, func(g offsets.GroupStats) bool { return len(g.Offsets) <= i })
 		for _, g := range remaining {
@@ -114,6 +116,7 @@ func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 func (c *LeaderClient) queryLogEnds(
 	ctx context.Context, node metadata.NodeID, positions []logPosition, withTimeLag bool, all *logEndResults,
 ) {
+	// One bounds query per partition serves all its positions, and needs no disk read.
 	logs := make(map[storage.RaftGroupID]logEnd)
 	var raftGroups []logPosition
 	for _, p := range positions {
@@ -123,6 +126,7 @@ func (c *LeaderClient) queryLogEnds(
 		}
 	}
 	c.queryInBatches(ctx, node, raftGroups, func(p logPosition, e logEnd) { logs[p.RaftGroup] = e })
+
 	var lagging []logPosition
 	for _, p := range positions {
 		e := logs[p.RaftGroup]
@@ -158,9 +162,11 @@ func (c *LeaderClient) fetchLogEnds(ctx context.Context, node metadata.NodeID, p
 	if ctx.Err() != nil {
 		return nil
 	}
+
 	if node == c.nodeCtx.ID {
 		return c.timestamps.logEnds(c.nodeCtx, c.leaderView, positions)
 	}
+
 	all, err := logEndsRPC.Call(ctx, c.nodeCtx.Transport, node, positions)
 	if err != nil || len(all) != len(positions) {
 		return nil

@@ -119,6 +119,7 @@ func (o *Observer) observe() *Observation {
 		Peers:             o.nodeCtx.Transport.Stats(),
 		RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
+
 	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
 	obs.StuckCoordinators = len(o.Watchdog.Stuck())
 	obs.Tiering = o.tieringStats()
@@ -127,13 +128,16 @@ func (o *Observer) observe() *Observation {
 	obs.Quotas = o.Quotas.TopUsage(MaxQuotaClients)
 	obs.ClientMetrics = o.ClientMetrics.Stats()
 	obs.QueuedWrites, obs.QueuedWriteBytes = o.Writer.Queued()
+
 	for id := range obs.Image.Nodes {
 		if o.nodeCtx.Alive(id) {
 			obs.NodesUp++
 		}
 	}
+
 	obs.Transactions = o.Transactions.Stats()
 	obs.Shares = o.Shares.Deliveries()
+
 	obs.Replicas = publishedReplicas(obs.Image, o.Replicas.All())
 	obs.UnlistedCounters = o.counters.unlistedCounters(obs.Replicas, obs.Image)
 	o.addSamples(obs)
@@ -149,6 +153,7 @@ func publishedReplicas(image *metadata.Image, running []*replica.Ref) []ReplicaS
 			all = append(all, r)
 		}
 	}
+
 	slices.SortFunc(all, compareReplicas)
 	return all
 }
@@ -167,6 +172,7 @@ func (o *Observer) readReplicas(ctx context.Context, image *metadata.Image, runn
 			OnStopped: func() { responses.Add() },
 		})
 	}
+
 	all := make([]ReplicaStats, 0, len(running))
 	for _, s := range responses.Wait(ctx, o.nodeCtx) {
 		if r, ok := newReplicaStats(image, s); ok {
@@ -183,6 +189,7 @@ func newReplicaStats(image *metadata.Image, s replica.Status) (ReplicaStats, boo
 	if s.RaftGroup == metadata.MetaRaftGroup {
 		return ReplicaStats{Topic: nodectx.MetaTopic, Wanted: s.Voters, Status: s}, true
 	}
+
 	p := image.RaftGroup(s.RaftGroup)
 	if p == nil {
 		return ReplicaStats{}, false

@@ -23,6 +23,7 @@ func (o *Observer) WatchOutOfService() {
 	o.nodeCtx.Every(outOfServicePollInterval, func(time.Time) {
 		ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, reportTimeout)
 		defer cancel()
+
 		var calls []func()
 		for _, id := range o.nodesWithUnexplainedStalls() {
 			calls = append(calls, func() {
@@ -65,6 +66,7 @@ func (o *Observer) nodesWithUnexplainedStalls() []metadata.NodeID {
 		if p == nil || len(votersBlockingQuorum(p, o.isNodeUp)) > 0 {
 			continue
 		}
+
 		for _, r := range p.Members() {
 			if o.isNodeUp(r) {
 				nodes[r.Node] = true
@@ -94,6 +96,7 @@ func votersBlockingQuorum(p *metadata.Partition, canVote func(metadata.Replica) 
 			nodes = append(nodes, r.Node)
 		}
 	}
+
 	if len(voters)-len(nodes) > len(voters)/2 {
 		return nil
 	}

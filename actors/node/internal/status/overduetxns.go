@@ -43,6 +43,7 @@ func (o *Observer) overdueTxns(ctx context.Context) (all []clusterhealth.Overdue
 			RaftGroup: ref.RaftGroup, Offset: v.LastStable, MS: now.UnixMilli() - next.Timestamp,
 		})
 	})
+
 	for i := range all {
 		o.resolveProducer(ctx, &all[i])
 	}
@@ -57,10 +58,12 @@ func (o *Observer) resolveProducer(ctx context.Context, l *clusterhealth.Overdue
 	if ref == nil {
 		return
 	}
+
 	collector := nodectx.NewCollectorExpecting[[]partition.ProducerState](1)
 	ref.Send(&replica.DescribeProducers{
 		Done: func(all []partition.ProducerState, _ *protocol.Error) { collector.Add(all) },
 	})
+
 	for _, all := range collector.Wait(ctx, o.nodeCtx) {
 		for _, p := range all {
 			if p.TransactionStart == l.Offset {
@@ -95,6 +98,7 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p clusterhealth.Sna
 	}
 	slices.Sort(producers)
 	producers = slices.Compact(producers)
+
 	var mu sync.Mutex
 	known := make(map[int64]bool)
 	failed := false
@@ -111,6 +115,7 @@ func (o *Observer) coordinatedProducers(ctx context.Context, p clusterhealth.Sna
 		})
 	}
 	actors.RunConcurrently(o.nodeCtx, calls...)
+
 	if failed {
 		return nil
 	}

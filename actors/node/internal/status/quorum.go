@@ -62,11 +62,13 @@ func (c *LeaderClient) localQuorumStatus(ctx context.Context, s storage.RaftGrou
 	if ref == nil {
 		return clusterinfo.QuorumStatus{}, errNotLeader
 	}
+
 	collector := nodectx.NewCollectorExpecting[replica.Status](1)
 	ref.Send(&replica.GetStatus{
 		Done:      func(s replica.Status) { collector.Add(s) },
 		OnStopped: func() { collector.Add() },
 	})
+
 	for _, status := range collector.Wait(ctx, c.nodeCtx) {
 		if status.Established {
 			return c.toQuorumStatus(status), nil
@@ -85,6 +87,7 @@ func (c *LeaderClient) toQuorumStatus(status replica.Status) clusterinfo.QuorumS
 			{Replica: status.Replica, Node: c.nodeCtx.ID, RecentActive: true, Match: status.Last},
 		},
 	}
+
 	for _, f := range status.Followers {
 		out.Members = append(out.Members, clusterinfo.ReplicaProgress{
 			Replica: f.Replica, Node: f.Node, Learner: f.Learner, RecentActive: f.Reachable,

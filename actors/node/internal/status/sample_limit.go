@@ -19,6 +19,7 @@ func limitSample(listings []groupListing, previous groupsByCoordinator, maxBytes
 	if maxBytes == 0 {
 		return nil
 	}
+
 	var active, sampled, idle []*offsets.GroupStats
 	for _, l := range listings {
 		for i := range l.groups {
@@ -32,6 +33,7 @@ func limitSample(listings []groupListing, previous groupsByCoordinator, maxBytes
 			}
 		}
 	}
+
 	omitted = map[string]int{}
 	for _, groups := range [][]*offsets.GroupStats{active, sampled, idle} {
 		slices.SortFunc(groups, func(a, b *offsets.GroupStats) int {

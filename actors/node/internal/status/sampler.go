@@ -59,9 +59,11 @@ func (o *Observer) RunSampler() {
 	if o.HistoryStore == nil {
 		o.nodeCtx.Wait(actors.Forever, o.samples.requested, o.nodeCtx.Stopping)
 	}
+
 	for due := o.nodeCtx.Now(); !o.nodeCtx.Stopped(); {
 		reading := o.historyReading()
 		reading.Lag = o.takeSample(o.nodeCtx.Context)
+
 		if now := reading.At; !now.Before(due) {
 			// Round discards the monotonic clock, which due needs if the wall clock is stepped.
 			due = now.Add(now.Round(history.Interval).Add(history.Interval).Sub(now))
@@ -69,6 +71,7 @@ func (o *Observer) RunSampler() {
 				o.HistoryStore.Record(reading)
 			}
 		}
+
 		o.nodeCtx.Sleep(minSamplePause)
 		o.nodeCtx.Wait(max(due.Sub(o.nodeCtx.Now()), 0), o.samples.requested, o.nodeCtx.Stopping)
 	}
@@ -80,6 +83,7 @@ func (o *Observer) takeSample(ctx context.Context) (totalLag int64) {
 	if !o.samples.observed.Load() {
 		return o.sampleLag(ctx, false)
 	}
+
 	step, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
 	defer cancel()
 	actors.RunConcurrently(o.nodeCtx,
@@ -108,11 +112,12 @@ func (o *Observer) addSamples(obs *Observation) {
 	if groups, recent := o.samples.shareGroups.load(now); recent {
 		obs.Shares.Groups = groups
 	}
+
 	wasObserved := o.samples.observed.Swap(true)
 	if !wasObserved || !obs.GroupsComplete {
 		select {
 		case o.samples.requested <- struct{}{}:
-		default:
+		default: // A request is already pending.
 		}
 	}
 }

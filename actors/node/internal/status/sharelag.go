@@ -39,17 +39,21 @@ func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupS
 			all = append(all, offsetIndex{i, j})
 		}
 	}
+
 	ctx, cancel := o.nodeCtx.Timeout(ctx, sampleStepTimeout)
 	defer cancel()
+
 	completed := make(map[groupPartition]int64, len(all))
 	for chunk := range slices.Chunk(all, maxShareStateReads) {
 		if ctx.Err() != nil {
 			break
 		}
+
 		responses := nodectx.NewCollectorExpecting[shareOffset](len(chunk))
 		for _, at := range chunk {
 			o.requestShareOffset(&groups[at.group], at, responses)
 		}
+
 		for _, r := range responses.Wait(ctx, o.nodeCtx) {
 			g := &groups[r.at.group]
 			p := &g.Offsets[r.at.offset]
@@ -71,6 +75,7 @@ func (o *Observer) requestShareOffset(
 		responses.Add()
 		return
 	}
+
 	key := sharestate.Key{Group: g.Group, Topic: topic.ID, Partition: p.Partition}
 	describe := sharestate.Command{Op: sharestate.Describe, Key: key}
 	o.Shares.ExecuteStateCommand(describe, func(state sharestate.State, err *kerr.Error) {

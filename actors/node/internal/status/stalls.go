@@ -28,7 +28,8 @@ type activeWait struct {
 	detail    string
 }
 
-// stallTracker records the start of each wait to detect stalls.
+// stallTracker records the start of each wait to detect stalls. A wait is identified without its
+// detail, so that a changing description does not restart its duration.
 type stallTracker struct {
 	mu     sync.Mutex
 	since  map[activeWait]time.Time // the key omits detail
@@ -42,6 +43,7 @@ func (w activeWait) key() activeWait { w.detail = ""; return w }
 func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended []clusterhealth.Stall) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	before := t.stalls
 	since := make(map[activeWait]time.Time, len(found))
 	t.stalls = nil
@@ -51,6 +53,7 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 			start = now
 		}
 		since[f.key()] = start
+
 		if ms := now.Sub(start).Milliseconds(); ms >= clusterhealth.StallThresholdMS {
 			t.stalls = append(t.stalls, clusterhealth.Stall{
 				RaftGroup: f.raftGroup, Replica: f.replica, Phase: f.phase, MS: ms, Detail: f.detail,
@@ -58,6 +61,7 @@ func (t *stallTracker) update(now time.Time, found []activeWait) (started, ended
 		}
 	}
 	t.since = since
+
 	slices.SortFunc(t.stalls, func(a, b clusterhealth.Stall) int {
 		return cmp.Or(cmp.Compare(a.RaftGroup, b.RaftGroup), cmp.Compare(a.Phase, b.Phase))
 	})
@@ -74,6 +78,7 @@ func subtractStalls(all, others []clusterhealth.Stall) (remaining []clusterhealt
 	for _, x := range others {
 		excluded[key(x)] = true
 	}
+
 	for _, x := range all {
 		if !excluded[key(x)] {
 			remaining = append(remaining, x)
@@ -112,6 +117,7 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		if r.IsIdle() {
 			return
 		}
+
 		v := r.View()
 		w := activeWait{raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
@@ -127,6 +133,7 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		}
 		found = append(found, w)
 	})
+
 	if o.Writer.CommitElapsed() > stallCheckInterval {
 		found = append(found, activeWait{phase: clusterhealth.Syncing,
 			detail: "a group commit is waiting for the disk"})
@@ -162,6 +169,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		Stalls:   slices.Concat(o.stalls.list(), o.nodeConditions(), o.suspendedWork(), o.ReplicaMgr.CorruptLogs()),
 	}
 	r.Stalls = append(r.Stalls, o.slowWriteCause(r.Stalls)...)
+
 	for _, e := range storage.QuarantinedStores(o.Disk) {
 		r.QuarantinedStores = append(r.QuarantinedStores, clusterhealth.QuarantinedStore{
 			Dir:   e.Dir,
@@ -171,6 +179,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 		})
 	}
 	r.Quarantined = o.quarantined()
+
 	r.Confirmed = make([]storage.ReplicaID, 0, len(o.Replicas.All()))
 	var toQuery []*replica.Ref
 	o.Replicas.Each(func(ref *replica.Ref) {
@@ -185,10 +194,14 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 			toQuery = append(toQuery, ref)
 		}
 	})
+
 	maxLagMS := o.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax)
 	r.Lagging = laggingFollowers(image, o.readReplicas(ctx, image, toQuery), maxLagMS)
 	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
+
+	// A replica or coordinator that misses the timeout is omitted, so the absence of a problem
+	// proves nothing in that case.
 	r.Incomplete = ctx.Err() != nil
 	return r
 }
@@ -200,11 +213,13 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 			all = append(all, clusterhealth.Stall{Phase: clusterhealth.PoolFilling, Detail: p.String()})
 		}
 	}
+
 	for _, j := range o.Registry.OverdueSchemaWork() {
 		all = append(all, clusterhealth.Stall{
 			Phase: clusterhealth.CheckingSchemas, MS: j.Age.Milliseconds(), Detail: j.Describe(o.Pools.TenantName(j.Tenant)),
 		})
 	}
+
 	if s := o.Backups.Stats(); s.Enabled && s.Error != "" {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.BackupFailed, MS: s.AgeMS, Detail: s.Error})
 	} else if len(s.Omitted) > 0 {
@@ -218,6 +233,7 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	if local.State == nodehealth.Impaired && !local.OnlyRejectsClients() {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Impaired, Detail: local.Cause})
 	}
+
 	if o.Space.LocalLevel() != diskspace.OK {
 		all = append(all, clusterhealth.Stall{
 			Phase:  clusterhealth.OutOfSpace,

@@ -49,6 +49,7 @@ func (o *Observer) Status() Status {
 		DiskFree:    o.Space.Free(),
 		InFlight:    o.InFlight.Read(),
 	}
+
 	image := o.nodeCtx.Image()
 	o.Replicas.Each(func(r *replica.Ref) {
 		v := r.View()
@@ -65,6 +66,7 @@ func (o *Observer) Status() Status {
 			s.CatchingUp++
 		}
 	})
+
 	s.Joined = o.hasJoined()
 	return s
 }
@@ -90,6 +92,7 @@ func (o *Observer) isCatchingUp(r *replica.Ref, v *replica.View) bool {
 func (o *Observer) CheckReady() error {
 	s, view := o.Status(), o.nodeCtx.Health()
 	local, rejection := view.Local(), o.checkAdmission()
+
 	switch {
 	case s.Draining:
 		return errors.New("draining: transferring leaderships")
@@ -104,6 +107,7 @@ func (o *Observer) CheckReady() error {
 	case view.FailingOver && o.wasReady.Load():
 		return nil // the elections that a faulty peer causes must not take this node out of service
 	}
+
 	err := cmp.Or(o.checkRebuilt(), s.checkReplicas())
 	o.wasReady.Store(err == nil)
 	return err
@@ -116,6 +120,7 @@ func (o *Observer) checkRebuilt() error {
 	if o.rebuilt.Load() {
 		return nil
 	}
+
 	image := o.nodeCtx.Image()
 	isLostHere := func(r metadata.Replica) bool { return r.Node == o.nodeCtx.ID && image.IsReplicaLost(r) }
 	lost, rebuilding := 0, 0
@@ -128,9 +133,13 @@ func (o *Observer) checkRebuilt() error {
 			rebuilding++
 		}
 	})
+
 	if rebuilding > 0 {
 		return fmt.Errorf("%d lost replicas of this node are not rebuilt yet; see troupe cluster moves", rebuilding)
 	}
+
+	// Lost voters of a partition without quorum do not affect readiness, but they keep this check
+	// active, so that it applies once their rebuild becomes possible.
 	o.rebuilt.Store(lost == 0)
 	return nil
 }
@@ -173,6 +182,7 @@ func (o *Observer) Digest(topic string, partition int32) (Digest, error) {
 	if ref == nil {
 		return Digest{}, ErrNoReplica
 	}
+
 	v := ref.View()
 	applied, hash, err := v.Digest()
 	return Digest{uint64(p.RaftGroup), uint64(ref.Replica), applied, v.LogStart, v.HighWatermark, hash}, err

@@ -36,6 +36,7 @@ func (o *Observer) suspendedWork() (all []clusterhealth.Stall) {
 			all = append(all, s)
 		}
 	}
+
 	for i, s := range all {
 		if n := counts[reasonOf(s)]; n > 1 {
 			all[i].Detail += fmt.Sprintf(" (%d partitions)", n)

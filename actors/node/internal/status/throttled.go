@@ -35,6 +35,7 @@ func (o *Observer) handleThrottled(metadata.NodeID, rpc.Empty) ([]quota.Throttle
 func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
+
 	var mu sync.Mutex
 	var unresponsive []metadata.NodeID
 	var calls []func()
@@ -52,9 +53,11 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 		})
 	}
 	actors.RunConcurrently(o.nodeCtx, calls...)
+
 	slices.SortFunc(all, func(a, b Throttled) int {
 		return cmp.Or(cmp.Compare(b.Last, a.Last), cmp.Compare(a.Node, b.Node))
 	})
+
 	if len(unresponsive) > 0 {
 		slices.Sort(unresponsive)
 		err = fmt.Errorf("nodes %v did not respond", unresponsive)

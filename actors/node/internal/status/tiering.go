@@ -37,11 +37,13 @@ func (o *Observer) tieringWaits() (found []activeWait) {
 			detail: "the cluster is checking that no copy of it uses the object store",
 		})
 	}
+
 	for id, p := range s.Partitions {
 		if p.Err != nil {
 			found = append(found, activeWait{raftGroup: id, phase: clusterhealth.Archiving, detail: p.Err.Error()})
 		}
 	}
+
 	for _, f := range s.Cache.Failing {
 		w := activeWait{raftGroup: o.uploaderOf(f.Key), phase: clusterhealth.ReadingRemote, detail: f.Err.Error()}
 		if !slices.Contains(found, w) { // Several blocks of an object can fail.

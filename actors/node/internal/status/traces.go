@@ -32,8 +32,10 @@ func (o *Observer) handleTraces(_ metadata.NodeID, q tracebuffer.Query) (tracebu
 func (o *Observer) Traces(ctx context.Context, q tracebuffer.Query, allows func(topic string) bool) tracebuffer.Report {
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
+
 	image := o.nodeCtx.Image()
 	q.Topics = slices.DeleteFunc(slices.Sorted(maps.Keys(image.Topics)), func(t string) bool { return !allows(t) })
+
 	reports := make([]tracebuffer.Report, len(image.Nodes))
 	var calls []func()
 	for i, id := range slices.Sorted(maps.Keys(image.Nodes)) {

@@ -36,6 +36,7 @@ func (o *Observer) blockingTxns(ctx context.Context) (all []clusterhealth.Blocke
 			len(t.Topics) == 0 {
 			continue
 		}
+
 		h := clusterhealth.Blocker{
 			MS:         ms,
 			Reason:     blockingTxnReason(t, now),
@@ -79,6 +80,7 @@ func formatPartitions(topics []txn.Topic) string {
 			}
 		}
 	}
+
 	if more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
 	}
@@ -93,6 +95,7 @@ func blockingTxnReason(t txn.OpenTransaction, now int64) string {
 		return subject + " is decided (" + t.State +
 			"), but a partition leader has not committed its marker yet; retrying"
 	}
+
 	remaining := time.Duration(max(t.Deadline-now, 0)) * time.Millisecond
 	return fmt.Sprintf("%s is open and blocks read_committed consumers until its producer ends it, it times "+
 		"out in %s, or you run `troupe txn abort`", subject, remaining.Round(time.Second))

@@ -18,6 +18,7 @@ func (o *Observer) recordLag(g *GroupStats) (total int64) {
 	if len(g.Lags) == 0 {
 		return 0
 	}
+
 	partitions := make([]string, 0, len(g.Lags))
 	for _, l := range g.Lags {
 		total += l.Records
@@ -45,6 +46,7 @@ func (o *Observer) Trends(ctx context.Context, coordinator metadata.NodeID, grou
 		defer cancel()
 		all, _ = trendsRPC.Call(ctx, o.nodeCtx.Transport, coordinator, groups)
 	}
+
 	if len(all) != len(groups) {
 		return nil
 	}
