@@ -73,7 +73,7 @@ func (o *Observer) handleAssessment(metadata.NodeID, rpc.Empty) (Assessment, err
 
 		c := o.Health(o.nodeCtx.Context)
 		a := Assessment{Causes: c.CountCauses(), Quorum: c.MetaLeader >= 0}
-		o.assessments.computed = &cachedAssessment{a, o.nodeCtx.Now()}
+		o.assessments.computed = &cachedAssessment{Assessment: a, cached: o.nodeCtx.Now()}
 		return a
 	}), nil
 }
@@ -82,9 +82,16 @@ func (o *Observer) handleAssessment(metadata.NodeID, rpc.Empty) (Assessment, err
 // due.
 func (o *Observer) clusterStats() (s ClusterStats) {
 	s.Partitions, s.Leaderless = o.localSnapshot().CountPartitions()
-	exported, now := o.assessments.exported.Load(), o.nodeCtx.Now()
+
+	exported := o.assessments.exported.Load()
+	now := o.nodeCtx.Now()
 	s.Assessment = exported.ifYoungerThan(maxAssessmentAge, now)
-	if exported.ifYoungerThan(assessmentInterval, now) == nil && o.assessments.refreshing.CompareAndSwap(false, true) {
+	if isDue := exported.ifYoungerThan(assessmentInterval, now) == nil; !isDue {
+		return s
+	}
+
+	claimed := o.assessments.refreshing.CompareAndSwap(false, true)
+	if claimed {
 		o.nodeCtx.StartTask(o.refreshAssessment)
 	}
 	return s
@@ -101,7 +108,7 @@ func (o *Observer) refreshAssessment() {
 	}
 
 	a.Causes = o.assessments.history.AddResolved(a.Causes, o.nodeCtx.Image())
-	o.assessments.exported.Store(&cachedAssessment{a, o.nodeCtx.Now()})
+	o.assessments.exported.Store(&cachedAssessment{Assessment: a, cached: o.nodeCtx.Now()})
 }
 
 func (o *Observer) fetchAssessment(id metadata.NodeID) (Assessment, error) {

@@ -68,14 +68,14 @@ func (o *Observer) fetchBlockedGroups(
 
 func (o *Observer) handleBlockedGroups(
 	_ metadata.NodeID, raftGroups []storage.RaftGroupID,
-) (all []clusterhealth.BlockedGroup, _ error) {
+) ([]clusterhealth.BlockedGroup, error) {
 	ctx, cancel := o.nodeCtx.Timeout(o.nodeCtx.Context, observeTimeout)
 	defer cancel()
 
 	image := o.nodeCtx.Image()
 	raftGroup := func(committed offsets.PartitionOffset) storage.RaftGroupID {
-		if p := image.Partition(committed.Topic, committed.Partition); p != nil &&
-			slices.Contains(raftGroups, p.RaftGroup) {
+		p := image.Partition(committed.Topic, committed.Partition)
+		if p != nil && slices.Contains(raftGroups, p.RaftGroup) {
 			return p.RaftGroup
 		}
 		return 0
@@ -89,12 +89,13 @@ func (o *Observer) handleBlockedGroups(
 	}
 
 	ends := o.collectLogEnds(ctx, surveyed, false)
+	var all []clusterhealth.BlockedGroup
 	for _, g := range surveyed {
 		for _, committed := range g.Offsets {
-			s := raftGroup(committed)
-			if e := ends[logPosition{s, committed.Offset}]; e.isBlockedByTxn(committed.Offset) &&
-				len(all) < maxBlockedGroups {
-				all = append(all, clusterhealth.BlockedGroup{RaftGroup: s, Group: g.Group})
+			id := raftGroup(committed)
+			end := ends[logPosition{RaftGroup: id, Offset: committed.Offset}]
+			if end.isBlockedByTxn(committed.Offset) && len(all) < maxBlockedGroups {
+				all = append(all, clusterhealth.BlockedGroup{RaftGroup: id, Group: g.Group})
 			}
 		}
 	}

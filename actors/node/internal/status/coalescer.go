@@ -47,7 +47,9 @@ func (c *coalescer[T]) get(r actors.Runtime, compute func() T) T {
 func (c *coalescer[T]) join() (call *coalescedCall[T], first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if first = c.next == nil; first {
+
+	first = c.next == nil
+	if first {
 		c.next = &coalescedCall[T]{done: make(chan struct{})}
 	}
 	return c.next, first

@@ -23,13 +23,15 @@ type topicCounters struct {
 // replicas.
 func (h *counterHistory) unlistedCounters(read []ReplicaStats, image *metadata.Image) map[string]replica.Counters {
 	if h.last == nil {
-		h.last, h.stopped = make(map[*replica.FinalCounters]topicCounters), make(map[string]replica.Counters)
+		h.last = make(map[*replica.FinalCounters]topicCounters)
+		h.stopped = make(map[string]replica.Counters)
 	}
 
 	listed := make(map[*replica.FinalCounters]bool, len(read))
 	for i := range read {
 		r := &read[i]
-		listed[r.total], h.last[r.total] = true, topicCounters{r.Topic, r.Status.Counts}
+		listed[r.total] = true
+		h.last[r.total] = topicCounters{topic: r.Topic, counts: r.Status.Counts}
 	}
 
 	// An unlisted replica that has not published its final counters yet retains its last reading.

@@ -75,21 +75,26 @@ func comparePartitionLags(a, b PartitionLag) int {
 // record was not read, it retains the time lag and its measurement time.
 func (l *PartitionLag) update(p lag.Partition, now time.Time, withTimeLag bool) {
 	l.Records = p.OffsetLag()
-	if unread := p.NeedsSearch(true); !unread || !withTimeLag || l.measured.IsZero() {
-		l.TimeLag, l.Unread = p.TimeLag(now), unread
+
+	unread := p.NeedsSearch(true)
+	retainsTimeLag := unread && withTimeLag && !l.measured.IsZero()
+	if !retainsTimeLag {
+		l.TimeLag = p.TimeLag(now)
+		l.Unread = unread
 		l.measured = now
 	}
 
 	l.Uncommitted = p.Committed < 0
 	switch {
 	case !l.Uncommitted:
-		l.growth, l.Overdue = nil, 0
+		l.growth = nil
+		l.Overdue = 0
 	case l.growth == nil:
 		l.growth = &logGrowth{initialEnd: p.End}
 	case !l.growth.at.IsZero():
 		l.Overdue = now.Sub(l.growth.at)
 	case p.End > l.growth.initialEnd:
-		l.growth = &logGrowth{l.growth.initialEnd, now}
+		l.growth = &logGrowth{initialEnd: l.growth.initialEnd, at: now}
 	}
 }
 
@@ -136,12 +141,15 @@ func (o *Observer) queryCoordinators(ctx context.Context, partitions []int32, ti
 	defer cancel()
 
 	image := o.nodeCtx.Image()
-	topics, topicName := coordinator.TopicLookup(image), topicNameLookup(image)
+	topics := coordinator.TopicLookup(image)
+	topicName := topicNameLookup(image)
 
 	responses := nodectx.NewCollectorExpecting[groupListing](len(partitions))
 	for _, p := range partitions {
 		o.Groups.DoAtPartition(p, false,
-			func(_ int64, c *group.Coordinator) { responses.Add(groupListing{p, c.Positions(topics, topicName)}) },
+			func(_ int64, c *group.Coordinator) {
+				responses.Add(groupListing{partition: p, groups: c.Positions(topics, topicName)})
+			},
 			func(*protocol.Error) { responses.Add() })
 	}
 	return responses.Wait(ctx, o.nodeCtx)
@@ -193,7 +201,8 @@ func (o *Observer) publishGroups(
 			before := previous.find(l.partition, listed.Group)
 			g, measured := positions.updateGroup(before, listed, now)
 			if n := omitted[g.Group]; n > 0 {
-				g.Partitions, g.measured = n, cmp.Or(before.measured, now)
+				g.Partitions = n
+				g.measured = cmp.Or(before.measured, now)
 				measured = false
 			}
 			if measured {
@@ -265,12 +274,12 @@ func rotate[T any](s []T, n uint64) {
 
 // lagOf returns the input for a group's lag at an offset in p, and whether it was measured.
 func (m *measuredPositions) lagOf(g *offsets.GroupStats, p *metadata.Partition, offset int64) (lag.Partition, bool) {
-	at := logPosition{p.RaftGroup, offset}
+	at := logPosition{RaftGroup: p.RaftGroup, Offset: offset}
 	if g.Kind != offsets.Share {
 		return m.consumerEnds[at].lagAt(offset), m.consumerEnds[at].Known
 	}
 
-	completed, loaded := m.completed[groupPartition{g.Group, p.Topic, p.Index}]
+	completed, loaded := m.completed[groupPartition{group: g.Group, topic: p.Topic, partition: p.Index}]
 	l := m.shareEnds[at].lagAt(offset)
 	l.Completed = completed
 	return l, loaded && m.shareEnds[at].Known

@@ -28,8 +28,10 @@ const (
 // if a transient problem persists.
 func (o *Observer) Health(ctx context.Context) clusterhealth.Cluster {
 	c := o.freshSnapshot().Assess()
-	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems() &&
-		o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) != 0; checks++ {
+	for checks := 1; checks < maxHealthChecks && c.HasOnlyTransientProblems(); checks++ {
+		if cancelled := o.nodeCtx.Wait(healthRecheckInterval, ctx.Done()) == 0; cancelled {
+			break
+		}
 		c = o.freshSnapshot().Assess()
 	}
 	return c
@@ -60,24 +62,26 @@ func (o *Observer) localSnapshot() clusterhealth.Snapshot {
 
 // buildSnapshot combines local state with the reports that arrive in time.
 func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
-	p := o.localSnapshot()
-	reports, emptyDisks := o.collectReports(ctx, p.Image)
-	p.Reports, p.Outages = reports, o.peerEvents.Outages(o.nodeCtx.Now())
-	p.ForeignPeers = o.Membership.ForeignPeers()
+	snap := o.localSnapshot()
+	reports, emptyDisks := o.collectReports(ctx, snap.Image)
+	snap.Reports = reports
+	snap.Outages = o.peerEvents.Outages(o.nodeCtx.Now())
+	snap.ForeignPeers = o.Membership.ForeignPeers()
 
-	p.Starved = map[metadata.NodeID]bool{}
+	snap.Starved = map[metadata.NodeID]bool{}
 	for id, s := range o.nodeCtx.Health().Nodes {
-		p.Starved[id] = s.Starved
+		snap.Starved[id] = s.Starved
 	}
 
-	p.SetEmptyDisks(emptyDisks)
-	p.ConfirmISRs(o.Leaders.InSync)
+	snap.SetEmptyDisks(emptyDisks)
+	snap.ConfirmISRs(o.Leaders.InSync)
 
 	// Use a new timeout, because an unresponsive node exhausts the first.
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
-	p.BlockedGroups, p.CoordinatedProducers = o.collectBlockedGroups(ctx, p), o.coordinatedProducers(ctx, p)
-	return p
+	snap.BlockedGroups = o.collectBlockedGroups(ctx, snap)
+	snap.CoordinatedProducers = o.coordinatedProducers(ctx, snap)
+	return snap
 }
 
 // collectReports requests health reports from all live nodes concurrently. It also returns the nodes
@@ -88,7 +92,8 @@ func (o *Observer) collectReports(
 	ctx, cancel := o.nodeCtx.Timeout(ctx, reportTimeout)
 	defer cancel()
 
-	all, emptyDisks = make(map[metadata.NodeID]clusterhealth.Report), make(map[metadata.NodeID]bool)
+	all = make(map[metadata.NodeID]clusterhealth.Report)
+	emptyDisks = make(map[metadata.NodeID]bool)
 	var mu sync.Mutex
 	var calls []func()
 

@@ -30,7 +30,8 @@ func (o *Observer) History(ctx context.Context, q history.Query) (all []history.
 	defer cancel()
 
 	ids := slices.Sorted(maps.Keys(o.nodeCtx.Image().Nodes))
-	reports, errs := make([]history.Report, len(ids)), make([]error, len(ids))
+	reports := make([]history.Report, len(ids))
+	errs := make([]error, len(ids))
 	var calls []func()
 	for i, id := range ids {
 		calls = append(calls, func() { reports[i], errs[i] = o.fetchHistory(ctx, id, q) })

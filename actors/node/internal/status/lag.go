@@ -117,7 +117,7 @@ func (c *timestampCache) logEndFor(ctx context.Context, v *replica.View, p logPo
 
 	// The search starts at the effective position, so that offset is the cache key.
 	p.Offset = l.Position()
-	current := cachedSearch{e, v.Source().Cleaned.Upto}
+	current := cachedSearch{logEnd: e, compactedUpto: v.Source().Cleaned.Upto}
 	if cached, ok := c.get(p); ok && cached.isValid(current) {
 		current.Next = cached.Next
 	} else if next, err := v.NextPending(ctx, p.Offset); err == nil && next.Outcome != lag.NotSearched {

@@ -61,11 +61,12 @@ func (c *LeaderClient) HighWatermarks(
 
 // logBounds queries the leaders of the Raft groups at boundsOnlyOffset.
 func (c *LeaderClient) logBounds(ctx context.Context, raftGroups []storage.RaftGroupID) map[logPosition]logEnd {
-	requests, seen := make(map[metadata.NodeID][]logPosition), make(map[storage.RaftGroupID]bool)
+	requests := make(map[metadata.NodeID][]logPosition)
+	seen := make(map[storage.RaftGroupID]bool)
 	for _, s := range raftGroups {
 		if l := c.leaders.LeaderOf(s); l.Known && !seen[s] {
 			seen[s] = true
-			requests[l.Node] = append(requests[l.Node], logPosition{s, boundsOnlyOffset})
+			requests[l.Node] = append(requests[l.Node], logPosition{RaftGroup: s, Offset: boundsOnlyOffset})
 		}
 	}
 
@@ -90,7 +91,8 @@ func (c *LeaderClient) queryNodes(
 // positionsByLeader returns the groups' committed positions by leader node. It interleaves the
 // groups, so that a large group cannot starve the rest.
 func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metadata.NodeID][]logPosition {
-	image, seen := c.nodeCtx.Image(), make(map[logPosition]bool)
+	image := c.nodeCtx.Image()
+	seen := make(map[logPosition]bool)
 	requests := make(map[metadata.NodeID][]logPosition)
 	remaining := slices.Clone(groups)
 
@@ -101,7 +103,8 @@ func (c *LeaderClient) positionsByLeader(groups []offsets.GroupStats) map[metada
 			if p == nil {
 				continue
 			}
-			pos := logPosition{p.RaftGroup, g.Offsets[i].Offset}
+
+			pos := logPosition{RaftGroup: p.RaftGroup, Offset: g.Offsets[i].Offset}
 			if l := c.leaders.LeaderOf(p.RaftGroup); l.Known && !seen[pos] {
 				seen[pos] = true
 				requests[l.Node] = append(requests[l.Node], pos)
@@ -122,7 +125,7 @@ func (c *LeaderClient) queryLogEnds(
 	for _, p := range positions {
 		if _, known := logs[p.RaftGroup]; !known {
 			logs[p.RaftGroup] = logEnd{}
-			raftGroups = append(raftGroups, logPosition{p.RaftGroup, boundsOnlyOffset})
+			raftGroups = append(raftGroups, logPosition{RaftGroup: p.RaftGroup, Offset: boundsOnlyOffset})
 		}
 	}
 	c.queryInBatches(ctx, node, raftGroups, func(p logPosition, e logEnd) { logs[p.RaftGroup] = e })

@@ -120,7 +120,8 @@ func (o *Observer) observe() *Observation {
 		RejectedPeerConns: o.nodeCtx.Transport.RejectedConnections(),
 	}
 
-	obs.GroupBytes, obs.GroupsUnreadable = o.Groups.Bytes(), o.Groups.CorruptRecords()
+	obs.GroupBytes = o.Groups.Bytes()
+	obs.GroupsUnreadable = o.Groups.CorruptRecords()
 	obs.StuckCoordinators = len(o.Watchdog.Stuck())
 	obs.Tiering = o.tieringStats()
 	obs.DeadLetters = o.Shares.DeadLetterStats()
@@ -149,7 +150,8 @@ func publishedReplicas(image *metadata.Image, running []*replica.Ref) []ReplicaS
 	all := make([]ReplicaStats, 0, len(running))
 	for _, ref := range running {
 		if r, ok := newReplicaStats(image, ref.Status()); ok {
-			r.View, r.total = ref.View(), ref.FinalCounters
+			r.View = ref.View()
+			r.total = ref.FinalCounters
 			all = append(all, r)
 		}
 	}

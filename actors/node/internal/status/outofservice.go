@@ -49,7 +49,7 @@ func (o *Observer) handleQuarantined(metadata.NodeID, rpc.Empty) ([]clusterhealt
 }
 
 // fetchQuarantined returns a node's out-of-service replicas.
-func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ []clusterhealth.Quarantined, ok bool) {
+func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) ([]clusterhealth.Quarantined, bool) {
 	if id == o.nodeCtx.ID {
 		return o.quarantined(), true
 	}
@@ -60,7 +60,8 @@ func (o *Observer) fetchQuarantined(ctx context.Context, id metadata.NodeID) (_ 
 // nodesWithUnexplainedStalls returns the live nodes of the stalled partitions in which a majority
 // of the voters' nodes is up.
 func (o *Observer) nodesWithUnexplainedStalls() []metadata.NodeID {
-	image, nodes := o.nodeCtx.Image(), make(map[metadata.NodeID]bool)
+	image := o.nodeCtx.Image()
+	nodes := make(map[metadata.NodeID]bool)
 	for _, w := range o.stalls.list() {
 		p := image.RaftGroup(w.RaftGroup)
 		if p == nil || len(votersBlockingQuorum(p, o.isNodeUp)) > 0 {

@@ -31,12 +31,16 @@ func (o *Observer) overdueTxns(ctx context.Context) (all []clusterhealth.Overdue
 	now := o.nodeCtx.Now()
 	o.Replicas.Each(func(ref *replica.Ref) {
 		v := ref.View()
-		if ref.RaftGroup == metadata.MetaRaftGroup || v.Role != replica.Leader || v.LastStable >= v.HighWatermark ||
-			len(all) == maxOverdueTxns {
+		isPartitionLeader := ref.RaftGroup != metadata.MetaRaftGroup && v.Role == replica.Leader
+		hasOpenTxn := v.LastStable < v.HighWatermark
+		if !isPartitionLeader || !hasOpenTxn || len(all) == maxOverdueTxns {
 			return
 		}
-		next := o.timestamps.logEndFor(ctx, v, logPosition{ref.RaftGroup, v.LastStable}).Next
-		if next.Outcome != lag.Found || next.Timestamp < 0 || now.Sub(time.UnixMilli(next.Timestamp)) < overdueTxnAge {
+
+		// The oldest open transaction starts at the last stable offset.
+		next := o.timestamps.logEndFor(ctx, v, logPosition{RaftGroup: ref.RaftGroup, Offset: v.LastStable}).Next
+		hasTimestamp := next.Outcome == lag.Found && next.Timestamp >= 0
+		if !hasTimestamp || now.Sub(time.UnixMilli(next.Timestamp)) < overdueTxnAge {
 			return
 		}
 		all = append(all, clusterhealth.OverdueTxn{
@@ -67,7 +71,8 @@ func (o *Observer) resolveProducer(ctx context.Context, l *clusterhealth.Overdue
 	for _, all := range collector.Wait(ctx, o.nodeCtx) {
 		for _, p := range all {
 			if p.TransactionStart == l.Offset {
-				l.Producer, l.Epoch = p.ID, p.Epoch
+				l.Producer = p.ID
+				l.Epoch = p.Epoch
 			}
 		}
 	}

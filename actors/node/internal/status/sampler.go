@@ -66,7 +66,8 @@ func (o *Observer) RunSampler() {
 
 		if now := reading.At; !now.Before(due) {
 			// Round discards the monotonic clock, which due needs if the wall clock is stepped.
-			due = now.Add(now.Round(history.Interval).Add(history.Interval).Sub(now))
+			nextMultiple := now.Round(history.Interval).Add(history.Interval)
+			due = now.Add(nextMultiple.Sub(now))
 			if o.HistoryStore != nil {
 				o.HistoryStore.Record(reading)
 			}

@@ -36,7 +36,7 @@ func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupS
 	var all []offsetIndex
 	for i, g := range groups {
 		for j := range g.Offsets {
-			all = append(all, offsetIndex{i, j})
+			all = append(all, offsetIndex{group: i, offset: j})
 		}
 	}
 
@@ -58,7 +58,7 @@ func (o *Observer) loadShareOffsets(ctx context.Context, groups []offsets.GroupS
 			g := &groups[r.at.group]
 			p := &g.Offsets[r.at.offset]
 			p.Offset = r.start
-			completed[groupPartition{g.Group, p.Topic, p.Partition}] = r.completed
+			completed[groupPartition{group: g.Group, topic: p.Topic, partition: p.Partition}] = r.completed
 		}
 	}
 	return completed
@@ -81,9 +81,9 @@ func (o *Observer) requestShareOffset(
 	o.Shares.ExecuteStateCommand(describe, func(state sharestate.State, err *kerr.Error) {
 		switch err {
 		case nil:
-			responses.Add(shareOffset{at, state.Start, int64(max(state.Done, 0))})
+			responses.Add(shareOffset{at: at, start: state.Start, completed: int64(max(state.Done, 0))})
 		case kerr.GroupIDNotFound: // The group has not fetched from the partition.
-			responses.Add(shareOffset{at, sharestate.Unset, 0})
+			responses.Add(shareOffset{at: at, start: sharestate.Unset})
 		default:
 			responses.Add()
 		}

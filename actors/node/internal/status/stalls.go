@@ -122,11 +122,13 @@ func (o *Observer) activeWaits() (found []activeWait) {
 		w := activeWait{raftGroup: r.RaftGroup, replica: r.Replica}
 		switch {
 		case v.Role == replica.Candidate && v.Leader == r.Replica:
-			w.phase, w.detail = clusterhealth.BecomingLeader, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+			w.phase = clusterhealth.BecomingLeader
+			w.detail = o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 		case v.Role == replica.Leader || v.Leader != 0:
 			return
 		default:
-			w.phase, w.detail = clusterhealth.Electing, o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
+			w.phase = clusterhealth.Electing
+			w.detail = o.describeMissingQuorum(image.RaftGroup(r.RaftGroup))
 			if w.detail != "" {
 				w.phase = clusterhealth.NoQuorum
 			}
@@ -159,7 +161,8 @@ func (o *Observer) describeMissingQuorum(p *metadata.Partition) string {
 // buildReport returns this node's health report. It queries only leaders that may have lagging
 // followers, because each query wakes an actor.
 func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
-	image, usage := o.nodeCtx.Image(), o.Disk.Usage()
+	image := o.nodeCtx.Image()
+	usage := o.Disk.Usage()
 	r := clusterhealth.Report{
 		Node:     o.nodeCtx.ID,
 		Version:  o.Version,
@@ -197,7 +200,9 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 
 	maxLagMS := o.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax)
 	r.Lagging = laggingFollowers(image, o.readReplicas(ctx, image, toQuery), maxLagMS)
-	r.Members, r.Blockers, r.OverdueTxns = o.reconfiguringVoterSets(image), o.blockingTxns(ctx), o.overdueTxns(ctx)
+	r.Members = o.reconfiguringVoterSets(image)
+	r.Blockers = o.blockingTxns(ctx)
+	r.OverdueTxns = o.overdueTxns(ctx)
 	r.Blockers = append(r.Blockers, o.blockingMembers(ctx)...)
 
 	// A replica or coordinator that misses the timeout is omitted, so the absence of a problem

@@ -185,5 +185,12 @@ func (o *Observer) Digest(topic string, partition int32) (Digest, error) {
 
 	v := ref.View()
 	applied, hash, err := v.Digest()
-	return Digest{uint64(p.RaftGroup), uint64(ref.Replica), applied, v.LogStart, v.HighWatermark, hash}, err
+	return Digest{
+		RaftGroup:     uint64(p.RaftGroup),
+		Replica:       uint64(ref.Replica),
+		Applied:       applied,
+		LogStart:      v.LogStart,
+		HighWatermark: v.HighWatermark,
+		Hash:          hash,
+	}, err
 }

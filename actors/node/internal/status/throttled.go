@@ -48,7 +48,7 @@ func (o *Observer) Throttled(ctx context.Context) (all []Throttled, err error) {
 				unresponsive = append(unresponsive, id)
 			}
 			for _, s := range clients {
-				all = append(all, Throttled{id, s})
+				all = append(all, Throttled{Node: id, Throttle: s})
 			}
 		})
 	}

@@ -34,7 +34,8 @@ func (o *Observer) Traces(ctx context.Context, q tracebuffer.Query, allows func(
 	defer cancel()
 
 	image := o.nodeCtx.Image()
-	q.Topics = slices.DeleteFunc(slices.Sorted(maps.Keys(image.Topics)), func(t string) bool { return !allows(t) })
+	isDenied := func(topic string) bool { return !allows(topic) }
+	q.Topics = slices.DeleteFunc(slices.Sorted(maps.Keys(image.Topics)), isDenied)
 
 	reports := make([]tracebuffer.Report, len(image.Nodes))
 	var calls []func()

@@ -32,20 +32,24 @@ func (o *Observer) blockingTxns(ctx context.Context) (all []clusterhealth.Blocke
 	now := o.nodeCtx.Now().UnixMilli()
 	for _, t := range o.Transactions.Read(ctx).Oldest {
 		ms := now - t.StartTime
-		if ms < clusterhealth.StallThresholdMS || t.Deadline != 0 && ms < longTxnThreshold.Milliseconds() ||
-			len(t.Topics) == 0 {
+
+		// A decided transaction waits only for its markers, so it is reported earlier than one that
+		// its producer may still be using.
+		isUndecided := t.Deadline != 0
+		isRecent := ms < clusterhealth.StallThresholdMS || (isUndecided && ms < longTxnThreshold.Milliseconds())
+		if isRecent || len(t.Topics) == 0 {
 			continue
 		}
 
-		h := clusterhealth.Blocker{
+		blocker := clusterhealth.Blocker{
 			MS:         ms,
 			Reason:     blockingTxnReason(t, now),
 			RaftGroups: raftGroupsOf(o.nodeCtx.Image(), t.Topics),
 		}
-		if len(h.RaftGroups) > 0 {
-			h.RaftGroup = h.RaftGroups[0]
+		if len(blocker.RaftGroups) > 0 {
+			blocker.RaftGroup = blocker.RaftGroups[0]
 		}
-		all = append(all, h)
+		all = append(all, blocker)
 	}
 	return all
 }
