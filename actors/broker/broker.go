@@ -53,13 +53,19 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A component can fail while Start is still setting the fields of b, so the failure handlers
+	// wait for this channel before they use them.
 	defer close(b.started)
+
 	b.nodeConfig.ProfileLabels = profileLabels(ctx)
 	b.captureEvents()
 	for _, step := range []func() error{
 		b.checkListeners, b.startTelemetry, b.bindRegistry, b.startNode, b.serveRegistry, b.startHTTP,
 	} {
 		if err := step(); err != nil {
+			// Claim the shutdown, so that the handler of a fatal error does not close the
+			// components again.
 			b.stopping.Store(true)
 			b.flushTelemetry(ctx)
 			err = errors.Join(err, b.closeComponents())
@@ -85,9 +91,11 @@ func (b *Broker) startTelemetry() (err error) {
 	if b.config.HTTP == "" && !b.hooks.Telemetry.ExportEnabled() && !b.hooks.Telemetry.BufferTraces {
 		return nil
 	}
+
 	if b.telemetry, err = telemetry.New(b.hooks.Telemetry); err != nil {
 		return err
 	}
+
 	b.nodeConfig.Tracer, b.nodeConfig.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
 	b.nodeConfig.TraceBuffer = b.telemetry.TraceBuffer()
 	return nil
@@ -100,9 +108,11 @@ func (b *Broker) startNode() (err error) {
 			return err
 		}
 	}
+
 	if b.node, err = node.StartWithEnv(*b.hooks.Env, b.nodeConfig); err != nil {
 		return err
 	}
+
 	if b.telemetry != nil {
 		b.telemetry.SetSource(b.node)
 	}
@@ -114,14 +124,17 @@ func (b *Broker) startHTTP() (err error) {
 	if b.config.HTTP == "" {
 		return nil
 	}
+
 	c := &b.nodeConfig
 	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
 		return err
 	}
+
 	o := b.gateOptions()
 	if o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address()); err != nil {
 		return err
 	}
+
 	g := httpauth.New(o)
 	b.http.Serve(b.failOnPanic(g.AuditDenials(httpapi.Handler(httpapi.Options{
 		Node:          b.node,
@@ -135,6 +148,7 @@ func (b *Broker) startHTTP() (err error) {
 		Console:       b.openConsole(g),
 		Faults:        b.hooks.FaultHandler,
 	}))), b.httpTLS(b.config.HTTPS), b.node.HTTPMemory())
+
 	panics.Go("HTTP server", b.fail, func() { b.watchHTTPServer(b.http) })
 	return nil
 }
@@ -188,6 +202,7 @@ func (b *Broker) watchHTTPServer(s *httpapi.Server) {
 	case <-b.done:
 		return
 	}
+
 	if err := s.Err(); err != nil {
 		b.cause.CompareAndSwap(nil, &err)
 		b.shutdownAfterFailure(true)
@@ -210,14 +225,18 @@ func (b *Broker) handleFatalError(err error) {
 		attrs = append(attrs, "stack", string(p.Stack))
 	}
 	b.nodeConfig.Logger.Error("stopping node after fatal error", attrs...)
+
 	b.cause.CompareAndSwap(nil, &err) // keep the first failure as the cause
 	if !b.fatalReported.CompareAndSwap(false, true) {
 		return
 	}
+
 	if b.config.OnFatal != nil {
 		b.logs.Flush(context.Background()) // OnFatal may exit the process.
 		b.config.OnFatal(err)
 	}
+
+	// Shutdown waits for the node's goroutines, which can include this one.
 	panics.Go("shutdown", b.fail, func() {
 		<-b.started
 		b.shutdownAfterFailure(false)
@@ -288,11 +307,13 @@ func (b *Broker) Addresses() Addresses {
 
 		RegistryURL: b.nodeConfig.Registry.URL,
 	}
+
 	for _, l := range addrs.Listeners {
 		a.Kafka = append(a.Kafka, ListenerAddress{
 			l.Name, l.Listen, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))),
 		})
 	}
+
 	if b.http != nil {
 		a.HTTP = b.http.Address().String()
 	}

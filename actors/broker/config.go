@@ -123,6 +123,7 @@ func (c *Config) applyDefaults() {
 	if c.MemoryLimit == 0 {
 		c.MemoryLimit = startup.DefaultMemory(1)
 	}
+
 	d := &c.Disk
 	d.MinFreeBytes = max(cmp.Or(d.MinFreeBytes, startup.DefaultMinFreeBytes), 0)
 	d.MinFreePercent = max(cmp.Or(d.MinFreePercent, startup.DefaultMinFreePercent), 0)
@@ -139,12 +140,14 @@ func newBroker(c Config) (*Broker, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+
 	b := &Broker{started: make(chan struct{}), done: make(chan struct{})}
 	if h, ok := c.Internal.(*hooks.Options); ok {
 		b.hooks = *h
 	} else if c.Internal != nil {
 		return nil, errors.New("broker: Config.Internal must be nil")
 	}
+
 	c.Logger = b.newLogger(c.Logger)
 	b.config = c
 	b.hooks.Env = cmp.Or(b.hooks.Env, new(node.DefaultEnv()))
@@ -155,6 +158,7 @@ func newBroker(c Config) (*Broker, error) {
 		return telemetry.DroppedOutput{LogRecords: b.logs.Dropped(), AuditEvents: b.nodeConfig.Audit.Dropped()}
 	}
 	t.Partitions = cmp.Or(t.Partitions, telemetry.Auto)
+
 	b.nodeConfig = b.newNodeConfig()
 	b.nodeConfig.OnStartupProgress = b.hooks.OnStartupProgress
 	return b, nil
@@ -191,6 +195,7 @@ func (b *Broker) newNodeConfig() node.Config {
 		DisableBootstrap:      c.DisableBootstrap,
 		AutoReplaceDisk:       c.AutoReplaceDisk,
 	}
+
 	for _, l := range c.Listeners {
 		n.Listeners = append(n.Listeners, node.Listener(l))
 	}

@@ -34,6 +34,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	if c.Console == ConsoleOff {
 		return nil
 	}
+
 	o := console.Options{
 		Node:    b.node,
 		Gate:    g,
@@ -48,6 +49,7 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	o.IsDown = b.node.IsBrokerDown
 	o.RetainsTraces = b.nodeConfig.TraceBuffer != nil
 	o.SASLListener = b.selectSASLListener()
+
 	listener := b.selectPlaintextListener(true)
 	open := c.Console == ConsoleOpen && listener != nil && c.AdminToken == ""
 	if !open { // Otherwise, remote users must get only the access that a public listener provides.
@@ -57,16 +59,19 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 		local := startup.LocalAddress(listener.Listen)
 		o.Brokers, o.LocalAddresses = []string{local}, map[string]string{listener.Advertised: local}
 	}
+
 	if !open && c.Console == ConsoleOpen {
 		c.Logger.Warn("remote console access requires authentication over TLS despite console.enabled=true, " +
 			"because admin.token is set or no PLAINTEXT listener is externally reachable; " +
 			"set http.listen to an https:// address")
 	}
+
 	o.Schemas = b.hooks.ExternalRegistry
 	if h := b.hooks.Registry; h != nil {
 		o.Registry = h.NewConsole(b.node.Registry(), g)
 	}
 	o.Mirrors = b.node.Mirrors()
+
 	b.console = console.New(o)
 	b.shareHistory()
 	return httpapi.GuardConsole(b.console, open, b.advertisedHosts())
@@ -131,9 +136,11 @@ func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SA
 			tlsConfig.VerifyConnection = func(s tls.ConnectionState) error {
 				return b.verifyBrokerCertificate(listener, tlsConfig.ServerName, s)
 			}
+
 			if address == advertised { // this process's own listener needs no verification
 				address, tlsConfig.VerifyConnection = local, nil
 			}
+
 			if listener.TLS == nil {
 				return (&net.Dialer{}).DialContext(ctx, network, address)
 			}
@@ -151,6 +158,7 @@ func (b *Broker) verifyBrokerCertificate(l *authn.Listener, host string, s tls.C
 	if err := leaf.VerifyHostname(host); err != nil {
 		return err
 	}
+
 	localConfig, err := l.TLS.GetConfigForClient(nil)
 	if err != nil {
 		return err
@@ -161,15 +169,18 @@ func (b *Broker) verifyBrokerCertificate(l *authn.Listener, host string, s tls.C
 			local.AddCert(c)
 		}
 	}
+
 	system, _ := x509.SystemCertPool() // nil if unavailable
 	pools := []*x509.CertPool{local, localConfig.ClientCAs, system}
 	if i := b.nodeConfig.Security.Identity; i != nil {
 		pools = append(pools, i.Get().Authorities)
 	}
+
 	var intermediates [][]byte
 	for _, c := range s.PeerCertificates[1:] {
 		intermediates = append(intermediates, c.Raw)
 	}
+
 	var errs []error
 	for _, pool := range pools {
 		if pool == nil {

@@ -14,6 +14,7 @@ func (b *Broker) newLogger(l *slog.Logger) *slog.Logger {
 	if b.logs != nil {
 		return l
 	}
+
 	b.logs = logqueue.New(cmp.Or(l, slog.New(slog.DiscardHandler)).Handler(), b.onLogHandlerPanic)
 	return slog.New(b.logs.Handler())
 }

@@ -19,9 +19,11 @@ func (b *Broker) bindRegistry() (err error) {
 	if o == nil {
 		return nil
 	}
+
 	if b.registry, err = httpapi.Listen(o.Listen, b.config.Logger); err != nil {
 		return err
 	}
+
 	if o.HTTPS {
 		b.nodeConfig.HTTPS = true
 	}
@@ -52,10 +54,12 @@ func (b *Broker) serveRegistry() error {
 	if b.registry == nil {
 		return nil
 	}
+
 	o := b.gateOptions()
 	o.TokenOptional = true // Applications do not have the admin token.
 	o.Tokens = b.node.Security().Web()
 	g := httpauth.New(o)
+
 	handler := b.hooks.Registry.NewHandler(b.node.Registry(), g)
 	b.registry.ServeStreaming(g.AuditDenials(handler), b.httpTLS(b.hooks.Registry.HTTPS), b.node.HTTPMemory())
 	panics.Go("schema registry server", b.fail, func() { b.watchHTTPServer(b.registry) })

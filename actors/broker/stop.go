@@ -22,6 +22,7 @@ func (b *Broker) stopAndWait(ctx context.Context, drain bool) error {
 	if b.stopping.CompareAndSwap(false, true) {
 		b.shutdown(ctx, drain)
 	}
+
 	select {
 	case <-b.done:
 		return b.err
@@ -36,15 +37,18 @@ func (b *Broker) shutdown(ctx context.Context, drain bool) {
 	start := time.Now()
 	result := make(chan error, 1)
 	panics.Go("shutdown", func(err error) { result <- err }, func() { result <- b.drainAndClose(ctx, drain) })
+
 	var err error
 	select {
 	case err = <-result:
 	case <-ctx.Done():
 		err = fmt.Errorf("broker shutdown did not complete within %s", time.Since(start).Round(time.Millisecond))
 	}
+
 	flushCtx, cancel := withDeadlineFraction(ctx, 1, 2) // A blocked log must not fail the shutdown.
 	defer cancel()
 	b.logs.Flush(flushCtx)
+
 	if cause := b.cause.Load(); cause != nil {
 		err = errors.Join(*cause, err)
 	}
@@ -62,10 +66,14 @@ func (b *Broker) drainAndClose(ctx context.Context, drain bool) error {
 			if err := b.node.Drain(stepCtx); err != nil {
 				log.Warn("could not transfer all leaderships before shutdown", "error", err)
 			}
+
+			// An only voter cannot be rebuilt from a peer, so it needs a checkpoint even if the
+			// transfer has failed.
 			b.node.CheckpointOnlyVoters(stepCtx)
 		})()
 		cancel()
 	}
+
 	stepCtx, cancel := withDeadlineFraction(ctx, 1, 2)
 	defer cancel()
 	b.flushTelemetry(stepCtx)
@@ -78,9 +86,13 @@ func (b *Broker) stopConsoleJobs(ctx context.Context) {
 	if b.console == nil {
 		return
 	}
+
 	ctx, cancel := withDeadlineFraction(ctx, 1, 4)
 	defer cancel()
-	panics.Go("console", b.fail, func() { defer cancel(); b.console.StopJobs() })
+	panics.Go("console", b.fail, func() {
+		defer cancel() // Ends the wait below as soon as the jobs have stopped.
+		b.console.StopJobs()
+	})
 	<-ctx.Done()
 }
 
@@ -93,6 +105,7 @@ func (b *Broker) flushTelemetry(ctx context.Context) {
 	if b.telemetry == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, telemetryFlushTimeout)
 	defer cancel()
 	if err := b.telemetry.Shutdown(ctx); err != nil {

@@ -19,6 +19,7 @@ func (c *Config) validate() error {
 	if err := configdef.CheckResolved("admin.token", c.AdminToken); err != nil {
 		errs = append(errs, err)
 	}
+
 	check := func(field string, err error) {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("broker: Config.%s: %w", field, err))
@@ -29,6 +30,7 @@ func (c *Config) validate() error {
 			check(field, errors.New(rule))
 		}
 	}
+
 	_, isInitialMember := c.Peers[c.NodeID]
 	require("NodeID", c.NodeID >= 0, "must not be negative")
 	require("DataDir", c.DataDir != "", "must not be empty")
@@ -38,6 +40,7 @@ func (c *Config) validate() error {
 	require("StopTimeout", c.StopTimeout > 0, "must not be negative")
 	require("Console", slices.Contains([]string{ConsoleAuto, ConsoleOpen, ConsoleOff}, c.Console),
 		"must be ConsoleAuto, ConsoleOpen or ConsoleOff")
+
 	if c.MemoryLimit != 0 {
 		check("MemoryLimit", startup.CheckMemory(c.MemoryLimit))
 	}
@@ -45,12 +48,14 @@ func (c *Config) validate() error {
 	if c.Disk.ErasureDeadline != 0 {
 		check("Disk.ErasureDeadline", startup.CheckErasureDeadline(c.Disk.ErasureDeadline))
 	}
+
 	var names []string
 	for _, l := range c.Listeners {
 		name := strings.ToUpper(l.Name)
 		require("Listeners", name != "" && !slices.Contains(names, name), "each listener must have a unique name")
 		names = append(names, name)
 	}
+
 	for _, setting := range slices.Sorted(maps.Keys(c.Settings)) {
 		check("Settings", startup.CheckListenerPrefix(setting, names, c.Settings["listener.security.protocol.map"]))
 	}
@@ -60,6 +65,7 @@ func (c *Config) validate() error {
 			check("Settings", startup.CheckCordonedDir(dir, c.DataDir))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -74,6 +80,7 @@ func (b *Broker) checkListeners() error {
 	for _, l := range c.Listeners {
 		all.Clients = append(all.Clients, startup.Listener{Name: l.Name, Listen: l.Listen})
 	}
+
 	const allowInsecure = "  - Allow unauthenticated access: set Config.Insecure."
 	warnings, err := all.Check(authn.Options{Settings: c.Settings, DataDir: c.DataDir}, startup.Remedies{
 		Clients: "  - Require SASL or client certificates in Config.Settings.\n" +
@@ -81,6 +88,7 @@ func (b *Broker) checkListeners() error {
 		Peers: "  - Run the node with \"troupe server\", which supports mutual TLS between nodes.\n" +
 			"  - If all nodes run on this machine, bind Config.Control and Config.Bulk to localhost.\n" + allowInsecure,
 	})
+
 	for _, w := range warnings {
 		c.Logger.Warn("configuration warning", "warning", w)
 	}

@@ -20,6 +20,7 @@ func (f *Faults) SetDiskFull(full bool) { f.diskFull.Store(full) }
 func (f *Faults) waitForDiskCheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+
 	for before := f.diskChecks.Load(); f.diskChecks.Load() < before+2; {
 		select {
 		case <-time.After(5 * time.Millisecond):

@@ -30,12 +30,14 @@ func (d *Drops) DropResponses(key int16, n int) { d.add(key, dropCounts{response
 func (d *Drops) add(key int16, delta dropCounts) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if d.pending == nil {
 		d.pending = make(map[int16]*dropCounts)
 	}
 	if d.pending[key] == nil {
 		d.pending[key] = &dropCounts{}
 	}
+
 	d.pending[key].requests += delta.requests
 	d.pending[key].responses += delta.responses
 }
@@ -60,8 +62,10 @@ func (d *Drops) nextAction(key int16) dropAction {
 	if d == nil {
 		return dropNone
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	c := d.pending[key]
 	switch {
 	case c == nil:

@@ -62,6 +62,7 @@ func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
 			p.Reject(errDropped)
 			return
 		}
+
 		i := server.Impairment{Delay: time.Duration(f.responseDelay.Load())}
 		if action == dropResponse {
 			i.Lost = errDropped
@@ -70,6 +71,7 @@ func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
 			p.Impair(i)
 		}
 	}
+
 	if h.faults.Release != nil && r.Body.Key() == int16(kmsg.ApiVersions) {
 		h.handleAPIVersions(r, p)
 		return

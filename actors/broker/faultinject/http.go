@@ -33,6 +33,7 @@ func (f *Faults) Handler() http.Handler {
 			w.WriteHeader(http.StatusNoContent)
 		})
 	}
+
 	return RequireToken(f.Token, m)
 }
 
@@ -53,6 +54,7 @@ func RequireToken(token string, next http.Handler) http.Handler {
 func (f *Faults) handleReset(r *http.Request) error {
 	f.SetResponseDelay(0)
 	f.Drops.cancelAll()
+
 	wasFull := f.diskFull.Swap(false)
 	if wasFull {
 		f.waitForDiskCheck(r.Context())
@@ -65,6 +67,7 @@ func (f *Faults) handleDelay(r *http.Request) error {
 	if err != nil || delay < 0 {
 		return fmt.Errorf("invalid delay %q: must be a non-negative duration such as 300ms", r.FormValue("by"))
 	}
+
 	f.SetResponseDelay(delay)
 	return nil
 }
@@ -74,6 +77,7 @@ func (f *Faults) handleDiskFull(r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("invalid parameter full=%q: must be true or false", r.FormValue("full"))
 	}
+
 	f.SetDiskFull(full)
 	f.waitForDiskCheck(r.Context())
 	return nil
@@ -88,6 +92,7 @@ func (f *Faults) handleDrop(r *http.Request) error {
 	if err != nil || next < 1 {
 		return fmt.Errorf("invalid drop count %q: must be at least 1", r.FormValue("next"))
 	}
+
 	switch target := r.FormValue("what"); target {
 	case "", "request":
 		f.Drops.DropRequests(key, next)
@@ -103,6 +108,7 @@ func (f *Faults) handleBlockPeers(r *http.Request) error {
 	if err := r.ParseForm(); err != nil {
 		return err
 	}
+
 	peers, err := ParseNodeIDs(r.Form["from"])
 	if err == nil {
 		f.SetBlockedPeers(peers...)

@@ -42,6 +42,7 @@ func (b *peerBlocklist) isBlocked(peer metadata.NodeID) bool {
 func (b *peerBlocklist) setPeers(peers []metadata.NodeID) {
 	b.notifyMu.Lock()
 	defer b.notifyMu.Unlock()
+
 	before := b.blockedPeers()
 	b.peers.Store(&peers)
 	for _, peer := range slices.Concat(before, peers) {

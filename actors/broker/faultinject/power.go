@@ -39,6 +39,9 @@ func (s faultyDiskStore) SetMaxCreatedReplica(r storage.ReplicaID) error {
 
 // Reclaim implements storage.Reclaimer.
 func (s faultyDiskStore) Reclaim() (more bool, err error) {
-	err = s.writeIfPowered(func() (err error) { more, err = s.Store.Reclaim(); return err })
+	err = s.writeIfPowered(func() (err error) {
+		more, err = s.Store.Reclaim()
+		return err
+	})
 	return more, err
 }

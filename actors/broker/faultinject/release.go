@@ -25,6 +25,7 @@ func ParseRelease(number string) (*Release, error) {
 		return nil, fmt.Errorf("unknown Kafka release %q: supported releases are 2.1 to %s",
 			number, strings.TrimPrefix(kversion.VersionStrings()[0], "v"))
 	}
+
 	for _, a := range handler.APIs() {
 		// Ignore WriteTxnMarkers, an inter-broker API with no supported version before 2.8.
 		if r.versions.HasKey(int16(a.Key)) && !r.supportsVersion(int16(a.Key), a.Min) && a.Key != kmsg.WriteTxnMarkers {
@@ -48,6 +49,7 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 	if !ok {
 		return response
 	}
+
 	older := *newer
 	older.ApiKeys = slices.DeleteFunc(slices.Clone(older.ApiKeys), func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return !r.supportsVersion(k.ApiKey, k.MinVersion)
@@ -57,6 +59,7 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 		maxVersion, _ := r.versions.LookupMaxKeyVersion(k.ApiKey)
 		k.MaxVersion = min(k.MaxVersion, maxVersion)
 	}
+
 	older.SupportedFeatures, older.FinalizedFeatures = nil, nil
 	r.versions.EachSupportedFeature(func(name string, minVersion, maxVersion int16) {
 		if minVersion == 0 && older.Version < 4 {
@@ -66,6 +69,7 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 		f.Name, f.MinVersion, f.MaxVersion = name, minVersion, maxVersion
 		older.SupportedFeatures = append(older.SupportedFeatures, f)
 	})
+
 	r.versions.EachFinalizedFeature(func(name string, level int16) {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
 		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
@@ -94,6 +98,7 @@ func (h faultHandler) handleAPIVersions(r *server.Request, p *server.Pending) {
 	newer := server.NewPending()
 	h.Handler.Handle(r, newer)
 	<-newer.Ready()
+
 	if err := newer.RejectCause(); err != nil {
 		p.Reject(err)
 		return

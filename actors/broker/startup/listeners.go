@@ -37,10 +37,12 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 	for _, c := range l.Clients {
 		o.Listeners = append(o.Listeners, c.Name)
 	}
+
 	security, err := authn.New(o)
 	if err != nil || l.AllowInsecure {
 		return nil, err
 	}
+
 	const peerRisk = " Any host that connects can read and modify all data."
 	for _, kind := range []struct {
 		name, risk, remedy string
@@ -52,6 +54,7 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 		if len(kind.insecure) == 0 {
 			continue
 		}
+
 		problem := "no authentication on externally reachable " + strings.Join(kind.insecure, " and ")
 		if !l.WarnOnly && IsNewDataDir(o.DataDir) {
 			err = errors.Join(err, fmt.Errorf("%s: %s.%s To start a new node, do one of the following:\n%s",
@@ -112,6 +115,7 @@ func IsPortMapped(bound, advertised string) bool { return !IsLoopback(bound) && 
 func CheckListenerPrefix(setting string, listeners []string, protocolMap string) error {
 	declared := slices.Concat(listeners, strings.Split(protocolMap, ","),
 		[]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl", "controller", "https"})
+
 	rest, prefixed := strings.CutPrefix(setting, "listener.name.")
 	if !prefixed || slices.ContainsFunc(declared, func(item string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(item), ":")
@@ -120,6 +124,7 @@ func CheckListenerPrefix(setting string, listeners []string, protocolMap string)
 	}) {
 		return nil
 	}
+
 	return fmt.Errorf("%s names a listener that is in neither listeners nor listener.security.protocol.map: "+
 		"correct or remove it", setting)
 }
