@@ -92,11 +92,13 @@ func (b *Broker) startTelemetry() (err error) {
 		return nil
 	}
 
-	if b.telemetry, err = telemetry.New(b.hooks.Telemetry); err != nil {
+	b.telemetry, err = telemetry.New(b.hooks.Telemetry)
+	if err != nil {
 		return err
 	}
 
-	b.nodeConfig.Tracer, b.nodeConfig.ClientMetrics = b.telemetry.Tracer(), b.telemetry.ClientMetricsReceiver()
+	b.nodeConfig.Tracer = b.telemetry.Tracer()
+	b.nodeConfig.ClientMetrics = b.telemetry.ClientMetricsReceiver()
 	b.nodeConfig.TraceBuffer = b.telemetry.TraceBuffer()
 	return nil
 }
@@ -104,12 +106,14 @@ func (b *Broker) startTelemetry() (err error) {
 // startNode opens the audit log and starts the node.
 func (b *Broker) startNode() (err error) {
 	if b.hooks.Audit.File != "" {
-		if b.nodeConfig.Audit, err = audit.Open(b.hooks.Audit); err != nil {
+		b.nodeConfig.Audit, err = audit.Open(b.hooks.Audit)
+		if err != nil {
 			return err
 		}
 	}
 
-	if b.node, err = node.StartWithEnv(*b.hooks.Env, b.nodeConfig); err != nil {
+	b.node, err = node.StartWithEnv(*b.hooks.Env, b.nodeConfig)
+	if err != nil {
 		return err
 	}
 
@@ -126,17 +130,19 @@ func (b *Broker) startHTTP() (err error) {
 	}
 
 	c := &b.nodeConfig
-	if b.http, err = httpapi.Listen(b.config.HTTP, c.Logger); err != nil {
+	b.http, err = httpapi.Listen(b.config.HTTP, c.Logger)
+	if err != nil {
 		return err
 	}
 
 	o := b.gateOptions()
-	if o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address()); err != nil {
+	o.LocalToken, err = httpauth.WriteLocalToken(c.Dir, b.http.Address())
+	if err != nil {
 		return err
 	}
 
-	g := httpauth.New(o)
-	b.http.Serve(b.failOnPanic(g.AuditDenials(httpapi.Handler(httpapi.Options{
+	gate := httpauth.New(o)
+	api := httpapi.Handler(httpapi.Options{
 		Node:          b.node,
 		Mirrors:       b.node.Mirrors(),
 		Backups:       b.node.Backups(),
@@ -144,10 +150,12 @@ func (b *Broker) startHTTP() (err error) {
 		PublicMetrics: b.config.PublicMetrics,
 		Logger:        c.Logger,
 		Level:         c.Level,
-		Gate:          g,
-		Console:       b.openConsole(g),
+		Gate:          gate,
+		Console:       b.openConsole(gate),
 		Faults:        b.hooks.FaultHandler,
-	}))), b.httpTLS(b.config.HTTPS), b.node.HTTPMemory())
+	})
+
+	b.http.Serve(b.failOnPanic(gate.AuditDenials(api)), b.httpTLS(b.config.HTTPS), b.node.HTTPMemory())
 
 	panics.Go("HTTP server", b.fail, func() { b.watchHTTPServer(b.http) })
 	return nil
@@ -302,16 +310,15 @@ type Addresses struct {
 func (b *Broker) Addresses() Addresses {
 	addrs := b.node.Addresses()
 	a := Addresses{
-		Control: ListenerAddress{"control", addrs.Control.Listen, addrs.Control.Advertised},
-		Bulk:    ListenerAddress{"bulk", addrs.Bulk.Listen, addrs.Bulk.Advertised},
+		Control: ListenerAddress{Name: "control", Listen: addrs.Control.Listen, Advertised: addrs.Control.Advertised},
+		Bulk:    ListenerAddress{Name: "bulk", Listen: addrs.Bulk.Listen, Advertised: addrs.Bulk.Advertised},
 
 		RegistryURL: b.nodeConfig.Registry.URL,
 	}
 
 	for _, l := range addrs.Listeners {
-		a.Kafka = append(a.Kafka, ListenerAddress{
-			l.Name, l.Listen, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))),
-		})
+		advertised := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
+		a.Kafka = append(a.Kafka, ListenerAddress{Name: l.Name, Listen: l.Listen, Advertised: advertised})
 	}
 
 	if b.http != nil {

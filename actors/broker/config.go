@@ -151,13 +151,22 @@ func newBroker(c Config) (*Broker, error) {
 	c.Logger = b.newLogger(c.Logger)
 	b.config = c
 	b.hooks.Env = cmp.Or(b.hooks.Env, new(node.DefaultEnv()))
-	a, t := &b.hooks.Audit, &b.hooks.Telemetry
-	a.Node, a.Version, a.Logger, a.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
-	t.NodeID, t.Version, t.Logger, t.Fatal = c.NodeID, b.hooks.Version, c.Logger, b.fail
-	t.Dropped = func() telemetry.DroppedOutput {
+
+	auditOptions := &b.hooks.Audit
+	auditOptions.Node = c.NodeID
+	auditOptions.Version = b.hooks.Version
+	auditOptions.Logger = c.Logger
+	auditOptions.Fatal = b.fail
+
+	telemetryOptions := &b.hooks.Telemetry
+	telemetryOptions.NodeID = c.NodeID
+	telemetryOptions.Version = b.hooks.Version
+	telemetryOptions.Logger = c.Logger
+	telemetryOptions.Fatal = b.fail
+	telemetryOptions.Dropped = func() telemetry.DroppedOutput {
 		return telemetry.DroppedOutput{LogRecords: b.logs.Dropped(), AuditEvents: b.nodeConfig.Audit.Dropped()}
 	}
-	t.Partitions = cmp.Or(t.Partitions, telemetry.Auto)
+	telemetryOptions.Partitions = cmp.Or(telemetryOptions.Partitions, telemetry.Auto)
 
 	b.nodeConfig = b.newNodeConfig()
 	b.nodeConfig.OnStartupProgress = b.hooks.OnStartupProgress

@@ -57,7 +57,8 @@ func (b *Broker) openConsole(g *httpauth.Gate) http.Handler {
 	}
 	if listener != nil {
 		local := startup.LocalAddress(listener.Listen)
-		o.Brokers, o.LocalAddresses = []string{local}, map[string]string{listener.Advertised: local}
+		o.Brokers = []string{local}
+		o.LocalAddresses = map[string]string{listener.Advertised: local}
 	}
 
 	if !open && c.Console == ConsoleOpen {
@@ -91,8 +92,12 @@ func (b *Broker) advertisedHosts() (hosts []string) {
 func (b *Broker) selectPlaintextListener(publicOnly bool) (fallback *ListenerAddress) {
 	for _, l := range b.Addresses().Kafka {
 		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
+		isPlaintext := err == nil && p == authn.Plaintext
+		if !isPlaintext || (publicOnly && startup.IsLoopback(l.Listen)) {
+			continue
+		}
+
 		switch {
-		case err != nil || p != authn.Plaintext || publicOnly && startup.IsLoopback(l.Listen):
 		case !startup.IsPortMapped(l.Listen, l.Advertised):
 			return &l
 		case fallback == nil:
@@ -109,11 +114,17 @@ func (b *Broker) selectSASLListener() (best *console.SASLListener) {
 	var bestTLS bool
 	for i, l := range b.node.Addresses().Listeners {
 		p, err := authn.ProtocolOf(l.Name, b.nodeConfig.Settings["listener.security.protocol.map"])
-		if err != nil || !p.SASL() || bestTLS && !p.TLS() {
+		if err != nil || !p.SASL() {
 			continue
 		}
-		if best == nil || p.TLS() && !bestTLS || !best.AcceptsPasswords() {
-			best, bestTLS = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised), p.TLS()
+		if losesTLS := bestTLS && !p.TLS(); losesTLS {
+			continue
+		}
+
+		gainsTLS := p.TLS() && !bestTLS
+		if best == nil || gainsTLS || !best.AcceptsPasswords() {
+			best = b.newSASLListener(l, b.Addresses().Kafka[i].Advertised)
+			bestTLS = p.TLS()
 		}
 	}
 	return best
@@ -138,7 +149,8 @@ func (b *Broker) newSASLListener(l node.Listener, advertised string) *console.SA
 			}
 
 			if address == advertised { // this process's own listener needs no verification
-				address, tlsConfig.VerifyConnection = local, nil
+				address = local
+				tlsConfig.VerifyConnection = nil
 			}
 
 			if listener.TLS == nil {

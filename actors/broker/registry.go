@@ -20,7 +20,8 @@ func (b *Broker) bindRegistry() (err error) {
 		return nil
 	}
 
-	if b.registry, err = httpapi.Listen(o.Listen, b.config.Logger); err != nil {
+	b.registry, err = httpapi.Listen(o.Listen, b.config.Logger)
+	if err != nil {
 		return err
 	}
 

@@ -36,7 +36,8 @@ func (b *Broker) stopAndWait(ctx context.Context, drain bool) error {
 func (b *Broker) shutdown(ctx context.Context, drain bool) {
 	start := time.Now()
 	result := make(chan error, 1)
-	panics.Go("shutdown", func(err error) { result <- err }, func() { result <- b.drainAndClose(ctx, drain) })
+	reportPanic := func(err error) { result <- err }
+	panics.Go("shutdown", reportPanic, func() { result <- b.drainAndClose(ctx, drain) })
 
 	var err error
 	select {

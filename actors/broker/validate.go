@@ -72,7 +72,8 @@ func (c *Config) validate() error {
 // checkListeners rejects insecure listeners on a new node, and logs a warning on an existing node. It
 // must precede the creation of the store, after which the node no longer counts as new.
 func (b *Broker) checkListeners() error {
-	c, peers := &b.config, b.hooks.PeerSecurity
+	c := &b.config
+	peers := b.hooks.PeerSecurity
 	all := startup.Listeners{
 		Control: c.Control.Listen, Bulk: c.Bulk.Listen, AllowInsecure: c.Insecure,
 		PeerTLSRequired: peers.Identity != nil && peers.Stage == transport.TLSRequired,

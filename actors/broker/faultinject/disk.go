@@ -39,9 +39,9 @@ func (f *Faults) wrapStore(open func(node.Config) (storage.Store, error)) func(n
 		s, err := open(c)
 		switch s := s.(type) {
 		case *wal.Store:
-			return faultyDiskStore{s, f}, err
+			return faultyDiskStore{Store: s, faults: f}, err
 		case *memory.Store:
-			return faultyMemoryStore{s, f}, err
+			return faultyMemoryStore{Store: s, faults: f}, err
 		}
 		return s, err
 	}

@@ -37,7 +37,7 @@ type Faults struct {
 func (f *Faults) WrapEnv(w node.Env) node.Env {
 	wrapped := w
 	wrapped.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = faultHandler{o.Handler, f}
+		o.Handler = faultHandler{Handler: o.Handler, faults: f}
 		return w.Server(o)
 	}
 	wrapped.Store = f.wrapStore(w.Store)
@@ -56,19 +56,21 @@ type faultHandler struct {
 
 // Handle implements server.Handler.
 func (h faultHandler) Handle(r *server.Request, p *server.Pending) {
-	if f := h.faults; f.ExemptClientID == "" || r.ClientID != f.ExemptClientID {
+	f := h.faults
+	isExempt := f.ExemptClientID != "" && r.ClientID == f.ExemptClientID
+	if !isExempt {
 		action := f.Drops.nextAction(r.Body.Key())
 		if action == dropRequest {
 			p.Reject(errDropped)
 			return
 		}
 
-		i := server.Impairment{Delay: time.Duration(f.responseDelay.Load())}
+		impairment := server.Impairment{Delay: time.Duration(f.responseDelay.Load())}
 		if action == dropResponse {
-			i.Lost = errDropped
+			impairment.Lost = errDropped
 		}
-		if i != (server.Impairment{}) {
-			p.Impair(i)
+		if impairment != (server.Impairment{}) {
+			p.Impair(impairment)
 		}
 	}
 

@@ -45,9 +45,14 @@ func (b *peerBlocklist) setPeers(peers []metadata.NodeID) {
 
 	before := b.blockedPeers()
 	b.peers.Store(&peers)
+	if b.transport == nil {
+		return
+	}
+
+	// A peer whose real connection is down appears down whether or not it is blocked.
 	for _, peer := range slices.Concat(before, peers) {
-		if wasBlocked := slices.Contains(before, peer); wasBlocked != b.isBlocked(peer) && b.transport != nil &&
-			b.transport.Transport.Up(peer) {
+		wasBlocked := slices.Contains(before, peer)
+		if wasBlocked != b.isBlocked(peer) && b.transport.Transport.Up(peer) {
 			b.transport.receiver.OnPeerStateChange(peer, wasBlocked)
 		}
 	}
@@ -85,7 +90,7 @@ type blockingTransport struct {
 func (t *blockingTransport) Start(r transport.Receiver) error {
 	t.receiver = r
 	t.blocklist.setTransport(t)
-	return t.Transport.Start(filteringReceiver{r, t.blocklist})
+	return t.Transport.Start(filteringReceiver{Receiver: r, blocklist: t.blocklist})
 }
 
 // Stop implements transport.Transport.

@@ -20,7 +20,7 @@ type Release struct {
 // ParseRelease looks up a Kafka release by number, such as "3.9". It rejects releases before 2.1,
 // whose API versions Kafka 4.0 removed (KIP-896) and Troupe does not support.
 func ParseRelease(number string) (*Release, error) {
-	r := &Release{kversion.FromString(number)}
+	r := &Release{versions: kversion.FromString(number)}
 	if r.versions == nil {
 		return nil, fmt.Errorf("unknown Kafka release %q: supported releases are 2.1 to %s",
 			number, strings.TrimPrefix(kversion.VersionStrings()[0], "v"))
@@ -28,7 +28,8 @@ func ParseRelease(number string) (*Release, error) {
 
 	for _, a := range handler.APIs() {
 		// Ignore WriteTxnMarkers, an inter-broker API with no supported version before 2.8.
-		if r.versions.HasKey(int16(a.Key)) && !r.supportsVersion(int16(a.Key), a.Min) && a.Key != kmsg.WriteTxnMarkers {
+		isTooOld := r.versions.HasKey(int16(a.Key)) && !r.supportsVersion(int16(a.Key), a.Min)
+		if isTooOld && a.Key != kmsg.WriteTxnMarkers {
 			return nil, fmt.Errorf("cannot emulate Kafka %s: its API versions were removed in Kafka 4.0; 2.1 is the "+
 				"oldest supported release", number)
 		}
@@ -60,19 +61,22 @@ func (r *Release) downgradeAPIVersions(response kmsg.Response) kmsg.Response {
 		k.MaxVersion = min(k.MaxVersion, maxVersion)
 	}
 
-	older.SupportedFeatures, older.FinalizedFeatures = nil, nil
+	older.SupportedFeatures = nil
+	older.FinalizedFeatures = nil
 	r.versions.EachSupportedFeature(func(name string, minVersion, maxVersion int16) {
 		if minVersion == 0 && older.Version < 4 {
 			return // clients cannot parse a minimum of 0 before ApiVersions v4
 		}
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
-		f.Name, f.MinVersion, f.MaxVersion = name, minVersion, maxVersion
+		f.Name = name
+		f.MinVersion, f.MaxVersion = minVersion, maxVersion
 		older.SupportedFeatures = append(older.SupportedFeatures, f)
 	})
 
 	r.versions.EachFinalizedFeature(func(name string, level int16) {
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
+		f.Name = name
+		f.MinVersionLevel, f.MaxVersionLevel = level, level
 		older.FinalizedFeatures = append(older.FinalizedFeatures, f)
 	})
 	return &older

@@ -48,8 +48,8 @@ func (l Listeners) Check(o authn.Options, remedies Remedies) (warnings []string,
 		name, risk, remedy string
 		insecure           []string
 	}{
-		{"listeners", "", remedies.Clients, l.insecureClients(security)},
-		{"peer connections", peerRisk, remedies.Peers, l.InsecurePeers()},
+		{name: "listeners", remedy: remedies.Clients, insecure: l.insecureClients(security)},
+		{name: "peer connections", risk: peerRisk, remedy: remedies.Peers, insecure: l.InsecurePeers()},
 	} {
 		if len(kind.insecure) == 0 {
 			continue
@@ -79,7 +79,7 @@ func (l Listeners) insecureClients(s *authn.Security) (insecure []string) {
 // InsecurePeers returns the setting name and address of each externally reachable peer listener that
 // accepts unauthenticated connections.
 func (l Listeners) InsecurePeers() (insecure []string) {
-	for _, p := range []Listener{{"control.listen", l.Control}, {"bulk.listen", l.Bulk}} {
+	for _, p := range []Listener{{Name: "control.listen", Listen: l.Control}, {Name: "bulk.listen", Listen: l.Bulk}} {
 		if !IsLoopback(p.Listen) && !l.PeerTLSRequired {
 			insecure = append(insecure, p.Name+" "+p.Listen)
 		}
@@ -117,11 +117,12 @@ func CheckListenerPrefix(setting string, listeners []string, protocolMap string)
 		[]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl", "controller", "https"})
 
 	rest, prefixed := strings.CutPrefix(setting, "listener.name.")
-	if !prefixed || slices.ContainsFunc(declared, func(item string) bool {
+	matchesPrefix := func(item string) bool {
 		name, _, _ := strings.Cut(strings.ToLower(item), ":")
 		name = strings.TrimSpace(name)
 		return name != "" && strings.HasPrefix(rest, name+".")
-	}) {
+	}
+	if !prefixed || slices.ContainsFunc(declared, matchesPrefix) {
 		return nil
 	}
 
