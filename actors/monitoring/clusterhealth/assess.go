@@ -139,9 +139,11 @@ func (snap Snapshot) Assess() Cluster {
 		OwnerID:        snap.Image.Bucket.Claim.OwnerID,
 		FormerOwnerIDs: snap.Image.Bucket.FormerOwnerIDs,
 	}
+
 	for _, name := range snap.Image.FeaturesInUse() {
 		c.Features[name] = snap.Image.Feature(name)
 	}
+
 	if c.ClusterID == "" || len(snap.Image.Nodes) == 0 {
 		c.Problems = append(c.Problems, Problem{
 			Kind: NoCluster,
@@ -150,6 +152,7 @@ func (snap Snapshot) Assess() Cluster {
 				"or its disk was declared lost",
 		})
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(snap.Image.Nodes)) {
 		c.Nodes = append(c.Nodes, snap.assessNode(snap.Image.Nodes[id], &c))
 	}
@@ -158,6 +161,7 @@ func (snap Snapshot) Assess() Cluster {
 			Kind: SplitCluster, Node: id, Reason: "its data directory belongs to another cluster",
 		})
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(snap.Reports)) {
 		snap.assessReport(snap.Reports[id], &c)
 	}
@@ -197,6 +201,9 @@ func (snap Snapshot) assessPartitions(c *Cluster) {
 		snap.assessPartition(snap.Image.Meta, c)
 		c.Partitions = counts // report its problems, but do not count it
 	}
+
+	// The map has no order, so each topic's problems are collected separately in c.Problems and
+	// appended in name order afterward.
 	all := c.Problems
 	problemsByTopic := make(map[string][]Problem)
 	for name, t := range snap.Image.Topics {
@@ -212,6 +219,7 @@ func (snap Snapshot) assessPartitions(c *Cluster) {
 			problemsByTopic[name] = c.Problems
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(problemsByTopic)) {
 		all = append(all, problemsByTopic[name]...)
 	}
@@ -254,9 +262,11 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		DiskFree: r.DiskFree,
 	}
 	c.incomplete = c.incomplete || r.Incomplete || out.Up && !responded
+
 	if len(n.Listeners) > 0 {
 		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
 	}
+
 	problem := func(k Kind, format string, args ...any) {
 		c.Problems = append(c.Problems, Problem{Kind: k, Node: n.ID, Reason: fmt.Sprintf(format, args...)})
 	}
@@ -274,6 +284,7 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 	case r.Draining:
 		problem(NotActive, "transferring leaderships before shutdown")
 	}
+
 	if snap.Image.IsCordoned(n.ID) {
 		problem(Cordoned, "receives no new replicas (cordoned.log.dirs)")
 	}
@@ -297,6 +308,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
 	meta := part.RaftGroup == metadata.MetaRaftGroup
 	l := snap.leaderWithQuorum(part)
+
 	for i, r := range part.Replicas {
 		n := c.nodeOf(r.Node)
 		switch {
@@ -310,6 +322,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		}
 		n.Replicas++
 	}
+
 	var causedBy []metadata.NodeID
 	problem := func(k Kind, format string, args ...any) {
 		c.Problems = append(c.Problems, Problem{
@@ -320,6 +333,7 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 			CausedBy:  causedBy,
 		})
 	}
+
 	switch lagging := notInSync(part, l); {
 	case !l.Known:
 		c.Partitions.Leaderless++
@@ -333,9 +347,11 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		problem(UnderReplicated, "not in sync: %s", snap.formatNodes(lagging))
 	}
 	causedBy = nil
+
 	if l.Known && !meta {
 		c.nodeOf(l.Node).Leaders++
 	}
+
 	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.Image.NumEligibleNodes() {
 		problem(TooFewReplicas, "has %d of %d desired replicas; the rest will be added automatically",
 			part.ReplicationFactor(), part.TargetVoters)
@@ -353,12 +369,14 @@ func describeMove(part *metadata.Partition) string {
 	for _, r := range part.Replicas {
 		switch {
 		case !r.Pending || r.Reinstated:
+			// The replica is not waiting for a copy of the partition.
 		case r.Role == metadata.Reader:
 			readers = append(readers, r.Node)
 		case !slices.Contains(m.Adding, r.Node):
 			rebuilding = append(rebuilding, r.Node)
 		}
 	}
+
 	clause := func(action string, nodes []metadata.NodeID) string {
 		if len(nodes) == 0 {
 			return ""
@@ -386,12 +404,14 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	for _, r := range part.Replicas {
 		switch {
 		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
+			// Only voters belong in the ISR, so nothing is missing.
 		case r.Pending:
 			pending = append(pending, r.Node)
 		default:
 			lagging = append(lagging, r.Node)
 		}
 	}
+
 	if len(l.InSync)+len(lagging) < part.ExpectedISR() {
 		lagging = append(lagging, pending...)
 	}
@@ -437,6 +457,7 @@ func (snap Snapshot) describeLostQuorum(part *metadata.Partition, up []metadata.
 			}
 			return reason
 		}
+
 		reachable := intersect(voters, up)
 		if n := snap.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
 			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
@@ -487,6 +508,7 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		return fmt.Sprintf("Raft group %d", s)
 	}
+
 	for _, q := range r.Quarantined {
 		if q.RaftGroup != metadata.MetaRaftGroup {
 			c.Partitions.Quarantined++
@@ -499,12 +521,14 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 			Reason:    q.Cause,
 		})
 	}
+
 	for _, a := range r.QuarantinedStores {
 		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
 			Reason: fmt.Sprintf(
 				"a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s",
 				a.Dir, a.Bytes>>20, a.Cause)})
 	}
+
 	for _, b := range r.Lagging {
 		if b.RaftGroup != metadata.MetaRaftGroup {
 			c.Partitions.Lagging++
@@ -516,6 +540,7 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		if b.Learner {
 			reason += ", non-voting"
 		}
+
 		c.Problems = append(c.Problems, Problem{
 			Kind:      Lagging,
 			Node:      b.Node,
@@ -525,6 +550,7 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 			Reason:    reason,
 		})
 	}
+
 	for _, h := range r.Blockers {
 		x := Problem{
 			Kind:   ConsumersBlocked,
@@ -537,7 +563,9 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		}
 		c.Problems = append(c.Problems, x)
 	}
+
 	for _, l := range r.OverdueTxns {
+		// A transaction is hanging only if every coordinator responded and none of them knows it.
 		if snap.CoordinatedProducers != nil && !snap.CoordinatedProducers[l.Producer] {
 			c.Problems = append(c.Problems, Problem{
 				Kind:      ConsumersBlocked,
@@ -548,6 +576,7 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 			})
 		}
 	}
+
 	for _, w := range r.Stalls {
 		x := Problem{Kind: Waiting, Node: r.Node, Replica: w.Replica, MS: w.MS, Reason: string(w.Phase)}
 		if w.RaftGroup != 0 {

@@ -32,6 +32,7 @@ func (snap Snapshot) formatBlockedGroups(raftGroups ...storage.RaftGroupID) stri
 	}
 	slices.Sort(groups)
 	groups = slices.Compact(groups)
+
 	switch n := len(groups); {
 	case n == 0:
 		return ""

@@ -34,6 +34,7 @@ func (c *Cluster) Causes() []Cause {
 			position[i], all = len(all), append(all, Cause{Problem: x})
 		}
 	}
+
 	for i, x := range c.Problems {
 		if causeOf[i] != i {
 			cause := &all[position[causeOf[i]]]

@@ -30,6 +30,7 @@ func (c *Cluster) CountCauses() []CauseCount {
 			counts[info.kind.keyWithoutNode()] = 0
 		}
 	}
+
 	for _, cause := range c.Causes() {
 		counts[CauseKey{Kind: cause.Kind, Node: cause.Node, Severity: cause.Severity()}]++
 	}
@@ -43,6 +44,7 @@ func sortCounts(counts map[CauseKey]int) []CauseCount {
 	for key, n := range counts {
 		all = append(all, CauseCount{CauseKey: key, Count: n})
 	}
+
 	slices.SortFunc(all, func(a, b CauseCount) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Severity, b.Severity))
 	})

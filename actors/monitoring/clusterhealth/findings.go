@@ -17,12 +17,14 @@ func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 	if !c.Healthy {
 		all = append(all, snap.evidence(c).Diagnose()...)
 	}
+
 	index := map[diagnosis.Code]int{}
 	for _, cause := range c.Causes() {
 		f, ok := reportedFinding(cause.Problem)
 		if !ok || cause.Kind == Lagging && diagnosis.Has(all, diagnosis.ReplicaLagging) {
 			continue
 		}
+
 		i, seen := index[f.Code]
 		if !seen {
 			i, index[f.Code], all = len(all), len(all), append(all, f)
@@ -51,11 +53,13 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 		}
 		e.Nodes = append(e.Nodes, node)
 	}
+
 	// Leadership can change during the assessment, so consider only the partitions with problems.
 	affected := map[string]bool{}
 	for _, x := range c.Problems {
 		affected[x.Partition] = true
 	}
+
 	snap.forEachPartition(func(part *metadata.Partition) {
 		if part.RaftGroup == metadata.MetaRaftGroup {
 			e.Voters = nodeIDs(VoterNodes(part))
@@ -192,6 +196,7 @@ func reportedFinding(x Problem) (diagnosis.Finding, bool) {
 			code = diagnosis.HangingTransaction
 		}
 	}
+
 	return diagnosis.Finding{Code: code, Fault: true, Cause: text.cause, Remedies: []string{text.remedy}}, ok
 }
 
@@ -200,6 +205,7 @@ func (p Problem) describe() string {
 	if p.Node < 0 {
 		return p.Reason
 	}
+
 	text := fmt.Sprintf("node %d", p.Node)
 	if p.Partition != "" {
 		text += ", " + p.Partition

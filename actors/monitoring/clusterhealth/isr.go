@@ -18,20 +18,23 @@ func (snap *Snapshot) ConfirmISRs(isAnnounced func(storage.RaftGroupID, storage.
 		if !ok {
 			snap.unreported = append(snap.unreported, id)
 		}
-		slices.Sort(r.Confirmed)
+		slices.Sort(r.Confirmed) // for the binary search in isConfirmedOrUnreported
 	}
+
 	leader := snap.Leader
 	snap.Leader = func(g storage.RaftGroupID) Leader {
 		l, part := leader(g), snap.Image.RaftGroup(g)
 		if part == nil {
 			return l
 		}
+
 		members := part.Members()
 		isUnconfirmed := func(node metadata.NodeID) bool {
 			return !slices.ContainsFunc(members, func(r metadata.Replica) bool {
 				return r.Node == node && !r.Lost && isAnnounced(g, r.ID) && snap.isConfirmedOrUnreported(r)
 			})
 		}
+
 		if slices.ContainsFunc(l.InSync, isUnconfirmed) {
 			l.InSync = slices.DeleteFunc(slices.Clone(l.InSync), isUnconfirmed)
 			l.CaughtUp = intersect(l.CaughtUp, l.InSync)

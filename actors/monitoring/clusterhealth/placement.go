@@ -19,6 +19,7 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 			Reason: "automatic replica moves are paused (auto.replica.rebalance.enable=false); repairs continue"})
 	}
 	problems = append(problems, assessReplicaCounts(image)...)
+
 	var topics, throttled []string
 	for name, t := range image.Topics {
 		if slices.ContainsFunc(t.Partitions, staysAtTwoVoters) {
@@ -28,12 +29,14 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 			throttled = append(throttled, name)
 		}
 	}
+
 	slices.Sort(throttled)
 	if len(throttled) > 0 {
 		problems = append(problems, Problem{Kind: Throttled, Node: -1, Reason: fmt.Sprintf(
 			"new replicas of %s are throttled; to finish sooner, raise or delete the broker settings "+
 				"leader.replication.throttled.rate and follower.replication.throttled.rate", diagnosis.List(throttled))})
 	}
+
 	slices.Sort(topics)
 	if len(topics) > 0 {
 		problems = append(problems, Problem{Kind: TwoReplicas, Node: -1, Reason: fmt.Sprintf(
@@ -53,6 +56,7 @@ func assessReplicaCounts(image *metadata.Image) []Problem {
 		for _, p := range t.Partitions {
 			largest = max(largest, p.ReplicationFactor())
 		}
+
 		for _, p := range t.Partitions {
 			voters, intended := max(p.ReplicationFactor(), p.TargetVoters), t.Settings().MinInSync
 			if p.TargetVoters > 0 {
@@ -63,6 +67,7 @@ func assessReplicaCounts(image *metadata.Image) []Problem {
 			}
 		}
 	}
+
 	if names == nil {
 		return nil
 	}

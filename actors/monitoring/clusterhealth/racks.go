@@ -19,6 +19,7 @@ func assessRacks(image *metadata.Image) (problems []Problem) {
 	if len(stopped) < 2 {
 		return nil
 	}
+
 	votersByRack := map[string]int{}
 	ForEachPartition(image, func(part *metadata.Partition) {
 		clear(votersByRack)
@@ -28,12 +29,14 @@ func assessRacks(image *metadata.Image) (problems []Problem) {
 				votersByRack[n.Rack]++
 			}
 		}
+
 		for rack, n := range votersByRack {
 			if len(voters)-n <= len(voters)/2 {
 				stopped[rack] = append(stopped[rack], PartitionName(part))
 			}
 		}
 	})
+
 	for _, rack := range slices.Sorted(maps.Keys(stopped)) {
 		if names := stopped[rack]; names != nil {
 			problems = append(problems, Problem{Kind: RackQuorum, Node: -1, Reason: fmt.Sprintf(

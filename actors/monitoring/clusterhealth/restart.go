@@ -13,12 +13,14 @@ func (snap Snapshot) StopBlockers(n metadata.NodeID) (reasons []string) {
 	if snap.Image.Nodes[n] == nil {
 		return []string{fmt.Sprintf("node %d does not exist in the cluster", n)}
 	}
+
 	unavailable := append([]metadata.NodeID{n}, snap.unreported...)
 	for id, r := range snap.Reports {
 		if slices.ContainsFunc(r.Stalls, Stall.failsReadiness) {
 			unavailable = append(unavailable, id)
 		}
 	}
+
 	snap.forEachPartition(func(part *metadata.Partition) {
 		if reason := snap.stopBlocker(part, n, unavailable); reason != "" {
 			reasons = append(reasons, PartitionName(part)+": "+reason)
@@ -40,18 +42,21 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
 		return ""
 	}
+
 	l := snap.Leader(part.RaftGroup)
 	rest := without(l.CaughtUp, unavailable)
 	minISR := 0
 	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		minISR = t.MinISR(part)
 	}
+
 	switch {
 	case !l.Known:
 		return "no leader, so the in-sync replicas are unknown"
 	case slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return len(voters) == 1 && voters[0] == n }):
 		return "its only replica is on this node"
 	}
+
 	for _, voters := range sets {
 		remaining := intersect(voters, rest)
 		if need := len(voters)/2 + 1; len(remaining) < need {
@@ -72,6 +77,7 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 			return reason
 		}
 	}
+
 	if len(rest) < minISR {
 		return fmt.Sprintf("%d replicas would remain caught up and min.insync.replicas is %d: writes with "+
 			"acks=all would be rejected", len(rest), minISR)
@@ -125,6 +131,7 @@ func DiskLossImpact(i *metadata.Image, n metadata.NodeID) (consequences []string
 		remaining := without(voters, []metadata.NodeID{n, lostVoter})
 		switch {
 		case !slices.Contains(voters, n) || len(remaining) > len(voters)/2:
+			// The partition has no voter on the node, or retains its quorum.
 		case len(remaining) == 0:
 			consequences = append(consequences,
 				PartitionName(part)+": its only replica is on this node; its data is lost permanently, and it is "+
