@@ -39,7 +39,8 @@ type Snapshot struct {
 // SetEmptyDisks records the nodes that run without their data. Although connected, they count as
 // down, and their former leaderships are ignored.
 func (snap *Snapshot) SetEmptyDisks(nodes map[metadata.NodeID]bool) {
-	alive, leader := snap.Alive, snap.Leader
+	alive := snap.Alive
+	leader := snap.Leader
 	snap.emptyDisks = nodes
 	snap.Alive = func(id metadata.NodeID) bool { return alive(id) && !nodes[id] }
 	snap.Leader = func(g storage.RaftGroupID) Leader {
@@ -261,7 +262,9 @@ func (snap Snapshot) assessNode(n *metadata.Node, c *Cluster) Node {
 		DiskUsed: r.DiskUsed,
 		DiskFree: r.DiskFree,
 	}
-	c.incomplete = c.incomplete || r.Incomplete || out.Up && !responded
+
+	isReportMissing := out.Up && !responded
+	c.incomplete = c.incomplete || r.Incomplete || isReportMissing
 
 	if len(n.Listeners) > 0 {
 		out.Kafka = net.JoinHostPort(n.Listeners[0].Host, strconv.Itoa(int(n.Listeners[0].Port)))
@@ -306,13 +309,13 @@ func (c *Cluster) nodeOf(id metadata.NodeID) *Node {
 
 func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	c.Partitions.Total++
-	meta := part.RaftGroup == metadata.MetaRaftGroup
-	l := snap.leaderWithQuorum(part)
+	isMeta := part.RaftGroup == metadata.MetaRaftGroup
+	leader := snap.leaderWithQuorum(part)
 
 	for i, r := range part.Replicas {
 		n := c.nodeOf(r.Node)
 		switch {
-		case meta:
+		case isMeta:
 			n.MetadataVoter = n.MetadataVoter || r.Role == metadata.Voter
 			continue
 		case r.Role == metadata.Reader:
@@ -334,8 +337,8 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 		})
 	}
 
-	switch lagging := notInSync(part, l); {
-	case !l.Known:
+	switch lagging := notInSync(part, leader); {
+	case !leader.Known:
 		c.Partitions.Leaderless++
 		up := snap.votersUp(part)
 		causedBy = snap.nodesPreventingElection(part, up)
@@ -348,8 +351,8 @@ func (snap Snapshot) assessPartition(part *metadata.Partition, c *Cluster) {
 	}
 	causedBy = nil
 
-	if l.Known && !meta {
-		c.nodeOf(l.Node).Leaders++
+	if leader.Known && !isMeta {
+		c.nodeOf(leader.Node).Leaders++
 	}
 
 	if voters := part.ReplicationFactor(); voters < part.TargetVoters && voters < snap.Image.NumEligibleNodes() {
@@ -390,7 +393,8 @@ func describeMove(part *metadata.Partition) string {
 // votersUp returns the nodes of a partition's voters that are up.
 func (snap Snapshot) votersUp(part *metadata.Partition) (up []metadata.NodeID) {
 	for _, r := range part.Members() {
-		if r.Role == metadata.Voter && !r.Lost && snap.Alive(r.Node) && !slices.Contains(up, r.Node) {
+		isAvailableVoter := r.Role == metadata.Voter && !r.Lost && snap.Alive(r.Node)
+		if isAvailableVoter && !slices.Contains(up, r.Node) {
 			up = append(up, r.Node)
 		}
 	}
@@ -422,8 +426,15 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 // a successor replaces a leader's announcement, and none is elected without a quorum.
 func (snap Snapshot) leaderWithQuorum(part *metadata.Partition) Leader {
 	l := snap.Leader(part.RaftGroup)
-	if !l.Known || 2*len(l.InSync) > len(part.Replicas)+len(part.Leaving) || snap.mayBeRecovered(part, l) ||
-		snap.describeLostQuorum(part, snap.votersUp(part)) == "" {
+	if !l.Known {
+		return l
+	}
+
+	hasMajorityInSync := 2*len(l.InSync) > len(part.Replicas)+len(part.Leaving)
+	if hasMajorityInSync || snap.mayBeRecovered(part, l) {
+		return l
+	}
+	if hasQuorum := snap.describeLostQuorum(part, snap.votersUp(part)) == ""; hasQuorum {
 		return l
 	}
 	return Leader{}
@@ -448,18 +459,21 @@ func (snap Snapshot) mayBeRecovered(part *metadata.Partition, l Leader) bool {
 // describeLostQuorum returns the reason why a partition has no quorum, or "" if it has one.
 func (snap Snapshot) describeLostQuorum(part *metadata.Partition, up []metadata.NodeID) string {
 	for _, voters := range snap.voterSets(part) {
-		if up, need := intersect(voters, up), len(voters)/2+1; len(up) < need {
-			missing := without(voters, up)
+		reachable := intersect(voters, up)
+		need := len(voters)/2 + 1
+		if len(reachable) < need {
+			missing := without(voters, reachable)
 			reason := fmt.Sprintf("no quorum: %d voters, %d up, %d required: %s",
-				len(voters), len(up), need, snap.formatNodes(missing))
-			if !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter }) {
+				len(voters), len(reachable), need, snap.formatNodes(missing))
+			areAllLost := !slices.ContainsFunc(missing, func(n metadata.NodeID) bool { return n != lostVoter })
+			if areAllLost {
 				reason += `; to continue without it, run: troupe cluster recover --lost ""`
 			}
 			return reason
 		}
 
-		reachable := intersect(voters, up)
-		if n := snap.countQuarantined(part, reachable); len(reachable)-n <= len(voters)/2 {
+		// A quarantined replica does not vote, although its node is up.
+		if n := snap.countQuarantined(part, reachable); len(reachable)-n < need {
 			return fmt.Sprintf("no quorum: %d of %d voters are quarantined", n, len(voters))
 		}
 	}
@@ -522,74 +536,77 @@ func (snap Snapshot) assessReport(r Report, c *Cluster) {
 		})
 	}
 
-	for _, a := range r.QuarantinedStores {
-		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: a.MS,
+	for _, store := range r.QuarantinedStores {
+		c.Problems = append(c.Problems, Problem{Kind: StoreQuarantined, Node: r.Node, MS: store.MS,
 			Reason: fmt.Sprintf(
 				"a corrupt store was quarantined and its replicas were replaced; it is retained at %s (%d MiB): %s",
-				a.Dir, a.Bytes>>20, a.Cause)})
+				store.Dir, store.Bytes>>20, store.Cause)})
 	}
 
-	for _, b := range r.Lagging {
-		if b.RaftGroup != metadata.MetaRaftGroup {
+	for _, follower := range r.Lagging {
+		if follower.RaftGroup != metadata.MetaRaftGroup {
 			c.Partitions.Lagging++
 		}
-		reason := fmt.Sprintf("%d entries behind", b.Entries)
-		if !b.RecentActive {
+		reason := fmt.Sprintf("%d entries behind", follower.Entries)
+		if !follower.RecentActive {
 			reason += ", unresponsive"
 		}
-		if b.Learner {
+		if follower.Learner {
 			reason += ", non-voting"
 		}
 
 		c.Problems = append(c.Problems, Problem{
 			Kind:      Lagging,
-			Node:      b.Node,
-			Partition: name(b.RaftGroup),
-			Replica:   b.Replica,
-			MS:        b.MS,
+			Node:      follower.Node,
+			Partition: name(follower.RaftGroup),
+			Replica:   follower.Replica,
+			MS:        follower.MS,
 			Reason:    reason,
 		})
 	}
 
-	for _, h := range r.Blockers {
-		x := Problem{
+	for _, blocker := range r.Blockers {
+		problem := Problem{
 			Kind:   ConsumersBlocked,
 			Node:   r.Node,
-			MS:     h.MS,
-			Reason: h.Reason + snap.formatBlockedGroups(h.RaftGroups...),
+			MS:     blocker.MS,
+			Reason: blocker.Reason + snap.formatBlockedGroups(blocker.RaftGroups...),
 		}
-		if h.RaftGroup != 0 {
-			x.Partition = name(h.RaftGroup)
+		if blocker.RaftGroup != 0 {
+			problem.Partition = name(blocker.RaftGroup)
 		}
-		c.Problems = append(c.Problems, x)
+		c.Problems = append(c.Problems, problem)
 	}
 
-	for _, l := range r.OverdueTxns {
+	for _, txn := range r.OverdueTxns {
 		// A transaction is hanging only if every coordinator responded and none of them knows it.
-		if snap.CoordinatedProducers != nil && !snap.CoordinatedProducers[l.Producer] {
+		if snap.CoordinatedProducers != nil && !snap.CoordinatedProducers[txn.Producer] {
 			c.Problems = append(c.Problems, Problem{
 				Kind:      ConsumersBlocked,
 				Node:      r.Node,
-				Partition: name(l.RaftGroup),
-				MS:        l.MS,
-				Reason:    l.hangingReason() + snap.formatBlockedGroups(l.RaftGroup),
+				Partition: name(txn.RaftGroup),
+				MS:        txn.MS,
+				Reason:    txn.hangingReason() + snap.formatBlockedGroups(txn.RaftGroup),
 			})
 		}
 	}
 
-	for _, w := range r.Stalls {
-		x := Problem{Kind: Waiting, Node: r.Node, Replica: w.Replica, MS: w.MS, Reason: string(w.Phase)}
-		if w.RaftGroup != 0 {
-			x.Partition = name(w.RaftGroup)
+	for _, stall := range r.Stalls {
+		problem := Problem{
+			Kind: Waiting, Node: r.Node, Replica: stall.Replica, MS: stall.MS, Reason: string(stall.Phase),
 		}
-		if w.Detail != "" {
-			x.Reason += ": " + w.Detail
+		if stall.RaftGroup != 0 {
+			problem.Partition = name(stall.RaftGroup)
 		}
-		if kind, ok := kindsByPhase[w.Phase]; ok {
-			x.Kind, x.Reason = kind, w.Detail
-		} else if slices.Contains(backgroundPhases, w.Phase) {
-			x.Kind = WorkSuspended
+		if stall.Detail != "" {
+			problem.Reason += ": " + stall.Detail
 		}
-		c.Problems = append(c.Problems, x)
+		if kind, ok := kindsByPhase[stall.Phase]; ok {
+			problem.Kind = kind
+			problem.Reason = stall.Detail
+		} else if slices.Contains(backgroundPhases, stall.Phase) {
+			problem.Kind = WorkSuspended
+		}
+		c.Problems = append(c.Problems, problem)
 	}
 }

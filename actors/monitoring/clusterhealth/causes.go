@@ -28,10 +28,12 @@ func (c Cause) Severity() Severity {
 // Causes groups the problems by root cause, preserving their order.
 func (c *Cluster) Causes() []Cause {
 	causeOf := c.RootCauseIndexes()
-	all, position := []Cause{}, map[int]int{}
+	all := []Cause{}
+	position := map[int]int{} // index in all, by index of the root problem
 	for i, x := range c.Problems {
 		if causeOf[i] == i {
-			position[i], all = len(all), append(all, Cause{Problem: x})
+			position[i] = len(all)
+			all = append(all, Cause{Problem: x})
 		}
 	}
 
@@ -51,7 +53,8 @@ func (c *Cluster) RootCauseIndexes() []int {
 	faults := indexFaults(c.Problems)
 	partitionProblems := map[string]int{} // the problems that explain a stall in a partition
 	for i, x := range c.Problems {
-		if x.Kind == Leaderless || x.Kind == UnderReplicated && len(x.CausedBy) > 0 {
+		hasFaultyFollowers := x.Kind == UnderReplicated && len(x.CausedBy) > 0
+		if x.Kind == Leaderless || hasFaultyFollowers {
 			partitionProblems[x.Partition] = i
 		}
 	}
@@ -168,7 +171,8 @@ func (f faultIndex) moreFundamental(a, b int) int {
 
 // directCause returns the fault that explains problem i, or i if no fault does.
 func (f faultIndex) directCause(i int) int {
-	x, cause := f.problems[i], -1
+	x := f.problems[i]
+	cause := -1
 	for _, node := range x.CausedBy {
 		cause = f.moreFundamental(cause, f.ofReplica(node, x.Partition))
 	}

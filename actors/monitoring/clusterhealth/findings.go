@@ -21,13 +21,16 @@ func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 	index := map[diagnosis.Code]int{}
 	for _, cause := range c.Causes() {
 		f, ok := reportedFinding(cause.Problem)
-		if !ok || cause.Kind == Lagging && diagnosis.Has(all, diagnosis.ReplicaLagging) {
+		isAlreadyDiagnosed := cause.Kind == Lagging && diagnosis.Has(all, diagnosis.ReplicaLagging)
+		if !ok || isAlreadyDiagnosed {
 			continue
 		}
 
 		i, seen := index[f.Code]
 		if !seen {
-			i, index[f.Code], all = len(all), len(all), append(all, f)
+			i = len(all)
+			index[f.Code] = i
+			all = append(all, f)
 		}
 		if len(all[i].Evidence) < maxEvidenceLines {
 			all[i].Evidence = append(all[i].Evidence, cause.describe())
@@ -86,7 +89,9 @@ func (snap Snapshot) PartitionEvidence(part *metadata.Partition) diagnosis.Parti
 	e := diagnosis.Partition{Leader: -1, Voters: nodeIDs(VoterNodes(part))}
 	e.Topic, e.Partition = part.Topic, part.Index
 	if l := snap.leaderWithQuorum(part); l.Known {
-		e.Leader, e.InSync, e.OutOfSync = int32(l.Node), len(l.InSync), nodeIDs(notInSync(part, l))
+		e.Leader = int32(l.Node)
+		e.InSync = len(l.InSync)
+		e.OutOfSync = nodeIDs(notInSync(part, l))
 	}
 	if t := snap.Image.Topics[part.Topic]; t != nil && part.RaftGroup != metadata.MetaRaftGroup {
 		e.MinISR = t.MinISR(part)
@@ -188,10 +193,12 @@ func reportedFinding(x Problem) (diagnosis.Finding, bool) {
 	code := diagnosis.Code(x.Kind)
 	switch {
 	case x.Kind == ConsumersBlocked && x.Partition == "":
-		code, text.cause, text.remedy = diagnosis.Rebalancing, "a group member is blocking a rebalance",
-			"restart the consumer, or wait for its removal"
+		code = diagnosis.Rebalancing
+		text.cause = "a group member is blocking a rebalance"
+		text.remedy = "restart the consumer, or wait for its removal"
 	case x.Kind == ConsumersBlocked:
-		code, text.remedy = diagnosis.OpenTransaction, "troupe explain stuck "+x.Partition
+		code = diagnosis.OpenTransaction
+		text.remedy = "troupe explain stuck " + x.Partition
 		if strings.HasPrefix(x.Reason, hangingReasonPrefix) {
 			code = diagnosis.HangingTransaction
 		}

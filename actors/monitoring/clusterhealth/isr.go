@@ -23,7 +23,8 @@ func (snap *Snapshot) ConfirmISRs(isAnnounced func(storage.RaftGroupID, storage.
 
 	leader := snap.Leader
 	snap.Leader = func(g storage.RaftGroupID) Leader {
-		l, part := leader(g), snap.Image.RaftGroup(g)
+		l := leader(g)
+		part := snap.Image.RaftGroup(g)
 		if part == nil {
 			return l
 		}

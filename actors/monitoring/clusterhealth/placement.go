@@ -20,10 +20,10 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 	}
 	problems = append(problems, assessReplicaCounts(image)...)
 
-	var topics, throttled []string
+	var withTwoVoters, throttled []string
 	for name, t := range image.Topics {
 		if slices.ContainsFunc(t.Partitions, staysAtTwoVoters) {
-			topics = append(topics, name)
+			withTwoVoters = append(withTwoVoters, name)
 		}
 		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return image.IsThrottled(p) }) {
 			throttled = append(throttled, name)
@@ -37,11 +37,11 @@ func assessPlacement(image *metadata.Image) (problems []Problem) {
 				"leader.replication.throttled.rate and follower.replication.throttled.rate", diagnosis.List(throttled))})
 	}
 
-	slices.Sort(topics)
-	if len(topics) > 0 {
+	slices.Sort(withTwoVoters)
+	if len(withTwoVoters) > 0 {
 		problems = append(problems, Problem{Kind: TwoReplicas, Node: -1, Reason: fmt.Sprintf(
 			"partitions of %s have two replicas and are unavailable while either is down; %s",
-			diagnosis.List(topics), twoReplicasRemedy)})
+			diagnosis.List(withTwoVoters), twoReplicasRemedy)})
 	}
 	return problems
 }
@@ -58,7 +58,8 @@ func assessReplicaCounts(image *metadata.Image) []Problem {
 		}
 
 		for _, p := range t.Partitions {
-			voters, intended := max(p.ReplicationFactor(), p.TargetVoters), t.Settings().MinInSync
+			voters := max(p.ReplicationFactor(), p.TargetVoters)
+			intended := t.Settings().MinInSync
 			if p.TargetVoters > 0 {
 				intended = max(intended, largest)
 			}

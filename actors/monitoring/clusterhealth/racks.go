@@ -31,7 +31,7 @@ func assessRacks(image *metadata.Image) (problems []Problem) {
 		}
 
 		for rack, n := range votersByRack {
-			if len(voters)-n <= len(voters)/2 {
+			if keepsMajority := len(voters)-n > len(voters)/2; !keepsMajority {
 				stopped[rack] = append(stopped[rack], PartitionName(part))
 			}
 		}

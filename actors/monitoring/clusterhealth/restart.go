@@ -39,7 +39,8 @@ func (s Stall) failsReadiness() bool {
 // can. unavailable lists n and the nodes that are not ready or sent no report.
 func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, unavailable []metadata.NodeID) string {
 	sets := snap.voterSets(part)
-	if !slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }) {
+	includesNode := func(voters []metadata.NodeID) bool { return slices.Contains(voters, n) }
+	if !slices.ContainsFunc(sets, includesNode) {
 		return ""
 	}
 
@@ -50,10 +51,11 @@ func (snap Snapshot) stopBlocker(part *metadata.Partition, n metadata.NodeID, un
 		minISR = t.MinISR(part)
 	}
 
+	isOnlyVoter := func(voters []metadata.NodeID) bool { return len(voters) == 1 && voters[0] == n }
 	switch {
 	case !l.Known:
 		return "no leader, so the in-sync replicas are unknown"
-	case slices.ContainsFunc(sets, func(voters []metadata.NodeID) bool { return len(voters) == 1 && voters[0] == n }):
+	case slices.ContainsFunc(sets, isOnlyVoter):
 		return "its only replica is on this node"
 	}
 
