@@ -129,6 +129,7 @@ func readLimit(file string) (int64, bool) {
 	if err != nil {
 		return 0, false
 	}
+
 	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	return n, err == nil && n > 0 && n < noLimit
 }

@@ -23,6 +23,7 @@ func (v Variables) Expand(expr string) string {
 	if v.Selected != "" {
 		pattern = regexp.QuoteMeta(v.Selected)
 	}
+
 	// PromQL has Go's escape sequences. A single pass does not expand variables within a value.
 	return strings.NewReplacer(
 		`"$cluster"`, strconv.QuoteToASCII(v.ClusterID),

@@ -53,11 +53,13 @@ func (c Cluster) Diagnose() (all []Finding) {
 	isInternal := func(p Partition) bool { return strings.HasPrefix(p.Topic, "__") }
 	c.Partitions = append(slices.DeleteFunc(slices.Clone(c.Partitions), isInternal),
 		filter(c.Partitions, isInternal)...)
+
 	if c.Voters == nil {
 		for _, n := range c.Nodes {
 			c.Voters = append(c.Voters, n.ID)
 		}
 	}
+
 	switch {
 	case len(c.Nodes) == 0:
 		return nil
@@ -69,6 +71,7 @@ func (c Cluster) Diagnose() (all []Finding) {
 			withEvidence("node %d knows no metadata leader; an election may be in progress", c.Observer).
 			withRemedy("check again in a few seconds; if it persists, check the nodes that are metadata voters"))
 	}
+
 	for _, n := range c.Nodes {
 		all = append(all, c.diagnoseNode(n)...)
 	}
@@ -116,14 +119,17 @@ func (c Cluster) diagnoseQuorum() Finding {
 		n, _ := c.Node(id)
 		return !n.Stopped && !n.Responds && !n.Refused && !n.EmptyDisk
 	})
+
 	f := fault(QuorumLost, "the cluster has lost quorum")
 	if len(unverified) > len(c.Voters)/2 { // these voters could form a quorum without the observer
 		f = fault(QuorumUnreachable, "the cluster has lost quorum, or node %d is isolated from it", c.Observer).
 			withEvidence("the available evidence cannot distinguish failed nodes from a network partition").
 			withRemedy("troupe explain node %d   # run it on a machine that can reach the other nodes", c.Observer)
 	}
+
 	f = f.withEvidence("node %d reaches %d of %d metadata voters, and a quorum requires %d",
 		c.Observer, len(filter(c.Voters, c.isConnected)), len(c.Voters), len(c.Voters)/2+1)
+
 	running := false
 	for _, n := range filter(c.Nodes, func(n Node) bool { return !n.Connected }) {
 		f = f.withEvidence("%s", c.describeOutage(n))
@@ -132,6 +138,7 @@ func (c Cluster) diagnoseQuorum() Finding {
 	if offline := filter(c.Partitions, func(p Partition) bool { return !c.hasQuorum(p.Voters) }); offline != nil {
 		f = f.withEvidence("partitions without a reachable quorum: %s", List(offline))
 	}
+
 	if down := slices.DeleteFunc(slices.Clone(missing), c.hasEmptyDisk); len(down) > 0 {
 		f = f.withRemedy("start %s, or restore the network between the nodes", nodeList(down))
 	}
@@ -163,10 +170,12 @@ func (c Cluster) describeOutage(n Node) string {
 	if n.EmptyDisk {
 		return fmt.Sprintf("node %d is running with an empty data directory", n.ID)
 	}
+
 	text := fmt.Sprintf("node %d is disconnected from node %d", n.ID, c.Observer)
 	if n.Downtime > 0 {
 		text += fmt.Sprintf(" (for %s)", n.Downtime.Round(time.Second))
 	}
+
 	switch {
 	case n.Responds:
 		text += ", but responds to clients"
@@ -182,12 +191,14 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 	if !n.Connected {
 		return []Finding{c.diagnoseOutage(n)}
 	}
+
 	if n.ProbeError != "" {
 		all = append(all, fault(ListenerUnreachable, "node %d is running but does not serve this client", n.ID).
 			withEvidence("node %d is connected to it, but a client request failed: %s", c.Observer, n.ProbeError).
 			withRemedy("check the node's load, its advertised.listeners and the network path to it").
 			withRemedy("troupe cluster status   # shows whether the node is fenced").withNodes(n.ID))
 	}
+
 	for _, id := range n.Disconnected {
 		peer, _ := c.Node(id)
 		if duplicate := id < n.ID && slices.Contains(peer.Disconnected, n.ID); peer.Connected && !duplicate {
@@ -196,6 +207,7 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 				withRemedy("check the network between their control and bulk ports").withNodes(n.ID, id))
 		}
 	}
+
 	if n.DiskError != "" {
 		all = append(all, fault(DiskFailed, "the disk of node %d has failed", n.ID).withEvidence("%s", n.DiskError).
 			withRemedy("troupe cluster replace %d   # after replacing the disk", n.ID).withNodes(n.ID))
@@ -229,6 +241,7 @@ func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 				"connection and peer.tls.stage", n.ID).
 			withRemedy("troupe cluster replace %d   # only if its disk is lost", n.ID)
 	}
+
 	f = f.withEvidence("%s", c.describeOutage(n)).withNodes(n.ID)
 	degraded := filter(c.Partitions, func(p Partition) bool { return p.Leader >= 0 && slices.Contains(p.Voters, n.ID) })
 	if degraded != nil {
@@ -253,6 +266,7 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 			lagging, laggingNodes = append(lagging, p), append(laggingNodes, nodes...)
 		}
 	}
+
 	if offline != nil {
 		all = append(all, c.diagnoseOffline(offline, c.disconnected(offlineVoters)))
 	}

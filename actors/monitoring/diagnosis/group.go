@@ -123,6 +123,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 			lagging = append(lagging, p)
 		}
 	}
+
 	if leaderless != nil {
 		all = append(all, fault(NoLeader, "partitions have no leader and cannot be consumed").
 			withEvidence("no leader: %s", List(leaderless)).withRemedy("troupe explain stuck %s", leaderless[0]))
@@ -135,6 +136,7 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 	for _, p := range blocked[:min(len(blocked), maxListed)] {
 		all = append(all, describeTransaction(p))
 	}
+
 	if g.Members == 0 {
 		lagging = append(lagging, blocked...) // ending the transaction would not be sufficient
 	}
@@ -148,6 +150,7 @@ func (g Group) diagnoseDeletedRecords() []Finding {
 	if deleted == nil {
 		return nil
 	}
+
 	p := deleted[0]
 	return []Finding{fault(RecordsDeleted, "records in %s were deleted before the group committed them", List(deleted)).
 		withEvidence("%s has committed offset %d and log start offset %d", p, p.Committed, p.Start).
@@ -161,6 +164,7 @@ func (g Group) isBlocked(p PartitionOffsets) bool {
 	if !p.HasOpenTransaction() || p.Committed > p.Stable || p.Committed >= 0 && p.Stable-p.position() > maxMarkers {
 		return false
 	}
+
 	before, ok := g.baseline(p)
 	return ok && before.HasOpenTransaction() && before.Stable == p.Stable ||
 		p.Transaction != nil && p.Transaction.Age >= Window
@@ -171,6 +175,7 @@ func (g Group) isKeepingUp(p PartitionOffsets) bool {
 	if before, ok := g.baseline(p); ok && before.End <= p.Committed {
 		return true
 	}
+
 	return slices.ContainsFunc(g.History, func(s Sample) bool {
 		o, ok := s.Offsets[p.TopicPartition]
 		return ok && g.Time.Sub(s.Time) <= Window && o.End <= max(p.Committed, o.Start)
@@ -181,6 +186,7 @@ func (g Group) isKeepingUp(p PartitionOffsets) bool {
 func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 	samples := append(slices.Clone(g.History), g.Sample())
 	rebalances := len(filter(samples, func(s Sample) bool { return s.Rebalancing }))
+
 	switch {
 	case g.Members == 0 && len(commitIndexes(totals(samples, g.Partitions))) == 0:
 		return []Finding{fault(NoConsumers, "the group has no running consumers").
@@ -199,6 +205,7 @@ func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 	case g.isRebalancing():
 		return []Finding{g.needsMoreSamples().withEvidence("the group is in state %s", g.State)}
 	}
+
 	byMember := map[string][]PartitionOffsets{}
 	for _, p := range behind {
 		if _, ok := g.baseline(p); !ok {
@@ -206,6 +213,7 @@ func (g Group) diagnoseMembers(behind []PartitionOffsets) (all []Finding) {
 		}
 		byMember[p.Member] = append(byMember[p.Member], p)
 	}
+
 	if unassigned := byMember[""]; g.Members > 0 && unassigned != nil {
 		delete(byMember, "")
 		all = append(all, fault(Unassigned, "no member is assigned to %s", List(unassigned)).
@@ -235,6 +243,7 @@ func (g Group) diagnoseProgress(samples []Sample, byMember map[string][]Partitio
 		code, t := measureTrend(samples, partitions)
 		trends[code] = trends[code].plus(t)
 	}
+
 	if idle != nil {
 		all = append(all, g.diagnoseIdle(idle))
 	}
@@ -260,6 +269,7 @@ func (g Group) diagnoseIdle(idle []PartitionOffsets) Finding {
 				"records skipped by auto.offset.reset=latest", List(idle)).
 			withRemedy("check again while records are being produced")
 	}
+
 	p := stalled[0]
 	f := fault(NotCommitting, "the group is not committing offsets in %s", List(stalled)).
 		withEvidence("records have been available for at least %s without a commit", Window)
@@ -278,6 +288,7 @@ func (g Group) hasOverdueRecords(p PartitionOffsets) bool {
 	if p.Committed >= 0 {
 		return before.Lag > maxMarkers || before.Lag > 0 && p.HasRecord
 	}
+
 	// The consumer may have started at the log end, so only records that arrived during the
 	// observation count, after two commit intervals.
 	return slices.ContainsFunc(g.History, func(s Sample) bool {

@@ -24,6 +24,7 @@ func DiagnoseTransaction(p PartitionOffsets) Finding {
 func describeTransaction(p PartitionOffsets) Finding {
 	f := fault(OpenTransaction, "an open transaction in %s is blocking read_committed consumers", p).
 		withEvidence("the last stable offset is %d, and the end offset is %d", p.Stable, p.End)
+
 	switch t := p.Transaction; {
 	case t != nil && t.Unlisted:
 		f.Code = HangingTransaction

@@ -55,6 +55,7 @@ func measureTrend(samples []Sample, partitions []PartitionOffsets) (Code, trend)
 	if len(commits) < 2 {
 		return Inconclusive, trend{}
 	}
+
 	first, last := commits[0], commits[len(commits)-1]
 	consumed, seconds := all[last].position-all[first].position, all[last].time.Sub(all[first].time).Seconds()
 	t := trend{partitions, float64(consumed) / seconds, float64(all[last].end-all[first].end) / seconds}
@@ -80,8 +81,10 @@ func (g Group) describeTrend(code Code, t trend) (f Finding) {
 	default:
 		return g.needsMoreSamples()
 	}
+
 	f = f.withEvidence("the group commits %.0f offsets/s and producers write %.0f offsets/s in %s",
 		t.consumed, t.produced, List(t.partitions))
+
 	switch {
 	case code == CatchingUp:
 		var lag int64

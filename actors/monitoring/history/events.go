@@ -42,9 +42,11 @@ type Attr struct {
 func (s *Store) addEvent(e Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.counts == nil {
 		s.counts = map[string]int{}
 	}
+
 	if len(s.events) == MaxEvents {
 		highest := 0
 		for _, n := range s.counts {
@@ -54,6 +56,7 @@ func (s *Store) addEvent(e Event) {
 		s.counts[s.events[i].Kind]--
 		s.events = slices.Delete(s.events, i, i+1)
 	}
+
 	s.events = append(s.events, e)
 	s.counts[e.Kind]++
 }
@@ -81,10 +84,12 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	if i < 0 {
 		return nil
 	}
+
 	e := Event{
 		At: r.Time.UnixMilli(), Level: int(r.Level),
 		Kind: truncate(attrs[i].Value.String()), Message: truncate(r.Message),
 	}
+
 	var scalars, elements []Attr
 	for _, a := range slices.Delete(attrs, i, i+1) {
 		v := a.Value.Resolve()
@@ -100,6 +105,7 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 			scalars = append(scalars, newAttr(a.Key, v))
 		}
 	}
+
 	size := 0
 	for _, a := range append(scalars, elements...) { // a long list must not displace other attributes
 		size += len(a.Key) + len(a.Value)
@@ -109,6 +115,7 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 		}
 		e.Attrs = append(e.Attrs, a)
 	}
+
 	h.store.addEvent(e)
 	return nil
 }

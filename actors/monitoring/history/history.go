@@ -75,11 +75,13 @@ func (s *Store) SetConsoleURL(url string) {
 func (s *Store) Record(r Reading) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	previous := s.previous
 	s.previous = r
 	if previous.At.IsZero() || !r.At.After(previous.At) {
 		return
 	}
+
 	seconds := r.At.Sub(previous.At).Seconds()
 	sample := Sample{
 		At:       r.At.Round(Interval).UnixMilli(),
@@ -91,6 +93,7 @@ func (s *Store) Record(r Reading) {
 	if c := r.ProduceLatency.Since(previous.ProduceLatency); c.Count > 0 {
 		sample.P99 = c.Quantile(0.99)
 	}
+
 	s.samples = append(slices.DeleteFunc(s.samples, func(old Sample) bool {
 		// Later samples exist if the clock moved backward.
 		return old.At <= sample.At-Window.Milliseconds() || old.At >= sample.At

@@ -58,6 +58,7 @@ func (c *Counters) Read() Snapshot {
 	if c == nil {
 		return r
 	}
+
 	for resource := range numResources {
 		r[resource.String()] = c.counts[resource].Load()
 	}
@@ -76,6 +77,7 @@ func (s Snapshot) Outstanding() string {
 			open = append(open, fmt.Sprintf("%s=%d", name, n))
 		}
 	}
+
 	slices.Sort(open)
 	return strings.Join(open, " ")
 }

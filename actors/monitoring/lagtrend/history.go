@@ -56,6 +56,7 @@ const minRetentionMS = 5 * 60 * 1000
 func (h *History) Add(g Group, now time.Time, records int64) (s Series, isNew bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	e := h.series[g.key()]
 	if isNew = e == nil; isNew {
 		e = &entry{spacing: initialSpacingMS}
@@ -63,6 +64,7 @@ func (h *History) Add(g Group, now time.Time, records int64) (s Series, isNew bo
 			h.series[g.key()] = e
 		}
 	}
+
 	e.Series, e.spacing = e.add(Point{now.UnixMilli(), records}, e.spacing)
 	return slices.Clone(e.Series), isNew
 }
@@ -73,17 +75,20 @@ func (h *History) ensureCapacity(now int64) bool {
 	if h.series == nil {
 		h.series = make(map[string]*entry)
 	}
+
 	if len(h.series) < maxSeries {
 		return true
 	}
 	if now < h.fullUntil {
 		return false // avoids a full scan for every rejected group
 	}
+
 	oldest, since := h.leastRecentlyUpdated()
 	h.fullUntil = since + minRetentionMS
 	if now < h.fullUntil {
 		return false
 	}
+
 	delete(h.series, oldest)
 	return true
 }
@@ -114,10 +119,12 @@ func (h *History) Read(g Group) Series {
 func (h *History) Prepend(g Group, earlier Series) Series {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	e := h.series[g.key()]
 	if e == nil {
 		return earlier
 	}
+
 	later := e.Series
 	e.Series, e.spacing = nil, initialSpacingMS
 	for _, p := range append(earlier, later...) {

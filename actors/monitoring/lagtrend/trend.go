@@ -38,7 +38,11 @@ func (s Series) add(p Point, spacing int64) (Series, int64) {
 	if n := len(s); n > 0 && p.At <= s[n-1].At {
 		return s, spacing // the clock moved backward
 	}
+
 	s = slices.DeleteFunc(s, func(old Point) bool { return p.At-old.At > maxAgeMS })
+
+	// The previous last point was stored only because it was the latest, unless it is far enough
+	// from its predecessor.
 	if n := len(s); n > 1 && s[n-1].At-s[n-2].At < spacing {
 		s = s[:n-1]
 	}
@@ -46,6 +50,7 @@ func (s Series) add(p Point, spacing int64) (Series, int64) {
 	if len(s) <= maxPoints {
 		return s, spacing
 	}
+
 	half := s[:0]
 	for i := range s {
 		if i%2 == 0 { // the length is odd, so the first and last points are retained
@@ -88,10 +93,12 @@ func (s Series) Trend() Trend {
 	if len(s) < minTrendPoints {
 		return Trend{}
 	}
+
 	var peak int64
 	for _, p := range s {
 		peak = max(peak, p.Records)
 	}
+
 	last := s[len(s)-1]
 	for from := range len(s) - minTrendPoints + 1 {
 		slope, r2 := s[from:].linearFit()
@@ -102,12 +109,14 @@ func (s Series) Trend() Trend {
 		if slope > 0 && from > 0 && s[from-1].Records >= last.Records {
 			break // sawtooth from infrequent commits: the lag was just as high before
 		}
+
 		c := Trend{Direction: Growing, For: ms(span), Rate: 1000 * math.Abs(slope)}
 		if slope < 0 {
 			c.Direction, c.Left = Shrinking, ms(min(float64(last.Records)/-slope, math.MaxInt32*1000))
 		}
 		return c
 	}
+
 	return Trend{Direction: Steady, For: ms(float64(last.At - s[0].At))}
 }
 
@@ -121,11 +130,13 @@ func (s Series) linearFit() (slope, r2 float64) {
 		meanTime += float64(p.At-s[0].At) / n
 		meanLag += float64(p.Records) / n
 	}
+
 	var sxx, sxy, syy float64
 	for _, p := range s {
 		x, y := float64(p.At-s[0].At)-meanTime, float64(p.Records)-meanLag
 		sxx, sxy, syy = sxx+x*x, sxy+x*y, syy+y*y
 	}
+
 	if sxx == 0 || syy == 0 {
 		return 0, 0
 	}

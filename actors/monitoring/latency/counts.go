@@ -38,6 +38,7 @@ func (c Counts) combine(other Counts, sum uint64, op func(a, b uint64) uint64) C
 	for _, b := range other.Buckets {
 		counts[b.UpperBound] = op(counts[b.UpperBound], b.Count)
 	}
+
 	out := Counts{Sum: sum}
 	for top, n := range counts {
 		if n > 0 {

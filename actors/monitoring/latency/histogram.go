@@ -35,6 +35,9 @@ func bucketIndex(v uint64) int {
 	if v < subBuckets {
 		return int(v)
 	}
+
+	// Keep the leading one and the next subBits bits. They lie in [subBuckets, 2*subBuckets), so
+	// each additional shift continues where the buckets of the previous power of two end.
 	shift := bits.Len64(v) - 1 - subBits
 	return shift<<subBits + int(v>>shift)
 }
@@ -54,6 +57,7 @@ func (h *Histogram) Read() Counts {
 	if h == nil {
 		return c
 	}
+
 	for i := range h.buckets {
 		if n := h.buckets[i].Load(); n > 0 {
 			c.Buckets = append(c.Buckets, Bucket{bucketUpperBound(i), n})

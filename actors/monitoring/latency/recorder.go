@@ -49,11 +49,17 @@ func (r *Recorder) Read() Snapshot {
 		return Snapshot{}
 	}
 	return Snapshot{
-		"check": r.Check.Read(), "queue": r.Queue.Read(), "stage": r.Stage.Read(), "wait": r.Wait.Read(),
-		"sync":      r.Sync.Read(),
-		"replicate": r.Replicate.Read(), "apply": r.Apply.Read(), "response": r.Response.Read(),
-		"request":      r.Request.Read(),
-		"group_writes": r.GroupWrites.Read(), "group_bytes": r.GroupBytes.Read(),
+		"check":          r.Check.Read(),
+		"queue":          r.Queue.Read(),
+		"stage":          r.Stage.Read(),
+		"wait":           r.Wait.Read(),
+		"sync":           r.Sync.Read(),
+		"replicate":      r.Replicate.Read(),
+		"apply":          r.Apply.Read(),
+		"response":       r.Response.Read(),
+		"request":        r.Request.Read(),
+		"group_writes":   r.GroupWrites.Read(),
+		"group_bytes":    r.GroupBytes.Read(),
 		"proposal_bytes": r.ProposalBytes.Read(),
 		"timer_lateness": r.TimerLateness.Read(),
 	}

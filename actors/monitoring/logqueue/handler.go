@@ -72,6 +72,7 @@ func snapshotValue(v slog.Value) (copied slog.Value, size int) {
 	case error, net.Addr: // immutable by convention
 		return v, len(v.String())
 	}
+
 	switch x := reflect.ValueOf(v.Any()); x.Kind() {
 	case reflect.String:
 		return v, x.Len()
@@ -98,6 +99,7 @@ func formatValue(v any) formattedValue {
 			f.text = string(text)
 		}
 	}
+
 	f.json, f.jsonErr = json.Marshal(v)
 	return f
 }

@@ -60,11 +60,13 @@ func (q *Queue) Flush(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+
 	q.mu.Lock()
 	for len(q.entries) > maxFinalRecords {
 		q.dropOldestLocked()
 	}
 	q.mu.Unlock()
+
 	q.awaitDrained(ctx)
 }
 
@@ -85,6 +87,7 @@ func (q *Queue) awaitDrained(ctx context.Context) {
 	if drained == nil {
 		return
 	}
+
 	select {
 	case <-drained:
 	case <-ctx.Done():
@@ -98,10 +101,12 @@ func (q *Queue) enqueue(e entry) {
 	if q.closed {
 		return
 	}
+
 	for len(q.entries) > 0 && q.bytes+e.bytes > maxQueuedBytes {
 		q.dropOldestLocked()
 	}
 	q.entries, q.bytes = append(q.entries, e), q.bytes+e.bytes
+
 	if q.drained == nil {
 		q.drained = make(chan struct{})
 		panics.Go("log queue", q.onPanic, q.drain)
@@ -131,19 +136,24 @@ func (q *Queue) drain() {
 			q.mu.Unlock()
 			return
 		}
+
 		e, droppedBefore := q.popLocked(), q.unreported
 		q.unreported = 0
 		q.mu.Unlock()
+
+		// The output can block, so the lock must not be held. Logging would otherwise block too.
 		q.write(e, droppedBefore)
 	}
 }
 
 func (q *Queue) write(e entry, droppedBefore int) {
 	defer panics.Recover("log handler", q.onPanic)
+
 	if droppedBefore > 0 {
 		slog.New(q.output).Warn("dropped log records because the log output was blocked or slow",
 			"records", droppedBefore)
 	}
+
 	if e.output().Handle(e.ctx, e.record) != nil {
 		q.dropped.Add(1)
 	}

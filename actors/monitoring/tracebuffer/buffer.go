@@ -34,16 +34,20 @@ type Buffer struct {
 // Add stores a finished span in amortized constant time.
 func (b *Buffer) Add(s tracing.Span) {
 	s.Delivery = nil // contains group and member names, which topic ACLs do not cover
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	b.countSlowWrite(&s, 1)
 	b.recent.push(&s)
+
 	for b.recent.weight > maxRecentSpans {
 		evicted := b.recent.pop()
 		if b.slowTraces[evicted.Trace] > 0 {
 			b.slow.push(evicted)
 		}
 	}
+
 	for b.slow.weight > maxSlowSpans {
 		b.countSlowWrite(b.slow.pop(), -1)
 	}
@@ -55,6 +59,7 @@ func (b *Buffer) countSlowWrite(s *tracing.Span, delta int) {
 	if !isWrite || s.Error == "" && duration(s) < SlowThreshold {
 		return
 	}
+
 	if b.slowTraces == nil {
 		b.slowTraces = make(map[tracing.TraceID]int)
 	}

@@ -68,14 +68,17 @@ func (b *Buffer) Read(q Query, node int32, lookup func(raftGroup uint64) Partiti
 	if b == nil {
 		return Report{Disabled: []int32{node}}
 	}
+
 	for _, s := range slices.Backward(b.snapshot()) {
 		if s.Trace != q.Trace && !q.lists(s) {
 			continue
 		}
+
 		// Follower spans have no topic name, and a name can belong to a new topic with other ACLs.
 		p := lookup(s.Location.RaftGroup)
 		switch _, allowed := slices.BinarySearch(q.Topics, p.Topic); {
 		case !allowed:
+			// The user may not see this topic, or it was deleted.
 		case s.Trace != q.Trace:
 			r.Requests = append(r.Requests, newSpan(s, node, p))
 		case len(r.Spans) == maxTraceSpans:
@@ -99,6 +102,7 @@ func (q *Query) lists(s *tracing.Span) bool {
 	if q.Record == nil {
 		return s.Name == "produce"
 	}
+
 	// Another write can have reused the offsets of a failed write.
 	at := &s.Location
 	return s.Error == "" && at.Partition == q.Record.Partition && at.Offset >= 0 &&
@@ -114,6 +118,7 @@ func (q *Query) Merge(reports ...Report) (all Report) {
 		all.Disabled = append(all.Disabled, r.Disabled...)
 		all.Missing = append(all.Missing, r.Missing...)
 	}
+
 	slices.SortFunc(all.Requests, func(a, b Span) int {
 		switch {
 		case q.Trace != (tracing.TraceID{}):

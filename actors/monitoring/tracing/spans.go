@@ -141,6 +141,7 @@ func (p *Parents) Add(traceparent []byte) {
 	if len(p.sampled) > MaxLinks {
 		return
 	}
+
 	c, sampled, valid := ParseTraceparent(traceparent)
 	p.decided = p.decided || valid
 	if sampled && !slices.Contains(p.sampled, c) {
@@ -171,11 +172,13 @@ func ParseTraceparent(b []byte) (c Context, sampled, ok bool) {
 		len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
 		return c, false, false
 	}
+
 	var version, flags [1]byte
 	if !decodeLowerHex(version[:], b[:2]) || !decodeLowerHex(c.Trace[:], b[3:35]) ||
 		!decodeLowerHex(c.Span[:], b[36:52]) || !decodeLowerHex(flags[:], b[53:55]) {
 		return c, false, false
 	}
+
 	if version[0] == 0xff || c.Trace == (TraceID{}) || c.Span == (SpanID{}) {
 		return c, false, false
 	}
