@@ -68,7 +68,7 @@ func newPanel(title, unit, description string, queries ...Query) Panel {
 
 // threshold adds a threshold, which must exceed the existing thresholds.
 func (p Panel) threshold(color string, limit float64) Panel {
-	p.Thresholds = append(p.Thresholds, Threshold{color, limit})
+	p.Thresholds = append(p.Thresholds, Threshold{Color: color, Limit: limit})
 	return p
 }
 
@@ -153,7 +153,7 @@ func rateBy(labels, counter string) Query {
 func quantileBy(labels string, percentile int, buckets string) Query {
 	rates := rateBy(strings.TrimSuffix("le, "+labels, ", "), buckets)
 	expr := fmt.Sprintf("histogram_quantile(%g, %s)", float64(percentile)/100, rates.Expr)
-	return Query{sumBy(labels, "").Legend, expr}.named(fmt.Sprint("p", percentile))
+	return Query{Legend: sumBy(labels, "").Legend, Expr: expr}.named(fmt.Sprint("p", percentile))
 }
 
 // meanBy returns the mean of a histogram, given the selector of its _sum series.
@@ -163,16 +163,16 @@ func meanBy(labels, sum string) Query {
 
 // with applies a binary operator.
 func (q Query) with(operator string, other Query) Query {
-	return Query{q.Legend, q.Expr + " " + operator + " " + other.Expr}
+	return Query{Legend: q.Legend, Expr: q.Expr + " " + operator + " " + other.Expr}
 }
 
 // positive omits zeros, so that the legend lists only the series that occurred in the time range.
 func (q Query) positive() Query { return Query{Legend: q.Legend, Expr: q.Expr + " > 0"} }
 
 // rounded rounds to integers, because increase() extrapolates.
-func (q Query) rounded() Query { return Query{q.Legend, "round(" + q.Expr + ")"} }
+func (q Query) rounded() Query { return Query{Legend: q.Legend, Expr: "round(" + q.Expr + ")"} }
 
 // named appends name to the legend.
 func (q Query) named(name string) Query {
-	return Query{strings.TrimSpace(q.Legend + " " + name), q.Expr}
+	return Query{Legend: strings.TrimSpace(q.Legend + " " + name), Expr: q.Expr}
 }

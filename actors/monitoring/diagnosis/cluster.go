@@ -130,10 +130,10 @@ func (c Cluster) diagnoseQuorum() Finding {
 	f = f.withEvidence("node %d reaches %d of %d metadata voters, and a quorum requires %d",
 		c.Observer, len(filter(c.Voters, c.isConnected)), len(c.Voters), len(c.Voters)/2+1)
 
-	running := false
+	anyRespondsToClients := false
 	for _, n := range filter(c.Nodes, func(n Node) bool { return !n.Connected }) {
 		f = f.withEvidence("%s", c.describeOutage(n))
-		running = running || n.Responds
+		anyRespondsToClients = anyRespondsToClients || n.Responds
 	}
 	if offline := filter(c.Partitions, func(p Partition) bool { return !c.hasQuorum(p.Voters) }); offline != nil {
 		f = f.withEvidence("partitions without a reachable quorum: %s", List(offline))
@@ -147,7 +147,8 @@ func (c Cluster) diagnoseQuorum() Finding {
 	}
 
 	switch {
-	case running:
+	case anyRespondsToClients:
+		// A missing node is still running, so a forced recovery is not an option.
 		return f
 	case f.Code == QuorumLost:
 		return f.withRemedy("%s", recoverCommand(missing))
@@ -201,7 +202,10 @@ func (c Cluster) diagnoseNode(n Node) (all []Finding) {
 
 	for _, id := range n.Disconnected {
 		peer, _ := c.Node(id)
-		if duplicate := id < n.ID && slices.Contains(peer.Disconnected, n.ID); peer.Connected && !duplicate {
+
+		// If both nodes report the link, only the node with the lower ID produces a finding.
+		isDuplicate := id < n.ID && slices.Contains(peer.Disconnected, n.ID)
+		if peer.Connected && !isDuplicate {
 			all = append(all, fault(PeerLinkDown, "node %d cannot reach node %d", n.ID, id).
 				withEvidence("both nodes are connected to node %d", c.Observer).
 				withRemedy("check the network between their control and bulk ports").withNodes(n.ID, id))
@@ -256,14 +260,16 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 	for _, p := range c.Partitions {
 		switch {
 		case p.Leader < 0 && !c.hasQuorum(p.Voters):
-			offline, offlineVoters = append(offline, p), append(offlineVoters, p.Voters...)
+			offline = append(offline, p)
+			offlineVoters = append(offlineVoters, p.Voters...)
 		case p.Leader < 0:
 			leaderless = append(leaderless, p)
 		case p.InSync < min(p.MinISR, len(p.Voters)): // as in Kafka, the replication factor caps the minimum
 			belowMinISR = append(belowMinISR, p)
 		}
 		if nodes := filter(p.OutOfSync, c.canCatchUp); p.Leader >= 0 && nodes != nil {
-			lagging, laggingNodes = append(lagging, p), append(laggingNodes, nodes...)
+			lagging = append(lagging, p)
+			laggingNodes = append(laggingNodes, nodes...)
 		}
 	}
 

@@ -57,7 +57,11 @@ type Sample struct {
 
 // Sample returns the current observation, for the History of a later diagnosis.
 func (g Group) Sample() Sample {
-	s := Sample{g.Time, g.isRebalancing(), make(map[TopicPartition]Offsets, len(g.Partitions))}
+	s := Sample{
+		Time:        g.Time,
+		Rebalancing: g.isRebalancing(),
+		Offsets:     make(map[TopicPartition]Offsets, len(g.Partitions)),
+	}
 	for _, p := range g.Partitions {
 		if p.End >= 0 && p.Lag >= 0 {
 			s.Offsets[p.TopicPartition] = p.Offsets
@@ -90,8 +94,10 @@ func (g Group) observedFor() time.Duration {
 func (g Group) Diagnose() (all []Finding, final bool) {
 	all, lagging := g.diagnoseLogs()
 	behind := slices.DeleteFunc(slices.Clone(lagging), g.isKeepingUp)
+	awaitsAssignment := len(g.Partitions) == 0 && g.isRebalancing()
+
 	switch {
-	case len(behind) > 0 || len(g.Partitions) == 0 && g.isRebalancing():
+	case len(behind) > 0 || awaitsAssignment:
 		all = append(all, g.diagnoseMembers(behind)...)
 		return all, g.observedFor() >= Window && !Has(all, Inconclusive)
 	case len(lagging) > 0 && all == nil:
@@ -145,7 +151,9 @@ func (g Group) diagnoseLogs() (all []Finding, lagging []PartitionOffsets) {
 
 func (g Group) diagnoseDeletedRecords() []Finding {
 	deleted := filter(g.Partitions, func(p PartitionOffsets) bool {
-		return p.Committed >= 0 && p.Committed < p.Start && (p.Lag > 0 || p.Start-p.Committed > maxMarkers)
+		isBelowLogStart := p.Committed >= 0 && p.Committed < p.Start
+		mayBeOnlyMarkers := p.Lag <= 0 && p.Start-p.Committed <= maxMarkers
+		return isBelowLogStart && !mayBeOnlyMarkers
 	})
 	if deleted == nil {
 		return nil
@@ -161,13 +169,16 @@ func (g Group) diagnoseDeletedRecords() []Finding {
 // isBlocked reports whether the group waits at a transaction that has been open for at least Window.
 // A group that is blocked at its first record has no committed offset.
 func (g Group) isBlocked(p PartitionOffsets) bool {
-	if !p.HasOpenTransaction() || p.Committed > p.Stable || p.Committed >= 0 && p.Stable-p.position() > maxMarkers {
+	isPastTxnStart := p.Committed > p.Stable
+	hasEarlierRecords := p.Committed >= 0 && p.Stable-p.position() > maxMarkers
+	if !p.HasOpenTransaction() || isPastTxnStart || hasEarlierRecords {
 		return false
 	}
 
 	before, ok := g.baseline(p)
-	return ok && before.HasOpenTransaction() && before.Stable == p.Stable ||
-		p.Transaction != nil && p.Transaction.Age >= Window
+	wasOpenAtBaseline := ok && before.HasOpenTransaction() && before.Stable == p.Stable
+	isKnownToBeOld := p.Transaction != nil && p.Transaction.Age >= Window
+	return wasOpenAtBaseline || isKnownToBeOld
 }
 
 // isKeepingUp reports whether the group has committed an end offset from the baseline or later.
@@ -286,7 +297,8 @@ func (g Group) diagnoseIdle(idle []PartitionOffsets) Finding {
 func (g Group) hasOverdueRecords(p PartitionOffsets) bool {
 	before, _ := g.baseline(p)
 	if p.Committed >= 0 {
-		return before.Lag > maxMarkers || before.Lag > 0 && p.HasRecord
+		// A small lag can consist of transaction markers, so it counts only if a record was read.
+		return before.Lag > maxMarkers || (before.Lag > 0 && p.HasRecord)
 	}
 
 	// The consumer may have started at the log end, so only records that arrived during the

@@ -14,7 +14,9 @@ type Transaction struct {
 // a fault, unless no coordinator lists it.
 func DiagnoseTransaction(p PartitionOffsets) Finding {
 	f := describeTransaction(p)
-	if t := p.Transaction; t == nil || !t.Unlisted && t.Age < Window {
+	t := p.Transaction
+	isFault := t != nil && (t.Unlisted || t.Age >= Window)
+	if !isFault {
 		f.Fault = false
 		return f.withEvidence("this is normal unless the transaction remains open")
 	}

@@ -11,7 +11,8 @@ type total struct {
 // totals sums the partitions' offsets in each sample that contains all of them.
 func totals(samples []Sample, partitions []PartitionOffsets) (all []total) {
 	for _, s := range samples {
-		t, complete := total{time: s.Time}, true
+		t := total{time: s.Time}
+		complete := true
 		for _, p := range partitions {
 			o, ok := s.Offsets[p.TopicPartition]
 			complete = complete && ok
@@ -43,7 +44,11 @@ type trend struct {
 }
 
 func (t trend) plus(u trend) trend {
-	return trend{append(t.partitions, u.partitions...), t.consumed + u.consumed, t.produced + u.produced}
+	return trend{
+		partitions: append(t.partitions, u.partitions...),
+		consumed:   t.consumed + u.consumed,
+		produced:   t.produced + u.produced,
+	}
 }
 
 // measureTrend compares consumption with production between the first and last observed commits.
@@ -57,14 +62,19 @@ func measureTrend(samples []Sample, partitions []PartitionOffsets) (Code, trend)
 	}
 
 	first, last := commits[0], commits[len(commits)-1]
-	consumed, seconds := all[last].position-all[first].position, all[last].time.Sub(all[first].time).Seconds()
-	t := trend{partitions, float64(consumed) / seconds, float64(all[last].end-all[first].end) / seconds}
+	seconds := all[last].time.Sub(all[first].time).Seconds()
+	consumed := all[last].position - all[first].position
+	produced := all[last].end - all[first].end
+	t := trend{partitions: partitions, consumed: float64(consumed) / seconds, produced: float64(produced) / seconds}
+
+	maxProduced := all[last].end - all[first-1].end
+	minProduced := all[last-1].end - all[first].end
 	switch {
 	case consumed <= 0: // the offsets were reset
 		return Inconclusive, trend{}
-	case consumed > all[last].end-all[first-1].end:
+	case consumed > maxProduced:
 		return CatchingUp, t
-	case consumed < all[last-1].end-all[first].end:
+	case consumed < minProduced:
 		return SlowConsumers, t
 	}
 	return SteadyBacklog, t

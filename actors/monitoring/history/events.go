@@ -75,7 +75,7 @@ func (h *handler) Enabled(_ context.Context, l slog.Level) bool { return l >= sl
 func (h *handler) WithGroup(string) slog.Handler { return h }
 
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &handler{h.store, slices.Concat(h.attrs, attrs)}
+	return &handler{store: h.store, attrs: slices.Concat(h.attrs, attrs)}
 }
 
 func (h *handler) Handle(_ context.Context, r slog.Record) error {
@@ -95,7 +95,8 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 		v := a.Value.Resolve()
 		list, isList := v.Any().([]string)
 		if !isList && a.Key == "topics" { // each name is authorized separately
-			list, isList = strings.FieldsFunc(v.String(), func(r rune) bool { return r == ',' }), true
+			list = strings.FieldsFunc(v.String(), func(r rune) bool { return r == ',' })
+			isList = true
 		}
 		if isList {
 			for _, element := range list[:min(len(list), maxAttrs)] {
@@ -122,9 +123,18 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 
 func newAttr(key string, v slog.Value) Attr {
 	text := v.String()
-	// Named integer types, such as node IDs, have KindAny.
-	numeric := v.Kind() != slog.KindString && v.Kind() != slog.KindGroup &&
-		(v.Kind() != slog.KindAny || strings.Trim(text, "0123456789-[] ") == "")
+
+	var numeric bool
+	switch v.Kind() {
+	case slog.KindString, slog.KindGroup:
+		numeric = false
+	case slog.KindAny:
+		// Named integer types, such as node IDs, have KindAny.
+		numeric = strings.Trim(text, "0123456789-[] ") == ""
+	default:
+		numeric = true
+	}
+
 	return Attr{Key: key, Value: truncate(text), Numeric: numeric, Truncated: len(text) > maxValueBytes}
 }
 

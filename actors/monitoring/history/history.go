@@ -94,10 +94,11 @@ func (s *Store) Record(r Reading) {
 		sample.P99 = c.Quantile(0.99)
 	}
 
-	s.samples = append(slices.DeleteFunc(s.samples, func(old Sample) bool {
+	isObsolete := func(old Sample) bool {
 		// Later samples exist if the clock moved backward.
 		return old.At <= sample.At-Window.Milliseconds() || old.At >= sample.At
-	}), sample)
+	}
+	s.samples = append(slices.DeleteFunc(s.samples, isObsolete), sample)
 }
 
 // Read returns the selected history. The caller must not modify the slices inside an Event.

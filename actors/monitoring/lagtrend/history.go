@@ -22,7 +22,7 @@ func NewGroup(name string, partitions []string) Group {
 	slices.Sort(partitions)
 	// Quoting makes the encoding unambiguous.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", partitions))
-	return Group{name, sum[:]}
+	return Group{Name: name, PartitionsHash: sum[:]}
 }
 
 // key returns a fixed-size map key, because clients control the length of group names.
@@ -58,14 +58,15 @@ func (h *History) Add(g Group, now time.Time, records int64) (s Series, isNew bo
 	defer h.mu.Unlock()
 
 	e := h.series[g.key()]
-	if isNew = e == nil; isNew {
+	isNew = e == nil
+	if isNew {
 		e = &entry{spacing: initialSpacingMS}
 		if h.ensureCapacity(now.UnixMilli()) {
 			h.series[g.key()] = e
 		}
 	}
 
-	e.Series, e.spacing = e.add(Point{now.UnixMilli(), records}, e.spacing)
+	e.Series, e.spacing = e.add(Point{At: now.UnixMilli(), Records: records}, e.spacing)
 	return slices.Clone(e.Series), isNew
 }
 
@@ -126,7 +127,8 @@ func (h *History) Prepend(g Group, earlier Series) Series {
 	}
 
 	later := e.Series
-	e.Series, e.spacing = nil, initialSpacingMS
+	e.Series = nil
+	e.spacing = initialSpacingMS
 	for _, p := range append(earlier, later...) {
 		e.Series, e.spacing = e.add(p, e.spacing)
 	}

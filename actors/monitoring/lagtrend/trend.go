@@ -103,18 +103,22 @@ func (s Series) Trend() Trend {
 	for from := range len(s) - minTrendPoints + 1 {
 		slope, r2 := s[from:].linearFit()
 		span := float64(last.At - s[from].At)
-		if r2 < minRSquared || math.Abs(slope)*span < max(minRelativeChange*float64(peak), 1) {
+		change := math.Abs(slope) * span
+		minChange := max(minRelativeChange*float64(peak), 1)
+		if r2 < minRSquared || change < minChange {
 			continue
 		}
 		if slope > 0 && from > 0 && s[from-1].Records >= last.Records {
 			break // sawtooth from infrequent commits: the lag was just as high before
 		}
 
-		c := Trend{Direction: Growing, For: ms(span), Rate: 1000 * math.Abs(slope)}
+		trend := Trend{Direction: Growing, For: ms(span), Rate: 1000 * math.Abs(slope)}
 		if slope < 0 {
-			c.Direction, c.Left = Shrinking, ms(min(float64(last.Records)/-slope, math.MaxInt32*1000))
+			msToZero := float64(last.Records) / -slope
+			trend.Direction = Shrinking
+			trend.Left = ms(min(msToZero, math.MaxInt32*1000))
 		}
-		return c
+		return trend
 	}
 
 	return Trend{Direction: Steady, For: ms(float64(last.At - s[0].At))}
@@ -133,8 +137,11 @@ func (s Series) linearFit() (slope, r2 float64) {
 
 	var sxx, sxy, syy float64
 	for _, p := range s {
-		x, y := float64(p.At-s[0].At)-meanTime, float64(p.Records)-meanLag
-		sxx, sxy, syy = sxx+x*x, sxy+x*y, syy+y*y
+		x := float64(p.At-s[0].At) - meanTime
+		y := float64(p.Records) - meanLag
+		sxx += x * x
+		sxy += x * y
+		syy += y * y
 	}
 
 	if sxx == 0 || syy == 0 {

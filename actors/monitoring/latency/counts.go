@@ -42,7 +42,7 @@ func (c Counts) combine(other Counts, sum uint64, op func(a, b uint64) uint64) C
 	out := Counts{Sum: sum}
 	for top, n := range counts {
 		if n > 0 {
-			out.Buckets = append(out.Buckets, Bucket{top, n})
+			out.Buckets = append(out.Buckets, Bucket{UpperBound: top, Count: n})
 			out.Count += n
 		}
 	}

@@ -47,8 +47,12 @@ func bucketUpperBound(bucket int) int64 {
 	if bucket < 2*subBuckets {
 		return int64(bucket)
 	}
+
+	// This reverses bucketIndex.
 	shift := bucket>>subBits - 1
-	return int64(uint64(bucket&(subBuckets-1)|subBuckets)+1)<<shift - 1
+	leadingBits := uint64(bucket&(subBuckets-1) | subBuckets)
+	nextBucketStart := int64(leadingBits+1) << shift
+	return nextBucketStart - 1
 }
 
 // Read returns a snapshot, which may or may not include concurrently recorded values.
@@ -60,7 +64,7 @@ func (h *Histogram) Read() Counts {
 
 	for i := range h.buckets {
 		if n := h.buckets[i].Load(); n > 0 {
-			c.Buckets = append(c.Buckets, Bucket{bucketUpperBound(i), n})
+			c.Buckets = append(c.Buckets, Bucket{UpperBound: bucketUpperBound(i), Count: n})
 			c.Count += n
 		}
 	}

@@ -36,19 +36,27 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	attrs, size := snapshotAttrs(slices.Collect(r.Attrs))
 	queued := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
 	queued.AddAttrs(attrs...)
-	h.queue.enqueue(entry{context.WithoutCancel(ctx), queued, h.output, recordOverheadBytes + len(r.Message) + size})
+
+	h.queue.enqueue(entry{
+		ctx:    context.WithoutCancel(ctx),
+		record: queued,
+		output: h.output,
+		bytes:  recordOverheadBytes + len(r.Message) + size,
+	})
 	return nil
 }
 
 // WithAttrs implements slog.Handler.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	attrs, _ = snapshotAttrs(attrs)
-	return &handler{h.queue, sync.OnceValue(func() slog.Handler { return h.output().WithAttrs(attrs) })}
+	output := sync.OnceValue(func() slog.Handler { return h.output().WithAttrs(attrs) })
+	return &handler{queue: h.queue, output: output}
 }
 
 // WithGroup implements slog.Handler.
 func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{h.queue, sync.OnceValue(func() slog.Handler { return h.output().WithGroup(name) })}
+	output := sync.OnceValue(func() slog.Handler { return h.output().WithGroup(name) })
+	return &handler{queue: h.queue, output: output}
 }
 
 // snapshotAttrs returns attributes that remain valid if the caller modifies the logged values, and
@@ -57,7 +65,8 @@ func snapshotAttrs(attrs []slog.Attr) (copied []slog.Attr, size int) {
 	copied = make([]slog.Attr, len(attrs))
 	for i, a := range attrs {
 		value, n := snapshotValue(a.Value.Resolve())
-		copied[i], size = slog.Attr{Key: a.Key, Value: value}, size+attrOverheadBytes+n
+		copied[i] = slog.Attr{Key: a.Key, Value: value}
+		size += attrOverheadBytes + n
 	}
 	return copied, size
 }
@@ -77,7 +86,8 @@ func snapshotValue(v slog.Value) (copied slog.Value, size int) {
 	case reflect.String:
 		return v, x.Len()
 	case reflect.Array, reflect.Map, reflect.Pointer, reflect.Slice, reflect.Struct:
-		if v.Kind() == slog.KindAny && (x.Kind() != reflect.Pointer || !x.IsNil()) {
+		isNilPointer := x.Kind() == reflect.Pointer && x.IsNil()
+		if v.Kind() == slog.KindAny && !isNilPointer {
 			f := formatValue(v.Any())
 			return slog.AnyValue(f), len(f.text) + len(f.json)
 		}

@@ -48,7 +48,9 @@ func New(output slog.Handler, onPanic func(error)) *Queue {
 }
 
 // Handler returns a handler that adds records to the queue without blocking.
-func (q *Queue) Handler() slog.Handler { return &handler{q, func() slog.Handler { return q.output }} }
+func (q *Queue) Handler() slog.Handler {
+	return &handler{queue: q, output: func() slog.Handler { return q.output }}
+}
 
 // Dropped returns the number of records that were dropped or that the output failed to write.
 func (q *Queue) Dropped() uint64 { return q.dropped.Load() }
@@ -105,7 +107,8 @@ func (q *Queue) enqueue(e entry) {
 	for len(q.entries) > 0 && q.bytes+e.bytes > maxQueuedBytes {
 		q.dropOldestLocked()
 	}
-	q.entries, q.bytes = append(q.entries, e), q.bytes+e.bytes
+	q.entries = append(q.entries, e)
+	q.bytes += e.bytes
 
 	if q.drained == nil {
 		q.drained = make(chan struct{})
@@ -122,7 +125,8 @@ func (q *Queue) dropOldestLocked() {
 func (q *Queue) popLocked() entry {
 	e := q.entries[0]
 	q.entries[0] = entry{}
-	q.entries, q.bytes = q.entries[1:], q.bytes-e.bytes
+	q.entries = q.entries[1:]
+	q.bytes -= e.bytes
 	return e
 }
 
@@ -132,12 +136,14 @@ func (q *Queue) drain() {
 		q.mu.Lock()
 		if len(q.entries) == 0 {
 			close(q.drained)
-			q.entries, q.drained = nil, nil
+			q.entries = nil
+			q.drained = nil
 			q.mu.Unlock()
 			return
 		}
 
-		e, droppedBefore := q.popLocked(), q.unreported
+		e := q.popLocked()
+		droppedBefore := q.unreported
 		q.unreported = 0
 		q.mu.Unlock()
 

@@ -56,7 +56,8 @@ func (b *Buffer) Add(s tracing.Span) {
 // countSlowWrite updates slowTraces if s is a slow or failed write. The caller must hold b.mu.
 func (b *Buffer) countSlowWrite(s *tracing.Span, delta int) {
 	isWrite := s.Name == "produce" || s.Name == "replicate"
-	if !isWrite || s.Error == "" && duration(s) < SlowThreshold {
+	isFastSuccess := s.Error == "" && duration(s) < SlowThreshold
+	if !isWrite || isFastSuccess {
 		return
 	}
 

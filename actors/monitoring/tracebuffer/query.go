@@ -105,8 +105,8 @@ func (q *Query) lists(s *tracing.Span) bool {
 
 	// Another write can have reused the offsets of a failed write.
 	at := &s.Location
-	return s.Error == "" && at.Partition == q.Record.Partition && at.Offset >= 0 &&
-		at.Offset <= q.Record.Offset && q.Record.Offset < at.Offset+int64(s.Records)
+	containsRecord := at.Offset >= 0 && at.Offset <= q.Record.Offset && q.Record.Offset < at.Offset+int64(s.Records)
+	return s.Error == "" && at.Partition == q.Record.Partition && containsRecord
 }
 
 // Merge combines reports for q, and retains the first MaxRequests requests in the order of q.

@@ -40,10 +40,10 @@ type Context struct {
 func (c Context) Sampled() bool { return c.Trace != TraceID{} }
 
 // NewRoot returns the context of the first span of a new trace.
-func NewRoot() Context { return Context{newTraceID(), NewSpanID()} }
+func NewRoot() Context { return Context{Trace: newTraceID(), Span: NewSpanID()} }
 
 // NewChild returns a context with a new span ID in the same trace.
-func (c Context) NewChild() Context { return Context{c.Trace, NewSpanID()} }
+func (c Context) NewChild() Context { return Context{Trace: c.Trace, Span: NewSpanID()} }
 
 // contextKey is the context.Context key for a Context.
 type contextKey struct{}
@@ -155,7 +155,9 @@ func (t *Tracer) Sample(p Parents) (s Span, ok bool) {
 	switch {
 	case len(p.sampled) > 0:
 		return Span{Context: p.sampled[0].NewChild(), Parent: p.sampled[0].Span, Links: p.sampled[1:]}, true
-	case p.decided || t.threshold == 0 || t.threshold != math.MaxUint64 && rand.Uint64()>>1 >= t.threshold:
+	case p.decided || t.threshold == 0:
+		return Span{}, false
+	case t.threshold != math.MaxUint64 && rand.Uint64()>>1 >= t.threshold:
 		return Span{}, false
 	}
 	return Span{Context: NewRoot()}, true
@@ -168,8 +170,12 @@ const Header = "traceparent"
 // hexadecimal. ok is false if the value is malformed.
 func ParseTraceparent(b []byte) (c Context, sampled, ok bool) {
 	const length = 55
-	if len(b) < length || b[2] != '-' || b[35] != '-' || b[52] != '-' ||
-		len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
+	if len(b) < length || b[2] != '-' || b[35] != '-' || b[52] != '-' {
+		return c, false, false
+	}
+
+	// W3C Trace Context lets versions after 00 append fields, each preceded by a dash.
+	if len(b) > length && (b[length] != '-' || string(b[:2]) == "00") {
 		return c, false, false
 	}
 
@@ -244,7 +250,7 @@ func (t *RequestTrace) SetLocation(at Location) {
 // RecordStage records a child span that starts where the previous stage ended, so stages have no
 // gaps.
 func (t *RequestTrace) RecordStage(name string, end latency.Timestamp) {
-	t.RecordStageAs(Context{t.Trace, NewSpanID()}, name, end)
+	t.RecordStageAs(Context{Trace: t.Trace, Span: NewSpanID()}, name, end)
 }
 
 // RecordStageAs is like RecordStage but uses c, for a span that already has children.
@@ -271,7 +277,7 @@ func (t *RequestTrace) recordStageLocked(c Context, name string, end latency.Tim
 func (t *RequestTrace) End(end latency.Timestamp, errorMessage string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.recordStageLocked(Context{t.Trace, NewSpanID()}, "response", end)
+	t.recordStageLocked(Context{Trace: t.Trace, Span: NewSpanID()}, "response", end)
 	t.Tracer.Record(Span{
 		Context:  t.Context,
 		Parent:   t.Parent,
