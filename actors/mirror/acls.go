@@ -37,16 +37,21 @@ type aclBarrier struct {
 // await returns the result of a check that begins after the call.
 func (b *aclBarrier) await(ctx context.Context) error {
 	s, before := b.syncer, b.begun.Load()
+
 	if s.node.Wait(actors.Forever, b.running, ctx.Done()) == 1 {
 		return ctx.Err()
 	}
 	defer b.running.Release()
+
+	// A check that began while this call waited for the semaphore is recent enough.
 	if b.begun.Load() > before {
 		return b.err
 	}
+
 	if !s.sleep(ctx, b.nextAt.Sub(s.node.Now())) {
 		return ctx.Err()
 	}
+
 	b.begun.Add(1)
 	b.nextAt = s.node.Now().Add(minACLInterval)
 	b.err = b.check(ctx)
@@ -60,10 +65,12 @@ func (b *aclBarrier) check(ctx context.Context) error {
 	if err := s.syncACLs(ctx, nil); err != nil {
 		return err
 	}
+
 	image := s.node.Image()
 	if image.ACLs == b.enforced {
 		return nil
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
 		if !s.node.Alive(id) {
 			continue
@@ -72,6 +79,7 @@ func (b *aclBarrier) check(ctx context.Context) error {
 			return fmt.Errorf("copying waits until node %d applies the ACLs: %w", id, err)
 		}
 	}
+
 	b.enforced = image.ACLs
 	return nil
 }
@@ -88,6 +96,7 @@ func (s *syncer) syncACLs(ctx context.Context, newTopics []string) error {
 	if !s.mirror.Options.ACLs {
 		return nil
 	}
+
 	missing, err := s.missingACLs(ctx, newTopics)
 	if len(missing) > 0 && !s.dryRun {
 		err = s.options.Metadata.Commit(ctx, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: missing}})
@@ -111,6 +120,7 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	case len(all) > 0 && !enforced:
 		return nil, stopf("this cluster cannot enforce them: set authorizer.class.name, or use --acls=false")
 	}
+
 	image := s.node.Image()
 	topics, existing := slices.Clone(newTopics), make(map[metadata.ACL]bool)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
@@ -119,21 +129,25 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 		}
 	}
 	slices.Sort(topics)
+
 	current := image.ACLs.All()
 	for _, a := range current {
 		existing[a] = true
 	}
+
 	principal := source.Principal(s.mirror.Source)
 	if local.AllowEveryone { // Omitting the only ACL of a resource would make it public.
 		principal = ""
 	}
 	missing := slices.DeleteFunc(CopiedACLs(all, topics, principal), func(a metadata.ACL) bool { return existing[a] })
 	missing = withoutLocalDenials(missing, topics, image)
+
 	if local.AllowEveryone && all != nil {
 		if err := s.checkExposure(ctx, newTopics, all, slices.Concat(current, missing)); err != nil {
 			return nil, err
 		}
 	}
+
 	for _, a := range missing {
 		if local.AllowEveryone && s.coversOtherResources(a) {
 			return nil, stopf("the ACL of %.100q on %.100q could lock out local clients that rely on "+
@@ -145,6 +159,7 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 				a.Principal, a.Name, err)
 		}
 	}
+
 	return missing, nil
 }
 
@@ -164,9 +179,11 @@ func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, l
 			withoutACLs = topic
 		}
 	}
+
 	if withoutACLs == "" {
 		return nil
 	}
+
 	// Other users than super users can see a topic without ACLs only if it is public.
 	if restricted, err := s.client.IsRestricted(ctx); restricted || err != nil {
 		return err
@@ -181,6 +198,8 @@ func (s *Service) enforcedACLs() (_ []metadata.ACL, deniesByDefault bool) {
 	if !enforced {
 		return nil, false
 	}
+
+	// The result is not nil even without ACLs, because nil means that there is no authorizer.
 	return append([]metadata.ACL{}, s.node.Image().ACLs.All()...), !local.AllowEveryone
 }
 
@@ -194,6 +213,7 @@ func withoutLocalDenials(acls []metadata.ACL, mirrored []string, image *metadata
 		if !isDenial(a) || slices.ContainsFunc(mirrored, func(t string) bool { return matchesTopic(a, t) }) {
 			return false
 		}
+
 		for name := range image.Topics {
 			if !matchesTopic(a, name) {
 				continue

@@ -78,6 +78,7 @@ func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
 	if err := s.options.Metadata.Sync(); err != nil {
 		return nil, nil, err
 	}
+
 	image := s.node.Image()
 	m, err := image.FindMirror(name)
 	if err != nil {
@@ -117,10 +118,12 @@ func (s *Service) Create(ctx context.Context, name string, d Definition) error {
 	if err := cmp.Or(checkOptions(*d.Options), s.checkOverrides(*d.Options)); err != nil {
 		return err
 	}
+
 	layout, err := s.probe(ctx, *d.Source, d.SourceClusterID)
 	if err != nil {
 		return err
 	}
+
 	m := &metadata.Mirror{
 		Name: name, Created: s.node.Now().UnixMilli(), State: pausedState(d.Paused),
 		SourceClusterID: layout.ClusterID, Source: *d.Source, Options: *d.Options,
@@ -160,6 +163,7 @@ func (s *Service) probe(
 		return source.Layout{}, invalidf("%v", err)
 	}
 	defer client.Close()
+
 	layout, err := client.Layout(ctx, append([]string{}, topics...))
 	switch {
 	case err != nil:
@@ -183,6 +187,7 @@ func (s *Service) Update(ctx context.Context, name string, d Definition) error {
 	if err != nil {
 		return err
 	}
+
 	return s.alter(ctx, m, metadata.AlterMirror{Source: d.Source, Options: d.Options})
 }
 
@@ -199,9 +204,13 @@ func (s *Service) SetPaused(ctx context.Context, name string, paused bool) error
 	if err != nil {
 		return err
 	}
+
 	if err := s.alter(ctx, m, metadata.AlterMirror{State: pausedState(paused)}); err != nil {
 		return err
 	}
+
+	// Run replaces the worker asynchronously, but this node must stop copying before a pause
+	// returns.
 	s.cancelIfReplaced(name)
 	return nil
 }
@@ -211,6 +220,7 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 	if err := s.options.Metadata.Sync(); err != nil {
 		return err
 	}
+
 	image := s.node.Image()
 	attach := &metadata.AttachTopic{
 		ID: metadata.TopicID(a.ID), SourceID: metadata.TopicID(a.SourceID),
@@ -220,16 +230,19 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 	if t == nil {
 		return invalidf("no topic has the ID %s", a.ID)
 	}
+
 	if a.DryRun {
 		if err := attach.CheckCutover(t); err != nil {
 			return err
 		}
 		return nil
 	}
+
 	m, missing := image.FindMirror(name)
 	if missing != nil {
 		return missing
 	}
+
 	layout, err := s.probe(ctx, m.Source, m.SourceClusterID, t.Name)
 	if err != nil {
 		return err
@@ -239,6 +252,7 @@ func (s *Service) Attach(ctx context.Context, name string, a Attachment) error {
 		return invalidf("topic %q was deleted or recreated on the source, or the mirror's user cannot access it",
 			t.Name)
 	}
+
 	return s.alter(ctx, m, metadata.AlterMirror{Attach: attach})
 }
 
@@ -248,6 +262,7 @@ func (s *Service) Recopy(ctx context.Context, name, topic string, partition int3
 	if err != nil {
 		return err
 	}
+
 	key, partitions := source.Key{Topic: topic, Index: partition}, s.collectStatus(ctx, image, m).Partitions
 	at := slices.IndexFunc(partitions, func(p PartitionStatus) bool { return p.Key() == key })
 	switch {
@@ -258,6 +273,7 @@ func (s *Service) Recopy(ctx context.Context, name, topic string, partition int3
 	case partitions[at].State == Unavailable:
 		return invalidf("%s has no leader: restart its nodes, or delete the topic to copy it again", key)
 	}
+
 	layout, err := s.probe(ctx, m.Source, m.SourceClusterID, topic)
 	if err != nil {
 		return err
@@ -267,6 +283,9 @@ func (s *Service) Recopy(ctx context.Context, name, topic string, partition int3
 	if err != nil {
 		return invalidf("cannot recopy %s: %s", key, describe(err))
 	}
+
+	// The new Raft group begins at a higher term, so clients and backups detect the replacement by
+	// its leader epoch, as after an unclean election.
 	return s.alter(ctx, m, metadata.AlterMirror{Recopy: &metadata.RecopyPartition{
 		RaftGroup: image.Partition(topic, partition).RaftGroup,
 		FirstTerm: uint64(partitions[at].Epoch) + recopyTermGap,

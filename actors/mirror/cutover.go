@@ -17,11 +17,13 @@ import (
 func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) diff.List {
 	differences, err := s.compareIdleSource(ctx, o)
 	s.report("source", err)
+
 	var problems diff.List
 	for _, text := range s.status.Problems {
 		subject, detail := SplitProblem(text)
 		problems.Addf(diff.Incomplete, true, subject, "%s", detail)
 	}
+
 	return append(problems, differences...).Resolve(o.Accept)
 }
 
@@ -37,6 +39,7 @@ func (s *syncer) awaitQuietPeriod(ctx context.Context, period time.Duration) (q 
 	if err := s.syncTopics(ctx); err != nil {
 		return q, err
 	}
+
 	q.ends = s.sourceEnds(ctx)
 	if err := q.ends.Err(); err != nil {
 		return q, err
@@ -44,6 +47,7 @@ func (s *syncer) awaitQuietPeriod(ctx context.Context, period time.Duration) (q 
 	if q.groups, err = s.reader().Groups(ctx); err != nil {
 		return q, fmt.Errorf("list the groups: %w", err)
 	}
+
 	if !s.sleep(ctx, period) {
 		return q, ctx.Err()
 	}
@@ -60,24 +64,32 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 	if err != nil {
 		return nil, err
 	}
+
 	whole := s.collectStatus(ctx, s.node.Image(), s.mirror)
 	status := whole.Filter(s.includes)
 	if len(status.Partitions) == 0 && (o.Topics != "" || len(s.mirror.CutOverTopics) == 0) {
 		return nil, errors.New("no topic is mirrored, or none matches --topics")
 	}
+
 	elapsed := s.node.Now().Sub(quiet.started)
 	from, to, err := s.takeSnapshots(ctx, status.Partitions)
 	if err != nil {
 		return nil, err
 	}
+
 	from.Groups.MarkCommitting(quiet.groups)
 	for _, p := range status.Partitions {
 		s.report(p.Key().String(), checkDrained(p, quiet.ends, from.Logs, elapsed))
 	}
+
 	shares := s.readShareStates(ctx, from.Groups)
 	addLocalStarts(shares, to.Groups)
 	s.addUnmatchedStarts(ctx, from.Groups, to.Groups)
+
 	differences := slices.Concat(diff.Compare(s.scope(o), from, to), s.findLateWrites(ctx, whole), s.findLostCopies())
+
+	// Later passes leave finalized start offsets unchanged, so finalize them only if the promotion
+	// proceeds.
 	if !o.DryRun && len(s.status.Problems) == 0 && len(differences.Resolve(o.Accept).Blocking()) == 0 {
 		s.finalizeShareOffsets(ctx, shares, from.Logs)
 	}
@@ -109,11 +121,13 @@ func (s *syncer) findLateWrites(ctx context.Context, status Status) (found diff.
 	if len(partitions) == 0 {
 		return nil
 	}
+
 	for _, p := range status.Partitions {
 		if !recreated[p.Topic] {
 			copied[p.Key()] = p.End
 		}
 	}
+
 	s.promotedEnds = s.client.ListOffsets(ctx, partitions, source.HighWatermark)
 	for _, p := range partitions {
 		switch end := s.promotedEnds[p.Key]; {
@@ -136,12 +150,14 @@ func (s *syncer) takeSnapshots(ctx context.Context, partitions []PartitionStatus
 			return from, to, err
 		}
 	}
+
 	reader, version := s.reader(), s.node.Image().Index
 	reader.Stable = true
 	from = reader.Source(ctx)
 	if s.hasACLs {
 		s.copyOffsets(ctx, from.Groups, logEnds(partitions, Copying), version)
 	}
+
 	if to.Groups, err = s.localGroups(ctx); err != nil {
 		return from, to, fmt.Errorf("read the group offsets of this cluster: %w", err)
 	}
@@ -150,6 +166,7 @@ func (s *syncer) takeSnapshots(ctx context.Context, partitions []PartitionStatus
 	for _, p := range partitions {
 		to.Logs[p.Key()] = diff.Log{Start: p.Start, End: p.End}
 	}
+
 	from.Logs, err = reader.Logs(ctx)
 	return from, to, err
 }
@@ -159,9 +176,11 @@ func (s *syncer) scope(o PromoteOptions) diff.Scope {
 		Topics: make(map[string]diff.Phase), Migrated: make(map[string]bool), Selector: s.selector,
 		Partial: o.Topics != "", Principal: source.Principal(s.mirror.Source),
 	}
+
 	for name := range s.topics {
 		scope.Topics[name] = diff.Cutover
 	}
+
 	for name, t := range s.node.Image().Topics {
 		// A local topic with a selected name is a conflict, unless a mirror has promoted it.
 		scope.Migrated[name] = !t.Mirror.Active() && (t.Mirror != nil || !s.selector.MatchesTopic(name))
@@ -179,11 +198,13 @@ func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
 	if t == nil || !s.selector.HasGroups() {
 		return groups, nil
 	}
+
 	listed := make([][]listedGroup, len(t.Partitions))
 	results := s.runCommands(ctx, len(listed), func(i int) (err error) {
 		listed[i], err = s.listGroups(ctx, t.Partitions[i], s.mirror)
 		return err
 	})
+
 	for _, g := range slices.Concat(listed...) {
 		local := diff.Group{Share: g.Share, Offsets: make(map[source.Key]diff.Offset)}
 		for _, o := range g.Offsets {

@@ -44,6 +44,7 @@ func (l localPartition) permanentFault(m *metadata.Mirror) error {
 		return stopf("the local log ends at offset %d and has diverged from the source: run `troupe mirror failback`",
 			state.Base)
 	}
+
 	switch at := state.Cursor.FaultOffset; state.Cursor.Fault {
 	case 0:
 		return nil

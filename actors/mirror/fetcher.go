@@ -60,6 +60,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	if len(tasks) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.releaseMemory()
 	defer cancel()
@@ -74,16 +75,19 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 			options.MaxWait = 0 // The comparison advances once per round.
 		}
 	}
+
 	var outOfRange []*task
 	var commits []func()
 	results := f.client.Fetch(ctx, positions, options)
 	if f.ctx.Err() != nil {
 		return // The results can contain records that were written after a pause.
 	}
+
 	now := f.node.Now()
 	f.schemas.withhold(ctx, tasks, results)
 	f.readTombstoneRetention(ctx, tasks, results, now)
 	aclErr := f.approve(ctx, tasks, results, now)
+
 	for i, result := range results {
 		switch t := tasks[i]; {
 		case errors.Is(result.Err, source.ErrThrottled):
@@ -101,12 +105,15 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 			}
 		}
 	}
+
 	if len(outOfRange) > 0 {
 		commits = append(commits, func() { f.resolveOutOfRange(ctx, outOfRange) })
 	}
 	actors.RunConcurrently(f.node, commits...)
+
 	f.releaseMemory()
 	f.verifyOnce(ctx, tasks)
+
 	if f.lastBytes == 0 {
 		f.sleep(ctx, minIdleRound-f.node.Now().Sub(started))
 	}
@@ -126,11 +133,13 @@ func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetc
 			result.Batches, result.Next, t.sourceEnd = nil, t.fetchOffset(), result.HighWatermark
 		}
 	}
+
 	request, needed := t.planImport(result, f.mirror.Options, now.UnixMilli())
 	if err := f.guardGaps(ctx, t, &request, now); err != nil {
 		t.fail(err)
 		return nil
 	}
+
 	if needed {
 		return func() { f.commitFetched(ctx, t, request, result, now) }
 	}
@@ -162,6 +171,7 @@ func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.F
 	if !needed || !f.mirror.Options.ACLs {
 		return nil
 	}
+
 	err := f.acls.await(ctx)
 	for i, t := range tasks {
 		t.approvedEnd = 0
@@ -188,9 +198,11 @@ func (f *fetcher) reserveMemory(bytes int) error {
 		return stopf("a source broker returned %d bytes, but batches are limited to %d: find the batch with `troupe "+
 			"mirror check --scan`, then increase --memory, or exclude its topic and delete the copy", bytes, limit)
 	}
+
 	if f.probing.Load() {
 		return nil
 	}
+
 	round, reserved := *f.round.Load(), int64(min(bytes, f.memoryBytes))
 	if err := f.memory.Acquire(round, reserved); err != nil {
 		return err
@@ -228,6 +240,7 @@ func (f *fetcher) commitFetched(
 func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 	ctx, cancel := f.node.Timeout(ctx, source.RequestTimeout)
 	defer cancel()
+
 	var unchecked []source.Partition
 	epochs := make(map[source.Key]int32)
 	for _, t := range tasks {
@@ -235,6 +248,7 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 			unchecked, epochs[t.key] = append(unchecked, t.leader), epoch
 		}
 	}
+
 	ends := f.client.EpochEnds(ctx, unchecked, epochs)
 	for _, t := range tasks {
 		epoch, checked := epochs[t.key]
@@ -250,6 +264,7 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 			t.validated, valid = true, append(valid, t)
 		}
 	}
+
 	return valid
 }
 
@@ -263,9 +278,11 @@ func (f *fetcher) locate(ctx context.Context, tasks []*task) []*task {
 			unlocated = append(unlocated, t)
 		}
 	}
+
 	if len(unlocated) == 0 {
 		return tasks
 	}
+
 	// The log end is read first, so that no record after the start time precedes it.
 	ends := f.client.ListOffsets(ctx, leadersOf(unlocated), source.HighWatermark)
 	found := f.client.ListOffsets(ctx, leadersOf(unlocated), source.AtTime(startTime))
@@ -279,6 +296,7 @@ func (f *fetcher) locate(ctx context.Context, tasks []*task) []*task {
 			}
 		}
 	}
+
 	return slices.DeleteFunc(tasks, func(t *task) bool { return t.failed })
 }
 
@@ -296,12 +314,14 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 	partitions := leadersOf(tasks)
 	starts := f.client.ListOffsets(ctx, partitions, source.LogStart)
 	ends := f.client.ListOffsets(ctx, partitions, source.HighWatermark)
+
 	for _, t := range tasks {
 		start, end := starts[t.key], ends[t.key]
 		if err := errors.Join(start.Err, end.Err); err != nil {
 			t.fail(fmt.Errorf("list offsets on %s: %w", t.leader.Address, err))
 			continue
 		}
+
 		t.sourceEnd = end.Offset
 		switch {
 		case start.Offset > t.fetchOffset() && t.mayRestart(f.mirror.Options):

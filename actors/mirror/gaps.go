@@ -42,6 +42,7 @@ func (f *fetcher) readTombstoneRetention(ctx context.Context, tasks []*task, res
 	if len(outdated) == 0 {
 		return
 	}
+
 	settings := f.client.Settings(ctx, slices.Sorted(maps.Keys(names)))
 	for _, i := range outdated {
 		t, s := tasks[i], settings[tasks[i].key.Topic]
@@ -65,10 +66,12 @@ func (f *fetcher) guardGaps(ctx context.Context, t *task, r *partition.ImportReq
 	if !t.continuesWithGaps(r.Batches) || !t.mayMissDeletions(now.UnixMilli()) {
 		return nil
 	}
+
 	r.Cursor.VerifyTo = t.view.HighWatermark
 	if t.view.OpenTransactions == 0 {
 		return nil
 	}
+
 	open := openTransactions{}
 	err := t.view.ScanRange(t.view.LastStable, t.view.HighWatermark, func(b batch.Batch) error {
 		open.add(b)
@@ -77,10 +80,12 @@ func (f *fetcher) guardGaps(ctx context.Context, t *task, r *partition.ImportReq
 	if err != nil {
 		return fmt.Errorf("read the open transactions: %w", err)
 	}
+
 	open.retainExposed(r.Batches, t.fetchOffset())
 	if err := f.removeIntact(ctx, t, open, r.Cursor.SourceStart); err != nil {
 		return fmt.Errorf("read the open transactions from %s: %w", t.leader.Address, err)
 	}
+
 	if len(open) > 0 {
 		*r = t.faultRequest(faultMissedMarker, open.first())
 	}
@@ -93,6 +98,7 @@ type openTransactions map[int64]int64
 func (o openTransactions) add(b batch.Batch) {
 	switch _, open := o[b.ProducerID()]; {
 	case !b.Transactional() || b.Count() == 0:
+		// The batch neither begins nor ends a transaction.
 	case b.Control():
 		delete(o, b.ProducerID())
 	case !open:
@@ -123,12 +129,14 @@ func (o openTransactions) retainExposed(batches []byte, next int64) {
 func (f *fetcher) removeIntact(ctx context.Context, t *task, open openTransactions, sourceStart int64) error {
 	f.probing.Store(true)
 	defer f.probing.Store(false)
+
 	options := source.FetchOptions{MaxBytes: probeBytes, MaxBatchBytes: f.node.Image().MaxBatchBytes()}
 	for next, end := sourceStart, t.view.HighWatermark; len(open) > 0; {
 		next = max(next, open.first())
 		if next >= end {
 			break
 		}
+
 		got := f.client.Fetch(ctx, []source.Position{{Partition: t.leader, Offset: next}}, options)[0]
 		if got.Err != nil {
 			return got.Err
@@ -136,6 +144,7 @@ func (f *fetcher) removeIntact(ctx context.Context, t *task, open openTransactio
 		if len(got.Batches) == 0 {
 			return source.ErrOmitted
 		}
+
 		for b, rest, ok := batch.Next(got.Batches); ok && b.BaseOffset() < end; b, rest, ok = batch.Next(rest) {
 			if b.Transactional() && b.Count() > 0 && b.LastOffset() >= open[b.ProducerID()] {
 				delete(open, b.ProducerID())

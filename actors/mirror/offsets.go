@@ -35,6 +35,7 @@ func (s *syncer) syncOffsets(ctx context.Context) {
 	if s.mirror.Options.Groups == "" || len(s.topics) == 0 || !s.hasACLs {
 		return
 	}
+
 	image := s.node.Image()
 	partitions := s.collectStatus(ctx, image, s.mirror).Partitions
 	groups, err := s.reader().Groups(ctx)
@@ -42,6 +43,7 @@ func (s *syncer) syncOffsets(ctx context.Context) {
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		s.report(diff.GroupSubject(id), groups[id].Err)
 	}
+
 	ends := logEnds(partitions, Copying)
 	s.copyOffsets(ctx, groups, ends, image.Index)
 	s.syncShareOffsets(ctx, groups, ends)
@@ -68,6 +70,7 @@ func (s *syncer) copyOffsets(ctx context.Context, groups diff.Groups, ends map[s
 				offsets.MirroredGroup{ID: id, Since: s.mirror.Created, Version: version, Offsets: translated})
 		}
 	}
+
 	for i, err := range s.runCommands(ctx, len(copies), func(i int) error { return s.commitOffsets(ctx, copies[i]) }) {
 		switch {
 		case err == nil:
@@ -88,6 +91,7 @@ func translate(
 	if g.Share || g.Err != nil {
 		return nil
 	}
+
 	for _, k := range diff.SortedKeys(g.Offsets) {
 		if end, ok := ends[k]; ok && topics[k.Topic] != nil {
 			o := g.Offsets[k]

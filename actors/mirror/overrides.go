@@ -31,6 +31,7 @@ func (s *Service) checkOverrides(o metadata.MirrorOptions) error {
 	case o.ReplicationFactor < 0 || o.ReplicationFactor > nodes:
 		return invalidf("the replication factor must be between 1 and the number of nodes, which is %d", nodes)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(o.TopicConfigs)) {
 		switch v, err := configdef.ParseTopic(name, o.TopicConfigs[name]); {
 		case err != nil:
@@ -53,6 +54,7 @@ func (s *syncer) newTopic(name string, from source.Topic, settings source.Settin
 	if s.hasTiering() { // Otherwise, the whole history of a tiered topic would remain on the local disks.
 		settings.Values = withOverrides(settings.Values, settings.Tiering)
 	}
+
 	n := topicadmin.NewTopic{
 		Name: name, Partitions: len(from.Partitions), Replicas: -1, TargetReplicas: s.mirror.Options.ReplicationFactor,
 		Configs: s.changedSettings(&metadata.Topic{}, settings),
@@ -82,6 +84,7 @@ func withLocalRetention(settings map[string]string, t *metadata.Topic) map[strin
 func withOverrides(settings, overrides map[string]string) map[string]string {
 	merged := make(map[string]string, len(settings)+len(overrides))
 	maps.Copy(merged, settings)
+
 	compacted := strings.Contains(settings["cleanup.policy"], "compact")
 	for name, text := range overrides {
 		v, err := configdef.ParseTopic(name, text)
@@ -89,6 +92,7 @@ func withOverrides(settings, overrides map[string]string) map[string]string {
 			merged[name] = v.Text()
 		}
 	}
+
 	for _, name := range []string{"retention.ms", "retention.bytes"} {
 		total, _ := strconv.ParseInt(merged[name], 10, 64)
 		local, err := strconv.ParseInt(merged["local."+name], 10, 64)

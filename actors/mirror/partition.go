@@ -40,6 +40,7 @@ func (r *run) topics() []*metadata.Topic {
 	if m := image.Mirrors[r.mirror.Name]; m == nil || m.ID != r.mirror.ID {
 		return nil
 	}
+
 	all := image.MirrorTopics(r.mirror.Name)
 	return slices.DeleteFunc(all, func(t *metadata.Topic) bool { return t.Mirror.Promoted })
 }
@@ -65,12 +66,19 @@ func (r *run) commit(ctx context.Context, l localPartition, request partition.Im
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	request.Session = r.mirror.ID
 	var result *protocol.Error
 	done := make(chan struct{})
 	l.ref.Send(&replica.Import{
-		ImportRequest: request, Epoch: l.view.Epoch, Done: func(e *protocol.Error) { result = e; close(done) },
+		ImportRequest: request,
+		Epoch:         l.view.Epoch,
+		Done: func(e *protocol.Error) {
+			result = e
+			close(done)
+		},
 	})
+
 	if r.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return ctx.Err()
 	}

@@ -35,6 +35,7 @@ func (o *observations) progressOf(m *metadata.Mirror, l localPartition) progress
 	if p, ok := o.partitions.Load(l.view.RaftGroup); ok && p.(progress).localEpoch == l.view.Epoch {
 		return p.(progress)
 	}
+
 	p := progress{localEpoch: l.view.Epoch, sourceEnd: -1}
 	if l.view.Import.Session == m.ID {
 		p.syncedAt = l.view.Import.Cursor.SyncedAt
@@ -49,6 +50,9 @@ func (t *task) advance(f source.Fetched, now time.Time) {
 	if len(f.Batches) > 0 {
 		t.receivedAt = now
 	}
+
+	// Under continuous load, a fetch may never reach the current high watermark. Reaching an
+	// earlier one shows that the copy is complete as of that time.
 	if f.Next >= t.target {
 		t.syncedAt, t.target, t.targetAt = max(t.syncedAt, t.targetAt), f.HighWatermark, now.UnixMilli()
 	}
@@ -126,6 +130,7 @@ func (t *task) planImport(
 	case followsLogStart(o):
 		r.LogStart = max(0, min(f.LogStart, t.view.HighWatermark))
 	}
+
 	r.Cursor.SourceStart, r.Cursor.Retain = max(0, f.LogStart), !overridesRetention(o)
 	r.Cursor.CaughtUp = r.Cursor.CaughtUp || f.Next >= f.HighWatermark
 	if len(f.Batches) > 0 {
@@ -143,6 +148,7 @@ func (t *task) syncedAtToPersist(active bool, now int64) int64 {
 		// An attached log has lagged since the cutover, which followed its latest record.
 		t.syncedAt = max(1, min(now, t.view.Source().MaxTimestamp))
 	}
+
 	syncedAt, stored := cmp.Or(t.syncedAt, now), t.cursor().SyncedAt
 	age := syncedAt - stored
 	if stored == 0 || age > cursorIntervalMS && (active || policy.Compact && age > policy.TombstoneMS/4) {

@@ -57,6 +57,7 @@ func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (S
 	case o.QuietMS > MaxQuietPeriod.Milliseconds():
 		return Status{}, invalidf("the quiet period must not exceed %v", MaxQuietPeriod)
 	}
+
 	image, m, err := s.find(name)
 	if err != nil {
 		return Status{}, err
@@ -65,6 +66,7 @@ func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (S
 	if o.Topics != "" && len(topics) == 0 {
 		return Status{}, invalidf("no topic of mirror %q matches %.200q", name, o.Topics)
 	}
+
 	p := promotion{Service: s, PromoteOptions: o, mirror: m, selected: selected}
 	undecided := slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return !m.IsCutOver(t.Name) })
 	switch planned := !o.Force && !m.State.CutOver() && (undecided || o.Topics == ""); {
@@ -96,6 +98,7 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	for _, part := range p.status(ctx).Partitions {
 		before[part.Key()] = part
 	}
+
 	status, err := p.cutOver(ctx, topics)
 	if !p.Force {
 		status.Differences.Addf(diff.Incomplete, false, "topics",
@@ -106,6 +109,7 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 	if p.Force && err == nil {
 		status.Differences = append(status.Differences, p.mergeSchemas(ctx)...)
 	}
+
 	for i := range status.Partitions {
 		part := &status.Partitions[i]
 		part.LagSeconds = before[part.Key()].LagSeconds
@@ -122,19 +126,23 @@ func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Stat
 func (p promotion) limitOffsets(ctx context.Context, topics []*metadata.Topic) []string {
 	ctx, cancel := p.node.Timeout(ctx, limitOffsetsTimeout)
 	defer cancel()
+
 	s := &syncer{Service: p.Service, mirror: p.mirror, topics: make(map[string]*metadata.Topic)}
 	s.selector, _ = source.NewSelector(p.mirror.Options) // Create and Update validated the patterns.
 	for _, t := range topics {
 		s.topics[t.Name] = t
 	}
+
 	ends := logEnds(p.status(ctx).Partitions, Promoted)
 	groups, err := s.localGroups(ctx)
 	s.report("repeat the failover to limit the group offsets to the copied records", err)
 	s.limitShareOffsets(ctx, groups, ends)
+
 	for _, g := range groups {
 		maps.DeleteFunc(g.Offsets, func(k source.Key, o diff.Offset) bool { return !o.Copied || o.At <= ends[k] })
 	}
 	s.copyOffsets(ctx, groups, ends, p.node.Image().Index)
+
 	for _, id := range s.status.MovedGroups {
 		s.report(diff.GroupSubject(id), errors.New("its offset exceeds the copied records: reset it to END"))
 	}
@@ -148,11 +156,13 @@ func (p promotion) runAndReview(ctx context.Context) (Status, error) {
 	if err != nil || !p.DryRun && len(status.Blockers) > 0 {
 		return status, err
 	}
+
 	isSchemas := func(t *metadata.Topic) bool { return t.Name == metadata.Schemas }
 	registry := p.options.Registry()
 	if registry == nil || !slices.ContainsFunc(p.node.Image().MirrorTopics(p.mirror.Name), isSchemas) {
 		return status, nil
 	}
+
 	ctx, cancel := p.node.Timeout(ctx, reviewTimeout)
 	defer cancel()
 	var notes diff.List
@@ -167,6 +177,7 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 	defer final.client.Close()
+
 	final.dryRun, final.only = p.DryRun, p.selected
 	differences := final.prepareCutover(ctx, p.PromoteOptions)
 	if blocking := differences.Blocking(); p.DryRun || len(blocking) > 0 {
@@ -185,11 +196,13 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 	if err != nil {
 		return status, err
 	}
+
 	// The mirror cannot fence the source, so report the writes that raced with the cutover.
 	ends := final.sourceEnds(ctx)
 	final.report("check the source after the cutover", ends.Err())
 	status.Sync, status.Differences = final.status, differences
 	status.Sync.At = p.node.Now().UnixMilli()
+
 	for i := range status.Partitions {
 		part := &status.Partitions[i]
 		if end, ok := ends[part.Key()]; ok {
@@ -210,9 +223,11 @@ func (p promotion) cutOver(ctx context.Context, topics []*metadata.Topic) (Statu
 	if p.Topics != "" {
 		decision = metadata.AlterMirror{Promote: topicIDs(topics)}
 	}
+
 	if err := p.alter(ctx, p.mirror, decision); err != nil {
 		return Status{}, err
 	}
+
 	ctx, cancel := p.node.Timeout(ctx, releaseTimeout)
 	defer cancel()
 	var waiting []string
@@ -222,18 +237,21 @@ func (p promotion) cutOver(ctx context.Context, topics []*metadata.Topic) (Statu
 		if err != nil {
 			return Status{}, err
 		}
+
 		status := p.collectStatus(ctx, image, current).Filter(func(name string) bool {
 			return p.selected(name) && current.IsCutOver(name)
 		})
 		if ctx.Err() != nil {
 			break
 		}
+
 		waiting = status.unreleasedTopics()
 		if len(waiting) == 0 && len(status.Topics) >= len(topics) &&
 			(p.Topics != "" || current.State == metadata.MirrorPromoted) {
 			return status, nil
 		}
 	}
+
 	return Status{}, fmt.Errorf("the promotion continues in the background: %d topics wait for a leader in every "+
 		"partition (%.300s), and the others are writable: see `troupe mirror status %s`, or repeat the command",
 		len(waiting), strings.Join(waiting, ", "), p.mirror.Name)
@@ -275,12 +293,14 @@ func (s Status) planRelease() (c metadata.AlterMirror, needed bool) {
 	for _, t := range s.Topics {
 		switch {
 		case t.State != TopicPromoting:
+			// The topic is still mirrored, or is already writable.
 		case importing[t.Name]:
 			complete = false
 		default:
 			c.Release = append(c.Release, metadata.TopicID(t.ID))
 		}
 	}
+
 	if complete {
 		return metadata.AlterMirror{State: metadata.MirrorPromoted}, true
 	}

@@ -63,11 +63,13 @@ func (s *Service) RegisterRPCs(t *rpc.Registry) {
 	reportRPC.HandleInGoroutine(t, func(_ metadata.NodeID, r reportRequest) (report, error) {
 		return s.reportOf(s.node.Context, s.node.ID, r)
 	})
+
 	offsetsRPC.HandleAsync(t, func(_ metadata.NodeID, g offsets.MirroredGroup, reply func(int16, error)) {
 		s.options.Groups.DoLinearizable(g.ID, func(now int64, c *group.Coordinator) {
 			c.CommitMirrored(now, g, replyWithCode(reply))
 		}, func(err *protocol.Error) { reply(err.Kafka.Code, nil) })
 	})
+
 	shareRPC.HandleAsync(t, func(_ metadata.NodeID, r shareRequest, reply func(int16, error)) {
 		s.options.Groups.DoLinearizable(r.Group, func(now int64, c *group.Coordinator) {
 			if err := s.initializeShareTopic(now, c, r); err != nil {
@@ -77,6 +79,7 @@ func (s *Service) RegisterRPCs(t *rpc.Registry) {
 			c.AfterCommit(r.Group, replyWithCode(reply))
 		}, func(err *protocol.Error) { reply(err.Kafka.Code, nil) })
 	})
+
 	groupsRPC.HandleAsync(t, func(_ metadata.NodeID, r groupsRequest, reply func(groupsPage, error)) {
 		s.options.Groups.DoAtPartition(r.Partition, true, func(_ int64, c *group.Coordinator) {
 			reply(s.readGroupsPage(c, r), nil)
@@ -99,11 +102,13 @@ func (s *Service) initializeShareTopic(now int64, c *group.Coordinator, r shareR
 	if t == nil {
 		return kerr.UnknownTopicID
 	}
+
 	known, _ := c.Share.InitializedTopics(r.Group)
 	old := share.FindTopic(known, t.ID)
 	if len(old.Partitions) >= len(t.Partitions) {
 		return nil
 	}
+
 	topic := share.InitializedTopic{ID: t.ID, Name: t.Name}
 	topic.FirstAdded = cmp.Or(old.FirstAdded, int32(len(old.Partitions))) // Added partitions start at 0.
 	for _, p := range t.Partitions {
@@ -118,10 +123,12 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 		t := image.Topics[name]
 		return t != nil && t.Mirror != nil && t.Mirror.Name == r.Mirror
 	}
+
 	for _, id := range c.GroupIDs() {
 		if id <= string(r.After) {
 			continue
 		}
+
 		g := listedGroup{ID: []byte(id), Offsets: c.LocalOffsets(id, r.Since, isMirrored)}
 		topics, _ := c.Share.InitializedTopics(id) // Other group types have none.
 		for _, t := range topics {
@@ -134,6 +141,7 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 				g.Share, g.Offsets = true, append(g.Offsets, o)
 			}
 		}
+
 		if len(g.Offsets) > 0 {
 			page.Groups = append(page.Groups, g)
 			n += len(g.Offsets)
@@ -164,12 +172,14 @@ func (s *Service) listGroups(
 func (s *Service) reportOf(ctx context.Context, id metadata.NodeID, r reportRequest) (report, error) {
 	ctx, cancel := s.node.Timeout(ctx, rpcTimeout)
 	defer cancel()
+
 	if id != s.node.ID {
 		return reportRPC.Call(ctx, s.options.RPCs, id, r)
 	}
 	if s.node.Fenced() {
 		return report{}, nil // A fenced node neither leads nor serves clients.
 	}
+
 	err := s.node.WaitUntil(ctx, &s.node.ImageChanged, func() bool { return s.node.Image().Index >= r.MinIndex })
 	return s.localReport(r.Mirror), err
 }
@@ -209,6 +219,7 @@ func callLeader[R, T any](
 	if !leader.Known {
 		return none, kerr.CoordinatorNotAvailable
 	}
+
 	ctx, cancel := s.node.Timeout(ctx, rpcTimeout)
 	defer cancel()
 	return method.Call(ctx, s.options.RPCs, leader.Node, r)

@@ -95,6 +95,7 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 	if !b.isRequired() {
 		return
 	}
+
 	var unapproved []int
 	passed, _ := b.result()
 	for i, t := range tasks {
@@ -109,6 +110,7 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 	if len(unapproved) == 0 {
 		return
 	}
+
 	check := b.request()
 	passed, cause := b.await(ctx, check)
 	for _, i := range unapproved {
@@ -132,6 +134,7 @@ func (b *schemaBarrier) truncate(t *task, f *source.Fetched, cause error) {
 		}
 		size, next = size+len(one), one.NextOffset()
 	}
+
 	f.Batches, f.Next = f.Batches[:size], next
 	if size == 0 {
 		t.sourceEnd = f.HighWatermark
@@ -144,6 +147,7 @@ func (b *schemaBarrier) knowsSchemas(topic string, records batch.Batch) bool {
 	if records.Control() || records.Count() == 0 {
 		return true
 	}
+
 	registry, subjects := b.options.Registry(), [2]string{topic + "-key", topic + "-value"}
 	var previous [2][]byte
 	known := true
@@ -160,6 +164,7 @@ func (b *schemaBarrier) knowsSchemas(topic string, records batch.Batch) bool {
 			return known
 		},
 	})
+
 	return known && err == nil
 }
 
@@ -182,6 +187,7 @@ func (b *schemaBarrier) request() int64 {
 	check, idle := b.begun+1, !b.running
 	b.requested, b.running = check, true
 	b.mu.Unlock()
+
 	if idle {
 		b.node.StartTask(b.runChecks)
 	}
@@ -199,10 +205,12 @@ func (b *schemaBarrier) result() (passed int64, _ error) {
 func (b *schemaBarrier) await(ctx context.Context, check int64) (passed int64, _ error) {
 	ctx, cancel := b.node.Timeout(ctx, maxSchemaWait)
 	defer cancel()
+
 	_ = b.node.WaitUntil(ctx, &b.changed, func() bool { // A timeout becomes errSchemasLag.
 		passed, err := b.result()
 		return passed >= check || err != nil
 	})
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.passed >= check {
@@ -215,6 +223,7 @@ func (b *schemaBarrier) await(ctx context.Context, check int64) (passed int64, _
 func (b *schemaBarrier) runChecks() {
 	for b.beginCheck() {
 		err := b.check()
+
 		b.mu.Lock()
 		b.err = err
 		if err == nil {
@@ -222,6 +231,7 @@ func (b *schemaBarrier) runChecks() {
 		}
 		b.mu.Unlock()
 		b.changed.Fire()
+
 		if err != nil {
 			b.sleep(b.ctx, minBackoff)
 		}
@@ -241,10 +251,12 @@ func (b *schemaBarrier) beginCheck() bool {
 func (b *schemaBarrier) check() error {
 	ctx, cancel := b.node.Timeout(b.ctx, source.RequestTimeout)
 	defer cancel()
+
 	layout, err := b.client.Layout(ctx, []string{metadata.Schemas})
 	if err != nil {
 		return err
 	}
+
 	t := b.node.Image().Topics[metadata.Schemas]
 	switch {
 	case checkRegistryVisible(layout) != nil:
@@ -254,10 +266,12 @@ func (b *schemaBarrier) check() error {
 	case t == nil || t.Mirror == nil:
 		return errors.New("the mirror has not created that topic yet")
 	}
+
 	leader, err := layout.Locate(schemasKey)
 	if err := cmp.Or(checkCluster(b.mirror, layout), checkTopic(t, layout), err); err != nil {
 		return err
 	}
+
 	end := b.client.ListOffsets(ctx, []source.Partition{leader}, source.HighWatermark)[schemasKey]
 	if end.Err != nil {
 		return end.Err
@@ -285,6 +299,7 @@ func (b *schemaBarrier) awaitCopy(ctx context.Context, t *metadata.Topic, leader
 	if b.copiedGroup == t.Partitions[0].RaftGroup && b.copiedEnd == end {
 		return nil
 	}
+
 	for interval := minSchemaPoll; ; interval = min(2*interval, maxSchemaWait) {
 		switch p, err := b.schemasStatus(ctx, t); {
 		case err != nil:
@@ -312,6 +327,7 @@ func (b *schemaBarrier) checkImported(ctx context.Context, leader source.Partiti
 	if b.node.Now().Before(b.nextImportCheck) {
 		return errNotImported
 	}
+
 	from := copied.End
 	if copied.Diverged {
 		from = 0
@@ -320,6 +336,7 @@ func (b *schemaBarrier) checkImported(ctx context.Context, leader source.Partiti
 		Subjects: []host.MergedSubject{}, // only counts the missing versions
 		Read:     func(load func([]byte) error) error { return b.readSource(ctx, b.mirror, leader, from, load) },
 	})
+
 	if report.Missing > 0 {
 		b.nextImportCheck = b.node.Now().Add(importCheckInterval)
 		return errNotImported
@@ -334,6 +351,7 @@ func (s *Service) schemasStatus(ctx context.Context, t *metadata.Topic) (Partiti
 	if leader := s.options.Topics.Leadership(t.Partitions[0].RaftGroup); leader.Known {
 		r, err = s.reportOf(ctx, leader.Node, reportRequest{t.Mirror.Name, s.node.Image().Index})
 	}
+
 	i := slices.IndexFunc(r.Partitions, func(p PartitionStatus) bool { return p.Key() == schemasKey })
 	if i < 0 {
 		return PartitionStatus{}, cmp.Or(err, errors.New("its copy has no leader"))

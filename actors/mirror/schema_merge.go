@@ -25,6 +25,7 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 		t == nil && !p.selected(metadata.Schemas) || t != nil && t.Mirror.Active() {
 		return nil
 	}
+
 	if t != nil && !hasSameSource(image, t, p.mirror) {
 		t = nil
 	}
@@ -33,6 +34,7 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 		found.Addf(diff.Incomplete, false, subject, "the source may have schemas that were not copied; to merge "+
 			"them, fail back when it is available: %s", describe(err))
 	}
+
 	if checkRegistry(image, p.mirror) == errRegistryConflict && (err != nil || len(report.Conflicts) > 0) {
 		found.Addf(diff.Incomplete, false, subject,
 			"was not copied: do not decode the mirrored records with this cluster's schema registry")
@@ -43,6 +45,7 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 	for _, text := range report.Added {
 		found.Addf(diff.MergedSchemas, false, subject, "%s", text)
 	}
+
 	return found.Resolve(nil)
 }
 
@@ -51,11 +54,13 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) (none host.MergeReport, _ error) {
 	ctx, cancel := p.node.Timeout(ctx, mergeTimeout)
 	defer cancel()
+
 	client, err := p.dial(source.DialOptions{Source: p.mirror.Source})
 	if err != nil {
 		return none, err
 	}
 	defer client.Close()
+
 	layout, err := client.Layout(ctx, []string{metadata.Schemas})
 	err = cmp.Or(err, checkCluster(p.mirror, layout), checkRegistryVisible(layout))
 	if err != nil || lacksRegistry(layout) {
@@ -65,6 +70,7 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 	if err != nil {
 		return none, err
 	}
+
 	r := host.MergeRequest{
 		Read: func(load func([]byte) error) error { return p.readSource(ctx, p.mirror, leader, 0, load) },
 	}
@@ -77,6 +83,7 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 			r.From, r.Related = status.End, true
 		}
 	}
+
 	return p.options.Registry.Merge(ctx, r)
 }
 
@@ -87,15 +94,18 @@ func (s *Service) readSource(
 	options := source.FetchOptions{
 		MaxBytes: maxFetchBytes, MaxBatchBytes: s.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait,
 	}
+
 	client, err := s.dial(source.DialOptions{Source: m.Source, Leader: leader.Address})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	start := client.ListOffsets(ctx, []source.Partition{leader}, source.LogStart)[leader.Key]
 	if start.Err != nil {
 		return start.Err
 	}
+
 	for offset := max(from, start.Offset); ctx.Err() == nil; {
 		f := client.Fetch(ctx, []source.Position{{Partition: leader, Offset: offset}}, options)[0]
 		if errors.Is(f.Err, source.ErrThrottled) {
@@ -104,6 +114,7 @@ func (s *Service) readSource(
 		if f.Err != nil {
 			return f.Err
 		}
+
 		if err := load(f.Batches); err != nil || f.Next >= f.HighWatermark {
 			return err
 		}

@@ -93,6 +93,8 @@ func NewService(node *nodectx.Node, o Options) *Service {
 // changes, until the node stops.
 func (s *Service) Run() {
 	for !s.node.Stopped() {
+		// Obtain the channels before reading the image, so that a change during reconcile ends the
+		// wait.
 		imageChanged, leadersChanged := s.node.ImageChanged.Changed(), s.options.LeadersChanged.Changed()
 		if !s.reconcile(s.node.Image()) {
 			leadersChanged = nil
@@ -111,6 +113,7 @@ func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
 			r.cancel()
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
 		m, r := image.Mirrors[name], s.runs[name]
 		if r == nil || r.mirror != m {
@@ -122,6 +125,7 @@ func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
 			r.address.Send(leadershipMsg{})
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.runs = runs
@@ -144,6 +148,7 @@ func (s *Service) start(m *metadata.Mirror, index uint64, observed *observations
 	if m.State == metadata.MirrorPromoted {
 		return r
 	}
+
 	if err := r.spawnWorker(fmt.Sprintf("mirror-%s-%d", m.Name, index)); err != nil {
 		s.node.Log.Error("failed to start a mirror", "mirror", m.Name, "error", err)
 		observed.lastSync.Store(&SyncStatus{At: s.node.Now().UnixMilli(), Problems: []string{describe(err)}})

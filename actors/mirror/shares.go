@@ -51,6 +51,7 @@ func (s *syncer) readShareStates(ctx context.Context, groups diff.Groups) (read 
 	if s.node.Image().Topics[metadata.ShareGroupState] == nil {
 		return all
 	}
+
 	results := s.runCommands(ctx, len(all), func(i int) error {
 		state, err := s.executeShare(ctx, all[i], sharestate.Command{})
 		if err == nil {
@@ -58,6 +59,7 @@ func (s *syncer) readShareStates(ctx context.Context, groups diff.Groups) (read 
 		}
 		return err
 	})
+
 	for i, err := range results {
 		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
 			read = append(read, all[i])
@@ -142,6 +144,7 @@ func (s *syncer) writeShareOffsets(ctx context.Context, op sharestate.Op, all []
 		s.report("share groups", err)
 		return
 	}
+
 	results := s.runCommands(ctx, len(all), func(i int) error {
 		p := all[i]
 		err := callCoordinator(ctx, s.Service, shareRPC, p.group, shareRequest{p.group, p.topic.ID})
@@ -151,6 +154,7 @@ func (s *syncer) writeShareOffsets(ctx context.Context, op sharestate.Op, all []
 		}
 		return err
 	})
+
 	for i, err := range results {
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			err = errors.New("a local group of another type has this ID: delete it, or use --exclude-groups")
@@ -168,6 +172,7 @@ func (s *Service) executeShare(ctx context.Context, p sharePartition, c sharesta
 		state, result = got, err
 		close(done)
 	})
+
 	if s.node.Wait(actors.Forever, done, ctx.Done()) == 1 {
 		return sharestate.State{}, ctx.Err()
 	}

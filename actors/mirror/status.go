@@ -139,10 +139,12 @@ func (s *Service) localReport(name string) (r report) {
 	if m == nil {
 		return r
 	}
+
 	observed, now := s.observationsOf(m), s.node.Now().UnixMilli()
 	if last := observed.lastSync.Load(); last != nil && s.node.IsMetaLeader() && m.State == metadata.MirrorRunning {
 		r.Sync = *last
 	}
+
 	for _, l := range s.ledPartitions(image.MirrorTopics(name)) {
 		r.Partitions = append(r.Partitions, l.status(m, observed.progressOf(m, l), now))
 	}
@@ -163,6 +165,7 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 	if c := state.Cursor; state.Session == m.ID {
 		s.Skipped, s.SkippedFrom, s.SkippedTo, s.Verifying = c.Skipped, c.SkippedFrom, c.SkippedTo, c.VerifyTo > 0
 	}
+
 	switch {
 	case state.Session != m.ID && l.topic.Mirror.Promoted: // The partition was added after the promotion.
 		s.State, s.End, s.SourceEnd, s.LagSeconds, s.Transactions = Promoted, 0, 0, 0, 0
@@ -181,6 +184,7 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 	case p.sourceEnd >= 0:
 		s.State = Copying
 	}
+
 	s.Lag = max(0, s.SourceEnd-s.End)
 	if s.SourceEnd < 0 || s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds {
 		s.Lag = -1
@@ -202,6 +206,7 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 		Summary:   Summary{Name: m.Name, State: m.State, Source: m.Source.String()},
 		ClusterID: image.ClusterID, SourceClusterID: m.SourceClusterID, Options: m.Options, ID: m.ID,
 	}
+
 	reports := make([]report, len(image.Nodes))
 	var requests []func()
 	for i, id := range slices.Sorted(maps.Keys(image.Nodes)) {
@@ -215,6 +220,8 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 		})
 	}
 	actors.RunConcurrently(s.node, requests...)
+
+	// A deposed leader can still report a partition, so the highest leader epoch wins.
 	latest := make(map[source.Key]PartitionStatus)
 	for _, r := range reports {
 		if r.Sync.At > status.Sync.At {
@@ -226,6 +233,7 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 			}
 		}
 	}
+
 	for _, t := range image.MirrorTopics(m.Name) {
 		status.Topics = append(status.Topics,
 			TopicStatus{t.Name, uuid.UUID(t.ID), uuid.UUID(t.Mirror.SourceID), topicState(m, t)})
@@ -237,6 +245,7 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 			status.Partitions = append(status.Partitions, p)
 		}
 	}
+
 	status.summarize(m.State.CutOver())
 	return status
 }
@@ -308,6 +317,7 @@ func (s *Service) Stats() (all []Stats) {
 		if m.State == metadata.MirrorPromoted {
 			continue
 		}
+
 		r := s.localReport(name)
 		stats := Stats{Bytes: s.observationsOf(m).bytes.Load(), SyncProblems: len(r.Sync.Problems)}
 		stats.Name = name

@@ -102,6 +102,7 @@ func (s *syncer) probeRegistry(ctx context.Context, image *metadata.Image) error
 		s.layout.IsUserTopic(metadata.Schemas) || t != nil && hasSameSource(image, t, s.mirror) {
 		return nil
 	}
+
 	layout, err := s.client.Layout(ctx, []string{metadata.Schemas})
 	return cmp.Or(err, checkRegistryVisible(layout))
 }
@@ -112,7 +113,9 @@ func checkRegistry(image *metadata.Image, m *metadata.Mirror) error {
 	selector, _ := source.NewSelector(m.Options) // Create and Update validated the patterns.
 	switch t := image.Topics[metadata.Schemas]; {
 	case !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) || m.IsCutOver(metadata.Schemas):
+		// The local registry does not depend on this mirror.
 	case t != nil && hasSameSource(image, t, m):
+		// The local topic is already a copy of the source's.
 	case !selector.MatchesTopic(metadata.Schemas):
 		return errRegistryUnselected
 	case t != nil:
@@ -136,36 +139,43 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	if err := checkCluster(s.mirror, s.layout); err != nil {
 		return err
 	}
+
 	image := s.node.Image()
 	registryErr := checkRegistry(image, s.mirror)
 	if registryErr != nil && s.layout.IsUserTopic(metadata.Schemas) { // affects the records of every topic
 		s.report("topic "+metadata.Schemas, registryErr)
 	}
 	s.report("topic "+metadata.Schemas, s.probeRegistry(ctx, image))
+
 	var names []string
 	for _, name := range s.selector.Topics(s.layout) {
 		switch t := image.Topics[name]; {
 		case name == metadata.Schemas && registryErr != nil, !s.includes(name):
+			// This pass must not create the topic.
 		case t == nil:
 			names = append(names, name)
 		case t.Mirror != nil && t.Mirror.Name == s.mirror.Name:
+			// This mirror has already created the topic.
 		case !t.Mirror.Active() || image.Mirrors[t.Mirror.Name].SourceClusterID != s.mirror.SourceClusterID:
 			s.report("topic "+name, errors.New("a local topic has the same name: save its records and delete it, "+
 				"or exclude it with `troupe mirror update --exclude-topics`"))
 		}
 	}
+
 	err = s.syncACLs(ctx, names)
 	s.report("ACLs", err)
 	s.hasACLs = err == nil
 	if !s.hasACLs {
 		names = nil
 	}
+
 	s.topics = make(map[string]*metadata.Topic)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
 		if s.includes(t.Name) && checkTopic(t, s.layout) == nil { // Otherwise, its partitions report the error.
 			names, s.topics[t.Name] = append(names, t.Name), t
 		}
 	}
+
 	settings := s.client.Settings(ctx, names)
 	for _, name := range names {
 		s.report("topic "+name, s.syncTopic(ctx, name, settings[name]))
@@ -193,6 +203,7 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 			return err
 		}
 	}
+
 	if changed := s.changedSettings(t, settings); len(changed) > 0 {
 		return topicadmin.SetConfigs(ctx, s.options.Topics, t, changed)
 	}

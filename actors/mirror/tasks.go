@@ -62,6 +62,7 @@ func (w *worker) updateTasks() {
 	for _, t := range w.tasks {
 		previous[t.group] = t
 	}
+
 	topics := w.topics()
 	w.tasks, w.promoting = nil, w.mirror.State == metadata.MirrorPromoting ||
 		slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return w.mirror.IsCutOver(t.Name) })
@@ -79,6 +80,7 @@ func (w *worker) updateTasks() {
 		delete(previous, t.group)
 		w.tasks = append(w.tasks, t)
 	}
+
 	for group, t := range previous {
 		if !w.mirror.IsCutOver(t.name) { // The cutover report needs the last known source offset.
 			w.observed.partitions.Delete(group)
@@ -92,6 +94,7 @@ func (w *worker) isReady(t *task, now time.Time) bool {
 	if t.busy || !w.isDue(now, t.notBefore) {
 		return false
 	}
+
 	t.topic, t.view = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic), t.ref.View()
 	return t.topic.Mirror.Active() && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
 }
@@ -117,6 +120,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 	for _, t := range w.tasks {
 		switch {
 		case w.mirror.IsCutOver(t.name) || !w.isReady(t, now):
+			// dispatchTransitions handles promotions, and a later message retries the other tasks.
 		case t.view.Import.Session != w.mirror.ID:
 			w.startCommit(t, partition.ImportRequest{})
 		case t.permanentFault(w.mirror) != nil:
@@ -131,6 +135,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 			ready[key] = append(ready[key], t)
 		}
 	}
+
 	for _, key := range slices.SortedFunc(maps.Keys(ready), fetcherKey.compare) {
 		w.startRound(key, ready[key])
 	}
@@ -154,11 +159,13 @@ func (w *worker) finishTask(t *task, err error) {
 	if err != nil {
 		t.fail(err)
 	}
+
 	if t.failed {
 		t.failed, t.backoff = false, min(max(2*t.backoff, minBackoff), maxBackoff)
 		t.notBefore = w.node.Now().Add(t.backoff)
 		w.requestTick(t.notBefore)
 	}
+
 	old, _ := w.observed.partitions.Swap(t.group, t.progress)
 	before, _ := old.(progress)
 	if stop, ok := errors.AsType[stopError](t.err); ok && !errors.Is(before.err, stop) {
@@ -179,6 +186,9 @@ func (w *worker) route(t *task) bool {
 	if err == nil {
 		err = checkTopic(t.topic, w.layout.Layout)
 	}
+
+	// Without a topic ID, a recreated topic is indistinguishable from the original, so the
+	// partition log must record the deletion.
 	switch {
 	case err != errDeleted || t.topic.Mirror.SourceID != metadata.TopicID{}:
 		t.missingSince = time.Time{}
@@ -188,6 +198,7 @@ func (w *worker) route(t *task) bool {
 		w.startCommit(t, t.faultRequest(faultDeleted, 0))
 		return false
 	}
+
 	var leader source.Partition
 	if err == nil {
 		leader, err = w.layout.Locate(t.key)
@@ -205,6 +216,7 @@ func (w *worker) refreshLayout(now time.Time) {
 	for _, t := range w.topics() {
 		names = append(names, t.Name)
 	}
+
 	w.refreshing = true
 	w.startOperation(source.RequestTimeout, func(ctx context.Context) any {
 		layout, err := w.syncer.client.Layout(ctx, names)
@@ -227,10 +239,12 @@ func (w *worker) startRound(key fetcherKey, tasks []*task) {
 	if f.busy {
 		return
 	}
+
 	f.busy, f.usedAt = true, w.node.Now()
 	for _, t := range tasks {
 		t.busy = true
 	}
+
 	// Partitions that received data go last, so that every partition eventually fits in a response.
 	slices.SortStableFunc(tasks, func(a, b *task) int { return a.receivedAt.Compare(b.receivedAt) })
 	w.startOperation(roundTimeout, func(ctx context.Context) any {
@@ -245,6 +259,7 @@ func (w *worker) finishRound(m roundMsg) {
 	}
 	f := m.fetcher
 	f.busy = false
+
 	if rate := w.mirror.Options.BytesPerSecond; rate > 0 {
 		if w.resumeAt.Before(f.usedAt) {
 			w.resumeAt = f.usedAt
@@ -270,6 +285,7 @@ func (w *worker) fetcherFor(key fetcherKey) (*fetcher, error) {
 		return nil, stopf("the topics are on more than %d source brokers: divide them among several mirrors",
 			maxFetchers/fetchersPerBroker)
 	}
+
 	f := &fetcher{run: w.run, acls: w.acls, schemas: w.schemas}
 	client, err := w.dial(source.DialOptions{Source: w.mirror.Source, Leader: key.address, AdmitFetch: f.reserveMemory})
 	if err != nil {

@@ -53,6 +53,7 @@ func (f *fetcher) verifyOnce(ctx context.Context, tasks []*task) {
 	if at < 0 || tasks[at].failed {
 		return
 	}
+
 	t := tasks[at]
 	t.view = t.ref.View()
 	end := t.cursor().VerifyTo
@@ -60,6 +61,7 @@ func (f *fetcher) verifyOnce(ctx context.Context, tasks []*task) {
 		t.verifier = nil
 		return
 	}
+
 	if t.verifier == nil || t.verifier.end != end {
 		t.verifier = &verifier{end: end, missing: make(map[keyDigest]int64)}
 	}
@@ -72,6 +74,7 @@ func (f *fetcher) verifyOnce(ctx context.Context, tasks []*task) {
 func (f *fetcher) verify(ctx context.Context, t *task) (err error) {
 	v, start := t.verifier, max(t.view.LogStart, t.cursor().SourceStart)
 	v.compared = max(v.compared, start)
+
 	switch {
 	case v.compared < v.end && len(v.missing) < maxMissingKeys && v.searched <= v.compared:
 		return f.compareNext(ctx, t)
@@ -88,6 +91,7 @@ func (f *fetcher) verify(ctx context.Context, t *task) (err error) {
 		}
 		return err
 	}
+
 	request := t.newRequest()
 	request.Cursor.VerifyTo, t.verifier = 0, nil
 	return f.commit(ctx, t.localPartition, request)
@@ -99,11 +103,13 @@ func (f *fetcher) compareNext(ctx context.Context, t *task) (err error) {
 	if v.compared >= t.view.LastStable {
 		return nil // The records belong to a transaction that is still open.
 	}
+
 	got := f.client.Fetch(ctx, []source.Position{{Partition: t.leader, Offset: v.compared}}, f.fetchOptions())[0]
 	f.lastBytes += len(got.Batches)
 	if got.Err != nil {
 		return got.Err
 	}
+
 	remote := got.Batches
 	v.compared, err = scanCommitted(&t.view.Log, v.compared, min(got.Next, v.end), func(b batch.Batch) {
 		remote = v.compare(b, remote)
@@ -123,13 +129,16 @@ func (v *verifier) compare(local batch.Batch, remote []byte) []byte {
 		v.search(local)
 		return remote
 	}
+
 	var retained []int64
 	if ok { // Compaction does not change a batch that cannot be decoded, so errors are ignored.
 		_ = b.EachRecordInfo(func(r batch.RecordInfo) bool { retained = append(retained, r.Offset); return true })
 	}
+
 	_ = local.EachRecordInfo(func(r batch.RecordInfo) bool {
 		switch _, found := slices.BinarySearch(retained, r.Offset); {
 		case r.Key == nil:
+			// No tombstone can apply to a record without a key.
 		case found || r.Tombstone:
 			delete(v.missing, digestOf(r.Key))
 		default:
@@ -162,6 +171,7 @@ func scanCommitted(l *logreader.Log, from, to int64, visit func(batch.Batch)) (i
 		if err != nil {
 			return from, err
 		}
+
 		from = max(from, logreader.ForEachBatch(chunks, func(b batch.Batch) {
 			wasAborted := b.Transactional() && slices.ContainsFunc(aborted, func(a partition.Aborted) bool {
 				return a.ProducerID == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() < a.Last

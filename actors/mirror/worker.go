@@ -83,6 +83,7 @@ func (r *run) spawnWorker(name string) (err error) {
 		w.acls = &aclBarrier{syncer: w.syncer, running: actors.NewSemaphore()}
 		w.schemas = &schemaBarrier{run: r, client: w.syncer.client, selector: w.syncer.selector}
 	}
+
 	if r.address, err = r.options.Host.Spawn(name, w); err != nil {
 		r.cancel()
 	}
@@ -98,6 +99,7 @@ func (w *worker) closeWhenCanceled() {
 	if w.address != nil {
 		actors.AwaitAll(w.node, w.address.Stop)
 	}
+
 	if w.syncer != nil {
 		w.syncer.client.Close()
 	}
@@ -111,6 +113,7 @@ func (w *worker) HandleBatch(messages []any) {
 	if w.ctx.Err() != nil { // Errors caused by the cancellation are not reported.
 		return
 	}
+
 	leadershipChanged := false
 	for _, m := range messages {
 		switch m := m.(type) {
@@ -129,6 +132,7 @@ func (w *worker) HandleBatch(messages []any) {
 			w.inRelease, w.nextReleaseAt = false, w.node.Now().Add(w.promotionInterval)
 		}
 	}
+
 	if leadershipChanged {
 		w.updateTasks()
 	}
@@ -149,6 +153,7 @@ func (w *worker) dispatch(now time.Time) {
 	w.wakeAt = time.Time{}
 	w.dispatchPass(now)
 	w.dispatchRelease(now)
+
 	if w.promoting || w.mirror.State != metadata.MirrorRunning {
 		w.dispatchTransitions(now)
 	}
@@ -156,6 +161,7 @@ func (w *worker) dispatch(now time.Time) {
 		w.dispatchCopies(now)
 	}
 	w.closeIdleFetchers(now)
+
 	w.stopTimer()
 	if !w.wakeAt.IsZero() {
 		w.timer = w.node.After(w.wakeAt.Sub(now), func() { w.address.Send(tickMsg{}) })
@@ -212,6 +218,7 @@ func (w *worker) finishPass(status *SyncStatus) {
 	w.inPass = false
 	interval := cmp.Or(time.Duration(w.mirror.Options.SyncIntervalMS)*time.Millisecond, DefaultSyncInterval)
 	w.nextPassAt = w.node.Now().Add(interval)
+
 	old := w.observed.lastSync.Swap(status)
 	if len(status.Problems) > 0 && (old == nil || len(old.Problems) == 0) {
 		w.node.Log.Warn("failed to synchronize mirror metadata", "mirror", w.mirror.Name, "error", status.Problems[0])
