@@ -36,7 +36,8 @@ type aclBarrier struct {
 
 // await returns the result of a check that begins after the call.
 func (b *aclBarrier) await(ctx context.Context) error {
-	s, before := b.syncer, b.begun.Load()
+	s := b.syncer
+	before := b.begun.Load()
 
 	if s.node.Wait(actors.Forever, b.running, ctx.Done()) == 1 {
 		return ctx.Err()
@@ -75,7 +76,8 @@ func (b *aclBarrier) check(ctx context.Context) error {
 		if !s.node.Alive(id) {
 			continue
 		}
-		if _, err := s.reportOf(ctx, id, reportRequest{s.mirror.Name, image.Index}); err != nil {
+		request := reportRequest{Mirror: s.mirror.Name, MinIndex: image.Index}
+		if _, err := s.reportOf(ctx, id, request); err != nil {
 			return fmt.Errorf("copying waits until node %d applies the ACLs: %w", id, err)
 		}
 	}
@@ -87,7 +89,9 @@ func (b *aclBarrier) check(ctx context.Context) error {
 // needsApproval reports whether the import of a fetch must wait for the aclBarrier. An approval
 // expires, so that a long backlog is not copied while newer ACLs are missing.
 func (t *task) needsApproval(f source.Fetched, now time.Time) bool {
-	return len(f.Batches) > 0 && (f.Next > t.approvedEnd || now.Sub(t.approvedAt) > DefaultSyncInterval)
+	hasUnapproved := f.Next > t.approvedEnd
+	expired := now.Sub(t.approvedAt) > DefaultSyncInterval
+	return len(f.Batches) > 0 && (hasUnapproved || expired)
 }
 
 // syncACLs adds the missing ACLs for the mirror's topics and for the topics that it is about to
@@ -122,7 +126,7 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	}
 
 	image := s.node.Image()
-	topics, existing := slices.Clone(newTopics), make(map[metadata.ACL]bool)
+	topics := slices.Clone(newTopics)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
 		if !s.mirror.IsCutOver(t.Name) {
 			topics = append(topics, t.Name)
@@ -131,6 +135,7 @@ func (s *syncer) missingACLs(ctx context.Context, newTopics []string) ([]metadat
 	slices.Sort(topics)
 
 	current := image.ACLs.All()
+	existing := make(map[metadata.ACL]bool)
 	for _, a := range current {
 		existing[a] = true
 	}
@@ -170,8 +175,10 @@ func matchesTopic(a metadata.ACL, topic string) bool { return diff.Matches(a, au
 func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, local []metadata.ACL) error {
 	var withoutACLs string
 	for _, topic := range topics {
-		switch matches := func(a metadata.ACL) bool { return matchesTopic(a, topic) }; {
+		matches := func(a metadata.ACL) bool { return matchesTopic(a, topic) }
+		switch {
 		case slices.ContainsFunc(local, matches):
+			// A topic with an ACL is not public.
 		case slices.ContainsFunc(onSource, matches):
 			return stopf("topic %q would be public, because its only ACL denies all writes and is not copied: "+
 				"create an ACL for it on this cluster", topic)
@@ -193,7 +200,7 @@ func (s *syncer) checkExposure(ctx context.Context, topics []string, onSource, l
 }
 
 // enforcedACLs returns this cluster's ACLs, or nil if it has no authorizer.
-func (s *Service) enforcedACLs() (_ []metadata.ACL, deniesByDefault bool) {
+func (s *Service) enforcedACLs() (acls []metadata.ACL, deniesByDefault bool) {
 	local, enforced, _ := authz.ReadSettings(s.node.Setting)
 	if !enforced {
 		return nil, false

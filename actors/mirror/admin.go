@@ -88,13 +88,16 @@ func (s *Service) find(name string) (*metadata.Image, *metadata.Mirror, error) {
 }
 
 func (s *Service) alter(ctx context.Context, m *metadata.Mirror, c metadata.AlterMirror) error {
-	c.Name, c.ID, c.Recopies = m.Name, m.ID, m.Recopies
+	c.Name = m.Name
+	c.ID = m.ID
+	c.Recopies = m.Recopies
 	return s.options.Metadata.Commit(ctx, metadata.Command{AlterMirror: &c})
 }
 
 // List implements Admin. It works without a metadata leader.
 func (s *Service) List(ctx context.Context) ([]Summary, error) {
-	image, all := s.node.Image(), []Summary{}
+	image := s.node.Image()
+	all := []Summary{}
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
 		all = append(all, s.collectStatus(ctx, image, image.Mirrors[name]).Summary)
 	}
@@ -263,7 +266,8 @@ func (s *Service) Recopy(ctx context.Context, name, topic string, partition int3
 		return err
 	}
 
-	key, partitions := source.Key{Topic: topic, Index: partition}, s.collectStatus(ctx, image, m).Partitions
+	key := source.Key{Topic: topic, Index: partition}
+	partitions := s.collectStatus(ctx, image, m).Partitions
 	at := slices.IndexFunc(partitions, func(p PartitionStatus) bool { return p.Key() == key })
 	switch {
 	case at < 0:

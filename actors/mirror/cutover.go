@@ -67,7 +67,8 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 
 	whole := s.collectStatus(ctx, s.node.Image(), s.mirror)
 	status := whole.Filter(s.includes)
-	if len(status.Partitions) == 0 && (o.Topics != "" || len(s.mirror.CutOverTopics) == 0) {
+	wasPartlyPromoted := len(s.mirror.CutOverTopics) > 0
+	if len(status.Partitions) == 0 && (o.Topics != "" || !wasPartlyPromoted) {
 		return nil, errors.New("no topic is mirrored, or none matches --topics")
 	}
 
@@ -100,7 +101,9 @@ func (s *syncer) compareIdleSource(ctx context.Context, o PromoteOptions) (diff.
 func (s *syncer) findLostCopies() (found diff.List) {
 	image := s.node.Image()
 	for _, name := range s.selector.Topics(s.layout) {
-		if t := image.Topics[name]; s.mirror.IsCutOver(name) && s.only(name) && (t == nil || t.Mirror == nil) {
+		t := image.Topics[name]
+		hasCopy := t != nil && t.Mirror != nil
+		if s.mirror.IsCutOver(name) && s.only(name) && !hasCopy {
 			found.Addf(diff.MissingHistory, true, "topic "+name, "its copy was deleted after its promotion: copy "+
 				"it with a new mirror, or exclude it with `troupe mirror update --exclude-topics`")
 		}
@@ -112,9 +115,10 @@ func (s *syncer) findLostCopies() (found diff.List) {
 func (s *syncer) findLateWrites(ctx context.Context, status Status) (found diff.List) {
 	status = status.Filter(func(name string) bool { return s.mirror.IsCutOver(name) && s.only(name) })
 	var partitions []source.Partition
-	recreated, copied := make(map[string]bool), make(map[source.Key]int64)
+	recreated := make(map[string]bool)
 	for _, t := range status.Topics {
-		from, id := s.layout.Topics[t.Name], metadata.TopicID(t.SourceID)
+		from := s.layout.Topics[t.Name]
+		id := metadata.TopicID(t.SourceID)
 		partitions = append(partitions, from.Partitions...)
 		recreated[t.Name] = id != from.ID && id != metadata.TopicID{}
 	}
@@ -122,6 +126,8 @@ func (s *syncer) findLateWrites(ctx context.Context, status Status) (found diff.
 		return nil
 	}
 
+	// No record of a recreated source topic was copied, so its partitions count from offset 0.
+	copied := make(map[source.Key]int64)
 	for _, p := range status.Partitions {
 		if !recreated[p.Topic] {
 			copied[p.Key()] = p.End
@@ -151,7 +157,8 @@ func (s *syncer) takeSnapshots(ctx context.Context, partitions []PartitionStatus
 		}
 	}
 
-	reader, version := s.reader(), s.node.Image().Index
+	reader := s.reader()
+	version := s.node.Image().Index
 	reader.Stable = true
 	from = reader.Source(ctx)
 	if s.hasACLs {
@@ -194,7 +201,8 @@ func (s *syncer) scope(o PromoteOptions) diff.Scope {
 // localGroups returns this cluster's committed offsets for the topics of the pass. After an error,
 // the result lacks the groups of some coordinators. The offsets of share groups are -1.
 func (s *syncer) localGroups(ctx context.Context) (diff.Groups, error) {
-	groups, t := make(diff.Groups), s.node.Image().Topics[metadata.ConsumerOffsets]
+	groups := make(diff.Groups)
+	t := s.node.Image().Topics[metadata.ConsumerOffsets]
 	if t == nil || !s.selector.HasGroups() {
 		return groups, nil
 	}

@@ -36,7 +36,8 @@ var (
 
 // permanentFault returns the condition, if any, that prevents the partition from ever continuing.
 func (l localPartition) permanentFault(m *metadata.Mirror) error {
-	state, end := l.view.Import, l.importedEnd(m)
+	state := l.view.Import
+	end := l.importedEnd(m)
 	if state.Session != m.ID {
 		return nil
 	}

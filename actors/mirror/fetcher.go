@@ -66,7 +66,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	defer cancel()
 	f.round.Store(&ctx)
 
-	positions, started := make([]source.Position, len(tasks)), f.node.Now()
+	positions := make([]source.Position, len(tasks))
+	started := f.node.Now()
 	options := f.fetchOptions()
 	for i, t := range tasks {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
@@ -76,8 +77,6 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		}
 	}
 
-	var outOfRange []*task
-	var commits []func()
 	results := f.client.Fetch(ctx, positions, options)
 	if f.ctx.Err() != nil {
 		return // The results can contain records that were written after a pause.
@@ -88,9 +87,12 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	f.readTombstoneRetention(ctx, tasks, results, now)
 	aclErr := f.approve(ctx, tasks, results, now)
 
+	var outOfRange []*task
+	var commits []func()
 	for i, result := range results {
 		switch t := tasks[i]; {
 		case errors.Is(result.Err, source.ErrThrottled):
+			// Throttling is not a failure. The next round fetches the same offset.
 		case errors.Is(result.Err, kerr.OffsetOutOfRange):
 			outOfRange = append(outOfRange, t)
 		case result.Err != nil:
@@ -130,7 +132,9 @@ func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetc
 		if err := f.checkSpace(t); err != nil {
 			t.fail(err)
 			// The log start still advances, which can free space.
-			result.Batches, result.Next, t.sourceEnd = nil, t.fetchOffset(), result.HighWatermark
+			result.Batches = nil
+			result.Next = t.fetchOffset()
+			t.sourceEnd = result.HighWatermark
 		}
 	}
 
@@ -176,7 +180,8 @@ func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.F
 	for i, t := range tasks {
 		t.approvedEnd = 0
 		if err == nil && results[i].Err == nil {
-			t.approvedEnd, t.approvedAt = results[i].HighWatermark, now
+			t.approvedEnd = results[i].HighWatermark
+			t.approvedAt = now
 		}
 	}
 	return err
@@ -203,7 +208,9 @@ func (f *fetcher) reserveMemory(bytes int) error {
 		return nil
 	}
 
-	round, reserved := *f.round.Load(), int64(min(bytes, f.memoryBytes))
+	// An acquisition that exceeds the whole budget would never succeed.
+	reserved := int64(min(bytes, f.memoryBytes))
+	round := *f.round.Load()
 	if err := f.memory.Acquire(round, reserved); err != nil {
 		return err
 	}
@@ -245,23 +252,27 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 	epochs := make(map[source.Key]int32)
 	for _, t := range tasks {
 		if epoch := t.cursor().SourceEpoch; !t.validated && epoch >= 0 && t.leader.Epoch >= 0 {
-			unchecked, epochs[t.key] = append(unchecked, t.leader), epoch
+			unchecked = append(unchecked, t.leader)
+			epochs[t.key] = epoch
 		}
 	}
 
 	ends := f.client.EpochEnds(ctx, unchecked, epochs)
 	for _, t := range tasks {
 		epoch, checked := epochs[t.key]
-		switch end := ends[t.key]; {
+		end := ends[t.key]
+		truncated := end.Offset >= 0 && (end.Offset < t.view.HighWatermark || end.Epoch < epoch)
+		switch {
 		case checked && end.Err != nil:
 			t.fail(fmt.Errorf("check %s for truncation: %w", t.leader.Address, end.Err))
 		case checked && t.leader.Epoch < epoch: // not permanent, because a deposed leader has the same effect
 			t.fail(stopf("the source leader epoch decreased from %d to %d; if the source was restored, %s",
 				epoch, t.leader.Epoch, recopyRemedy))
-		case checked && end.Offset >= 0 && (end.Offset < t.view.HighWatermark || end.Epoch < epoch):
+		case checked && truncated:
 			f.stop(ctx, t, faultTruncated, min(end.Offset, t.view.HighWatermark))
 		default:
-			t.validated, valid = true, append(valid, t)
+			t.validated = true
+			valid = append(valid, t)
 		}
 	}
 
@@ -289,11 +300,13 @@ func (f *fetcher) locate(ctx context.Context, tasks []*task) []*task {
 	for _, t := range unlocated {
 		if err := errors.Join(ends[t.key].Err, found[t.key].Err); err != nil {
 			t.fail(fmt.Errorf("look up the start time on %s: %w", t.leader.Address, err))
-		} else {
-			t.startAt, t.located = found[t.key].Offset, true
-			if t.startAt < 0 {
-				t.startAt = ends[t.key].Offset
-			}
+			continue
+		}
+
+		t.startAt = found[t.key].Offset
+		t.located = true
+		if t.startAt < 0 { // No record is as recent as the start time.
+			t.startAt = ends[t.key].Offset
 		}
 	}
 
@@ -332,7 +345,8 @@ func (f *fetcher) resolveOutOfRange(ctx context.Context, tasks []*task) {
 		case end.Offset < t.view.HighWatermark:
 			f.stop(ctx, t, faultTruncated, end.Offset)
 		default:
-			t.startAt, t.located = 0, false
+			t.startAt = 0
+			t.located = false
 			t.fail(kerr.OffsetOutOfRange)
 		}
 	}

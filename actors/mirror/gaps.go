@@ -36,7 +36,8 @@ func (f *fetcher) readTombstoneRetention(ctx context.Context, tasks []*task, res
 	names := make(map[string]bool)
 	for i, t := range tasks {
 		if now.Sub(t.tombstoneAt) > tombstoneSettingMaxAge && t.continuesWithGaps(results[i].Batches) {
-			outdated, names[t.key.Topic] = append(outdated, i), true
+			outdated = append(outdated, i)
+			names[t.key.Topic] = true
 		}
 	}
 	if len(outdated) == 0 {
@@ -45,7 +46,8 @@ func (f *fetcher) readTombstoneRetention(ctx context.Context, tasks []*task, res
 
 	settings := f.client.Settings(ctx, slices.Sorted(maps.Keys(names)))
 	for _, i := range outdated {
-		t, s := tasks[i], settings[tasks[i].key.Topic]
+		t := tasks[i]
+		s := settings[t.key.Topic]
 		results[i].Err = s.Err
 		if s.Err == nil {
 			t.tombstoneMS, _ = strconv.ParseInt(s.Values["delete.retention.ms"], 10, 64) // 0 is the safe default.
@@ -58,7 +60,8 @@ func (f *fetcher) readTombstoneRetention(ctx context.Context, tasks []*task, res
 // copied. The margins allow for the latency of a fetch and for a cleaner pass that was in progress.
 func (t *task) mayMissDeletions(now int64) bool {
 	lag := now - t.syncedAt + source.RequestTimeout.Milliseconds()
-	return lag > min(t.tombstoneMS, t.topic.Settings().Policy.TombstoneMS)/2
+	retentionMS := min(t.tombstoneMS, t.topic.Settings().Policy.TombstoneMS)
+	return lag > retentionMS/2
 }
 
 // guardGaps amends a request whose gaps can hide a tombstone or a marker.

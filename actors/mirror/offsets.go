@@ -71,7 +71,8 @@ func (s *syncer) copyOffsets(ctx context.Context, groups diff.Groups, ends map[s
 		}
 	}
 
-	for i, err := range s.runCommands(ctx, len(copies), func(i int) error { return s.commitOffsets(ctx, copies[i]) }) {
+	results := s.runCommands(ctx, len(copies), func(i int) error { return s.commitOffsets(ctx, copies[i]) })
+	for i, err := range results {
 		switch {
 		case err == nil:
 			s.status.Groups++

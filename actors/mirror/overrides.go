@@ -61,8 +61,9 @@ func (s *syncer) newTopic(name string, from source.Topic, settings source.Settin
 		Mirror:  &metadata.TopicMirror{Name: s.mirror.Name, SourceID: from.ID},
 	}
 	if n.TargetReplicas == 0 {
-		n.TargetReplicas = max(int(s.options.Topics.Setting("default.replication.factor").Int()),
-			min(from.Replicas, s.node.Image().NumEligibleNodes()))
+		defaultReplicas := int(s.options.Topics.Setting("default.replication.factor").Int())
+		sourceReplicas := min(from.Replicas, s.node.Image().NumEligibleNodes())
+		n.TargetReplicas = max(defaultReplicas, sourceReplicas)
 	}
 	return n
 }
@@ -96,7 +97,8 @@ func withOverrides(settings, overrides map[string]string) map[string]string {
 	for _, name := range []string{"retention.ms", "retention.bytes"} {
 		total, _ := strconv.ParseInt(merged[name], 10, 64)
 		local, err := strconv.ParseInt(merged["local."+name], 10, 64)
-		if err == nil && total >= 0 && (local == -1 || local > total) {
+		exceedsTotal := total >= 0 && (local == -1 || local > total) // -1 is unlimited.
+		if err == nil && exceedsTotal {
 			merged["local."+name] = "-2" // inherits the total retention
 		}
 	}

@@ -26,7 +26,8 @@ func (s *Service) ledPartitions(topics []*metadata.Topic) (all []localPartition)
 		for _, p := range t.Partitions {
 			if ref := s.options.Replicas.Get(p.RaftGroup); ref != nil {
 				if view := ref.View(); view.Role == replica.Leader {
-					all = append(all, localPartition{source.Key{Topic: t.Name, Index: p.Index}, t, ref, view})
+					key := source.Key{Topic: t.Name, Index: p.Index}
+					all = append(all, localPartition{key: key, topic: t, ref: ref, view: view})
 				}
 			}
 		}

@@ -45,7 +45,9 @@ func (o *observations) progressOf(m *metadata.Mirror, l localPartition) progress
 
 // advance records that all batches of a fetch are committed.
 func (t *task) advance(f source.Fetched, now time.Time) {
-	t.err, t.backoff, t.sourceEnd = nil, 0, max(f.HighWatermark, f.Next)
+	t.err = nil
+	t.backoff = 0
+	t.sourceEnd = max(f.HighWatermark, f.Next)
 	t.caughtUp = f.Next >= f.HighWatermark
 	if len(f.Batches) > 0 {
 		t.receivedAt = now
@@ -54,7 +56,9 @@ func (t *task) advance(f source.Fetched, now time.Time) {
 	// Under continuous load, a fetch may never reach the current high watermark. Reaching an
 	// earlier one shows that the copy is complete as of that time.
 	if f.Next >= t.target {
-		t.syncedAt, t.target, t.targetAt = max(t.syncedAt, t.targetAt), f.HighWatermark, now.UnixMilli()
+		t.syncedAt = max(t.syncedAt, t.targetAt)
+		t.target = f.HighWatermark
+		t.targetAt = now.UnixMilli()
 	}
 	if f.Next >= f.HighWatermark || t.syncedAt == 0 {
 		t.syncedAt = now.UnixMilli()
@@ -124,20 +128,27 @@ func (t *task) planImport(
 	case !t.hasStarted():
 		r.LogStart = t.startAt
 	case !t.hasPosition():
-		r.LogStart, r.Restart, c.SourceEpoch, c.VerifyTo = t.startAt, true, -1, 0
-		c.Skipped, c.SkippedFrom, c.SkippedTo = c.Skipped+t.startAt-t.position(), t.position(), t.startAt
+		r.LogStart = t.startAt
+		r.Restart = true
+		c.SourceEpoch = -1
+		c.VerifyTo = 0
+		c.Skipped += t.startAt - t.position()
+		c.SkippedFrom, c.SkippedTo = t.position(), t.startAt
 		t.syncedAt = now
 	case followsLogStart(o):
 		r.LogStart = max(0, min(f.LogStart, t.view.HighWatermark))
 	}
 
-	r.Cursor.SourceStart, r.Cursor.Retain = max(0, f.LogStart), !overridesRetention(o)
+	r.Cursor.SourceStart = max(0, f.LogStart)
+	r.Cursor.Retain = !overridesRetention(o)
 	r.Cursor.CaughtUp = r.Cursor.CaughtUp || f.Next >= f.HighWatermark
 	if len(f.Batches) > 0 {
 		r.Cursor.SourceEpoch, _ = summarize(f.Batches, t.fetchOffset())
 	}
 	r.Cursor.SyncedAt = t.syncedAtToPersist(len(f.Batches) > 0, now)
-	return r, len(r.Batches) > 0 || r.Cursor != t.cursor() || r.LogStart > t.view.LogStart
+
+	needed = len(r.Batches) > 0 || r.Cursor != t.cursor() || r.LogStart > t.view.LogStart
+	return r, needed
 }
 
 // syncedAtToPersist returns the cursor's time, which changes at intervals to avoid an entry for each
@@ -149,9 +160,12 @@ func (t *task) syncedAtToPersist(active bool, now int64) int64 {
 		t.syncedAt = max(1, min(now, t.view.Source().MaxTimestamp))
 	}
 
-	syncedAt, stored := cmp.Or(t.syncedAt, now), t.cursor().SyncedAt
+	syncedAt := cmp.Or(t.syncedAt, now)
+	stored := t.cursor().SyncedAt
 	age := syncedAt - stored
-	if stored == 0 || age > cursorIntervalMS && (active || policy.Compact && age > policy.TombstoneMS/4) {
+	idleRefreshDue := policy.Compact && age > policy.TombstoneMS/4
+	refreshDue := age > cursorIntervalMS && (active || idleRefreshDue)
+	if stored == 0 || refreshDue {
 		return syncedAt
 	}
 	return stored
@@ -161,8 +175,12 @@ func (t *task) syncedAtToPersist(active bool, now int64) int64 {
 // lacks a record. The epoch of an empty batch is -1, because its offsets can span several epochs.
 func summarize(batches []byte, next int64) (epoch int32, hasGaps bool) {
 	for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
-		hasGaps = hasGaps || b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta()
-		epoch, next = b.LeaderEpoch(), b.NextOffset()
+		followsGap := b.BaseOffset() > next
+		lacksRecords := b.Count() <= b.LastOffsetDelta()
+		hasGaps = hasGaps || followsGap || lacksRecords
+		next = b.NextOffset()
+
+		epoch = b.LeaderEpoch()
 		if b.Count() == 0 {
 			epoch = -1
 		}

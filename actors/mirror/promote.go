@@ -69,7 +69,8 @@ func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (S
 
 	p := promotion{Service: s, PromoteOptions: o, mirror: m, selected: selected}
 	undecided := slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return !m.IsCutOver(t.Name) })
-	switch planned := !o.Force && !m.State.CutOver() && (undecided || o.Topics == ""); {
+	planned := !o.Force && !m.State.CutOver() && (undecided || o.Topics == "")
+	switch {
 	case planned && m.State == metadata.MirrorPaused:
 		return Status{}, invalidf("mirror %q is paused: resume it, or fail over", name)
 	case planned:
@@ -153,7 +154,8 @@ func (p promotion) limitOffsets(ctx context.Context, topics []*metadata.Topic) [
 // review follows the cutover, so that it does not delay the producers.
 func (p promotion) runAndReview(ctx context.Context) (Status, error) {
 	status, err := p.runPlanned(ctx)
-	if err != nil || !p.DryRun && len(status.Blockers) > 0 {
+	blocked := !p.DryRun && len(status.Blockers) > 0
+	if err != nil || blocked {
 		return status, err
 	}
 
@@ -178,7 +180,8 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 	}
 	defer final.client.Close()
 
-	final.dryRun, final.only = p.DryRun, p.selected
+	final.dryRun = p.DryRun
+	final.only = p.selected
 	differences := final.prepareCutover(ctx, p.PromoteOptions)
 	if blocking := differences.Blocking(); p.DryRun || len(blocking) > 0 {
 		status := p.status(ctx)
@@ -200,7 +203,8 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 	// The mirror cannot fence the source, so report the writes that raced with the cutover.
 	ends := final.sourceEnds(ctx)
 	final.report("check the source after the cutover", ends.Err())
-	status.Sync, status.Differences = final.status, differences
+	status.Sync = final.status
+	status.Differences = differences
 	status.Sync.At = p.node.Now().UnixMilli()
 
 	for i := range status.Partitions {
@@ -209,7 +213,8 @@ func (p promotion) runPlanned(ctx context.Context) (Status, error) {
 			part.SourceEnd = max(part.SourceEnd, end.Offset)
 			part.Lag = max(0, part.SourceEnd-part.End)
 		} else { // The partition was promoted earlier, and the operator has accepted any late writes.
-			part.SourceEnd, part.Lag = max(part.End, final.promotedEnds[part.Key()].Offset), 0
+			part.SourceEnd = max(part.End, final.promotedEnds[part.Key()].Offset)
+			part.Lag = 0
 		}
 	}
 	status.summarize(true)
@@ -246,8 +251,9 @@ func (p promotion) cutOver(ctx context.Context, topics []*metadata.Topic) (Statu
 		}
 
 		waiting = status.unreleasedTopics()
-		if len(waiting) == 0 && len(status.Topics) >= len(topics) &&
-			(p.Topics != "" || current.State == metadata.MirrorPromoted) {
+		topicsReleased := len(waiting) == 0 && len(status.Topics) >= len(topics)
+		awaitsWholeMirror := p.Topics == "" && current.State != metadata.MirrorPromoted
+		if topicsReleased && !awaitsWholeMirror {
 			return status, nil
 		}
 	}
@@ -289,7 +295,8 @@ func (s Status) unreleasedTopics() (names []string) {
 // planRelease returns the change that makes each promoting topic writable once all of its partitions
 // have ended their import. needed is false if no topic is ready.
 func (s Status) planRelease() (c metadata.AlterMirror, needed bool) {
-	importing, complete := s.importingTopics(), s.State == metadata.MirrorPromoting
+	importing := s.importingTopics()
+	complete := s.State == metadata.MirrorPromoting
 	for _, t := range s.Topics {
 		switch {
 		case t.State != TopicPromoting:

@@ -118,7 +118,8 @@ func (s *Service) initializeShareTopic(now int64, c *group.Coordinator, r shareR
 }
 
 func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page groupsPage) {
-	image, n := s.node.Image(), 0
+	image := s.node.Image()
+	numOffsets := 0
 	isMirrored := func(name string) bool {
 		t := image.Topics[name]
 		return t != nil && t.Mirror != nil && t.Mirror.Name == r.Mirror
@@ -137,15 +138,19 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 			}
 			for _, index := range t.Partitions {
 				var o offsets.LocalOffset
-				o.Topic, o.TopicID, o.Partition, o.Offset = t.Name, t.ID, index, -1
-				g.Share, g.Offsets = true, append(g.Offsets, o)
+				o.Topic = t.Name
+				o.TopicID = t.ID
+				o.Partition = index
+				o.Offset = -1
+				g.Share = true
+				g.Offsets = append(g.Offsets, o)
 			}
 		}
 
 		if len(g.Offsets) > 0 {
 			page.Groups = append(page.Groups, g)
-			n += len(g.Offsets)
-			if n >= offsetsPerPage {
+			numOffsets += len(g.Offsets)
+			if numOffsets >= offsetsPerPage {
 				break
 			}
 		}
@@ -154,10 +159,10 @@ func (s *Service) readGroupsPage(c *group.Coordinator, r groupsRequest) (page gr
 }
 
 // listGroups returns the groups of one coordinator partition that have offsets for m's topics.
-func (s *Service) listGroups(
-	ctx context.Context, p *metadata.Partition, m *metadata.Mirror,
-) (all []listedGroup, _ error) {
-	for r := (groupsRequest{Mirror: m.Name, Since: m.Created, Partition: p.Index}); ; {
+func (s *Service) listGroups(ctx context.Context, p *metadata.Partition, m *metadata.Mirror) ([]listedGroup, error) {
+	var all []listedGroup
+	r := groupsRequest{Mirror: m.Name, Since: m.Created, Partition: p.Index}
+	for {
 		page, err := callLeader(ctx, s, groupsRPC, p, r)
 		err = cmp.Or(err, kerr.ErrorForCode(page.Code))
 		if err != nil || len(page.Groups) == 0 {
@@ -208,15 +213,18 @@ func callCoordinator[R any](ctx context.Context, s *Service, method rpc.Method[R
 	if err != nil {
 		return err
 	}
-	code, err := callLeader(ctx, s, method, t.Partitions[coordination.PartitionOf(id, len(t.Partitions))], r)
+
+	p := t.Partitions[coordination.PartitionOf(id, len(t.Partitions))]
+	code, err := callLeader(ctx, s, method, p, r)
 	return cmp.Or(err, kerr.ErrorForCode(code))
 }
 
 func callLeader[R, T any](
 	ctx context.Context, s *Service, method rpc.Method[R, T], p *metadata.Partition, r R,
-) (none T, _ error) {
+) (T, error) {
 	leader := s.options.Topics.Leadership(p.RaftGroup)
 	if !leader.Known {
+		var none T
 		return none, kerr.CoordinatorNotAvailable
 	}
 

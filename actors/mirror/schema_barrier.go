@@ -73,7 +73,8 @@ type schemaApproval struct {
 // update applies the number of the latest successful check.
 func (a *schemaApproval) update(passed int64) {
 	if a.pendingCheck != 0 && a.pendingCheck <= passed {
-		a.end, a.pendingCheck = a.pendingEnd, 0
+		a.end = a.pendingEnd
+		a.pendingCheck = 0
 	}
 }
 
@@ -103,7 +104,10 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 			t.schemas = schemaApproval{epoch: t.leader.Epoch}
 		}
 		t.schemas.update(passed)
-		if f := results[i]; f.Err == nil && len(f.Batches) > 0 && f.Next > t.schemas.end && t.name != metadata.Schemas {
+
+		f := results[i]
+		hasUnapproved := f.Err == nil && len(f.Batches) > 0 && f.Next > t.schemas.end
+		if hasUnapproved && t.name != metadata.Schemas {
 			unapproved = append(unapproved, i)
 		}
 	}
@@ -117,7 +121,8 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 		t := tasks[i]
 		// Replacing a pending check in every round would approve nothing while checks are slow.
 		if t.schemas.pendingCheck == 0 || passed >= check {
-			t.schemas.pendingEnd, t.schemas.pendingCheck = results[i].HighWatermark, check
+			t.schemas.pendingEnd = results[i].HighWatermark
+			t.schemas.pendingCheck = check
 		}
 		t.schemas.update(passed)
 		b.truncate(t, &results[i], cause)
@@ -127,15 +132,18 @@ func (b *schemaBarrier) withhold(ctx context.Context, tasks []*task, results []s
 // truncate ends f before its first unapproved batch with an unknown schema. If no batch remains,
 // the task fails with cause.
 func (b *schemaBarrier) truncate(t *task, f *source.Fetched, cause error) {
-	size, next := 0, t.fetchOffset()
+	size := 0
+	next := t.fetchOffset()
 	for one, rest, ok := batch.Next(f.Batches); ok; one, rest, ok = batch.Next(rest) {
 		if one.NextOffset() > t.schemas.end && !b.knowsSchemas(t.name, one) {
 			break
 		}
-		size, next = size+len(one), one.NextOffset()
+		size += len(one)
+		next = one.NextOffset()
 	}
 
-	f.Batches, f.Next = f.Batches[:size], next
+	f.Batches = f.Batches[:size]
+	f.Next = next
 	if size == 0 {
 		t.sourceEnd = f.HighWatermark
 		t.fail(fmt.Errorf("offset %d waits for its schema in topic %s: %w", next, metadata.Schemas, withRemedy(cause)))
@@ -148,7 +156,8 @@ func (b *schemaBarrier) knowsSchemas(topic string, records batch.Batch) bool {
 		return true
 	}
 
-	registry, subjects := b.options.Registry(), [2]string{topic + "-key", topic + "-value"}
+	registry := b.options.Registry()
+	subjects := [2]string{topic + "-key", topic + "-value"}
 	var previous [2][]byte
 	known := true
 	err := records.Inspect(0, &batch.Inspector{
@@ -184,8 +193,10 @@ func identifierOf(field batch.Field) recordcodec.Identifier {
 // request returns the number of a check that begins after the call.
 func (b *schemaBarrier) request() int64 {
 	b.mu.Lock()
-	check, idle := b.begun+1, !b.running
-	b.requested, b.running = check, true
+	check := b.begun + 1
+	idle := !b.running
+	b.requested = check
+	b.running = true
 	b.mu.Unlock()
 
 	if idle {
@@ -194,7 +205,7 @@ func (b *schemaBarrier) request() int64 {
 	return check
 }
 
-func (b *schemaBarrier) result() (passed int64, _ error) {
+func (b *schemaBarrier) result() (passed int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.passed, b.err
@@ -202,7 +213,7 @@ func (b *schemaBarrier) result() (passed int64, _ error) {
 
 // await returns the number of the latest successful check, and an error if it is below check. It
 // does not wait during an outage, so that the other records are copied at their usual rate.
-func (b *schemaBarrier) await(ctx context.Context, check int64) (passed int64, _ error) {
+func (b *schemaBarrier) await(ctx context.Context, check int64) (int64, error) {
 	ctx, cancel := b.node.Timeout(ctx, maxSchemaWait)
 	defer cancel()
 
@@ -305,12 +316,14 @@ func (b *schemaBarrier) awaitCopy(ctx context.Context, t *metadata.Topic, leader
 		case err != nil:
 			return err
 		case p.End >= end && !p.Diverged:
-			b.copiedGroup, b.copiedEnd = t.Partitions[0].RaftGroup, end
+			b.copiedGroup = t.Partitions[0].RaftGroup
+			b.copiedEnd = end
 			return nil
 		case p.State == Promoted:
 			err := b.checkImported(ctx, leader, p)
 			if err == nil {
-				b.copiedGroup, b.copiedEnd = t.Partitions[0].RaftGroup, end
+				b.copiedGroup = t.Partitions[0].RaftGroup
+				b.copiedEnd = end
 			}
 			return err
 		case p.State != Copying && p.State != Starting:
@@ -349,7 +362,7 @@ func (s *Service) schemasStatus(ctx context.Context, t *metadata.Topic) (Partiti
 	var r report
 	var err error
 	if leader := s.options.Topics.Leadership(t.Partitions[0].RaftGroup); leader.Known {
-		r, err = s.reportOf(ctx, leader.Node, reportRequest{t.Mirror.Name, s.node.Image().Index})
+		r, err = s.reportOf(ctx, leader.Node, reportRequest{Mirror: t.Mirror.Name, MinIndex: s.node.Image().Index})
 	}
 
 	i := slices.IndexFunc(r.Partitions, func(p PartitionStatus) bool { return p.Key() == schemasKey })

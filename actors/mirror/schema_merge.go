@@ -20,9 +20,10 @@ const mergeTimeout = 10 * time.Second
 func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 	image := p.node.Image()
 	selector, _ := source.NewSelector(p.mirror.Options) // Create and Update validated the patterns.
-	t, subject := image.Topics[metadata.Schemas], "topic "+metadata.Schemas
-	if !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) ||
-		t == nil && !p.selected(metadata.Schemas) || t != nil && t.Mirror.Active() {
+	t := image.Topics[metadata.Schemas]
+	unselected := t == nil && !p.selected(metadata.Schemas)
+	stillMirrored := t != nil && t.Mirror.Active()
+	if !image.RegistryOwns(metadata.Schemas) || selector.Excludes(metadata.Schemas) || unselected || stillMirrored {
 		return nil
 	}
 
@@ -30,6 +31,8 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 		t = nil
 	}
 	report, err := p.mergeFromSource(ctx, t)
+
+	subject := "topic " + metadata.Schemas
 	if err != nil {
 		found.Addf(diff.Incomplete, false, subject, "the source may have schemas that were not copied; to merge "+
 			"them, fail back when it is available: %s", describe(err))
@@ -51,7 +54,8 @@ func (p promotion) mergeSchemas(ctx context.Context) (found diff.List) {
 
 // mergeFromSource merges the schemas that follow the promoted copy, or all schemas if copied is
 // nil.
-func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) (none host.MergeReport, _ error) {
+func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) (host.MergeReport, error) {
+	var none host.MergeReport
 	ctx, cancel := p.node.Timeout(ctx, mergeTimeout)
 	defer cancel()
 
@@ -80,7 +84,8 @@ func (p promotion) mergeFromSource(ctx context.Context, copied *metadata.Topic) 
 			return none, err
 		}
 		if !status.Diverged {
-			r.From, r.Related = status.End, true
+			r.From = status.End
+			r.Related = true
 		}
 	}
 

@@ -95,7 +95,8 @@ func (s *Service) Run() {
 	for !s.node.Stopped() {
 		// Obtain the channels before reading the image, so that a change during reconcile ends the
 		// wait.
-		imageChanged, leadersChanged := s.node.ImageChanged.Changed(), s.options.LeadersChanged.Changed()
+		imageChanged := s.node.ImageChanged.Changed()
+		leadersChanged := s.options.LeadersChanged.Changed()
 		if !s.reconcile(s.node.Image()) {
 			leadersChanged = nil
 		}
@@ -115,7 +116,8 @@ func (s *Service) reconcile(image *metadata.Image) (hasWorkers bool) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
-		m, r := image.Mirrors[name], s.runs[name]
+		m := image.Mirrors[name]
+		r := s.runs[name]
 		if r == nil || r.mirror != m {
 			r = s.start(m, image.Index, s.observationsOf(m))
 		}

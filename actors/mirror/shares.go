@@ -36,7 +36,7 @@ func (s *syncer) sharePartitions(groups diff.Groups) (all []sharePartition) {
 		if g := groups[id]; g.Share && g.Err == nil {
 			for _, k := range diff.SortedKeys(g.Offsets) {
 				if t := s.topics[k.Topic]; t != nil && k.Index >= 0 && int(k.Index) < len(t.Partitions) {
-					all = append(all, sharePartition{id, k, t, g.Offsets[k].At, nil})
+					all = append(all, sharePartition{group: id, key: k, topic: t, start: g.Offsets[k].At})
 				}
 			}
 		}
@@ -105,7 +105,9 @@ func (s *syncer) syncShareOffsets(ctx context.Context, groups diff.Groups, ends 
 	for _, p := range s.readShareStates(ctx, groups) {
 		end, known := ends[p.key]
 		p.start = min(p.start, end)
-		if p.start >= 0 && (p.local == nil || known && p.local.Mirrored() && p.local.Start != p.start) {
+		isNew := p.local == nil
+		isOutdated := !isNew && known && p.local.Mirrored() && p.local.Start != p.start
+		if p.start >= 0 && (isNew || isOutdated) {
 			changed = append(changed, p)
 		}
 	}
@@ -147,7 +149,7 @@ func (s *syncer) writeShareOffsets(ctx context.Context, op sharestate.Op, all []
 
 	results := s.runCommands(ctx, len(all), func(i int) error {
 		p := all[i]
-		err := callCoordinator(ctx, s.Service, shareRPC, p.group, shareRequest{p.group, p.topic.ID})
+		err := callCoordinator(ctx, s.Service, shareRPC, p.group, shareRequest{Group: p.group, Topic: p.topic.ID})
 		if err == nil {
 			state := sharestate.State{Snapshot: sharedelivery.Snapshot{Start: p.start}}
 			_, err = s.executeShare(ctx, p, sharestate.Command{Op: op, State: state})

@@ -140,7 +140,8 @@ func (s *Service) localReport(name string) (r report) {
 		return r
 	}
 
-	observed, now := s.observationsOf(m), s.node.Now().UnixMilli()
+	observed := s.observationsOf(m)
+	now := s.node.Now().UnixMilli()
 	if last := observed.lastSync.Load(); last != nil && s.node.IsMetaLeader() && m.State == metadata.MirrorRunning {
 		r.Sync = *last
 	}
@@ -155,38 +156,52 @@ func (s *Service) localReport(name string) (r report) {
 const maxZeroLagSeconds = 3
 
 func (l localPartition) status(m *metadata.Mirror, p progress, now int64) PartitionStatus {
-	state, fault := l.view.Import, l.permanentFault(m)
+	state := l.view.Import
+	fault := l.permanentFault(m)
+	lagMS := max(0, now-cmp.Or(p.syncedAt, m.Created))
 	s := PartitionStatus{
 		Topic: l.key.Topic, Partition: l.key.Index, Epoch: l.view.Epoch, State: Starting, Start: l.view.LogStart,
 		End: l.importedEnd(m), SourceEnd: p.sourceEnd, Transactions: int64(l.view.OpenTransactions),
-		LagSeconds: float64(max(0, now-cmp.Or(p.syncedAt, m.Created))) / 1000,
+		LagSeconds: float64(lagMS) / 1000,
 		Diverged:   fault != nil,
 	}
 	if c := state.Cursor; state.Session == m.ID {
-		s.Skipped, s.SkippedFrom, s.SkippedTo, s.Verifying = c.Skipped, c.SkippedFrom, c.SkippedTo, c.VerifyTo > 0
+		s.Skipped = c.Skipped
+		s.SkippedFrom, s.SkippedTo = c.SkippedFrom, c.SkippedTo
+		s.Verifying = c.VerifyTo > 0
 	}
 
 	switch {
 	case state.Session != m.ID && l.topic.Mirror.Promoted: // The partition was added after the promotion.
-		s.State, s.End, s.SourceEnd, s.LagSeconds, s.Transactions = Promoted, 0, 0, 0, 0
+		s.State = Promoted
+		s.End, s.SourceEnd = 0, 0
+		s.LagSeconds = 0
+		s.Transactions = 0
 	case state.Session != m.ID:
+		// The import has not begun, so the state remains Starting.
 	case state.Promoted(m.ID):
-		s.State, s.LagSeconds, s.Transactions = Promoted, 0, state.Aborted
+		s.State = Promoted
+		s.LagSeconds = 0
+		s.Transactions = state.Aborted
 		s.Aborted = abortedByPromotion(l.view.Source().Aborted, state)
 	case fault != nil:
-		s.State, s.Error = Stopped, describe(fault)
+		s.State = Stopped
+		s.Error = describe(fault)
 	case m.State != metadata.MirrorRunning || m.IsCutOver(l.key.Topic):
 		s.State = Paused
 	case errors.As(p.err, new(stopError)):
-		s.State, s.Error = Stopped, describe(p.err)
+		s.State = Stopped
+		s.Error = describe(p.err)
 	case p.err != nil:
-		s.State, s.Error = Retrying, describe(p.err)
+		s.State = Retrying
+		s.Error = describe(p.err)
 	case p.sourceEnd >= 0:
 		s.State = Copying
 	}
 
 	s.Lag = max(0, s.SourceEnd-s.End)
-	if s.SourceEnd < 0 || s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds {
+	zeroLagExpired := s.Lag == 0 && s.LagSeconds > maxZeroLagSeconds
+	if s.SourceEnd < 0 || zeroLagExpired {
 		s.Lag = -1
 	}
 	return s
@@ -194,7 +209,7 @@ func (l localPartition) status(m *metadata.Mirror, p progress, now int64) Partit
 
 func abortedByPromotion(aborted []partition.Aborted, state partition.ImportState) (all []AbortedTransaction) {
 	for _, a := range partition.Overlapping(aborted, state.End, state.End) {
-		all = append(all, AbortedTransaction{a.ProducerID, a.First})
+		all = append(all, AbortedTransaction{ProducerID: a.ProducerID, FirstOffset: a.First})
 	}
 	return all
 }
@@ -214,7 +229,7 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 			continue
 		}
 		requests = append(requests, func() {
-			if r, err := s.reportOf(ctx, id, reportRequest{m.Name, image.Index}); err == nil {
+			if r, err := s.reportOf(ctx, id, reportRequest{Mirror: m.Name, MinIndex: image.Index}); err == nil {
 				reports[i] = r
 			}
 		})
@@ -235,8 +250,9 @@ func (s *Service) collectStatus(ctx context.Context, image *metadata.Image, m *m
 	}
 
 	for _, t := range image.MirrorTopics(m.Name) {
-		status.Topics = append(status.Topics,
-			TopicStatus{t.Name, uuid.UUID(t.ID), uuid.UUID(t.Mirror.SourceID), topicState(m, t)})
+		status.Topics = append(status.Topics, TopicStatus{
+			Name: t.Name, ID: uuid.UUID(t.ID), SourceID: uuid.UUID(t.Mirror.SourceID), State: topicState(m, t),
+		})
 		for i := range int32(len(t.Partitions)) {
 			p, ok := latest[source.Key{Topic: t.Name, Index: i}]
 			if !ok {
@@ -286,7 +302,8 @@ func (s *Status) summarize(withPromoted bool) {
 
 func (s *Summary) add(p PartitionStatus) {
 	s.PartitionCount++
-	s.Lag, s.LagSeconds = s.Lag+max(0, p.Lag), max(s.LagSeconds, p.LagSeconds)
+	s.Lag += max(0, p.Lag)
+	s.LagSeconds = max(s.LagSeconds, p.LagSeconds)
 	if p.Lag < 0 {
 		s.LagUnknown++
 	}

@@ -98,8 +98,10 @@ var errRegistryHidden = errors.New("the source denies access, so it may have sch
 // topics omits the unauthorized ones.
 func (s *syncer) probeRegistry(ctx context.Context, image *metadata.Image) error {
 	t := image.Topics[metadata.Schemas]
-	if !image.RegistryOwns(metadata.Schemas) || s.selector.Excludes(metadata.Schemas) ||
-		s.layout.IsUserTopic(metadata.Schemas) || t != nil && hasSameSource(image, t, s.mirror) {
+	if !image.RegistryOwns(metadata.Schemas) || s.selector.Excludes(metadata.Schemas) {
+		return nil
+	}
+	if s.layout.IsUserTopic(metadata.Schemas) || (t != nil && hasSameSource(image, t, s.mirror)) {
 		return nil
 	}
 
@@ -172,7 +174,8 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 	s.topics = make(map[string]*metadata.Topic)
 	for _, t := range image.MirrorTopics(s.mirror.Name) {
 		if s.includes(t.Name) && checkTopic(t, s.layout) == nil { // Otherwise, its partitions report the error.
-			names, s.topics[t.Name] = append(names, t.Name), t
+			names = append(names, t.Name)
+			s.topics[t.Name] = t
 		}
 	}
 
@@ -184,7 +187,8 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 }
 
 func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Settings) error {
-	from, t := s.layout.Topics[name], s.topics[name]
+	from := s.layout.Topics[name]
+	t := s.topics[name]
 	switch {
 	case from.Err != nil:
 		return from.Err
@@ -214,12 +218,14 @@ func (s *syncer) syncTopic(ctx context.Context, name string, settings source.Set
 // those that the mirror specifies.
 func (s *syncer) changedSettings(t *metadata.Topic, settings source.Settings) map[string]string {
 	changed := make(map[string]string)
-	for name, value := range withOverrides(withLocalRetention(settings.Values, t), s.mirror.Options.TopicConfigs) {
+	wanted := withOverrides(withLocalRetention(settings.Values, t), s.mirror.Options.TopicConfigs)
+	for name, value := range wanted {
 		current, overridden := t.Configs[name]
 		if !overridden {
 			current = s.node.TopicSetting(t, name).Text()
 		}
-		if current != value || !overridden && configdef.Topic(name).Copy.Mirror == configdef.MirrorAlways {
+		lacksOverride := !overridden && configdef.Topic(name).Copy.Mirror == configdef.MirrorAlways
+		if current != value || lacksOverride {
 			changed[name] = value
 		}
 	}

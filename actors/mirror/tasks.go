@@ -64,8 +64,10 @@ func (w *worker) updateTasks() {
 	}
 
 	topics := w.topics()
-	w.tasks, w.promoting = nil, w.mirror.State == metadata.MirrorPromoting ||
+	w.promoting = w.mirror.State == metadata.MirrorPromoting ||
 		slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return w.mirror.IsCutOver(t.Name) })
+
+	w.tasks = nil
 	for _, l := range w.ledPartitions(topics) {
 		t := previous[l.ref.RaftGroup]
 		if t == nil || t.epoch != l.view.Epoch {
@@ -95,7 +97,8 @@ func (w *worker) isReady(t *task, now time.Time) bool {
 		return false
 	}
 
-	t.topic, t.view = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic), t.ref.View()
+	t.topic = cmp.Or(w.node.Image().ByID[t.topic.ID], t.topic)
+	t.view = t.ref.View()
 	return t.topic.Mirror.Active() && t.view.Role == replica.Leader && t.view.Epoch == t.epoch
 }
 
@@ -107,7 +110,13 @@ func (w *worker) dispatchTransitions(now time.Time) {
 		if !promote && w.mirror.State == metadata.MirrorRunning {
 			continue
 		}
-		if w.isReady(t, now) && (t.view.Import.Session < w.mirror.ID || promote && t.view.Import.ReadOnly()) {
+		if !w.isReady(t, now) {
+			continue
+		}
+
+		mustBegin := t.view.Import.Session < w.mirror.ID
+		mustEnd := promote && t.view.Import.ReadOnly()
+		if mustBegin || mustEnd {
 			w.startCommit(t, partition.ImportRequest{Promote: promote})
 		}
 	}
@@ -128,7 +137,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 		case w.layout.at.Before(t.notBefore):
 			stale = true
 		case w.route(t):
-			key := fetcherKey{t.leader.Address, int(t.group % fetchersPerBroker)}
+			key := fetcherKey{address: t.leader.Address, slot: int(t.group % fetchersPerBroker)}
 			if t.name == metadata.Schemas { // The rounds of the other fetchers wait for this topic.
 				key.slot = fetchersPerBroker
 			}
@@ -148,7 +157,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 func (w *worker) startCommit(t *task, request partition.ImportRequest) {
 	t.busy = true
 	w.startOperation(source.RequestTimeout, func(ctx context.Context) any {
-		return committedMsg{t, w.commit(ctx, t.localPartition, request)}
+		return committedMsg{task: t, err: w.commit(ctx, t.localPartition, request)}
 	})
 }
 
@@ -161,7 +170,8 @@ func (w *worker) finishTask(t *task, err error) {
 	}
 
 	if t.failed {
-		t.failed, t.backoff = false, min(max(2*t.backoff, minBackoff), maxBackoff)
+		t.failed = false
+		t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
 		t.notBefore = w.node.Now().Add(t.backoff)
 		w.requestTick(t.notBefore)
 	}
@@ -177,7 +187,10 @@ func (w *worker) finishTask(t *task, err error) {
 // fail records an error. The task continues after a backoff, with a new layout and new checks for
 // truncation and ACLs.
 func (t *task) fail(err error) {
-	t.err, t.failed, t.validated, t.approvedEnd = withRemedy(err), true, false, 0
+	t.err = withRemedy(err)
+	t.failed = true
+	t.validated = false
+	t.approvedEnd = 0
 }
 
 // route sets the task's source leader and reports whether the task can fetch.
@@ -207,7 +220,9 @@ func (w *worker) route(t *task) bool {
 		w.finishTask(t, err)
 		return false
 	}
-	t.leader, t.validated = leader, t.validated && leader == t.leader
+
+	t.validated = t.validated && leader == t.leader
+	t.leader = leader
 	return true
 }
 
@@ -223,7 +238,7 @@ func (w *worker) refreshLayout(now time.Time) {
 		if err == nil {
 			err = checkCluster(w.mirror, layout)
 		}
-		return layoutMsg{layout, err, now}
+		return layoutMsg{Layout: layout, err: err, at: now}
 	})
 }
 
@@ -240,7 +255,8 @@ func (w *worker) startRound(key fetcherKey, tasks []*task) {
 		return
 	}
 
-	f.busy, f.usedAt = true, w.node.Now()
+	f.busy = true
+	f.usedAt = w.node.Now()
 	for _, t := range tasks {
 		t.busy = true
 	}
@@ -249,7 +265,7 @@ func (w *worker) startRound(key fetcherKey, tasks []*task) {
 	slices.SortStableFunc(tasks, func(a, b *task) int { return a.receivedAt.Compare(b.receivedAt) })
 	w.startOperation(roundTimeout, func(ctx context.Context) any {
 		f.copyOnce(ctx, tasks)
-		return roundMsg{f, tasks}
+		return roundMsg{fetcher: f, tasks: tasks}
 	})
 }
 
@@ -264,7 +280,8 @@ func (w *worker) finishRound(m roundMsg) {
 		if w.resumeAt.Before(f.usedAt) {
 			w.resumeAt = f.usedAt
 		}
-		w.resumeAt = w.resumeAt.Add(time.Duration(f.lastBytes) * time.Second / time.Duration(rate))
+		transferTime := time.Duration(f.lastBytes) * time.Second / time.Duration(rate)
+		w.resumeAt = w.resumeAt.Add(transferTime)
 	}
 }
 

@@ -72,7 +72,8 @@ func (f *fetcher) verifyOnce(ctx context.Context, tasks []*task) {
 
 // verify performs the next step of t's verifier.
 func (f *fetcher) verify(ctx context.Context, t *task) (err error) {
-	v, start := t.verifier, max(t.view.LogStart, t.cursor().SourceStart)
+	v := t.verifier
+	start := max(t.view.LogStart, t.cursor().SourceStart)
 	v.compared = max(v.compared, start)
 
 	switch {
@@ -93,7 +94,8 @@ func (f *fetcher) verify(ctx context.Context, t *task) (err error) {
 	}
 
 	request := t.newRequest()
-	request.Cursor.VerifyTo, t.verifier = 0, nil
+	request.Cursor.VerifyTo = 0
+	t.verifier = nil
 	return f.commit(ctx, t.localPartition, request)
 }
 
@@ -104,7 +106,8 @@ func (f *fetcher) compareNext(ctx context.Context, t *task) (err error) {
 		return nil // The records belong to a transaction that is still open.
 	}
 
-	got := f.client.Fetch(ctx, []source.Position{{Partition: t.leader, Offset: v.compared}}, f.fetchOptions())[0]
+	positions := []source.Position{{Partition: t.leader, Offset: v.compared}}
+	got := f.client.Fetch(ctx, positions, f.fetchOptions())[0]
 	f.lastBytes += len(got.Batches)
 	if got.Err != nil {
 		return got.Err
@@ -124,15 +127,19 @@ func (v *verifier) compare(local batch.Batch, remote []byte) []byte {
 	for ; ok && b.NextOffset() <= local.BaseOffset(); b, rest, ok = batch.Next(rest) {
 		remote = rest
 	}
-	ok = ok && b.BaseOffset() < local.NextOffset()
-	if ok && bytes.Equal(b.Payload(), local.Payload()) {
+
+	overlaps := ok && b.BaseOffset() < local.NextOffset()
+	if overlaps && bytes.Equal(b.Payload(), local.Payload()) {
 		v.search(local)
 		return remote
 	}
 
 	var retained []int64
-	if ok { // Compaction does not change a batch that cannot be decoded, so errors are ignored.
-		_ = b.EachRecordInfo(func(r batch.RecordInfo) bool { retained = append(retained, r.Offset); return true })
+	if overlaps { // Compaction does not change a batch that cannot be decoded, so errors are ignored.
+		_ = b.EachRecordInfo(func(r batch.RecordInfo) bool {
+			retained = append(retained, r.Offset)
+			return true
+		})
 	}
 
 	_ = local.EachRecordInfo(func(r batch.RecordInfo) bool {

@@ -120,7 +120,8 @@ func (w *worker) HandleBatch(messages []any) {
 		case leadershipMsg:
 			leadershipChanged = true
 		case layoutMsg:
-			w.layout, w.refreshing = m, false
+			w.layout = m
+			w.refreshing = false
 		case committedMsg:
 			w.finishTask(m.task, m.err)
 		case roundMsg:
@@ -129,7 +130,8 @@ func (w *worker) HandleBatch(messages []any) {
 			w.finishPass(m.status)
 		case releaseMsg:
 			w.promotionInterval = min(w.promotionInterval+promotionStep, maxPromotionInterval)
-			w.inRelease, w.nextReleaseAt = false, w.node.Now().Add(w.promotionInterval)
+			w.inRelease = false
+			w.nextReleaseAt = w.node.Now().Add(w.promotionInterval)
 		}
 	}
 
@@ -211,7 +213,9 @@ func (w *worker) dispatchPass(now time.Time) {
 		return
 	}
 	w.inPass = true
-	w.startOperation(syncTimeout, func(ctx context.Context) any { return passMsg{new(w.syncer.syncOnce(ctx))} })
+	w.startOperation(syncTimeout, func(ctx context.Context) any {
+		return passMsg{status: new(w.syncer.syncOnce(ctx))}
+	})
 }
 
 func (w *worker) finishPass(status *SyncStatus) {
