@@ -45,6 +45,7 @@ func Mechanism(s metadata.MirrorSource, p Permissions) (sasl.Mechanism, error) {
 	if s.TokenURL != "" && s.Mechanism != "OAUTHBEARER" {
 		return nil, errors.New("a token endpoint requires the SASL mechanism OAUTHBEARER")
 	}
+
 	switch s.Mechanism {
 	case "PLAIN":
 		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism(), nil
@@ -77,6 +78,7 @@ func awsMechanism(s metadata.MirrorSource, p Permissions) (sasl.Mechanism, error
 		return nil, errors.New("a node presents its AWS identity only to brokers that the system CAs verify: " +
 			"remove ssl.ca.location and enable.ssl.certificate.verification, or specify an access key")
 	}
+
 	m := hostLimitedMechanism{aws.ManagedStreamingIAM(AWSCredentials), p.AWSHosts}
 	for _, address := range s.Brokers {
 		if err := m.checkHost(address); err != nil {
@@ -105,6 +107,7 @@ func (h hostLimitedMechanism) checkHost(address string) error {
 	if err != nil {
 		host = address // A bootstrap address can omit the port.
 	}
+
 	if !slices.ContainsFunc(h.patterns, func(pattern string) bool {
 		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(host))
 		return ok

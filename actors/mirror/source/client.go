@@ -45,12 +45,14 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 	if len(s.Brokers) == 0 || strings.Contains(s.String(), "@") {
 		return Client{}, errors.New("the source brokers must be a list of host:port addresses")
 	}
+
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientID), kgo.DisableClientMetrics(),
 		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.FetchMaxBytes(maxResponseBytes),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(3 * time.Second),
 		kgo.RequestTimeoutOverhead(RequestTimeout / 2),
 	}
+
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	dial := dialer.DialContext
 	if s.TLS {
@@ -67,6 +69,7 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 		}
 		return &checkedConn{Conn: conn, admitFetch: admitFetch}, nil
 	}))
+
 	if s.Mechanism != "" {
 		mechanism, err := Mechanism(s, p)
 		if err != nil {
@@ -74,6 +77,7 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 		}
 		opts = append(opts, kgo.SASL(mechanism))
 	}
+
 	client, err := kgo.NewClient(opts...)
 	return Client{client}, err
 }
@@ -86,6 +90,7 @@ func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {
 			return nil, errors.New("the source CA contains no PEM certificate")
 		}
 	}
+
 	if s.Certificate != "" {
 		pair, err := tls.X509KeyPair([]byte(s.Certificate), []byte(s.Key))
 		if err != nil {

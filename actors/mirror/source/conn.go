@@ -61,11 +61,13 @@ func (r sentRequest) maxResponseBytes() int {
 func (c *checkedConn) Write(p []byte) (int, error) {
 	var header [8]byte // size, API key and version
 	copy(header[:], p)
+
 	c.mu.Lock()
 	c.pending = append(c.pending, sentRequest{
 		kmsg.Key(binary.BigEndian.Uint16(header[4:])), int16(binary.BigEndian.Uint16(header[6:])), len(p),
 	})
 	c.mu.Unlock()
+
 	return c.Conn.Write(p)
 }
 
@@ -78,6 +80,7 @@ func (c *checkedConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n, err := c.buffered.Read(p)
 	if c.buffered.Len() == 0 {
 		c.buffered.Reset(nil) // An idle connection must not retain the response.
@@ -101,6 +104,7 @@ func (c *checkedConn) beginResponse() error {
 		return err
 	}
 	size := int64(binary.BigEndian.Uint32(frame))
+
 	switch r, ok := c.nextRequest(); {
 	case !ok:
 		return errors.New("the broker sent a response without a request")
@@ -122,6 +126,7 @@ func (c *checkedConn) beginResponse() error {
 			return fmt.Errorf("invalid %s response: %w", r.key.Name(), err)
 		}
 	}
+
 	c.buffered.Reset(frame)
 	c.rest = io.LimitedReader{R: c.Conn, N: size}
 	return nil

@@ -55,6 +55,7 @@ func Fetch(ctx context.Context, leader kmsg.Requestor, positions []Position, o F
 			Topic: at.Topic, TopicID: at.TopicID, Partition: at.Index, LeaderEpoch: at.Epoch, Offset: at.Offset,
 		})
 	}
+
 	partitions, err := adminclient.Fetch(ctx, leader, request)
 	results := slices.Repeat([]Fetched{{Err: cmp.Or(err, ErrOmitted)}}, len(positions))
 	first := true
@@ -79,6 +80,7 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 	if f.Err != nil {
 		return f
 	}
+
 	data, size := p.RecordBatches, 0
 	var problem error
 	var aboveWatermark bool
@@ -90,6 +92,7 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 			data = rest
 			continue
 		}
+
 		// The checksum does not cover the base offset.
 		if aboveWatermark = b.NextOffset() > f.HighWatermark; aboveWatermark {
 			break
@@ -97,8 +100,10 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 		size, f.Next = size+len(b), b.NextOffset()
 	}
 	f.Batches = data[:size]
+
 	switch {
 	case size > 0:
+		// The next fetch reports any problem that follows the valid prefix.
 	case aboveWatermark && offset >= f.HighWatermark: // Kafka reads the watermark before the batches.
 	case aboveWatermark:
 		f.Err = fmt.Errorf("the broker returned a batch above its high watermark %d", f.HighWatermark)

@@ -30,6 +30,7 @@ func Principal(s metadata.MirrorSource) string {
 		}
 		return "User:" + s.User
 	}
+
 	if block, _ := pem.Decode([]byte(s.Certificate)); block != nil {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
 			return "User:" + certificate.Subject.String()
@@ -54,6 +55,7 @@ func ReadShareOffsets(ctx context.Context, to kmsg.Requestor, group string) (map
 	case len(resp.Groups) != 1:
 		return nil, ErrOmitted
 	}
+
 	starts := make(map[Key]int64)
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
@@ -74,12 +76,14 @@ func (r *networkRemote) IsRestricted(ctx context.Context) (_ bool, err error) {
 // IsRestricted implements Remote.IsRestricted for any connection to a cluster.
 func IsRestricted(ctx context.Context, to kmsg.Requestor) (bool, error) {
 	lacks := func(operations int32, o kmsg.ACLOperation) bool { return operations >= 0 && operations&(1<<o) == 0 }
+
 	describe := kmsg.NewPtrDescribeClusterRequest()
 	describe.IncludeClusterAuthorizedOperations = true
 	cluster, err := describe.RequestWith(ctx, to)
 	if err == nil && cluster.ErrorCode == 0 && lacks(cluster.ClusterAuthorizedOperations, kmsg.ACLOperationAlter) {
 		return true, nil
 	}
+
 	req := kmsg.NewPtrMetadataRequest()
 	req.IncludeTopicAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, to)
@@ -128,6 +132,7 @@ func (r *networkRemote) configuredGroups(ctx context.Context) (ids []string, _ e
 	case resp.Version == 0:
 		return nil, errors.New("the broker is older than Kafka 4.1")
 	}
+
 	for _, resource := range resp.ConfigResources {
 		ids = append(ids, resource.Name)
 	}

@@ -59,12 +59,15 @@ func (c Client) Layout(ctx context.Context, topics []string) (Layout, error) {
 func ReadLayout(ctx context.Context, to kmsg.Requestor, topics []string) (Layout, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = false
+
+	// A null list requests all topics, and an empty list requests none.
 	if topics != nil {
 		req.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
 	}
 	for i := range topics {
 		req.Topics[i].Topic = &topics[i]
 	}
+
 	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return Layout{}, fmt.Errorf("read the cluster metadata: %w", err)
@@ -76,15 +79,18 @@ func parseLayout(resp *kmsg.MetadataResponse) (Layout, error) {
 	if resp.ClusterID == nil || *resp.ClusterID == "" {
 		return Layout{}, errors.New("the cluster reports no cluster ID: mirroring requires Kafka 2.8 or later")
 	}
+
 	addresses := make(map[int32]string)
 	for _, b := range resp.Brokers {
 		addresses[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
+
 	l := Layout{ClusterID: *resp.ClusterID, Topics: make(map[string]Topic)}
 	for _, t := range resp.Topics {
 		if t.Topic == nil || metadata.ValidateTopicName(*t.Topic) != nil {
 			continue
 		}
+
 		topic := Topic{
 			Err: kerr.ErrorForCode(t.ErrorCode), ID: t.TopicID, Internal: t.IsInternal,
 			Partitions: make([]Partition, len(t.Partitions)),
@@ -95,6 +101,7 @@ func parseLayout(resp *kmsg.MetadataResponse) (Layout, error) {
 				topic.Err, topic.Partitions = fmt.Errorf("the metadata contains the invalid partition %d", i), nil
 				break
 			}
+
 			topic.Partitions[i] = Partition{Key{*t.Topic, i}, t.TopicID, p.Leader, addresses[p.Leader], p.LeaderEpoch}
 			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
 		}

@@ -42,12 +42,14 @@ func oauthMechanism(s metadata.MirrorSource, p Permissions) (sasl.Mechanism, err
 		}
 		extensions[match[1]] = match[2]
 	}
+
 	if s.TokenURL == "" {
 		if s.Password == "" || s.User != "" {
 			return nil, errors.New("OAUTHBEARER requires sasl.oauthbearer.token.endpoint.url or sasl.oauthbearer.token")
 		}
 		return oauth.Auth{Token: s.Password, Extensions: extensions}.AsMechanism(), nil
 	}
+
 	tokens, err := newTokenCache(s, p)
 	if err != nil {
 		return nil, err
@@ -82,6 +84,7 @@ func newTokenCache(s metadata.MirrorSource, p Permissions) (*tokenCache, error) 
 		return nil, fmt.Errorf("this node may not request tokens from %.255q: add the token endpoint's URL to %s on "+
 			"every node", u.Host, TokenURLsSetting)
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.CA != "" { // Trust both the broker CAs and the system CAs.
 		config.RootCAs, _ = x509.SystemCertPool()
@@ -90,6 +93,7 @@ func newTokenCache(s metadata.MirrorSource, p Permissions) (*tokenCache, error) 
 		}
 		config.RootCAs.AppendCertsFromPEM([]byte(s.CA))
 	}
+
 	return &tokenCache{
 		config: clientcredentials.Config{
 			ClientID: s.User, ClientSecret: s.Password, TokenURL: s.TokenURL, Scopes: strings.Fields(s.Scope),
@@ -113,6 +117,7 @@ func (t *tokenCache) get(ctx context.Context) (string, error) {
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
+
 	if !t.now().Before(t.refreshAt) {
 		t.refresh(ctx)
 	}
@@ -125,12 +130,14 @@ func (t *tokenCache) get(ctx context.Context) (string, error) {
 func (t *tokenCache) refresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, t.client), tokenTimeout)
 	defer cancel()
+
 	token, err := t.config.Token(ctx)
 	now := t.now()
 	if err != nil {
 		t.err, t.refreshAt = tokenError(err), now.Add(minTokenInterval)
 		return
 	}
+
 	lifetime := max(time.Until(token.Expiry), 0) // 0 if the endpoint omits it
 	t.token, t.expiry, t.err = token.AccessToken, now.Add(lifetime), nil
 	t.refreshAt = now.Add(min(max(lifetime/2, minTokenInterval), maxTokenReuse))

@@ -63,6 +63,7 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 	if len(partitions) == 0 {
 		return nil
 	}
+
 	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(-1)
 	switch bound {
 	case LogStart:
@@ -72,9 +73,11 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 	case LocalStart:
 		timestamp = -4
 	case HighWatermark:
+		// The timestamp -1 selects it at the default isolation level.
 	default:
 		timestamp = int64(bound)
 	}
+
 	for name, members := range byTopic(partitions) {
 		t := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for _, p := range members {
@@ -84,10 +87,12 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 		}
 		req.Topics = append(req.Topics, t)
 	}
+
 	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return failedOffsets(partitions, err)
 	}
+
 	all := failedOffsets(partitions, ErrOmitted)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -107,6 +112,7 @@ func EpochEnds(ctx context.Context, leader kmsg.Requestor, partitions []Partitio
 	if len(partitions) == 0 {
 		return nil
 	}
+
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = -1
 	for name, members := range byTopic(partitions) {
@@ -118,10 +124,12 @@ func EpochEnds(ctx context.Context, leader kmsg.Requestor, partitions []Partitio
 		}
 		req.Topics = append(req.Topics, t)
 	}
+
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
 		return failedOffsets(partitions, err)
 	}
+
 	all := failedOffsets(partitions, ErrOmitted)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

@@ -39,6 +39,7 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 		if r.Offset >= r.End {
 			return nil, nil
 		}
+
 		f, err := r.fetch(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("read %s at offset %d: %w", r.Key, r.Offset, err)
@@ -48,6 +49,7 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 		}
 		r.buffer(f)
 	}
+
 	b := r.buffered[0]
 	r.buffered = r.buffered[1:]
 	return b, nil
@@ -57,22 +59,26 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
+
 	o := FetchOptions{MaxBytes: readerFetchBytes, MaxBatchBytes: batch.MaxBytes, Committed: r.Committed}
 	o.MaxWait = readerBackoff // allows for reads from tiered storage
 	if r.End-r.Offset == 1 {
 		o.MaxBytes = 1 // returns only the first batch
 	}
+
 	for {
 		f := Fetch(ctx, r.Client.Broker(int(r.Leader)), []Position{r.Position}, o)[0]
 		if len(f.Batches) > 0 || errors.Is(f.Err, ErrUnusableBatch) || errors.Is(f.Err, kerr.OffsetOutOfRange) ||
 			errors.Is(f.Err, kerr.TopicAuthorizationFailed) {
 			return f, f.Err
 		}
+
 		select {
 		case <-ctx.Done():
 			return f, errors.Join(f.Err, ctx.Err())
 		case <-time.After(readerBackoff):
 		}
+
 		layout, _ := r.Client.Layout(ctx, []string{r.Topic}) // On failure, retry with the previous leader.
 		if p, err := layout.Locate(r.Key); err == nil && p.TopicID == r.TopicID {
 			r.Partition = p
@@ -85,6 +91,7 @@ func (r *Reader) buffer(f Fetched) {
 	if r.Committed {
 		r.End = max(r.End, f.LastStable)
 	}
+
 	slices.SortFunc(f.Aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
@@ -96,6 +103,7 @@ func (r *Reader) buffer(f Fetched) {
 		if m, ok := b.Marker(); ok && !m.Commit {
 			delete(aborted, m.ProducerID)
 		}
+
 		hidden := r.Committed && (b.Control() || b.Transactional() && aborted[b.ProducerID()])
 		if b.Count() > 0 && !hidden {
 			r.buffered = append(r.buffered, b)

@@ -66,6 +66,7 @@ func Dial(o DialOptions) (Remote, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &networkRemote{client: client, leader: client, log: o.Log}
 	if o.Leader != "" {
 		r.leader = client.SeedBrokers()[0]

@@ -71,6 +71,7 @@ func (s Selector) Literals() (prefixes, names []string) {
 	if !strings.ContainsAny(s.options.Topics, "([") {
 		alternatives = strings.Split(s.options.Topics, "|")
 	}
+
 	for _, pattern := range alternatives {
 		compiled, err := regexp.Compile(pattern)
 		if err != nil {

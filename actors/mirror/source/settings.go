@@ -41,6 +41,7 @@ func ReadSettings(ctx context.Context, to kmsg.Requestor, topics []string) map[s
 			req.Resources = append(req.Resources,
 				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 		}
+
 		resp, err := req.RequestWith(ctx, to)
 		if err != nil {
 			for _, name := range chunk {
@@ -67,6 +68,7 @@ func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 			tiering[c.Name] = *c.Value
 			continue
 		}
+
 		v, err := configdef.ParseTopic(c.Name, normalizeSetting(c.Name, *c.Value))
 		if err == nil && d.Copy.Synchronized() {
 			s.Values[c.Name] = v.Text()
@@ -74,9 +76,11 @@ func parseSettings(r kmsg.DescribeConfigsResponseResource) Settings {
 			s.Skipped = append(s.Skipped, c.Name+"="+*c.Value)
 		}
 	}
+
 	if tiering["remote.storage.enable"] == "true" {
 		s.Tiering = tiering
 	}
+
 	for _, d := range configdef.TopicSettings {
 		if _, ok := s.Values[d.Name]; !ok && d.Copy.Mirror == configdef.MirrorAlways && s.Err == nil {
 			s.Err = fmt.Errorf("%s is missing or invalid", d.Name)
@@ -102,6 +106,7 @@ func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ err
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+
 	resp, err := req.RequestWith(ctx, to)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -112,6 +117,7 @@ func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ err
 	if err != nil {
 		return nil, fmt.Errorf("read the ACLs, which requires Describe on the cluster: %w", err)
 	}
+
 	all = []metadata.ACL{}
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {

@@ -28,6 +28,7 @@ type chain struct{ loaded atomic.Pointer[aws.Config] }
 func (c *chain) retrieve(ctx context.Context) (saslaws.Auth, error) {
 	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
 	defer cancel()
+
 	if c.loaded.Load() == nil {
 		loaded, err := config.LoadDefaultConfig(ctx, config.WithLogger(logging.Nop{}),
 			config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = expiryWindow }))
@@ -36,6 +37,7 @@ func (c *chain) retrieve(ctx context.Context) (saslaws.Auth, error) {
 		}
 		c.loaded.CompareAndSwap(nil, &loaded)
 	}
+
 	v, err := c.loaded.Load().Credentials.Retrieve(ctx)
 	if err != nil {
 		return saslaws.Auth{}, fmt.Errorf("obtain AWS credentials: %w", err)
