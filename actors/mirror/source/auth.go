@@ -79,7 +79,7 @@ func awsMechanism(s metadata.MirrorSource, p Permissions) (sasl.Mechanism, error
 			"remove ssl.ca.location and enable.ssl.certificate.verification, or specify an access key")
 	}
 
-	m := hostLimitedMechanism{aws.ManagedStreamingIAM(AWSCredentials), p.AWSHosts}
+	m := hostLimitedMechanism{Mechanism: aws.ManagedStreamingIAM(AWSCredentials), patterns: p.AWSHosts}
 	for _, address := range s.Brokers {
 		if err := m.checkHost(address); err != nil {
 			return nil, err
@@ -108,10 +108,11 @@ func (h hostLimitedMechanism) checkHost(address string) error {
 		host = address // A bootstrap address can omit the port.
 	}
 
-	if !slices.ContainsFunc(h.patterns, func(pattern string) bool {
+	matchesHost := func(pattern string) bool {
 		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(host))
 		return ok
-	}) {
+	}
+	if !slices.ContainsFunc(h.patterns, matchesHost) {
 		return fmt.Errorf("this node may not present its AWS identity to %.255q: add the host to %s on every "+
 			"node, or specify an access key", host, AWSHostsSetting)
 	}

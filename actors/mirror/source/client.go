@@ -79,7 +79,7 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 	}
 
 	client, err := kgo.NewClient(opts...)
-	return Client{client}, err
+	return Client{Client: client}, err
 }
 
 func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {

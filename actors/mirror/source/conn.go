@@ -64,7 +64,9 @@ func (c *checkedConn) Write(p []byte) (int, error) {
 
 	c.mu.Lock()
 	c.pending = append(c.pending, sentRequest{
-		kmsg.Key(binary.BigEndian.Uint16(header[4:])), int16(binary.BigEndian.Uint16(header[6:])), len(p),
+		key:     kmsg.Key(binary.BigEndian.Uint16(header[4:])),
+		version: int16(binary.BigEndian.Uint16(header[6:])),
+		bytes:   len(p),
 	})
 	c.mu.Unlock()
 
@@ -88,13 +90,16 @@ func (c *checkedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *checkedConn) nextRequest() (r sentRequest, ok bool) {
+func (c *checkedConn) nextRequest() (sentRequest, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ok = len(c.pending) > 0; ok {
-		r, c.pending = c.pending[0], c.pending[1:]
+
+	if len(c.pending) == 0 {
+		return sentRequest{}, false
 	}
-	return r, ok
+	r := c.pending[0]
+	c.pending = c.pending[1:]
+	return r, true
 }
 
 // beginResponse reads the size of the next response, and its body if it requires validation.
@@ -118,7 +123,8 @@ func (c *checkedConn) beginResponse() error {
 			return err
 		}
 	case protocol.IsListResponse(r.key):
-		frame, size = append(frame, make([]byte, size)...), 0
+		frame = append(frame, make([]byte, size)...)
+		size = 0 // The whole response is buffered.
 		if _, err := io.ReadFull(c.Conn, frame[4:]); err != nil {
 			return err
 		}

@@ -81,11 +81,14 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 		return f
 	}
 
-	data, size := p.RecordBatches, 0
+	data := p.RecordBatches
+	size := 0
 	var problem error
 	var aboveWatermark bool
 	for b, rest, ok := batch.Next(data); ok; b, rest, ok = batch.Next(rest) {
-		if problem = checkBatch(b, maxBatchBytes); problem != nil || size > 0 && b.BaseOffset() < f.Next {
+		problem = checkBatch(b, maxBatchBytes)
+		overlapsPrevious := size > 0 && b.BaseOffset() < f.Next
+		if problem != nil || overlapsPrevious {
 			break
 		}
 		if b.NextOffset() <= offset {
@@ -94,10 +97,13 @@ func parseFetched(p kmsg.FetchResponseTopicPartition, offset int64, maxBatchByte
 		}
 
 		// The checksum does not cover the base offset.
-		if aboveWatermark = b.NextOffset() > f.HighWatermark; aboveWatermark {
+		aboveWatermark = b.NextOffset() > f.HighWatermark
+		if aboveWatermark {
 			break
 		}
-		size, f.Next = size+len(b), b.NextOffset()
+
+		size += len(b)
+		f.Next = b.NextOffset()
 	}
 	f.Batches = data[:size]
 

@@ -60,9 +60,9 @@ func ReadShareOffsets(ctx context.Context, to kmsg.Requestor, group string) (map
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, fmt.Errorf("%s: %w", Key{t.Topic, p.Partition}, err)
+				return nil, fmt.Errorf("%s: %w", Key{Topic: t.Topic, Index: p.Partition}, err)
 			}
-			starts[Key{t.Topic, p.Partition}] = p.StartOffset
+			starts[Key{Topic: t.Topic, Index: p.Partition}] = p.StartOffset
 		}
 	}
 	return starts, kerr.ErrorForCode(resp.Groups[0].ErrorCode)
@@ -106,7 +106,7 @@ func (r *networkRemote) UncopiedSettings(ctx context.Context) (all []Uncopied) {
 	defer r.onPanic(func(cause error) { all = append(all, Uncopied{Type: "settings", Err: cause}) })
 	admin := kadm.NewClient(r.client.Client)
 	users, err := admin.DescribeUserSCRAMs(ctx)
-	all = append(all, Uncopied{"SCRAM users", slices.Sorted(maps.Keys(users)), err})
+	all = append(all, Uncopied{Type: "SCRAM users", Names: slices.Sorted(maps.Keys(users)), Err: err})
 
 	quotas, err := admin.DescribeClientQuotas(ctx, false, nil)
 	var entities []string
@@ -114,15 +114,15 @@ func (r *networkRemote) UncopiedSettings(ctx context.Context) (all []Uncopied) {
 		entities = append(entities, q.Entity.String())
 	}
 	slices.Sort(entities)
-	all = append(all, Uncopied{"quotas", entities, err})
+	all = append(all, Uncopied{Type: "quotas", Names: entities, Err: err})
 
 	groups, err := r.configuredGroups(ctx)
-	return append(all, Uncopied{"group settings", groups, err})
+	return append(all, Uncopied{Type: "group settings", Names: groups, Err: err})
 }
 
 // configuredGroups returns the sorted IDs of the groups that have settings. Brokers before Kafka
 // 4.1 cannot list them.
-func (r *networkRemote) configuredGroups(ctx context.Context) (ids []string, _ error) {
+func (r *networkRemote) configuredGroups(ctx context.Context) ([]string, error) {
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
 	resp, err := req.RequestWith(ctx, r.client)
@@ -133,6 +133,7 @@ func (r *networkRemote) configuredGroups(ctx context.Context) (ids []string, _ e
 		return nil, errors.New("the broker is older than Kafka 4.1")
 	}
 
+	var ids []string
 	for _, resource := range resp.ConfigResources {
 		ids = append(ids, resource.Name)
 	}

@@ -98,11 +98,15 @@ func parseLayout(resp *kmsg.MetadataResponse) (Layout, error) {
 		for _, p := range t.Partitions {
 			i := p.Partition
 			if i < 0 || int(i) >= len(t.Partitions) || topic.Partitions[i].Topic != "" {
-				topic.Err, topic.Partitions = fmt.Errorf("the metadata contains the invalid partition %d", i), nil
+				topic.Err = fmt.Errorf("the metadata contains the invalid partition %d", i)
+				topic.Partitions = nil
 				break
 			}
 
-			topic.Partitions[i] = Partition{Key{*t.Topic, i}, t.TopicID, p.Leader, addresses[p.Leader], p.LeaderEpoch}
+			topic.Partitions[i] = Partition{
+				Key: Key{Topic: *t.Topic, Index: i}, TopicID: t.TopicID,
+				Leader: p.Leader, Address: addresses[p.Leader], Epoch: p.LeaderEpoch,
+			}
 			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
 		}
 		l.Topics[*t.Topic] = topic

@@ -75,8 +75,10 @@ type tokenCache struct {
 }
 
 func newTokenCache(s metadata.MirrorSource, p Permissions) (*tokenCache, error) {
-	switch u, err := url.Parse(s.TokenURL); {
-	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil:
+	u, err := url.Parse(s.TokenURL)
+	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	switch {
+	case !isHTTP || u.Host == "" || u.User != nil:
 		return nil, errors.New("sasl.oauthbearer.token.endpoint.url must be an HTTP or HTTPS URL without credentials")
 	case s.User == "" || s.Password == "":
 		return nil, errors.New("OAuth requires sasl.oauthbearer.client.id and sasl.oauthbearer.client.secret")
@@ -134,12 +136,15 @@ func (t *tokenCache) refresh(ctx context.Context) {
 	token, err := t.config.Token(ctx)
 	now := t.now()
 	if err != nil {
-		t.err, t.refreshAt = tokenError(err), now.Add(minTokenInterval)
+		t.err = tokenError(err)
+		t.refreshAt = now.Add(minTokenInterval)
 		return
 	}
 
 	lifetime := max(time.Until(token.Expiry), 0) // 0 if the endpoint omits it
-	t.token, t.expiry, t.err = token.AccessToken, now.Add(lifetime), nil
+	t.token = token.AccessToken
+	t.expiry = now.Add(lifetime)
+	t.err = nil
 	t.refreshAt = now.Add(min(max(lifetime/2, minTokenInterval), maxTokenReuse))
 }
 

@@ -64,7 +64,9 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 		return nil
 	}
 
-	req, timestamp := kmsg.NewPtrListOffsetsRequest(), int64(-1)
+	// ListOffsets selects the bounds of a log with negative timestamps.
+	req := kmsg.NewPtrListOffsetsRequest()
+	timestamp := int64(-1)
 	switch bound {
 	case LogStart:
 		timestamp = -2
@@ -100,7 +102,7 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 			if err == nil && p.Offset < 0 && timestamp < 0 {
 				err = kerr.OffsetNotAvailable
 			}
-			all[Key{t.Topic, p.Partition}] = Offset{p.Offset, p.LeaderEpoch, err}
+			all[Key{Topic: t.Topic, Index: p.Partition}] = Offset{Offset: p.Offset, Epoch: p.LeaderEpoch, Err: err}
 		}
 	}
 	return all
@@ -133,7 +135,8 @@ func EpochEnds(ctx context.Context, leader kmsg.Requestor, partitions []Partitio
 	all := failedOffsets(partitions, ErrOmitted)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			all[Key{t.Topic, p.Partition}] = Offset{p.EndOffset, p.LeaderEpoch, kerr.ErrorForCode(p.ErrorCode)}
+			err := kerr.ErrorForCode(p.ErrorCode)
+			all[Key{Topic: t.Topic, Index: p.Partition}] = Offset{Offset: p.EndOffset, Epoch: p.LeaderEpoch, Err: err}
 		}
 	}
 	return all

@@ -68,8 +68,9 @@ func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 
 	for {
 		f := Fetch(ctx, r.Client.Broker(int(r.Leader)), []Position{r.Position}, o)[0]
-		if len(f.Batches) > 0 || errors.Is(f.Err, ErrUnusableBatch) || errors.Is(f.Err, kerr.OffsetOutOfRange) ||
-			errors.Is(f.Err, kerr.TopicAuthorizationFailed) {
+		isPermanent := errors.Is(f.Err, ErrUnusableBatch) || errors.Is(f.Err, kerr.OffsetOutOfRange) ||
+			errors.Is(f.Err, kerr.TopicAuthorizationFailed)
+		if len(f.Batches) > 0 || isPermanent {
 			return f, f.Err
 		}
 
@@ -104,7 +105,8 @@ func (r *Reader) buffer(f Fetched) {
 			delete(aborted, m.ProducerID)
 		}
 
-		hidden := r.Committed && (b.Control() || b.Transactional() && aborted[b.ProducerID()])
+		wasAborted := b.Transactional() && aborted[b.ProducerID()]
+		hidden := r.Committed && (b.Control() || wasAborted)
 		if b.Count() > 0 && !hidden {
 			r.buffered = append(r.buffered, b)
 		}

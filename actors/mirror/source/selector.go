@@ -91,12 +91,13 @@ func (s Selector) HasGroups() bool { return s.options.Groups != "" }
 
 // MatchesGroup reports whether a group is selected.
 func (s Selector) MatchesGroup(id string) bool {
-	return id != "" && s.groups.MatchString(id) != s.invertGroups && !s.excludedGroups.MatchString(id)
+	selected := s.groups.MatchString(id) != s.invertGroups
+	return id != "" && selected && !s.excludedGroups.MatchString(id)
 }
 
 // UnselectedGroups returns a selector for the groups that s neither selects nor excludes. ok is
 // false if s selects all groups or none.
-func (s Selector) UnselectedGroups() (_ Selector, ok bool) {
+func (s Selector) UnselectedGroups() (unselected Selector, ok bool) {
 	s.invertGroups = true
 	return s, s.HasGroups() && s.options.Groups != ".*"
 }

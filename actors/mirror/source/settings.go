@@ -102,10 +102,12 @@ func normalizeSetting(name, value string) string {
 func (c Client) ACLs(ctx context.Context) ([]metadata.ACL, error) { return ReadACLs(ctx, c) }
 
 // ReadACLs implements Client.ACLs for any connection to a cluster.
-func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ error) {
+func ReadACLs(ctx context.Context, to kmsg.Requestor) ([]metadata.ACL, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	req.ResourceType = kmsg.ACLResourceTypeAny
+	req.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	req.Operation = kmsg.ACLOperationAny
+	req.PermissionType = kmsg.ACLPermissionTypeAny
 
 	resp, err := req.RequestWith(ctx, to)
 	if err == nil {
@@ -118,7 +120,7 @@ func ReadACLs(ctx context.Context, to kmsg.Requestor) (all []metadata.ACL, _ err
 		return nil, fmt.Errorf("read the ACLs, which requires Describe on the cluster: %w", err)
 	}
 
-	all = []metadata.ACL{}
+	all := []metadata.ACL{}
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			all = append(all, metadata.ACL{
