@@ -79,14 +79,17 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 	if err != nil {
 		return nil, err
 	}
+
 	layout, err := c.Layout(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	i, names := &Inspection{ClusterID: layout.ClusterID}, selector.Topics(layout)
 	if len(names) == 0 {
 		i.blockf("cluster", "no topic matches; topics without the Describe permission are not visible")
 	}
+
 	sizes, settings := i.readSizes(ctx, c), c.Settings(ctx, names)
 	for _, name := range names {
 		t := layout.Topics[name]
@@ -94,6 +97,7 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 		for _, p := range t.Partitions {
 			volume.Bytes += sizes[p.Key]
 		}
+
 		if t.ID == (metadata.TopicID{}) {
 			i.warnf(name, "the topic has no ID, so the mirror may not detect that it is recreated")
 		}
@@ -101,6 +105,7 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 		if settings[name].Tiering != nil {
 			volume.RemoteBytes = i.checkTiering(ctx, c, name, t, sizes)
 		}
+
 		if volume.Offsets, err = i.checkRecords(ctx, c, t, o.Scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
 			i.blockf(name, "missing permission: Read on the topic")
 		} else if err != nil {
@@ -108,7 +113,9 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 		}
 		i.Topics = append(i.Topics, volume)
 	}
+
 	i.checkSkippedSettings(names, settings)
+
 	reader := diff.Reader{
 		Remote: c.Remote(), Layout: layout, Selector: selector, Topics: names, Concurrently: runConcurrently,
 	}
@@ -118,6 +125,7 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 	if slices.Contains(names, metadata.Schemas) {
 		i.Differences = append(i.Differences, reviewSchemas(ctx, c)...)
 	}
+
 	if from.ACLsUnknown && o.ACLs {
 		i.blockf("cluster", "--acls requires Describe on the cluster")
 	}
@@ -152,6 +160,7 @@ func (i *Inspection) checkTiering(
 		i.warnf(name, "cannot estimate the size of its tiered records: %v", err)
 		return 0
 	}
+
 	var remote, local, bytes int64
 	for _, p := range t.Partitions {
 		remote += locals[p.Key].Offset - starts[p.Key].Offset
@@ -159,6 +168,7 @@ func (i *Inspection) checkTiering(
 	}
 	i.warnf(name, "%d offsets are only in tiered storage: they use the destination's disks unless it has an "+
 		"object store", remote)
+
 	if local <= 0 {
 		return 0
 	}
@@ -185,6 +195,7 @@ func (i *Inspection) checkSkippedSettings(names []string, settings map[string]so
 			topics[setting] = append(topics[setting], name)
 		}
 	}
+
 	for _, setting := range slices.Sorted(maps.Keys(topics)) {
 		if len(topics[setting]) == len(names) {
 			topics[setting] = []string{"all topics"}
@@ -203,9 +214,11 @@ func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source
 	if err := errors.Join(t.Err, starts.Err(), ends.Err()); err != nil {
 		return 0, err
 	}
+
 	for _, p := range t.Partitions {
 		n += ends[p.Key].Offset - starts[p.Key].Offset
 	}
+
 	for _, p := range t.Partitions {
 		at := source.Position{Partition: p, Offset: starts[p.Key].Offset}
 		largest, err := largestBatch(ctx, &source.Reader{Client: c, Position: at, End: ends[p.Key].Offset}, scan)
@@ -237,9 +250,13 @@ func largestBatch(ctx context.Context, r *source.Reader, scan bool) (size int, e
 	if first.Err != nil && !errors.Is(first.Err, source.ErrThrottled) {
 		return 0, fmt.Errorf("read %s: %w", r.Key, first.Err)
 	}
+
 	size = len(first.Batches)
 	if scan {
-		err = eachBatch(ctx, r, func(b batch.Batch) error { size = max(size, len(b)); return nil })
+		err = eachBatch(ctx, r, func(b batch.Batch) error {
+			size = max(size, len(b))
+			return nil
+		})
 	}
 	return size, err
 }
@@ -262,12 +279,16 @@ func predictDifferences(from diff.Snapshot, selector source.Selector, topics []s
 	for _, name := range topics {
 		scope.Topics[name] = diff.Cutover
 	}
+
 	to := diff.Snapshot{Logs: from.Logs, Groups: maps.Clone(from.Groups)}
 	maps.DeleteFunc(to.Groups, func(_ string, g diff.Group) bool { return g.Share })
+
+	// Reslicing preserves nil, which means that the cluster has no authorizer.
 	to.ACLs = from.ACLs[:0:0]
 	if o.ACLs { // The destination has an authorizer if the source has one.
 		to.ACLs = mirror.CopiedACLs(from.ACLs, topics, o.Principal)
 	}
+
 	all := slices.DeleteFunc(diff.Compare(scope, from, to), func(d diff.Difference) bool {
 		return d.Kind == diff.ActiveGroups
 	})

@@ -43,6 +43,7 @@ func (f Failback) Run(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	defer primary.Close()
+
 	s, err := f.survey(ctx, primary)
 	if err != nil {
 		return Report{}, err
@@ -50,12 +51,14 @@ func (f Failback) Run(ctx context.Context) (Report, error) {
 	if s.mirror, err = f.fence(ctx, s); err != nil {
 		return Report{}, err
 	}
+
 	var diverged []Divergence
 	for _, p := range s.mirror.Partitions {
 		if t, ok := s.topics[p.Topic]; ok && p.Diverged {
 			diverged = append(diverged, Divergence{p.Topic, p.Partition, t.shared(p.Partition), p.End})
 		}
 	}
+
 	r, err := s.report(ctx, diverged)
 	if err == nil { // The deletion of _schemas would leave nothing to merge.
 		r.Schemas, err = f.mergeSchemas(ctx, s, r, false)
@@ -77,9 +80,11 @@ func (f Failback) saveAndDelete(ctx context.Context, s survey, r Report) error {
 	if err != nil {
 		return err
 	}
+
 	if err := saveOffsets(r.Offsets, f.SaveDir); err != nil {
 		return fmt.Errorf("save the group offsets: %w", err)
 	}
+
 	selected := selector.Topics(s.local.layout)
 	for _, name := range r.divergentTopics() {
 		if !slices.Contains(selected, name) {
@@ -121,17 +126,20 @@ func (f Failback) fence(ctx context.Context, s survey) (mirror.Status, error) {
 			return mirror.Status{}, err
 		}
 	}
+
 	for _, t := range s.topics {
 		if err := f.Admin.Attach(ctx, f.Name, f.attachment(s, t)); err != nil {
 			return mirror.Status{}, fmt.Errorf("make topic %s read-only: %w", t.Name, err)
 		}
 	}
+
 	for deadline := time.After(source.RequestTimeout); ; {
 		status, err := f.Admin.Status(ctx, f.Name)
 		i := slices.IndexFunc(status.Partitions, isUnfenced)
 		if err != nil || i < 0 {
 			return status, err
 		}
+
 		p, cause := status.Partitions[i], "has no leader: see `troupe cluster status`"
 		if p.Transactions > 0 {
 			cause, err = "has open transactions: abort them with `troupe txn`", abortTransactions(ctx, s)
@@ -152,12 +160,15 @@ func abortTransactions(ctx context.Context, s survey) error {
 	if len(listed) == 0 {
 		return err
 	}
+
 	described, err := admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	isFormer := func(topic string) bool { _, ok := s.topics[topic]; return ok }
 	for id, t := range described {
 		if t.State != "Ongoing" || !slices.ContainsFunc(t.Topics.Topics(), isFormer) {
 			continue
 		}
+
+		// InitProducerId fences the producer, and the coordinator aborts its ongoing transaction.
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMillis
 		resp, failure := req.RequestWith(ctx, s.local)

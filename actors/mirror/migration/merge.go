@@ -27,12 +27,14 @@ func (f Failback) mergeSchemas(ctx context.Context, s survey, r Report, dryRun b
 		!slices.ContainsFunc(r.Skipped, func(t SkippedTopic) bool { return t.Topic == metadata.Schemas }) {
 		return nil, nil
 	}
+
 	shared := s.topics[metadata.Schemas].shared(0)
 	local, errA := s.local.loadOrigin(ctx, shared)
 	primary, errB := s.primary.loadOrigin(ctx, 0)
 	if err := errors.Join(errA, errB); err != nil {
 		return nil, fmt.Errorf("compare the schemas of both clusters: %w", err)
 	}
+
 	execute := func(c registry.Command) (registry.Result, error) { return f.sendMerge(ctx, c) }
 	if dryRun && f.Registry != nil {
 		execute = func(c registry.Command) (registry.Result, error) { return predictMerge(primary.State, c) }
@@ -49,6 +51,7 @@ func (c cluster) loadOrigin(ctx context.Context, from int64) (origin *registry.O
 	if !c.layout.IsUserTopic(metadata.Schemas) {
 		return registry.NewOrigin(from), nil
 	}
+
 	err = retryRead(ctx, func() error {
 		r, err := c.reader(ctx, source.Key{Topic: metadata.Schemas}, source.HighWatermark)
 		if err != nil {
@@ -74,6 +77,7 @@ func (f Failback) sendMerge(ctx context.Context, c registry.Command) (result reg
 	if f.Registry == nil { // This code is a conflict, which does not stop the failback.
 		return result, registry.Errorf(registry.InvalidSubject, "the promoted cluster advertises no built-in registry")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, source.RequestTimeout)
 	defer cancel()
 	err := f.Registry.Do(ctx, http.MethodPost, "/subjects/"+url.PathEscape(c.Subject)+"/merge", c, &result)

@@ -79,16 +79,19 @@ func (f Failback) Plan(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	defer primary.Close()
+
 	s, err := f.survey(ctx, primary)
 	if err != nil {
 		return Report{}, err
 	}
+
 	fenced := make(map[source.Key]mirror.PartitionStatus)
 	for _, p := range s.mirror.Partitions {
 		if !isUnfenced(p) {
 			fenced[p.Key()] = p
 		}
 	}
+
 	var diverged []Divergence
 	for _, name := range slices.Sorted(maps.Keys(s.topics)) {
 		t, partitions := s.topics[name], s.local.layout.Topics[name].Partitions
@@ -96,6 +99,7 @@ func (f Failback) Plan(ctx context.Context) (Report, error) {
 		if err := ends.Err(); err != nil {
 			return Report{}, err
 		}
+
 		for _, p := range partitions {
 			end, shared := ends[p.Key].Offset, t.shared(p.Index)
 			// An open transaction receives a local marker before the partition is fenced.
@@ -108,6 +112,7 @@ func (f Failback) Plan(ctx context.Context) (Report, error) {
 			}
 		}
 	}
+
 	r, err := s.report(ctx, diverged)
 	if err == nil {
 		r.Schemas, err = f.mergeSchemas(ctx, s, r, true)
@@ -120,6 +125,7 @@ func (f Failback) survey(ctx context.Context, primary source.Client) (s survey, 
 	if !f.Cutover.Complete() {
 		return s, errors.New("the cutover report does not describe a completed promotion")
 	}
+
 	if s.local, err = openCluster(ctx, f.Local, "former source", f.Cutover.SourceClusterID); err != nil {
 		return s, err
 	}
@@ -129,6 +135,7 @@ func (f Failback) survey(ctx context.Context, primary source.Client) (s survey, 
 	if s.mirror, err = f.existing(ctx); err != nil {
 		return s, err
 	}
+
 	if err := s.selectTopics(f.Cutover); err != nil {
 		return s, err
 	}
@@ -136,6 +143,7 @@ func (f Failback) survey(ctx context.Context, primary source.Client) (s survey, 
 		return s, errors.New("the cutover report is outdated, because all of its topics were deleted or copied " +
 			"again: check which cluster is the primary, then use the latest report or `troupe mirror create`")
 	}
+
 	// An earlier failback attached all of these topics, so any of them reveals a used report.
 	if names := slices.Sorted(maps.Keys(s.topics)); len(names) > 0 {
 		a := f.attachment(s, s.topics[names[0]])
@@ -153,6 +161,7 @@ func (f Failback) existing(ctx context.Context) (mirror.Status, error) {
 	if err != nil || !slices.ContainsFunc(all, func(s mirror.Summary) bool { return s.Name == f.Name }) {
 		return mirror.Status{}, err
 	}
+
 	s, err := f.Admin.Status(ctx, f.Name)
 	if err == nil && (s.State.CutOver() || s.SourceClusterID != f.Cutover.ClusterID) {
 		err = fmt.Errorf("mirror %q already exists: delete it or choose another name", f.Name)
@@ -166,6 +175,7 @@ func (s *survey) selectTopics(cutover mirror.Status) error {
 	if err != nil {
 		return err
 	}
+
 	s.topics = make(map[string]formerTopic)
 	known := make(map[string]bool)
 	for _, t := range s.mirror.Topics {
@@ -183,11 +193,13 @@ func (s *survey) selectTopics(cutover mirror.Status) error {
 				SkippedTopic{t.Name, "deleted, recreated or inaccessible on the promoted cluster"})
 		}
 	}
+
 	for _, name := range selector.Topics(s.local.layout) {
 		if !known[name] {
 			s.skipped = append(s.skipped, SkippedTopic{name, "never mirrored, or recreated on this cluster"})
 		}
 	}
+
 	for _, p := range cutover.Partitions {
 		if t, ok := s.topics[p.Topic]; ok {
 			if int(p.Partition) != len(t.cutover) {
@@ -207,8 +219,10 @@ const concurrentComparisons = 8
 // writes do not invalidate a confirmed prefix.
 func (s *survey) comparePrefixes(ctx context.Context) error {
 	settings := s.primary.Settings(ctx, slices.Collect(maps.Keys(s.topics)))
+
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	var pending panics.Group
 	slots := make(chan struct{}, concurrentComparisons)
 	for name, t := range s.topics {
@@ -231,6 +245,7 @@ func (s *survey) comparePrefixes(ctx context.Context) error {
 			})
 		}
 	}
+
 	pending.Wait()
 	return context.Cause(ctx)
 }
@@ -249,6 +264,7 @@ func sharesPrefix(ctx context.Context, local, primary cluster, p mirror.Partitio
 	case b.Offset == p.End: // The primary has deleted the batch.
 		return false, nil
 	}
+
 	a.Offset, a.End, b.Offset, b.End = p.End-1, p.End, p.End-1, p.End
 	x, errA := a.Next(ctx)
 	y, errB := b.Next(ctx)
@@ -256,12 +272,14 @@ func sharesPrefix(ctx context.Context, local, primary cluster, p mirror.Partitio
 	case err != nil:
 		return false, err
 	case x == nil || y == nil:
+		// Compaction may have removed the batch, which is checked below.
 	case x.BaseOffset() != y.BaseOffset() || x.ProducerID() != y.ProducerID(),
 		x.Count() == y.Count() && x.MaxTimestamp() != y.MaxTimestamp():
 		return false, nil // Compaction does not explain these differences.
 	case x.CRC() == y.CRC():
 		return true, nil
 	}
+
 	if !compacted {
 		return false, nil
 	}
@@ -285,11 +303,13 @@ func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, err
 	if len(diverged) == 0 {
 		return r, nil
 	}
+
 	admin, topics := kadm.NewClient(s.local.Client.Client), r.divergentTopics()
 	groups, err := admin.ListGroups(ctx)
 	if err != nil {
 		return r, fmt.Errorf("list the local groups: %w", err)
 	}
+
 	for _, g := range groups.Sorted() {
 		if g.ProtocolType == "share" {
 			continue
@@ -299,6 +319,7 @@ func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, err
 		if err != nil {
 			return r, fmt.Errorf("read the offsets of group %q: %w", g.Group, err)
 		}
+
 		for _, o := range fetched.Sorted() {
 			if o.At >= 0 && slices.Contains(topics, o.Topic) {
 				r.Offsets = append(r.Offsets, GroupOffset{g.Group, o.Topic, o.Partition, o.At, o.Metadata})

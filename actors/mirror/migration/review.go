@@ -32,6 +32,7 @@ func reviewSchemas(ctx context.Context, c source.Client) (notes diff.List) {
 		notes.NoteInheritedSchema("schema versions", "were not checked: "+err.Error())
 		return notes
 	}
+
 	state.Review(LocalFormats{}, notes.NoteInheritedSchema)
 	return notes.Resolve(nil)
 }

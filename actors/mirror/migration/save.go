@@ -51,6 +51,7 @@ func (s *survey) saveTopic(ctx context.Context, t formerTopic, dir string) error
 			})
 		})
 	}
+
 	if err := save(dir, s.saveTails); err != nil {
 		return err
 	}
@@ -64,10 +65,12 @@ func (s *survey) saveTails(ctx context.Context, t formerTopic, out *json.Encoder
 		if p.Topic != t.Name {
 			continue
 		}
+
 		var cutover mirror.PartitionStatus // The zero value selects all records.
 		if t.shared(p.Partition) >= 0 {
 			cutover = t.cutover[p.Partition]
 		}
+
 		// If the mirror was resumed, a partition that had not diverged continues with the records
 		// of the new primary. The same applies to a partition that the mirror added.
 		if !p.Diverged && (t.shared(p.Partition) >= 0 || int(p.Partition) >= len(t.cutover)) {
@@ -87,6 +90,7 @@ func (s *survey) saveUnmatched(ctx context.Context, t formerTopic, out *json.Enc
 		if p.Topic != t.Name || end <= 0 {
 			continue
 		}
+
 		local, errA := s.local.reader(ctx, p.Key(), source.HighWatermark)
 		primary, errB := s.primary.reader(ctx, p.Key(), source.HighWatermark)
 		if err := errors.Join(errA, errB); err != nil {
@@ -108,12 +112,14 @@ func saveDifference(ctx context.Context, local, primary *source.Reader, out *jso
 	if err != nil {
 		return err
 	}
+
 	return eachBatch(ctx, local, func(b batch.Batch) error {
 		for other != nil && other.BaseOffset() < b.BaseOffset() {
 			if other, err = primary.Next(ctx); err != nil {
 				return err
 			}
 		}
+
 		identical := other != nil && other.BaseOffset() == b.BaseOffset() && other.CRC() == b.CRC()
 		if identical && primaryStart <= max(localStart, b.BaseOffset()) { // A log can start within a batch.
 			return nil
@@ -141,11 +147,13 @@ func saveFile(dir, pattern string, write func(*json.Encoder) error) error {
 	if err != nil {
 		return err
 	}
+
 	out := bufio.NewWriter(file)
 	if err := errors.Join(write(json.NewEncoder(out)), out.Flush(), file.Sync(), file.Close()); err != nil {
 		_ = os.Remove(file.Name()) // The cluster still contains the data.
 		return err
 	}
+
 	return errors.Join(os.Rename(file.Name(), strings.TrimSuffix(file.Name(), partialSuffix)),
 		syncDir(dir), syncDir(filepath.Join(dir, "..")))
 }
@@ -169,16 +177,19 @@ func savePartition(
 		return err
 	}
 	r.End = fenced.End
+
 	from, abortedAt := cutover.End, make(map[int64]int64)
 	for _, a := range cutover.Aborted {
 		from, abortedAt[a.ProducerID] = min(from, a.FirstOffset), a.FirstOffset
 	}
+
 	// If the report no longer lists all aborted transactions, any transactional batch may belong to
 	// them.
 	incomplete := int64(len(cutover.Aborted)) < cutover.Transactions
 	if !incomplete {
 		r.Offset = max(r.Offset, from)
 	}
+
 	return eachBatch(ctx, r, func(b batch.Batch) error {
 		first, aborted := abortedAt[b.ProducerID()]
 		if b.LastOffset() >= cutover.End || b.Transactional() && (incomplete || aborted && b.BaseOffset() >= first) {
@@ -193,6 +204,7 @@ func saveBatch(k source.Key, b batch.Batch, out *json.Encoder) error {
 	if b.Transactional() {
 		line.Transaction = new(b.ProducerID())
 	}
+
 	if m, ok := b.Marker(); ok {
 		line.Marker = "abort"
 		if m.Commit {
@@ -200,6 +212,7 @@ func saveBatch(k source.Key, b batch.Batch, out *json.Encoder) error {
 		}
 		return out.Encode(line)
 	}
+
 	var writeErr error
 	err := b.Each(func(r batch.Record) bool {
 		line.Offset, line.Timestamp, line.Key, line.Value, line.Headers = r.Offset, r.Timestamp, r.Key, r.Value, nil

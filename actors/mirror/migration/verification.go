@@ -55,10 +55,12 @@ func (v Verification) Run(ctx context.Context, status mirror.Status, from, to so
 	if err := errors.Join(err, errSelector, diff.CheckAccepted(v.Accept)); err != nil {
 		return r, err
 	}
+
 	c := verifier{Verification: v, status: status.Filter(selected), selector: selector, selected: selected}
 	if len(c.status.Topics) == 0 {
 		return r, errors.New("no topic to compare: check the topic patterns and the source permissions")
 	}
+
 	err = retryRead(ctx, func() (err error) {
 		r.Differences, err = c.compareMetadata(ctx, from, to)
 		return err
@@ -72,6 +74,7 @@ func (v Verification) Run(ctx context.Context, status mirror.Status, from, to so
 	if err != nil {
 		return Result{}, err
 	}
+
 	c.conclude(&r)
 	return r, nil
 }
@@ -128,6 +131,7 @@ func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) 
 	if v.local, err = openCluster(ctx, to, "destination", v.status.ClusterID); err != nil {
 		return nil, err
 	}
+
 	v.scope, v.comparedAt = v.newScope(), time.Now()
 	reader := func(c cluster) diff.Reader {
 		return diff.Reader{
@@ -135,6 +139,7 @@ func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) 
 			Topics: slices.Sorted(maps.Keys(v.scope.Topics)),
 		}
 	}
+
 	// The destination follows the source, so reading it first prevents it from appearing ahead.
 	b := reader(v.local).Destination(ctx)
 	if b.Logs, err = reader(v.local).Logs(ctx); err != nil {
@@ -144,6 +149,7 @@ func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) 
 	if a.Logs, err = reader(v.origin).Logs(ctx); err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
+
 	v.progress = Progress{TotalPartitions: len(v.status.Partitions)}
 	for _, p := range v.status.Partitions {
 		v.progress.TotalOffsets += max(0, p.End-max(a.Logs[p.Key()].Start, b.Logs[p.Key()].Start))
@@ -167,6 +173,7 @@ func (v *verifier) confirm(ctx context.Context, first diff.List) (diff.List, err
 	if len(pending) == 0 || !slices.Contains(slices.Collect(maps.Values(v.scope.Topics)), diff.Copying) {
 		return first, nil
 	}
+
 	interval := cmp.Or(time.Duration(v.status.Options.SyncIntervalMS)*time.Millisecond, mirror.DefaultSyncInterval)
 	if 2*interval > maxSyncWait {
 		return first, nil
@@ -176,6 +183,7 @@ func (v *verifier) confirm(ctx context.Context, first diff.List) (diff.List, err
 		return nil, ctx.Err()
 	case <-time.After(time.Until(v.comparedAt.Add(2 * interval))):
 	}
+
 	var second diff.List
 	err := retryRead(ctx, func() (err error) {
 		second, err = v.compareMetadata(ctx, v.origin.Client, v.local.Client)
@@ -203,6 +211,7 @@ func (v *verifier) comparePartitions(ctx context.Context) ([]Comparison, error) 
 	settings := v.origin.Settings(ctx, slices.Collect(maps.Keys(v.scope.Topics)))
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	all := make([]Comparison, len(v.status.Partitions))
 	slots := make(chan struct{}, max(1, cmp.Or(v.Parallel, DefaultParallelism)))
 	var running panics.Group
@@ -240,6 +249,7 @@ func (v *verifier) comparePartition(
 		int(p.Partition) >= len(v.origin.layout.Topics[p.Topic].Partitions):
 		return c, nil // The partition was added after the promotion.
 	}
+
 	err := retryRead(ctx, func() (err error) {
 		c, err = v.compareRecords(ctx, p, strings.Contains(s.Values["cleanup.policy"], "compact"))
 		return err
@@ -255,6 +265,7 @@ func (v *verifier) uncomparedTopics() (found diff.List) {
 		subject, detail := mirror.SplitProblem(text)
 		problems[subject] = detail
 	}
+
 	for _, name := range v.selector.Topics(v.origin.layout) {
 		if _, compared := v.scope.Topics[name]; !compared && v.selected(name) {
 			// Only a running mirror knows whether another mirror copies the topic.
@@ -263,6 +274,7 @@ func (v *verifier) uncomparedTopics() (found diff.List) {
 				cmp.Or(problem, "the local topic does not belong to this mirror"))
 		}
 	}
+
 	for _, t := range v.status.Topics {
 		if t.State == mirror.TopicPromoted && !v.origin.layout.IsUserTopic(t.Name) {
 			found.Addf(diff.NoRecords, false, "topic "+t.Name, "is not compared, because the source has deleted it")
@@ -285,6 +297,7 @@ func (v *verifier) conclude(r *Result) {
 			found.Addf(diff.NoRecords, false, subject, "the clusters have no records in common to compare")
 		}
 	}
+
 	if r.Records == 0 {
 		found.Addf(diff.NoRecords, true, "mirror", "no records were compared")
 	}

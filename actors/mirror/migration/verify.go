@@ -63,6 +63,7 @@ func (c cluster) reader(ctx context.Context, k source.Key, end source.Bound) (*s
 	if err != nil {
 		return nil, fmt.Errorf("locate %s in cluster %s: %w", k, layout.ClusterID, err)
 	}
+
 	starts := source.ListOffsets(ctx, c, []source.Partition{p}, source.LogStart)
 	ends := source.ListOffsets(ctx, c, []source.Partition{p}, end)
 	return &source.Reader{
@@ -99,10 +100,12 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 	if p.State == mirror.Unavailable {
 		return c, fmt.Errorf("%s has no leader in the destination", p.Key())
 	}
+
 	whole, err := origin.reader(ctx, p.Key(), source.HighWatermark)
 	if err != nil {
 		return c, err
 	}
+
 	bound := source.HighWatermark
 	if compacted {
 		bound = source.LastStable
@@ -112,19 +115,23 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 	if err := errors.Join(errA, errB); err != nil {
 		return c, err
 	}
+
 	c.To, c.Uncopied = min(p.End, a.End, b.End), max(0, whole.End-p.End)
 	c.From = min(max(a.Offset, b.Offset), c.To)
 	c.Deleted = max(0, c.From-a.Offset)
+
 	a.OnFetch = func(offsets int64) { v.advance(0, offsets) }
 	a.Offset, b.Offset = c.From, c.From
 	switch {
 	case c.From == c.To:
+		// The clusters have no offsets in common.
 	case compacted:
 		c.Records, c.Difference, err = compareKeys(ctx, a, b, c.To)
 	default:
 		a.End, b.End = c.To, c.To
 		c.Records, c.Difference, err = compareBatches(ctx, a, b)
 	}
+
 	if whole.End < p.End {
 		c.Difference = cmp.Or(c.Difference, fmt.Sprintf("offset %d exists only in the destination", whole.End))
 	}
@@ -175,11 +182,13 @@ func compareKeys(
 	if err := errors.Join(errA, errB); err != nil {
 		return compared, "", err
 	}
+
 	for _, record := range a {
 		if record.offset < end {
 			compared++
 		}
 	}
+
 	first := end
 	for _, side := range []map[keyDigest]latestRecord{a, b} {
 		for key := range side {
@@ -188,6 +197,7 @@ func compareKeys(
 			}
 		}
 	}
+
 	if first == end {
 		return compared, "", nil
 	}
@@ -202,6 +212,7 @@ func latestRecords(ctx context.Context, r *source.Reader, end int64) (map[keyDig
 			digest := sha256.Sum256(record.Key)
 			switch key := keyDigest(digest[:]); {
 			case record.Key == nil || record.Offset < start:
+				// The first batch can begin before the compared range.
 			case record.Value == nil && record.Offset < end:
 				delete(latest, key)
 			default:
