@@ -57,11 +57,11 @@ func (i *Inspection) Blocked() bool {
 }
 
 func (i *Inspection) warnf(subject, format string, args ...any) {
-	i.Findings = append(i.Findings, Finding{false, subject, fmt.Sprintf(format, args...)})
+	i.Findings = append(i.Findings, Finding{Subject: subject, Message: fmt.Sprintf(format, args...)})
 }
 
 func (i *Inspection) blockf(subject, format string, args ...any) {
-	i.Findings = append(i.Findings, Finding{true, subject, fmt.Sprintf(format, args...)})
+	i.Findings = append(i.Findings, Finding{Blocking: true, Subject: subject, Message: fmt.Sprintf(format, args...)})
 }
 
 // CheckOptions configures Check.
@@ -85,12 +85,14 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 		return nil, err
 	}
 
-	i, names := &Inspection{ClusterID: layout.ClusterID}, selector.Topics(layout)
+	i := &Inspection{ClusterID: layout.ClusterID}
+	names := selector.Topics(layout)
 	if len(names) == 0 {
 		i.blockf("cluster", "no topic matches; topics without the Describe permission are not visible")
 	}
 
-	sizes, settings := i.readSizes(ctx, c), c.Settings(ctx, names)
+	sizes := i.readSizes(ctx, c)
+	settings := c.Settings(ctx, names)
 	for _, name := range names {
 		t := layout.Topics[name]
 		volume := TopicVolume{Topic: name, Partitions: len(t.Partitions)}
@@ -106,7 +108,8 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 			volume.RemoteBytes = i.checkTiering(ctx, c, name, t, sizes)
 		}
 
-		if volume.Offsets, err = i.checkRecords(ctx, c, t, o.Scan); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		volume.Offsets, err = i.checkRecords(ctx, c, t, o.Scan)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
 			i.blockf(name, "missing permission: Read on the topic")
 		} else if err != nil {
 			i.blockf(name, "%v", err)
@@ -121,7 +124,8 @@ func Check(ctx context.Context, c source.Client, o CheckOptions) (*Inspection, e
 	}
 	from := reader.Source(ctx)
 	from.Logs, _ = reader.Logs(ctx) // checkRecords has reported the error.
-	i.Groups, i.Differences = len(from.Groups), predictDifferences(from, selector, names, o)
+	i.Groups = len(from.Groups)
+	i.Differences = predictDifferences(from, selector, names, o)
 	if slices.Contains(names, metadata.Schemas) {
 		i.Differences = append(i.Differences, reviewSchemas(ctx, c)...)
 	}
@@ -164,7 +168,8 @@ func (i *Inspection) checkTiering(
 	var remote, local, bytes int64
 	for _, p := range t.Partitions {
 		remote += locals[p.Key].Offset - starts[p.Key].Offset
-		local, bytes = local+ends[p.Key].Offset-locals[p.Key].Offset, bytes+sizes[p.Key]
+		local += ends[p.Key].Offset - locals[p.Key].Offset
+		bytes += sizes[p.Key]
 	}
 	i.warnf(name, "%d offsets are only in tiered storage: they use the destination's disks unless it has an "+
 		"object store", remote)
@@ -208,13 +213,14 @@ func (i *Inspection) checkSkippedSettings(names []string, settings map[string]so
 
 // checkRecords returns the number of offsets in a topic, and an error if its records cannot be
 // mirrored.
-func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source.Topic, scan bool) (n int64, _ error) {
+func (i *Inspection) checkRecords(ctx context.Context, c source.Client, t source.Topic, scan bool) (int64, error) {
 	starts := source.ListOffsets(ctx, c, t.Partitions, source.LogStart)
 	ends := source.ListOffsets(ctx, c, t.Partitions, source.HighWatermark)
 	if err := errors.Join(t.Err, starts.Err(), ends.Err()); err != nil {
 		return 0, err
 	}
 
+	var n int64
 	for _, p := range t.Partitions {
 		n += ends[p.Key].Offset - starts[p.Key].Offset
 	}
@@ -294,7 +300,8 @@ func predictDifferences(from diff.Snapshot, selector source.Selector, topics []s
 	})
 	for n, d := range all {
 		if d.Blocking && d.Kind != diff.Incomplete && d.Kind != diff.Visibility {
-			all[n].Blocking, all[n].Detail = false, d.Detail+" (would block a promotion)"
+			all[n].Blocking = false
+			all[n].Detail += " (would block a promotion)"
 		}
 	}
 	return all.Resolve(o.Accept)

@@ -55,7 +55,9 @@ func (f Failback) Run(ctx context.Context) (Report, error) {
 	var diverged []Divergence
 	for _, p := range s.mirror.Partitions {
 		if t, ok := s.topics[p.Topic]; ok && p.Diverged {
-			diverged = append(diverged, Divergence{p.Topic, p.Partition, t.shared(p.Partition), p.End})
+			diverged = append(diverged, Divergence{
+				Topic: p.Topic, Partition: p.Partition, Shared: t.shared(p.Partition), End: p.End,
+			})
 		}
 	}
 
@@ -118,7 +120,9 @@ func isUnfenced(p mirror.PartitionStatus) bool {
 func (f Failback) fence(ctx context.Context, s survey) (mirror.Status, error) {
 	if s.mirror.Name == "" {
 		options := f.Cutover.Options // Its start time and overrides concern the other cluster.
-		options.StartTimeMS, options.ReplicationFactor, options.TopicConfigs = 0, 0, nil
+		options.StartTimeMS = 0
+		options.ReplicationFactor = 0
+		options.TopicConfigs = nil
 		err := f.Admin.Create(ctx, f.Name, mirror.Definition{
 			Source: &f.Primary, Options: &options, SourceClusterID: f.Cutover.ClusterID, Paused: true,
 		})
@@ -140,9 +144,11 @@ func (f Failback) fence(ctx context.Context, s survey) (mirror.Status, error) {
 			return status, err
 		}
 
-		p, cause := status.Partitions[i], "has no leader: see `troupe cluster status`"
+		p := status.Partitions[i]
+		cause := "has no leader: see `troupe cluster status`"
 		if p.Transactions > 0 {
-			cause, err = "has open transactions: abort them with `troupe txn`", abortTransactions(ctx, s)
+			cause = "has open transactions: abort them with `troupe txn`"
+			err = abortTransactions(ctx, s)
 		}
 		select {
 		case <-deadline:
@@ -170,7 +176,8 @@ func abortTransactions(ctx context.Context, s survey) error {
 
 		// InitProducerId fences the producer, and the coordinator aborts its ongoing transaction.
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMillis
+		req.TransactionalID = &id
+		req.TransactionTimeoutMillis = t.TimeoutMillis
 		resp, failure := req.RequestWith(ctx, s.local)
 		if failure == nil {
 			failure = kerr.ErrorForCode(resp.ErrorCode)

@@ -23,8 +23,9 @@ const maxLoadedSchemaBytes = 4 << 30
 // mergeSchemas adds the schemas that only the former source has to the new primary, because the
 // saved records need them. A dry run only predicts the result.
 func (f Failback) mergeSchemas(ctx context.Context, s survey, r Report, dryRun bool) ([]registry.Merged, error) {
-	if !slices.Contains(r.divergentTopics(), metadata.Schemas) &&
-		!slices.ContainsFunc(r.Skipped, func(t SkippedTopic) bool { return t.Topic == metadata.Schemas }) {
+	diverged := slices.Contains(r.divergentTopics(), metadata.Schemas)
+	skipped := slices.ContainsFunc(r.Skipped, func(t SkippedTopic) bool { return t.Topic == metadata.Schemas })
+	if !diverged && !skipped {
 		return nil, nil
 	}
 
@@ -73,7 +74,8 @@ func predictMerge(state *registry.State, c registry.Command) (registry.Result, e
 }
 
 // sendMerge executes c on the new primary.
-func (f Failback) sendMerge(ctx context.Context, c registry.Command) (result registry.Result, _ error) {
+func (f Failback) sendMerge(ctx context.Context, c registry.Command) (registry.Result, error) {
+	var result registry.Result
 	if f.Registry == nil { // This code is a conflict, which does not stop the failback.
 		return result, registry.Errorf(registry.InvalidSubject, "the promoted cluster advertises no built-in registry")
 	}

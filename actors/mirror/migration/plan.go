@@ -94,21 +94,23 @@ func (f Failback) Plan(ctx context.Context) (Report, error) {
 
 	var diverged []Divergence
 	for _, name := range slices.Sorted(maps.Keys(s.topics)) {
-		t, partitions := s.topics[name], s.local.layout.Topics[name].Partitions
+		t := s.topics[name]
+		partitions := s.local.layout.Topics[name].Partitions
 		ends := source.ListOffsets(ctx, s.local, partitions, source.HighWatermark)
 		if err := ends.Err(); err != nil {
 			return Report{}, err
 		}
 
 		for _, p := range partitions {
-			end, shared := ends[p.Key].Offset, t.shared(p.Index)
+			end := ends[p.Key].Offset
+			shared := t.shared(p.Index)
 			// An open transaction receives a local marker before the partition is fenced.
 			differs := end != shared || t.cutover[p.Index].Transactions > 0
 			if status, ok := fenced[p.Key]; ok {
 				differs = status.Diverged
 			}
 			if differs {
-				diverged = append(diverged, Divergence{name, p.Index, shared, end})
+				diverged = append(diverged, Divergence{Topic: name, Partition: p.Index, Shared: shared, End: end})
 			}
 		}
 	}
@@ -190,13 +192,14 @@ func (s *survey) selectTopics(cutover mirror.Status) error {
 			s.topics[t.Name] = formerTopic{TopicStatus: t}
 		} else {
 			s.skipped = append(s.skipped,
-				SkippedTopic{t.Name, "deleted, recreated or inaccessible on the promoted cluster"})
+				SkippedTopic{Topic: t.Name, Reason: "deleted, recreated or inaccessible on the promoted cluster"})
 		}
 	}
 
 	for _, name := range selector.Topics(s.local.layout) {
 		if !known[name] {
-			s.skipped = append(s.skipped, SkippedTopic{name, "never mirrored, or recreated on this cluster"})
+			s.skipped = append(s.skipped,
+				SkippedTopic{Topic: name, Reason: "never mirrored, or recreated on this cluster"})
 		}
 	}
 
@@ -231,7 +234,9 @@ func (s *survey) comparePrefixes(ctx context.Context) error {
 			slots <- struct{}{}
 			pending.Go(func() {
 				defer func() { <-slots }()
-				p, same := &t.cutover[i], false
+
+				p := &t.cutover[i]
+				var same bool
 				err := retryRead(ctx, func() (err error) {
 					same, err = sharesPrefix(ctx, s.local, s.primary, *p, compacted)
 					return err
@@ -265,7 +270,8 @@ func sharesPrefix(ctx context.Context, local, primary cluster, p mirror.Partitio
 		return false, nil
 	}
 
-	a.Offset, a.End, b.Offset, b.End = p.End-1, p.End, p.End-1, p.End
+	a.Offset, a.End = p.End-1, p.End
+	b.Offset, b.End = p.End-1, p.End
 	x, errA := a.Next(ctx)
 	y, errB := b.Next(ctx)
 	switch err := errors.Join(errA, errB); {
@@ -304,7 +310,8 @@ func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, err
 		return r, nil
 	}
 
-	admin, topics := kadm.NewClient(s.local.Client.Client), r.divergentTopics()
+	admin := kadm.NewClient(s.local.Client.Client)
+	topics := r.divergentTopics()
 	groups, err := admin.ListGroups(ctx)
 	if err != nil {
 		return r, fmt.Errorf("list the local groups: %w", err)
@@ -322,7 +329,9 @@ func (s *survey) report(ctx context.Context, diverged []Divergence) (Report, err
 
 		for _, o := range fetched.Sorted() {
 			if o.At >= 0 && slices.Contains(topics, o.Topic) {
-				r.Offsets = append(r.Offsets, GroupOffset{g.Group, o.Topic, o.Partition, o.At, o.Metadata})
+				r.Offsets = append(r.Offsets, GroupOffset{
+					Group: g.Group, Topic: o.Topic, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata,
+				})
 			}
 		}
 	}

@@ -46,7 +46,8 @@ const unmatchedDir = "before-cutover"
 func (s *survey) saveTopic(ctx context.Context, t formerTopic, dir string) error {
 	save := func(dir string, write func(context.Context, formerTopic, *json.Encoder) error) error {
 		return retryRead(ctx, func() error {
-			return saveFile(dir, t.Name[:min(len(t.Name), 200)]+".*.jsonl", func(out *json.Encoder) error {
+			pattern := t.Name[:min(len(t.Name), 200)] + ".*.jsonl"
+			return saveFile(dir, pattern, func(out *json.Encoder) error {
 				return write(ctx, t, out)
 			})
 		})
@@ -73,7 +74,9 @@ func (s *survey) saveTails(ctx context.Context, t formerTopic, out *json.Encoder
 
 		// If the mirror was resumed, a partition that had not diverged continues with the records
 		// of the new primary. The same applies to a partition that the mirror added.
-		if !p.Diverged && (t.shared(p.Partition) >= 0 || int(p.Partition) >= len(t.cutover)) {
+		hasPrefix := t.shared(p.Partition) >= 0
+		wasAdded := int(p.Partition) >= len(t.cutover)
+		if !p.Diverged && (hasPrefix || wasAdded) {
 			continue
 		}
 		if err := savePartition(ctx, s.local, p, cutover, out); err != nil {
@@ -178,9 +181,11 @@ func savePartition(
 	}
 	r.End = fenced.End
 
-	from, abortedAt := cutover.End, make(map[int64]int64)
+	from := cutover.End
+	abortedAt := make(map[int64]int64)
 	for _, a := range cutover.Aborted {
-		from, abortedAt[a.ProducerID] = min(from, a.FirstOffset), a.FirstOffset
+		from = min(from, a.FirstOffset)
+		abortedAt[a.ProducerID] = a.FirstOffset
 	}
 
 	// If the report no longer lists all aborted transactions, any transactional batch may belong to
@@ -192,7 +197,9 @@ func savePartition(
 
 	return eachBatch(ctx, r, func(b batch.Batch) error {
 		first, aborted := abortedAt[b.ProducerID()]
-		if b.LastOffset() >= cutover.End || b.Transactional() && (incomplete || aborted && b.BaseOffset() >= first) {
+		isListed := aborted && b.BaseOffset() >= first
+		mayBeAborted := b.Transactional() && (incomplete || isListed)
+		if b.LastOffset() >= cutover.End || mayBeAborted {
 			return saveBatch(r.Key, b, out)
 		}
 		return nil
@@ -215,9 +222,12 @@ func saveBatch(k source.Key, b batch.Batch, out *json.Encoder) error {
 
 	var writeErr error
 	err := b.Each(func(r batch.Record) bool {
-		line.Offset, line.Timestamp, line.Key, line.Value, line.Headers = r.Offset, r.Timestamp, r.Key, r.Value, nil
+		line.Offset = r.Offset
+		line.Timestamp = r.Timestamp
+		line.Key, line.Value = r.Key, r.Value
+		line.Headers = nil
 		for _, h := range r.Headers {
-			line.Headers = append(line.Headers, SavedHeader{h.Key, h.Value})
+			line.Headers = append(line.Headers, SavedHeader{Key: h.Key, Value: h.Value})
 		}
 		writeErr = out.Encode(line)
 		return writeErr == nil

@@ -49,7 +49,8 @@ type Result struct {
 // Run compares the records that both clusters retain, the log bounds, the group offsets and the
 // ACLs. Batches are compared by checksum. Compacted topics are compared by the latest committed
 // record of each key, because each cluster compacts on its own.
-func (v Verification) Run(ctx context.Context, status mirror.Status, from, to source.Client) (r Result, _ error) {
+func (v Verification) Run(ctx context.Context, status mirror.Status, from, to source.Client) (Result, error) {
+	var r Result
 	selected, err := source.NewFilter(v.Topics)
 	selector, errSelector := source.NewSelector(status.Options)
 	if err := errors.Join(err, errSelector, diff.CheckAccepted(v.Accept)); err != nil {
@@ -124,7 +125,8 @@ func (v *verifier) newScope() diff.Scope {
 	return scope
 }
 
-func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) (_ diff.List, err error) {
+func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) (diff.List, error) {
+	var err error
 	if v.origin, err = openCluster(ctx, from, "source", v.status.SourceClusterID); err != nil {
 		return nil, err
 	}
@@ -132,7 +134,8 @@ func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) 
 		return nil, err
 	}
 
-	v.scope, v.comparedAt = v.newScope(), time.Now()
+	v.scope = v.newScope()
+	v.comparedAt = time.Now()
 	reader := func(c cluster) diff.Reader {
 		return diff.Reader{
 			Remote: c.Remote(), Layout: c.layout, Selector: v.selector, Concurrently: runConcurrently,
@@ -152,7 +155,8 @@ func (v *verifier) compareMetadata(ctx context.Context, from, to source.Client) 
 
 	v.progress = Progress{TotalPartitions: len(v.status.Partitions)}
 	for _, p := range v.status.Partitions {
-		v.progress.TotalOffsets += max(0, p.End-max(a.Logs[p.Key()].Start, b.Logs[p.Key()].Start))
+		commonStart := max(a.Logs[p.Key()].Start, b.Logs[p.Key()].Start)
+		v.progress.TotalOffsets += max(0, p.End-commonStart)
 	}
 	return diff.Compare(v.scope, a, b), nil
 }
@@ -167,10 +171,11 @@ func (v *verifier) confirm(ctx context.Context, first diff.List) (diff.List, err
 	pending := make(map[identity]bool)
 	for _, d := range first {
 		if d.Blocking && !slices.Contains(v.Accept, d.Kind) {
-			pending[identity{d.Kind, d.Subject}] = true
+			pending[identity{kind: d.Kind, subject: d.Subject}] = true
 		}
 	}
-	if len(pending) == 0 || !slices.Contains(slices.Collect(maps.Values(v.scope.Topics)), diff.Copying) {
+	isCopying := slices.Contains(slices.Collect(maps.Values(v.scope.Topics)), diff.Copying)
+	if len(pending) == 0 || !isCopying {
 		return first, nil
 	}
 
@@ -190,7 +195,8 @@ func (v *verifier) confirm(ctx context.Context, first diff.List) (diff.List, err
 		return err
 	})
 	for i, d := range second {
-		if d.Kind == diff.GroupOffsets && !pending[identity{d.Kind, d.Subject}] && !slices.Contains(v.Accept, d.Kind) {
+		isNew := !pending[identity{kind: d.Kind, subject: d.Subject}]
+		if d.Kind == diff.GroupOffsets && isNew && !slices.Contains(v.Accept, d.Kind) {
 			second[i].Blocking = false // The group is new since the first comparison.
 		}
 	}
@@ -201,7 +207,8 @@ func (v *verifier) advance(partitions int, offsets int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	p := &v.progress
-	p.Partitions, p.Offsets = p.Partitions+partitions, min(p.Offsets+offsets, p.TotalOffsets)
+	p.Partitions += partitions
+	p.Offsets = min(p.Offsets+offsets, p.TotalOffsets)
 	if v.OnProgress != nil {
 		v.OnProgress(*p)
 	}
@@ -235,8 +242,8 @@ func (v *verifier) comparePartitions(ctx context.Context) ([]Comparison, error) 
 
 func (v *verifier) comparePartition(
 	ctx context.Context, p mirror.PartitionStatus, s source.Settings,
-) (c Comparison, _ error) {
-	c = Comparison{Topic: p.Topic, Partition: p.Partition}
+) (Comparison, error) {
+	c := Comparison{Topic: p.Topic, Partition: p.Partition}
 	switch {
 	case errors.Is(s.Err, kerr.UnknownTopicOrPartition):
 		if p.State != mirror.Promoted {

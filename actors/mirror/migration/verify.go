@@ -49,7 +49,7 @@ func openCluster(ctx context.Context, c source.Client, role, id string) (cluster
 	if err != nil {
 		return cluster{}, fmt.Errorf("connect to the %s: %w", role, err)
 	}
-	return cluster{c, layout}, nil
+	return cluster{Client: c, layout: layout}, nil
 }
 
 // reader returns a reader for a whole partition. It locates the leader again, because a
@@ -116,7 +116,8 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 		return c, err
 	}
 
-	c.To, c.Uncopied = min(p.End, a.End, b.End), max(0, whole.End-p.End)
+	c.To = min(p.End, a.End, b.End)
+	c.Uncopied = max(0, whole.End-p.End)
 	c.From = min(max(a.Offset, b.Offset), c.To)
 	c.Deleted = max(0, c.From-a.Offset)
 
@@ -143,14 +144,14 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 
 // compareBatches relies on the readers to validate each checksum, which covers all fields except
 // the base offset and the leader epoch.
-func compareBatches(ctx context.Context, origin, local *source.Reader) (compared int64, difference string, _ error) {
+func compareBatches(ctx context.Context, origin, local *source.Reader) (compared int64, difference string, err error) {
 	for start := origin.Offset; ; {
 		a, errA := origin.Next(ctx)
 		b, errB := local.Next(ctx)
 		switch err := errors.Join(errA, errB); {
-		case err != nil || a == nil && b == nil:
+		case err != nil || (a == nil && b == nil):
 			return compared, "", err
-		case b == nil || a != nil && a.BaseOffset() < b.BaseOffset():
+		case b == nil || (a != nil && a.BaseOffset() < b.BaseOffset()):
 			return compared, fmt.Sprintf("offset %d exists only in the source", a.BaseOffset()), nil
 		case a == nil || b.BaseOffset() < a.BaseOffset():
 			return compared, fmt.Sprintf("offset %d exists only in the destination", b.BaseOffset()), nil
@@ -176,7 +177,7 @@ type latestRecord struct {
 // earlier records.
 func compareKeys(
 	ctx context.Context, origin, local *source.Reader, end int64,
-) (compared int64, difference string, _ error) {
+) (compared int64, difference string, err error) {
 	a, errA := latestRecords(ctx, origin, end)
 	b, errB := latestRecords(ctx, local, end)
 	if err := errors.Join(errA, errB); err != nil {
@@ -206,7 +207,8 @@ func compareKeys(
 
 // latestRecords omits the keys whose latest record is a tombstone below end.
 func latestRecords(ctx context.Context, r *source.Reader, end int64) (map[keyDigest]latestRecord, error) {
-	latest, start := make(map[keyDigest]latestRecord), r.Offset
+	latest := make(map[keyDigest]latestRecord)
+	start := r.Offset
 	return latest, eachBatch(ctx, r, func(b batch.Batch) error {
 		return b.Each(func(record batch.Record) bool {
 			digest := sha256.Sum256(record.Key)
@@ -218,7 +220,7 @@ func latestRecords(ctx context.Context, r *source.Reader, end int64) (map[keyDig
 			default:
 				h := fnv.New64a()
 				fmt.Fprintf(h, "%d %q %s", record.Timestamp, record.Headers, record.Value)
-				latest[key] = latestRecord{record.Offset, h.Sum64()}
+				latest[key] = latestRecord{offset: record.Offset, checksum: h.Sum64()}
 			}
 			return true
 		})
