@@ -25,6 +25,8 @@ func Matches(a metadata.ACL, kind authz.Kind, name string) bool {
 
 // MatchesAny is like Matches for a sorted list of names.
 func MatchesAny(a metadata.ACL, kind authz.Kind, names []string) bool {
+	// The names with a given prefix are adjacent and begin at its insertion point, so one
+	// comparison suffices.
 	i, _ := slices.BinarySearch(names, a.Name)
 	if a.Name == authz.Wildcard {
 		i = 0
@@ -93,6 +95,7 @@ func (c *comparison) checkTopicsAreAccessible() {
 	if !c.to.DeniesByDefault {
 		return
 	}
+
 	all := slices.DeleteFunc(slices.Concat(c.from.ACLs, c.to.ACLs), IsWriteDenial)
 	locked := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Topics)), func(name string) bool {
 		return slices.ContainsFunc(all, func(a metadata.ACL) bool { return Matches(a, authz.Topic, name) })
@@ -107,11 +110,13 @@ func (c *comparison) compareACLs() {
 	if c.from.ACLsUnknown || c.to.ACLsUnknown {
 		return
 	}
+
 	c.checkTopicsAreAccessible()
 	c.compareAuthorizers()
 	if c.from.ACLs == nil {
 		return
 	}
+
 	scope := aclScope{
 		topics: slices.Sorted(maps.Keys(c.Topics)), principals: map[string]bool{"User:*": true},
 		groups: slices.DeleteFunc(slices.Sorted(maps.Keys(c.from.Groups)), func(id string) bool {
@@ -121,6 +126,7 @@ func (c *comparison) compareACLs() {
 			return a.Principal == c.Principal && isApplicationGrant(a)
 		}),
 	}
+
 	onSource, onDestination := make(map[metadata.ACL]bool), make(map[metadata.ACL]bool)
 	for i, a := range slices.Concat(c.from.ACLs, c.to.ACLs) {
 		if i < len(c.from.ACLs) {
@@ -132,6 +138,7 @@ func (c *comparison) compareACLs() {
 			scope.principals[a.Principal] = true
 		}
 	}
+
 	for _, a := range c.from.ACLs {
 		if !onDestination[a] {
 			c.reportMissingACL(a, scope)
@@ -139,6 +146,7 @@ func (c *comparison) compareACLs() {
 			c.Addf(ACLs, false, aclSubject(a), "grants the mirror's user access to the destination")
 		}
 	}
+
 	for _, a := range c.to.ACLs {
 		if !onSource[a] && scope.contains(a) {
 			c.Addf(ACLs, true, aclSubject(a), "exists only on the destination: delete it if it was revoked")

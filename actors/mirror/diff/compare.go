@@ -46,6 +46,7 @@ type comparison struct {
 func Compare(scope Scope, from, to Snapshot) List {
 	c := comparison{scope, from, to, slices.Concat(from.Findings, to.Findings)}
 	c.compareLogs()
+
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(from.Groups)), maps.Keys(to.Groups))
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
@@ -54,6 +55,7 @@ func Compare(scope Scope, from, to Snapshot) List {
 			c.compareOffsets(id, a, b)
 		}
 	}
+
 	c.compareACLs()
 	return c.List
 }
@@ -74,6 +76,7 @@ func (c *comparison) compareLogs() {
 				b.Start, min(a.Start, b.End)-1)
 		}
 	}
+
 	unselected := slices.DeleteFunc(slices.Clone(c.from.OtherTopics), c.Selector.MatchesTopic)
 	if len(unselected) > 0 && !c.Partial {
 		c.Addf(Settings, false, "topics", "are not selected by the mirror: %s", abbreviate(unselected))
@@ -88,6 +91,7 @@ func (c *comparison) checkGroupCanMove(id string, g Group) {
 		c.Addf(ActiveGroups, isLastStage, GroupSubject(id), "has members on the source but no offsets: if it "+
 			"consumes these topics, stop it, and start it on the destination before the producers")
 	}
+
 	if !slices.ContainsFunc(SortedKeys(g.Offsets), func(k source.Key) bool { return c.Topics[k.Topic] == Cutover }) {
 		return
 	}
@@ -95,6 +99,7 @@ func (c *comparison) checkGroupCanMove(id string, g Group) {
 		c.Addf(ActiveGroups, true, GroupSubject(id), "has members on the source or is committing offsets: stop "+
 			"its consumers, because later commits are not copied")
 	}
+
 	remaining := slices.DeleteFunc(slices.Clone(g.OtherTopics), func(name string) bool {
 		_, exists := slices.BinarySearch(c.from.OtherTopics, name)
 		return !exists || c.Migrated[name]
@@ -113,6 +118,7 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 			found = append(found, c.compareOffset(k, from, to)...)
 		}
 	}
+
 	for _, k := range SortedKeys(to.Offsets) {
 		_, onSource := from.Offsets[k]
 		if o := to.Offsets[k]; !onSource && o.At >= 0 && c.Topics[k.Topic] != Promoted {
@@ -121,6 +127,7 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 				"deleted or expired on the source, delete it on the destination too", o.At, k)
 		}
 	}
+
 	for len(found) > 0 {
 		d, before := found[0], len(found)
 		found = slices.DeleteFunc(found, func(o Difference) bool {
@@ -143,6 +150,7 @@ func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
 	if from.Share {
 		kind = ShareGroups
 	}
+
 	next := max(want, log.Start)
 	if exists && phase == Promoted {
 		next = max(next, got.At)
@@ -152,8 +160,10 @@ func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
 			"consume them on the source, or correct the retention or --start-time and recopy the partition",
 			next, end-1, k)
 	}
+
 	switch {
 	case exists && (got.At == want || got.At == from.Offsets[k].At):
+		// The offsets match, with or without the limit of the log end.
 	case want < 0:
 		if !exists && log.Start < log.End {
 			found.Addf(kind, phase == Cutover, "", "has no start offset for %s, so it would follow the "+

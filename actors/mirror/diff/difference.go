@@ -94,6 +94,7 @@ func (l List) Resolve(accepted []string) List {
 		if d.Blocking && slices.Contains(accepted, d.Kind) && slices.Contains(Acceptable, d.Kind) {
 			d.Blocking, d.Accepted = false, true
 		}
+
 		class := Difference{Kind: d.Kind, Blocking: d.Blocking, Accepted: d.Accepted}
 		counts[class]++
 		if counts[class] <= maxPerKind {
@@ -102,10 +103,12 @@ func (l List) Resolve(accepted []string) List {
 			classes = append(classes, class)
 		}
 	}
+
 	for _, d := range classes {
 		d.Subject, d.Detail = "others", fmt.Sprintf("%d more differences of this kind", counts[d]-maxPerKind)
 		report = append(report, d)
 	}
+
 	return append(report.Blocking(), slices.DeleteFunc(report, func(d Difference) bool { return d.Blocking })...)
 }
 

@@ -106,8 +106,10 @@ func (r Reader) Logs(ctx context.Context) (map[source.Key]Log, error) {
 	for _, name := range r.Topics {
 		partitions = append(partitions, r.Layout.Topics[name].Partitions...)
 	}
+
 	starts := r.Remote.ListOffsets(ctx, partitions, source.LogStart)
 	ends := r.Remote.ListOffsets(ctx, partitions, source.HighWatermark)
+
 	logs := make(map[source.Key]Log, len(partitions))
 	for _, p := range partitions {
 		if err := cmp.Or(starts[p.Key].Err, ends[p.Key].Err); err != nil {
@@ -124,6 +126,7 @@ func (r Reader) Groups(ctx context.Context) (Groups, error) {
 	if !r.Selector.HasGroups() || len(r.Topics) == 0 {
 		return nil, nil
 	}
+
 	listed, err := r.Remote.ListGroups(ctx)
 	var consumers []string
 	var requests [][]string
@@ -137,6 +140,7 @@ func (r Reader) Groups(ctx context.Context) (Groups, error) {
 		}
 	}
 	requests = slices.AppendSeq(requests, slices.Chunk(consumers, groupsPerRequest))
+
 	all := make(Groups)
 	for wave := range slices.Chunk(requests, concurrentRequests) {
 		results, reads := make([]Groups, len(wave)), make([]func(), len(wave))
@@ -160,6 +164,7 @@ func (r Reader) readGroups(ctx context.Context, ids []string, listed kadm.Listed
 	if listed[ids[0]].ProtocolType != offsets.Share {
 		fetched = r.Remote.GroupOffsets(ctx, ids, r.Stable)
 	}
+
 	groups := make(Groups)
 	for _, id := range ids {
 		var g Group
@@ -168,9 +173,11 @@ func (r Reader) readGroups(ctx context.Context, ids []string, listed kadm.Listed
 		} else {
 			g = r.consumerGroup(fetched[id])
 		}
+
 		state := listed[id].State
 		g.Active = state != "" && state != "Empty" && state != "Dead"
 		g.OtherTopics = slices.Compact(g.OtherTopics)
+
 		mayConsume := g.Active && len(g.OtherTopics) == 0 && slices.Contains(consumerProtocols, listed[id].ProtocolType)
 		if !errors.Is(g.Err, kerr.GroupIDNotFound) && (g.Err != nil || len(g.Offsets) > 0 || mayConsume) {
 			groups[id] = g
@@ -184,9 +191,11 @@ func (r Reader) consumerGroup(fetched kadm.FetchOffsetsResponse) Group {
 	if fetched.Group == "" {
 		g.Err = source.ErrOmitted
 	}
+
 	for _, o := range fetched.Fetched.Sorted() {
 		switch {
 		case o.Err == nil && o.At < 0:
+			// The group has not committed an offset for this partition.
 		case !r.isCompared(o.Topic):
 			g.OtherTopics = append(g.OtherTopics, o.Topic)
 		case o.Err != nil:
@@ -232,8 +241,10 @@ func (r Reader) Source(ctx context.Context) Snapshot {
 			s.OtherTopics = append(s.OtherTopics, name)
 		}
 	}
+
 	r.probeTopics(ctx, &s)
 	s.Findings = append(s.Findings, r.unselectedGroups(ctx)...)
+
 	for _, u := range r.Remote.UncopiedSettings(ctx) {
 		if u.Err != nil {
 			s.Findings.Addf(Settings, false, u.Type, "are not copied and cannot be listed: %.200v", u.Err)
@@ -251,11 +262,13 @@ func (r Reader) unselectedGroups(ctx context.Context) (found List) {
 	if !ok {
 		return nil
 	}
+
 	r.Selector, r.Stable = unselected, false
 	groups, err := r.Groups(ctx)
 	if err != nil {
 		found.Addf(UnselectedGroups, true, "source", "cannot list the groups: %.500v", err)
 	}
+
 	const remedy = "add it to --groups or --exclude-groups, which are regular expressions"
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		if g := groups[id]; g.Err != nil {
@@ -273,6 +286,7 @@ func (r Reader) read(ctx context.Context, role string) (s Snapshot) {
 	if s.Groups, err = r.Groups(ctx); err != nil {
 		s.Findings.Addf(Incomplete, true, role, "cannot list the groups: %.500v", err)
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(s.Groups)) {
 		if err := s.Groups[id].Err; errors.Is(err, kerr.GroupAuthorizationFailed) {
 			s.Findings.Addf(Visibility, true, GroupSubject(id),
@@ -281,6 +295,7 @@ func (r Reader) read(ctx context.Context, role string) (s Snapshot) {
 			s.Findings.Addf(Incomplete, true, GroupSubject(id), "cannot read its offsets on the %s: %.500v", role, err)
 		}
 	}
+
 	s.ACLs, err = r.Remote.ACLs(ctx)
 	s.ACLsUnknown = err != nil
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -311,6 +326,7 @@ func (r Reader) probeTopics(ctx context.Context, s *Snapshot) {
 			subjects[name] = fmt.Sprintf("topic %.250s", name)
 		}
 	}
+
 	prefixes, names := r.Selector.Literals()
 	for _, prefix := range prefixes {
 		addPrefix(prefix)
@@ -321,16 +337,19 @@ func (r Reader) probeTopics(ctx context.Context, s *Snapshot) {
 	for _, a := range s.ACLs {
 		switch {
 		case authz.Kind(a.Kind) != authz.Topic || a.Name == authz.Wildcard:
+			// The ACL does not distinguish between topics, so it needs no probe.
 		case a.Pattern != authz.Prefixed:
 			addName(a.Name)
 		case slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(a.Name, p) }):
 			addPrefix(a.Name)
 		}
 	}
+
 	probes := slices.Sorted(maps.Keys(subjects))
 	if len(probes) == 0 {
 		return
 	}
+
 	layout, err := r.Remote.Layout(ctx, probes)
 	if err != nil {
 		s.Findings.Addf(Incomplete, true, "source", "cannot check for hidden topics: %.500v", err)
