@@ -43,17 +43,18 @@ func IsWriteDenial(a metadata.ACL) bool {
 // IsMirrorGrant reports whether a is one of the broad permissions that principal needs only to
 // mirror the cluster.
 func IsMirrorGrant(a metadata.ACL, principal string) bool {
-	return a.Principal == principal && a.Permission == authz.Allow &&
-		(a.Name == authz.Wildcard || authz.Kind(a.Kind) == authz.Cluster) &&
-		slices.Contains([]authz.Operation{authz.Read, authz.Describe, authz.DescribeConfigs},
-			authz.Operation(a.Operation))
+	isBroad := a.Name == authz.Wildcard || authz.Kind(a.Kind) == authz.Cluster
+	o := authz.Operation(a.Operation)
+	isReadOnly := o == authz.Read || o == authz.Describe || o == authz.DescribeConfigs
+	return a.Principal == principal && a.Permission == authz.Allow && isBroad && isReadOnly
 }
 
 // isApplicationGrant reports whether a permits producing or joining a group, which no mirror needs.
 func isApplicationGrant(a metadata.ACL) bool {
 	o := authz.Operation(a.Operation)
-	return a.Permission == authz.Allow && (o == authz.Write || kmsg.ACLOperation(o) == kmsg.ACLOperationAll ||
-		o == authz.Read && authz.Kind(a.Kind) == authz.Group)
+	isAll := kmsg.ACLOperation(o) == kmsg.ACLOperationAll
+	joinsGroup := o == authz.Read && authz.Kind(a.Kind) == authz.Group
+	return a.Permission == authz.Allow && (o == authz.Write || isAll || joinsGroup)
 }
 
 func aclSubject(a metadata.ACL) string {
@@ -171,10 +172,11 @@ func (c *comparison) reportMissingACL(a metadata.ACL, scope aclScope) {
 	case authz.Operation(a.Operation) == authz.ClusterAction: // Only brokers need it.
 	case scope.contains(a):
 		c.Addf(ACLs, true, aclSubject(a), missing)
-	case c.Partial || isTopic && MatchesAny(a, authz.Topic, c.from.OtherTopics):
+	case c.Partial || (isTopic && MatchesAny(a, authz.Topic, c.from.OtherTopics)):
+		// The ACL can belong to topics that this comparison does not cover.
 	default: // An application may create a selected topic later.
 		selected := c.Selector.MatchesTopic(a.Name) ||
-			a.Pattern == authz.Prefixed && c.Selector.MatchesTopic(a.Name+probeSuffix)
+			(a.Pattern == authz.Prefixed && c.Selector.MatchesTopic(a.Name+probeSuffix))
 		c.Addf(ACLs, isTopic && selected, aclSubject(a), missing)
 	}
 }

@@ -44,7 +44,7 @@ type comparison struct {
 // Compare returns the differences between a source and a destination, in a deterministic order. It
 // compares neither the content of records nor the log end offsets.
 func Compare(scope Scope, from, to Snapshot) List {
-	c := comparison{scope, from, to, slices.Concat(from.Findings, to.Findings)}
+	c := comparison{Scope: scope, from: from, to: to, List: slices.Concat(from.Findings, to.Findings)}
 	c.compareLogs()
 
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(from.Groups)), maps.Keys(to.Groups))
@@ -62,7 +62,8 @@ func Compare(scope Scope, from, to Snapshot) List {
 
 func (c *comparison) compareLogs() {
 	for _, k := range SortedKeys(c.from.Logs) {
-		a, phase := c.from.Logs[k], c.Topics[k.Topic]
+		a := c.from.Logs[k]
+		phase := c.Topics[k.Topic]
 		switch b, ok := c.to.Logs[k]; {
 		case !ok:
 			c.Addf(Incomplete, true, k.String(), "the partition exists only in the source")
@@ -70,7 +71,8 @@ func (c *comparison) compareLogs() {
 			c.Addf(MissingHistory, phase != Promoted, k.String(),
 				"the source retains offsets %d to %d, but the destination does not", a.Start, min(b.Start, a.End)-1)
 		case b.Start < min(a.Start, b.End):
-			c.Addf(DeletedRecords, phase == Cutover || phase == Copying && !c.FollowLogStart, k.String(),
+			blocking := phase == Cutover || (phase == Copying && !c.FollowLogStart)
+			c.Addf(DeletedRecords, blocking, k.String(),
 				"the destination retains offsets %d to %d, which the source deleted: `troupe mirror update "+
 					"--follow-log-start` copies deletions unless the retention is overridden",
 				b.Start, min(a.Start, b.End)-1)
@@ -129,13 +131,14 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 	}
 
 	for len(found) > 0 {
-		d, before := found[0], len(found)
+		d := found[0]
+		before := len(found)
 		found = slices.DeleteFunc(found, func(o Difference) bool {
 			return o.Kind == d.Kind && o.Blocking == d.Blocking
 		})
 		d.Subject = GroupSubject(id)
-		if before-len(found) > 1 {
-			d.Detail += fmt.Sprintf(" (and %d more partitions)", before-len(found)-1)
+		if others := before - len(found) - 1; others > 0 {
+			d.Detail += fmt.Sprintf(" (and %d more partitions)", others)
 		}
 		c.List = append(c.List, d)
 	}
@@ -143,10 +146,13 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 
 // compareOffset compares a source group's position in one partition. The results have no subject.
 func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
-	log, phase, kind := c.from.Logs[k], c.Topics[k.Topic], GroupOffsets
+	log := c.from.Logs[k]
+	phase := c.Topics[k.Topic]
 	want := min(from.Offsets[k].At, log.End)
 	got, exists := to.Offsets[k]
 	exists = exists && got.At >= 0 && from.Share == to.Share
+
+	kind := GroupOffsets
 	if from.Share {
 		kind = ShareGroups
 	}

@@ -92,7 +92,8 @@ func (l List) Resolve(accepted []string) List {
 	var classes, report List
 	for _, d := range l {
 		if d.Blocking && slices.Contains(accepted, d.Kind) && slices.Contains(Acceptable, d.Kind) {
-			d.Blocking, d.Accepted = false, true
+			d.Blocking = false
+			d.Accepted = true
 		}
 
 		class := Difference{Kind: d.Kind, Blocking: d.Blocking, Accepted: d.Accepted}
@@ -105,11 +106,13 @@ func (l List) Resolve(accepted []string) List {
 	}
 
 	for _, d := range classes {
-		d.Subject, d.Detail = "others", fmt.Sprintf("%d more differences of this kind", counts[d]-maxPerKind)
+		d.Subject = "others"
+		d.Detail = fmt.Sprintf("%d more differences of this kind", counts[d]-maxPerKind)
 		report = append(report, d)
 	}
 
-	return append(report.Blocking(), slices.DeleteFunc(report, func(d Difference) bool { return d.Blocking })...)
+	others := slices.DeleteFunc(slices.Clone(report), func(d Difference) bool { return d.Blocking })
+	return append(report.Blocking(), others...)
 }
 
 // GroupSubject returns the Subject for a group.

@@ -115,7 +115,7 @@ func (r Reader) Logs(ctx context.Context) (map[source.Key]Log, error) {
 		if err := cmp.Or(starts[p.Key].Err, ends[p.Key].Err); err != nil {
 			return nil, fmt.Errorf("look up the offsets of %s: %w", p.Key, err)
 		}
-		logs[p.Key] = Log{starts[p.Key].Offset, ends[p.Key].Offset}
+		logs[p.Key] = Log{Start: starts[p.Key].Offset, End: ends[p.Key].Offset}
 	}
 	return logs, nil
 }
@@ -133,6 +133,7 @@ func (r Reader) Groups(ctx context.Context) (Groups, error) {
 	for _, id := range listed.Groups() {
 		switch {
 		case !r.Selector.MatchesGroup(id):
+			continue
 		case listed[id].ProtocolType != offsets.Share:
 			consumers = append(consumers, id)
 		default:
@@ -143,7 +144,8 @@ func (r Reader) Groups(ctx context.Context) (Groups, error) {
 
 	all := make(Groups)
 	for wave := range slices.Chunk(requests, concurrentRequests) {
-		results, reads := make([]Groups, len(wave)), make([]func(), len(wave))
+		results := make([]Groups, len(wave))
+		reads := make([]func(), len(wave))
 		for i, ids := range wave {
 			reads[i] = func() { results[i] = r.readGroups(ctx, ids, listed) }
 		}
@@ -263,7 +265,8 @@ func (r Reader) unselectedGroups(ctx context.Context) (found List) {
 		return nil
 	}
 
-	r.Selector, r.Stable = unselected, false
+	r.Selector = unselected
+	r.Stable = false
 	groups, err := r.Groups(ctx)
 	if err != nil {
 		found.Addf(UnselectedGroups, true, "source", "cannot list the groups: %.500v", err)
