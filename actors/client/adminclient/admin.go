@@ -40,6 +40,7 @@ func withCoordinatorRetry[K, T any](
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) || !time.Now().Before(deadline) {
 			return resp, err
 		}
+
 		select {
 		case <-ctx.Done():
 			return resp, err

@@ -79,6 +79,7 @@ func (r FetchRequest) build() checkedFetch {
 	if r.Committed {
 		req.IsolationLevel, req.maxOverhead = 1, protocol.MaxControlBytes
 	}
+
 	for i, at := range r.Positions {
 		if at.TopicID == [16]byte{} {
 			req.maxVersion = lastFetchVersionByName
@@ -86,6 +87,7 @@ func (r FetchRequest) build() checkedFetch {
 		if i == 0 || at.Topic != r.Positions[i-1].Topic {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: at.Topic, TopicID: at.TopicID})
 		}
+
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = at.Partition, at.LeaderEpoch, at.Offset
 		p.PartitionMaxBytes = r.MaxBytes / int32(min(len(r.Positions), 4)) // A backlog must not starve the others.
@@ -102,6 +104,7 @@ func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) (all []Fe
 	if err != nil {
 		return nil, err
 	}
+
 	resp := raw.(checkedResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
@@ -109,6 +112,7 @@ func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) (all []Fe
 	if resp.ThrottleMillis > 0 && len(resp.Topics) == 0 {
 		return nil, ErrThrottled
 	}
+
 	type key struct {
 		topic     string
 		partition int32
@@ -117,6 +121,7 @@ func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) (all []Fe
 	for i, at := range r.Positions {
 		indexes[key{at.Topic, at.Partition}], names[at.TopicID] = i, at.Topic
 	}
+
 	for _, t := range resp.Topics {
 		if resp.Version > lastFetchVersionByName {
 			t.Topic = names[t.TopicID]

@@ -83,12 +83,14 @@ func (cl Client) DescribeAnyGroup(ctx context.Context, name string) (*Group, err
 // DescribeAnyGroups sets the state and members of each group, or its Err.
 func (cl Client) DescribeAnyGroups(ctx context.Context, all ...*Group) {
 	cl.describeOnce(ctx, all)
+
 	// The client's broker list can include a node that has stopped, and franz-go does not retry a failed
 	// connection to find or reach a coordinator. Metadata refreshes the list.
 	failed := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isConnectionFailure(g.Err) })
 	if len(failed) == 0 {
 		return
 	}
+
 	refresh := kmsg.NewPtrMetadataRequest()
 	refresh.Topics = []kmsg.MetadataRequestTopic{} // nil would list all topics
 	if _, err := refresh.RequestWith(ctx, cl.Raw); err == nil {
@@ -131,6 +133,7 @@ func (cl Client) describeClassic(ctx context.Context, all []*Group) {
 			}
 			continue
 		}
+
 		g.setDescription(ClassicGroup, d.State, d.Protocol, d.Coordinator)
 		for _, m := range d.Members {
 			assigned := kadm.TopicsSet{}
@@ -151,6 +154,7 @@ func (cl Client) describeConsumer(ctx context.Context, all []*Group) {
 		if !ok || d.Err != nil {
 			continue
 		}
+
 		g.setDescription(ConsumerGroup, d.State, d.AssignorName, d.Coordinator)
 		g.Epoch, g.AssignmentEpoch = &d.Epoch, &d.AssignmentEpoch
 		for _, m := range d.Members {
@@ -181,12 +185,14 @@ func (cl Client) describeStreams(ctx context.Context, all []*Group) {
 			found := cl.FindGroupCoordinators(ctx, names...)
 			return found, found.Error()
 		}, groupNames(all))
+
 	byNode := map[int32][]*Group{}
 	for _, g := range all {
 		if c, ok := coordinators[g.Name]; ok && c.Err == nil {
 			byNode[c.NodeID] = append(byNode[c.NodeID], g)
 		}
 	}
+
 	for node, groups := range byNode {
 		r := kmsg.NewPtrStreamsGroupDescribeRequest()
 		r.Groups = groupNames(groups)
@@ -194,6 +200,7 @@ func (cl Client) describeStreams(ctx context.Context, all []*Group) {
 		if err != nil {
 			continue
 		}
+
 		for _, d := range resp.(*kmsg.StreamsGroupDescribeResponse).Groups {
 			if i := slices.Index(r.Groups, d.Group); i >= 0 && d.ErrorCode == 0 && d.Topology != nil {
 				c := coordinators[d.Group]
@@ -235,11 +242,13 @@ func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
 	_, err := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (_ struct{}, first error) {
 		isShare := func(g *Group) bool { return g.Type == ShareGroup }
 		fetched := cl.FetchManyOffsets(ctx, groupNames(slices.DeleteFunc(slices.Clone(all), isShare))...)
+
 		var shares kadm.DescribedShareGroupsOffsets
 		var sharesErr error
 		if names := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isShare(g) }); len(names) > 0 {
 			shares, sharesErr = cl.Client.DescribeShareGroupOffsets(ctx, groupNames(names)...)
 		}
+
 		for _, g := range all {
 			if d, ok := shares[g.Name]; ok {
 				g.Committed, g.ShareOffsets, g.CommittedErr = shareStartOffsets(d), d.Offsets, d.Err
@@ -286,10 +295,12 @@ func (g *Group) Progress() (all []Progress) {
 		}
 		members[topic][partition] = append(members[topic][partition], ids...)
 	}
+
 	g.Committed.Each(func(o kadm.OffsetResponse) { add(o.Topic, o.Partition) })
 	for _, m := range g.Members {
 		m.Assigned.Each(func(topic string, partition int32) { add(topic, partition, m.ID) })
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(members)) {
 		for _, partition := range slices.Sorted(maps.Keys(members[topic])) {
 			p := Progress{topic, partition, -1, -1, strings.Join(members[topic][partition], ", ")}

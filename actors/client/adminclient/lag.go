@@ -50,6 +50,7 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 	for _, p := range g.Progress() {
 		l := lag.Partition{Committed: p.Committed}
 		l.Start, l.End = bounds(p.Topic, p.Partition)
+
 		share, isShare := g.ShareOffsets[p.Topic][p.Partition]
 		switch {
 		case g.CommittedErr != nil || g.Committed[p.Topic][p.Partition].Err != nil:
@@ -66,18 +67,22 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 // for elections. After a failure, it continues and returns partial results with the first error.
 func (cl Client) LoadOffsetLags(ctx context.Context, names []string) (map[string][]PartitionLag, error) {
 	cl.CoordinatorTimeout = 0
+
 	all := make([]*Group, len(names))
 	for i, name := range names {
 		all[i] = &Group{Name: name}
 	}
+
 	cl.DescribeAnyGroups(ctx, all...)
 	groupErr := cl.LoadCommitted(ctx, all...)
 	bounds, boundsErr := cl.ListAvailableBounds(ctx, Topics(all...)...)
+
 	lags := make(map[string][]PartitionLag, len(all))
 	for _, g := range all {
 		groupErr = cmp.Or(groupErr, g.Err)
 		lags[g.Name] = g.Lags(bounds.Lookup)
 	}
+
 	resolveErr := cl.ResolveLag(ctx, LagOptions{}, slices.Collect(maps.Values(lags))...)
 	return lags, cmp.Or(groupErr, boundsErr, bounds.Starts.Error(), bounds.Ends.Error(), resolveErr)
 }
@@ -109,6 +114,7 @@ func MaxTimeLag(partitions []PartitionLag, now time.Time) (longest time.Duration
 		longest = max(longest, d)
 		complete = complete && d != lag.Unknown
 	}
+
 	if longest == 0 && !complete {
 		return lag.Unknown
 	}
@@ -140,18 +146,21 @@ func (cl Client) ResolveLag(ctx context.Context, o LagOptions, groups ...[]Parti
 	for _, p := range selected {
 		topics.Add(p.Topic, p.Partition)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, resolveLagTimeout)
 	defer cancel()
 	details, err := cl.ListTopicsWithInternal(ctx, topics.Topics()...)
 	if err != nil {
 		return fmt.Errorf("find partition leaders: %w", err)
 	}
+
 	byLeader := map[int32][]*PartitionLag{}
 	for _, p := range selected {
 		if d, ok := details[p.Topic].Partitions[p.Partition]; ok {
 			byLeader[d.Leader] = append(byLeader[d.Leader], p)
 		}
 	}
+
 	errs := make([]error, len(byLeader))
 	var wg panics.Group
 	for i, leader := range slices.Sorted(maps.Keys(byLeader)) {
@@ -188,6 +197,7 @@ func (cl Client) searchPartitions(
 		if denied[p.Topic] {
 			continue
 		}
+
 		if err := cl.searchPartition(ctx, o, details[p.Topic], p); err != nil {
 			denied[p.Topic] = errors.Is(err, kerr.TopicAuthorizationFailed)
 			first = cmp.Or(first, fmt.Errorf("read %s-%d: %w", p.Topic, p.Partition, err))
@@ -204,6 +214,7 @@ func (cl Client) searchPartition(ctx context.Context, o LagOptions, topic kadm.T
 			Partition: topic.Partitions[p.Partition], TopicID: topic.ID,
 			Offset: r.Offset, MaxBytes: r.MaxBytes, MaxWait: lagFetchMaxWait, Committed: r.Committed,
 		})
+
 		if err != nil {
 			return err
 		}
@@ -211,6 +222,7 @@ func (cl Client) searchPartition(ctx context.Context, o LagOptions, topic kadm.T
 			return err
 		}
 	}
+
 	p.Lag.Next = search.Result()
 	return nil
 }
@@ -225,6 +237,7 @@ func (o LagOptions) addPage(ctx context.Context, search *lag.Search, got Read) e
 			return ctx.Err()
 		}
 	}
+
 	page := lag.Page{Batches: got.Batches, Stable: got.LastStableOffset}
 	for _, a := range got.AbortedTransactions {
 		page.Aborted = append(page.Aborted, lag.Aborted{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})

@@ -51,6 +51,7 @@ func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...s
 	if len(topics) == 0 {
 		return b, nil // kadm would list all topics.
 	}
+
 	listEnds := cl.ListEndOffsets
 	if readCommitted {
 		listEnds = cl.ListCommittedOffsets
@@ -65,6 +66,7 @@ func (cl Client) ListAvailableBounds(ctx context.Context, topics ...string) (b B
 	if len(topics) == 0 {
 		return b, nil // kadm would list all topics.
 	}
+
 	var startsErr, endsErr error
 	var wg panics.Group
 	wg.Go(func() { b.Starts, startsErr = cl.ListStartOffsets(ctx, topics...) })
@@ -99,6 +101,7 @@ func (cl Client) listOffsets(
 		}
 		request.Topics = append(request.Topics, t)
 	}
+
 	listed := kadm.ListedOffsets{}
 	var failed []kadm.ShardError
 	for _, shard := range cl.Raw.RequestSharded(ctx, request) {
@@ -118,6 +121,7 @@ func (cl Client) listOffsets(
 			}
 		}
 	}
+
 	if failed != nil {
 		return listed, &kadm.ShardErrors{Name: "ListOffsets", AllFailed: len(listed) == 0, Errs: failed}
 	}
@@ -136,6 +140,7 @@ func awaitBounds(ctx context.Context, starts, ends func() (kadm.ListedOffsets, e
 		if !b.hasLeaderlessPartition(err) || time.Now().After(end) {
 			return b, err
 		}
+
 		select {
 		case <-ctx.Done():
 			return b, err
@@ -197,6 +202,7 @@ func (cl Client) Resolve(ctx context.Context, p Position, b Bounds) (all []Targe
 			return nil, err
 		}
 	}
+
 	for _, topic := range slices.Sorted(maps.Keys(b.Starts)) {
 		for _, partition := range slices.Sorted(maps.Keys(b.Starts[topic])) {
 			t := b.target(topic, partition)

@@ -45,6 +45,7 @@ func (cl Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
 	if r.Partition.Leader < 0 {
 		return got, kerr.LeaderNotAvailable
 	}
+
 	all, err := Fetch(ctx, cl.Raw.Broker(int(r.Partition.Leader)), FetchRequest{
 		Positions: []FetchPosition{{r.Partition.Topic, r.TopicID, r.Partition.Partition, -1, r.Offset}},
 		MaxBytes:  r.MaxBytes, MaxWait: r.MaxWait, Committed: r.Committed,
@@ -52,10 +53,12 @@ func (cl Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
 	if len(all) == 0 {
 		return got, cmp.Or(err, errOmitted)
 	}
+
 	got.FetchResponseTopicPartition = all[0].FetchResponseTopicPartition
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		got.Batches = append(got.Batches, b)
 	}
+
 	if err = kerr.ErrorForCode(got.ErrorCode); err == nil && len(got.RecordBatches) == 0 {
 		err = ErrNoRecords
 	}

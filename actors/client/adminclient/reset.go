@@ -55,6 +55,7 @@ func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan 
 	if err := cl.LoadCommitted(ctx, g); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
+
 	var targets []Target
 	if r.Offsets != nil {
 		targets, err = cl.explicitTargets(ctx, r)
@@ -66,6 +67,7 @@ func (cl Client) PlanReset(ctx context.Context, g *Group, r ResetRequest) (plan 
 		targets, err = cl.Resolve(ctx, r.To, b)
 		err = cmp.Or(boundsErr, err)
 	}
+
 	for _, t := range targets {
 		c := OffsetChange{Target: t}
 		if o, ok := g.Committed.Lookup(t.Topic, t.Partition); ok && o.Err != nil {
@@ -87,6 +89,7 @@ func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Tar
 	if !r.Unclamped {
 		b, err = cl.ListBounds(ctx, false, slices.Sorted(maps.Keys(r.Offsets))...)
 	}
+
 	for _, o := range r.Offsets.Sorted() {
 		t := b.target(o.Topic, o.Partition)
 		if r.Unclamped {
@@ -109,10 +112,12 @@ func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error
 	if err := plan.Err(); err != nil {
 		return err
 	}
+
 	to := kadm.Offsets{}
 	for _, c := range plan {
 		to.AddOffset(c.Topic, c.Partition, c.Offset, -1)
 	}
+
 	if g.Type == ShareGroup {
 		results, err := cl.AlterShareGroupOffsets(ctx, g.Name, to)
 		for i, c := range plan {
@@ -120,6 +125,7 @@ func (cl Client) ApplyReset(ctx context.Context, g *Group, plan ResetPlan) error
 		}
 		return err
 	}
+
 	results, err := cl.CommitOffsets(ctx, g.Name, to)
 	for i, c := range plan {
 		plan[i].Err = results[c.Topic][c.Partition].Err

@@ -22,10 +22,12 @@ func (cl Client) PlanTrim(ctx context.Context, p Position, b Bounds) ([]Target, 
 	if p.From == AtTime {
 		p.N = max(p.N, 0) // In ListOffsets, negative timestamps select positions such as the log end.
 	}
+
 	plan, err := cl.Resolve(ctx, p, b)
 	if err != nil {
 		return nil, err
 	}
+
 	for i, t := range plan {
 		if t.Err != nil {
 			return nil, t.Err
@@ -48,6 +50,7 @@ func (cl Client) ApplyTrim(ctx context.Context, plan []Target) error {
 		}
 		offsets.AddOffset(t.Topic, t.Partition, t.Offset, -1)
 	}
+
 	results, err := cl.DeleteRecords(ctx, offsets)
 	for i, t := range plan {
 		switch result, ok := results.Lookup(t.Topic, t.Partition); {
