@@ -24,7 +24,9 @@ type Client struct {
 }
 
 // New returns a Client that sends requests through k.
-func New(k *kgo.Client) Client { return Client{kadm.NewClient(k), k, coordinatorTimeout} }
+func New(k *kgo.Client) Client {
+	return Client{Client: kadm.NewClient(k), Raw: k, CoordinatorTimeout: coordinatorTimeout}
+}
 
 // coordinatorTimeout limits retries to a few election timeouts, leaving the command time for its
 // other requests.

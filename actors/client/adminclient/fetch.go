@@ -56,7 +56,7 @@ type checkedFetch struct {
 func (f checkedFetch) MaxVersion() int16 { return f.maxVersion }
 
 func (f checkedFetch) ResponseKind() kmsg.Response {
-	return checkedResponse{&kmsg.FetchResponse{Version: f.Version}, f.maxOverhead}
+	return checkedResponse{FetchResponse: &kmsg.FetchResponse{Version: f.Version}, maxOverhead: f.maxOverhead}
 }
 
 type checkedResponse struct {
@@ -73,11 +73,15 @@ func (r checkedResponse) ReadFrom(body []byte) error {
 
 func (r FetchRequest) build() checkedFetch {
 	req := checkedFetch{
-		kmsg.NewPtrFetchRequest(), protocol.MaxCheckedFetchVersion, (len(r.Positions) + 1) * partitionOverheadBytes,
+		FetchRequest: kmsg.NewPtrFetchRequest(),
+		maxVersion:   protocol.MaxCheckedFetchVersion,
+		maxOverhead:  (len(r.Positions) + 1) * partitionOverheadBytes,
 	}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = r.MinBytes, r.MaxBytes, int32(r.MaxWait.Milliseconds())
+	req.MinBytes, req.MaxBytes = r.MinBytes, r.MaxBytes
+	req.MaxWaitMillis = int32(r.MaxWait.Milliseconds())
 	if r.Committed {
-		req.IsolationLevel, req.maxOverhead = 1, protocol.MaxControlBytes
+		req.IsolationLevel = 1
+		req.maxOverhead = protocol.MaxControlBytes // The response also lists the aborted transactions.
 	}
 
 	for i, at := range r.Positions {
@@ -89,7 +93,9 @@ func (r FetchRequest) build() checkedFetch {
 		}
 
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = at.Partition, at.LeaderEpoch, at.Offset
+		p.Partition = at.Partition
+		p.CurrentLeaderEpoch = at.LeaderEpoch
+		p.FetchOffset = at.Offset
 		p.PartitionMaxBytes = r.MaxBytes / int32(min(len(r.Positions), 4)) // A backlog must not starve the others.
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
@@ -99,7 +105,7 @@ func (r FetchRequest) build() checkedFetch {
 
 // Fetch sends one Fetch request, and returns the requested partitions in the order of the response,
 // which may omit some. It bounds the memory for decoding, but does not validate the batches.
-func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) (all []FetchedPartition, _ error) {
+func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) ([]FetchedPartition, error) {
 	raw, err := leader.Request(ctx, r.build())
 	if err != nil {
 		return nil, err
@@ -117,18 +123,21 @@ func Fetch(ctx context.Context, leader kmsg.Requestor, r FetchRequest) (all []Fe
 		topic     string
 		partition int32
 	}
-	indexes, names := make(map[key]int, len(r.Positions)), make(map[[16]byte]string)
+	indexes := make(map[key]int, len(r.Positions))
+	names := make(map[[16]byte]string)
 	for i, at := range r.Positions {
-		indexes[key{at.Topic, at.Partition}], names[at.TopicID] = i, at.Topic
+		indexes[key{topic: at.Topic, partition: at.Partition}] = i
+		names[at.TopicID] = at.Topic
 	}
 
+	var all []FetchedPartition
 	for _, t := range resp.Topics {
 		if resp.Version > lastFetchVersionByName {
 			t.Topic = names[t.TopicID]
 		}
 		for _, p := range t.Partitions {
-			if i, ok := indexes[key{t.Topic, p.Partition}]; ok {
-				all = append(all, FetchedPartition{i, p})
+			if i, ok := indexes[key{topic: t.Topic, partition: p.Partition}]; ok {
+				all = append(all, FetchedPartition{Index: i, FetchResponseTopicPartition: p})
 			}
 		}
 	}

@@ -159,7 +159,8 @@ func (cl Client) describeConsumer(ctx context.Context, all []*Group) {
 		g.Epoch, g.AssignmentEpoch = &d.Epoch, &d.AssignmentEpoch
 		for _, m := range d.Members {
 			added := g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, m.Assignment)
-			added.Epoch, added.Target = &m.MemberEpoch, m.TargetAssignment
+			added.Epoch = &m.MemberEpoch
+			added.Target = m.TargetAssignment
 			if m.MemberType >= 0 {
 				added.Classic = new(m.MemberType == 0)
 			}
@@ -214,14 +215,20 @@ func (g *Group) setStreamsDescription(d *kmsg.StreamsGroupDescribeResponseGroup,
 	g.setDescription(StreamsGroup, d.State, *cmp.Or(d.AssignorName, new("")), coordinator)
 	g.Topology = d.Topology
 	for i := range d.Members {
-		m, assigned := &d.Members[i], kadm.TopicsSet{}
+		m := &d.Members[i]
+		assigned := kadm.TopicsSet{}
 		topology.ForEachAssignedSource(d, m, assigned.Add)
 		g.addMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned)
 	}
 }
 
 func (g *Group) setDescription(kind, state, assignor string, coordinator kadm.BrokerDetail) {
-	g.Type, g.State, g.Assignor, g.Coordinator, g.Members, g.Err = kind, state, assignor, coordinator, nil, nil
+	g.Type = kind
+	g.State = state
+	g.Assignor = assignor
+	g.Coordinator = coordinator
+	g.Members = nil
+	g.Err = nil
 }
 
 func (g *Group) addMember(id string, instance *string, client, host string, assigned kadm.TopicsSet) *Member {
@@ -239,19 +246,24 @@ func groupNames(all []*Group) (names []string) {
 // LoadCommitted sets the Committed offsets or the CommittedErr of each described group, and returns
 // the first error.
 func (cl Client) LoadCommitted(ctx context.Context, all ...*Group) error {
-	_, err := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (_ struct{}, first error) {
+	_, err := withCoordinatorRetry(ctx, cl, func(ctx context.Context, all []*Group) (struct{}, error) {
 		isShare := func(g *Group) bool { return g.Type == ShareGroup }
-		fetched := cl.FetchManyOffsets(ctx, groupNames(slices.DeleteFunc(slices.Clone(all), isShare))...)
+		others := slices.DeleteFunc(slices.Clone(all), isShare)
+		fetched := cl.FetchManyOffsets(ctx, groupNames(others)...)
 
 		var shares kadm.DescribedShareGroupsOffsets
 		var sharesErr error
-		if names := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isShare(g) }); len(names) > 0 {
-			shares, sharesErr = cl.Client.DescribeShareGroupOffsets(ctx, groupNames(names)...)
+		shareGroups := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !isShare(g) })
+		if len(shareGroups) > 0 {
+			shares, sharesErr = cl.Client.DescribeShareGroupOffsets(ctx, groupNames(shareGroups)...)
 		}
 
+		var first error
 		for _, g := range all {
 			if d, ok := shares[g.Name]; ok {
-				g.Committed, g.ShareOffsets, g.CommittedErr = shareStartOffsets(d), d.Offsets, d.Err
+				g.Committed = shareStartOffsets(d)
+				g.ShareOffsets = d.Offsets
+				g.CommittedErr = d.Err
 			} else if isShare(g) {
 				g.CommittedErr = sharesErr
 			} else {
@@ -303,7 +315,10 @@ func (g *Group) Progress() (all []Progress) {
 
 	for _, topic := range slices.Sorted(maps.Keys(members)) {
 		for _, partition := range slices.Sorted(maps.Keys(members[topic])) {
-			p := Progress{topic, partition, -1, -1, strings.Join(members[topic][partition], ", ")}
+			p := Progress{
+				Topic: topic, Partition: partition, Committed: -1, LeaderEpoch: -1,
+				Members: strings.Join(members[topic][partition], ", "),
+			}
 			if o, ok := g.Committed.Lookup(topic, partition); ok && o.Err == nil && o.At >= 0 {
 				p.Committed, p.LeaderEpoch = o.At, o.LeaderEpoch
 			}

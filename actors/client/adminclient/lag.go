@@ -58,7 +58,7 @@ func (g *Group) Lags(bounds func(topic string, partition int32) (start, end int6
 		case isShare && p.Committed >= 0 && share.Lag >= 0:
 			l.Completed = max(l.End-p.Committed-share.Lag, 0) // The protocol reports only the difference.
 		}
-		all = append(all, PartitionLag{p, l})
+		all = append(all, PartitionLag{Progress: p, Lag: l})
 	}
 	return all
 }
@@ -139,10 +139,12 @@ const (
 // upper bound and its time lag unknown. ResolveLag continues after a failure and returns one of the
 // errors.
 func (cl Client) ResolveLag(ctx context.Context, o LagOptions, groups ...[]PartitionLag) error {
-	selected, topics := selectSearches(groups, o.TimeLag), kadm.TopicsSet{}
+	selected := selectSearches(groups, o.TimeLag)
 	if len(selected) == 0 {
 		return nil
 	}
+
+	topics := kadm.TopicsSet{}
 	for _, p := range selected {
 		topics.Add(p.Topic, p.Partition)
 	}

@@ -62,7 +62,8 @@ func (cl Client) ListBounds(ctx context.Context, readCommitted bool, topics ...s
 }
 
 // ListAvailableBounds is like ListBounds without readCommitted, but does not wait for leaders.
-func (cl Client) ListAvailableBounds(ctx context.Context, topics ...string) (b Bounds, _ error) {
+func (cl Client) ListAvailableBounds(ctx context.Context, topics ...string) (Bounds, error) {
+	var b Bounds
 	if len(topics) == 0 {
 		return b, nil // kadm would list all topics.
 	}
@@ -96,7 +97,8 @@ func (cl Client) listOffsets(
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for partition := range partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = partition, timestamp
+			p.Partition = partition
+			p.Timestamp = timestamp
 			t.Partitions = append(t.Partitions, p)
 		}
 		request.Topics = append(request.Topics, t)
@@ -168,7 +170,8 @@ type Target struct {
 
 // MoveTo sets the requested offset and clamps it.
 func (t *Target) MoveTo(offset int64) {
-	t.Requested, t.Offset = offset, max(min(offset, t.End), t.Start)
+	t.Requested = offset
+	t.Offset = max(min(offset, t.End), t.Start)
 }
 
 // target returns a Target with the bounds of a partition.

@@ -47,8 +47,11 @@ func (cl Client) ReadRange(ctx context.Context, r Range) (got Read, err error) {
 	}
 
 	all, err := Fetch(ctx, cl.Raw.Broker(int(r.Partition.Leader)), FetchRequest{
-		Positions: []FetchPosition{{r.Partition.Topic, r.TopicID, r.Partition.Partition, -1, r.Offset}},
-		MaxBytes:  r.MaxBytes, MaxWait: r.MaxWait, Committed: r.Committed,
+		Positions: []FetchPosition{{
+			Topic: r.Partition.Topic, TopicID: r.TopicID, Partition: r.Partition.Partition,
+			LeaderEpoch: -1, Offset: r.Offset,
+		}},
+		MaxBytes: r.MaxBytes, MaxWait: r.MaxWait, Committed: r.Committed,
 	})
 	if len(all) == 0 {
 		return got, cmp.Or(err, errOmitted)

@@ -93,7 +93,8 @@ func (cl Client) explicitTargets(ctx context.Context, r ResetRequest) (all []Tar
 	for _, o := range r.Offsets.Sorted() {
 		t := b.target(o.Topic, o.Partition)
 		if r.Unclamped {
-			t.Start, t.End, t.Err = o.At, o.At, nil
+			t.Start, t.End = o.At, o.At
+			t.Err = nil
 		} else if t.Err != nil {
 			t.Err = fmt.Errorf("partition %s-%d not found", o.Topic, o.Partition)
 		}
