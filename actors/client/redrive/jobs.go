@@ -49,12 +49,15 @@ var (
 func (j *Jobs) Start(owner string, c Client, o Request) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	if err := j.admitLocked(o.Group); err != nil {
 		return err
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	entry := &job{Job{Request: o}, stop}
 	j.all[jobKey{owner, o.Group}] = entry
+
 	fail := func(err error) { j.setStatus(entry, Job{Request: o, Ended: time.Now(), Err: err}) }
 	j.running.Go(panics.Guard("redrive", fail, func() {
 		defer c.Kafka.Close()
@@ -79,6 +82,7 @@ func (j *Jobs) admitLocked(group string) error {
 			oldest = entry
 		}
 	}
+
 	switch {
 	case j.closed || running >= maxRunningJobs:
 		return ErrBusy
@@ -135,5 +139,7 @@ func (j *Jobs) Close() {
 		entry.stop()
 	}
 	j.mu.Unlock()
+
+	// Wait without the mutex, because each job needs it to store its final status.
 	j.running.Wait()
 }

@@ -29,12 +29,14 @@ func (e *execution) lookupTopic(ctx context.Context, name string) (topicMetadata
 	if t, known := e.topics[name]; known {
 		return t, nil
 	}
+
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
 	response, err := request.RequestWith(ctx, e.Kafka)
 	if err != nil {
 		return topicMetadata{}, err
 	}
+
 	t := topicMetadata{leaders: map[int32]int32{}}
 	for _, info := range response.Topics {
 		err := kerr.ErrorForCode(info.ErrorCode)
@@ -46,6 +48,7 @@ func (e *execution) lookupTopic(ctx context.Context, name string) (topicMetadata
 			t.leaders[p.Partition] = p.Leader
 		}
 	}
+
 	e.topics[name] = t
 	return t, nil
 }
@@ -63,6 +66,7 @@ func (c *fetchCache) lookup(p Position) batch.Batch {
 	if p.Topic != c.from.Topic || p.Partition != c.from.Partition || p.Offset < c.from.Offset {
 		return nil
 	}
+
 	for b, rest, ok := batch.Next(c.batches); ok; b, rest, ok = batch.Next(rest) {
 		if p.Offset < b.NextOffset() {
 			return b
@@ -81,6 +85,7 @@ func (e *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (bat
 	if b := w.lookup(p); b != nil {
 		return b, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	for {
@@ -89,6 +94,7 @@ func (e *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (bat
 			w.from, w.batches = p, batches
 			return w.lookup(p), nil
 		}
+
 		if isPermanent(err) || sleep(ctx, fetchRetryInterval) != nil {
 			return nil, err
 		}
@@ -108,6 +114,7 @@ func (e *execution) fetch(ctx context.Context, p Position, bytes int32) ([]byte,
 	if err != nil || !exists {
 		return nil, err
 	}
+
 	got, err := adminclient.New(e.Kafka).ReadRange(ctx, adminclient.Range{
 		Partition: kadm.PartitionDetail{Topic: p.Topic, Partition: p.Partition, Leader: leader},
 		TopicID:   t.id, Offset: p.Offset, MaxBytes: bytes, MaxWait: 2 * time.Second,
@@ -138,6 +145,7 @@ func (e *execution) decodeBatch(
 	if b.Control() {
 		return nil, next, nil
 	}
+
 	if e.DecompressSlots != nil {
 		select {
 		case e.DecompressSlots <- struct{}{}:
@@ -146,6 +154,7 @@ func (e *execution) decodeBatch(
 			return nil, from.Offset, ctx.Err()
 		}
 	}
+
 	limit, bytes := cmp.Or(e.MaxHeaders, math.MaxInt-1), 0
 	records := b.NewReader()
 	defer records.Close()
@@ -157,6 +166,7 @@ func (e *execution) decodeBatch(
 		if offset >= upto || bytes >= maxBufferedBytes {
 			return all, min(offset, upto), nil
 		}
+
 		x, ok := records.Decode(limit + 1)
 		if !ok {
 			break
@@ -167,6 +177,7 @@ func (e *execution) decodeBatch(
 		all = append(all, copyRecord(x, from))
 		bytes += sizeOf(all[len(all)-1])
 	}
+
 	if err := records.Err(); err != nil {
 		return nil, from.Offset, err
 	}
@@ -205,6 +216,7 @@ func (e *execution) readOriginal(ctx context.Context, p Position) (*kgo.Record, 
 	if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && b == nil {
 		return nil, nil
 	}
+
 	var found []*kgo.Record
 	if err == nil {
 		found, _, err = e.decodeBatch(ctx, b, p, p.Offset+1)

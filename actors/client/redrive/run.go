@@ -59,15 +59,19 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 		sourceCache:     fetchCache{bytes: 64 << 10},
 		probed:          map[int32]bool{},
 	}
+
+	// Iterate backward, so that the first span of each partition determines its starting offset.
 	for _, s := range slices.Backward(o.Spans) {
 		r.out.Next[s.Partition] = s.From
 	}
+
 	err := r.loadProgress(ctx)
 	for i, s := range o.Spans {
 		if err == nil && !r.shouldStop() && !r.hasFailed(s.Partition) {
 			err = r.processSpan(ctx, s, i+1 == len(o.Spans) || o.Spans[i+1].Partition != s.Partition)
 		}
 	}
+
 	// A commit failure takes precedence over cancellation.
 	err = cmp.Or(r.commitOffsets(ctx), err)
 	return r.snapshotResult(), err
@@ -107,6 +111,7 @@ func (e *execution) processSpan(ctx context.Context, s Span, last bool) error {
 			e.onProgress(e.snapshotResult())
 		}
 	}
+
 	if at.Offset < s.Upto {
 		e.flush(ctx, at)
 		return ctx.Err()
@@ -129,6 +134,7 @@ func (e *execution) processBatch(ctx context.Context, at Position, upto int64) (
 			return deadLetter.Offset, false
 		}
 	}
+
 	if err != nil {
 		e.failPartition(ctx, Failure{Position: Position{at.Topic, at.Partition, next}, Err: err})
 	}
@@ -167,6 +173,7 @@ func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 	if !ok || l.Group != e.Group || len(l.Topic) > maxTopicNameLength || e.Matches != nil && !e.Matches(deadLetter) {
 		return true
 	}
+
 	count, known := e.counts[l.Topic]
 	if !known && len(e.counts) == maxTopics {
 		e.failPartition(ctx, Failure{
@@ -175,16 +182,19 @@ func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 		})
 		return false
 	}
+
 	record, err := e.buildRecord(ctx, l, deadLetter)
 	if err != nil {
 		e.failPartition(ctx, Failure{Position: positionOf(deadLetter), Err: err})
 		return false
 	}
+
 	if record == nil {
 		count.Unrecoverable++
 	} else if !e.DryRun && !e.bufferRecord(ctx, positionOf(deadLetter), record) {
 		return false
 	}
+
 	count.Topic, count.To = l.Topic, cmp.Or(e.To, l.Topic)
 	count.Records++
 	e.counts[l.Topic], e.processed = count, e.processed+1
@@ -196,6 +206,7 @@ func (e *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLe
 	if err := e.checkSourceTrusted(ctx, l); err != nil {
 		return nil, err
 	}
+
 	var original *kgo.Record
 	var err error
 	if l.HeadersOnly {
@@ -206,6 +217,7 @@ func (e *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLe
 	if original == nil {
 		return nil, err
 	}
+
 	record := deadletter.NewRedriveRecord(deadLetter, original)
 	record.Topic, record.Partition = cmp.Or(e.To, l.Topic), l.Partition
 	return record, nil
@@ -216,6 +228,7 @@ func (e *execution) loadProgress(ctx context.Context) error {
 	if !e.CommitProgress {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	known, err := adminclient.New(e.Kafka).FetchOffsets(ctx, deadletter.RedriveGroupID(e.Group))
@@ -224,6 +237,7 @@ func (e *execution) loadProgress(ctx context.Context) error {
 		e.CommitProgress = false // a commit could otherwise move the offsets backward
 		return fmt.Errorf("fetch committed redrive progress: %w", err)
 	}
+
 	for partition, o := range known[e.DeadLetterTopic] {
 		e.committed[partition] = o.At
 	}
@@ -242,12 +256,14 @@ func (e *execution) commitOffsets(ctx context.Context) error {
 	if !e.CommitProgress || e.DryRun || len(done) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.Timeout)
 	defer cancel()
 	if err := kadm.NewClient(e.Kafka).CommitAllOffsets(ctx, deadletter.RedriveGroupID(e.Group), done); err != nil {
 		return fmt.Errorf("republished %d records but failed to commit redrive progress: %w",
 			e.out.Written-e.writtenAtCommit, err)
 	}
+
 	done.Each(func(o kadm.Offset) { e.committed[o.Partition] = o.At })
 	e.writtenAtCommit = e.out.Written
 	return nil

@@ -30,12 +30,14 @@ func (e *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin)
 	if e.isApproved(l) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	// A deleted topic has no group offsets. It stays cached as missing, so it is not accessed.
 	if t, err := e.lookupTopic(ctx, l.Topic); err != nil || len(t.leaders) == 0 {
 		return err
 	}
+
 	if e.groupOffsets == nil {
 		all, err := adminclient.New(e.Kafka).DescribeShareGroupOffsets(ctx, e.Group)
 		err = cmp.Or(err, all[e.Group].Err)
@@ -44,6 +46,7 @@ func (e *execution) checkSourceTrusted(ctx context.Context, l deadletter.Origin)
 		}
 		e.groupOffsets = new(all[e.Group].Offsets)
 	}
+
 	if _, ok := (*e.groupOffsets)[l.Topic]; !ok {
 		return fmt.Errorf("the group has no offsets in source topic %q: %w", l.Topic, ErrUntrustedTopic)
 	}
@@ -63,6 +66,7 @@ func (e *execution) verifyCopy(ctx context.Context, l deadletter.Origin, deadLet
 	case !enforced:
 		return deadLetter, nil
 	}
+
 	original, err := e.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
 	switch {
 	case err != nil:
@@ -80,6 +84,7 @@ func (e *execution) clusterEnforcesACLs(ctx context.Context) (bool, error) {
 	if e.enforcesACLs == nil {
 		ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 		defer cancel()
+
 		request := kmsg.NewPtrDescribeACLsRequest()
 		request.ResourceType, request.ResourceName = kmsg.ACLResourceTypeTopic, &e.DeadLetterTopic
 		request.Operation, request.PermissionType = kmsg.ACLOperationWrite, kmsg.ACLPermissionTypeAllow

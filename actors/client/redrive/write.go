@@ -34,6 +34,7 @@ func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, recor
 		e.waitForRateLimit(ctx) != nil {
 		return false
 	}
+
 	e.buffered = append(e.buffered, pendingRecord{deadLetter, record})
 	return true
 }
@@ -45,6 +46,7 @@ func (e *execution) fitsInBuffer(record *kgo.Record) bool {
 	for _, s := range e.buffered {
 		bytes += sizeOf(s.record)
 	}
+
 	limit := maxBufferedRecords
 	if e.Rate > 0 {
 		limit = min(limit, e.Rate/int(time.Second/maxCatchUp))
@@ -63,10 +65,12 @@ func (e *execution) waitForRateLimit(ctx context.Context) error {
 	if e.Rate <= 0 {
 		return ctx.Err()
 	}
+
 	now := time.Now()
 	if e.nextSend.IsZero() {
 		e.nextSend = now
 	}
+
 	lag := min(now.Sub(e.nextSend), maxCatchUp)
 	e.nextSend = now.Add(time.Second/time.Duration(e.Rate) - lag)
 	return sleep(ctx, -lag)
@@ -80,6 +84,7 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 	if e.hasFailed(before.Partition) {
 		return false
 	}
+
 	if failure := e.produceWithRetry(ctx, buffered); failure != nil {
 		e.out.Next[before.Partition], e.out.Failures = failure.Offset, append(e.out.Failures, *failure)
 		return false
@@ -88,11 +93,13 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 	if e.onProgress != nil && len(buffered) > 0 {
 		e.onProgress(e.snapshotResult())
 	}
+
 	if len(buffered) > 0 && !e.probed[before.Partition] {
 		e.probed[before.Partition] = true
 	} else if e.out.Written-e.writtenAtCommit < recordsPerCommit {
 		return true
 	}
+
 	err := e.commitOffsets(ctx)
 	e.commitFailed = err != nil
 	if e.commitFailed {
@@ -121,6 +128,7 @@ func (e *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (
 func (e *execution) produce(ctx context.Context, all []pendingRecord) []error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.Timeout)
 	defer cancel()
+
 	type produceResult struct {
 		index int
 		err   error
@@ -131,6 +139,7 @@ func (e *execution) produce(ctx context.Context, all []pendingRecord) []error {
 		errs[i], s.record.Context = context.DeadlineExceeded, ctx
 		e.Kafka.Produce(ctx, s.record, func(_ *kgo.Record, err error) { results <- produceResult{i, err} })
 	}
+
 	for range all {
 		select {
 		case a := <-results:
