@@ -55,15 +55,15 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 	}
 
 	ctx, stop := context.WithCancel(context.Background())
-	entry := &job{Job{Request: o}, stop}
-	j.all[jobKey{owner, o.Group}] = entry
+	entry := &job{Job: Job{Request: o}, stop: stop}
+	j.all[jobKey{owner: owner, group: o.Group}] = entry
 
 	fail := func(err error) { j.setStatus(entry, Job{Request: o, Ended: time.Now(), Err: err}) }
 	j.running.Go(panics.Guard("redrive", fail, func() {
 		defer c.Kafka.Close()
 		defer stop()
 		out, err := c.Run(ctx, o, func(out Result) { j.setStatus(entry, Job{Request: o, Result: out}) })
-		j.setStatus(entry, Job{o, out, time.Now(), err})
+		j.setStatus(entry, Job{Request: o, Result: out, Ended: time.Now(), Err: err})
 	}))
 	return nil
 }
@@ -71,7 +71,8 @@ func (j *Jobs) Start(owner string, c Client, o Request) error {
 // admitLocked checks the job limits and evicts the oldest finished job if necessary. The caller
 // must hold j.mu.
 func (j *Jobs) admitLocked(group string) error {
-	running, oldest := 0, (*job)(nil)
+	running := 0
+	var oldest *job
 	for _, entry := range j.all {
 		switch {
 		case entry.Ended.IsZero() && entry.Group == group:
@@ -104,7 +105,7 @@ func (j *Jobs) setStatus(entry *job, status Job) {
 func (j *Jobs) Get(owner, group string) *Job {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if entry := j.all[jobKey{owner, group}]; entry != nil {
+	if entry := j.all[jobKey{owner: owner, group: group}]; entry != nil {
 		return new(entry.Job)
 	}
 	return nil
@@ -126,7 +127,7 @@ func (j *Jobs) IsWriting(group string) bool {
 func (j *Jobs) Stop(owner, group string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if entry := j.all[jobKey{owner, group}]; entry != nil {
+	if entry := j.all[jobKey{owner: owner, group: group}]; entry != nil {
 		entry.stop()
 	}
 }

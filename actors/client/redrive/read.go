@@ -71,7 +71,8 @@ func (c *fetchCache) lookup(p Position) batch.Batch {
 		if p.Offset < b.NextOffset() {
 			return b
 		}
-		c.from.Offset, c.batches = b.NextOffset(), rest
+		c.from.Offset = b.NextOffset()
+		c.batches = rest
 	}
 	return nil
 }
@@ -91,7 +92,8 @@ func (e *execution) batchAt(ctx context.Context, w *fetchCache, p Position) (bat
 	for {
 		batches, err := e.fetch(ctx, p, w.bytes)
 		if err == nil {
-			w.from, w.batches = p, batches
+			w.from = p
+			w.batches = batches
 			return w.lookup(p), nil
 		}
 
@@ -155,7 +157,8 @@ func (e *execution) decodeBatch(
 		}
 	}
 
-	limit, bytes := cmp.Or(e.MaxHeaders, math.MaxInt-1), 0
+	limit := cmp.Or(e.MaxHeaders, math.MaxInt-1)
+	bytes := 0
 	records := b.NewReader()
 	defer records.Close()
 	for records.Next() {
@@ -213,7 +216,7 @@ func sizeOf(r *kgo.Record) int {
 // readOriginal reads the source record at p. It returns nil if the record was deleted.
 func (e *execution) readOriginal(ctx context.Context, p Position) (*kgo.Record, error) {
 	b, err := e.batchAt(ctx, &e.sourceCache, p)
-	if errors.Is(err, kerr.OffsetOutOfRange) || err == nil && b == nil {
+	if errors.Is(err, kerr.OffsetOutOfRange) || (err == nil && b == nil) {
 		return nil, nil
 	}
 

@@ -70,7 +70,8 @@ type TopicCount struct {
 // Total returns the numbers of dead-letter records and of unrecoverable records across all topics.
 func (r Result) Total() (records, unrecoverable int64) {
 	for _, c := range r.Topics {
-		records, unrecoverable = records+c.Records, unrecoverable+c.Unrecoverable
+		records += c.Records
+		unrecoverable += c.Unrecoverable
 	}
 	return records, unrecoverable
 }
@@ -82,7 +83,9 @@ type Position struct {
 	Offset    int64
 }
 
-func positionOf(r *kgo.Record) Position { return Position{r.Topic, r.Partition, r.Offset} }
+func positionOf(r *kgo.Record) Position {
+	return Position{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}
+}
 
 // Failure is the dead-letter record at which a partition's redrive stopped.
 type Failure struct {

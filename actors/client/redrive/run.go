@@ -68,7 +68,8 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 	err := r.loadProgress(ctx)
 	for i, s := range o.Spans {
 		if err == nil && !r.shouldStop() && !r.hasFailed(s.Partition) {
-			err = r.processSpan(ctx, s, i+1 == len(o.Spans) || o.Spans[i+1].Partition != s.Partition)
+			isLast := i+1 == len(o.Spans) || o.Spans[i+1].Partition != s.Partition
+			err = r.processSpan(ctx, s, isLast)
 		}
 	}
 
@@ -78,7 +79,8 @@ func (c Client) Run(ctx context.Context, o Request, onProgress func(Result)) (Re
 }
 
 func (e *execution) shouldStop() bool {
-	return e.commitFailed || e.MaxRecords > 0 && e.processed >= e.MaxRecords
+	reachedLimit := e.MaxRecords > 0 && e.processed >= e.MaxRecords
+	return e.commitFailed || reachedLimit
 }
 
 func (e *execution) hasFailed(partition int32) bool {
@@ -88,7 +90,9 @@ func (e *execution) hasFailed(partition int32) bool {
 // snapshotResult returns an independent copy of the result so far.
 func (e *execution) snapshotResult() Result {
 	out := e.out
-	out.Next, out.Failures, out.Topics = maps.Clone(out.Next), slices.Clone(out.Failures), []TopicCount{}
+	out.Next = maps.Clone(out.Next)
+	out.Failures = slices.Clone(out.Failures)
+	out.Topics = []TopicCount{}
 	for _, name := range slices.Sorted(maps.Keys(e.counts)) {
 		out.Topics = append(out.Topics, e.counts[name])
 	}
@@ -98,9 +102,9 @@ func (e *execution) snapshotResult() Result {
 // processSpan processes s up to the first failure. Unless s is the last span of its partition,
 // buffered records may be flushed with the next span.
 func (e *execution) processSpan(ctx context.Context, s Span, last bool) error {
-	at := Position{e.DeadLetterTopic, s.Partition, max(s.From, e.committed[s.Partition])}
-	for lastReport := time.Now(); at.Offset < s.Upto && !e.shouldStop() && !e.hasFailed(s.Partition) &&
-		ctx.Err() == nil; {
+	at := Position{Topic: e.DeadLetterTopic, Partition: s.Partition, Offset: max(s.From, e.committed[s.Partition])}
+	lastReport := time.Now()
+	for at.Offset < s.Upto && !e.shouldStop() && !e.hasFailed(s.Partition) && ctx.Err() == nil {
 		next, more := e.processBatch(ctx, at, s.Upto)
 		at.Offset = next
 		if !more {
@@ -136,7 +140,8 @@ func (e *execution) processBatch(ctx context.Context, at Position, upto int64) (
 	}
 
 	if err != nil {
-		e.failPartition(ctx, Failure{Position: Position{at.Topic, at.Partition, next}, Err: err})
+		failedAt := Position{Topic: at.Topic, Partition: at.Partition, Offset: next}
+		e.failPartition(ctx, Failure{Position: failedAt, Err: err})
 	}
 	return next, err == nil && next > at.Offset
 }
@@ -170,7 +175,10 @@ const maxTopics, maxTopicNameLength = 1000, 249
 // unprocessed.
 func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) bool {
 	l, ok := deadletter.ParseOrigin(deadLetter)
-	if !ok || l.Group != e.Group || len(l.Topic) > maxTopicNameLength || e.Matches != nil && !e.Matches(deadLetter) {
+	if !ok || l.Group != e.Group || len(l.Topic) > maxTopicNameLength {
+		return true
+	}
+	if e.Matches != nil && !e.Matches(deadLetter) {
 		return true
 	}
 
@@ -195,9 +203,11 @@ func (e *execution) processRecord(ctx context.Context, deadLetter *kgo.Record) b
 		return false
 	}
 
-	count.Topic, count.To = l.Topic, cmp.Or(e.To, l.Topic)
+	count.Topic = l.Topic
+	count.To = cmp.Or(e.To, l.Topic)
 	count.Records++
-	e.counts[l.Topic], e.processed = count, e.processed+1
+	e.counts[l.Topic] = count
+	e.processed++
 	return true
 }
 
@@ -210,7 +220,7 @@ func (e *execution) buildRecord(ctx context.Context, l deadletter.Origin, deadLe
 	var original *kgo.Record
 	var err error
 	if l.HeadersOnly {
-		original, err = e.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
+		original, err = e.readOriginal(ctx, Position{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset})
 	} else {
 		original, err = e.verifyCopy(ctx, l, deadLetter)
 	}

@@ -22,7 +22,8 @@ var ErrUntrustedTopic = errors.New("the dead-letter record may be forged")
 
 // isApproved reports whether the request explicitly names every topic that a redrive of l accesses.
 func (e *execution) isApproved(l deadletter.Origin) bool {
-	return e.To != "" && !l.HeadersOnly || slices.Contains(e.TrustedTopics, l.Topic)
+	onlyAccessesTo := e.To != "" && !l.HeadersOnly
+	return onlyAccessesTo || slices.Contains(e.TrustedTopics, l.Topic)
 }
 
 // checkSourceTrusted returns an error unless the source topic named by l may be read and written.
@@ -67,7 +68,7 @@ func (e *execution) verifyCopy(ctx context.Context, l deadletter.Origin, deadLet
 		return deadLetter, nil
 	}
 
-	original, err := e.readOriginal(ctx, Position{l.Topic, l.Partition, l.Offset})
+	original, err := e.readOriginal(ctx, Position{Topic: l.Topic, Partition: l.Partition, Offset: l.Offset})
 	switch {
 	case err != nil:
 		return nil, err
@@ -86,8 +87,10 @@ func (e *execution) clusterEnforcesACLs(ctx context.Context) (bool, error) {
 		defer cancel()
 
 		request := kmsg.NewPtrDescribeACLsRequest()
-		request.ResourceType, request.ResourceName = kmsg.ACLResourceTypeTopic, &e.DeadLetterTopic
-		request.Operation, request.PermissionType = kmsg.ACLOperationWrite, kmsg.ACLPermissionTypeAllow
+		request.ResourceType = kmsg.ACLResourceTypeTopic
+		request.ResourceName = &e.DeadLetterTopic
+		request.Operation = kmsg.ACLOperationWrite
+		request.PermissionType = kmsg.ACLPermissionTypeAllow
 		response, err := request.RequestWith(ctx, e.Kafka)
 		if err != nil {
 			return false, fmt.Errorf("check whether the cluster enforces ACLs: %w", err)

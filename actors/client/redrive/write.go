@@ -26,22 +26,32 @@ func (e *execution) bufferRecord(ctx context.Context, deadLetter Position, recor
 		err = ErrNoTopic
 	}
 	if err != nil {
-		e.failPartition(ctx, Failure{deadLetter, record.Topic, err})
+		e.failPartition(ctx, Failure{Position: deadLetter, To: record.Topic, Err: err})
 		return false
 	}
 	record.Partition %= int32(len(to.leaders))
-	if (time.Now().Before(e.nextSend) || !e.fitsInBuffer(record)) && !e.flush(ctx, deadLetter) ||
-		e.waitForRateLimit(ctx) != nil {
+
+	mustWait := time.Now().Before(e.nextSend)
+	if mustWait || !e.fitsInBuffer(record) {
+		if !e.flush(ctx, deadLetter) {
+			return false
+		}
+	}
+	if e.waitForRateLimit(ctx) != nil {
 		return false
 	}
 
-	e.buffered = append(e.buffered, pendingRecord{deadLetter, record})
+	e.buffered = append(e.buffered, pendingRecord{source: deadLetter, record: record})
 	return true
 }
 
 // fitsInBuffer reports whether record can be sent with the buffered records. Topics are never
 // mixed, so a rejection by one topic prevents later writes to another.
 func (e *execution) fitsInBuffer(record *kgo.Record) bool {
+	if len(e.buffered) == 0 {
+		return true
+	}
+
 	bytes := 0
 	for _, s := range e.buffered {
 		bytes += sizeOf(s.record)
@@ -51,9 +61,10 @@ func (e *execution) fitsInBuffer(record *kgo.Record) bool {
 	if e.Rate > 0 {
 		limit = min(limit, e.Rate/int(time.Second/maxCatchUp))
 	}
-	return len(e.buffered) == 0 ||
-		e.probed[e.buffered[0].source.Partition] && len(e.buffered) < limit && bytes < maxBufferedBytes &&
-			e.buffered[0].record.Topic == record.Topic
+
+	first := e.buffered[0]
+	hasRoom := len(e.buffered) < limit && bytes < maxBufferedBytes
+	return e.probed[first.source.Partition] && hasRoom && first.record.Topic == record.Topic
 }
 
 // maxCatchUp limits the lost time that the rate limiter recovers. It covers a write, but not a long
@@ -86,7 +97,8 @@ func (e *execution) flush(ctx context.Context, before Position) bool {
 	}
 
 	if failure := e.produceWithRetry(ctx, buffered); failure != nil {
-		e.out.Next[before.Partition], e.out.Failures = failure.Offset, append(e.out.Failures, *failure)
+		e.out.Next[before.Partition] = failure.Offset
+		e.out.Failures = append(e.out.Failures, *failure)
 		return false
 	}
 	e.out.Next[before.Partition] = before.Offset
@@ -116,9 +128,10 @@ func (e *execution) produceWithRetry(ctx context.Context, all []pendingRecord) (
 			err = e.produce(ctx, all[i:i+1])[0]
 		}
 		if err == nil {
-			e.out.Written, e.out.Last = e.out.Written+1, positionOf(all[i].record)
+			e.out.Written++
+			e.out.Last = positionOf(all[i].record)
 		} else if first == nil {
-			first = &Failure{all[i].source, all[i].record.Topic, err}
+			first = &Failure{Position: all[i].source, To: all[i].record.Topic, Err: err}
 		}
 	}
 	return first
@@ -133,11 +146,13 @@ func (e *execution) produce(ctx context.Context, all []pendingRecord) []error {
 		index int
 		err   error
 	}
-	errs, results := make([]error, len(all)), make(chan produceResult, len(all))
+	errs := make([]error, len(all))
+	results := make(chan produceResult, len(all))
 	for i, s := range all {
 		// A retried record still has the previous attempt's context.
-		errs[i], s.record.Context = context.DeadlineExceeded, ctx
-		e.Kafka.Produce(ctx, s.record, func(_ *kgo.Record, err error) { results <- produceResult{i, err} })
+		s.record.Context = ctx
+		errs[i] = context.DeadlineExceeded // remains unless a result arrives in time
+		e.Kafka.Produce(ctx, s.record, func(_ *kgo.Record, err error) { results <- produceResult{index: i, err: err} })
 	}
 
 	for range all {
