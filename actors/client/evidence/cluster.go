@@ -33,11 +33,13 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list cluster nodes: %w", err)
 	}
+
 	s := &Survey{Cluster: diagnosis.Cluster{Nodes: make([]diagnosis.Node, len(brokers))}}
 	connect := func(i int) (*kgo.Client, error) {
 		address := net.JoinHostPort(brokers[i].Host, strconv.Itoa(int(brokers[i].Port)))
 		return kgo.NewClient(append(slices.Clone(client.Opts()), kgo.SeedBrokers(address))...)
 	}
+
 	var wg panics.Group
 	for i, b := range brokers {
 		wg.Go(func() {
@@ -53,6 +55,7 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 		})
 	}
 	wg.Wait()
+
 	best := -1
 	var failures []string
 	for i, n := range s.Nodes {
@@ -67,11 +70,13 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 			"no node responds at its advertised address; check node load and advertised.listeners: %s",
 			diagnosis.List(failures))
 	}
+
 	observer := s.Nodes[best]
 	s.Observer = observer.ID
 	for i, n := range s.Nodes {
 		s.Nodes[i].Connected = !slices.Contains(observer.Disconnected, n.ID)
 	}
+
 	if s.Client, err = connect(best); err != nil {
 		return nil, err
 	}
@@ -122,16 +127,19 @@ func describeLowDisk(d kmsg.DescribeLogDirsResponseDir) string {
 func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+
 	peers, err := describeBrokers(ctx, broker)
 	if err != nil {
 		return err
 	}
+
 	n.Responds = true
 	for _, peer := range peers {
 		if peer.IsFenced {
 			n.Disconnected = append(n.Disconnected, peer.NodeID)
 		}
 	}
+
 	request := kmsg.NewPtrDescribeLogDirsRequest()
 	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list all replicas
 	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
@@ -152,6 +160,7 @@ func probe(ctx context.Context, broker *kgo.Broker, n *diagnosis.Node) error {
 func (s *Survey) loadVoters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
@@ -160,6 +169,7 @@ func (s *Survey) loadVoters(ctx context.Context) {
 	if err != nil || len(response.Topics) == 0 || len(response.Topics[0].Partitions) == 0 {
 		return
 	}
+
 	quorum := response.Topics[0].Partitions[0]
 	s.NoMetadataLeader = quorum.ErrorCode == kerr.LeaderNotAvailable.Code
 	for _, voter := range quorum.CurrentVoters {
@@ -178,6 +188,7 @@ func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
 	if err != nil {
 		return fmt.Errorf("describe partitions: %w", err)
 	}
+
 	s.Partitions = nil
 	degraded := map[string]bool{}
 	for _, t := range metadata.Topics {
@@ -192,6 +203,7 @@ func (s *Survey) LoadPartitions(ctx context.Context, topics ...string) error {
 			}
 		}
 	}
+
 	minISR := s.describeMinISR(ctx, degraded)
 	for i, p := range s.Partitions {
 		s.Partitions[i].MinISR = minISR[p.Topic]
@@ -204,6 +216,7 @@ func partitionEvidence(topic string, p kmsg.MetadataResponseTopicPartition) diag
 	tag, _ := clusterinfo.FindDiagnosisTag(&p.UnknownTags)
 	readers, _ := binary.Uvarint(tag) // 0 without the tag
 	voters := len(p.Replicas) - int(min(readers, uint64(len(p.Replicas))))
+
 	e := diagnosis.Partition{Leader: p.Leader, Voters: p.Replicas[:voters], ReadReplicas: p.Replicas[voters:]}
 	e.Topic, e.Partition = topic, p.Partition
 	e.OutOfSync = slices.DeleteFunc(slices.Clone(e.Voters), func(id int32) bool { return slices.Contains(p.ISR, id) })
@@ -216,6 +229,7 @@ func (s *Survey) describeMinISR(ctx context.Context, topics map[string]bool) map
 	if len(topics) == 0 {
 		return nil
 	}
+
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	for topic := range topics {
 		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
@@ -224,10 +238,12 @@ func (s *Survey) describeMinISR(ctx context.Context, topics map[string]bool) map
 			ConfigNames:  []string{"min.insync.replicas"},
 		})
 	}
+
 	response, err := request.RequestWith(ctx, retryingBroker{s.Client.SeedBrokers()[0]})
 	if err != nil {
 		return nil
 	}
+
 	values := map[string]int{}
 	for _, r := range response.Resources {
 		if len(r.Configs) == 1 && r.Configs[0].Value != nil {

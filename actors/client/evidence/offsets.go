@@ -46,16 +46,19 @@ func LoadOffsets(ctx context.Context, client *kgo.Client, partitions []diagnosis
 	if len(partitions) == 0 {
 		return nil
 	}
+
 	all := partitionSet{}
 	for i := range partitions {
 		p := &partitions[i]
 		p.Start, p.Stable, p.End = -1, -1, -1
 		all.add(p)
 	}
+
 	metadata, err := metadataRequest(slices.Collect(maps.Keys(all))).RequestWith(ctx, client)
 	if err != nil {
 		return fmt.Errorf("find partition leaders: %w", err)
 	}
+
 	byLeader := map[int32]partitionSet{}
 	for _, t := range metadata.Topics {
 		for _, m := range t.Partitions {
@@ -73,11 +76,13 @@ func LoadOffsets(ctx context.Context, client *kgo.Client, partitions []diagnosis
 			byLeader[m.Leader].add(p)
 		}
 	}
+
 	var wg panics.Group
 	for leader, led := range byLeader {
 		wg.Go(func() { led.load(ctx, client.Broker(int(leader))) })
 	}
 	wg.Wait()
+
 	identifyTransactions(ctx, kadm.NewClient(client), partitions)
 	return nil
 }
@@ -85,9 +90,11 @@ func LoadOffsets(ctx context.Context, client *kgo.Client, partitions []diagnosis
 func (s partitionSet) load(ctx context.Context, leader *kgo.Broker) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+
 	const earliest, latest, readUncommitted, readCommitted = -2, -1, 0, 1
 	starts := s.listOffsets(ctx, leader, earliest, readUncommitted)
 	ends := s.listOffsets(ctx, leader, latest, readUncommitted)
+
 	open := partitionSet{}
 	// Read the last stable offset last. Otherwise a concurrent write would resemble an open transaction.
 	for p, stable := range s.listOffsets(ctx, leader, latest, readCommitted) {
@@ -99,6 +106,7 @@ func (s partitionSet) load(ctx context.Context, leader *kgo.Broker) {
 			open.add(p)
 		}
 	}
+
 	if len(open) > 0 {
 		open.loadProducers(ctx, leader)
 	}
@@ -119,10 +127,12 @@ func (s partitionSet) listOffsets(
 		}
 		request.Topics = append(request.Topics, t)
 	}
+
 	response, err := request.RequestWith(ctx, leader)
 	if err != nil {
 		return nil
 	}
+
 	offsets := map[*diagnosis.PartitionOffsets]int64{}
 	for _, t := range response.Topics {
 		for _, listed := range t.Partitions {
@@ -141,10 +151,12 @@ func (s partitionSet) loadProducers(ctx context.Context, leader *kgo.Broker) {
 		request.Topics = append(request.Topics,
 			kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: slices.Collect(maps.Keys(partitions))})
 	}
+
 	response, err := request.RequestWith(ctx, leader)
 	if err != nil {
 		return
 	}
+
 	for _, t := range response.Topics {
 		for _, described := range t.Partitions {
 			p := s[t.Topic][described.Partition]
@@ -168,6 +180,7 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 	if len(byProducer) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 	listed, err := admin.ListTransactions(ctx, slices.Collect(maps.Keys(byProducer)), nil)
@@ -175,6 +188,7 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 	if len(listed) > 0 {
 		described, _ = admin.DescribeTransactions(ctx, listed.TransactionalIDs()...) // the age is optional
 	}
+
 	for id, l := range listed {
 		for _, t := range byProducer[l.ProducerID] {
 			t.ID = id
@@ -184,6 +198,7 @@ func identifyTransactions(ctx context.Context, admin *kadm.Client, partitions []
 		}
 		delete(byProducer, l.ProducerID)
 	}
+
 	if len(byProducer) == 0 || err != nil || !allCoordinatorsAvailable(ctx, admin) {
 		return
 	}
