@@ -50,7 +50,8 @@ func SurveyCluster(ctx context.Context, client *kgo.Client) (*Survey, error) {
 				err = probe(ctx, direct.SeedBrokers()[0], &s.Nodes[i])
 			}
 			if err != nil {
-				s.Nodes[i].ProbeError, s.Nodes[i].Refused = err.Error(), errors.Is(err, syscall.ECONNREFUSED)
+				s.Nodes[i].ProbeError = err.Error()
+				s.Nodes[i].Refused = errors.Is(err, syscall.ECONNREFUSED)
 			}
 		})
 	}

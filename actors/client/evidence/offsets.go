@@ -91,7 +91,8 @@ func (s partitionSet) load(ctx context.Context, leader *kgo.Broker) {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
 
-	const earliest, latest, readUncommitted, readCommitted = -2, -1, 0, 1
+	const earliest, latest = -2, -1
+	const readUncommitted, readCommitted = 0, 1
 	starts := s.listOffsets(ctx, leader, earliest, readUncommitted)
 	ends := s.listOffsets(ctx, leader, latest, readUncommitted)
 
@@ -100,7 +101,8 @@ func (s partitionSet) load(ctx context.Context, leader *kgo.Broker) {
 	for p, stable := range s.listOffsets(ctx, leader, latest, readCommitted) {
 		start, hasStart := starts[p]
 		if end, hasEnd := ends[p]; hasStart && hasEnd {
-			p.Start, p.Stable, p.End = start, min(stable, end), end
+			p.Start, p.End = start, end
+			p.Stable = min(stable, end)
 		}
 		if p.HasOpenTransaction() {
 			open.add(p)
@@ -122,7 +124,8 @@ func (s partitionSet) listOffsets(
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for index := range partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = index, timestamp
+			p.Partition = index
+			p.Timestamp = timestamp
 			t.Partitions = append(t.Partitions, p)
 		}
 		request.Topics = append(request.Topics, t)
