@@ -67,6 +67,7 @@ func (a *Access) CanRead(s *registry.State, v *registry.Version) bool {
 	if a.Allows(authz.Describe, v.Subject) {
 		return true
 	}
+
 	if a.state != s {
 		a.state = s
 		a.readable = map[*registry.Version]bool{}
@@ -74,6 +75,7 @@ func (a *Access) CanRead(s *registry.State, v *registry.Version) bool {
 	if readable, ok := a.readable[v]; ok {
 		return readable
 	}
+
 	a.readable[v] = false // Imported references can form a cycle.
 	a.readable[v] = !a.isHidden(a.client, v.Subject) && (a.readsDeadLetters(v.Subject) || a.readsReferrer(s, v))
 	return a.readable[v]
@@ -92,6 +94,7 @@ func (a *Access) readsDeadLetters(subject string) bool {
 	if a.routes == nil {
 		a.routes = deadletter.RoutesOf(a.image)
 	}
+
 	topics := a.routes.Destinations(a.authorizer, registry.TopicOf(subject), func(owner authz.Client) bool {
 		return a.isHidden(owner, subject)
 	})
@@ -108,6 +111,7 @@ func (a *Access) FindUnreadable(s *registry.State, roots ...*registry.Version) *
 			return v
 		}
 	}
+
 	return registry.First(registry.Where(s.WithReferences(roots...), func(v *registry.Version) bool {
 		return a.isHidden(a.client, v.Subject)
 	}))

@@ -60,6 +60,7 @@ func newSchemaCache(capacity int64) *schemaCache {
 func (c *schemaCache) get(d sourceDigest) (compileResult, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if e := c.entries[d]; e != nil {
 		c.byTenant[e.owner.ID].Get(e) // marks it as recently used
 		return e.compileResult, true
@@ -73,9 +74,11 @@ func (c *schemaCache) get(d sourceDigest) (compileResult, bool) {
 func (c *schemaCache) add(t fairshare.Tenant, d sourceDigest, r compileResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.entries[d] != nil {
 		return
 	}
+
 	e := &cacheEntry{r, d, t}
 	for c.usage.Total()+e.bytes() > c.capacity {
 		victim := c.byTenant[c.usage.Victim(t, e.bytes())]
@@ -85,6 +88,7 @@ func (c *schemaCache) add(t fairshare.Tenant, d sourceDigest, r compileResult) {
 		}
 		c.evictLocked(victim)
 	}
+
 	if c.byTenant[t.ID] == nil {
 		c.byTenant[t.ID], _ = simplelru.NewLRU[*cacheEntry, struct{}](math.MaxInt32, nil) // the size is valid
 	}

@@ -77,6 +77,7 @@ func (c *recordChecker) setTopic(topic string, policy *metadata.SchemaPolicy) {
 	if topic == c.topic && policy == c.policy {
 		return
 	}
+
 	c.topic, c.policy, c.lookups = topic, policy, 0
 	for i, rule := range [2]metadata.SchemaRule{policy.Key, policy.Value} {
 		c.fields[i] = (fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]})
@@ -124,11 +125,13 @@ func (c *recordChecker) checkField(f *fieldChecker, field *batch.Field) error {
 		return fmt.Errorf("the %s has neither a schema ID prefix nor the header %s; use a schema registry serializer",
 			f.name, f.header)
 	}
+
 	if !bytes.Equal(id, f.lastID) {
 		if err := c.lookUp(f, id); err != nil {
 			return err
 		}
 	}
+
 	switch {
 	case !f.Decode:
 		return nil
@@ -139,6 +142,9 @@ func (c *recordChecker) checkField(f *fieldChecker, field *batch.Field) error {
 	case !isIndexList(data):
 		return fmt.Errorf("header %s has malformed Protobuf message indexes", f.header)
 	}
+
+	// With a schema header, the Protobuf message indexes are in the header instead of before the
+	// payload.
 	return c.decode(f, slices.Concat(data, field.Data))
 }
 
@@ -170,6 +176,7 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 			f.known[string(id)] = v
 		}
 	}
+
 	f.lastID, f.last = append(f.lastID[:0], id...), v
 	return nil
 }
@@ -181,10 +188,12 @@ func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
 	if err != nil {
 		return err
 	}
+
 	err = compiled.err
 	if err == nil {
 		err = compiled.schema.ValidateWithin(data, c.maxSteps)
 	}
+
 	switch {
 	case err == nil:
 		return nil
@@ -218,10 +227,12 @@ func (c *recordChecker) compile(v *registry.Version) (*compileResult, error) {
 	if !isMember && set.isFull {
 		return nil, errDeferred
 	}
+
 	compiled, err := c.state.Compile(v.Subject, v.Schema, c.formats)
 	if e, ok := errors.AsType[*registry.Error](err); ok && e.Code != registry.InvalidSchema {
 		return nil, errNotCompiled
 	}
+
 	r = &compileResult{err: err}
 	r.schema, _ = compiled.(*schema.Parsed)
 	if set.results == nil {

@@ -84,6 +84,7 @@ func (f *formats) reserve(bytes int64) error {
 		f.neededBytes = bytes
 		return errCheckTimeout
 	}
+
 	f.job.release() // a tenant has one slot, so the new job could not start before this
 	f.job = f.requestLane.enqueue(f.tenant, "", bytes)
 	if f.pool.runtime.Wait(actors.Forever, f.job.started, f.ctx.Done()) != 0 {
@@ -112,6 +113,7 @@ func (f *formats) Compile(schemaType, text string, references []registry.Source)
 		sources = append(sources, schema.Source(r))
 		fmt.Fprintf(hash, "%q%d:%s", r.Name, len(r.Text), r.Text)
 	}
+
 	digest := sourceDigest(hash.Sum(nil))
 	r, cached := f.cache.get(digest)
 	// A registry request can print or normalize a cached schema, which costs as much as parsing it.
@@ -119,8 +121,11 @@ func (f *formats) Compile(schemaType, text string, references []registry.Source)
 		if err := f.reserve(minCompileBytes + compileExpansion*int64(len(text)+size)); err != nil {
 			return nil, err
 		}
+
+		// Another request may have compiled the schema during the wait.
 		r, cached = f.cache.get(digest)
 	}
+
 	if !cached {
 		r.schema, r.err = f.parse(schemaType, text, sources)
 		f.cache.add(f.tenant, digest, r)
@@ -138,9 +143,11 @@ func (f *formats) Incompatibilities(reader, writer registry.Compiled, lenient bo
 	if reasons, ok := f.comparisons[key]; ok {
 		return reasons, nil
 	}
+
 	if err := f.reserve(minCompileBytes); err != nil {
 		return nil, err
 	}
+
 	if f.comparisons == nil {
 		f.comparisons = map[comparison][]string{}
 	}

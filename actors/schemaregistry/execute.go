@@ -43,6 +43,7 @@ func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Res
 	for ambiguous := false; ; {
 		o := s.attempt(ctx, c)
 		ambiguous = ambiguous || o.Ambiguous
+
 		switch {
 		case o.Err == nil:
 			ctx, cancel := s.node.Timeout(ctx, pollInterval)
@@ -50,6 +51,7 @@ func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Res
 			_, _ = s.Current(ctx) // updates Cached; the change is durable even if this fails
 			return o.Result, nil
 		case o.Err.Code != registry.Unavailable:
+			// Only an unavailable registry justifies another attempt.
 		case (!ambiguous || c.Operation.Idempotent()) && s.pause(ctx):
 			continue
 		case ambiguous:
@@ -63,10 +65,12 @@ func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Res
 func (s *Service) attempt(ctx context.Context, c registry.Command) outcome {
 	ctx, cancel := s.node.Timeout(ctx, attemptTimeout)
 	defer cancel()
+
 	leader, _ := s.node.Schemas.Leader()
 	if n := s.node.Image().Nodes[leader]; n == nil || n.RegistryURL == "" || leader == s.node.ID || !s.node.Alive(leader) {
 		return s.executeLocally(ctx, c)
 	}
+
 	o, err := executeRPC.Call(ctx, s.node.Transport, leader, c)
 	if err != nil {
 		return outcome{Err: unavailable(err), Ambiguous: true}
@@ -90,6 +94,7 @@ func (s *Service) decide(c registry.Command, f *formats) decision {
 		env.Log = logID(d.topic)
 		env.LostLog = d.topic.Partitions[0].IsRecreated()
 	}
+
 	d.result, d.records, d.err = d.snapshot.state.Decide(c, env)
 	return d
 }
@@ -116,6 +121,7 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 		if e, ok := errors.AsType[*registry.Error](d.err); ok && e.Code == registry.Timeout {
 			return failure(e)
 		}
+
 		o, done := s.commit(ctx, c, d, f)
 		if done {
 			return o
@@ -130,6 +136,7 @@ func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f 
 		return failure(errors.New("too many changes are in progress")), true
 	}
 	defer s.writer.Release()
+
 	if _, err := s.Current(ctx); err != nil {
 		return failure(err), true
 	}
@@ -139,6 +146,7 @@ func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f 
 	if f.neededBytes > 0 {
 		return outcome{}, false
 	}
+
 	return s.appendDecision(ctx, d), true
 }
 
@@ -154,6 +162,7 @@ func (s *Service) appendDecision(ctx context.Context, d decision) outcome {
 	case topic.Partitions[0].RaftGroup != current.position.RaftGroup:
 		return failure(errors.New("the _schemas topic was replaced"))
 	}
+
 	if err := s.node.Schemas.CheckWritable(topic); err != nil {
 		return failure(registry.Errorf(registry.NotPermitted, "The schema registry is read-only: %s", err.Detail))
 	}

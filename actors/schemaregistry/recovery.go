@@ -18,6 +18,7 @@ func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (report host.M
 	if err := r.Read(func(batches []byte) error { return origin.Load(batches, s.node.MaxBytes) }); err != nil {
 		return report, err
 	}
+
 	var selected []registry.Selected
 	if r.Subjects == nil {
 		selected = origin.SelectAll()
@@ -25,17 +26,20 @@ func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (report host.M
 	for _, subject := range r.Subjects {
 		selected = append(selected, origin.Select(subject.Name, subject.NewName)...)
 	}
+
 	syncCtx, cancel := s.node.Timeout(ctx, RequestTimeout)
 	defer cancel()
 	state, err := s.Current(syncCtx)
 	if err != nil {
 		return report, err
 	}
+
 	merged, err := origin.MergeInto(state.SkipPresent(func(c registry.Command) (registry.Result, error) {
 		ctx, cancel := s.node.Timeout(ctx, RequestTimeout)
 		defer cancel()
 		return s.Execute(ctx, c)
 	}), selected, r.Related)
+
 	for _, m := range merged {
 		if m.Conflict {
 			report.Conflicts = append(report.Conflicts, m.String())
@@ -43,6 +47,7 @@ func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (report host.M
 			report.Added = append(report.Added, m.String())
 		}
 	}
+
 	for v := range origin.WithPrefix(registry.AllContexts, registry.All) {
 		if registry.First(s.Cached().ByID(v.ID, registry.ContextOf(v.Subject))) == nil {
 			report.Missing++
@@ -82,6 +87,7 @@ func supplyingMirror(image *metadata.Image) string {
 		}
 		return ""
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(image.Mirrors)) {
 		topics, err := image.Mirrors[name].Options.MirroredTopics()
 		if err == nil && topics.MatchesTopic(metadata.Schemas) && !image.Mirrors[name].IsCutOver(metadata.Schemas) {

@@ -79,6 +79,9 @@ func (s *Service) BuildVersion() string {
 func (s *Service) Run() {
 	working := snapshot{state: registry.NewState()}
 	for !s.node.Stopped() {
+		// Take the round before reading the log. A request that arrives during the read joins the
+		// next round, because this read may miss a change that was acknowledged before that
+		// request.
 		s.mu.Lock()
 		round := s.pending
 		s.pending = nil
@@ -90,6 +93,7 @@ func (s *Service) Run() {
 			}
 			close(round.done)
 		}
+
 		s.node.Wait(actors.UntilDue(s.node.Now(), s.node.StartTime, pollInterval), s.wake, s.node.Stopping)
 	}
 }
@@ -102,6 +106,7 @@ func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 		if err != nil {
 			return err
 		}
+
 		if read.Reset {
 			working.state = registry.NewState()
 		}
@@ -111,6 +116,7 @@ func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 			break
 		}
 	}
+
 	if working.position != s.published.Load().position {
 		s.published.Store(&snapshot{working.state.Snapshot(), working.position})
 	}
@@ -127,6 +133,7 @@ func (s *Service) applyBatches(state *registry.State, batches []byte) {
 			skipped, cause = skipped+1, err
 		}
 	}
+
 	for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
 		if b.Control() {
 			continue
@@ -138,6 +145,7 @@ func (s *Service) applyBatches(state *registry.State, batches []byte) {
 			return true
 		}))
 	}
+
 	if skipped > 0 {
 		s.node.Log.Warn("schema registry skipped unreadable records in _schemas", "records", skipped, "error", cause)
 	}
@@ -159,6 +167,7 @@ func (s *Service) Current(ctx context.Context) (*registry.State, error) {
 		if round.err == nil {
 			return s.Cached(), nil
 		}
+
 		cause = round.err.Error()
 		if !s.pause(ctx) {
 			break
@@ -170,9 +179,11 @@ func (s *Service) Current(ctx context.Context) (*registry.State, error) {
 func (s *Service) joinRound() *syncRound {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.pending == nil {
 		s.pending = &syncRound{done: make(chan struct{})}
 	}
+
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -196,6 +207,7 @@ func (s *Service) CheckServing() error {
 	default:
 		return unavailable("the node is starting")
 	}
+
 	if s.node.Fenced() {
 		return unavailable(nodectx.ErrFenced)
 	}

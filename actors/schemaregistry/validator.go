@@ -88,9 +88,13 @@ func (s *Service) NewValidator(tenant fairshare.Tenant, a authz.Authorizer, c au
 func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.Inspector {
 	v.checker.setTopic(topic, policy)
 	v.reportOnly, v.verdict = policy.ReportOnly, host.Verdict{}
+
+	// Decoding is a separate, resumable pass in Finish. Only IDs are checked while the batch is
+	// verified.
 	if policy.Key.Decode || policy.Value.Decode {
 		return nil
 	}
+
 	v.inspector = v.checker.newInspector(0, func(record *[2]batch.Field) bool {
 		if v.checker.lookups > maxInlineLookups || v.checker.check(record) != nil {
 			return false
@@ -109,6 +113,8 @@ func (v *validator) Finish(b batch.Batch) host.Verdict {
 		v.runPass(b)
 		v.cursor.rewind()
 	}
+
+	// Deferred records are checked in later passes, so the violations can be out of order.
 	slices.SortFunc(v.verdict.Violations, func(a, b host.Violation) int { return cmp.Compare(a.Index, b.Index) })
 	return v.verdict
 }
@@ -152,6 +158,7 @@ func (v *validator) timeLeft() time.Duration {
 	if v.reportOnly {
 		limit = reportTimeout
 	}
+
 	return limit - now.Sub(v.start)
 }
 
@@ -164,20 +171,24 @@ func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error)
 	if compileBytes > 0 {
 		lane = s.compiler.recordLane
 	}
+
 	job := lane.enqueue(v.tenant, v.checker.topic, limits.memoryBytes+compileBytes)
 	defer job.release()
 	if left := v.timeLeft(); left <= 0 || node.Wait(left, job.started, node.Stopping) != 0 {
 		return errValidationTimeout
 	}
+
 	v.checker.formats = &formats{compiler: s.compiler, tenant: v.tenant, grantedBytes: compileBytes}
 	v.checker.maxSteps = limits.steps
 	defer v.checker.releaseSchemas()
+
 	var end time.Time // excludes the time for skipping the checked records
 	inspector := v.checker.newInspector(limits.fieldBytes, func(record *[2]batch.Field) bool {
 		if v.cursor.isChecked() {
 			v.cursor.finishRecord()
 			return true
 		}
+
 		now := node.Now()
 		if end.IsZero() {
 			end = now.Add(limits.timeSlice)
@@ -185,6 +196,7 @@ func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error)
 		if now.After(end) {
 			return false
 		}
+
 		key, value := &record[0], &record[1]
 		if max(len(key.Data), len(key.Header), len(value.Data), len(value.Header)) == limits.fieldBytes {
 			interruption = errLaneLimit
@@ -193,6 +205,7 @@ func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error)
 		}
 		return interruption == nil && !v.isReportFull()
 	})
+
 	if err := b.Inspect(v.cursor.next, &inspector); err != nil {
 		return err
 	}
@@ -216,6 +229,7 @@ func (v *validator) checkRecord(record *[2]batch.Field) error {
 		}
 		v.verdict.Invalid++
 	}
+
 	v.cursor.finishRecord()
 	v.checker.finishRecord()
 	return nil
@@ -233,6 +247,7 @@ func (v *validator) sync() error {
 		s.joinRound() // detects the recovery
 		return unavailable("the node cannot read the _schemas topic")
 	}
+
 	ctx, cancel := s.node.Timeout(s.node.Context, syncTimeout)
 	defer cancel()
 	incomplete := s.CheckComplete() // After the read, a promotion could hide that it was incomplete.
@@ -242,6 +257,7 @@ func (v *validator) sync() error {
 		s.unreachable.Store(true)
 		return err
 	}
+
 	v.syncErr = incomplete
 	v.checker.state, v.checker.isCurrent = state, incomplete == nil
 	return nil

@@ -62,11 +62,13 @@ func (l *lane) enqueue(t fairshare.Tenant, topic string, bytes int64) *job {
 	p := l.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	i := slices.IndexFunc(p.queues, func(q *tenantQueue) bool { return q.lane == l && q.tenant == t })
 	if i < 0 {
 		i = len(p.queues)
 		p.queues = append(p.queues, &tenantQueue{lane: l, tenant: t})
 	}
+
 	q := p.queues[i]
 	j := &job{queue: q, topic: topic, bytes: bytes, started: make(chan struct{}), since: p.runtime.Now()}
 	if i := q.indexOf(topic); i >= 0 {
@@ -74,6 +76,7 @@ func (l *lane) enqueue(t fairshare.Tenant, topic string, bytes int64) *job {
 	} else {
 		q.waiting = append(q.waiting, []*job{j})
 	}
+
 	p.dispatchLocked()
 	return j
 }
@@ -83,14 +86,17 @@ func (j *job) release() {
 	if j == nil {
 		return
 	}
+
 	q, p := j.queue, j.queue.lane.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if slices.Contains(q.running, j) {
 		p.finishLocked(j)
 	} else {
 		q.removeWaiting(j)
 	}
+
 	if len(q.running)+len(q.waiting) == 0 {
 		p.queues = without(p.queues, q)
 	}
@@ -123,10 +129,12 @@ func (p *workPool) dispatchLocked() {
 		} else {
 			p.overLimit = j
 		}
+
 		q.removeWaiting(j)
 		q.running = append(q.running, j)
 		q.lane.running++
 		p.rotateLocked(j)
+
 		j.since = p.runtime.Now()
 		close(j.started)
 	}
@@ -157,6 +165,7 @@ func (p *workPool) finishLocked(j *job) {
 	} else {
 		p.usage.Add(q.tenant, -j.bytes)
 	}
+
 	q.running = without(q.running, j)
 	q.lane.running--
 	p.rotateLocked(j) // prefers the tenants and topics that arrived while j ran
@@ -188,12 +197,16 @@ func (p *workPool) level() fairshare.Level {
 func (p *workPool) overdue() (oldest []host.OverdueJob) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.runtime.Now()
 	consider := func(j *job, running bool, limit time.Duration) {
 		if age := now.Sub(j.since); age >= limit && (oldest == nil || age > oldest[0].Age) {
-			oldest = []host.OverdueJob{{Pool: p.name, Tenant: j.queue.tenant.ID, Topic: j.topic, Running: running, Age: age}}
+			oldest = []host.OverdueJob{{
+				Pool: p.name, Tenant: j.queue.tenant.ID, Topic: j.topic, Running: running, Age: age,
+			}}
 		}
 	}
+
 	for _, q := range p.queues {
 		for _, j := range q.running {
 			consider(j, true, RequestTimeout)

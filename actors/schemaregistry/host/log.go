@@ -108,6 +108,7 @@ func (l *Log) Append(ctx context.Context, after Position, b []byte) error {
 	if err != nil {
 		return RejectedError{err}
 	}
+
 	ctx, cancel := l.node.Timeout(ctx, rpcTimeout)
 	defer cancel()
 	rejection, err := appendRPC.Call(ctx, l.rpcs, leader, appendRequest{after, b})
@@ -123,15 +124,18 @@ func (l *Log) serveAppend(_ metadata.NodeID, r appendRequest, reply func(string,
 		reply(errNotLeader.Error(), nil)
 		return
 	}
+
 	if err := l.CheckWritable(t); err != nil {
 		reply(err.Detail, nil)
 		return
 	}
+
 	minISR := t.MinISR(t.Partitions[0])
 	if len(ref.View().InSync) < minISR {
 		reply("the _schemas partition has fewer in-sync replicas than min.insync.replicas", nil)
 		return
 	}
+
 	ref.Append(&replica.AppendRequest{
 		Batches: r.Batch, Epoch: r.After.LeaderEpoch, ExpectedEnd: &r.After.Offset, MinISR: minISR,
 		Done: func(result replica.AppendResult) {

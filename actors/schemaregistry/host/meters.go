@@ -71,9 +71,11 @@ func (m *Meters) CountBatch(v Verdict, records int32) {
 func (m *Meters) CountViolations(v Violator, records int32, now time.Time) (shouldLog bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	if m.violators == nil {
 		m.violators = map[Violator]violatorState{}
 	}
+
 	if _, ok := m.violators[v]; !ok && len(m.violators) >= maxViolators {
 		maps.DeleteFunc(m.violators, func(_ Violator, s violatorState) bool { return now.Sub(s.logged) > violatorExpiry })
 		if len(m.violators) >= maxViolators {
@@ -81,6 +83,7 @@ func (m *Meters) CountViolations(v Violator, records int32, now time.Time) (shou
 			v = Violator{others, others, others, v.Action}
 		}
 	}
+
 	s := m.violators[v]
 	if shouldLog = now.Sub(s.logged) >= violationLogInterval; shouldLog {
 		s.logged = now
@@ -95,6 +98,7 @@ func (m *Meters) CountViolations(v Violator, records int32, now time.Time) (shou
 func (m *Meters) Stats(service Service) Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	s := Stats{
 		Valid: m.valid.Load(), Invalid: m.invalid.Load(), Unchecked: m.unchecked.Load(),
 		Requests: maps.Clone(m.requests), Violations: make(map[Violator]int64, len(m.violators)),

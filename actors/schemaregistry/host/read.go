@@ -62,6 +62,7 @@ var readRPC = rpc.Method[readRequest, ReadResult]{Name: "schemas-read", Response
 // Read returns the batches that follow a position. A missing topic is an empty log. If linearizable
 // is set, the result's End includes every append that was acknowledged before the call.
 func (l *Log) Read(from Position, linearizable bool) (ReadResult, error) {
+	// This node's metadata may lag behind the creation of the topic, which would then appear empty.
 	if l.Topic() == nil && linearizable {
 		if err := l.syncMetadata(); err != nil {
 			return ReadResult{}, err
@@ -70,10 +71,12 @@ func (l *Log) Read(from Position, linearizable bool) (ReadResult, error) {
 	if l.Topic() == nil {
 		return ReadResult{Reset: from != Position{}}, nil
 	}
+
 	leader, err := l.Leader()
 	if err != nil {
 		return ReadResult{}, err
 	}
+
 	ctx, cancel := l.node.Timeout(l.node.Context, rpcTimeout)
 	defer cancel()
 	return readRPC.Call(ctx, l.rpcs, leader, readRequest{from, linearizable})
@@ -94,6 +97,7 @@ func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
 	case (r.Linearizable || !canResume(ref.View(), r.From)) && !l.confirmLeadership(ref):
 		return ReadResult{}, errNotLeader // A reset must not revert the reader to a deposed leader's log.
 	}
+
 	for v := ref.View(); v.Role == replica.Leader; v = ref.View() {
 		// A concurrent compaction redirects the read to the new log, for which the position may be
 		// invalid.
@@ -107,6 +111,7 @@ func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
 func (l *Log) confirmLeadership(ref *replica.Ref) bool {
 	ctx, cancel := l.node.Timeout(l.node.Context, rpcTimeout)
 	defer cancel()
+
 	results := nodectx.NewCollectorExpecting[bool](1)
 	ref.Send(&replica.ConfirmLeadership{
 		Epoch: ref.View().Epoch, Done: func(err *protocol.Error) { results.Add(err == nil) },
@@ -136,11 +141,13 @@ func readView(v *replica.View, from Position) (ReadResult, error) {
 	if r.Reset {
 		r.Next.Offset = v.LogStart
 	}
+
 	chunks, err := v.Read(r.Next.Offset, logreader.Limits{MaxBytes: readBytes, MinOne: true, Upto: r.End})
 	r.Batches = slices.Concat(chunks...)
 	for b, rest, ok := batch.Next(r.Batches); ok; b, rest, ok = batch.Next(rest) {
 		r.Next.Offset = b.NextOffset()
 	}
+
 	if err == nil && len(r.Batches) == 0 && r.Next.Offset < r.End {
 		err = fmt.Errorf("no readable batch at offset %d, before high watermark %d", r.Next.Offset, r.End)
 	}
