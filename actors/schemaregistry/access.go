@@ -32,7 +32,7 @@ func topicResource(name string) authz.Resource { return authz.Resource{Kind: aut
 // Decide reports whether the ACLs allow an operation on a whole subject, and returns the resource
 // that determined the result. A subject has the ACLs of its topic, and the literal Deny ACLs of its
 // own name. Prefixes of that name do not apply, because "orders-" is meant for other topics.
-func (a *Access) Decide(o authz.Operation, subject string) (_ authz.Resource, allowed bool) {
+func (a *Access) Decide(o authz.Operation, subject string) (decisive authz.Resource, allowed bool) {
 	if resource, denied := a.findDenial(a.client, o, subject); denied {
 		return resource, false
 	}
@@ -46,7 +46,7 @@ func (a *Access) Allows(o authz.Operation, subject string) bool {
 	return allowed
 }
 
-func (a *Access) findDenial(c authz.Client, o authz.Operation, subject string) (_ authz.Resource, denied bool) {
+func (a *Access) findDenial(c authz.Client, o authz.Operation, subject string) (resource authz.Resource, denied bool) {
 	rules, ok := a.authorizer.(*authz.Rules)
 	if topic := topicResource(registry.TopicOf(subject)); ok && rules.Denies(c, o, topic) {
 		return topic, true

@@ -79,7 +79,7 @@ func (c *schemaCache) add(t fairshare.Tenant, d sourceDigest, r compileResult) {
 		return
 	}
 
-	e := &cacheEntry{r, d, t}
+	e := &cacheEntry{compileResult: r, digest: d, owner: t}
 	for c.usage.Total()+e.bytes() > c.capacity {
 		victim := c.byTenant[c.usage.Victim(t, e.bytes())]
 		if victim == nil || e.bytes() > c.capacity {

@@ -78,9 +78,11 @@ func (c *recordChecker) setTopic(topic string, policy *metadata.SchemaPolicy) {
 		return
 	}
 
-	c.topic, c.policy, c.lookups = topic, policy, 0
+	c.topic = topic
+	c.policy = policy
+	c.lookups = 0
 	for i, rule := range [2]metadata.SchemaRule{policy.Key, policy.Value} {
-		c.fields[i] = (fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]})
+		c.fields[i] = fieldChecker{SchemaRule: rule, name: fieldNames[i], header: headerNames[i]}
 		if rule.RequireID {
 			c.fields[i].subjects = configdef.List(cmp.Or(rule.Subjects, topic+"-"+fieldNames[i]))
 		}
@@ -163,7 +165,8 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 	v := f.known[string(id)]
 	if v == nil {
 		c.lookups++
-		switch v = c.state.Identified(id, f.subjects); {
+		v = c.state.Identified(id, f.subjects)
+		switch {
 		case v == nil && !c.isCurrent:
 			return errStaleState
 		case v == nil:
@@ -177,7 +180,8 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 		}
 	}
 
-	f.lastID, f.last = append(f.lastID[:0], id...), v
+	f.lastID = append(f.lastID[:0], id...)
+	f.last = v
 	return nil
 }
 

@@ -102,7 +102,8 @@ func (f *formats) stopWaiting() {
 
 // Compile implements registry.Formats.
 func (f *formats) Compile(schemaType, text string, references []registry.Source) (registry.Compiled, error) {
-	sources, size := make([]schema.Source, 0, len(references)), 0
+	sources := make([]schema.Source, 0, len(references))
+	size := 0
 	hash := sha256.New()
 	fmt.Fprintf(hash, "%q%d:%s", schemaType, len(text), text)
 	for _, r := range references {
@@ -117,8 +118,10 @@ func (f *formats) Compile(schemaType, text string, references []registry.Source)
 	digest := sourceDigest(hash.Sum(nil))
 	r, cached := f.cache.get(digest)
 	// A registry request can print or normalize a cached schema, which costs as much as parsing it.
-	if !cached || f.ctx != nil && r.bytes() > maxUnchargedBytes {
-		if err := f.reserve(minCompileBytes + compileExpansion*int64(len(text)+size)); err != nil {
+	isLargeRequest := cached && f.ctx != nil && r.bytes() > maxUnchargedBytes
+	if !cached || isLargeRequest {
+		peakBytes := minCompileBytes + compileExpansion*int64(len(text)+size)
+		if err := f.reserve(peakBytes); err != nil {
 			return nil, err
 		}
 
@@ -139,7 +142,7 @@ func (f *formats) Compile(schemaType, text string, references []registry.Source)
 // Incompatibilities implements registry.Formats.
 func (f *formats) Incompatibilities(reader, writer registry.Compiled, lenient bool) ([]string, error) {
 	r, w := reader.(*schema.Parsed), writer.(*schema.Parsed)
-	key := comparison{weak.Make(r), weak.Make(w), lenient}
+	key := comparison{reader: weak.Make(r), writer: weak.Make(w), lenient: lenient}
 	if reasons, ok := f.comparisons[key]; ok {
 		return reasons, nil
 	}

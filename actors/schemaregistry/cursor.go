@@ -38,4 +38,7 @@ func (c *batchCursor) deferRecord() {
 func (c *batchCursor) isAtEnd() bool { return c.next == c.count }
 
 // rewind starts the next pass. The cursor remains at the end if no record was deferred.
-func (c *batchCursor) rewind() { c.next, c.restart = c.restart, c.count }
+func (c *batchCursor) rewind() {
+	c.next = c.restart
+	c.restart = c.count
+}

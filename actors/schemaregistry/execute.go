@@ -67,7 +67,9 @@ func (s *Service) attempt(ctx context.Context, c registry.Command) outcome {
 	defer cancel()
 
 	leader, _ := s.node.Schemas.Leader()
-	if n := s.node.Image().Nodes[leader]; n == nil || n.RegistryURL == "" || leader == s.node.ID || !s.node.Alive(leader) {
+	n := s.node.Image().Nodes[leader]
+	runsRegistry := n != nil && n.RegistryURL != ""
+	if !runsRegistry || leader == s.node.ID || !s.node.Alive(leader) {
 		return s.executeLocally(ctx, c)
 	}
 
@@ -131,7 +133,7 @@ func (s *Service) executeLocally(ctx context.Context, c registry.Command) outcom
 
 // commit applies d if its snapshot is current, and otherwise decides again with the results in f.
 // It has no effect and returns false if that needs another compilation or comparison.
-func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f *formats) (_ outcome, done bool) {
+func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f *formats) (o outcome, done bool) {
 	if s.node.Wait(actors.Forever, s.writer, ctx.Done()) != 0 {
 		return failure(errors.New("too many changes are in progress")), true
 	}
@@ -191,7 +193,8 @@ func failure(err error) outcome {
 }
 
 func (s *Service) buildBatch(records []registry.Record) batch.Batch {
-	all, now := make([]batch.Record, len(records)), s.node.Now().UnixMilli()
+	all := make([]batch.Record, len(records))
+	now := s.node.Now().UnixMilli()
 	for i, r := range records {
 		all[i] = batch.Record{Timestamp: now, Key: r.Key, Value: r.Value, Headers: coordinator.EncodeOwner(r.Owner)}
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 // Merge implements host.Service.
-func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (report host.MergeReport, _ error) {
+func (s *Service) Merge(ctx context.Context, r host.MergeRequest) (host.MergeReport, error) {
+	var report host.MergeReport
 	origin := registry.NewOrigin(r.From)
 	origin.Restore = r.Restore
 	if err := r.Read(func(batches []byte) error { return origin.Load(batches, s.node.MaxBytes) }); err != nil {

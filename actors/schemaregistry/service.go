@@ -86,7 +86,9 @@ func (s *Service) Run() {
 		round := s.pending
 		s.pending = nil
 		s.mu.Unlock()
-		if err := s.catchUp(&working, round != nil); round != nil {
+
+		err := s.catchUp(&working, round != nil)
+		if round != nil {
 			round.err = err
 			if err == nil {
 				s.unreachable.Store(false)
@@ -118,7 +120,7 @@ func (s *Service) catchUp(working *snapshot, linearizable bool) error {
 	}
 
 	if working.position != s.published.Load().position {
-		s.published.Store(&snapshot{working.state.Snapshot(), working.position})
+		s.published.Store(&snapshot{state: working.state.Snapshot(), position: working.position})
 	}
 	return nil
 }
@@ -130,7 +132,8 @@ func (s *Service) applyBatches(state *registry.State, batches []byte) {
 	var cause error
 	count := func(err error) {
 		if err != nil {
-			skipped, cause = skipped+1, err
+			skipped++
+			cause = err
 		}
 	}
 

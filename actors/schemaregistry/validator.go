@@ -45,9 +45,18 @@ var laneLimits = [numLanes]struct {
 	memoryBytes       int64         // estimated from these limits
 	timeSlice         time.Duration // after which the batch queues again
 }{
-	smallLane:  {smallFieldBytes, schema.MaxValidationSteps / 128, 1 << 20, 20 * time.Millisecond},
-	mediumLane: {2 << 20, schema.MaxValidationSteps / 8, 15 << 20, 250 * time.Millisecond},
-	largeLane:  {math.MaxInt, schema.MaxValidationSteps, 128 << 20, 250 * time.Millisecond},
+	smallLane: {
+		fieldBytes: smallFieldBytes, steps: schema.MaxValidationSteps / 128,
+		memoryBytes: 1 << 20, timeSlice: 20 * time.Millisecond,
+	},
+	mediumLane: {
+		fieldBytes: 2 << 20, steps: schema.MaxValidationSteps / 8,
+		memoryBytes: 15 << 20, timeSlice: 250 * time.Millisecond,
+	},
+	largeLane: {
+		fieldBytes: math.MaxInt, steps: schema.MaxValidationSteps,
+		memoryBytes: 128 << 20, timeSlice: 250 * time.Millisecond,
+	},
 }
 
 func newValidationLanes(pool *workPool) [numLanes]*lane {
@@ -87,7 +96,8 @@ func (s *Service) NewValidator(tenant fairshare.Tenant, a authz.Authorizer, c au
 // Begin implements host.Validator.
 func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.Inspector {
 	v.checker.setTopic(topic, policy)
-	v.reportOnly, v.verdict = policy.ReportOnly, host.Verdict{}
+	v.reportOnly = policy.ReportOnly
+	v.verdict = host.Verdict{}
 
 	// Decoding is a separate, resumable pass in Finish. Only IDs are checked while the batch is
 	// verified.
@@ -151,10 +161,12 @@ func (v *validator) isReportFull() bool {
 }
 
 func (v *validator) timeLeft() time.Duration {
-	now, limit := v.service.node.Now(), validationTimeout
+	now := v.service.node.Now()
 	if v.start.IsZero() {
 		v.start = now
 	}
+
+	limit := validationTimeout
 	if v.reportOnly {
 		limit = reportTimeout
 	}
@@ -166,8 +178,10 @@ func (v *validator) timeLeft() time.Duration {
 // it runs in a compilation slot with that much memory for parsing. It then uses each schema as soon
 // as it is parsed, so that an eviction cannot prevent progress.
 func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error) {
-	s, node := v.service, v.service.node
-	lane, limits := s.lanes[v.laneIndex], laneLimits[v.laneIndex]
+	s := v.service
+	node := s.node
+	limits := laneLimits[v.laneIndex]
+	lane := s.lanes[v.laneIndex]
 	if compileBytes > 0 {
 		lane = s.compiler.recordLane
 	}
@@ -197,8 +211,10 @@ func (v *validator) scan(b batch.Batch, compileBytes int64) (interruption error)
 			return false
 		}
 
+		// The inspector reads at most fieldBytes, so a field of that size may be incomplete.
 		key, value := &record[0], &record[1]
-		if max(len(key.Data), len(key.Header), len(value.Data), len(value.Header)) == limits.fieldBytes {
+		longest := max(len(key.Data), len(key.Header), len(value.Data), len(value.Header))
+		if longest == limits.fieldBytes {
 			interruption = errLaneLimit
 		} else {
 			interruption = v.checkRecord(record)
@@ -225,7 +241,8 @@ func (v *validator) checkRecord(record *[2]batch.Field) error {
 		return err
 	default:
 		if v.verdict.Invalid < host.MaxViolations {
-			v.verdict.Violations = append(v.verdict.Violations, host.Violation{Index: v.cursor.next, Reason: err.Error()})
+			violation := host.Violation{Index: v.cursor.next, Reason: err.Error()}
+			v.verdict.Violations = append(v.verdict.Violations, violation)
 		}
 		v.verdict.Invalid++
 	}
@@ -259,6 +276,7 @@ func (v *validator) sync() error {
 	}
 
 	v.syncErr = incomplete
-	v.checker.state, v.checker.isCurrent = state, incomplete == nil
+	v.checker.state = state
+	v.checker.isCurrent = incomplete == nil
 	return nil
 }

@@ -87,7 +87,8 @@ func (j *job) release() {
 		return
 	}
 
-	q, p := j.queue, j.queue.lane.pool
+	q := j.queue
+	p := q.lane.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -117,7 +118,13 @@ func (q *tenantQueue) removeWaiting(j *job) {
 
 func (q *tenantQueue) hasSlot() bool {
 	l := q.lane
-	return l.running < l.slots || len(q.running) == 0 && (q.tenant.Admin || l.running < l.slots+spareSlots)
+	if l.running < l.slots {
+		return true
+	}
+
+	// Jobs cannot be interrupted, so a tenant without a running job may exceed the lane's slots.
+	hasSpareSlot := q.tenant.Admin || l.running < l.slots+spareSlots
+	return len(q.running) == 0 && hasSpareSlot
 }
 
 // dispatchLocked starts all jobs that may run.

@@ -37,7 +37,7 @@ type Log struct {
 
 // NewLog returns a Log. syncMetadata must block until the image contains all committed changes.
 func NewLog(n *nodectx.Node, c Cluster, rpcs rpc.Transport, syncMetadata func() error) *Log {
-	return &Log{n, c, rpcs, syncMetadata}
+	return &Log{node: n, cluster: c, rpcs: rpcs, syncMetadata: syncMetadata}
 }
 
 // RegisterRPCs registers the leader's handlers.
@@ -111,7 +111,7 @@ func (l *Log) Append(ctx context.Context, after Position, b []byte) error {
 
 	ctx, cancel := l.node.Timeout(ctx, rpcTimeout)
 	defer cancel()
-	rejection, err := appendRPC.Call(ctx, l.rpcs, leader, appendRequest{after, b})
+	rejection, err := appendRPC.Call(ctx, l.rpcs, leader, appendRequest{After: after, Batch: b})
 	if rejection != "" {
 		return RejectedError{errors.New(rejection)}
 	}

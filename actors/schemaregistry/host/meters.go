@@ -80,12 +80,13 @@ func (m *Meters) CountViolations(v Violator, records int32, now time.Time) (shou
 		maps.DeleteFunc(m.violators, func(_ Violator, s violatorState) bool { return now.Sub(s.logged) > violatorExpiry })
 		if len(m.violators) >= maxViolators {
 			const others = "(others)"
-			v = Violator{others, others, others, v.Action}
+			v = Violator{Topic: others, User: others, ClientID: others, Action: v.Action}
 		}
 	}
 
 	s := m.violators[v]
-	if shouldLog = now.Sub(s.logged) >= violationLogInterval; shouldLog {
+	shouldLog = now.Sub(s.logged) >= violationLogInterval
+	if shouldLog {
 		s.logged = now
 	}
 	s.records += int64(records)
@@ -107,7 +108,8 @@ func (m *Meters) Stats(service Service) Stats {
 		s.Violations[v] = state.records
 	}
 	if service != nil {
-		s.Enabled, s.Versions = true, service.NumVersions()
+		s.Enabled = true
+		s.Versions = service.NumVersions()
 	}
 	return s
 }

@@ -79,7 +79,7 @@ func (l *Log) Read(from Position, linearizable bool) (ReadResult, error) {
 
 	ctx, cancel := l.node.Timeout(l.node.Context, rpcTimeout)
 	defer cancel()
-	return readRPC.Call(ctx, l.rpcs, leader, readRequest{from, linearizable})
+	return readRPC.Call(ctx, l.rpcs, leader, readRequest{From: from, Linearizable: linearizable})
 }
 
 func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
@@ -129,14 +129,22 @@ func compactionOf(v *replica.View) uint64 {
 // canResume reports whether the log of v extends the log that was read up to p.
 func canResume(v *replica.View, p Position) bool {
 	_, epochEnd := v.EpochEnd(p.LeaderEpoch)
-	return p.RaftGroup == v.RaftGroup && p.LogStart == v.LogStart && p.Offset <= min(epochEnd, v.HighWatermark) &&
-		(p.Compaction == compactionOf(v) || p.Offset >= v.Source().Cleaned.Upto)
+	sameLog := p.RaftGroup == v.RaftGroup && p.LogStart == v.LogStart
+	if !sameLog || p.Offset > min(epochEnd, v.HighWatermark) {
+		return false
+	}
+
+	// A new compaction that passed the position may have removed an unread tombstone.
+	return p.Compaction == compactionOf(v) || p.Offset >= v.Source().Cleaned.Upto
 }
 
 func readView(v *replica.View, from Position) (ReadResult, error) {
 	r := ReadResult{
 		Reset: !canResume(v, from), End: v.HighWatermark,
-		Next: Position{v.RaftGroup, v.LogStart, from.Offset, v.Epoch, compactionOf(v)},
+		Next: Position{
+			RaftGroup: v.RaftGroup, LogStart: v.LogStart, Offset: from.Offset,
+			LeaderEpoch: v.Epoch, Compaction: compactionOf(v),
+		},
 	}
 	if r.Reset {
 		r.Next.Offset = v.LogStart
