@@ -90,10 +90,10 @@ func (w *worker) updateTasks() {
 	}
 }
 
-// isReady reports whether a task can start an operation, and updates its topic and view. If the
-// task has lost its leadership, the next leadershipMsg replaces it.
-func (w *worker) isReady(t *task, now time.Time) bool {
-	if t.busy || !w.isDue(now, t.notBefore) {
+// tryPrepare reports whether a task can start an operation, and updates its topic and view. If
+// the task has lost its leadership, the next leadershipMsg replaces it.
+func (w *worker) tryPrepare(t *task, now time.Time) bool {
+	if t.busy || !w.dueOrWake(now, t.notBefore) {
 		return false
 	}
 
@@ -110,7 +110,7 @@ func (w *worker) dispatchTransitions(now time.Time) {
 		if !promote && w.mirror.State == metadata.MirrorRunning {
 			continue
 		}
-		if !w.isReady(t, now) {
+		if !w.tryPrepare(t, now) {
 			continue
 		}
 
@@ -124,11 +124,11 @@ func (w *worker) dispatchTransitions(now time.Time) {
 
 // dispatchCopies starts the next operation of each idle task of a running mirror.
 func (w *worker) dispatchCopies(now time.Time) {
-	stale := len(w.tasks) > 0 && w.isDue(now, w.layout.at.Add(layoutMaxAge))
+	stale := len(w.tasks) > 0 && w.dueOrWake(now, w.layout.at.Add(layoutMaxAge))
 	ready := make(map[fetcherKey][]*task)
 	for _, t := range w.tasks {
 		switch {
-		case w.mirror.IsCutOver(t.name) || !w.isReady(t, now):
+		case w.mirror.IsCutOver(t.name) || !w.tryPrepare(t, now):
 			// dispatchTransitions handles promotions, and a later message retries the other tasks.
 		case t.view.Import.Session != w.mirror.ID:
 			w.startCommit(t, partition.ImportRequest{})
@@ -136,7 +136,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 			w.finishTask(t, t.permanentFault(w.mirror))
 		case w.layout.at.Before(t.notBefore):
 			stale = true
-		case w.route(t):
+		case w.tryRoute(t):
 			key := fetcherKey{address: t.leader.Address, slot: int(t.group % fetchersPerBroker)}
 			if t.name == metadata.Schemas { // The rounds of the other fetchers wait for this topic.
 				key.slot = fetchersPerBroker
@@ -148,7 +148,7 @@ func (w *worker) dispatchCopies(now time.Time) {
 	for _, key := range slices.SortedFunc(maps.Keys(ready), fetcherKey.compare) {
 		w.startRound(key, ready[key])
 	}
-	if stale && !w.refreshing && w.isDue(now, w.layout.at.Add(minBackoff)) {
+	if stale && !w.refreshing && w.dueOrWake(now, w.layout.at.Add(minBackoff)) {
 		w.refreshLayout(now)
 	}
 }
@@ -193,8 +193,8 @@ func (t *task) fail(err error) {
 	t.approvedEnd = 0
 }
 
-// route sets the task's source leader and reports whether the task can fetch.
-func (w *worker) route(t *task) bool {
+// tryRoute sets the task's source leader and reports whether the task can fetch.
+func (w *worker) tryRoute(t *task) bool {
 	err := w.layout.err
 	if err == nil {
 		err = checkTopic(t.topic, w.layout.Layout)
@@ -288,7 +288,7 @@ func (w *worker) finishRound(m roundMsg) {
 func (w *worker) closeIdleFetchers(now time.Time) {
 	for _, key := range slices.SortedFunc(maps.Keys(w.fetchers), fetcherKey.compare) {
 		f := w.fetchers[key]
-		if !f.busy && w.isDue(now, f.usedAt.Add(layoutMaxAge)) && w.node.StartTask(f.client.Close) {
+		if !f.busy && w.dueOrWake(now, f.usedAt.Add(layoutMaxAge)) && w.node.StartTask(f.client.Close) {
 			delete(w.fetchers, key)
 		}
 	}

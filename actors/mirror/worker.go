@@ -159,7 +159,7 @@ func (w *worker) dispatch(now time.Time) {
 	if w.promoting || w.mirror.State != metadata.MirrorRunning {
 		w.dispatchTransitions(now)
 	}
-	if w.mirror.State == metadata.MirrorRunning && w.isDue(now, w.resumeAt) {
+	if w.mirror.State == metadata.MirrorRunning && w.dueOrWake(now, w.resumeAt) {
 		w.dispatchCopies(now)
 	}
 	w.closeIdleFetchers(now)
@@ -170,8 +170,8 @@ func (w *worker) dispatch(now time.Time) {
 	}
 }
 
-// isDue reports whether a deadline has been reached. Otherwise, it requests a tick for it.
-func (w *worker) isDue(now, deadline time.Time) bool {
+// dueOrWake reports whether a deadline has been reached. Otherwise, it requests a tick for it.
+func (w *worker) dueOrWake(now, deadline time.Time) bool {
 	if !now.Before(deadline) {
 		return true
 	}
@@ -197,7 +197,7 @@ func (w *worker) startOperation(timeout time.Duration, operation func(context.Co
 // dispatchRelease attempts to complete promotions on the metadata leader. It is independent of the
 // passes, which an unreachable source delays.
 func (w *worker) dispatchRelease(now time.Time) {
-	if !w.promoting || w.inRelease || !w.node.IsMetaLeader() || !w.isDue(now, w.nextReleaseAt) {
+	if !w.promoting || w.inRelease || !w.node.IsMetaLeader() || !w.dueOrWake(now, w.nextReleaseAt) {
 		return
 	}
 	w.inRelease = true
@@ -209,9 +209,13 @@ func (w *worker) dispatchRelease(now time.Time) {
 
 // dispatchPass synchronizes the metadata of a running mirror on the metadata leader.
 func (w *worker) dispatchPass(now time.Time) {
-	if w.inPass || w.mirror.State != metadata.MirrorRunning || !w.node.IsMetaLeader() || !w.isDue(now, w.nextPassAt) {
+	if w.inPass || w.mirror.State != metadata.MirrorRunning || !w.node.IsMetaLeader() {
 		return
 	}
+	if !w.dueOrWake(now, w.nextPassAt) {
+		return
+	}
+
 	w.inPass = true
 	w.startOperation(syncTimeout, func(ctx context.Context) any {
 		return passMsg{status: new(w.syncer.syncOnce(ctx))}
