@@ -44,28 +44,34 @@ const maxCachedCredentials = 1 << 15
 // credential returns a token's SCRAM credential. For an unknown token, it returns a decoy that
 // matches no password.
 func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credential {
+	// The decoy also supplies the salt and iteration count of a real token, so the server's first
+	// message does not reveal whether the token exists.
 	decoy := d.decoys.Scram(mech, id)
 	if _, ok := d.users.Token(id); !ok || d.key == "" {
 		return decoy
 	}
+
 	d.mu.Lock()
 	cred, ok := d.credentials[tokenCredential{mech, id}]
 	d.mu.Unlock()
 	if ok {
 		return cred
 	}
+
 	salted, err := mech.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt,
 		decoy.Iterations)
 	if err != nil {
 		return decoy
 	}
 	cred = mech.NewCredential(salted, decoy.Salt, decoy.Iterations)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.credentials == nil || len(d.credentials) >= maxCachedCredentials {
 		d.credentials = make(map[tokenCredential]sasl.Credential)
 	}
 	d.credentials[tokenCredential{mech, id}] = cred
+
 	return cred
 }
 
@@ -96,12 +102,15 @@ func (d delegationExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
 	if err != nil || outcome == nil || !outcome.IsDelegationToken {
 		return response, outcome, err
 	}
+
 	t, ok := d.tokens.lookupValid(outcome.User)
 	owner, parseErr := authz.ParsePrincipal(t.Owner)
 	if !ok || parseErr != nil {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
-	// Sessions expire by the local clock.
+
+	// Tokens expire by cluster time and sessions by the local clock, so convert the remaining
+	// lifetime.
 	expires := d.tokens.now().Add(time.UnixMilli(min(t.Expires, t.MaxExpiry)).Sub(d.tokens.clusterTime()))
 	return response, &sasl.Identity{
 		User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires,

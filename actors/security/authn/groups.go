@@ -23,6 +23,7 @@ func (g groupsClaim) read(claims map[string]any) (authz.Groups, error) {
 		if findClaim(claims, "_claim_names."+g.name) != nil || g.name == "groups" && claims["hasgroups"] != nil {
 			return "", errors.New("the issuer omitted the groups because the user has too many")
 		}
+
 		if g.required {
 			return "", errors.New("the claim is missing and sasl.oauthbearer.groups.claim.required is true")
 		}
@@ -36,10 +37,13 @@ func (g groupsClaim) read(claims map[string]any) (authz.Groups, error) {
 				names = append(names, name)
 			}
 		}
+
+		// Skipping an item of another type could hide a group that has denials.
 		if len(names) == len(value) {
 			return authz.NewGroups(names)
 		}
 	}
+
 	return "", errors.New("expected a string or an array of strings")
 }
 
@@ -49,6 +53,7 @@ func findClaim(claims map[string]any, path string) any {
 	if value, ok := claims[path]; ok || !nested {
 		return value
 	}
+
 	inner, _ := claims[first].(map[string]any)
 	return findClaim(inner, rest)
 }

@@ -58,6 +58,7 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 			"%s = %q is not a valid URL; percent-encode special characters in a password, for example %%2F",
 			jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 	}
+
 	switch u.Scheme {
 	case "file":
 		file, err := filewatch.New("OAuth JWKS file", []string{u.Path},
@@ -69,13 +70,18 @@ func (s *Security) newKeyLookup(in listenerSettings, endpoint string) (func(kid 
 		return func(kid string) []jose.JSONWebKey { return keysByID(file.Get(), kid) }, nil
 	case "http", "https":
 		interval := in.millis("sasl.oauthbearer.jwks.endpoint.refresh.ms")
-		k := &keySet{url: endpoint, refreshInterval: max(interval, jwksRetryInterval), now: s.options.Now}
+		k := &keySet{
+			url:             endpoint,
+			refreshInterval: max(interval, jwksRetryInterval),
+			now:             s.options.Now,
+		}
 		if k.trust, err = s.openJWKSTrustStore(in); err != nil {
 			return nil, err
 		}
 		s.keySets = append(s.keySets, k)
 		return k.find, nil
 	}
+
 	return nil, fmt.Errorf("%s = %q: must begin with https, http or file",
 		jwksURLSetting, configdef.RedactURL(jwksURLSetting, endpoint))
 }
@@ -85,6 +91,8 @@ func (k *keySet) find(kid string) []jose.JSONWebKey {
 	if known := keysByID(k.keys.Load(), kid); len(known) > 0 {
 		return known
 	}
+
+	// The issuer may have added a key since the last fetch.
 	_ = k.fetchIfStale(context.Background(), minJWKSFetchInterval) // a failure yields no keys; refresh logs fetch errors
 	return keysByID(k.keys.Load(), kid)
 }
@@ -96,6 +104,7 @@ func (k *keySet) fetchIfStale(ctx context.Context, maxAge time.Duration) error {
 	if !k.lastFetch.IsZero() && k.now().Sub(k.lastFetch) < maxAge {
 		return nil
 	}
+
 	set, err := k.fetch(ctx)
 	k.lastFetch = k.now() // waiters reuse this result, so a hanging issuer delays them only once
 	if err == nil {
@@ -136,17 +145,20 @@ func (k *keySet) fetch(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	response, err := k.client().Do(r)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
-		err = failed.Err // without the URL
+		err = failed.Err // Omit the URL, which can contain a password.
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		return nil, errors.New("JWKS endpoint returned " + response.Status)
 	}
+
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxJWKSBytes))
 	if err != nil {
 		return nil, err
@@ -164,6 +176,7 @@ func (k *keySet) refresh(ctx context.Context, r actors.Runtime, log *slog.Logger
 				"url", configdef.RedactURL(jwksURLSetting, k.url), "error", err)
 			next = min(next, jwksRetryInterval)
 		}
+
 		if r.Wait(next, ctx.Done()) == 0 {
 			return
 		}

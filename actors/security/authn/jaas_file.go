@@ -32,14 +32,18 @@ func readJAASSection(path, listener string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	sections, err := jaas.SplitFile(string(text))
 	if err != nil {
 		return "", err
 	}
+
+	// As in Kafka, the listener's own section takes precedence over the general one.
 	section, ok := sections[strings.ToLower(listener)+"."+serverSection]
 	if !ok {
 		section = sections[serverSection]
 	}
+
 	modules, _, err := jaas.ParseBroker(section)
 	for _, m := range modules {
 		for _, value := range m.Options {

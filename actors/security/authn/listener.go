@@ -46,6 +46,7 @@ func (s *Security) newListener(name string) (l *Listener, err error) {
 		l.Protocol == Plaintext {
 		return l, err
 	}
+
 	if l.Protocol.TLS() {
 		err = l.configureTLS(in)
 	}
@@ -69,6 +70,7 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 			"use the listener setting to request client certificates",
 			"setting", configdef.ListenerPrefix(l.Name)+"ssl.client.auth")
 	}
+
 	source, err := newListenerStores(l, certs.ServerOptions{
 		ClientAuth: clientAuth,
 		Protocols:  in.list("ssl.enabled.protocols"),
@@ -79,10 +81,12 @@ func (l *Listener) configureTLS(in listenerSettings) error {
 	}
 	l.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: source.configForClient}
 	l.requiresClientCert = clientAuth == "required"
+
 	if i := source.Get(); l.security.options.Now().After(i.NotAfter) {
 		l.security.options.Logger.Error("listener certificate has expired; clients cannot connect",
 			"listener", l.Name, "not_after", i.NotAfter)
 	}
+
 	l.security.sources = append(l.security.sources, source)
 	l.security.watched = append(l.security.watched, source)
 	l.rules, err = parseRules(in.text("ssl.principal.mapping.rules"))
@@ -95,6 +99,7 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 	if err != nil {
 		return err
 	}
+
 	names := in.list("sasl.enabled.mechanisms")
 	if len(names) == 0 {
 		return errors.New("sasl.enabled.mechanisms must list at least one mechanism")
@@ -107,6 +112,7 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 		}
 		l.mechanisms = append(l.mechanisms, mechanism{name, newExchange, in.millis("connections.max.reauth.ms")})
 	}
+
 	l.MaxBytes = int(in.value("sasl.server.max.receive.size").Int())
 	l.failureDelay = in.millis("connection.failed.authentication.delay.ms")
 	return nil
@@ -131,6 +137,7 @@ func (l *Listener) configureMechanism(in listenerSettings, name string) (exchang
 		return nil, errors.New("sasl.enabled.mechanisms: GSSAPI (Kerberos) is not supported; use SCRAM-SHA-256, " +
 			"SCRAM-SHA-512, PLAIN or OAUTHBEARER")
 	}
+
 	return nil, fmt.Errorf("sasl.enabled.mechanisms: unknown mechanism %q; use SCRAM-SHA-256, SCRAM-SHA-512, "+
 		"PLAIN or OAUTHBEARER", name)
 }
@@ -165,6 +172,7 @@ func (l *Listener) MechanismsFor(user string) []string {
 		}
 		first = append(first, name)
 	}
+
 	return append(first, last...)
 }
 

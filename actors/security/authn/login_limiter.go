@@ -69,6 +69,7 @@ func (l *loginLimiter) origins(from netip.Addr, user string) [2]origin {
 	if l.buckets == nil {
 		l.buckets, l.seed = make(map[origin]*bucket), maphash.MakeSeed()
 	}
+
 	n := preauth.SourcePrefix(from)
 	return [2]origin{{n, 0}, {n, uint16(maphash.String(l.seed, user)%usersPerAddress) + 1}}
 }
@@ -78,6 +79,7 @@ func (l *loginLimiter) origins(from netip.Addr, user string) [2]origin {
 func (l *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	origins := l.origins(from, user)
 	addressBucket, userBucket := l.buckets[origins[0]], l.buckets[origins[1]]
 	return userBucket.hasToken(now) && (userBucket != nil && userBucket.hasSucceeded || addressBucket.hasToken(now))
@@ -97,23 +99,27 @@ type loginAttempt struct {
 // admit waits until the attempt may be verified. The caller must record the outcome and then call release. Delayed
 // attempts of one user and address are admitted in arrival order.
 func (l *loginLimiter) admit(a loginAttempt) (release func(), err error) {
+	// If attempts are already waiting, this one must not take the next token ahead of them.
 	if !l.hasDelayedAttempts(a) {
 		if release, err = l.tryAdmit(a); err != errTooManyFailures {
 			return release, err
 		}
 	}
+
 	previous, dequeue := l.enqueue(a)
 	releaseSlot, err := l.awaitToken(a, previous)
 	if err != nil {
 		dequeue()
 		return nil, err
 	}
+
 	return func() { releaseSlot(); dequeue() }, nil
 }
 
 func (l *loginLimiter) hasDelayedAttempts(a loginAttempt) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	b := l.buckets[l.origins(a.from, a.user)[1]]
 	return b != nil && b.lastDelayed != nil
 }
@@ -122,8 +128,10 @@ func (l *loginLimiter) hasDelayedAttempts(a loginAttempt) bool {
 func (l *loginLimiter) enqueue(a loginAttempt) (previous <-chan struct{}, dequeue func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	b, done := l.bucketLocked(l.origins(a.from, a.user)[1], a.now()), make(chan struct{})
 	previous, b.lastDelayed = b.lastDelayed, done
+
 	return previous, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -140,6 +148,7 @@ func (l *loginLimiter) awaitToken(a loginAttempt, previous <-chan struct{}) (rel
 	if previous != nil && l.runtime.Wait(l.maxDelay, a.cancel, previous) == 0 {
 		return nil, errClientDisconnected
 	}
+
 	for waited := max(a.now().Sub(start), 0); waited < l.maxDelay; waited += loginPollInterval {
 		if a.isDisconnected != nil && a.isDisconnected() {
 			return nil, errClientDisconnected
@@ -151,6 +160,7 @@ func (l *loginLimiter) awaitToken(a loginAttempt, previous <-chan struct{}) (rel
 			return nil, errClientDisconnected
 		}
 	}
+
 	return nil, errTooManyFailures
 }
 
@@ -163,6 +173,8 @@ func (l *loginLimiter) tryAdmit(a loginAttempt) (release func(), err error) {
 		}
 		release = passwordCheckSlots.Release
 	}
+
+	// The limits are checked while holding the slot; see passwordCheckSlots.
 	if !l.allowAttempt(a.from, a.user, a.now()) {
 		release()
 		return nil, errTooManyFailures
@@ -192,9 +204,11 @@ func (l *loginLimiter) bucketLocked(o origin, now time.Time) *bucket {
 	if b := l.buckets[o]; b != nil {
 		return b
 	}
+
 	if len(l.buckets) >= maxBuckets {
 		l.evictBuckets(now)
 	}
+
 	limit, burst := rate.Limit(userFailuresPerSecond), userFailureBurst
 	if o.user == 0 {
 		limit, burst = addressFailuresPerSecond, addressFailureBurst
@@ -211,6 +225,7 @@ func (l *loginLimiter) evictBuckets(now time.Time) {
 			delete(l.buckets, o)
 		}
 	}
+
 	for o := range l.buckets {
 		if len(l.buckets) < maxBuckets*3/4 { // leave headroom to amortize the scan
 			return

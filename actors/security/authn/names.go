@@ -30,18 +30,22 @@ func formatSubject(rawSubject []byte) (string, error) {
 	if rest, err := asn1.Unmarshal(rawSubject, &raw); err != nil || len(rest) > 0 {
 		return "", fmt.Errorf("parse certificate subject: %v", err)
 	}
+
+	// RFC 2253 lists the components in the reverse of their encoded order.
 	var parts []string
 	for i := len(raw) - 1; i >= 0; i-- {
 		var set rawSet
 		if _, err := asn1.UnmarshalWithParams(raw[i].FullBytes, &set, "set"); err != nil {
 			return "", fmt.Errorf("parse certificate subject: %w", err)
 		}
+
 		var all []string
 		for _, a := range set {
 			all = append(all, a.String())
 		}
 		parts = append(parts, strings.Join(all, "+"))
 	}
+
 	return strings.Join(parts, ","), nil
 }
 
@@ -62,6 +66,7 @@ func (a rawAttribute) String() string {
 	if !known {
 		keyword = a.Type.String()
 	}
+
 	if !known || !a.isString() {
 		return keyword + "=#" + hex.EncodeToString(a.Value.FullBytes)
 	}
@@ -74,6 +79,7 @@ func escapeDNValue(value string) string {
 	var b strings.Builder
 	lead := len(value) - len(strings.TrimLeft(value, " \r"))
 	trail := len(strings.TrimRight(value, " \r"))
+
 	for at, r := range value {
 		switch {
 		case r == 0:

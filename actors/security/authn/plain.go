@@ -31,6 +31,7 @@ func (l *Listener) configurePlain(in listenerSettings) (exchangeFactory, error) 
 	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain + "; also check sasl.jaas.file")
 	}
+
 	verify, err := l.newPasswordVerifier(in)
 	return func(account *accountCheck) (sasl.Exchange, error) {
 		return sasl.NewPlain(func(user, password string) bool {
@@ -50,6 +51,7 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 	if err != nil {
 		return nil, err
 	}
+
 	files := filewatch.Files(in.text("sasl.plain.users.file"))
 	file, err := filewatch.New("SASL/PLAIN users file", files, parseUsers)
 	if err != nil {
@@ -58,7 +60,9 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 	if len(files) > 0 {
 		l.security.watched = append(l.security.watched, file)
 	}
+
 	return func(user, password string) accountCheck {
+		// This must precede the read of the credential; see scramAccount.
 		scramAccount := l.security.scramAccount(user)
 		switch { // A failure checks every source, so that timing does not reveal whether the user exists.
 		case configured.matches(user, password):
@@ -78,6 +82,7 @@ func (p passwords) matches(user, password string) bool {
 	if len(stored) == 0 {
 		stored = make([][sha256.Size]byte, 1) // matches no password
 	}
+
 	for _, want := range stored {
 		found |= subtle.ConstantTimeCompare(got[:], want[:])
 	}
@@ -106,6 +111,7 @@ func (s *Security) verifyScramPassword(user, password string) bool {
 			missing = append(missing, mech)
 		}
 	}
+
 	return slices.ContainsFunc(append(stored, missing...), func(mech sasl.Scram) bool {
 		return mech.VerifyPassword(s.credential(mech, user), password)
 	})
@@ -135,17 +141,21 @@ func ReadUsers(text []byte) (all []User, err error) {
 	for line := range bytes.Lines(text) {
 		n++
 		line := strings.TrimRight(string(line), "\r\n")
+
 		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
+
 		user, password, ok := strings.Cut(line, ":")
 		if !ok || user == "" || password == "" {
 			// omit the line, which may contain a password
 			return nil, fmt.Errorf("line %d is not user:password", n)
 		}
+
 		if configdef.Placeholder.MatchString(line) {
 			return nil, fmt.Errorf("line %d contains a config provider placeholder; specify the actual password", n)
 		}
+
 		all = append(all, User{user, password})
 	}
 	return all, nil
@@ -158,6 +168,7 @@ func parseJAAS(text string) (all passwords, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
+
 	for _, m := range modules {
 		if !m.Is(jaas.Plain) {
 			continue
@@ -165,6 +176,7 @@ func parseJAAS(text string) (all passwords, err error) {
 		if all == nil {
 			all = passwords{}
 		}
+
 		for name, password := range m.Options {
 			if user, ok := strings.CutPrefix(name, "user_"); ok && password != "" {
 				all.add(user, password)

@@ -36,6 +36,7 @@ func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 		if strings.TrimSpace(item) == "" {
 			continue
 		}
+
 		name, protocol, _ := strings.Cut(item, ":")
 		p, known := parseProtocol(protocol)
 		if !known {
@@ -43,11 +44,13 @@ func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 				"listener.security.protocol.map: %q is not NAME:PROTOCOL, with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 				item)
 		}
+
 		if strings.EqualFold(strings.TrimSpace(name), listener) {
 			return p, nil
 		}
 		mapped = true
 	}
+
 	if p, known := parseProtocol(listener); known {
 		return p, nil
 	}

@@ -27,6 +27,7 @@ func parseRules(setting string) (all rules, err error) {
 	if strings.TrimSpace(setting) == "" {
 		setting = "DEFAULT"
 	}
+
 	for rest := setting; rest != ""; {
 		m := rulePattern.FindStringSubmatch(rest)
 		if m == nil {
@@ -38,6 +39,7 @@ func parseRules(setting string) (all rules, err error) {
 			all = append(all, rule{})
 			continue
 		}
+
 		r := rule{convertCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[4]]}
 		if r.pattern, err = regexp.Compile(m[2]); err == nil {
 			r.anchored, err = regexp.Compile(`\A(?:` + m[2] + `)\z`)
@@ -46,9 +48,11 @@ func parseRules(setting string) (all rules, err error) {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid pattern %q (%w): Java's look-around and "+
 				"back-references are not supported", m[2], err)
 		}
+
 		if r.replacement, err = convertJavaReplacement(m[3], r.pattern); err != nil {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid replacement %q: %w", m[3], err)
 		}
+
 		all = append(all, r)
 	}
 	return all, nil
@@ -79,6 +83,7 @@ func convertJavaReplacement(java string, pattern *regexp.Regexp) (converted stri
 				return "$" + token // Kafka treats this reference as literal text.
 			}
 		}
+
 		err = fmt.Errorf(`%s does not refer to a group: use $1, ${name}, or \$ for a dollar sign`, token)
 		return ""
 	})
@@ -96,6 +101,7 @@ func (rs rules) apply(name string) (string, error) {
 		if !r.anchored.MatchString(name) {
 			continue
 		}
+
 		user := r.pattern.ReplaceAllString(name, r.replacement)
 		if r.convertCase != nil {
 			user = r.convertCase(user)

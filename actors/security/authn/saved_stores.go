@@ -37,10 +37,12 @@ func openSavedStores(dir, listener string) (*savedStores, error) {
 	if dir == "" {
 		return s, nil
 	}
+
 	s.path = filepath.Join(dir, "tls-"+url.PathEscape(s.listener)+".json")
 	var file savedStoresFile
 	switch data, err := os.ReadFile(s.path); {
 	case errors.Is(err, fs.ErrNotExist):
+		// The listener has no saved settings.
 	case err != nil:
 		return s, err
 	case json.Unmarshal(data, &file) != nil || file.Version != savedStoresVersion:
@@ -60,6 +62,7 @@ func (s *savedStores) update(dynamic map[string]string) error {
 	if s.path == "" || maps.Equal(settings, s.settings) {
 		return nil
 	}
+
 	if err := s.write(settings); err != nil {
 		return fmt.Errorf("save the store settings for the next start: %w", err)
 	}
@@ -71,6 +74,7 @@ func (s *savedStores) write(settings map[string]string) error {
 	if len(settings) == 0 {
 		return os.RemoveAll(s.path)
 	}
+
 	f, err := os.OpenFile(s.path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

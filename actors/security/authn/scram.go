@@ -20,6 +20,7 @@ func (l *Listener) configureScram(s sasl.Scram) exchangeFactory {
 				*account = l.security.delegationTokens.account(user)
 				return l.security.delegationTokens.credential(s, user)
 			}
+
 			*account = l.security.scramAccount(user)
 			c := l.security.credential(s, user)
 			e.key = c.StoredKey
@@ -45,6 +46,7 @@ func (e *revalidatingExchange) Step(token []byte) ([]byte, *sasl.Identity, error
 	if err != nil || outcome == nil || outcome.IsDelegationToken {
 		return response, outcome, err
 	}
+
 	if current, ok := e.security.options.Users.Credential(e.mechanism, outcome.User); !ok ||
 		!bytes.Equal(current.StoredKey, e.key) {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}

@@ -95,6 +95,7 @@ func New(o Options) (*Security, error) {
 	if o.Users == nil {
 		o.Users = noUsers{}
 	}
+
 	s := &Security{
 		options:     o,
 		listeners:   make(map[string]*Listener),
@@ -103,6 +104,7 @@ func New(o Options) (*Security, error) {
 	}
 	s.loginLimiter.maxDelay = maxLoginDelay
 	s.loginLimiter.runtime = cmp.Or[actors.Runtime](o.Runtime, actors.Goroutines{})
+
 	var err error
 	if s.settings, err = configdef.ParseBroker(o.Settings); err != nil {
 		return nil, err
@@ -110,6 +112,7 @@ func New(o Options) (*Security, error) {
 	if err := s.checkSettings(); err != nil {
 		return nil, err
 	}
+
 	s.delegationTokens = &delegationTokens{
 		users:       o.Users,
 		key:         s.settings[configdef.TokenSecret].Text(),
@@ -117,6 +120,7 @@ func New(o Options) (*Security, error) {
 		clusterTime: o.ClusterTime,
 		decoys:      s.localDecoys,
 	}
+
 	for _, name := range o.Listeners {
 		l, err := s.newListener(name)
 		if err != nil {
@@ -124,6 +128,7 @@ func New(o Options) (*Security, error) {
 		}
 		s.listeners[name] = l
 	}
+
 	if err := s.configureWeb(o.HTTPS); err != nil {
 		return nil, fmt.Errorf("HTTP: %w", err)
 	}
@@ -171,12 +176,14 @@ func (s *Security) Stats() (r Stats) {
 	if s == nil {
 		return r
 	}
+
 	for _, c := range s.sources {
 		r.addExpiry(c.Name(), c.Get())
 	}
 	if peer := s.options.PeerIdentity; peer != nil {
 		r.addExpiry("peer.tls", peer.Get())
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.Outcomes = make(map[Outcome]uint64, len(s.outcomes))

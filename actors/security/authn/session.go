@@ -86,6 +86,8 @@ func (s *Session) CanManageTokens() bool {
 	if s == nil || !s.authenticated || s.token != "" || s.groups != nil || s.CheckRevoked() != nil {
 		return false
 	}
+
+	// A TLS client without a certificate counts as authenticated, but has no identity to delegate.
 	return s.listener.Protocol.SASL() || s.principal != authz.Anonymous
 }
 
@@ -101,6 +103,7 @@ func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
 	if s.listener.Protocol.SASL() {
 		return nil
 	}
+
 	if len(c.PeerCertificates) > 0 {
 		name, err := formatSubject(c.PeerCertificates[0].RawSubject)
 		if err == nil {
@@ -112,6 +115,7 @@ func (s *Session) OnTLSHandshake(c tls.ConnectionState) error {
 		}
 		s.principal.Name = name
 	}
+
 	s.authenticated = true
 	s.recordOutcome("TLS", "ok")
 	return nil
@@ -146,6 +150,7 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 		s.err = errors.New("unexpected SaslHandshake: SASL is disabled or an exchange is in progress")
 		return []string{}, kerr.IllegalSaslState
 	}
+
 	m := s.listener.findMechanism(mechanism)
 	if m == nil || s.authenticated && mechanism != s.mechanism {
 		_ = s.reject("SASL",
@@ -153,12 +158,14 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 				"must use the original mechanism", mechanism, s.listener.Mechanisms()))
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
+
 	s.nextAccount = new(accountCheck)
 	exchange, err := m.newExchange(s.nextAccount)
 	if err != nil {
 		s.err = err
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
+
 	s.mechanism, s.exchange, s.raw, s.claimedUser = mechanism, exchange, version == 0, ""
 	return s.listener.Mechanisms(), nil
 }
@@ -181,6 +188,7 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		s.err = errors.New("received SASL token without a preceding SaslHandshake")
 		return Response{Err: protocol.Errorf(kerr.IllegalSaslState, "SaslHandshake must precede SaslAuthenticate")}, nil
 	}
+
 	isPlain, isFirst := s.mechanism == sasl.NamePlain, s.claimedUser == ""
 	if isFirst {
 		s.claimedUser = sasl.ClaimedUser(s.mechanism, token)
@@ -190,7 +198,11 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 	if checksPassword {
 		security := s.listener.security
 		release, err := security.loginLimiter.admit(loginAttempt{
-			from: s.from, user: s.claimedUser, needsSlot: isPlain, now: security.options.Now, cancel: s.closed,
+			from:           s.from,
+			user:           s.claimedUser,
+			needsSlot:      isPlain,
+			now:            security.options.Now,
+			cancel:         s.closed,
 			isDisconnected: s.isDisconnected,
 		})
 		if err != nil {
@@ -198,6 +210,7 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		}
 		defer release()
 	}
+
 	return s.step(token, checksPassword), nil
 }
 
@@ -214,6 +227,7 @@ func (s *Session) step(token []byte, checksPassword bool) Response {
 	case err == nil:
 		err = s.completeLogin(outcome, now)
 	}
+
 	s.exchange = nil
 	if err != nil {
 		_ = s.reject(s.mechanism, s.wrapLoginError(err))
@@ -223,10 +237,13 @@ func (s *Session) step(token []byte, checksPassword bool) Response {
 				s.mechanism, clientErrorMessage(err)),
 		}
 	}
+
 	attempts.recordSuccess(s.from, s.claimedUser, now)
 	s.recordOutcome(s.mechanism, "ok")
+
 	a := Response{Token: response}
 	if !s.expires.IsZero() {
+		// A lifetime of zero would tell the client that the session never expires.
 		a.Lifetime = max(s.expires.Sub(now), time.Millisecond)
 	}
 	return a
@@ -240,9 +257,11 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 			Err:  fmt.Errorf("reauthentication must use the original principal %s", s.principal),
 		}
 	}
+
 	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
 	s.account.Store(s.nextAccount)
 	s.groups, s.expires = o.Groups, o.Expires
+
 	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
 	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
 		s.expires = now.Add(life)

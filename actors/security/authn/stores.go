@@ -44,6 +44,7 @@ func newListenerStores(l *Listener, o certs.ServerOptions) (*listenerStores, err
 	s := &listenerStores{listener: l.Name, security: l.security, options: o}
 	var savedErr error
 	s.saved, savedErr = openSavedStores(l.security.options.DataDir, l.Name)
+
 	loaded, staticErr := s.load(s.resolve(nil))
 	if staticErr != nil {
 		if len(s.saved.settings) == 0 {
@@ -55,6 +56,7 @@ func newListenerStores(l *Listener, o certs.ServerOptions) (*listenerStores, err
 		l.security.options.Logger.Warn("the configured keystore or truststore is unusable; using its dynamic replacement",
 			"listener", l.Name, "error", staticErr)
 	}
+
 	s.current.Store(loaded)
 	return s, nil
 }
@@ -86,11 +88,13 @@ func (s *listenerStores) loadDynamic(settings certs.Stores) (*loadedStores, erro
 	if len(paths) > maxStoreFiles {
 		return nil, fmt.Errorf("got %d store files, maximum is %d", len(paths), maxStoreFiles)
 	}
+
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() == 0) {
 			return nil, fmt.Errorf("%s is empty or not a regular file", path)
 		}
 	}
+
 	return s.load(settings)
 }
 
@@ -106,10 +110,12 @@ var errStoresSuspended = errors.New("the listener rejects connections until its 
 func (s *listenerStores) Reload() (changed bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var dynamic map[string]string
 	if get := s.security.options.DynamicSettings; get != nil {
 		dynamic = get()
 	}
+
 	current, want := s.current.Load(), s.resolve(dynamic)
 	if want != current.settings {
 		var next *loadedStores
@@ -118,13 +124,17 @@ func (s *listenerStores) Reload() (changed bool, err error) {
 			current, changed = next, true
 		}
 	}
+
 	s.suspended.Store(want.Trust != current.settings.Trust)
 	if s.suspended.Load() {
 		return false, fmt.Errorf("%w; %w", err, errStoresSuspended)
 	}
+
+	// Only settings that loaded are saved, because the next start may depend on them.
 	if err == nil {
 		err = s.saved.update(dynamic)
 	}
+
 	reloaded, reloadErr := current.source.Reload()
 	return changed || reloaded, errors.Join(err, reloadErr)
 }
@@ -163,6 +173,7 @@ func (s *Security) CheckStores(listener string, dynamic map[string]string) error
 	if at < 0 {
 		return ErrNoTLSListener
 	}
+
 	stores := s.sources[at]
 	next, err := stores.loadDynamic(stores.resolve(dynamic))
 	if err == nil {
@@ -172,6 +183,7 @@ func (s *Security) CheckStores(listener string, dynamic map[string]string) error
 		s.options.Logger.Warn("rejected keystore or truststore update", "listener", stores.listener, "error", err)
 		return errors.New("the keystore or truststore is unusable; the broker's log contains the cause")
 	}
+
 	return checkNames(s.settingsOf(listener), stores.Get().Leaf(), next.source.Get().Leaf())
 }
 
@@ -184,6 +196,7 @@ func checkNames(in listenerSettings, current, next *x509.Certificate) error {
 	if !in.value("ssl.allow.dn.changes").Bool() && !strings.EqualFold(current.Subject.String(), next.Subject.String()) {
 		return errors.New("the certificate has a different distinguished name, which requires ssl.allow.dn.changes")
 	}
+
 	names := alternativeNames(next)
 	isMissing := func(name string) bool { return !slices.Contains(names, name) }
 	if !in.value("ssl.allow.san.changes").Bool() && slices.ContainsFunc(alternativeNames(current), isMissing) {

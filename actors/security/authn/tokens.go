@@ -43,6 +43,7 @@ func (l *Listener) configureOAuthBearer(in listenerSettings) (exchangeFactory, e
 		},
 	}
 	v.anyAudience = len(v.audience) == 0 && in.value("sasl.oauthbearer.allow.unverified.audience").Bool()
+
 	endpoint := in.text("sasl.oauthbearer.jwks.endpoint.url")
 	if endpoint == "" || len(v.audience) == 0 && !v.anyAudience || v.issuer == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, " +
@@ -50,11 +51,13 @@ func (l *Listener) configureOAuthBearer(in listenerSettings) (exchangeFactory, e
 			"last two, tokens issued for other services would be accepted. For tokens without an audience, " +
 			"set sasl.oauthbearer.allow.unverified.audience to true")
 	}
+
 	v.skew = time.Duration(in.value("sasl.oauthbearer.clock.skew.seconds").Int()) * time.Second
 	var err error
 	if v.keys, err = l.security.newKeyLookup(in, endpoint); err != nil {
 		return nil, err
 	}
+
 	l.security.jwtVerifiers = append(l.security.jwtVerifiers, &v)
 	return func(account *accountCheck) (sasl.Exchange, error) {
 		*account = permanentAccount
@@ -73,14 +76,17 @@ func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
 		return sasl.Identity{}, fmt.Errorf("JWT header too large: got %d bytes, maximum is %d",
 			len(header), maxJWTHeaderBytes)
 	}
+
 	parsed, err := jwt.ParseSigned(token, signatureAlgorithms)
 	if err != nil || len(parsed.Headers) != 1 {
 		return sasl.Identity{}, errors.New("token is not a JWT signed with RSA, ECDSA or EdDSA")
 	}
+
 	claims, all := jwt.Claims{}, map[string]any{}
 	if err := v.decodeVerifiedClaims(parsed, &claims, &all); err != nil {
 		return sasl.Identity{}, err
 	}
+
 	user, _ := all[v.userClaim].(string)
 	if user == "" {
 		return sasl.Identity{}, fmt.Errorf("the token has no claim %s", v.userClaim)
@@ -88,6 +94,7 @@ func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
 	if err := v.validateClaims(claims); err != nil {
 		return sasl.Identity{}, &sasl.AuthError{User: user, Err: err}
 	}
+
 	identity := sasl.Identity{User: user, Expires: claims.Expiry.Time()}
 	if v.groups.name != "" {
 		groups, err := v.groups.read(all)
@@ -110,6 +117,7 @@ func (v *jwtVerifier) decodeVerifiedClaims(t *jwt.JSONWebToken, into ...any) err
 			key.Algorithm != "" && key.Algorithm != header.Algorithm {
 			continue
 		}
+
 		if err := t.Claims(key.Key, into...); err == nil {
 			return nil
 		}
@@ -143,6 +151,7 @@ func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
 	if err := json.Unmarshal(text, &raw); err != nil {
 		return nil, errors.New("invalid JSON Web Key Set")
 	}
+
 	set := &jose.JSONWebKeySet{}
 	for _, r := range raw.Keys {
 		var k jose.JSONWebKey
@@ -166,12 +175,14 @@ func normalizeJWK(raw []byte) []byte {
 	if json.Unmarshal(raw, &members) != nil {
 		return nil
 	}
+
 	maps.DeleteFunc(members, func(name string, _ any) bool { return strings.HasPrefix(name, "x5") })
 	for _, name := range []string{"n", "e", "x", "y"} {
 		if text, ok := members[name].(string); ok {
 			members[name] = toBase64URL.Replace(text)
 		}
 	}
+
 	normalized, _ := json.Marshal(members) // cannot fail for decoded values
 	return normalized
 }

@@ -40,10 +40,12 @@ func (s *Security) configureWeb(encrypted bool) error {
 			return err
 		}
 	}
+
 	in, err := in.withJAASFile(WebListener)
 	if err != nil {
 		return err
 	}
+
 	verify, err := l.newPasswordVerifier(in)
 	s.web = &Web{l.TLS, l, verify}
 	return err
@@ -62,12 +64,14 @@ func (w *Web) AuthenticatePassword(
 		return authz.Anonymous, err
 	}
 	defer release()
+
 	now := clock()
 	if user == "" || len(user) > sasl.MaxUserNameBytes || w.verifyPassword(user, password) == nil {
 		attempts.recordFailure(from, user, now)
 		w.recordOutcome("BASIC", "refused")
 		return authz.Anonymous, sasl.ErrCredentials
 	}
+
 	attempts.recordSuccess(from, user, now)
 	w.recordOutcome("BASIC", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, nil
@@ -81,23 +85,28 @@ func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, e
 	var groups authz.Groups
 	err := errors.New("no listener enables OAUTHBEARER")
 	for _, v := range w.listener.security.jwtVerifiers {
+		// Once the user is known, only a listener with a groups claim can change the result.
 		if user != "" && v.groups.name == "" {
 			continue
 		}
+
 		var identity sasl.Identity
 		if identity, err = v.verify(token); errors.Is(err, errGroupsClaim) {
 			user = ""
 			break
 		}
+
 		user = cmp.Or(user, identity.User)
 		if identity.Groups != nil {
 			groups += authz.Groups(*identity.Groups)
 		}
 	}
+
 	if user == "" {
 		w.recordOutcome(sasl.NameOAuthBearer, "refused")
 		return authz.Anonymous, "", err
 	}
+
 	w.recordOutcome(sasl.NameOAuthBearer, "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: user}, groups, nil
 }
@@ -110,6 +119,7 @@ func (w *Web) DelegationOwner(id, secret string) (authz.Principal, bool) {
 	if tokens.key == "" || !hmac.Equal([]byte(secret), []byte(want)) {
 		return authz.Anonymous, false
 	}
+
 	t, valid := tokens.lookupValid(id)
 	owner, err := authz.ParsePrincipal(t.Owner)
 	return owner, valid && err == nil
@@ -126,6 +136,7 @@ func (w *Web) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, err
 		w.recordOutcome("TLS", "refused")
 		return authz.Anonymous, fmt.Errorf("map certificate subject %.200s to a principal: %w", c.Subject, err)
 	}
+
 	w.recordOutcome("TLS", "ok")
 	return authz.Principal{Type: authz.Anonymous.Type, Name: name}, nil
 }
