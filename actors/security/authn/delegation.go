@@ -51,15 +51,16 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 		return decoy
 	}
 
+	key := tokenCredential{mechanism: mech, id: id}
 	d.mu.Lock()
-	cred, ok := d.credentials[tokenCredential{mech, id}]
+	cred, ok := d.credentials[key]
 	d.mu.Unlock()
 	if ok {
 		return cred
 	}
 
-	salted, err := mech.SaltPassword(base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id)), decoy.Salt,
-		decoy.Iterations)
+	password := base64.StdEncoding.EncodeToString(DelegationSecret(d.key, id))
+	salted, err := mech.SaltPassword(password, decoy.Salt, decoy.Iterations)
 	if err != nil {
 		return decoy
 	}
@@ -70,7 +71,7 @@ func (d *delegationTokens) credential(mech sasl.Scram, id string) sasl.Credentia
 	if d.credentials == nil || len(d.credentials) >= maxCachedCredentials {
 		d.credentials = make(map[tokenCredential]sasl.Credential)
 	}
-	d.credentials[tokenCredential{mech, id}] = cred
+	d.credentials[key] = cred
 
 	return cred
 }
@@ -111,7 +112,9 @@ func (d delegationExchange) Step(token []byte) ([]byte, *sasl.Identity, error) {
 
 	// Tokens expire by cluster time and sessions by the local clock, so convert the remaining
 	// lifetime.
-	expires := d.tokens.now().Add(time.UnixMilli(min(t.Expires, t.MaxExpiry)).Sub(d.tokens.clusterTime()))
+	now := d.tokens.now()
+	remaining := time.UnixMilli(min(t.Expires, t.MaxExpiry)).Sub(d.tokens.clusterTime())
+	expires := now.Add(remaining)
 	return response, &sasl.Identity{
 		User: owner.Name, IsDelegationToken: true, Token: outcome.User, Expires: expires,
 	}, nil

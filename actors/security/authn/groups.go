@@ -20,7 +20,9 @@ func (g groupsClaim) read(claims map[string]any) (authz.Groups, error) {
 	switch value := findClaim(claims, g.name).(type) {
 	case nil:
 		// Microsoft Entra ID replaces a long list with one of these claims.
-		if findClaim(claims, "_claim_names."+g.name) != nil || g.name == "groups" && claims["hasgroups"] != nil {
+		isReferenced := findClaim(claims, "_claim_names."+g.name) != nil
+		isFlagged := g.name == "groups" && claims["hasgroups"] != nil
+		if isReferenced || isFlagged {
 			return "", errors.New("the issuer omitted the groups because the user has too many")
 		}
 

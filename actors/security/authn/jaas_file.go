@@ -18,11 +18,15 @@ func (s listenerSettings) jaasConfig() string {
 }
 
 // withJAASFile returns settings that include the listener's section of sasl.jaas.file.
-func (s listenerSettings) withJAASFile(listener string) (_ listenerSettings, err error) {
-	if path := s.text("sasl.jaas.file"); path != "" {
-		if s.jaasSection, err = readJAASSection(path, listener); err != nil {
-			return s, fmt.Errorf("sasl.jaas.file: %w", err)
-		}
+func (s listenerSettings) withJAASFile(listener string) (listenerSettings, error) {
+	path := s.text("sasl.jaas.file")
+	if path == "" {
+		return s, nil
+	}
+
+	var err error
+	if s.jaasSection, err = readJAASSection(path, listener); err != nil {
+		return s, fmt.Errorf("sasl.jaas.file: %w", err)
 	}
 	return s, nil
 }

@@ -42,8 +42,8 @@ type mechanism struct {
 func (s *Security) newListener(name string) (l *Listener, err error) {
 	in := s.settingsOf(name)
 	l = &Listener{Name: name, security: s}
-	if l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text()); err != nil ||
-		l.Protocol == Plaintext {
+	l.Protocol, err = ProtocolOf(name, s.settings["listener.security.protocol.map"].Text())
+	if err != nil || l.Protocol == Plaintext {
 		return l, err
 	}
 
@@ -64,7 +64,8 @@ func (l *Listener) RequiresAuthentication() bool {
 // configureTLS loads the listener's certificates, TLS options and principal mapping rules.
 func (l *Listener) configureTLS(in listenerSettings) error {
 	clientAuth := in.text("ssl.client.auth")
-	if _, ok := in.override("ssl.client.auth"); !ok && l.Protocol == SASLSSL && clientAuth != "none" {
+	_, isOverridden := in.override("ssl.client.auth")
+	if !isOverridden && l.Protocol == SASLSSL && clientAuth != "none" {
 		clientAuth = "none" // KIP-684
 		l.security.options.Logger.Warn("broker-wide ssl.client.auth does not apply to SASL_SSL listeners; "+
 			"use the listener setting to request client certificates",
@@ -105,12 +106,17 @@ func (l *Listener) configureSASL(in listenerSettings) error {
 		return errors.New("sasl.enabled.mechanisms must list at least one mechanism")
 	}
 	for _, name := range names {
-		name, in := strings.ToUpper(name), in.forMechanism(name)
+		in := in.forMechanism(name)
+		name := strings.ToUpper(name)
 		newExchange, err := l.configureMechanism(in, name)
 		if err != nil {
 			return err
 		}
-		l.mechanisms = append(l.mechanisms, mechanism{name, newExchange, in.millis("connections.max.reauth.ms")})
+		l.mechanisms = append(l.mechanisms, mechanism{
+			name:               name,
+			newExchange:        newExchange,
+			maxSessionLifetime: in.millis("connections.max.reauth.ms"),
+		})
 	}
 
 	l.MaxBytes = int(in.value("sasl.server.max.receive.size").Int())

@@ -64,14 +64,19 @@ type bucket struct {
 // hasToken reports whether another failure is within the limit. A nil bucket is full.
 func (b *bucket) hasToken(now time.Time) bool { return b == nil || b.limiter.TokensAt(now) >= 1 }
 
+// attemptOrigins identifies the two buckets that limit an attempt.
+type attemptOrigins struct{ byAddress, byUser origin }
+
 // origins returns the address and user keys of an attempt. The caller must hold l.mu.
-func (l *loginLimiter) origins(from netip.Addr, user string) [2]origin {
+func (l *loginLimiter) origins(from netip.Addr, user string) attemptOrigins {
 	if l.buckets == nil {
-		l.buckets, l.seed = make(map[origin]*bucket), maphash.MakeSeed()
+		l.buckets = make(map[origin]*bucket)
+		l.seed = maphash.MakeSeed()
 	}
 
-	n := preauth.SourcePrefix(from)
-	return [2]origin{{n, 0}, {n, uint16(maphash.String(l.seed, user)%usersPerAddress) + 1}}
+	network := preauth.SourcePrefix(from)
+	userHash := uint16(maphash.String(l.seed, user)%usersPerAddress) + 1
+	return attemptOrigins{byAddress: origin{network: network}, byUser: origin{network: network, user: userHash}}
 }
 
 // allowAttempt reports whether a login may be verified. Concurrent attempts, roughly one per CPU,
@@ -81,8 +86,9 @@ func (l *loginLimiter) allowAttempt(from netip.Addr, user string, now time.Time)
 	defer l.mu.Unlock()
 
 	origins := l.origins(from, user)
-	addressBucket, userBucket := l.buckets[origins[0]], l.buckets[origins[1]]
-	return userBucket.hasToken(now) && (userBucket != nil && userBucket.hasSucceeded || addressBucket.hasToken(now))
+	addressBucket, userBucket := l.buckets[origins.byAddress], l.buckets[origins.byUser]
+	hasLoggedIn := userBucket != nil && userBucket.hasSucceeded
+	return userBucket.hasToken(now) && (hasLoggedIn || addressBucket.hasToken(now))
 }
 
 // loginAttempt is a password or SCRAM proof that awaits verification.
@@ -120,7 +126,8 @@ func (l *loginLimiter) hasDelayedAttempts(a loginAttempt) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	b := l.buckets[l.origins(a.from, a.user)[1]]
+	origins := l.origins(a.from, a.user)
+	b := l.buckets[origins.byUser]
 	return b != nil && b.lastDelayed != nil
 }
 
@@ -129,8 +136,11 @@ func (l *loginLimiter) enqueue(a loginAttempt) (previous <-chan struct{}, dequeu
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	b, done := l.bucketLocked(l.origins(a.from, a.user)[1], a.now()), make(chan struct{})
-	previous, b.lastDelayed = b.lastDelayed, done
+	origins := l.origins(a.from, a.user)
+	b := l.bucketLocked(origins.byUser, a.now())
+	done := make(chan struct{})
+	previous = b.lastDelayed
+	b.lastDelayed = done
 
 	return previous, func() {
 		l.mu.Lock()
@@ -186,14 +196,16 @@ func (l *loginLimiter) tryAdmit(a loginAttempt) (release func(), err error) {
 func (l *loginLimiter) recordSuccess(from netip.Addr, user string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bucketLocked(l.origins(from, user)[1], now).hasSucceeded = true
+	origins := l.origins(from, user)
+	l.bucketLocked(origins.byUser, now).hasSucceeded = true
 }
 
 // recordFailure charges a failed login to its address and user buckets.
 func (l *loginLimiter) recordFailure(from netip.Addr, user string, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, o := range l.origins(from, user) {
+	origins := l.origins(from, user)
+	for _, o := range [...]origin{origins.byAddress, origins.byUser} {
 		// Unlike AllowN, ReserveN also charges concurrent failures that exceed the burst.
 		l.bucketLocked(o, now).limiter.ReserveN(now, 1)
 	}

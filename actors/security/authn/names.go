@@ -77,15 +77,15 @@ func (a rawAttribute) String() string {
 // value.
 func escapeDNValue(value string) string {
 	var b strings.Builder
-	lead := len(value) - len(strings.TrimLeft(value, " \r"))
-	trail := len(strings.TrimRight(value, " \r"))
+	firstNonSpace := len(value) - len(strings.TrimLeft(value, " \r"))
+	afterLastNonSpace := len(strings.TrimRight(value, " \r"))
 
 	for at, r := range value {
 		switch {
 		case r == 0:
 			b.WriteString(`\00`)
 			continue
-		case strings.ContainsRune(",=+<>#;\"\\", r), at < lead, at >= trail:
+		case strings.ContainsRune(",=+<>#;\"\\", r), at < firstNonSpace, at >= afterLastNonSpace:
 			b.WriteByte('\\')
 		}
 		b.WriteRune(r)

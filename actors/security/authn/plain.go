@@ -28,7 +28,9 @@ func (p passwords) add(user, password string) {
 // cluster's SCRAM credentials.
 func (l *Listener) configurePlain(in listenerSettings) (exchangeFactory, error) {
 	text := in.jaasConfig()
-	if configured, err := parseJAAS(text); err == nil && configured == nil && strings.TrimSpace(text) != "" {
+	configured, err := parseJAAS(text)
+	lacksPlainModule := err == nil && configured == nil && strings.TrimSpace(text) != ""
+	if lacksPlainModule {
 		return nil, errors.New("sasl.jaas.config for PLAIN has no " + jaas.Plain + "; also check sasl.jaas.file")
 	}
 
@@ -78,11 +80,13 @@ func (l *Listener) newPasswordVerifier(in listenerSettings) (passwordVerifier, e
 
 // matches reports whether password is valid for user, using constant-time comparison.
 func (p passwords) matches(user, password string) bool {
-	got, found, stored := sha256.Sum256([]byte(password)), 0, p[user]
+	got := sha256.Sum256([]byte(password))
+	stored := p[user]
 	if len(stored) == 0 {
 		stored = make([][sha256.Size]byte, 1) // matches no password
 	}
 
+	found := 0
 	for _, want := range stored {
 		found |= subtle.ConstantTimeCompare(got[:], want[:])
 	}
@@ -137,9 +141,9 @@ type User struct{ Name, Password string }
 
 // ReadUsers parses user:password lines, ignoring blank lines and lines that start with #.
 func ReadUsers(text []byte) (all []User, err error) {
-	n := 0
+	lineNumber := 0
 	for line := range bytes.Lines(text) {
-		n++
+		lineNumber++
 		line := strings.TrimRight(string(line), "\r\n")
 
 		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, "#") {
@@ -149,14 +153,15 @@ func ReadUsers(text []byte) (all []User, err error) {
 		user, password, ok := strings.Cut(line, ":")
 		if !ok || user == "" || password == "" {
 			// omit the line, which may contain a password
-			return nil, fmt.Errorf("line %d is not user:password", n)
+			return nil, fmt.Errorf("line %d is not user:password", lineNumber)
 		}
 
 		if configdef.Placeholder.MatchString(line) {
-			return nil, fmt.Errorf("line %d contains a config provider placeholder; specify the actual password", n)
+			return nil, fmt.Errorf("line %d contains a config provider placeholder; specify the actual password",
+				lineNumber)
 		}
 
-		all = append(all, User{user, password})
+		all = append(all, User{Name: user, Password: password})
 	}
 	return all, nil
 }

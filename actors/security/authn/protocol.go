@@ -31,7 +31,7 @@ func parseProtocol(name string) (Protocol, bool) {
 // protocol with the listener's name. If neither exists, it returns Plaintext for an empty map and
 // an error otherwise.
 func ProtocolOf(listener, protocolMap string) (Protocol, error) {
-	mapped := false
+	hasEntries := false
 	for item := range strings.SplitSeq(protocolMap, ",") {
 		if strings.TrimSpace(item) == "" {
 			continue
@@ -48,13 +48,13 @@ func ProtocolOf(listener, protocolMap string) (Protocol, error) {
 		if strings.EqualFold(strings.TrimSpace(name), listener) {
 			return p, nil
 		}
-		mapped = true
+		hasEntries = true
 	}
 
 	if p, known := parseProtocol(listener); known {
 		return p, nil
 	}
-	if mapped {
+	if hasEntries {
 		return "", fmt.Errorf("listener.security.protocol.map has no entry for listener %s", listener)
 	}
 	return Plaintext, nil

@@ -35,24 +35,32 @@ func parseRules(setting string) (all rules, err error) {
 				"ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/[L|U]", rest)
 		}
 		rest = rest[len(m[0]):]
-		if m[1] != "" {
+		isDefault := m[1] != ""
+		if isDefault {
 			all = append(all, rule{})
 			continue
 		}
 
-		r := rule{convertCase: map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[4]]}
-		if r.pattern, err = regexp.Compile(m[2]); err == nil {
-			r.anchored, err = regexp.Compile(`\A(?:` + m[2] + `)\z`)
+		pattern, replacement, caseFlag := m[2], m[3], m[4]
+		var r rule
+		switch caseFlag {
+		case "L":
+			r.convertCase = strings.ToLower
+		case "U":
+			r.convertCase = strings.ToUpper
+		}
+
+		if r.pattern, err = regexp.Compile(pattern); err == nil {
+			r.anchored, err = regexp.Compile(`\A(?:` + pattern + `)\z`)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid pattern %q (%w): Java's look-around and "+
-				"back-references are not supported", m[2], err)
+				"back-references are not supported", pattern, err)
 		}
 
-		if r.replacement, err = convertJavaReplacement(m[3], r.pattern); err != nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid replacement %q: %w", m[3], err)
+		if r.replacement, err = convertJavaReplacement(replacement, r.pattern); err != nil {
+			return nil, fmt.Errorf("ssl.principal.mapping.rules: invalid replacement %q: %w", replacement, err)
 		}
-
 		all = append(all, r)
 	}
 	return all, nil

@@ -79,7 +79,8 @@ func (s *savedStores) write(settings map[string]string) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(json.NewEncoder(f).Encode(savedStoresFile{savedStoresVersion, settings}), f.Sync(), f.Close())
+	file := savedStoresFile{Version: savedStoresVersion, Settings: settings}
+	err = errors.Join(json.NewEncoder(f).Encode(file), f.Sync(), f.Close())
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (l *Listener) configureScram(s sasl.Scram) exchangeFactory {
 			e.key = c.StoredKey
 			return c
 		}, newNonce)
-		return delegationExchange{e, l.security.delegationTokens}, err
+		return delegationExchange{Exchange: e, tokens: l.security.delegationTokens}, err
 	}
 }
 
@@ -47,8 +47,8 @@ func (e *revalidatingExchange) Step(token []byte) ([]byte, *sasl.Identity, error
 		return response, outcome, err
 	}
 
-	if current, ok := e.security.options.Users.Credential(e.mechanism, outcome.User); !ok ||
-		!bytes.Equal(current.StoredKey, e.key) {
+	current, ok := e.security.options.Users.Credential(e.mechanism, outcome.User)
+	if !ok || !bytes.Equal(current.StoredKey, e.key) {
 		return nil, nil, &sasl.AuthError{User: outcome.User, Err: sasl.ErrCredentials}
 	}
 	return response, outcome, nil

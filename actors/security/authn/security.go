@@ -196,7 +196,7 @@ func (s *Security) Stats() (r Stats) {
 // addExpiry appends the expiration time of i, if it has one.
 func (s *Stats) addExpiry(name string, i *certs.Identity) {
 	if !i.NotAfter.IsZero() {
-		s.Certificates = append(s.Certificates, Expiry{name, i.NotAfter})
+		s.Certificates = append(s.Certificates, Expiry{Name: name, NotAfter: i.NotAfter})
 	}
 }
 

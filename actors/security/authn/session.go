@@ -83,7 +83,13 @@ func (s *Session) AbortExchange() bool {
 // would restore access. So is a user who can have groups, because a token would escape their
 // denials.
 func (s *Session) CanManageTokens() bool {
-	if s == nil || !s.authenticated || s.token != "" || s.groups != nil || s.CheckRevoked() != nil {
+	if s == nil || !s.authenticated {
+		return false
+	}
+
+	usedDelegationToken := s.token != ""
+	canHaveGroups := s.groups != nil
+	if usedDelegationToken || canHaveGroups || s.CheckRevoked() != nil {
 		return false
 	}
 
@@ -126,11 +132,11 @@ func (s *Session) OnTLSFailure() { s.recordOutcome("TLS", "refused") }
 
 // CheckRequest returns an error if the session state does not permit the API key.
 func (s *Session) CheckRequest(key int16) error {
-	login := key == kmsg.SASLHandshake.Int16() || key == kmsg.SASLAuthenticate.Int16()
+	isLoginRequest := key == kmsg.SASLHandshake.Int16() || key == kmsg.SASLAuthenticate.Int16()
 	switch {
 	case s.err != nil:
 		return s.err
-	case login && s.listener.Protocol.SASL():
+	case isLoginRequest && s.listener.Protocol.SASL():
 		return nil
 	case !s.authenticated && key == kmsg.ApiVersions.Int16(): // must not keep an expired session alive
 		return nil
@@ -152,7 +158,8 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 	}
 
 	m := s.listener.findMechanism(mechanism)
-	if m == nil || s.authenticated && mechanism != s.mechanism {
+	changesMechanism := s.authenticated && mechanism != s.mechanism
+	if m == nil || changesMechanism {
 		_ = s.reject("SASL",
 			fmt.Errorf("cannot use SASL mechanism %.30q: enabled mechanisms are %v, and reauthentication "+
 				"must use the original mechanism", mechanism, s.listener.Mechanisms()))
@@ -166,7 +173,10 @@ func (s *Session) Handshake(mechanism string, version int16) ([]string, *kerr.Er
 		return s.listener.Mechanisms(), kerr.UnsupportedSaslMechanism
 	}
 
-	s.mechanism, s.exchange, s.raw, s.claimedUser = mechanism, exchange, version == 0, ""
+	s.mechanism = mechanism
+	s.exchange = exchange
+	s.raw = version == 0
+	s.claimedUser = ""
 	return s.listener.Mechanisms(), nil
 }
 
@@ -189,7 +199,8 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 		return Response{Err: protocol.Errorf(kerr.IllegalSaslState, "SaslHandshake must precede SaslAuthenticate")}, nil
 	}
 
-	isPlain, isFirst := s.mechanism == sasl.NamePlain, s.claimedUser == ""
+	isPlain := s.mechanism == sasl.NamePlain
+	isFirst := s.claimedUser == ""
 	if isFirst {
 		s.claimedUser = sasl.ClaimedUser(s.mechanism, token)
 	}
@@ -216,7 +227,9 @@ func (s *Session) Authenticate(token []byte) (Response, error) {
 
 // step advances the current exchange with token and records the outcome in the login limiter.
 func (s *Session) step(token []byte, checksPassword bool) Response {
-	now, attempts := s.listener.security.options.Now(), &s.listener.security.loginLimiter
+	now := s.listener.security.options.Now()
+	attempts := &s.listener.security.loginLimiter
+
 	response, outcome, err := s.exchange.Step(token)
 	if err != nil && checksPassword && s.claimedUser != "" {
 		attempts.recordFailure(s.from, s.claimedUser, now)
@@ -241,12 +254,12 @@ func (s *Session) step(token []byte, checksPassword bool) Response {
 	attempts.recordSuccess(s.from, s.claimedUser, now)
 	s.recordOutcome(s.mechanism, "ok")
 
-	a := Response{Token: response}
+	reply := Response{Token: response}
 	if !s.expires.IsZero() {
 		// A lifetime of zero would tell the client that the session never expires.
-		a.Lifetime = max(s.expires.Sub(now), time.Millisecond)
+		reply.Lifetime = max(s.expires.Sub(now), time.Millisecond)
 	}
-	return a
+	return reply
 }
 
 // completeLogin sets the principal and session expiry. Reauthentication must not change the user.
@@ -258,9 +271,14 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 		}
 	}
 
-	s.principal.Name, s.authenticated, s.token = o.User, true, o.Token
+	s.principal.Name = o.User
+	s.authenticated = true
+	s.token = o.Token
 	s.account.Store(s.nextAccount)
-	s.groups, s.expires = o.Groups, o.Expires
+	s.groups = o.Groups
+
+	// The session ends when the credential expires or after connections.max.reauth.ms, whichever is first.
+	s.expires = o.Expires
 
 	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime
 	if life > 0 && (s.expires.IsZero() || now.Add(life).Before(s.expires)) {
@@ -295,5 +313,5 @@ func (s *Session) reject(method string, err error) error {
 }
 
 func (s *Session) recordOutcome(method, result string) {
-	s.listener.security.recordOutcome(Outcome{s.listener.Name, method, result})
+	s.listener.security.recordOutcome(Outcome{Listener: s.listener.Name, Mechanism: method, Result: result})
 }

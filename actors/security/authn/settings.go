@@ -91,8 +91,9 @@ func trustStore(text func(name string) string) certs.Store {
 func (s *Security) checkSettings() error {
 	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
 		appliesTo := func(listener string) bool { return strings.HasPrefix(name, configdef.ListenerPrefix(listener)) }
-		if strings.HasPrefix(name, "listener.name.") && !appliesTo(WebListener) &&
-			!slices.ContainsFunc(s.options.Listeners, appliesTo) {
+		isOverride := strings.HasPrefix(name, "listener.name.")
+		hasListener := appliesTo(WebListener) || slices.ContainsFunc(s.options.Listeners, appliesTo)
+		if isOverride && !hasListener {
 			s.options.Logger.Warn("ignoring setting for a listener that does not exist", "setting", name)
 		} else if strings.HasSuffix(name, "sasl.jaas.config") {
 			_, ignored, err := jaas.ParseBroker(s.settings[name].Text())

@@ -75,7 +75,7 @@ func (s *listenerStores) load(settings certs.Stores) (*loadedStores, error) {
 		return nil, err
 	}
 	config, err := certs.ServerConfig(source, s.options)
-	return &loadedStores{settings, source, config}, err
+	return &loadedStores{settings: settings, source: source, config: config}, err
 }
 
 // maxStoreFiles limits the files in a listener's dynamic settings.
@@ -116,12 +116,14 @@ func (s *listenerStores) Reload() (changed bool, err error) {
 		dynamic = get()
 	}
 
-	current, want := s.current.Load(), s.resolve(dynamic)
+	current := s.current.Load()
+	want := s.resolve(dynamic)
 	if want != current.settings {
 		var next *loadedStores
 		if next, err = s.loadDynamic(want); err == nil {
 			s.current.Store(next)
-			current, changed = next, true
+			current = next
+			changed = true
 		}
 	}
 

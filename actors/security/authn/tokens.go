@@ -36,16 +36,20 @@ type jwtVerifier struct {
 
 func (l *Listener) configureOAuthBearer(in listenerSettings) (exchangeFactory, error) {
 	v := jwtVerifier{
-		audience: in.list("sasl.oauthbearer.expected.audience"), issuer: in.text("sasl.oauthbearer.expected.issuer"),
-		userClaim: in.text("sasl.oauthbearer.sub.claim.name"), now: l.security.options.Now,
+		audience:  in.list("sasl.oauthbearer.expected.audience"),
+		issuer:    in.text("sasl.oauthbearer.expected.issuer"),
+		userClaim: in.text("sasl.oauthbearer.sub.claim.name"),
+		now:       l.security.options.Now,
 		groups: groupsClaim{
-			in.text("sasl.oauthbearer.groups.claim.name"), in.value("sasl.oauthbearer.groups.claim.required").Bool(),
+			name:     in.text("sasl.oauthbearer.groups.claim.name"),
+			required: in.value("sasl.oauthbearer.groups.claim.required").Bool(),
 		},
 	}
 	v.anyAudience = len(v.audience) == 0 && in.value("sasl.oauthbearer.allow.unverified.audience").Bool()
 
 	endpoint := in.text("sasl.oauthbearer.jwks.endpoint.url")
-	if endpoint == "" || len(v.audience) == 0 && !v.anyAudience || v.issuer == "" {
+	lacksAudience := len(v.audience) == 0 && !v.anyAudience
+	if endpoint == "" || lacksAudience || v.issuer == "" {
 		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.jwks.endpoint.url, " +
 			"sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience: without the " +
 			"last two, tokens issued for other services would be accepted. For tokens without an audience, " +
@@ -82,7 +86,8 @@ func (v *jwtVerifier) verify(token string) (sasl.Identity, error) {
 		return sasl.Identity{}, errors.New("token is not a JWT signed with RSA, ECDSA or EdDSA")
 	}
 
-	claims, all := jwt.Claims{}, map[string]any{}
+	var claims jwt.Claims
+	all := map[string]any{}
 	if err := v.decodeVerifiedClaims(parsed, &claims, &all); err != nil {
 		return sasl.Identity{}, err
 	}
@@ -113,8 +118,9 @@ var errSignature = errors.New("token signature matches no key published by the i
 func (v *jwtVerifier) decodeVerifiedClaims(t *jwt.JSONWebToken, into ...any) error {
 	header := t.Headers[0]
 	for _, key := range v.keys(header.KeyID) {
-		if !key.IsPublic() || !key.Valid() || key.Use != "" && key.Use != "sig" ||
-			key.Algorithm != "" && key.Algorithm != header.Algorithm {
+		isForSigning := key.Use == "" || key.Use == "sig"
+		allowsAlgorithm := key.Algorithm == "" || key.Algorithm == header.Algorithm
+		if !key.IsPublic() || !key.Valid() || !isForSigning || !allowsAlgorithm {
 			continue
 		}
 

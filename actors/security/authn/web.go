@@ -47,7 +47,7 @@ func (s *Security) configureWeb(encrypted bool) error {
 	}
 
 	verify, err := l.newPasswordVerifier(in)
-	s.web = &Web{l.TLS, l, verify}
+	s.web = &Web{TLS: l.TLS, listener: l, verifyPassword: verify}
 	return err
 }
 
@@ -56,7 +56,9 @@ func (s *Security) configureWeb(encrypted bool) error {
 func (w *Web) AuthenticatePassword(
 	ctx context.Context, from netip.Addr, user, password string,
 ) (authz.Principal, error) {
-	clock, attempts := w.listener.security.options.Now, &w.listener.security.loginLimiter
+	clock := w.listener.security.options.Now
+	attempts := &w.listener.security.loginLimiter
+
 	attempt := loginAttempt{from: from, user: user, needsSlot: true, now: clock, cancel: ctx.Done()}
 	release, err := attempts.admit(attempt)
 	if err != nil {
@@ -91,7 +93,9 @@ func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, e
 		}
 
 		var identity sasl.Identity
-		if identity, err = v.verify(token); errors.Is(err, errGroupsClaim) {
+		identity, err = v.verify(token)
+		if errors.Is(err, errGroupsClaim) {
+			// The token is genuine but its groups are unknown, so reject it even if another listener accepted it.
 			user = ""
 			break
 		}
@@ -142,5 +146,5 @@ func (w *Web) AuthenticateCertificate(c *x509.Certificate) (authz.Principal, err
 }
 
 func (w *Web) recordOutcome(method, result string) {
-	w.listener.security.recordOutcome(Outcome{WebListener, method, result})
+	w.listener.security.recordOutcome(Outcome{Listener: WebListener, Mechanism: method, Result: result})
 }
