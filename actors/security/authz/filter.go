@@ -92,9 +92,11 @@ func CheckACL(a metadata.ACL) *protocol.Error {
 	case a.Host == "":
 		return protocol.Errorf(kerr.InvalidRequest, "Host pattern cannot be null or empty")
 	}
+
 	if _, err := ParsePrincipal(a.Principal); err != nil {
 		return err
 	}
+
 	if strings.Contains(a.Host, "/") {
 		net, err := netip.ParsePrefix(a.Host)
 		if err != nil {
@@ -105,5 +107,6 @@ func CheckACL(a metadata.ACL) *protocol.Error {
 				"Invalid CIDR notation '%s': use IPv4 notation instead of an IPv4-mapped address", a.Host)
 		}
 	}
+
 	return a.CheckSize()
 }

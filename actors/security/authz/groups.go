@@ -27,6 +27,7 @@ func NewGroups(names []string) (Groups, error) {
 		}
 		b.WriteString(name + "\n")
 	}
+
 	if len(names) > maxGroups || b.Len() > maxGroupsBytes {
 		return "", fmt.Errorf("got %d groups in %d bytes, maximum is %d groups and %d bytes",
 			len(names), b.Len(), maxGroups, maxGroupsBytes)
@@ -51,6 +52,7 @@ func (r *Rules) allowsMember(c Client, o Operation, resource Resource) bool {
 	if slices.ContainsFunc(all, func(a *principalACLs) bool { return a != nil && a.super }) {
 		return true
 	}
+
 	q := accessQuery{from: c.Host, requested: setOf(o), deniable: true}
 	for _, a := range all {
 		a.indexFor(resource.Kind).evaluate(&q, resource.Name)

@@ -18,10 +18,12 @@ func parseHostPattern(s string) hostPattern {
 	if s == Wildcard {
 		return hostPattern{wildcard: true}
 	}
+
 	if strings.Contains(s, "/") {
 		net, _ := netip.ParsePrefix(s)
 		return hostPattern{net: net}
 	}
+
 	a, err := netip.ParseAddr(s)
 	if err != nil {
 		return hostPattern{}

@@ -11,6 +11,7 @@ type Index struct {
 // NewIndex indexes the given ACLs.
 func NewIndex(all []metadata.ACL) *Index {
 	x := &Index{all, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}}
+
 	for _, a := range all {
 		x.byName[a.Name] = append(x.byName[a.Name], a)
 		x.byPrincipal[a.Principal] = append(x.byPrincipal[a.Principal], a)
@@ -27,6 +28,7 @@ func (i *Index) Candidates(f Filter) []metadata.ACL {
 			fewest = by[*named]
 		}
 	}
+
 	if f.Pattern != patternMatch { // MATCH also selects prefixes and the wildcard
 		narrow(i.byName, f.Name)
 	}

@@ -54,12 +54,15 @@ func (p *prefixIndex) finalize() {
 	if len(p.all) == 0 {
 		return
 	}
+
+	// The names are sorted, so a prefix of both the first and the last is common to all.
 	first, last := p.all[0].name, p.all[len(p.all)-1].name
 	n := 0
 	for n < len(first) && first[n] == last[n] { // last cannot end earlier, or it would sort first
 		n++
 	}
 	p.common = first[:n]
+
 	for at := range p.all {
 		p.sortKeys = append(p.sortKeys, sortKey(p.all[at].name[n:]))
 	}
@@ -80,6 +83,7 @@ func (p *prefixIndex) longestMatch(name string) *grants {
 	if len(p.all) == 0 || !strings.HasPrefix(name, p.common) {
 		return nil
 	}
+
 	h := sortKey(name[len(p.common):])
 	from, found := slices.BinarySearch(p.sortKeys, h)
 	if found { // compare full names among equal sort keys
@@ -89,6 +93,7 @@ func (p *prefixIndex) longestMatch(name string) *grants {
 		}
 		from += p.upperBound(name, p.all[from:from+to])
 	}
+
 	if at := p.matchingAncestor(name, from-1); at >= 0 {
 		return &p.all[at].grants
 	}

@@ -42,6 +42,7 @@ func newPrincipalACLs(list []metadata.ACL) *principalACLs {
 	}
 }
 
+// The metadata image never modifies a principal's list, so the same slice means the same ACLs.
 // isBuiltFrom reports whether a was built from this same slice, by identity.
 func (a *principalACLs) isBuiltFrom(list []metadata.ACL) bool {
 	return len(a.list) == len(list) && &a.list[0] == &list[0]
@@ -109,6 +110,7 @@ func (q *accessQuery) isDecided() bool { return q.denied || q.allowed && !q.deni
 func (q *accessQuery) applyGrants(g *grants) {
 	q.allowed = q.allowed || g.allowed&q.requested != 0
 	q.denied = q.denied || g.denied&q.requested != 0
+
 	for s := g.byHost; s != nil; s = s.next {
 		if (s.allowed|s.denied)&q.requested != 0 && s.hosts.contains(q.from) {
 			q.allowed = q.allowed || s.allowed&q.requested != 0
@@ -123,12 +125,14 @@ func (i *resourceIndex) evaluate(q *accessQuery, name string) {
 	if q.isDecided() {
 		return
 	}
+
 	if g := i.literal[name]; g != nil {
 		q.applyGrants(g)
 		if q.isDecided() {
 			return
 		}
 	}
+
 	if g := i.prefixed.longestMatch(name); g != nil {
 		q.applyGrants(g)
 	}
@@ -144,6 +148,7 @@ func buildIndexes(list []metadata.ACL) *[numKinds]resourceIndex {
 		s := &all[a.Kind]
 		s.denied |= s.grantsOf(a).addACL(a)
 	}
+
 	for k := range all {
 		all[k].prefixed.finalize()
 	}
@@ -161,6 +166,7 @@ func (i *resourceIndex) grantsOf(a metadata.ACL) *grants {
 	case i.literal == nil:
 		i.literal = make(map[string]*grants)
 	}
+
 	g := i.literal[a.Name]
 	if g == nil {
 		g = new(grants)
@@ -176,11 +182,13 @@ func (g *grants) addACL(a metadata.ACL) (denied operationSet) {
 	if Operation(a.Operation) == All {
 		ops = allOperations
 	}
+
 	if a.Permission == Allow {
 		allowed = ops | impliedOperations[Operation(a.Operation)]
 	} else {
 		denied = ops
 	}
+
 	if h := parseHostPattern(a.Host); h.wildcard {
 		g.allowed |= allowed
 		g.denied |= denied

@@ -21,6 +21,7 @@ func newProtectedResources(acls *metadata.ACLs) *protectedResources {
 		if a.Kind < 0 || int(a.Kind) >= numKinds {
 			continue
 		}
+
 		switch all := n.prefixed[a.Kind]; {
 		case a.Pattern == Prefixed:
 			if len(all) == 0 || !strings.HasPrefix(a.Name, all[len(all)-1]) {
@@ -40,6 +41,8 @@ func (p *protectedResources) contains(r Resource) bool {
 	if r.Kind < 0 || int(r.Kind) >= numKinds || p.wildcard[r.Kind] || p.literal[r] {
 		return true
 	}
+
+	// No prefix extends another, so only the name itself or its predecessor can match.
 	all := p.prefixed[r.Kind]
 	at, found := slices.BinarySearch(all, r.Name)
 	return found || at > 0 && strings.HasPrefix(r.Name, all[at-1])

@@ -12,6 +12,7 @@ func (r *Rules) HasHostACLs(p Principal) bool {
 	if own := r.byPrincipal[p]; own != nil && own.super {
 		return false
 	}
+
 	isHostSpecific := func(a metadata.ACL) bool { return a.Host != Wildcard }
 	return slices.ContainsFunc(r.byPrincipal[p].acls(), isHostSpecific) ||
 		slices.ContainsFunc(r.wildcard.acls(), isHostSpecific)
@@ -25,6 +26,7 @@ func (r *Rules) GainsAccessVia(c Client, proxies []netip.Addr) bool {
 	if !r.HasHostACLs(c.Principal) {
 		return false
 	}
+
 	type rule struct {
 		pattern
 		kind, operation, permission int8
@@ -34,11 +36,13 @@ func (r *Rules) GainsAccessVia(c Client, proxies []netip.Addr) bool {
 		key := rule{pattern{a.Pattern, a.Name}, a.Kind, a.Operation, a.Permission}
 		rules[key] = append(rules[key], parseHostPattern(a.Host))
 	}
+
 	for key, all := range rules {
 		applies := func(at netip.Addr) bool {
 			return slices.ContainsFunc(all, func(h hostPattern) bool { return h.contains(at) })
 		}
 		doesNotApply := func(at netip.Addr) bool { return !applies(at) }
+
 		if key.permission == Allow {
 			if !applies(c.Host) && slices.ContainsFunc(proxies, applies) {
 				return true

@@ -42,11 +42,13 @@ func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
 		version:     versionCounter.Add(1),
 		byPrincipal: make(map[Principal]*principalACLs, len(r.byPrincipal)),
 	}
+
 	for p, b := range r.byPrincipal {
 		if b.super {
 			next.byPrincipal[p] = b
 		}
 	}
+
 	if acls != nil {
 		for principal, list := range acls.ByPrincipal {
 			p, _ := ParsePrincipal(principal) // was checked when the ACL was created
@@ -58,6 +60,7 @@ func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
 			}
 		}
 	}
+
 	next.wildcard = next.byPrincipal[wildcardPrincipal]
 	if r.protected != nil {
 		next.protected = sync.OnceValue(func() *protectedResources { return newProtectedResources(acls) })
@@ -94,13 +97,16 @@ func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
 	if c.Groups != "" {
 		return r.allowsMember(c, o, resource)
 	}
+
 	own := r.byPrincipal[c.Principal]
 	if own != nil && own.super {
 		return true
 	}
+
 	ownIndex, all := own.indexFor(resource.Kind), r.wildcard.indexFor(resource.Kind)
 	q := accessQuery{from: c.Host, requested: setOf(o)}
 	q.deniable = (ownIndex.denied|all.denied)&q.requested != 0
+
 	ownIndex.evaluate(&q, resource.Name)
 	if !q.isDecided() {
 		all.evaluate(&q, resource.Name)
@@ -119,6 +125,7 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 	if r.Allows(c, o, Resource{k, "hardcode"}) { // Kafka's placeholder for a name without ACLs
 		return true
 	}
+
 	var allows []metadata.ACL
 	denies := make(map[pattern]bool)
 	for _, b := range r.appendACLsOf(nil, c) {
@@ -133,6 +140,7 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 			}
 		}
 	}
+
 	if denies[pattern{Literal, Wildcard}] {
 		return false
 	}
@@ -160,6 +168,7 @@ func isFullyDenied(a metadata.ACL, denies map[pattern]bool) bool {
 			return true
 		}
 	}
+
 	for n := range len(a.Name) {
 		if denies[pattern{Prefixed, a.Name[:n+1]}] {
 			return true

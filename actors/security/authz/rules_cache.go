@@ -42,6 +42,7 @@ func ParseSuperUsers(s string) (all []Principal, err *protocol.Error) {
 		if part == "" {
 			continue
 		}
+
 		p, err := ParsePrincipal(part)
 		if err != nil {
 			return nil, err
@@ -57,6 +58,7 @@ func ReadSettings(value func(name string) configdef.Value) (s Settings, enabled 
 	if value("authorizer.class.name").Text() == "" {
 		return Settings{}, false, nil
 	}
+
 	s.AllowEveryone = value("allow.everyone.if.no.acl.found").Bool()
 	s.SuperUsers, err = ParseSuperUsers(value("super.users").Text())
 	return s, true, err
@@ -81,8 +83,11 @@ func (c *RulesCache) RulesFor(acls *metadata.ACLs) *Rules {
 	if r := c.rules.Load(); r.acls == acls {
 		return r
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// Another caller may have rebuilt the rules while this one waited for the mutex.
 	r := c.rules.Load()
 	if r.acls != acls {
 		r = r.WithACLs(acls)
