@@ -113,7 +113,7 @@ type Resource struct {
 }
 
 // ClusterResource is the only resource of type Cluster.
-var ClusterResource = Resource{Cluster, "kafka-cluster"}
+var ClusterResource = Resource{Kind: Cluster, Name: "kafka-cluster"}
 
 // Principal is a client identity, such as User:alice.
 type Principal struct{ Type, Name string }

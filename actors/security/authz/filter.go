@@ -43,10 +43,16 @@ func inRange(n, low, high int8) bool { return n >= low && n <= high }
 
 // Matches reports whether a satisfies the filter.
 func (f Filter) Matches(a metadata.ACL) bool {
-	return (f.Kind == filterAny || f.Kind == a.Kind) && f.matchesName(a) &&
-		(f.Principal == nil || *f.Principal == a.Principal) && (f.Host == nil || *f.Host == a.Host) &&
-		(f.Operation == filterAny || f.Operation == a.Operation) &&
-		(f.Permission == filterAny || f.Permission == a.Permission)
+	matchesKind := f.Kind == filterAny || f.Kind == a.Kind
+	if !matchesKind || !f.matchesName(a) {
+		return false
+	}
+
+	matchesPrincipal := f.Principal == nil || *f.Principal == a.Principal
+	matchesHost := f.Host == nil || *f.Host == a.Host
+	matchesOperation := f.Operation == filterAny || f.Operation == a.Operation
+	matchesPermission := f.Permission == filterAny || f.Permission == a.Permission
+	return matchesPrincipal && matchesHost && matchesOperation && matchesPermission
 }
 
 func (f Filter) matchesName(a metadata.ACL) bool {

@@ -39,7 +39,8 @@ func NewGroups(names []string) (Groups, error) {
 func (r *Rules) appendACLsOf(all []*principalACLs, c Client) []*principalACLs {
 	all = append(all, r.byPrincipal[c.Principal], r.wildcard)
 	for line := range strings.Lines(string(c.Groups)) {
-		if group := r.byPrincipal[Principal{"Group", strings.TrimSuffix(line, "\n")}]; group != nil {
+		principal := Principal{Type: "Group", Name: strings.TrimSuffix(line, "\n")}
+		if group := r.byPrincipal[principal]; group != nil {
 			all = append(all, group)
 		}
 	}

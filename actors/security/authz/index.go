@@ -10,7 +10,12 @@ type Index struct {
 
 // NewIndex indexes the given ACLs.
 func NewIndex(all []metadata.ACL) *Index {
-	x := &Index{all, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}, map[string][]metadata.ACL{}}
+	x := &Index{
+		all:         all,
+		byName:      map[string][]metadata.ACL{},
+		byPrincipal: map[string][]metadata.ACL{},
+		byHost:      map[string][]metadata.ACL{},
+	}
 
 	for _, a := range all {
 		x.byName[a.Name] = append(x.byName[a.Name], a)

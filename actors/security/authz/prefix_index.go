@@ -84,11 +84,11 @@ func (p *prefixIndex) longestMatch(name string) *grants {
 		return nil
 	}
 
-	h := sortKey(name[len(p.common):])
-	from, found := slices.BinarySearch(p.sortKeys, h)
+	key := sortKey(name[len(p.common):])
+	from, found := slices.BinarySearch(p.sortKeys, key)
 	if found { // compare full names among equal sort keys
-		to, _ := slices.BinarySearch(p.sortKeys[from:], h+1)
-		if h == math.MaxUint64 {
+		to, _ := slices.BinarySearch(p.sortKeys[from:], key+1)
+		if key == math.MaxUint64 { // key+1 overflowed
 			to = len(p.sortKeys) - from
 		}
 		from += p.upperBound(name, p.all[from:from+to])

@@ -104,17 +104,17 @@ type accessQuery struct {
 	allowed, denied bool
 }
 
-func (q *accessQuery) isDecided() bool { return q.denied || q.allowed && !q.deniable }
+func (q *accessQuery) isDecided() bool { return q.denied || (q.allowed && !q.deniable) }
 
 // applyGrants merges g into the result.
 func (q *accessQuery) applyGrants(g *grants) {
 	q.allowed = q.allowed || g.allowed&q.requested != 0
 	q.denied = q.denied || g.denied&q.requested != 0
 
-	for s := g.byHost; s != nil; s = s.next {
-		if (s.allowed|s.denied)&q.requested != 0 && s.hosts.contains(q.from) {
-			q.allowed = q.allowed || s.allowed&q.requested != 0
-			q.denied = q.denied || s.denied&q.requested != 0
+	for entry := g.byHost; entry != nil; entry = entry.next {
+		if (entry.allowed|entry.denied)&q.requested != 0 && entry.hosts.contains(q.from) {
+			q.allowed = q.allowed || entry.allowed&q.requested != 0
+			q.denied = q.denied || entry.denied&q.requested != 0
 		}
 	}
 }
@@ -145,8 +145,8 @@ func buildIndexes(list []metadata.ACL) *[numKinds]resourceIndex {
 		if a.Kind < 0 || int(a.Kind) >= numKinds {
 			continue // this build never queries an unknown resource type
 		}
-		s := &all[a.Kind]
-		s.denied |= s.grantsOf(a).addACL(a)
+		index := &all[a.Kind]
+		index.denied |= index.grantsOf(a).addACL(a)
 	}
 
 	for k := range all {
@@ -177,12 +177,12 @@ func (i *resourceIndex) grantsOf(a metadata.ACL) *grants {
 
 // addACL merges a into g and returns the operations that it denies.
 func (g *grants) addACL(a metadata.ACL) (denied operationSet) {
-	var allowed operationSet
 	ops := setOf(Operation(a.Operation))
 	if Operation(a.Operation) == All {
 		ops = allOperations
 	}
 
+	var allowed operationSet
 	if a.Permission == Allow {
 		allowed = ops | impliedOperations[Operation(a.Operation)]
 	} else {
@@ -193,7 +193,8 @@ func (g *grants) addACL(a metadata.ACL) (denied operationSet) {
 		g.allowed |= allowed
 		g.denied |= denied
 	} else {
-		g.byHost = &hostGrants{h, allowed, denied, g.byHost}
+		// Prepending leaves the existing list intact, which a prefix entry shares with its parent.
+		g.byHost = &hostGrants{hosts: h, allowed: allowed, denied: denied, next: g.byHost}
 	}
 	return denied
 }

@@ -16,24 +16,24 @@ type protectedResources struct {
 }
 
 func newProtectedResources(acls *metadata.ACLs) *protectedResources {
-	n := &protectedResources{literal: make(map[Resource]bool)}
+	protected := &protectedResources{literal: make(map[Resource]bool)}
 	for _, a := range acls.All() {
 		if a.Kind < 0 || int(a.Kind) >= numKinds {
 			continue
 		}
 
-		switch all := n.prefixed[a.Kind]; {
+		switch all := protected.prefixed[a.Kind]; {
 		case a.Pattern == Prefixed:
 			if len(all) == 0 || !strings.HasPrefix(a.Name, all[len(all)-1]) {
-				n.prefixed[a.Kind] = append(all, a.Name)
+				protected.prefixed[a.Kind] = append(all, a.Name)
 			}
 		case a.Name == Wildcard:
-			n.wildcard[a.Kind] = true
+			protected.wildcard[a.Kind] = true
 		default:
-			n.literal[Resource{Kind(a.Kind), a.Name}] = true
+			protected.literal[Resource{Kind: Kind(a.Kind), Name: a.Name}] = true
 		}
 	}
-	return n
+	return protected
 }
 
 // contains reports whether any ACL matches r. Unknown resource types count as protected.
@@ -45,5 +45,5 @@ func (p *protectedResources) contains(r Resource) bool {
 	// No prefix extends another, so only the name itself or its predecessor can match.
 	all := p.prefixed[r.Kind]
 	at, found := slices.BinarySearch(all, r.Name)
-	return found || at > 0 && strings.HasPrefix(r.Name, all[at-1])
+	return found || (at > 0 && strings.HasPrefix(r.Name, all[at-1]))
 }

@@ -33,7 +33,12 @@ func (r *Rules) GainsAccessVia(c Client, proxies []netip.Addr) bool {
 	}
 	rules := make(map[rule][]hostPattern)
 	for _, a := range slices.Concat(r.byPrincipal[c.Principal].acls(), r.wildcard.acls()) {
-		key := rule{pattern{a.Pattern, a.Name}, a.Kind, a.Operation, a.Permission}
+		key := rule{
+			pattern:    patternOf(a),
+			kind:       a.Kind,
+			operation:  a.Operation,
+			permission: a.Permission,
+		}
 		rules[key] = append(rules[key], parseHostPattern(a.Host))
 	}
 

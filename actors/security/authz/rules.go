@@ -43,20 +43,21 @@ func (r *Rules) WithACLs(acls *metadata.ACLs) *Rules {
 		byPrincipal: make(map[Principal]*principalACLs, len(r.byPrincipal)),
 	}
 
-	for p, b := range r.byPrincipal {
-		if b.super {
-			next.byPrincipal[p] = b
+	for p, own := range r.byPrincipal {
+		if own.super {
+			next.byPrincipal[p] = own
 		}
 	}
 
 	if acls != nil {
 		for principal, list := range acls.ByPrincipal {
 			p, _ := ParsePrincipal(principal) // was checked when the ACL was created
-			switch b := r.byPrincipal[p]; {
-			case b == nil || !b.super && !b.isBuiltFrom(list):
+			previous := r.byPrincipal[p]
+			isReusable := previous != nil && (previous.super || previous.isBuiltFrom(list))
+			if isReusable {
+				next.byPrincipal[p] = previous
+			} else {
 				next.byPrincipal[p] = newPrincipalACLs(list)
-			default:
-				next.byPrincipal[p] = b
 			}
 		}
 	}
@@ -75,15 +76,17 @@ type Version struct{ All, Own uint64 }
 // Version returns the version of c's permissions. With AllowEveryone or groups, every ACL affects
 // it.
 func (r *Rules) Version(c Client) Version {
-	e, own := Version{All: uint64(r.version)}, r.byPrincipal[c.Principal]
+	version := Version{All: uint64(r.version)}
+	own := r.byPrincipal[c.Principal]
 	switch {
 	case own != nil && own.super:
+	// No ACL affects a super user, so Own stays zero.
 	case r.protected != nil, c.Groups != "":
-		e.Own = e.All
+		version.Own = version.All
 	default:
-		e.Own = own.versionOrZero()<<32 | r.wildcard.versionOrZero()
+		version.Own = own.versionOrZero()<<32 | r.wildcard.versionOrZero()
 	}
-	return e
+	return version
 }
 
 // IsSuperUser reports whether p is listed in super.users.
@@ -103,13 +106,14 @@ func (r *Rules) Allows(c Client, o Operation, resource Resource) bool {
 		return true
 	}
 
-	ownIndex, all := own.indexFor(resource.Kind), r.wildcard.indexFor(resource.Kind)
+	ownIndex := own.indexFor(resource.Kind)
+	wildcardIndex := r.wildcard.indexFor(resource.Kind)
 	q := accessQuery{from: c.Host, requested: setOf(o)}
-	q.deniable = (ownIndex.denied|all.denied)&q.requested != 0
+	q.deniable = (ownIndex.denied|wildcardIndex.denied)&q.requested != 0
 
 	ownIndex.evaluate(&q, resource.Name)
 	if !q.isDecided() {
-		all.evaluate(&q, resource.Name)
+		wildcardIndex.evaluate(&q, resource.Name)
 	}
 	return !q.denied && (q.allowed || r.isOpen(resource))
 }
@@ -122,7 +126,7 @@ func (r *Rules) isOpen(resource Resource) bool {
 // AllowsAny implements Authorizer according to KIP-679: an allow counts unless a deny covers its
 // entire pattern. It scans all of the client's ACLs.
 func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
-	if r.Allows(c, o, Resource{k, "hardcode"}) { // Kafka's placeholder for a name without ACLs
+	if r.Allows(c, o, Resource{Kind: k, Name: "hardcode"}) { // Kafka's placeholder for a name without ACLs
 		return true
 	}
 
@@ -130,18 +134,20 @@ func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
 	denies := make(map[pattern]bool)
 	for _, b := range r.appendACLsOf(nil, c) {
 		for _, a := range b.acls() {
-			switch {
-			case Kind(a.Kind) != k || Operation(a.Operation) != o && Operation(a.Operation) != All ||
-				!parseHostPattern(a.Host).contains(c.Host):
-			case a.Permission == Allow:
+			coversOperation := Operation(a.Operation) == o || Operation(a.Operation) == All
+			if Kind(a.Kind) != k || !coversOperation || !parseHostPattern(a.Host).contains(c.Host) {
+				continue
+			}
+
+			if a.Permission == Allow {
 				allows = append(allows, a)
-			default:
-				denies[pattern{a.Pattern, a.Name}] = true
+			} else {
+				denies[patternOf(a)] = true
 			}
 		}
 	}
 
-	if denies[pattern{Literal, Wildcard}] {
+	if denies[pattern{kind: Literal, name: Wildcard}] {
 		return false
 	}
 	for _, a := range allows {
@@ -158,19 +164,21 @@ type pattern struct {
 	name string
 }
 
+func patternOf(a metadata.ACL) pattern { return pattern{kind: a.Pattern, name: a.Name} }
+
 // isFullyDenied reports whether denies covers every resource that a matches.
 func isFullyDenied(a metadata.ACL, denies map[pattern]bool) bool {
 	if a.Pattern == Literal {
 		if a.Name == Wildcard {
 			return false
 		}
-		if denies[pattern{Literal, a.Name}] {
+		if denies[patternOf(a)] {
 			return true
 		}
 	}
 
 	for n := range len(a.Name) {
-		if denies[pattern{Prefixed, a.Name[:n+1]}] {
+		if denies[pattern{kind: Prefixed, name: a.Name[:n+1]}] {
 			return true
 		}
 	}

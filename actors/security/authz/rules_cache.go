@@ -31,7 +31,7 @@ func ParsePrincipal(s string) (Principal, *protocol.Error) {
 				"Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)",
 				s)
 	}
-	return Principal{kind, name}, nil
+	return Principal{Type: kind, Name: name}, nil
 }
 
 // ParseSuperUsers parses a list of principals. The separator is a semicolon because distinguished
