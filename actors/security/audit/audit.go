@@ -77,10 +77,12 @@ func Open(o Options) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("audit.log: %w", err)
 	}
+
 	l := &Log{options: o, lines: make(chan []byte, maxQueuedEvents), done: make(chan struct{})}
 	for _, op := range o.Allowed {
 		l.allowed[op] = true
 	}
+
 	panics.Go("audit log", o.Fatal, func() {
 		defer close(l.done)
 		l.err = f.writeAll(l.lines, o.Logger, &l.totalDropped)
@@ -99,6 +101,7 @@ func (l *Log) Record(d Decision) {
 	if !l.ShouldRecord(d.Operation, d.Allowed) {
 		return
 	}
+
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -107,10 +110,14 @@ func (l *Log) Record(d Decision) {
 		l.totalDropped.Add(1)
 		return
 	}
+
 	line, err := json.Marshal(l.newEvent(d, now))
 	if err != nil { // unreachable: all fields are encodable
 		return
 	}
+
+	// A request never waits for the file. All nodes often share one log collector, whose failure
+	// would otherwise stop the cluster.
 	select {
 	case l.lines <- append(line, '\n'):
 		l.dropped = 0
@@ -134,9 +141,11 @@ func (l *Log) allowEvent(from netip.Prefix, second int64) bool {
 	if second != l.second || l.eventsBySource == nil {
 		l.second, l.written, l.eventsBySource = second, 0, make(map[netip.Prefix]int)
 	}
+
 	if l.written >= maxEventsPerSecond || l.eventsBySource[from] >= maxClientEventsPerSecond {
 		return false
 	}
+
 	l.written++
 	l.eventsBySource[from]++
 	return true
@@ -147,12 +156,14 @@ func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
+
 	l.mu.Lock()
 	if !l.closed {
 		l.closed = true
 		close(l.lines)
 	}
 	l.mu.Unlock()
+
 	select {
 	case <-l.done:
 		return l.err
@@ -169,6 +180,7 @@ func ParseOperations(list string) (all []authz.Operation, err error) {
 		if name == "" {
 			continue
 		}
+
 		o, known := authz.ParseOperation(name)
 		if !known {
 			return nil, errors.New("unknown operation " + name +

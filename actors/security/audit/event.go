@@ -79,7 +79,7 @@ const (
 )
 
 // activities maps operations to OCSF activity IDs: create 1, read 2, update 3 and delete 4.
-// Unlisted operations use 99.
+// Unlisted operations use otherActivity.
 var activities = map[authz.Operation]int{
 	authz.Create: 1, authz.CreateTokens: 1, authz.Delete: 4,
 	authz.Read: 2, authz.Describe: 2, authz.DescribeConfigs: 2, authz.DescribeTokens: 2,
@@ -93,10 +93,12 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 	if !known {
 		activity = 99
 	}
+
 	decision, status := "allowed", success
 	if !d.Allowed {
 		decision, status = "denied", failure
 	}
+
 	return event{
 		Category: applicationActivity, Class: apiActivity, Type: apiActivity*100 + activity, Activity: activity,
 		Severity: informational, Status: status, Time: now.UnixMilli(),

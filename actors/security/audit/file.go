@@ -43,6 +43,7 @@ func (f *logFile) writeAll(lines <-chan []byte, log *slog.Logger, dropped *atomi
 		if err := f.reopenIfRotated(); err != nil {
 			f.logWriteError(log, err)
 		}
+
 		unflushed++
 		_, err := f.out.Write(line)
 		if err == nil && len(lines) == 0 {
@@ -53,10 +54,12 @@ func (f *logFile) writeAll(lines <-chan []byte, log *slog.Logger, dropped *atomi
 			dropped.Add(unflushed)
 			f.logWriteError(log, err)
 		}
+
 		if f.out.Buffered() == 0 {
 			unflushed = 0
 		}
 	}
+
 	return errors.Join(f.out.Flush(), f.f.Close())
 }
 
@@ -65,6 +68,7 @@ func (f *logFile) reopenIfRotated() error {
 	if f.out.Buffered() > 0 {
 		return nil // already checked for this batch
 	}
+
 	current, err := f.f.Stat()
 	if err != nil {
 		return err
@@ -72,6 +76,7 @@ func (f *logFile) reopenIfRotated() error {
 	if onDisk, err := os.Stat(f.path); err == nil && os.SameFile(current, onDisk) {
 		return nil
 	}
+
 	old := f.f
 	if err := f.open(); err != nil {
 		return err

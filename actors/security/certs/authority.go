@@ -34,6 +34,7 @@ func NewAuthority(name string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	template := newTemplate(name, caValidity)
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
@@ -47,6 +48,7 @@ func ReadAuthority(text []byte) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key, ok := h.key.(*ecdsa.PrivateKey)
 	if !ok || len(h.chain) != 1 || !h.chain[0].IsCA {
 		return nil, errors.New("expected one CA certificate and its ECDSA key, as created by troupe tls init")
@@ -74,10 +76,12 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 		return nil, nil,
 			fmt.Errorf("certificate name %q must differ from the CA name, or OpenSSL treats it as self-signed", r.Name)
 	}
+
 	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if r.Validity == 0 {
 		r.Validity = defaultCertValidity
 	}
@@ -85,8 +89,10 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	if t.NotAfter.After(a.Certificate.NotAfter) {
 		t.NotAfter = a.Certificate.NotAfter
 	}
+
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+
 	for _, h := range r.Hosts {
 		if ip := net.ParseIP(h); ip != nil {
 			t.IPAddresses = append(t.IPAddresses, ip)
@@ -101,6 +107,7 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 		}
 		t.URIs = []*url.URL{u}
 	}
+
 	c, err := signCertificate(t, a.Certificate, privateKey.Public().(*ecdsa.PublicKey), a.key)
 	if err != nil {
 		return nil, nil, err

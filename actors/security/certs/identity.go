@@ -62,12 +62,14 @@ func newIdentity(key crypto.PrivateKey, chain, authorities []*x509.Certificate) 
 			i.Authorities.AddCert(c)
 		}
 	}
+
 	if key == nil && len(chain) == 0 {
 		return i, nil
 	}
 	if err := validateKeyAndChain(key, chain); err != nil {
 		return nil, err
 	}
+
 	i.Certificate = &tls.Certificate{PrivateKey: key, Leaf: chain[0]}
 	i.NotAfter = chain[0].NotAfter
 	for _, c := range chain {
@@ -101,6 +103,7 @@ func validateKeyAndChain(key crypto.PrivateKey, chain []*x509.Certificate) error
 	if !matchesKey(chain[0], key) {
 		return fmt.Errorf("private key does not match the first certificate (%s)", chain[0].Subject)
 	}
+
 	for at, c := range chain[1:] {
 		if err := chain[at].CheckSignatureFrom(c); err != nil {
 			return fmt.Errorf("certificate %d of the chain (%s) did not sign the preceding certificate (%s): the "+

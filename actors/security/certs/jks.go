@@ -20,6 +20,7 @@ func (s Store) parseJKS(files [][]byte, asTrustStore bool) (contents storeConten
 	if len(files) > 1 {
 		return contents, errors.New("a JKS store must be a single file")
 	}
+
 	file, store := files[0], keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
 	if asTrustStore && s.Password == "" {
 		file = withoutJKSPassword(file)
@@ -27,12 +28,14 @@ func (s Store) parseJKS(files [][]byte, asTrustStore bool) (contents storeConten
 	if store.Load(bytes.NewReader(file), []byte(s.Password)) != nil {
 		return contents, errors.New("incorrect JKS password or corrupt store")
 	}
+
 	var encoded []keystore.Certificate
 	if asTrustStore {
 		encoded = jksTrustAnchors(store)
 	} else if contents.key, encoded, err = jksKeyEntry(store, cmp.Or(s.KeyPassword, s.Password)); err != nil {
 		return storeContents{}, err
 	}
+
 	for _, e := range encoded {
 		c, err := x509.ParseCertificate(e.Content)
 		if err != nil {
@@ -69,10 +72,12 @@ func jksKeyEntry(store keystore.KeyStore, password string) (crypto.PrivateKey, [
 	if len(aliases) != 1 {
 		return nil, nil, fmt.Errorf("JKS store must contain exactly one private key, found %d", len(aliases))
 	}
+
 	entry, err := store.GetPrivateKeyEntry(aliases[0], []byte(password))
 	if err != nil {
 		return nil, nil, errors.New("decrypt JKS key with ssl.key.password: incorrect password")
 	}
+
 	key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 	if err != nil { // Omit the cause, which may contain key material.
 		return nil, nil, errors.New("JKS key is not an RSA, ECDSA or Ed25519 key")

@@ -28,6 +28,7 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if source.Get().Certificate == nil {
 		return nil, errors.New(
 			"a listener with TLS needs a certificate: ssl.keystore.location (PEM: key and certificates), or ssl.keystore.key and ssl.keystore.certificate.chain")
@@ -36,6 +37,7 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 		return nil, errors.New("ssl.client.auth requires trusted CAs for client certificates: set " +
 			"ssl.truststore.location or ssl.truststore.certificates")
 	}
+
 	type served struct {
 		identity *Identity
 		config   *tls.Config
@@ -47,15 +49,19 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 		if s := newest.Load(); s != nil && s.identity == i && time.Since(s.since) < ticketKeyLifetime {
 			return s.config
 		}
+
 		c := base.Clone()
 		c.Certificates, c.ClientCAs = []tls.Certificate{*i.Certificate}, i.Authorities
+
 		// A new ticket key prevents resuming sessions that a removed CA authenticated.
 		var key [32]byte
 		rand.Read(key[:]) // never fails
 		c.SetSessionTicketKeys([][32]byte{key})
+
 		newest.Store(&served{i, c, time.Now()})
 		return c
 	}
+
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current(), nil },
@@ -72,6 +78,7 @@ func (o ServerOptions) config() (*tls.Config, error) {
 	if !ok {
 		return nil, fmt.Errorf("ssl.client.auth = %q: must be none, requested or required", o.ClientAuth)
 	}
+
 	c := &tls.Config{ClientAuth: auth}
 	var err error
 	if c.MinVersion, c.MaxVersion, err = parseVersionRange(o.Protocols); err != nil {
@@ -88,11 +95,13 @@ func parseVersionRange(names []string) (oldest, newest uint16, err error) {
 			return 0, 0, fmt.Errorf(
 				"ssl.enabled.protocols: %q is not supported: use TLSv1.2 or TLSv1.3; older versions are not safe", name)
 		}
+
 		newest = max(newest, v)
 		if oldest == 0 || v < oldest {
 			oldest = v
 		}
 	}
+
 	if oldest == 0 {
 		return tls.VersionTLS12, tls.VersionTLS13, nil
 	}
@@ -105,6 +114,7 @@ func restrictCipherSuites(c *tls.Config, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
+
 	var known, omittedTLS13 []string
 	hasTLS13 := false
 	for _, suite := range tls.CipherSuites() {
@@ -120,18 +130,21 @@ func restrictCipherSuites(c *tls.Config, names []string) error {
 			omittedTLS13 = append(omittedTLS13, suite.Name)
 		}
 	}
+
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return fmt.Errorf("ssl.cipher.suites: %q is unknown or insecure; supported suites are %s",
 				name, strings.Join(known, ", "))
 		}
 	}
+
 	if len(c.CipherSuites) == 0 {
 		c.MinVersion = tls.VersionTLS13
 	}
 	if !hasTLS13 {
 		c.MaxVersion = tls.VersionTLS12
 	}
+
 	switch {
 	case c.MinVersion > c.MaxVersion:
 		return errors.New("ssl.cipher.suites lists no suite for the versions in ssl.enabled.protocols")

@@ -53,6 +53,7 @@ func MemberOf(c *x509.Certificate) (Member, error) {
 		if !ok {
 			continue
 		}
+
 		if node == "*" {
 			return Member{u.Host, AnyNode}, nil
 		}
@@ -74,6 +75,7 @@ func Verify(leaf *x509.Certificate, intermediates [][]byte, roots *x509.CertPool
 			pool.AddCert(c)
 		}
 	}
+
 	_, err := leaf.Verify(x509.VerifyOptions{
 		Roots:         roots,
 		Intermediates: pool,

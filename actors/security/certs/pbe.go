@@ -40,6 +40,7 @@ func (k encryptedKeyInfo) decrypt3DES(password string) (crypto.PrivateKey, error
 		p.Iterations < 1 || p.Iterations > maxPBEIterations || len(k.Data)%des.BlockSize != 0 {
 		return nil, errCorruptKey
 	}
+
 	const purposeKey, purposeIV = 1, 2
 	block, err := des.NewTripleDESCipher(p.derive(password, purposeKey, 3*des.BlockSize))
 	if err != nil {
@@ -47,6 +48,8 @@ func (k encryptedKeyInfo) decrypt3DES(password string) (crypto.PrivateKey, error
 	}
 	plain := make([]byte, len(k.Data))
 	cipher.NewCBCDecrypter(block, p.derive(password, purposeIV, des.BlockSize)).CryptBlocks(plain, k.Data)
+
+	// The key is one ASN.1 value, so decoding it as such discards the cipher's padding.
 	var unpadded asn1.RawValue
 	if _, err := asn1.Unmarshal(plain, &unpadded); err == nil {
 		if key, err := x509.ParsePKCS8PrivateKey(unpadded.FullBytes); err == nil {
@@ -63,12 +66,14 @@ func (p pbeParams) derive(password string, purpose byte, size int) []byte {
 		encoded = binary.BigEndian.AppendUint16(encoded, unit)
 	}
 	input := slices.Concat(fillBlocks(p.Salt), fillBlocks(encoded))
+
 	for len(out) < size {
 		sum := sha1.Sum(slices.Concat(fillBlocks([]byte{purpose}), input))
 		for range p.Iterations - 1 {
 			sum = sha1.Sum(sum[:])
 		}
 		out = append(out, sum[:]...)
+
 		for block := range slices.Chunk(input, sha1.BlockSize) {
 			carry := 1 // Add the repeated digest plus one to each big-endian block.
 			for i := len(block) - 1; i >= 0; i-- {

@@ -20,6 +20,7 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 		if block == nil {
 			break
 		}
+
 		switch block.Type {
 		case "CERTIFICATE":
 			c, err := x509.ParseCertificate(block.Bytes)
@@ -36,6 +37,7 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 			}
 		}
 	}
+
 	if h.key == nil && len(h.chain) == 0 {
 		return h, errors.New(
 			"found neither a certificate nor a private key in PEM format (-----BEGIN CERTIFICATE-----)")
@@ -53,6 +55,7 @@ func DecryptKey(text []byte, password string) ([]byte, error) {
 	if contents.key == nil {
 		return nil, errors.New("found no private key")
 	}
+
 	der, err := x509.MarshalPKCS8PrivateKey(contents.key)
 	if err != nil {
 		return nil, err
@@ -77,6 +80,7 @@ func parseKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	if block.Type == "ENCRYPTED PRIVATE KEY" {
 		return decryptKey(block.Bytes, password)
 	}
+
 	if key, err := x509.ParsePKCS8PrivateKey(block.Bytes); err == nil {
 		return key, nil
 	}
@@ -86,6 +90,7 @@ func parseKey(block *pem.Block, password string) (crypto.PrivateKey, error) {
 	if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
 		return key, nil
 	}
+
 	// Omit the cause, which may contain key material.
 	return nil, errors.New("failed to parse private key")
 }
@@ -95,10 +100,12 @@ func decryptKey(der []byte, password string) (key crypto.PrivateKey, err error) 
 	if password == "" {
 		return nil, errMissingKeyPassword
 	}
+
 	var info encryptedKeyInfo
 	if _, err := asn1.Unmarshal(der, &info); err == nil && info.Algorithm.Algorithm.Equal(oidPBEWithSHA1And3DES) {
 		return info.decrypt3DES(password)
 	}
+
 	defer func() {
 		if recover() != nil { // pkcs8 panics on a partial cipher block
 			key, err = nil, errCorruptKey

@@ -18,17 +18,20 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 	if len(files) > 1 {
 		return storeContents{}, errors.New("a PKCS12 store must be a single file")
 	}
+
 	key, first, rest, err := pkcs12.DecodeChain(files[0], password)
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return storeContents{}, errors.New("incorrect PKCS12 password")
 	}
 	if err != nil {
+		// DecodeChain requires a private key, which a pure trust store lacks.
 		trusted, trustErr := pkcs12.DecodeTrustStore(files[0], password)
 		if trustErr != nil {
 			return storeContents{}, fmt.Errorf("parse PKCS12 store: %w", err)
 		}
 		return storeContents{nil, trusted}, nil
 	}
+
 	chain, extra := extractChain(key, append([]*x509.Certificate{first}, rest...))
 	switch {
 	case len(chain) == 0:
@@ -41,6 +44,7 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 		// The key entry's chain is incomplete, and extractChain completed it with the trusted entry.
 		extra = chain[len(chain)-1:]
 	}
+
 	// Java stores a CA twice if it is both in the chain and a trusted entry, so extra includes it.
 	return storeContents{nil, slices.Concat(chain[:1], extra)}, nil
 }

@@ -35,6 +35,7 @@ func Open(name string, s Stores) (*Source, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+
 	keyFiles, trustFiles := filewatch.Files(s.Keys.Location), filewatch.Files(s.Trust.Location)
 	source, err := filewatch.New(name, append(keyFiles, trustFiles...), func(contents [][]byte) (*Identity, error) {
 		keys, err := s.Keys.load(contents[:len(keyFiles)], false)
@@ -45,6 +46,7 @@ func Open(name string, s Stores) (*Source, error) {
 		if err != nil {
 			return nil, fmt.Errorf("trust store: %w", err)
 		}
+
 		if !s.Trust.isEmpty() && len(trust.chain) == 0 {
 			return nil, errors.New("trust store contains no certificate")
 		}
@@ -53,6 +55,7 @@ func Open(name string, s Stores) (*Source, error) {
 		}
 		return newIdentity(keys.key, keys.chain, trust.chain)
 	})
+
 	source.SetValidator(func(current, next *Identity) error { return next.CheckCanReplace(current, time.Now()) })
 	return source, err
 }
@@ -83,6 +86,7 @@ func (s Store) load(files [][]byte, asTrustStore bool) (storeContents, error) {
 	if len(files) == 0 {
 		return storeContents{}, nil
 	}
+
 	// As in Java, the types JKS and PKCS12 accept both formats.
 	switch {
 	case strings.EqualFold(s.Type, "PEM"), s.Type == "" && !IsBinaryStore(files[0]):

@@ -65,6 +65,7 @@ func (v *Value[T]) Name() string { return v.name }
 func (v *Value[T]) Reload() (changed bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	var sum [sha256.Size]byte
 	for range 2 { // retry in case the files were read partway through an update
 		var contents [][]byte
@@ -72,10 +73,12 @@ func (v *Value[T]) Reload() (changed bool, err error) {
 		if sum == v.lastDigest && v.current.Load() != nil {
 			return v.rejected != nil && v.install(v.rejected) == nil, nil
 		}
+
 		var parsed *T
 		if err == nil {
 			parsed, err = v.parse(contents)
 		}
+
 		v.rejected = nil
 		if err == nil {
 			err = v.install(parsed)
@@ -85,6 +88,8 @@ func (v *Value[T]) Reload() (changed bool, err error) {
 			return true, nil
 		}
 	}
+
+	// Remember the invalid contents, so that the next poll does not report them again.
 	v.lastDigest = sum
 	return false, fmt.Errorf("%s: %w", v.name, err)
 }
@@ -97,6 +102,7 @@ func (v *Value[T]) install(next *T) error {
 			return err
 		}
 	}
+
 	v.rejected = nil
 	v.current.Store(next)
 	return nil
@@ -111,7 +117,10 @@ func (v *Value[T]) read() (contents [][]byte, sum [sha256.Size]byte, err error) 
 			err = errors.Join(err, readErr)
 			b = []byte(readErr.Error())
 		}
+
 		contents = append(contents, b)
+
+		// The length distinguishes files whose concatenations are equal.
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b))))
 		h.Write(b)
 	}

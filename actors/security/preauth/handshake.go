@@ -73,10 +73,13 @@ func (h *Handshake) acquireSlot() bool {
 	if !h.slots.Acquire(AddressOf(h.Conn), h.ended) {
 		return false
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.releaseSlotLocked() // another goroutine may have acquired a slot meanwhile
 	h.holdsSlot = true
+
+	// End may have run since the slot was granted, and nothing else would release it.
 	if h.finished.Load() {
 		h.releaseSlotLocked()
 	}

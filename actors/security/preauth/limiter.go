@@ -36,12 +36,14 @@ func NewLimiter[G comparable](limit int) *Limiter[G] {
 func (l *Limiter[G]) Add(conn G, from netip.Addr) (evicted G, full bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	g := entry[G]{conn, SourcePrefix(from)}
 	l.elements[conn] = l.order.PushBack(g)
 	l.countBySource[g.from]++
 	if l.order.Len() <= l.limit {
 		return evicted, false
 	}
+
 	first := l.order.Front()
 	// terminates: some source is at or above the average
 	for l.countBySource[first.Value.(entry[G]).from]*len(l.countBySource) < l.order.Len() {
@@ -63,6 +65,7 @@ func (l *Limiter[G]) Remove(conn G) {
 func (l *Limiter[G]) removeLocked(e *list.Element) G {
 	g := l.order.Remove(e).(entry[G])
 	delete(l.elements, g.conn)
+
 	l.countBySource[g.from]--
 	if l.countBySource[g.from] == 0 {
 		delete(l.countBySource, g.from)

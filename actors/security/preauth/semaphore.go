@@ -40,12 +40,14 @@ func (s *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
 	if q == nil {
 		return true
 	}
+
 	granted := waiter.Value.(chan struct{})
 	select {
 	case <-granted:
 		return true
 	case <-cancel:
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
@@ -69,10 +71,12 @@ func (s *FairSemaphore) Release() {
 func (s *FairSemaphore) acquireOrEnqueue(from netip.Prefix) (*waitQueue, *list.Element) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.free > 0 {
 		s.free--
 		return nil, nil
 	}
+
 	q := s.queues[from]
 	if q == nil {
 		q = &waitQueue{from: from}
@@ -87,6 +91,7 @@ func (s *FairSemaphore) releaseLocked() {
 		s.free++
 		return
 	}
+
 	q := s.rotation.Front().Value.(*waitQueue)
 	s.rotation.MoveToBack(q.element)
 	close(q.waiting.Front().Value.(chan struct{}))
