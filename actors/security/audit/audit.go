@@ -139,7 +139,9 @@ func (l *Log) Dropped() uint64 {
 // counts it if so. The caller must hold l.mu.
 func (l *Log) allowEvent(from netip.Prefix, second int64) bool {
 	if second != l.second || l.eventsBySource == nil {
-		l.second, l.written, l.eventsBySource = second, 0, make(map[netip.Prefix]int)
+		l.second = second
+		l.written = 0
+		l.eventsBySource = make(map[netip.Prefix]int)
 	}
 
 	if l.written >= maxEventsPerSecond || l.eventsBySource[from] >= maxClientEventsPerSecond {

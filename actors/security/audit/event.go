@@ -75,7 +75,9 @@ const (
 	applicationActivity = 6
 	apiActivity         = 6003
 	informational       = 1
-	success, failure    = 1, 2
+	success             = 1
+	failure             = 2
+	otherActivity       = 99
 )
 
 // activities maps operations to OCSF activity IDs: create 1, read 2, update 3 and delete 4.
@@ -91,7 +93,7 @@ var activities = map[authz.Operation]int{
 func (l *Log) newEvent(d Decision, now time.Time) event {
 	activity, known := activities[d.Operation]
 	if !known {
-		activity = 99
+		activity = otherActivity
 	}
 
 	decision, status := "allowed", success
@@ -100,15 +102,25 @@ func (l *Log) newEvent(d Decision, now time.Time) event {
 	}
 
 	return event{
-		Category: applicationActivity, Class: apiActivity, Type: apiActivity*100 + activity, Activity: activity,
-		Severity: informational, Status: status, Time: now.UnixMilli(),
+		Category: applicationActivity,
+		Class:    apiActivity,
+		Type:     apiActivity*100 + activity, // as defined by OCSF
+		Activity: activity,
+		Severity: informational,
+		Status:   status,
+		Time:     now.UnixMilli(),
 		Actor: actor{
-			namedObject{protocol.SanitizeLabel(d.Client.Principal.String())}, protocol.SanitizeLabel(d.ClientID),
-			[]authorization{{decision, namedObject{d.Operation.String()}}},
+			User:           namedObject{Name: protocol.SanitizeLabel(d.Client.Principal.String())},
+			AppName:        protocol.SanitizeLabel(d.ClientID),
+			Authorizations: []authorization{{Decision: decision, Policy: namedObject{Name: d.Operation.String()}}},
 		},
-		API: api{protocol.SanitizeLabel(d.API), namedObject{d.Service}}, Source: endpoint{d.Client.Host.String()},
-		Resources: []resource{{protocol.SanitizeLabel(d.Resource.Name), d.Resource.Kind.String()}},
-		Metadata:  metadata{"1.1.0", product{"Troupe", "Troupe", l.options.Version}},
-		Unmapped:  &unmapped{l.options.Node, l.dropped},
+		API:       api{Operation: protocol.SanitizeLabel(d.API), Service: namedObject{Name: d.Service}},
+		Source:    endpoint{IP: d.Client.Host.String()},
+		Resources: []resource{{Name: protocol.SanitizeLabel(d.Resource.Name), Type: d.Resource.Kind.String()}},
+		Metadata: metadata{
+			Version: "1.1.0",
+			Product: product{Name: "Troupe", Vendor: "Troupe", Version: l.options.Version},
+		},
+		Unmapped: &unmapped{Node: l.options.Node, Dropped: l.dropped},
 	}
 }

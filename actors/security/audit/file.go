@@ -29,7 +29,8 @@ func openFile(path string) (*logFile, error) {
 func (f *logFile) open() error {
 	opened, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err == nil {
-		f.f, f.out = opened, bufio.NewWriter(opened)
+		f.f = opened
+		f.out = bufio.NewWriter(opened)
 	}
 	return err
 }

@@ -36,24 +36,25 @@ func NewAuthority(name string) (*Authority, error) {
 	}
 
 	template := newTemplate(name, caValidity)
-	template.IsCA, template.BasicConstraintsValid = true, true
+	template.IsCA = true
+	template.BasicConstraintsValid = true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	c, err := signCertificate(template, template, key.Public().(*ecdsa.PublicKey), key)
-	return &Authority{c, key}, err
+	return &Authority{Certificate: c, key: key}, err
 }
 
 // ReadAuthority parses a CA from its PEM-encoded certificate and key.
 func ReadAuthority(text []byte) (*Authority, error) {
-	h, err := parsePEM(text, "")
+	contents, err := parsePEM(text, "")
 	if err != nil {
 		return nil, err
 	}
 
-	key, ok := h.key.(*ecdsa.PrivateKey)
-	if !ok || len(h.chain) != 1 || !h.chain[0].IsCA {
+	key, ok := contents.key.(*ecdsa.PrivateKey)
+	if !ok || len(contents.chain) != 1 || !contents.chain[0].IsCA {
 		return nil, errors.New("expected one CA certificate and its ECDSA key, as created by troupe tls init")
 	}
-	return &Authority{h.chain[0], key}, validateKeyAndChain(key, h.chain)
+	return &Authority{Certificate: contents.chain[0], key: key}, validateKeyAndChain(key, contents.chain)
 }
 
 // PEM returns the CA's PEM-encoded certificate and private key.
@@ -85,19 +86,19 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 	if r.Validity == 0 {
 		r.Validity = defaultCertValidity
 	}
-	t := newTemplate(r.Name, r.Validity)
-	if t.NotAfter.After(a.Certificate.NotAfter) {
-		t.NotAfter = a.Certificate.NotAfter
+	template := newTemplate(r.Name, r.Validity)
+	if template.NotAfter.After(a.Certificate.NotAfter) {
+		template.NotAfter = a.Certificate.NotAfter
 	}
 
-	t.KeyUsage = x509.KeyUsageDigitalSignature
-	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	template.KeyUsage = x509.KeyUsageDigitalSignature
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 
 	for _, h := range r.Hosts {
 		if ip := net.ParseIP(h); ip != nil {
-			t.IPAddresses = append(t.IPAddresses, ip)
+			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {
-			t.DNSNames = append(t.DNSNames, h)
+			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
 	if r.URI != "" {
@@ -105,10 +106,10 @@ func (a *Authority) Issue(r Request) (certificate, key []byte, err error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("invalid URI %q: %w", r.URI, err)
 		}
-		t.URIs = []*url.URL{u}
+		template.URIs = []*url.URL{u}
 	}
 
-	c, err := signCertificate(t, a.Certificate, privateKey.Public().(*ecdsa.PublicKey), a.key)
+	c, err := signCertificate(template, a.Certificate, privateKey.Public().(*ecdsa.PublicKey), a.key)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -21,7 +21,8 @@ func (s Store) parseJKS(files [][]byte, asTrustStore bool) (contents storeConten
 		return contents, errors.New("a JKS store must be a single file")
 	}
 
-	file, store := files[0], keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
+	file := files[0]
+	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
 	if asTrustStore && s.Password == "" {
 		file = withoutJKSPassword(file)
 	}

@@ -45,20 +45,21 @@ func ServerConfig(source *Source, o ServerOptions) (*tls.Config, error) {
 	}
 	var newest atomic.Pointer[served]
 	current := func() *tls.Config {
-		i := source.Get()
-		if s := newest.Load(); s != nil && s.identity == i && time.Since(s.since) < ticketKeyLifetime {
+		identity := source.Get()
+		if s := newest.Load(); s != nil && s.identity == identity && time.Since(s.since) < ticketKeyLifetime {
 			return s.config
 		}
 
 		c := base.Clone()
-		c.Certificates, c.ClientCAs = []tls.Certificate{*i.Certificate}, i.Authorities
+		c.Certificates = []tls.Certificate{*identity.Certificate}
+		c.ClientCAs = identity.Authorities
 
 		// A new ticket key prevents resuming sessions that a removed CA authenticated.
 		var key [32]byte
 		rand.Read(key[:]) // never fails
 		c.SetSessionTicketKeys([][32]byte{key})
 
-		newest.Store(&served{i, c, time.Now()})
+		newest.Store(&served{identity: identity, config: c, since: time.Now()})
 		return c
 	}
 

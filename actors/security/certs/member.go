@@ -55,13 +55,13 @@ func MemberOf(c *x509.Certificate) (Member, error) {
 		}
 
 		if node == "*" {
-			return Member{u.Host, AnyNode}, nil
+			return Member{Cluster: u.Host, Node: AnyNode}, nil
 		}
 		id, err := strconv.ParseInt(node, 10, 32)
 		if err != nil || id < 0 {
 			return Member{}, fmt.Errorf("invalid node ID in certificate URI %q", u)
 		}
-		return Member{u.Host, metadata.NodeID(id)}, nil
+		return Member{Cluster: u.Host, Node: metadata.NodeID(id)}, nil
 	}
 	return Member{}, errNoMember
 }

@@ -36,8 +36,10 @@ type pbeParams struct {
 // decrypt3DES decrypts a key that uses oidPBEWithSHA1And3DES.
 func (k encryptedKeyInfo) decrypt3DES(password string) (crypto.PrivateKey, error) {
 	var p pbeParams
-	if _, err := asn1.Unmarshal(k.Algorithm.Parameters.FullBytes, &p); err != nil ||
-		p.Iterations < 1 || p.Iterations > maxPBEIterations || len(k.Data)%des.BlockSize != 0 {
+	_, err := asn1.Unmarshal(k.Algorithm.Parameters.FullBytes, &p)
+	hasValidIterations := p.Iterations >= 1 && p.Iterations <= maxPBEIterations
+	hasWholeBlocks := len(k.Data)%des.BlockSize == 0
+	if err != nil || !hasValidIterations || !hasWholeBlocks {
 		return nil, errCorruptKey
 	}
 
@@ -78,7 +80,8 @@ func (p pbeParams) derive(password string, purpose byte, size int) []byte {
 			carry := 1 // Add the repeated digest plus one to each big-endian block.
 			for i := len(block) - 1; i >= 0; i-- {
 				carry += int(block[i]) + int(sum[i%sha1.Size])
-				block[i], carry = byte(carry), carry>>8
+				block[i] = byte(carry)
+				carry >>= 8
 			}
 		}
 	}

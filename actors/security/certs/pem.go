@@ -13,7 +13,7 @@ import (
 
 // parsePEM parses an optional private key and certificates in order. password decrypts an encrypted
 // key. Errors identify blocks by number and never quote them.
-func parsePEM(text []byte, password string) (h storeContents, err error) {
+func parsePEM(text []byte, password string) (contents storeContents, err error) {
 	for n := 1; ; n++ {
 		var block *pem.Block
 		block, text = pem.Decode(text)
@@ -25,24 +25,24 @@ func parsePEM(text []byte, password string) (h storeContents, err error) {
 		case "CERTIFICATE":
 			c, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return h, fmt.Errorf("PEM block %d: invalid certificate: %w", n, err)
+				return contents, fmt.Errorf("PEM block %d: invalid certificate: %w", n, err)
 			}
-			h.chain = append(h.chain, c)
+			contents.chain = append(contents.chain, c)
 		case "PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY":
-			if h.key != nil {
-				return h, errors.New("found more than one private key")
+			if contents.key != nil {
+				return contents, errors.New("found more than one private key")
 			}
-			if h.key, err = parseKey(block, password); err != nil {
-				return h, fmt.Errorf("PEM block %d: %w", n, err)
+			if contents.key, err = parseKey(block, password); err != nil {
+				return contents, fmt.Errorf("PEM block %d: %w", n, err)
 			}
 		}
 	}
 
-	if h.key == nil && len(h.chain) == 0 {
-		return h, errors.New(
+	if contents.key == nil && len(contents.chain) == 0 {
+		return contents, errors.New(
 			"found neither a certificate nor a private key in PEM format (-----BEGIN CERTIFICATE-----)")
 	}
-	return h, nil
+	return contents, nil
 }
 
 // DecryptKey returns the private key in text as unencrypted PEM. password is ignored if the key is

@@ -29,7 +29,7 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 		if trustErr != nil {
 			return storeContents{}, fmt.Errorf("parse PKCS12 store: %w", err)
 		}
-		return storeContents{nil, trusted}, nil
+		return storeContents{chain: trusted}, nil
 	}
 
 	chain, extra := extractChain(key, append([]*x509.Certificate{first}, rest...))
@@ -37,7 +37,7 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 	case len(chain) == 0:
 		return storeContents{}, errors.New("PKCS12 store contains no certificate for its private key")
 	case !asTrustStore:
-		return storeContents{key, chain}, nil
+		return storeContents{key: key, chain: chain}, nil
 	case !hasTrustedEntry(files[0], password):
 		extra = nil
 	case len(extra) == 0:
@@ -46,7 +46,7 @@ func parsePKCS12(files [][]byte, password string, asTrustStore bool) (storeConte
 	}
 
 	// Java stores a CA twice if it is both in the chain and a trusted entry, so extra includes it.
-	return storeContents{nil, slices.Concat(chain[:1], extra)}, nil
+	return storeContents{chain: slices.Concat(chain[:1], extra)}, nil
 }
 
 // extractChain splits unordered certificates into the chain of key, leaf first, and the remainder.
@@ -55,7 +55,8 @@ func extractChain(key crypto.PrivateKey, all []*x509.Certificate) (chain, extra 
 	next := slices.IndexFunc(all, func(c *x509.Certificate) bool { return matchesKey(c, key) })
 	for next >= 0 {
 		child := all[next]
-		chain, all = append(chain, child), slices.Delete(all, next, next+1)
+		chain = append(chain, child)
+		all = slices.Delete(all, next, next+1)
 		if isIssuer(child, child) {
 			break
 		}

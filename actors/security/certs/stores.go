@@ -102,7 +102,8 @@ func (s Store) load(files [][]byte, asTrustStore bool) (storeContents, error) {
 // IsBinaryStore reports whether file begins like a JKS or PKCS12 store.
 func IsBinaryStore(file []byte) bool {
 	const asn1Sequence, longLength = 0x30, 0x80
-	return bytes.HasPrefix(file, jksMagic) || len(file) > 1 && file[0] == asn1Sequence && file[1] >= longLength
+	isDERSequence := len(file) > 1 && file[0] == asn1Sequence && file[1] >= longLength
+	return bytes.HasPrefix(file, jksMagic) || isDERSequence
 }
 
 // ToPEM returns the certificates and any unencrypted key in file, which it reads with the passwords

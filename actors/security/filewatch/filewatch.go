@@ -71,7 +71,12 @@ func (v *Value[T]) Reload() (changed bool, err error) {
 		var contents [][]byte
 		contents, sum, err = v.read()
 		if sum == v.lastDigest && v.current.Load() != nil {
-			return v.rejected != nil && v.install(v.rejected) == nil, nil
+			// The files are unchanged, but a rejected value may have become valid; see SetValidator.
+			if v.rejected == nil {
+				return false, nil
+			}
+			installErr := v.install(v.rejected)
+			return installErr == nil, nil
 		}
 
 		var parsed *T

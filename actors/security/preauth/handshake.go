@@ -98,7 +98,8 @@ func (h *Handshake) releaseSlot() bool {
 
 // releaseSlotLocked is releaseSlot for callers that hold h.mu.
 func (h *Handshake) releaseSlotLocked() (held bool) {
-	held, h.holdsSlot = h.holdsSlot, false
+	held = h.holdsSlot
+	h.holdsSlot = false
 	if held {
 		h.slots.Release()
 	}

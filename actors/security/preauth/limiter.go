@@ -37,19 +37,24 @@ func (l *Limiter[G]) Add(conn G, from netip.Addr) (evicted G, full bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	g := entry[G]{conn, SourcePrefix(from)}
-	l.elements[conn] = l.order.PushBack(g)
-	l.countBySource[g.from]++
+	added := entry[G]{conn: conn, from: SourcePrefix(from)}
+	l.elements[conn] = l.order.PushBack(added)
+	l.countBySource[added.from]++
 	if l.order.Len() <= l.limit {
 		return evicted, false
 	}
 
-	first := l.order.Front()
-	// terminates: some source is at or above the average
-	for l.countBySource[first.Value.(entry[G]).from]*len(l.countBySource) < l.order.Len() {
-		first = first.Next()
+	isBelowAverage := func(e *list.Element) bool {
+		count := l.countBySource[e.Value.(entry[G]).from]
+		return count*len(l.countBySource) < l.order.Len()
 	}
-	return l.removeLocked(first), true
+
+	// The loop terminates because some source is at or above the average.
+	oldest := l.order.Front()
+	for isBelowAverage(oldest) {
+		oldest = oldest.Next()
+	}
+	return l.removeLocked(oldest), true
 }
 
 // Remove unregisters conn if it is registered.
@@ -63,14 +68,14 @@ func (l *Limiter[G]) Remove(conn G) {
 
 // removeLocked deletes an entry and returns its connection. The caller must hold l.mu.
 func (l *Limiter[G]) removeLocked(e *list.Element) G {
-	g := l.order.Remove(e).(entry[G])
-	delete(l.elements, g.conn)
+	removed := l.order.Remove(e).(entry[G])
+	delete(l.elements, removed.conn)
 
-	l.countBySource[g.from]--
-	if l.countBySource[g.from] == 0 {
-		delete(l.countBySource, g.from)
+	l.countBySource[removed.from]--
+	if l.countBySource[removed.from] == 0 {
+		delete(l.countBySource, removed.from)
 	}
-	return g.conn
+	return removed.conn
 }
 
 // SourcePrefix returns the prefix that counts as one client: /32 for IPv4 and /64 for IPv6, where a

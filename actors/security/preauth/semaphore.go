@@ -80,7 +80,8 @@ func (s *FairSemaphore) acquireOrEnqueue(from netip.Prefix) (*waitQueue, *list.E
 	q := s.queues[from]
 	if q == nil {
 		q = &waitQueue{from: from}
-		s.queues[from], q.element = q, s.rotation.PushBack(q)
+		q.element = s.rotation.PushBack(q)
+		s.queues[from] = q
 	}
 	return q, q.waiting.PushBack(make(chan struct{}))
 }
