@@ -62,11 +62,13 @@ func ParseBroker(text string) (modules []Module, ignored []string, err error) {
 	if modules, err = Parse(text); err != nil {
 		return nil, nil, err
 	}
+
 	for _, m := range modules {
 		if !m.Is(Plain) && !m.Is(Scram) && !m.Is(OAuthBearer) {
 			return nil, nil, errors.New("unsupported login module: use Kafka's " +
 				Plain + ", " + Scram + " or " + OAuthBearer)
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(m.Options)) {
 			switch class, label := m.classify(name); class.Support {
 			case configdef.Rejected:
@@ -85,10 +87,12 @@ func (m Module) classify(option string) (OptionClass, string) {
 		if !m.Is(class.Module) {
 			continue
 		}
+
 		for _, pattern := range class.Patterns {
 			if pattern == "*" {
 				return class, "unknown name"
 			}
+
 			prefix, wildcard := strings.CutSuffix(pattern, "*")
 			if option == pattern || wildcard && strings.HasPrefix(option, prefix) {
 				return class, pattern

@@ -23,12 +23,14 @@ func (s *scanner) readSection() (body string, ok bool) {
 	if s.next().kind != '{' {
 		return "", false
 	}
+
 	body = s.rest
 	for t := s.next(); t.kind != '}'; t = s.next() {
 		if t.kind == tokenEOF || t.kind == '{' {
 			return "", false
 		}
 	}
+
 	body = body[:len(body)-len(s.rest)-1]
 	return body, s.next().kind == ';'
 }

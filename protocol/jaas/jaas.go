@@ -32,6 +32,7 @@ func Parse(text string) (all []Module, err error) {
 			return nil, errors.New("login module must start with a class name and one of " +
 				strings.Join(controlFlags, ", "))
 		}
+
 		options, err := s.parseOptions()
 		if err != nil {
 			return nil, err
@@ -55,6 +56,7 @@ func (s *scanner) parseOptions() (map[string]string, error) {
 			return nil, errors.New(
 				"login module does not end with a semicolon; check for an unterminated comment or quote")
 		}
+
 		is, value := s.next(), s.next()
 		if name.kind != tokenWord || is.kind != '=' || value.kind != tokenWord {
 			return nil, errors.New(`login module option must have the form name="value"`)
@@ -80,6 +82,7 @@ func (s *scanner) next() token {
 	if s.rest == "" {
 		return token{kind: tokenEOF}
 	}
+
 	switch c := s.rest[0]; {
 	case c == '=', c == ';', strings.IndexByte(s.braces, c) >= 0:
 		s.rest = s.rest[1:]
@@ -88,6 +91,7 @@ func (s *scanner) next() token {
 		s.rest = s.rest[1:]
 		return token{tokenWord, s.readQuoted(c)}
 	}
+
 	return token{tokenWord, s.readUntil(func(r rune) bool {
 		return r <= ' ' || strings.ContainsRune(`=;"'/`+s.braces, r)
 	})}
@@ -146,10 +150,12 @@ func (s *scanner) readEscape() string {
 		number = number<<3 | rune(s.rest[digits]-'0')
 		digits++
 	}
+
 	if digits > 0 {
 		s.rest = s.rest[digits:]
 		return string(number)
 	}
+
 	one := s.rest[:min(1, len(s.rest))]
 	s.rest = s.rest[len(one):]
 	return controlEscapes.Replace(one)

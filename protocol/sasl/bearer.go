@@ -29,15 +29,19 @@ func (b *bearerExchange) Step(token []byte) ([]byte, *Identity, error) {
 	case b.step > 1:
 		return nil, nil, errExchangeComplete
 	}
+
 	text, authzID, err := parseBearer(string(token))
 	if err != nil {
 		return nil, nil, err
 	}
+
 	identity, err := b.verify(text)
 	if err == nil && authzID != "" && authzID != identity.User {
 		err = &AuthError{identity.User, errors.New("authorization ID does not match the user name")}
 	}
 	if err != nil {
+		// RFC 7628 reports a failure in two steps: the server sends an error challenge, and fails
+		// the exchange after the client's reply.
 		b.failed = err
 		return []byte(invalidToken), nil, nil
 	}
@@ -56,17 +60,20 @@ func parseBearer(message string) (token, authzID string, err error) {
 	if !ok || !comma || !closed || !ended || flag != "n" && flag != "y" || !named && authz != "" {
 		return "", "", errBearer
 	}
+
 	for pair := range strings.SplitSeq(rest, "\x01") {
 		key, value, _ := strings.Cut(pair, "=")
 		if key != "auth" {
 			continue // ignore extensions (KIP-342)
 		}
+
 		scheme, t, _ := strings.Cut(value, " ")
 		if !strings.EqualFold(scheme, "bearer") || t == "" || token != "" {
 			return "", "", errBearer
 		}
 		token = t
 	}
+
 	if token == "" {
 		return "", "", errBearer
 	}

@@ -70,6 +70,7 @@ func NewDecoys(secret []byte, users iter.Seq[CredentialParams]) *Decoys {
 	for params := range users {
 		counts[params]++
 	}
+
 	for at, mechanism := range ScramMechanisms {
 		d.scram[at] = commonParams(counts, mechanism)
 	}
@@ -83,9 +84,11 @@ func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weigh
 			all = append(all, weightedParams{params, count})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b weightedParams) int {
 		return cmp.Or(b.count-a.count, a.Iterations-b.Iterations, a.SaltBytes-b.SaltBytes)
 	})
+
 	if len(all) == 0 {
 		return []weightedParams{{defaultParams(mechanism), 1}}
 	}
@@ -119,10 +122,12 @@ func (d *Decoys) deriveCredential(params CredentialParams, user string) Credenti
 		StoredKey:  d.deriveBytes("key"+mechanism.String(), user, mechanism.Size()),
 		ServerKey:  d.deriveBytes("server key"+mechanism.String(), user, mechanism.Size()),
 	}
+
 	if params.SaltBytes > 0 {
 		c.Salt = d.deriveBytes("salt"+mechanism.String(), user, params.SaltBytes)
 		return c
 	}
+
 	n := new(big.Int).SetBytes(d.deriveBytes("salt"+mechanism.String(), user, (kafkaSaltBits+7)/8))
 	c.Salt = n.Rsh(n, uint(-kafkaSaltBits&7)).Append(nil, kafkaSaltBase)
 	return c

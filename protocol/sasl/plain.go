@@ -22,6 +22,7 @@ func (p *plainExchange) Step(token []byte) ([]byte, *Identity, error) {
 		return nil, nil, errExchangeComplete
 	}
 	p.done = true
+
 	user, password, err := parsePlain(token)
 	if err != nil {
 		return nil, nil, err

@@ -23,6 +23,7 @@ func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce 
 	if s == ScramSHA512 {
 		hash = scram.SHA512
 	}
+
 	server, err := hash.NewServer(func(user string) (scram.StoredCredentials, error) {
 		if len(user) > MaxUserNameBytes { // avoid deriving a decoy from a huge name
 			return scram.StoredCredentials{}, errInvalidUserName
@@ -37,6 +38,7 @@ func NewScram(s Scram, lookup func(user string, byToken bool) Credential, nonce 
 	if err != nil {
 		return nil, fmt.Errorf("sasl: %w", err)
 	}
+
 	e.conversation = server.WithNonceGenerator(nonce).NewConversation()
 	return e, nil
 }
@@ -63,6 +65,7 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
 	if e.conversation.Done() {
 		return nil, nil, errExchangeComplete
 	}
+
 	first := e.conversation.Username() == ""
 	if len(token) > maxScramMessageBytes || first && hasOversizedNonce(token) {
 		return nil, nil, errMessageTooLong
@@ -70,9 +73,12 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
 	if !utf8.Valid(token) {
 		return nil, nil, errors.New("SCRAM message is not valid UTF-8")
 	}
+
+	// The flag must be set before the conversation's step, which looks up the credential.
 	if first {
 		e.byToken = hasTokenAuth(token)
 	}
+
 	response, err := e.conversation.Step(string(token))
 	user := e.conversation.Username()
 	switch {
@@ -89,6 +95,7 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
 	case first:
 		return []byte(response), nil, nil
 	}
+
 	// Clone the name so that the connection does not retain the entire first message.
 	return []byte(response), &Identity{User: strings.Clone(user), IsDelegationToken: e.byToken}, nil
 }
