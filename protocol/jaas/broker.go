@@ -94,7 +94,7 @@ func (m Module) classify(option string) (OptionClass, string) {
 			}
 
 			prefix, wildcard := strings.CutSuffix(pattern, "*")
-			if option == pattern || wildcard && strings.HasPrefix(option, prefix) {
+			if option == pattern || (wildcard && strings.HasPrefix(option, prefix)) {
 				return class, pattern
 			}
 		}

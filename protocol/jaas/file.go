@@ -4,7 +4,8 @@ import "fmt"
 
 // SplitFile returns the sections of a JAAS file by name. Each has the syntax that Parse accepts.
 func SplitFile(text string) (map[string]string, error) {
-	s, sections := scanner{rest: text, braces: "{}"}, map[string]string{}
+	s := scanner{rest: text, braces: "{}"}
+	sections := map[string]string{}
 	for name := s.next(); name.kind != tokenEOF; name = s.next() {
 		body, ok := s.readSection()
 		if !ok || name.kind != tokenWord {

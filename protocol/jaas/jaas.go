@@ -28,7 +28,8 @@ var controlFlags = []string{"required", "requisite", "sufficient", "optional"}
 func Parse(text string) (all []Module, err error) {
 	s := scanner{rest: text}
 	for class := s.next(); class.kind != tokenEOF; class = s.next() {
-		if flag := s.next(); class.kind != tokenWord || !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
+		flag := s.next()
+		if class.kind != tokenWord || !slices.Contains(controlFlags, strings.ToLower(flag.text)) {
 			return nil, errors.New("login module must start with a class name and one of " +
 				strings.Join(controlFlags, ", "))
 		}
@@ -37,7 +38,7 @@ func Parse(text string) (all []Module, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Module{class.text, options})
+		all = append(all, Module{Class: class.text, Options: options})
 	}
 	return all, nil
 }
@@ -57,8 +58,9 @@ func (s *scanner) parseOptions() (map[string]string, error) {
 				"login module does not end with a semicolon; check for an unterminated comment or quote")
 		}
 
-		is, value := s.next(), s.next()
-		if name.kind != tokenWord || is.kind != '=' || value.kind != tokenWord {
+		equals := s.next()
+		value := s.next()
+		if name.kind != tokenWord || equals.kind != '=' || value.kind != tokenWord {
 			return nil, errors.New(`login module option must have the form name="value"`)
 		}
 		all[name.text] = value.text
@@ -89,12 +91,11 @@ func (s *scanner) next() token {
 		return token{kind: c}
 	case c == '"', c == '\'':
 		s.rest = s.rest[1:]
-		return token{tokenWord, s.readQuoted(c)}
+		return token{kind: tokenWord, text: s.readQuoted(c)}
 	}
 
-	return token{tokenWord, s.readUntil(func(r rune) bool {
-		return r <= ' ' || strings.ContainsRune(`=;"'/`+s.braces, r)
-	})}
+	endsWord := func(r rune) bool { return r <= ' ' || strings.ContainsRune(`=;"'/`+s.braces, r) }
+	return token{kind: tokenWord, text: s.readUntil(endsWord)}
 }
 
 // skipSpaceAndComments advances to the next token.
@@ -120,7 +121,8 @@ func (s *scanner) readUntil(stop func(rune) bool) (taken string) {
 	if at < 0 {
 		at = len(s.rest)
 	}
-	taken, s.rest = s.rest[:at], s.rest[at:]
+	taken = s.rest[:at]
+	s.rest = s.rest[at:]
 	return taken
 }
 
@@ -146,7 +148,10 @@ func (s *scanner) readQuoted(quote byte) string {
 // up to 377. Any other character is literal.
 func (s *scanner) readEscape() string {
 	digits, number := 0, rune(0)
-	for digits < min(3, len(s.rest)) && number < 0o40 && '0' <= s.rest[digits] && s.rest[digits] <= '7' {
+	for digits < min(3, len(s.rest)) && isOctalDigit(s.rest[digits]) {
+		if number >= 0o40 {
+			break // Another digit would exceed 0o377.
+		}
 		number = number<<3 | rune(s.rest[digits]-'0')
 		digits++
 	}
@@ -160,5 +165,7 @@ func (s *scanner) readEscape() string {
 	s.rest = s.rest[len(one):]
 	return controlEscapes.Replace(one)
 }
+
+func isOctalDigit(c byte) bool { return '0' <= c && c <= '7' }
 
 var controlEscapes = strings.NewReplacer("a", "\a", "b", "\b", "f", "\f", "n", "\n", "r", "\r", "t", "\t", "v", "\v")

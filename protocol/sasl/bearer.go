@@ -37,7 +37,7 @@ func (b *bearerExchange) Step(token []byte) ([]byte, *Identity, error) {
 
 	identity, err := b.verify(text)
 	if err == nil && authzID != "" && authzID != identity.User {
-		err = &AuthError{identity.User, errors.New("authorization ID does not match the user name")}
+		err = &AuthError{User: identity.User, Err: errors.New("authorization ID does not match the user name")}
 	}
 	if err != nil {
 		// RFC 7628 reports a failure in two steps: the server sends an error challenge, and fails
@@ -57,7 +57,10 @@ func parseBearer(message string) (token, authzID string, err error) {
 	authz, closed := strings.CutSuffix(authz, ",")
 	authz, named := strings.CutPrefix(authz, "a=")
 	rest, ended := strings.CutSuffix(rest, "\x01\x01")
-	if !ok || !comma || !closed || !ended || flag != "n" && flag != "y" || !named && authz != "" {
+	isFramed := ok && comma && closed && ended
+	omitsChannelBinding := flag == "n" || flag == "y"
+	hasValidAuthzID := named || authz == ""
+	if !isFramed || !omitsChannelBinding || !hasValidAuthzID {
 		return "", "", errBearer
 	}
 

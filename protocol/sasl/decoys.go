@@ -40,7 +40,7 @@ const maxParamSets = 16
 
 // defaultParams returns the parameters of credentials that Troupe creates.
 func defaultParams(mechanism Scram) CredentialParams {
-	return CredentialParams{mechanism, MinIterations, 24}
+	return CredentialParams{Mechanism: mechanism, Iterations: MinIterations, SaltBytes: 24}
 }
 
 // Bit length and radix of the salts that Kafka's tools generate.
@@ -51,12 +51,23 @@ const (
 
 // ParamsOf returns the observable parameters of c.
 func ParamsOf(mechanism Scram, c Credential) CredentialParams {
-	l := CredentialParams{mechanism, c.Iterations, len(c.Salt)}
-	if n, ok := new(big.Int).SetString(string(c.Salt), kafkaSaltBase); ok && n.BitLen() > kafkaSaltBits*3/4 &&
-		n.BitLen() <= kafkaSaltBits && n.Text(kafkaSaltBase) == string(c.Salt) {
-		l.SaltBytes = 0
+	params := CredentialParams{Mechanism: mechanism, Iterations: c.Iterations, SaltBytes: len(c.Salt)}
+	if isKafkaSalt(string(c.Salt)) {
+		params.SaltBytes = 0
 	}
-	return l
+	return params
+}
+
+// isKafkaSalt reports whether salt looks like one that Kafka's tools generate.
+func isKafkaSalt(salt string) bool {
+	n, ok := new(big.Int).SetString(salt, kafkaSaltBase)
+	if !ok {
+		return false
+	}
+
+	// A random number can have leading zero bits, so its length varies.
+	hasPlausibleLength := n.BitLen() > kafkaSaltBits*3/4 && n.BitLen() <= kafkaSaltBits
+	return hasPlausibleLength && n.Text(kafkaSaltBase) == salt
 }
 
 // NewDecoys returns decoys with the same parameter distribution as users, which yields the
@@ -81,7 +92,7 @@ func NewDecoys(secret []byte, users iter.Seq[CredentialParams]) *Decoys {
 func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weightedParams) {
 	for params, count := range counts {
 		if params.Mechanism == mechanism {
-			all = append(all, weightedParams{params, count})
+			all = append(all, weightedParams{CredentialParams: params, count: count})
 		}
 	}
 
@@ -90,26 +101,32 @@ func commonParams(counts map[CredentialParams]int, mechanism Scram) (all []weigh
 	})
 
 	if len(all) == 0 {
-		return []weightedParams{{defaultParams(mechanism), 1}}
+		return []weightedParams{{CredentialParams: defaultParams(mechanism), count: 1}}
 	}
 	return slices.Clone(all[:min(len(all), maxParamSets)])
 }
 
 // Scram returns the decoy of a user for a mechanism.
 func (d *Decoys) Scram(mechanism Scram, user string) Credential {
-	return d.deriveCredential(d.pickParams(d.scram[slices.Index(ScramMechanisms, mechanism)], user), user)
+	distribution := d.scram[slices.Index(ScramMechanisms, mechanism)]
+	return d.deriveCredential(d.pickParams(distribution, user), user)
 }
 
 // pickParams selects a user's parameters with probability proportional to their frequency. Weighted
 // rendezvous hashing leaves most selections unchanged when the distribution changes.
 func (d *Decoys) pickParams(from []weightedParams, user string) (params CredentialParams) {
 	minScore := math.Inf(1)
-	for _, l := range from {
-		label := binary.BigEndian.AppendUint64(nil,
-			uint64(l.Mechanism)<<56|uint64(l.Iterations)<<24|uint64(l.SaltBytes))
-		uniformSample := float64(binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))>>11|1) / (1 << 53)
-		if at := -math.Log(uniformSample) / float64(l.count); at < minScore {
-			minScore, params = at, l.CredentialParams
+	for _, candidate := range from {
+		packed := uint64(candidate.Mechanism)<<56 | uint64(candidate.Iterations)<<24 | uint64(candidate.SaltBytes)
+		label := binary.BigEndian.AppendUint64(nil, packed)
+		random := binary.BigEndian.Uint64(d.deriveBytes("look"+string(label), user, 8))
+
+		// A float64 holds 53 bits. Setting the lowest excludes zero, whose logarithm is infinite.
+		uniformSample := float64(random>>11|1) / (1 << 53)
+		score := -math.Log(uniformSample) / float64(candidate.count)
+		if score < minScore {
+			minScore = score
+			params = candidate.CredentialParams
 		}
 	}
 	return params
@@ -128,8 +145,10 @@ func (d *Decoys) deriveCredential(params CredentialParams, user string) Credenti
 		return c
 	}
 
-	n := new(big.Int).SetBytes(d.deriveBytes("salt"+mechanism.String(), user, (kafkaSaltBits+7)/8))
-	c.Salt = n.Rsh(n, uint(-kafkaSaltBits&7)).Append(nil, kafkaSaltBase)
+	const saltBytes = (kafkaSaltBits + 7) / 8
+	const excessBits = saltBytes*8 - kafkaSaltBits
+	n := new(big.Int).SetBytes(d.deriveBytes("salt"+mechanism.String(), user, saltBytes))
+	c.Salt = n.Rsh(n, excessBits).Append(nil, kafkaSaltBase)
 	return c
 }
 

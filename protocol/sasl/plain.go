@@ -28,7 +28,7 @@ func (p *plainExchange) Step(token []byte) ([]byte, *Identity, error) {
 		return nil, nil, err
 	}
 	if !p.check(user, password) {
-		return nil, nil, &AuthError{user, ErrCredentials}
+		return nil, nil, &AuthError{User: user, Err: ErrCredentials}
 	}
 	return nil, &Identity{User: user}, nil
 }
@@ -37,19 +37,22 @@ func (p *plainExchange) Step(token []byte) ([]byte, *Identity, error) {
 // unsupported, so the authorization ID must be empty or equal the user name.
 func parsePlain(token []byte) (user, password string, err error) {
 	parts := bytes.SplitN(token, []byte{0}, 4) // detect extra fields with bounded allocation
-	switch {
-	case len(parts) != 3:
+	if len(parts) != 3 {
 		return "", "", errors.New("malformed PLAIN message: expected authorization ID, user name and password")
-	case len(parts[1]) == 0 || len(parts[2]) == 0:
+	}
+
+	authzID, name, secret := parts[0], parts[1], parts[2]
+	switch {
+	case len(name) == 0 || len(secret) == 0:
 		return "", "", errors.New("the user or the password is empty")
-	case len(parts[1]) > MaxUserNameBytes:
+	case len(name) > MaxUserNameBytes:
 		return "", "", errInvalidUserName
 	case !utf8.Valid(token):
 		return "", "", errors.New("user and password are not UTF-8")
-	case len(parts[0]) > 0 && !bytes.Equal(parts[0], parts[1]):
-		return "", "", &AuthError{string(parts[1]), errors.New("authorization ID does not match the user name")}
+	case len(authzID) > 0 && !bytes.Equal(authzID, name):
+		return "", "", &AuthError{User: string(name), Err: errors.New("authorization ID does not match the user name")}
 	}
-	return string(parts[1]), string(parts[2]), nil
+	return string(name), string(secret), nil
 }
 
 // AuthError is an authentication failure for which the claimed user name is known.

@@ -67,7 +67,7 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
 	}
 
 	first := e.conversation.Username() == ""
-	if len(token) > maxScramMessageBytes || first && hasOversizedNonce(token) {
+	if len(token) > maxScramMessageBytes || (first && hasOversizedNonce(token)) {
 		return nil, nil, errMessageTooLong
 	}
 	if !utf8.Valid(token) {
@@ -87,11 +87,11 @@ func (e *scramExchange) Step(token []byte) ([]byte, *Identity, error) {
 	case first && err != nil: // omit the cause, which quotes client input
 		return nil, nil, errors.New("first SCRAM message is malformed or requests unsupported channel binding")
 	case err != nil:
-		return nil, nil, &AuthError{user, ErrCredentials}
+		return nil, nil, &AuthError{User: user, Err: ErrCredentials}
 	case user == "":
 		return nil, nil, errInvalidUserName
 	case e.conversation.AuthzID() != "" && e.conversation.AuthzID() != user:
-		return nil, nil, &AuthError{user, errors.New("authorization ID does not match the user name")}
+		return nil, nil, &AuthError{User: user, Err: errors.New("authorization ID does not match the user name")}
 	case first:
 		return []byte(response), nil, nil
 	}
