@@ -23,6 +23,7 @@ func (t *Telemetry) startClientForwarder() (err error) {
 // ClientMetricsReceiver returns the receiver for client metrics (KIP-714), or nil without an OTLP
 // endpoint.
 func (t *Telemetry) ClientMetricsReceiver() clientmetrics.Receiver {
+	// Returning the nil pointer would produce a non-nil interface.
 	if t.clients == nil {
 		return nil
 	}
@@ -37,6 +38,7 @@ func clientFamilies(f *forward.Forwarder) []metricFamily {
 		}
 		return f.LostPushes()
 	}
+
 	return []metricFamily{
 		{"troupe.client_metrics.instances", gauge, "{client}", nil,
 			"Number of client instances that push metrics to this node or request telemetry " +

@@ -67,10 +67,15 @@ func resolveExport(o Options) exportConfig {
 	if strings.EqualFold(e.get("OTEL_SDK_DISABLED"), "true") {
 		return exportConfig{}
 	}
+
 	c := exportConfig{
-		metrics: e.destination("METRICS"), traces: e.destination("TRACES"), logs: e.destination("LOGS"),
-		pushInterval: cmp.Or(o.PushInterval, e.pushInterval()), sampleRatio: o.SampleRatio,
+		metrics:      e.destination("METRICS"),
+		traces:       e.destination("TRACES"),
+		logs:         e.destination("LOGS"),
+		pushInterval: cmp.Or(o.PushInterval, e.pushInterval()),
+		sampleRatio:  o.SampleRatio,
 	}
+
 	if o.SampleRatio == 0 {
 		if sampler := strings.ToLower(e.get("OTEL_TRACES_SAMPLER")); sampler == "always_off" {
 			c.traces = destination{}
@@ -78,6 +83,7 @@ func resolveExport(o Options) exportConfig {
 			c.sampleRatio = e.sampleRatio(sampler)
 		}
 	}
+
 	const temporality = otlpPrefix + "METRICS_TEMPORALITY_PREFERENCE"
 	if v := e.get(temporality); v != "" && !strings.EqualFold(v, "cumulative") {
 		e.warn(temporality, "only cumulative is supported; use the Collector's cumulativetodelta processor")
@@ -87,6 +93,7 @@ func resolveExport(o Options) exportConfig {
 			e.warn(name, "this variable has no effect")
 		}
 	}
+
 	c.warnings = e.warnings
 	return c
 }
@@ -123,20 +130,24 @@ func (e *environment) destination(signal string) destination {
 	if !e.selectsOTLP(signal) {
 		return destination{}
 	}
+
 	d := destination{protocol: e.protocol(signal)}
 	path, local := "", "http://localhost:4317"
 	if d.protocol == "http" {
 		path, local = "/v1/"+strings.ToLower(signal), "http://localhost:4318"
 	}
+
 	if e.options.Endpoint != "" {
 		d.url = e.options.Endpoint + path
 		return d
 	}
+
 	name, endpoint := e.getOTLP(signal, "ENDPOINT")
 	d.url = cmp.Or(endpoint, local)
 	if name == otlpPrefix+"ENDPOINT" { // A signal's own endpoint is used verbatim.
 		d.url = strings.TrimSuffix(d.url, "/") + path
 	}
+
 	if d.protocol == "grpc" && !strings.Contains(d.url, "://") {
 		scheme := "https://"
 		if _, insecure := e.getOTLP(signal, "INSECURE"); strings.EqualFold(insecure, "true") {
@@ -144,6 +155,7 @@ func (e *environment) destination(signal string) destination {
 		}
 		d.url = scheme + d.url
 	}
+
 	if u, err := url.Parse(d.url); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		e.warn(name, "export is disabled; use a URL such as "+local)
 		return destination{}
@@ -159,11 +171,13 @@ func (e *environment) selectsOTLP(signal string) (selected bool) {
 		_, endpoint := e.getOTLP(signal, "ENDPOINT")
 		return endpoint != "" || e.options.Endpoint != ""
 	}
+
 	for exporter := range strings.SplitSeq(strings.ToLower(e.get(name)), ",") {
 		switch strings.TrimSpace(exporter) {
 		case "otlp":
 			selected = true
 		case "none":
+			// The value is valid and selects no exporter.
 		case "prometheus":
 			e.warn(name, "prometheus has no effect; http.listen always serves /metrics")
 		default:
@@ -183,9 +197,11 @@ func (e *environment) protocol(signal string) string {
 	case "http/protobuf":
 		return "http"
 	case "":
+		// The variable is unset, so the default below applies.
 	default:
 		e.warn(name, "only grpc and http/protobuf are supported; using the default")
 	}
+
 	if e.options.Endpoint != "" {
 		return "grpc"
 	}
@@ -210,8 +226,10 @@ func (e *environment) sampleRatio(sampler string) float64 {
 		sampler = "parentbased_" + sampler
 		e.warn(name, "the producer's sampling decision always applies; using "+sampler)
 	}
+
 	switch sampler {
 	case "", "parentbased_always_off":
+		// Only the producer's decision starts a trace, so the ratio is 0.
 	case "parentbased_always_on":
 		return 1
 	case "parentbased_traceidratio":

@@ -64,6 +64,7 @@ func newScrapeData(o *node.Observation, s Scope) *scrapeData {
 	for _, g := range o.Groups {
 		groupPartitions += max(g.Partitions, len(g.Lags))
 	}
+
 	return &scrapeData{
 		Observation:         o,
 		scope:               s.resolveAuto(replicas),

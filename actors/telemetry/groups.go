@@ -24,6 +24,7 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 		return cmp.Or(compareTrueFirst(a.Members > 0, b.Members > 0),
 			compareTrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
 	})
+
 	var merged []node.GroupStats
 	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
@@ -31,6 +32,7 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}
+
 		i, known := indexByLabel[label]
 		if !known {
 			indexByLabel[label] = len(merged)
@@ -39,6 +41,7 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 			merged = append(merged, g)
 			continue
 		}
+
 		merged[i].Members += g.Members
 		merged[i].Epoch, merged[i].Age = max(merged[i].Epoch, g.Epoch), max(merged[i].Age, g.Age)
 		merged[i].SampleAge = max(merged[i].SampleAge, g.SampleAge)
@@ -54,16 +57,19 @@ func limitShareGroups(all []sharepartition.GroupStats) (merged []sharepartition.
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b sharepartition.GroupStats) int {
 		return cmp.Or(-cmp.Compare(a.Oldest, b.Oldest), cmp.Compare(a.Group, b.Group))
 	})
+
 	indexByLabel := make(map[string]int)
 	for _, g := range sorted {
 		label := protocol.SanitizeLabel(g.Group)
 		if _, known := indexByLabel[label]; !known && len(indexByLabel) >= maxGroupLabels {
 			label = otherGroups
 		}
+
 		if i, known := indexByLabel[label]; known {
 			merged[i].Locked += g.Locked
 			continue // the first group already has the maximum age
 		}
+
 		indexByLabel[label], g.Group = len(merged), label
 		merged = append(merged, g)
 	}

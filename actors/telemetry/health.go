@@ -67,6 +67,7 @@ func readRequestFailures(r *scrapeData, p *pointSet) {
 		}
 		failures[a.Key] += n
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(failures)) {
 		p.addValue(failures[key], kmsg.NameForKey(key))
 	}

@@ -51,10 +51,12 @@ func readConsumerLag(
 		if scope == Partitions && len(labels) < len(partitionLabels) {
 			scope = Topics
 		}
+
 		for _, g := range r.reportedGroups {
 			if !g.HasCompleteLag() || g.Group == otherGroups && !r.GroupsComplete {
 				continue
 			}
+
 			agg := aggregator{combine: f, values: make(map[seriesKey]float64)}
 			var incomplete []seriesKey
 			for i := range g.Lags {
@@ -66,9 +68,11 @@ func readConsumerLag(
 					agg.add(key, v)
 				}
 			}
+
 			for _, key := range incomplete {
 				delete(agg.values, key)
 			}
+
 			groupPoints := pointSet{labels: labels}
 			agg.emitPoints(&groupPoints)
 			for _, v := range groupPoints.values {

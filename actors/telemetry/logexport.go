@@ -45,6 +45,7 @@ func NewLogExporter(o Options) (*LogExporter, error) {
 	if o.Exporters == nil {
 		return nil, errNoExporters
 	}
+
 	e, err := o.Exporters.Logs(to.url, to.protocol)
 	if err != nil {
 		return nil, fmt.Errorf("create OTLP log exporter for %s: %w", to, err)
@@ -102,6 +103,7 @@ func (p loggerProvider) Logger(name string, options ...log.LoggerOption) log.Log
 		provider := sdklog.NewLoggerProvider(sdklog.WithResource(r), sdklog.WithProcessor(p.logs.queue))
 		return provider.Logger(name, options...)
 	}
+
 	r := p.logs.resource
 	return resourceLogger{newLogger(r.initial), sync.OnceValue(func() log.Logger { return newLogger(r.current()) }), r}
 }
@@ -148,11 +150,13 @@ func (h exportHandler) Handle(ctx context.Context, r slog.Record) error {
 	if ctx.Value(localOnlyKey{}) != nil {
 		return h.local.Handle(ctx, r)
 	}
+
 	if c := tracing.FromContext(ctx); c.Sampled() {
 		ctx = trace.ContextWithSpanContext(ctx, trace.NewSpanContext(trace.SpanContextConfig{
 			TraceID: trace.TraceID(c.Trace), SpanID: trace.SpanID(c.Span), TraceFlags: trace.FlagsSampled,
 		}))
 	}
+
 	exported := slog.NewRecord(r.Time, r.Level, exportableString(r.Message), r.PC)
 	for a := range r.Attrs {
 		exported.AddAttrs(exportableAttr(a))
@@ -192,10 +196,12 @@ func exportableAttr(a slog.Attr) slog.Attr {
 	case slog.KindTime:
 		return slog.String(a.Key, a.Value.Time().Format(time.RFC3339Nano))
 	}
+
 	switch v := a.Value.Any().(type) {
 	case nil:
 		return a
 	case error, fmt.Stringer:
+		// These are exported as text below, even if their underlying type is an integer.
 	default:
 		if number := reflect.ValueOf(v); number.CanInt() {
 			return slog.Int64(a.Key, number.Int())

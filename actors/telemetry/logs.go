@@ -37,6 +37,7 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !allowed {
 		return nil
 	}
+
 	if suppressed > 0 {
 		r = r.Clone()
 		r.AddAttrs(slog.Int("suppressed_lines", suppressed))
@@ -104,6 +105,7 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 	if e.level >= slog.LevelError {
 		return true, 0
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	state := l.events[e]
@@ -114,6 +116,7 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 		state = &eventCounter{}
 		l.events[e] = state
 	}
+
 	if now := l.now().Unix(); now != state.second {
 		state.second, state.lines = now, 0
 	}
@@ -122,6 +125,7 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 		state.suppressed++
 		return false, 0
 	}
+
 	suppressed, state.suppressed = state.suppressed, 0
 	return true, suppressed
 }

@@ -179,6 +179,7 @@ var groupFamilies = []metricFamily{
 			if !r.GroupsComplete {
 				return
 			}
+
 			totals := make(map[string]int)
 			for _, g := range r.Groups {
 				totals[g.State]++
@@ -236,6 +237,7 @@ func sumByGroupType(get func(*node.GroupStats) int) func(*scrapeData, *pointSet)
 		if !r.GroupsComplete {
 			return
 		}
+
 		totals := make(map[string]int)
 		for i := range r.Groups {
 			totals[r.Groups[i].Kind] += get(&r.Groups[i])

@@ -27,6 +27,9 @@ type Source interface {
 }
 
 // metricProducer collects all metrics on demand for the OpenTelemetry SDK's readers.
+//
+// Metric instruments would add attribute lookups to the hot path. A producer also bypasses the
+// SDK's limit of 2,000 series, and gives Prometheus and OTLP the same values (ADR 29).
 type metricProducer struct {
 	families []metricFamily
 	scope    Scope
@@ -55,14 +58,17 @@ func (p *metricProducer) Produce(ctx context.Context) ([]metricdata.ScopeMetrics
 
 func (p *metricProducer) collect(ctx context.Context, pushInterval time.Duration) []metricdata.ScopeMetrics {
 	defer panics.Recover("metrics collection", p.fatal) // the SDK calls it on its own goroutines
+
 	source := p.source.Load()
 	if source == nil {
 		return nil
 	}
+
 	o := (*source).Observe(ctx)
 	r := newScrapeData(o, p.scope)
 	r.pushInterval = pushInterval
 	c := collection{from: p.started, to: time.Now(), clusterID: o.ClusterID, nodeID: strconv.Itoa(int(o.Node))}
+
 	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
 	for _, f := range p.families {
 		points := pointSet{labels: f.labels}
@@ -99,6 +105,7 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata
 		m.Data = h
 		return m, len(h.DataPoints) > 0
 	}
+
 	all := make([]metricdata.DataPoint[float64], len(points.values))
 	for i, v := range points.values {
 		all[i] = metricdata.DataPoint[float64]{
@@ -108,6 +115,7 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata
 			Value:      v.value,
 		}
 	}
+
 	if f.kind == gauge {
 		m.Data = metricdata.Gauge[float64]{DataPoints: all}
 	} else {
@@ -122,10 +130,15 @@ func (f *metricFamily) toOTelMetrics(points *pointSet, c collection) (metricdata
 // straddles a bound is counted above it.
 func (h *histogramPoint) toDataPoint(labels []string, c collection) metricdata.HistogramDataPoint[float64] {
 	p := metricdata.HistogramDataPoint[float64]{
-		Attributes: c.toAttributeSet(labels, h.labels), StartTime: c.from, Time: c.to,
-		Count: h.counts.Count, Sum: float64(h.counts.Sum) / h.layout.divisor,
-		Bounds: h.layout.bounds, BucketCounts: make([]uint64, len(h.layout.bounds)+1),
+		Attributes:   c.toAttributeSet(labels, h.labels),
+		StartTime:    c.from,
+		Time:         c.to,
+		Count:        h.counts.Count,
+		Sum:          float64(h.counts.Sum) / h.layout.divisor,
+		Bounds:       h.layout.bounds,
+		BucketCounts: make([]uint64, len(h.layout.bounds)+1),
 	}
+
 	bucket := 0
 	for _, b := range h.counts.Buckets {
 		for bucket < len(h.layout.bounds) && float64(b.UpperBound)/h.layout.divisor > h.layout.bounds[bucket] {
@@ -133,6 +146,7 @@ func (h *histogramPoint) toDataPoint(labels []string, c collection) metricdata.H
 		}
 		p.BucketCounts[bucket] += b.Count
 	}
+
 	p.Exemplars = h.newestExemplars()
 	return p
 }

@@ -160,6 +160,7 @@ func readReplicaRoles(r *scrapeData, p *pointSet) {
 		if r.scope.forGauges(&stats) != Partitions {
 			continue
 		}
+
 		v := states[stats.Status.Role]
 		if stats.Status.Quarantined {
 			v = 0

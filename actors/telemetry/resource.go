@@ -35,6 +35,7 @@ func instanceID(cluster, node string) string { return cluster + "/" + node }
 
 func newNodeResource(o Options) *nodeResource {
 	id := strconv.Itoa(int(o.NodeID))
+
 	// Later options take precedence.
 	r, err := resource.New(context.Background(),
 		resource.WithAttributes(attribute.String("service.name", "troupe"),
@@ -53,6 +54,7 @@ func (n *nodeResource) current() *resource.Resource {
 	if r := n.joined.Load(); r != nil {
 		return r
 	}
+
 	source := n.source.Load()
 	if source == nil {
 		return n.initial
@@ -68,6 +70,7 @@ func (n *nodeResource) current() *resource.Resource {
 	if instance.AsString() == instanceID(temporaryInstancePrefix(), n.nodeID) {
 		attributes = append(attributes, instanceIDKey.String(instanceID(id, n.nodeID)))
 	}
+
 	n.joined.CompareAndSwap(nil, resource.NewWithAttributes(n.initial.SchemaURL(), attributes...))
 	return n.joined.Load()
 }

@@ -106,14 +106,17 @@ func readReplicaCountersLabeled(
 			scope := r.scope.forCounters(topic)
 			get(c, func(v uint64, extra string) { agg.add(scope.seriesFor(topic, partition, extra), float64(v)) })
 		}
+
 		for i := range r.Replicas {
 			add(r.Replicas[i].Topic, r.Replicas[i].Partition, r.Replicas[i].Status.Counts)
 		}
+
 		for topic, c := range r.UnlistedCounters {
 			if scope := r.scope.forCounters(topic); scope == Off || scope == Topics && topic != "" {
 				add(topic, -1, c)
 			}
 		}
+
 		agg.emitPoints(p)
 	}
 }

@@ -85,13 +85,18 @@ func New(o Options) (*Telemetry, error) {
 		return nil, errNoExporters
 	}
 	t.export.logSummary(o.Logger)
+
 	if err := errors.Join(t.startTracing(), t.startClientForwarder()); err != nil {
 		return nil, err
 	}
+
 	t.producer = &metricProducer{
 		families: allFamilies(t.spans, t.clients, o.Dropped),
-		scope:    o.Partitions, started: time.Now(), fatal: o.Fatal,
+		scope:    o.Partitions,
+		started:  time.Now(),
+		fatal:    o.Fatal,
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -101,6 +106,7 @@ func New(o Options) (*Telemetry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
+
 	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		EnableOpenMetrics:   true, // The older text format has no exemplars.
 		ErrorHandling:       promhttp.ContinueOnError,
@@ -108,6 +114,7 @@ func New(o Options) (*Telemetry, error) {
 		MaxRequestsInFlight: maxConcurrentScrapes,
 	})
 	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
+
 	options := []metric.Option{metric.WithReader(scrape)}
 	if to := t.export.metrics; to.enabled() {
 		e, err := o.Exporters.Metrics(to.url, to.protocol)
@@ -119,6 +126,7 @@ func New(o Options) (*Telemetry, error) {
 			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
 				metric.WithProducer(pushProducer{t.producer, t.export.pushInterval}))))
 	}
+
 	t.metrics = metric.NewMeterProvider(options...)
 	return t, nil
 }
@@ -130,6 +138,7 @@ func (t *Telemetry) startTracing() error {
 		t.buffer = &tracebuffer.Buffer{}
 		sinks = append(sinks, t.buffer.Add)
 	}
+
 	if to := t.export.traces; to.enabled() {
 		e, err := t.options.Exporters.Traces(to.url, to.protocol)
 		if err != nil {
@@ -138,6 +147,7 @@ func (t *Telemetry) startTracing() error {
 		t.spans = newSpanPipeline(e, t.resource, t.options.Fatal)
 		sinks = append(sinks, t.spans.enqueueSpan)
 	}
+
 	if len(sinks) > 0 {
 		// OTEL_SDK_DISABLED clears t.export, but does not apply to the buffer.
 		t.tracer = tracing.NewTracer(max(t.options.SampleRatio, t.export.sampleRatio), func(s tracing.Span) {

@@ -36,15 +36,18 @@ const maxQueuedSpans = 8192
 func newSpanPipeline(e sdk.SpanExporter, r *nodeResource, fatal func(error)) *spanPipeline {
 	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
 	d.abortCtx, d.abort = context.WithCancel(context.Background())
+
 	batching := []sdk.BatchSpanProcessorOption{sdk.WithBlocking()}
 	if os.Getenv("OTEL_BSP_SCHEDULE_DELAY") == "" {
 		batching = append(batching, sdk.WithBatchTimeout(time.Second))
 	}
+
 	e = dropCountingExporter{resourceSpanExporter{e, r}, d}
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
 		sdk.WithIDGenerator(presetIDGenerator{}))
 	d.provider = provider
 	d.tracer = provider.Tracer("troupe")
+
 	panics.Go("trace export", fatal, d.run)
 	return d
 }
@@ -86,6 +89,7 @@ func (c dropCountingExporter) ExportSpans(ctx context.Context, all []sdk.ReadOnl
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.pipeline.abortCtx, cancel)()
+
 	err := c.SpanExporter.ExportSpans(ctx, all)
 	if err != nil {
 		c.pipeline.dropped.Add(uint64(len(all)))
@@ -97,6 +101,7 @@ func (c dropCountingExporter) ExportSpans(ctx context.Context, all []sdk.ReadOnl
 // its children needed them.
 func (p *spanPipeline) exportSpan(s *tracing.Span) {
 	ctx := context.WithValue(context.Background(), spanKey{}, s)
+
 	if s.Parent != (tracing.SpanID{}) {
 		ctx = trace.ContextWithSpanContext(ctx, remoteSpanContext(tracing.Context{Trace: s.Trace, Span: s.Parent}))
 	}
@@ -108,6 +113,7 @@ func (p *spanPipeline) exportSpan(s *tracing.Span) {
 	for i, c := range s.Links {
 		links[i].SpanContext = remoteSpanContext(c)
 	}
+
 	_, span := p.tracer.Start(ctx, s.Name, trace.WithTimestamp(s.Begin.Time()), trace.WithSpanKind(kind),
 		trace.WithAttributes(spanAttributes(s)...), trace.WithLinks(links...))
 	if s.Error != "" {
@@ -129,6 +135,7 @@ func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	all := []attribute.KeyValue{
 		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.raft_group", int64(p.RaftGroup)),
 	}
+
 	if p.Topic != "" {
 		all = append(all, attribute.String("messaging.destination.name", p.Topic),
 			attribute.String("messaging.destination.partition.id", strconv.Itoa(int(p.Partition))))
@@ -165,9 +172,12 @@ func shareDeliveryAttributes(s *tracing.Span) []attribute.KeyValue {
 		kind = "receive"
 	}
 	return []attribute.KeyValue{
-		attribute.String("messaging.operation.type", kind), attribute.String("messaging.consumer.group.name", d.Group),
-		attribute.Int64("messaging.batch.message_count", d.Records), attribute.Int64("troupe.offset.last", d.Last),
-		attribute.String("troupe.member", d.Member), attribute.Int64("troupe.delivery.count", int64(d.Count)),
+		attribute.String("messaging.operation.type", kind),
+		attribute.String("messaging.consumer.group.name", d.Group),
+		attribute.Int64("messaging.batch.message_count", d.Records),
+		attribute.Int64("troupe.offset.last", d.Last),
+		attribute.String("troupe.member", d.Member),
+		attribute.Int64("troupe.delivery.count", int64(d.Count)),
 	}
 }
 
@@ -175,6 +185,8 @@ func shareDeliveryAttributes(s *tracing.Span) []attribute.KeyValue {
 // the collector.
 func (p *spanPipeline) shutdown(ctx context.Context) error {
 	defer p.abort()
+
+	// The empty span stops run after it has passed all earlier spans to the SDK.
 	select {
 	case p.queue <- tracing.Span{}:
 		select {
@@ -183,6 +195,7 @@ func (p *spanPipeline) shutdown(ctx context.Context) error {
 		}
 	case <-ctx.Done():
 	}
+
 	return p.provider.Shutdown(ctx)
 }
 

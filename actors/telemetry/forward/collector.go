@@ -59,6 +59,7 @@ func tlsConfigFromEnv() (*tls.Config, error) {
 			return nil, fmt.Errorf("%s contains no PEM certificates", file)
 		}
 	}
+
 	if cert, key := otlpEnv("CLIENT_CERTIFICATE"), otlpEnv("CLIENT_KEY"); cert != "" && key != "" {
 		keyPair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
@@ -82,10 +83,12 @@ func newCollectorClient(o Options) (*collectorClient, error) {
 		return nil, err
 	}
 	endpoint.User = nil // the SDK exporters also ignore URL credentials
+
 	tlsConfig, err := tlsConfigFromEnv()
 	if err != nil {
 		return nil, err
 	}
+
 	if o.Protocol == "http" {
 		return newHTTPClient(endpoint, tlsConfig), nil
 	}
@@ -96,6 +99,7 @@ func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = tlsConfig
 	client, exportURL, extraHeaders := &http.Client{Transport: transport}, endpoint.String(), headersFromEnv()
+
 	send := func(ctx context.Context, body []byte) (bool, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, exportURL, bytes.NewReader(body))
 		if err != nil {
@@ -105,18 +109,21 @@ func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 			r.Header.Set(name, value)
 		}
 		r.Header.Set("Content-Type", "application/x-protobuf")
+
 		resp, err := client.Do(r)
 		if err != nil {
 			return true, err
 		}
 		defer resp.Body.Close()
 		_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // drain the body to reuse the connection
+
 		if resp.StatusCode/100 == 2 {
 			return false, nil
 		}
 		return slices.Contains(retriableHTTPStatuses, resp.StatusCode), fmt.Errorf("OTLP collector returned %s",
 			resp.Status)
 	}
+
 	return &collectorClient{send, func() error {
 		transport.CloseIdleConnections()
 		return nil
@@ -144,6 +151,7 @@ func newGRPCClient(endpoint *url.URL, tlsConfig *tls.Config) (*collectorClient, 
 	if err != nil {
 		return nil, err
 	}
+
 	extraHeaders := metadata.New(headersFromEnv())
 	send := func(ctx context.Context, body []byte) (bool, error) {
 		err := conn.Invoke(metadata.NewOutgoingContext(ctx, extraHeaders), exportMethod, body, nil)

@@ -81,6 +81,7 @@ func startForwarder(client *collectorClient, o Options) *Forwarder {
 	}
 	f.nodeAttributes = []clientmetrics.Attribute{{Name: "troupe.node.id", Value: strconv.Itoa(int(o.Node))}}
 	f.ctx, f.abort = context.WithCancel(context.Background())
+
 	panics.Go("client metrics forwarder", o.Fatal, f.run)
 	return f
 }
@@ -99,17 +100,19 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 	if err != nil || len(annotated) == 0 {
 		return err
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.queuedBytes.Load(from.Tenant, maxQueuedBytes)+int64(len(annotated)) > maxQueuedBytes {
 		f.dropped.Add(1)
 		return nil
 	}
+
 	f.queue = append(f.queue, queuedPush{from.Tenant, annotated})
 	f.queuedBytes.Add(from.Tenant, int64(len(annotated)))
 	select {
 	case f.wakeup <- struct{}{}:
-	default:
+	default: // A wakeup is already pending.
 	}
 	return nil
 }
@@ -137,6 +140,7 @@ func (f *Forwarder) run() {
 			f.exportWithRetry(metrics, pushes)
 			continue
 		}
+
 		select {
 		case <-f.wakeup:
 		case <-f.stopping:
@@ -155,6 +159,7 @@ func (f *Forwarder) exportWithRetry(metrics []byte, pushes int) {
 		if err == nil {
 			return
 		}
+
 		if retriable {
 			select {
 			case <-time.After(retryBackoff):
@@ -163,6 +168,7 @@ func (f *Forwarder) exportWithRetry(metrics []byte, pushes int) {
 			case <-f.stopping:
 			}
 		}
+
 		f.failed.Add(uint64(pushes))
 		f.log.Warn("failed to forward client metrics to OTLP collector", "pushes", pushes, "error", err)
 		return
@@ -177,6 +183,7 @@ func (f *Forwarder) Shutdown(ctx context.Context) error {
 	case <-f.done:
 	case <-ctx.Done():
 	}
+
 	f.abort()
 	<-f.done
 	return errors.Join(ctx.Err(), f.client.close())

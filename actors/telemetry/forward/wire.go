@@ -48,6 +48,7 @@ func isValidPacked(b []byte, kind protoreflect.Kind) bool {
 	case protoreflect.FloatKind, protoreflect.Fixed32Kind, protoreflect.Sfixed32Kind:
 		return len(b)%4 == 0
 	}
+
 	for len(b) > 0 {
 		_, n := protowire.ConsumeVarint(b)
 		if n < 0 {
@@ -77,6 +78,7 @@ func forEachField(b []byte, f func(wireField) bool) bool {
 		if n < 0 {
 			return false
 		}
+
 		current := wireField{number: number, kind: kind, raw: b[:tag+n]}
 		if kind == protowire.BytesType {
 			current.value, _ = protowire.ConsumeBytes(b[tag:])
@@ -117,6 +119,7 @@ func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, 
 	if !isValidMessage(data, (&metrics.MetricsData{}).ProtoReflect().Descriptor(), 0) {
 		return nil, errInvalidMetrics
 	}
+
 	s := &resourceAnnotator{attrs: attrs, encodedAttrs: encodeAttributes(attrs)}
 	maxSize := 2*len(data) + 4*len(s.encodedAttrs)
 	fits := forEachField(data, func(f wireField) bool {
@@ -126,6 +129,7 @@ func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, 
 		return len(s.out) <= maxSize
 	})
 	s.flush()
+
 	if !fits || len(s.out) > maxSize {
 		return nil, errors.New("client metrics contain too many resources")
 	}
@@ -145,6 +149,7 @@ func (a *resourceAnnotator) flush() {
 	if len(a.scopes) == 0 {
 		return
 	}
+
 	current := protowire.AppendTag(nil, fieldResource, protowire.BytesType)
 	current = protowire.AppendBytes(current, slices.Concat(a.resource, a.encodedAttrs))
 	a.out = protowire.AppendTag(a.out, fieldResourceMetrics, protowire.BytesType)
@@ -182,6 +187,7 @@ func removeAttributes(resource []byte, names []clientmetrics.Attribute) (retaine
 				return true
 			})
 		}
+
 		if !slices.ContainsFunc(names, func(a clientmetrics.Attribute) bool { return a.Name == key }) {
 			retained = append(retained, f.raw...)
 		}
@@ -195,6 +201,7 @@ func encodeAttributes(all []clientmetrics.Attribute) (b []byte) {
 	text := func(b []byte, n protowire.Number, s string) []byte {
 		return protowire.AppendString(protowire.AppendTag(b, n, protowire.BytesType), s)
 	}
+
 	for _, a := range all {
 		if a.Value == "" {
 			continue
