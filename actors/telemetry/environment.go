@@ -113,7 +113,8 @@ func (e *environment) get(name string) string {
 
 // getOTLP returns the signal's exporter variable if it is set, and otherwise the general variable.
 func (e *environment) getOTLP(signal, suffix string) (name, value string) {
-	if name = otlpPrefix + signal + "_" + suffix; e.get(name) == "" {
+	name = otlpPrefix + signal + "_" + suffix
+	if e.get(name) == "" {
 		name = otlpPrefix + suffix
 	}
 	return name, e.get(name)
@@ -132,9 +133,11 @@ func (e *environment) destination(signal string) destination {
 	}
 
 	d := destination{protocol: e.protocol(signal)}
-	path, local := "", "http://localhost:4317"
+	path := ""
+	local := "http://localhost:4317"
 	if d.protocol == "http" {
-		path, local = "/v1/"+strings.ToLower(signal), "http://localhost:4318"
+		path = "/v1/" + strings.ToLower(signal)
+		local = "http://localhost:4318"
 	}
 
 	if e.options.Endpoint != "" {
@@ -156,7 +159,9 @@ func (e *environment) destination(signal string) destination {
 		d.url = scheme + d.url
 	}
 
-	if u, err := url.Parse(d.url); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	u, err := url.Parse(d.url)
+	isValid := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
+	if !isValid {
 		e.warn(name, "export is disabled; use a URL such as "+local)
 		return destination{}
 	}
@@ -233,8 +238,9 @@ func (e *environment) sampleRatio(sampler string) float64 {
 	case "parentbased_always_on":
 		return 1
 	case "parentbased_traceidratio":
-		if r, err := strconv.ParseFloat(cmp.Or(e.get(name+"_ARG"), "1"), 64); err == nil && r >= 0 && r <= 1 {
-			return r
+		ratio, err := strconv.ParseFloat(cmp.Or(e.get(name+"_ARG"), "1"), 64)
+		if err == nil && ratio >= 0 && ratio <= 1 {
+			return ratio
 		}
 		e.warn(name+"_ARG", "must be between 0 and 1; using 0")
 	default:

@@ -60,7 +60,8 @@ type scrapeData struct {
 // newScrapeData resolves the scope for an observation. It counts all offsets, not only the measured
 // ones, so that the set of series does not vary with load.
 func newScrapeData(o *node.Observation, s Scope) *scrapeData {
-	replicas, groupPartitions := len(o.Replicas), 0
+	replicas := len(o.Replicas)
+	groupPartitions := 0
 	for _, g := range o.Groups {
 		groupPartitions += max(g.Partitions, len(g.Lags))
 	}
@@ -96,7 +97,7 @@ type histogramPoint struct {
 }
 
 func (p *pointSet) addValue(v float64, labels ...string) {
-	p.values = append(p.values, scalarPoint{v, labels})
+	p.values = append(p.values, scalarPoint{value: v, labels: labels})
 }
 
 func (p *pointSet) addHistogram(c latency.Counts, m bucketLayout, labels ...string) {
@@ -113,12 +114,16 @@ type bucketLayout struct {
 var (
 	// Raw latencies are in nanoseconds.
 	secondBuckets = bucketLayout{
-		1e9, []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10},
+		divisor: 1e9,
+		bounds: []float64{
+			0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
+		},
 	}
 	byteBuckets = bucketLayout{
-		1, []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20},
+		divisor: 1,
+		bounds:  []float64{256, 1 << 10, 4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20, 64 << 20},
 	}
-	countBuckets = bucketLayout{1, []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
+	countBuckets = bucketLayout{divisor: 1, bounds: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000}}
 )
 
 // readScalar returns a collector for a single unlabeled value.

@@ -43,7 +43,8 @@ func limitGroups(all []node.GroupStats) []node.GroupStats {
 		}
 
 		merged[i].Members += g.Members
-		merged[i].Epoch, merged[i].Age = max(merged[i].Epoch, g.Epoch), max(merged[i].Age, g.Age)
+		merged[i].Epoch = max(merged[i].Epoch, g.Epoch)
+		merged[i].Age = max(merged[i].Age, g.Age)
 		merged[i].SampleAge = max(merged[i].SampleAge, g.SampleAge)
 		merged[i].Partitions += g.Partitions
 		merged[i].Lags = append(merged[i].Lags, g.Lags...)
@@ -70,7 +71,8 @@ func limitShareGroups(all []sharepartition.GroupStats) (merged []sharepartition.
 			continue // the first group already has the maximum age
 		}
 
-		indexByLabel[label], g.Group = len(merged), label
+		indexByLabel[label] = len(merged)
+		g.Group = label
 		merged = append(merged, g)
 	}
 	return merged

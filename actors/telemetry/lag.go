@@ -47,13 +47,15 @@ func readConsumerLag(
 	f aggregateFunc, get func(*node.PartitionLag) (v float64, measured bool),
 ) func(*scrapeData, *pointSet) {
 	return func(r *scrapeData, p *pointSet) {
-		labels, scope := p.labels[1:], r.lagScope
+		labels := p.labels[1:] // without the group
+		scope := r.lagScope
 		if scope == Partitions && len(labels) < len(partitionLabels) {
 			scope = Topics
 		}
 
 		for _, g := range r.reportedGroups {
-			if !g.HasCompleteLag() || g.Group == otherGroups && !r.GroupsComplete {
+			mayLackGroups := g.Group == otherGroups && !r.GroupsComplete
+			if !g.HasCompleteLag() || mayLackGroups {
 				continue
 			}
 

@@ -50,7 +50,7 @@ func NewLogExporter(o Options) (*LogExporter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create OTLP log exporter for %s: %w", to, err)
 	}
-	return &LogExporter{newNodeResource(o), sdklog.NewBatchProcessor(e)}, nil
+	return &LogExporter{resource: newNodeResource(o), queue: sdklog.NewBatchProcessor(e)}, nil
 }
 
 // Wrap returns a handler that passes records to local and exports them. local determines the level.
@@ -58,7 +58,8 @@ func (l *LogExporter) Wrap(local slog.Handler) slog.Handler {
 	if l == nil {
 		return local
 	}
-	return exportHandler{local, otelslog.NewHandler("troupe", otelslog.WithLoggerProvider(loggerProvider{logs: l}))}
+	bridge := otelslog.NewHandler("troupe", otelslog.WithLoggerProvider(loggerProvider{logs: l}))
+	return exportHandler{local: local, bridge: bridge}
 }
 
 // Flush exports the queued records. It waits for at most half a second.
@@ -105,7 +106,11 @@ func (p loggerProvider) Logger(name string, options ...log.LoggerOption) log.Log
 	}
 
 	r := p.logs.resource
-	return resourceLogger{newLogger(r.initial), sync.OnceValue(func() log.Logger { return newLogger(r.current()) }), r}
+	return resourceLogger{
+		Logger:   newLogger(r.initial),
+		joined:   sync.OnceValue(func() log.Logger { return newLogger(r.current()) }),
+		resource: r,
+	}
 }
 
 // resourceLogger switches to a second SDK logger once the cluster ID is known.
@@ -168,12 +173,12 @@ func (h exportHandler) Handle(ctx context.Context, r slog.Record) error {
 // WithAttrs implements slog.Handler.
 func (h exportHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	bridge := h.bridge.WithAttrs(exportableAttrs(attrs))
-	return exportHandler{h.local.WithAttrs(attrs), bridge}
+	return exportHandler{local: h.local.WithAttrs(attrs), bridge: bridge}
 }
 
 // WithGroup implements slog.Handler.
 func (h exportHandler) WithGroup(name string) slog.Handler {
-	return exportHandler{h.local.WithGroup(name), h.bridge.WithGroup(name)}
+	return exportHandler{local: h.local.WithGroup(name), bridge: h.bridge.WithGroup(name)}
 }
 
 func exportableAttrs(attrs []slog.Attr) []slog.Attr {

@@ -17,7 +17,8 @@ const maxLinesPerSecond = 20
 // maxLinesPerSecond lines per level and message, and the next allowed line reports the number
 // suppressed. Errors and administrative changes are never suppressed.
 func NewLogHandler(next slog.Handler) slog.Handler {
-	return &logHandler{next: next, limiter: &logRateLimiter{now: time.Now, events: make(map[eventKey]*eventCounter)}}
+	limiter := &logRateLimiter{now: time.Now, events: make(map[eventKey]*eventCounter)}
+	return &logHandler{next: next, limiter: limiter}
 }
 
 type logHandler struct {
@@ -32,7 +33,7 @@ func (h *logHandler) Enabled(ctx context.Context, l slog.Level) bool { return h.
 func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 	allowed, suppressed := true, 0
 	if !isAdminChange(r) {
-		allowed, suppressed = h.limiter.allowLine(eventKey{r.Level, r.Message})
+		allowed, suppressed = h.limiter.allowLine(eventKey{level: r.Level, message: r.Message})
 	}
 	if !allowed {
 		return nil
@@ -52,28 +53,28 @@ func (h *logHandler) Handle(ctx context.Context, r slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (h *logHandler) WithAttrs(a []slog.Attr) slog.Handler {
-	return &logHandler{h.next.WithAttrs(a), h.limiter}
+	return &logHandler{next: h.next.WithAttrs(a), limiter: h.limiter}
 }
 
 // WithGroup implements slog.Handler.
 func (h *logHandler) WithGroup(name string) slog.Handler {
-	return &logHandler{h.next.WithGroup(name), h.limiter}
+	return &logHandler{next: h.next.WithGroup(name), limiter: h.limiter}
 }
 
 // isAdminChange reports whether r is an INFO event with a principal. Denials are warnings, so
 // unauthorized clients cannot bypass the rate limit. Events that ordinary consumers and producers cause
 // are also excluded.
 func isAdminChange(r slog.Record) bool {
-	var event, principal bool
+	var isAdminEvent, hasPrincipal bool
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "event" {
 			name := a.Value.String()
-			event = name != "group.offsets_set" && name != "transaction.aborted"
+			isAdminEvent = name != "group.offsets_set" && name != "transaction.aborted"
 		}
-		principal = principal || a.Key == "principal"
+		hasPrincipal = hasPrincipal || a.Key == "principal"
 		return true
 	})
-	return r.Level == slog.LevelInfo && event && principal
+	return r.Level == slog.LevelInfo && isAdminEvent && hasPrincipal
 }
 
 // eventKey identifies log lines that share a rate limit.
@@ -118,7 +119,8 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 	}
 
 	if now := l.now().Unix(); now != state.second {
-		state.second, state.lines = now, 0
+		state.second = now
+		state.lines = 0
 	}
 	state.lines++
 	if state.lines > maxLinesPerSecond {
@@ -126,6 +128,7 @@ func (l *logRateLimiter) allowLine(e eventKey) (allowed bool, suppressed int) {
 		return false, 0
 	}
 
-	suppressed, state.suppressed = state.suppressed, 0
+	suppressed = state.suppressed
+	state.suppressed = 0
 	return true, suppressed
 }

@@ -51,7 +51,8 @@ func underReplicated(r *scrapeData, p *pointSet) {
 	n := 0
 	for i := range r.Replicas {
 		s := &r.Replicas[i]
-		if s.Status.RaftGroup != metadata.MetaRaftGroup && s.Status.Established && s.Status.InSync < s.Wanted {
+		leadsPartition := s.Status.RaftGroup != metadata.MetaRaftGroup && s.Status.Established
+		if leadsPartition && s.Status.InSync < s.Wanted {
 			n++
 		}
 	}

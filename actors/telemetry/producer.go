@@ -64,15 +64,20 @@ func (p *metricProducer) collect(ctx context.Context, pushInterval time.Duration
 		return nil
 	}
 
-	o := (*source).Observe(ctx)
-	r := newScrapeData(o, p.scope)
-	r.pushInterval = pushInterval
-	c := collection{from: p.started, to: time.Now(), clusterID: o.ClusterID, nodeID: strconv.Itoa(int(o.Node))}
+	observation := (*source).Observe(ctx)
+	data := newScrapeData(observation, p.scope)
+	data.pushInterval = pushInterval
+	c := collection{
+		from:      p.started,
+		to:        time.Now(),
+		clusterID: observation.ClusterID,
+		nodeID:    strconv.Itoa(int(observation.Node)),
+	}
 
-	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: o.Version}}
+	out := metricdata.ScopeMetrics{Scope: instrumentation.Scope{Name: "troupe", Version: observation.Version}}
 	for _, f := range p.families {
 		points := pointSet{labels: f.labels}
-		f.read(r, &points)
+		f.read(data, &points)
 		if m, ok := f.toOTelMetrics(&points, c); ok {
 			out.Metrics = append(out.Metrics, m)
 		}
@@ -141,7 +146,8 @@ func (h *histogramPoint) toDataPoint(labels []string, c collection) metricdata.H
 
 	bucket := 0
 	for _, b := range h.counts.Buckets {
-		for bucket < len(h.layout.bounds) && float64(b.UpperBound)/h.layout.divisor > h.layout.bounds[bucket] {
+		upperBound := float64(b.UpperBound) / h.layout.divisor
+		for bucket < len(h.layout.bounds) && upperBound > h.layout.bounds[bucket] {
 			bucket++
 		}
 		p.BucketCounts[bucket] += b.Count

@@ -97,7 +97,7 @@ type resourceSpanExporter struct {
 func (e resourceSpanExporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	wrapped := make([]sdk.ReadOnlySpan, len(spans))
 	for i, s := range spans {
-		wrapped[i] = resourceSpan{s, e.resource.current()}
+		wrapped[i] = resourceSpan{ReadOnlySpan: s, resource: e.resource.current()}
 	}
 	return e.SpanExporter.ExportSpans(ctx, wrapped)
 }

@@ -112,7 +112,9 @@ func readReplicaCountersLabeled(
 		}
 
 		for topic, c := range r.UnlistedCounters {
-			if scope := r.scope.forCounters(topic); scope == Off || scope == Topics && topic != "" {
+			scope := r.scope.forCounters(topic)
+			hasAggregatedSeries := scope == Off || (scope == Topics && topic != "")
+			if hasAggregatedSeries {
 				add(topic, -1, c)
 			}
 		}
@@ -132,15 +134,19 @@ type seriesKey struct {
 func (s Scope) seriesFor(topic string, partition int32, extra string) seriesKey {
 	switch s {
 	case Partitions:
-		return seriesKey{topic, partition, extra}
+		return seriesKey{topic: topic, partition: partition, extra: extra}
 	case Topics:
-		return seriesKey{topic, -1, extra}
+		return seriesKey{topic: topic, partition: -1, extra: extra}
 	}
-	return seriesKey{"", -1, extra}
+	return seriesKey{partition: -1, extra: extra}
 }
 
-func (k seriesKey) compare(g seriesKey) int {
-	return cmp.Or(cmp.Compare(k.topic, g.topic), cmp.Compare(k.partition, g.partition), cmp.Compare(k.extra, g.extra))
+func (k seriesKey) compare(other seriesKey) int {
+	return cmp.Or(
+		cmp.Compare(k.topic, other.topic),
+		cmp.Compare(k.partition, other.partition),
+		cmp.Compare(k.extra, other.extra),
+	)
 }
 
 type aggregator struct {
@@ -162,6 +168,8 @@ func (a *aggregator) emitPoints(p *pointSet) {
 		if key.partition >= 0 {
 			partition = strconv.Itoa(int(key.partition))
 		}
-		p.addValue(a.values[key], []string{key.topic, partition, key.extra}[:len(p.labels)]...)
+
+		labels := []string{key.topic, partition, key.extra}
+		p.addValue(a.values[key], labels[:len(p.labels)]...)
 	}
 }

@@ -110,7 +110,7 @@ func New(o Options) (*Telemetry, error) {
 	promHandler := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
 		EnableOpenMetrics:   true, // The older text format has no exemplars.
 		ErrorHandling:       promhttp.ContinueOnError,
-		ErrorLog:            scrapeErrorLogger{o.Logger},
+		ErrorLog:            scrapeErrorLogger{log: o.Logger},
 		MaxRequestsInFlight: maxConcurrentScrapes,
 	})
 	t.handler = ignoreScraperDisconnect(promHandler, o.Logger)
@@ -121,10 +121,11 @@ func New(o Options) (*Telemetry, error) {
 		if err != nil {
 			return nil, fmt.Errorf("create OTLP metric exporter for %s: %w", to, err)
 		}
-		push := resourceMetricExporter{e, t.resource}
-		options = append(options,
-			metric.WithReader(metric.NewPeriodicReader(push, metric.WithInterval(t.export.pushInterval),
-				metric.WithProducer(pushProducer{t.producer, t.export.pushInterval}))))
+
+		push := resourceMetricExporter{Exporter: e, resource: t.resource}
+		producer := pushProducer{metrics: t.producer, interval: t.export.pushInterval}
+		reader := metric.NewPeriodicReader(push, metric.WithInterval(producer.interval), metric.WithProducer(producer))
+		options = append(options, metric.WithReader(reader))
 	}
 
 	t.metrics = metric.NewMeterProvider(options...)

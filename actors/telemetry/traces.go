@@ -34,22 +34,23 @@ type spanPipeline struct {
 const maxQueuedSpans = 8192
 
 func newSpanPipeline(e sdk.SpanExporter, r *nodeResource, fatal func(error)) *spanPipeline {
-	d := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
-	d.abortCtx, d.abort = context.WithCancel(context.Background())
+	p := &spanPipeline{queue: make(chan tracing.Span, maxQueuedSpans), done: make(chan struct{})}
+	p.abortCtx, p.abort = context.WithCancel(context.Background())
 
 	batching := []sdk.BatchSpanProcessorOption{sdk.WithBlocking()}
 	if os.Getenv("OTEL_BSP_SCHEDULE_DELAY") == "" {
 		batching = append(batching, sdk.WithBatchTimeout(time.Second))
 	}
 
-	e = dropCountingExporter{resourceSpanExporter{e, r}, d}
+	e = resourceSpanExporter{SpanExporter: e, resource: r}
+	e = dropCountingExporter{SpanExporter: e, pipeline: p}
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(e, batching...), sdk.WithSampler(sdk.AlwaysSample()),
 		sdk.WithIDGenerator(presetIDGenerator{}))
-	d.provider = provider
-	d.tracer = provider.Tracer("troupe")
+	p.provider = provider
+	p.tracer = provider.Tracer("troupe")
 
-	panics.Go("trace export", fatal, d.run)
-	return d
+	panics.Go("trace export", fatal, p.run)
+	return p
 }
 
 // enqueueSpan queues a span, or drops it if the queue is full. It never blocks.
@@ -131,14 +132,14 @@ func remoteSpanContext(c tracing.Context) trace.SpanContext {
 // spanAttributes returns a span's attributes, using OpenTelemetry semantic conventions where they
 // exist.
 func spanAttributes(s *tracing.Span) []attribute.KeyValue {
-	p := &s.Location
+	location := &s.Location
 	all := []attribute.KeyValue{
-		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.raft_group", int64(p.RaftGroup)),
+		attribute.String("messaging.system", "kafka"), attribute.Int64("troupe.raft_group", int64(location.RaftGroup)),
 	}
 
-	if p.Topic != "" {
-		all = append(all, attribute.String("messaging.destination.name", p.Topic),
-			attribute.String("messaging.destination.partition.id", strconv.Itoa(int(p.Partition))))
+	if location.Topic != "" {
+		all = append(all, attribute.String("messaging.destination.name", location.Topic),
+			attribute.String("messaging.destination.partition.id", strconv.Itoa(int(location.Partition))))
 	}
 	if s.Kind == tracing.Server {
 		all = append(all, attribute.String("messaging.operation.name", s.Name))
@@ -149,15 +150,15 @@ func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 	if s.Records > 0 {
 		all = append(all, attribute.Int("messaging.batch.message_count", int(s.Records)))
 	}
-	if p.Offset >= 0 {
-		all = append(all, attribute.Int64("messaging.kafka.offset", p.Offset))
+	if location.Offset >= 0 {
+		all = append(all, attribute.Int64("messaging.kafka.offset", location.Offset))
 	}
-	if p.Index > 0 {
-		all = append(all, attribute.Int64("troupe.index", int64(p.Index)),
-			attribute.Int64("troupe.term", int64(p.Term)))
+	if location.Index > 0 {
+		all = append(all, attribute.Int64("troupe.index", int64(location.Index)),
+			attribute.Int64("troupe.term", int64(location.Term)))
 	}
-	if p.Replica > 0 {
-		all = append(all, attribute.Int64("troupe.replica", int64(p.Replica)))
+	if location.Replica > 0 {
+		all = append(all, attribute.Int64("troupe.replica", int64(location.Replica)))
 	}
 	if s.Delivery != nil {
 		all = append(all, shareDeliveryAttributes(s)...)
@@ -167,7 +168,8 @@ func spanAttributes(s *tracing.Span) []attribute.KeyValue {
 
 // shareDeliveryAttributes returns the attributes of a share group acquire or acknowledge span.
 func shareDeliveryAttributes(s *tracing.Span) []attribute.KeyValue {
-	d, kind := s.Delivery, "settle"
+	d := s.Delivery
+	kind := "settle"
 	if s.Name == "acquire" {
 		kind = "receive"
 	}

@@ -38,8 +38,8 @@ var transactionFamilies = []metricFamily{
 		"High watermark minus last stable offset on the leader: the number of offsets that " +
 			"read_committed consumers cannot read yet. Aggregation: maximum.",
 		readPerReplica(aggregateMax, func(r *node.ReplicaStats) (float64, bool) {
-			return float64(max(r.View.HighWatermark-r.View.LastStable, 0)), r.Topic != node.MetaTopic &&
-				r.View.Role == replica.Leader
+			leadsPartition := r.Topic != node.MetaTopic && r.View.Role == replica.Leader
+			return float64(max(r.View.HighWatermark-r.View.LastStable, 0)), leadsPartition
 		})},
 	{"troupe.transactional_ids", gauge, "{id}", nil, "Number of transactional IDs that this node coordinates.",
 		readOpenTransactions(func(r *scrapeData) float64 { return float64(r.OpenTransactions.IDs) })},

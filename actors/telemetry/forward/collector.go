@@ -98,7 +98,9 @@ func newCollectorClient(o Options) (*collectorClient, error) {
 func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = tlsConfig
-	client, exportURL, extraHeaders := &http.Client{Transport: transport}, endpoint.String(), headersFromEnv()
+	client := &http.Client{Transport: transport}
+	exportURL := endpoint.String()
+	extraHeaders := headersFromEnv()
 
 	send := func(ctx context.Context, body []byte) (bool, error) {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, exportURL, bytes.NewReader(body))
@@ -120,11 +122,11 @@ func newHTTPClient(endpoint *url.URL, tlsConfig *tls.Config) *collectorClient {
 		if resp.StatusCode/100 == 2 {
 			return false, nil
 		}
-		return slices.Contains(retriableHTTPStatuses, resp.StatusCode), fmt.Errorf("OTLP collector returned %s",
-			resp.Status)
+		retriable := slices.Contains(retriableHTTPStatuses, resp.StatusCode)
+		return retriable, fmt.Errorf("OTLP collector returned %s", resp.Status)
 	}
 
-	return &collectorClient{send, func() error {
+	return &collectorClient{send: send, close: func() error {
 		transport.CloseIdleConnections()
 		return nil
 	}}
@@ -157,7 +159,7 @@ func newGRPCClient(endpoint *url.URL, tlsConfig *tls.Config) (*collectorClient, 
 		err := conn.Invoke(metadata.NewOutgoingContext(ctx, extraHeaders), exportMethod, body, nil)
 		return slices.Contains(retriableGRPCCodes, status.Code(err)), err
 	}
-	return &collectorClient{send, conn.Close}, nil
+	return &collectorClient{send: send, close: conn.Close}, nil
 }
 
 // rawCodec is a gRPC codec that sends bytes unchanged and ignores responses.

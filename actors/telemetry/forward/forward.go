@@ -96,7 +96,9 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 	attrs := []clientmetrics.Attribute{
 		{Name: "service.name", Value: "kafka-client"}, {Name: "service.instance.id", Value: from.Instance.String()},
 	}
-	annotated, err := addClientAttributes(metrics, append(append(attrs, from.Attributes()...), f.nodeAttributes...))
+	attrs = append(attrs, from.Attributes()...)
+	attrs = append(attrs, f.nodeAttributes...)
+	annotated, err := addClientAttributes(metrics, attrs)
 	if err != nil || len(annotated) == 0 {
 		return err
 	}
@@ -108,7 +110,7 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 		return nil
 	}
 
-	f.queue = append(f.queue, queuedPush{from.Tenant, annotated})
+	f.queue = append(f.queue, queuedPush{tenant: from.Tenant, metrics: annotated})
 	f.queuedBytes.Add(from.Tenant, int64(len(annotated)))
 	select {
 	case f.wakeup <- struct{}{}:
@@ -122,8 +124,12 @@ func (f *Forwarder) Receive(from *clientmetrics.Client, metrics []byte) error {
 func (f *Forwarder) dequeueBatch() (metrics []byte, pushes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for pushes < len(f.queue) && (pushes == 0 || len(metrics)+len(f.queue[pushes].metrics) <= maxExportBytes) {
+	for pushes < len(f.queue) {
 		push := f.queue[pushes]
+		if pushes > 0 && len(metrics)+len(push.metrics) > maxExportBytes {
+			break
+		}
+
 		metrics = append(metrics, push.metrics...)
 		f.queuedBytes.Add(push.tenant, -int64(len(push.metrics)))
 		f.queue[pushes] = queuedPush{}

@@ -70,23 +70,23 @@ type wireField struct {
 // forEachField calls f for each field in b. It returns false if f does or if b is malformed.
 func forEachField(b []byte, f func(wireField) bool) bool {
 	for len(b) > 0 {
-		number, kind, tag := protowire.ConsumeTag(b)
-		if tag < 0 {
+		number, kind, tagBytes := protowire.ConsumeTag(b)
+		if tagBytes < 0 {
 			return false
 		}
-		n := protowire.ConsumeFieldValue(number, kind, b[tag:])
-		if n < 0 {
+		valueBytes := protowire.ConsumeFieldValue(number, kind, b[tagBytes:])
+		if valueBytes < 0 {
 			return false
 		}
 
-		current := wireField{number: number, kind: kind, raw: b[:tag+n]}
+		current := wireField{number: number, kind: kind, raw: b[:tagBytes+valueBytes]}
 		if kind == protowire.BytesType {
-			current.value, _ = protowire.ConsumeBytes(b[tag:])
+			current.value, _ = protowire.ConsumeBytes(b[tagBytes:])
 		}
 		if !f(current) {
 			return false
 		}
-		b = b[tag+n:]
+		b = b[tagBytes+valueBytes:]
 	}
 	return true
 }
@@ -120,27 +120,28 @@ func addClientAttributes(data []byte, attrs []clientmetrics.Attribute) ([]byte, 
 		return nil, errInvalidMetrics
 	}
 
-	s := &resourceAnnotator{attrs: attrs, encodedAttrs: encodeAttributes(attrs)}
-	maxSize := 2*len(data) + 4*len(s.encodedAttrs)
+	annotator := &resourceAnnotator{attrs: attrs, encodedAttrs: encodeAttributes(attrs)}
+	maxSize := 2*len(data) + 4*len(annotator.encodedAttrs)
 	fits := forEachField(data, func(f wireField) bool {
 		if f.number == fieldResourceMetrics {
-			s.addResourceMetrics(f.value)
+			annotator.addResourceMetrics(f.value)
 		}
-		return len(s.out) <= maxSize
+		return len(annotator.out) <= maxSize
 	})
-	s.flush()
+	annotator.flush()
 
-	if !fits || len(s.out) > maxSize {
+	if !fits || len(annotator.out) > maxSize {
 		return nil, errors.New("client metrics contain too many resources")
 	}
-	return s.out, nil
+	return annotator.out, nil
 }
 
 func (a *resourceAnnotator) addResourceMetrics(b []byte) {
 	resource, scopes, rest := splitResourceMetrics(b, a.attrs)
 	if !bytes.Equal(a.resource, resource) || !bytes.Equal(a.rest, rest) {
 		a.flush()
-		a.resource, a.rest = resource, rest
+		a.resource = resource
+		a.rest = rest
 	}
 	a.scopes = append(a.scopes, scopes...)
 }
