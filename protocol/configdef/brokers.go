@@ -108,12 +108,16 @@ func buildBrokerSettings() []Setting {
 			"Maximum size of a client request, in bytes.")),
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
+
 	all = slices.Concat(all, retentionAndTxnSettings(), backupSettings(), mirrorSettings())
 	all = slices.Concat(all, connectionLimitSettings(), rejectedSettings(), consumerBrokerSettings())
 	all = append(all, shareBrokerSettings()...)
 	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
 		readOnly(telemetryMaxBytesSetting()))
 	all = slices.Concat(all, tieringSettings(), moveSettings(), topicPolicySettings())
+
+	// The broker default of a topic setting shares its definition, except that mirrors do not copy
+	// broker settings.
 	for _, t := range TopicSettings {
 		if t.Broker != "" {
 			t.Name = t.Broker
@@ -122,10 +126,12 @@ func buildBrokerSettings() []Setting {
 			all = append(all, t)
 		}
 	}
+
 	all = append(append(all, allReadOnly(securitySettings)...), allReadOnly(tokenSettings)...)
 	for _, u := range unusedSettings {
 		all = append(all, u.toSetting())
 	}
+
 	slices.SortFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

@@ -28,6 +28,7 @@ func connectionLimitSettings() []Setting {
 		"Comma-separated ADDRESS:LIMIT pairs that override max.connections.per.ip. A limit of 0 blocks the "+
 			"address. Host names are not supported.")
 	overrides.refine = refineAddressOverrides
+
 	return []Setting{
 		// Kafka allows 0, but exempts its inter-broker listener. Here, no client could revert the change.
 		siteSpecific(intSetting(MaxConnections, "2147483647", "", 1,
@@ -46,6 +47,7 @@ func connectionLimitSettings() []Setting {
 func refineAddressOverrides(v Value) (Value, *protocol.Error) {
 	items := v.List()
 	for i, item := range items {
+		// Split at the last colon, because an IPv6 address also contains colons.
 		colon := strings.LastIndexByte(item, ':')
 		address, addressErr := netip.ParseAddr(strings.Trim(item[:max(colon, 0)], " []"))
 		limit, limitErr := strconv.ParseUint(Trim(item[colon+1:]), 10, 31)
@@ -54,6 +56,7 @@ func refineAddressOverrides(v Value) (Value, *protocol.Error) {
 		}
 		items[i] = fmt.Sprintf("%s:%d", address.Unmap().WithZone(""), limit)
 	}
+
 	v.text = strings.Join(items, ",")
 	return v, nil
 }
@@ -66,6 +69,7 @@ func AddressLimit(setting func(name string) Value, from netip.Addr) int {
 		// Concurrent or cluster-wide changes can bypass CheckAddressLimits. Do not block every client.
 		return math.MaxInt32
 	}
+
 	prefix := from.Unmap().WithZone("").String() + ":"
 	for item := range strings.SplitSeq(overrides, ",") {
 		if rest, ok := strings.CutPrefix(item, prefix); ok {

@@ -36,6 +36,7 @@ func groupDefaultAndBounds(c Setting, from, to string) []Setting {
 	if from == "0" {
 		minValue = 0
 	}
+
 	return []Setting{
 		readOnly(intSetting(c.Broker, c.Default, "", minValue, c.Doc+" Can be overridden per group.")),
 		readOnly(intSetting(minName, from, "", minValue, "Minimum value that a group can set for "+c.Name+".")),
@@ -61,6 +62,7 @@ func BoundsOf(name string) (minName, maxName string) {
 	case initialDelay, recoveryLag, RackTags:
 		return "", ""
 	}
+
 	kind, suffix, _ := strings.Cut(name, ".")
 	return "group." + kind + ".min." + suffix, "group." + kind + ".max." + suffix
 }
@@ -72,6 +74,7 @@ func consumerBrokerSettings() (all []Setting) {
 		bounds := consumerBounds[c.Name]
 		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
+
 	return append(all,
 		readOnly(intSetting("group.consumer.max.size", strconv.Itoa(1<<31-1), "", 1,
 			"Maximum number of members in a consumer group.")),

@@ -24,6 +24,7 @@ func moveSettings() []Setting {
 		}
 		return nil
 	}
+
 	return []Setting{
 		temporary(cordoned),
 		readOnly(boolSetting("auto.leader.rebalance.enable", "true", "",

@@ -39,6 +39,7 @@ func (s *Setting) Parse(text string) (Value, *protocol.Error) {
 	if err := CheckResolved(s.Name, text); err != nil {
 		return Value{}, err
 	}
+
 	v, err := s.convert(text)
 	if err == nil && s.validate != nil {
 		err = s.validate(v)
@@ -60,6 +61,7 @@ func (s *Setting) Stored(configs map[string]string) (Value, bool) {
 	if !ok {
 		return Value{}, false
 	}
+
 	v, err := s.ParseStored(text)
 	if name := strings.TrimPrefix(s.Name, "log."); err != nil && (name == "retention.ms" || name == "retention.bytes") {
 		return s.IntValue(-1), true
@@ -73,6 +75,7 @@ func StoredValues(lookup func(name string) *Setting, configs map[string]string) 
 	if len(configs) == 0 {
 		return nil
 	}
+
 	values := make(Values)
 	for name := range configs {
 		if s := lookup(name); s != nil {
@@ -97,6 +100,7 @@ func ParseBroker(configs map[string]string) (Values, error) {
 			values[name] = v
 		}
 	}
+
 	if err := CheckAddressLimits(func(name string) string { return values[name].text }); err != nil {
 		errs = append(errs, err)
 	}
@@ -124,6 +128,7 @@ func (s *Setting) convert(text string) (Value, *protocol.Error) {
 	case kmsg.ConfigTypeList:
 		v.text = strings.Join(List(v.text), ",")
 	}
+
 	if s.refine != nil {
 		return s.refine(v)
 	}

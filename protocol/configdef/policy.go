@@ -12,6 +12,7 @@ func topicPolicySettings() []Setting {
 		return restorable(longSetting("topic.policy."+name, "-1", "", -1, maxLong,
 			doc+" -1 disables the rule. Troupe only."))
 	}
+
 	return []Setting{
 		restorable(patternSetting("topic.policy.exempt.pattern",
 			"Regular expression for the whole names of topics that are exempt from the topic policy. Troupe only.")),
@@ -46,6 +47,9 @@ func (v Value) Matches(name string) bool {
 	if v.text == "" {
 		return false
 	}
+
+	// By default, a|ab matches only the first letter of ab. The longest match covers the whole name
+	// if any match does.
 	re := regexp.MustCompile(v.text)
 	re.Longest()
 	return re.FindString(name) == name

@@ -64,11 +64,13 @@ func RedactURL(name, value string) string {
 	if !isURL || strings.HasPrefix(value, "file:///") {
 		return value
 	}
+
 	prefix := scheme.FindString(value)
 	rest, query, hasQuery := strings.Cut(value[len(prefix):], "?")
 	if strings.Contains(query, "@") { // Either '?' or '@' may be part of a secret.
 		return prefix + redacted
 	}
+
 	if at := strings.LastIndexByte(rest, '@'); at >= 0 {
 		rest = redacted + rest[at:]
 	}

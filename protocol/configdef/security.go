@@ -130,15 +130,18 @@ func lookupListenerSetting(name string) *Setting {
 	if listener != strings.ToLower(listener) {
 		return nil
 	}
+
 	if mechanism, base, _ := strings.Cut(rest, "."); allowsMechanismPrefix(mechanism, base) {
 		return brokersByName[base]
 	}
+
 	if base := brokersByName[rest]; base != nil &&
 		(isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate) {
 		dynamic := *base
 		dynamic.Name, dynamic.ReadOnly = name, false
 		return &dynamic
 	}
+
 	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads") {
 		return brokersByName[rest]

@@ -57,6 +57,7 @@ func oneOf(choices ...string) validator {
 		if v.setting.Type == kmsg.ConfigTypeList && v.text != "" {
 			items = v.List()
 		}
+
 		for _, item := range items {
 			if !slices.Contains(choices, item) {
 				return v.invalid("String must be one of: %s", strings.Join(choices, ", "))
@@ -174,7 +175,7 @@ func listSetting(name, defaultValue, doc string) Setting {
 }
 
 // principalListSetting defines a list of ACL principals. It is semicolon-separated because
-// principalListSetting may contain commas.
+// distinguished names contain commas.
 func principalListSetting(name, doc string) Setting {
 	return Setting{Name: name, Type: kmsg.ConfigTypeString, Doc: doc, validate: func(v Value) *protocol.Error {
 		for principal := range strings.SplitSeq(v.text, ";") {
@@ -196,6 +197,7 @@ func indexByName(all []Setting) map[string]*Setting {
 		if s.Default == "" {
 			continue
 		}
+
 		var err *protocol.Error
 		if s.defaultValue, err = s.convert(s.Default); err != nil {
 			panic("configdef: invalid default: " + err.Detail)

@@ -91,6 +91,7 @@ func shareBrokerSettings() (all []Setting) {
 		bounds := shareBounds[c.Name]
 		all = append(all, groupDefaultAndBounds(c, bounds[0], bounds[1])...)
 	}
+
 	size := intSetting("group.share.max.size", "200", "", 1, "Maximum number of members in a share group.")
 	size.validate = inRange(1, math.MaxInt16)
 	return append(all, readOnly(size),

@@ -25,11 +25,13 @@ func parseISODuration(text string) (time.Duration, bool) {
 	if parts == nil || strings.HasSuffix(text, "P") || strings.HasSuffix(text, "T") {
 		return 0, false
 	}
+
 	seconds := 0.0
 	for i, unitSeconds := range []float64{24 * 60 * 60, 60 * 60, 60, 1} {
 		n, _ := strconv.ParseFloat(parts[i+1], 64) // "" is 0
 		seconds += n * unitSeconds
 	}
+
 	if seconds >= math.MaxInt64/float64(time.Second) {
 		return math.MaxInt64, true
 	}
@@ -41,6 +43,7 @@ func refineShareStart(v Value) (Value, *protocol.Error) {
 	if v.text == "earliest" || v.text == "latest" {
 		return v, nil
 	}
+
 	text, hasPrefix := strings.CutPrefix(v.text, byDuration)
 	ago, ok := parseISODuration(strings.ToUpper(text))
 	if !hasPrefix || !ok {

@@ -51,6 +51,7 @@ func streamsBrokerSettings() (all []Setting) {
 			all = append(all, readOnly(intSetting(c.Broker, c.Default, "", 0, doc)))
 		}
 	}
+
 	const minDoc, maxDoc = "Minimum value that a group can set for ", "Maximum value that a group can set for "
 	return append(all,
 		readOnly(intSetting("group.streams.min.assignment.interval.ms", "0", "", 0,

@@ -37,6 +37,7 @@ func rejected(s Setting, equivalent ...string) Setting {
 		}
 		return v.invalid("%s; remove the setting", reason)
 	}
+
 	choices := strings.Join(allowed, " or ")
 	if s.Default == "" {
 		choices = "empty" + choices
