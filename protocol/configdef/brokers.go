@@ -109,12 +109,11 @@ func buildBrokerSettings() []Setting {
 		readOnly(principalListSetting("super.users", "Semicolon-separated principals that bypass all ACL checks.")),
 	}
 
-	all = slices.Concat(all, retentionAndTxnSettings(), backupSettings(), mirrorSettings())
-	all = slices.Concat(all, connectionLimitSettings(), rejectedSettings(), consumerBrokerSettings())
-	all = append(all, shareBrokerSettings()...)
-	all = append(slices.Concat(all, streamsBrokerSettings(), assignorBrokerSettings()),
-		readOnly(telemetryMaxBytesSetting()))
-	all = slices.Concat(all, tieringSettings(), moveSettings(), topicPolicySettings())
+	all = slices.Concat(all,
+		retentionAndTxnSettings(), backupSettings(), mirrorSettings(), connectionLimitSettings(), rejectedSettings(),
+		consumerBrokerSettings(), shareBrokerSettings(), streamsBrokerSettings(), assignorBrokerSettings(),
+		tieringSettings(), moveSettings(), topicPolicySettings())
+	all = append(all, readOnly(telemetryMaxBytesSetting()))
 
 	// The broker default of a topic setting shares its definition, except that mirrors do not copy
 	// broker settings.
@@ -127,7 +126,7 @@ func buildBrokerSettings() []Setting {
 		}
 	}
 
-	all = append(append(all, allReadOnly(securitySettings)...), allReadOnly(tokenSettings)...)
+	all = slices.Concat(all, allReadOnly(securitySettings), allReadOnly(tokenSettings))
 	for _, u := range unusedSettings {
 		all = append(all, u.toSetting())
 	}

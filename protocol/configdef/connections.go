@@ -64,7 +64,8 @@ func refineAddressOverrides(v Value) (Value, *protocol.Error) {
 // AddressLimit returns the maximum number of connections from an address. The setting function
 // returns the effective value of a broker setting.
 func AddressLimit(setting func(name string) Value, from netip.Addr) int {
-	limit, overrides := int(setting(perAddressLimit).Int()), setting(perAddressOverrides).text
+	limit := int(setting(perAddressLimit).Int())
+	overrides := setting(perAddressOverrides).text
 	if limit == 0 && overrides == "" {
 		// Concurrent or cluster-wide changes can bypass CheckAddressLimits. Do not block every client.
 		return math.MaxInt32

@@ -52,7 +52,7 @@ func (p CopyPolicy) Synchronized() bool {
 }
 
 func withCopyPolicy(restore RestorePolicy, mirror MirrorPolicy, s Setting) Setting {
-	s.Copy = CopyPolicy{restore, mirror}
+	s.Copy = CopyPolicy{Restore: restore, Mirror: mirror}
 	return s
 }
 

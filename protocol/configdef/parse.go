@@ -63,7 +63,9 @@ func (s *Setting) Stored(configs map[string]string) (Value, bool) {
 	}
 
 	v, err := s.ParseStored(text)
-	if name := strings.TrimPrefix(s.Name, "log."); err != nil && (name == "retention.ms" || name == "retention.bytes") {
+	name := strings.TrimPrefix(s.Name, "log.")
+	isRetentionLimit := name == "retention.ms" || name == "retention.bytes"
+	if err != nil && isRetentionLimit {
 		return s.IntValue(-1), true
 	}
 	return v, err == nil
@@ -113,7 +115,8 @@ func (s *Setting) convert(text string) (Value, *protocol.Error) {
 	switch s.Type {
 	case kmsg.ConfigTypeInt, kmsg.ConfigTypeLong:
 		n, err := strconv.ParseInt(v.text, 10, 64)
-		if err != nil || s.Type == kmsg.ConfigTypeInt && n != int64(int32(n)) {
+		overflowsInt := s.Type == kmsg.ConfigTypeInt && n != int64(int32(n))
+		if err != nil || overflowsInt {
 			return Value{}, v.invalid("Not a number of type %s", s.Type)
 		}
 		return s.IntValue(n), nil
@@ -145,5 +148,5 @@ func convertDouble(v Value) (Value, *protocol.Error) {
 	if err != nil || !javaDouble.MatchString(v.text) {
 		return Value{}, v.invalid("Not a number of type DOUBLE")
 	}
-	return Value{v.setting, text, int64(math.Float64bits(f))}, nil
+	return Value{setting: v.setting, text: text, number: int64(math.Float64bits(f))}, nil
 }

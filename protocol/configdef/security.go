@@ -135,15 +135,18 @@ func lookupListenerSetting(name string) *Setting {
 		return brokersByName[base]
 	}
 
-	if base := brokersByName[rest]; base != nil &&
-		(isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate) {
+	isDynamic := isStoreSetting(rest) || rest == MaxConnections || rest == MaxConnectionRate
+	if base := brokersByName[rest]; base != nil && isDynamic {
 		dynamic := *base
-		dynamic.Name, dynamic.ReadOnly = name, false
+		dynamic.Name = name
+		dynamic.ReadOnly = false
 		return &dynamic
 	}
 
-	if rest != "sasl.scram.bootstrap.users.file" && hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
-		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads") {
+	allowsListenerPrefix := hasAnyPrefix(rest, "ssl.", "sasl.", "principal.",
+		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "num.network.threads")
+	isClusterWide := rest == "sasl.scram.bootstrap.users.file"
+	if allowsListenerPrefix && !isClusterWide {
 		return brokersByName[rest]
 	}
 	return nil

@@ -193,7 +193,8 @@ func indexByName(all []Setting) map[string]*Setting {
 	m := make(map[string]*Setting, len(all))
 	for i := range all {
 		s := &all[i]
-		m[s.Name], s.defaultValue = s, Value{setting: s}
+		m[s.Name] = s
+		s.defaultValue = Value{setting: s}
 		if s.Default == "" {
 			continue
 		}

@@ -23,14 +23,16 @@ func (s Support) String() string { return [...]string{"implemented", "not applic
 
 // notApplicable marks s as having no effect. Its Doc must be a clause that states the reason.
 func notApplicable(s Setting) Setting {
-	s.Support, s.Doc = NotApplicable, "Has no effect: "+s.Doc+"."
+	s.Support = NotApplicable
+	s.Doc = "Has no effect: " + s.Doc + "."
 	return restorable(s)
 }
 
 // rejected restricts s to its default and the equivalent values. Its Doc must be a clause that
 // states the reason.
 func rejected(s Setting, equivalent ...string) Setting {
-	reason, allowed := s.Doc, append([]string{s.Default}, equivalent...)
+	reason := s.Doc
+	allowed := append([]string{s.Default}, equivalent...)
 	s.validate = func(v Value) *protocol.Error {
 		if slices.Contains(allowed, v.text) {
 			return nil
@@ -42,7 +44,8 @@ func rejected(s Setting, equivalent ...string) Setting {
 	if s.Default == "" {
 		choices = "empty" + choices
 	}
-	s.Support, s.Doc = Rejected, "Must be "+choices+": "+reason+"."
+	s.Support = Rejected
+	s.Doc = "Must be " + choices + ": " + reason + "."
 	return restorable(s)
 }
 

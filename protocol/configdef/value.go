@@ -35,7 +35,8 @@ func (v Value) Int() int64 {
 
 // Millis returns an INT or LONG setting in milliseconds as a duration, capped at the maximum duration.
 func (v Value) Millis() time.Duration {
-	return time.Duration(min(v.Int(), int64(math.MaxInt64/time.Millisecond))) * time.Millisecond
+	const maxMillis = int64(math.MaxInt64 / time.Millisecond)
+	return time.Duration(min(v.Int(), maxMillis)) * time.Millisecond
 }
 
 // Float returns the value of a DOUBLE setting.
@@ -75,7 +76,9 @@ func (v Value) invalid(format string, args ...any) *protocol.Error {
 func (s *Setting) DefaultValue() Value { return s.defaultValue }
 
 // IntValue returns n as a value of an INT or LONG setting, without validating it.
-func (s *Setting) IntValue(n int64) Value { return Value{s, strconv.FormatInt(n, 10), n} }
+func (s *Setting) IntValue(n int64) Value {
+	return Value{setting: s, text: strconv.FormatInt(n, 10), number: n}
+}
 
 // Trim removes leading and trailing spaces and control characters, like Java's String.trim.
 func Trim(text string) string {
