@@ -46,45 +46,55 @@ func registerAdminRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, _ *http.Request) (any, error) {
 			return toClusterStatus(n.Health(ctx)), nil
 		})))
+
 	m.HandleFunc("GET /admin/can-restart",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
+
 			reasons := n.StopBlockers(ctx, id)
 			return adminapi.RestartCheck{Safe: len(reasons) == 0, Reasons: reasons}, nil
 		})))
+
 	m.HandleFunc("POST /admin/maintenance",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
+
 			on, err := strconv.ParseBool(r.FormValue("on"))
 			if err != nil {
 				return nil, badRequest("parameter \"on\" must be true or false")
 			}
+
 			return struct{}{}, n.SetMaintenance(ctx, id, on)
 		})))
+
 	m.HandleFunc("GET /admin/recover",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			lost, err := parseNodeIDs(r.FormValue("lost"))
 			if err != nil {
 				return nil, err
 			}
+
 			plan, err := n.PlanRecovery(ctx, lost)
 			return toRecoveryPlan(plan), err
 		})))
+
 	m.HandleFunc("POST /admin/recover",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			lost, err := parseNodeIDs(r.FormValue("lost"))
 			if err != nil {
 				return nil, err
 			}
+
 			plan, err := n.Recover(ctx, lost, r.FormValue("plan"))
 			return toRecoveryPlan(plan), err
 		})))
+
 	registerTopicRoutes(m, n, g)
 	registerMembershipRoutes(m, n, g)
 	registerReplacementPlanRoute(m, n, g)
@@ -97,36 +107,44 @@ func registerTopicRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 			replicas, err := n.Topic(ctx, r.FormValue("topic"))
 			return convertAll(replicas, toReplica), err
 		})))
+
 	m.HandleFunc("POST /admin/read-replicas",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			count, err := strconv.Atoi(r.FormValue("count"))
 			if err != nil {
 				return nil, badRequest("count is not a number: " + strconv.Quote(r.FormValue("count")))
 			}
+
 			return struct{}{}, n.SetReadOnlyReplicas(ctx, r.FormValue("topic"), count)
 		})))
+
 	m.HandleFunc("GET /admin/pins",
 		g.RequireDescribe(jsonHandler(func(context.Context, *http.Request) (any, error) {
 			return pinnedPartitions(n.Image()), nil
 		})))
+
 	m.HandleFunc("POST /admin/unpin",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			c := &metadata.UnpinReplicas{Topic: r.FormValue("topic")}
 			if (c.Topic == "") != (r.FormValue("all") == "true") {
 				return nil, badRequest("specify either a topic or all=true")
 			}
+
 			return struct{}{}, n.SubmitAdminCommand(ctx, metadata.Command{UnpinReplicas: c})
 		})))
+
 	m.HandleFunc("POST /admin/promote",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			partition, err := strconv.ParseInt(r.FormValue("partition"), 10, 32)
 			if err != nil {
 				return nil, badRequest("partition is not a number: " + strconv.Quote(r.FormValue("partition")))
 			}
+
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
+
 			return struct{}{}, n.Promote(ctx, r.FormValue("topic"), int32(partition), id)
 		})))
 }
@@ -145,6 +163,7 @@ func pinnedPartitions(image *metadata.Image) []adminapi.PinnedPartition {
 			}
 		}
 	}
+
 	return pins
 }
 
@@ -156,22 +175,27 @@ func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate
 			status, err := n.Cluster(ctx)
 			return toMoves(status), err
 		})))
+
 	registerCommand := func(route string, command func(id metadata.NodeID, r *http.Request) (metadata.Command, error)) {
 		m.HandleFunc(route, g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			id, err := parseNodeParam(r)
 			if err != nil {
 				return nil, err
 			}
+
 			c, err := command(id, r)
 			if err != nil {
 				return nil, err
 			}
+
 			return struct{}{}, n.SubmitAdminCommand(ctx, c)
 		})))
 	}
+
 	registerCommand("POST /admin/decommission", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		return metadata.Command{DrainNode: &metadata.DrainNode{Node: id, Cancel: r.FormValue("cancel") == "true"}}, nil
 	})
+
 	registerCommand("POST /admin/replace", func(id metadata.NodeID, r *http.Request) (metadata.Command, error) {
 		c := &metadata.ReplaceNode{Node: id}
 		if param := r.FormValue("incarnation"); param != "" { // if omitted, any incarnation matches
@@ -180,6 +204,7 @@ func registerMembershipRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate
 				return metadata.Command{}, badRequest("incarnation is not a number: " + strconv.Quote(param))
 			}
 		}
+
 		return metadata.Command{ReplaceNode: c}, nil
 	})
 }
@@ -193,6 +218,7 @@ func registerReplacementPlanRoute(m *httplimit.Mux, n ClusterAdmin, g *httpauth.
 			if err != nil {
 				return nil, err
 			}
+
 			plan, err := n.PlanReplacement(id)
 			return adminapi.ReplacementPlan(plan), err
 		})))
@@ -218,6 +244,7 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.Decom
 	if err := image.CheckCapacityWithout(id); err != nil {
 		return plan, err
 	}
+
 	for _, topic := range image.Topics {
 		for _, p := range topic.Partitions {
 			if slices.Contains(p.Nodes(), id) {
@@ -225,6 +252,7 @@ func planDecommission(image *metadata.Image, id metadata.NodeID) (adminapi.Decom
 			}
 		}
 	}
+
 	return plan, nil
 }
 
@@ -246,6 +274,7 @@ func parseNodeIDs(list string) (nodes []metadata.NodeID, err error) {
 	if list == "" {
 		return nil, nil
 	}
+
 	for item := range strings.SplitSeq(list, ",") {
 		id, err := strconv.ParseInt(strings.TrimSpace(item), 10, 32)
 		if err != nil {
@@ -253,6 +282,7 @@ func parseNodeIDs(list string) (nodes []metadata.NodeID, err error) {
 		}
 		nodes = append(nodes, metadata.NodeID(id))
 	}
+
 	return nodes, nil
 }
 
@@ -262,11 +292,13 @@ func jsonHandler(handle func(context.Context, *http.Request) (any, error)) http.
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), adminTimeout)
 		defer cancel()
+
 		v, err := handle(ctx, r)
 		if err == nil {
 			writeJSON(w, v)
 			return
 		}
+
 		code, text := http.StatusServiceUnavailable, err.Error()
 		var protocolErr *protocol.Error
 		if errors.As(err, &protocolErr) && protocolErr.Detail != "" {
@@ -275,9 +307,11 @@ func jsonHandler(handle func(context.Context, *http.Request) (any, error)) http.
 				code = http.StatusBadRequest
 			}
 		}
+
 		if errors.As(err, new(badRequest)) {
 			code = http.StatusBadRequest
 		}
+
 		http.Error(w, text, code)
 	}
 }

@@ -31,11 +31,13 @@ func registerBackupRoutes(m *httplimit.Mux, n ClusterAdmin, s backup.Service, g 
 			if form.err != nil {
 				return nil, form.err
 			}
+
 			points, err := listPoints(ctx)
 			if errors.Is(err, backup.ErrNoBucket) || errors.Is(err, backup.ErrNoSource) ||
 				errors.Is(err, backup.ErrEmptySource) {
 				return nil, badRequest(err.Error())
 			}
+
 			image := n.Image()
 			list := adminapi.BackupList{
 				ClusterID: image.BucketOwnerID(), Points: convertAll(points, toRestorePoint),
@@ -46,6 +48,7 @@ func registerBackupRoutes(m *httplimit.Mux, n ClusterAdmin, s backup.Service, g 
 			}
 			return list, err
 		})))
+
 	m.HandleFunc("POST /admin/backups", g.RequireAlter(streamBackup(s, parseCreate, backup.Service.Create)))
 	m.HandleFunc("POST /admin/backups/delete", g.RequireAlter(streamBackup(s, parseDelete, backup.Service.Delete)))
 	m.HandleFunc("POST /admin/backups/cleanup", g.RequireAlter(streamBackup(s, parseCleanup, backup.Service.Cleanup)))
@@ -114,6 +117,7 @@ func parseVerify(f *backupForm) backup.VerifyRequest {
 }
 
 func parseRestore(f *backupForm) backup.RestoreRequest {
+	// The limit of 15 bits is the positive range of Kafka's int16 replication factor.
 	factor, err := strconv.ParseUint(cmp.Or(f.FormValue("replication-factor"), "0"), 10, 15)
 	f.require(err == nil, `parameter "replication-factor" must be a positive integer`)
 	r := backup.RestoreRequest{
@@ -123,14 +127,17 @@ func parseRestore(f *backupForm) backup.RestoreRequest {
 		AcceptDataLoss: f.flag("accept-data-loss"),
 		MissingTopics:  backup.MissingPolicy(f.FormValue("missing-topics")), Configs: make(map[string]string),
 	}
+
 	f.require(slices.Contains([]backup.MissingPolicy{"", backup.MissingSkip, backup.MissingEarlier}, r.MissingTopics),
 		`parameter "missing-topics" must be skip or earlier`)
 	f.require((r.Topic == "") == f.flag("all"), "specify either a topic or all=true")
+
 	for _, setting := range f.values("set") {
 		name, value, ok := strings.Cut(setting, "=")
 		f.require(ok, `parameter "set" must have the form name=value`)
 		r.Configs[name] = value
 	}
+
 	return r
 }
 
@@ -147,6 +154,7 @@ func streamBackup[Req any](
 			http.Error(w, form.err.Error(), http.StatusBadRequest)
 			return
 		}
+
 		var progress backup.Tracker
 		var rejected bool // written before the result is sent
 		result := make(chan adminapi.BackupEvent, 1)
@@ -161,21 +169,26 @@ func streamBackup[Req any](
 			}
 			result <- last
 		})
+
 		w.Header().Set("Content-Type", "application/x-ndjson")
 		ticker := time.NewTicker(progressInterval)
 		defer ticker.Stop()
+
 		var event adminapi.BackupEvent
 		for event.Report == nil {
 			select {
-			case <-ticker.C:
+			case <-ticker.C: // The event reports only the progress.
 			case event = <-result:
 			case err := <-panicked:
 				panic(err) // as if the handler had made the call
 			}
+
 			event.Progress = toBackupProgress(progress.Get())
 			_ = json.NewEncoder(w).Encode(event) // A client disconnect also cancels the operation.
 			_ = http.NewResponseController(w).Flush()
 		}
+
+		// The first event was sent with status 200, so the log needs the actual outcome.
 		if _, readOnly := any(req).(backup.VerifyRequest); readOnly || rejected || form.flag("dry-run") {
 			httpauth.SetOutcome(w, http.StatusNotModified)
 		} else if event.Error != "" {

@@ -13,18 +13,22 @@ import (
 // only allowed cross-site request is a top-level link navigation.
 func GuardConsole(pages http.Handler, public bool, names []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Each exception rewrites a copy of the request to look local in one respect, so that
+		// NonLocalReason still applies its other checks. The console receives the original request.
 		checked := r
 		if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" &&
 			r.Header.Get("Sec-Fetch-Dest") == "document" {
 			checked = r.Clone(r.Context())
 			checked.Header.Del("Sec-Fetch-Site")
 		}
+
 		if httpauth.IsForwarded(r) && !isAnonymousProxied(r) { // accept the proxy's host name; the console authenticates
 			checked = withAliasAsLocalhost(checked, []string{hostOf(r)})
 		}
 		if public {
 			checked = asLocalRequest(checked, names)
 		}
+
 		reason := httpauth.NonLocalReason(checked)
 		if isAnonymousProxied(r) && (reason != "" || !public) {
 			reason = "users of a proxy must log in"
@@ -40,10 +44,12 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 				return
 			}
 		}
+
 		if reason != "" {
 			http.Error(w, "Console request denied: "+reason+".\n\n"+remoteAccessHelp, http.StatusForbidden)
 			return
 		}
+
 		pages.ServeHTTP(w, r)
 	})
 }
@@ -91,6 +97,7 @@ func withAliasAsLocalhost(r *http.Request, names []string) *http.Request {
 
 // hostOf returns the request's Host header without the port.
 func hostOf(r *http.Request) string {
+	// A colon before the closing bracket is part of an IPv6 address.
 	if i := strings.LastIndexByte(r.Host, ':'); i > strings.LastIndexByte(r.Host, ']') {
 		return r.Host[:i]
 	}

@@ -38,6 +38,7 @@ func toClusterStatus(c clusterhealth.Cluster) adminapi.ClusterStatus {
 			QuarantinedReplicas: p.Quarantined, LaggingReplicas: p.Lagging, ReadReplicas: p.Readers,
 		},
 	}
+
 	for i, root := range c.RootCauseIndexes() {
 		out.Problems[i].RootCauseIndex = root
 	}
@@ -122,6 +123,7 @@ func toMoves(s node.ClusterStatus) adminapi.Moves {
 			return adminapi.RejectedChange{Subject: r.Subject, Reason: r.Reason, RetryInSeconds: r.Seconds}
 		}),
 	}
+
 	for _, l := range s.Lost {
 		out.LostReplicas = append(out.LostReplicas, adminapi.LostReplica{
 			Topic: l.Topic, Partition: l.Partition, Replica: uint64(l.Replica), Cause: l.Cause,

@@ -20,6 +20,7 @@ func ToMirrorDefinition(d mirror.Definition) adminapi.MirrorDefinition {
 			TokenURL: s.TokenURL, Scope: s.Scope, Extensions: s.Extensions,
 		}
 	}
+
 	if d.Options != nil {
 		out.Options = new(toMirrorOptions(*d.Options))
 	}
@@ -35,6 +36,7 @@ func fromMirrorDefinition(d adminapi.MirrorDefinition) mirror.Definition {
 			TokenURL: s.TokenURL, Scope: s.Scope, Extensions: s.Extensions,
 		}
 	}
+
 	if d.Options != nil {
 		out.Options = new(fromMirrorOptions(*d.Options))
 	}

@@ -53,6 +53,7 @@ func (c *restartCheck) check(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if !time.Now().Before(c.expires) {
 		c.result = c.checkAllNodes()
 		c.expires = time.Now().Add(restartCheckTTL)
@@ -63,12 +64,15 @@ func (c *restartCheck) check(ctx context.Context) error {
 // checkAllNodes runs the checks concurrently, so that they share the health reports. It returns
 // the first reason of the lowest blocked node, without the partition name.
 func (c *restartCheck) checkAllNodes() error {
+	// The result is cached for other callers, so it must not depend on one request's context.
 	ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 	defer cancel()
+
 	nodes := slices.Sorted(maps.Keys(c.cluster.Image().Nodes))
 	if len(nodes) == 0 {
 		return errors.New("this node has no cluster metadata")
 	}
+
 	errs := make([]error, len(nodes))
 	var checks panics.Group
 	for i, id := range nodes {
@@ -81,6 +85,7 @@ func (c *restartCheck) checkAllNodes() error {
 		})
 	}
 	checks.Wait()
+
 	return cmp.Or(errs...)
 }
 
@@ -93,10 +98,13 @@ func scaleDownHandler(n Node) http.HandlerFunc {
 			http.Error(w, "parameter \"replicas\" must be an integer", http.StatusBadRequest)
 			return
 		}
+
 		if err := n.CheckReady(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
+
+		// A node's ID is its pod's ordinal, and a StatefulSet retains the ordinals below replicas.
 		for id := range n.Image().Nodes {
 			if int(id) >= replicas {
 				http.Error(w, fmt.Sprintf("nodes with ID %d or above are still members: remove each with "+

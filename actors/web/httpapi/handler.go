@@ -75,22 +75,27 @@ func newMux(o Options) *httplimit.Mux {
 	if o.Gate == nil {
 		o.Gate = httpauth.New(httpauth.Options{})
 	}
+
 	m, n, g := new(httplimit.Mux), o.Node, o.Gate
+
 	guardMetrics := g.RequireDescribe
 	if o.PublicMetrics {
 		guardMetrics = httpauth.AllowAnonymous
 	}
 	m.HandleFunc("GET /metrics", guardMetrics(o.Metrics.ServeHTTP))
+
 	m.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	m.HandleFunc("GET /readyz", readinessHandler(n))
 	m.HandleFunc("GET /admin/node", g.RequireDescribe(func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, toNodeStatus(n.Status()))
 	}))
+
 	if o.Level != nil {
 		level := logLevelHandler(o.Level, o.Logger)
 		m.HandleFunc("GET /log/level", g.RequireLocalDescribe(level))
 		m.HandleFunc("PUT /log/level", g.RequireAlter(level))
 	}
+
 	home := "admin/status"
 	if o.Console != nil {
 		home = "console/"
@@ -98,10 +103,12 @@ func newMux(o Options) *httplimit.Mux {
 		m.HandleFunc("GET /console", relativeRedirect(home))
 	}
 	m.HandleFunc("GET /{$}", relativeRedirect(home))
+
 	m.HandleFunc("GET /admin/connections", g.RequireDescribe(connectionsHandler(n)))
 	if o.Faults != nil {
 		m.HandleFunc("POST /dev/", httpauth.RequireLocal(http.StripPrefix("/dev", o.Faults).ServeHTTP))
 	}
+
 	registerDisruptionRoutes(m, n)
 	registerAdminRoutes(m, n, g)
 	registerMirrorRoutes(m, o.Mirrors, g)
@@ -150,6 +157,7 @@ func replicaDigestHandler(n Node) http.HandlerFunc {
 			http.Error(w, "partition is not a number; use /debug/replica?topic=NAME&partition=0", http.StatusBadRequest)
 			return
 		}
+
 		d, err := n.Digest(r.FormValue("topic"), int32(partition))
 		switch {
 		case errors.Is(err, node.ErrNoReplica):
@@ -177,6 +185,7 @@ func connectionsHandler(n Node) http.HandlerFunc {
 			http.Error(w, "parameter \"count\" must be a positive integer", http.StatusBadRequest)
 			return
 		}
+
 		clients := n.Clients(r.FormValue("filter"), min(count, maxConnectionsListed))
 		writeJSON(w, convertAll(clients, toConnection))
 	}

@@ -51,13 +51,16 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if l.handshakes != nil {
 		raw = l.handshakes.WrapHandshake(raw)
 	}
+
 	c := &limitedConn{Conn: raw, listener: l}
 	if evicted, full := l.limiter.Add(c, preauth.AddressOf(raw)); full {
 		_ = evicted.Close() // the connection is being discarded
 	}
+
 	if l.tls != nil {
 		return &meteredConn{Conn: tls.Server(c, l.tls), raw: c}, nil
 	}
@@ -78,6 +81,7 @@ func (h *serverLogHandler) Handle(ctx context.Context, r slog.Record) error {
 	if !strings.HasPrefix(r.Message, handshakeErrorPrefix) {
 		return h.Handler.Handle(ctx, r)
 	}
+
 	if h.busy.CompareAndSwap(false, true) {
 		panics.Go("HTTP server log", func(error) {}, func() { // a logging failure cannot be reported
 			defer h.busy.Store(false)

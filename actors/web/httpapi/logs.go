@@ -19,10 +19,12 @@ func logLevelHandler(level *slog.LevelVar, log *slog.Logger) http.HandlerFunc {
 				http.Error(w, "invalid log level: must be debug, info, warn or error", http.StatusBadRequest)
 				return
 			}
+
 			before := level.Level()
 			level.Set(next)
 			log.Warn("log level changed", "from", before, "to", next, "remote_addr", r.RemoteAddr)
 		}
+
 		fmt.Fprintln(w, strings.ToLower(level.Level().String()))
 	}
 }

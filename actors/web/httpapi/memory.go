@@ -51,10 +51,12 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 	if encrypted, ok := c.Conn.(*tls.Conn); ok && c.tlsState == nil && !c.handshake(encrypted) {
 		return 0, io.EOF
 	}
+
 	n, readErr := c.Conn.Read(b)
 	if n == 0 || c.inHandler.Load() {
 		return n, readErr
 	}
+
 	ctx, cancel := context.WithTimeout(c.login, httplimit.ReadTimeout)
 	defer cancel()
 	_, err := reqmem.Reserve(ctx, httplimit.FieldMemory(b[:n]))
@@ -73,10 +75,12 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	err := encrypted.HandshakeContext(ctx)
 	c.raw.inHandshake = false
 	c.raw.Conn.(*preauth.Handshake).End()
+
 	if err == nil {
 		c.tlsState = new(encrypted.ConnectionState())
 		return c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) == nil
 	}
+
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
 		_, _ = io.WriteString(c.raw, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 	}
@@ -101,16 +105,22 @@ func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
 		if r.ContentLength != 0 { // net/http discards a body that the handler does not read
 			_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout))
 		}
+
 		if len(r.Header)+len(r.Trailer) > maxHeaderFields {
 			http.Error(w, fmt.Sprintf("request has more than %d header fields", maxHeaderFields),
 				http.StatusRequestHeaderFieldsTooLarge)
 			return
 		}
+
 		ctx, closeAccount := budget.Open(r.Context(), fairshare.Tenant{})
 		defer closeAccount()
 		ctx, stop := httplimit.WatchClient(ctx, func() { _ = c.raw.Close() })
 		defer stop()
+
 		r = r.WithContext(ctx)
+
+		// net/http sees a meteredConn instead of a *tls.Conn, and the handshake follows its setup
+		// of the connection, so it does not set this field.
 		r.TLS = c.tlsState
 		next.ServeHTTP(&meteredWriter{ResponseWriter: w, account: ctx}, r)
 	})
@@ -130,6 +140,8 @@ func (w *meteredWriter) Write(b []byte) (int, error) {
 	n := int64(len(b)) * responseCopies
 	reqmem.Adjust(w.account, n)
 	defer reqmem.Adjust(w.account, -n)
+
+	// Transfer writes at most httplimit.TransferBytes per call.
 	for total := 0; ; {
 		written, err := httplimit.Transfer(w.account, w.ResponseWriter.Write, b[total:])
 		total += written
@@ -149,6 +161,7 @@ func bufferRequestBody(next http.Handler) http.Handler {
 		const limit = httplimit.MaxUnauthenticatedBodyBytes
 		ctx, cancel := context.WithTimeout(connOf(r).login, httplimit.ReadTimeout)
 		defer cancel()
+
 		isLargeForm := r.ContentLength > limit && strings.HasPrefix(r.URL.Path, "/console/")
 		if r.ContentLength == 0 || isLargeForm || httplimit.BufferForm(ctx, w, r, limit) {
 			next.ServeHTTP(w, r)

@@ -18,11 +18,13 @@ func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 			all, err := a.List(ctx)
 			return convertAll(all, toMirrorSummary), err
 		})))
+
 	m.HandleFunc("GET /admin/mirror", g.RequireDescribe(jsonHandler(
 		func(ctx context.Context, r *http.Request) (any, error) {
 			status, err := a.Status(ctx, r.FormValue("mirror"))
 			return toMirrorStatus(status), err
 		})))
+
 	for route, handler := range map[string]http.HandlerFunc{
 		"POST /admin/mirror/create": mirrorHandler(
 			func(ctx context.Context, name string, d adminapi.MirrorDefinition) (any, error) {
@@ -67,12 +69,14 @@ func registerMirrorRoutes(m *httplimit.Mux, a mirror.Admin, g *httpauth.Gate) {
 func mirrorHandler[T any](handle func(ctx context.Context, name string, body T) (any, error)) http.HandlerFunc {
 	return jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 		r.Form = r.URL.Query()
+
 		var body T
 		decoder := json.NewDecoder(r.Body)
 		decoder.DisallowUnknownFields()
 		if _, empty := any(body).(struct{}); !empty && decoder.Decode(&body) != nil {
 			return nil, badRequest("the request body is not a JSON object with the documented fields")
 		}
+
 		return handle(ctx, r.FormValue("mirror"), body)
 	})
 }

@@ -53,15 +53,18 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 			http.StatusBadRequest)
 		return
 	}
+
 	if r.FormValue("gc") == "1" {
 		runtime.GC()
 	}
+
 	debug, _ := strconv.Atoi(r.FormValue("debug")) // 0 selects the binary format
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if debug != 0 {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	}
+
 	_ = p.WriteTo(w, debug) // fails only if the client disconnected
 }
 
@@ -75,12 +78,14 @@ func recordingHandler(defaultSeconds string, start func(io.Writer) error, stop f
 				http.StatusBadRequest)
 			return
 		}
+
 		w.Header().Set("Content-Type", "application/octet-stream")
 		if err := start(w); err != nil {
 			http.Error(w, "cannot start recording: "+err.Error(), http.StatusConflict)
 			return
 		}
 		defer stop()
+
 		ctx, cancel := context.WithTimeout(r.Context(), d)
 		defer cancel()
 		<-ctx.Done()

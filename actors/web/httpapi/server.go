@@ -35,6 +35,7 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for HTTP on %s: %w", address, err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{
 		listener: &limitedListener{
@@ -44,10 +45,12 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 		cancel: cancel,
 		done:   make(chan struct{}),
 	}
+
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = httplimit.ReadTimeout, idleTimeout
 	s.http.MaxHeaderBytes = maxHeaderBytes
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
 	s.http.ErrorLog = slog.NewLogLogger(&serverLogHandler{Handler: log.Handler()}, slog.LevelWarn)
+
 	return s, nil
 }
 
@@ -66,10 +69,12 @@ func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config, memory se
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return c.(*meteredConn).openAccount(ctx, memory.Login)
 	}
+
 	if tlsConfig != nil {
 		s.listener.tls, s.listener.log = tlsConfig, s.http.ErrorLog
 		s.listener.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
 	}
+
 	finish := func(err error) {
 		if !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("serve HTTP on %s: %w", s.listener.Addr(), err)
@@ -93,12 +98,14 @@ func (s *Server) Close() error {
 	if s.http.Handler == nil { // Serve was never called
 		return s.listener.Close()
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = s.http.Close()
 	}
+
 	<-s.done
 	return err
 }

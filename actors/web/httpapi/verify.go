@@ -36,12 +36,14 @@ func ServeVerification(ctx context.Context, w http.ResponseWriter, s storage.Sto
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	e := json.NewEncoder(w)
 	flush := http.NewResponseController(w)
+
 	lastSent := time.Now()
 	send := func(l VerifyEvent) {
 		_ = e.Encode(l) // a client disconnect also cancels ctx
 		_ = flush.Flush()
 		lastSent = time.Now()
 	}
+
 	err := storage.Verify(ctx, s, func(v storage.VerifyProgress) {
 		if v.Report != nil || time.Since(lastSent) > progressInterval {
 			send(VerifyEvent{VerifyProgress: v})
@@ -51,6 +53,7 @@ func ServeVerification(ctx context.Context, w http.ResponseWriter, s storage.Sto
 		send(VerifyEvent{Error: err.Error()})
 		return
 	}
+
 	versions := StoreVersionsOf(s)
 	send(VerifyEvent{End: &versions})
 }
