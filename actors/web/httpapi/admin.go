@@ -126,7 +126,9 @@ func registerTopicRoutes(m *httplimit.Mux, n ClusterAdmin, g *httpauth.Gate) {
 	m.HandleFunc("POST /admin/unpin",
 		g.RequireAlter(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
 			c := &metadata.UnpinReplicas{Topic: r.FormValue("topic")}
-			if (c.Topic == "") != (r.FormValue("all") == "true") {
+			hasTopic := c.Topic != ""
+			all := r.FormValue("all") == "true"
+			if hasTopic == all {
 				return nil, badRequest("specify either a topic or all=true")
 			}
 
@@ -299,7 +301,8 @@ func jsonHandler(handle func(context.Context, *http.Request) (any, error)) http.
 			return
 		}
 
-		code, text := http.StatusServiceUnavailable, err.Error()
+		code := http.StatusServiceUnavailable
+		text := err.Error()
 		var protocolErr *protocol.Error
 		if errors.As(err, &protocolErr) && protocolErr.Detail != "" {
 			text = protocolErr.Detail

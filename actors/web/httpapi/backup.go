@@ -24,7 +24,8 @@ import (
 func registerBackupRoutes(m *httplimit.Mux, n ClusterAdmin, s backup.Service, g *httpauth.Gate) {
 	m.HandleFunc("GET /admin/backups",
 		g.RequireDescribe(jsonHandler(func(ctx context.Context, r *http.Request) (any, error) {
-			form, listPoints := &backupForm{Request: r}, s.List
+			form := &backupForm{Request: r}
+			listPoints := s.List
 			if form.flag("from-source") {
 				listPoints = s.ListSource
 			}
@@ -189,7 +190,9 @@ func streamBackup[Req any](
 		}
 
 		// The first event was sent with status 200, so the log needs the actual outcome.
-		if _, readOnly := any(req).(backup.VerifyRequest); readOnly || rejected || form.flag("dry-run") {
+		_, readOnly := any(req).(backup.VerifyRequest)
+		changedNothing := readOnly || rejected || form.flag("dry-run")
+		if changedNothing {
 			httpauth.SetOutcome(w, http.StatusNotModified)
 		} else if event.Error != "" {
 			httpauth.SetOutcome(w, http.StatusServiceUnavailable)

@@ -16,8 +16,9 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 		// Each exception rewrites a copy of the request to look local in one respect, so that
 		// NonLocalReason still applies its other checks. The console receives the original request.
 		checked := r
-		if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" &&
-			r.Header.Get("Sec-Fetch-Dest") == "document" {
+		isNavigation := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" &&
+			r.Header.Get("Sec-Fetch-Dest") == "document"
+		if isNavigation {
 			checked = r.Clone(r.Context())
 			checked.Header.Del("Sec-Fetch-Site")
 		}
@@ -34,8 +35,10 @@ func GuardConsole(pages http.Handler, public bool, names []string) http.Handler 
 			reason = "users of a proxy must log in"
 		}
 		// With TLS, the certificate authenticates the host name.
-		if reason != "" && r.TLS != nil && httpauth.NonLocalReason(asLocalRequest(checked, []string{hostOf(r)})) == "" {
-			// otherwise the console verifies the credentials
+		acceptsLogin := reason != "" && r.TLS != nil &&
+			httpauth.NonLocalReason(asLocalRequest(checked, []string{hostOf(r)})) == ""
+		if acceptsLogin {
+			// The credentials need only be present here. The console verifies them.
 			reason = ""
 			if r.Header.Get("Authorization") == "" {
 				w.Header().Set("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
@@ -82,7 +85,8 @@ func asLocalRequest(r *http.Request, names []string) *http.Request {
 // Origin are rewritten to localhost.
 func withAliasAsLocalhost(r *http.Request, names []string) *http.Request {
 	clone := r.Clone(r.Context())
-	host, port := hostOf(r), strings.TrimPrefix(r.Host[len(hostOf(r)):], ":")
+	host := hostOf(r)
+	port := strings.TrimPrefix(r.Host[len(host):], ":")
 	if slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, host) }) {
 		clone.Host = "localhost"
 		if port != "" {

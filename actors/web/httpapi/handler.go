@@ -76,7 +76,9 @@ func newMux(o Options) *httplimit.Mux {
 		o.Gate = httpauth.New(httpauth.Options{})
 	}
 
-	m, n, g := new(httplimit.Mux), o.Node, o.Gate
+	m := new(httplimit.Mux)
+	n := o.Node
+	g := o.Gate
 
 	guardMetrics := g.RequireDescribe
 	if o.PublicMetrics {

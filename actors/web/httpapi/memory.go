@@ -41,15 +41,18 @@ func (c *meteredConn) openAccount(ctx context.Context, login *reqmem.Budget) con
 	source := preauth.SourcePrefix(preauth.AddressOf(c))
 	ctx, c.raw.cancel = context.WithCancel(ctx)
 	ctx, closeAccount := login.Open(ctx, fairshare.Tenant{ID: fairshare.IDOf(source.String())})
-	c.login, c.raw.closeAccount = ctx, closeAccount
+	c.login = ctx
+	c.raw.closeAccount = closeAccount
 	return context.WithValue(ctx, connKey{}, c)
 }
 
 // Read implements net.Conn. It reports its own failures as io.EOF, for which net/http closes the
 // connection without a response.
 func (c *meteredConn) Read(b []byte) (int, error) {
-	if encrypted, ok := c.Conn.(*tls.Conn); ok && c.tlsState == nil && !c.handshake(encrypted) {
-		return 0, io.EOF
+	if encrypted, ok := c.Conn.(*tls.Conn); ok && c.tlsState == nil {
+		if !c.handshake(encrypted) {
+			return 0, io.EOF
+		}
 	}
 
 	n, readErr := c.Conn.Read(b)
@@ -163,8 +166,12 @@ func bufferRequestBody(next http.Handler) http.Handler {
 		defer cancel()
 
 		isLargeForm := r.ContentLength > limit && strings.HasPrefix(r.URL.Path, "/console/")
-		if r.ContentLength == 0 || isLargeForm || httplimit.BufferForm(ctx, w, r, limit) {
-			next.ServeHTTP(w, r)
+		if r.ContentLength != 0 && !isLargeForm {
+			if !httplimit.BufferForm(ctx, w, r, limit) {
+				return
+			}
 		}
+
+		next.ServeHTTP(w, r)
 	})
 }

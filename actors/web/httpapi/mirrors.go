@@ -73,8 +73,10 @@ func mirrorHandler[T any](handle func(ctx context.Context, name string, body T) 
 		var body T
 		decoder := json.NewDecoder(r.Body)
 		decoder.DisallowUnknownFields()
-		if _, empty := any(body).(struct{}); !empty && decoder.Decode(&body) != nil {
-			return nil, badRequest("the request body is not a JSON object with the documented fields")
+		if _, empty := any(body).(struct{}); !empty {
+			if err := decoder.Decode(&body); err != nil {
+				return nil, badRequest("the request body is not a JSON object with the documented fields")
+			}
 		}
 
 		return handle(ctx, r.FormValue("mirror"), body)

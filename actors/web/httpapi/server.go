@@ -46,7 +46,8 @@ func Listen(address string, log *slog.Logger) (*Server, error) {
 		done:   make(chan struct{}),
 	}
 
-	s.http.ReadHeaderTimeout, s.http.IdleTimeout = httplimit.ReadTimeout, idleTimeout
+	s.http.ReadHeaderTimeout = httplimit.ReadTimeout
+	s.http.IdleTimeout = idleTimeout
 	s.http.MaxHeaderBytes = maxHeaderBytes
 	s.http.BaseContext = func(net.Listener) context.Context { return ctx }
 	s.http.ErrorLog = slog.NewLogLogger(&serverLogHandler{Handler: log.Handler()}, slog.LevelWarn)
@@ -71,7 +72,8 @@ func (s *Server) ServeStreaming(h http.Handler, tlsConfig *tls.Config, memory se
 	}
 
 	if tlsConfig != nil {
-		s.listener.tls, s.listener.log = tlsConfig, s.http.ErrorLog
+		s.listener.tls = tlsConfig
+		s.listener.log = s.http.ErrorLog
 		s.listener.handshakes = preauth.NewFairSemaphore(preauth.HalfCPUs())
 	}
 

@@ -34,13 +34,13 @@ const progressInterval = time.Second
 // ServeVerification verifies all data in s and streams the results as VerifyEvent lines.
 func ServeVerification(ctx context.Context, w http.ResponseWriter, s storage.Store) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	e := json.NewEncoder(w)
-	flush := http.NewResponseController(w)
+	encoder := json.NewEncoder(w)
+	control := http.NewResponseController(w)
 
 	lastSent := time.Now()
-	send := func(l VerifyEvent) {
-		_ = e.Encode(l) // a client disconnect also cancels ctx
-		_ = flush.Flush()
+	send := func(event VerifyEvent) {
+		_ = encoder.Encode(event) // a client disconnect also cancels ctx
+		_ = control.Flush()
 		lastSent = time.Now()
 	}
 
