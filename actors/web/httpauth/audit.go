@@ -14,6 +14,7 @@ func (g *Gate) AuditDenials(next http.Handler) http.Handler {
 	if g.options.Audit == nil {
 		return next
 	}
+
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a := &auditWriter{ResponseWriter: w, gate: g, caller: anonymousCaller(r)}
 		a.request = r.WithContext(context.WithValue(r.Context(), auditWriterKey{}, a))
@@ -65,12 +66,14 @@ func (a *auditWriter) WriteHeader(code int) {
 	a.mu.Lock()
 	caller, alreadyAudited := a.caller, a.denialAudited
 	a.mu.Unlock()
+
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests:
 		if !alreadyAudited {
 			a.gate.writeAuditEvent(a.request, caller, 0, &Denial{Code: code})
 		}
 	}
+
 	a.ResponseWriter.WriteHeader(code)
 }
 

@@ -25,10 +25,12 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 	if reason := crossSiteReason(r); reason != "" && r.Method != http.MethodGet {
 		return anonymousCaller(r), newDenial(http.StatusForbidden, "%s", reason)
 	}
+
 	v, denial := g.identifyClient(r)
 	if denial == nil && !v.IsAdmin && v.Principal == authz.Anonymous {
 		denial = g.checkDNSRebinding(r)
 	}
+
 	if denial == nil {
 		reqmem.SetTenant(r.Context(), g.TenantOf(v))
 	}
@@ -41,16 +43,21 @@ func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
 	if g.options.Tokens == nil || r.TLS == nil && !isLoopbackRequest(r) {
 		return g.Authenticate(r)
 	}
+
 	v := anonymousCaller(r)
 	if id, secret, ok := r.BasicAuth(); ok {
 		if v.Principal, ok = g.options.Tokens.DelegationOwner(id, secret); ok {
 			return v, nil
 		}
 	}
+
+	// Admin tokens use the Bearer scheme too. A JWT has three parts, and its header is a JSON
+	// object, whose base64 encoding starts with "ey".
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if isJWT := ok && strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2; !isJWT {
 		return g.Authenticate(r)
 	}
+
 	var err error
 	if v.Principal, v.Groups, err = g.options.Tokens.AuthenticateBearer(token); err != nil {
 		denial := newDenial(http.StatusUnauthorized, "invalid OAuth token: %v", err)
@@ -79,6 +86,7 @@ func (g *Gate) Enforce(r *http.Request, v Caller, o authz.Operation, resource au
 			denial.Code = http.StatusUnauthorized
 		}
 	}
+
 	g.auditResource(r, v, o, resource, denial)
 	return denial
 }
@@ -91,6 +99,7 @@ func (g *Gate) TenantOf(v Caller) fairshare.Tenant {
 	if v.Principal == authz.Anonymous {
 		return fairshare.Tenant{}
 	}
+
 	rules, ok := g.options.Access().(*authz.Rules)
 	return fairshare.Tenant{ID: fairshare.IDOf(v.Principal.String()), Admin: ok && rules.IsSuperUser(v.Principal)}
 }

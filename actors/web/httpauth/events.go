@@ -37,6 +37,7 @@ func (g *Gate) logChange(r *http.Request, v Caller, denial *Denial, status int) 
 	if log == nil {
 		return
 	}
+
 	if v.IsAdmin {
 		v.Principal = adminPrincipal
 	}
@@ -46,14 +47,16 @@ func (g *Gate) logChange(r *http.Request, v Caller, denial *Denial, status int) 
 		log.Warn("administrative request denied", append(attrs, "event", "access.denied", "status", status)...)
 		return
 	}
+
 	attrs = append(attrs, "parameters", protocol.SanitizeLabel(r.Form.Encode()))
 	if topic := r.Form.Get("topic"); topic != "" {
 		attrs = append(attrs, "topic", protocol.SanitizeLabel(topic))
 	}
+
 	event := "admin" + strings.TrimPrefix(path, "/admin")
 	event = strings.NewReplacer("/", ".", "-", "_").Replace(event)
 	switch {
-	case status == http.StatusNotModified:
+	case status == http.StatusNotModified: // The request changed nothing; see SetOutcome.
 	case status < http.StatusBadRequest:
 		log.Info("administrative change applied", append(attrs, "event", event)...)
 	case status >= http.StatusInternalServerError:

@@ -98,6 +98,7 @@ func New(o Options) *Gate {
 		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
 	o.RequireAuthentication = o.RequireAuthentication || o.Token != "" && !o.TokenOptional
+
 	return &Gate{
 		options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst),
 		failureLogLimiter: rate.NewLimiter(failureLogsPerSecond, failureLogBurst),
@@ -137,6 +138,7 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 	if denial != nil && hasCredentials {
 		g.logFailedLogin(r, denial)
 	}
+
 	if denial == nil {
 		reqmem.SetTenant(r.Context(), g.TenantOf(v))
 	}
@@ -152,6 +154,7 @@ func (g *Gate) logFailedLogin(r *http.Request, denial *Denial) {
 		g.unloggedFailures.Add(1)
 		return
 	}
+
 	g.options.Logger.Warn("failed to authenticate HTTP client", "event", "access.login_failed", "client", r.RemoteAddr,
 		"route", r.Pattern, "error", denial.Reason, "attempts", g.unloggedFailures.Swap(0)+1)
 }
@@ -160,6 +163,7 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 	v := anonymousCaller(r)
 	user, password, basic := r.BasicAuth()
 	credentials := r.Header.Get("Authorization")
+
 	switch {
 	case credentials != "" && r.TLS == nil && !isLoopbackRequest(r):
 		return v, newDenial(http.StatusForbidden,
@@ -191,6 +195,7 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 			"authentication required, because no Kafka listener accepts anonymous remote clients; "+
 				"log in as a Kafka user")
 	}
+
 	return v, nil
 }
 
@@ -207,6 +212,7 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 	if g.hasLocalToken(r) {
 		return nil
 	}
+
 	valid := hasToken(r, g.options.Token)
 	switch {
 	case !g.tokenFailures.allowAttempt(r, g.now(), valid):
@@ -238,6 +244,8 @@ func hasToken(r *http.Request, token string) bool {
 	if user, password, _ := r.BasicAuth(); user == tokenUser {
 		credentials, ok = password, true
 	}
+
+	// ConstantTimeCompare returns early if the lengths differ. Hashes have equal lengths.
 	got, want := sha256.Sum256([]byte(credentials)), sha256.Sum256([]byte(token))
 	return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && ok && token != ""
 }
@@ -266,6 +274,7 @@ func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 			g.serveOrDeny(w, r, g.checkDNSRebinding(r), withSlot(slots, anonymousCaller(r), next))
 			return
 		}
+
 		v, denial := g.Authenticate(r)
 		if denial == nil && !g.Allows(v, authz.Describe, authz.ClusterResource) {
 			denial = g.permissionDenial(v, "view cluster status", authz.Describe)
@@ -273,6 +282,7 @@ func (g *Gate) RequireDescribe(next http.HandlerFunc) http.HandlerFunc {
 		if denial == nil && r.Header.Get("Authorization") == "" { // ACLs allow anonymous access
 			denial = g.checkDNSRebinding(r)
 		}
+
 		g.AuditDecision(r, v, authz.Describe, denial)
 		g.serveOrDeny(w, r, denial, withSlot(slots, v, next))
 	}
@@ -304,6 +314,7 @@ func (g *Gate) RequireAlter(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, denial := g.authorizeChange(r)
 		g.writeAuditEvent(r, v, authz.Alter, denial)
+
 		recorder := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		g.serveOrDeny(recorder, r, denial, next)
 		g.logChange(r, v, denial, recorder.status)
@@ -341,11 +352,12 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 	} else if reason := crossSiteReason(r); reason != "" {
 		return anonymousCaller(r), newDenial(http.StatusForbidden, "change denied: %s", reason)
 	}
+
 	v, denial := g.Authenticate(r)
 	switch {
 	case denial != nil:
 		return v, denial
-	case v.IsAdmin:
+	case v.IsAdmin: // An admin token grants all permissions.
 	case g.hasNoAuthorizer() && g.options.Token != "":
 		return v, newDenial(http.StatusUnauthorized,
 			"changes require this node's admin.token; pass it with --token or TROUPE_ADMIN_TOKEN")
@@ -356,6 +368,8 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 	case !g.Allows(v, authz.Alter, authz.ClusterResource):
 		return v, g.permissionDenial(v, "change the cluster", authz.Alter)
 	}
+
+	// The rate limit comes last, so that denied requests cannot use up the allowance of operators.
 	if !g.changeLimiter.AllowN(g.now(), 1) {
 		return v, changeRateExceeded
 	}
@@ -379,6 +393,7 @@ func (g *Gate) serveOrDeny(w http.ResponseWriter, r *http.Request, denial *Denia
 		next(w, r)
 		return
 	}
+
 	switch denial.Code {
 	case http.StatusTooManyRequests:
 		w.Header().Set("Retry-After", "1")
@@ -396,6 +411,7 @@ func (g *Gate) writeChallenge(w http.ResponseWriter, r *http.Request) {
 		bearer += fmt.Sprintf(" token_file=%q", g.options.LocalToken.File)
 	}
 	w.Header().Add("WWW-Authenticate", bearer)
+
 	if g.options.Users != nil && (g.rejectsAnonymous(r) || !g.hasNoAuthorizer()) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="troupe", charset="UTF-8"`)
 	}

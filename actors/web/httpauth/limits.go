@@ -42,6 +42,7 @@ func withSlot(slots *httplimit.Slots, v Caller, next http.HandlerFunc) http.Hand
 			return
 		}
 		defer release()
+
 		next(w, r)
 	}
 }

@@ -39,11 +39,15 @@ func WriteLocalToken(dir string, addr net.Addr) (*LocalToken, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t := &LocalToken{
 		File:  filepath.Join(dir, LocalTokenFile),
 		token: localTokenPrefix + rand.Text() + "@" + addr.String(),
 	}
+
 	tmp := t.File + ".new"
+
+	// WriteFile would retain the permissions of an existing file, so any leftover is removed first.
 	err = errors.Join(os.RemoveAll(tmp), os.WriteFile(tmp, []byte(t.token+"\n"), 0o600))
 	if err == nil {
 		err = os.Rename(tmp, t.File)
@@ -51,6 +55,7 @@ func WriteLocalToken(dir string, addr net.Addr) (*LocalToken, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write local admin token: %w", err)
 	}
+
 	return t, nil
 }
 
@@ -75,11 +80,13 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 		// an untrusted host.
 		return ""
 	}
+
 	for _, challenge := range resp.Header.Values("WWW-Authenticate") {
 		m := tokenFileChallenge.FindStringSubmatch(challenge)
 		if m == nil || filepath.Base(m[1]) != LocalTokenFile {
 			continue
 		}
+
 		b, err := os.ReadFile(m[1])
 		if token := strings.TrimSpace(string(b)); err == nil && strings.HasPrefix(token, localTokenPrefix) &&
 			tokenMatchesAddress(token, peer) {
@@ -96,6 +103,7 @@ func tokenMatchesAddress(token string, peer netip.AddrPort) bool {
 	if err != nil || bound.Port() != peer.Port() {
 		return false
 	}
+
 	host := peer.Addr().Unmap()
 	switch bound.Addr() {
 	case netip.IPv6Unspecified(): // Go listens on both IPv4 and IPv6

@@ -22,6 +22,7 @@ func RequireLocal(next http.HandlerFunc) http.HandlerFunc {
 			http.Error(w, reason, http.StatusForbidden)
 			return
 		}
+
 		next(w, r)
 	}
 }
@@ -62,6 +63,7 @@ func remoteAddr(r *http.Request) netip.Addr {
 // crossSiteReason returns a denial message if browser headers show that another site caused r, and
 // "" otherwise.
 func crossSiteReason(r *http.Request) string {
+	// Browsers send "none" for a request that the user initiated, such as a typed address.
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
 		return "requests from another site are not allowed"
 	}
@@ -84,9 +86,11 @@ func isLocalHostName(host string, aliases ...string) bool {
 		host = name
 	}
 	host = strings.Trim(host, "[]")
+
 	if _, err := netip.ParseAddr(host); err == nil {
 		return true
 	}
+
 	machine, _ := os.Hostname()
 	names := append([]string{"localhost", machine}, aliases...)
 	return host != "" && slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, host) })

@@ -46,6 +46,7 @@ func sourceKeyOf(r *http.Request) sourceKey {
 func (l *tokenFailureLimiter) allowAttempt(r *http.Request, now time.Time, valid bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	source := sourceKeyOf(r)
 	limiter := l.bySource[source]
 	switch {
@@ -58,6 +59,7 @@ func (l *tokenFailureLimiter) allowAttempt(r *http.Request, now time.Time, valid
 		limiter = rate.NewLimiter(failuresPerSecond, failureBurst)
 		l.bySource[source] = limiter
 	}
+
 	return limiter.AllowN(now, 1)
 }
 
@@ -70,9 +72,11 @@ func (l *tokenFailureLimiter) evictIfFull(now time.Time) {
 	if len(l.bySource) < maxTrackedSources {
 		return
 	}
+
 	maps.DeleteFunc(l.bySource, func(_ sourceKey, limiter *rate.Limiter) bool {
 		return limiter.TokensAt(now) >= failureBurst
 	})
+
 	// Free a quarter of the entries to amortize the scan.
 	maps.DeleteFunc(l.bySource, func(sourceKey, *rate.Limiter) bool { return len(l.bySource) > maxTrackedSources*3/4 })
 }
