@@ -64,7 +64,8 @@ func updateAuditState(r *http.Request, change func(*auditWriter)) {
 // WriteHeader implements http.ResponseWriter.
 func (a *auditWriter) WriteHeader(code int) {
 	a.mu.Lock()
-	caller, alreadyAudited := a.caller, a.denialAudited
+	caller := a.caller
+	alreadyAudited := a.denialAudited
 	a.mu.Unlock()
 
 	switch code {

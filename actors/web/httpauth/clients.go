@@ -40,13 +40,15 @@ func (g *Gate) AuthenticateClient(r *http.Request) (Caller, *Denial) {
 
 // identifyClient is like Authenticate, but also accepts delegation tokens and OAuth tokens.
 func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
-	if g.options.Tokens == nil || r.TLS == nil && !isLoopbackRequest(r) {
+	isUnencryptedRemote := r.TLS == nil && !isLoopbackRequest(r)
+	if g.options.Tokens == nil || isUnencryptedRemote {
 		return g.Authenticate(r)
 	}
 
 	v := anonymousCaller(r)
 	if id, secret, ok := r.BasicAuth(); ok {
-		if v.Principal, ok = g.options.Tokens.DelegationOwner(id, secret); ok {
+		v.Principal, ok = g.options.Tokens.DelegationOwner(id, secret)
+		if ok {
 			return v, nil
 		}
 	}
@@ -54,12 +56,14 @@ func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
 	// Admin tokens use the Bearer scheme too. A JWT has three parts, and its header is a JSON
 	// object, whose base64 encoding starts with "ey".
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if isJWT := ok && strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2; !isJWT {
+	isJWT := ok && strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2
+	if !isJWT {
 		return g.Authenticate(r)
 	}
 
 	var err error
-	if v.Principal, v.Groups, err = g.options.Tokens.AuthenticateBearer(token); err != nil {
+	v.Principal, v.Groups, err = g.options.Tokens.AuthenticateBearer(token)
+	if err != nil {
 		denial := newDenial(http.StatusUnauthorized, "invalid OAuth token: %v", err)
 		g.logFailedLogin(r, denial)
 		return v, denial
@@ -101,7 +105,8 @@ func (g *Gate) TenantOf(v Caller) fairshare.Tenant {
 	}
 
 	rules, ok := g.options.Access().(*authz.Rules)
-	return fairshare.Tenant{ID: fairshare.IDOf(v.Principal.String()), Admin: ok && rules.IsSuperUser(v.Principal)}
+	isSuperUser := ok && rules.IsSuperUser(v.Principal)
+	return fairshare.Tenant{ID: fairshare.IDOf(v.Principal.String()), Admin: isSuperUser}
 }
 
 // LogRegistryChange logs a change of the schema registry.

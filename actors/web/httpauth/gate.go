@@ -97,7 +97,8 @@ func New(o Options) *Gate {
 	if o.Access == nil {
 		o.Access = func() authz.Authorizer { return authz.AllowAll{} }
 	}
-	o.RequireAuthentication = o.RequireAuthentication || o.Token != "" && !o.TokenOptional
+	tokenRequired := o.Token != "" && !o.TokenOptional
+	o.RequireAuthentication = o.RequireAuthentication || tokenRequired
 
 	return &Gate{
 		options: o, now: time.Now, changeLimiter: rate.NewLimiter(changesPerSecond, changeBurst),
@@ -121,7 +122,7 @@ type Denial struct {
 func (d *Denial) Error() string { return d.Reason }
 
 func newDenial(code int, format string, a ...any) *Denial {
-	return &Denial{code, fmt.Sprintf(format, a...)}
+	return &Denial{Code: code, Reason: fmt.Sprintf(format, a...)}
 }
 
 // anonymousCaller returns the unauthenticated identity for r.
@@ -134,7 +135,7 @@ func anonymousCaller(r *http.Request) Caller {
 // are denied, never treated as anonymous. The request's memory is then charged to the caller.
 func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 	v, denial := g.identifyCaller(r)
-	hasCredentials := r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	hasCredentials := r.Header.Get("Authorization") != "" || hasClientCertificate(r)
 	if denial != nil && hasCredentials {
 		g.logFailedLogin(r, denial)
 	}
@@ -143,6 +144,10 @@ func (g *Gate) Authenticate(r *http.Request) (Caller, *Denial) {
 		reqmem.SetTenant(r.Context(), g.TenantOf(v))
 	}
 	return v, denial
+}
+
+func hasClientCertificate(r *http.Request) bool {
+	return r.TLS != nil && len(r.TLS.PeerCertificates) > 0
 }
 
 // logFailedLogin omits the user name, which can be a misplaced password or token.
@@ -180,7 +185,7 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 			return v, denial
 		}
 		v.IsAdmin = true
-	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0 && g.options.Users != nil:
+	case hasClientCertificate(r) && g.options.Users != nil:
 		p, err := g.options.Users.AuthenticateCertificate(r.TLS.PeerCertificates[0])
 		if err != nil {
 			return v, newDenial(http.StatusForbidden, "%v", err)
@@ -201,8 +206,11 @@ func (g *Gate) identifyCaller(r *http.Request) (Caller, *Denial) {
 
 // rejectsAnonymous reports whether r needs credentials regardless of ACLs.
 func (g *Gate) rejectsAnonymous(r *http.Request) bool {
-	return g.options.RequireAuthentication ||
-		g.options.RequireRemoteAuthentication && (!isLoopbackRequest(r) || IsForwarded(r))
+	return g.options.RequireAuthentication || (g.options.RequireRemoteAuthentication && isRemoteOrProxied(r))
+}
+
+func isRemoteOrProxied(r *http.Request) bool {
+	return !isLoopbackRequest(r) || IsForwarded(r)
 }
 
 // verifyToken checks the request's admin token. After too many failures from one source it denies
@@ -214,8 +222,9 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 	}
 
 	valid := hasToken(r, g.options.Token)
+	withinLimit := g.tokenFailures.allowAttempt(r, g.now(), valid)
 	switch {
-	case !g.tokenFailures.allowAttempt(r, g.now(), valid):
+	case !withinLimit:
 		return newDenial(http.StatusTooManyRequests, "too many invalid tokens from this address; retry in one second")
 	case !valid:
 		return newDenial(http.StatusUnauthorized,
@@ -226,8 +235,8 @@ func (g *Gate) verifyToken(r *http.Request) *Denial {
 
 // hasLocalToken reports whether r is a direct request from this machine with the local token.
 func (g *Gate) hasLocalToken(r *http.Request) bool {
-	return (isLoopbackRequest(r) || isFromListenerAddress(r)) && !IsForwarded(r) &&
-		hasToken(r, g.options.LocalToken.valueOrEmpty())
+	isSameMachine := isLoopbackRequest(r) || isFromListenerAddress(r)
+	return isSameMachine && !IsForwarded(r) && hasToken(r, g.options.LocalToken.valueOrEmpty())
 }
 
 // isFromListenerAddress reports whether r's source and destination addresses are equal. This
@@ -251,7 +260,8 @@ func hasToken(r *http.Request, token string) bool {
 }
 
 var changeRateExceeded = &Denial{
-	http.StatusTooManyRequests, "too many changes: admin API rate limit exceeded; retry in one second",
+	Code:   http.StatusTooManyRequests,
+	Reason: "too many changes: admin API rate limit exceeded; retry in one second",
 }
 
 // Allows reports whether the caller may perform the operation on the resource.
@@ -361,7 +371,7 @@ func (g *Gate) authorizeChange(r *http.Request) (Caller, *Denial) {
 	case g.hasNoAuthorizer() && g.options.Token != "":
 		return v, newDenial(http.StatusUnauthorized,
 			"changes require this node's admin.token; pass it with --token or TROUPE_ADMIN_TOKEN")
-	case g.hasNoAuthorizer() && (!isLoopbackRequest(r) || IsForwarded(r)):
+	case g.hasNoAuthorizer() && isRemoteOrProxied(r):
 		return v, newDenial(http.StatusUnauthorized,
 			"remote changes require admin.token; configure it on this node and pass it with "+
 				"--token or TROUPE_ADMIN_TOKEN")

@@ -88,8 +88,8 @@ func ReadLocalToken(resp *http.Response, peer netip.AddrPort) string {
 		}
 
 		b, err := os.ReadFile(m[1])
-		if token := strings.TrimSpace(string(b)); err == nil && strings.HasPrefix(token, localTokenPrefix) &&
-			tokenMatchesAddress(token, peer) {
+		token := strings.TrimSpace(string(b))
+		if err == nil && strings.HasPrefix(token, localTokenPrefix) && tokenMatchesAddress(token, peer) {
 			return token
 		}
 	}
