@@ -35,6 +35,7 @@ func (r *request) enforceRead(subject string, allowed bool) error {
 
 func (r *request) enforce(o authz.Operation, resource authz.Resource, allowed bool) error {
 	if denial := r.gate.Enforce(r.http, r.caller, o, resource, allowed); denial != nil {
+		// Confluent's error codes append two digits to the HTTP status, as in 40301.
 		return registry.Errorf(registry.Code(denial.Code*100+1), "%s", denial.Reason)
 	}
 	return nil
@@ -47,9 +48,11 @@ func (r *request) subject(o authz.Operation) (string, error) {
 	if err := r.authorize(o, named); err != nil {
 		return "", err
 	}
+
 	if err := r.sync(); err != nil {
 		return "", err
 	}
+
 	if target := r.state.ResolveAlias(named); target != named {
 		return target, r.authorize(o, target)
 	}
@@ -63,6 +66,7 @@ func (r *request) scope(o authz.Operation) (string, error) {
 	if len(r.args) > 0 {
 		scope = registry.Qualify(r.context, r.args[0])
 	}
+
 	switch {
 	case scope != registry.ContextOf(scope):
 		return scope, r.authorize(o, scope)
@@ -79,6 +83,7 @@ func (r *request) findReadable(find func(subject string) (*registry.Version, err
 	if err := r.sync(); err != nil {
 		return nil, err
 	}
+
 	named := registry.Qualify(r.context, r.args[0])
 	subject := r.state.ResolveAlias(named)
 	if subject != named {
@@ -86,9 +91,11 @@ func (r *request) findReadable(find func(subject string) (*registry.Version, err
 			return nil, err
 		}
 	}
+
 	if err := r.authorizeAny(subject); err != nil {
 		return nil, err
 	}
+
 	v, err := find(subject)
 	if r.access().Allows(authz.Describe, subject) || isTemporary(err) || v != nil && r.canRead(v) {
 		return v, err
@@ -101,6 +108,8 @@ func (r *request) authorizeAny(subject string) error {
 	if r.access().Allows(authz.Describe, subject) {
 		return r.enforceRead(subject, true)
 	}
+
+	// Reading a single version can depend on a search of all references; see canRead.
 	if err := r.admit(); err != nil {
 		return err
 	}
@@ -130,8 +139,10 @@ func (r *request) authorizeReferences(subject string, references []registry.Refe
 		if err := r.enforceRead(target, allowed); err != nil {
 			return err
 		}
+
 		all = append(all, versions...)
 	}
+
 	return r.authorizeCompilation(all...)
 }
 
@@ -171,12 +182,15 @@ func (r *request) firstReadable(all iter.Seq[*registry.Version]) (*registry.Vers
 	if v := registry.First(r.visible(all)); v != nil {
 		return v, r.enforceRead(v.Subject, true)
 	}
+
 	if registry.First(all) == nil {
 		if err := r.service.CheckComplete(); err != nil {
 			return nil, err
 		}
 		return nil, registry.Errorf(registry.SchemaNotFound, "Schema %s not found", r.args[0])
 	}
+
+	// The caller can list none of the subjects, but may read a version through a reference to it.
 	if err := r.admit(); err != nil {
 		return nil, err
 	}

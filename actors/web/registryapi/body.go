@@ -41,9 +41,11 @@ func (r *request) readBody(v any) error {
 	if !slices.Contains(requestTypes, mediaType) {
 		return registry.Errorf(http.StatusUnsupportedMediaType, "HTTP 415 Unsupported Media Type: use application/json")
 	}
+
 	if err := r.admit(); err != nil {
 		return err
 	}
+
 	body, err := httplimit.ReadBody(r.ctx, r.response, r.http, maxBodyBytes)
 	values := countValues(body)
 	switch {
@@ -58,10 +60,12 @@ func (r *request) readBody(v any) error {
 	case values > maxBodyValues:
 		return errTooManyValues
 	}
+
 	_, err = reqmem.Reserve(r.ctx, int64(len(body)*decodedCopies+values*valueBytes))
 	if err != nil {
 		return errBusy
 	}
+
 	if err := json.Unmarshal(body, v); err != nil {
 		return registry.Errorf(registry.BadRequest, "Invalid JSON in the request body: %v", err)
 	}

@@ -42,12 +42,15 @@ func (c *consoleView) serve(ctx context.Context, arg string, f func(*request) er
 	r := &request{handler: c.handler, ctx: ctx, http: c.http, caller: c.caller, args: []string{arg}, state: c.state}
 	r.permissions = c.permissions
 	defer r.releaseSlot()
+
 	err := cmp.Or(r.service.CheckServing(), r.admit())
 	if err == nil {
 		err = f(r)
 	}
+
 	c.state = r.state
 	c.permissions = r.permissions
+
 	if e, ok := errors.AsType[*registry.Error](err); ok {
 		return console.StatusError(e.Code.Status(), e.Message)
 	}
@@ -95,10 +98,12 @@ func (c *consoleView) Subject(ctx context.Context, name string) (s console.Subje
 		if err != nil {
 			return err
 		}
+
 		s.Name = latest.Subject
 		if r.access().Allows(authz.Describe, s.Name) {
 			s.Level, s.Mode = r.state.EffectiveConfig(s.Name).Level, string(r.state.EffectiveMode(s.Name))
 		}
+
 		for v := range r.readableVersions(s.Name) {
 			s.Versions = append(s.Versions, consoleVersion(v))
 		}
@@ -116,6 +121,7 @@ func proposedSchema(v console.SchemaVersion) (registry.Schema, error) {
 	if !utf8.ValidString(v.Text) {
 		return proposed, errBodyNotUTF8
 	}
+
 	for _, ref := range v.References {
 		// Lookups compare references by spelling, so the qualified subject would not match them.
 		proposed.References = append(proposed.References,
@@ -131,6 +137,7 @@ func (c *consoleView) Register(ctx context.Context, v console.SchemaVersion) (ou
 		if err != nil {
 			return err
 		}
+
 		registered, err := r.registerVersion(registry.Command{Operation: registry.Register, Schema: proposed})
 		if err == nil {
 			out = consoleVersion(registered)
@@ -147,6 +154,7 @@ func (c *consoleView) Check(ctx context.Context, v console.SchemaVersion) (reaso
 		if err != nil {
 			return err
 		}
+
 		reasons, err = r.incompatibilities(0, proposed)
 		return err
 	})
@@ -162,15 +170,18 @@ func (c *consoleView) Find(
 			r.syncIfPossible()
 			r.state = cmp.Or(r.state, r.service.Cached())
 		}
+
 		var versions iter.Seq[*registry.Version]
 		if id.IsGUID() {
 			versions = r.state.ByGUID(id.GUID())
 		} else {
 			versions = r.state.ByID(id.Number(), subject)
 		}
+
 		if registry.First(versions) == nil && registry.First(r.state.NewestFirst(subject, registry.All)) == nil {
 			return recordcodec.ErrNoSchema
 		}
+
 		v, err := r.firstReadable(versions)
 		if err == nil {
 			s, err = r.recordSchema(v)
@@ -199,6 +210,7 @@ func (r *request) recordSchema(v *registry.Version) (*recordcodec.Schema, error)
 	if err := r.authorizeCompilation(v); err != nil {
 		return nil, err
 	}
+
 	compiled, err := withFormats(r, func(f registry.Formats) (registry.Compiled, error) {
 		return r.state.Compile(v.Subject, v.Schema, f)
 	})

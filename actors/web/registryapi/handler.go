@@ -111,9 +111,11 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	ctx, cancel := context.WithTimeout(hr.Context(), schemaregistry.RequestTimeout)
 	defer cancel()
+
 	r := &request{handler: h, ctx: ctx, http: hr, response: w, query: hr.URL.Query()}
 	defer r.releaseSlot()
 	r.labels = host.Request{Route: "other", Status: http.StatusOK}
+
 	r.respond(r.dispatch())
 	h.service.CountRequest(r.labels)
 }
@@ -122,17 +124,22 @@ func (r *request) dispatch() (any, error) {
 	if err := r.service.CheckServing(); err != nil {
 		return nil, err
 	}
+
 	var denial *httpauth.Denial
 	if r.caller, denial = r.gate.AuthenticateClient(r.http); denial != nil {
 		return nil, registry.Errorf(registry.Code(denial.Code), "%s", denial.Reason)
 	}
+
+	// The path is split before it is unescaped, because a subject can contain an escaped slash.
 	path := strings.FieldsFunc(r.http.URL.EscapedPath(), func(c rune) bool { return c == '/' })
 	for i := range path {
 		path[i], _ = url.PathUnescape(path[i]) // EscapedPath returns a valid encoding
 	}
+
 	if len(path) > 2 && path[0] == "contexts" {
 		r.context, path = registry.ContextPrefix(path[1]), path[2:]
 	}
+
 	status := http.StatusNotFound
 	for _, route := range routes {
 		if args, ok := match(route.path, path); ok && route.method == r.http.Method {
@@ -142,6 +149,7 @@ func (r *request) dispatch() (any, error) {
 			status = http.StatusMethodNotAllowed
 		}
 	}
+
 	if len(path) > 0 && unsupportedAPIs[path[0]] != "" {
 		return unsupported(unsupportedAPIs[path[0]])(r)
 	}
@@ -179,11 +187,13 @@ func (r *request) respond(body any, err error) {
 	if r.http.ContentLength != 0 { // The server discards the unread part of the body.
 		_ = control.SetReadDeadline(deadline)
 	}
+
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", contentType)
 	if r.http.Header.Get("Accept") == "application/json" {
 		w.Header().Set("Content-Type", "application/json")
 	}
+
 	if err != nil {
 		e, ok := errors.AsType[*registry.Error](err)
 		if !ok {
@@ -195,6 +205,7 @@ func (r *request) respond(body any, err error) {
 		r.writeStatus(e.Code.Status())
 		body = e
 	}
+
 	switch body := body.(type) {
 	case nil:
 		r.writeStatus(http.StatusNoContent)

@@ -76,6 +76,7 @@ func (r *request) findCached(find func() (*registry.Version, error)) (*registry.
 	if v, _ := find(); v != nil {
 		return v, nil
 	}
+
 	r.state = nil
 	if err := r.sync(); err != nil {
 		return nil, err
@@ -139,6 +140,7 @@ func (r *request) versionNumber() (int32, error) {
 	if strings.EqualFold(text, "latest") || text == "-1" {
 		return registry.Latest, nil
 	}
+
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 1 {
 		return 0, registry.Errorf(registry.InvalidVersion, "The specified version '%s' is not a valid version id. "+
@@ -155,6 +157,7 @@ func page[T any](r *request, all iter.Seq[T], project func(T) any) (any, error) 
 	if offsetErr != nil || limitErr != nil || offset < 0 {
 		return nil, registry.Errorf(registry.BadRequest, "The offset and limit must be integers, and the offset must not be negative")
 	}
+
 	return jsonArray(func(yield func(any) bool) {
 		var previous any
 		count := -offset // elements yielded so far

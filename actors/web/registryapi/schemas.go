@@ -17,6 +17,7 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	format := r.query.Get("format")
 	if format != "" || responseBytes(v) > largeResponseBytes {
 		err = r.admit()
@@ -24,6 +25,7 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 	if format == "" || err != nil {
 		return v, err
 	}
+
 	if err := r.authorizeCompilation(v); err != nil {
 		return nil, err
 	}
@@ -32,10 +34,12 @@ func (r *request) render(v *registry.Version, err error) (any, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		text, err := compiled.Format(strings.ToLower(format))
 		if err != nil {
 			return nil, registry.Errorf(registry.InvalidSchema, "Cannot convert the schema to format %q: %v", format, err)
 		}
+
 		formatted := *v
 		formatted.Text = cmp.Or(text, v.Text)
 		return &formatted, nil
@@ -88,10 +92,12 @@ func getByID(r *request) (any, error) {
 		_, name := registry.SplitSubject(v.Subject)
 		return hint == "" || name == hint
 	}
+
 	r.state = r.service.Cached()
 	if v, err := r.firstReadable(registry.Where(r.withID(), hasHint)); v != nil {
 		return r.render(v, err)
 	}
+
 	r.syncIfPossible()
 	return r.render(r.findWithFallback(func() (*registry.Version, error) { return r.firstReadable(r.withID()) }))
 }
@@ -102,10 +108,12 @@ func getByIDWithMaxID(r *request) (any, error) {
 	if err != nil || !r.flag("fetchMaxId") {
 		return body, err
 	}
+
 	current, err := r.service.Current(r.ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	v := body.(*registry.Version)
 	return struct {
 		*registry.Version
@@ -158,6 +166,7 @@ func (r *request) withPrefix(fallback string) iter.Seq[*registry.Version] {
 	if !r.query.Has("subjectPrefix") {
 		prefix = fallback
 	}
+
 	if r.context != "" {
 		prefix = strings.TrimPrefix(prefix, registry.AllContexts)
 	}
@@ -168,12 +177,14 @@ func listSchemas(r *request) (any, error) {
 	if err := r.sync(); err != nil {
 		return nil, err
 	}
+
 	all := r.withPrefix("")
 	if r.flag("latestOnly") {
 		all = registry.Where(all, func(v *registry.Version) bool {
 			return v == registry.First(r.state.NewestFirst(v.Subject, r.filter()))
 		})
 	}
+
 	return page(r, all, func(v *registry.Version) any { return v })
 }
 
@@ -181,6 +192,7 @@ func listSubjects(r *request) (any, error) {
 	if err := r.sync(); err != nil {
 		return nil, err
 	}
+
 	all := r.withPrefix(registry.AllContexts)
 	if r.filter() == registry.SoftDeleted { // A subject is deleted if all of its versions are.
 		all = registry.Where(all, func(v *registry.Version) bool {
@@ -188,6 +200,7 @@ func listSubjects(r *request) (any, error) {
 				registry.First(r.state.NewestFirst(v.Subject, registry.Live)) == nil
 		})
 	}
+
 	return page(r, all, subjectOf)
 }
 
@@ -195,6 +208,7 @@ func listContexts(r *request) (any, error) {
 	if err := cmp.Or(r.sync(), r.admit()); err != nil {
 		return nil, err
 	}
+
 	contexts := slices.DeleteFunc(r.state.Contexts(), func(context string) bool {
 		all := r.state.WithPrefix(context, registry.All)
 		return context != "" && registry.First(all) != nil && registry.First(r.visible(all)) == nil

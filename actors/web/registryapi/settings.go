@@ -32,6 +32,7 @@ func getConfig(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	effective := r.state.EffectiveConfig(scope)
 	own, isSet := r.state.Config(scope)
 	own.Level = effective.Level
@@ -55,9 +56,11 @@ func setConfig(r *request) (any, error) {
 	if err := r.readBody(&body); err != nil {
 		return nil, err
 	}
+
 	c := registry.Command{Operation: registry.SetConfig, Config: body.Config}
 	c.Config.Level = cmp.Or(body.Compatibility, body.Level)
 	result, err := r.changeScope(c)
+
 	body.Config = result.Config
 	body.Compatibility, body.Level = body.Level, ""
 	return body, err
@@ -77,6 +80,7 @@ func getMode(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !inherit && r.state.Mode(scope) == "" {
 		return nil, registry.Errorf(registry.ModeNotFound, "Subject '%s' does not have subject-level mode configured", scope)
 	}
@@ -91,6 +95,7 @@ func setMode(r *request) (any, error) {
 	if err := r.readBody(&body); err != nil {
 		return nil, err
 	}
+
 	mode := registry.Mode(strings.ToUpper(string(body.Mode)))
 	_, err := r.changeScope(registry.Command{Operation: registry.SetMode, Mode: mode, Force: r.flag("force")})
 	return modeBody{mode}, err

@@ -32,6 +32,7 @@ func register(r *request) (any, error) {
 		Version int32  `json:"version"`
 		GUID    string `json:"guid"`
 	}
+
 	r.syncIfPossible()
 	if err := r.readBody(&body); err != nil {
 		return nil, err
@@ -40,6 +41,7 @@ func register(r *request) (any, error) {
 	if err != nil {
 		return nil, registry.Errorf(registry.BadRequest, "Invalid guid: %v", err)
 	}
+
 	return r.render(r.registerVersion(registry.Command{
 		Operation: registry.Register, Schema: body.Schema, ID: body.ID, Version: body.Version, GUID: guid,
 		Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header),
@@ -59,6 +61,7 @@ func (r *request) registerVersion(c registry.Command) (*registry.Version, error)
 	if v != nil || isTemporary(err) {
 		return v, err
 	}
+
 	subject, writeErr := r.subject(authz.Write) // Its denial names the permission that an author needs.
 	err = cmp.Or(writeErr, err)
 	if err == nil && c.ID > 0 { // All subjects of a context share its IDs.
@@ -67,6 +70,7 @@ func (r *request) registerVersion(c registry.Command) (*registry.Version, error)
 	if err != nil {
 		return nil, err
 	}
+
 	c.ReferenceDigest = r.state.ReferenceDigest(subject, c.Schema.References)
 	result, err := r.execute(c)
 	if err != nil {
@@ -94,6 +98,7 @@ func lookUp(r *request) (any, error) {
 	if err := r.readBody(&schema); err != nil {
 		return nil, err
 	}
+
 	q := registry.Search{Filter: r.filter(), Normalize: r.flag("normalize"), Client: identifyClient(r.http.Header)}
 	return r.render(r.findWithFallback(func() (*registry.Version, error) {
 		return r.findSubmitted(schema, func(subject string, f registry.Formats) (*registry.Version, error) {
@@ -111,6 +116,7 @@ func (r *request) incompatibilities(number int32, s registry.Schema) ([]string, 
 	if err := r.authorizeReferences(subject, s.References); err != nil {
 		return nil, err
 	}
+
 	reasons, err := withFormats(r, func(f registry.Formats) ([]string, error) {
 		return r.state.CheckCompatibility(subject, number, s, f)
 	})
@@ -124,6 +130,7 @@ func checkCompatibility(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	reasons, err := r.incompatibilities(number, schema)
 	body := map[string]any{"is_compatible": len(reasons) == 0}
 	if r.flag("verbose") {
@@ -152,11 +159,13 @@ func getVersion(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	find := func() (*registry.Version, error) {
 		return r.findReadable(func(subject string) (*registry.Version, error) {
 			return r.state.Version(subject, number, r.filter())
 		})
 	}
+
 	if number == registry.Latest {
 		return r.render(find())
 	}
@@ -169,6 +178,7 @@ func listVersions(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return page(r, slices.Values(r.state.Versions(latest.Subject, r.filter())), func(v *registry.Version) any {
 		if v.Deleted && r.flag("deletedAsNegative") {
 			return -v.Number
@@ -183,6 +193,7 @@ func listReferrers(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var ids []int32
 	for referrer := range r.visible(r.state.Referrers(v, registry.Live)) {
 		ids = append(ids, referrer.ID)
@@ -197,11 +208,13 @@ func getByMetadata(r *request) (any, error) {
 	if len(keys) != len(values) {
 		return nil, registry.Errorf(registry.BadRequest, "Each key parameter needs a value parameter")
 	}
+
 	latest, err := r.version(r.filter())
 	err = cmp.Or(err, r.admit())
 	if err != nil {
 		return nil, err
 	}
+
 	for v := range r.state.NewestFirst(latest.Subject, r.filter()) {
 		properties := v.Properties()
 		if slices.EqualFunc(keys, values, func(key, value string) bool { return properties[key] == value }) {
@@ -221,6 +234,7 @@ func (r *request) delete(o registry.Operation) ([]int32, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	result, err := r.execute(registry.Command{
 		Operation: o, Subject: subject, Version: number, Permanent: r.flag("permanent"),
 	})
