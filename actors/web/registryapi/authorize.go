@@ -97,7 +97,7 @@ func (r *request) findReadable(find func(subject string) (*registry.Version, err
 	}
 
 	v, err := find(subject)
-	if r.access().Allows(authz.Describe, subject) || isTemporary(err) || v != nil && r.canRead(v) {
+	if r.access().Allows(authz.Describe, subject) || isTemporary(err) || (v != nil && r.canRead(v)) {
 		return v, err
 	}
 	return nil, r.enforceRead(subject, false)
@@ -133,9 +133,12 @@ func (r *request) readableVersions(subject string) iter.Seq[*registry.Version] {
 func (r *request) authorizeReferences(subject string, references []registry.Reference) error {
 	var all []*registry.Version
 	for _, ref := range references {
-		target, versions := registry.Qualify(registry.ContextOf(subject), ref.Subject), r.state.Targets(subject, ref)
+		target := registry.Qualify(registry.ContextOf(subject), ref.Subject)
+		versions := r.state.Targets(subject, ref)
+
+		isUnreadable := func(v *registry.Version) bool { return !r.canRead(v) }
 		allowed := r.access().Allows(authz.Describe, target) ||
-			len(versions) > 0 && !slices.ContainsFunc(versions, func(v *registry.Version) bool { return !r.canRead(v) })
+			(len(versions) > 0 && !slices.ContainsFunc(versions, isUnreadable))
 		if err := r.enforceRead(target, allowed); err != nil {
 			return err
 		}

@@ -61,7 +61,8 @@ func (r *request) readBody(v any) error {
 		return errTooManyValues
 	}
 
-	_, err = reqmem.Reserve(r.ctx, int64(len(body)*decodedCopies+values*valueBytes))
+	decodedBytes := len(body)*decodedCopies + values*valueBytes
+	_, err = reqmem.Reserve(r.ctx, int64(decodedBytes))
 	if err != nil {
 		return errBusy
 	}

@@ -101,7 +101,8 @@ func (c *consoleView) Subject(ctx context.Context, name string) (s console.Subje
 
 		s.Name = latest.Subject
 		if r.access().Allows(authz.Describe, s.Name) {
-			s.Level, s.Mode = r.state.EffectiveConfig(s.Name).Level, string(r.state.EffectiveMode(s.Name))
+			s.Level = r.state.EffectiveConfig(s.Name).Level
+			s.Mode = string(r.state.EffectiveMode(s.Name))
 		}
 
 		for v := range r.readableVersions(s.Name) {

@@ -126,7 +126,8 @@ func (r *request) dispatch() (any, error) {
 	}
 
 	var denial *httpauth.Denial
-	if r.caller, denial = r.gate.AuthenticateClient(r.http); denial != nil {
+	r.caller, denial = r.gate.AuthenticateClient(r.http)
+	if denial != nil {
 		return nil, registry.Errorf(registry.Code(denial.Code), "%s", denial.Reason)
 	}
 
@@ -137,17 +138,24 @@ func (r *request) dispatch() (any, error) {
 	}
 
 	if len(path) > 2 && path[0] == "contexts" {
-		r.context, path = registry.ContextPrefix(path[1]), path[2:]
+		r.context = registry.ContextPrefix(path[1])
+		path = path[2:]
 	}
 
 	status := http.StatusNotFound
 	for _, route := range routes {
-		if args, ok := match(route.path, path); ok && route.method == r.http.Method {
-			r.args, r.labels.Route = args, route.pattern()
-			return route.serve(r)
-		} else if ok {
-			status = http.StatusMethodNotAllowed
+		args, ok := match(route.path, path)
+		if !ok {
+			continue
 		}
+		if route.method != r.http.Method {
+			status = http.StatusMethodNotAllowed
+			continue
+		}
+
+		r.args = args
+		r.labels.Route = route.pattern()
+		return route.serve(r)
 	}
 
 	if len(path) > 0 && unsupportedAPIs[path[0]] != "" {
@@ -182,7 +190,8 @@ const contentType = "application/vnd.schemaregistry.v1+json"
 // respond ignores write errors, which mean that the client has disconnected.
 func (r *request) respond(body any, err error) {
 	w := r.response
-	control, deadline := http.NewResponseController(w), time.Now().Add(schemaregistry.RequestTimeout)
+	control := http.NewResponseController(w)
+	deadline := time.Now().Add(schemaregistry.RequestTimeout)
 	_ = control.SetWriteDeadline(deadline)
 	if r.http.ContentLength != 0 { // The server discards the unread part of the body.
 		_ = control.SetReadDeadline(deadline)

@@ -166,8 +166,13 @@ func page[T any](r *request, all iter.Seq[T], project func(T) any) (any, error) 
 			if value == previous {
 				continue
 			}
-			previous, count = value, count+1
-			if count > 0 && (!yield(value) || count == limit) {
+			previous = value
+
+			count++
+			if count <= 0 { // The item precedes the offset.
+				continue
+			}
+			if !yield(value) || count == limit {
 				return
 			}
 		}

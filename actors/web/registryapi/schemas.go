@@ -118,7 +118,7 @@ func getByIDWithMaxID(r *request) (any, error) {
 	return struct {
 		*registry.Version
 		MaxID int32 `json:"maxId"`
-	}{v, current.MaxID(registry.ContextOf(v.Subject))}, nil
+	}{Version: v, MaxID: current.MaxID(registry.ContextOf(v.Subject))}, nil
 }
 
 func getByGUID(r *request) (any, error) {
@@ -147,7 +147,7 @@ func listVersionsOfID(r *request) (any, error) {
 		return struct {
 			Subject string `json:"subject"`
 			Version int32  `json:"version"`
-		}{v.Subject, v.Number}
+		}{Subject: v.Subject, Version: v.Number}
 	})
 }
 
@@ -156,7 +156,7 @@ func listIDsOfGUID(r *request) (any, error) {
 		return struct {
 			Context string `json:"context"`
 			ID      int32  `json:"id"`
-		}{registry.ContextName(registry.ContextOf(v.Subject)), v.ID}
+		}{Context: registry.ContextName(registry.ContextOf(v.Subject)), ID: v.ID}
 	})
 }
 

@@ -10,17 +10,23 @@ import (
 
 // readScope returns the request's scope and whether the response includes inherited settings.
 func (r *request) readScope() (scope string, inherit bool, err error) {
-	if scope, err = r.scope(authz.Describe); err == nil {
+	scope, err = r.scope(authz.Describe)
+	if err == nil {
 		err = r.sync()
 	}
-	return scope, scope == "" || len(r.args) == 0 || r.flag("defaultToGlobal"), err
+
+	isDefaultScope := scope == "" || len(r.args) == 0
+	return scope, isDefaultScope || r.flag("defaultToGlobal"), err
 }
 
 // changeScope executes a command on the request's scope.
-func (r *request) changeScope(c registry.Command) (_ registry.Result, err error) {
-	if c.Subject, err = r.scope(authz.AlterConfigs); err != nil {
+func (r *request) changeScope(c registry.Command) (registry.Result, error) {
+	scope, err := r.scope(authz.AlterConfigs)
+	if err != nil {
 		return registry.Result{}, err
 	}
+
+	c.Subject = scope
 	return r.execute(c)
 }
 
@@ -62,7 +68,8 @@ func setConfig(r *request) (any, error) {
 	result, err := r.changeScope(c)
 
 	body.Config = result.Config
-	body.Compatibility, body.Level = body.Level, ""
+	body.Compatibility = body.Level
+	body.Level = ""
 	return body, err
 }
 
@@ -87,7 +94,7 @@ func getMode(r *request) (any, error) {
 	if r.flag("fetchDeletedId") { // for troupe registry import
 		return map[string]any{"mode": r.state.EffectiveMode(scope), "deletedId": r.state.HighestDeletedID(scope)}, nil
 	}
-	return modeBody{r.state.EffectiveMode(scope)}, nil
+	return modeBody{Mode: r.state.EffectiveMode(scope)}, nil
 }
 
 func setMode(r *request) (any, error) {
@@ -98,16 +105,17 @@ func setMode(r *request) (any, error) {
 
 	mode := registry.Mode(strings.ToUpper(string(body.Mode)))
 	_, err := r.changeScope(registry.Command{Operation: registry.SetMode, Mode: mode, Force: r.flag("force")})
-	return modeBody{mode}, err
+	return modeBody{Mode: mode}, err
 }
 
 func deleteMode(r *request) (any, error) {
 	result, err := r.changeScope(registry.Command{Operation: registry.DeleteMode, SkipIDs: r.flag("skipIds")})
-	return modeBody{result.Mode}, err
+	return modeBody{Mode: result.Mode}, err
 }
 
 func deleteContext(r *request) (any, error) {
-	r.context, r.args = registry.ContextPrefix(r.args[0]), nil
+	r.context = registry.ContextPrefix(r.args[0])
+	r.args = nil
 	_, err := r.changeScope(registry.Command{Operation: registry.DeleteContext})
 	return nil, err
 }
