@@ -35,6 +35,8 @@ func FieldMemory(text []byte) int64 {
 // slow; see ReadTimeout. It returns an *http.MaxBytesError if the body exceeds limit bytes, and
 // reqmem.ErrExhausted if ctx ends while it waits for memory.
 func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	// The memory is reserved before the read, so a body of unknown length is charged the limit. The
+	// unused part is returned afterwards.
 	size := r.ContentLength
 	if size < 0 || size > limit {
 		size = limit
@@ -43,6 +45,7 @@ func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit
 	if err != nil {
 		return nil, err
 	}
+
 	control := http.NewResponseController(w)
 	body, err := io.ReadAll(&bodyReader{
 		ctx: ctx, body: http.MaxBytesReader(w, r.Body, limit), control: control,
@@ -50,6 +53,7 @@ func ReadBody(ctx context.Context, w http.ResponseWriter, r *http.Request, limit
 	if err != nil {
 		return nil, err
 	}
+
 	_ = control.SetReadDeadline(time.Time{})
 	reqmem.Adjust(ctx, int64(len(body))-size)
 	return body, nil
@@ -79,6 +83,7 @@ func BufferForm(ctx context.Context, w http.ResponseWriter, r *http.Request, lim
 	if err == nil {
 		_, err = reqmem.Reserve(ctx, FieldMemory(body))
 	}
+
 	status := http.StatusBadRequest
 	switch {
 	case err == nil:

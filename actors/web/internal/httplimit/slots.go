@@ -38,6 +38,8 @@ func NewSlots() *Slots {
 
 // Acquire waits for a slot, or returns ErrBusy when ctx ends. It records the slot with Hold.
 func (s *Slots) Acquire(ctx context.Context, client string) (release func(), err error) {
+	// The client's own slot comes first, so that its excess requests neither hold a shared slot nor
+	// queue for one ahead of other clients.
 	own := s.count(client, 1)
 	if own.Acquire(ctx, 1) == nil {
 		if s.total.Acquire(ctx, 1) == nil {
@@ -54,6 +56,7 @@ func (s *Slots) Acquire(ctx context.Context, client string) (release func(), err
 func (s *Slots) hasWaiters(own *clientSlots) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	demand := 0
 	for _, c := range s.clients {
 		demand += min(c.requests, MaxRequestsPerClient)
@@ -64,11 +67,13 @@ func (s *Slots) hasWaiters(own *clientSlots) bool {
 func (s *Slots) count(client string, delta int) *clientSlots {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	own := s.clients[client]
 	if own == nil {
 		own = &clientSlots{Weighted: semaphore.NewWeighted(MaxRequestsPerClient)}
 		s.clients[client] = own
 	}
+
 	own.requests += delta
 	if own.requests == 0 {
 		delete(s.clients, client)

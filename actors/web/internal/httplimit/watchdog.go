@@ -46,9 +46,13 @@ type watchdogKey struct{}
 func WatchClient(ctx context.Context, disconnect func()) (_ context.Context, stop func()) {
 	memory := &resource{hasWaiters: func() bool { return reqmem.BlocksOthers(ctx) }}
 	w := &watchdog{disconnect: disconnect, held: []*resource{memory}}
+
+	// The timer can fire before it is assigned, and sample would take a nil timer for a stopped
+	// one.
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.timer = time.AfterFunc(sampleInterval, panics.Guard("HTTP watchdog", func(error) { disconnect() }, w.sample))
+
 	return context.WithValue(ctx, watchdogKey{}, w), func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -64,10 +68,12 @@ func Hold(ctx context.Context, hasWaiters func() bool) (release func()) {
 	if !ok {
 		return func() {}
 	}
+
 	r := &resource{hasWaiters: hasWaiters}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.held = append(w.held, r)
+
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -94,10 +100,12 @@ func (w *watchdog) setTransferring(transferring bool) {
 func (w *watchdog) sample() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if w.timer == nil {
 		return
 	}
 	w.timer.Reset(sampleInterval)
+
 	if !w.transferring {
 		return
 	}
@@ -105,6 +113,7 @@ func (w *watchdog) sample() {
 	if !slices.ContainsFunc(w.held, func(r *resource) bool { return r.hasWaiters() }) {
 		return
 	}
+
 	w.blocking += sampleInterval
 	if w.stalled >= StallTimeout || w.blocking >= BlockingTimeout {
 		w.timer.Stop()

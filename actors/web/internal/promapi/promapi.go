@@ -111,6 +111,7 @@ func (c *Client) AlertingRules(ctx context.Context) (rules []Rule, err error) {
 	if err := c.get(ctx, "rules", url.Values{"type": {"alert"}}, &data); err != nil {
 		return nil, err
 	}
+
 	for _, g := range data.Groups {
 		rules = append(rules, g.Rules...)
 	}
@@ -123,6 +124,7 @@ func (c *Client) get(ctx context.Context, endpoint string, parameters url.Values
 		return errTimeout
 	}
 	defer c.slots.Release(1)
+
 	status, body, err := c.fetch(ctx, endpoint, parameters)
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -136,6 +138,7 @@ func (c *Client) get(ctx context.Context, endpoint string, parameters url.Values
 	case len(body) > maxResponseBytes:
 		return errTooLarge
 	}
+
 	response := struct {
 		Status, Error string
 		Data          any
@@ -158,15 +161,18 @@ func (c *Client) fetch(ctx context.Context, endpoint string, parameters url.Valu
 	query := u.Query()
 	maps.Copy(query, parameters)
 	u.RawQuery = query.Encode()
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return 0, nil, err
 	}
+
 	response, err := c.http.Do(request)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	return response.StatusCode, body, err
 }

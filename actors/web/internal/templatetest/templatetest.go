@@ -58,6 +58,7 @@ func (s scope) checkTemplate(name string, dot reflect.Type) {
 		*s.errs = append(*s.errs, fmt.Errorf("no template named %q", name))
 		return
 	}
+
 	s.tree, s.dot, s.variables = t.Tree, dot, map[string]reflect.Type{"$": dot}
 	s.checkList(t.Tree.Root)
 }
@@ -72,6 +73,7 @@ func (s scope) checkList(l *parse.ListNode) {
 	if l == nil {
 		return
 	}
+
 	for _, n := range l.Nodes {
 		switch n := n.(type) {
 		case *parse.ActionNode:
@@ -105,6 +107,7 @@ func (s scope) checkPrintable(node parse.Node, t reflect.Type) {
 func (s scope) checkBranch(b *parse.BranchNode) {
 	t := s.pipelineType(b.Pipe)
 	s.childScope().checkList(b.ElseList)
+
 	switch b.NodeType {
 	case parse.NodeWith:
 		s.dot = t
@@ -123,7 +126,9 @@ func (s scope) rangeElementType(p *parse.PipeNode, sliceType reflect.Type) refle
 		s.errorf(p, "%v is not a slice", sliceType)
 		return nil
 	}
+
 	for i, v := range p.Decl {
+		// With two variables, the first is the index.
 		s.variables[v.Ident[0]] = sliceType.Elem()
 		if i < len(p.Decl)-1 {
 			s.variables[v.Ident[0]] = reflect.TypeFor[int]()
@@ -137,11 +142,13 @@ func (s scope) pipelineType(p *parse.PipeNode) (t reflect.Type) {
 	if p == nil {
 		return reflect.TypeFor[noValue]()
 	}
+
 	var piped []reflect.Type
 	for _, c := range p.Cmds {
 		t = s.commandType(c, piped)
 		piped = []reflect.Type{t}
 	}
+
 	for _, v := range p.Decl {
 		if previous := s.variables[v.Ident[0]]; p.IsAssign && previous != t {
 			s.errorf(p, "%v is %v, not %v", v, previous, t) // the type after the branch would be ambiguous
@@ -157,6 +164,7 @@ func (s scope) commandType(c *parse.CommandNode, piped []reflect.Type) reflect.T
 		args = append(args, s.valueType(n))
 	}
 	args = append(args, piped...)
+
 	if f, ok := c.Args[0].(*parse.IdentifierNode); ok {
 		return s.callType(f, args)
 	}
@@ -198,6 +206,7 @@ func (s scope) fieldType(node parse.Node, t reflect.Type, path []string) reflect
 	if t == nil || len(path) == 0 {
 		return t
 	}
+
 	if m, ok := t.MethodByName(path[0]); ok {
 		params := m.Type.NumIn()
 		if t.Kind() != reflect.Interface {
@@ -209,10 +218,12 @@ func (s scope) fieldType(node parse.Node, t reflect.Type, path []string) reflect
 		}
 		return s.fieldType(node, m.Type.Out(0), path[1:])
 	}
+
 	if _, ok := reflect.PointerTo(t).MethodByName(path[0]); ok {
 		s.errorf(node, "%v has a method %s with a pointer receiver; pass a pointer to the template", t, path[0])
 		return nil
 	}
+
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -224,6 +235,7 @@ func (s scope) fieldType(node parse.Node, t reflect.Type, path []string) reflect
 		s.errorf(node, "%v has no field %s", t, path[0])
 		return nil
 	}
+
 	if f.Type == reflect.TypeFor[any]() && s.Any != nil {
 		f.Type = s.Any
 	}
@@ -240,6 +252,7 @@ func (s scope) callType(name *parse.IdentifierNode, args []reflect.Type) reflect
 		s.errorf(name, "%s takes %d arguments, not %d", name, f.NumIn(), len(args))
 		return nil
 	}
+
 	for i, t := range args {
 		switch in := f.In(i); {
 		case in == reflect.TypeFor[any]():
@@ -256,6 +269,7 @@ func (s scope) builtinType(name *parse.IdentifierNode, args []reflect.Type) refl
 	if slices.Contains(args, nil) {
 		return nil
 	}
+
 	switch ident, n := name.Ident, len(args); {
 	case (ident == "and" || ident == "or") && n > 0:
 		if len(slices.Compact(args)) > 1 {
@@ -284,6 +298,7 @@ func isValidComparison(name string, args []reflect.Type) bool {
 	if len(args) < 2 || comparisonKind(args[0]) == reflect.Invalid || slices.ContainsFunc(args, incomparable) {
 		return false
 	}
+
 	switch name {
 	case "eq", "ne":
 		return name == "eq" || len(args) == 2
