@@ -72,7 +72,10 @@ func (r *bodyReader) Read(b []byte) (int, error) {
 	start := time.Now()
 	_ = r.control.SetReadDeadline(start.Add(ReadTimeout - r.lag)) // unsupported only for in-process requests
 	n, err := Transfer(r.ctx, r.body.Read, b)
-	r.lag = max(r.lag+time.Since(start)-time.Duration(n)*time.Second/MinBodyBytesPerSecond, 0)
+
+	// A fast read reduces the lag, but earns no credit for a later stall.
+	allowance := time.Duration(n) * time.Second / MinBodyBytesPerSecond
+	r.lag = max(r.lag+time.Since(start)-allowance, 0)
 	return n, err
 }
 

@@ -41,15 +41,23 @@ func (s *Slots) Acquire(ctx context.Context, client string) (release func(), err
 	// The client's own slot comes first, so that its excess requests neither hold a shared slot nor
 	// queue for one ahead of other clients.
 	own := s.count(client, 1)
-	if own.Acquire(ctx, 1) == nil {
-		if s.total.Acquire(ctx, 1) == nil {
-			endHold := Hold(ctx, func() bool { return s.hasWaiters(own) })
-			return func() { endHold(); s.total.Release(1); own.Release(1); s.count(client, -1) }, nil
-		}
-		own.Release(1)
+	if own.Acquire(ctx, 1) != nil {
+		s.count(client, -1)
+		return nil, ErrBusy
 	}
-	s.count(client, -1)
-	return nil, ErrBusy
+	if s.total.Acquire(ctx, 1) != nil {
+		own.Release(1)
+		s.count(client, -1)
+		return nil, ErrBusy
+	}
+
+	endHold := Hold(ctx, func() bool { return s.hasWaiters(own) })
+	return func() {
+		endHold()
+		s.total.Release(1)
+		own.Release(1)
+		s.count(client, -1)
+	}, nil
 }
 
 // hasWaiters reports whether a waiting request could use one of the slots that own holds.

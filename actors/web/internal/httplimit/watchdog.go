@@ -43,7 +43,7 @@ type watchdogKey struct{}
 // WatchClient returns a request context for Hold and Transfer. Until stop is called, it calls
 // disconnect if the client exceeds StallTimeout or BlockingTimeout while another request waits for
 // the request memory of ctx or for a held resource. disconnect must not block.
-func WatchClient(ctx context.Context, disconnect func()) (_ context.Context, stop func()) {
+func WatchClient(ctx context.Context, disconnect func()) (watched context.Context, stop func()) {
 	memory := &resource{hasWaiters: func() bool { return reqmem.BlocksOthers(ctx) }}
 	w := &watchdog{disconnect: disconnect, held: []*resource{memory}}
 
@@ -94,7 +94,8 @@ func Transfer(ctx context.Context, readOrWrite func([]byte) (int, error), b []by
 func (w *watchdog) setTransferring(transferring bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.transferring, w.stalled = transferring, 0
+	w.transferring = transferring
+	w.stalled = 0
 }
 
 func (w *watchdog) sample() {

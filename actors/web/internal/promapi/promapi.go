@@ -156,7 +156,7 @@ func (c *Client) get(ctx context.Context, endpoint string, parameters url.Values
 }
 
 // fetch returns up to maxResponseBytes+1 bytes of the decompressed response.
-func (c *Client) fetch(ctx context.Context, endpoint string, parameters url.Values) (status int, _ []byte, _ error) {
+func (c *Client) fetch(ctx context.Context, endpoint string, parameters url.Values) (int, []byte, error) {
 	u := c.base.JoinPath("api/v1", endpoint)
 	query := u.Query()
 	maps.Copy(query, parameters)

@@ -59,7 +59,9 @@ func (s scope) checkTemplate(name string, dot reflect.Type) {
 		return
 	}
 
-	s.tree, s.dot, s.variables = t.Tree, dot, map[string]reflect.Type{"$": dot}
+	s.tree = t.Tree
+	s.dot = dot
+	s.variables = map[string]reflect.Type{"$": dot}
 	s.checkList(t.Tree.Root)
 }
 
