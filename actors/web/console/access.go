@@ -42,17 +42,21 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+
 	p := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Access", Body: p}
+
 	err = p.addUsers(ctx, client)
 	v.addWarning("cannot list users", err)
 	p.UsersLoaded = err == nil
+
 	acls, err := p.listACLs(ctx, client)
 	p.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
 	if !p.NoAuthorizer {
 		v.addWarning("cannot list ACLs", err)
 	}
 	p.ACLsLoaded = err == nil
+
 	p.pager, p.Rows = paginate(r, acls)
 	return v, nil
 }
@@ -74,6 +78,7 @@ func (v *accessView) addUsers(ctx context.Context, client *userClient) error {
 			v.Omitted++
 			continue
 		}
+
 		row := userRow{Name: u.User}
 		for _, c := range u.CredInfos {
 			row.Mechanisms = append(row.Mechanisms, c.Mechanism.String())
@@ -87,6 +92,7 @@ func (v *accessView) listACLs(ctx context.Context, client *userClient) (rows []a
 	filter := kadm.NewACLs().AnyResource().Operations(
 		kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
 	all, err := client.DescribeACLs(ctx, filter)
+
 	seen := map[aclRow]bool{} // an ACL can match several of the request's filters
 	for _, found := range all {
 		if found.Err != nil {
@@ -107,6 +113,7 @@ func (v *accessView) listACLs(ctx context.Context, client *userClient) (rows []a
 			}
 		}
 	}
+
 	slices.SortStableFunc(rows, func(a, b aclRow) int { return strings.Compare(a.Principal, b.Principal) })
 	return rows, err
 }

@@ -56,18 +56,22 @@ func (c *Console) registerAdminAction(a adminAction) {
 		if err != nil {
 			return nil, err
 		}
+
 		form, err := a.form(ctx, client, r)
 		if err != nil {
 			return nil, err
 		}
+
 		// Restore the input after a failed submission. A link cannot prefill a field.
 		for i, f := range form.Fields {
 			if r.PostForm.Has(f.Name) && f.Type != "password" {
 				form.Fields[i].Value = r.PostForm.Get(f.Name)
 			}
 		}
+
 		return &pageData{Title: form.Title, Section: a.section, Body: form}, nil
 	}
+
 	submit := func(ctx context.Context, r *http.Request) (string, error) {
 		client, err := c.clientForRequest(r)
 		if err != nil {
@@ -75,6 +79,7 @@ func (c *Console) registerAdminAction(a adminAction) {
 		}
 		return a.submit(ctx, client, r)
 	}
+
 	c.handle("GET "+Path+a.path, c.pageHandler("form", page))
 	c.handle("POST "+Path+a.path, c.formHandler("form", page, submit))
 }
@@ -130,6 +135,7 @@ func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
 		redirect(w, r, Path+"login", http.StatusSeeOther)
 		return
 	}
+
 	w.Header().Set("WWW-Authenticate", basicChallenge)
 	c.renderPage(w, r, http.StatusUnauthorized, "error", &pageData{
 		Title: "Logged out", Body: "On a shared computer, also close the browser.",

@@ -43,6 +43,7 @@ func createACLForm(context.Context, *userClient, *http.Request) (*adminForm, err
 // deletion matches at most one ACL.
 func parseACL(r *http.Request) (a kmsg.CreateACLsRequestCreation, err error) {
 	a.Principal, a.Host, a.ResourceName = r.FormValue("principal"), r.FormValue("host"), r.FormValue("name")
+
 	if err := cmp.Or(
 		a.PermissionType.UnmarshalText([]byte(r.FormValue("permission"))),
 		a.Operation.UnmarshalText([]byte(r.FormValue("operation"))),
@@ -51,9 +52,11 @@ func parseACL(r *http.Request) (a kmsg.CreateACLsRequestCreation, err error) {
 	); err != nil {
 		return a, badInput("invalid ACL: " + err.Error())
 	}
+
 	if a.ResourceType == kmsg.ACLResourceTypeCluster {
 		a.ResourceName = cmp.Or(a.ResourceName, authz.ClusterResource.Name)
 	}
+
 	if a.Principal == "" || a.Host == "" || a.ResourceName == "" ||
 		a.PermissionType == kmsg.ACLPermissionTypeAny || a.Operation == kmsg.ACLOperationAny ||
 		a.ResourceType == kmsg.ACLResourceTypeAny || a.ResourcePatternType < kmsg.ACLResourcePatternTypeLiteral {
@@ -71,16 +74,19 @@ func createACL(ctx context.Context, client *userClient, r *http.Request) (string
 	if err != nil {
 		return "", err
 	}
+
 	a.Principal, a.ResourceName = strings.TrimSpace(a.Principal), strings.TrimSpace(a.ResourceName)
 	a.Host = strings.TrimSpace(a.Host)
 	if !strings.Contains(a.Principal, ":") {
 		a.Principal = "User:" + a.Principal
 	}
+
 	req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{a}}
 	resp, err := req.RequestWith(ctx, client.Raw)
 	if err != nil {
 		return "", err
 	}
+
 	for _, result := range resp.Results {
 		err = cmp.Or(err, errorForCode(result.ErrorCode, result.ErrorMessage))
 	}
@@ -92,6 +98,7 @@ func deleteACLForm(_ context.Context, _ *userClient, r *http.Request) (*adminFor
 	if err != nil {
 		return nil, err
 	}
+
 	return &adminForm{
 		Title: "Delete ACL", Back: accessURL, Destructive: true,
 		Subject: fmt.Sprintf("%s %s from host %s: %s on %s %s (%s)",
@@ -107,6 +114,7 @@ func deleteACL(ctx context.Context, client *userClient, r *http.Request) (string
 	if err != nil {
 		return "", err
 	}
+
 	req := kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
 		ResourceType: a.ResourceType, ResourceName: &a.ResourceName, ResourcePatternType: a.ResourcePatternType,
 		Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
@@ -115,6 +123,7 @@ func deleteACL(ctx context.Context, client *userClient, r *http.Request) (string
 	if err != nil {
 		return "", err
 	}
+
 	for _, result := range resp.Results {
 		err = cmp.Or(err, errorForCode(result.ErrorCode, result.ErrorMessage))
 		for _, match := range result.MatchingACLs {
@@ -148,6 +157,8 @@ func describeCredentials(ctx context.Context, client *userClient, name string) (
 
 func createUser(ctx context.Context, client *userClient, r *http.Request) (string, error) {
 	name := formText(r, "name")
+
+	// Kafka has only an upsert, which would silently replace the password of an existing user.
 	if _, err := describeCredentials(ctx, client, name); !errors.Is(err, kerr.ResourceNotFound) {
 		return "", cmp.Or(err, badInput("user already exists; change its password on the Access page"))
 	}
@@ -162,6 +173,7 @@ func setPassword(
 	if password == "" || password != r.PostFormValue("repeat") {
 		return "", badInput("the passwords must match and must not be empty")
 	}
+
 	for _, c := range credentials {
 		results, err := client.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{
 			User: name, Mechanism: c.Mechanism, Iterations: max(c.Iterations, scramIterations), Password: password,
@@ -171,6 +183,7 @@ func setPassword(
 			return "", err
 		}
 	}
+
 	return accessURL + "?find=" + url.QueryEscape(name), nil
 }
 
@@ -210,10 +223,12 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 	if err != nil {
 		return "", err
 	}
+
 	if client.principal == (authz.Principal{Type: "User", Name: name}) {
 		return "", badInput("cannot delete your own user, because the connection would close before its " +
 			"delegation tokens are revoked: log in as another user")
 	}
+
 	for _, c := range credentials {
 		results, err := client.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
 		err = cmp.Or(err, withBrokerMessage(results[name].Err, results[name].ErrMessage))
@@ -221,11 +236,13 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 			return "", err
 		}
 	}
+
 	// Do this last, because the user can create tokens until it is deleted.
 	if err := revokeUserTokens(ctx, client, name); err != nil {
 		return "", httpError{httpStatusOf(err), "deleted the user, but failed to revoke its delegation tokens (" +
 			formatError(err) + "): run troupe token expire --owner NAME"}
 	}
+
 	return accessURL, nil
 }
 
@@ -236,6 +253,7 @@ func revokeUserTokens(ctx context.Context, client *userClient, name string) erro
 	if errors.Is(err, kerr.DelegationTokenAuthDisabled) || errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
 		return nil
 	}
+
 	for _, token := range held {
 		err = cmp.Or(err, client.RevokeToken(ctx, token))
 	}

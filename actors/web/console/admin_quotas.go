@@ -42,6 +42,7 @@ func setQuotaForm(context.Context, *userClient, *http.Request) (*adminForm, erro
 		Help: "Specify a user, a client ID, both, or an IP address. Enter " + defaultEntityName + " for the default " +
 			"entity. Rates are per second and per node. An IP address supports only connection_creation_rate.",
 	}
+
 	for _, t := range quotaEntityTypes {
 		form.Fields = append(form.Fields, formField{Name: t, Label: t})
 	}
@@ -95,10 +96,12 @@ func editQuotaForm(ctx context.Context, client *userClient, r *http.Request) (*a
 		}
 		filter = append(filter, kadm.DescribeClientQuotaComponent{Type: c.Type, MatchName: c.Name, MatchType: match})
 	}
+
 	found, err := client.DescribeClientQuotas(ctx, true, filter)
 	if err != nil || len(found) != 1 {
 		return nil, cmp.Or(err, notFound("no quota is configured for "+entity.String()))
 	}
+
 	return &adminForm{
 		Title: "Change quota", Subject: entity.String(), Back: quotasURL,
 		Help:   "Rates are per second and per node. Clear a value to remove the limit.",
@@ -123,6 +126,7 @@ func alterQuota(ctx context.Context, client *userClient, r *http.Request, e kadm
 		if err != nil {
 			return "", badInput(err.Error())
 		}
+
 		value, err := strconv.ParseFloat(text, 64)
 		if text == "" {
 			err = requireCheckbox(r, "this removes the limit "+key)
@@ -132,11 +136,14 @@ func alterQuota(ctx context.Context, client *userClient, r *http.Request, e kadm
 		if err != nil {
 			return "", err
 		}
+
 		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: key, Value: value, Remove: text == ""})
 	}
+
 	if len(e) == 0 || len(entry.Ops) == 0 {
 		return "", badInput("specify an entity and change at least one limit")
 	}
+
 	results, err := client.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 	for _, result := range results {
 		err = cmp.Or(err, withBrokerMessage(result.Err, result.ErrMessage))

@@ -34,6 +34,7 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 	if err != nil {
 		return nil, err
 	}
+
 	form := &adminForm{
 		Title: "Change settings", Subject: topic, Back: topicURL(topic),
 		Help: "Durations and sizes accept units, such as 7d or 10GiB. Clear a field to restore its default. " +
@@ -42,19 +43,23 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 			confirmCheckbox("Allow retention, compaction and tiering changes, which can permanently delete records"),
 		},
 	}
+
 	for _, s := range settings[topic] {
 		def := configdef.Topic(s.Name)
 		if def == nil || def.Support != configdef.Implemented && !s.Set {
 			continue
 		}
+
 		f := settingField{Name: s.Name, Doc: def.Doc, Default: s.Value, Unit: settingUnit(s.Name)}
 		if s.Set {
 			f.Default, f.Original = s.Default, cmp.Or(s.Value, emptyValue)
 		}
+
 		f.Input = f.Original
 		if r.PostForm.Has(s.Name) { // restore the input after a failed submission
 			f.Original, f.Input = r.PostForm.Get("original_"+s.Name), r.PostForm.Get(s.Name)
 		}
+
 		if s.Set || f.Input != "" || slices.Contains(commonSettings, s.Name) {
 			form.Settings = append(form.Settings, f)
 		} else {
@@ -68,7 +73,7 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 func editedSettings(r *http.Request) (changes []kadm.AlterConfig, _ error) {
 	for _, def := range configdef.TopicSettings {
 		switch input := strings.TrimSpace(r.PostFormValue(def.Name)); input {
-		case strings.TrimSpace(r.PostFormValue("original_" + def.Name)):
+		case strings.TrimSpace(r.PostFormValue("original_" + def.Name)): // The user did not change it.
 		case "":
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: def.Name})
 		case emptyValue:
@@ -102,6 +107,7 @@ func alterTopicSettings(ctx context.Context, client *userClient, r *http.Request
 			}
 		}
 	}
+
 	topic := r.PathValue("topic")
 	results, err := client.AlterTopicConfigs(ctx, changes, topic)
 	for _, result := range results {
@@ -132,6 +138,7 @@ func formatSetting(name, value string) string {
 	case unit == "bytes":
 		return formatBytes(n) + " (" + value + ")"
 	}
+
 	amount, noun := float64(n)/1000, "second"
 	for _, next := range []struct {
 		factor float64
@@ -142,6 +149,7 @@ func formatSetting(name, value string) string {
 		}
 		amount, noun = amount/next.factor, next.noun
 	}
+
 	text := strings.TrimSuffix(strconv.FormatFloat(amount, 'f', 1, 64), ".0")
 	if text != "1" {
 		noun += "s"

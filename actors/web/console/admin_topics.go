@@ -15,6 +15,7 @@ func addPartitionsForm(ctx context.Context, client *userClient, r *http.Request)
 	if err != nil {
 		return nil, err
 	}
+
 	return &adminForm{
 		Title: "Add partitions", Subject: d.Topic, Back: topicURL(d.Topic), Destructive: true,
 		Help: "The topic has " + pluralize(len(d.Partitions), "partition") + ". Adding partitions changes " +
@@ -34,6 +35,7 @@ func addPartitions(ctx context.Context, client *userClient, r *http.Request) (st
 	if err := requireCheckbox(r, "partitions cannot be removed"); err != nil {
 		return "", err
 	}
+
 	topic := r.PathValue("topic")
 	results, err := client.UpdatePartitions(ctx, int(total), topic)
 	_ = client.refreshMetadata(ctx, topic) // on failure, the next page briefly shows the old count
@@ -45,6 +47,7 @@ func deleteTopicForm(ctx context.Context, client *userClient, r *http.Request) (
 	if err != nil {
 		return nil, err
 	}
+
 	return &adminForm{
 		Title: "Delete topic", Subject: d.Topic, Back: topicURL(d.Topic), Destructive: true,
 		Help:   "This permanently deletes all records in " + pluralize(len(d.Partitions), "partition") + ".",
@@ -57,6 +60,7 @@ func deleteTopic(ctx context.Context, client *userClient, r *http.Request) (stri
 	if err := requireTypedName(r, topic); err != nil {
 		return "", err
 	}
+
 	result, err := client.DeleteTopic(ctx, topic)
 	return Path + "topics", withBrokerMessage(cmp.Or(err, result.Err), result.ErrMessage)
 }
@@ -75,6 +79,7 @@ func deleteGroup(ctx context.Context, client *userClient, r *http.Request) (stri
 	if err := requireTypedName(r, name); err != nil {
 		return "", err
 	}
+
 	result, err := client.DeleteGroup(ctx, name)
 	return Path + "groups", withBrokerMessage(cmp.Or(err, result.Err), result.ErrMessage)
 }

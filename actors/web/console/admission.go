@@ -23,6 +23,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		caller, err := c.authenticate(r)
 		r = r.WithContext(context.WithValue(r.Context(), loginKey{}, login{caller, err}))
+
 		if r.Method != http.MethodPost {
 			r.Body = http.NoBody // FormValue would parse a multipart body of any size
 		}
@@ -30,6 +31,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 			next(w, r)
 			return
 		}
+
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
 		release, err := slots.Acquire(ctx, caller.LimitKey())
@@ -38,6 +40,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 			return
 		}
 		defer release()
+
 		next(w, r)
 	})
 }

@@ -30,22 +30,26 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
+
 	p := &backupsView{NoBucket: true}
 	page := &pageData{Title: "Backups", Body: p}
 	if c.options.Backups == nil {
 		return page, nil
 	}
+
 	status, statusErr := c.options.Backups.Status(ctx) // first, because a stalled bucket exhausts the timeout
 	points, err := c.options.Backups.List(ctx)
 	p.NoBucket = errors.Is(err, backup.ErrNoBucket)
 	if p.NoBucket {
 		return page, nil
 	}
+
 	if statusErr == nil {
 		p.Status = &status
 	}
 	page.addWarning("cannot read the backup status", statusErr)
 	page.addWarning("cannot list the restore points", err)
+
 	slices.SortFunc(points, func(a, b backup.PointInfo) int {
 		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.ID, a.ID))
 	})

@@ -122,6 +122,7 @@ func New(o Options) *Console {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	o.PageTimeout = cmp.Or(o.PageTimeout, defaultPageTimeout)
+
 	c := &Console{
 		options:      o,
 		mux:          new(httplimit.Mux),
@@ -131,6 +132,7 @@ func New(o Options) *Console {
 	if o.Prometheus != nil {
 		c.prometheus = promapi.New(o.Prometheus, o.Logger)
 	}
+
 	rand.Read(c.secret[:]) // never fails
 	c.registerRoutes()
 	return c
@@ -167,9 +169,11 @@ func (c *Console) registerRoutes() {
 	c.handle("GET "+Path+"traces", c.limitViews(c.pageHandler("traces", c.tracesPage)))
 	c.handle("GET "+Path+"traces/{id}", c.limitViews(c.pageHandler("trace", c.tracePage)))
 	c.handle("GET "+Path+"backups", c.pageHandler("backups", c.backupsPage))
+
 	for _, a := range adminActions {
 		c.registerAdminAction(a)
 	}
+
 	for _, form := range []struct {
 		path, name string
 		page       func(context.Context, *http.Request) (*pageData, error)
@@ -194,9 +198,11 @@ func (c *Console) registerRoutes() {
 		c.handle("GET "+Path+form.path, get)
 		c.handle("POST "+Path+form.path, post)
 	}
+
 	c.mux.HandleFunc("GET "+Path+"style.css", assetHandler("style.css", "text/css; charset=utf-8"))
 	c.mux.HandleFunc("GET "+Path+"script.js", assetHandler("script.js", "text/javascript; charset=utf-8"))
 	c.mux.HandleFunc("GET "+Path+"icon.svg", assetHandler("icon.svg", "image/svg+xml"))
+
 	c.handle("GET "+Path, c.pageHandler("cluster", func(context.Context, *http.Request) (*pageData, error) {
 		return nil, notFound("page not found")
 	}))
@@ -227,6 +233,7 @@ func (c *Console) Close() {
 	if c.prometheus != nil {
 		c.prometheus.Close()
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
@@ -241,6 +248,7 @@ func assetHandler(name, contentType string) http.HandlerFunc {
 	if err != nil {
 		panic(err) // embedded files are always readable
 	}
+
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", contentType)
 		w.Header().Set("Cache-Control", "max-age=300")

@@ -49,12 +49,14 @@ func (c *Console) deleteRecordsPage(ctx context.Context, r *http.Request) (*page
 	if err != nil {
 		return nil, err
 	}
+
 	p := &deleteRecordsView{
 		Topic: d.Topic, TopicID: d.ID.String(), Partitions: d.Partitions.Numbers(),
 		To: r.FormValue("to"), At: formText(r, "at"), Partition: r.FormValue("partition"),
 		Choices: []choice{{"time", "timestamp"}, {"offset", "offset"}, {"newest", "end (all records)"}},
 	}
 	slices.Sort(p.Partitions)
+
 	page := &pageData{Title: "Delete records from " + d.Topic, Section: "topics", Body: p}
 	if p.To != "" {
 		page.addWarning("cannot preview the deletion", p.buildPreview(ctx, client))
@@ -69,6 +71,7 @@ func (v *deleteRecordsView) selectedPartitions() (kadm.TopicsSet, error) {
 			selected.Add(v.Topic, p)
 		}
 	}
+
 	switch n := len(selected[v.Topic]); {
 	case n == 0:
 		return nil, notFound(fmt.Sprintf("partition %.20q does not exist", v.Partition))
@@ -88,6 +91,7 @@ func (v *deleteRecordsView) buildPreview(ctx context.Context, client *userClient
 	if err != nil {
 		return err
 	}
+
 	bounds, err := client.ListPartitionBounds(ctx, false, selected)
 	if err != nil {
 		return err
@@ -100,6 +104,7 @@ func (v *deleteRecordsView) buildPreview(ctx context.Context, client *userClient
 		return badInput(fmt.Sprintf("partition %d: %v; select another partition, or the end to delete all records",
 			failed[0].Partition, failed[0].Err))
 	}
+
 	for _, t := range plan {
 		row := deleteRecordsRow{Target: t, Deleted: t.Offset - t.Start}
 		v.Rows = append(v.Rows, row)
@@ -115,10 +120,12 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 	if err != nil {
 		return "", err
 	}
+
 	topic := r.PathValue("topic")
 	if err := requireTypedName(r, topic); err != nil {
 		return "", err
 	}
+
 	plan, err := parsePlanRows(r.PostForm["row"])
 	if err != nil {
 		return "", err
@@ -126,6 +133,9 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 	if slices.ContainsFunc(plan, func(t adminclient.Target) bool { return t.Topic != topic }) {
 		return "", badInput("the form contains offsets of another topic")
 	}
+
+	// DeleteRecords identifies a topic by name, so the ID is compared just before the request (ADR
+	// 30).
 	d, err := describeCurrentTopic(ctx, client, r)
 	if err != nil {
 		return "", err
@@ -133,6 +143,7 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 	if d.ID.String() != r.PostFormValue("topic_id") {
 		return "", httpError{http.StatusConflict, "the topic was recreated after the preview; check the new preview"}
 	}
+
 	if err := client.ApplyTrim(ctx, plan); err != nil {
 		return "", err
 	}
@@ -149,6 +160,7 @@ func trimError(plan []adminclient.Target) error {
 	if len(failed) == 0 {
 		return nil
 	}
+
 	err := failed[0].Err
 	if errors.Is(err, kerr.PolicyViolation) { // DeleteRecords responses have no error message.
 		err = withBrokerMessage(err, "cleanup.policy must include delete, and the topic must not belong to a "+

@@ -26,6 +26,8 @@ func diffLines(before, after string) []diffLine {
 	if slices.Equal(a, b) {
 		return nil
 	}
+
+	// Trim the common prefix and suffix, except for the context lines.
 	const n = diffContextLines + 1
 	for min(len(a), len(b)) >= n && slices.Equal(a[:n], b[:n]) {
 		a, b = a[1:], b[1:]
@@ -33,6 +35,7 @@ func diffLines(before, after string) []diffLine {
 	for min(len(a), len(b)) >= n && slices.Equal(a[len(a)-n:], b[len(b)-n:]) {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
+
 	if max(len(a), len(b)) > maxDiffLines {
 		return []diffLine{{" ", "The changed region is too large to compare."}}
 	}
@@ -50,6 +53,7 @@ func shortestEdit(a, b []string) (lines []diffLine) {
 			}
 		}
 	}
+
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		switch {
 		case i < len(a) && j < len(b) && a[i] == b[j]:

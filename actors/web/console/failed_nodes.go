@@ -35,11 +35,15 @@ func (c *Console) avoidFailedNodes(dial dialFunc) dialFunc {
 		if c.options.IsDown(address) {
 			return nil, refused
 		}
+
+		// The watch ends when the node fails or the connection closes. It first cancels the dial
+		// and later closes the connection, so it must outlive the dial's context.
 		watch, stop := context.WithCancel(context.WithoutCancel(ctx))
 		panics.Go("console", c.logPanic, func() {
 			defer stop()
 			c.awaitFailure(watch, address)
 		})
+
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		context.AfterFunc(watch, cancel)
@@ -51,6 +55,7 @@ func (c *Console) avoidFailedNodes(dial dialFunc) dialFunc {
 			stop()
 			return nil, err
 		}
+
 		context.AfterFunc(watch, panics.Guard("console", c.logPanic, func() {
 			_ = conn.Close() // fails if the client closed it
 		}))
@@ -99,6 +104,7 @@ func (c *Console) warnIncompleteList(d *pageData, stateTopic string, err error) 
 	if err != nil && !errors.As(err, new(*kadm.ShardErrors)) {
 		return err
 	}
+
 	if err == nil && len(c.options.Node.LeaderlessPartitions(stateTopic)) > 0 {
 		err = errors.New("a coordinator is unavailable")
 	}

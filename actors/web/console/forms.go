@@ -38,6 +38,7 @@ func (c *Console) formHandler(
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
+
 		if !c.bufferLargeForm(ctx, w, r) {
 			return
 		}
@@ -45,6 +46,7 @@ func (c *Console) formHandler(
 			c.renderError(w, r, badInput(err.Error()))
 			return
 		}
+
 		if err := crossOrigin.Check(r); err != nil ||
 			!hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
 			c.renderError(w, r, httpError{
@@ -53,15 +55,18 @@ func (c *Console) formHandler(
 			})
 			return
 		}
+
 		if submit == nil {
 			c.pageHandler(name, form)(w, r)
 			return
 		}
+
 		location, submitErr := submit(ctx, r)
 		if submitErr == nil {
 			redirect(w, r, location, http.StatusSeeOther)
 			return
 		}
+
 		// The failed operation may have exhausted the timeout.
 		ctx, cancel = context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
@@ -85,6 +90,7 @@ func parsePairs(field, text, separator string) (pairs [][2]string, err error) {
 		if line == "" {
 			continue
 		}
+
 		name, value, ok := strings.Cut(line, separator)
 		name = strings.TrimSpace(name)
 		if !ok || name == "" {
@@ -94,6 +100,7 @@ func parsePairs(field, text, separator string) (pairs [][2]string, err error) {
 		if len(pairs) == maxFormPairs {
 			return nil, badInput(fmt.Sprintf("form exceeds the maximum of %d %s", maxFormPairs, field))
 		}
+
 		pairs = append(pairs, [2]string{name, strings.TrimSpace(value)})
 	}
 	return pairs, nil

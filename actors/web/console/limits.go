@@ -33,11 +33,13 @@ func (l *viewLimiter) acquire(ctx context.Context, user string) error {
 	l.waiting = append(l.waiting, user)
 	l.mu.Unlock()
 	defer l.endWait(user)
+
 	for {
 		released, ok := l.tryAcquire(user)
 		if ok {
 			return nil
 		}
+
 		select {
 		case <-released:
 		case <-ctx.Done():
@@ -62,9 +64,11 @@ func (l *viewLimiter) hasWaiters(user string) bool {
 func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.byUser == nil {
 		l.byUser, l.released = map[string]int{}, make(chan struct{})
 	}
+
 	if l.byUser[user] >= maxConcurrentViewsPerUser {
 		return l.released, false
 	}
@@ -75,10 +79,12 @@ func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool
 func (l *viewLimiter) release(user string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	l.byUser[user]--
 	if l.byUser[user] == 0 {
 		delete(l.byUser, user)
 	}
+
 	close(l.released)
 	l.released = make(chan struct{})
 }
@@ -89,6 +95,7 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
+
 		caller, err := c.authenticate(r)
 		if err == nil {
 			err = c.views.acquire(ctx, ownerOf(caller))
@@ -98,12 +105,15 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 			return
 		}
 		defer c.views.release(ownerOf(caller))
+
 		endHold := httplimit.Hold(ctx, func() bool { return c.views.hasWaiters(ownerOf(caller)) })
 		defer endHold()
+
 		if err := reserveForPage(ctx, viewBytes); err != nil {
 			c.renderError(w, r, err)
 			return
 		}
+
 		next(w, r)
 	}
 }
@@ -133,6 +143,7 @@ func (b *responseBody) Write(p []byte) (written int, _ error) {
 		b.started = true
 		b.w.WriteHeader(b.status)
 	}
+
 	for chunk := range slices.Chunk(p, responseChunkBytes) {
 		n, err := b.w.Write(chunk)
 		written += n

@@ -36,11 +36,13 @@ func (m *reservation) growTo(ctx context.Context, n int64) error {
 	if n <= m.bytes {
 		return nil
 	}
+
 	growth := max(n-m.bytes, minGrowthBytes)
 	release, err := reqmem.Reserve(ctx, growth)
 	if err != nil {
 		return err
 	}
+
 	m.bytes += growth
 	m.releases = append(m.releases, release)
 	return nil

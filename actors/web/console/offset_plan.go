@@ -15,7 +15,7 @@ const maxPlanPartitions = 2000
 // parsePosition parses a target position. at is the argument of the kinds time and offset.
 func parsePosition(kind, at string) (to adminclient.Position, err error) {
 	switch kind {
-	case "start":
+	case "start": // The zero Position is the log start.
 	case "newest":
 		to.From = adminclient.FromEnd
 	case "offset":
@@ -42,6 +42,7 @@ func parsePlanRows(rows []string) (plan []adminclient.Target, _ error) {
 		return nil, badInput(fmt.Sprintf("the form must include between 1 and %d partitions; got %d",
 			maxPlanPartitions, len(rows)))
 	}
+
 	for _, row := range rows {
 		topic, at, _ := strings.Cut(row, "/")
 		number, offset, _ := strings.Cut(at, "/")
@@ -50,6 +51,7 @@ func parsePlanRows(rows []string) (plan []adminclient.Target, _ error) {
 		if topic == "" || err != nil || err2 != nil {
 			return nil, badInput("invalid row, expected topic/partition/offset: " + strconv.Quote(row))
 		}
+
 		target := adminclient.Target{Topic: topic, Partition: int32(partition), Offset: int64(next)}
 		plan = append(plan, target)
 	}

@@ -62,9 +62,11 @@ func (d *pageData) warnUnreadPartitions(cursors []*cursor) (n int) {
 			d.addWarning("partition "+strconv.Itoa(int(cur.Partition))+" cannot be read", cur.err)
 		}
 	}
+
 	if n > maxReadErrorsShown {
 		d.Warnings = append(d.Warnings, pluralize(n-maxReadErrorsShown, "more partition")+" cannot be read")
 	}
+
 	postponed := slices.DeleteFunc(slices.Clone(cursors), func(c *cursor) bool { return c.postponed == nil })
 	if len(postponed) > 0 {
 		d.addWarning(pluralize(len(postponed), "partition")+" will be read on the next page", postponed[0].postponed)
@@ -117,6 +119,7 @@ func (c *Console) pageHandler(
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
+
 		v, err := load(ctx, r)
 		if err != nil {
 			c.renderError(w, r, err)
@@ -168,8 +171,10 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	if status != http.StatusUnauthorized { // do not display a user name that failed authentication
 		v.User, _, _ = r.BasicAuth()
 	}
+
 	v.Token = c.csrfToken(r)
 	v.CanLogIn = c.options.SASLListener != nil
+
 	if caller, err := c.authenticate(r); err == nil {
 		if _, denied := c.checkClusterDescribe(caller); !denied {
 			v.OtherConsoles = c.otherConsoles()
@@ -177,6 +182,7 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	}
 	v.Node, v.Version, v.RenderedAt =
 		int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
+
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	// Escaping multiplies the size of stored text, so a large page is streamed.
 	body := newResponseBody(w, status)
@@ -185,12 +191,16 @@ func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int,
 	if err == nil {
 		err = buffered.Flush()
 	}
+
 	if err == nil {
 		return
 	}
+
 	if !errors.Is(err, errResponseAborted) {
 		c.options.Logger.Error("failed to render console page", "page", name, "error", err)
 	}
+
+	// Once the first bytes are sent, the status can no longer report the failure.
 	if body.started {
 		_, _ = io.WriteString(w, "<p>This page is incomplete; reload it.</p>") // the client may have disconnected
 	} else {
@@ -203,9 +213,11 @@ func formatError(err error) string {
 	if ids := silentNodes(err); ids != nil {
 		return formatNodes(ids) + " did not respond"
 	}
+
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		err = shards.Errs[0].Err
 	}
+
 	var kafkaErr *kerr.Error
 	switch {
 	case errors.As(err, &kafkaErr):

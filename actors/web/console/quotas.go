@@ -68,20 +68,24 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+
 	p := &quotasView{Find: strings.TrimSpace(r.FormValue("find"))}
 	var rows []quotaRow
 	for _, q := range all {
 		if !strings.Contains(strings.ToLower(q.Entity.String()), strings.ToLower(p.Find)) {
 			continue
 		}
+
 		row := quotaRow{EntityParts: q.Entity}
 		for _, v := range q.Values {
 			row.Limits = append(row.Limits, formatQuota(v))
 		}
 		rows = append(rows, row)
 	}
+
 	p.pager, p.Rows = paginate(r, rows)
 	v := &pageData{Title: "Quotas", Body: p, RefreshSeconds: 5}
+
 	if err = c.authorizeClusterSection(r); err == nil {
 		err = p.addThrottled(ctx, c.options.Node)
 	}
@@ -101,6 +105,7 @@ func (v *quotasView) addThrottled(ctx context.Context, source Node) error {
 			v.Omitted++
 			continue
 		}
+
 		v.Throttled = append(v.Throttled, throttledRow{
 			t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit}),
 		})

@@ -32,6 +32,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
+
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
 	p := &resetView{
 		group: g,
@@ -43,12 +44,14 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		},
 	}
 	v := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: p}
+
 	if err := loadPartitions(ctx, client, g); err != nil {
 		return nil, err
 	}
 	if g.Err != nil && len(g.Partitions) == 0 {
 		return nil, g.Err
 	}
+
 	if p.To == "" {
 		return v, nil
 	}
@@ -62,16 +65,19 @@ func (v *resetView) buildPreview(ctx context.Context, client *userClient) error 
 	if err != nil {
 		return err
 	}
+
 	selected := slices.DeleteFunc(slices.Clone(v.Partitions), func(g adminclient.PartitionLag) bool {
 		return v.Topic != "" && v.Topic != g.Topic
 	})
 	if n := len(selected); n > maxPlanPartitions {
 		return badInput(fmt.Sprintf("too many partitions (%d); reset one topic at a time or use troupe group reset", n))
 	}
+
 	plan, err := client.PlanReset(ctx, &v.Group, adminclient.ResetRequest{Topics: topicsOf(selected), To: to})
 	if err := ignorePartialFailure(err, len(plan)); err != nil {
 		return err
 	}
+
 	wanted := kadm.TopicsSet{}
 	for _, g := range selected {
 		wanted.Add(g.Topic, g.Partition)
@@ -93,10 +99,12 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 	if err != nil {
 		return "", err
 	}
+
 	plan := make(adminclient.ResetPlan, len(targets))
 	for i, t := range targets {
 		plan[i].Target = t
 	}
+
 	g, err := client.DescribeAnyGroup(ctx, r.FormValue("name"))
 	if err == nil {
 		err = client.ApplyReset(ctx, g, plan)

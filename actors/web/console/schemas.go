@@ -67,6 +67,7 @@ func (v SchemaVersion) reserveDisplayText(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer release()
+
 	text := v.displayText()
 	reqmem.Adjust(ctx, int64(len(text)))
 	return text, nil
@@ -82,6 +83,7 @@ func diffVersions(ctx context.Context, before, after SchemaVersion) ([]diffLine,
 	if err != nil {
 		return nil, err
 	}
+
 	release, err := reqmem.Reserve(ctx, diffBytes(a, b))
 	if err != nil {
 		return nil, err
@@ -114,6 +116,7 @@ type schemasView struct {
 func (c *Console) schemasPage(ctx context.Context, r *http.Request) (*pageData, error) {
 	p := &schemasView{Find: strings.TrimSpace(r.FormValue("find"))}
 	page := &pageData{Title: "Schemas", Body: p}
+
 	registry, err := c.openRegistry(r)
 	p.Disabled = errors.Is(err, errRegistryDisabled)
 	if p.Disabled {
@@ -121,6 +124,7 @@ func (c *Console) schemasPage(ctx context.Context, r *http.Request) (*pageData, 
 	} else if err != nil {
 		return nil, err
 	}
+
 	all, err := registry.Subjects(ctx)
 	find := strings.ToLower(p.Find)
 	p.pager, p.Rows = paginate(r, slices.DeleteFunc(all, func(v SchemaVersion) bool {
@@ -159,6 +163,7 @@ func (c *Console) loadSubject(ctx context.Context, r *http.Request) (*subjectVie
 	if err != nil {
 		return nil, nil, err
 	}
+
 	s, err := registry.Subject(ctx, r.FormValue("name"))
 	if err != nil {
 		return nil, nil, err
@@ -167,6 +172,7 @@ func (c *Console) loadSubject(ctx context.Context, r *http.Request) (*subjectVie
 	if err != nil {
 		return nil, nil, err
 	}
+
 	text, err := s.Versions[i].reserveDisplayText(ctx)
 	return &subjectView{Subject: s, Selected: s.Versions[i], Text: text}, registry, err
 }
@@ -176,18 +182,21 @@ func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, 
 	if err != nil {
 		return nil, err
 	}
+
 	base := slices.IndexFunc(p.Versions, func(v SchemaVersion) bool { return v.Number < p.Selected.Number })
 	if number := r.FormValue("base"); number != "" {
 		if base, err = p.find(number); err != nil {
 			return nil, err
 		}
 	}
+
 	if base >= 0 {
 		p.Base = p.Versions[base].Number
 		if p.Diff, err = diffVersions(ctx, p.Versions[base], p.Selected); err != nil {
 			return nil, err
 		}
 	}
+
 	return &pageData{Title: p.Name, Section: "schemas", Body: p}, nil
 }
 
@@ -205,6 +214,7 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 	if err != nil {
 		return nil, err
 	}
+
 	page := &pageData{Title: "New version of " + p.Name, Section: "schemas", Body: p}
 	if r.Method == http.MethodPost {
 		proposed := p.proposedVersion(r)
@@ -217,6 +227,7 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 				return nil, err
 			}
 		}
+
 		p.Text = proposed.Text
 	}
 	return page, nil
@@ -228,6 +239,7 @@ func (c *Console) registerSchema(ctx context.Context, r *http.Request) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	v, err := registry.Register(ctx, p.proposedVersion(r))
 	if err != nil {
 		return "", err

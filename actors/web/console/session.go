@@ -69,6 +69,7 @@ func (c *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.Metadat
 	if err != nil {
 		return nil, err
 	}
+
 	topics := resp.(*kmsg.MetadataResponse).Topics
 	all := make([]*kmsg.MetadataResponseTopic, 0, len(topics))
 	for i := range topics {
@@ -76,6 +77,7 @@ func (c *userClient) fetchAllTopicMetadata(ctx context.Context) ([]*kmsg.Metadat
 			all = append(all, &topics[i])
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 	return all, nil
 }
@@ -122,6 +124,7 @@ func (c *Console) authenticate(r *http.Request) (httpauth.Caller, error) {
 	if l, ok := r.Context().Value(loginKey{}).(login); ok {
 		return l.caller, l.err
 	}
+
 	v, denied := c.options.Gate.Authenticate(r)
 	if denied != nil {
 		return v, httpError{denied.Code, denied.Reason}
@@ -137,6 +140,7 @@ func (c *Console) authorizeClusterPage(r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	if denial, denied := c.checkClusterDescribe(v); denied {
 		c.options.Gate.AuditDecision(r, v, authz.Describe, &httpauth.Denial{Code: denial.status})
 		return denial
@@ -152,6 +156,7 @@ func (c *Console) authorizeClusterSection(r *http.Request) error {
 	if err != nil {
 		return err
 	}
+
 	if denial, denied := c.checkClusterDescribe(v); denied {
 		return denial
 	}
@@ -188,6 +193,7 @@ func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 		c.renderError(w, r, err)
 		return
 	}
+
 	to := Path
 	if !c.options.Gate.Allows(v, authz.Describe, authz.ClusterResource) {
 		to += "topics" // the user cannot view the cluster overview
@@ -204,6 +210,7 @@ func (c *Console) clientForRequest(r *http.Request) (*userClient, error) {
 	if err := c.checkHostACLs(caller, r); err != nil {
 		return nil, err
 	}
+
 	client, err := c.clientForCaller(caller, r)
 	if err == nil {
 		client.owner = ownerOf(caller)
@@ -221,10 +228,12 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 	if _, _, hasPassword := r.BasicAuth(); !hasPassword {
 		identity.Principal = authz.Anonymous // client certificates are not forwarded
 	}
+
 	rules, hasACLs := c.options.Access().(*authz.Rules)
 	if caller.IsAdmin || !hasACLs || !rules.HasHostACLs(identity.Principal) {
 		return nil
 	}
+
 	local, err := localAddresses()
 	if err != nil {
 		return err
@@ -233,6 +242,7 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 	if httpauth.IsForwarded(r) { // forwarding headers can be forged, so the host is unknown
 		identity.Host, origin = netip.Addr{}, "behind a proxy"
 	}
+
 	// A local user can already connect from any local address.
 	if slices.Contains(local, identity.Host) || !rules.GainsAccessVia(identity, local) {
 		return nil
@@ -249,6 +259,7 @@ func localAddresses() ([]netip.Addr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot check host-specific ACLs: list local addresses: %w", err)
 	}
+
 	all := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	for _, n := range networks {
 		if p, err := netip.ParsePrefix(n.String()); err == nil {
@@ -268,6 +279,7 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 		kgo.RetryTimeout(clientRetryTimeout), kgo.RequestRetries(3),
 		kgo.RecordPartitioner(newPartitioner()), kgo.RecordDeliveryTimeout(clientRetryTimeout),
 	}
+
 	name, password, hasPassword := r.BasicAuth()
 	if !hasPassword || caller.IsAdmin {
 		if len(c.options.Brokers) == 0 {
@@ -277,12 +289,15 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),
 				kgo.Dialer(c.avoidFailedNodes(c.dialPlaintext)))})
 	}
+
 	if c.options.SASLListener == nil {
 		return nil, httpError{
 			http.StatusForbidden,
 			"cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
 		}
 	}
+
+	// A password can be valid for only some of the enabled mechanisms, so each is a candidate.
 	var candidates [][]kgo.Opt
 	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
 		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
@@ -291,6 +306,7 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
 		}
 	}
+
 	version := c.options.SASLListener.CredentialsVersion(name)
 	key := sessionKey{caller.Principal, [sha256.Size]byte(c.computeHMAC("visitor", name, password, version))}
 	return c.getOrCreateSession(r.Context(), key, candidates)
@@ -318,18 +334,22 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 	if v, err := c.loadOrStoreSession(key, nil); v != nil || err != nil {
 		return v, err
 	}
+
 	err := error(httpError{http.StatusForbidden, "cannot log in: the SASL listener enables neither SCRAM nor PLAIN"})
 	for _, candidate := range candidates {
 		var client *kgo.Client
 		if client, err = kgo.NewClient(candidate...); err != nil {
 			return nil, err
 		}
+
+		// The client connects on first use, so only a request shows whether the mechanism works.
 		if key != (sessionKey{}) {
 			err = client.Ping(ctx)
 		}
 		if err == nil {
 			return c.loadOrStoreSession(key, client)
 		}
+
 		client.Close()
 		if !errors.Is(err, kerr.SaslAuthenticationFailed) &&
 			!errors.Is(err, kerr.UnsupportedSaslMechanism) {
@@ -348,8 +368,10 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 			unused.Close()
 		}
 	}()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	v := c.sessions[key]
 	switch {
 	case c.closed:
@@ -363,6 +385,7 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
 		c.sessions[key] = v
 	}
+
 	c.uses++
 	v.lastUse = c.uses
 	v.idleTimer.Reset(sessionIdleTimeout)
@@ -379,6 +402,7 @@ func (c *Console) evictSessionLocked(p authz.Principal) *kgo.Client {
 	} else if len(candidates) < maxSessions {
 		return nil
 	}
+
 	key := slices.MinFunc(candidates, func(a, b sessionKey) int {
 		return cmp.Compare(c.sessions[a].lastUse, c.sessions[b].lastUse)
 	})
@@ -391,6 +415,8 @@ func (c *Console) evictSessionLocked(p authz.Principal) *kgo.Client {
 func (c *Console) expireSession(key sessionKey, v *session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// An eviction or Close may have removed the session while the timer waited for the lock.
 	if c.sessions[key] == v {
 		delete(c.sessions, key)
 		v.close()
