@@ -43,22 +43,22 @@ func (c *Console) accessPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	p := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
-	v := &pageData{Title: "Access", Body: p}
+	view := &accessView{Find: strings.TrimSpace(r.FormValue("find"))}
+	page := &pageData{Title: "Access", Body: view}
 
-	err = p.addUsers(ctx, client)
-	v.addWarning("cannot list users", err)
-	p.UsersLoaded = err == nil
+	err = view.addUsers(ctx, client)
+	page.addWarning("cannot list users", err)
+	view.UsersLoaded = err == nil
 
-	acls, err := p.listACLs(ctx, client)
-	p.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
-	if !p.NoAuthorizer {
-		v.addWarning("cannot list ACLs", err)
+	acls, err := view.listACLs(ctx, client)
+	view.NoAuthorizer = errors.Is(err, kerr.SecurityDisabled)
+	if !view.NoAuthorizer {
+		page.addWarning("cannot list ACLs", err)
 	}
-	p.ACLsLoaded = err == nil
+	view.ACLsLoaded = err == nil
 
-	p.pager, p.Rows = paginate(r, acls)
-	return v, nil
+	view.pager, view.Rows = paginate(r, acls)
+	return page, nil
 }
 
 // matchesSearch reports whether any of the texts contains the search string, ignoring case.
@@ -89,8 +89,9 @@ func (v *accessView) addUsers(ctx context.Context, client *userClient) error {
 }
 
 func (v *accessView) listACLs(ctx context.Context, client *userClient) (rows []aclRow, err error) {
-	filter := kadm.NewACLs().AnyResource().Operations(
-		kadm.OpAny).Allow().AllowHosts().Deny().DenyHosts().ResourcePatternType(kadm.ACLPatternAny)
+	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny).
+		Allow().AllowHosts().
+		Deny().DenyHosts()
 	all, err := client.DescribeACLs(ctx, filter)
 
 	seen := map[aclRow]bool{} // an ACL can match several of the request's filters
@@ -109,7 +110,8 @@ func (v *accessView) listACLs(ctx context.Context, client *userClient) (rows []a
 				Pattern:    strings.ToLower(a.Pattern.String()),
 			}
 			if !seen[row] && v.matchesSearch(a.Principal, a.Name) {
-				seen[row], rows = true, append(rows, row)
+				seen[row] = true
+				rows = append(rows, row)
 			}
 		}
 	}

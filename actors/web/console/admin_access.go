@@ -42,7 +42,9 @@ func createACLForm(context.Context, *userClient, *http.Request) (*adminForm, err
 // parseACL returns the ACL in the request. It rejects filter values such as "any", so that a
 // deletion matches at most one ACL.
 func parseACL(r *http.Request) (a kmsg.CreateACLsRequestCreation, err error) {
-	a.Principal, a.Host, a.ResourceName = r.FormValue("principal"), r.FormValue("host"), r.FormValue("name")
+	a.Principal = r.FormValue("principal")
+	a.Host = r.FormValue("host")
+	a.ResourceName = r.FormValue("name")
 
 	if err := cmp.Or(
 		a.PermissionType.UnmarshalText([]byte(r.FormValue("permission"))),
@@ -57,9 +59,11 @@ func parseACL(r *http.Request) (a kmsg.CreateACLsRequestCreation, err error) {
 		a.ResourceName = cmp.Or(a.ResourceName, authz.ClusterResource.Name)
 	}
 
-	if a.Principal == "" || a.Host == "" || a.ResourceName == "" ||
-		a.PermissionType == kmsg.ACLPermissionTypeAny || a.Operation == kmsg.ACLOperationAny ||
-		a.ResourceType == kmsg.ACLResourceTypeAny || a.ResourcePatternType < kmsg.ACLResourcePatternTypeLiteral {
+	isIncomplete := a.Principal == "" || a.Host == "" || a.ResourceName == ""
+	hasAny := a.PermissionType == kmsg.ACLPermissionTypeAny || a.Operation == kmsg.ACLOperationAny ||
+		a.ResourceType == kmsg.ACLResourceTypeAny
+	isFilterPattern := a.ResourcePatternType < kmsg.ACLResourcePatternTypeLiteral // unknown, any or match
+	if isIncomplete || hasAny || isFilterPattern {
 		return a, badInput("invalid ACL: specify one principal, host, permission, operation and resource name")
 	}
 	return a, nil
@@ -75,7 +79,8 @@ func createACL(ctx context.Context, client *userClient, r *http.Request) (string
 		return "", err
 	}
 
-	a.Principal, a.ResourceName = strings.TrimSpace(a.Principal), strings.TrimSpace(a.ResourceName)
+	a.Principal = strings.TrimSpace(a.Principal)
+	a.ResourceName = strings.TrimSpace(a.ResourceName)
 	a.Host = strings.TrimSpace(a.Host)
 	if !strings.Contains(a.Principal, ":") {
 		a.Principal = "User:" + a.Principal

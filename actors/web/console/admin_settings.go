@@ -46,18 +46,20 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 
 	for _, s := range settings[topic] {
 		def := configdef.Topic(s.Name)
-		if def == nil || def.Support != configdef.Implemented && !s.Set {
+		if def == nil || (def.Support != configdef.Implemented && !s.Set) {
 			continue
 		}
 
 		f := settingField{Name: s.Name, Doc: def.Doc, Default: s.Value, Unit: settingUnit(s.Name)}
 		if s.Set {
-			f.Default, f.Original = s.Default, cmp.Or(s.Value, emptyValue)
+			f.Default = s.Default
+			f.Original = cmp.Or(s.Value, emptyValue)
 		}
 
 		f.Input = f.Original
 		if r.PostForm.Has(s.Name) { // restore the input after a failed submission
-			f.Original, f.Input = r.PostForm.Get("original_"+s.Name), r.PostForm.Get(s.Name)
+			f.Original = r.PostForm.Get("original_" + s.Name)
+			f.Input = r.PostForm.Get(s.Name)
 		}
 
 		if s.Set || f.Input != "" || slices.Contains(commonSettings, s.Name) {
@@ -70,7 +72,8 @@ func topicSettingsForm(ctx context.Context, client *userClient, r *http.Request)
 }
 
 // editedSettings returns the user's edits. Applying only these preserves concurrent changes.
-func editedSettings(r *http.Request) (changes []kadm.AlterConfig, _ error) {
+func editedSettings(r *http.Request) ([]kadm.AlterConfig, error) {
+	var changes []kadm.AlterConfig
 	for _, def := range configdef.TopicSettings {
 		switch input := strings.TrimSpace(r.PostFormValue(def.Name)); input {
 		case strings.TrimSpace(r.PostFormValue("original_" + def.Name)): // The user did not change it.
@@ -139,7 +142,8 @@ func formatSetting(name, value string) string {
 		return formatBytes(n) + " (" + value + ")"
 	}
 
-	amount, noun := float64(n)/1000, "second"
+	amount := float64(n) / 1000
+	noun := "second"
 	for _, next := range []struct {
 		factor float64
 		noun   string
@@ -147,7 +151,8 @@ func formatSetting(name, value string) string {
 		if amount < next.factor {
 			break
 		}
-		amount, noun = amount/next.factor, next.noun
+		amount /= next.factor
+		noun = next.noun
 	}
 
 	text := strings.TrimSuffix(strconv.FormatFloat(amount, 'f', 1, 64), ".0")

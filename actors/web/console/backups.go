@@ -31,21 +31,21 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 		return nil, err
 	}
 
-	p := &backupsView{NoBucket: true}
-	page := &pageData{Title: "Backups", Body: p}
+	view := &backupsView{NoBucket: true}
+	page := &pageData{Title: "Backups", Body: view}
 	if c.options.Backups == nil {
 		return page, nil
 	}
 
 	status, statusErr := c.options.Backups.Status(ctx) // first, because a stalled bucket exhausts the timeout
 	points, err := c.options.Backups.List(ctx)
-	p.NoBucket = errors.Is(err, backup.ErrNoBucket)
-	if p.NoBucket {
+	view.NoBucket = errors.Is(err, backup.ErrNoBucket)
+	if view.NoBucket {
 		return page, nil
 	}
 
 	if statusErr == nil {
-		p.Status = &status
+		view.Status = &status
 	}
 	page.addWarning("cannot read the backup status", statusErr)
 	page.addWarning("cannot list the restore points", err)
@@ -53,9 +53,9 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 	slices.SortFunc(points, func(a, b backup.PointInfo) int {
 		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.ID, a.ID))
 	})
-	p.pager, points = paginate(r, points)
-	for _, x := range points {
-		p.Rows = append(p.Rows, restorePointRow{x.ClusterID, x.ID, time.UnixMilli(x.Time), x.Partial})
+	view.pager, points = paginate(r, points)
+	for _, point := range points {
+		view.Rows = append(view.Rows, restorePointRow{point.ClusterID, point.ID, time.UnixMilli(point.Time), point.Partial})
 	}
 	return page, nil
 }

@@ -45,21 +45,21 @@ func (c *Console) deleteRecordsPage(ctx context.Context, r *http.Request) (*page
 	if err != nil {
 		return nil, err
 	}
-	d, err := describeCurrentTopic(ctx, client, r)
+	topic, err := describeCurrentTopic(ctx, client, r)
 	if err != nil {
 		return nil, err
 	}
 
-	p := &deleteRecordsView{
-		Topic: d.Topic, TopicID: d.ID.String(), Partitions: d.Partitions.Numbers(),
+	view := &deleteRecordsView{
+		Topic: topic.Topic, TopicID: topic.ID.String(), Partitions: topic.Partitions.Numbers(),
 		To: r.FormValue("to"), At: formText(r, "at"), Partition: r.FormValue("partition"),
 		Choices: []choice{{"time", "timestamp"}, {"offset", "offset"}, {"newest", "end (all records)"}},
 	}
-	slices.Sort(p.Partitions)
+	slices.Sort(view.Partitions)
 
-	page := &pageData{Title: "Delete records from " + d.Topic, Section: "topics", Body: p}
-	if p.To != "" {
-		page.addWarning("cannot preview the deletion", p.buildPreview(ctx, client))
+	page := &pageData{Title: "Delete records from " + topic.Topic, Section: "topics", Body: view}
+	if view.To != "" {
+		page.addWarning("cannot preview the deletion", view.buildPreview(ctx, client))
 	}
 	return page, nil
 }

@@ -57,11 +57,15 @@ func shortestEdit(a, b []string) (lines []diffLine) {
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		switch {
 		case i < len(a) && j < len(b) && a[i] == b[j]:
-			lines, i, j = append(lines, diffLine{" ", a[i]}), i+1, j+1
-		case j == len(b) || i < len(a) && common[i+1][j] >= common[i][j+1]:
-			lines, i = append(lines, diffLine{"-", a[i]}), i+1
+			lines = append(lines, diffLine{" ", a[i]})
+			i++
+			j++
+		case j == len(b) || (i < len(a) && common[i+1][j] >= common[i][j+1]):
+			lines = append(lines, diffLine{"-", a[i]})
+			i++
 		default:
-			lines, j = append(lines, diffLine{"+", b[j]}), j+1
+			lines = append(lines, diffLine{"+", b[j]})
+			j++
 		}
 	}
 	return lines

@@ -47,8 +47,8 @@ func (c *Console) formHandler(
 			return
 		}
 
-		if err := crossOrigin.Check(r); err != nil ||
-			!hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
+		hasValidToken := hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r)))
+		if err := crossOrigin.Check(r); err != nil || !hasValidToken {
 			c.renderError(w, r, httpError{
 				http.StatusForbidden,
 				"form was submitted from another site or loaded before the node restarted; reload the page",

@@ -66,7 +66,8 @@ func (l *viewLimiter) tryAcquire(user string) (released <-chan struct{}, ok bool
 	defer l.mu.Unlock()
 
 	if l.byUser == nil {
-		l.byUser, l.released = map[string]int{}, make(chan struct{})
+		l.byUser = map[string]int{}
+		l.released = make(chan struct{})
 	}
 
 	if l.byUser[user] >= maxConcurrentViewsPerUser {
@@ -138,12 +139,13 @@ func newResponseBody(w http.ResponseWriter, status int) *responseBody {
 
 // Write implements io.Writer. It returns errResponseAborted if the client is too slow or has
 // disconnected.
-func (b *responseBody) Write(p []byte) (written int, _ error) {
+func (b *responseBody) Write(p []byte) (int, error) {
 	if !b.started {
 		b.started = true
 		b.w.WriteHeader(b.status)
 	}
 
+	written := 0
 	for chunk := range slices.Chunk(p, responseChunkBytes) {
 		n, err := b.w.Write(chunk)
 		written += n

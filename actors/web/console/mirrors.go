@@ -20,26 +20,27 @@ type mirrorsView struct {
 }
 
 func (c *Console) mirrorsPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	p := &mirrorsView{Selected: r.FormValue("name")}
-	page := &pageData{Title: "Mirrors", Body: p, RefreshSeconds: 5}
+	view := &mirrorsView{Selected: r.FormValue("name")}
+	page := &pageData{Title: "Mirrors", Body: view, RefreshSeconds: 5}
 
 	err := c.authorizeClusterSection(r)
 	if err != nil || c.options.Mirrors == nil {
 		return page, err
 	}
 
-	if p.Mirrors, err = c.options.Mirrors.List(ctx); err != nil || len(p.Mirrors) == 0 {
+	view.Mirrors, err = c.options.Mirrors.List(ctx)
+	if err != nil || len(view.Mirrors) == 0 {
 		return page, err
 	}
 
-	p.Selected = cmp.Or(p.Selected, p.Mirrors[0].Name)
-	status, err := c.options.Mirrors.Status(ctx, p.Selected)
+	view.Selected = cmp.Or(view.Selected, view.Mirrors[0].Name)
+	status, err := c.options.Mirrors.Status(ctx, view.Selected)
 	page.addWarning("cannot list the mirror's partitions", err)
 
 	slices.SortStableFunc(status.Partitions, func(a, b mirror.PartitionStatus) int {
 		return cmp.Or(cmp.Compare(b.Error, a.Error), cmp.Compare(b.Lag, a.Lag))
 	})
-	p.Problems = status.Sync.Problems
-	p.pager, p.Rows = paginate(r, status.Partitions)
+	view.Problems = status.Sync.Problems
+	view.pager, view.Rows = paginate(r, status.Partitions)
 	return page, nil
 }

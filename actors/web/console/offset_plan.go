@@ -20,7 +20,8 @@ func parsePosition(kind, at string) (to adminclient.Position, err error) {
 		to.From = adminclient.FromEnd
 	case "offset":
 		to.From = adminclient.AtOffset
-		if to.N, err = strconv.ParseInt(at, 10, 64); err != nil || to.N < 0 {
+		to.N, err = strconv.ParseInt(at, 10, 64)
+		if err != nil || to.N < 0 {
 			return to, badInput("invalid target offset " + strconv.Quote(at) + ": must be a non-negative integer")
 		}
 	case "time":
@@ -37,18 +38,19 @@ func parsePosition(kind, at string) (to adminclient.Position, err error) {
 }
 
 // parsePlanRows parses the previewed offsets, which a form submits as topic/partition/offset.
-func parsePlanRows(rows []string) (plan []adminclient.Target, _ error) {
+func parsePlanRows(rows []string) ([]adminclient.Target, error) {
 	if len(rows) == 0 || len(rows) > maxPlanPartitions {
 		return nil, badInput(fmt.Sprintf("the form must include between 1 and %d partitions; got %d",
 			maxPlanPartitions, len(rows)))
 	}
 
+	var plan []adminclient.Target
 	for _, row := range rows {
 		topic, at, _ := strings.Cut(row, "/")
 		number, offset, _ := strings.Cut(at, "/")
 		partition, err := strconv.ParseUint(number, 10, 31)
-		next, err2 := strconv.ParseUint(offset, 10, 63)
-		if topic == "" || err != nil || err2 != nil {
+		next, offsetErr := strconv.ParseUint(offset, 10, 63)
+		if topic == "" || err != nil || offsetErr != nil {
 			return nil, badInput("invalid row, expected topic/partition/offset: " + strconv.Quote(row))
 		}
 

@@ -163,31 +163,32 @@ func (c *Console) renderError(w http.ResponseWriter, r *http.Request, err error)
 	c.renderPage(w, r, status, "error", &pageData{Title: http.StatusText(status), Body: formatError(err)})
 }
 
-func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int, name string, v *pageData) {
-	if v.Section == "" {
-		v.Section = name
+func (c *Console) renderPage(w http.ResponseWriter, r *http.Request, status int, name string, page *pageData) {
+	if page.Section == "" {
+		page.Section = name
 	}
-	v.Page = name
+	page.Page = name
 	if status != http.StatusUnauthorized { // do not display a user name that failed authentication
-		v.User, _, _ = r.BasicAuth()
+		page.User, _, _ = r.BasicAuth()
 	}
 
-	v.Token = c.csrfToken(r)
-	v.CanLogIn = c.options.SASLListener != nil
+	page.Token = c.csrfToken(r)
+	page.CanLogIn = c.options.SASLListener != nil
 
 	if caller, err := c.authenticate(r); err == nil {
 		if _, denied := c.checkClusterDescribe(caller); !denied {
-			v.OtherConsoles = c.otherConsoles()
+			page.OtherConsoles = c.otherConsoles()
 		}
 	}
-	v.Node, v.Version, v.RenderedAt =
-		int32(c.options.Node.Self()), c.options.Version, time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
+	page.Node = int32(c.options.Node.Self())
+	page.Version = c.options.Version
+	page.RenderedAt = time.Now().UTC().Format("2006-01-02 15:04:05 UTC")
 
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	// Escaping multiplies the size of stored text, so a large page is streamed.
 	body := newResponseBody(w, status)
 	buffered := bufio.NewWriterSize(body, responseChunkBytes)
-	err := pageTemplate(name, rootOf(r)).Execute(buffered, v)
+	err := pageTemplate(name, rootOf(r)).Execute(buffered, page)
 	if err == nil {
 		err = buffered.Flush()
 	}

@@ -69,10 +69,10 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	p := &quotasView{Find: strings.TrimSpace(r.FormValue("find"))}
+	view := &quotasView{Find: strings.TrimSpace(r.FormValue("find"))}
 	var rows []quotaRow
 	for _, q := range all {
-		if !strings.Contains(strings.ToLower(q.Entity.String()), strings.ToLower(p.Find)) {
+		if !strings.Contains(strings.ToLower(q.Entity.String()), strings.ToLower(view.Find)) {
 			continue
 		}
 
@@ -83,22 +83,23 @@ func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, e
 		rows = append(rows, row)
 	}
 
-	p.pager, p.Rows = paginate(r, rows)
-	v := &pageData{Title: "Quotas", Body: p, RefreshSeconds: 5}
+	view.pager, view.Rows = paginate(r, rows)
+	page := &pageData{Title: "Quotas", Body: view, RefreshSeconds: 5}
 
-	if err = c.authorizeClusterSection(r); err == nil {
-		err = p.addThrottled(ctx, c.options.Node)
+	err = c.authorizeClusterSection(r)
+	if err == nil {
+		err = view.addThrottled(ctx, c.options.Node)
 	}
-	v.addWarning("cannot list all throttled clients", err)
-	p.ThrottlingLoaded = err == nil
-	return v, nil
+	page.addWarning("cannot list all throttled clients", err)
+	view.ThrottlingLoaded = err == nil
+	return page, nil
 }
 
 func (v *quotasView) addThrottled(ctx context.Context, source Node) error {
 	all, err := source.Throttled(ctx)
 	for _, t := range all {
-		if !strings.Contains(strings.ToLower(t.Entity.User+" "+t.Entity.ClientID+" "+t.Entity.IP),
-			strings.ToLower(v.Find)) {
+		entity := t.Entity.User + " " + t.Entity.ClientID + " " + t.Entity.IP
+		if !strings.Contains(strings.ToLower(entity), strings.ToLower(v.Find)) {
 			continue
 		}
 		if len(v.Throttled) == maxThrottledShown {

@@ -34,7 +34,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 	}
 
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
-	p := &resetView{
+	view := &resetView{
 		group: g,
 		To:    r.FormValue("to"),
 		At:    strings.TrimSpace(r.FormValue("at")),
@@ -43,7 +43,7 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 			{"start", "earliest"}, {"newest", "latest"}, {"time", "timestamp"}, {"offset", "offset"},
 		},
 	}
-	v := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: p}
+	page := &pageData{Title: "Reset offsets of " + g.Name, Section: "groups", Body: view}
 
 	if err := loadPartitions(ctx, client, g); err != nil {
 		return nil, err
@@ -52,11 +52,11 @@ func (c *Console) resetPage(ctx context.Context, r *http.Request) (*pageData, er
 		return nil, g.Err
 	}
 
-	if p.To == "" {
-		return v, nil
+	if view.To == "" {
+		return page, nil
 	}
-	v.addWarning("cannot preview the offset reset", p.buildPreview(ctx, client))
-	return v, nil
+	page.addWarning("cannot preview the offset reset", view.buildPreview(ctx, client))
+	return page, nil
 }
 
 // buildPreview plans the reset of the partitions that the group has committed or is assigned.

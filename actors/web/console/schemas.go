@@ -114,20 +114,21 @@ type schemasView struct {
 }
 
 func (c *Console) schemasPage(ctx context.Context, r *http.Request) (*pageData, error) {
-	p := &schemasView{Find: strings.TrimSpace(r.FormValue("find"))}
-	page := &pageData{Title: "Schemas", Body: p}
+	view := &schemasView{Find: strings.TrimSpace(r.FormValue("find"))}
+	page := &pageData{Title: "Schemas", Body: view}
 
 	registry, err := c.openRegistry(r)
-	p.Disabled = errors.Is(err, errRegistryDisabled)
-	if p.Disabled {
+	view.Disabled = errors.Is(err, errRegistryDisabled)
+	if view.Disabled {
 		return page, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 
 	all, err := registry.Subjects(ctx)
-	find := strings.ToLower(p.Find)
-	p.pager, p.Rows = paginate(r, slices.DeleteFunc(all, func(v SchemaVersion) bool {
+	find := strings.ToLower(view.Find)
+	view.pager, view.Rows = paginate(r, slices.DeleteFunc(all, func(v SchemaVersion) bool {
 		return !strings.Contains(strings.ToLower(v.Subject), find)
 	}))
 	return page, err
@@ -185,14 +186,16 @@ func (c *Console) subjectPage(ctx context.Context, r *http.Request) (*pageData, 
 
 	base := slices.IndexFunc(p.Versions, func(v SchemaVersion) bool { return v.Number < p.Selected.Number })
 	if number := r.FormValue("base"); number != "" {
-		if base, err = p.find(number); err != nil {
+		base, err = p.find(number)
+		if err != nil {
 			return nil, err
 		}
 	}
 
 	if base >= 0 {
 		p.Base = p.Versions[base].Number
-		if p.Diff, err = diffVersions(ctx, p.Versions[base], p.Selected); err != nil {
+		p.Diff, err = diffVersions(ctx, p.Versions[base], p.Selected)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -223,7 +226,8 @@ func (c *Console) checkSchemaPage(ctx context.Context, r *http.Request) (*pageDa
 		p.Checked = err == nil
 		if p.Checked {
 			p.Base = p.Selected.Number
-			if p.Diff, err = diffVersions(ctx, p.Selected, proposed); err != nil {
+			p.Diff, err = diffVersions(ctx, p.Selected, proposed)
+			if err != nil {
 				return nil, err
 			}
 		}

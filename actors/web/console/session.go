@@ -240,7 +240,8 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 	}
 	origin := identity.Host.String()
 	if httpauth.IsForwarded(r) { // forwarding headers can be forged, so the host is unknown
-		identity.Host, origin = netip.Addr{}, "behind a proxy"
+		identity.Host = netip.Addr{}
+		origin = "behind a proxy"
 	}
 
 	// A local user can already connect from any local address.
@@ -285,9 +286,9 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 		if len(c.options.Brokers) == 0 {
 			return nil, errLoginRequired
 		}
-		return c.getOrCreateSession(r.Context(), sessionKey{},
-			[][]kgo.Opt{append(options, kgo.SeedBrokers(c.options.Brokers...),
-				kgo.Dialer(c.avoidFailedNodes(c.dialPlaintext)))})
+		options = append(options,
+			kgo.SeedBrokers(c.options.Brokers...), kgo.Dialer(c.avoidFailedNodes(c.dialPlaintext)))
+		return c.getOrCreateSession(r.Context(), sessionKey{}, [][]kgo.Opt{options})
 	}
 
 	if c.options.SASLListener == nil {
@@ -301,7 +302,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	var candidates [][]kgo.Opt
 	for _, mechanismName := range c.options.SASLListener.Mechanisms(name) {
 		if candidate := newSASLMechanism(mechanismName, name, password); candidate != nil {
-			candidates = append(candidates, append(options[:len(options):len(options)],
+			// Clipping prevents the candidates from sharing a backing array.
+			candidates = append(candidates, append(slices.Clip(options),
 				kgo.SeedBrokers(c.options.SASLListener.Brokers...), kgo.SASL(candidate),
 				kgo.Dialer(c.avoidFailedNodes(c.options.SASLListener.Dial))))
 		}
@@ -338,7 +340,8 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 	err := error(httpError{http.StatusForbidden, "cannot log in: the SASL listener enables neither SCRAM nor PLAIN"})
 	for _, candidate := range candidates {
 		var client *kgo.Client
-		if client, err = kgo.NewClient(candidate...); err != nil {
+		client, err = kgo.NewClient(candidate...)
+		if err != nil {
 			return nil, err
 		}
 
@@ -351,8 +354,8 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 		}
 
 		client.Close()
-		if !errors.Is(err, kerr.SaslAuthenticationFailed) &&
-			!errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		canTryNext := errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+		if !canTryNext {
 			break
 		}
 	}
@@ -372,24 +375,24 @@ func (c *Console) loadOrStoreSession(key sessionKey, client *kgo.Client) (*userC
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	v := c.sessions[key]
+	cached := c.sessions[key]
 	switch {
 	case c.closed:
 		return nil, errors.New("this node is stopping")
-	case v == nil && client == nil:
+	case cached == nil && client == nil:
 		return nil, nil
-	case v == nil:
+	case cached == nil:
 		unused = c.evictSessionLocked(key.principal)
-		v = &session{client: client}
-		v.idleTimer = time.AfterFunc(sessionIdleTimeout,
-			panics.Guard("console", c.logPanic, func() { c.expireSession(key, v) }))
-		c.sessions[key] = v
+		cached = &session{client: client}
+		cached.idleTimer = time.AfterFunc(sessionIdleTimeout,
+			panics.Guard("console", c.logPanic, func() { c.expireSession(key, cached) }))
+		c.sessions[key] = cached
 	}
 
 	c.uses++
-	v.lastUse = c.uses
-	v.idleTimer.Reset(sessionIdleTimeout)
-	return newUserClient(v.client), nil
+	cached.lastUse = c.uses
+	cached.idleTimer.Reset(sessionIdleTimeout)
+	return newUserClient(cached.client), nil
 }
 
 // evictSessionLocked removes the least recently used session of p or of the node, if a new session
