@@ -94,6 +94,7 @@ func (a timeAxis) start() int64 {
 func (a timeAxis) plot(title, scope string, vertical valueAxis, series ...chartSeries) chart {
 	clock := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("15:04") }
 	c := chart{Title: title, Scope: scope, From: clock(a.start()), To: clock(a.now) + " UTC"}
+
 	peak := -1.0
 	for _, s := range series {
 		for _, v := range s.values {
@@ -123,6 +124,7 @@ func (a timeAxis) line(s chartSeries, vertical valueAxis, top float64) chartLine
 		if v < 0 {
 			continue
 		}
+
 		x := chartWidth * float64(a.times[i]-from) / float64(a.now-from)
 		y := chartHeight * (1 - v/top)
 		switch {
@@ -134,6 +136,7 @@ func (a timeAxis) line(s chartSeries, vertical valueAxis, top float64) chartLine
 			fmt.Fprintf(&dots, "M%.0f %.1fh0", x, y)
 		}
 	}
+
 	line := chartLine{Label: s.label, Latest: "–", Path: path.String(), Dots: dots.String()}
 	if n := len(s.values); n > 0 && s.values[n-1] >= 0 {
 		line.Latest = vertical.format(s.values[n-1])

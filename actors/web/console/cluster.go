@@ -94,19 +94,23 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
+
 	h := c.options.Node.Health(ctx)
 	p := &clusterView{Cluster: h, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
 	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
 	p.Outage = describeOutage(h.Findings)
+
 	var status node.ClusterStatus
 	var err error
 	if h.MetaLeader >= 0 && p.Outage == "" { // waiting for a leader would delay the diagnosis
 		status, err = c.options.Node.Cluster(ctx)
 		v.addWarning("cannot load reassignments", err)
 	}
+
 	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
 	v.addWarning("cannot load history", err)
 	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
+
 	for _, n := range h.Nodes {
 		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
 		if n.Up {
@@ -117,6 +121,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		}
 		p.Nodes = append(p.Nodes, row)
 	}
+
 	for _, cause := range causesByImpact(h) {
 		if cause.Kind == clusterhealth.Moving {
 			continue // listed separately, with progress
@@ -127,6 +132,7 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 			p.Issues.add(cause)
 		}
 	}
+
 	p.Moving, p.Planned, p.BytesLeft, p.Rate =
 		status.Running, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
 	if len(p.Moving) > maxMovesShown {
@@ -201,25 +207,30 @@ func newRootCause(cause clusterhealth.Cause) rootCause {
 	} else if cause.Node >= 0 {
 		c.Location = fmt.Sprintf("node %d", cause.Node)
 	}
+
 	hasOtherProblem, counted := map[string]bool{}, map[[2]string]bool{}
 	for _, e := range cause.Effects {
 		hasOtherProblem[e.Partition] = hasOtherProblem[e.Partition] || e.Kind != clusterhealth.Lagging
 	}
+
 	for _, e := range cause.Effects {
 		if e.Kind == clusterhealth.Lagging && hasOtherProblem[e.Partition] {
 			continue // implied by the partition's other problem
 		}
+
 		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == problemLabel(e.Kind) })
 		if i < 0 {
 			i, c.Groups = len(c.Groups), append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
 		}
 		g := &c.Groups[i]
+
 		if key := [2]string{g.Label, e.Partition}; e.Partition == metadataGroup {
 			g.Metadata = true
 		} else if e.Partition != "" && !counted[key] { // several replicas of a partition can have the same problem
 			counted[key] = true
 			g.Count++
 		}
+
 		if len(g.Shown) < maxEffectsShown {
 			g.Shown = append(g.Shown, e)
 		} else {

@@ -90,12 +90,14 @@ func parseDashboardQuery(r *http.Request, now time.Time) (dashboardQuery, error)
 		Range: cmp.Or(r.FormValue("range"), defaultTimeRange), End: formText(r, "end"),
 		Filter: r.FormValue("filter"), Panel: r.FormValue("panel"),
 	}
+
 	name := cmp.Or(r.PathValue("name"), dashboards.All[0].Name)
 	i := slices.IndexFunc(dashboards.All, func(b dashboards.Board) bool { return b.Name == name })
 	if i < 0 {
 		return q, notFound("dashboard not found")
 	}
 	q.board = dashboards.All[i]
+
 	if q.Panel != "" {
 		graphs := q.board.Graphs()
 		i = slices.IndexFunc(graphs, func(p dashboards.Panel) bool { return p.Title == q.Panel })
@@ -106,14 +108,17 @@ func parseDashboardQuery(r *http.Request, now time.Time) (dashboardQuery, error)
 		q.board.Sections = []dashboards.Section{{Graphs: graphs[i : i+1]}}
 		q.board.Overview = false
 	}
+
 	i = slices.IndexFunc(timeRanges, func(t timeRange) bool { return t.name == q.Range })
 	if i < 0 {
 		return q, badInput("unknown time range; select a range on the dashboard, such as 1h")
 	}
 	q.span = timeRanges[i]
+
 	if q.Filter != protocol.SanitizeLabel(q.Filter) {
 		return q, badInput("the filter is too long or is not valid UTF-8")
 	}
+
 	end, ok := parseTimeInput(cmp.Or(q.End, "0s"), now)
 	if !ok {
 		return q, badInput("invalid end time; enter a UTC time such as 2030-01-31 14:30, or an age such as 2h")
@@ -121,6 +126,7 @@ func parseDashboardQuery(r *http.Request, now time.Time) (dashboardQuery, error)
 	if !end.Before(now) {
 		end, q.End = now, ""
 	}
+
 	end = end.UTC().Truncate(time.Second)
 	q.window = promapi.Range{Start: end.Add(-q.span.length), End: end, Step: q.span.length / stepsPerRange}
 	return q, nil
@@ -146,6 +152,7 @@ func newDashboardView(q dashboardQuery) *dashboardView {
 		Query: q, Description: q.board.Description, FilterTitle: strings.ReplaceAll(q.board.Filter.Name, "_", " "),
 		Earlier: q.urlWith("end", q.window.Start.Format(time.DateTime)),
 	}
+
 	if q.End != "" {
 		v.Later = q.urlWith("end", q.window.End.Add(q.span.length).Format(time.DateTime))
 		v.Now = q.urlWith("end", "")
@@ -153,6 +160,7 @@ func newDashboardView(q dashboardQuery) *dashboardView {
 	if q.Panel != "" {
 		v.AllPanels = q.urlWith("panel", "")
 	}
+
 	for _, b := range dashboards.All {
 		tab := q
 		tab.board = b
@@ -161,6 +169,7 @@ func newDashboardView(q dashboardQuery) *dashboardView {
 		}
 		v.Tabs = append(v.Tabs, navLink{dashboardTitle(b), tab.urlWith("panel", ""), b.Name == q.board.Name})
 	}
+
 	for _, t := range timeRanges {
 		v.Ranges = append(v.Ranges, navLink{t.name, q.urlWith("range", t.name), t == q.span})
 	}
@@ -172,6 +181,7 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 	if err != nil {
 		return nil, err
 	}
+
 	q, err := parseDashboardQuery(r, time.Now())
 	if err != nil {
 		return nil, err
@@ -179,14 +189,17 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 	if !access.allowsLabel(q.board.Filter.Label, q.Filter) {
 		return nil, httpError{http.StatusForbidden, "not authorized to describe the selected " + q.board.Filter.Label}
 	}
+
 	if err := reserveForPage(ctx, reportBytes); err != nil {
 		return nil, err
 	}
+
 	v := newDashboardView(q)
 	page := &pageData{Title: dashboardTitle(q.board) + " dashboard", Section: "dashboards", Body: v}
 	if q.End == "" {
 		page.RefreshSeconds = q.span.refreshSeconds
 	}
+
 	if c.prometheus != nil {
 		loader := dashboardLoader{c.prometheus, access, q, dashboards.Variables{
 			ClusterID: c.options.ClusterID(), Filter: q.board.Filter, Selected: q.Filter,
@@ -197,6 +210,7 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 		// The status remains 200. Auto-refresh ignores error pages and would retain the old values.
 		v.Error = err.Error()
 	}
+
 	fallback, err := c.loadHistory(ctx, r, history.Query{Samples: true})
 	v.Fallback = &fallback
 	return page, err
@@ -217,13 +231,16 @@ func (l *dashboardLoader) load(ctx context.Context, page *pageData, v *dashboard
 	if err != nil {
 		return err
 	}
+
 	if !found {
 		page.Warnings = append(page.Warnings, "Prometheus has no metrics of cluster "+l.variables.ClusterID+
 			" at the end of this time range. Check that it scrapes the nodes or receives their metrics.")
 	}
+
 	// As in Grafana, a rate covers four samples and a whole step. The minimum smooths the rates if
 	// Prometheus scrapes a collector more often than the nodes export to it.
 	l.variables.RateInterval = max(time.Minute, 4*interval, l.query.window.Step+interval)
+
 	v.Restricted = !l.access.unrestricted
 	board := l.query.board
 	v.Stats = make([]statPanel, len(board.Stats))
@@ -273,11 +290,13 @@ func (v *dashboardView) addSection(s sectionView) {
 func (l *dashboardLoader) sampleInterval(ctx context.Context) (_ time.Duration, found bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, prometheusProbeTimeout)
 	defer cancel()
+
 	selector := l.variables.Expand(dashboards.SelectCluster("troupe_build_info[5m]"))
 	nodes, err := l.client.Samples(ctx, selector, l.query.window.End)
 	if err != nil {
 		return 0, false, err
 	}
+
 	var gaps []time.Duration
 	for _, s := range nodes {
 		for i := 1; i < len(s.Values); i++ {
@@ -287,6 +306,7 @@ func (l *dashboardLoader) sampleInterval(ctx context.Context) (_ time.Duration, 
 	if len(gaps) == 0 {
 		return time.Minute, len(nodes) > 0, nil
 	}
+
 	slices.Sort(gaps)
 	return gaps[len(gaps)/2], true, nil
 }
@@ -298,8 +318,10 @@ func (l *dashboardLoader) loadFilterValues(ctx context.Context) ([]string, error
 	if f.Name == "" {
 		return nil, nil
 	}
+
 	selector := l.variables.Expand(dashboards.SelectCluster(f.Metric))
 	values, err := l.client.LabelValues(ctx, f.Label, selector, l.query.window)
+
 	values = slices.DeleteFunc(values, func(v string) bool { return !l.access.allowsLabel(f.Label, v) })
 	slices.Sort(values)
 	values = values[:min(len(values), maxFilterValues)]

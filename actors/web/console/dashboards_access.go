@@ -29,6 +29,7 @@ func (c *Console) authorizeMetrics(r *http.Request) (metricAccess, error) {
 	if err != nil {
 		return metricAccess{}, err
 	}
+
 	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
 	return metricAccess{allows, allows(authz.Alter, authz.ClusterResource)}, nil
 }
@@ -37,6 +38,7 @@ func (a metricAccess) allowsLabel(name, value string) bool {
 	if a.unrestricted || value == "" {
 		return true
 	}
+
 	if kind, ok := resourceAttrs[name]; ok {
 		return isExactName(history.Attr{Value: value}) &&
 			a.allows(authz.Describe, authz.Resource{Kind: kind, Name: value})

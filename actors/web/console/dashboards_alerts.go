@@ -61,6 +61,7 @@ func (l *dashboardLoader) loadAlerts(ctx context.Context) (v alertsView) {
 			}
 		}
 	}
+
 	slices.SortFunc(rows, func(a, b alertRow) int {
 		return cmp.Or(boolToInt(a.Pending)-boolToInt(b.Pending),
 			slices.Index(severityOrder, b.Severity)-slices.Index(severityOrder, a.Severity),
@@ -84,6 +85,7 @@ func (l *dashboardLoader) newAlertRow(name string, a promapi.Alert) alertRow {
 			row.Labels = append(row.Labels, string(label)+": "+protocol.SanitizeLabel(value))
 		}
 	}
+
 	if l.access.unrestricted { // annotations are templates that can contain any name
 		row.Summary = fmt.Sprintf("%.500s", a.Annotations["summary"])
 		row.Runbook = a.Annotations["runbook_url"]

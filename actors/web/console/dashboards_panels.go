@@ -127,6 +127,7 @@ func (l *dashboardLoader) loadStat(ctx context.Context, p dashboards.Panel) stat
 	stat := statPanel{Title: p.Title, Description: p.Description}
 	instant := l.query.window
 	instant.Start = instant.End
+
 	series, err := l.loadSeries(ctx, p, instant, 1)
 	if err != nil {
 		stat.Error = err.Error()
@@ -139,6 +140,7 @@ func (l *dashboardLoader) loadStat(ctx context.Context, p dashboards.Panel) stat
 
 func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) graphPanel {
 	g := graphPanel{Title: p.Title, Description: p.Description, URL: l.query.urlWith("panel", p.Title)}
+
 	maxLines := maxLinesPerPanel
 	if l.query.Panel != "" {
 		maxLines = maxLinesEnlarged
@@ -146,6 +148,8 @@ func (l *dashboardLoader) loadGraph(ctx context.Context, p dashboards.Panel) gra
 			g.Exprs = append(g.Exprs, l.variables.Expand(q.PromQL()))
 		}
 	}
+
+	// One extra series reveals that the panel is truncated.
 	series, err := l.loadSeries(ctx, p, l.query.window, maxLines+1)
 	if err != nil {
 		g.Error = err.Error()
@@ -185,6 +189,7 @@ func (l *dashboardLoader) loadSeries(
 	if p.LowestFirst {
 		operator, rank = "bottomk", lowestValue
 	}
+
 	for _, q := range p.Queries {
 		expr := fmt.Sprintf("%s(%d, %s)", operator, maxSeriesPerStep, l.variables.Expand(q.PromQL()))
 		matrix, err := l.client.QueryRange(ctx, expr, r)
@@ -200,6 +205,7 @@ func (l *dashboardLoader) loadSeries(
 			if slices.Max(s.values) < 0 || !l.access.allowsSeries(stream.Metric) {
 				continue
 			}
+
 			i, _ := slices.BinarySearchFunc(top, s, func(a, b panelSeries) int {
 				return cmp.Or(cmp.Compare(rank(a), rank(b)), compareLabels(a, b))
 			})
@@ -254,6 +260,7 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []panelSer
 	for at := g.StartMS; at <= horizontal.now; at += g.StepMS {
 		horizontal.times = append(horizontal.times, at)
 	}
+
 	var peak float64
 	for _, s := range series {
 		peak = max(peak, slices.Max(s.values))
@@ -262,9 +269,11 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []panelSer
 	if p.Unit == "percentunit" { // Utilizations are comparable only on the same scale.
 		peak = max(peak, 1)
 	}
+
 	vertical := unitAxes[p.Unit]
 	top := vertical.top(cmp.Or(peak, 1))
 	g.Ticks = vertical.ticks(top)
+
 	for _, t := range p.Thresholds {
 		line := thresholdLine{Value: vertical.format(t.Limit), Level: thresholdLevels[t.Color]}
 		if t.Limit <= top {
@@ -281,6 +290,7 @@ func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []panelSer
 				formatted[j] = vertical.format(v)
 			}
 		}
+
 		line := horizontal.line(s.chartSeries, vertical, top)
 		line.Style = styles.next(s.color)
 		g.Lines = append(g.Lines, graphLine{
@@ -322,6 +332,7 @@ func timeTicks(r promapi.Range, span timeRange) (ticks []timeTick) {
 	if span.tick >= 24*time.Hour {
 		layout = "Jan 2"
 	}
+
 	last := r.End.Add(-span.length / 30)
 	for at := r.Start.Truncate(span.tick).Add(span.tick); at.Before(last); at = at.Add(span.tick) {
 		percent := 100 * at.Sub(r.Start).Seconds() / span.length.Seconds()

@@ -16,12 +16,14 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 	if err := cmp.Or(g.Err, g.CommittedErr, g.Committed.Error()); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
+
 	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
 	e.Partitions = evidence.GroupPartitions(&g.Group)
 	evidence.SetLag(e.Partitions, g.Partitions)
 	if err := evidence.LoadOffsets(ctx, client.Raw, e.Partitions); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
+
 	e.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, e.Sample())
 	findings, _ := e.Diagnose()
 	return findings
@@ -48,6 +50,7 @@ type groupSampleCache struct {
 func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.Sample {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	retained, offsets := map[groupViewer][]diagnosis.Sample{}, len(s.Offsets)
 	for k, samples := range c.samples {
 		for _, old := range samples {
@@ -58,6 +61,7 @@ func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.
 		}
 	}
 	c.samples = retained
+
 	history := slices.Clone(retained[key])
 	due := len(retained) < maxSampledGroups
 	if len(history) > 0 {
@@ -66,5 +70,6 @@ func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.
 	if due && offsets <= maxSampledOffsets {
 		retained[key] = append(retained[key], s)
 	}
+
 	return slices.DeleteFunc(history, func(old diagnosis.Sample) bool { return !old.Time.Before(s.Time) })
 }

@@ -41,6 +41,7 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 		return v, err
 	}
 	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
+
 	reports, missing := c.options.Node.History(ctx, q)
 	if q.Samples {
 		now := time.Now()
@@ -50,6 +51,7 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 	for _, id := range missing {
 		v.Notes = append(v.Notes, fmt.Sprintf("Node %d does not report its history.", id))
 	}
+
 	var records []eventRecord
 	for _, report := range reports {
 		for _, e := range report.Events {
@@ -75,6 +77,7 @@ func visibleAttrs(e history.Event, allows func(authz.Operation, authz.Resource) 
 	if allows(authz.Alter, authz.ClusterResource) {
 		return e.Attrs, true
 	}
+
 	for _, a := range e.Attrs {
 		kind, isResource := resourceAttrs[a.Key]
 		switch {
@@ -83,6 +86,7 @@ func visibleAttrs(e history.Event, allows func(authz.Operation, authz.Resource) 
 				attrs = append(attrs, a)
 			}
 		case kind == authz.Topic && strings.ContainsAny(a.Value, ", "): // formatted text cannot be authorized
+		// The name is omitted, but the event remains visible.
 		case isExactName(a) && allows(authz.Describe, authz.Resource{Kind: kind, Name: a.Value}):
 			attrs = append(attrs, a)
 		case a.Key != "topics":
@@ -110,6 +114,7 @@ func formatAttrs(attrs []history.Attr) (details []string) {
 		if a.Truncated {
 			a.Value += "…"
 		}
+
 		if i > 0 && attrs[i-1].Key == a.Key {
 			details[len(details)-1] += ", " + a.Value
 		} else {
@@ -123,10 +128,12 @@ func (c *Console) eventsPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
+
 	h, err := c.loadHistory(ctx, r, history.Query{Events: history.MaxEvents})
 	if err != nil {
 		return nil, err
 	}
+
 	p := &eventsView{historyView: h, Find: formText(r, "find"), ProblemsOnly: r.FormValue("problems") != ""}
 	p.pager, p.Events = paginate(r, slices.DeleteFunc(h.Events, func(e *eventRow) bool {
 		return p.ProblemsOnly && e.Level == slog.LevelInfo.String() || !e.contains(p.Find)

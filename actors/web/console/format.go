@@ -61,6 +61,7 @@ func formatBytes(n int64) string {
 	if n < 0 {
 		return "–"
 	}
+
 	f, unit := float64(n), "B"
 	for _, next := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
 		if f < 1000 {
@@ -68,6 +69,7 @@ func formatBytes(n int64) string {
 		}
 		f, unit = f/1024, next
 	}
+
 	if unit == "B" || f >= 100 {
 		return fmt.Sprintf("%.0f %s", f, unit)
 	}
@@ -81,6 +83,7 @@ func formatCount[T int | int64](n T) string {
 	if s[0] == '-' {
 		first = 1
 	}
+
 	for i := len(s) - 3; i > first; i -= 3 {
 		s = s[:i] + "\u202f" + s[i:]
 	}
@@ -142,6 +145,7 @@ func sparklinePoints(s lagtrend.Series) string {
 	if len(s) < 2 {
 		return ""
 	}
+
 	first, last, maxLag := s[0].At, s[len(s)-1].At, peakLag(s)
 	var b strings.Builder
 	for _, p := range s {

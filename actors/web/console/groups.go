@@ -60,6 +60,7 @@ func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
 		}
 		return err
 	}
+
 	described := descriptions(all)
 	client.DescribeAnyGroups(ctx, described...)
 	for _, g := range all {
@@ -67,6 +68,7 @@ func loadGroups(ctx context.Context, client *userClient, all ...*group) error {
 			g.Err = errNoGroup
 		}
 	}
+
 	return client.LoadCommitted(ctx, described...)
 }
 
@@ -75,19 +77,23 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+
 	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
+
 	listed, err := client.ListGroups(ctx)
 	err = c.warnIncompleteList(v, "__consumer_offsets", err)
 	if err != nil {
 		return nil, err
 	}
+
 	var all []*group
 	for _, g := range listed.Sorted() {
 		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(p.Find)) {
 			all = append(all, newGroup(g))
 		}
 	}
+
 	p.pager, p.Rows = paginate(r, all)
 	v.addWarning("cannot load consumer lag for some groups", c.loadOffsetLag(ctx, client, p.Rows...))
 	c.loadLagHistory(ctx, p.Rows)
@@ -115,10 +121,12 @@ func (c *Console) loadOffsetLag(ctx context.Context, client *userClient, all ...
 func (c *Console) sumOffsetLag(ctx context.Context, client *userClient, all []*group) {
 	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
 	defer cancel()
+
 	lags := make([][]adminclient.PartitionLag, len(all))
 	for i, g := range all {
 		lags[i] = g.Partitions
 	}
+
 	// A user who may not read the topics sees an upper bound. The group page reports the error.
 	_ = c.resolveLag(ctx, client, false, lags...)
 	for _, g := range all {
@@ -136,11 +144,13 @@ func (c *Console) resolveLag(
 	if !slices.ContainsFunc(slices.Concat(lags...), needsSearch) {
 		return nil
 	}
+
 	release, err := reqmem.Reserve(ctx, clientReadBytes)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	options := adminclient.LagOptions{TimeLag: withTimeLag, DecompressSlots: make(chan struct{}, 1)}
 	return client.ResolveLag(ctx, options, lags...)
 }
@@ -154,6 +164,7 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 		if measured == nil {
 			continue
 		}
+
 		key, isNew := lagtrend.NewGroup(g.Name, measured), false
 		g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag)
 		if n := len(g.Trend); isNew || n < 2 || g.Trend[n-1].At-g.Trend[n-2].At > time.Minute.Milliseconds() {
@@ -161,6 +172,7 @@ func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
 			uncached[node], keys[node] = append(uncached[node], g), append(keys[node], key)
 		}
 	}
+
 	for node, groups := range uncached {
 		for i, earlier := range c.options.Node.Trends(ctx, metadata.NodeID(node), keys[node]) {
 			groups[i].Trend = c.trends.Prepend(keys[node][i], earlier)
@@ -195,19 +207,23 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
+
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
 	p := &groupView{group: g}
 	v := &pageData{Title: g.Name, Section: "groups", Body: p, RefreshSeconds: 5}
+
 	err = c.loadOffsetLag(ctx, client, g)
 	if g.Err != nil && len(g.Partitions) == 0 {
 		return nil, g.Err
 	}
 	v.addWarning("cannot load offset lag for some partitions", err)
+
 	c.loadLagHistory(ctx, []*group{g})
 	p.pager, p.Rows = paginate(r, g.Partitions)
 	v.addWarning("cannot load time lag for some partitions", c.resolveLag(ctx, client, true, p.Rows))
 	p.Now = time.Now()
 	p.TimeLag = adminclient.MaxTimeLag(p.Rows, p.Now)
+
 	p.Findings = c.diagnoseGroup(ctx, client, g)
 	return v, nil
 }

@@ -29,6 +29,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 	if err := c.authorizeClusterPage(r); err != nil {
 		return nil, err
 	}
+
 	id, err := strconv.ParseInt(r.PathValue("node"), 10, 32)
 	var h clusterhealth.Cluster
 	var client *userClient
@@ -41,18 +42,21 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 			}
 			return err
 		})
+
 	index := slices.IndexFunc(h.Nodes, func(n clusterhealth.Node) bool {
 		return err == nil && n.ID == metadata.NodeID(id)
 	})
 	if index < 0 {
 		return nil, notFound("unknown node " + strconv.Quote(r.PathValue("node")))
 	}
+
 	p := &nodeView{
 		Node:        h.Nodes[index],
 		IsLocal:     h.Nodes[index].ID == c.options.Node.Self(),
 		LeadersOnly: r.FormValue("leads") != "",
 	}
 	v := &pageData{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, RefreshSeconds: 5}
+
 	for _, x := range h.Problems {
 		if x.Node != p.ID && !slices.Contains(x.CausedBy, p.ID) {
 			continue
@@ -63,6 +67,7 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 			p.Omitted++
 		}
 	}
+
 	if loadErr == nil {
 		p.listPartitions(r, topics)
 		loadErr = p.loadSizesAndSettings(ctx, client, v)
@@ -86,6 +91,7 @@ func (n *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 			}
 		}
 	}
+
 	var shown []partition
 	n.pager, shown = paginate(r, append(all[0], all[1]...))
 	for _, part := range shown {
@@ -109,12 +115,14 @@ func (n *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 	if err := client.refreshMetadata(ctx); err != nil {
 		return err
 	}
+
 	v.addWarning("cannot load replica sizes", n.loadReplicaSizes(ctx, client))
 	configs, err := client.DescribeBrokerConfigs(ctx, int32(n.ID))
 	if err == nil && len(configs) == 1 {
 		err = configs[0].Err
 	}
 	v.addWarning("cannot load node settings", err)
+
 	for _, r := range configs {
 		for _, s := range convertSettings(r.Configs, func(s kmsg.ConfigSource) bool {
 			return s != kmsg.ConfigSourceDefaultConfig
@@ -136,6 +144,7 @@ func (n *nodeView) loadReplicaSizes(ctx context.Context, client *userClient) err
 	if len(set) == 0 {
 		return nil
 	}
+
 	dirs, err := client.DescribeBrokerLogDirs(ctx, int32(n.ID), set)
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		for i := range n.Rows {

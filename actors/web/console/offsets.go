@@ -46,6 +46,7 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 	if len(partitions) == 0 {
 		return l, nil // an empty request would list all topics
 	}
+
 	topics := partitions.Topics()
 	windowStart := time.Now().Add(-rateWindow).UnixMilli()
 	err = runConcurrently(
@@ -132,6 +133,7 @@ func (l *logOffsets) statsFor(p topicPartition) logStats {
 		Rate:   -1,
 		Size:   -1,
 	}
+
 	if size, ok := l.sizes[p]; ok {
 		e.Size = size
 	}
@@ -173,10 +175,12 @@ func (s *logStats) add(o logStats) {
 			*to = -1
 		}
 	}
+
 	sum(&s.Start, o.Start)
 	sum(&s.Stable, o.Stable)
 	sum(&s.End, o.End)
 	sum(&s.Size, o.Size)
+
 	if s.Rate >= 0 && o.Rate >= 0 {
 		s.Rate += o.Rate
 	} else {

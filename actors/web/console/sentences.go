@@ -82,6 +82,7 @@ func (e *eventRow) describe() string {
 	if text == "" {
 		text = e.expand(defaultSentence)
 	}
+
 	if text[0] >= 'a' && text[0] <= 'z' {
 		text = strings.ToUpper(text[:1]) + text[1:]
 	}
@@ -97,6 +98,7 @@ func (e *eventRow) expand(pattern string) (text string) {
 			complete = complete && value != ""
 			return value
 		})
+
 		if complete {
 			text += clause
 		} else if text == "" {

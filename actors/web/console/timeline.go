@@ -69,6 +69,7 @@ func isSameEvent(a, b eventRecord) bool {
 // recovery has its own row. It sorts records in place.
 func buildTimeline(records []eventRecord) (rows []*eventRow) {
 	slices.SortStableFunc(records, func(a, b eventRecord) int { return cmp.Compare(a.At, b.At) })
+
 	// A node logs leader changes and stalls between its availability changes, so they form
 	// separate sequences.
 	type sequence struct {
@@ -77,6 +78,7 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 	}
 	latest, rowsAt := map[sequence]*eventRow{}, map[int64]int{}
 	var open []*eventRow // rows that can receive more records
+
 	for _, r := range records {
 		row := &eventRow{At: time.UnixMilli(r.At), Level: slog.Level(r.Level).String(), Kind: r.Kind}
 		if sharedSentences[r.Kind] != "" {
@@ -91,12 +93,14 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 			}
 			latest[seq] = row
 		}
+
 		row.Records = append(row.Records, r)
 		if len(row.Records) == 1 {
 			rowsAt[r.At]++
 			row.ID, rows = fmt.Sprintf("event-%d-%d", r.At, rowsAt[r.At]), append(rows, row)
 		}
 	}
+
 	for _, row := range rows {
 		row.Sentence = row.describe()
 	}

@@ -63,6 +63,7 @@ func describePathTopic(ctx context.Context, client *userClient, r *http.Request)
 	if err != nil {
 		return kadm.TopicDetail{}, err
 	}
+
 	d := all[name]
 	if errors.Is(d.Err, kerr.UnknownTopicOrPartition) || d.Topic == "" {
 		return d, notFound("topic " + strconv.Quote(name) + " does not exist or you are not authorized to describe it")
@@ -79,6 +80,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
+
 	p := &topicView{
 		ID: base64.RawURLEncoding.EncodeToString(d.ID[:]),
 		topicRow: topicRow{
@@ -89,8 +91,10 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 		},
 	}
 	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
+
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	v.addWarning("cannot load some offsets and sizes", cmp.Or(err, all.incomplete))
+
 	set, err := describeTopicSettings(ctx, client, d.Topic)
 	v.addWarning("cannot load topic settings", err)
 	for _, s := range set[d.Topic] {
@@ -100,6 +104,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 			p.Defaults = append(p.Defaults, s)
 		}
 	}
+
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, part := range d.Partitions.Sorted() {
 		e := all.statsFor(topicPartition{d.Topic, part.Partition})
@@ -107,6 +112,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 		rows = append(rows, partitionRowOf(part, e))
 	}
 	p.pager, p.Rows = paginate(r, rows)
+
 	v.addWarning("cannot list all consumer groups", c.loadTopicGroups(ctx, client, p, &all))
 	return v, nil
 }
@@ -130,11 +136,13 @@ func (p *partitionView) addTieredOffsets(ctx context.Context, client *userClient
 	if !ok || last.Err != nil || last.Offset < 0 {
 		return cmp.Or(last.Err, err)
 	}
+
 	local, err := client.ListLocalLogStartOffsets(ctx, p.Topic)
 	start, ok := local.Lookup(p.Topic, p.Partition)
 	if !ok || start.Err != nil {
 		return cmp.Or(start.Err, err)
 	}
+
 	p.Tiered = &tieredOffsets{start.Offset, last.Offset}
 	return nil
 }
@@ -158,17 +166,21 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	if err != nil {
 		return nil, err
 	}
+
 	number, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
 	part, ok := d.Partitions[int32(number)]
 	if err != nil || !ok {
 		return nil, notFound("topic " + d.Topic + " has no partition " + strconv.Quote(r.PathValue("partition")))
 	}
+
 	name := d.Topic + "-" + strconv.FormatInt(number, 10)
 	v := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
+
 	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	v.addWarning("cannot load some offsets and sizes", err)
 	p := &partitionView{partitionRow: partitionRowOf(part, all.statsFor(topicPartition{d.Topic, part.Partition}))}
 	v.Body = p
+
 	if err := c.authorizeClusterSection(r); err != nil {
 		v.addWarning("replica status is hidden", err)
 	} else {
@@ -179,11 +191,13 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 			return x.Partition != name
 		})
 	}
+
 	set, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
 	isTiered := func(s setting) bool { return s.Name == "remote.storage.enable" && s.Value == "true" }
 	if slices.ContainsFunc(set[d.Topic], isTiered) {
 		v.addWarning("cannot load tiered storage offsets", p.addTieredOffsets(ctx, client))
 	}
+
 	v.addWarning("cannot list producers", p.addProducers(ctx, client))
 	return v, nil
 }
@@ -198,11 +212,13 @@ func (p *partitionView) addProducers(ctx context.Context, client *userClient) er
 	if err := found[p.Topic].Partitions[p.Partition].Err; err != nil {
 		return err
 	}
+
 	for _, x := range found.SortedProducers() {
 		p.Producers = append(p.Producers, producerRow{
 			x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset,
 		})
 	}
+
 	slices.SortStableFunc(p.Producers, func(a, b producerRow) int {
 		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))
 	})

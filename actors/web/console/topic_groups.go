@@ -16,12 +16,14 @@ const maxGroupsSearched = 500
 func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *topicView, logs *logOffsets) error {
 	ctx, cancel := context.WithTimeout(ctx, clientRetryTimeout)
 	defer cancel()
+
 	listed, err := client.ListGroups(ctx)
 	var all []*group
 	for _, g := range listed.Sorted()[:min(len(listed), maxGroupsSearched)] {
 		all = append(all, newGroup(g))
 	}
 	v.GroupsNotSearched = len(listed) - len(all)
+
 	err = cmp.Or(err, loadGroups(ctx, client, all...))
 	bounds := adminclient.Bounds{Starts: logs.starts, Ends: logs.ends}
 	inOtherTopic := func(p adminclient.PartitionLag) bool { return p.Topic != v.Name }
@@ -31,6 +33,7 @@ func (c *Console) loadTopicGroups(ctx context.Context, client *userClient, v *to
 			v.Groups = append(v.Groups, g)
 		}
 	}
+
 	c.sumOffsetLag(ctx, client, v.Groups)
 	return err
 }

@@ -48,8 +48,10 @@ func paginate[T any](r *http.Request, all []T) (pager, []T) {
 	p := pager{Total: len(all), Pages: max((len(all)+rowsPerPage-1)/rowsPerPage, 1)}
 	n, _ := strconv.Atoi(r.FormValue("page")) // an invalid number selects page 1
 	p.Page = min(max(n, 1), p.Pages)
+
 	first := (p.Page - 1) * rowsPerPage
 	rows := all[first:min(first+rowsPerPage, len(all))]
+
 	p.First, p.Last = min(first+1, len(all)), first+len(rows)
 	p.Before, p.After = pageURL(r, p.Page-1), pageURL(r, p.Page+1)
 	return p, rows
@@ -67,21 +69,25 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err != nil {
 		return nil, err
 	}
+
 	p := &topicsView{
 		Find:          strings.TrimSpace(r.FormValue("find")),
 		Internal:      r.FormValue("internal") != "",
 		UnhealthyOnly: r.FormValue("ailing") != "",
 	}
+
 	all, err := c.listTopics(ctx, client)
 	if err != nil {
 		return nil, err
 	}
+
 	find := strings.ToLower(p.Find)
 	all = slices.DeleteFunc(all, func(t topicRow) bool {
 		return t.Internal && !p.Internal || p.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0 ||
 			!strings.Contains(strings.ToLower(t.Name), find)
 	})
 	p.pager, p.Rows = paginate(r, all)
+
 	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
 	statsErr, settingsErr := loadTopicDetails(ctx, client, p.Rows)
 	v.addWarning("cannot load some topic sizes and rates", statsErr)
@@ -96,6 +102,7 @@ func (c *Console) listTopics(ctx context.Context, client *userClient) ([]topicRo
 	if err != nil {
 		return nil, err
 	}
+
 	all := make([]topicRow, 0, len(topics))
 	for _, t := range topics {
 		row := topicRow{Name: *t.Topic, Partitions: len(t.Partitions), Internal: t.IsInternal}
@@ -120,6 +127,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 			partitions.Add(t.Name, int32(p))
 		}
 	}
+
 	refreshErr := client.refreshMetadata(ctx, partitions.Topics()...)
 	var all logOffsets
 	set := map[string][]setting{}
@@ -127,6 +135,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	wg.Go(func() { all, statsErr = fetchLogOffsets(ctx, client, partitions) })
 	wg.Go(func() { set, settingsErr = describeTopicSettings(ctx, client, partitions.Topics()...) })
 	wg.Wait()
+
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
@@ -153,6 +162,7 @@ func describeTopicSettings(ctx context.Context, client *userClient, topics ...st
 	if len(topics) == 0 {
 		return byTopic, nil
 	}
+
 	all, err := client.DescribeTopicConfigs(ctx, topics...)
 	for _, r := range all {
 		if r.Err != nil {
@@ -179,6 +189,7 @@ func convertSettings(configs []kadm.Config, isOverride func(kmsg.ConfigSource) b
 		if c.Sensitive {
 			s.Value = "(secret)"
 		}
+
 		for _, other := range c.Synonyms {
 			if !isOverride(other.Source) && s.Default == "" && other.Value != nil {
 				s.Default = *other.Value
@@ -189,6 +200,7 @@ func convertSettings(configs []kadm.Config, isOverride func(kmsg.ConfigSource) b
 		}
 		all = append(all, s)
 	}
+
 	slices.SortFunc(all, func(a, b setting) int {
 		return cmp.Or(cmp.Compare(boolToInt(b.Set), boolToInt(a.Set)), strings.Compare(a.Name, b.Name))
 	})
@@ -212,12 +224,15 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	if err != nil {
 		return "", err
 	}
+
+	// In a CreateTopics request, -1 selects the cluster default.
 	partitions, err := strconv.ParseInt(cmp.Or(r.FormValue("partitions"), "-1"), 10, 32)
 	replicas, err2 := strconv.ParseInt(cmp.Or(r.FormValue("replicas"), "-1"), 10, 16)
 	if err != nil || err2 != nil {
 		return "", badInput(
 			"partition count and replication factor must be integers, or empty for the cluster defaults")
 	}
+
 	pairs, err := parsePairs("settings", r.FormValue("settings"), "=")
 	if err != nil {
 		return "", err
@@ -230,6 +245,7 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 		}
 		settings[s[0]] = &value
 	}
+
 	name := strings.TrimSpace(r.FormValue("name"))
 	resp, err := client.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)
 	if err != nil && resp.ErrMessage != "" {

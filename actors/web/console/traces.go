@@ -41,6 +41,7 @@ func newRequestRows(spans []tracebuffer.Span) (rows []requestRow) {
 	for _, s := range spans {
 		slowest = max(slowest, s.Duration)
 	}
+
 	for _, s := range spans {
 		rows = append(rows, requestRow{
 			Span: s, At: time.Unix(0, s.Begin), Slow: s.Duration >= tracebuffer.SlowThreshold,
@@ -57,12 +58,14 @@ func (c *Console) authorizeTraces(r *http.Request) (allows func(topic string) bo
 	if err != nil {
 		return nil, err
 	}
+
 	if caller.Principal == authz.Anonymous && !caller.IsAdmin && len(c.options.Brokers) == 0 {
 		return nil, errLoginRequired
 	}
 	if err := c.checkHostACLs(caller, r); err != nil {
 		return nil, err
 	}
+
 	return func(topic string) bool {
 		return c.options.Gate.Allows(caller, authz.Read, authz.Resource{Kind: authz.Topic, Name: topic})
 	}, nil
@@ -76,6 +79,7 @@ func (c *Console) tracesPage(ctx context.Context, r *http.Request) (*pageData, e
 	if err := reserveForPage(ctx, reportBytes); err != nil {
 		return nil, err
 	}
+
 	p := &tracesView{Topic: formText(r, "topic"), Slowest: r.FormValue("order") == "slowest"}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Slowest: p.Slowest}, func(topic string) bool {
 		return strings.Contains(topic, p.Topic) && allows(topic)
@@ -92,6 +96,7 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 	if err != nil {
 		return nil, err
 	}
+
 	id := parseTraceID(r.PathValue("id"))
 	if id == (tracing.TraceID{}) {
 		return nil, badInput("invalid trace ID: use 32 hexadecimal digits that are not all zero")
@@ -99,16 +104,19 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 	if err := reserveForPage(ctx, reportBytes); err != nil {
 		return nil, err
 	}
+
 	p := &traceView{ID: id.String()}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Trace: id}, allows)
 	if len(report.Spans) == 0 && len(report.Requests) == 1 && report.Requests[0].Name == "produce" {
 		p.Via, p.ID = p.ID, report.Requests[0].Trace
 		report = c.options.Node.Traces(ctx, tracebuffer.Query{Trace: parseTraceID(p.ID)}, allows)
 	}
+
 	if len(report.Spans)+len(report.Requests) == 0 {
 		return nil, notFound("Trace " + id.String() + " was not found. It was not sampled, newer traces have " +
 			"replaced it, or you lack the Read permission on its topic. " + strings.Join(traceWarnings(report), " "))
 	}
+
 	p.Waterfalls, p.Linked = buildWaterfalls(report), newRequestRows(report.Requests)
 	if excess := len(p.Waterfalls) - maxWaterfalls; excess > 0 {
 		p.Waterfalls, report.Truncated = p.Waterfalls[excess:], true
@@ -129,6 +137,7 @@ func traceWarnings(r tracebuffer.Report) (warnings []string) {
 	for _, id := range r.Missing {
 		warnings = append(warnings, fmt.Sprintf("Node %d did not respond, so its spans are missing.", id))
 	}
+
 	var disabled []int
 	for _, id := range r.Disabled {
 		disabled = append(disabled, int(id))
@@ -149,6 +158,7 @@ func (c *Console) findWriteTrace(ctx context.Context, m *messageView) string {
 	if !c.options.RetainsTraces {
 		return ""
 	}
+
 	q := tracebuffer.Query{Record: &tracebuffer.Position{Partition: m.Partition, Offset: m.Offset}}
 	writes := c.options.Node.Traces(ctx, q, func(topic string) bool { return topic == m.Topic }).Requests
 	if len(writes) == 0 {

@@ -50,13 +50,16 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	if err != nil {
 		return nil, err
 	}
+
 	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
 	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
+
 	listed, err := client.ListTransactions(ctx, nil, nil)
 	err = c.warnIncompleteList(v, "__transaction_state", err)
 	if err != nil {
 		return nil, err
 	}
+
 	var all []transactionRow
 	for _, x := range listed.Sorted() {
 		if isTxnOpen(x.State) {
@@ -68,6 +71,7 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 			})
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b transactionRow) int {
 		return cmp.Compare(boolToInt(isTxnOpen(b.State)), boolToInt(isTxnOpen(a.State)))
 	})
@@ -85,15 +89,18 @@ func (v *transactionsView) loadDetails(ctx context.Context, client *userClient) 
 	if len(names) == 0 {
 		return nil // an empty request would describe all transactions
 	}
+
 	described, err := client.DescribeTransactions(ctx, names...)
 	err = ignorePartialFailure(err, len(described))
 	if err != nil {
 		return err
 	}
+
 	written := kadm.TopicsSet{}
 	for i := range v.Rows {
 		v.Rows[i].applyDescription(described[v.Rows[i].ID], written)
 	}
+
 	offsets, err := fetchLogOffsets(ctx, client, written)
 	for _, row := range v.Rows {
 		for i := range row.Partitions {
@@ -110,10 +117,12 @@ func (row *transactionRow) applyDescription(d kadm.DescribedTransaction, written
 		row.DescribeError = formatError(d.Err)
 		return
 	}
+
 	row.Epoch, row.Timeout = d.ProducerEpoch, time.Duration(d.TimeoutMillis)*time.Millisecond
 	if !isTxnOpen(d.State) {
 		return
 	}
+
 	if d.StartTimestamp > 0 {
 		row.StartTime = time.UnixMilli(d.StartTimestamp)
 	}

@@ -47,6 +47,7 @@ func buildWaterfalls(r tracebuffer.Report) (all []waterfall) {
 	slices.SortStableFunc(r.Spans, func(a, b tracebuffer.Span) int {
 		return cmp.Or(cmp.Compare(a.Begin, b.Begin), cmp.Compare(a.Duration, b.Duration))
 	})
+
 	known, children := map[string]bool{}, map[string][]tracebuffer.Span{}
 	for _, s := range r.Spans {
 		known[s.ID] = true
@@ -54,6 +55,7 @@ func buildWaterfalls(r tracebuffer.Report) (all []waterfall) {
 			children[s.Parent] = append(children[s.Parent], s)
 		}
 	}
+
 	for _, s := range r.Spans {
 		w := waterfall{Request: s, Partial: !isRequestSpan(s)}
 		switch {
@@ -64,6 +66,7 @@ func buildWaterfalls(r tracebuffer.Report) (all []waterfall) {
 		default:
 			continue
 		}
+
 		w.layOut()
 		w.findAbsentVoters(slices.Concat(r.Missing, r.Disabled))
 		all = append(all, w)
@@ -80,6 +83,7 @@ func (w *waterfall) addRows(spans []tracebuffer.Span, children map[string][]trac
 		w.Rows = append(w.Rows, waterfallRow{
 			Span: s, Description: spanDescriptions[s.Name], Depth: depth, Group: len(children[s.ID]) > 0,
 		})
+
 		rank := func(child tracebuffer.Span) int32 {
 			if child.Node == s.Node {
 				return -1
@@ -101,8 +105,10 @@ func (w *waterfall) layOut() {
 			end = max(end, row.Begin+int64(row.Duration))
 		}
 	}
+
 	length := time.Duration(end - begin)
 	w.At, w.Ticks = time.Unix(0, begin), waterfallTicks(length)
+
 	for i := range w.Rows {
 		row := &w.Rows[i]
 		row.Color = nodeColor(row.Node)
@@ -121,6 +127,7 @@ func (w *waterfall) findAbsentVoters(warned []int32) {
 	if !slices.ContainsFunc(w.Rows, func(r waterfallRow) bool { return r.Name == "commit" }) {
 		return
 	}
+
 	for _, node := range w.Request.Partition.Voters {
 		synced := slices.ContainsFunc(w.Rows, func(r waterfallRow) bool { return r.Node == node && r.Name == "sync" })
 		if !synced && !slices.Contains(warned, node) {
@@ -136,6 +143,7 @@ func waterfallTicks(length time.Duration) (ticks []waterfallTick) {
 	for i := 0; step < length/maxTicks; i++ {
 		step = step / 2 * [...]time.Duration{4, 5, 4}[i%3] // 1, 2, 5, 10, ...
 	}
+
 	for at := time.Duration(0); at < length-length/12; at += step {
 		ticks = append(ticks, waterfallTick{svgPercent(at, length), fmt.Sprintf("%g ms", float64(at)/1e6)})
 	}
