@@ -79,7 +79,12 @@ type timeAxis struct {
 
 // connectsToPrevious reports whether a line joins points i-1 and i.
 func (a timeAxis) connectsToPrevious(s chartSeries, i int) bool {
-	return i > 0 && i < len(s.values) && min(s.values[i-1], s.values[i]) >= 0 && a.times[i]-a.times[i-1] <= a.maxGap
+	if i <= 0 || i >= len(s.values) {
+		return false
+	}
+
+	bothKnown := min(s.values[i-1], s.values[i]) >= 0
+	return bothKnown && a.times[i]-a.times[i-1] <= a.maxGap
 }
 
 // start returns the time at the left edge of the chart.
@@ -194,7 +199,8 @@ func lagChart(s lagtrend.Series) chart {
 	axis := timeAxis{now: time.Now().UnixMilli(), maxGap: (2 * time.Minute).Milliseconds()}
 	var lag []float64
 	for _, p := range s {
-		axis.times, lag = append(axis.times, p.At), append(lag, float64(p.Records))
+		axis.times = append(axis.times, p.At)
+		lag = append(lag, float64(p.Records))
 	}
 	return axis.plot("Consumer lag", "up to one hour", lagAxis, chartSeries{label: "lag", values: lag})
 }

@@ -95,50 +95,53 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 		return nil, err
 	}
 
-	h := c.options.Node.Health(ctx)
-	p := &clusterView{Cluster: h, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
-	v := &pageData{Title: "Cluster", Body: p, RefreshSeconds: 5}
-	p.Outage = describeOutage(h.Findings)
+	health := c.options.Node.Health(ctx)
+	view := &clusterView{Cluster: health, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
+	page := &pageData{Title: "Cluster", Body: view, RefreshSeconds: 5}
+	view.Outage = describeOutage(health.Findings)
 
 	var status node.ClusterStatus
 	var err error
-	if h.MetaLeader >= 0 && p.Outage == "" { // waiting for a leader would delay the diagnosis
+	if health.MetaLeader >= 0 && view.Outage == "" { // waiting for a leader would delay the diagnosis
 		status, err = c.options.Node.Cluster(ctx)
-		v.addWarning("cannot load reassignments", err)
+		page.addWarning("cannot load reassignments", err)
 	}
 
-	p.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
-	v.addWarning("cannot load history", err)
-	p.History.Events = p.History.Events[:min(len(p.History.Events), overviewEventsShown)]
+	view.History, err = c.loadHistory(ctx, r, history.Query{Samples: true, Events: overviewEventsFetched})
+	page.addWarning("cannot load history", err)
+	view.History.Events = view.History.Events[:min(len(view.History.Events), overviewEventsShown)]
 
-	for _, n := range h.Nodes {
+	for _, n := range health.Nodes {
 		row := nodeRow{Node: n, IsLocal: n.ID == c.options.Node.Self()}
 		if n.Up {
-			p.Up++
+			view.Up++
 		}
 		if i := slices.IndexFunc(status.Nodes, func(s supervisor.NodeStatus) bool { return s.ID == n.ID }); i >= 0 {
 			row.Drain = status.Nodes[i].Drain
 		}
-		p.Nodes = append(p.Nodes, row)
+		view.Nodes = append(view.Nodes, row)
 	}
 
-	for _, cause := range causesByImpact(h) {
+	for _, cause := range causesByImpact(health) {
 		if cause.Kind == clusterhealth.Moving {
 			continue // listed separately, with progress
 		}
 		if cause.Harmless() {
-			p.Notices.add(cause)
+			view.Notices.add(cause)
 		} else {
-			p.Issues.add(cause)
+			view.Issues.add(cause)
 		}
 	}
 
-	p.Moving, p.Planned, p.BytesLeft, p.Rate =
-		status.Running, len(status.Planned), status.BytesLeft, int64(status.BytesPerSec)
-	if len(p.Moving) > maxMovesShown {
-		p.Moving, p.Omitted = p.Moving[:maxMovesShown], len(p.Moving)-maxMovesShown
+	view.Moving = status.Running
+	view.Planned = len(status.Planned)
+	view.BytesLeft = status.BytesLeft
+	view.Rate = int64(status.BytesPerSec)
+	if len(view.Moving) > maxMovesShown {
+		view.Omitted = len(view.Moving) - maxMovesShown
+		view.Moving = view.Moving[:maxMovesShown]
 	}
-	return v, nil
+	return page, nil
 }
 
 // describeOutage returns a headline if this node cannot reach the metadata quorum, and ""
@@ -208,11 +211,12 @@ func newRootCause(cause clusterhealth.Cause) rootCause {
 		c.Location = fmt.Sprintf("node %d", cause.Node)
 	}
 
-	hasOtherProblem, counted := map[string]bool{}, map[[2]string]bool{}
+	hasOtherProblem := map[string]bool{}
 	for _, e := range cause.Effects {
 		hasOtherProblem[e.Partition] = hasOtherProblem[e.Partition] || e.Kind != clusterhealth.Lagging
 	}
 
+	counted := map[[2]string]bool{}
 	for _, e := range cause.Effects {
 		if e.Kind == clusterhealth.Lagging && hasOtherProblem[e.Partition] {
 			continue // implied by the partition's other problem
@@ -220,7 +224,8 @@ func newRootCause(cause clusterhealth.Cause) rootCause {
 
 		i := slices.IndexFunc(c.Groups, func(g effectGroup) bool { return g.Label == problemLabel(e.Kind) })
 		if i < 0 {
-			i, c.Groups = len(c.Groups), append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
+			i = len(c.Groups)
+			c.Groups = append(c.Groups, effectGroup{Label: problemLabel(e.Kind)})
 		}
 		g := &c.Groups[i]
 

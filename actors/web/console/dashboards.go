@@ -124,7 +124,8 @@ func parseDashboardQuery(r *http.Request, now time.Time) (dashboardQuery, error)
 		return q, badInput("invalid end time; enter a UTC time such as 2030-01-31 14:30, or an age such as 2h")
 	}
 	if !end.Before(now) {
-		end, q.End = now, ""
+		end = now
+		q.End = ""
 	}
 
 	end = end.UTC().Truncate(time.Second)
@@ -194,8 +195,8 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 		return nil, err
 	}
 
-	v := newDashboardView(q)
-	page := &pageData{Title: dashboardTitle(q.board) + " dashboard", Section: "dashboards", Body: v}
+	view := newDashboardView(q)
+	page := &pageData{Title: dashboardTitle(q.board) + " dashboard", Section: "dashboards", Body: view}
 	if q.End == "" {
 		page.RefreshSeconds = q.span.refreshSeconds
 	}
@@ -204,15 +205,16 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 		loader := dashboardLoader{c.prometheus, access, q, dashboards.Variables{
 			ClusterID: c.options.ClusterID(), Filter: q.board.Filter, Selected: q.Filter,
 		}}
-		if err = loader.load(ctx, page, v); err == nil {
+		err = loader.load(ctx, page, view)
+		if err == nil {
 			return page, nil
 		}
 		// The status remains 200. Auto-refresh ignores error pages and would retain the old values.
-		v.Error = err.Error()
+		view.Error = err.Error()
 	}
 
 	fallback, err := c.loadHistory(ctx, r, history.Query{Samples: true})
-	v.Fallback = &fallback
+	view.Fallback = &fallback
 	return page, err
 }
 
@@ -287,7 +289,7 @@ func (v *dashboardView) addSection(s sectionView) {
 
 // sampleInterval returns the median time between the cluster's samples at the end of the range, or
 // Prometheus's default of one minute if it is unknown. found reports whether any sample exists.
-func (l *dashboardLoader) sampleInterval(ctx context.Context) (_ time.Duration, found bool, _ error) {
+func (l *dashboardLoader) sampleInterval(ctx context.Context) (interval time.Duration, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, prometheusProbeTimeout)
 	defer cancel()
 

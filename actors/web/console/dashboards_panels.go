@@ -184,12 +184,15 @@ func withoutIdle(p dashboards.Panel, series []panelSeries) []panelSeries {
 // the highest peaks, or the lowest values if the panel requires it.
 func (l *dashboardLoader) loadSeries(
 	ctx context.Context, p dashboards.Panel, r promapi.Range, limit int,
-) (top []panelSeries, _ error) {
-	operator, rank := "topk", func(s panelSeries) float64 { return -slices.Max(s.values) }
+) ([]panelSeries, error) {
+	operator := "topk"
+	rank := func(s panelSeries) float64 { return -slices.Max(s.values) }
 	if p.LowestFirst {
-		operator, rank = "bottomk", lowestValue
+		operator = "bottomk"
+		rank = lowestValue
 	}
 
+	var top []panelSeries
 	for _, q := range p.Queries {
 		expr := fmt.Sprintf("%s(%d, %s)", operator, maxSeriesPerStep, l.variables.Expand(q.PromQL()))
 		matrix, err := l.client.QueryRange(ctx, expr, r)
@@ -255,7 +258,8 @@ func valuesByStep(samples []model.SamplePair, r promapi.Range) []float64 {
 
 // draw adds the vertical axis, the thresholds and the lines.
 func (g *graphPanel) draw(p dashboards.Panel, r promapi.Range, series []panelSeries) {
-	g.StartMS, g.StepMS = r.Start.UnixMilli(), r.Step.Milliseconds()
+	g.StartMS = r.Start.UnixMilli()
+	g.StepMS = r.Step.Milliseconds()
 	horizontal := timeAxis{now: r.End.UnixMilli(), maxGap: g.StepMS}
 	for at := g.StartMS; at <= horizontal.now; at += g.StepMS {
 		horizontal.times = append(horizontal.times, at)

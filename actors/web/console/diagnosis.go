@@ -17,15 +17,15 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 
-	e := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
-	e.Partitions = evidence.GroupPartitions(&g.Group)
-	evidence.SetLag(e.Partitions, g.Partitions)
-	if err := evidence.LoadOffsets(ctx, client.Raw, e.Partitions); err != nil {
+	observed := diagnosis.Group{Name: g.Name, State: g.State, Members: len(g.Members), Time: time.Now()}
+	observed.Partitions = evidence.GroupPartitions(&g.Group)
+	evidence.SetLag(observed.Partitions, g.Partitions)
+	if err := evidence.LoadOffsets(ctx, client.Raw, observed.Partitions); err != nil {
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 
-	e.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, e.Sample())
-	findings, _ := e.Diagnose()
+	observed.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, observed.Sample())
+	findings, _ := observed.Diagnose()
 	return findings
 }
 
@@ -51,7 +51,8 @@ func (c *groupSampleCache) add(key groupViewer, s diagnosis.Sample) []diagnosis.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	retained, offsets := map[groupViewer][]diagnosis.Sample{}, len(s.Offsets)
+	retained := map[groupViewer][]diagnosis.Sample{}
+	offsets := len(s.Offsets)
 	for k, samples := range c.samples {
 		for _, old := range samples {
 			if s.Time.Sub(old.Time) <= groupSampleRetention {

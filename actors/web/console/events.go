@@ -136,7 +136,8 @@ func (c *Console) eventsPage(ctx context.Context, r *http.Request) (*pageData, e
 
 	p := &eventsView{historyView: h, Find: formText(r, "find"), ProblemsOnly: r.FormValue("problems") != ""}
 	p.pager, p.Events = paginate(r, slices.DeleteFunc(h.Events, func(e *eventRow) bool {
-		return p.ProblemsOnly && e.Level == slog.LevelInfo.String() || !e.contains(p.Find)
+		isTooMinor := p.ProblemsOnly && e.Level == slog.LevelInfo.String()
+		return isTooMinor || !e.contains(p.Find)
 	}))
 	return &pageData{Title: "Events", Body: p, RefreshSeconds: 10}, nil
 }

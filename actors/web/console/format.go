@@ -62,12 +62,14 @@ func formatBytes(n int64) string {
 		return "–"
 	}
 
-	f, unit := float64(n), "B"
+	f := float64(n)
+	unit := "B"
 	for _, next := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
 		if f < 1000 {
 			break
 		}
-		f, unit = f/1024, next
+		f /= 1024
+		unit = next
 	}
 
 	if unit == "B" || f >= 100 {
@@ -146,7 +148,8 @@ func sparklinePoints(s lagtrend.Series) string {
 		return ""
 	}
 
-	first, last, maxLag := s[0].At, s[len(s)-1].At, peakLag(s)
+	first, last := s[0].At, s[len(s)-1].At
+	maxLag := peakLag(s)
 	var b strings.Builder
 	for _, p := range s {
 		x := sparkWidth * float64(p.At-first) / float64(max(last-first, 1))

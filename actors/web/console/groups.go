@@ -37,7 +37,10 @@ type group struct {
 // be described.
 func newGroup(listed kadm.ListedGroup) *group {
 	g := &group{Lag: -1}
-	g.Name, g.State, g.Type, g.Coordinator.NodeID = listed.Group, listed.State, listed.ProtocolType, listed.Coordinator
+	g.Name = listed.Group
+	g.State = listed.State
+	g.Type = listed.ProtocolType
+	g.Coordinator.NodeID = listed.Coordinator
 	return g
 }
 
@@ -78,26 +81,26 @@ func (c *Console) groupsPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	p := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
-	v := &pageData{Title: "Groups", Body: p, RefreshSeconds: 5}
+	view := &groupsView{Find: strings.TrimSpace(r.FormValue("find"))}
+	page := &pageData{Title: "Groups", Body: view, RefreshSeconds: 5}
 
 	listed, err := client.ListGroups(ctx)
-	err = c.warnIncompleteList(v, "__consumer_offsets", err)
+	err = c.warnIncompleteList(page, "__consumer_offsets", err)
 	if err != nil {
 		return nil, err
 	}
 
 	var all []*group
 	for _, g := range listed.Sorted() {
-		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(p.Find)) {
+		if strings.Contains(strings.ToLower(g.Group), strings.ToLower(view.Find)) {
 			all = append(all, newGroup(g))
 		}
 	}
 
-	p.pager, p.Rows = paginate(r, all)
-	v.addWarning("cannot load consumer lag for some groups", c.loadOffsetLag(ctx, client, p.Rows...))
-	c.loadLagHistory(ctx, p.Rows)
-	return v, nil
+	view.pager, view.Rows = paginate(r, all)
+	page.addWarning("cannot load consumer lag for some groups", c.loadOffsetLag(ctx, client, view.Rows...))
+	c.loadLagHistory(ctx, view.Rows)
+	return page, nil
 }
 
 // loadPartitions calls loadGroups and fills in the partitions of the groups.
@@ -158,18 +161,24 @@ func (c *Console) resolveLag(
 // loadLagHistory records the groups' current lag and fills in their history. For a group that was
 // not viewed recently, it fetches earlier samples from the coordinator.
 func (c *Console) loadLagHistory(ctx context.Context, all []*group) {
-	uncached, keys := map[int32][]*group{}, map[int32][]lagtrend.Group{}
+	uncached := map[int32][]*group{}
+	keys := map[int32][]lagtrend.Group{}
 	for _, g := range all {
 		measured := g.lagPartitions()
 		if measured == nil {
 			continue
 		}
 
-		key, isNew := lagtrend.NewGroup(g.Name, measured), false
-		g.Trend, isNew = c.trends.Add(key, time.Now(), g.Lag)
-		if n := len(g.Trend); isNew || n < 2 || g.Trend[n-1].At-g.Trend[n-2].At > time.Minute.Milliseconds() {
+		key := lagtrend.NewGroup(g.Name, measured)
+		trend, isNew := c.trends.Add(key, time.Now(), g.Lag)
+		g.Trend = trend
+
+		n := len(trend)
+		viewedRecently := !isNew && n >= 2 && trend[n-1].At-trend[n-2].At <= time.Minute.Milliseconds()
+		if !viewedRecently {
 			node := g.Coordinator.NodeID
-			uncached[node], keys[node] = append(uncached[node], g), append(keys[node], key)
+			uncached[node] = append(uncached[node], g)
+			keys[node] = append(keys[node], key)
 		}
 	}
 
@@ -209,21 +218,21 @@ func (c *Console) groupPage(ctx context.Context, r *http.Request) (*pageData, er
 	}
 
 	g := newGroup(kadm.ListedGroup{Group: r.FormValue("name")})
-	p := &groupView{group: g}
-	v := &pageData{Title: g.Name, Section: "groups", Body: p, RefreshSeconds: 5}
+	view := &groupView{group: g}
+	page := &pageData{Title: g.Name, Section: "groups", Body: view, RefreshSeconds: 5}
 
 	err = c.loadOffsetLag(ctx, client, g)
 	if g.Err != nil && len(g.Partitions) == 0 {
 		return nil, g.Err
 	}
-	v.addWarning("cannot load offset lag for some partitions", err)
+	page.addWarning("cannot load offset lag for some partitions", err)
 
 	c.loadLagHistory(ctx, []*group{g})
-	p.pager, p.Rows = paginate(r, g.Partitions)
-	v.addWarning("cannot load time lag for some partitions", c.resolveLag(ctx, client, true, p.Rows))
-	p.Now = time.Now()
-	p.TimeLag = adminclient.MaxTimeLag(p.Rows, p.Now)
+	view.pager, view.Rows = paginate(r, g.Partitions)
+	page.addWarning("cannot load time lag for some partitions", c.resolveLag(ctx, client, true, view.Rows))
+	view.Now = time.Now()
+	view.TimeLag = adminclient.MaxTimeLag(view.Rows, view.Now)
 
-	p.Findings = c.diagnoseGroup(ctx, client, g)
-	return v, nil
+	view.Findings = c.diagnoseGroup(ctx, client, g)
+	return page, nil
 }

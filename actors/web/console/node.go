@@ -31,49 +31,50 @@ func (c *Console) nodePage(ctx context.Context, r *http.Request) (*pageData, err
 	}
 
 	id, err := strconv.ParseInt(r.PathValue("node"), 10, 32)
-	var h clusterhealth.Cluster
+	var health clusterhealth.Cluster
 	var client *userClient
 	var topics []*kmsg.MetadataResponseTopic
 	loadErr := runConcurrently( // both calls scan all partitions
-		func() error { h = c.options.Node.Health(ctx); return nil },
+		func() error { health = c.options.Node.Health(ctx); return nil },
 		func() (err error) {
-			if client, err = c.clientForRequest(r); err == nil {
+			client, err = c.clientForRequest(r)
+			if err == nil {
 				topics, err = c.describeAllTopics(ctx, client)
 			}
 			return err
 		})
 
-	index := slices.IndexFunc(h.Nodes, func(n clusterhealth.Node) bool {
+	index := slices.IndexFunc(health.Nodes, func(n clusterhealth.Node) bool {
 		return err == nil && n.ID == metadata.NodeID(id)
 	})
 	if index < 0 {
 		return nil, notFound("unknown node " + strconv.Quote(r.PathValue("node")))
 	}
 
-	p := &nodeView{
-		Node:        h.Nodes[index],
-		IsLocal:     h.Nodes[index].ID == c.options.Node.Self(),
+	view := &nodeView{
+		Node:        health.Nodes[index],
+		IsLocal:     health.Nodes[index].ID == c.options.Node.Self(),
 		LeadersOnly: r.FormValue("leads") != "",
 	}
-	v := &pageData{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: p, RefreshSeconds: 5}
+	page := &pageData{Title: "Node " + strconv.FormatInt(id, 10), Section: "cluster", Body: view, RefreshSeconds: 5}
 
-	for _, x := range h.Problems {
-		if x.Node != p.ID && !slices.Contains(x.CausedBy, p.ID) {
+	for _, problem := range health.Problems {
+		if problem.Node != view.ID && !slices.Contains(problem.CausedBy, view.ID) {
 			continue
 		}
-		if len(p.Issues) < maxEffectsShown {
-			p.Issues = append(p.Issues, x)
+		if len(view.Issues) < maxEffectsShown {
+			view.Issues = append(view.Issues, problem)
 		} else {
-			p.Omitted++
+			view.Omitted++
 		}
 	}
 
 	if loadErr == nil {
-		p.listPartitions(r, topics)
-		loadErr = p.loadSizesAndSettings(ctx, client, v)
+		view.listPartitions(r, topics)
+		loadErr = view.loadSizesAndSettings(ctx, client, page)
 	}
-	v.addWarning("cannot load the node's partitions and settings", loadErr)
-	return v, nil
+	page.addWarning("cannot load the node's partitions and settings", loadErr)
+	return page, nil
 }
 
 // listPartitions fills in the requested page of partitions, with internal topics last.
@@ -82,18 +83,26 @@ func (n *nodeView) listPartitions(r *http.Request, topics []*kmsg.MetadataRespon
 		topic *kmsg.MetadataResponseTopic
 		*kmsg.MetadataResponseTopicPartition
 	}
-	var all [2][]partition
+	var regular, internal []partition
 	for _, t := range topics {
 		for i := range t.Partitions { // already sorted by the broker
-			if part := &t.Partitions[i]; part.Leader == int32(n.ID) ||
-				!n.LeadersOnly && slices.Contains(part.Replicas, int32(n.ID)) {
-				all[boolToInt(t.IsInternal)] = append(all[boolToInt(t.IsInternal)], partition{t, part})
+			part := &t.Partitions[i]
+			isListed := part.Leader == int32(n.ID) || (!n.LeadersOnly && slices.Contains(part.Replicas, int32(n.ID)))
+			if !isListed {
+				continue
+			}
+
+			entry := partition{topic: t, MetadataResponseTopicPartition: part}
+			if t.IsInternal {
+				internal = append(internal, entry)
+			} else {
+				regular = append(regular, entry)
 			}
 		}
 	}
 
 	var shown []partition
-	n.pager, shown = paginate(r, append(all[0], all[1]...))
+	n.pager, shown = paginate(r, append(regular, internal...))
 	for _, part := range shown {
 		d := kadm.PartitionDetail{
 			Topic:       *part.topic.Topic,
@@ -123,10 +132,9 @@ func (n *nodeView) loadSizesAndSettings(ctx context.Context, client *userClient,
 	}
 	v.addWarning("cannot load node settings", err)
 
+	isOverride := func(s kmsg.ConfigSource) bool { return s != kmsg.ConfigSourceDefaultConfig }
 	for _, r := range configs {
-		for _, s := range convertSettings(r.Configs, func(s kmsg.ConfigSource) bool {
-			return s != kmsg.ConfigSourceDefaultConfig
-		}) {
+		for _, s := range convertSettings(r.Configs, isOverride) {
 			if s.Set {
 				n.Settings = append(n.Settings, s)
 			}

@@ -52,7 +52,8 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 	err = runConcurrently(
 		listInto(ctx, &l.starts, client.ListStartOffsets, topics...),
 		func() (err error) {
-			if l.ends, err = client.ListEndOffsets(ctx, topics...); silentNodes(err) != nil {
+			l.ends, err = client.ListEndOffsets(ctx, topics...)
+			if silentNodes(err) != nil {
 				l.incomplete = err
 			}
 			return ignorePartialFailure(err, len(l.ends))
@@ -70,7 +71,8 @@ func fetchLogOffsets(ctx context.Context, client *userClient, partitions kadm.To
 
 // fetchScanBounds queries only the start, stable and end offsets of a topic. It omits unavailable
 // partitions, but fails after a timeout, which does not show that a partition is unavailable.
-func fetchScanBounds(ctx context.Context, client *userClient, topic string) (l logOffsets, _ error) {
+func fetchScanBounds(ctx context.Context, client *userClient, topic string) (logOffsets, error) {
+	var l logOffsets
 	err := runConcurrently(
 		listInto(ctx, &l.starts, client.ListStartOffsets, topic),
 		listInto(ctx, &l.ends, client.ListEndOffsets, topic),
@@ -126,7 +128,7 @@ type logStats struct {
 }
 
 func (l *logOffsets) statsFor(p topicPartition) logStats {
-	e := logStats{
+	stats := logStats{
 		Start:  offsetAt(l.starts, p),
 		Stable: offsetAt(l.stable, p),
 		End:    offsetAt(l.ends, p),
@@ -135,12 +137,12 @@ func (l *logOffsets) statsFor(p topicPartition) logStats {
 	}
 
 	if size, ok := l.sizes[p]; ok {
-		e.Size = size
+		stats.Size = size
 	}
-	if windowStart := offsetAt(l.earlier, p); windowStart >= 0 && e.End >= 0 {
-		e.Rate = float64(max(e.End-windowStart, 0)) / rateWindow.Seconds()
+	if windowStart := offsetAt(l.earlier, p); windowStart >= 0 && stats.End >= 0 {
+		stats.Rate = float64(max(stats.End-windowStart, 0)) / rateWindow.Seconds()
 	}
-	return e
+	return stats
 }
 
 // hasLogStats is implemented by logStats and the types that embed it.

@@ -76,17 +76,23 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 		node            int32
 		leaders, stalls bool
 	}
-	latest, rowsAt := map[sequence]*eventRow{}, map[int64]int{}
+	latest := map[sequence]*eventRow{}
+	rowsAt := map[int64]int{}
 	var open []*eventRow // rows that can receive more records
 
 	for _, r := range records {
 		row := &eventRow{At: time.UnixMilli(r.At), Level: slog.Level(r.Level).String(), Kind: r.Kind}
 		if sharedSentences[r.Kind] != "" {
-			seq := sequence{r.Node, r.Kind == leaderChanged, strings.HasPrefix(r.Kind, "replica.")}
+			seq := sequence{
+				node: r.Node, leaders: r.Kind == leaderChanged, stalls: strings.HasPrefix(r.Kind, "replica."),
+			}
 			open = slices.DeleteFunc(open, func(e *eventRow) bool { return row.At.Sub(e.At) > mergeWindow })
-			if i := slices.IndexFunc(open, func(e *eventRow) bool {
-				return isSameEvent(e.Records[0], r) && (latest[seq] == e || !slices.Contains(e.nodes(), int(r.Node)))
-			}); i >= 0 {
+
+			canJoin := func(e *eventRow) bool {
+				isConsecutive := latest[seq] == e
+				return isSameEvent(e.Records[0], r) && (isConsecutive || !slices.Contains(e.nodes(), int(r.Node)))
+			}
+			if i := slices.IndexFunc(open, canJoin); i >= 0 {
 				row = open[i]
 			} else {
 				open = append(open, row)
@@ -97,7 +103,8 @@ func buildTimeline(records []eventRecord) (rows []*eventRow) {
 		row.Records = append(row.Records, r)
 		if len(row.Records) == 1 {
 			rowsAt[r.At]++
-			row.ID, rows = fmt.Sprintf("event-%d-%d", r.At, rowsAt[r.At]), append(rows, row)
+			row.ID = fmt.Sprintf("event-%d-%d", r.At, rowsAt[r.At])
+			rows = append(rows, row)
 		}
 	}
 

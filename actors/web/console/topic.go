@@ -81,7 +81,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 		return nil, err
 	}
 
-	p := &topicView{
+	view := &topicView{
 		ID: base64.RawURLEncoding.EncodeToString(d.ID[:]),
 		topicRow: topicRow{
 			Name:       d.Topic,
@@ -90,31 +90,31 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 			Internal:   d.IsInternal,
 		},
 	}
-	v := &pageData{Title: d.Topic, Section: "topics", Body: p, RefreshSeconds: 5}
+	page := &pageData{Title: d.Topic, Section: "topics", Body: view, RefreshSeconds: 5}
 
-	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	v.addWarning("cannot load some offsets and sizes", cmp.Or(err, all.incomplete))
+	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	page.addWarning("cannot load some offsets and sizes", cmp.Or(err, offsets.incomplete))
 
-	set, err := describeTopicSettings(ctx, client, d.Topic)
-	v.addWarning("cannot load topic settings", err)
-	for _, s := range set[d.Topic] {
+	settings, err := describeTopicSettings(ctx, client, d.Topic)
+	page.addWarning("cannot load topic settings", err)
+	for _, s := range settings[d.Topic] {
 		if s.Set {
-			p.Settings = append(p.Settings, s)
+			view.Settings = append(view.Settings, s)
 		} else {
-			p.Defaults = append(p.Defaults, s)
+			view.Defaults = append(view.Defaults, s)
 		}
 	}
 
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, part := range d.Partitions.Sorted() {
-		e := all.statsFor(topicPartition{d.Topic, part.Partition})
-		p.add(e)
-		rows = append(rows, partitionRowOf(part, e))
+		stats := offsets.statsFor(topicPartition{d.Topic, part.Partition})
+		view.add(stats)
+		rows = append(rows, partitionRowOf(part, stats))
 	}
-	p.pager, p.Rows = paginate(r, rows)
+	view.pager, view.Rows = paginate(r, rows)
 
-	v.addWarning("cannot list all consumer groups", c.loadTopicGroups(ctx, client, p, &all))
-	return v, nil
+	page.addWarning("cannot list all consumer groups", c.loadTopicGroups(ctx, client, view, &offsets))
+	return page, nil
 }
 
 // partitionView is the template data for a single partition.
@@ -174,32 +174,32 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	}
 
 	name := d.Topic + "-" + strconv.FormatInt(number, 10)
-	v := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
+	page := &pageData{Title: name, Section: "topics", RefreshSeconds: 5}
 
-	all, err := fetchLogOffsets(ctx, client, partitionsOf(d))
-	v.addWarning("cannot load some offsets and sizes", err)
-	p := &partitionView{partitionRow: partitionRowOf(part, all.statsFor(topicPartition{d.Topic, part.Partition}))}
-	v.Body = p
+	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
+	page.addWarning("cannot load some offsets and sizes", err)
+	view := &partitionView{partitionRow: partitionRowOf(part, offsets.statsFor(topicPartition{d.Topic, part.Partition}))}
+	page.Body = view
 
 	if err := c.authorizeClusterSection(r); err != nil {
-		v.addWarning("replica status is hidden", err)
+		page.addWarning("replica status is hidden", err)
 	} else {
 		members, err := c.options.Node.Topic(ctx, d.Topic)
-		v.addWarning("cannot load replica status", err)
-		p.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
-		p.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x clusterhealth.Problem) bool {
+		page.addWarning("cannot load replica status", err)
+		view.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
+		view.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x clusterhealth.Problem) bool {
 			return x.Partition != name
 		})
 	}
 
-	set, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
+	settings, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
 	isTiered := func(s setting) bool { return s.Name == "remote.storage.enable" && s.Value == "true" }
-	if slices.ContainsFunc(set[d.Topic], isTiered) {
-		v.addWarning("cannot load tiered storage offsets", p.addTieredOffsets(ctx, client))
+	if slices.ContainsFunc(settings[d.Topic], isTiered) {
+		page.addWarning("cannot load tiered storage offsets", view.addTieredOffsets(ctx, client))
 	}
 
-	v.addWarning("cannot list producers", p.addProducers(ctx, client))
-	return v, nil
+	page.addWarning("cannot list producers", view.addProducers(ctx, client))
+	return page, nil
 }
 
 func (p *partitionView) addProducers(ctx context.Context, client *userClient) error {
@@ -223,7 +223,8 @@ func (p *partitionView) addProducers(ctx context.Context, client *userClient) er
 		return cmp.Or(cmp.Compare(boolToInt(b.Open >= 0), boolToInt(a.Open >= 0)), b.Last.Compare(a.Last))
 	})
 	if len(p.Producers) > maxProducersShown {
-		p.Producers, p.Omitted = p.Producers[:maxProducersShown], len(p.Producers)-maxProducersShown
+		p.Omitted = len(p.Producers) - maxProducersShown
+		p.Producers = p.Producers[:maxProducersShown]
 	}
 	return nil
 }

@@ -52,8 +52,10 @@ func paginate[T any](r *http.Request, all []T) (pager, []T) {
 	first := (p.Page - 1) * rowsPerPage
 	rows := all[first:min(first+rowsPerPage, len(all))]
 
-	p.First, p.Last = min(first+1, len(all)), first+len(rows)
-	p.Before, p.After = pageURL(r, p.Page-1), pageURL(r, p.Page+1)
+	p.First = min(first+1, len(all))
+	p.Last = first + len(rows)
+	p.Before = pageURL(r, p.Page-1)
+	p.After = pageURL(r, p.Page+1)
 	return p, rows
 }
 
@@ -70,7 +72,7 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	p := &topicsView{
+	view := &topicsView{
 		Find:          strings.TrimSpace(r.FormValue("find")),
 		Internal:      r.FormValue("internal") != "",
 		UnhealthyOnly: r.FormValue("ailing") != "",
@@ -81,18 +83,19 @@ func (c *Console) topicsPage(ctx context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 
-	find := strings.ToLower(p.Find)
+	find := strings.ToLower(view.Find)
 	all = slices.DeleteFunc(all, func(t topicRow) bool {
-		return t.Internal && !p.Internal || p.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0 ||
-			!strings.Contains(strings.ToLower(t.Name), find)
+		hiddenAsInternal := t.Internal && !view.Internal
+		hiddenAsHealthy := view.UnhealthyOnly && t.Leaderless+t.UnderReplicated == 0
+		return hiddenAsInternal || hiddenAsHealthy || !strings.Contains(strings.ToLower(t.Name), find)
 	})
-	p.pager, p.Rows = paginate(r, all)
+	view.pager, view.Rows = paginate(r, all)
 
-	v := &pageData{Title: "Topics", Body: p, RefreshSeconds: 5}
-	statsErr, settingsErr := loadTopicDetails(ctx, client, p.Rows)
-	v.addWarning("cannot load some topic sizes and rates", statsErr)
-	v.addWarning("cannot load the settings of some topics", settingsErr)
-	return v, nil
+	page := &pageData{Title: "Topics", Body: view, RefreshSeconds: 5}
+	statsErr, settingsErr := loadTopicDetails(ctx, client, view.Rows)
+	page.addWarning("cannot load some topic sizes and rates", statsErr)
+	page.addWarning("cannot load the settings of some topics", settingsErr)
+	return page, nil
 }
 
 // listTopics returns rows, sorted by name, for all topics that the user may describe. It uses only
@@ -227,8 +230,8 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 
 	// In a CreateTopics request, -1 selects the cluster default.
 	partitions, err := strconv.ParseInt(cmp.Or(r.FormValue("partitions"), "-1"), 10, 32)
-	replicas, err2 := strconv.ParseInt(cmp.Or(r.FormValue("replicas"), "-1"), 10, 16)
-	if err != nil || err2 != nil {
+	replicas, replicasErr := strconv.ParseInt(cmp.Or(r.FormValue("replicas"), "-1"), 10, 16)
+	if err != nil || replicasErr != nil {
 		return "", badInput(
 			"partition count and replication factor must be integers, or empty for the cluster defaults")
 	}

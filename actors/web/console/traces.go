@@ -53,7 +53,7 @@ func newRequestRows(spans []tracebuffer.Span) (rows []requestRow) {
 
 // authorizeTraces returns a function that reports whether the caller may view a topic's spans. That
 // requires Read, because trace IDs come from record headers.
-func (c *Console) authorizeTraces(r *http.Request) (allows func(topic string) bool, _ error) {
+func (c *Console) authorizeTraces(r *http.Request) (allows func(topic string) bool, err error) {
 	caller, err := c.authenticate(r)
 	if err != nil {
 		return nil, err
@@ -105,11 +105,14 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 		return nil, err
 	}
 
-	p := &traceView{ID: id.String()}
+	view := &traceView{ID: id.String()}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Trace: id}, allows)
+
+	// The trace has no spans of its own if it shares a batch with another trace. Show that trace.
 	if len(report.Spans) == 0 && len(report.Requests) == 1 && report.Requests[0].Name == "produce" {
-		p.Via, p.ID = p.ID, report.Requests[0].Trace
-		report = c.options.Node.Traces(ctx, tracebuffer.Query{Trace: parseTraceID(p.ID)}, allows)
+		view.Via = view.ID
+		view.ID = report.Requests[0].Trace
+		report = c.options.Node.Traces(ctx, tracebuffer.Query{Trace: parseTraceID(view.ID)}, allows)
 	}
 
 	if len(report.Spans)+len(report.Requests) == 0 {
@@ -117,11 +120,13 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 			"replaced it, or you lack the Read permission on its topic. " + strings.Join(traceWarnings(report), " "))
 	}
 
-	p.Waterfalls, p.Linked = buildWaterfalls(report), newRequestRows(report.Requests)
-	if excess := len(p.Waterfalls) - maxWaterfalls; excess > 0 {
-		p.Waterfalls, report.Truncated = p.Waterfalls[excess:], true
+	view.Waterfalls = buildWaterfalls(report)
+	view.Linked = newRequestRows(report.Requests)
+	if excess := len(view.Waterfalls) - maxWaterfalls; excess > 0 {
+		view.Waterfalls = view.Waterfalls[excess:]
+		report.Truncated = true
 	}
-	return &pageData{Title: "Trace " + p.ID, Section: "traces", Body: p, Warnings: traceWarnings(report)}, nil
+	return &pageData{Title: "Trace " + view.ID, Section: "traces", Body: view, Warnings: traceWarnings(report)}, nil
 }
 
 // parseTraceID returns zero if text is not a trace ID.

@@ -51,23 +51,23 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 		return nil, err
 	}
 
-	p := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
-	v := &pageData{Title: "Transactions", Body: p, RefreshSeconds: 5}
+	view := &transactionsView{Find: strings.TrimSpace(r.FormValue("find"))}
+	page := &pageData{Title: "Transactions", Body: view, RefreshSeconds: 5}
 
 	listed, err := client.ListTransactions(ctx, nil, nil)
-	err = c.warnIncompleteList(v, "__transaction_state", err)
+	err = c.warnIncompleteList(page, "__transaction_state", err)
 	if err != nil {
 		return nil, err
 	}
 
 	var all []transactionRow
-	for _, x := range listed.Sorted() {
-		if isTxnOpen(x.State) {
-			p.Open++
+	for _, txn := range listed.Sorted() {
+		if isTxnOpen(txn.State) {
+			view.Open++
 		}
-		if strings.Contains(strings.ToLower(x.TxnID), strings.ToLower(p.Find)) {
+		if strings.Contains(strings.ToLower(txn.TxnID), strings.ToLower(view.Find)) {
 			all = append(all, transactionRow{
-				ID: x.TxnID, State: x.State, Producer: x.ProducerID, Coordinator: x.Coordinator,
+				ID: txn.TxnID, State: txn.State, Producer: txn.ProducerID, Coordinator: txn.Coordinator,
 			})
 		}
 	}
@@ -75,9 +75,9 @@ func (c *Console) transactionsPage(ctx context.Context, r *http.Request) (*pageD
 	slices.SortStableFunc(all, func(a, b transactionRow) int {
 		return cmp.Compare(boolToInt(isTxnOpen(b.State)), boolToInt(isTxnOpen(a.State)))
 	})
-	p.pager, p.Rows = paginate(r, all)
-	v.addWarning("cannot load some transaction details", p.loadDetails(ctx, client))
-	return v, nil
+	view.pager, view.Rows = paginate(r, all)
+	page.addWarning("cannot load some transaction details", view.loadDetails(ctx, client))
+	return page, nil
 }
 
 // loadDetails fills in the start times, partitions and blocked offsets of the page's transactions.
@@ -118,7 +118,8 @@ func (row *transactionRow) applyDescription(d kadm.DescribedTransaction, written
 		return
 	}
 
-	row.Epoch, row.Timeout = d.ProducerEpoch, time.Duration(d.TimeoutMillis)*time.Millisecond
+	row.Epoch = d.ProducerEpoch
+	row.Timeout = time.Duration(d.TimeoutMillis) * time.Millisecond
 	if !isTxnOpen(d.State) {
 		return
 	}

@@ -48,7 +48,8 @@ func buildWaterfalls(r tracebuffer.Report) (all []waterfall) {
 		return cmp.Or(cmp.Compare(a.Begin, b.Begin), cmp.Compare(a.Duration, b.Duration))
 	})
 
-	known, children := map[string]bool{}, map[string][]tracebuffer.Span{}
+	known := map[string]bool{}
+	children := map[string][]tracebuffer.Span{}
 	for _, s := range r.Spans {
 		known[s.ID] = true
 		if !isRequestSpan(s) {
@@ -107,14 +108,16 @@ func (w *waterfall) layOut() {
 	}
 
 	length := time.Duration(end - begin)
-	w.At, w.Ticks = time.Unix(0, begin), waterfallTicks(length)
+	w.At = time.Unix(0, begin)
+	w.Ticks = waterfallTicks(length)
 
 	for i := range w.Rows {
 		row := &w.Rows[i]
 		row.Color = nodeColor(row.Node)
 		row.Start = time.Duration(row.Begin - begin)
 		if row.Start <= length {
-			row.X, row.Width = svgPercent(row.Start, length), svgPercent(min(row.Duration, length-row.Start), length)
+			row.X = svgPercent(row.Start, length)
+			row.Width = svgPercent(min(row.Duration, length-row.Start), length)
 		}
 		if row.Name == "commit" {
 			w.Commit = svgPercent(row.Start+row.Duration, length)
