@@ -95,6 +95,7 @@ func formatContent(e excerpt, maxIndentedBytes int, format string) content {
 	default:
 		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(e.head), "\n")
 	}
+
 	if format == formatAuto {
 		c.Label = detected
 	}
@@ -144,6 +145,7 @@ func canIndent(text []byte, maxSize int) bool {
 		case c == ',':
 			size += 1 + depth*len(jsonIndent)
 		}
+
 		if depth > maxIndentDepth || size > maxSize {
 			return false
 		}
@@ -190,6 +192,7 @@ func (c content) oneLinePreview() string {
 		}
 		text = b.String()
 	}
+
 	text = strings.ToValidUTF8(text[:min(len(text), 8*maxPreviewRunes)], "")
 	text = strings.Join(strings.Fields(text), " ")
 	if runes := []rune(text); len(runes) > maxPreviewRunes {

@@ -60,6 +60,7 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	if err != nil {
 		return nil, err
 	}
+
 	p := &deadLettersView{
 		Name:            r.FormValue("name"),
 		Find:            r.FormValue("find"),
@@ -70,9 +71,11 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 	p.Missing, _ = strconv.Atoi(r.FormValue("missing"))
 	p.Remaining, _ = strconv.Atoi(r.FormValue("remaining"))
 	v := &pageData{Title: "Dead-letter records", Section: "groups", Body: p}
+
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil || p.DeadLetterTopic == "" {
 		return v, err
 	}
+
 	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
 	if err == nil {
 		err = loadDeadLetters(ctx, client, d, v, p)
@@ -89,10 +92,12 @@ func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string
 	resource.ResourceType, resource.ResourceName, resource.ConfigNames =
 		kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
 	r.Resources = append(r.Resources, resource)
+
 	resp, err := r.RequestWith(ctx, client.Raw)
 	if err != nil {
 		return "", err
 	}
+
 	for _, resource := range resp.Resources {
 		for _, s := range resource.Configs {
 			if s.Value != nil && s.Name == configdef.DeadLetterTopic {
@@ -113,6 +118,7 @@ func (v *deadLettersView) openCursors(
 	if all, err = from.openCursors(ctx, client, d); err != nil || v.Cursor != "" || v.IncludeRedriven {
 		return all, nil, err
 	}
+
 	written, progressErr := client.FetchOffsets(ctx, deadletter.RedriveGroupID(v.Name))
 	for _, c := range all {
 		if o, ok := written.Lookup(d.Topic, c.Partition); ok {
@@ -131,17 +137,20 @@ func loadDeadLetters(
 		return err
 	}
 	v.addWarning("cannot determine which records were already redriven", progressErr)
+
 	reader := newRecordReader(client, d)
 	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
 	messages, err := reader.readMerged(ctx, cursors, maxDeadLettersShown)
 	if err != nil {
 		return err
 	}
+
 	for _, m := range messages {
 		if l, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
 			p.Rows = append(p.Rows, deadLetterRow{m, l, m.headerValue(deadletter.HeaderMessage)})
 		}
 	}
+
 	p.Incomplete = v.warnUnreadPartitions(cursors) > 0
 	pageEnds := map[int32]int64{}
 	for _, c := range cursors {
@@ -192,6 +201,7 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	if err != nil {
 		return "", err
 	}
+
 	p := &deadLettersView{
 		Name:            r.PostFormValue("name"),
 		Find:            r.PostFormValue("find"),
@@ -201,11 +211,13 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil {
 		return "", err
 	}
+
 	rows := r.PostForm["row"]
 	if p.DeadLetterTopic == "" || len(rows) == 0 || len(rows) > maxDeadLettersShown {
 		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d",
 			maxDeadLettersShown, len(rows)))
 	}
+
 	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
 	request := redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Spans: selected}
 	request.CommitProgress = p.canCommitProgress() &&
@@ -213,11 +225,13 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 	if request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
+
 	out, redriveErr := c.runRedriveSync(ctx, client, request)
 	remaining := rewindToUnprocessed(selected, out.Next, pageEnds)
 	if redriveErr == context.DeadlineExceeded && remaining > 0 {
 		redriveErr = nil // the page reports the remaining count
 	}
+
 	_, missing := out.Total()
 	to := url.Values{
 		"name":      {p.Name},
@@ -246,6 +260,7 @@ func parseSelectedRows(rows []string) (all []redrive.Span) {
 			all = append(all, redrive.Span{Partition: partition, From: offset, Upto: offset + 1})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b redrive.Span) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
 	})

@@ -40,6 +40,7 @@ func (c *Console) decodeMessages(ctx context.Context, r *http.Request, v *pageDa
 		}
 		defer release()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
 	topic := r.PathValue("topic")
@@ -63,10 +64,12 @@ func (c *content) decode(ctx context.Context, registry recordcodec.Registry, top
 	field := c.stored
 	c.stored = recordcodec.Field{}
 	field.Topic, field.Oversized = topic, c.Truncated
+
 	d, err := field.Decode(ctx, registry)
 	if err != nil || d.Format == "" {
 		return err
 	}
+
 	c.Label = d.Format
 	if maxSize := 4<<10 + 8*len(field.Data); len(d.JSON) > maxSize {
 		c.Decoded = escapeControlChars(string(d.JSON[:maxSize]), true) + "…"

@@ -47,10 +47,12 @@ func (o displayOptions) newMessage(r batch.Record) *message {
 		headers: make([]headerExcerpt, len(r.Headers)),
 	}
 	m := &message{Offset: r.Offset, Time: time.UnixMilli(r.Timestamp), excerpt: e}
+
 	maxSize := o.maxKeyBytes
 	for truncatedHeaderBytes(r.Headers, maxSize) > maxRecordHeaderBytes {
 		maxSize /= 2
 	}
+
 	for i, h := range r.Headers {
 		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
 		e.headers[i] = headerExcerpt{copyPrefix(h.Key, maxSize), newExcerpt(h.Value, maxSize)}
@@ -73,8 +75,10 @@ func (o displayOptions) formatMessage(m *message) {
 	if m.Unreadable != "" {
 		return
 	}
+
 	m.Key = formatContent(e.key, maxIndentFactor*o.maxKeyBytes, o.format)
 	m.Value = formatContent(e.value, maxIndentFactor*o.maxValueBytes, o.format)
+
 	stored := batch.Record{Key: e.key.head, Value: e.value.head}
 	for _, h := range e.headers {
 		if !h.value.isTruncated() {
@@ -83,6 +87,7 @@ func (o displayOptions) formatMessage(m *message) {
 		// Headers are displayed on one line, so they need no indentation.
 		m.Headers = append(m.Headers, header{escapeControlChars(h.key, false), formatContent(h.value, 0, o.format)})
 	}
+
 	if o.format == formatAuto {
 		m.Key.stored, m.Value.stored = recordcodec.Fields("", stored) // decode adds the topic
 	}

@@ -90,6 +90,7 @@ func parseMessageQuery(r *http.Request) messageQuery {
 		Live:      r.FormValue("live") != "",
 		query:     r.URL.Query(),
 	}
+
 	a.Count, _ = strconv.Atoi(r.FormValue("count"))
 	if !slices.Contains(messageCounts, a.Count) {
 		a.Count = messageCounts[1]
@@ -135,6 +136,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if err != nil {
 		return nil, err
 	}
+
 	p := &messagesView{
 		Topic:        d.Topic,
 		Partitions:   d.Partitions.Numbers(),
@@ -147,9 +149,11 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if p.Live && p.From == "newest" {
 		v.RefreshSeconds = 2
 	}
+
 	if max(len(p.Key), len(p.Find), len(p.Field)) > maxFilterBytes {
 		return nil, badInput(fmt.Sprintf("a search condition must have at most %d bytes", maxFilterBytes))
 	}
+
 	registry, err := c.recordSchemas(r)
 	if err != nil {
 		return nil, err
@@ -158,6 +162,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if err != nil {
 		return nil, err
 	}
+
 	from := time.Now()
 	reader := newRecordReader(client, d)
 	reader.backward, reader.matches, reader.display =
@@ -167,6 +172,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if p.Rows, err = reader.readMerged(ctx, cursors, p.Count); err != nil {
 		return nil, err
 	}
+
 	if reader.search != nil {
 		reader.search.schemas.reset(ctx)
 	}
@@ -174,6 +180,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	p.Took = time.Since(from)
 	v.warnUnreadPartitions(cursors)
 	p.setNextPageURL(cursors, reader.backward)
+
 	c.decodeMessages(ctx, r, v, p.Rows...)
 	if s := reader.search; s != nil {
 		v.addWarning("some records were searched without decoding", s.err)
@@ -181,6 +188,7 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 			return v, nil // The partition depends on the encoded key, including its schema ID.
 		}
 	}
+
 	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
 		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
 		p.KeyPartition = strconv.Itoa(at)
@@ -205,15 +213,20 @@ func (m *messagesView) openCursors(
 	if err != nil {
 		return nil, err
 	}
+
 	resumeOffsets := decodeCursor(m.query.Get("on"))
 	for _, partition := range d.Partitions.Sorted() {
 		if m.Partition != "" && m.Partition != strconv.Itoa(int(partition.Partition)) {
 			continue
 		}
+
 		next, resuming := resumeOffsets[partition.Partition]
+
+		// The previous page omits the partitions that it has finished; see setNextPageURL.
 		if resumeOffsets != nil && !resuming {
 			continue
 		}
+
 		c := &cursor{
 			PartitionDetail: partition,
 			logStats:        offsets.statsFor(topicPartition{d.Topic, partition.Partition}),
@@ -224,6 +237,7 @@ func (m *messagesView) openCursors(
 			c.err = errLeaderUnavailable
 			continue
 		}
+
 		if !resuming {
 			next = startOffset(c.logStats, partition.Partition)
 		}
@@ -253,6 +267,7 @@ func (m *messagesView) startOffsetFunc(
 			return nil, badInput("invalid start time " + strconv.Quote(m.At) +
 				": use a duration such as 15m or a UTC time such as 2026-01-31 13:00")
 		}
+
 		found, err := client.ListOffsetsAfterMilli(ctx, timestamp.UnixMilli(), topic)
 		if err != nil && len(found) == 0 {
 			return nil, err
@@ -286,14 +301,17 @@ func (m *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 		if len(c.buffered) == 0 && c.isExhausted(backward) {
 			continue
 		}
+
 		at := *c
 		at.next, at.buffered = c.resumeOffset(backward), nil
 		m.Remaining += at.remainingOffsets(backward)
 		positions = append(positions, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
 	}
+
 	if positions == nil {
 		return
 	}
+
 	q := url.Values{}
 	for k, v := range m.query {
 		q[k] = v
@@ -349,6 +367,7 @@ func (c *Console) readMessageWithHeaders(
 	if err != nil {
 		return nil, err
 	}
+
 	offset, err := strconv.ParseInt(r.PathValue("offset"), 10, 64)
 	if err != nil {
 		return nil, notFound(strconv.Quote(r.PathValue("offset")) + " is not a valid offset")
@@ -357,11 +376,15 @@ func (c *Console) readMessageWithHeaders(
 	if err != nil {
 		return nil, err
 	}
+
 	reader := newRecordReader(client, d)
 	reader.maxHeaders = maxHeaders
 	reader.display, reader.matches = s, func(x batch.Record) bool {
 		return x.Offset == offset && (matches == nil || matches(x))
 	}
+
+	// cursorAt clamps the position, so a different position means that the offset is outside the
+	// log.
 	if cur.next == offset && offset < cur.End {
 		if err := reader.readOne(ctx, cur); err != nil {
 			return nil, err
@@ -392,6 +415,7 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 	if err != nil {
 		return nil, err
 	}
+
 	p.WriteTrace = c.findWriteTrace(ctx, p)
 	v := &pageData{
 		Title:   p.Topic + " " + strconv.Itoa(int(p.Partition)) + ":" + strconv.FormatInt(p.Offset, 10),
@@ -407,11 +431,13 @@ func (c *Console) messagePage(ctx context.Context, r *http.Request) (*pageData, 
 func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 	defer cancel()
+
 	part := r.PathValue("part")
 	if part != "key" && part != "value" {
 		c.renderError(w, r, notFound("only a record's key or value can be downloaded"))
 		return
 	}
+
 	var data []byte
 	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
 		selected := x.Value
@@ -423,6 +449,7 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 		data = bytes.Clone(selected)
 		return true
 	})
+
 	if err == nil && p.Unreadable != "" {
 		err = errors.New(p.Unreadable)
 	}
@@ -430,6 +457,7 @@ func (c *Console) handleDownload(w http.ResponseWriter, r *http.Request) {
 		c.renderError(w, r, err)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+part+"-"+r.PathValue("partition")+"-"+
 		r.PathValue("offset")+`"`)

@@ -47,6 +47,7 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 	if err != nil {
 		return nil, err
 	}
+
 	p := produceForm{
 		Topic: d.Topic, Partitions: d.Partitions.Numbers(), Partition: r.FormValue("partition"),
 		Key: r.FormValue("key"), Value: r.FormValue("value"), Headers: r.FormValue("headers"),
@@ -54,8 +55,10 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 	}
 	slices.Sort(p.Partitions)
 	p.Produced = r.Method == http.MethodGet && r.FormValue("produced") != ""
+
 	p.Schemas, err = c.describeSchemas(ctx, r, d.Topic)
 	p.OffersRaw = len(p.Schemas) > 0 || err != nil || r.Method == http.MethodPost
+
 	v := &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}
 	v.addWarning("cannot determine whether the topic has a schema", err)
 	return v, nil
@@ -66,6 +69,7 @@ func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic st
 	if registry == nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
 	for _, part := range []recordcodec.Part{recordcodec.Key, recordcodec.Value} {
@@ -86,11 +90,13 @@ func (c *Console) encodeRecord(ctx context.Context, r *http.Request, record *kgo
 	if err != nil || registry == nil {
 		return err
 	}
+
 	release, err := reqmem.Reserve(ctx, conversionBytes)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	key, value := recordcodec.Fields(record.Topic, adminclient.BatchRecord(record))
 	key.Oversized, value.Oversized = len(key.Data) > maxConvertedBytes, len(value.Data) > maxConvertedBytes
 	if record.Key, err = key.Encode(ctx, registry); err == nil {
@@ -107,6 +113,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	if err != nil {
 		return "", err
 	}
+
 	record := &kgo.Record{Topic: r.PathValue("topic"), Partition: anyPartition}
 	if p := r.FormValue("partition"); p != "" {
 		n, err := strconv.ParseUint(p, 10, 31)
@@ -115,6 +122,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 		}
 		record.Partition = int32(n)
 	}
+
 	if key := r.FormValue("key"); key != "" {
 		record.Key = []byte(key)
 	}
@@ -122,6 +130,7 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 		// browsers submit line breaks as CRLF
 		record.Value = []byte(strings.ReplaceAll(r.FormValue("value"), "\r\n", "\n"))
 	}
+
 	headers, err := parsePairs("headers", r.FormValue("headers"), ":")
 	if err != nil {
 		return "", err
@@ -129,15 +138,18 @@ func (c *Console) produceRecord(ctx context.Context, r *http.Request) (string, e
 	for _, h := range headers {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
 	}
+
 	// The session's client retains every topic that it produces to, even if it does not exist.
 	if _, err := describePathTopic(ctx, client, r); err != nil {
 		return "", err
 	}
+
 	if r.FormValue("raw") == "" {
 		if err := c.encodeRecord(ctx, r, record); err != nil {
 			return "", err
 		}
 	}
+
 	if err := explainRejection(client.Raw.ProduceSync(ctx, record).FirstErr(), record); err != nil {
 		return "", err
 	}

@@ -37,6 +37,11 @@ const (
 	maxConcurrentFetchBytes = 8 << 20
 )
 
+// A page must show the records of many partitions in time order, within limits on time and memory.
+// Each partition has a cursor, which advances in steps: a fetch followed by a scan. readMerged
+// repeatedly takes the next message among the cursors' buffers, after refilling the empty buffers.
+// Once the scan limits are reached, it merges only the buffered messages, and the next page resumes
+// from the cursors' positions.
 // recordReader scans a topic's partitions forward or backward and collects matching records. It
 // decodes one record at a time and charges its memory to the request.
 type recordReader struct {
@@ -117,12 +122,14 @@ func (r *recordReader) readMerged(
 ) (merged []*message, _ error) {
 	r.remainingRows = maxMessages
 	r.stepBytes = min(max(maxScanBytes/2/int64(max(len(cursors), 1)), minStepBytes), maxStepBytes)
+
 	// The candidates for the page and the matches of one more step exist at the same time.
 	release, err := reqmem.Reserve(ctx, int64(2*r.maxBuffered()*r.display.maxExcerptBytes()))
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+
 	r.readFirstRound(ctx, cursors)
 	mustStop := func() bool { return r.isBudgetExhausted() || ctx.Err() != nil }
 	for r.remainingRows > 0 {
@@ -130,10 +137,12 @@ func (r *recordReader) readMerged(
 			r.readRound(ctx, cursors, empty, mustStop)
 			continue // an empty cursor may yield the next message
 		}
+
 		first := r.nextInTimeOrder(cursors)
 		if first == nil {
 			break
 		}
+
 		r.display.formatMessage(first.buffered[0])
 		if err := reserveForPage(ctx, first.buffered[0].formattedBytes()); err != nil {
 			return nil, err
@@ -141,6 +150,7 @@ func (r *recordReader) readMerged(
 		merged, first.buffered = append(merged, first.buffered[0]), first.buffered[1:]
 		r.remainingRows--
 	}
+
 	for _, c := range cursors {
 		c.labelUnstableRecords(merged)
 	}
@@ -160,9 +170,11 @@ func (r *recordReader) readFirstRound(ctx context.Context, cursors []*cursor) {
 	start := time.Now()
 	deadline, hasDeadline := ctx.Deadline()
 	mustStop := func() bool { return ctx.Err() != nil || hasDeadline && time.Since(start) > time.Until(deadline) }
+
 	pending := r.emptyCursors(cursors)
 	// Vary the order, so that a timeout does not omit the same partitions from every page.
 	rand.Shuffle(len(pending), func(i, j int) { pending[i], pending[j] = pending[j], pending[i] })
+
 	unread := r.readRound(ctx, cursors, pending, mustStop)
 	for _, c := range unread {
 		c.postponed = context.DeadlineExceeded
@@ -201,12 +213,16 @@ func (r *recordReader) advanceCursors(ctx context.Context, all, selected []*curs
 		return 1
 	}
 	defer release()
+
 	steps, errs := make([]fetchedRange, len(selected)), make([]error, len(selected))
 	var group panics.Group
 	for i, c := range selected {
 		group.Go(func() { steps[i], errs[i] = r.fetchStep(ctx, c) })
 	}
 	group.Wait()
+
+	// The size of a batch is unknown in advance, so an oversized batch is charged on arrival. It
+	// also reduces the number of parallel fetches from now on (ADR 30).
 	var excess int64
 	for _, step := range steps {
 		r.peakStepBytes = max(r.peakStepBytes, step.bytes)
@@ -214,6 +230,7 @@ func (r *recordReader) advanceCursors(ctx context.Context, all, selected []*curs
 	}
 	reqmem.Adjust(ctx, excess)
 	defer reqmem.Adjust(ctx, -excess)
+
 	scanned := false
 	for i, c := range selected {
 		err := errs[i]
@@ -225,6 +242,7 @@ func (r *recordReader) advanceCursors(ctx context.Context, all, selected []*curs
 			r.discardExcess(all)
 			scanned = true
 		}
+
 		if isOverloadError(err) || ctx.Err() != nil {
 			c.postponed = err
 		} else {
@@ -251,11 +269,14 @@ func (r *recordReader) discardExcess(cursors []*cursor) {
 			unmerged = append(unmerged, &cursor{buffered: c.buffered})
 		}
 	}
+
+	// Simulate the merge on the copies. The messages that remain in them cannot be on this page.
 	for range r.remainingRows {
 		if first := r.nextInTimeOrder(unmerged); first != nil {
 			first.buffered = first.buffered[1:]
 		}
 	}
+
 	for i, c := range candidates {
 		if excess := unmerged[i].buffered; len(excess) > 0 {
 			excess[0].excerpt = nil

@@ -45,6 +45,7 @@ func (r *recordReader) fetchStep(ctx context.Context, c *cursor) (fetchedRange, 
 	if r.backward {
 		return r.fetchPreceding(ctx, c)
 	}
+
 	got, err := r.fetchRange(ctx, c, c.next, r.stepBytes)
 	got.to = min(got.to, c.End)
 	c.reachedLogEnd = c.reachedLogEnd || got.to == c.End
@@ -55,12 +56,14 @@ func (r *recordReader) fetchStep(ctx context.Context, c *cursor) (fetchedRange, 
 // offset, so it estimates both the start and the size from the previous response.
 func (r *recordReader) fetchPreceding(ctx context.Context, c *cursor) (fetchedRange, error) {
 	c.reachedLogEnd = c.reachedLogEnd || c.next == c.End
+
 	all := fetchedRange{from: c.next, to: c.next}
 	for offset := max(c.next-min(c.step, r.offsetsPerStep(c)), c.Start); offset < c.next; {
 		got, err := r.fetchRange(ctx, c, offset, min(c.bytesPerOffset*(c.next-offset)+1, r.stepBytes))
 		if err != nil {
 			return fetchedRange{}, err
 		}
+
 		c.bytesPerOffset = got.bytes/max(got.to-got.from, 1) + 1
 		all.from = max(min(all.from, got.from), c.Start)
 		all.batches = append(all.batches, got.batches...)
@@ -72,6 +75,7 @@ func (r *recordReader) fetchPreceding(ctx context.Context, c *cursor) (fetchedRa
 			offset = max(offset, c.next-r.offsetsPerStep(c))
 		}
 	}
+
 	c.step = stepGrowth * (all.to - all.from)
 	return all, nil
 }
@@ -89,6 +93,7 @@ func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, maxByt
 	} else if err != nil {
 		return fetchedRange{}, err
 	}
+
 	out := fetchedRange{from: offset, to: offset + 1, bytes: int64(len(got.RecordBatches))}
 	r.bytes.Add(out.bytes)
 	aborted := newAbortedTxnTracker(got.AbortedTransactions)
@@ -117,9 +122,11 @@ func (r *recordReader) sendFetch(ctx context.Context, c *cursor, offset, maxByte
 		// A user's pages share a connection, which closes when one of them is canceled.
 		got, err = r.readRange(ctx, request)
 	}
+
 	if err != nil || c.fetched {
 		return got, err
 	}
+
 	// Stable may have been listed before End. On a busy partition, the records in between would
 	// appear to follow an open transaction.
 	c.fetched = true

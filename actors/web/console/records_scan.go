@@ -29,16 +29,19 @@ func (r *recordReader) scanRange(ctx context.Context, c *cursor, fetched fetched
 		slices.Reverse(fetched.batches)
 		end = fetched.from
 	}
+
 	start := c.next
 	for _, b := range fetched.batches {
 		for from, to := r.nextWindow(c, b); from < to; from, to = r.nextWindow(c, b) {
 			if len(c.buffered) >= r.maxBuffered() || c.next != start && time.Now().After(r.deadline) {
 				return nil
 			}
+
 			found, err := r.scanWindow(ctx, b, from, to, r.maxBuffered()-len(c.buffered))
 			if err != nil {
 				return err
 			}
+
 			c.buffer(b, found)
 			c.next = to
 			if r.backward {
@@ -46,6 +49,7 @@ func (r *recordReader) scanRange(ctx context.Context, c *cursor, fetched fetched
 			}
 		}
 	}
+
 	c.next = end
 	return nil
 }
@@ -58,6 +62,7 @@ func (r *recordReader) nextWindow(c *cursor, b fetchedBatch) (from, to int64) {
 		size = int64(r.maxBuffered())
 	}
 	size += max(b.NextOffset()-b.BaseOffset()-int64(b.Count()), 0) // offsets that compaction removed
+
 	if r.backward {
 		to = min(c.next, b.NextOffset())
 		return max(to-size, b.BaseOffset(), c.Start), to
@@ -89,10 +94,14 @@ func (r *recordReader) scanWindow(
 	if err := memory.growTo(ctx, baseBytes); err != nil {
 		return nil, err
 	}
+
 	searchCtx, cancel := context.WithTimeout(ctx, searchWindowTimeout)
 	defer cancel()
 	records := b.NewReader()
 	defer records.Close()
+
+	// A batch can be decoded only in offset order. A backward scan therefore reads the whole window
+	// and retains its last matches.
 	for from < to && (r.backward || len(found) < limit) && records.Next() {
 		p := records.Position()
 		if p.Offset >= to {
@@ -100,6 +109,7 @@ func (r *recordReader) scanWindow(
 		} else if p.Offset < from {
 			continue
 		}
+
 		if err := memory.growTo(ctx, baseBytes+2*min(p.Size, maxDecompressedRecordBytes)); err != nil {
 			return nil, err
 		}
@@ -111,9 +121,11 @@ func (r *recordReader) scanWindow(
 			from = p.Offset + 1
 		}
 	}
+
 	if err := records.Err(); err != nil {
 		found = append(found, newPlaceholder(from, b.MaxTimestamp(), err))
 	}
+
 	if r.backward {
 		slices.Reverse(found)
 	}
@@ -126,6 +138,7 @@ func (r *recordReader) scanRecord(ctx context.Context, b fetchedBatch, records *
 	if p := records.Position(); b.Codec() != 0 && p.Size > maxDecompressedRecordBytes {
 		return newPlaceholder(p.Offset, p.Timestamp, errRecordTooLarge)
 	}
+
 	x, ok := records.Decode(cmp.Or(r.maxHeaders, maxHeadersShown))
 	if !ok || !r.isMatch(ctx, x) {
 		return nil

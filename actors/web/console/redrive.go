@@ -48,10 +48,12 @@ func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redrive
 	if err != nil {
 		return nil, err
 	}
+
 	l, ok := deadletter.ParseOrigin(record)
 	if !ok {
 		return nil, notFound("record is not a share group dead-letter record")
 	}
+
 	span := redrive.Span{Partition: record.Partition, From: record.Offset, Upto: record.Offset + 1}
 	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
 }
@@ -76,6 +78,7 @@ func (c *Console) readOriginHeaders(ctx context.Context, r *http.Request) (*kgo.
 	case len(record.Headers) >= maxHeadersShown:
 		return nil, badInput("record has too many headers for the console; use troupe group redrive")
 	}
+
 	record.Topic, record.Partition, record.Offset = p.Topic, p.Partition, p.Offset
 	return record, nil
 }
@@ -106,14 +109,17 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	if c.redrives.IsWriting(o.Group) { // the job could redrive the same records
 		return redrive.Result{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
 	}
+
 	release, err := reqmem.Reserve(ctx, clientReadBytes)
 	if err != nil {
 		return redrive.Result{}, err
 	}
 	defer release()
+
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-c.options.PageTimeout/5))
 	defer cancel()
+
 	out, err := c.newRedriveClient(client.Raw).Run(ctx, o, nil)
 	if len(out.Failures) > 0 {
 		text := fmt.Sprintf("%s; %s redriven",
@@ -129,6 +135,7 @@ func describeBlockedRedrive(s redrive.Failure) string {
 		s.Err = fmt.Errorf(
 			"%w (if you trust the record, redrive it from its own page or with troupe group redrive --topic)", s.Err)
 	}
+
 	if s.To == "" {
 		return fmt.Sprintf("dead-letter record %s-%d at %d blocks later records: %s",
 			s.Topic, s.Partition, s.Offset, formatError(s.Err))
@@ -143,10 +150,12 @@ func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, erro
 	if err != nil {
 		return "", err
 	}
+
 	p, err := c.readDeadLetter(ctx, r)
 	if err != nil {
 		return "", err
 	}
+
 	// The submit button names the topic, so the user has confirmed it.
 	request := redrive.Request{
 		Group:           p.Group,
@@ -154,6 +163,7 @@ func (c *Console) redriveOne(ctx context.Context, r *http.Request) (string, erro
 		Spans:           []redrive.Span{p.span},
 		TrustedTopics:   []string{p.Topic},
 	}
+
 	out, err := c.runRedriveSync(ctx, client, request)
 	if out.Written == 0 {
 		return "", cmp.Or(err, notFound("cannot redrive: the source record no longer exists"))
@@ -192,17 +202,21 @@ func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageDat
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := parseRedriveJobForm(ctx, client, r)
 	v := &pageData{Title: "Bulk redrive", Section: "groups", Body: p}
+
 	p.Job = c.redrives.Get(client.owner, p.Name)
 	if p.Job == nil {
 		return v, err
 	}
+
 	v.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
 	p.Running = p.Job.Ended.IsZero()
 	if p.Running {
 		v.RefreshSeconds = 1
 	}
+
 	p.Found, p.MissingSources = p.Job.Total()
 	for _, s := range p.Job.Failures {
 		p.Errors = append(p.Errors, describeBlockedRedrive(s))
@@ -221,15 +235,18 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 	if err != nil {
 		return "", err
 	}
+
 	to := url.Values{}
 	for _, name := range []string{"name", "find", "old", "rate"} {
 		to.Set(name, r.FormValue(name))
 	}
 	location := Path + "group/redrive?" + to.Encode()
+
 	if r.PostFormValue("do") == "stop" {
 		c.redrives.Stop(user.owner, r.FormValue("name"))
 		return location, nil
 	}
+
 	p, err := parseRedriveJobForm(ctx, user, r)
 	if err != nil {
 		return "", err
@@ -238,6 +255,7 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 	if err != nil {
 		return "", err
 	}
+
 	// The job needs its own client, because the session's client closes when idle.
 	client, err := kgo.NewClient(user.Raw.Opts()...)
 	if err != nil {
@@ -262,16 +280,19 @@ func (v *redriveJobView) buildRequest(
 		CommitProgress:  v.canCommitProgress(),
 		DryRun:          r.PostFormValue("do") != "write",
 	}
+
 	o.Rate, _ = strconv.Atoi(v.Rate)
 	if o.Rate < 1 || o.Rate > maxRedriveRate || len(v.Find) > maxSearchBytes {
 		return o, badInput(
 			fmt.Sprintf("rate must be between 1 and %d records per second, and the search text at most %d bytes",
 				maxRedriveRate, maxSearchBytes))
 	}
+
 	d, err := describePathTopic(ctx, client, withRecordPath(r, v.DeadLetterTopic, 0, 0))
 	if err != nil {
 		return o, err
 	}
+
 	cursors, progressErr, err := v.openCursors(ctx, client, d)
 	for _, c := range cursors {
 		o.Spans, err =

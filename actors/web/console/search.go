@@ -41,6 +41,7 @@ func (s *schemaSearch) matches(ctx context.Context, r batch.Record) bool {
 	key, value := recordcodec.Fields(s.topic, r)
 	decodedKey := s.decode(ctx, key)
 	s.hasKeySchema = s.hasKeySchema || decodedKey.Format != ""
+
 	if s.filter.Text == "" && s.filter.Field == "" {
 		return s.filter.Matches(r, decodedKey, recordcodec.Decoded{})
 	}
@@ -92,16 +93,19 @@ func (c *schemaCache) Find(
 	if e, ok := c.entries[key]; ok {
 		return e.schema, e.err
 	}
+
 	if ctx.Err() != nil {
 		return nil, errLookupTimeout
 	}
 	if c.bytes >= maxSchemaCacheBytes {
 		c.reset(ctx)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
 	s, err := c.registry.Find(ctx, id, subject)
 	c.entries[key] = schemaEntry{s, err}
+
 	size := int64(schemaEntryBytes)
 	if err == nil {
 		size += int64(s.Bytes)

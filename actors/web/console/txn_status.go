@@ -54,10 +54,12 @@ func (c *cursor) labelUnstableRecords(messages []*message) {
 		if m.Partition != c.Partition || m.Offset < c.Stable || c.Stable < 0 {
 			continue
 		}
+
 		m.TxnStatus = TxnBlocked
 		if !m.Transactional {
 			continue
 		}
+
 		laterMarkers := slices.DeleteFunc(slices.Clone(c.markers), func(e txnMarker) bool {
 			return e.producer != m.Producer || e.offset < m.Offset
 		})
