@@ -89,11 +89,14 @@ func formatContent(e excerpt, maxIndentedBytes int, format string) content {
 		c.Format = string(detected)
 		return c
 	case format == formatAuto && detected == recordcodec.PlainJSON:
-		c.Format, c.Text = "JSON", indentJSON(e.head, maxIndentedBytes)
-	case format == formatText || format == formatAuto && detected == recordcodec.Text:
-		c.Format, c.Text = "text", escapeControlChars(string(e.head), true)
+		c.Format = "JSON"
+		c.Text = indentJSON(e.head, maxIndentedBytes)
+	case format == formatText || (format == formatAuto && detected == recordcodec.Text):
+		c.Format = "text"
+		c.Text = escapeControlChars(string(e.head), true)
 	default:
-		c.Format, c.Text = "hex", strings.TrimSuffix(hex.Dump(e.head), "\n")
+		c.Format = "hex"
+		c.Text = strings.TrimSuffix(hex.Dump(e.head), "\n")
 	}
 
 	if format == formatAuto {
@@ -184,10 +187,11 @@ const maxPreviewRunes = 160
 func (c content) oneLinePreview() string {
 	text := cmp.Or(c.Decoded, c.Text)
 	if c.Format == "hex" && c.Decoded == "" { // omit the dump's offset and ASCII columns
+		const hexStart, hexEnd = 10, 58 // columns in a line of hex.Dump
 		var b strings.Builder
 		for row := range strings.Lines(text) {
-			if b.Len() < maxPreviewRunes && len(row) > 58 {
-				b.WriteString(strings.TrimSpace(row[10:58]) + " ")
+			if b.Len() < maxPreviewRunes && len(row) > hexEnd {
+				b.WriteString(strings.TrimSpace(row[hexStart:hexEnd]) + " ")
 			}
 		}
 		text = b.String()

@@ -61,36 +61,39 @@ func (c *Console) deadLettersPage(ctx context.Context, r *http.Request) (*pageDa
 		return nil, err
 	}
 
-	p := &deadLettersView{
+	view := &deadLettersView{
 		Name:            r.FormValue("name"),
 		Find:            r.FormValue("find"),
 		IncludeRedriven: r.FormValue("old") != "",
 		Cursor:          r.FormValue("on"),
 	}
-	p.Written, _ = strconv.Atoi(r.FormValue("written"))
-	p.Missing, _ = strconv.Atoi(r.FormValue("missing"))
-	p.Remaining, _ = strconv.Atoi(r.FormValue("remaining"))
-	v := &pageData{Title: "Dead-letter records", Section: "groups", Body: p}
+	view.Written, _ = strconv.Atoi(r.FormValue("written"))
+	view.Missing, _ = strconv.Atoi(r.FormValue("missing"))
+	view.Remaining, _ = strconv.Atoi(r.FormValue("remaining"))
+	page := &pageData{Title: "Dead-letter records", Section: "groups", Body: view}
 
-	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil || p.DeadLetterTopic == "" {
-		return v, err
+	view.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, view.Name)
+	if err != nil || view.DeadLetterTopic == "" {
+		return page, err
 	}
 
-	d, err := describePathTopic(ctx, client, withRecordPath(r, p.DeadLetterTopic, 0, 0))
+	d, err := describePathTopic(ctx, client, withRecordPath(r, view.DeadLetterTopic, 0, 0))
 	if err == nil {
-		err = loadDeadLetters(ctx, client, d, v, p)
+		err = loadDeadLetters(ctx, client, d, page, view)
 	}
 	if httpStatusOf(err) == http.StatusNotFound {
 		err = nil // the topic is created on the first write
 	}
-	return v, err
+	return page, err
 }
 
 // lookupDeadLetterTopic returns the group's configured dead-letter topic, or "" if it has none.
 func lookupDeadLetterTopic(ctx context.Context, client *userClient, group string) (string, error) {
-	r, resource := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames =
-		kmsg.ConfigResourceTypeGroupConfig, group, []string{configdef.DeadLetterTopic}
+	resource := kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType = kmsg.ConfigResourceTypeGroupConfig
+	resource.ResourceName = group
+	resource.ConfigNames = []string{configdef.DeadLetterTopic}
+	r := kmsg.NewPtrDescribeConfigsRequest()
 	r.Resources = append(r.Resources, resource)
 
 	resp, err := r.RequestWith(ctx, client.Raw)
@@ -115,7 +118,8 @@ func (v *deadLettersView) openCursors(
 	ctx context.Context, client *userClient, d kadm.TopicDetail,
 ) (all []*cursor, progressErr, err error) {
 	from := &messagesView{messageQuery: messageQuery{From: "start", query: url.Values{"on": {v.Cursor}}}}
-	if all, err = from.openCursors(ctx, client, d); err != nil || v.Cursor != "" || v.IncludeRedriven {
+	all, err = from.openCursors(ctx, client, d)
+	if err != nil || v.Cursor != "" || v.IncludeRedriven {
 		return all, nil, err
 	}
 
@@ -139,15 +143,16 @@ func loadDeadLetters(
 	v.addWarning("cannot determine which records were already redriven", progressErr)
 
 	reader := newRecordReader(client, d)
-	reader.display, reader.matches = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}, p.matchesRecord
+	reader.display = displayOptions{maxKeyBytes: 512, maxValueBytes: 512}
+	reader.matches = p.matchesRecord
 	messages, err := reader.readMerged(ctx, cursors, maxDeadLettersShown)
 	if err != nil {
 		return err
 	}
 
 	for _, m := range messages {
-		if l, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
-			p.Rows = append(p.Rows, deadLetterRow{m, l, m.headerValue(deadletter.HeaderMessage)})
+		if origin, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
+			p.Rows = append(p.Rows, deadLetterRow{m, origin, m.headerValue(deadletter.HeaderMessage)})
 		}
 	}
 
@@ -202,26 +207,30 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		return "", err
 	}
 
-	p := &deadLettersView{
+	view := &deadLettersView{
 		Name:            r.PostFormValue("name"),
 		Find:            r.PostFormValue("find"),
 		IncludeRedriven: r.PostFormValue("old") != "",
 		Cursor:          r.PostFormValue("on"),
 	}
-	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err != nil {
+	view.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, view.Name)
+	if err != nil {
 		return "", err
 	}
 
 	rows := r.PostForm["row"]
-	if p.DeadLetterTopic == "" || len(rows) == 0 || len(rows) > maxDeadLettersShown {
+	if view.DeadLetterTopic == "" || len(rows) == 0 || len(rows) > maxDeadLettersShown {
 		return "", badInput(fmt.Sprintf("select between 1 and %d records to redrive; got %d",
 			maxDeadLettersShown, len(rows)))
 	}
 
-	pageEnds, selected := decodeCursor(r.PostFormValue("upto")), parseSelectedRows(rows)
-	request := redrive.Request{Group: p.Name, DeadLetterTopic: p.DeadLetterTopic, Spans: selected}
-	request.CommitProgress = p.canCommitProgress() &&
-		r.PostFormValue("listed") == strconv.Itoa(len(rows))
+	pageEnds := decodeCursor(r.PostFormValue("upto"))
+	selected := parseSelectedRows(rows)
+	request := redrive.Request{Group: view.Name, DeadLetterTopic: view.DeadLetterTopic, Spans: selected}
+
+	// Committing the progress of a partial selection would skip the unselected records.
+	allSelected := r.PostFormValue("listed") == strconv.Itoa(len(rows))
+	request.CommitProgress = view.canCommitProgress() && allSelected
 	if request.CommitProgress {
 		request.Spans = addPageEnds(selected, pageEnds)
 	}
@@ -234,7 +243,7 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 
 	_, missing := out.Total()
 	to := url.Values{
-		"name":      {p.Name},
+		"name":      {view.Name},
 		"written":   {fmt.Sprint(out.Written)},
 		"missing":   {fmt.Sprint(missing)},
 		"remaining": {fmt.Sprint(remaining)},
@@ -244,8 +253,8 @@ func (c *Console) redriveSelected(ctx context.Context, r *http.Request) (string,
 		// again. Set it for both the redirect and the redisplayed form.
 		r.Form.Set("on", encodeCursor(pageEnds))
 		to.Set("on", encodeCursor(pageEnds))
-		to.Set("find", p.Find)
-		if p.IncludeRedriven {
+		to.Set("find", view.Find)
+		if view.IncludeRedriven {
 			to.Set("old", "1")
 		}
 	}

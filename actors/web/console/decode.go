@@ -63,7 +63,8 @@ func (m *message) mayHaveSchema() bool {
 func (c *content) decode(ctx context.Context, registry recordcodec.Registry, topic string) error {
 	field := c.stored
 	c.stored = recordcodec.Field{}
-	field.Topic, field.Oversized = topic, c.Truncated
+	field.Topic = topic
+	field.Oversized = c.Truncated
 
 	d, err := field.Decode(ctx, registry)
 	if err != nil || d.Format == "" {

@@ -78,7 +78,7 @@ const maxFilterBytes = 4 << 10
 var messageCounts = []int{20, 50, 200}
 
 func parseMessageQuery(r *http.Request) messageQuery {
-	a := messageQuery{
+	query := messageQuery{
 		Partition: r.FormValue("partition"),
 		From:      cmp.Or(r.FormValue("from"), "newest"),
 		At:        strings.TrimSpace(r.FormValue("at")),
@@ -91,11 +91,11 @@ func parseMessageQuery(r *http.Request) messageQuery {
 		query:     r.URL.Query(),
 	}
 
-	a.Count, _ = strconv.Atoi(r.FormValue("count"))
-	if !slices.Contains(messageCounts, a.Count) {
-		a.Count = messageCounts[1]
+	query.Count, _ = strconv.Atoi(r.FormValue("count"))
+	if !slices.Contains(messageCounts, query.Count) {
+		query.Count = messageCounts[1]
 	}
-	return a
+	return query
 }
 
 func (m *messageQuery) filter() recordcodec.Filter {
@@ -137,20 +137,20 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 		return nil, err
 	}
 
-	p := &messagesView{
+	view := &messagesView{
 		Topic:        d.Topic,
 		Partitions:   d.Partitions.Numbers(),
 		messageQuery: parseMessageQuery(r),
 		Counts:       messageCounts,
 		StartChoices: messageStartChoices,
 	}
-	slices.Sort(p.Partitions)
-	v := &pageData{Title: "Messages in " + d.Topic, Section: "topics", Body: p}
-	if p.Live && p.From == "newest" {
-		v.RefreshSeconds = 2
+	slices.Sort(view.Partitions)
+	page := &pageData{Title: "Messages in " + d.Topic, Section: "topics", Body: view}
+	if view.Live && view.From == "newest" {
+		page.RefreshSeconds = 2
 	}
 
-	if max(len(p.Key), len(p.Find), len(p.Field)) > maxFilterBytes {
+	if max(len(view.Key), len(view.Find), len(view.Field)) > maxFilterBytes {
 		return nil, badInput(fmt.Sprintf("a search condition must have at most %d bytes", maxFilterBytes))
 	}
 
@@ -158,43 +158,46 @@ func (c *Console) messagesPage(ctx context.Context, r *http.Request) (*pageData,
 	if err != nil {
 		return nil, err
 	}
-	cursors, err := p.openCursors(ctx, client, d)
+	cursors, err := view.openCursors(ctx, client, d)
 	if err != nil {
 		return nil, err
 	}
 
-	from := time.Now()
+	start := time.Now()
 	reader := newRecordReader(client, d)
-	reader.backward, reader.matches, reader.display =
-		p.From == "newest", p.recordFilter(), displayOptions{1 << 10, 4 << 10, p.Format}
-	reader.search = newSchemaSearch(registry, d.Topic, p.filter())
-	reader.parsesJSON = p.Field != ""
-	if p.Rows, err = reader.readMerged(ctx, cursors, p.Count); err != nil {
+	reader.backward = view.From == "newest"
+	reader.matches = view.recordFilter()
+	reader.display = displayOptions{maxKeyBytes: 1 << 10, maxValueBytes: 4 << 10, format: view.Format}
+	reader.search = newSchemaSearch(registry, d.Topic, view.filter())
+	reader.parsesJSON = view.Field != ""
+	view.Rows, err = reader.readMerged(ctx, cursors, view.Count)
+	if err != nil {
 		return nil, err
 	}
 
 	if reader.search != nil {
 		reader.search.schemas.reset(ctx)
 	}
-	p.Read, p.Bytes = reader.records, reader.bytes.Load()
-	p.Took = time.Since(from)
-	v.warnUnreadPartitions(cursors)
-	p.setNextPageURL(cursors, reader.backward)
+	view.Read = reader.records
+	view.Bytes = reader.bytes.Load()
+	view.Took = time.Since(start)
+	page.warnUnreadPartitions(cursors)
+	view.setNextPageURL(cursors, reader.backward)
 
-	c.decodeMessages(ctx, r, v, p.Rows...)
+	c.decodeMessages(ctx, r, page, view.Rows...)
 	if s := reader.search; s != nil {
-		v.addWarning("some records were searched without decoding", s.err)
+		page.addWarning("some records were searched without decoding", s.err)
 		if s.hasKeySchema {
-			return v, nil // The partition depends on the encoded key, including its schema ID.
+			return page, nil // The partition depends on the encoded key, including its schema ID.
 		}
 	}
 
-	if n := len(d.Partitions); p.Key != "" && p.Partition == "" && n > 1 {
-		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(p.Key)}, n)
-		p.KeyPartition = strconv.Itoa(at)
-		p.KeyPartitionURL = p.partitionURL(p.KeyPartition)
+	if n := len(d.Partitions); view.Key != "" && view.Partition == "" && n > 1 {
+		at := kgo.StickyKeyPartitioner(nil).ForTopic(d.Topic).Partition(&kgo.Record{Key: []byte(view.Key)}, n)
+		view.KeyPartition = strconv.Itoa(at)
+		view.KeyPartitionURL = view.partitionURL(view.KeyPartition)
 	}
-	return v, nil
+	return page, nil
 }
 
 // errLeaderUnavailable marks a cursor that could not be positioned.
@@ -286,8 +289,9 @@ func decodeCursor(s string) map[int32]int64 {
 	all := map[int32]int64{}
 	for one := range strings.SplitSeq(s, "_") {
 		partition, offset, _ := strings.Cut(one, "-")
-		p, err := strconv.ParseInt(partition, 10, 32)
-		if o, err2 := strconv.ParseInt(offset, 10, 64); err == nil && err2 == nil {
+		p, partitionErr := strconv.ParseInt(partition, 10, 32)
+		o, offsetErr := strconv.ParseInt(offset, 10, 64)
+		if partitionErr == nil && offsetErr == nil {
 			all[int32(p)] = o
 		}
 	}
@@ -303,7 +307,8 @@ func (m *messagesView) setNextPageURL(cursors []*cursor, backward bool) {
 		}
 
 		at := *c
-		at.next, at.buffered = c.resumeOffset(backward), nil
+		at.next = c.resumeOffset(backward)
+		at.buffered = nil
 		m.Remaining += at.remainingOffsets(backward)
 		positions = append(positions, strconv.Itoa(int(c.Partition))+"-"+strconv.FormatInt(at.next, 10))
 	}
@@ -379,7 +384,8 @@ func (c *Console) readMessageWithHeaders(
 
 	reader := newRecordReader(client, d)
 	reader.maxHeaders = maxHeaders
-	reader.display, reader.matches = s, func(x batch.Record) bool {
+	reader.display = s
+	reader.matches = func(x batch.Record) bool {
 		return x.Offset == offset && (matches == nil || matches(x))
 	}
 

@@ -48,23 +48,23 @@ func (c *Console) newMessagePage(ctx context.Context, r *http.Request) (*pageDat
 		return nil, err
 	}
 
-	p := produceForm{
+	form := produceForm{
 		Topic: d.Topic, Partitions: d.Partitions.Numbers(), Partition: r.FormValue("partition"),
 		Key: r.FormValue("key"), Value: r.FormValue("value"), Headers: r.FormValue("headers"),
 		Null: r.FormValue("null") != "", Raw: r.FormValue("raw") != "",
 	}
-	slices.Sort(p.Partitions)
-	p.Produced = r.Method == http.MethodGet && r.FormValue("produced") != ""
+	slices.Sort(form.Partitions)
+	form.Produced = r.Method == http.MethodGet && r.FormValue("produced") != ""
 
-	p.Schemas, err = c.describeSchemas(ctx, r, d.Topic)
-	p.OffersRaw = len(p.Schemas) > 0 || err != nil || r.Method == http.MethodPost
+	form.Schemas, err = c.describeSchemas(ctx, r, d.Topic)
+	form.OffersRaw = len(form.Schemas) > 0 || err != nil || r.Method == http.MethodPost
 
-	v := &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: p}
+	v := &pageData{Title: "Produce to " + d.Topic, Section: "topics", Body: form}
 	v.addWarning("cannot determine whether the topic has a schema", err)
 	return v, nil
 }
 
-func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic string) (all []fieldSchema, _ error) {
+func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic string) ([]fieldSchema, error) {
 	registry, err := c.recordSchemas(r)
 	if registry == nil {
 		return nil, err
@@ -72,6 +72,8 @@ func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic st
 
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
+
+	var all []fieldSchema
 	for _, part := range []recordcodec.Part{recordcodec.Key, recordcodec.Value} {
 		subject := recordcodec.Field{Topic: topic, Part: part}.Subject()
 		s, err := registry.Latest(ctx, subject)
@@ -98,8 +100,11 @@ func (c *Console) encodeRecord(ctx context.Context, r *http.Request, record *kgo
 	defer release()
 
 	key, value := recordcodec.Fields(record.Topic, adminclient.BatchRecord(record))
-	key.Oversized, value.Oversized = len(key.Data) > maxConvertedBytes, len(value.Data) > maxConvertedBytes
-	if record.Key, err = key.Encode(ctx, registry); err == nil {
+	key.Oversized = len(key.Data) > maxConvertedBytes
+	value.Oversized = len(value.Data) > maxConvertedBytes
+
+	record.Key, err = key.Encode(ctx, registry)
+	if err == nil {
 		record.Value, err = value.Encode(ctx, registry)
 	}
 	if err != nil {

@@ -119,9 +119,10 @@ func (c *cursor) resumeOffset(backward bool) int64 {
 // only if ctx ends while it waits for memory. The cursors hold the errors of their partitions.
 func (r *recordReader) readMerged(
 	ctx context.Context, cursors []*cursor, maxMessages int,
-) (merged []*message, _ error) {
+) ([]*message, error) {
 	r.remainingRows = maxMessages
-	r.stepBytes = min(max(maxScanBytes/2/int64(max(len(cursors), 1)), minStepBytes), maxStepBytes)
+	fairShare := maxScanBytes / 2 / int64(max(len(cursors), 1))
+	r.stepBytes = min(max(fairShare, minStepBytes), maxStepBytes)
 
 	// The candidates for the page and the matches of one more step exist at the same time.
 	release, err := reqmem.Reserve(ctx, int64(2*r.maxBuffered()*r.display.maxExcerptBytes()))
@@ -132,6 +133,8 @@ func (r *recordReader) readMerged(
 
 	r.readFirstRound(ctx, cursors)
 	mustStop := func() bool { return r.isBudgetExhausted() || ctx.Err() != nil }
+
+	var merged []*message
 	for r.remainingRows > 0 {
 		if empty := r.emptyCursors(cursors); len(empty) > 0 && !mustStop() {
 			r.readRound(ctx, cursors, empty, mustStop)
@@ -147,7 +150,8 @@ func (r *recordReader) readMerged(
 		if err := reserveForPage(ctx, first.buffered[0].formattedBytes()); err != nil {
 			return nil, err
 		}
-		merged, first.buffered = append(merged, first.buffered[0]), first.buffered[1:]
+		merged = append(merged, first.buffered[0])
+		first.buffered = first.buffered[1:]
 		r.remainingRows--
 	}
 
@@ -169,7 +173,10 @@ func (r *recordReader) emptyCursors(cursors []*cursor) []*cursor {
 func (r *recordReader) readFirstRound(ctx context.Context, cursors []*cursor) {
 	start := time.Now()
 	deadline, hasDeadline := ctx.Deadline()
-	mustStop := func() bool { return ctx.Err() != nil || hasDeadline && time.Since(start) > time.Until(deadline) }
+	mustStop := func() bool {
+		usedHalf := hasDeadline && time.Since(start) > time.Until(deadline)
+		return ctx.Err() != nil || usedHalf
+	}
 
 	pending := r.emptyCursors(cursors)
 	// Vary the order, so that a timeout does not omit the same partitions from every page.
@@ -214,7 +221,8 @@ func (r *recordReader) advanceCursors(ctx context.Context, all, selected []*curs
 	}
 	defer release()
 
-	steps, errs := make([]fetchedRange, len(selected)), make([]error, len(selected))
+	steps := make([]fetchedRange, len(selected))
+	errs := make([]error, len(selected))
 	var group panics.Group
 	for i, c := range selected {
 		group.Go(func() { steps[i], errs[i] = r.fetchStep(ctx, c) })
@@ -299,8 +307,9 @@ func (r *recordReader) nextInTimeOrder(cursors []*cursor) (first *cursor) {
 			first = c
 			continue
 		}
-		if order := c.buffered[0].Time.Compare(first.buffered[0].Time); order > 0 && r.backward ||
-			order < 0 && !r.backward {
+
+		order := c.buffered[0].Time.Compare(first.buffered[0].Time)
+		if (r.backward && order > 0) || (!r.backward && order < 0) {
 			first = c
 		}
 	}

@@ -58,8 +58,10 @@ func (r *recordReader) fetchPreceding(ctx context.Context, c *cursor) (fetchedRa
 	c.reachedLogEnd = c.reachedLogEnd || c.next == c.End
 
 	all := fetchedRange{from: c.next, to: c.next}
-	for offset := max(c.next-min(c.step, r.offsetsPerStep(c)), c.Start); offset < c.next; {
-		got, err := r.fetchRange(ctx, c, offset, min(c.bytesPerOffset*(c.next-offset)+1, r.stepBytes))
+	start := max(c.next-min(c.step, r.offsetsPerStep(c)), c.Start)
+	for offset := start; offset < c.next; {
+		estimatedBytes := c.bytesPerOffset*(c.next-offset) + 1
+		got, err := r.fetchRange(ctx, c, offset, min(estimatedBytes, r.stepBytes))
 		if err != nil {
 			return fetchedRange{}, err
 		}
@@ -90,7 +92,8 @@ func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, maxByt
 	got, err := r.sendFetch(ctx, c, offset, maxBytes)
 	if errors.Is(err, kerr.OffsetOutOfRange) && got.LogStartOffset > offset {
 		return fetchedRange{from: offset, to: got.LogStartOffset}, nil // the log was trimmed concurrently
-	} else if err != nil {
+	}
+	if err != nil {
 		return fetchedRange{}, err
 	}
 
@@ -106,7 +109,8 @@ func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, maxByt
 		} else if !b.Control() {
 			out.batches = append(out.batches, fetchedBatch{b, aborted.isAborted(b)})
 		}
-		out.from, out.to = min(out.from, b.BaseOffset()), max(out.to, b.NextOffset())
+		out.from = min(out.from, b.BaseOffset())
+		out.to = max(out.to, b.NextOffset())
 	}
 	return out, nil
 }

@@ -33,7 +33,8 @@ func (r *recordReader) scanRange(ctx context.Context, c *cursor, fetched fetched
 	start := c.next
 	for _, b := range fetched.batches {
 		for from, to := r.nextWindow(c, b); from < to; from, to = r.nextWindow(c, b) {
-			if len(c.buffered) >= r.maxBuffered() || c.next != start && time.Now().After(r.deadline) {
+			hasAdvanced := c.next != start
+			if len(c.buffered) >= r.maxBuffered() || (hasAdvanced && time.Now().After(r.deadline)) {
 				return nil
 			}
 
@@ -74,8 +75,10 @@ func (r *recordReader) nextWindow(c *cursor, b fetchedBatch) (from, to int64) {
 // buffer appends messages of b.
 func (c *cursor) buffer(b fetchedBatch, messages []*message) {
 	for _, m := range messages {
-		m.Partition, m.Transactional = c.Partition, b.Transactional()
-		m.Producer, m.Epoch = b.ProducerID(), b.ProducerEpoch()
+		m.Partition = c.Partition
+		m.Transactional = b.Transactional()
+		m.Producer = b.ProducerID()
+		m.Epoch = b.ProducerEpoch()
 		if b.aborted {
 			m.TxnStatus = TxnAborted
 		}
@@ -87,7 +90,7 @@ func (c *cursor) buffer(b fetchedBatch, messages []*message) {
 // decoded yield a placeholder. It fails only if ctx ends while it waits for memory.
 func (r *recordReader) scanWindow(
 	ctx context.Context, b fetchedBatch, from, to int64, limit int,
-) (found []*message, _ error) {
+) ([]*message, error) {
 	var memory reservation
 	defer memory.release()
 	baseBytes := b.DecoderBytes() + r.filterBytes()
@@ -102,6 +105,7 @@ func (r *recordReader) scanWindow(
 
 	// A batch can be decoded only in offset order. A backward scan therefore reads the whole window
 	// and retains its last matches.
+	var found []*message
 	for from < to && (r.backward || len(found) < limit) && records.Next() {
 		p := records.Position()
 		if p.Offset >= to {

@@ -49,13 +49,13 @@ func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redrive
 		return nil, err
 	}
 
-	l, ok := deadletter.ParseOrigin(record)
+	origin, ok := deadletter.ParseOrigin(record)
 	if !ok {
 		return nil, notFound("record is not a share group dead-letter record")
 	}
 
 	span := redrive.Span{Partition: record.Partition, From: record.Offset, Upto: record.Offset + 1}
-	return &redriveView{l, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
+	return &redriveView{origin, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
 }
 
 // readOriginHeaders returns the record that the request path identifies, reduced to the parts that
@@ -64,7 +64,9 @@ func (c *Console) readOriginHeaders(ctx context.Context, r *http.Request) (*kgo.
 	const maxBytes = 32 << 10 // exceeds any group ID or topic name
 	record := &kgo.Record{}
 	p, err := c.readMessage(ctx, r, displayOptions{}, func(x batch.Record) bool {
-		record.Key, record.Value = newExcerpt(x.Key, 0).head, newExcerpt(x.Value, 0).head
+		// Empty excerpts preserve only whether the key and the value are null.
+		record.Key = newExcerpt(x.Key, 0).head
+		record.Value = newExcerpt(x.Value, 0).head
 		for _, h := range x.Headers {
 			record.Headers = append(record.Headers, kgo.RecordHeader{
 				Key: copyPrefix(h.Key, maxBytes), Value: newExcerpt(h.Value, maxBytes).head,
@@ -79,7 +81,9 @@ func (c *Console) readOriginHeaders(ctx context.Context, r *http.Request) (*kgo.
 		return nil, badInput("record has too many headers for the console; use troupe group redrive")
 	}
 
-	record.Topic, record.Partition, record.Offset = p.Topic, p.Partition, p.Offset
+	record.Topic = p.Topic
+	record.Partition = p.Partition
+	record.Offset = p.Offset
 	return record, nil
 }
 
@@ -189,9 +193,12 @@ const defaultRedriveRate, maxRedriveRate, maxSearchBytes = 100, 100_000, 1000
 func parseRedriveJobForm(ctx context.Context, client *userClient, r *http.Request) (p *redriveJobView, err error) {
 	p = &redriveJobView{Rate: cmp.Or(r.FormValue("rate"), strconv.Itoa(defaultRedriveRate))}
 	// Clone the strings so that a job does not retain the whole form body.
-	p.Name, p.Find, p.IncludeRedriven =
-		strings.Clone(r.FormValue("name")), strings.Clone(r.FormValue("find")), r.FormValue("old") != ""
-	if p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name); err == nil && p.DeadLetterTopic == "" {
+	p.Name = strings.Clone(r.FormValue("name"))
+	p.Find = strings.Clone(r.FormValue("find"))
+	p.IncludeRedriven = r.FormValue("old") != ""
+
+	p.DeadLetterTopic, err = lookupDeadLetterTopic(ctx, client, p.Name)
+	if err == nil && p.DeadLetterTopic == "" {
 		err = notFound("group has no dead-letter topic")
 	}
 	return p, err
@@ -203,29 +210,29 @@ func (c *Console) redriveJobPage(ctx context.Context, r *http.Request) (*pageDat
 		return nil, err
 	}
 
-	p, err := parseRedriveJobForm(ctx, client, r)
-	v := &pageData{Title: "Bulk redrive", Section: "groups", Body: p}
+	view, err := parseRedriveJobForm(ctx, client, r)
+	page := &pageData{Title: "Bulk redrive", Section: "groups", Body: view}
 
-	p.Job = c.redrives.Get(client.owner, p.Name)
-	if p.Job == nil {
-		return v, err
-	}
-
-	v.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
-	p.Running = p.Job.Ended.IsZero()
-	if p.Running {
-		v.RefreshSeconds = 1
+	view.Job = c.redrives.Get(client.owner, view.Name)
+	if view.Job == nil {
+		return page, err
 	}
 
-	p.Found, p.MissingSources = p.Job.Total()
-	for _, s := range p.Job.Failures {
-		p.Errors = append(p.Errors, describeBlockedRedrive(s))
+	page.addWarning("cannot start another job", err) // the current job must remain visible and stoppable
+	view.Running = view.Job.Ended.IsZero()
+	if view.Running {
+		page.RefreshSeconds = 1
 	}
-	p.Canceled = p.Job.Err == context.Canceled
-	if p.Job.Err != nil && !p.Canceled {
-		p.Errors = append(p.Errors, formatError(p.Job.Err))
+
+	view.Found, view.MissingSources = view.Job.Total()
+	for _, s := range view.Job.Failures {
+		view.Errors = append(view.Errors, describeBlockedRedrive(s))
 	}
-	return v, nil
+	view.Canceled = view.Job.Err == context.Canceled
+	if view.Job.Err != nil && !view.Canceled {
+		view.Errors = append(view.Errors, formatError(view.Job.Err))
+	}
+	return page, nil
 }
 
 // startOrStopRedriveJob handles the bulk redrive form. It starts a dry run or a redrive, or stops
@@ -295,8 +302,8 @@ func (v *redriveJobView) buildRequest(
 
 	cursors, progressErr, err := v.openCursors(ctx, client, d)
 	for _, c := range cursors {
-		o.Spans, err =
-			append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End}), cmp.Or(err, c.err)
+		o.Spans = append(o.Spans, redrive.Span{Partition: c.Partition, From: c.next, Upto: c.End})
+		err = cmp.Or(err, c.err)
 	}
 	return o, cmp.Or(err, progressErr)
 }

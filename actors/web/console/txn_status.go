@@ -39,7 +39,8 @@ func newAbortedTxnTracker(txns []kmsg.FetchResponseTopicPartitionAbortedTransact
 // order.
 func (a *abortedTxnTracker) isAborted(b batch.Batch) bool {
 	for len(a.upcoming) > 0 && a.upcoming[0].FirstOffset <= b.LastOffset() {
-		a.activeProducers[a.upcoming[0].ProducerID], a.upcoming = true, a.upcoming[1:]
+		a.activeProducers[a.upcoming[0].ProducerID] = true
+		a.upcoming = a.upcoming[1:]
 	}
 	return b.Transactional() && a.activeProducers[b.ProducerID()]
 }
@@ -63,10 +64,16 @@ func (c *cursor) labelUnstableRecords(messages []*message) {
 		laterMarkers := slices.DeleteFunc(slices.Clone(c.markers), func(e txnMarker) bool {
 			return e.producer != m.Producer || e.offset < m.Offset
 		})
-		if len(laterMarkers) == 0 && c.reachedLogEnd {
-			m.TxnStatus = TxnOpen
-		} else if len(laterMarkers) > 0 &&
-			!slices.MinFunc(laterMarkers, func(a, b txnMarker) int { return cmp.Compare(a.offset, b.offset) }).commit {
+		if len(laterMarkers) == 0 {
+			// Unless the scan reached the log end, the marker may be in the unread range.
+			if c.reachedLogEnd {
+				m.TxnStatus = TxnOpen
+			}
+			continue
+		}
+
+		next := slices.MinFunc(laterMarkers, func(a, b txnMarker) int { return cmp.Compare(a.offset, b.offset) })
+		if !next.commit {
 			m.TxnStatus = TxnAborted
 		}
 	}
