@@ -116,7 +116,7 @@ func withBrokerMessage(err error, message string) error {
 		return err
 	}
 	code, _, _ := strings.Cut(formatError(err), ":")
-	return httpError{httpStatusOf(err), code + ": " + message}
+	return httpError{status: httpStatusOf(err), text: code + ": " + message}
 }
 
 func (c *Console) logoutPage(context.Context, *http.Request) (*pageData, error) {

@@ -244,8 +244,11 @@ func deleteUser(ctx context.Context, client *userClient, r *http.Request) (strin
 
 	// Do this last, because the user can create tokens until it is deleted.
 	if err := revokeUserTokens(ctx, client, name); err != nil {
-		return "", httpError{httpStatusOf(err), "deleted the user, but failed to revoke its delegation tokens (" +
-			formatError(err) + "): run troupe token expire --owner NAME"}
+		return "", httpError{
+			status: httpStatusOf(err),
+			text: "deleted the user, but failed to revoke its delegation tokens (" +
+				formatError(err) + "): run troupe token expire --owner NAME",
+		}
 	}
 
 	return accessURL, nil

@@ -22,7 +22,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 	slots := httplimit.NewSlots()
 	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		caller, err := c.authenticate(r)
-		r = r.WithContext(context.WithValue(r.Context(), loginKey{}, login{caller, err}))
+		r = r.WithContext(context.WithValue(r.Context(), loginKey{}, login{caller: caller, err: err}))
 
 		if r.Method != http.MethodPost {
 			r.Body = http.NoBody // FormValue would parse a multipart body of any size
@@ -36,7 +36,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 		defer cancel()
 		release, err := slots.Acquire(ctx, caller.LimitKey())
 		if err != nil {
-			c.renderError(w, r, httpError{http.StatusServiceUnavailable, err.Error()})
+			c.renderError(w, r, httpError{status: http.StatusServiceUnavailable, text: err.Error()})
 			return
 		}
 		defer release()

@@ -55,7 +55,12 @@ func (c *Console) backupsPage(ctx context.Context, r *http.Request) (*pageData, 
 	})
 	view.pager, points = paginate(r, points)
 	for _, point := range points {
-		view.Rows = append(view.Rows, restorePointRow{point.ClusterID, point.ID, time.UnixMilli(point.Time), point.Partial})
+		view.Rows = append(view.Rows, restorePointRow{
+			ClusterID: point.ClusterID,
+			ID:        point.ID,
+			Time:      time.UnixMilli(point.Time),
+			Partial:   point.Partial,
+		})
 	}
 	return page, nil
 }

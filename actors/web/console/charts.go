@@ -48,9 +48,13 @@ type valueAxis struct {
 }
 
 var (
-	throughputAxis = valueAxis{func(n float64) string { return formatBytes(int64(n)) + "/s" }, 1024, 2}
-	latencyAxis    = valueAxis{formatLatency, 1000, float64(time.Millisecond)}
-	lagAxis        = valueAxis{formatOffsets, 1000, 2}
+	throughputAxis = valueAxis{
+		format: func(n float64) string { return formatBytes(int64(n)) + "/s" },
+		base:   1024,
+		minTop: 2,
+	}
+	latencyAxis = valueAxis{format: formatLatency, base: 1000, minTop: float64(time.Millisecond)}
+	lagAxis     = valueAxis{format: formatOffsets, base: 1000, minTop: 2}
 )
 
 // top rounds peak up so that the top and the middle of the axis have short labels.

@@ -46,7 +46,7 @@ func parseTraceHeader(h batch.Header) *traceContext {
 	if !ok {
 		return nil
 	}
-	return &traceContext{hex.EncodeToString(c.Trace[:]), sampled}
+	return &traceContext{ID: hex.EncodeToString(c.Trace[:]), Sampled: sampled}
 }
 
 type header struct {

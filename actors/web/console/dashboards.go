@@ -168,11 +168,15 @@ func newDashboardView(q dashboardQuery) *dashboardView {
 		if b.Filter != q.board.Filter {
 			tab.Filter = ""
 		}
-		v.Tabs = append(v.Tabs, navLink{dashboardTitle(b), tab.urlWith("panel", ""), b.Name == q.board.Name})
+		v.Tabs = append(v.Tabs, navLink{
+			Title:   dashboardTitle(b),
+			URL:     tab.urlWith("panel", ""),
+			Current: b.Name == q.board.Name,
+		})
 	}
 
 	for _, t := range timeRanges {
-		v.Ranges = append(v.Ranges, navLink{t.name, q.urlWith("range", t.name), t == q.span})
+		v.Ranges = append(v.Ranges, navLink{Title: t.name, URL: q.urlWith("range", t.name), Current: t == q.span})
 	}
 	return v
 }
@@ -188,7 +192,10 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 		return nil, err
 	}
 	if !access.allowsLabel(q.board.Filter.Label, q.Filter) {
-		return nil, httpError{http.StatusForbidden, "not authorized to describe the selected " + q.board.Filter.Label}
+		return nil, httpError{
+			status: http.StatusForbidden,
+			text:   "not authorized to describe the selected " + q.board.Filter.Label,
+		}
 	}
 
 	if err := reserveForPage(ctx, reportBytes); err != nil {
@@ -202,9 +209,14 @@ func (c *Console) dashboardPage(ctx context.Context, r *http.Request) (*pageData
 	}
 
 	if c.prometheus != nil {
-		loader := dashboardLoader{c.prometheus, access, q, dashboards.Variables{
-			ClusterID: c.options.ClusterID(), Filter: q.board.Filter, Selected: q.Filter,
-		}}
+		loader := dashboardLoader{
+			client: c.prometheus,
+			access: access,
+			query:  q,
+			variables: dashboards.Variables{
+				ClusterID: c.options.ClusterID(), Filter: q.board.Filter, Selected: q.Filter,
+			},
+		}
 		err = loader.load(ctx, page, view)
 		if err == nil {
 			return page, nil

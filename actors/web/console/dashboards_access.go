@@ -31,7 +31,7 @@ func (c *Console) authorizeMetrics(r *http.Request) (metricAccess, error) {
 	}
 
 	allows := func(o authz.Operation, r authz.Resource) bool { return c.options.Gate.Allows(caller, o, r) }
-	return metricAccess{allows, allows(authz.Alter, authz.ClusterResource)}, nil
+	return metricAccess{allows: allows, unrestricted: allows(authz.Alter, authz.ClusterResource)}, nil
 }
 
 func (a metricAccess) allowsLabel(name, value string) bool {

@@ -86,7 +86,7 @@ var unitAxes = map[string]valueAxis{
 	"percentunit": {func(n float64) string { return formatDecimal(100*n) + " %" }, 1000, .01},
 }
 
-var rateAxis = valueAxis{func(n float64) string { return formatDecimal(n) + "/s" }, 1000, .01}
+var rateAxis = valueAxis{format: func(n float64) string { return formatDecimal(n) + "/s" }, base: 1000, minTop: .01}
 
 // formatDecimal formats a non-negative number with three significant digits, or as an integer.
 func formatDecimal(n float64) string {
@@ -340,7 +340,7 @@ func timeTicks(r promapi.Range, span timeRange) (ticks []timeTick) {
 	last := r.End.Add(-span.length / 30)
 	for at := r.Start.Truncate(span.tick).Add(span.tick); at.Before(last); at = at.Add(span.tick) {
 		percent := 100 * at.Sub(r.Start).Seconds() / span.length.Seconds()
-		ticks = append(ticks, timeTick{at.Format(layout), fmt.Sprintf("%.1f%%", percent)})
+		ticks = append(ticks, timeTick{Label: at.Format(layout), Percent: fmt.Sprintf("%.1f%%", percent)})
 	}
 	return ticks
 }

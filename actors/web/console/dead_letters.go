@@ -152,7 +152,11 @@ func loadDeadLetters(
 
 	for _, m := range messages {
 		if origin, ok := deadletter.ParseOrigin(headerOnlyRecord(m)); ok {
-			p.Rows = append(p.Rows, deadLetterRow{m, origin, m.headerValue(deadletter.HeaderMessage)})
+			p.Rows = append(p.Rows, deadLetterRow{
+				message: m,
+				Source:  origin,
+				Reason:  m.headerValue(deadletter.HeaderMessage),
+			})
 		}
 	}
 

@@ -141,7 +141,10 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 		return "", err
 	}
 	if d.ID.String() != r.PostFormValue("topic_id") {
-		return "", httpError{http.StatusConflict, "the topic was recreated after the preview; check the new preview"}
+		return "", httpError{
+			status: http.StatusConflict,
+			text:   "the topic was recreated after the preview; check the new preview",
+		}
 	}
 
 	if err := client.ApplyTrim(ctx, plan); err != nil {
@@ -166,6 +169,9 @@ func trimError(plan []adminclient.Target) error {
 		err = withBrokerMessage(err, "cleanup.policy must include delete, and the topic must not belong to a "+
 			"mirror, a restore or the schema registry")
 	}
-	return httpError{httpStatusOf(err), fmt.Sprintf("the deletion succeeded in %d of %s; partition %d: %s",
-		len(plan)-len(failed), pluralize(len(plan), "partition"), failed[0].Partition, formatError(err))}
+	return httpError{
+		status: httpStatusOf(err),
+		text: fmt.Sprintf("the deletion succeeded in %d of %s; partition %d: %s",
+			len(plan)-len(failed), pluralize(len(plan), "partition"), failed[0].Partition, formatError(err)),
+	}
 }

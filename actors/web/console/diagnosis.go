@@ -24,7 +24,7 @@ func (c *Console) diagnoseGroup(ctx context.Context, client *userClient, g *grou
 		return diagnosis.GroupUnavailable(g.Name, formatError(err))
 	}
 
-	observed.History = c.groupSamples.add(groupViewer{client.owner, g.Name}, observed.Sample())
+	observed.History = c.groupSamples.add(groupViewer{user: client.owner, group: g.Name}, observed.Sample())
 	findings, _ := observed.Diagnose()
 	return findings
 }

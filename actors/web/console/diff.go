@@ -57,14 +57,14 @@ func shortestEdit(a, b []string) (lines []diffLine) {
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		switch {
 		case i < len(a) && j < len(b) && a[i] == b[j]:
-			lines = append(lines, diffLine{" ", a[i]})
+			lines = append(lines, diffLine{Change: " ", Text: a[i]})
 			i++
 			j++
 		case j == len(b) || (i < len(a) && common[i+1][j] >= common[i][j+1]):
-			lines = append(lines, diffLine{"-", a[i]})
+			lines = append(lines, diffLine{Change: "-", Text: a[i]})
 			i++
 		default:
-			lines = append(lines, diffLine{"+", b[j]})
+			lines = append(lines, diffLine{Change: "+", Text: b[j]})
 			j++
 		}
 	}

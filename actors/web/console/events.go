@@ -57,7 +57,7 @@ func (c *Console) loadHistory(ctx context.Context, r *http.Request, q history.Qu
 		for _, e := range report.Events {
 			if attrs, visible := visibleAttrs(e, allows); visible {
 				e.Attrs = attrs
-				records = append(records, eventRecord{e, report.Node})
+				records = append(records, eventRecord{Event: e, Node: report.Node})
 			}
 		}
 	}

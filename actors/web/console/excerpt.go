@@ -20,7 +20,7 @@ type excerpt struct {
 }
 
 func newExcerpt(b []byte, maxSize int) excerpt {
-	return excerpt{bytes.Clone(b[:min(len(b), maxSize)]), len(b)}
+	return excerpt{head: bytes.Clone(b[:min(len(b), maxSize)]), size: len(b)}
 }
 
 func (e excerpt) isTruncated() bool { return len(e.head) < e.size }
@@ -55,7 +55,7 @@ func (o displayOptions) newMessage(r batch.Record) *message {
 
 	for i, h := range r.Headers {
 		m.Trace = cmp.Or(m.Trace, parseTraceHeader(h))
-		e.headers[i] = headerExcerpt{copyPrefix(h.Key, maxSize), newExcerpt(h.Value, maxSize)}
+		e.headers[i] = headerExcerpt{key: copyPrefix(h.Key, maxSize), value: newExcerpt(h.Value, maxSize)}
 	}
 	return m
 }
@@ -85,7 +85,10 @@ func (o displayOptions) formatMessage(m *message) {
 			stored.Headers = append(stored.Headers, batch.Header{Key: h.key, Value: h.value.head})
 		}
 		// Headers are displayed on one line, so they need no indentation.
-		m.Headers = append(m.Headers, header{escapeControlChars(h.key, false), formatContent(h.value, 0, o.format)})
+		m.Headers = append(m.Headers, header{
+			Key:   escapeControlChars(h.key, false),
+			Value: formatContent(h.value, 0, o.format),
+		})
 	}
 
 	if o.format == formatAuto {

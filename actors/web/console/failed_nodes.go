@@ -59,7 +59,7 @@ func (c *Console) avoidFailedNodes(dial dialFunc) dialFunc {
 		context.AfterFunc(watch, panics.Guard("console", c.logPanic, func() {
 			_ = conn.Close() // fails if the client closed it
 		}))
-		return watchedConn{conn, stop}, nil
+		return watchedConn{Conn: conn, stopWatching: stop}, nil
 	}
 }
 

@@ -50,8 +50,8 @@ func (c *Console) formHandler(
 		hasValidToken := hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r)))
 		if err := crossOrigin.Check(r); err != nil || !hasValidToken {
 			c.renderError(w, r, httpError{
-				http.StatusForbidden,
-				"form was submitted from another site or loaded before the node restarted; reload the page",
+				status: http.StatusForbidden,
+				text:   "form was submitted from another site or loaded before the node restarted; reload the page",
 			})
 			return
 		}

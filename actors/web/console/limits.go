@@ -16,7 +16,8 @@ import (
 const maxConcurrentViewsPerUser = 3
 
 var errTooManyViews = httpError{
-	http.StatusServiceUnavailable, "too many concurrent requests for large pages in the console; try again",
+	status: http.StatusServiceUnavailable,
+	text:   "too many concurrent requests for large pages in the console; try again",
 }
 
 // viewLimiter is a semaphore with a limit per user. The zero value is ready for concurrent use.

@@ -232,7 +232,7 @@ func (m *messagesView) openCursors(
 
 		c := &cursor{
 			PartitionDetail: partition,
-			logStats:        offsets.statsFor(topicPartition{d.Topic, partition.Partition}),
+			logStats:        offsets.statsFor(topicPartition{Topic: d.Topic, Partition: partition.Partition}),
 			step:            1,
 		}
 		cursors = append(cursors, c)
@@ -275,7 +275,12 @@ func (m *messagesView) startOffsetFunc(
 		if err != nil && len(found) == 0 {
 			return nil, err
 		}
-		return func(_ logStats, partition int32) int64 { return offsetAt(found, topicPartition{topic, partition}) }, nil
+		return func(_ logStats, partition int32) int64 {
+			return offsetAt(found, topicPartition{
+				Topic:     topic,
+				Partition: partition,
+			})
+		}, nil
 	}
 	return nil, badInput("start position must be newest, start, time or offset")
 }

@@ -78,7 +78,13 @@ func (c *Console) describeSchemas(ctx context.Context, r *http.Request, topic st
 		subject := recordcodec.Field{Topic: topic, Part: part}.Subject()
 		s, err := registry.Latest(ctx, subject)
 		if err == nil {
-			all = append(all, fieldSchema{part, subject, s.Format, s.ID, c.options.Schemas == nil})
+			all = append(all, fieldSchema{
+				Part:      part,
+				Subject:   subject,
+				Format:    s.Format,
+				ID:        s.ID,
+				IsBuiltIn: c.options.Schemas == nil,
+			})
 		} else if !errors.Is(err, recordcodec.ErrNoSchema) {
 			return all, err
 		}

@@ -105,7 +105,7 @@ func fetchPartitionSizes(
 	sizes := map[topicPartition]int64{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			tp := topicPartition{p.Topic, p.Partition}
+			tp := topicPartition{Topic: p.Topic, Partition: p.Partition}
 			sizes[tp] = max(sizes[tp], p.Size)
 		})
 	})

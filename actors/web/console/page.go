@@ -83,10 +83,10 @@ type httpError struct {
 func (e httpError) Error() string { return e.text }
 
 // StatusError returns an error that the console displays with an HTTP status code.
-func StatusError(status int, text string) error { return httpError{status, text} }
+func StatusError(status int, text string) error { return httpError{status: status, text: text} }
 
-func notFound(text string) error { return httpError{http.StatusNotFound, text} }
-func badInput(text string) error { return httpError{http.StatusBadRequest, text} }
+func notFound(text string) error { return httpError{status: http.StatusNotFound, text: text} }
+func badInput(text string) error { return httpError{status: http.StatusBadRequest, text: text} }
 
 // templates maps a templateKey to its *template.Template.
 var templates sync.Map

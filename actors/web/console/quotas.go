@@ -54,9 +54,9 @@ var quotaFormats = map[string]struct {
 
 func formatQuota(q kadm.ClientQuotaValue) quotaLimit {
 	if known, ok := quotaFormats[q.Key]; ok {
-		return quotaLimit{known.label, known.format(q.Value)}
+		return quotaLimit{Label: known.label, Value: known.format(q.Value)}
 	}
-	return quotaLimit{q.Key, formatRate(q.Value)}
+	return quotaLimit{Label: q.Key, Value: formatRate(q.Value)}
 }
 
 func (c *Console) quotasPage(ctx context.Context, r *http.Request) (*pageData, error) {
@@ -108,7 +108,9 @@ func (v *quotasView) addThrottled(ctx context.Context, source Node) error {
 		}
 
 		v.Throttled = append(v.Throttled, throttledRow{
-			t, quota.Parts(t.Entity), formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit}),
+			Throttled:   t,
+			EntityParts: quota.Parts(t.Entity),
+			Limit:       formatQuota(kadm.ClientQuotaValue{Key: t.Quota, Value: t.Limit}),
 		})
 	}
 	return err

@@ -103,11 +103,15 @@ func (r *recordReader) fetchRange(ctx context.Context, c *cursor, offset, maxByt
 	for _, b := range got.Batches {
 		if m, isMarker := b.Marker(); isMarker {
 			if b.BaseOffset() >= c.Stable {
-				c.markers = append(c.markers, txnMarker{b.BaseOffset(), m.ProducerID, m.Commit})
+				c.markers = append(c.markers, txnMarker{
+					offset:   b.BaseOffset(),
+					producer: m.ProducerID,
+					commit:   m.Commit,
+				})
 			}
 			aborted.onMarker(m.ProducerID)
 		} else if !b.Control() {
-			out.batches = append(out.batches, fetchedBatch{b, aborted.isAborted(b)})
+			out.batches = append(out.batches, fetchedBatch{Batch: b, aborted: aborted.isAborted(b)})
 		}
 		out.from = min(out.from, b.BaseOffset())
 		out.to = max(out.to, b.NextOffset())

@@ -55,7 +55,12 @@ func (c *Console) readDeadLetter(ctx context.Context, r *http.Request) (*redrive
 	}
 
 	span := redrive.Span{Partition: record.Partition, From: record.Offset, Upto: record.Offset + 1}
-	return &redriveView{origin, record.Topic, fmt.Sprintf("%d/%d", record.Partition, record.Offset), span}, nil
+	return &redriveView{
+		Origin:          origin,
+		DeadLetterTopic: record.Topic,
+		At:              fmt.Sprintf("%d/%d", record.Partition, record.Offset),
+		span:            span,
+	}, nil
 }
 
 // readOriginHeaders returns the record that the request path identifies, reduced to the parts that
@@ -111,7 +116,7 @@ func (c *Console) newRedriveClient(client *kgo.Client) redrive.Client {
 // remains.
 func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redrive.Request) (redrive.Result, error) {
 	if c.redrives.IsWriting(o.Group) { // the job could redrive the same records
-		return redrive.Result{}, httpError{http.StatusConflict, redrive.ErrAlreadyRunning.Error()}
+		return redrive.Result{}, httpError{status: http.StatusConflict, text: redrive.ErrAlreadyRunning.Error()}
 	}
 
 	release, err := reqmem.Reserve(ctx, clientReadBytes)
@@ -128,7 +133,7 @@ func (c *Console) runRedriveSync(ctx context.Context, client *userClient, o redr
 	if len(out.Failures) > 0 {
 		text := fmt.Sprintf("%s; %s redriven",
 			describeBlockedRedrive(out.Failures[0]), pluralize(out.Written, "record"))
-		return out, httpError{httpStatusOf(out.Failures[0].Err), text}
+		return out, httpError{status: httpStatusOf(out.Failures[0].Err), text: text}
 	}
 	return out, err
 }
@@ -270,7 +275,7 @@ func (c *Console) startOrStopRedriveJob(ctx context.Context, r *http.Request) (s
 	}
 	if err := c.redrives.Start(user.owner, c.newRedriveClient(client), request); err != nil {
 		client.Close()
-		return "", httpError{http.StatusConflict, err.Error()}
+		return "", httpError{status: http.StatusConflict, text: err.Error()}
 	}
 	return location, nil
 }

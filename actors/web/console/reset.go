@@ -113,7 +113,7 @@ func (c *Console) applyOffsetReset(ctx context.Context, r *http.Request) (string
 	case errors.Is(err, adminclient.ErrGroupNotFound):
 		return "", errNoGroup
 	case errors.Is(err, adminclient.ErrGroupActive):
-		return "", httpError{http.StatusConflict, err.Error()}
+		return "", httpError{status: http.StatusConflict, text: err.Error()}
 	}
 	return Path + "group?name=" + url.QueryEscape(g.Name), cmp.Or(err, plan.Err())
 }

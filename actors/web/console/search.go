@@ -89,7 +89,7 @@ type schemaEntry struct {
 func (c *schemaCache) Find(
 	ctx context.Context, id recordcodec.Identifier, subject string,
 ) (*recordcodec.Schema, error) {
-	key := schemaKey{string(id), subject}
+	key := schemaKey{id: string(id), subject: subject}
 	if e, ok := c.entries[key]; ok {
 		return e.schema, e.err
 	}
@@ -104,7 +104,7 @@ func (c *schemaCache) Find(
 	ctx, cancel := context.WithTimeout(ctx, codecTimeout)
 	defer cancel()
 	s, err := c.registry.Find(ctx, id, subject)
-	c.entries[key] = schemaEntry{s, err}
+	c.entries[key] = schemaEntry{schema: s, err: err}
 
 	size := int64(schemaEntryBytes)
 	if err == nil {

@@ -127,7 +127,7 @@ func (c *Console) authenticate(r *http.Request) (httpauth.Caller, error) {
 
 	v, denied := c.options.Gate.Authenticate(r)
 	if denied != nil {
-		return v, httpError{denied.Code, denied.Reason}
+		return v, httpError{status: denied.Code, text: denied.Reason}
 	}
 	httpauth.SetAuditCaller(r, v)
 	return v, nil
@@ -172,12 +172,13 @@ func (c *Console) checkClusterDescribe(v httpauth.Caller) (denial httpError, hid
 		return httpError{}, false
 	case v.Principal == authz.Anonymous:
 		return httpError{
-			http.StatusUnauthorized,
-			"authentication required: viewing cluster status requires the Describe permission on the cluster",
+			status: http.StatusUnauthorized,
+			text:   "authentication required: viewing cluster status requires the Describe permission on the cluster",
 		}, true
 	}
 	return httpError{
-		http.StatusForbidden, v.Principal.String() +
+		status: http.StatusForbidden,
+		text: v.Principal.String() +
 			" is not authorized to view cluster status: requires the Describe permission on the cluster",
 	}, true
 }
@@ -187,7 +188,7 @@ func (c *Console) checkClusterDescribe(v httpauth.Caller) (denial httpError, hid
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	v, err := c.authenticate(r)
 	if err == nil && v.Principal == authz.Anonymous && !v.IsAdmin {
-		err = httpError{http.StatusUnauthorized, "authentication required"}
+		err = httpError{status: http.StatusUnauthorized, text: "authentication required"}
 	}
 	if err != nil {
 		c.renderError(w, r, err)
@@ -248,10 +249,12 @@ func (c *Console) checkHostACLs(caller httpauth.Caller, r *http.Request) error {
 	if slices.Contains(local, identity.Host) || !rules.GainsAccessVia(identity, local) {
 		return nil
 	}
-	return httpError{http.StatusForbidden,
-		fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+
+	return httpError{
+		status: http.StatusForbidden,
+		text: fmt.Sprintf("console access denied: host-specific ACLs may grant %s more permissions from this "+
 			"node's address than from %s; use a Kafka client (troupe consume), or give this user "+
-			"and User:* the same ACLs for both hosts (troupe acl list)", identity.Principal, origin)}
+			"and User:* the same ACLs for both hosts (troupe acl list)", identity.Principal, origin),
+	}
 }
 
 // localAddresses returns the possible source addresses of this machine's connections.
@@ -271,7 +274,8 @@ func localAddresses() ([]netip.Addr, error) {
 }
 
 var errLoginRequired = httpError{
-	http.StatusUnauthorized, "authentication required: log in with a Kafka user name and password",
+	status: http.StatusUnauthorized,
+	text:   "authentication required: log in with a Kafka user name and password",
 }
 
 func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*userClient, error) {
@@ -293,8 +297,8 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 
 	if c.options.SASLListener == nil {
 		return nil, httpError{
-			http.StatusForbidden,
-			"cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
+			status: http.StatusForbidden,
+			text:   "cannot log in: this node has no SASL listener for password authentication (SASL_SSL)",
 		}
 	}
 
@@ -310,7 +314,10 @@ func (c *Console) clientForCaller(caller httpauth.Caller, r *http.Request) (*use
 	}
 
 	version := c.options.SASLListener.CredentialsVersion(name)
-	key := sessionKey{caller.Principal, [sha256.Size]byte(c.computeHMAC("visitor", name, password, version))}
+	key := sessionKey{
+		principal:   caller.Principal,
+		credentials: [sha256.Size]byte(c.computeHMAC("visitor", name, password, version)),
+	}
 	return c.getOrCreateSession(r.Context(), key, candidates)
 }
 
@@ -337,7 +344,10 @@ func (c *Console) getOrCreateSession(ctx context.Context, key sessionKey, candid
 		return v, err
 	}
 
-	err := error(httpError{http.StatusForbidden, "cannot log in: the SASL listener enables neither SCRAM nor PLAIN"})
+	err := error(httpError{
+		status: http.StatusForbidden,
+		text:   "cannot log in: the SASL listener enables neither SCRAM nor PLAIN",
+	})
 	for _, candidate := range candidates {
 		var client *kgo.Client
 		client, err = kgo.NewClient(candidate...)

@@ -48,7 +48,11 @@ type replicaCell struct {
 func partitionRowOf(p kadm.PartitionDetail, e logStats) partitionRow {
 	row := partitionRow{Topic: p.Topic, Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, logStats: e}
 	for _, n := range p.Replicas {
-		row.Replicas = append(row.Replicas, replicaCell{n, n == p.Leader, slices.Contains(p.ISR, n)})
+		row.Replicas = append(row.Replicas, replicaCell{
+			Node:     n,
+			IsLeader: n == p.Leader,
+			InSync:   slices.Contains(p.ISR, n),
+		})
 	}
 	return row
 }
@@ -107,7 +111,7 @@ func (c *Console) topicPage(ctx context.Context, r *http.Request) (*pageData, er
 
 	rows := make([]partitionRow, 0, len(d.Partitions))
 	for _, part := range d.Partitions.Sorted() {
-		stats := offsets.statsFor(topicPartition{d.Topic, part.Partition})
+		stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
 		view.add(stats)
 		rows = append(rows, partitionRowOf(part, stats))
 	}
@@ -143,7 +147,7 @@ func (p *partitionView) addTieredOffsets(ctx context.Context, client *userClient
 		return cmp.Or(start.Err, err)
 	}
 
-	p.Tiered = &tieredOffsets{start.Offset, last.Offset}
+	p.Tiered = &tieredOffsets{LocalStart: start.Offset, LastUploaded: last.Offset}
 	return nil
 }
 
@@ -178,7 +182,10 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	page.addWarning("cannot load some offsets and sizes", err)
-	view := &partitionView{partitionRow: partitionRowOf(part, offsets.statsFor(topicPartition{d.Topic, part.Partition}))}
+	view := &partitionView{partitionRow: partitionRowOf(part, offsets.statsFor(topicPartition{
+		Topic:     d.Topic,
+		Partition: part.Partition,
+	}))}
 	page.Body = view
 
 	if err := c.authorizeClusterSection(r); err != nil {
@@ -215,7 +222,10 @@ func (p *partitionView) addProducers(ctx context.Context, client *userClient) er
 
 	for _, x := range found.SortedProducers() {
 		p.Producers = append(p.Producers, producerRow{
-			x.ProducerID, x.ProducerEpoch, time.UnixMilli(x.LastTimestamp), x.CurrentTxnStartOffset,
+			ID:    x.ProducerID,
+			Epoch: x.ProducerEpoch,
+			Last:  time.UnixMilli(x.LastTimestamp),
+			Open:  x.CurrentTxnStartOffset,
 		})
 	}
 

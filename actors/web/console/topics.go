@@ -142,7 +142,7 @@ func loadTopicDetails(ctx context.Context, client *userClient, rows []topicRow) 
 	for i := range rows {
 		t := &rows[i]
 		for p := range t.Partitions {
-			t.add(all.statsFor(topicPartition{t.Name, int32(p)}))
+			t.add(all.statsFor(topicPartition{Topic: t.Name, Partition: int32(p)}))
 		}
 		for _, s := range set[t.Name] {
 			if s.Set && s.Value != s.Default {
@@ -218,7 +218,10 @@ func (c *Console) newTopicPage(_ context.Context, r *http.Request) (*pageData, e
 		return nil, err
 	}
 	return &pageData{Title: "New topic", Section: "topics", Body: newTopicForm{
-		r.FormValue("name"), r.FormValue("partitions"), r.FormValue("replicas"), r.FormValue("settings"),
+		Name:       r.FormValue("name"),
+		Partitions: r.FormValue("partitions"),
+		Replicas:   r.FormValue("replicas"),
+		Settings:   r.FormValue("settings"),
 	}}, nil
 }
 
@@ -252,7 +255,7 @@ func (c *Console) createTopic(ctx context.Context, r *http.Request) (string, err
 	name := strings.TrimSpace(r.FormValue("name"))
 	resp, err := client.CreateTopic(ctx, int32(partitions), int16(replicas), settings, name)
 	if err != nil && resp.ErrMessage != "" {
-		err = httpError{httpStatusOf(err), resp.ErrMessage}
+		err = httpError{status: httpStatusOf(err), text: resp.ErrMessage}
 	}
 	return topicURL(name), err
 }

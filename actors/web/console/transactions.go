@@ -133,7 +133,10 @@ func (row *transactionRow) applyDescription(d kadm.DescribedTransaction, written
 				row.Omitted++
 				continue
 			}
-			row.Partitions = append(row.Partitions, txnPartition{topicPartition: topicPartition{t.Topic, partition}})
+			row.Partitions = append(row.Partitions, txnPartition{topicPartition: topicPartition{
+				Topic:     t.Topic,
+				Partition: partition,
+			}})
 			written.Add(t.Topic, partition)
 		}
 	}

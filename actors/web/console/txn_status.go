@@ -32,7 +32,7 @@ func newAbortedTxnTracker(txns []kmsg.FetchResponseTopicPartitionAbortedTransact
 	slices.SortFunc(txns, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	return &abortedTxnTracker{txns, map[int64]bool{}}
+	return &abortedTxnTracker{upcoming: txns, activeProducers: map[int64]bool{}}
 }
 
 // isAborted reports whether b belongs to an aborted transaction. Batches must be passed in offset

@@ -148,7 +148,7 @@ func waterfallTicks(length time.Duration) (ticks []waterfallTick) {
 	}
 
 	for at := time.Duration(0); at < length-length/12; at += step {
-		ticks = append(ticks, waterfallTick{svgPercent(at, length), fmt.Sprintf("%g ms", float64(at)/1e6)})
+		ticks = append(ticks, waterfallTick{X: svgPercent(at, length), Label: fmt.Sprintf("%g ms", float64(at)/1e6)})
 	}
 	return ticks
 }
