@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"crypto/hmac"
 	"net/http"
 	"strings"
 
@@ -131,7 +130,7 @@ func (c *Console) logoutPage(context.Context, *http.Request) (*pageData, error) 
 // browser's Basic authentication cache. The browser repeats the request if another user logs in.
 func (c *Console) handleLogout(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, httplimit.MaxUnauthenticatedBodyBytes)
-	if !hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r))) {
+	if !c.hasValidToken(r) {
 		redirect(w, r, Path+"login", http.StatusSeeOther)
 		return
 	}

@@ -96,7 +96,9 @@ func (c *Console) clusterPage(ctx context.Context, r *http.Request) (*pageData, 
 	}
 
 	health := c.options.Node.Health(ctx)
-	view := &clusterView{Cluster: health, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"}}
+	view := &clusterView{
+		Cluster: health, Issues: rootCauseList{Name: "problems"}, Notices: rootCauseList{Name: "notices"},
+	}
 	page := &pageData{Title: "Cluster", Body: view, RefreshSeconds: 5}
 	view.Outage = describeOutage(health.Findings)
 

@@ -20,6 +20,11 @@ func (c *Console) csrfToken(r *http.Request) string {
 	return hex.EncodeToString(c.computeHMAC("form", r.Header.Get("Authorization")))
 }
 
+// hasValidToken reports whether the submitted form contains the request's anti-CSRF token.
+func (c *Console) hasValidToken(r *http.Request) bool {
+	return hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r)))
+}
+
 // computeHMAC returns an HMAC of texts, keyed with this console instance's random secret.
 func (c *Console) computeHMAC(texts ...string) []byte {
 	hash := hmac.New(sha256.New, c.secret[:])
@@ -47,8 +52,7 @@ func (c *Console) formHandler(
 			return
 		}
 
-		hasValidToken := hmac.Equal([]byte(r.PostFormValue("token")), []byte(c.csrfToken(r)))
-		if err := crossOrigin.Check(r); err != nil || !hasValidToken {
+		if err := crossOrigin.Check(r); err != nil || !c.hasValidToken(r) {
 			c.renderError(w, r, httpError{
 				status: http.StatusForbidden,
 				text:   "form was submitted from another site or loaded before the node restarted; reload the page",

@@ -276,10 +276,7 @@ func (m *messagesView) startOffsetFunc(
 			return nil, err
 		}
 		return func(_ logStats, partition int32) int64 {
-			return offsetAt(found, topicPartition{
-				Topic:     topic,
-				Partition: partition,
-			})
+			return offsetAt(found, topicPartition{Topic: topic, Partition: partition})
 		}, nil
 	}
 	return nil, badInput("start position must be newest, start, time or offset")

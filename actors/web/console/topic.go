@@ -182,10 +182,8 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 
 	offsets, err := fetchLogOffsets(ctx, client, partitionsOf(d))
 	page.addWarning("cannot load some offsets and sizes", err)
-	view := &partitionView{partitionRow: partitionRowOf(part, offsets.statsFor(topicPartition{
-		Topic:     d.Topic,
-		Partition: part.Partition,
-	}))}
+	stats := offsets.statsFor(topicPartition{Topic: d.Topic, Partition: part.Partition})
+	view := &partitionView{partitionRow: partitionRowOf(part, stats)}
 	page.Body = view
 
 	if err := c.authorizeClusterSection(r); err != nil {
@@ -193,7 +191,9 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 	} else {
 		members, err := c.options.Node.Topic(ctx, d.Topic)
 		page.addWarning("cannot load replica status", err)
-		view.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool { return m.Partition != part.Partition })
+		view.Members = slices.DeleteFunc(members, func(m node.ReplicaStatus) bool {
+			return m.Partition != part.Partition
+		})
 		view.Issues = slices.DeleteFunc(c.options.Node.Health(ctx).Problems, func(x clusterhealth.Problem) bool {
 			return x.Partition != name
 		})

@@ -133,10 +133,8 @@ func (row *transactionRow) applyDescription(d kadm.DescribedTransaction, written
 				row.Omitted++
 				continue
 			}
-			row.Partitions = append(row.Partitions, txnPartition{topicPartition: topicPartition{
-				Topic:     t.Topic,
-				Partition: partition,
-			}})
+			tp := topicPartition{Topic: t.Topic, Partition: partition}
+			row.Partitions = append(row.Partitions, txnPartition{topicPartition: tp})
 			written.Add(t.Topic, partition)
 		}
 	}
