@@ -37,6 +37,7 @@ func (b AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType))
 			for last = first; last < b.Last && b.typeAt(last+1) == v; last++ {
 			}
 		}
+
 		f(first, last, v)
 		first = last + 1
 	}
@@ -51,6 +52,7 @@ func ValidateAcks(acks []AckBatch, allowRenew bool) *kerr.Error {
 		if j.First < next || j.Last < j.First || n == 0 || n != 1 && n != j.Last-j.First+1 {
 			return kerr.InvalidRequest
 		}
+
 		next = j.Last + 1
 		for _, v := range j.Types {
 			if v < int8(Gap) || v > int8(Renew) || AckType(v) == Renew && !allowRenew {
@@ -58,12 +60,14 @@ func ValidateAcks(acks []AckBatch, allowRenew bool) *kerr.Error {
 			}
 		}
 	}
+
 	return nil
 }
 
 // Acknowledge applies a member's acknowledgements atomically. It fails if the member does not hold
 // a record, for example because its lock expired. Offsets below the start offset are ignored.
 func (p *Partition) Acknowledge(now int64, member string, acks []AckBatch) *kerr.Error {
+	// Check every batch before applying any, so that a rejected request changes nothing.
 	for _, j := range acks {
 		if j.Last >= p.end {
 			return kerr.InvalidRequest
@@ -71,12 +75,14 @@ func (p *Partition) Acknowledge(now int64, member string, acks []AckBatch) *kerr
 		if j.Last < p.start {
 			continue // skip the scan, since a request can contain any number of these
 		}
+
 		for _, r := range p.runs {
 			if r.First <= j.Last && r.Last >= j.First && (r.State != Acquired || r.member != member) {
 				return kerr.InvalidRecordState
 			}
 		}
 	}
+
 	for _, j := range acks {
 		j.ForEachRange(p.start, func(first, last int64, v AckType) { p.applyAck(now, first, last, v) })
 	}
@@ -99,6 +105,7 @@ func (p *Partition) applyAck(now, first, last int64, v AckType) {
 		default:
 			r.State = Archived
 		}
+
 		r.member, r.deadline, p.changed = "", 0, true
 	})
 }

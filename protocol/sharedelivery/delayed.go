@@ -6,6 +6,11 @@ import "math"
 type DeliveryTime struct{ Offset, At int64 }
 
 // schedule holds the delivery time of a run that has never been delivered.
+//
+// Tracking each delayed record would need a limit, and that many records due next year would block
+// the partition. The log already stores the delivery times, so a deferred run stores only one time
+// for a range of offsets. At that time, the leader rescans the range, delivers the due records and
+// defers the remainder (ADR 20).
 type schedule struct {
 	// scanned is set once the run's delivery time has been read from the log. The run is
 	// deliverable unless it is waiting.
@@ -47,6 +52,7 @@ func (p *Partition) SetClockOffset(offsetMS int64) {
 	if d := offsetMS - p.clockOffset; -clockToleranceMS < d && d < clockToleranceMS {
 		return
 	}
+
 	p.clockOffset = offsetMS
 	for i := range p.runs {
 		if r := &p.runs[i]; r.due > 0 && r.deadline > 0 {
@@ -64,6 +70,7 @@ func (p *Partition) Configure(c Config) {
 	if !c.DelayedDelivery || !p.config.DelayedDelivery {
 		p.enforcedFrom = p.end
 	}
+
 	if c.DelayedDelivery != p.config.DelayedDelivery {
 		for i := range p.runs {
 			if r := &p.runs[i]; r.State == Available && r.Count == 0 {
@@ -74,6 +81,7 @@ func (p *Partition) Configure(c Config) {
 			}
 		}
 	}
+
 	p.config = c
 }
 
@@ -115,16 +123,19 @@ func (p *Partition) NeedsScan(first, last int64) bool {
 // persisted, because the next leader can read them from the log.
 func (p *Partition) SetDeliveryTimes(now, first, upto int64, all []DeliveryTime) {
 	p.extendTo(upto - 1)
+
 	l := logScan{Partition: p, now: now, wall: math.MaxInt64, nearCapacity: maxNearRuns}
 	if p.config.DelayedDelivery {
 		l.wall = max(now+p.clockOffset-clockToleranceMS, 0)
 		p.dueWatermark = max(p.dueWatermark, l.wall)
 	}
+
 	for i := range p.runs {
 		if r := &p.runs[i]; r.scanned && r.due > 0 {
 			l.nearCapacity--
 		}
 	}
+
 	at := p.runIndex(first)
 	l.runs = append(make([]run, 0, len(p.runs)+2*len(all)+2), p.runs[:at]...)
 	for _, r := range p.runs[at:] {
@@ -132,12 +143,14 @@ func (p *Partition) SetDeliveryTimes(now, first, upto int64, all []DeliveryTime)
 			l.runs = append(l.runs, r)
 			continue
 		}
+
 		from := max(first, r.First)
 		for len(all) > 0 && all[0].Offset < from {
 			all = all[1:]
 		}
 		all = l.splitRun(r, from, min(upto-1, r.Last), all)
 	}
+
 	p.runs = l.runs
 	p.normalize()
 }
@@ -158,15 +171,18 @@ func (l *logScan) splitRun(r run, first, last int64, all []DeliveryTime) []Deliv
 		r.completed -= before.completed
 		l.runs = append(l.runs, before)
 	}
+
 	for first <= last {
 		upto, at := last, int64(0)
 		switch {
 		case len(all) == 0 || all[0].Offset > last:
+			// No remaining record is delayed, so they form one piece.
 		case all[0].Offset > first:
 			upto = all[0].Offset - 1
 		default:
 			upto, at, all = first, all[0].At, all[1:]
 		}
+
 		piece := l.classify(&r, at)
 		piece.First, piece.Last = first, upto
 		if piece.State.isComplete() {
@@ -174,6 +190,7 @@ func (l *logScan) splitRun(r run, first, last int64, all []DeliveryTime) []Deliv
 		}
 		l.runs, first = append(l.runs, piece), upto+1
 	}
+
 	if last < r.Last {
 		r.First, r.completed = last+1, min(max(r.completed, 0), r.Last-last)
 		l.runs = append(l.runs, r)
@@ -188,6 +205,7 @@ func (l *logScan) classify(parent *run, at int64) run {
 	at = min(at, maxDeliveryTime)
 	switch ms := at - l.wall; {
 	case at < parent.due:
+		// In a deferred run, the records that were due before the run's own time are complete.
 		r.State = Archived
 	case ms <= 0:
 		r.scanned = true
@@ -215,14 +233,19 @@ func (p *Partition) mergeDeferred(r, next *run) bool {
 		r.First < p.enforcedFrom {
 		return false
 	}
+
 	width := int64(targetDeferredRuns)
 	for (p.end-p.start)/width >= targetDeferredRuns {
 		width *= 2
 	}
+
+	// A rescan treats only the records that were due before the merged time as complete. That time
+	// must therefore be later than the delivery time of every delivered record.
 	due, until := minNonZero(r.due, next.due), minNonZero(r.deadline, next.deadline)
 	if r.First/width != next.Last/width || due <= p.dueWatermark {
 		return false
 	}
+
 	completed := r.completedCount() + next.completedCount()
 	*r = run{
 		Batch:    Batch{First: r.First, Last: next.Last},
@@ -292,11 +315,13 @@ func (p *Partition) saveDelayState(all []run) *DelayState {
 	if !p.config.DelayedDelivery {
 		l.EnforcedFrom = p.end
 	}
+
 	for i := range all {
 		if r := &all[i]; r.due > 0 {
 			l.Deferred = append(l.Deferred, DeferredRange{r.First, r.Last, r.due, r.completed})
 		}
 	}
+
 	if !p.config.DelayedDelivery && len(l.Deferred) == 0 {
 		return nil
 	}
@@ -310,10 +335,12 @@ func (p *Partition) loadDelayState(l *DelayState) {
 	if l == nil {
 		return
 	}
+
 	p.dueWatermark = l.DueWatermark
 	if p.config.DelayedDelivery {
 		p.enforcedFrom = l.EnforcedFrom
 	}
+
 	all := l.Deferred
 	for i := range p.runs {
 		r := &p.runs[i]
@@ -323,6 +350,7 @@ func (p *Partition) loadDelayState(l *DelayState) {
 		if len(all) == 0 || all[0].First != r.First || all[0].Last != r.Last || r.State != Available || r.Count > 0 {
 			continue
 		}
+
 		r.schedule = (schedule{due: all[0].Due, completed: all[0].Done})
 		if p.config.DelayedDelivery {
 			r.deadline = p.toMonotonic(r.due)

@@ -116,6 +116,7 @@ func New(c Config, s Snapshot) *Partition {
 		if b.Last < b.First {
 			continue
 		}
+
 		p.extendTo(b.First - 1)
 		if b.State == Acquired {
 			b.State = Available
@@ -124,11 +125,15 @@ func New(c Config, s Snapshot) *Partition {
 		if b.Count > 0 {
 			r.batchSize = b.Last - b.First + 1
 		}
+
+		// The snapshot does not store why delivery stopped. A record below the delivery limit is
+		// taken to be rejected.
 		if b.State == Archiving {
 			r.deadLetter = deadLetterState{stage: stageReady, rejected: b.Count < c.MaxDeliveries}
 		}
 		p.runs, p.end = append(p.runs, r), b.Last+1
 	}
+
 	p.loadDelayState(s.Delay)
 	p.normalize()
 	p.changed = false
@@ -164,6 +169,7 @@ func (p *Partition) Next() (offset int64, ok bool) {
 			return r.First, true
 		}
 	}
+
 	return p.end, capacity > 0 && !p.atDelayedRunLimit()
 }
 
@@ -174,6 +180,7 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 	if last >= p.end && first <= p.end {
 		p.extendTo(min(last, p.end+min(maxRecords, capacity)-1))
 	}
+
 	admit := func(r *run) bool {
 		return p.isDeliverable(r) && maxRecords > 0 && (r.Count > 0 || capacity > 0) && f.admit(p.config.fetchLimit(r))
 	}
@@ -183,6 +190,7 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 			n = min(n, capacity)
 			capacity -= n
 		}
+
 		r.Last = r.First + n - 1
 		maxRecords -= n
 		f.acquired += n
@@ -191,6 +199,7 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 			Acquired, r.Count+1, f.Member, now+p.config.LockMS, schedule{}
 		got = append(got, r.Batch)
 	})
+
 	return got
 }
 
@@ -211,10 +220,12 @@ func (p *Partition) Trim(start int64) {
 	if start <= p.start {
 		return
 	}
+
 	if slices.ContainsFunc(p.runs, func(r run) bool { return r.First < start && r.State == Archiving }) {
 		p.Skip(p.start, start-1)
 		return
 	}
+
 	p.end, p.changed = max(p.end, start), true
 	for len(p.runs) > 0 && p.runs[0].Last < start {
 		p.runs = p.runs[1:]
@@ -232,11 +243,13 @@ func (p *Partition) Truncate(end int64) (changed bool) {
 	if p.end <= end {
 		return false
 	}
+
 	at := p.runIndex(end)
 	if at < len(p.runs) && p.runs[at].First < end {
 		p.runs[at] = p.runs[at].slice(p.runs[at].First, end-1)
 		at++
 	}
+
 	p.runs, p.changed = p.runs[:at], true
 	p.start, p.end, p.enforcedFrom = min(p.start, end), end, min(p.enforcedFrom, end)
 	p.normalize()
@@ -265,6 +278,7 @@ func (p *Partition) Expire(now int64) (changed bool) {
 // releaseRun makes r available after the retry backoff, or archives it at the delivery limit.
 func (p *Partition) releaseRun(now int64, r *run) {
 	r.State, r.member, r.deadline, p.changed = Available, "", 0, true
+
 	if r.Count >= p.config.MaxDeliveries {
 		p.archive(r, false)
 	} else if ms := p.config.retryBackoff(r.Count); ms > 0 {
@@ -308,7 +322,10 @@ func (p *Partition) Save() (s Snapshot, changed bool) {
 	if !p.changed {
 		return Snapshot{}, false
 	}
+
 	p.changed = false
+
+	// Runs that differ only in their volatile state become one batch of the snapshot.
 	var all []run
 	for i := range p.runs {
 		p.runs[i].markSaving()
@@ -316,6 +333,7 @@ func (p *Partition) Save() (s Snapshot, changed bool) {
 			all = append(all, r)
 		}
 	}
+
 	s = Snapshot{Start: p.start, Delay: p.saveDelayState(all)}
 	var done int64
 	for i := range all {
@@ -345,9 +363,11 @@ func (p *Partition) updateRuns(first, last int64, matches func(*run) bool, chang
 		if !matches(&original) {
 			continue
 		}
+
 		part := original.slice(max(original.First, first), min(original.Last, last))
 		change(&part)
 		changed = true
+
 		pieces := []run{part}
 		if original.First < part.First {
 			pieces = []run{original.slice(original.First, part.First-1), part}
@@ -355,16 +375,19 @@ func (p *Partition) updateRuns(first, last int64, matches func(*run) bool, chang
 		if original.Last > part.Last {
 			pieces = append(pieces, original.slice(part.Last+1, original.Last))
 		}
+
 		if len(pieces) == 1 {
 			p.runs[at] = part
 			continue
 		}
+
 		p.runs = slices.Replace(p.runs, at, at+1, pieces...)
 		at += len(pieces) - 1
 		if original.Last > part.Last {
 			at-- // visit the remainder next
 		}
 	}
+
 	if changed {
 		p.normalize()
 	}
@@ -384,11 +407,13 @@ func (p *Partition) normalize() {
 		p.start, p.changed = p.runs[0].Last+1, true
 		p.runs = p.runs[1:]
 	}
+
 	if len(p.runs) == 0 {
 		p.start = p.end
 		p.runs = nil
 		return
 	}
+
 	joined := p.runs[:1]
 	for _, r := range p.runs[1:] {
 		if !p.tryMerge(&joined[len(joined)-1], &r) {
@@ -403,6 +428,7 @@ func (p *Partition) tryMerge(r, next *run) bool {
 	if !r.isEquivalent(next) {
 		return p.mergeDeferred(r, next)
 	}
+
 	r.Last, r.completed = next.Last, r.completed+next.completed
 	r.batchSize = max(r.batchSize, next.batchSize)
 	if r.State == Acquired { // one fetch acquired several log batches
