@@ -34,7 +34,9 @@ func (b AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType))
 	for first := max(b.First, from); first <= b.Last; {
 		last, v := b.Last, b.typeAt(first)
 		if len(b.Types) > 1 {
-			for last = first; last < b.Last && b.typeAt(last+1) == v; last++ {
+			last = first
+			for last < b.Last && b.typeAt(last+1) == v {
+				last++
 			}
 		}
 
@@ -47,15 +49,18 @@ func (b AckBatch) ForEachRange(from int64, f func(first, last int64, v AckType))
 // types.
 func ValidateAcks(acks []AckBatch, allowRenew bool) *kerr.Error {
 	next := int64(0)
-	for _, j := range acks {
-		n := int64(len(j.Types))
-		if j.First < next || j.Last < j.First || n == 0 || n != 1 && n != j.Last-j.First+1 {
+	for _, ack := range acks {
+		n := int64(len(ack.Types))
+		inOrder := ack.First >= next && ack.Last >= ack.First
+		typesCoverRange := n == 1 || (n > 0 && n == ack.Last-ack.First+1)
+		if !inOrder || !typesCoverRange {
 			return kerr.InvalidRequest
 		}
 
-		next = j.Last + 1
-		for _, v := range j.Types {
-			if v < int8(Gap) || v > int8(Renew) || AckType(v) == Renew && !allowRenew {
+		next = ack.Last + 1
+		for _, v := range ack.Types {
+			isKnown := v >= int8(Gap) && v <= int8(Renew)
+			if !isKnown || (AckType(v) == Renew && !allowRenew) {
 				return kerr.InvalidRequest
 			}
 		}
@@ -68,23 +73,24 @@ func ValidateAcks(acks []AckBatch, allowRenew bool) *kerr.Error {
 // a record, for example because its lock expired. Offsets below the start offset are ignored.
 func (p *Partition) Acknowledge(now int64, member string, acks []AckBatch) *kerr.Error {
 	// Check every batch before applying any, so that a rejected request changes nothing.
-	for _, j := range acks {
-		if j.Last >= p.end {
+	for _, ack := range acks {
+		if ack.Last >= p.end {
 			return kerr.InvalidRequest
 		}
-		if j.Last < p.start {
+		if ack.Last < p.start {
 			continue // skip the scan, since a request can contain any number of these
 		}
 
 		for _, r := range p.runs {
-			if r.First <= j.Last && r.Last >= j.First && (r.State != Acquired || r.member != member) {
+			overlaps := r.First <= ack.Last && r.Last >= ack.First
+			if overlaps && (r.State != Acquired || r.member != member) {
 				return kerr.InvalidRecordState
 			}
 		}
 	}
 
-	for _, j := range acks {
-		j.ForEachRange(p.start, func(first, last int64, v AckType) { p.applyAck(now, first, last, v) })
+	for _, ack := range acks {
+		ack.ForEachRange(p.start, func(first, last int64, v AckType) { p.applyAck(now, first, last, v) })
 	}
 	return nil
 }
@@ -106,6 +112,8 @@ func (p *Partition) applyAck(now, first, last int64, v AckType) {
 			r.State = Archived
 		}
 
-		r.member, r.deadline, p.changed = "", 0, true
+		r.member = ""
+		r.deadline = 0
+		p.changed = true
 	})
 }

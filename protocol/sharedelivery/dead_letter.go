@@ -27,7 +27,8 @@ type DeadLetter struct {
 func (p *Partition) archive(r *run, rejected bool) {
 	r.State = Archived
 	if p.config.DeadLetters {
-		r.State, r.deadLetter = Archiving, deadLetterState{rejected: rejected}
+		r.State = Archiving
+		r.deadLetter = deadLetterState{rejected: rejected}
 	}
 }
 
@@ -66,7 +67,7 @@ func (p *Partition) BeginDeadLetters() (all []DeadLetter) {
 	for i := range p.runs {
 		if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {
 			r.deadLetter.stage = stageWriting
-			all = append(all, DeadLetter{r.Batch, r.deadLetter.rejected})
+			all = append(all, DeadLetter{Batch: r.Batch, Rejected: r.deadLetter.rejected})
 		}
 	}
 	return all
@@ -77,7 +78,9 @@ func (p *Partition) BeginDeadLetters() (all []DeadLetter) {
 func (p *Partition) CompleteDeadLetters(upto int64) {
 	isWriting := func(r *run) bool { return r.State == Archiving && r.deadLetter.stage == stageWriting }
 	p.updateRuns(p.start, upto-1, isWriting, func(r *run) {
-		r.State, r.deadLetter, p.changed = Archived, deadLetterState{}, true
+		r.State = Archived
+		r.deadLetter = deadLetterState{}
+		p.changed = true
 	})
 	p.updateRuns(upto, p.end, isWriting, func(r *run) { r.deadLetter.stage = stageReady })
 }

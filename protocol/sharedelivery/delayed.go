@@ -124,23 +124,23 @@ func (p *Partition) NeedsScan(first, last int64) bool {
 func (p *Partition) SetDeliveryTimes(now, first, upto int64, all []DeliveryTime) {
 	p.extendTo(upto - 1)
 
-	l := logScan{Partition: p, now: now, wall: math.MaxInt64, nearCapacity: maxNearRuns}
+	scan := logScan{Partition: p, now: now, wall: math.MaxInt64, nearCapacity: maxNearRuns}
 	if p.config.DelayedDelivery {
-		l.wall = max(now+p.clockOffset-clockToleranceMS, 0)
-		p.dueWatermark = max(p.dueWatermark, l.wall)
+		scan.wall = max(now+p.clockOffset-clockToleranceMS, 0)
+		p.dueWatermark = max(p.dueWatermark, scan.wall)
 	}
 
 	for i := range p.runs {
 		if r := &p.runs[i]; r.scanned && r.due > 0 {
-			l.nearCapacity--
+			scan.nearCapacity--
 		}
 	}
 
 	at := p.runIndex(first)
-	l.runs = append(make([]run, 0, len(p.runs)+2*len(all)+2), p.runs[:at]...)
+	scan.runs = append(make([]run, 0, len(p.runs)+2*len(all)+2), p.runs[:at]...)
 	for _, r := range p.runs[at:] {
 		if r.First >= upto || !p.needsScan(&r) {
-			l.runs = append(l.runs, r)
+			scan.runs = append(scan.runs, r)
 			continue
 		}
 
@@ -148,10 +148,10 @@ func (p *Partition) SetDeliveryTimes(now, first, upto int64, all []DeliveryTime)
 		for len(all) > 0 && all[0].Offset < from {
 			all = all[1:]
 		}
-		all = l.splitRun(r, from, min(upto-1, r.Last), all)
+		all = scan.splitRun(r, from, min(upto-1, r.Last), all)
 	}
 
-	p.runs = l.runs
+	p.runs = scan.runs
 	p.normalize()
 }
 
@@ -176,11 +176,13 @@ func (l *logScan) splitRun(r run, first, last int64, all []DeliveryTime) []Deliv
 		upto, at := last, int64(0)
 		switch {
 		case len(all) == 0 || all[0].Offset > last:
-			// No remaining record is delayed, so they form one piece.
+			// The rest of the range has no delayed record, so it forms one piece.
 		case all[0].Offset > first:
 			upto = all[0].Offset - 1
 		default:
-			upto, at, all = first, all[0].At, all[1:]
+			upto = first
+			at = all[0].At
+			all = all[1:]
 		}
 
 		piece := l.classify(&r, at)
@@ -188,11 +190,13 @@ func (l *logScan) splitRun(r run, first, last int64, all []DeliveryTime) []Deliv
 		if piece.State.isComplete() {
 			r.completed -= upto - first + 1
 		}
-		l.runs, first = append(l.runs, piece), upto+1
+		l.runs = append(l.runs, piece)
+		first = upto + 1
 	}
 
 	if last < r.Last {
-		r.First, r.completed = last+1, min(max(r.completed, 0), r.Last-last)
+		r.First = last + 1
+		r.completed = min(max(r.completed, 0), r.Last-last)
 		l.runs = append(l.runs, r)
 	}
 	return all
@@ -211,9 +215,11 @@ func (l *logScan) classify(parent *run, at int64) run {
 		r.scanned = true
 	case l.nearCapacity > 0 && ms <= nearHorizonMS*l.nearCapacity/maxNearRuns:
 		l.nearCapacity--
-		r.schedule, r.deadline = schedule{scanned: true, due: at}, l.toMonotonic(at)
+		r.schedule = schedule{scanned: true, due: at}
+		r.deadline = l.toMonotonic(at)
 	default:
-		r.schedule, r.deadline = schedule{due: at}, l.toMonotonic(at)
+		r.schedule = schedule{due: at}
+		r.deadline = l.toMonotonic(at)
 	}
 	return r
 }
@@ -229,8 +235,8 @@ func (p *Partition) MarkUnreadable(first, last int64) {
 // whether it did. Merging bounds the run count. The width is limited because the entire run is
 // rescanned when its first record is due.
 func (p *Partition) mergeDeferred(r, next *run) bool {
-	if !(r.isDeferred() || r.State.isComplete()) || !(next.isDeferred() || next.State.isComplete()) ||
-		r.First < p.enforcedFrom {
+	canMerge := func(r *run) bool { return r.isDeferred() || r.State.isComplete() }
+	if !canMerge(r) || !canMerge(next) || r.First < p.enforcedFrom {
 		return false
 	}
 
@@ -241,8 +247,10 @@ func (p *Partition) mergeDeferred(r, next *run) bool {
 
 	// A rescan treats only the records that were due before the merged time as complete. That time
 	// must therefore be later than the delivery time of every delivered record.
-	due, until := minNonZero(r.due, next.due), minNonZero(r.deadline, next.deadline)
-	if r.First/width != next.Last/width || due <= p.dueWatermark {
+	due := minNonZero(r.due, next.due)
+	until := minNonZero(r.deadline, next.deadline)
+	inSameRange := r.First/width == next.Last/width
+	if !inSameRange || due <= p.dueWatermark {
 		return false
 	}
 
@@ -257,7 +265,7 @@ func (p *Partition) mergeDeferred(r, next *run) bool {
 
 // minNonZero returns the earlier of two times, where 0 means unset.
 func minNonZero(a, b int64) int64 {
-	if a == 0 || b > 0 && b < a {
+	if a == 0 || (b > 0 && b < a) {
 		return b
 	}
 	return a
@@ -311,21 +319,22 @@ type DeferredRange struct {
 
 // saveDelayState returns the DelayState for the runs being saved, or nil if none is needed.
 func (p *Partition) saveDelayState(all []run) *DelayState {
-	l := &DelayState{DueWatermark: p.dueWatermark, EnforcedFrom: p.enforcedFrom}
+	state := &DelayState{DueWatermark: p.dueWatermark, EnforcedFrom: p.enforcedFrom}
 	if !p.config.DelayedDelivery {
-		l.EnforcedFrom = p.end
+		state.EnforcedFrom = p.end
 	}
 
 	for i := range all {
 		if r := &all[i]; r.due > 0 {
-			l.Deferred = append(l.Deferred, DeferredRange{r.First, r.Last, r.due, r.completed})
+			deferred := DeferredRange{First: r.First, Last: r.Last, Due: r.due, Done: r.completed}
+			state.Deferred = append(state.Deferred, deferred)
 		}
 	}
 
-	if !p.config.DelayedDelivery && len(l.Deferred) == 0 {
+	if !p.config.DelayedDelivery && len(state.Deferred) == 0 {
 		return nil
 	}
-	return l
+	return state
 }
 
 // loadDelayState restores l. If l is nil, existing records may have been delivered early, so
@@ -347,11 +356,13 @@ func (p *Partition) loadDelayState(l *DelayState) {
 		for len(all) > 0 && all[0].First < r.First {
 			all = all[1:]
 		}
-		if len(all) == 0 || all[0].First != r.First || all[0].Last != r.Last || r.State != Available || r.Count > 0 {
+		hasRange := len(all) > 0 && all[0].First == r.First && all[0].Last == r.Last
+		deliveredOrComplete := r.State != Available || r.Count > 0
+		if !hasRange || deliveredOrComplete {
 			continue
 		}
 
-		r.schedule = (schedule{due: all[0].Due, completed: all[0].Done})
+		r.schedule = schedule{due: all[0].Due, completed: all[0].Done}
 		if p.config.DelayedDelivery {
 			r.deadline = p.toMonotonic(r.due)
 		}

@@ -131,7 +131,8 @@ func New(c Config, s Snapshot) *Partition {
 		if b.State == Archiving {
 			r.deadLetter = deadLetterState{stage: stageReady, rejected: b.Count < c.MaxDeliveries}
 		}
-		p.runs, p.end = append(p.runs, r), b.Last+1
+		p.runs = append(p.runs, r)
+		p.end = b.Last + 1
 	}
 
 	p.loadDelayState(s.Delay)
@@ -165,7 +166,9 @@ func (p *Partition) inFlightCapacity() int64 {
 func (p *Partition) Next() (offset int64, ok bool) {
 	capacity := p.inFlightCapacity()
 	for i := range p.runs {
-		if r := &p.runs[i]; (p.isDeliverable(r) || p.needsScan(r)) && (r.Count > 0 || capacity > 0) {
+		r := &p.runs[i]
+		hasRoom := r.Count > 0 || capacity > 0 // a redelivered record already counts as in flight
+		if hasRoom && (p.isDeliverable(r) || p.needsScan(r)) {
 			return r.First, true
 		}
 	}
@@ -182,7 +185,13 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 	}
 
 	admit := func(r *run) bool {
-		return p.isDeliverable(r) && maxRecords > 0 && (r.Count > 0 || capacity > 0) && f.admit(p.config.fetchLimit(r))
+		hasRoom := maxRecords > 0 && (r.Count > 0 || capacity > 0)
+		if !hasRoom || !p.isDeliverable(r) {
+			return false
+		}
+
+		// f.admit can lower the fetch's limit, so it must see only runs that are otherwise eligible.
+		return f.admit(p.config.fetchLimit(r))
 	}
 	p.updateRuns(first, last, admit, func(r *run) {
 		n := min(maxRecords, r.Last-r.First+1, f.limit-f.acquired)
@@ -195,8 +204,12 @@ func (p *Partition) Acquire(now int64, f *Fetch, first, last, maxRecords int64) 
 		maxRecords -= n
 		f.acquired += n
 		r.batchSize = max(r.batchSize, n)
-		r.State, r.Count, r.member, r.deadline, r.schedule =
-			Acquired, r.Count+1, f.Member, now+p.config.LockMS, schedule{}
+
+		r.State = Acquired
+		r.Count++
+		r.member = f.Member
+		r.deadline = now + p.config.LockMS
+		r.schedule = schedule{}
 		got = append(got, r.Batch)
 	})
 
@@ -210,7 +223,10 @@ func (p *Partition) Skip(first, last int64) {
 		p.extendTo(last)
 	}
 	p.updateRuns(first, last, func(r *run) bool { return r.State == Available }, func(r *run) {
-		r.State, r.deadline, r.schedule, p.changed = Archived, 0, schedule{}, true
+		r.State = Archived
+		r.deadline = 0
+		r.schedule = schedule{}
+		p.changed = true
 	})
 }
 
@@ -226,7 +242,8 @@ func (p *Partition) Trim(start int64) {
 		return
 	}
 
-	p.end, p.changed = max(p.end, start), true
+	p.end = max(p.end, start)
+	p.changed = true
 	for len(p.runs) > 0 && p.runs[0].Last < start {
 		p.runs = p.runs[1:]
 	}
@@ -250,21 +267,25 @@ func (p *Partition) Truncate(end int64) (changed bool) {
 		at++
 	}
 
-	p.runs, p.changed = p.runs[:at], true
-	p.start, p.end, p.enforcedFrom = min(p.start, end), end, min(p.enforcedFrom, end)
+	p.runs = p.runs[:at]
+	p.start = min(p.start, end)
+	p.end = end
+	p.enforcedFrom = min(p.enforcedFrom, end)
+	p.changed = true
 	p.normalize()
 	return true
 }
 
 // Release releases all records acquired by a departed member.
 func (p *Partition) Release(now int64, member string) {
-	p.updateRuns(p.start, p.end, func(r *run) bool { return r.State == Acquired && r.member == member },
-		func(r *run) { p.releaseRun(now, r) })
+	isHeld := func(r *run) bool { return r.State == Acquired && r.member == member }
+	p.updateRuns(p.start, p.end, isHeld, func(r *run) { p.releaseRun(now, r) })
 }
 
 // Expire releases expired locks and ends elapsed waits. It reports whether any run changed.
 func (p *Partition) Expire(now int64) (changed bool) {
-	p.updateRuns(p.start, p.end, func(r *run) bool { return r.deadline > 0 && r.deadline <= now }, func(r *run) {
+	isExpired := func(r *run) bool { return r.deadline > 0 && r.deadline <= now }
+	p.updateRuns(p.start, p.end, isExpired, func(r *run) {
 		changed = true
 		if r.State == Acquired {
 			p.releaseRun(now, r)
@@ -277,7 +298,10 @@ func (p *Partition) Expire(now int64) (changed bool) {
 
 // releaseRun makes r available after the retry backoff, or archives it at the delivery limit.
 func (p *Partition) releaseRun(now int64, r *run) {
-	r.State, r.member, r.deadline, p.changed = Available, "", 0, true
+	r.State = Available
+	r.member = ""
+	r.deadline = 0
+	p.changed = true
 
 	if r.Count >= p.config.MaxDeliveries {
 		p.archive(r, false)
@@ -329,7 +353,9 @@ func (p *Partition) Save() (s Snapshot, changed bool) {
 	var all []run
 	for i := range p.runs {
 		p.runs[i].markSaving()
-		if r := p.runs[i].persistentForm(); len(all) == 0 || !p.tryMerge(&all[len(all)-1], &r) {
+		r := p.runs[i].persistentForm()
+		merged := len(all) > 0 && p.tryMerge(&all[len(all)-1], &r)
+		if !merged {
 			all = append(all, r)
 		}
 	}
@@ -404,7 +430,8 @@ func (p *Partition) runIndex(offset int64) int {
 // normalize merges adjacent runs and advances the start offset to the first incomplete record.
 func (p *Partition) normalize() {
 	for len(p.runs) > 0 && p.runs[0].State.isComplete() {
-		p.start, p.changed = p.runs[0].Last+1, true
+		p.start = p.runs[0].Last + 1
+		p.changed = true
 		p.runs = p.runs[1:]
 	}
 
@@ -429,7 +456,8 @@ func (p *Partition) tryMerge(r, next *run) bool {
 		return p.mergeDeferred(r, next)
 	}
 
-	r.Last, r.completed = next.Last, r.completed+next.completed
+	r.Last = next.Last
+	r.completed += next.completed
 	r.batchSize = max(r.batchSize, next.batchSize)
 	if r.State == Acquired { // one fetch acquired several log batches
 		r.batchSize = max(r.batchSize, r.Last-r.First+1)
@@ -440,8 +468,11 @@ func (p *Partition) tryMerge(r, next *run) bool {
 // isEquivalent reports whether two adjacent runs have the same state. All complete states are
 // equivalent, so complete runs always merge.
 func (r *run) isEquivalent(o *run) bool {
-	return r.State.isComplete() && o.State.isComplete() ||
-		r.State == o.State && r.Count == o.Count && r.member == o.member && r.deadline == o.deadline &&
-			r.deadLetter == o.deadLetter &&
-			r.due == o.due && r.scanned == o.scanned
+	if r.State.isComplete() && o.State.isComplete() {
+		return true
+	}
+
+	sameDelivery := r.State == o.State && r.Count == o.Count && r.deadLetter == o.deadLetter
+	sameSchedule := r.deadline == o.deadline && r.due == o.due && r.scanned == o.scanned
+	return sameDelivery && sameSchedule && r.member == o.member
 }

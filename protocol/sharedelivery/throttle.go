@@ -22,7 +22,9 @@ func (c Config) fetchLimit(r *run) int64 {
 	case r.Count >= c.MaxDeliveries-1:
 		return 1
 	}
-	return max(1, r.batchSize>>(r.Count-threshold+1))
+
+	halvings := r.Count - threshold + 1
+	return max(1, r.batchSize>>halvings)
 }
 
 // Fetch tracks the records that one ShareFetch request acquires from one partition. The caller

@@ -93,12 +93,12 @@ var shareMutants = []Mutant{
 		MaxSeeds:    4,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/partition.go",
-			Old:  `r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1,`,
+			Old:  `r.Count++`,
 			New: `
 				if r.Count > 0 && mutant.Enabled("redelivery-counted-twice") {
 					r.Count++
 				}
-				r.State, r.Count, r.member, r.deadline, r.schedule = Acquired, r.Count+1,`,
+				r.Count++`,
 		}},
 	},
 }
