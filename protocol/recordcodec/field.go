@@ -58,6 +58,7 @@ func (f Field) Decode(ctx context.Context, r Finder) (Decoded, error) {
 	if r == nil || f.Data == nil {
 		return Decoded{}, nil
 	}
+
 	id, payload := CutIdentifier(f.Data)
 	if f.Header != nil {
 		id, payload = CutIdentifier(f.Header)
@@ -68,6 +69,7 @@ func (f Field) Decode(ctx context.Context, r Finder) (Decoded, error) {
 		// Serializers put GUIDs in headers, and a small 64-bit integer starts with the unused ID 0.
 		return Decoded{}, nil
 	}
+
 	s, err := r.Find(ctx, id, f.Subject())
 	switch {
 	case errors.Is(err, ErrNoSchema):
@@ -77,6 +79,7 @@ func (f Field) Decode(ctx context.Context, r Finder) (Decoded, error) {
 	case f.Oversized:
 		return Decoded{Format: s.Format}, nil
 	}
+
 	if f.Header != nil {
 		payload = slices.Concat(payload, f.Data) // The header ends with any Protobuf message indexes.
 	}
@@ -94,15 +97,18 @@ func (f Field) Encode(ctx context.Context, r Registry) ([]byte, error) {
 	if r == nil || f.Data == nil {
 		return f.Data, nil
 	}
+
 	if id, _ := CutIdentifier(f.Data); id != nil || f.Header != nil && !json.Valid(f.Data) {
 		return f.Data, nil
 	}
+
 	if f.Header != nil { // A decoded record retains its header, which then misrepresents the data.
 		if _, err := f.Decode(ctx, r); err != nil {
 			return nil, fmt.Errorf("check the schema header of the %s: %w", f.Part, err)
 		}
 		return f.Data, nil
 	}
+
 	s, err := r.Latest(ctx, f.Subject())
 	if errors.Is(err, ErrNoSchema) {
 		return f.Data, nil
@@ -123,6 +129,7 @@ func (f Field) EncodeWith(ctx context.Context, s *Schema, name string) ([]byte, 
 	case f.Header != nil:
 		return nil, fmt.Errorf("the schema header of the %s would override schema %s; remove the header", f.Part, name)
 	}
+
 	data, err := s.convert(ctx, s.Converter.FromJSON, name, f.Data)
 	if err != nil {
 		return nil, err

@@ -55,6 +55,7 @@ func isText(b []byte, truncated bool) bool {
 	if !utf8.Valid(b) {
 		return false
 	}
+
 	controlChars := 0
 	for _, c := range b {
 		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {

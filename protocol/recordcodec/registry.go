@@ -46,6 +46,7 @@ func (s *Schema) convert(
 	if ctx.Err() != nil {
 		return nil, errors.New("schema conversion timed out or was canceled")
 	}
+
 	if s.Admit != nil {
 		release, err := s.Admit(ctx)
 		if err != nil {
@@ -53,6 +54,7 @@ func (s *Schema) convert(
 		}
 		defer release()
 	}
+
 	out, err := method(in)
 	if err != nil {
 		return nil, fmt.Errorf("data does not match schema %s: %.300v", name, err)

@@ -35,10 +35,12 @@ func (f Filter) Matches(r batch.Record, key, value Decoded) bool {
 		f.Header != "" && !hasHeader(r.Headers, f.Header) {
 		return false
 	}
+
 	forms := [][]byte{value.JSON, key.JSON, r.Value, r.Key}
 	if f.Field != "" && !slices.ContainsFunc(forms, f.hasField) {
 		return false
 	}
+
 	return f.Text == "" || slices.ContainsFunc(forms, f.hasText) ||
 		slices.ContainsFunc(r.Headers, func(h batch.Header) bool {
 			return strings.Contains(h.Key, f.Text) || f.hasText(h.Value)
@@ -57,6 +59,7 @@ func (f Filter) hasText(data []byte) bool {
 	if bytes.Contains(data, []byte(f.Text)) {
 		return true
 	}
+
 	return len(data) <= maxFilteredJSONBytes && startsContainer(data) &&
 		strings.ContainsAny(f.Text, whitespace+punctuation) &&
 		bytes.Contains(withoutLayout(data), withoutLayout([]byte(f.Text)))
@@ -71,6 +74,7 @@ func withoutLayout(text []byte) []byte {
 		if i < 0 {
 			return append(out, text...)
 		}
+
 		out = append(out, bytes.TrimRight(text[:i], whitespace)...)
 		out = append(out, text[i])
 		text = bytes.TrimLeft(text[i+1:], whitespace)
@@ -86,6 +90,7 @@ func (f Filter) hasField(data []byte) bool {
 		}
 		data = fields[name]
 	}
+
 	return !compare || equalsJSON(data, want)
 }
 
@@ -97,6 +102,7 @@ func equalsJSON(value []byte, want string) bool {
 		return json.Compact(&a, value) == nil && json.Compact(&b, []byte(want)) == nil &&
 			bytes.Equal(a.Bytes(), b.Bytes())
 	}
+
 	var text string
 	return string(value) == want ||
 		bytes.HasPrefix(value, []byte(`"`)) && json.Unmarshal(value, &text) == nil && text == want
