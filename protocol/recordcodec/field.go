@@ -87,7 +87,7 @@ func (f Field) Decode(ctx context.Context, r Finder) (Decoded, error) {
 	if err != nil {
 		return Decoded{}, err
 	}
-	return Decoded{s.Format, text}, nil
+	return Decoded{Format: s.Format, JSON: text}, nil
 }
 
 // Encode returns the bytes to produce. If the field's subject exists, the data must be JSON that
@@ -98,7 +98,9 @@ func (f Field) Encode(ctx context.Context, r Registry) ([]byte, error) {
 		return f.Data, nil
 	}
 
-	if id, _ := CutIdentifier(f.Data); id != nil || f.Header != nil && !json.Valid(f.Data) {
+	id, _ := CutIdentifier(f.Data)
+	isEncoded := id != nil || (f.Header != nil && !json.Valid(f.Data))
+	if isEncoded {
 		return f.Data, nil
 	}
 

@@ -49,7 +49,11 @@ func startsContainer(data []byte) bool {
 // isText reports whether b is UTF-8 with few control characters. If truncated is true, the last
 // rune may be incomplete.
 func isText(b []byte, truncated bool) bool {
-	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0 && !utf8.Valid(b[max(len(b)-utf8.UTFMax, 0):]); i++ {
+	for i := 0; truncated && i < utf8.UTFMax && len(b) > 0; i++ {
+		tail := b[max(len(b)-utf8.UTFMax, 0):]
+		if utf8.Valid(tail) {
+			break
+		}
 		b = b[:len(b)-1]
 	}
 	if !utf8.Valid(b) {

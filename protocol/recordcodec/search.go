@@ -31,8 +31,10 @@ type Filter struct {
 
 // Matches reports whether r satisfies f, either as stored or with its decoded key and value.
 func (f Filter) Matches(r batch.Record, key, value Decoded) bool {
-	if f.Key != "" && string(r.Key) != f.Key && !equalsJSON(key.JSON, f.Key) ||
-		f.Header != "" && !hasHeader(r.Headers, f.Header) {
+	if f.Key != "" && string(r.Key) != f.Key && !equalsJSON(key.JSON, f.Key) {
+		return false
+	}
+	if f.Header != "" && !hasHeader(r.Headers, f.Header) {
 		return false
 	}
 
@@ -60,9 +62,11 @@ func (f Filter) hasText(data []byte) bool {
 		return true
 	}
 
-	return len(data) <= maxFilteredJSONBytes && startsContainer(data) &&
-		strings.ContainsAny(f.Text, whitespace+punctuation) &&
-		bytes.Contains(withoutLayout(data), withoutLayout([]byte(f.Text)))
+	isSearchable := len(data) <= maxFilteredJSONBytes && startsContainer(data)
+	if !isSearchable || !strings.ContainsAny(f.Text, whitespace+punctuation) {
+		return false
+	}
+	return bytes.Contains(withoutLayout(data), withoutLayout([]byte(f.Text)))
 }
 
 // withoutLayout removes the whitespace around JSON punctuation. It also does so within strings,
@@ -103,7 +107,11 @@ func equalsJSON(value []byte, want string) bool {
 			bytes.Equal(a.Bytes(), b.Bytes())
 	}
 
+	if string(value) == want {
+		return true
+	}
+
 	var text string
-	return string(value) == want ||
-		bytes.HasPrefix(value, []byte(`"`)) && json.Unmarshal(value, &text) == nil && text == want
+	isString := bytes.HasPrefix(value, []byte(`"`)) && json.Unmarshal(value, &text) == nil
+	return isString && text == want
 }
