@@ -107,6 +107,7 @@ func (s *State) Decide(c Command, env Environment) (Result, []Record, error) {
 	if decide == nil {
 		return Result{}, nil, Errorf(BadRequest, "Unknown operation %q; this node may run an older version", c.Operation)
 	}
+
 	d := &decision{Command: c, Environment: env, state: s}
 	if err := decide(d); err != nil {
 		return Result{}, nil, err
@@ -134,6 +135,7 @@ func (d *decision) admit(bytes int64) error {
 // so that the operator can leave read-only mode and delete schemas.
 func (d *decision) put(k key, value any) error {
 	r := d.write(k, value)
+
 	old, exists := d.state.objectAt(k.Type, k.Subject)
 	if exists && k.Type == keyMode {
 		return nil

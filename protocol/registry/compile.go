@@ -45,6 +45,7 @@ func (s *State) Compile(subject string, schema Schema, f Formats) (Compiled, err
 	if err != nil {
 		return nil, err
 	}
+
 	compiled, err := f.Compile(schema.Type, schema.Text, sources)
 	if err != nil && !errors.As(err, new(*Error)) {
 		err = Errorf(InvalidSchema, "Invalid %.20s schema: %v", schema.Type, err)
@@ -65,10 +66,12 @@ func (r *referenceResolver) resolve(context string, references []Reference) erro
 		if r.visits > maxReferenceVisits {
 			return Errorf(InvalidSchema, "Invalid schema: it has more than %d transitive references", maxReferenceVisits)
 		}
+
 		v := r.state.versionAt(ref.target(context))
 		if v == nil {
 			return missingReference(ref)
 		}
+
 		if r.seen[ref.Name] {
 			continue
 		}
@@ -130,6 +133,7 @@ func (s *State) compileFingerprint(v *Version, f Formats) (*fingerprint, error) 
 	if cached := v.fingerprint.Load(); cached != nil {
 		return cached, nil
 	}
+
 	compiled, err := s.Compile(v.Subject, v.Schema, f)
 	if err != nil {
 		return nil, err
@@ -152,6 +156,7 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	} else if number == Latest {
 		previous = previous[:min(1, len(previous))]
 	}
+
 	c, err := s.newCandidate(subject, schema, Search{}, Live, f)
 	if err != nil {
 		return nil, err
@@ -159,6 +164,7 @@ func (s *State) CheckCompatibility(subject string, number int32, schema Schema, 
 	if err := c.checkDefaults(); err != nil {
 		return nil, err
 	}
+
 	c.inheritContract(First(s.NewestFirst(subject, Live)), c.config, s.nextVersion(subject))
 	return c.incompatibilities(previous)
 }
@@ -180,6 +186,7 @@ func (c *candidate) checkDefaults() error {
 func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
 	group, properties := valueOf(c.config.Group), c.Properties()
+
 	for _, v := range previous {
 		if direction == "NONE" || group != "" && v.Properties()[group] != properties[group] {
 			continue
@@ -193,6 +200,8 @@ func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 
 func (c *candidate) compareWith(v *Version, direction string) (reasons []string, err error) {
 	old, err := c.state.Compile(v.Subject, v.Schema, c.formats)
+
+	// An imported version may not compile. The check then fails instead of skipping it (ADR 34).
 	if isInvalidSchema(err) {
 		return nil, Errorf(InvalidSchema, "Cannot compare the schema with version %d; soft-delete that version, or "+
 			"set the subject's compatibility level to NONE: %v", v.Number, err)
@@ -200,6 +209,7 @@ func (c *candidate) compareWith(v *Version, direction string) (reasons []string,
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, Errorf(e.Code, "Cannot compare the schema with version %d: %v", v.Number, e)
 	}
+
 	for _, check := range []struct {
 		skippedBy, summary string
 		reader, writer     Compiled
@@ -210,6 +220,7 @@ func (c *candidate) compareWith(v *Version, direction string) (reasons []string,
 		if direction == check.skippedBy {
 			continue
 		}
+
 		found, err := c.formats.Incompatibilities(check.reader, check.writer, c.config.Policy == "LENIENT")
 		if err != nil {
 			return nil, err

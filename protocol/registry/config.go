@@ -41,6 +41,7 @@ func (c Config) inherit(parent Config) Config {
 		}
 		return own
 	}
+
 	return Config{
 		Alias:              c.Alias,
 		Normalize:          cmp.Or(c.Normalize, parent.Normalize),
@@ -65,6 +66,7 @@ func (c Config) check() error {
 	case valueOf(c.ValidateFields):
 		return Errorf(NotPermitted, "Troupe does not support validateFields; omit it or set it to false")
 	}
+
 	return cmp.Or(checkScope(Qualify("", valueOf(c.Alias))), checkContract(c.DefaultMetadata, c.DefaultRuleSet),
 		checkContract(c.OverrideMetadata, c.OverrideRuleSet))
 }
@@ -130,6 +132,7 @@ func (s *State) EffectiveMode(scope string) (mode Mode) {
 	if s.Mode("") == ReadOnlyOverride { // In the default context, it applies to the whole registry.
 		return ReadOnlyOverride
 	}
+
 	for _, enclosing := range enclosingScopes(scope) {
 		if m := s.Mode(enclosing); mode == "" || m == ReadOnlyOverride {
 			mode = m
@@ -142,6 +145,7 @@ func (d *decision) setConfig() error {
 	if err := cmp.Or(d.checkWritable(), d.Config.inherit(Config{}).check()); err != nil {
 		return err
 	}
+
 	old, _ := d.state.Config(d.Subject)
 	c := d.Config.inherit(old)
 	c.Alias = cmp.Or(c.Alias, old.Alias)
@@ -161,10 +165,12 @@ func (d *decision) setMode() error {
 	if !slices.Contains([]Mode{ReadWrite, ReadOnly, ReadOnlyOverride, Import}, d.Mode) {
 		return Errorf(InvalidMode, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT")
 	}
+
 	if d.Mode == Import && !d.Force && d.state.EffectiveMode(d.Subject) != Import &&
 		First(d.state.inScope(d.Subject, Live)) != nil {
 		return Errorf(NotPermitted, "Cannot import since found existing subjects; add force=true to import anyway")
 	}
+
 	return d.put(key{Type: keyMode, Subject: d.Subject}, modeValue{d.Subject, d.Mode})
 }
 
@@ -173,6 +179,7 @@ func (d *decision) deleteMode() error {
 	if d.SkipIDs && d.result.Mode == Import && d.Subject == ContextOf(d.Subject) {
 		d.persistHighestID(0)
 	}
+
 	if !d.deleteObject(keyMode) && d.Subject != "" {
 		return subjectNotFound(d.Subject)
 	}

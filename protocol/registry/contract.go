@@ -54,12 +54,13 @@ func checkContract(meta, rules json.RawMessage) error {
 	if err := json.Unmarshal(meta, new(metadata)); meta != nil && err != nil {
 		return Errorf(InvalidSchema, "Invalid metadata: %v", err)
 	}
+
 	var set ruleSet
 	if err := json.Unmarshal(rules, &set); rules != nil && err != nil {
 		return Errorf(InvalidRuleSet, "Invalid rule set: %v", err)
 	}
 	for _, list := range [][]rule{set.MigrationRules, set.DomainRules, set.EncodingRules} {
-		names := map[string]bool{"": true}
+		names := map[string]bool{"": true} // rejects a missing name as well
 		for _, r := range list {
 			if names[r.Name] || r.Type == "" {
 				return Errorf(InvalidRuleSet, "Invalid rule %q: each rule needs a unique name and a type", r.Name)
@@ -117,6 +118,7 @@ func (s *Schema) inheritContract(previous *Version, c Config, number int32) {
 	if previous != nil && s.RuleSet == nil {
 		s.RuleSet = previous.RuleSet
 	}
+
 	s.Metadata = mergeJSON(mergeJSON(c.DefaultMetadata, s.Metadata), c.OverrideMetadata)
 	s.RuleSet = mergeJSON(mergeJSON(c.DefaultRuleSet, s.RuleSet), c.OverrideRuleSet)
 }
@@ -131,6 +133,7 @@ func mergeJSON(base, override json.RawMessage) json.RawMessage {
 	if override == nil {
 		return base
 	}
+
 	for field, value := range decodeLeniently[map[string]any](override) {
 		switch value := value.(type) {
 		case map[string]any:
@@ -151,6 +154,7 @@ func mergeJSON(base, override json.RawMessage) json.RawMessage {
 			merged[field] = value
 		}
 	}
+
 	return encodeJSON(merged)
 }
 
@@ -182,6 +186,7 @@ func pruneEmpty(v any) any {
 		}
 		empty = len(v) == 0
 	}
+
 	if empty {
 		return nil
 	}

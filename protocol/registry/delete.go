@@ -10,6 +10,7 @@ func (d *decision) deleteVersion() error {
 	if d.Version == Latest && !d.Permanent {
 		filter = Live
 	}
+
 	v, err := d.state.Version(d.Subject, d.Version, filter)
 	switch {
 	case err != nil:
@@ -25,6 +26,7 @@ func (d *decision) deleteVersion() error {
 	default:
 		d.records = append(d.records, v.softDeleted().record())
 	}
+
 	return d.checkDeletion(v)
 }
 
@@ -43,6 +45,7 @@ func (d *decision) deleteSubject() error {
 		d.purge(all...)
 		return d.checkDeletion(all...)
 	}
+
 	d.persistHighestID(0)
 	d.purgeCleared()
 	// This record replaces that of an earlier deletion, so it must also cover the soft-deleted
@@ -57,10 +60,12 @@ func (d *decision) checkDeletion(versions ...*Version) error {
 	if err := d.checkWritable(); err != nil {
 		return err
 	}
+
 	filter := Live
 	if d.Permanent {
 		filter = All
 	}
+
 	for _, v := range versions {
 		for referrer := range d.state.Referrers(v, filter) {
 			if d.Operation != DeleteSubject || referrer.Subject != d.Subject {
@@ -81,6 +86,7 @@ func (d *decision) purge(versions ...*Version) {
 	for _, v := range versions {
 		d.records = append(d.records, d.state.tombstones(v.key())...)
 	}
+
 	if len(versions) == len(d.state.Versions(d.Subject, All)) {
 		d.purgeCleared()
 		for _, keyType := range []string{keyDeleteSubject, keyConfig, keyMode} {

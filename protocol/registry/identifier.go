@@ -17,6 +17,7 @@ func (s *State) Identified(id recordcodec.Identifier, subjects []string) *Versio
 		if !isPrefix {
 			subject = s.ResolveAlias(subject)
 		}
+
 		if v := s.identifiedIn(id, subject, isPrefix); v != nil {
 			return v
 		}
@@ -35,6 +36,7 @@ func (s *State) identifiedIn(id recordcodec.Identifier, subject string, isPrefix
 	if !id.IsGUID() {
 		return withID(id.Number())
 	}
+
 	// An import can give one GUID several IDs.
 	for pivot := (&Version{GUID: id.GUID(), context: context}); ; {
 		next := First(ascend(s.byGUID, pivot, func(v *Version) bool { return v.GUID == pivot.GUID && v.context == context }))

@@ -51,5 +51,6 @@ func (s *State) Review(f Formats, report func(subject, detail string)) {
 		report("default compatibility level", "is not stored in _schemas, so Troupe uses "+defaultLevel+
 			": if the source registry's configuration file sets another level, store it with PUT /config")
 	}
+
 	s.ReviewVersions(f, report)
 }

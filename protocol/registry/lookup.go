@@ -27,12 +27,14 @@ func (s *State) newCandidate(
 ) (_ *candidate, err error) {
 	c := &candidate{Schema: schema.withDefaults(), subject: subject, config: s.EffectiveConfig(subject), state: s, formats: f}
 	c.normalize = q.Normalize || valueOf(c.config.Normalize)
+
 	if err := checkContract(c.Metadata, c.RuleSet); err != nil {
 		return nil, err
 	}
 	if strings.TrimSpace(c.Text) == "" {
 		return nil, Errorf(InvalidSchema, "Empty schema: send the schema as a string in the field \"schema\"")
 	}
+
 	c.References = slices.Clone(c.References)
 	for i, r := range c.References {
 		v, err := s.Version(Qualify(ContextOf(subject), r.Subject), r.Version, references)
@@ -41,15 +43,19 @@ func (s *State) newCandidate(
 		}
 		c.References[i].Version = v.Number // replaces Latest
 	}
+
 	if c.submitted, err = s.Compile(subject, c.Schema, f); err != nil {
 		return nil, err
 	}
 	if err := c.applyProducerIndexes(q); err != nil {
 		return nil, err
 	}
+
 	c.Text = c.compiled.Canonical()
 	if c.normalize {
 		c.Text = c.compiled.Normalized()
+
+		// The first reference with a name applies, so sorting must not select different schemas.
 		if sorted := sortReferences(c.References); s.resolveEqually(subject, sorted, c.References) {
 			c.References = sorted
 		}
@@ -68,6 +74,7 @@ func (c *candidate) applyProducerIndexes(q Search) error {
 	if text == "" {
 		return nil
 	}
+
 	c.Text = text
 	c.compiled, err = c.state.Compile(c.subject, c.Schema, c.formats)
 	return err
@@ -97,18 +104,21 @@ func (s *State) Lookup(subject string, schema Schema, q Search, f Formats) (*Ver
 	if strings.TrimSpace(schema.Text) == "" {
 		return nil, Errorf(SchemaNotFound, "Schema not found: the field \"schema\" is empty")
 	}
+
 	// Identical text needs no compilation, and matches even if only another registry could parse it.
 	// The exception is text whose message indexes depend on the request.
 	mayRenumber := q.Normalize && schema.mayHaveMapEntries()
 	if v := s.findIdentical(subject, schema.withDefaults(), q.Filter); v != nil && !mayRenumber {
 		return v, nil
 	}
+
 	c, err := s.newCandidate(subject, schema, q, All, f)
 	if err != nil {
 		return nil, err
 	}
 	v, err := c.findEquivalent(q)
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == SchemaNotFound {
+		// A registration would have added the configured default and override contract.
 		c.inheritContract(nil, c.config, 0)
 		return c.findEquivalent(q)
 	}
@@ -136,6 +146,7 @@ func (c *candidate) findEquivalent(q Search) (*Version, error) {
 	if v := c.state.findIdentical(c.subject, c.Schema, q.Filter); v != nil {
 		return v, nil
 	}
+
 	var closest *Version
 	minDistance := otherStructure
 	for v := range Where(c.state.NewestFirst(c.subject, q.Filter), c.matchesAttributes) {
@@ -152,6 +163,7 @@ func (c *candidate) findEquivalent(q Search) (*Version, error) {
 			break
 		}
 	}
+
 	switch minDistance {
 	case otherStructure:
 		return nil, Errorf(SchemaNotFound, "Schema not found")
@@ -176,6 +188,7 @@ func (c *candidate) compareStructure(stored *fingerprint) distance {
 		// Karapace sorts JSON keys although its clients do not request normalization.
 		return stored.plain == plain || stored.plain == normalized || c.normalize && stored.normalized == normalized
 	}
+
 	switch plain, normalized := c.submitted.Identity(); {
 	case stored.plain == plain:
 		return sameStructure
@@ -191,6 +204,7 @@ func (c *candidate) compareIndexes(stored *fingerprint, q Search) distance {
 	if producer, _ := c.compiled.MessageIndexes(); stored.indexes == producer {
 		return sameStructure
 	}
+
 	// Printers such as Wire move map fields before nested messages. A lookup may contain such a print of
 	// the stored text, and Confluent's registry may have stored such a print of the submitted text.
 	blocks, ambiguous := c.submitted.MessageIndexes()

@@ -37,10 +37,12 @@ func (d *decision) merge() error {
 	if name == "" || context == globalScope || d.ID < 0 || d.Version < 1 {
 		return Errorf(InvalidSubject, "Cannot merge version %d of subject '%s' with ID %d", d.Version, d.Subject, d.ID)
 	}
+
 	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: d.Schema.withDefaults()}
 	if err := d.identifyMerged(v); err != nil {
 		return err
 	}
+
 	d.result.Version = d.state.ByIDInSubject(v.ID, v.Subject)
 	if same := d.state.versionAt(v.key()); same != nil && same.ID == v.ID {
 		d.result.Version = same
@@ -48,6 +50,7 @@ func (d *decision) merge() error {
 	if d.result.Version != nil {
 		return d.undelete(*d.result.Version)
 	}
+
 	if err := cmp.Or(d.checkWritable(), d.checkReferenceDigest()); err != nil {
 		return err
 	}
@@ -56,6 +59,7 @@ func (d *decision) merge() error {
 			return missingReference(r)
 		}
 	}
+
 	d.placeMerged(v)
 	d.SkipIDs = v.ID > d.highestID().ID // The origin may have assigned the following IDs too.
 	return d.writeVersion(v)
@@ -84,6 +88,7 @@ func (d *decision) undelete(v Version) error {
 		!d.Merge.NewSubject && First(d.state.NewestFirst(v.Subject, Live)) != nil {
 		return nil
 	}
+
 	v.Deleted = false
 	d.records = append(d.records, v.record())
 	d.result = Result{Version: &v, Merged: AddedSubject}
@@ -94,11 +99,16 @@ func (d *decision) undelete(v Version) error {
 // decodes and validates records, but does not become the latest without a compatibility check.
 func (d *decision) placeMerged(v *Version) {
 	highest, latest := d.state.highestVersion(v.Subject), First(d.state.NewestFirst(v.Subject, Live))
+
 	// A dangling reference would otherwise be bound to v.
+	//
+	// Records contain IDs but no version numbers, so renumbering does not affect them.
 	for v.Number > 0 && (d.state.versionAt(v.key()) != nil || First(d.state.Referrers(v, All)) != nil) {
 		v.Number = max(v.Number, highest) + 1
 	}
+
 	v.Deleted = d.Merge.Deleted || !d.Merge.Restore && d.mayHavePurged(v) || highest > 0 && d.diverges(v, latest)
+
 	d.result.Merged = AddedVersion
 	if highest == 0 || latest == nil && !v.Deleted {
 		d.result.Merged = AddedSubject

@@ -37,6 +37,7 @@ func (o *Origin) Load(batches []byte, maxBytes int64) error {
 		if b.Control() {
 			continue
 		}
+
 		err := b.Each(func(r batch.Record) bool {
 			if o.copied == nil && r.Offset >= o.from {
 				o.copied = o.Snapshot()
@@ -47,6 +48,7 @@ func (o *Origin) Load(batches []byte, maxBytes int64) error {
 		if err != nil {
 			return fmt.Errorf("decode the schemas at offset %d: %w", b.BaseOffset(), err)
 		}
+
 		if o.Usage().Total() > maxBytes {
 			return fmt.Errorf("the schemas exceed the registry's capacity of %d bytes", maxBytes)
 		}
@@ -81,6 +83,7 @@ func (o *Origin) Select(subject, newName string) (all []Selected) {
 		if isPrefix {
 			versions = slices.Collect(o.WithPrefix(qualified, All))
 		}
+
 		for _, v := range versions {
 			_, name := SplitSubject(v.Subject)
 			all = append(all, Selected{v, v.context + cmp.Or(newName, name)})
@@ -114,6 +117,7 @@ func (o *Origin) MergeInto(execute Executor, selected []Selected, related bool) 
 		origin: o, execute: execute, related: related, pending: slices.Clone(selected),
 		numbers: make(map[Selected]int32), created: make(map[string]bool),
 	}
+
 	// The newest versions come first, so that an interruption cannot leave an old one as the latest.
 	for len(m.pending) > 0 {
 		s := m.pending[len(m.pending)-1]
@@ -142,8 +146,11 @@ func (m *merger) merge(s Selected) (int32, error) {
 		return number, nil
 	}
 	m.numbers[s] = 0 // ends a cycle of references
+
 	v := s.Version
 	c := Command{Operation: Merge, Subject: s.Subject, Version: v.Number, ID: v.ID, GUID: v.GUID, Schema: v.Schema}
+
+	// The destination may renumber a referenced version, so the references are merged first.
 	c.Schema.References = slices.Clone(v.References)
 	for i, r := range v.References {
 		number, err := m.mergeReference(r.target(v.context))
@@ -156,6 +163,7 @@ func (m *merger) merge(s Selected) (int32, error) {
 		}
 		c.Schema.References[i].Version = number
 	}
+
 	c.Merge = MergeOptions{
 		Deleted: v.Deleted, NewSubject: m.created[s.Subject], Related: m.related,
 		Restore: m.origin.Restore, History: m.origin.history(v.Subject),
@@ -167,6 +175,7 @@ func (m *merger) merge(s Selected) (int32, error) {
 	} else if err != nil {
 		return 0, fmt.Errorf("merge version %d of subject %.200q: %w", v.Number, s.Subject, err)
 	}
+
 	m.record(s, result)
 	return m.numbers[s], nil
 }
@@ -200,10 +209,12 @@ func (m *merger) record(s Selected, r Result) {
 			m.pending = append(m.pending, Selected{latest, s.Subject})
 		}
 	}
+
 	switch {
 	case r.Version.GUID != s.Version.GUID:
 		m.reportf(s, true, "available by its ID, but not by its GUID %s", s.Version.GUID)
 	case r.Merged == "":
+		// The destination already had the version, so there is nothing to report.
 	case r.Version.Deleted:
 		m.reportf(s, false, "merged as the soft-deleted version %d", r.Version.Number)
 	default:

@@ -68,6 +68,7 @@ func (s *State) Version(subject string, number int32, f Filter) (*Version, error
 	if latest == nil {
 		return nil, subjectNotFound(subject)
 	}
+
 	if number == Latest {
 		return latest, nil
 	}
@@ -85,6 +86,7 @@ func (s *State) WithPrefix(prefix string, f Filter) iter.Seq[*Version] {
 			return f.Matches(v) && strings.HasPrefix(strings.TrimPrefix(v.Subject, v.context), name)
 		})
 	}
+
 	context := ContextOf(prefix)
 	all := ascend(s.bySubject, &Version{Subject: prefix}, func(v *Version) bool {
 		return strings.HasPrefix(v.Subject, prefix)
@@ -116,6 +118,7 @@ func (s *State) ByID(id int32, subject string) iter.Seq[*Version] {
 			}
 		}
 	}
+
 	return ascend(s.byID, &Version{context: context, ID: id}, func(v *Version) bool {
 		return v.context == context && v.ID == id
 	})

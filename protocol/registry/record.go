@@ -48,6 +48,7 @@ func (k key) encode() []byte {
 			Magic int `json:"magic"`
 		}{k.Type, contextValue{defaultTenant, ContextName(k.Subject)}, 0})
 	}
+
 	fields := struct {
 		Type    string  `json:"keytype"`
 		Subject *string `json:"subject"`
@@ -71,6 +72,7 @@ func decodeKey(b []byte) (_ key, seq *int64, err error) {
 		Seq     *int64 `json:"seq"`
 	}
 	err = json.Unmarshal(b, &fields)
+
 	fields.Subject = Qualify("", fields.Subject)
 	if fields.Type == keyContext {
 		fields.Subject = ContextPrefix(fields.Context)
@@ -127,6 +129,7 @@ func (v *Version) record() Record {
 	if value.Type == Avro {
 		value.Type = ""
 	}
+
 	r := newRecord(v.key(), value)
 	r.Owner = v.owner
 	return r

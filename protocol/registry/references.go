@@ -28,6 +28,7 @@ func (s *State) WithReferences(roots ...*Version) iter.Seq[*Version] {
 			if v == nil || seen[v] {
 				continue
 			}
+
 			seen[v] = true
 			if !yield(v) {
 				return
@@ -45,6 +46,7 @@ func (s *State) ReferenceDigest(subject string, references []Reference) []byte {
 	for _, r := range references {
 		targets = append(targets, s.Targets(subject, r)...)
 	}
+
 	h := sha256.New()
 	for v := range s.WithReferences(targets...) {
 		fmt.Fprintf(h, "%q %d %d %s\n", v.Subject, v.Number, v.ID, v.GUID)
@@ -53,6 +55,8 @@ func (s *State) ReferenceDigest(subject string, references []Reference) []byte {
 }
 
 // checkReferenceDigest fails if the references reach other versions than at the authorization.
+// The check is needed because Latest can advance, and a subject can be recreated, before the leader
+// decides (ADR 34).
 func (d *decision) checkReferenceDigest() error {
 	if d.ReferenceDigest == nil ||
 		slices.Equal(d.ReferenceDigest, d.state.ReferenceDigest(d.Subject, d.Schema.References)) {

@@ -49,15 +49,20 @@ func (d *decision) register() (err error) {
 	if err := d.checkReferenceDigest(); err != nil {
 		return err
 	}
+
 	latest := First(d.state.NewestFirst(d.Subject, Live))
 	if s := &d.Schema; s.Text == "" && latest != nil && (omitNull(s.Metadata) != nil || omitNull(s.RuleSet) != nil) {
 		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References // only the contract changes
 		// These settings retain the message indexes of any stored text.
 		d.Client, d.Normalize = JavaClient, d.Normalize && !s.mayHaveMapEntries()
 	}
+
+	// This precedes the check of the mode, because serializers register their schema at every
+	// start, even in a read-only registry.
 	if d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats); d.result.Version != nil || err != nil {
 		return err
 	}
+
 	if err := d.checkWritable(); err != nil {
 		return err
 	}
@@ -87,6 +92,7 @@ func (d *decision) addVersion(latest *Version) error {
 	if err != nil {
 		return err
 	}
+
 	number := d.state.nextVersion(d.Subject)
 	if d.Version > 0 && d.Version != number {
 		return Errorf(InvalidSchema, "Version is not one more than previous version: got %d, want %d", d.Version, number)
@@ -95,6 +101,7 @@ func (d *decision) addVersion(latest *Version) error {
 	if err := cmp.Or(checkContract(c.Metadata, c.RuleSet), c.checkDefaults()); err != nil {
 		return err
 	}
+
 	reasons, err := c.incompatibilities(slices.Collect(d.state.NewestFirst(d.Subject, Live)))
 	if err != nil {
 		return err
@@ -103,10 +110,12 @@ func (d *decision) addVersion(latest *Version) error {
 		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q "+
 			"under %s compatibility: %s", d.Subject, c.config.Level, strings.Join(reasons, "; "))
 	}
+
 	// The stored text can be longer than the client's, and must also be within the limits.
 	if _, err := d.state.Compile(d.Subject, c.Schema, d.Formats); err != nil {
 		return err
 	}
+
 	v := &Version{Subject: d.Subject, Number: number, GUID: d.state.guidFor(&c.Schema), Schema: c.Schema}
 	if twin := First(Where(d.state.ByGUID(v.GUID), func(other *Version) bool {
 		return other.context == ContextOf(d.Subject) && other.equal(&v.Schema)
@@ -119,6 +128,7 @@ func (d *decision) addVersion(latest *Version) error {
 }
 
 // guidFor returns the schema's digest. If a different schema has that GUID, it derives another.
+// The digest is MD5, so a client can construct such a collision.
 func (s *State) guidFor(schema *Schema) uuid.UUID {
 	for guid := schema.digest(); ; guid = md5.Sum(append(guid[:], encodeJSON(schema)...)) {
 		if other := First(s.ByGUID(guid)); other == nil || other.equal(schema) {
@@ -135,6 +145,7 @@ func (d *decision) canonicalImport() (Schema, error) {
 	if err == nil {
 		return c.Schema, nil
 	}
+
 	s := d.Schema.withDefaults()
 	if !isInvalidSchema(err) || !slices.Contains([]string{Avro, Protobuf, JSON}, s.Type) ||
 		strings.TrimSpace(s.Text) == "" ||
@@ -149,6 +160,7 @@ func (d *decision) importVersion() error {
 	if err != nil {
 		return err
 	}
+
 	v := &Version{Subject: d.Subject, Number: d.Version, ID: d.ID, GUID: d.GUID, Schema: canonical}
 	if !d.Schema.isDescriptor() {
 		v.Text = d.Schema.Text
@@ -159,6 +171,7 @@ func (d *decision) importVersion() error {
 	if v.Number <= 0 {
 		v.Number = d.state.nextVersion(d.Subject)
 	}
+
 	if twin := First(d.state.ByID(v.ID, ContextOf(d.Subject))); twin != nil {
 		if !twin.equal(&v.Schema) && !twin.equal(&canonical) {
 			return Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: it identifies a different "+
@@ -170,6 +183,7 @@ func (d *decision) importVersion() error {
 	} else if other := First(d.state.ByGUID(v.GUID)); other != nil && !other.equal(&v.Schema) {
 		return Errorf(NotPermitted, "GUID %s identifies a different schema", v.GUID)
 	}
+
 	if old := d.state.versionAt(v.key()); old != nil && old.ID != v.ID {
 		return Errorf(IDMismatch, "Version %d of subject '%s' is already registered with id %d instead of input id %d",
 			v.Number, v.Subject, old.ID, v.ID)
@@ -185,13 +199,18 @@ func (d *decision) writeVersion(v *Version) error {
 		return Errorf(NotPermitted, "Subject '%s' has reached the limit of %d versions or the highest version number; "+
 			"permanently delete unused versions", v.Subject, maxVersions)
 	}
+
 	context := ContextOf(d.Subject)
 	if _, exists := d.state.objectAt(keyContext, context); !exists && context != "" {
 		d.write(key{Type: keyContext, Subject: context}, contextValue{defaultTenant, ContextName(context)})
 	}
+
+	// Apply derives the highest ID from the version itself. A separate record is needed only for
+	// skipped IDs or a change of the log.
 	if highest, _ := d.state.highestIDs.Get(context); highest != d.highestID() || d.SkipIDs {
 		d.persistHighestID(v.ID)
 	}
+
 	v.owner = d.Caller.ID
 	r := v.record()
 	if len(r.Value) > MaxRecordBytes {
@@ -210,6 +229,7 @@ func (d *decision) highestID() highestID {
 			return other.Inherited || other.Log != d.Log
 		})
 	}
+
 	highest.Log = d.Log
 	hasUnlistedIDs := d.ForeignIDs || d.LostLog
 	if inherited || hasUnlistedIDs && !highest.Inherited {

@@ -96,6 +96,7 @@ func (s *State) Apply(r Record) error {
 	k, seq, err := decodeKey(r.Key)
 	switch {
 	case err != nil:
+		// The error is reported below.
 	case len(r.Value) == 0: // Karapace deletes with an empty value instead of a tombstone.
 		s.removeVersion(k)
 		s.removeObject(k)
@@ -114,6 +115,7 @@ func (s *State) Apply(r Record) error {
 	if err != nil {
 		return fmt.Errorf("decode the record at offset %d: %w", r.Offset, err)
 	}
+
 	s.trackSpelling(k, r)
 	return nil
 }
@@ -126,6 +128,7 @@ func (s *State) applySchema(k key, r Record) error {
 	if k.Subject == "" || k.Version < 1 || value.ID < 0 {
 		return fmt.Errorf("invalid subject %.200q, version %d or ID %d", k.Subject, k.Version, value.ID)
 	}
+
 	v := &Version{
 		Subject: k.Subject, Number: k.Version, ID: value.ID, Schema: value.withDefaults(), Deleted: value.Deleted,
 		context: ContextOf(k.Subject), owner: r.Owner, fingerprint: new(atomic.Pointer[fingerprint]),
@@ -135,8 +138,10 @@ func (s *State) applySchema(k key, r Record) error {
 	} else {
 		v.GUID = v.digest()
 	}
+
 	s.removeObject(k)
 	s.putVersion(v)
+
 	highest, _ := s.highestIDs.Get(v.context)
 	highest.ID = max(highest.ID, v.ID)
 	s.highestIDs.Set(v.context, highest)
@@ -153,6 +158,7 @@ func (s *State) applyObject(k key, r Record) error {
 	if err := json.Unmarshal(r.Value, &value); err != nil {
 		return err
 	}
+
 	o := object{key: k, mode: value.Mode, owner: r.Owner, bytes: r.bytes()}
 	switch k.Type {
 	case keyConfig:
@@ -167,6 +173,7 @@ func (s *State) applyObject(k key, r Record) error {
 			}
 		}
 	}
+
 	s.removeObject(k)
 	s.objects.Set(o)
 	s.charge(o.owner, o.bytes)
@@ -192,6 +199,7 @@ func (s *State) clearDeleted(scope string) {
 
 func (s *State) putVersion(v *Version) {
 	s.removeVersion(v.key())
+
 	s.bySubject.Set(v)
 	s.byID.Set(v)
 	s.byGUID.Set(v)
@@ -210,6 +218,7 @@ func (s *State) removeVersion(k key) {
 	if v == nil || k.Type != keySchema {
 		return
 	}
+
 	s.bySubject.Delete(v)
 	s.byID.Delete(v)
 	s.byGUID.Delete(v)
@@ -246,16 +255,22 @@ func (s *State) Usage() *fairshare.Usage {
 	return &u
 }
 
+// trackSpelling updates s.spellings for r. Compaction compares the bytes of keys, so a tombstone
+// does not remove a record whose key another registry encoded differently.
 func (s *State) trackSpelling(k key, r Record) {
 	canonical := string(k.encode())
 	if canonical == string(r.Key) {
 		return
 	}
+
 	all, _ := s.spellings.Get(canonical)
+
+	// Snapshots share the slice, so it must not change in place.
 	all = slices.DeleteFunc(slices.Clone(all), func(spelling string) bool { return spelling == string(r.Key) })
 	if len(r.Value) > 0 {
 		all = append(all, string(r.Key))
 	}
+
 	if len(all) == 0 {
 		s.spellings.Delete(canonical)
 	} else {

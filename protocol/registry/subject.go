@@ -26,8 +26,9 @@ func SplitSubject(subject string) (context, name string) {
 	if !strings.HasPrefix(subject, ":.") {
 		return "", subject
 	}
+
 	end := strings.IndexByte(subject[1:], ':') + 2
-	if end == 1 {
+	if end == 1 { // the closing colon is missing
 		return SplitSubject(subject + ":")
 	}
 	if subject[:end] == ":.:" {
