@@ -79,7 +79,7 @@ func (r *referenceResolver) resolve(context string, references []Reference) erro
 		if err := r.resolve(v.context, v.References); err != nil {
 			return err
 		}
-		r.sources = append(r.sources, Source{ref.Name, v.Text})
+		r.sources = append(r.sources, Source{Name: ref.Name, Text: v.Text})
 	}
 	return nil
 }
@@ -185,13 +185,17 @@ func (c *candidate) checkDefaults() error {
 // at the first incompatible version.
 func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
-	group, properties := valueOf(c.config.Group), c.Properties()
+	group := valueOf(c.config.Group)
+	properties := c.Properties()
 
 	for _, v := range previous {
-		if direction == "NONE" || group != "" && v.Properties()[group] != properties[group] {
+		inOtherGroup := group != "" && v.Properties()[group] != properties[group]
+		if direction == "NONE" || inOtherGroup {
 			continue
 		}
-		if reasons, err := c.compareWith(v, direction); err != nil || len(reasons) > 0 || !transitive {
+
+		reasons, err := c.compareWith(v, direction)
+		if err != nil || len(reasons) > 0 || !transitive {
 			return reasons, err
 		}
 	}
@@ -214,8 +218,14 @@ func (c *candidate) compareWith(v *Version, direction string) (reasons []string,
 		skippedBy, summary string
 		reader, writer     Compiled
 	}{
-		{"FORWARD", "the new schema cannot read data of version %d: %s", c.compiled, old},
-		{"BACKWARD", "version %d cannot read data of the new schema: %s", old, c.compiled},
+		{
+			skippedBy: "FORWARD", summary: "the new schema cannot read data of version %d: %s",
+			reader: c.compiled, writer: old,
+		},
+		{
+			skippedBy: "BACKWARD", summary: "version %d cannot read data of the new schema: %s",
+			reader: old, writer: c.compiled,
+		},
 	} {
 		if direction == check.skippedBy {
 			continue

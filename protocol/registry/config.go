@@ -150,7 +150,7 @@ func (d *decision) setConfig() error {
 	c := d.Config.inherit(old)
 	c.Alias = cmp.Or(c.Alias, old.Alias)
 	d.result.Config = c
-	return d.put(key{Type: keyConfig, Subject: d.Subject}, configValue{d.Subject, c})
+	return d.put(key{Type: keyConfig, Subject: d.Subject}, configValue{Subject: d.Subject, Config: c})
 }
 
 func (d *decision) deleteConfig() error {
@@ -166,17 +166,18 @@ func (d *decision) setMode() error {
 		return Errorf(InvalidMode, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT")
 	}
 
-	if d.Mode == Import && !d.Force && d.state.EffectiveMode(d.Subject) != Import &&
-		First(d.state.inScope(d.Subject, Live)) != nil {
+	entersImport := d.Mode == Import && d.state.EffectiveMode(d.Subject) != Import
+	if entersImport && !d.Force && First(d.state.inScope(d.Subject, Live)) != nil {
 		return Errorf(NotPermitted, "Cannot import since found existing subjects; add force=true to import anyway")
 	}
 
-	return d.put(key{Type: keyMode, Subject: d.Subject}, modeValue{d.Subject, d.Mode})
+	return d.put(key{Type: keyMode, Subject: d.Subject}, modeValue{Subject: d.Subject, Mode: d.Mode})
 }
 
 func (d *decision) deleteMode() error {
 	d.result.Mode = cmp.Or(d.state.Mode(d.Subject), ReadWrite)
-	if d.SkipIDs && d.result.Mode == Import && d.Subject == ContextOf(d.Subject) {
+	endsContextImport := d.result.Mode == Import && d.Subject == ContextOf(d.Subject)
+	if d.SkipIDs && endsContextImport {
 		d.persistHighestID(0)
 	}
 

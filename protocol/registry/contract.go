@@ -148,8 +148,10 @@ func mergeJSON(base, override json.RawMessage) json.RawMessage {
 			for _, item := range value {
 				replaced[nameOf(item)] = true
 			}
-			merged[field] = append(slices.DeleteFunc(old, func(item any) bool { return replaced[nameOf(item)] }), value...)
+			kept := slices.DeleteFunc(old, func(item any) bool { return replaced[nameOf(item)] })
+			merged[field] = append(kept, value...)
 		case nil:
+			// A null field overrides nothing.
 		default:
 			merged[field] = value
 		}
@@ -169,8 +171,13 @@ func nameOf(item any) string {
 
 // equalJSON ignores the order of fields and fields with empty values, in which clients differ.
 func equalJSON(a, b json.RawMessage) bool {
-	return bytes.Equal(a, b) || a != nil && b != nil &&
-		reflect.DeepEqual(pruneEmpty(decodeLeniently[any](a)), pruneEmpty(decodeLeniently[any](b)))
+	if bytes.Equal(a, b) {
+		return true
+	}
+	if a == nil || b == nil {
+		return false
+	}
+	return reflect.DeepEqual(pruneEmpty(decodeLeniently[any](a)), pruneEmpty(decodeLeniently[any](b)))
 }
 
 // pruneEmpty removes null, false and empty collections from the objects in v.

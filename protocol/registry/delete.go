@@ -31,7 +31,8 @@ func (d *decision) deleteVersion() error {
 }
 
 func (d *decision) deleteSubject() error {
-	all, live := d.state.Versions(d.Subject, All), d.state.Versions(d.Subject, Live)
+	all := d.state.Versions(d.Subject, All)
+	live := d.state.Versions(d.Subject, Live)
 	switch {
 	case len(all) == 0:
 		return subjectNotFound(d.Subject)
@@ -50,7 +51,8 @@ func (d *decision) deleteSubject() error {
 	d.purgeCleared()
 	// This record replaces that of an earlier deletion, so it must also cover the soft-deleted
 	// versions.
-	d.write(key{Type: keyDeleteSubject, Subject: d.Subject}, deleteSubjectValue{d.Subject, all[len(all)-1].Number})
+	value := deleteSubjectValue{Subject: d.Subject, Version: all[len(all)-1].Number}
+	d.write(key{Type: keyDeleteSubject, Subject: d.Subject}, value)
 	return d.checkDeletion(live...)
 }
 
@@ -68,7 +70,8 @@ func (d *decision) checkDeletion(versions ...*Version) error {
 
 	for _, v := range versions {
 		for referrer := range d.state.Referrers(v, filter) {
-			if d.Operation != DeleteSubject || referrer.Subject != d.Subject {
+			deletedTogether := d.Operation == DeleteSubject && referrer.Subject == d.Subject
+			if !deletedTogether {
 				return Errorf(StillReferenced, "One or more references exist to version %d of subject '%s'; "+
 					"delete schema %d in the same way first", v.Number, v.Subject, referrer.ID)
 			}
@@ -99,9 +102,8 @@ func (d *decision) purge(versions ...*Version) {
 // return when compaction removes the DELETE_SUBJECT record that preceded it.
 func (d *decision) purgeCleared() {
 	pivot := object{key: key{Type: keySchema, Subject: d.Subject}}
-	for o := range ascend(d.state.objects, pivot, func(o object) bool {
-		return o.Type == keySchema && o.Subject == d.Subject
-	}) {
+	inSubject := func(o object) bool { return o.Type == keySchema && o.Subject == d.Subject }
+	for o := range ascend(d.state.objects, pivot, inSubject) {
 		d.records = append(d.records, d.state.tombstones(o.key)...)
 	}
 }

@@ -51,7 +51,7 @@ type Error struct {
 
 // Errorf returns an Error. It truncates the message, which can quote client input.
 func Errorf(code Code, format string, args ...any) *Error {
-	return &Error{code, fmt.Sprintf("%.4000s", fmt.Sprintf(format, args...))}
+	return &Error{Code: code, Message: fmt.Sprintf("%.4000s", fmt.Sprintf(format, args...))}
 }
 
 // Error implements error.

@@ -28,9 +28,10 @@ func (s *State) Identified(id recordcodec.Identifier, subjects []string) *Versio
 func (s *State) identifiedIn(id recordcodec.Identifier, subject string, isPrefix bool) *Version {
 	context := ContextOf(subject)
 	withID := func(id int32) *Version {
-		return First(ascend(s.byID, &Version{context: context, ID: id, Subject: subject}, func(v *Version) bool {
-			return v.context == context && v.ID == id &&
-				(v.Subject == subject || isPrefix && strings.HasPrefix(v.Subject, subject))
+		pivot := &Version{context: context, ID: id, Subject: subject}
+		return First(ascend(s.byID, pivot, func(v *Version) bool {
+			inSubject := v.Subject == subject || (isPrefix && strings.HasPrefix(v.Subject, subject))
+			return v.context == context && v.ID == id && inSubject
 		}))
 	}
 	if !id.IsGUID() {
@@ -38,8 +39,10 @@ func (s *State) identifiedIn(id recordcodec.Identifier, subject string, isPrefix
 	}
 
 	// An import can give one GUID several IDs.
-	for pivot := (&Version{GUID: id.GUID(), context: context}); ; {
-		next := First(ascend(s.byGUID, pivot, func(v *Version) bool { return v.GUID == pivot.GUID && v.context == context }))
+	pivot := &Version{GUID: id.GUID(), context: context}
+	hasGUID := func(v *Version) bool { return v.GUID == pivot.GUID && v.context == context }
+	for {
+		next := First(ascend(s.byGUID, pivot, hasGUID))
 		if next == nil {
 			return nil
 		}

@@ -24,8 +24,14 @@ type candidate struct {
 // newCandidate validates and compiles a schema. Its direct references must match the filter.
 func (s *State) newCandidate(
 	subject string, schema Schema, q Search, references Filter, f Formats,
-) (_ *candidate, err error) {
-	c := &candidate{Schema: schema.withDefaults(), subject: subject, config: s.EffectiveConfig(subject), state: s, formats: f}
+) (*candidate, error) {
+	c := &candidate{
+		Schema:  schema.withDefaults(),
+		subject: subject,
+		config:  s.EffectiveConfig(subject),
+		state:   s,
+		formats: f,
+	}
 	c.normalize = q.Normalize || valueOf(c.config.Normalize)
 
 	if err := checkContract(c.Metadata, c.RuleSet); err != nil {
@@ -44,6 +50,7 @@ func (s *State) newCandidate(
 		c.References[i].Version = v.Number // replaces Latest
 	}
 
+	var err error
 	if c.submitted, err = s.Compile(subject, c.Schema, f); err != nil {
 		return nil, err
 	}
@@ -179,14 +186,21 @@ func (c *candidate) findEquivalent(q Search) (*Version, error) {
 func (c *candidate) matchesAttributes(v *Version) bool {
 	// Avro libraries print the definitions of referenced types, which the fingerprint covers.
 	resolved := c.Type == Avro && len(c.References) == 0
-	return v.Type == c.Type && (resolved || slices.Equal(sortReferences(v.References), sortReferences(c.References))) &&
-		(c.Metadata == nil || equalJSON(c.Metadata, v.Metadata)) && (c.RuleSet == nil || equalJSON(c.RuleSet, v.RuleSet))
+	if v.Type != c.Type {
+		return false
+	}
+	if !resolved && !slices.Equal(sortReferences(v.References), sortReferences(c.References)) {
+		return false
+	}
+
+	matchesMetadata := c.Metadata == nil || equalJSON(c.Metadata, v.Metadata)
+	return matchesMetadata && (c.RuleSet == nil || equalJSON(c.RuleSet, v.RuleSet))
 }
 
 func (c *candidate) compareStructure(stored *fingerprint) distance {
 	matches := func(plain, normalized [sha256.Size]byte) bool {
 		// Karapace sorts JSON keys although its clients do not request normalization.
-		return stored.plain == plain || stored.plain == normalized || c.normalize && stored.normalized == normalized
+		return stored.plain == plain || stored.plain == normalized || (c.normalize && stored.normalized == normalized)
 	}
 
 	switch plain, normalized := c.submitted.Identity(); {

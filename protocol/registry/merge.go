@@ -68,7 +68,8 @@ func (d *decision) merge() error {
 // identifyMerged checks the ID of v, and replaces its GUID if that identifies another schema.
 func (d *decision) identifyMerged(v *Version) error {
 	context := ContextOf(v.Subject)
-	twin, withGUID := First(d.state.ByID(v.ID, context)), First(d.state.ByGUID(v.GUID))
+	twin := First(d.state.ByID(v.ID, context))
+	withGUID := First(d.state.ByGUID(v.GUID))
 	switch {
 	case twin != nil && !twin.equal(&v.Schema):
 		return Errorf(IDMismatch, "ID %d identifies a different schema in this registry", v.ID)
@@ -84,8 +85,11 @@ func (d *decision) identifyMerged(v *Version) error {
 
 // undelete makes an existing version live if a restore finds its whole subject soft-deleted.
 func (d *decision) undelete(v Version) error {
-	if !d.Merge.Restore || !v.Deleted || d.Merge.Deleted ||
-		!d.Merge.NewSubject && First(d.state.NewestFirst(v.Subject, Live)) != nil {
+	wantsLive := d.Merge.Restore && !d.Merge.Deleted
+	if !wantsLive || !v.Deleted {
+		return nil
+	}
+	if !d.Merge.NewSubject && First(d.state.NewestFirst(v.Subject, Live)) != nil {
 		return nil
 	}
 
@@ -98,7 +102,8 @@ func (d *decision) undelete(v Version) error {
 // placeMerged gives v an unused number, and decides whether it is soft-deleted. Such a version
 // decodes and validates records, but does not become the latest without a compatibility check.
 func (d *decision) placeMerged(v *Version) {
-	highest, latest := d.state.highestVersion(v.Subject), First(d.state.NewestFirst(v.Subject, Live))
+	highest := d.state.highestVersion(v.Subject)
+	latest := First(d.state.NewestFirst(v.Subject, Live))
 
 	// A dangling reference would otherwise be bound to v.
 	//
@@ -107,10 +112,13 @@ func (d *decision) placeMerged(v *Version) {
 		v.Number = max(v.Number, highest) + 1
 	}
 
-	v.Deleted = d.Merge.Deleted || !d.Merge.Restore && d.mayHavePurged(v) || highest > 0 && d.diverges(v, latest)
+	respectsPurge := !d.Merge.Restore && d.mayHavePurged(v)
+	divergent := highest > 0 && d.diverges(v, latest)
+	v.Deleted = d.Merge.Deleted || respectsPurge || divergent
 
 	d.result.Merged = AddedVersion
-	if highest == 0 || latest == nil && !v.Deleted {
+	revivesSubject := latest == nil && !v.Deleted
+	if highest == 0 || revivesSubject {
 		d.result.Merged = AddedSubject
 	}
 }

@@ -67,7 +67,7 @@ func (o *Origin) SelectAll() (all []Selected) {
 	copied := cmp.Or(o.copied, o.State)
 	for v := range o.bySubject.Scan {
 		if copied.ByIDInSubject(v.ID, v.Subject) == nil {
-			all = append(all, Selected{v, v.Subject})
+			all = append(all, Selected{Version: v, Subject: v.Subject})
 		}
 	}
 	return all
@@ -86,7 +86,7 @@ func (o *Origin) Select(subject, newName string) (all []Selected) {
 
 		for _, v := range versions {
 			_, name := SplitSubject(v.Subject)
-			all = append(all, Selected{v, v.context + cmp.Or(newName, name)})
+			all = append(all, Selected{Version: v, Subject: v.context + cmp.Or(newName, name)})
 		}
 	}
 	return all
@@ -195,7 +195,7 @@ var conflictCodes = []Code{IDMismatch, InvalidSchema, InvalidSubject, SchemaTooL
 
 func (m *merger) mergeReference(k key) (int32, error) {
 	if target := m.origin.versionAt(k); target != nil {
-		return m.merge(Selected{target, target.Subject})
+		return m.merge(Selected{Version: target, Subject: target.Subject})
 	}
 	return 0, nil
 }
@@ -206,7 +206,7 @@ func (m *merger) record(s Selected, r Result) {
 		m.created[s.Subject] = true
 		// A referenced version would otherwise become the latest version of its subject.
 		if latest := First(m.origin.NewestFirst(s.Version.Subject, Live)); latest != nil && !r.Version.Deleted {
-			m.pending = append(m.pending, Selected{latest, s.Subject})
+			m.pending = append(m.pending, Selected{Version: latest, Subject: s.Subject})
 		}
 	}
 
@@ -223,8 +223,13 @@ func (m *merger) record(s Selected, r Result) {
 }
 
 func (m *merger) reportf(s Selected, conflict bool, format string, args ...any) {
-	result := fmt.Sprintf(format, args...)
-	m.report = append(m.report, Merged{s.Subject, s.Version.Number, s.Version.ID, conflict, result})
+	m.report = append(m.report, Merged{
+		Subject:  s.Subject,
+		Version:  s.Version.Number,
+		ID:       s.Version.ID,
+		Conflict: conflict,
+		Result:   fmt.Sprintf(format, args...),
+	})
 }
 
 // SkipPresent returns an Executor that calls execute only for the versions that s lacks.

@@ -72,7 +72,7 @@ func (s *State) Version(subject string, number int32, f Filter) (*Version, error
 	if number == Latest {
 		return latest, nil
 	}
-	if v := s.versionAt(key{keySchema, subject, number}); v != nil && f.Matches(v) {
+	if v := s.versionAt(key{Type: keySchema, Subject: subject, Version: number}); v != nil && f.Matches(v) {
 		return v, nil
 	}
 	return nil, Errorf(VersionNotFound, "Version %d not found.", number)
@@ -161,7 +161,10 @@ func (s *State) Referrers(v *Version, f Filter) iter.Seq[*Version] {
 func (s *State) Contexts() []string {
 	contexts := []string{""}
 	for context := range s.highestIDs.Scan {
-		if _, created := s.objectAt(keyContext, context); context != "" && (created || First(s.inScope(context, All)) != nil) {
+		if context == "" {
+			continue // already listed
+		}
+		if _, created := s.objectAt(keyContext, context); created || First(s.inScope(context, All)) != nil {
 			contexts = append(contexts, context)
 		}
 	}

@@ -46,7 +46,7 @@ func (k key) encode() []byte {
 			Type string `json:"keytype"`
 			contextValue
 			Magic int `json:"magic"`
-		}{k.Type, contextValue{defaultTenant, ContextName(k.Subject)}, 0})
+		}{Type: k.Type, contextValue: contextValue{Tenant: defaultTenant, Context: ContextName(k.Subject)}})
 	}
 
 	fields := struct {
@@ -65,7 +65,7 @@ func (k key) encode() []byte {
 }
 
 // decodeKey also returns Redpanda's sequence number, if the key has one.
-func decodeKey(b []byte) (_ key, seq *int64, err error) {
+func decodeKey(b []byte) (k key, seq *int64, err error) {
 	var fields struct {
 		key
 		Context string `json:"context"`
@@ -119,7 +119,7 @@ type (
 
 func newRecord(k key, value any) Record { return Record{Key: k.encode(), Value: encodeJSON(value)} }
 
-func (v *Version) key() key { return key{keySchema, v.Subject, v.Number} }
+func (v *Version) key() key { return key{Type: keySchema, Subject: v.Subject, Version: v.Number} }
 
 func (v *Version) record() Record {
 	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Schema: v.Schema, Deleted: v.Deleted}

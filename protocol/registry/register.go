@@ -32,7 +32,13 @@ func (s *State) FindRegistered(c Command, f Formats) (*Version, error) {
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == Timeout {
 		return nil, err
 	}
-	if v == nil || c.ID > 0 && c.ID != v.ID || c.Version > 0 && c.Version != v.Number {
+	if v == nil {
+		return nil, nil
+	}
+
+	wantsOtherID := c.ID > 0 && c.ID != v.ID
+	wantsOtherVersion := c.Version > 0 && c.Version != v.Number
+	if wantsOtherID || wantsOtherVersion {
 		return nil, nil
 	}
 	return v, nil
@@ -51,15 +57,22 @@ func (d *decision) register() (err error) {
 	}
 
 	latest := First(d.state.NewestFirst(d.Subject, Live))
-	if s := &d.Schema; s.Text == "" && latest != nil && (omitNull(s.Metadata) != nil || omitNull(s.RuleSet) != nil) {
-		s.Type, s.Text, s.References = latest.Type, latest.Text, latest.References // only the contract changes
+	hasContract := omitNull(d.Schema.Metadata) != nil || omitNull(d.Schema.RuleSet) != nil
+	changesOnlyContract := d.Schema.Text == "" && hasContract
+	if changesOnlyContract && latest != nil {
+		d.Schema.Type = latest.Type
+		d.Schema.Text = latest.Text
+		d.Schema.References = latest.References
+
 		// These settings retain the message indexes of any stored text.
-		d.Client, d.Normalize = JavaClient, d.Normalize && !s.mayHaveMapEntries()
+		d.Client = JavaClient
+		d.Normalize = d.Normalize && !d.Schema.mayHaveMapEntries()
 	}
 
 	// This precedes the check of the mode, because serializers register their schema at every
 	// start, even in a read-only registry.
-	if d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats); d.result.Version != nil || err != nil {
+	d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats)
+	if d.result.Version != nil || err != nil {
 		return err
 	}
 
@@ -117,9 +130,8 @@ func (d *decision) addVersion(latest *Version) error {
 	}
 
 	v := &Version{Subject: d.Subject, Number: number, GUID: d.state.guidFor(&c.Schema), Schema: c.Schema}
-	if twin := First(Where(d.state.ByGUID(v.GUID), func(other *Version) bool {
-		return other.context == ContextOf(d.Subject) && other.equal(&v.Schema)
-	})); twin != nil {
+	isTwin := func(other *Version) bool { return other.context == ContextOf(d.Subject) && other.equal(&v.Schema) }
+	if twin := First(Where(d.state.ByGUID(v.GUID), isTwin)); twin != nil {
 		v.ID = twin.ID
 	} else {
 		v.ID = d.highestID().ID + 1
@@ -147,9 +159,10 @@ func (d *decision) canonicalImport() (Schema, error) {
 	}
 
 	s := d.Schema.withDefaults()
-	if !isInvalidSchema(err) || !slices.Contains([]string{Avro, Protobuf, JSON}, s.Type) ||
-		strings.TrimSpace(s.Text) == "" ||
-		slices.ContainsFunc(s.References, func(r Reference) bool { return r.Version < 1 }) {
+	isKnownType := slices.Contains([]string{Avro, Protobuf, JSON}, s.Type)
+	isEmpty := strings.TrimSpace(s.Text) == ""
+	hasUnnumberedReference := slices.ContainsFunc(s.References, func(r Reference) bool { return r.Version < 1 })
+	if !isInvalidSchema(err) || !isKnownType || isEmpty || hasUnnumberedReference {
 		return Schema{}, err
 	}
 	return s, checkContract(s.Metadata, s.RuleSet)
@@ -177,7 +190,8 @@ func (d *decision) importVersion() error {
 			return Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: it identifies a different "+
 				"schema; import into another context", v.ID)
 		}
-		v.Schema, v.GUID = twin.Schema, twin.GUID
+		v.Schema = twin.Schema
+		v.GUID = twin.GUID
 	} else if v.GUID == uuid.Nil {
 		v.GUID = d.state.guidFor(&v.Schema)
 	} else if other := First(d.state.ByGUID(v.GUID)); other != nil && !other.equal(&v.Schema) {
@@ -202,7 +216,8 @@ func (d *decision) writeVersion(v *Version) error {
 
 	context := ContextOf(d.Subject)
 	if _, exists := d.state.objectAt(keyContext, context); !exists && context != "" {
-		d.write(key{Type: keyContext, Subject: context}, contextValue{defaultTenant, ContextName(context)})
+		value := contextValue{Tenant: defaultTenant, Context: ContextName(context)}
+		d.write(key{Type: keyContext, Subject: context}, value)
 	}
 
 	// Apply derives the highest ID from the version itself. A separate record is needed only for
@@ -216,7 +231,9 @@ func (d *decision) writeVersion(v *Version) error {
 	if len(r.Value) > MaxRecordBytes {
 		return Errorf(SchemaTooLarge, "The schema exceeds %d KiB; split it by using references", MaxRecordBytes>>10)
 	}
-	d.records, d.result.Version = append(d.records, r), v
+
+	d.records = append(d.records, r)
+	d.result.Version = v
 	return d.admit(v.bytes())
 }
 
@@ -232,7 +249,7 @@ func (d *decision) highestID() highestID {
 
 	highest.Log = d.Log
 	hasUnlistedIDs := d.ForeignIDs || d.LostLog
-	if inherited || hasUnlistedIDs && !highest.Inherited {
+	if inherited || (hasUnlistedIDs && !highest.Inherited) {
 		highest.skip()
 	}
 	return highest
@@ -241,7 +258,8 @@ func (d *decision) highestID() highestID {
 // skip adds a gap that depends on the log, so that two copies of one log are unlikely to share IDs.
 func (h *highestID) skip() {
 	gap := inheritedIDGap + int32(crc32.ChecksumIEEE([]byte(h.Log))%maxExtraIDGap)
-	h.ID, h.Inherited = min(h.ID, math.MaxInt32-gap)+gap, true
+	h.ID = min(h.ID, math.MaxInt32-gap) + gap
+	h.Inherited = true
 }
 
 // persistHighestID must precede every tombstone of a version, which may have the highest ID.

@@ -42,7 +42,9 @@ type Schema struct {
 
 // withDefaults gives equal schemas one representation.
 func (s Schema) withDefaults() Schema {
-	s.Type, s.Metadata, s.RuleSet = cmp.Or(s.Type, Avro), omitNull(s.Metadata), omitNull(s.RuleSet)
+	s.Type = cmp.Or(s.Type, Avro)
+	s.Metadata = omitNull(s.Metadata)
+	s.RuleSet = omitNull(s.RuleSet)
 	return s
 }
 

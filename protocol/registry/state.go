@@ -165,7 +165,12 @@ func (s *State) applyObject(k key, r Record) error {
 		o.config = new(value.inherit(Config{}))
 	case keyNoop:
 		highest, _ := s.highestIDs.Get(ContextOf(k.Subject))
-		s.highestIDs.Set(ContextOf(k.Subject), highestID{max(highest.ID, value.ID), value.Log, value.Inherited, value.Deleted})
+		s.highestIDs.Set(ContextOf(k.Subject), highestID{
+			ID:        max(highest.ID, value.ID),
+			Log:       value.Log,
+			Inherited: value.Inherited,
+			Deleted:   value.Deleted,
+		})
 	case keyDeleteSubject:
 		for _, v := range s.Versions(k.Subject, Live) {
 			if v.Number <= value.Version {
@@ -204,13 +209,13 @@ func (s *State) putVersion(v *Version) {
 	s.byID.Set(v)
 	s.byGUID.Set(v)
 	for _, r := range v.References {
-		s.references.Set(referenceEdge{r.target(v.context), v.key()})
+		s.references.Set(referenceEdge{target: r.target(v.context), source: v.key()})
 	}
 	s.charge(v.owner, v.bytes())
 }
 
 func (r Reference) target(context string) key {
-	return key{keySchema, Qualify(context, r.Subject), r.Version}
+	return key{Type: keySchema, Subject: Qualify(context, r.Subject), Version: r.Version}
 }
 
 func (s *State) removeVersion(k key) {
@@ -223,7 +228,7 @@ func (s *State) removeVersion(k key) {
 	s.byID.Delete(v)
 	s.byGUID.Delete(v)
 	for _, r := range v.References {
-		s.references.Delete(referenceEdge{r.target(v.context), k})
+		s.references.Delete(referenceEdge{target: r.target(v.context), source: k})
 	}
 	s.charge(v.owner, -v.bytes())
 }

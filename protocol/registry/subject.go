@@ -65,9 +65,12 @@ func Qualify(context, subject string) string {
 
 func checkScope(scope string) error {
 	context, name := SplitSubject(scope)
-	if len(scope) > maxSubjectBytes || !utf8.ValidString(scope) || strings.ContainsFunc(scope, unicode.IsControl) ||
-		!validContext.MatchString(context) || context+name != scope || strings.HasPrefix(name, ":.") ||
-		strings.HasPrefix(name, AllContexts) || name == "__GLOBAL" || name == "__EMPTY" {
+	isPrintable := utf8.ValidString(scope) && !strings.ContainsFunc(scope, unicode.IsControl)
+	hasValidContext := validContext.MatchString(context) && context+name == scope
+	nameHasContext := strings.HasPrefix(name, ":.") || strings.HasPrefix(name, AllContexts)
+	isReserved := name == "__GLOBAL" || name == "__EMPTY"
+
+	if len(scope) > maxSubjectBytes || !isPrintable || !hasValidContext || nameHasContext || isReserved {
 		return Errorf(InvalidSubject, "The subject %.200q is not valid: use at most %d bytes without control "+
 			"characters, and write a context as :.name:", scope, maxSubjectBytes)
 	}
