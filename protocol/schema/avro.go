@@ -27,12 +27,14 @@ type avroSchema struct {
 func parseAvro(text string, references []Source) (_ typedSchema, err error) {
 	s := &avroSchema{parser: avroParser{named: map[avroName]*avroType{}}, textBytes: len(text)}
 	s.codec = sync.OnceValues(s.compileCodec)
+
 	for _, r := range references {
 		if _, err := s.parser.parseText(r.Text); err != nil {
 			return nil, fmt.Errorf("referenced schema %s: %w", r.Name, err)
 		}
 		s.textBytes += len(r.Text)
 	}
+
 	s.root, err = s.parser.parseText(text)
 	if err == nil {
 		s.defaultsErr = checkAvroDefaults(s.parser.declared)
@@ -87,6 +89,7 @@ func (b *sizeBudget) chargeAvroValue(v any, _ *avro.SchemaNode) (any, error) {
 	case []byte:
 		b.remaining -= len(v)
 	}
+
 	if b.remaining < 0 {
 		return nil, errLargeValue
 	}
@@ -100,6 +103,7 @@ func (s *avroSchema) compileCodec() (*avro.Schema, error) {
 		options = append(options,
 			avro.WithCustomType(avro.CustomType{AvroType: kind, Decode: s.budget.chargeAvroValue}))
 	}
+
 	// The library rejects invalid defaults and logical types, which do not affect decoding.
 	return avro.Parse(avroPrinter{named: s.parser.named, encodingOnly: true}.print(s.root), options...)
 }
@@ -110,9 +114,11 @@ func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget.remaining = maxDecodedBytes + len(data)
+
 	var v any
 	rest, err := codec.Decode(data, &v, avro.TaggedUnions())
 	if err != nil {
@@ -121,6 +127,7 @@ func (s *avroSchema) ToJSON(data []byte) ([]byte, error) {
 	if len(rest) > 0 {
 		return nil, fmt.Errorf("%d trailing bytes after Avro value", len(rest))
 	}
+
 	display := avroDisplay{budget: &s.budget}
 	v = display.value(s.root, v)
 	if display.err != nil {
@@ -137,6 +144,7 @@ func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
 	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
 		return nil, fmt.Errorf("invalid JSON: %w", err)
 	}
+
 	v, err := decodeOrderedJSON(string(text))
 	if err != nil {
 		return nil, err

@@ -24,6 +24,7 @@ func (s *avroSchema) incompatibilities(writer typedSchema, _ bool) []string {
 func (c *avroChecker) compareTypes(r, w *avroType, path string) {
 	switch {
 	case !c.charge(1):
+		// run reports the exceeded limit.
 	case w.kind == "union":
 		for _, branch := range w.branches {
 			c.compareTypes(r, branch, path)
@@ -59,7 +60,10 @@ func (c *avroChecker) selectBranch(union, w *avroType) (selected *avroType) {
 	if i, ok := union.positions[w.branchKey()]; ok {
 		return union.branches[i]
 	}
+
 	c.charge(len(union.branches))
+
+	// Iterating backward leaves the first match in selected.
 	for _, r := range slices.Backward(union.branches) {
 		switch {
 		case r.kind == w.kind && c.hasAlias(r, w.name):
@@ -79,6 +83,7 @@ func (c *avroChecker) compareNamed(r, w *avroType) {
 			c.reportf("MISSING_ENUM_SYMBOLS", r, "the reader has neither the symbol %s nor a default", symbol)
 		}
 	}
+
 	for _, f := range r.fields {
 		c.charge(1 + len(f.aliases))
 		path := r.String() + "." + f.name
@@ -88,6 +93,7 @@ func (c *avroChecker) compareNamed(r, w *avroType) {
 				i, found = w.positions[alias.String()]
 			}
 		}
+
 		if found {
 			c.compareTypes(f.typ, w.fields[i].typ, path)
 		} else if !f.hasDefault {

@@ -26,6 +26,7 @@ func checkAvroDefaults(types map[avroName]*avroType) error {
 		for _, f := range types[name].fields {
 			switch {
 			case !f.hasDefault || c.matches(f.typ, f.unquotedDefault()):
+				// The default is absent or valid.
 			case c.remaining < 0:
 				return fmt.Errorf("the default of field %s.%s is too complex to check", name, f.name)
 			default:
@@ -56,6 +57,7 @@ func (c *defaultChecker) matches(t *avroType, v any) bool {
 	if c.remaining < 0 {
 		return false
 	}
+
 	if t.kind == "union" {
 		for i := 0; i < len(t.branches) && c.remaining >= 0; i++ {
 			if c.matches(t.branches[i], v) {
@@ -64,6 +66,7 @@ func (c *defaultChecker) matches(t *avroType, v any) bool {
 		}
 		return false
 	}
+
 	switch v := v.(type) {
 	case bool:
 		return t.kind == "boolean"
@@ -83,6 +86,7 @@ func numberMatches(kind string, v json.Number) bool {
 	if kind == "float" || kind == "double" {
 		return true
 	}
+
 	n, err := v.Int64()
 	return err == nil && (kind == "long" || kind == "int" && n == int64(int32(n)))
 }
@@ -91,6 +95,7 @@ func (c *defaultChecker) matchesObject(t *avroType, o jsonObject) bool {
 	if t.kind == "map" {
 		return !slices.ContainsFunc(o, func(m jsonMember) bool { return !c.matches(t.element, m.value) })
 	}
+
 	c.remaining -= len(t.fields)
 	members := o.byKey()
 	for _, f := range t.fields {

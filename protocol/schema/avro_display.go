@@ -32,6 +32,7 @@ func (d *avroDisplay) value(t *avroType, v any) any {
 	if v == nil || d.err != nil {
 		return nil
 	}
+
 	members, _ := v.(map[string]any)
 	var o jsonObject
 	switch t.kind {
@@ -49,6 +50,7 @@ func (d *avroDisplay) value(t *avroType, v any) any {
 		for name, member := range members {
 			o.add(name, d.value(t.branches[t.branchIndex(name)], member))
 		}
+
 		// Without its tag, a decimal is indistinguishable from other numbers.
 		if !t.hasDecimal || len(t.branches) == 1 || len(t.branches) == 2 && t.branchIndex("null") >= 0 {
 			return o[0].value
@@ -65,10 +67,12 @@ func (d *avroDisplay) scalar(t *avroType, v any) any {
 	if t.decimal == nil {
 		return verbatimJSON(text)
 	}
+
 	d.budget.remaining -= t.decimal.precision
 	if d.budget.remaining < 0 {
 		d.err = errLargeValue
 	}
+
 	if number := t.decimal.format(v.([]byte)); number != "" {
 		return json.Number(number)
 	}

@@ -27,6 +27,7 @@ func (e avroEncoder) appendValue(b []byte, t *avroType, v any) ([]byte, error) {
 	if e.depth > 2*maxJSONDepth { // Each level can have a union.
 		return nil, errors.New("value is nested too deeply")
 	}
+
 	object, isObject := v.(jsonObject)
 	items, isArray := v.([]any)
 	switch {
@@ -39,6 +40,7 @@ func (e avroEncoder) appendValue(b []byte, t *avroType, v any) ([]byte, error) {
 	case t.kind == "array" && isArray:
 		return e.appendArray(b, t, items)
 	}
+
 	b, err := e.appendScalar(b, t, v)
 	if err != nil && e.field != "" {
 		return nil, fmt.Errorf("field %.100q: %w", e.field, err)
@@ -106,6 +108,7 @@ func (e avroEncoder) appendBytes(b []byte, t *avroType, v any) (_ []byte, err er
 	} else {
 		data, err = parseAvroBytes(v)
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -135,6 +138,7 @@ func parseAvroBytes(v any) ([]byte, error) {
 // Each attempt has its own buffer, so that a failure never reallocates b.
 func (e avroEncoder) appendUnion(b []byte, t *avroType, v any) ([]byte, error) {
 	e.budget.remaining -= len(t.branches)
+
 	var cause error
 	if o, _ := v.(jsonObject); len(o) == 1 && !e.inDefault {
 		if i := t.branchIndex(o[0].key); i >= 0 {
@@ -145,6 +149,7 @@ func (e avroEncoder) appendUnion(b []byte, t *avroType, v any) ([]byte, error) {
 			cause = err
 		}
 	}
+
 	for i, branch := range t.branches {
 		out, err := e.appendValue(binary.AppendVarint(nil, int64(i)), branch, v)
 		if err == nil || errors.Is(err, errLargeValue) {
@@ -154,6 +159,7 @@ func (e avroEncoder) appendUnion(b []byte, t *avroType, v any) ([]byte, error) {
 			cause = err
 		}
 	}
+
 	if cause == nil {
 		cause = errors.New("no union branch matches the value")
 	}
@@ -176,6 +182,7 @@ func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (_ []byte
 			return nil, fmt.Errorf("unknown field %.100q", m.key)
 		}
 	}
+
 	members := o.byKey()
 	for _, f := range t.fields {
 		nested := e
@@ -187,6 +194,7 @@ func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (_ []byte
 			}
 			v, nested.inDefault = f.defaultValue, true
 		}
+
 		b, err = nested.appendValue(b, f.typ, v)
 		if err != nil {
 			return nil, err
@@ -199,6 +207,7 @@ func (e avroEncoder) appendMap(b []byte, t *avroType, members map[string]any) (_
 	if len(members) > 0 {
 		b = binary.AppendVarint(b, int64(len(members)))
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(members)) {
 		b, err = e.appendValue(appendAvroString(b, key), t.element, members[key])
 		if err != nil {
@@ -212,6 +221,7 @@ func (e avroEncoder) appendArray(b []byte, t *avroType, items []any) (_ []byte, 
 	if len(items) > 0 {
 		b = binary.AppendVarint(b, int64(len(items)))
 	}
+
 	for _, item := range items {
 		b, err = e.appendValue(b, t.element, item)
 		if err != nil {

@@ -25,11 +25,13 @@ func parseAvroDecimal(t *avroType) *avroDecimal {
 	if t.kind != "bytes" && t.kind != "fixed" {
 		return nil
 	}
+
 	properties := t.properties.byKey()
 	logicalType := properties["logicalType"]
 	if logicalType != "decimal" && logicalType != "big-decimal" {
 		return nil
 	}
+
 	if properties["scale"] == nil {
 		properties["scale"] = 0
 	}
@@ -52,6 +54,7 @@ func (d avroDecimal) unscaled(v any) *big.Int {
 	if len(number) > 2*maxDecimalDigits || exponent > maxDecimalDigits || exponent < -maxDecimalDigits {
 		return nil
 	}
+
 	r, ok := new(big.Rat).SetString(string(number))
 	if !ok {
 		return nil
@@ -72,6 +75,7 @@ func (d avroDecimal) encode(v any, minBytes int) ([]byte, error) {
 	if o, _ := v.(jsonObject); len(o) == 1 && o[0].key == rawDecimalKey {
 		return parseAvroBytes(o[0].value)
 	}
+
 	if d.precision == 0 {
 		return nil, fmt.Errorf(`unsupported decimal type: use {%q:"BYTES"}`, rawDecimalKey)
 	}
@@ -79,6 +83,7 @@ func (d avroDecimal) encode(v any, minBytes int) ([]byte, error) {
 	if n == nil {
 		return nil, fmt.Errorf("expected an unquoted number that fits decimal(%d,%d)", d.precision, d.scale)
 	}
+
 	var sign byte
 	if n.Sign() < 0 {
 		sign = 0xff
@@ -96,10 +101,12 @@ func (d avroDecimal) format(data []byte) string {
 	if len(data) == 0 {
 		return ""
 	}
+
 	n := new(big.Int).SetBytes(data)
 	if data[0] >= 0x80 {
 		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(data))))
 	}
+
 	if !d.fits(n) {
 		return ""
 	}
@@ -120,11 +127,13 @@ func appendAvroFloat(b []byte, v any, bits int) ([]byte, error) {
 	if _, ok := v.(json.Number); ok || v == "NaN" || v == "Infinity" || v == "-Infinity" {
 		text = fmt.Sprint(v)
 	}
+
 	f, err := strconv.ParseFloat(text, bits)
 	mantissa, _, _ := strings.Cut(strings.ToLower(text), "e")
 	if err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
 		return nil, fmt.Errorf("expected a number in the range of a %d-bit float", bits)
 	}
+
 	if math.IsNaN(f) {
 		f = math.Float64frombits(0x7ff8 << 48) // Java's NaN
 	}

@@ -76,6 +76,7 @@ func (t *avroType) addPosition(name string) error {
 	if _, ok := t.positions[name]; ok {
 		return fmt.Errorf("%s contains %q twice", t, name)
 	}
+
 	if t.positions == nil {
 		t.positions = map[string]int{}
 	}
@@ -119,6 +120,7 @@ func (p *avroParser) parseText(text string) (*avroType, error) {
 	if err != nil || !p.usedForward {
 		return t, err
 	}
+
 	// The nesting limit and derived attributes such as zeroBytes require definitions before uses.
 	text = avroPrinter{named: p.named, define: p.isLocal}.print(t)
 	for name := range p.declared {
@@ -138,6 +140,7 @@ func (p *avroParser) parseDocument(text string) (*avroType, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p.declared, p.usedForward = map[avroName]*avroType{}, false
 	p.declareTypes(v, "")
 	return p.parseType(v, "")
@@ -149,6 +152,7 @@ func (p *avroParser) declareTypes(v any, namespace string) {
 	for _, branch := range branches {
 		p.declareTypes(branch, namespace)
 	}
+
 	o, _ := v.(jsonObject)
 	switch kind, _ := o.get("type").(string); kind {
 	case "array", "map":
@@ -211,6 +215,7 @@ func (p *avroParser) parseUnion(branches []any, namespace string) (*avroType, er
 		if err := t.addPosition(branch.branchKey()); err != nil {
 			return nil, err
 		}
+
 		t.branches = append(t.branches, branch)
 		t.hasDecimal = t.hasDecimal || branch.decimal != nil
 	}
@@ -234,6 +239,7 @@ func (p *avroParser) parseObject(o jsonObject, namespace string) (t *avroType, e
 	default:
 		t, err = p.parseType(kind, namespace)
 	}
+
 	if err == nil && t.name.short == "" {
 		t.properties = withoutReservedKeys(o)
 		t.decimal = parseAvroDecimal(t)
@@ -254,6 +260,7 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 		t = new(avroType)
 	}
 	*t = avroType{kind: kind, name: name, source: p.source}
+
 	err := cmp.Or(checkAvroName(t.name), t.takeDocAndAliases(&o, t.name.namespace))
 	if err != nil {
 		return nil, err
@@ -261,6 +268,8 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 	if previous != nil && previous.definition == nil || slices.Contains(avroPrimitives, t.name.String()) {
 		return nil, fmt.Errorf("type %s is already defined", t)
 	}
+
+	// The name is registered before the fields are parsed, so that a record can refer to itself.
 	p.named[name] = cmp.Or(previous, t)
 	switch kind {
 	case "enum":
@@ -275,12 +284,14 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 		t.kind, t.isError = "record", kind == "error"
 		err = p.takeFields(t, &o)
 	}
+
 	t.properties = withoutReservedKeys(o)
 	t.decimal = parseAvroDecimal(t)
 	t.definition = sync.OnceValue(t.definitionText)
 	if err != nil || previous == nil {
 		return t, err
 	}
+
 	// Generated schemas embed their dependencies, so they can define a type repeatedly.
 	if t.definition() != previous.definition() {
 		return nil, fmt.Errorf("type %s has a different definition in this schema or a reference", t)
@@ -299,6 +310,7 @@ func (t *avroType) takeSymbols(o *jsonObject) error {
 	if !ok {
 		return fmt.Errorf(`enum %s requires the array "symbols"`, t)
 	}
+
 	for _, v := range symbols {
 		symbol, _ := v.(string)
 		if err := cmp.Or(checkAvroName(avroName{short: symbol}), t.addPosition(symbol)); err != nil {
@@ -306,6 +318,7 @@ func (t *avroType) takeSymbols(o *jsonObject) error {
 		}
 		t.symbols = append(t.symbols, symbol)
 	}
+
 	if symbol, ok := takeAs[string](o, "default"); ok {
 		if !slices.Contains(t.symbols, symbol) {
 			return fmt.Errorf("default %.300q is not a symbol of enum %s", symbol, t)
@@ -320,6 +333,7 @@ func (p *avroParser) takeFields(t *avroType, o *jsonObject) error {
 	if !ok {
 		return fmt.Errorf(`record %s requires the array "fields"`, t)
 	}
+
 	for _, v := range fields {
 		object, _ := v.(jsonObject)
 		f, err := p.parseField(object, t.name.namespace)
@@ -331,6 +345,7 @@ func (p *avroParser) takeFields(t *avroType, o *jsonObject) error {
 		}
 		t.fields = append(t.fields, f)
 	}
+
 	t.encodedFields = slices.DeleteFunc(slices.Clone(t.fields), func(f *avroField) bool { return f.typ.zeroBytes })
 	t.zeroBytes = len(t.encodedFields) == 0
 	return nil
@@ -343,19 +358,23 @@ func (p *avroParser) parseField(o jsonObject, namespace string) (*avroField, err
 	if err != nil {
 		return nil, err
 	}
+
 	typ, _ := o.take("type")
 	if f.typ, err = p.parseType(typ, namespace); err != nil {
 		return nil, fmt.Errorf("field %s: %w", f.name, err)
 	}
+
 	order, _ := takeAs[string](&o, "order")
 	order = strings.ToLower(order)
 	switch order {
 	case "", "ascending":
+		// The default order is not printed.
 	case "descending", "ignore":
 		f.order = order
 	default:
 		return nil, fmt.Errorf("field %s: order must be ascending, descending or ignore", f.name)
 	}
+
 	f.defaultValue, f.hasDefault = o.take("default")
 	f.properties = o
 	return f, nil
@@ -367,11 +386,13 @@ func (a *avroAttributes) takeDocAndAliases(o *jsonObject, namespace string) erro
 	if doc, ok := takeAs[string](o, "doc"); ok {
 		a.doc = &doc
 	}
+
 	v, _ := o.take("aliases")
 	aliases, ok := v.([]any)
 	if v != nil && !ok {
 		return errInvalidAliases
 	}
+
 	for _, v := range aliases {
 		alias, ok := v.(string)
 		if !ok || len(alias) > 2*maxNameBytes+1 {
@@ -390,6 +411,7 @@ func checkAvroName(n avroName) error {
 	if n.short == "" {
 		return errors.New("a type, field or symbol has no name")
 	}
+
 	for i, c := range n.short {
 		if c != '_' && !unicode.IsLetter(c) && (i == 0 || !unicode.IsDigit(c)) {
 			return fmt.Errorf("invalid name %q: use letters, underscores and, after the first character, digits", n)

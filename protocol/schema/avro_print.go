@@ -37,6 +37,7 @@ func (p avroPrinter) typeJSON(t *avroType, namespace string) any {
 	case t.element == nil && len(t.properties) == 0:
 		return t.kind
 	}
+
 	o := jsonObject{{"type", t.kind}}
 	if t.element != nil {
 		o.add(avroElementKeys[t.kind], p.typeJSON(t.element, namespace))
@@ -50,6 +51,7 @@ func (p avroPrinter) reference(name avroName, namespace string) string {
 	if p.comparing {
 		return name.String()
 	}
+
 	if name.namespace == namespace && !slices.Contains(avroPrimitives, name.short) ||
 		name.namespace == "" && p.named[avroName{namespace, name.short}] == nil {
 		return name.short
@@ -68,6 +70,7 @@ func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
 	if t.doc != nil && !p.comparing {
 		o.add("doc", *t.doc)
 	}
+
 	switch t.kind {
 	case "record":
 		o.add("fields", jsonArray(t.fields, func(f *avroField) any { return p.fieldJSON(f, t.name.namespace) }))
@@ -76,6 +79,7 @@ func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
 	case "fixed":
 		o.add("size", t.size)
 	}
+
 	if t.hasDefault {
 		o.add("default", t.defaultValue)
 	}
@@ -89,6 +93,7 @@ func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 	if f.doc != nil && !p.comparing {
 		o.add("doc", *f.doc)
 	}
+
 	if f.hasDefault {
 		value := f.defaultValue
 		if p.byValue {
@@ -96,6 +101,7 @@ func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 		}
 		p.addValues(&o, jsonObject{{"default", value}})
 	}
+
 	if f.order != "" {
 		o.add("order", f.order)
 	}
@@ -121,6 +127,7 @@ func (p avroPrinter) addAliases(o *jsonObject, aliases []avroName, namespace str
 	if len(aliases) == 0 || p.encodingOnly {
 		return
 	}
+
 	names := make([]string, len(aliases))
 	for i, alias := range aliases {
 		names[i] = alias.short
@@ -128,6 +135,7 @@ func (p avroPrinter) addAliases(o *jsonObject, aliases []avroName, namespace str
 			names[i] = alias.namespace + "." + alias.short
 		}
 	}
+
 	if p.normalize {
 		slices.Sort(names)
 	}

@@ -39,6 +39,7 @@ func (s *avroSchema) validate(data []byte, steps int) error {
 	if s.root.kind == "bytes" {
 		return nil // Confluent's serializers write top-level bytes without a length
 	}
+
 	v := avroValidator{data, steps}
 	if err := v.checkValue(s.root, 0); err != nil {
 		return err
@@ -109,14 +110,19 @@ func (v *avroValidator) checkBlocks(t *avroType, depth int) error {
 		if err != nil || count == 0 {
 			return err
 		}
+
+		// In Avro, a negative count means that the block's size in bytes follows.
 		var size int64
 		if count < 0 {
 			if size, err = v.readInteger("block size", 0, math.MaxInt32); err != nil {
 				return err
 			}
 		}
+
 		before := len(v.data)
 		items := max(count, -count)
+
+		// Such items contain nothing to check, and a few bytes can declare billions of them.
 		if t.kind == "array" && t.element.zeroBytes {
 			items = 0
 		}
@@ -130,6 +136,7 @@ func (v *avroValidator) checkBlocks(t *avroType, depth int) error {
 				return err
 			}
 		}
+
 		if actual := int64(before - len(v.data)); count < 0 && actual != size {
 			return fmt.Errorf("block has %d bytes, but declares %d", actual, size)
 		}
@@ -155,6 +162,7 @@ func (v *avroValidator) readInteger(name string, minValue, maxValue int64) (int6
 	if value < minValue || value > maxValue {
 		return 0, fmt.Errorf("%s %d is out of range", name, value)
 	}
+
 	v.data = v.data[n:]
 	return value, nil
 }

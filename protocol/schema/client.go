@@ -38,6 +38,7 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	if err != nil || at.Scheme != "http" && at.Scheme != "https" {
 		return nil, errors.New("invalid schema registry address: use a URL such as http://localhost:8081")
 	}
+
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
 	urls := append([]string{at.String()}, o.Fallbacks...)
@@ -50,6 +51,7 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	if name, password, ok := strings.Cut(o.Login, ":"); ok {
 		options = append(options, sr.BasicAuth(name, password))
 	}
+
 	client, err := sr.NewClient(options...)
 	return &Client{client, transport}, err
 }

@@ -30,6 +30,7 @@ func (r *Registry) requestSchema(ctx context.Context, key schemaKey) (s sr.Subje
 	if key.guid != "" {
 		return r.client.SchemaByGUID(ctx, key.guid)
 	}
+
 	path := fmt.Sprintf("/schemas/ids/%d", key.id)
 	err = r.client.Do(sr.WithParams(ctx, sr.Subject(key.subject)), http.MethodGet, path, nil, &s)
 	if key.subject != "" && isNotFound(err) { // The producer may name its subjects differently.
@@ -52,6 +53,7 @@ func (f *schemaFetcher) fetchOne(
 	if err != nil && !errors.As(err, &respErr) && !errors.As(err, new(*http.MaxBytesError)) {
 		return s, &transportError{err}
 	}
+
 	f.size += len(s.Schema.Schema)
 	if f.size > MaxSchemaBytes {
 		return s, errSchemaTooLarge
@@ -79,6 +81,7 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 		if !contextPrefix.MatchString(one.Subject) {
 			one.Subject = contextPrefix.FindString(parent.Subject) + one.Subject
 		}
+
 		if f.seen[one.Name] {
 			continue
 		}
@@ -86,6 +89,7 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 		if len(f.seen) > MaxReferences {
 			return errTooManyReferences
 		}
+
 		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 			// A soft-deleted version still decodes records.
 			return f.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), one.Subject, one.Version)

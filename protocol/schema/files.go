@@ -62,6 +62,7 @@ func (f *fileCompiler) compileImport(path string) error {
 	if _, started := f.publicImports[path]; started {
 		return fmt.Errorf("import %q forms a cycle", path)
 	}
+
 	text, referenced := f.texts[path]
 	builtin, err := googleImports.FindFileByPath(path)
 	// References cannot replace google/protobuf/*, because the libraries depend on its definitions.
@@ -69,6 +70,7 @@ func (f *fileCompiler) compileImport(path string) error {
 		f.bytes += fileOverheadBytes
 		return f.registry.RegisterFile(builtin.Desc)
 	}
+
 	if !referenced {
 		b, err := confluentProtos.ReadFile(path)
 		if err != nil {
@@ -93,9 +95,12 @@ func (f *fileCompiler) compileText(
 	if path == rootSchemaPath {
 		f.rootBytes = f.bytes
 	}
+
 	if err := mergeRepeatedImports(d); err != nil {
 		return nil, nil, err
 	}
+
+	// The entry marks the file as started, which lets compileImport detect a cycle.
 	f.publicImports[path] = nil
 	for i, imported := range d.Dependency {
 		if err := f.compileImport(imported); err != nil {
@@ -105,6 +110,7 @@ func (f *fileCompiler) compileText(
 			f.publicImports[path] = append(f.publicImports[path], imported)
 		}
 	}
+
 	file, err := f.linkFile(d)
 	if err != nil {
 		if i := slices.IndexFunc(d.Dependency, f.isMissing); i >= 0 {
@@ -112,6 +118,7 @@ func (f *fileCompiler) compileText(
 		}
 		return nil, nil, err
 	}
+
 	_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error { // never fails
 		f.hasEscapedEnums = f.hasEscapedEnums || strings.Contains(string(d.Name()), escapePrefix)
 		return nil
@@ -132,6 +139,7 @@ func mergeRepeatedImports(d *descriptorpb.FileDescriptorProto) error {
 	if slices.ContainsFunc(d.PublicDependency, func(i int32) bool { return i < 0 || int(i) >= len(d.Dependency) }) {
 		return fmt.Errorf("%s has an invalid public import index", d.GetName())
 	}
+
 	seen := map[string]bool{}
 	removeImports(d, func(path string) bool {
 		repeated := seen[path]
@@ -146,6 +154,7 @@ func removeImports(d *descriptorpb.FileDescriptorProto, remove func(path string)
 	for _, i := range slices.Compact(slices.Sorted(slices.Values(d.PublicDependency))) {
 		public[paths[i]] = true
 	}
+
 	d.Dependency, d.PublicDependency = nil, nil
 	for _, path := range paths {
 		if remove(path) {
@@ -163,6 +172,7 @@ func removeImports(d *descriptorpb.FileDescriptorProto, remove func(path string)
 func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
 	flat := proto.CloneOf(d)
 	flat.Dependency, flat.PublicDependency, flat.WeakDependency, flat.OptionDependency = nil, nil, nil, nil
+
 	seen := map[string]bool{}
 	var add func(paths []string)
 	add = func(paths []string) {
@@ -175,6 +185,7 @@ func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protorefle
 		}
 	}
 	add(d.Dependency)
+
 	f.qualifyFieldTypes(flat, seen)
 	f.escapeEnums(flat)
 	file, err := protodesc.NewFile(flat, &f.registry)
@@ -195,6 +206,7 @@ func (f *fileCompiler) qualifyFieldTypes(d *descriptorpb.FileDescriptorProto, vi
 			local[name] = true
 		}
 	})
+
 	isImported := func(name protoreflect.FullName) bool {
 		switch found, _ := f.registry.FindDescriptorByName(name); found.(type) {
 		case protoreflect.MessageDescriptor, protoreflect.EnumDescriptor:
@@ -202,6 +214,7 @@ func (f *fileCompiler) qualifyFieldTypes(d *descriptorpb.FileDescriptorProto, vi
 		}
 		return false
 	}
+
 	forEachDeclaration(d, func(scope protoreflect.FullName, m proto.Message) {
 		field, _ := m.(*descriptorpb.FieldDescriptorProto)
 		name := protoreflect.Name(field.GetTypeName())
@@ -222,9 +235,11 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 	if err != nil || len(described) == 0 {
 		return f.parse(path, text)
 	}
+
 	if bytes.Contains(described, []byte(escapePrefix)) {
 		return nil, errReservedText
 	}
+
 	d = new(descriptorpb.FileDescriptorProto)
 	if countMessages(d.ProtoReflect().Descriptor(), described, 0) > maxDescriptorMessages {
 		return nil, errCompiledTooLarge
@@ -234,11 +249,13 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 	if err != nil {
 		return nil, err
 	}
+
 	d.Name, d.SourceCodeInfo = &path, nil
 	// The check must come first, because the conversion builds the full name of each declaration.
 	if err := f.checkSize(d); err != nil {
 		return nil, err
 	}
+
 	convertPackages(d, escapePackage)
 	return d, checkPackage(d)
 }
@@ -247,10 +264,12 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	if strings.Contains(text, escapePrefix) {
 		return nil, errReservedText
 	}
+
 	text = quoteBytesDefaults(text)
 	if err := checkSourceLimits(text); err != nil {
 		return nil, err
 	}
+
 	text = blankComments(text)
 	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
@@ -262,6 +281,7 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	if err := checkSyntaxTree(tree); err != nil {
 		return nil, err
 	}
+
 	handler := reporter.NewHandler(reporter.NewReporter(allowJavaSource, nil))
 	parsed, err := parser.ResultFromAST(tree, true, handler)
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // ErrInvalidSource: all errors were allowed
@@ -270,6 +290,7 @@ func (f *fileCompiler) parse(path, text string) (*descriptorpb.FileDescriptorPro
 	if err := f.checkSize(parsed.FileDescriptorProto()); err != nil {
 		return nil, err
 	}
+
 	if path == rootSchemaPath {
 		// The map_entry option of an explicit entry is still uninterpreted.
 		f.implicit = generatedMessages(parsed.FileDescriptorProto())
@@ -299,6 +320,7 @@ func renameMapEntries(scope protoreflect.FullName, m proto.Message) {
 			entries[protoreflect.Name(nested.GetName())] = nested
 		}
 	}
+
 	for _, field := range parent.GetField() {
 		name := protoreflect.FullName(field.GetTypeName()).Name()
 		want := camelCase("_"+field.GetName()) + "Entry"
@@ -350,12 +372,14 @@ func checkSourceLimits(text string) error {
 		if depth > maxDepth {
 			return errSchemaTooDeep
 		}
+
 		isWord := c == '_' || unicode.IsLetter(c) || unicode.IsDigit(c)
 		if c > ' ' && !(isWord && inWord) {
 			tokens++
 		}
 		inWord = isWord
 	}
+
 	if tokens > maxSourceTokens {
 		return fmt.Errorf("schema has more than %d tokens", maxSourceTokens)
 	}
@@ -377,6 +401,7 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 	if err := checkPackage(d); err != nil {
 		return err
 	}
+
 	w := sizeEstimate{}
 	w.add(d.ProtoReflect(), len(escapePackage(d.GetPackage())))
 	if w.maxNameLen > maxNameBytes {
@@ -414,12 +439,14 @@ func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
 		e.maxNameLen = max(e.maxNameLen, name)
 		scope += name + 1
 	}
+
 	field, _ := m.Interface().(*descriptorpb.FieldDescriptorProto)
 	if field.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
 		e.groups++
 	}
 	e.optionMessages += countOptionMessages(m)
 	e.bytes += nameCopies*scope + len(m.GetUnknown()) + declarationBytes
+
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Kind() == protoreflect.StringKind && !f.IsList():
@@ -429,6 +456,7 @@ func (e *sizeEstimate) add(m protoreflect.Message, scope int) {
 		case f.Message() == nil && f.IsList(): // reserved names, for example
 			e.bytes += declarationBytes * v.List().Len()
 		case f.Message() == nil || f.IsMap():
+			// Other scalars and maps add nothing to the estimate.
 		case f.IsList():
 			for i := range v.List().Len() {
 				e.add(v.List().Get(i).Message(), scope)

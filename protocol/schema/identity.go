@@ -15,6 +15,8 @@ func newIdentity(plain, normalized string) identity {
 // Identity returns digests of the schema's structure before and after normalization. They do not
 // change if a client parses and prints the schema. They cover referenced types only for Avro, and
 // do not cover the indexes of nested Protobuf messages.
+//
+// Lookups compare digests instead of text, because every library prints a schema differently.
 func (p *Parsed) Identity() (plain, normalized Digest) {
 	id := p.identity()
 	return id.plain, id.normalized

@@ -16,6 +16,7 @@ func parseJSON(text string, references []Source) (typedSchema, error) {
 	for _, r := range references {
 		texts[r.Name] = r.Text
 	}
+
 	s, err := jsonschema.Parse(text, texts)
 	return jsonSchema{s}, err
 }
@@ -49,6 +50,7 @@ func (s jsonSchema) FromJSON(text []byte) ([]byte, error) {
 	if err := s.schema.Validate(text); err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer
 	err := json.Compact(&b, text)
 	return b.Bytes(), err

@@ -64,10 +64,12 @@ func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
 	if budget.remaining < 0 {
 		return nil, errLargeValue
 	}
+
 	text, err := protojson.MarshalOptions{UseProtoNames: true, Resolver: resolver}.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer // protojson emits unstable whitespace
 	err = json.Compact(&b, text)
 	return b.Bytes(), err
@@ -79,6 +81,7 @@ func (m messageSchema) FromJSON(text []byte) ([]byte, error) {
 	if err := (protojson.UnmarshalOptions{Resolver: &limitedResolver{m.types, 100}}).Unmarshal(text, v); err != nil {
 		return nil, err
 	}
+
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(v)
 	if err != nil {
 		return nil, err
@@ -101,6 +104,7 @@ func sortWireFields(data []byte, m protoreflect.MessageDescriptor, depth int) {
 		fields[number] = append(fields[number], rest[:size]...)
 		rest = rest[size:]
 	}
+
 	for _, number := range slices.Sorted(maps.Keys(fields)) {
 		data = data[copy(data, fields[number]):]
 	}
@@ -117,6 +121,7 @@ func LoadMessage(ctx context.Context, file, name string) (Schema, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+
 	d, err := all.FindDescriptorByName(protoreflect.FullName(name))
 	m, ok := d.(protoreflect.MessageDescriptor)
 	if err != nil || !ok {
@@ -146,11 +151,13 @@ func loadDescriptorSet(_ context.Context, file string) (descriptorFinder, typeRe
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var set descriptorpb.FileDescriptorSet
 	if err := proto.Unmarshal(b, &set); err != nil || len(set.File) == 0 {
 		return nil, nil,
 			errors.New("invalid descriptor set: generate one with `protoc --include_imports --descriptor_set_out=FILE`")
 	}
+
 	files, err := protodesc.NewFiles(&set)
 	if err != nil {
 		return nil, nil, err

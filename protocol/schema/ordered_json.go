@@ -38,6 +38,7 @@ func (o *jsonObject) take(key string) (value any, ok bool) {
 	if i < 0 {
 		return nil, false
 	}
+
 	value = (*o)[i].value
 	*o = slices.Delete(*o, i, i+1)
 	return value, true
@@ -82,6 +83,7 @@ func decodeOrderedValue(d *json.Decoder, depth int) (any, error) {
 	if depth >= maxJSONDepth {
 		return nil, errSchemaTooDeep
 	}
+
 	var items []any // alternating keys and values for an object
 	for d.More() {
 		v, err := decodeOrderedValue(d, depth+1)
@@ -93,6 +95,7 @@ func decodeOrderedValue(d *json.Decoder, depth int) (any, error) {
 	if _, err := d.Token(); err != nil || token == json.Delim('[') {
 		return items, err
 	}
+
 	object, positions := make(jsonObject, 0, len(items)/2), map[string]int{}
 	for member := range slices.Chunk(items, 2) {
 		key := member[0].(string)

@@ -51,10 +51,12 @@ type Parsed struct {
 // references in dependency order. Parse performs no I/O.
 func Parse(schemaType, text string, references []Source) (_ *Parsed, err error) {
 	defer recoverError(&err)
+
 	maxBytes := MaxSchemaBytes
 	for _, r := range references {
 		maxBytes -= len(r.Text)
 	}
+
 	var typed typedSchema
 	switch {
 	case len(references) > MaxReferences:
@@ -73,17 +75,20 @@ func Parse(schemaType, text string, references []Source) (_ *Parsed, err error) 
 	if err != nil {
 		return nil, fmt.Errorf("%.1000v", err) // it may quote the schema
 	}
+
 	// Stored text must parse again, so the size limit also applies to it.
 	p := &Parsed{schemaType: schemaType, typed: typed, canonical: typed.canonical()}
 	if len(p.canonical) > maxBytes {
 		return nil, errSchemaTooLarge
 	}
+
 	p.normalized = sync.OnceValue(func() string {
 		if text := typed.normalized(); len(text) <= maxBytes {
 			return text
 		}
 		return p.canonical
 	})
+
 	p.identity = sync.OnceValue(typed.identity)
 	p.inheritedIdentity = p.identity
 	if s, ok := typed.(*protobufSchema); ok && s.isDescriptor() {

@@ -35,20 +35,24 @@ func parseProtobuf(text string, references []Source) (typedSchema, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("schema is empty")
 	}
+
 	files := &fileCompiler{texts: map[string]string{}, publicImports: map[string][]string{}}
 	for _, r := range references {
 		files.texts[r.Name] = r.Text
 	}
 	delete(files.texts, rootSchemaPath)
+
 	d, file, err := files.compileText(rootSchemaPath, text)
 	if err != nil {
 		return nil, unescapeError(err)
 	}
 	files.texts = nil
+
 	s := &protobufSchema{file: file, files: files, types: dynamicpb.NewTypes(&files.registry), text: text}
 	s.descriptor = s.describe(d, file)
 	s.ambiguous = moveGeneratedMessages(s.descriptor, files.implicit)
 	s.indexes = digestIndexes(s.descriptor)
+
 	// The printer shortens names even if another declaration shadows them, and source cannot express
 	// every descriptor. The submitted text is the last resort.
 	for _, qualify := range []bool{false, true} {
@@ -99,6 +103,7 @@ func (s *protobufSchema) ToJSON(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := messageSchema{m, s.types}.ToJSON(data)
 	if err == nil && s.files.hasEscapedEnums {
 		text = enumConverter(toDeclaredName).convertText(m, text)
@@ -113,6 +118,7 @@ func (s *protobufSchema) FromJSON(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if s.files.hasEscapedEnums {
 		text = enumConverter(toLinkedName).convertText(m, text)
 	}

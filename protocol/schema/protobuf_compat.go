@@ -19,6 +19,7 @@ func (s *protobufSchema) incompatibilities(writer typedSchema, _ bool) []string 
 	if r.Package() != w.Package() {
 		c.reportf("PACKAGE_CHANGED", "the package", "the reader uses %q, but the writer uses %q", r.Package(), w.Package())
 	}
+
 	c.matchMessages(r.Messages(), w.Messages())
 	reasons := c.run(c.compareMessages)
 	for i, reason := range reasons {
@@ -66,15 +67,18 @@ func (c *protobufChecker) compareMessages(r, w protoreflect.MessageDescriptor) {
 		} else if written.Cardinality() == protoreflect.Required {
 			c.reportf("REQUIRED_FIELD_REMOVED", written.FullName(), "the reader does not have the required field")
 		}
+
 		if name := oneofName(written); name != "" && r.Oneofs().ByName(name) != nil && oneofName(read) != name {
 			c.reportf("ONEOF_FIELD_REMOVED", written.FullName(), "the reader's oneof %s does not have the field", name)
 		}
 	}
+
 	for read := range elements(r.Fields()) {
 		if read.Cardinality() == protoreflect.Required && w.Fields().ByNumber(read.Number()) == nil {
 			c.reportf("REQUIRED_FIELD_ADDED", read.FullName(), "the writer does not have the required field")
 		}
 	}
+
 	for oneof := range elements(r.Oneofs()) {
 		c.compareOneof(oneof, w)
 	}
@@ -94,6 +98,7 @@ func (c *protobufChecker) compareOneof(oneof protoreflect.OneofDescriptor, w pro
 	for read := range elements(oneof.Fields()) {
 		switch written := w.Fields().ByNumber(read.Number()); {
 		case written == nil:
+			// The writer never sets this field.
 		case first == nil:
 			first = written
 		case oneofName(first) != oneofName(written):
@@ -119,6 +124,7 @@ func (c *protobufChecker) compareFields(r, w protoreflect.FieldDescriptor) {
 		c.reportf("FIELD_NUMERIC_LABEL_CHANGED", r.FullName(),
 			"the reader's field is %s, but the writer's is %s", r.Cardinality(), w.Cardinality())
 	case r.Message() == nil:
+		// Compatible scalars have nothing more to compare.
 	case r.IsMap() && w.IsMap(), nameInPackage(r.Message()) == nameInPackage(w.Message()):
 		c.enqueue(r.Message(), w.Message())
 	default:

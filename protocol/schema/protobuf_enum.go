@@ -19,6 +19,7 @@ func (f *fileCompiler) escapeEnums(d *descriptorpb.FileDescriptorProto) {
 		found, err := f.registry.FindDescriptorByName(name)
 		return err == nil && found.ParentFile().Path() != d.GetName()
 	}
+
 	forEachDeclaration(d, func(name protoreflect.FullName, m proto.Message) {
 		enum, _ := m.(*descriptorpb.EnumDescriptorProto)
 		for _, v := range enum.GetValue() {
@@ -27,10 +28,13 @@ func (f *fileCompiler) escapeEnums(d *descriptorpb.FileDescriptorProto) {
 				v.Name = new(v.GetName() + valueEscape + enum.GetName())
 			}
 		}
+
 		if d.GetSyntax() == "proto3" && len(enum.GetValue()) > 0 && enum.Value[0].GetNumber() != 0 {
 			prependZero(enum)
 		}
 	})
+
+	// A default refers to its value by name, so it needs the same escape.
 	forEachDeclaration(d, func(_ protoreflect.FullName, m proto.Message) {
 		if field, _ := m.(*descriptorpb.FieldDescriptorProto); field.GetTypeName() != "" && field.DefaultValue != nil {
 			escaped := escapeValue(protoreflect.FullName(strings.TrimPrefix(*field.TypeName, ".")), *field.DefaultValue)
@@ -54,6 +58,7 @@ func prependZero(enum *descriptorpb.EnumDescriptorProto) {
 		enum.Options = cmp.Or(enum.Options, &descriptorpb.EnumOptions{})
 		enum.Options.AllowAlias = new(true)
 	}
+
 	enum.Value = slices.Insert(enum.Value, 0,
 		&descriptorpb.EnumValueDescriptorProto{Name: new(prefix + enum.GetName()), Number: new(int32(0))})
 }

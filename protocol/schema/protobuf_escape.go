@@ -81,6 +81,7 @@ func convertPackages(d *descriptorpb.FileDescriptorProto, convert func(string) s
 	if d.Package != nil {
 		d.Package = new(convert(*d.Package))
 	}
+
 	forEachDeclaration(d, func(_ protoreflect.FullName, m proto.Message) {
 		var names []*string
 		switch m := m.(type) {
@@ -89,6 +90,7 @@ func convertPackages(d *descriptorpb.FileDescriptorProto, convert func(string) s
 		case *descriptorpb.MethodDescriptorProto:
 			names = []*string{m.InputType, m.OutputType}
 		}
+
 		for _, name := range names {
 			if name != nil {
 				*name = convertQualifier(*name, convert)

@@ -26,6 +26,7 @@ func (s *protobufSchema) identityOf(d *descriptorpb.FileDescriptorProto) identit
 	s.unifyOptions(d)
 	removeImports(d, s.files.isMissing)
 	d.Dependency, d.PublicDependency = []string{importStatements(d, true)}, nil
+
 	encode := func(normalize bool) string {
 		forEachDeclaration(d, func(name protoreflect.FullName, m proto.Message) {
 			unifyDeclaration(m, normalize)
@@ -39,6 +40,7 @@ func (s *protobufSchema) identityOf(d *descriptorpb.FileDescriptorProto) identit
 		}
 		return string(b)
 	}
+
 	plain := encode(false) // must precede the sorting
 	return newIdentity(plain, encode(true))
 }
@@ -56,6 +58,7 @@ func unifyDeclaration(m proto.Message, sortFields bool) {
 		m.NestedType = slices.DeleteFunc(m.NestedType, func(nested *descriptorpb.DescriptorProto) bool {
 			return isPlaceholder(nested.GetName()) && proto.Equal(nested, &descriptorpb.DescriptorProto{Name: nested.Name})
 		})
+
 		sortByName(m.NestedType)
 		sortByName(m.Extension)
 		orderFields(m.Field, sortFields)
@@ -81,6 +84,7 @@ func renumberOneofs(m *descriptorpb.DescriptorProto) {
 			f.OneofIndex = nil
 			continue
 		}
+
 		if positions[*f.OneofIndex] == nil {
 			positions[*f.OneofIndex] = new(int32(len(oneofs)))
 			oneofs = append(oneofs, m.OneofDecl[*f.OneofIndex])
@@ -99,6 +103,7 @@ func (s *protobufSchema) unifyOptions(d *descriptorpb.FileDescriptorProto) {
 	if s.checkOptionSizes(d) != nil {
 		return
 	}
+
 	decoder := proto.UnmarshalOptions{
 		RecursionLimit: maxDepth, Resolver: s.types, AllowPartial: true, Merge: true, DiscardUnknown: true,
 	}
@@ -108,11 +113,13 @@ func (s *protobufSchema) unifyOptions(d *descriptorpb.FileDescriptorProto) {
 		if decoder.Unmarshal(custom, options.Interface()) != nil {
 			options.SetUnknown(custom)
 		}
+
 		for v := range elements(uninterpretedOptions(options)) {
 			if o := v.Message().Interface().(*descriptorpb.UninterpretedOption); o.AggregateValue != nil {
 				o.AggregateValue = new(strings.Join(aggregateTokens.FindAllString(*o.AggregateValue, -1), " "))
 			}
 		}
+
 		if m := owner.ProtoReflect(); proto.Size(options.Interface()) == 0 {
 			m.Clear(m.Descriptor().Fields().ByName("options"))
 		}

@@ -54,10 +54,12 @@ func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messag
 		if !ok {
 			return
 		}
+
 		used := map[string]bool{}
 		for _, nested := range parent.NestedType {
 			used[nested.GetName()] = true
 		}
+
 		var counted, moved []*descriptorpb.DescriptorProto
 		end := 0 // position in counted after the last declared message
 		for i, nested := range parent.NestedType {
@@ -68,11 +70,13 @@ func moveGeneratedMessages(d *descriptorpb.FileDescriptorProto, uncounted messag
 				end = len(counted)
 				continue
 			}
+
 			moved = append(moved, nested)
 			if !uncounted[name] {
 				counted = append(counted, newPlaceholder(len(counted), used))
 			}
 		}
+
 		parent.NestedType = slices.Concat(counted[:end], moved)
 	})
 	return changed
@@ -101,6 +105,7 @@ func (s *protobufSchema) withProducerIndexes(countFields, countEntries bool) (st
 	if len(uncounted) == 0 || countEntries && !s.ambiguous {
 		return "", nil
 	}
+
 	d := s.describe(s.descriptor, s.file) // in the submitted order
 	moveGeneratedMessages(d, uncounted)
 	if digestIndexes(d) == s.indexes {
@@ -137,9 +142,11 @@ func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescr
 	if n <= 0 || count < 0 {
 		return nil, nil, errMessageIndexes
 	}
+
 	if count > 0 { // otherwise the zero is also the only index
 		data = data[n:]
 	}
+
 	ordered, linked := s.descriptor.MessageType, s.file.Messages()
 	for range max(count, 1) {
 		i, n := binary.Varint(data)
@@ -149,6 +156,7 @@ func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescr
 		if i < 0 || i >= int64(len(ordered)) || !isRecordType(ordered[i]) {
 			return nil, nil, fmt.Errorf("schema has no message at index %d", i)
 		}
+
 		m = linked.ByName(protoreflect.Name(ordered[i].GetName()))
 		ordered, linked = ordered[i].NestedType, m.Messages()
 		data = data[n:]

@@ -46,6 +46,7 @@ func blankComments(text string) string {
 		if !isBlock && !strings.HasPrefix(token, "//") {
 			return token
 		}
+
 		return strings.Map(func(r rune) rune {
 			if r == '\n' || r == '\t' {
 				return r
@@ -78,6 +79,7 @@ func checkOptionFields(text string) error {
 		case strings.ContainsRune("}>]", c):
 			depth--
 		}
+
 		if fields > maxOptionFields {
 			return fmt.Errorf("option value has more than %d fields", maxOptionFields)
 		}
@@ -90,6 +92,7 @@ func checkOptionFields(text string) error {
 // scope for each declaration, and the options of an extensions statement for each range.
 func checkSyntaxTree(tree *ast.FileNode) error {
 	repeatedBytes, columns := 0, 0
+
 	// The parser scans the line of each import and reserved name to compute its position.
 	chargePositions := func(statement ast.CompositeNode) error {
 		for _, n := range statement.Children() {
@@ -100,6 +103,7 @@ func checkSyntaxTree(tree *ast.FileNode) error {
 		}
 		return nil
 	}
+
 	return ast.Walk(tree, &ast.SimpleVisitor{
 		DoVisitIdentNode: func(n *ast.IdentNode) error {
 			if len(n.Val) > maxPackageNameBytes { // checkSize applies the lower limit of other names
@@ -181,6 +185,7 @@ func countUntypedMessages(data []byte, depth int) (count int, isMessage bool) {
 			break
 		}
 		data = data[size:]
+
 		switch wire {
 		case protowire.StartGroupType:
 			openGroups++
@@ -200,6 +205,7 @@ func countUntypedMessages(data []byte, depth int) (count int, isMessage bool) {
 				count++
 			}
 		}
+
 		size = protowire.ConsumeFieldValue(number, wire, data)
 		if size < 0 {
 			return count, false

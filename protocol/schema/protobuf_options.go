@@ -21,11 +21,13 @@ func (s *protobufSchema) describe(
 ) *descriptorpb.FileDescriptorProto {
 	d := protodesc.ToFileDescriptorProto(file)
 	forEachDeclaration(d, unescapeEnums)
+
 	visible := map[string]bool{rootSchemaPath: true}
 	for _, path := range d.Dependency {
 		visible[path] = true
 	}
 	d.Dependency, d.PublicDependency = source.Dependency, source.PublicDependency
+
 	forEachOptions(d, func(scope protoreflect.FullName, owner proto.Message, options protoreflect.Message) {
 		removeUninterpreted(options, func(o *descriptorpb.UninterpretedOption) bool {
 			if len(o.Name) == 0 || len(o.Name) > maxDepth {
@@ -59,6 +61,7 @@ func forEachOptions(
 		if f := m.Descriptor().Fields().ByName("options"); m.Has(f) {
 			visit(name, owner, m.Mutable(f).Message())
 		}
+
 		message, _ := owner.(*descriptorpb.DescriptorProto)
 		for _, r := range message.GetExtensionRange() {
 			if r.Options != nil {
@@ -93,6 +96,7 @@ func (s *protobufSchema) setEnumDefault(
 	if o.Name[0].GetIsExtension() || o.Name[0].GetNamePart() != "default" {
 		return false
 	}
+
 	enum, err := s.types.FindEnumByName(protoreflect.FullName(strings.TrimPrefix(f.GetTypeName(), ".")))
 	if err != nil || findEnumValue(enum.Descriptor(), o.GetIdentifierValue()) == nil {
 		return false
@@ -119,12 +123,14 @@ func (s *protobufSchema) encodeOption(
 		}
 		names = append(names, name)
 	}
+
 	text := strings.Join(names, ":{") + ":" + optionValueText(o) + strings.Repeat("}", len(names)-1)
 	value := options.New().Interface()
 	decoder := prototext.UnmarshalOptions{Resolver: s.types, AllowPartial: true, RecursionLimit: maxDepth}
 	if !o.Name[0].GetIsExtension() || decoder.Unmarshal([]byte(text), value) != nil {
 		return false
 	}
+
 	b, err := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.MarshalAppend(options.GetUnknown(), value)
 	if err == nil {
 		options.SetUnknown(b)
@@ -190,6 +196,7 @@ func removeCustomOptions(d *descriptorpb.FileDescriptorProto) {
 			b = b[n:]
 		}
 		options.SetUnknown(retained)
+
 		removeUninterpreted(options, func(o *descriptorpb.UninterpretedOption) bool {
 			return len(o.Name) == 0 || !strings.HasPrefix(o.Name[0].GetNamePart(), "confluent.")
 		})

@@ -31,6 +31,7 @@ func (s *protobufSchema) printVerified(d *descriptorpb.FileDescriptorProto, styl
 	if err != nil || text == s.text {
 		return text, err
 	}
+
 	// The text must fit in the memory that the imports leave.
 	loader := fileCompiler{bytes: s.files.bytes - s.files.rootBytes}
 	source, err := loader.parse(rootSchemaPath, text)
@@ -41,6 +42,7 @@ func (s *protobufSchema) printVerified(d *descriptorpb.FileDescriptorProto, styl
 	if err != nil {
 		return "", err
 	}
+
 	reloaded := s.describe(source, file)
 	again, err := s.print(reloaded, style)
 	if err == nil && (again != text || !maps.Equal(outline(d), outline(reloaded))) {
@@ -64,6 +66,7 @@ func outline(d *descriptorpb.FileDescriptorProto) map[protoreflect.FullName]stri
 		case *descriptorpb.MethodDescriptorProto:
 			entries[name] = m.GetInputType() + " " + m.GetOutputType()
 		}
+
 		for i, nested := range messages {
 			if !nested.GetOptions().GetMapEntry() {
 				entries[name.Append(protoreflect.Name(nested.GetName()))] = fmt.Sprint(i)
@@ -78,10 +81,12 @@ func (s *protobufSchema) print(d *descriptorpb.FileDescriptorProto, style printS
 	if err := s.checkOptionSizes(d); err != nil {
 		return "", err
 	}
+
 	d = proto.CloneOf(d)
 	if style.sort {
 		forEachDeclaration(d, sortDeclaration)
 	}
+
 	var order declarationOrder
 	for i, m := range d.MessageType {
 		order.addMessage(m, []int32{fileMessagesTag, int32(i)}, style.sort)
@@ -91,6 +96,7 @@ func (s *protobufSchema) print(d *descriptorpb.FileDescriptorProto, style printS
 	if err != nil {
 		return "", err
 	}
+
 	printer := protoprint.Printer{
 		Compact:                                true,
 		ForceFullyQualifiedNames:               style.qualify,
@@ -138,6 +144,7 @@ func (s *protobufSchema) checkOptionSizes(d *descriptorpb.FileDescriptorProto) (
 		err = cmp.Or(err, decoder.Unmarshal(options.GetUnknown(), custom.Interface()))
 		budget.chargeMessage(custom, resolver)
 	})
+
 	if budget.remaining < 0 || resolver.remaining < 0 {
 		return errSchemaTooLarge
 	}
@@ -165,6 +172,7 @@ func importStatements(d *descriptorpb.FileDescriptorProto, sorted bool) string {
 			private = append(private, fmt.Sprintf("import %q;\n", path))
 		}
 	}
+
 	if sorted {
 		slices.Sort(private)
 		slices.Sort(public)
@@ -181,6 +189,7 @@ func layOutSource(compact, imports string) string {
 		statement := strings.TrimLeft(line, " ")
 		indent := len(line) - len(statement)
 		section, _, _ := strings.Cut(statement, " ")
+
 		switch {
 		case indent == 0 && section == "import":
 			continue
@@ -195,12 +204,14 @@ func layOutSource(compact, imports string) string {
 		case !slices.Contains([]string{"message", "option", "reserved", "oneof", "extensions", "extend", "service"}, section):
 			section = "field"
 		}
+
 		if last, ok := previous[indent]; last != section && (ok || indent == 0) {
 			body.WriteByte('\n')
 		}
 		previous[indent] = section
 		body.WriteString(line)
 	}
+
 	if imports != "" {
 		header.WriteString("\n" + imports)
 	}
@@ -230,12 +241,14 @@ func orderFields(fields []*descriptorpb.FieldDescriptorProto, byNumber bool) {
 	if byNumber {
 		sortByKey(fields, (*descriptorpb.FieldDescriptorProto).GetNumber)
 	}
+
 	firstMember := map[int32]int32{}
 	for i, f := range slices.Backward(fields) {
 		if f.OneofIndex != nil {
 			firstMember[*f.OneofIndex] = int32(i)
 		}
 	}
+
 	sortByKey(fields, func(f *descriptorpb.FieldDescriptorProto) int32 {
 		if f.OneofIndex == nil || f.GetProto3Optional() {
 			return -1
@@ -264,6 +277,7 @@ func (o *declarationOrder) add(path []int32) {
 // implicitly, so a nested message precedes them if its index would otherwise change.
 func (o *declarationOrder) addMessage(m *descriptorpb.DescriptorProto, path []int32, byNumber bool) {
 	child := func(tag int32, i int) []int32 { return append(slices.Clip(path), tag, int32(i)) }
+
 	o.add(path)
 	for i := range m.ReservedRange {
 		o.add(child(reservedRangesTag, i))
@@ -271,6 +285,7 @@ func (o *declarationOrder) addMessage(m *descriptorpb.DescriptorProto, path []in
 	for i := range m.ReservedName {
 		o.add(child(reservedNamesTag, i))
 	}
+
 	typeName := func(f *descriptorpb.FieldDescriptorProto) string {
 		return string(protoreflect.FullName(f.GetTypeName()).Name())
 	}
@@ -283,6 +298,7 @@ func (o *declarationOrder) addMessage(m *descriptorpb.DescriptorProto, path []in
 			implicit[typeName(f)] = true
 		}
 	}
+
 	orderFields(m.Field, byNumber)
 	next := 0
 	for i, f := range m.Field {
@@ -292,6 +308,7 @@ func (o *declarationOrder) addMessage(m *descriptorpb.DescriptorProto, path []in
 		}
 		o.add(child(fieldsTag, i))
 	}
+
 	for ; next < len(m.NestedType); next++ {
 		o.addMessage(m.NestedType[next], child(nestedMessagesTag, next), byNumber)
 	}

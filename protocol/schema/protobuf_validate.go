@@ -23,6 +23,7 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 	if depth >= maxDepth {
 		return nil, errValueTooDeep
 	}
+
 	fields, required := m.Fields(), m.RequiredNumbers()
 	present := map[protowire.Number]bool{}
 	for len(data) > 0 || group != 0 {
@@ -34,6 +35,7 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 		if wire == protowire.EndGroupType && number == group {
 			break
 		}
+
 		f := fields.ByNumber(number)
 		if f == nil {
 			if n = protowire.ConsumeFieldValue(number, wire, data); n < 0 {
@@ -42,6 +44,7 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 			data = data[n:]
 			continue
 		}
+
 		var err error
 		if data, err = checkField(f, wire, data, depth); err != nil {
 			return nil, inField(string(f.FullName()), err)
@@ -50,6 +53,7 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 			present[number] = true
 		}
 	}
+
 	for i := range required.Len() {
 		if number := required.Get(i); !present[number] {
 			return nil, fmt.Errorf("required field %s is missing", fields.ByNumber(number).FullName())
@@ -71,6 +75,7 @@ func checkField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte
 	case wire != protowire.BytesType:
 		return skipNumber(wire, data)
 	}
+
 	value, n := protowire.ConsumeBytes(data)
 	var err error
 	switch {

@@ -87,6 +87,7 @@ func (r *Registry) Find(ctx context.Context, id recordcodec.Identifier, subject 
 	} else {
 		key.id, key.subject = int(id.Number()), subject
 	}
+
 	s, err := r.schemaByKey(ctx, key)
 	if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", key, err)
@@ -112,6 +113,7 @@ func (r *Registry) acquireWorkSlot(ctx context.Context) (done func(), err error)
 	if ctx.Err() != nil {
 		return nil, errTimeout
 	}
+
 	select {
 	case r.workSlot <- struct{}{}:
 		return func() { <-r.workSlot }, nil
@@ -125,6 +127,7 @@ func (r *Registry) schemaByKey(ctx context.Context, key schemaKey) (Schema, erro
 	if a, ok := r.lookupCache(key); ok {
 		return a.schema, a.err
 	}
+
 	g := schemaFetcher{Registry: r}
 	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 		return r.requestSchema(ctx, key)
@@ -148,10 +151,13 @@ func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, g *s
 	if err != nil {
 		return nil, err
 	}
+
+	// Another caller may have compiled the schema while this one waited for the slot.
 	if a, ok := r.lookupCache(key); ok {
 		done()
 		return a.schema, a.err
 	}
+
 	ended := make(chan cacheEntry, 1)
 	go func() {
 		defer done()
@@ -165,6 +171,7 @@ func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, g *s
 		r.storeResult(key, a, estimateSize(compiled, g.size), nil)
 		ended <- a
 	}()
+
 	select {
 	case a := <-ended:
 		return a.schema, a.err
@@ -176,6 +183,7 @@ func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, g *s
 func (r *Registry) lookupCache(key schemaKey) (cacheEntry, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	now := time.Now()
 	if a, ok := r.cache[key]; ok && (a.err == nil || now.Before(a.retryAt)) {
 		return a, true
@@ -190,6 +198,7 @@ func (r *Registry) storeResult(key schemaKey, a cacheEntry, size int, err error)
 		r.outage = a
 		return
 	}
+
 	r.bytes += size
 	if r.bytes > maxCacheBytes || len(r.cache) >= maxCachedSchemas {
 		clear(r.cache)
@@ -239,6 +248,7 @@ func (r *Registry) Latest(ctx context.Context, subject string) (*recordcodec.Sch
 	} else if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
 	}
+
 	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &g)
 	if err != nil {
 		return nil, err

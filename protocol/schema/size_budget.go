@@ -16,6 +16,7 @@ func (b *sizeBudget) chargeMessage(m protoreflect.Message, resolver *limitedReso
 			m = in.ProtoReflect()
 		}
 	}
+
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		b.remaining -= len(f.TextName())
 		switch {

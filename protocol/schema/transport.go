@@ -27,6 +27,7 @@ func (t guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, t.maxBytes))
 	switch {
 	case err != nil:
@@ -36,6 +37,7 @@ func (t guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case countJSONSeparators(body) >= MaxJSONValues(t.maxBytes):
 		return nil, &http.MaxBytesError{Limit: t.maxBytes}
 	}
+
 	resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	return resp, nil
 }
@@ -63,6 +65,7 @@ func redactErrorBody(r *http.Request, status int, body []byte) []byte {
 		Message string `json:"message"`
 	}
 	_ = json.Unmarshal(body, &respErr) // discard non-JSON bodies
+
 	_, sent, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	name, password, _ := r.BasicAuth()
 	var pairs []string
@@ -72,6 +75,7 @@ func redactErrorBody(r *http.Request, status int, body []byte) []byte {
 			pairs = append(pairs, secret, "***", url.QueryEscape(secret), "***")
 		}
 	}
+
 	respErr.Message = cmp.Or(strings.NewReplacer(pairs...).Replace(respErr.Message), http.StatusText(status))
 	body, _ = json.Marshal(respErr) // cannot fail
 	return body
