@@ -24,7 +24,7 @@ type avroSchema struct {
 }
 
 // parseAvro parses an Avro schema and its references.
-func parseAvro(text string, references []Source) (_ typedSchema, err error) {
+func parseAvro(text string, references []Source) (typedSchema, error) {
 	s := &avroSchema{parser: avroParser{named: map[avroName]*avroType{}}, textBytes: len(text)}
 	s.codec = sync.OnceValues(s.compileCodec)
 
@@ -35,6 +35,7 @@ func parseAvro(text string, references []Source) (_ typedSchema, err error) {
 		s.textBytes += len(r.Text)
 	}
 
+	var err error
 	s.root, err = s.parser.parseText(text)
 	if err == nil {
 		s.defaultsErr = checkAvroDefaults(s.parser.declared)
@@ -149,5 +150,7 @@ func (s *avroSchema) FromJSON(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return avroEncoder{budget: &sizeBudget{maxDecodedBytes + len(text)}}.appendValue(nil, s.root, v)
+
+	encoder := avroEncoder{budget: &sizeBudget{remaining: maxDecodedBytes + len(text)}}
+	return encoder.appendValue(nil, s.root, v)
 }

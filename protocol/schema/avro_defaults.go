@@ -19,10 +19,12 @@ func (p *Parsed) CheckDefaults() error {
 }
 
 func checkAvroDefaults(types map[avroName]*avroType) error {
-	c := defaultChecker{sizeBudget{maxDecodedBytes}}
-	for _, name := range slices.SortedFunc(maps.Keys(types), func(a, b avroName) int {
+	c := defaultChecker{sizeBudget: sizeBudget{remaining: maxDecodedBytes}}
+	byName := func(a, b avroName) int {
 		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.short, b.short))
-	}) {
+	}
+
+	for _, name := range slices.SortedFunc(maps.Keys(types), byName) {
 		for _, f := range types[name].fields {
 			switch {
 			case !f.hasDefault || c.matches(f.typ, f.unquotedDefault()):
@@ -88,7 +90,8 @@ func numberMatches(kind string, v json.Number) bool {
 	}
 
 	n, err := v.Int64()
-	return err == nil && (kind == "long" || kind == "int" && n == int64(int32(n)))
+	fitsInt := n == int64(int32(n))
+	return err == nil && (kind == "long" || (kind == "int" && fitsInt))
 }
 
 func (c *defaultChecker) matchesObject(t *avroType, o jsonObject) bool {
@@ -99,7 +102,11 @@ func (c *defaultChecker) matchesObject(t *avroType, o jsonObject) bool {
 	c.remaining -= len(t.fields)
 	members := o.byKey()
 	for _, f := range t.fields {
-		if v, ok := members[f.name]; ok && !c.matches(f.typ, v) || !ok && !f.hasDefault {
+		v, ok := members[f.name]
+		if !ok && !f.hasDefault {
+			return false
+		}
+		if ok && !c.matches(f.typ, v) {
 			return false
 		}
 	}

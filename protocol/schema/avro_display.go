@@ -15,7 +15,8 @@ var avroScalarCodecs = sync.OnceValue(func() map[string]*avro.Schema {
 	for _, kind := range avroPrimitives {
 		codecs[kind] = avro.MustParse(`"` + kind + `"`)
 	}
-	codecs["enum"], codecs["fixed"] = codecs["string"], codecs["bytes"]
+	codecs["enum"] = codecs["string"]
+	codecs["fixed"] = codecs["bytes"]
 	return codecs
 })
 
@@ -52,7 +53,8 @@ func (d *avroDisplay) value(t *avroType, v any) any {
 		}
 
 		// Without its tag, a decimal is indistinguishable from other numbers.
-		if !t.hasDecimal || len(t.branches) == 1 || len(t.branches) == 2 && t.branchIndex("null") >= 0 {
+		isNullablePair := len(t.branches) == 2 && t.branchIndex("null") >= 0
+		if !t.hasDecimal || len(t.branches) == 1 || isNullablePair {
 			return o[0].value
 		}
 	default:
@@ -76,5 +78,5 @@ func (d *avroDisplay) scalar(t *avroType, v any) any {
 	if number := t.decimal.format(v.([]byte)); number != "" {
 		return json.Number(number)
 	}
-	return jsonObject{{rawDecimalKey, verbatimJSON(text)}}
+	return jsonObject{{key: rawDecimalKey, value: verbatimJSON(text)}}
 }

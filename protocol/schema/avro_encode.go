@@ -100,8 +100,9 @@ func appendAvroString(b []byte, s string) []byte {
 	return append(binary.AppendVarint(b, int64(len(s))), s...)
 }
 
-func (e avroEncoder) appendBytes(b []byte, t *avroType, v any) (_ []byte, err error) {
+func (e avroEncoder) appendBytes(b []byte, t *avroType, v any) ([]byte, error) {
 	var data []byte
+	var err error
 	if t.decimal != nil && !e.inDefault {
 		data, err = t.decimal.encode(v, int(t.size))
 		e.budget.remaining -= len(data) + t.decimal.precision
@@ -176,7 +177,7 @@ func (t *avroType) branchIndex(name string) int {
 	return -1
 }
 
-func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (_ []byte, err error) {
+func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (encoded []byte, err error) {
 	for _, m := range o {
 		if _, ok := t.positions[m.key]; !ok && !e.inDefault {
 			return nil, fmt.Errorf("unknown field %.100q", m.key)
@@ -189,10 +190,12 @@ func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (_ []byte
 		nested.field = f.name
 		v, ok := members[f.name]
 		if !ok {
-			if !f.hasDefault && (len(f.typ.branches) == 0 || f.typ.branches[0].kind != "null") {
+			startsWithNull := len(f.typ.branches) > 0 && f.typ.branches[0].kind == "null"
+			if !f.hasDefault && !startsWithNull {
 				return nil, fmt.Errorf("missing required field %.100q", f.name)
 			}
-			v, nested.inDefault = f.defaultValue, true
+			v = f.defaultValue
+			nested.inDefault = true
 		}
 
 		b, err = nested.appendValue(b, f.typ, v)
@@ -203,7 +206,7 @@ func (e avroEncoder) appendRecord(b []byte, t *avroType, o jsonObject) (_ []byte
 	return b, nil
 }
 
-func (e avroEncoder) appendMap(b []byte, t *avroType, members map[string]any) (_ []byte, err error) {
+func (e avroEncoder) appendMap(b []byte, t *avroType, members map[string]any) (encoded []byte, err error) {
 	if len(members) > 0 {
 		b = binary.AppendVarint(b, int64(len(members)))
 	}
@@ -217,7 +220,7 @@ func (e avroEncoder) appendMap(b []byte, t *avroType, members map[string]any) (_
 	return append(b, 0), nil
 }
 
-func (e avroEncoder) appendArray(b []byte, t *avroType, items []any) (_ []byte, err error) {
+func (e avroEncoder) appendArray(b []byte, t *avroType, items []any) (encoded []byte, err error) {
 	if len(items) > 0 {
 		b = binary.AppendVarint(b, int64(len(items)))
 	}

@@ -37,11 +37,12 @@ func parseAvroDecimal(t *avroType) *avroDecimal {
 	}
 	precision, _ := strconv.Atoi(fmt.Sprint(properties["precision"]))
 	scale, err := strconv.Atoi(fmt.Sprint(properties["scale"]))
-	if logicalType != "decimal" || err != nil || scale < 0 || scale > precision ||
-		precision > maxDecimalDigits || t.size > maxDecimalDigits {
+	hasValidScale := err == nil && scale >= 0 && scale <= precision
+	isTooLarge := precision > maxDecimalDigits || t.size > maxDecimalDigits
+	if logicalType != "decimal" || !hasValidScale || isTooLarge {
 		return &avroDecimal{}
 	}
-	return &avroDecimal{precision, scale}
+	return &avroDecimal{precision: precision, scale: scale}
 }
 
 func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
@@ -114,8 +115,11 @@ func (d avroDecimal) format(data []byte) string {
 }
 
 func appendAvroInteger(b []byte, v any, bits int) ([]byte, error) {
-	n := avroDecimal{precision: 19}.unscaled(v)
-	if n == nil || !n.IsInt64() || bits == 32 && n.Int64() != int64(int32(n.Int64())) {
+	const maxInt64Digits = 19
+	n := avroDecimal{precision: maxInt64Digits}.unscaled(v)
+	isInt64 := n != nil && n.IsInt64()
+	isInt32 := isInt64 && n.Int64() == int64(int32(n.Int64()))
+	if !isInt64 || (bits == 32 && !isInt32) {
 		return nil, fmt.Errorf("expected a %d-bit integer", bits)
 	}
 	return binary.AppendVarint(b, n.Int64()), nil
@@ -130,7 +134,8 @@ func appendAvroFloat(b []byte, v any, bits int) ([]byte, error) {
 
 	f, err := strconv.ParseFloat(text, bits)
 	mantissa, _, _ := strings.Cut(strings.ToLower(text), "e")
-	if err != nil || f == 0 && strings.ContainsAny(mantissa, "123456789") {
+	underflows := f == 0 && strings.ContainsAny(mantissa, "123456789")
+	if err != nil || underflows {
 		return nil, fmt.Errorf("expected a number in the range of a %d-bit float", bits)
 	}
 

@@ -21,9 +21,9 @@ type avroName struct{ namespace, short string }
 // qualifyAvroName applies namespace to name, unless name includes a namespace.
 func qualifyAvroName(name, namespace string) avroName {
 	if i := strings.LastIndexByte(name, '.'); i >= 0 {
-		return avroName{name[:i], name[i+1:]}
+		return avroName{namespace: name[:i], short: name[i+1:]}
 	}
-	return avroName{namespace, name}
+	return avroName{namespace: namespace, short: name}
 }
 
 // String returns the full name.
@@ -107,7 +107,8 @@ var jsonCommentsAndStrings = regexp.MustCompile(`//[^\r\n]*|(?s:/\*.*?(?:\*/|$)|
 // blankJSONComments replaces the comments that Java's parser allows with spaces.
 func blankJSONComments(text string) string {
 	return jsonCommentsAndStrings.ReplaceAllStringFunc(text, func(token string) string {
-		if strings.HasPrefix(token, "//") || token[0] == '/' && strings.HasSuffix(token, "*/") {
+		isBlock := token[0] == '/' && strings.HasSuffix(token, "*/")
+		if isBlock || strings.HasPrefix(token, "//") {
 			return strings.Repeat(" ", len(token))
 		}
 		return token
@@ -141,7 +142,8 @@ func (p *avroParser) parseDocument(text string) (*avroType, error) {
 		return nil, err
 	}
 
-	p.declared, p.usedForward = map[avroName]*avroType{}, false
+	p.declared = map[avroName]*avroType{}
+	p.usedForward = false
 	p.declareTypes(v, "")
 	return p.parseType(v, "")
 }
@@ -255,7 +257,8 @@ func withoutReservedKeys(o jsonObject) jsonObject {
 
 func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*avroType, error) {
 	name := definedName(o, namespace)
-	t, previous := p.declared[name], p.named[name]
+	t := p.declared[name]
+	previous := p.named[name]
 	if t == nil || previous != nil {
 		t = new(avroType)
 	}
@@ -265,7 +268,8 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 	if err != nil {
 		return nil, err
 	}
-	if previous != nil && previous.definition == nil || slices.Contains(avroPrimitives, t.name.String()) {
+	redefinesEnclosingType := previous != nil && previous.definition == nil
+	if redefinesEnclosingType || slices.Contains(avroPrimitives, t.name.String()) {
 		return nil, fmt.Errorf("type %s is already defined", t)
 	}
 
@@ -281,7 +285,8 @@ func (p *avroParser) parseNamed(kind string, o jsonObject, namespace string) (*a
 		}
 		t.zeroBytes = t.size == 0
 	default:
-		t.kind, t.isError = "record", kind == "error"
+		t.kind = "record"
+		t.isError = kind == "error"
 		err = p.takeFields(t, &o)
 	}
 
@@ -323,7 +328,8 @@ func (t *avroType) takeSymbols(o *jsonObject) error {
 		if !slices.Contains(t.symbols, symbol) {
 			return fmt.Errorf("default %.300q is not a symbol of enum %s", symbol, t)
 		}
-		t.defaultValue, t.hasDefault = symbol, true
+		t.defaultValue = symbol
+		t.hasDefault = true
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ func (p avroPrinter) typeJSON(t *avroType, namespace string) any {
 	case t.kind == "union":
 		return jsonArray(t.branches, func(branch *avroType) any { return p.typeJSON(branch, namespace) })
 	case t.name.short != "":
-		if p.defined[t] || p.define != nil && !p.define(t) {
+		onlyReferenced := p.define != nil && !p.define(t)
+		if p.defined[t] || onlyReferenced {
 			return p.reference(t.name, namespace)
 		}
 		p.defined[t] = true
@@ -38,7 +39,7 @@ func (p avroPrinter) typeJSON(t *avroType, namespace string) any {
 		return t.kind
 	}
 
-	o := jsonObject{{"type", t.kind}}
+	o := jsonObject{{key: "type", value: t.kind}}
 	if t.element != nil {
 		o.add(avroElementKeys[t.kind], p.typeJSON(t.element, namespace))
 	}
@@ -52,15 +53,16 @@ func (p avroPrinter) reference(name avroName, namespace string) string {
 		return name.String()
 	}
 
-	if name.namespace == namespace && !slices.Contains(avroPrimitives, name.short) ||
-		name.namespace == "" && p.named[avroName{namespace, name.short}] == nil {
+	isInScope := name.namespace == namespace && !slices.Contains(avroPrimitives, name.short)
+	isUnshadowedGlobal := name.namespace == "" && p.named[avroName{namespace: namespace, short: name.short}] == nil
+	if isInScope || isUnshadowedGlobal {
 		return name.short
 	}
 	return name.namespace + "." + name.short
 }
 
 func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
-	o := jsonObject{{"type", t.kind}, {"name", t.name.short}}
+	o := jsonObject{{key: "type", value: t.kind}, {key: "name", value: t.name.short}}
 	if t.isError {
 		o[0].value = "error"
 	}
@@ -89,7 +91,9 @@ func (p avroPrinter) definitionJSON(t *avroType, namespace string) jsonObject {
 }
 
 func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
-	o := jsonObject{{"name", f.name}, {"type", p.typeJSON(f.typ, namespace)}}
+	var o jsonObject
+	o.add("name", f.name)
+	o.add("type", p.typeJSON(f.typ, namespace))
 	if f.doc != nil && !p.comparing {
 		o.add("doc", *f.doc)
 	}
@@ -99,7 +103,7 @@ func (p avroPrinter) fieldJSON(f *avroField, namespace string) jsonObject {
 		if p.byValue {
 			value = f.unquotedDefault()
 		}
-		p.addValues(&o, jsonObject{{"default", value}})
+		p.addValues(&o, jsonObject{{key: "default", value: value}})
 	}
 
 	if f.order != "" {

@@ -40,7 +40,7 @@ func (s *avroSchema) validate(data []byte, steps int) error {
 		return nil // Confluent's serializers write top-level bytes without a length
 	}
 
-	v := avroValidator{data, steps}
+	v := avroValidator{data: data, steps: steps}
 	if err := v.checkValue(s.root, 0); err != nil {
 		return err
 	}

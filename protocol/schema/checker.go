@@ -26,7 +26,7 @@ func (c *checker[T]) enqueue(reader, writer T) {
 	if c.seen == nil {
 		c.seen = map[typePair[T]]bool{}
 	}
-	if pair := (typePair[T]{reader, writer}); !c.seen[pair] {
+	if pair := (typePair[T]{reader: reader, writer: writer}); !c.seen[pair] {
 		c.seen[pair] = true
 		c.queue = append(c.queue, pair)
 	}

@@ -35,25 +35,34 @@ func NewClient(o Options, maxResponseBytes int64) (*Client, error) {
 	// Normalize the scheme: sr recognizes only lowercase and would treat HTTPS://a as a plaintext
 	// host.
 	at, err := url.Parse(o.URL)
-	if err != nil || at.Scheme != "http" && at.Scheme != "https" {
+	isHTTP := err == nil && (at.Scheme == "http" || at.Scheme == "https")
+	if !isHTTP {
 		return nil, errors.New("invalid schema registry address: use a URL such as http://localhost:8081")
 	}
 
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = o.TLS, 8
+	transport.TLSClientConfig = o.TLS
+	transport.MaxIdleConnsPerHost = 8
+	httpClient := &http.Client{
+		Transport: guardedTransport{RoundTripper: transport, maxBytes: maxResponseBytes},
+		Timeout:   o.Timeout,
+		// A redirect could lead to an untrusted host.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+
 	urls := append([]string{at.String()}, o.Fallbacks...)
-	options := []sr.ClientOpt{sr.URLs(urls...), sr.UserAgent(cmp.Or(o.UserAgent, "troupe")),
-		sr.BearerToken(o.Token), sr.HTTPClient(&http.Client{
-			Transport: guardedTransport{transport, maxResponseBytes}, Timeout: o.Timeout,
-			// do not follow redirects to untrusted hosts
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		})}
+	options := []sr.ClientOpt{
+		sr.URLs(urls...),
+		sr.UserAgent(cmp.Or(o.UserAgent, "troupe")),
+		sr.BearerToken(o.Token),
+		sr.HTTPClient(httpClient),
+	}
 	if name, password, ok := strings.Cut(o.Login, ":"); ok {
 		options = append(options, sr.BasicAuth(name, password))
 	}
 
 	client, err := sr.NewClient(options...)
-	return &Client{client, transport}, err
+	return &Client{Client: client, transport: transport}, err
 }
 
 // Close closes idle connections.

@@ -77,30 +77,30 @@ func (f *schemaFetcher) fetchWithReferences(
 var contextPrefix = regexp.MustCompile(`^:\.[^:]*:`)
 
 func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSchema) error {
-	for _, one := range parent.References {
-		if !contextPrefix.MatchString(one.Subject) {
-			one.Subject = contextPrefix.FindString(parent.Subject) + one.Subject
+	for _, reference := range parent.References {
+		if !contextPrefix.MatchString(reference.Subject) {
+			reference.Subject = contextPrefix.FindString(parent.Subject) + reference.Subject
 		}
 
-		if f.seen[one.Name] {
+		if f.seen[reference.Name] {
 			continue
 		}
-		f.seen[one.Name] = true
+		f.seen[reference.Name] = true
 		if len(f.seen) > MaxReferences {
 			return errTooManyReferences
 		}
 
 		s, err := f.fetchOne(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 			// A soft-deleted version still decodes records.
-			return f.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), one.Subject, one.Version)
+			return f.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), reference.Subject, reference.Version)
 		})
 		if err == nil {
 			err = f.fetchReferences(ctx, s)
 		}
 		if err != nil {
-			return fmt.Errorf("referenced schema %s: %w", one.Subject, err)
+			return fmt.Errorf("referenced schema %s: %w", reference.Subject, err)
 		}
-		f.parts = append(f.parts, Source{one.Name, s.Schema.Schema})
+		f.parts = append(f.parts, Source{Name: reference.Name, Text: s.Schema.Schema})
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (f *schemaFetcher) fetchReferences(ctx context.Context, parent sr.SubjectSc
 func compile(s sr.Schema, references []Source) (Schema, error) {
 	parsed, err := Parse(s.Type.String(), s.Schema, references)
 	if err != nil && s.Type == sr.TypeJSON {
-		return unparsedJSONSchema{err}, nil
+		return unparsedJSONSchema{cause: err}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func compile(s sr.Schema, references []Source) (Schema, error) {
 // userFacingError converts a registry or compiler error to a short message for display.
 func userFacingError(err error) error {
 	var respErr *sr.ResponseError
-	var sent *transportError
+	var transportErr *transportError
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
 		return errSchemaTooLarge
@@ -128,7 +128,7 @@ func userFacingError(err error) error {
 		return errors.New("schema registry returned a redirect; configure its final URL")
 	case errors.As(err, &respErr):
 		return fmt.Errorf("schema registry returned HTTP %d: %.200s", respErr.StatusCode, respErr.Error())
-	case errors.As(err, &sent):
+	case errors.As(err, &transportErr):
 		if at := new(url.Error); errors.As(err, &at) {
 			err = at.Err // omit the configured URL
 		}

@@ -123,7 +123,9 @@ func (f *fileCompiler) compileText(
 		f.hasEscapedEnums = f.hasEscapedEnums || strings.Contains(string(d.Name()), escapePrefix)
 		return nil
 	})
-	return d, file, cmp.Or(f.charge(fileOverheadBytes+importBytes*file.Imports().Len()), f.registry.RegisterFile(file))
+
+	chargeErr := f.charge(fileOverheadBytes + importBytes*file.Imports().Len())
+	return d, file, cmp.Or(chargeErr, f.registry.RegisterFile(file))
 }
 
 func (f *fileCompiler) isMissing(path string) bool {
@@ -150,7 +152,8 @@ func mergeRepeatedImports(d *descriptorpb.FileDescriptorProto) error {
 }
 
 func removeImports(d *descriptorpb.FileDescriptorProto, remove func(path string) bool) {
-	paths, public := d.Dependency, map[string]bool{}
+	paths := d.Dependency
+	public := map[string]bool{}
 	for _, i := range slices.Compact(slices.Sorted(slices.Values(d.PublicDependency))) {
 		public[paths[i]] = true
 	}
@@ -171,7 +174,10 @@ func removeImports(d *descriptorpb.FileDescriptorProto, remove func(path string)
 // imports of all visible files, so that no library follows every path. It modifies neither f nor d.
 func (f *fileCompiler) linkFile(d *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
 	flat := proto.CloneOf(d)
-	flat.Dependency, flat.PublicDependency, flat.WeakDependency, flat.OptionDependency = nil, nil, nil, nil
+	flat.Dependency = nil
+	flat.PublicDependency = nil
+	flat.WeakDependency = nil
+	flat.OptionDependency = nil
 
 	seen := map[string]bool{}
 	var add func(paths []string)
@@ -220,7 +226,9 @@ func (f *fileCompiler) qualifyFieldTypes(d *descriptorpb.FileDescriptorProto, vi
 		name := protoreflect.Name(field.GetTypeName())
 		for scope != "" && name.IsValid() {
 			scope = scope.Parent()
-			if full := scope.Append(name); local[full] || len(scope) <= len(d.GetPackage()) && isImported(full) {
+			full := scope.Append(name)
+			isPackageScope := len(scope) <= len(d.GetPackage())
+			if local[full] || (isPackageScope && isImported(full)) {
 				field.TypeName = new("." + string(full))
 				return
 			}
@@ -245,12 +253,14 @@ func (f *fileCompiler) loadDescriptor(path, text string) (d *descriptorpb.FileDe
 		return nil, errCompiledTooLarge
 	}
 	// The empty resolver leaves custom options encoded, regardless of the packages in the binary.
-	err = proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}.Unmarshal(described, d)
+	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: new(protoregistry.Types)}
+	err = decoder.Unmarshal(described, d)
 	if err != nil {
 		return nil, err
 	}
 
-	d.Name, d.SourceCodeInfo = &path, nil
+	d.Name = &path
+	d.SourceCodeInfo = nil
 	// The check must come first, because the conversion builds the full name of each declaration.
 	if err := f.checkSize(d); err != nil {
 		return nil, err
@@ -305,7 +315,8 @@ func clearMapEntryLabels(_ protoreflect.FullName, m proto.Message) {
 	if entry, ok := m.(*descriptorpb.DescriptorProto); ok && entry.GetOptions().GetMapEntry() {
 		entry.OneofDecl = nil
 		for _, field := range entry.Field {
-			field.OneofIndex, field.Proto3Optional = nil, nil
+			field.OneofIndex = nil
+			field.Proto3Optional = nil
 		}
 	}
 }
@@ -324,9 +335,15 @@ func renameMapEntries(scope protoreflect.FullName, m proto.Message) {
 	for _, field := range parent.GetField() {
 		name := protoreflect.FullName(field.GetTypeName()).Name()
 		want := camelCase("_"+field.GetName()) + "Entry"
-		if entry := entries[name]; entry != nil && strings.EqualFold(string(name), want) &&
-			strings.HasSuffix(".."+string(scope.Append(name)), "."+field.GetTypeName()) {
-			entry.Name, field.TypeName = &want, &want
+		entry := entries[name]
+		if entry == nil || !strings.EqualFold(string(name), want) {
+			continue
+		}
+
+		refersToEntry := strings.HasSuffix(".."+string(scope.Append(name)), "."+field.GetTypeName())
+		if refersToEntry {
+			entry.Name = &want
+			field.TypeName = &want
 		}
 	}
 }
@@ -360,7 +377,8 @@ var commentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?(?:\*/|$))|` +
 
 // checkSourceLimits bounds the depth and size of the syntax tree before the parser builds it.
 func checkSourceLimits(text string) error {
-	depth, tokens, inWord := 0, 0, false
+	var depth, tokens int
+	var inWord bool
 	text = commentsAndStrings.ReplaceAllString(text, `"`)
 	for _, c := range text {
 		switch c {
@@ -374,7 +392,8 @@ func checkSourceLimits(text string) error {
 		}
 
 		isWord := c == '_' || unicode.IsLetter(c) || unicode.IsDigit(c)
-		if c > ' ' && !(isWord && inWord) {
+		continuesWord := isWord && inWord
+		if c > ' ' && !continuesWord {
 			tokens++
 		}
 		inWord = isWord
@@ -402,18 +421,18 @@ func (f *fileCompiler) checkSize(d *descriptorpb.FileDescriptorProto) error {
 		return err
 	}
 
-	w := sizeEstimate{}
-	w.add(d.ProtoReflect(), len(escapePackage(d.GetPackage())))
-	if w.maxNameLen > maxNameBytes {
+	estimate := sizeEstimate{}
+	estimate.add(d.ProtoReflect(), len(escapePackage(d.GetPackage())))
+	if estimate.maxNameLen > maxNameBytes {
 		return errNameTooLong
 	}
-	if w.groups > maxGroups {
+	if estimate.groups > maxGroups {
 		return fmt.Errorf("file has more than %d groups; use nested messages", maxGroups)
 	}
-	if w.optionMessages > maxOptionMessages {
+	if estimate.optionMessages > maxOptionMessages {
 		return fmt.Errorf("file has more than %d messages in option values; split it", maxOptionMessages)
 	}
-	return f.charge(w.bytes)
+	return f.charge(estimate.bytes)
 }
 
 // charge adds to the memory estimate and enforces its limit.

@@ -9,7 +9,7 @@ type Digest = [sha256.Size]byte
 type identity struct{ plain, normalized Digest }
 
 func newIdentity(plain, normalized string) identity {
-	return identity{sha256.Sum256([]byte(plain)), sha256.Sum256([]byte(normalized))}
+	return identity{plain: sha256.Sum256([]byte(plain)), normalized: sha256.Sum256([]byte(normalized))}
 }
 
 // Identity returns digests of the schema's structure before and after normalization. They do not

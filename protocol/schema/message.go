@@ -36,11 +36,18 @@ type messageSchema struct {
 	types typeResolver
 }
 
+// maxAnyLookups is the initial allowance of a limitedResolver.
+const maxAnyLookups = 100
+
 // limitedResolver limits the number of google.protobuf.Any lookups, because each one decodes its
 // nested contents again.
 type limitedResolver struct {
 	typeResolver
 	remaining int
+}
+
+func newLimitedResolver(types typeResolver) *limitedResolver {
+	return &limitedResolver{typeResolver: types, remaining: maxAnyLookups}
 }
 
 // FindMessageByURL implements protoregistry.MessageTypeResolver.
@@ -54,13 +61,15 @@ func (r *limitedResolver) FindMessageByURL(url string) (protoreflect.MessageType
 
 // ToJSON implements Schema.
 func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
-	resolver := &limitedResolver{m.types, 100}
+	resolver := newLimitedResolver(m.types)
+	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver}
 	v := dynamicpb.NewMessage(m.MessageDescriptor)
-	if err := (proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver}).Unmarshal(data, v); err != nil {
+	if err := decoder.Unmarshal(data, v); err != nil {
 		return nil, err
 	}
-	budget := sizeBudget{maxDecodedBytes}
-	budget.chargeMessage(v, &limitedResolver{m.types, 100})
+
+	budget := sizeBudget{remaining: maxDecodedBytes}
+	budget.chargeMessage(v, newLimitedResolver(m.types))
 	if budget.remaining < 0 {
 		return nil, errLargeValue
 	}
@@ -78,7 +87,8 @@ func (m messageSchema) ToJSON(data []byte) ([]byte, error) {
 // FromJSON implements Schema.
 func (m messageSchema) FromJSON(text []byte) ([]byte, error) {
 	v := dynamicpb.NewMessage(m.MessageDescriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: &limitedResolver{m.types, 100}}).Unmarshal(text, v); err != nil {
+	decoder := protojson.UnmarshalOptions{Resolver: newLimitedResolver(m.types)}
+	if err := decoder.Unmarshal(text, v); err != nil {
 		return nil, err
 	}
 
@@ -127,7 +137,7 @@ func LoadMessage(ctx context.Context, file, name string) (Schema, error) {
 	if err != nil || !ok {
 		return nil, fmt.Errorf("%s has no message %q: use the full name, including the package", file, name)
 	}
-	return messageSchema{m, resolver}, nil
+	return messageSchema{MessageDescriptor: m, types: resolver}, nil
 }
 
 // descriptorFinder looks up descriptors by full name.

@@ -51,7 +51,7 @@ func takeAs[T any](o *jsonObject, key string) (T, bool) {
 	return typed, ok
 }
 
-func (o *jsonObject) add(key string, value any) { *o = append(*o, jsonMember{key, value}) }
+func (o *jsonObject) add(key string, value any) { *o = append(*o, jsonMember{key: key, value: value}) }
 
 func (o *jsonObject) byKey() map[string]any {
 	members := make(map[string]any, len(*o))
@@ -96,7 +96,8 @@ func decodeOrderedValue(d *json.Decoder, depth int) (any, error) {
 		return items, err
 	}
 
-	object, positions := make(jsonObject, 0, len(items)/2), map[string]int{}
+	object := make(jsonObject, 0, len(items)/2)
+	positions := map[string]int{}
 	for member := range slices.Chunk(items, 2) {
 		key := member[0].(string)
 		if i, ok := positions[key]; ok {

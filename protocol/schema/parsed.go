@@ -49,7 +49,7 @@ type Parsed struct {
 
 // Parse compiles a schema of type AVRO, PROTOBUF or JSON. references holds its transitive
 // references in dependency order. Parse performs no I/O.
-func Parse(schemaType, text string, references []Source) (_ *Parsed, err error) {
+func Parse(schemaType, text string, references []Source) (parsed *Parsed, err error) {
 	defer recoverError(&err)
 
 	maxBytes := MaxSchemaBytes
@@ -115,7 +115,7 @@ func (p *Parsed) Normalized() string { return p.normalized() }
 // indexes of the producer that submitted it. countFields specifies whether the producer counts the
 // map and group fields of source. countEntries does the same for explicit map entry messages,
 // including those of a descriptor. Parse counts only the latter.
-func (p *Parsed) WithProducerIndexes(countFields, countEntries bool) (_ string, err error) {
+func (p *Parsed) WithProducerIndexes(countFields, countEntries bool) (text string, err error) {
 	defer recoverError(&err)
 	if s, ok := p.typed.(*protobufSchema); ok {
 		return s.withProducerIndexes(countFields, countEntries)
@@ -125,7 +125,7 @@ func (p *Parsed) WithProducerIndexes(countFields, countEntries bool) (_ string, 
 
 // Format returns another representation: "resolved" for Avro, and "serialized" or
 // "ignore_extensions" for Protobuf. It returns "" if name does not apply to the schema type.
-func (p *Parsed) Format(name string) (_ string, err error) {
+func (p *Parsed) Format(name string) (text string, err error) {
 	defer recoverError(&err)
 	return p.typed.format(name)
 }
@@ -157,13 +157,13 @@ func (p *Parsed) ValidateWithin(data []byte, steps int) (err error) {
 }
 
 // ToJSON implements Schema.
-func (p *Parsed) ToJSON(data []byte) (_ []byte, err error) {
+func (p *Parsed) ToJSON(data []byte) (text []byte, err error) {
 	defer recoverError(&err)
 	return p.typed.ToJSON(data)
 }
 
 // FromJSON implements Schema.
-func (p *Parsed) FromJSON(text []byte) (_ []byte, err error) {
+func (p *Parsed) FromJSON(text []byte) (data []byte, err error) {
 	defer recoverError(&err)
 	return p.typed.FromJSON(text)
 }

@@ -104,7 +104,7 @@ func (s *protobufSchema) ToJSON(data []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	text, err := messageSchema{m, s.types}.ToJSON(data)
+	text, err := messageSchema{MessageDescriptor: m, types: s.types}.ToJSON(data)
 	if err == nil && s.files.hasEscapedEnums {
 		text = enumConverter(toDeclaredName).convertText(m, text)
 	}
@@ -122,6 +122,6 @@ func (s *protobufSchema) FromJSON(text []byte) ([]byte, error) {
 	if s.files.hasEscapedEnums {
 		text = enumConverter(toLinkedName).convertText(m, text)
 	}
-	data, err := messageSchema{m, s.types}.FromJSON(text)
+	data, err := messageSchema{MessageDescriptor: m, types: s.types}.FromJSON(text)
 	return slices.Concat(indexes, data), err
 }

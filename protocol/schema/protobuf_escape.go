@@ -127,7 +127,8 @@ func quoteBytesDefaults(text string) string {
 func quoteBytes(value string) string {
 	var out strings.Builder
 	for _, r := range strings.ReplaceAll(value, `\"`, `"`) {
-		if r < ' ' || r == '"' || r > '~' && r <= 0xff {
+		isHighByte := r > '~' && r <= 0xff
+		if r < ' ' || r == '"' || isHighByte {
 			fmt.Fprintf(&out, `\%03o`, r)
 		} else {
 			out.WriteRune(r)

@@ -25,7 +25,8 @@ func (s *protobufSchema) inheritedIdentity() identity {
 func (s *protobufSchema) identityOf(d *descriptorpb.FileDescriptorProto) identity {
 	s.unifyOptions(d)
 	removeImports(d, s.files.isMissing)
-	d.Dependency, d.PublicDependency = []string{importStatements(d, true)}, nil
+	d.Dependency = []string{importStatements(d, true)}
+	d.PublicDependency = nil
 
 	encode := func(normalize bool) string {
 		forEachDeclaration(d, func(name protoreflect.FullName, m proto.Message) {

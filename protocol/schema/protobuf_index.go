@@ -102,7 +102,8 @@ func (s *protobufSchema) withProducerIndexes(countFields, countEntries bool) (st
 			uncounted[name] = !countEntries
 		}
 	})
-	if len(uncounted) == 0 || countEntries && !s.ambiguous {
+	alreadyMatches := countEntries && !s.ambiguous
+	if len(uncounted) == 0 || alreadyMatches {
 		return "", nil
 	}
 
@@ -147,7 +148,8 @@ func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescr
 		data = data[n:]
 	}
 
-	ordered, linked := s.descriptor.MessageType, s.file.Messages()
+	ordered := s.descriptor.MessageType
+	linked := s.file.Messages()
 	for range max(count, 1) {
 		i, n := binary.Varint(data)
 		if n <= 0 {
@@ -158,7 +160,8 @@ func (s *protobufSchema) selectMessage(data []byte) (m protoreflect.MessageDescr
 		}
 
 		m = linked.ByName(protoreflect.Name(ordered[i].GetName()))
-		ordered, linked = ordered[i].NestedType, m.Messages()
+		ordered = ordered[i].NestedType
+		linked = m.Messages()
 		data = data[n:]
 	}
 	return m, data, nil

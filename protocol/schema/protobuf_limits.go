@@ -67,7 +67,8 @@ func checkOptionFields(text string) error {
 			continue
 		case depth == 0:
 			if previous == '=' && c == '{' {
-				depth, fields = 1, 0
+				depth = 1
+				fields = 0
 			}
 		case c == ':':
 			fields++
@@ -91,7 +92,7 @@ func checkOptionFields(text string) error {
 // checkSyntaxTree must precede the conversion of tree to a descriptor, which repeats the names of a
 // scope for each declaration, and the options of an extensions statement for each range.
 func checkSyntaxTree(tree *ast.FileNode) error {
-	repeatedBytes, columns := 0, 0
+	var repeatedBytes, columns int
 
 	// The parser scans the line of each import and reserved name to compute its position.
 	chargePositions := func(statement ast.CompositeNode) error {

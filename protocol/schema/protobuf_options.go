@@ -26,7 +26,8 @@ func (s *protobufSchema) describe(
 	for _, path := range d.Dependency {
 		visible[path] = true
 	}
-	d.Dependency, d.PublicDependency = source.Dependency, source.PublicDependency
+	d.Dependency = source.Dependency
+	d.PublicDependency = source.PublicDependency
 
 	forEachOptions(d, func(scope protoreflect.FullName, owner proto.Message, options protoreflect.Message) {
 		removeUninterpreted(options, func(o *descriptorpb.UninterpretedOption) bool {
@@ -176,7 +177,8 @@ func withoutExtensions(d *descriptorpb.FileDescriptorProto) *descriptorpb.FileDe
 	d.Extension = nil
 	forEachDeclaration(d, func(_ protoreflect.FullName, m proto.Message) {
 		if m, ok := m.(*descriptorpb.DescriptorProto); ok {
-			m.Extension, m.ExtensionRange = nil, nil
+			m.Extension = nil
+			m.ExtensionRange = nil
 		}
 	})
 	removeCustomOptions(d)

@@ -25,7 +25,9 @@ type printStyle struct {
 }
 
 // printVerified prints d and checks that the text has the same meaning and prints unchanged.
-func (s *protobufSchema) printVerified(d *descriptorpb.FileDescriptorProto, style printStyle) (_ string, err error) {
+func (s *protobufSchema) printVerified(
+	d *descriptorpb.FileDescriptorProto, style printStyle,
+) (printed string, err error) {
 	defer recoverError(&err)
 	text, err := s.print(d, style)
 	if err != nil || text == s.text {
@@ -137,7 +139,8 @@ func respellForWire(source string) string {
 
 // checkOptionSizes bounds the cost of printing option values, which can expand like record data.
 func (s *protobufSchema) checkOptionSizes(d *descriptorpb.FileDescriptorProto) (err error) {
-	budget, resolver := sizeBudget{MaxSchemaBytes}, &limitedResolver{s.types, 100}
+	budget := sizeBudget{remaining: MaxSchemaBytes}
+	resolver := newLimitedResolver(s.types)
 	decoder := proto.UnmarshalOptions{RecursionLimit: maxDepth, Resolver: resolver, AllowPartial: true}
 	forEachOptions(d, func(_ protoreflect.FullName, _ proto.Message, options protoreflect.Message) {
 		custom := options.New()

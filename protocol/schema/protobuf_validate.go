@@ -24,7 +24,8 @@ func checkMessage(m protoreflect.MessageDescriptor, data []byte, group protowire
 		return nil, errValueTooDeep
 	}
 
-	fields, required := m.Fields(), m.RequiredNumbers()
+	fields := m.Fields()
+	required := m.RequiredNumbers()
 	present := map[protowire.Number]bool{}
 	for len(data) > 0 || group != 0 {
 		number, wire, n := protowire.ConsumeTag(data)

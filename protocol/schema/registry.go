@@ -85,7 +85,8 @@ func (r *Registry) Find(ctx context.Context, id recordcodec.Identifier, subject 
 	if id.IsGUID() {
 		key.guid = id.GUID().String()
 	} else {
-		key.id, key.subject = int(id.Number()), subject
+		key.id = int(id.Number())
+		key.subject = subject
 	}
 
 	s, err := r.schemaByKey(ctx, key)
@@ -124,57 +125,57 @@ func (r *Registry) acquireWorkSlot(ctx context.Context) (done func(), err error)
 
 // schemaByKey returns a cached schema, or fetches and compiles it.
 func (r *Registry) schemaByKey(ctx context.Context, key schemaKey) (Schema, error) {
-	if a, ok := r.lookupCache(key); ok {
-		return a.schema, a.err
+	if entry, ok := r.lookupCache(key); ok {
+		return entry.schema, entry.err
 	}
 
-	g := schemaFetcher{Registry: r}
-	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
+	fetcher := schemaFetcher{Registry: r}
+	s, err := fetcher.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 		return r.requestSchema(ctx, key)
 	})
 	if ctx.Err() != nil {
 		return nil, errTimeout // do not cache cancellations
 	}
 	if err != nil {
-		a := cacheEntry{err: userFacingError(err), retryAt: time.Now().Add(failureTTL)}
-		r.storeResult(key, a, g.size, err)
-		return nil, a.err
+		entry := cacheEntry{err: userFacingError(err), retryAt: time.Now().Add(failureTTL)}
+		r.storeResult(key, entry, fetcher.size, err)
+		return nil, entry.err
 	}
-	return r.compile(ctx, key, s, &g)
+	return r.compile(ctx, key, s, &fetcher)
 }
 
 // compile compiles and caches a schema unless it is already cached. Compilation cannot be
 // interrupted: if ctx ends, it continues in the background, holding the work slot, and caches its
 // result.
-func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, g *schemaFetcher) (Schema, error) {
+func (r *Registry) compile(ctx context.Context, key schemaKey, s sr.Schema, fetcher *schemaFetcher) (Schema, error) {
 	done, err := r.acquireWorkSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	// Another caller may have compiled the schema while this one waited for the slot.
-	if a, ok := r.lookupCache(key); ok {
+	if entry, ok := r.lookupCache(key); ok {
 		done()
-		return a.schema, a.err
+		return entry.schema, entry.err
 	}
 
 	ended := make(chan cacheEntry, 1)
 	go func() {
 		defer done()
 		from := time.Now()
-		compiled, err := r.compiler(s, g.parts)
-		a := cacheEntry{schema: compiled, err: userFacingError(err)}
+		compiled, err := r.compiler(s, fetcher.parts)
+		entry := cacheEntry{schema: compiled, err: userFacingError(err)}
 		if err != nil {
 			// limit retries to 1% of elapsed time
-			a.retryAt = time.Now().Add(failureTTL + 100*time.Since(from))
+			entry.retryAt = time.Now().Add(failureTTL + 100*time.Since(from))
 		}
-		r.storeResult(key, a, estimateSize(compiled, g.size), nil)
-		ended <- a
+		r.storeResult(key, entry, estimateSize(compiled, fetcher.size), nil)
+		ended <- entry
 	}()
 
 	select {
-	case a := <-ended:
-		return a.schema, a.err
+	case entry := <-ended:
+		return entry.schema, entry.err
 	case <-ctx.Done():
 		return nil, errTimeout
 	}
@@ -185,17 +186,17 @@ func (r *Registry) lookupCache(key schemaKey) (cacheEntry, bool) {
 	defer r.mu.Unlock()
 
 	now := time.Now()
-	if a, ok := r.cache[key]; ok && (a.err == nil || now.Before(a.retryAt)) {
-		return a, true
+	if entry, ok := r.cache[key]; ok && (entry.err == nil || now.Before(entry.retryAt)) {
+		return entry, true
 	}
 	return r.outage, now.Before(r.outage.retryAt)
 }
 
-func (r *Registry) storeResult(key schemaKey, a cacheEntry, size int, err error) {
+func (r *Registry) storeResult(key schemaKey, entry cacheEntry, size int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if isRegistryUnavailable(err) {
-		r.outage = a
+		r.outage = entry
 		return
 	}
 
@@ -204,7 +205,7 @@ func (r *Registry) storeResult(key schemaKey, a cacheEntry, size int, err error)
 		clear(r.cache)
 		r.bytes = size
 	}
-	r.cache[key] = a
+	r.cache[key] = entry
 }
 
 // estimateSize approximates the memory used by s, given its source length in bytes.
@@ -218,8 +219,8 @@ func estimateSize(s Schema, text int) int {
 // isRegistryUnavailable reports whether err is a transport error or an HTTP 5xx response.
 func isRegistryUnavailable(err error) bool {
 	var respErr *sr.ResponseError
-	var sent *transportError
-	return errors.As(err, &respErr) && respErr.StatusCode >= http.StatusInternalServerError || errors.As(err, &sent)
+	isServerError := errors.As(err, &respErr) && respErr.StatusCode >= http.StatusInternalServerError
+	return isServerError || errors.As(err, new(*transportError))
 }
 
 // Lookup returns the schema with a decimal ID, or else the latest version of the named subject.
@@ -232,10 +233,10 @@ func (r *Registry) Lookup(ctx context.Context, name string) (*recordcodec.Schema
 
 // Latest implements recordcodec.Registry. It does not cache the version.
 func (r *Registry) Latest(ctx context.Context, subject string) (*recordcodec.Schema, error) {
-	g := schemaFetcher{Registry: r}
+	fetcher := schemaFetcher{Registry: r}
 	var id int
 	var isMissing bool // as opposed to a missing reference, or a URL that is not a registry
-	s, err := g.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
+	s, err := fetcher.fetchWithReferences(ctx, func(ctx context.Context) (sr.SubjectSchema, error) {
 		newest, err := r.client.SchemaByVersion(ctx, subject, -1)
 		id = newest.ID
 		if resp, ok := errors.AsType[*sr.ResponseError](err); ok {
@@ -249,7 +250,7 @@ func (r *Registry) Latest(ctx context.Context, subject string) (*recordcodec.Sch
 		return nil, fmt.Errorf("schema %s: %w", subject, userFacingError(err))
 	}
 
-	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &g)
+	compiled, err := r.compile(ctx, schemaKey{id: id, subject: subject}, s, &fetcher)
 	if err != nil {
 		return nil, err
 	}

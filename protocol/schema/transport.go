@@ -38,7 +38,8 @@ func (t guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, &http.MaxBytesError{Limit: t.maxBytes}
 	}
 
-	resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	resp.ContentLength = int64(len(body))
 	return resp, nil
 }
 
