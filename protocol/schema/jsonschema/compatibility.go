@@ -22,6 +22,7 @@ func (s *Schema) Incompatibilities(writer *Schema, lenient bool) []string {
 	if c.budget < 0 {
 		found = limitExceeded
 	}
+
 	var messages []string
 	for _, p := range found {
 		path := p.location
@@ -90,17 +91,20 @@ func (c *checker) compare(w, r term) problems {
 	if r.node == nil || w.isFalse() {
 		return nil
 	}
+
 	key := pair{w, r}
 	if known := c.results[key]; known != nil {
 		known.reused = true
 		return known.problems
 	}
+
 	c.spend(stepsPerPair)
 	current, start := &result{}, len(c.compatible)
 	c.results[key] = current
 	c.depth++
 	current.problems = c.compareTerms(w, r)
 	c.depth--
+
 	if current.problems == nil {
 		c.compatible = append(c.compatible, key)
 	} else if current.reused {
@@ -130,12 +134,14 @@ func (c *checker) compareTerms(w, r term) (found problems) {
 	case w.isUnion() && r.isUnion():
 		return c.compareUnions(w, r)
 	}
+
 	if alternatives := c.charge(w.alternatives()); w.isUnion() || len(alternatives) > 1 {
 		for _, alternative := range alternatives {
 			found.add(c.compare(alternative, r))
 		}
 		return found
 	}
+
 	if r.isUnion() {
 		return c.compareWithUnion(w, r)
 	}
@@ -158,10 +164,12 @@ func (c *checker) compareIntersection(w, r term) problems {
 			closest = found
 		}
 	}
+
 	// An alternative of the reader can depend on several parts, such as a type and an enum.
 	if r.isUnion() && len(parts) != 1 && c.compareWithUnion(w, r) == nil {
 		return nil
 	}
+
 	if closest == nil {
 		return c.reportAdded(r)
 	}
@@ -190,6 +198,7 @@ func (c *checker) compareWithUnion(w, r term) problems {
 // compareUnions requires a separate compatible alternative of r for each alternative of w.
 func (c *checker) compareUnions(w, r term) problems {
 	m := matching{checker: c, writers: c.charge(w.alternatives()), readers: c.charge(r.alternatives())}
+
 	if w.group == groupAnyOf && r.group == groupOneOf && len(m.writers) > 1 {
 		return c.report("COMBINED_TYPE_CHANGED", r.node, "oneOf", "",
 			"the writer's anyOf permits values that match several alternatives")
@@ -197,6 +206,7 @@ func (c *checker) compareUnions(w, r term) problems {
 	if len(m.writers) > len(m.readers) {
 		return c.report("SUM_TYPE_NARROWED", r.node, "", "", "the reader has fewer alternatives than the writer")
 	}
+
 	m.assigned, m.tried = make([]*term, len(m.readers)), make([]bool, len(m.readers))
 	for i := range m.writers {
 		clear(m.tried)
@@ -223,12 +233,14 @@ func (m *matching) assign(w *term) bool {
 	if !m.spend(1 + len(m.readers)/16) {
 		return false
 	}
+
 	for i, r := range m.readers {
 		if m.assigned[i] == nil && m.compare(*w, r) == nil {
 			m.assigned[i] = w
 			return true
 		}
 	}
+
 	for i, r := range m.readers {
 		if m.assigned[i] != nil && !m.tried[i] && m.compare(*w, r) == nil {
 			m.tried[i] = true

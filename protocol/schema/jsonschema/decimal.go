@@ -34,6 +34,7 @@ func parseDecimal(s string) decimal {
 		d.exponent, _ = strconv.ParseInt(s[i+1:], 10, 32) // saturates on overflow
 		s = s[:i]
 	}
+
 	whole, fraction, _ := strings.Cut(s, ".")
 	s = strings.TrimLeft(whole+fraction, "0")
 	if s == "" {
@@ -48,6 +49,7 @@ func (d decimal) compare(other decimal) int {
 	if d.sign != other.sign {
 		return cmp.Compare(d.sign, other.sign)
 	}
+
 	return d.sign * cmp.Or(
 		cmp.Compare(d.exponent+int64(len(d.digits)), other.exponent+int64(len(other.digits))),
 		strings.Compare(d.digits, other.digits))
@@ -61,6 +63,7 @@ func (d decimal) isMultipleOf(divisor decimal, b *budget) bool {
 	if divisor.sign == 0 || d.exponent < divisor.exponent || !b.spend(32+2*len(d.digits)+8*len(divisor.digits)) {
 		return false
 	}
+
 	// A divisor has fewer than four factors of 2 or 5 per digit, so further zeros have no effect.
 	zeros := min(int(d.exponent-divisor.exponent), 4*len(divisor.digits))
 	var x, y big.Int

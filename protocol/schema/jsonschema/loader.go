@@ -56,12 +56,17 @@ type loader struct {
 
 func newLoader(root *value, references map[string]string) (*loader, error) {
 	l := &loader{
-		documents: map[string]*value{rootURL: root}, urls: map[string]string{}, entryPoints: []string{rootURL},
-		patterns: map[string]*pattern{}, patternBudget: maxPatternCost, targets: map[string]bool{},
+		documents:     map[string]*value{rootURL: root},
+		urls:          map[string]string{},
+		entryPoints:   []string{rootURL},
+		patterns:      map[string]*pattern{},
+		patternBudget: maxPatternCost,
+		targets:       map[string]bool{},
 	}
 	if len(schemaID(root)) > maxLocationBytes {
 		return nil, fmt.Errorf("$id exceeds the limit of %d bytes", maxLocationBytes)
 	}
+
 	base := resolveURL(rootURL, schemaID(root))
 	aliases := map[string]*value{}
 	for i, name := range slices.Sorted(maps.Keys(references)) {
@@ -69,6 +74,7 @@ func newLoader(root *value, references map[string]string) (*loader, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reference %.200q: %w", name, err)
 		}
+
 		name, _, _ = strings.Cut(name, "#")
 		location := resolveURL(rootURL, name)
 		if l.documents[location] != nil { // for example, a.json and ../a.json
@@ -78,6 +84,8 @@ func newLoader(root *value, references map[string]string) (*loader, error) {
 		aliases[resolveURL(location, schemaID(document))] = document
 		aliases[resolveURL(base, name)] = document
 	}
+
+	// A document's own location takes precedence over the alias of another document.
 	maps.Copy(aliases, l.documents)
 	l.documents = aliases
 	return l, nil
@@ -105,6 +113,7 @@ func (l *loader) Load(location string) (any, error) {
 		return nil, fmt.Errorf("cannot resolve $ref %.200q; register that schema and add it to the references",
 			displayURL(location))
 	}
+
 	converted, err := l.convert(document, place{location: location + "#"})
 	if err == nil {
 		repairDocument(document, converted, location)
@@ -161,6 +170,7 @@ func (l *loader) convert(v *value, at place) (any, error) {
 	if err := l.charge(v, at); err != nil {
 		return nil, err
 	}
+
 	switch v.kind {
 	case typeNull:
 		return nil, nil
@@ -174,6 +184,7 @@ func (l *loader) convert(v *value, at place) (any, error) {
 		}
 		return json.Number(v.text), nil
 	}
+
 	items := make([]any, len(v.children))
 	valuesBefore, containers := l.values, 0
 	for i := range v.children {
@@ -188,6 +199,7 @@ func (l *loader) convert(v *value, at place) (any, error) {
 			containers++
 		}
 	}
+
 	if v.kind == typeArray {
 		if at.role == roleData || !slices.Contains([]string{"allOf", "anyOf", "oneOf"}, v.name) {
 			// The metaschema's uniqueItems check can compare containers pairwise.
@@ -195,6 +207,7 @@ func (l *loader) convert(v *value, at place) (any, error) {
 		}
 		return items, l.checkCost()
 	}
+
 	object := make(map[string]any, len(items))
 	for i, item := range items {
 		object[v.children[i].name] = item
@@ -208,6 +221,7 @@ func (l *loader) convert(v *value, at place) (any, error) {
 // charge counts v against the limits. It ignores the role, because a $ref can point to any value.
 func (l *loader) charge(v *value, at place) error {
 	l.values++
+
 	// Metaschema validation builds a path for each value, and expands numbers to fractions. It can
 	// repeat for every enclosing value that is a reference target.
 	size := len(v.text) / bytesPerStep
@@ -216,6 +230,7 @@ func (l *loader) charge(v *value, at place) error {
 		size = len(v.text) + max(exponent, -exponent)/4
 	}
 	l.cost += int64((size + len(at.location) + at.idBytes) * (2 + at.depth))
+
 	if v.kind&(typeObject|typeBoolean) != 0 {
 		l.subschemas++
 	}
@@ -227,6 +242,7 @@ func (l *loader) charge(v *value, at place) error {
 			l.ids++
 		}
 	}
+
 	switch {
 	case l.subschemas > maxSubschemas:
 		return fmt.Errorf("schema exceeds the limit of %d objects and booleans", maxSubschemas)

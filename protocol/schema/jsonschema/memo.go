@@ -38,11 +38,13 @@ func (m *memo) add(key memoKey, r memoResult) {
 	if r.steps < m.minSteps {
 		return
 	}
+
 	if m.results == nil {
 		m.results = map[memoKey]memoResult{}
 	}
 	m.results[key] = r
 	m.freeBytes -= memoEntryBytes + len(r.evaluated)
+
 	for m.freeBytes < 0 && len(m.results) > 0 {
 		m.minSteps *= 2
 		for key, r := range m.results {
@@ -70,6 +72,7 @@ func (e *evaluator) validateShared(n *node, v *value, outer childSet) bool {
 		r.steps = steps - e.budget
 		e.memo.add(key, r)
 	}
+
 	if r.assumed {
 		e.assumptions++
 	}
@@ -96,7 +99,10 @@ func (s *dynamicScope) enter(r *resource, b *budget) *dynamicScope {
 	if inner := s.inner[r]; inner != nil {
 		return inner
 	}
+
 	inner := &dynamicScope{anchors: maps.Clone(r.dynamicAnchors)}
+
+	// The enclosing scope's anchors replace those of r, because the outermost definition applies.
 	maps.Copy(inner.anchors, s.anchors)
 	for name := range inner.anchors {
 		b.spend(stepsPerBinding + len(name)/bytesPerStep)
@@ -104,6 +110,7 @@ func (s *dynamicScope) enter(r *resource, b *budget) *dynamicScope {
 	if len(inner.anchors) == len(s.anchors) {
 		inner = s
 	}
+
 	if s.inner == nil {
 		s.inner = map[*resource]*dynamicScope{}
 	}

@@ -102,23 +102,30 @@ func (b *builder) build(s *compiler.Schema) *node {
 		n.shared = true
 		return n
 	}
+
 	source, owner := b.locate(s.Location)
 	n := &node{
 		location: displayURL(s.Location), resource: owner, never: s.Bool != nil && !*s.Bool,
 		hasDefault: source.member("default") != nil, isBytes: source.stringMember("connect.type") == "bytes",
 		shared: s.DynamicAnchor != "" || s.RecursiveAnchor,
 	}
+
+	// The node is registered before its children are built, because a reference can lead back to
+	// it.
 	b.nodes[s] = n
 	b.bytes += nodeBytes + len(n.location)
+
 	if s.Ref != nil {
 		n.allOf = []*node{b.build(s.Ref)}
 		if s.DraftVersion < 2019 { // these drafts ignore keywords next to $ref
 			return n
 		}
 	}
+
 	n.allOf = append(n.allOf, b.buildAll(s.AllOf)...)
 	n.anyOf, n.oneOf, n.not = b.buildAll(s.AnyOf), b.buildAll(s.OneOf), b.build(s.Not)
 	n.condition, n.then, n.otherwise = b.build(s.If), b.build(s.Then), b.build(s.Else)
+
 	b.buildDynamic(n, s)
 	b.buildScalar(n, s)
 	if enum := source.member("enum"); enum != nil && len(enum.children) == 0 { // see repairLists
@@ -135,6 +142,7 @@ func (b *builder) locate(location string) (*value, *resource) {
 	if b.documents[document] == nil {
 		b.documents[document] = &value{kind: typeObject}
 	}
+
 	source := b.documents[document]
 	owner := source
 	pointer, _ = url.PathUnescape(pointer) // the compiler escaped it
@@ -144,6 +152,7 @@ func (b *builder) locate(location string) (*value, *resource) {
 			owner = source
 		}
 	}
+
 	if b.resources[owner] == nil {
 		b.resources[owner] = &resource{dynamicAnchors: map[string]*node{}}
 	}
@@ -185,6 +194,7 @@ func (b *builder) buildDynamic(n *node, s *compiler.Schema) {
 	if s.RecursiveAnchor && (s.ID != "" || strings.HasSuffix(s.Location, "#")) {
 		n.resource.dynamicAnchors[recursiveAnchor] = n
 	}
+
 	if ref := s.DynamicRef; ref != nil {
 		n.dynamicRef = b.build(ref.Ref)
 		if ref.Anchor == ref.Ref.DynamicAnchor {
@@ -206,12 +216,14 @@ func (b *builder) buildScalar(n *node, s *compiler.Schema) {
 			n.types |= typesByName[name]
 		}
 	}
+
 	if s.Enum != nil {
 		n.enum = b.buildEnum(s.Enum.Values, nil)
 	}
 	if s.Const != nil {
 		n.enum = b.buildEnum([]any{*s.Const}, n.enum)
 	}
+
 	for i, bound := range []*big.Rat{s.Minimum, s.Maximum, s.ExclusiveMinimum, s.ExclusiveMaximum} {
 		n.bounds[i] = toDecimal(bound)
 	}
@@ -228,6 +240,7 @@ func (b *builder) buildEnum(values []any, within map[string]bool) map[string]boo
 	if b.err != nil {
 		return nil
 	}
+
 	b.bytes += len(encoded) + entryBytes*(len(values)+4)
 	keys := make(map[string]bool, len(values))
 	for _, v := range list.children {
@@ -253,6 +266,7 @@ func (b *builder) buildArray(n *node, s *compiler.Schema) {
 	n.contains, n.containsCount = b.build(s.Contains), countRange{s.MinContains, s.MaxContains}
 	n.containsEvaluates = s.DraftVersion >= 2020
 	n.unevaluatedItems = b.build(s.UnevaluatedItems)
+
 	switch items := s.Items.(type) {
 	case []*compiler.Schema:
 		n.prefixItems, n.items = b.buildAll(items), b.buildOptional(n, "additionalItems", s.AdditionalItems)
@@ -268,11 +282,13 @@ func (b *builder) buildObject(n *node, s *compiler.Schema) {
 	n.properties, n.propertyNames = b.buildMap(s.Properties), b.build(s.PropertyNames)
 	n.additionalProperties = b.buildOptional(n, "additionalProperties", s.AdditionalProperties)
 	n.unevaluatedProperties = b.build(s.UnevaluatedProperties)
+
 	bySource := func(x, y compiler.Regexp) int { return strings.Compare(x.String(), y.String()) }
 	for _, p := range slices.SortedFunc(maps.Keys(s.PatternProperties), bySource) {
 		schema := b.build(s.PatternProperties[p])
 		n.patternProperties = append(n.patternProperties, patternProperty{p.(*pattern), schema})
 	}
+
 	n.dependentSchemas, n.dependentRequired = b.buildMap(s.DependentSchemas), map[string][]string{}
 	for name, names := range s.DependentRequired {
 		n.dependentRequired[name] = b.buildNames(names)

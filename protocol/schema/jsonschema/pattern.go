@@ -30,6 +30,7 @@ type pattern struct {
 
 // compilePattern compiles source and charges its size to b.
 func compilePattern(source string, b *budget) (*pattern, error) {
+	// Go's syntax has no \u escapes, so they become \x{...}. A surrogate pair is one character.
 	translated := escapeSequence.ReplaceAllStringFunc(source, func(s string) string {
 		if len(s) == len(`\uD800\uDC00`) {
 			var high, low rune
@@ -41,6 +42,7 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 		}
 		return s
 	})
+
 	// The parser expands Unicode classes, and visits every character of a case-insensitive range.
 	cost := len(source) + 200*(strings.Count(source, `\p`)+strings.Count(source, `\P`))
 	if ignoreCaseFlag.MatchString(source) {
@@ -49,6 +51,7 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 	if !b.spend(cost) {
 		return nil, errPatternLimit
 	}
+
 	p := &pattern{source: strings.Clone(source)}
 	parsed, err := syntax.Parse(translated, syntax.Perl)
 	if err != nil {
@@ -57,9 +60,11 @@ func compilePattern(source string, b *budget) (*pattern, error) {
 		}
 		return nil, err
 	}
+
 	if !b.spend(programSize(parsed)) {
 		return nil, errPatternLimit
 	}
+
 	trimLeadingRepeats(parsed)
 	if p.program, err = syntax.Compile(parsed.Simplify()); err != nil {
 		return nil, err
@@ -149,10 +154,12 @@ func (m *matcher) matches(p *pattern, s string) bool {
 		m.visited = make([]uint64, max(size, 2*len(m.visited)))
 	}
 	m.current, m.next = m.current[:0], m.next[:0]
+
 	for previous := rune(-1); m.spend(1); {
 		if previous < 0 || !p.anchored {
 			m.current = append(m.current, uint32(p.program.Start))
 		}
+
 		r, width := utf8.DecodeRuneInString(s)
 		if width == 0 {
 			r = -1
@@ -180,6 +187,7 @@ func (m *matcher) advance(program *syntax.Prog, previous, r rune) bool {
 		}
 		m.visited[pc] = m.generation
 		m.budget--
+
 		switch inst := &program.Inst[pc]; inst.Op {
 		case syntax.InstMatch:
 			return true

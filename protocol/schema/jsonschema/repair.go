@@ -39,12 +39,14 @@ func (r repairer) repair(v *value, converted any, base string) {
 	for i, item := range items {
 		r.repair(&v.children[i], item, base)
 	}
+
 	object, ok := converted.(map[string]any)
 	if !ok {
 		return
 	}
 	base = r.repairID(object, base)
 	repairLists(v, object)
+
 	for _, m := range inSourceOrder(v) {
 		if slices.Contains(subschemaKeywords, m.name) {
 			r.repair(&m, object[m.name], base)
@@ -69,6 +71,7 @@ func (r repairer) repairID(object map[string]any, base string) string {
 	if !ok || r.refHidesID && object["$ref"] != nil {
 		return base
 	}
+
 	id, anchor, _ := strings.Cut(id, "#")
 	if id != "" {
 		if r.identifiers[resolveURL(base, id)] { // A query does not affect relative references.
@@ -77,6 +80,7 @@ func (r repairer) repairID(object map[string]any, base string) string {
 		base = resolveURL(base, id)
 		r.identifiers[base] = true
 	}
+
 	if strings.HasPrefix(anchor, "/") || r.identifiers[base+"#"+anchor] {
 		anchor = ""
 	}
@@ -91,11 +95,13 @@ func repairLists(v *value, object map[string]any) {
 	if _, ok := object["examples"].([]any); !ok {
 		delete(object, "examples")
 	}
+
 	for _, keyword := range []string{"enum", "required"} {
 		items, ok := object[keyword].([]any)
 		if !ok {
 			continue
 		}
+
 		var distinct []any
 		seen := map[string]bool{}
 		for i, item := range v.member(keyword).children {
@@ -104,6 +110,7 @@ func repairLists(v *value, object map[string]any) {
 				distinct = append(distinct, items[i])
 			}
 		}
+
 		object[keyword] = distinct
 		if distinct == nil {
 			delete(object, keyword)

@@ -27,6 +27,7 @@ func (c *checker) compareEnums(w, r *node) problems {
 			missing = key
 		}
 	}
+
 	if missing == "" {
 		return nil
 	}
@@ -41,17 +42,21 @@ func (c *checker) compareNumbers(w, r *node) (found problems) {
 	for i, k := range boundKeywords {
 		switch {
 		case r.bounds[i] == nil:
+			// The reader has no such bound.
 		case w.bounds[i] == nil:
 			found.add(c.report(k.added, r, k.keyword, "", reasonAdded))
 		case w.bounds[i].compare(*r.bounds[i]) == k.outside:
 			found.add(c.report(k.tightened, r, k.keyword, "", reasonTightened))
 		}
 	}
+
 	switch {
 	case r.multipleOf == nil:
+		// The reader accepts any number.
 	case w.multipleOf == nil:
 		found.add(c.report("MULTIPLE_OF_ADDED", r, "multipleOf", "", reasonAdded))
 	case w.multipleOf.isMultipleOf(*r.multipleOf, &c.budget):
+		// Every multiple of the writer's value is also a multiple of the reader's.
 	case r.multipleOf.isMultipleOf(*w.multipleOf, &c.budget):
 		found.add(c.report("MULTIPLE_OF_EXPANDED", r, "multipleOf", "", reasonTightened))
 	default:
@@ -65,15 +70,19 @@ func (c *checker) compareCounts(w, r countRange, reader *node, suffix string) (f
 	report := func(prefix, change, reason string) {
 		found.add(c.report(strings.ToUpper(prefix+"_"+suffix)+change, reader, prefix+suffix, "", reason))
 	}
+
 	switch {
 	case r.min == nil:
+		// The reader has no minimum.
 	case w.min == nil:
 		report("min", "_ADDED", reasonAdded)
 	case *w.min < *r.min:
 		report("min", "_INCREASED", reasonTightened)
 	}
+
 	switch {
 	case r.max == nil:
+		// The reader has no maximum.
 	case w.max == nil:
 		report("max", "_ADDED", reasonAdded)
 	case *w.max > *r.max:
@@ -86,6 +95,7 @@ func (c *checker) compareStrings(w, r *node) problems {
 	found := c.compareCounts(w.length, r.length, r, "Length")
 	switch {
 	case r.pattern == nil:
+		// The reader has no pattern.
 	case w.pattern == nil:
 		found.add(c.report("PATTERN_ADDED", r, "pattern", "", reasonAdded))
 	case c.spend(len(r.pattern.source)/bytesPerStep) && w.pattern.source != r.pattern.source:
@@ -116,6 +126,7 @@ func (c *checker) compareArrays(w, r *node) problems {
 	if r.uniqueItems && !w.uniqueItems {
 		found.add(c.report("UNIQUE_ITEMS_ADDED", r, "uniqueItems", "", reasonAdded))
 	}
+
 	writerRest, readerRest := cmp.Or(w.items, w.unevaluatedItems), cmp.Or(r.items, r.unevaluatedItems)
 	for i := 0; i < max(len(w.prefixItems), len(r.prefixItems)) && c.budget >= 0; i++ {
 		switch {
@@ -126,12 +137,14 @@ func (c *checker) compareArrays(w, r *node) problems {
 		case i < len(w.prefixItems):
 			found.add(c.compareNodes(w.prefixItems[i], r.prefixItems[i]))
 		case c.compareNodes(writerRest, r.prefixItems[i]) == nil:
+			// The added item accepts all values that the writer permits at this position.
 		case c.acceptsAll(writerRest):
 			found.add(c.report("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", r.prefixItems[i], "", "", reasonOpen))
 		default:
 			found.add(c.report("ITEM_ADDED"+notCovered, r.prefixItems[i], "", "", reasonOpen))
 		}
 	}
+
 	prefix := "ADDITIONAL_ITEMS"
 	if r.items == nil {
 		prefix = "UNEVALUATED_ITEMS"
@@ -171,6 +184,7 @@ func (c *checker) compareObjects(w, r *node) problems {
 	for _, name := range chargeKeys(c, r.properties) {
 		found.add(c.compareProperty(w, r, name))
 	}
+
 	for _, name := range chargeKeys(c, w.properties) {
 		if r.properties[name] != nil {
 			continue
@@ -181,6 +195,7 @@ func (c *checker) compareObjects(w, r *node) problems {
 			}
 		}
 	}
+
 	prefix := "ADDITIONAL_PROPERTIES"
 	if r.additionalProperties == nil {
 		prefix = "UNEVALUATED_PROPERTIES"
@@ -203,11 +218,13 @@ func (c *checker) fallbacks(n *node, name string) []*node {
 			break
 		}
 		if p.pattern.program == nil {
+			// The pattern is unsupported, so both its schema and the schema for other properties may apply.
 			schemas = append(schemas, p.schema)
 		} else if c.matches(p.pattern, name) {
 			schemas, matched = append(schemas, p.schema), true
 		}
 	}
+
 	if !matched {
 		schemas = append(schemas, n.otherProperties())
 	}
@@ -220,6 +237,7 @@ func (c *checker) compareProperty(w, r *node, name string) (found problems) {
 	property, required := r.properties[name], containsName(r.required, name)
 	missing := required && !property.hasDefault && !containsName(w.required, name)
 	report := func(rule, reason string) { found.add(c.report(rule, r, "properties", name, reason)) }
+
 	if previous := w.properties[name]; previous != nil {
 		if missing {
 			report("REQUIRED_ATTRIBUTE_ADDED", reasonRequired)
@@ -227,6 +245,7 @@ func (c *checker) compareProperty(w, r *node, name string) (found problems) {
 		found.add(c.compareNodes(previous, property))
 		return found
 	}
+
 	for _, fallback := range c.fallbacks(w, name) {
 		switch open := c.acceptsAll(fallback); {
 		case missing && open:
@@ -234,6 +253,7 @@ func (c *checker) compareProperty(w, r *node, name string) (found problems) {
 		case missing:
 			report("REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL", reasonRequired)
 		case open && c.lenient, c.compareNodes(fallback, property) == nil:
+			// The policy permits the addition, or the property accepts all of the writer's values.
 		case !open:
 			report("PROPERTY_ADDED"+notCovered, reasonOpen)
 		case required:
@@ -254,8 +274,10 @@ func (c *checker) compareDependencies(w, r *node) (found problems) {
 				shared++
 			}
 		}
+
 		switch {
 		case shared == len(r.dependentRequired[name]):
+			// The writer already has all of the reader's dependencies.
 		case previous == nil:
 			found.add(c.report("DEPENDENCY_ARRAY_ADDED", r, "dependencies", name, reasonAdded))
 		case shared == len(previous):
@@ -264,6 +286,7 @@ func (c *checker) compareDependencies(w, r *node) (found problems) {
 			found.add(c.report("DEPENDENCY_ARRAY_CHANGED", r, "dependencies", name, reasonTightened))
 		}
 	}
+
 	for _, name := range chargeKeys(c, r.dependentSchemas) {
 		if previous := w.dependentSchemas[name]; previous != nil {
 			found.add(c.compareNodes(previous, r.dependentSchemas[name]))

@@ -29,6 +29,7 @@ func Parse(text string, references map[string]string) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	c := compiler.NewCompiler()
 	c.DefaultDraft(compiler.Draft7)
 	c.UseLoader(l)
@@ -51,6 +52,7 @@ func Parse(text string, references map[string]string) (*Schema, error) {
 	if b.err != nil {
 		return nil, b.err
 	}
+
 	s.canonical = string(document.appendJSON(nil, sourceOrder))
 	s.normalized = string(document.appendJSON(nil, sortedOrder))
 	s.bytes = 3*len(text) + b.bytes + 48*int(maxPatternCost-l.patternBudget)

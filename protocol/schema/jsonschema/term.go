@@ -26,10 +26,12 @@ func (n *node) parts() []term {
 	if n == nil {
 		return nil
 	}
+
 	var parts []term
 	if types := n.impliedTypes(); types != 0 {
 		parts = append(parts, term{n, groupType, types})
 	}
+
 	for group, present := range [...]bool{
 		groupEnum: n.enum != nil, groupAnyOf: n.anyOf != nil, groupOneOf: n.oneOf != nil, groupNot: n.not != nil,
 		groupCondition: n.condition != nil, groupFalse: n.never,
@@ -38,6 +40,7 @@ func (n *node) parts() []term {
 			parts = append(parts, term{node: n, group: keywordGroup(group)})
 		}
 	}
+
 	if n.dynamicRef != nil {
 		parts = append(parts, term{node: n.dynamicRef})
 	}
@@ -62,6 +65,7 @@ func (t term) alternatives() []term {
 	case groupOneOf:
 		return wholeTerms(t.oneOf)
 	}
+
 	var terms []term
 	for _, types := range distinctTypes {
 		if t.only&types != 0 {
@@ -78,6 +82,7 @@ func (n *node) impliedTypes() typeSet {
 	if types != 0 {
 		return types
 	}
+
 	if n.length.isSet() || n.pattern != nil {
 		types |= typeString
 	}

@@ -37,9 +37,11 @@ func (s *Schema) ValidateWithin(data []byte, steps int) error {
 	if err != nil {
 		return err
 	}
+
 	e := evaluator{scope: new(dynamicScope), memo: memo{minSteps: minMemoSteps, freeBytes: steps / stepsPerMemoByte}}
 	e.budget = budget(steps)
 	valid := e.validate(s.root, root, nil)
+
 	// The limits take precedence, because "not" inverts an aborted evaluation.
 	if e.tooDeep {
 		return errRecursionLimit
@@ -50,6 +52,7 @@ func (s *Schema) ValidateWithin(data []byte, steps int) error {
 	if valid {
 		return nil
 	}
+
 	f := e.failure
 	pointer, _ := root.pointerTo(f.value)
 	return fmt.Errorf("value at %.300q %s%.100s (schema %.300s)", "#"+pointer, f.reason, f.detail, f.node.location)
@@ -106,6 +109,7 @@ func (e *evaluator) validate(n *node, v *value, outer childSet) (valid bool) {
 		e.tooDeep = true
 		e.budget = -1
 	}
+
 	switch {
 	case !e.spend(2):
 		return false
@@ -118,6 +122,7 @@ func (e *evaluator) validate(n *node, v *value, outer childSet) (valid bool) {
 	case n.enum != nil && !n.enum[string(e.equalityKey(v))]:
 		return e.fail(n, v, "is not a permitted enum or const value", "")
 	}
+
 	enclosing := e.scope
 	e.scope = enclosing.enter(n.resource, &e.budget)
 	e.depth++
@@ -154,14 +159,17 @@ func (e *evaluator) validateKeywords(n *node, v *value, outer childSet) bool {
 	if v.kind == typeObject {
 		unevaluated = n.unevaluatedProperties
 	}
+
 	var seen childSet
 	if (outer != nil || unevaluated != nil) && e.spend(len(v.children)) {
 		seen = make(childSet, len(v.children))
 	}
+
 	if !e.validateByType(n, v, seen) || !e.validateAllOf(n, v, seen) || !e.validateAnyOf(n, v, seen) ||
 		!e.validateOneOf(n, v, seen) || !e.validateConditions(n, v, seen) {
 		return false
 	}
+
 	for i := 0; unevaluated != nil && i < len(seen); i++ {
 		if !seen[i] && !e.validate(unevaluated, &v.children[i], nil) {
 			return false
@@ -192,6 +200,7 @@ func (e *evaluator) validateAllOf(n *node, v *value, seen childSet) bool {
 			return false
 		}
 	}
+
 	if n.dynamicAnchor != "" && e.spend(1+len(n.dynamicAnchor)/bytesPerStep) {
 		if target := e.scope.anchors[n.dynamicAnchor]; target != nil {
 			return e.validate(target, v, seen)
@@ -214,6 +223,8 @@ func (e *evaluator) validateAnyOf(n *node, v *value, seen childSet) bool {
 	matched := len(n.anyOf) == 0
 	for _, branch := range n.anyOf {
 		matched = e.validate(branch, v, seen) || matched
+
+		// While evaluated children are tracked, every matching branch contributes to them.
 		if matched && seen == nil || e.budget < 0 {
 			break
 		}
@@ -242,10 +253,14 @@ func (e *evaluator) validateConditions(n *node, v *value, seen childSet) bool {
 			return e.fail(n, v, "violates ", `"not"`)
 		}
 	}
+
 	if n.condition == nil {
 		return true
 	}
+
 	possible, certain := e.try(n.condition, v, seen)
+
+	// If the condition holds only by an assumption about a pattern, either branch may apply.
 	thenValid := possible && e.validate(n.then, v, seen)
 	elseValid := !certain && e.validate(n.otherwise, v, seen)
 	return thenValid || elseValid
@@ -255,6 +270,7 @@ func (e *evaluator) validateNumber(n *node, v *value) bool {
 	if !n.hasNumberKeywords() {
 		return true
 	}
+
 	e.spend(4 + len(v.text)/4)
 	d := parseDecimal(v.text)
 	for i, bound := range n.bounds {
@@ -265,6 +281,7 @@ func (e *evaluator) validateNumber(n *node, v *value) bool {
 			return e.fail(n, v, "violates ", k.keyword)
 		}
 	}
+
 	return n.multipleOf == nil || d.isMultipleOf(*n.multipleOf, &e.budget) || e.fail(n, v, "violates ", "multipleOf")
 }
 
@@ -282,6 +299,7 @@ func (e *evaluator) validateString(n *node, v *value) bool {
 			return false
 		}
 	}
+
 	if n.pattern == nil {
 		return true
 	}
@@ -313,6 +331,7 @@ func (e *evaluator) validateContains(n *node, v *value, seen childSet) bool {
 	if n.contains == nil {
 		return true
 	}
+
 	atLeast, atMost := 0, 0
 	for i := 0; i < len(v.children) && e.budget >= 0; i++ {
 		possible, certain := e.try(n.contains, &v.children[i], nil)
@@ -326,6 +345,7 @@ func (e *evaluator) validateContains(n *node, v *value, seen childSet) bool {
 			}
 		}
 	}
+
 	if atMost == 0 && n.containsCount.min == nil {
 		return e.fail(n, v, "violates ", "contains")
 	}
@@ -337,10 +357,11 @@ func (e *evaluator) validateUnique(n *node, v *value) bool {
 	if !n.uniqueItems {
 		return true
 	}
+
 	keys := map[string]bool{}
 	for i := 0; i < len(v.children) && e.spend(16); i++ {
 		keys[string(e.equalityKey(&v.children[i]))] = true
-		if len(keys) == i {
+		if len(keys) == i { // the item added no key
 			return e.fail(n, &v.children[i], "violates ", "uniqueItems")
 		}
 	}
@@ -354,6 +375,7 @@ func (e *evaluator) validateObject(n *node, v *value, seen childSet) bool {
 	if !e.validateCount(n, v, len(v.children), n.propertyCount, "Properties") || !e.validateRequired(n, v, n.required) {
 		return false
 	}
+
 	// Scalars come first, so that a tag rejects an alternative before it descends into the record.
 	const containers = typeArray | typeObject
 	return e.validateMembers(n, v, ^containers, seen) && e.validateMembers(n, v, containers, seen)
@@ -366,6 +388,7 @@ func (e *evaluator) validateMembers(n *node, v *value, types typeSet, seen child
 			e.spend(1)
 			continue
 		}
+
 		name := v.children[i].name
 		if !e.spend(2+len(name)/bytesPerStep) || !e.validateProperty(n, v, i, seen) ||
 			!e.validateRequired(n, v, n.dependentRequired[name]) {
@@ -396,6 +419,7 @@ func (e *evaluator) validateProperty(n *node, object *value, i int, seen childSe
 	if declared && !e.validate(property, v, nil) {
 		return false
 	}
+
 	for _, p := range n.patternProperties {
 		switch {
 		case !e.spend(1):
@@ -410,6 +434,7 @@ func (e *evaluator) validateProperty(n *node, object *value, i int, seen childSe
 			declared = true
 		}
 	}
+
 	if declared || n.additionalProperties != nil {
 		seen.add(i)
 	}

@@ -96,10 +96,12 @@ func (p parser) parse(data []byte) (*value, error) {
 	if !utf8.Valid(data) {
 		return nil, errors.New("invalid JSON: text is not UTF-8")
 	}
+
 	p.rest = string(data)
 	if err := p.allocate(); err != nil {
 		return nil, err
 	}
+
 	root := new(value)
 	p.parseValue(root)
 	return root, p.err
@@ -124,6 +126,8 @@ func (p *parser) allocate() error {
 			if next := skipSeparators(p.rest[i+1:])[0]; next == ']' || next == '}' {
 				continue
 			}
+
+			// The first child of a container has no preceding comma, so it is counted here.
 			fallthrough
 		case ',':
 			p.sizes[open[len(open)-1]]++
@@ -133,6 +137,7 @@ func (p *parser) allocate() error {
 			}
 		}
 	}
+
 	p.unused = make([]value, total)
 	return nil
 }
@@ -186,6 +191,7 @@ func (p *parser) parseValue(v *value) {
 func (p *parser) parseChildren(v *value) {
 	size := p.sizes[0]
 	v.children, p.unused, p.sizes, p.rest = p.unused[:size], p.unused[size:], p.sizes[1:], p.rest[1:]
+
 	for i := range size {
 		child := &v.children[i]
 		child.position = i
@@ -202,6 +208,8 @@ func (p *parser) sortMembers(v *value) {
 		if order := strings.Compare(a.name, b.name); order != 0 {
 			return order
 		}
+
+		// The last duplicate sorts first, because CompactFunc retains the first of each name.
 		return int(b.position - a.position)
 	})
 	v.children = slices.CompactFunc(v.children, func(a, b value) bool {
@@ -225,6 +233,7 @@ func (p *parser) parseString() string {
 	s := skipSeparators(p.rest)
 	n := quotedLength(s)
 	p.rest = s[n:]
+
 	if !strings.Contains(s[:n], `\`) {
 		return s[1 : n-1]
 	}
@@ -262,6 +271,7 @@ func (v *value) appendJSON(out []byte, s style) []byte {
 	case v.kind&(typeArray|typeObject) == 0:
 		return append(out, v.text...)
 	}
+
 	brackets, children := "[]", v.children
 	if v.kind == typeObject {
 		brackets = "{}"
@@ -271,6 +281,7 @@ func (v *value) appendJSON(out []byte, s style) []byte {
 			})
 		}
 	}
+
 	out = append(out, brackets[0])
 	for i := range children {
 		if i > 0 {
