@@ -65,7 +65,7 @@ type result struct {
 
 func (c *checker) report(rule string, r *node, keyword, name, reason string) problems {
 	c.spend(16)
-	return problems{{rule, r.location, keyword, name, reason}}
+	return problems{{rule: rule, location: r.location, keyword: keyword, name: name, reason: reason}}
 }
 
 // add appends the problems that p does not contain yet, up to maxProblems.
@@ -92,14 +92,15 @@ func (c *checker) compare(w, r term) problems {
 		return nil
 	}
 
-	key := pair{w, r}
+	key := pair{writer: w, reader: r}
 	if known := c.results[key]; known != nil {
 		known.reused = true
 		return known.problems
 	}
 
 	c.spend(stepsPerPair)
-	current, start := &result{}, len(c.compatible)
+	current := &result{}
+	start := len(c.compatible)
 	c.results[key] = current
 	c.depth++
 	current.problems = c.compareTerms(w, r)
@@ -160,7 +161,8 @@ func (c *checker) compareIntersection(w, r term) problems {
 		if found == nil {
 			return nil
 		}
-		if closest == nil || part.group == r.group || part.group == groupAll && part.location == r.location {
+		atSameLocation := part.group == groupAll && part.location == r.location
+		if closest == nil || part.group == r.group || atSameLocation {
 			closest = found
 		}
 	}
@@ -207,7 +209,8 @@ func (c *checker) compareUnions(w, r term) problems {
 		return c.report("SUM_TYPE_NARROWED", r.node, "", "", "the reader has fewer alternatives than the writer")
 	}
 
-	m.assigned, m.tried = make([]*term, len(m.readers)), make([]bool, len(m.readers))
+	m.assigned = make([]*term, len(m.readers))
+	m.tried = make([]bool, len(m.readers))
 	for i := range m.writers {
 		clear(m.tried)
 		if !m.assign(&m.writers[i]) {

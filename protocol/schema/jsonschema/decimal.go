@@ -28,7 +28,8 @@ type decimal struct {
 func parseDecimal(s string) decimal {
 	d := decimal{sign: 1}
 	if s[0] == '-' {
-		d.sign, s = -1, s[1:]
+		d.sign = -1
+		s = s[1:]
 	}
 	if i := max(strings.IndexByte(s, 'e'), strings.IndexByte(s, 'E')); i >= 0 {
 		d.exponent, _ = strconv.ParseInt(s[i+1:], 10, 32) // saturates on overflow
@@ -50,9 +51,9 @@ func (d decimal) compare(other decimal) int {
 		return cmp.Compare(d.sign, other.sign)
 	}
 
-	return d.sign * cmp.Or(
-		cmp.Compare(d.exponent+int64(len(d.digits)), other.exponent+int64(len(other.digits))),
-		strings.Compare(d.digits, other.digits))
+	magnitude := d.exponent + int64(len(d.digits))
+	otherMagnitude := other.exponent + int64(len(other.digits))
+	return d.sign * cmp.Or(cmp.Compare(magnitude, otherMagnitude), strings.Compare(d.digits, other.digits))
 }
 
 // isMultipleOf reports whether d divided by divisor is an integer.
@@ -60,7 +61,10 @@ func (d decimal) isMultipleOf(divisor decimal, b *budget) bool {
 	if d.sign == 0 {
 		return true
 	}
-	if divisor.sign == 0 || d.exponent < divisor.exponent || !b.spend(32+2*len(d.digits)+8*len(divisor.digits)) {
+	if divisor.sign == 0 || d.exponent < divisor.exponent {
+		return false
+	}
+	if !b.spend(32 + 2*len(d.digits) + 8*len(divisor.digits)) {
 		return false
 	}
 

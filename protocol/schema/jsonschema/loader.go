@@ -80,7 +80,8 @@ func newLoader(root *value, references map[string]string) (*loader, error) {
 		if l.documents[location] != nil { // for example, a.json and ../a.json
 			location += "?" + strconv.Itoa(i)
 		}
-		l.urls[name], l.documents[location] = location, document
+		l.urls[name] = location
+		l.documents[location] = document
 		aliases[resolveURL(location, schemaID(document))] = document
 		aliases[resolveURL(base, name)] = document
 	}
@@ -186,11 +187,16 @@ func (l *loader) convert(v *value, at place) (any, error) {
 	}
 
 	items := make([]any, len(v.children))
-	valuesBefore, containers := l.values, 0
+	valuesBefore := l.values
+	containers := 0
 	for i := range v.children {
 		child := &v.children[i]
-		location := at.location + "/" + url.PathEscape(v.token(child))
-		item, err := l.convert(child, place{location, at.role.ofChild(child.name), at.depth + 1, at.idBytes})
+		item, err := l.convert(child, place{
+			location: at.location + "/" + url.PathEscape(v.token(child)),
+			role:     at.role.ofChild(child.name),
+			depth:    at.depth + 1,
+			idBytes:  at.idBytes,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -259,7 +265,9 @@ func (l *loader) charge(v *value, at place) error {
 // checkCost estimates the compile time. The compiler can copy its index of subschemas and
 // identifiers for each reference target, and searches the identifiers for each subschema.
 func (l *loader) checkCost() error {
-	if l.cost+int64(2*len(l.targets)+l.ids)*int64(l.subschemas+4*l.ids) > maxCompileCost {
+	passes := int64(2*len(l.targets) + l.ids)
+	indexSize := int64(l.subschemas + 4*l.ids)
+	if l.cost+passes*indexSize > maxCompileCost {
 		return errComplexity
 	}
 	return nil

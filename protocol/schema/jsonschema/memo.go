@@ -58,14 +58,15 @@ func (m *memo) add(key memoKey, r memoResult) {
 
 // validateShared is like validateKeywords, but reuses an earlier result.
 func (e *evaluator) validateShared(n *node, v *value, outer childSet) bool {
-	key := memoKey{n, v, e.scope, outer != nil}
+	key := memoKey{node: n, value: v, scope: e.scope, tracksChildren: outer != nil}
 	r, known := e.memo.results[key]
 	e.spend(2 + len(outer))
 	if !known {
 		if outer != nil {
 			r.evaluated = make(childSet, len(outer))
 		}
-		steps, assumptions := e.budget, e.assumptions
+		steps := e.budget
+		assumptions := e.assumptions
 		r.valid = e.validateKeywords(n, v, r.evaluated)
 		r.assumed = e.assumptions != assumptions
 		r.failure = e.failure

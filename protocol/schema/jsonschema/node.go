@@ -57,10 +57,16 @@ var boundKeywords = [...]struct {
 	outside                   int // result of comparing a rejected number with the bound
 	exclusive                 bool
 }{
-	{"minimum", "MINIMUM_ADDED", "MINIMUM_INCREASED", -1, false},
-	{"maximum", "MAXIMUM_ADDED", "MAXIMUM_DECREASED", 1, false},
-	{"exclusiveMinimum", "EXCLUSIVE_MINIMUM_ADDED", "EXCLUSIVE_MINIMUM_INCREASED", -1, true},
-	{"exclusiveMaximum", "EXCLUSIVE_MAXIMUM_ADDED", "EXCLUSIVE_MAXIMUM_DECREASED", 1, true},
+	{keyword: "minimum", added: "MINIMUM_ADDED", tightened: "MINIMUM_INCREASED", outside: -1},
+	{keyword: "maximum", added: "MAXIMUM_ADDED", tightened: "MAXIMUM_DECREASED", outside: 1},
+	{
+		keyword: "exclusiveMinimum", added: "EXCLUSIVE_MINIMUM_ADDED", tightened: "EXCLUSIVE_MINIMUM_INCREASED",
+		outside: -1, exclusive: true,
+	},
+	{
+		keyword: "exclusiveMaximum", added: "EXCLUSIVE_MAXIMUM_ADDED", tightened: "EXCLUSIVE_MAXIMUM_DECREASED",
+		outside: 1, exclusive: true,
+	},
 }
 
 // countRange is a pair of optional inclusive limits.
@@ -105,9 +111,12 @@ func (b *builder) build(s *compiler.Schema) *node {
 
 	source, owner := b.locate(s.Location)
 	n := &node{
-		location: displayURL(s.Location), resource: owner, never: s.Bool != nil && !*s.Bool,
-		hasDefault: source.member("default") != nil, isBytes: source.stringMember("connect.type") == "bytes",
-		shared: s.DynamicAnchor != "" || s.RecursiveAnchor,
+		location:   displayURL(s.Location),
+		resource:   owner,
+		never:      s.Bool != nil && !*s.Bool,
+		shared:     s.DynamicAnchor != "" || s.RecursiveAnchor,
+		hasDefault: source.member("default") != nil,
+		isBytes:    source.stringMember("connect.type") == "bytes",
 	}
 
 	// The node is registered before its children are built, because a reference can lead back to
@@ -123,8 +132,12 @@ func (b *builder) build(s *compiler.Schema) *node {
 	}
 
 	n.allOf = append(n.allOf, b.buildAll(s.AllOf)...)
-	n.anyOf, n.oneOf, n.not = b.buildAll(s.AnyOf), b.buildAll(s.OneOf), b.build(s.Not)
-	n.condition, n.then, n.otherwise = b.build(s.If), b.build(s.Then), b.build(s.Else)
+	n.anyOf = b.buildAll(s.AnyOf)
+	n.oneOf = b.buildAll(s.OneOf)
+	n.not = b.build(s.Not)
+	n.condition = b.build(s.If)
+	n.then = b.build(s.Then)
+	n.otherwise = b.build(s.Else)
 
 	b.buildDynamic(n, s)
 	b.buildScalar(n, s)
@@ -228,7 +241,7 @@ func (b *builder) buildScalar(n *node, s *compiler.Schema) {
 		n.bounds[i] = toDecimal(bound)
 	}
 	n.multipleOf = toDecimal(s.MultipleOf)
-	n.length = countRange{s.MinLength, s.MaxLength}
+	n.length = countRange{min: s.MinLength, max: s.MaxLength}
 	n.pattern, _ = s.Pattern.(*pattern)
 }
 
@@ -262,34 +275,41 @@ func toDecimal(r *big.Rat) *decimal {
 }
 
 func (b *builder) buildArray(n *node, s *compiler.Schema) {
-	n.itemCount, n.uniqueItems = countRange{s.MinItems, s.MaxItems}, s.UniqueItems
-	n.contains, n.containsCount = b.build(s.Contains), countRange{s.MinContains, s.MaxContains}
+	n.itemCount = countRange{min: s.MinItems, max: s.MaxItems}
+	n.uniqueItems = s.UniqueItems
+	n.contains = b.build(s.Contains)
+	n.containsCount = countRange{min: s.MinContains, max: s.MaxContains}
 	n.containsEvaluates = s.DraftVersion >= 2020
 	n.unevaluatedItems = b.build(s.UnevaluatedItems)
 
 	switch items := s.Items.(type) {
 	case []*compiler.Schema:
-		n.prefixItems, n.items = b.buildAll(items), b.buildOptional(n, "additionalItems", s.AdditionalItems)
+		n.prefixItems = b.buildAll(items)
+		n.items = b.buildOptional(n, "additionalItems", s.AdditionalItems)
 	case *compiler.Schema:
 		n.items = b.build(items)
 	default:
-		n.prefixItems, n.items = b.buildAll(s.PrefixItems), b.build(s.Items2020)
+		n.prefixItems = b.buildAll(s.PrefixItems)
+		n.items = b.build(s.Items2020)
 	}
 }
 
 func (b *builder) buildObject(n *node, s *compiler.Schema) {
-	n.propertyCount, n.required = countRange{s.MinProperties, s.MaxProperties}, b.buildNames(s.Required)
-	n.properties, n.propertyNames = b.buildMap(s.Properties), b.build(s.PropertyNames)
+	n.propertyCount = countRange{min: s.MinProperties, max: s.MaxProperties}
+	n.required = b.buildNames(s.Required)
+	n.properties = b.buildMap(s.Properties)
+	n.propertyNames = b.build(s.PropertyNames)
 	n.additionalProperties = b.buildOptional(n, "additionalProperties", s.AdditionalProperties)
 	n.unevaluatedProperties = b.build(s.UnevaluatedProperties)
 
 	bySource := func(x, y compiler.Regexp) int { return strings.Compare(x.String(), y.String()) }
 	for _, p := range slices.SortedFunc(maps.Keys(s.PatternProperties), bySource) {
 		schema := b.build(s.PatternProperties[p])
-		n.patternProperties = append(n.patternProperties, patternProperty{p.(*pattern), schema})
+		n.patternProperties = append(n.patternProperties, patternProperty{pattern: p.(*pattern), schema: schema})
 	}
 
-	n.dependentSchemas, n.dependentRequired = b.buildMap(s.DependentSchemas), map[string][]string{}
+	n.dependentSchemas = b.buildMap(s.DependentSchemas)
+	n.dependentRequired = map[string][]string{}
 	for name, names := range s.DependentRequired {
 		n.dependentRequired[name] = b.buildNames(names)
 	}

@@ -153,7 +153,8 @@ func (m *matcher) matches(p *pattern, s string) bool {
 	if size := len(p.program.Inst); size > len(m.visited) {
 		m.visited = make([]uint64, max(size, 2*len(m.visited)))
 	}
-	m.current, m.next = m.current[:0], m.next[:0]
+	m.current = m.current[:0]
+	m.next = m.next[:0]
 
 	for previous := rune(-1); m.spend(1); {
 		if previous < 0 || !p.anchored {
@@ -167,10 +168,14 @@ func (m *matcher) matches(p *pattern, s string) bool {
 		if m.advance(p.program, previous, r) {
 			return true
 		}
-		if width == 0 || p.anchored && len(m.next) == 0 {
+		cannotMatch := p.anchored && len(m.next) == 0
+		if width == 0 || cannotMatch {
 			break
 		}
-		m.current, m.next, previous, s = m.next, m.current, r, s[width:]
+
+		m.current, m.next = m.next, m.current
+		previous = r
+		s = s[width:]
 	}
 	return false
 }

@@ -68,7 +68,8 @@ func inSourceOrder(v *value) []value {
 // identifier selects its first schema. It returns the base URL within the schema.
 func (r repairer) repairID(object map[string]any, base string) string {
 	id, ok := object[r.idKeyword].(string)
-	if !ok || r.refHidesID && object["$ref"] != nil {
+	isHidden := r.refHidesID && object["$ref"] != nil
+	if !ok || isHidden {
 		return base
 	}
 

@@ -18,7 +18,8 @@ const (
 )
 
 func (c *checker) compareEnums(w, r *node) problems {
-	shared, missing := 0, ""
+	shared := 0
+	missing := "" // the lowest such key, so that the message does not depend on the map's order
 	for key := range w.enum {
 		c.spend(2 + len(key)/bytesPerStep)
 		if r.enum[key] {
@@ -110,7 +111,9 @@ func (c *checker) acceptsAll(n *node) bool { return c.compareNodes(nil, n) == ni
 func (c *checker) compareRemainder(w, r *node, rulePrefix string, lenient bool) problems {
 	found := c.compareNodes(w, r)
 	switch {
-	case found == nil || !r.isFalse() && !c.acceptsAll(w):
+	case found == nil:
+		return nil
+	case !r.isFalse() && !c.acceptsAll(w):
 		return found
 	case lenient || r == nil:
 		return nil
@@ -127,7 +130,8 @@ func (c *checker) compareArrays(w, r *node) problems {
 		found.add(c.report("UNIQUE_ITEMS_ADDED", r, "uniqueItems", "", reasonAdded))
 	}
 
-	writerRest, readerRest := cmp.Or(w.items, w.unevaluatedItems), cmp.Or(r.items, r.unevaluatedItems)
+	writerRest := cmp.Or(w.items, w.unevaluatedItems)
+	readerRest := cmp.Or(r.items, r.unevaluatedItems)
 	for i := 0; i < max(len(w.prefixItems), len(r.prefixItems)) && c.budget >= 0; i++ {
 		switch {
 		case i >= len(r.prefixItems):
@@ -190,7 +194,8 @@ func (c *checker) compareObjects(w, r *node) problems {
 			continue
 		}
 		for _, fallback := range c.fallbacks(r, name) {
-			if !(c.lenient && fallback.isFalse()) && c.compareNodes(w.properties[name], fallback) != nil {
+			isTolerated := c.lenient && fallback.isFalse()
+			if !isTolerated && c.compareNodes(w.properties[name], fallback) != nil {
 				found.add(c.report("PROPERTY"+removalRule(fallback), r, "properties", name, reasonUndefined))
 			}
 		}
@@ -221,7 +226,8 @@ func (c *checker) fallbacks(n *node, name string) []*node {
 			// The pattern is unsupported, so both its schema and the schema for other properties may apply.
 			schemas = append(schemas, p.schema)
 		} else if c.matches(p.pattern, name) {
-			schemas, matched = append(schemas, p.schema), true
+			schemas = append(schemas, p.schema)
+			matched = true
 		}
 	}
 
@@ -234,7 +240,8 @@ func (c *checker) fallbacks(n *node, name string) []*node {
 // compareProperty checks a property that the reader defines.
 func (c *checker) compareProperty(w, r *node, name string) (found problems) {
 	const reasonRequired = "the reader requires the property and has no default, but the writer can omit it"
-	property, required := r.properties[name], containsName(r.required, name)
+	property := r.properties[name]
+	required := containsName(r.required, name)
 	missing := required && !property.hasDefault && !containsName(w.required, name)
 	report := func(rule, reason string) { found.add(c.report(rule, r, "properties", name, reason)) }
 
@@ -268,7 +275,8 @@ func (c *checker) compareProperty(w, r *node, name string) (found problems) {
 
 func (c *checker) compareDependencies(w, r *node) (found problems) {
 	for _, name := range chargeKeys(c, r.dependentRequired) {
-		previous, shared := w.dependentRequired[name], 0
+		previous := w.dependentRequired[name]
+		shared := 0
 		for _, dependency := range r.dependentRequired[name] {
 			if c.spend(4+len(dependency)/bytesPerStep) && containsName(previous, dependency) {
 				shared++

@@ -29,7 +29,7 @@ func (n *node) parts() []term {
 
 	var parts []term
 	if types := n.impliedTypes(); types != 0 {
-		parts = append(parts, term{n, groupType, types})
+		parts = append(parts, term{node: n, group: groupType, only: types})
 	}
 
 	for group, present := range [...]bool{
@@ -69,7 +69,7 @@ func (t term) alternatives() []term {
 	var terms []term
 	for _, types := range distinctTypes {
 		if t.only&types != 0 {
-			terms = append(terms, term{t.node, groupType, t.only & types})
+			terms = append(terms, term{node: t.node, group: groupType, only: t.only & types})
 		}
 	}
 	return terms

@@ -99,7 +99,7 @@ func (s childSet) addAll(other childSet) {
 }
 
 func (e *evaluator) fail(n *node, v *value, reason, detail string) bool {
-	e.failure = failure{n, v, reason, detail}
+	e.failure = failure{node: n, value: v, reason: reason, detail: detail}
 	return false
 }
 
@@ -139,7 +139,8 @@ func (e *evaluator) validate(n *node, v *value, outer childSet) (valid bool) {
 // equalityKey returns an encoding of v that is valid until the next call.
 func (e *evaluator) equalityKey(v *value) []byte {
 	if e.keyOf != v {
-		e.key, e.keyOf = v.appendJSON(e.key[:0], equalityKey), v
+		e.key = v.appendJSON(e.key[:0], equalityKey)
+		e.keyOf = v
 		e.spend(encodingSteps(v))
 	}
 	e.spend(len(e.key) / bytesPerStep)
@@ -225,7 +226,8 @@ func (e *evaluator) validateAnyOf(n *node, v *value, seen childSet) bool {
 		matched = e.validate(branch, v, seen) || matched
 
 		// While evaluated children are tracked, every matching branch contributes to them.
-		if matched && seen == nil || e.budget < 0 {
+		isDecided := matched && seen == nil
+		if isDecided || e.budget < 0 {
 			break
 		}
 	}
@@ -233,7 +235,8 @@ func (e *evaluator) validateAnyOf(n *node, v *value, seen childSet) bool {
 }
 
 func (e *evaluator) validateOneOf(n *node, v *value, seen childSet) bool {
-	matched, matchedCertainly := len(n.oneOf) == 0, false
+	matched := len(n.oneOf) == 0
+	matchedCertainly := false
 	for _, branch := range n.oneOf {
 		possible, certain := e.try(branch, v, seen)
 		if e.budget < 0 {
@@ -242,7 +245,8 @@ func (e *evaluator) validateOneOf(n *node, v *value, seen childSet) bool {
 		if certain && matchedCertainly {
 			return e.fail(n, v, "matches several alternatives of ", "oneOf")
 		}
-		matched, matchedCertainly = matched || possible, matchedCertainly || certain
+		matched = matched || possible
+		matchedCertainly = matchedCertainly || certain
 	}
 	return matched || e.fail(n, v, "matches no alternative of ", "oneOf")
 }
@@ -277,7 +281,9 @@ func (e *evaluator) validateNumber(n *node, v *value) bool {
 		if bound == nil {
 			continue
 		}
-		if k, order := &boundKeywords[i], d.compare(*bound); order == k.outside || order == 0 && k.exclusive {
+		k := &boundKeywords[i]
+		order := d.compare(*bound)
+		if order == k.outside || (order == 0 && k.exclusive) {
 			return e.fail(n, v, "violates ", k.keyword)
 		}
 	}

@@ -173,14 +173,20 @@ func (p *parser) parseValue(v *value) {
 		v.kind = typeArray
 		p.parseChildren(v)
 	case '"':
-		v.kind, v.text = typeString, p.parseString()
+		v.kind = typeString
+		v.text = p.parseString()
 	case 'n':
-		v.kind, v.text = typeNull, p.parseLiteral()
+		v.kind = typeNull
+		v.text = p.parseLiteral()
 	case 't', 'f':
-		v.kind, v.text = typeBoolean, p.parseLiteral()
+		v.kind = typeBoolean
+		v.text = p.parseLiteral()
 	default:
-		v.kind, v.text = typeInteger, p.parseLiteral()
-		if d := parseDecimal(v.text); len(v.text) > maxNumberLength || max(d.exponent, -d.exponent) > maxExponent {
+		v.kind = typeInteger
+		v.text = p.parseLiteral()
+
+		d := parseDecimal(v.text)
+		if len(v.text) > maxNumberLength || max(d.exponent, -d.exponent) > maxExponent {
 			p.err = errNumberLimit
 		} else if d.exponent < 0 {
 			v.kind = typeFraction
@@ -190,7 +196,10 @@ func (p *parser) parseValue(v *value) {
 
 func (p *parser) parseChildren(v *value) {
 	size := p.sizes[0]
-	v.children, p.unused, p.sizes, p.rest = p.unused[:size], p.unused[size:], p.sizes[1:], p.rest[1:]
+	p.sizes = p.sizes[1:]
+	v.children = p.unused[:size]
+	p.unused = p.unused[size:]
+	p.rest = p.rest[1:] // the opening bracket
 
 	for i := range size {
 		child := &v.children[i]
@@ -221,7 +230,8 @@ func (p *parser) sortMembers(v *value) {
 }
 
 func (p *parser) parseLiteral() string {
-	s, n := p.rest, 0
+	s := p.rest
+	n := 0
 	for n < len(s) && !isSeparator(s[n]) && s[n] != ']' && s[n] != '}' {
 		n++
 	}
@@ -272,7 +282,8 @@ func (v *value) appendJSON(out []byte, s style) []byte {
 		return append(out, v.text...)
 	}
 
-	brackets, children := "[]", v.children
+	brackets := "[]"
+	children := v.children
 	if v.kind == typeObject {
 		brackets = "{}"
 		if s == sourceOrder || s == orderedKey {
