@@ -172,7 +172,7 @@ func (s *Salvage) findLosses() error {
 			case endsTransaction(b):
 				delete(open, id)
 			case !hasTransactionalRecords(b):
-			// The batch neither opens nor extends a transaction.
+				// The batch neither opens nor extends a transaction.
 			case isOpen:
 				open[id] = OffsetRange{From: offsets.From, To: b.NextOffset()}
 			default:

@@ -64,7 +64,7 @@ func (t *txnState) applyBatch(before, after *producer, b batch.Batch) {
 
 	switch {
 	case oldStart == newStart:
-	// The batch neither opened nor closed a transaction.
+		// The batch neither opened nor closed a transaction.
 	case oldStart == noTransaction:
 		t.open = append(t.open, openTxn{first: newStart, producer: b.ProducerID()})
 	default:

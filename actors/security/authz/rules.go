@@ -80,7 +80,7 @@ func (r *Rules) Version(c Client) Version {
 	own := r.byPrincipal[c.Principal]
 	switch {
 	case own != nil && own.super:
-	// No ACL affects a super user, so Own stays zero.
+		// No ACL affects a super user, so Own stays zero.
 	case r.protected != nil, c.Groups != "":
 		version.Own = version.All
 	default:

@@ -76,7 +76,7 @@ func (mgr *Manager) expireProducers(now int64) {
 		idleTooLong := p.idleSince > 0 && now-p.idleSince >= producerRetentionMS
 		switch {
 		case p.groups != nil:
-		// A producer with an open transaction never expires.
+			// A producer with an open transaction never expires.
 		case overLimit || idleTooLong:
 			delete(mgr.producers, id)
 			mgr.memory.Charge(producerAccountKey(id), -producerOverhead)
