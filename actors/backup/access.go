@@ -14,7 +14,7 @@ import (
 // requireConfirmation returns err unless the request is confirmed. A dry run only warns.
 func (p *restorePlan) requireConfirmation(err error) error {
 	switch {
-	case p.Confirmed:
+	case p.Confirmed: // The operator has accepted the consequences.
 	case p.DryRun:
 		p.warnf("%v", err)
 	default:
@@ -28,8 +28,10 @@ func (p *restorePlan) requireConfirmation(err error) error {
 func (p *restorePlan) checkExposure() error {
 	enforced := p.local.Setting(p.image, "authorizer.class.name").Text() != ""
 	allowsEveryone := p.local.Setting(p.image, "allow.everyone.if.no.acl.found").Bool()
+
 	current := slices.Concat(p.image.ACLs.All(), p.state.ACLs)
 	original := slices.Concat(p.point.ACLs, p.image.ACLs.All()) // An ACL can be newer than the point.
+
 	var exposed []string
 	for _, t := range p.topics {
 		before, after := topicRules(original, t.source.Name), topicRules(current, t.Name)
@@ -37,13 +39,16 @@ func (p *restorePlan) checkExposure() error {
 		for rule := range before {
 			open = open || rule.Permission == int8(kmsg.ACLPermissionTypeDeny) && !after[rule]
 		}
+
 		if open {
 			exposed = append(exposed, strconv.Quote(t.Name))
 		}
 	}
+
 	if exposed == nil {
 		return nil
 	}
+
 	remedy := "create equivalent ACLs with `troupe acl create`"
 	if !enforced {
 		remedy = "set authorizer.class.name on every node"

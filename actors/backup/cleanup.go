@@ -27,6 +27,7 @@ func (r Repository) Cleanup(ctx context.Context, image *metadata.Image, c tierin
 	if err != nil {
 		return nil, err
 	}
+
 	unfinished := UnfinishedRestores(image)
 	for _, topic := range slices.Sorted(maps.Keys(unfinished)) {
 		if slices.ContainsFunc(points, func(p PointInfo) bool { return p.ID == unfinished[topic] }) {
@@ -34,6 +35,7 @@ func (r Repository) Cleanup(ctx context.Context, image *metadata.Image, c tierin
 				topic, c.OwnerID)
 		}
 	}
+
 	report := &CleanupReport{Points: len(points)}
 	if len(points) > 0 {
 		report.Latest = points[len(points)-1]
@@ -43,6 +45,8 @@ func (r Repository) Cleanup(ctx context.Context, image *metadata.Image, c tierin
 			return nil, err
 		}
 	}
+
+	// The points are deleted first; see tiering.Cleanup.BackupDirs.
 	c.BackupDirs = []string{pointsDir(c.OwnerID), c.OwnerID + "/backup/"}
 	if report.CleanupResult, err = c.Run(ctx); err != nil {
 		return nil, err
@@ -57,6 +61,7 @@ func (r Repository) cleanupWarnings(ctx context.Context, image *metadata.Image, 
 	if err != nil {
 		return nil, err
 	}
+
 	own := new(Point)
 	info, err := r.Latest(ctx, image.BucketOwnerID())
 	if err == nil && info.ID != "" {
@@ -65,6 +70,7 @@ func (r Repository) cleanupWarnings(ctx context.Context, image *metadata.Image, 
 	if err != nil {
 		return nil, err
 	}
+
 	backedUp := make(map[metadata.TopicID]bool) // has a key for each topic and its origin
 	for _, t := range image.Topics {
 		saved := own.Topic(t.Name)
@@ -72,20 +78,23 @@ func (r Repository) cleanupWarnings(ctx context.Context, image *metadata.Image, 
 			backedUp[id] = backedUp[id] || saved != nil && saved.topicID() == t.ID
 		}
 	}
+
 	topics := former.Topics
 	for _, o := range former.Omitted { // An earlier point may contain the topic.
 		topics = append(topics, Topic{Name: o.Name, ID: o.ID, Internal: o.Internal})
 	}
+
 	var missing, unprotected, warnings []string
 	for _, t := range topics {
 		switch safe, exists := backedUp[t.topicID()]; {
-		case t.Internal || safe:
+		case t.Internal || safe: // No warning is needed.
 		case exists:
 			unprotected = append(unprotected, strconv.Quote(t.Name))
 		default:
 			missing = append(missing, strconv.Quote(t.Name))
 		}
 	}
+
 	if missing != nil {
 		warnings = append(warnings,
 			"the cleanup deletes the backups of topics that this cluster has not restored: "+joinNames(missing))

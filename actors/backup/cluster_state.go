@@ -30,6 +30,7 @@ func clusterStateOf(image *metadata.Image) ClusterState {
 	for i := range credentials {
 		credentials[i].UserEpoch = 0 // A log index has no meaning in another cluster.
 	}
+
 	return ClusterState{
 		ACLs: image.ACLs.All(), Quotas: image.Quotas.All(), GroupConfigs: image.GroupConfigs,
 		BrokerConfigs: brokerConfigsOf(image), Credentials: credentials,
@@ -49,6 +50,7 @@ func (s ClusterState) missingFrom(image *metadata.Image) ClusterState {
 	for _, q := range image.Quotas.All() {
 		quotas[q.Entity] = true
 	}
+
 	s.ACLs = slices.DeleteFunc(slices.Clone(s.ACLs), func(a metadata.ACL) bool { return acls[a] })
 	s.Quotas = slices.DeleteFunc(slices.Clone(s.Quotas), func(q metadata.Quota) bool { return quotas[q.Entity] })
 	s.Credentials = slices.DeleteFunc(slices.Clone(s.Credentials), func(c metadata.Credential) bool {
@@ -77,11 +79,13 @@ func (s ClusterState) check() error {
 	form := &metadata.FormCluster{
 		ClusterID: "check", InitialNodes: map[metadata.NodeID]uint64{1: 1}, Levels: metadata.LatestLevels(),
 	}
+
 	for _, c := range append([]metadata.Command{{FormCluster: form}}, s.commands(m.Image())...) {
 		data, err := c.Encode()
 		if err != nil {
 			return err
 		}
+
 		applied, err := m.Apply(m.Image().Index+1, 1, data)
 		result, _ := applied.(metadata.Result)
 		err = metadata.CommandError(result, err)
@@ -97,12 +101,14 @@ const entriesPerCommand = 250
 // commands returns the metadata commands that add the missing entries to image.
 func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
 	s = s.missingFrom(image)
+
 	// Deny sorts before allow, so an interrupted restore never leaves an allow rule without its
 	// exceptions.
 	slices.SortStableFunc(s.ACLs, func(a, b metadata.ACL) int { return cmp.Compare(a.Permission, b.Permission) })
 	for acls := range slices.Chunk(s.ACLs, entriesPerCommand) {
 		all = append(all, metadata.Command{CreateACLs: &metadata.CreateACLs{ACLs: acls}})
 	}
+
 	for quotas := range slices.Chunk(s.Quotas, entriesPerCommand) {
 		c := new(metadata.AlterClientQuotas)
 		for _, q := range quotas {
@@ -110,14 +116,17 @@ func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
 		}
 		all = append(all, metadata.Command{AlterClientQuotas: c})
 	}
+
 	for rest := s.Credentials; len(rest) > 0; {
 		n := min(len(rest), entriesPerCommand)
-		for n < len(rest) && rest[n].User == rest[n-1].User { // A resumed restore skips existing users.
+		// All credentials of a user share a command, because a resumed restore skips existing users.
+		for n < len(rest) && rest[n].User == rest[n-1].User {
 			n++
 		}
 		c := &metadata.AlterCredentials{Set: rest[:n], Secret: []byte(rand.Text())}
 		all, rest = append(all, metadata.Command{AlterCredentials: c}), rest[n:]
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(s.GroupConfigs)) {
 		c := &metadata.AlterGroup{Group: id, Set: pointersTo(restoredOverrides(s.GroupConfigs[id], configdef.Group))}
 		all = append(all, metadata.Command{AlterGroup: c})

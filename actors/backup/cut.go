@@ -106,6 +106,7 @@ func (c *cut) take(ctx context.Context, before *metadata.Image) error {
 	if state != nil {
 		coordinators = append(coordinators, state)
 	}
+
 	// Find the unavailable partitions first, so that no commit waits for them.
 	checked := append(selectTopics(before, c.Selects), coordinators...)
 	c.findLeaders(checked)
@@ -113,6 +114,9 @@ func (c *cut) take(ctx context.Context, before *metadata.Image) error {
 	if err := c.firstIntolerable(checked); err != nil {
 		return err
 	}
+
+	// Commits wait from here until StepResume, which is sent even after a failure or a
+	// cancellation.
 	paused := c.healthy(coordinators)
 	unmarked := c.broadcast(ctx, StepPause, paused)
 	err := c.firstIntolerable(coordinators)
@@ -123,6 +127,7 @@ func (c *cut) take(ctx context.Context, before *metadata.Image) error {
 	if err != nil {
 		return err
 	}
+
 	for _, t := range c.topics {
 		if unmarked[t.Name] {
 			c.fail(t, errUnmarked)
@@ -140,9 +145,12 @@ func (c *cut) confirmLayout(before *metadata.Image) error {
 	if err != nil {
 		return err
 	}
+
 	if !slices.Equal(coordinatorGroups(before), coordinatorGroups(after)) {
 		return errors.New("the set of transaction coordinators changed during the cut")
 	}
+
+	// If commits continued, a transaction could have written to a new partition that the cut lacks.
 	for _, t := range c.topics {
 		if now := after.ByID[t.ID]; c.pauseErr != nil && now != nil && len(now.Partitions) != len(t.Partitions) {
 			c.fail(t, errors.New("partitions were added during the cut"))
@@ -187,6 +195,7 @@ func (c *cut) mark(ctx context.Context) error {
 		if pass == passSchemas && c.image.Topics[metadata.Schemas] == nil && !c.image.RegistryOwns(metadata.Schemas) {
 			break
 		}
+
 		image, err := c.source.CurrentImage()
 		if err != nil {
 			return err
@@ -195,10 +204,12 @@ func (c *cut) mark(ctx context.Context) error {
 			// A topic whose restore finished after the first pass has no offsets in this cut.
 			return passOf(t) != pass || c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
 		})
+
 		c.findLeaders(topics)
 		c.image, c.topics = image, append(c.topics, topics...)
 		c.broadcast(ctx, StepMark, c.healthy(topics))
 	}
+
 	slices.SortFunc(c.topics, func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return nil
 }
@@ -242,6 +253,7 @@ func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic
 			}
 		}
 	}
+
 	nodes := slices.Sorted(maps.Keys(groups))
 	results, errs := make([]StepResult, len(nodes)), make([]error, len(nodes))
 	var calls []func()
@@ -251,12 +263,14 @@ func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic
 		})
 	}
 	actors.RunConcurrently(c.runtime, calls...)
+
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			node, known := c.leaders[p.RaftGroup]
 			if !known {
 				continue
 			}
+
 			i := slices.Index(nodes, node)
 			err := errs[i]
 			if message, failed := results[i].Failures[p.RaftGroup]; failed {
@@ -267,6 +281,7 @@ func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic
 			}
 		}
 	}
+
 	unmarked = make(map[string]bool)
 	for _, r := range results {
 		for _, name := range r.Unmarked {

@@ -42,10 +42,12 @@ func restoredOverrides(configs map[string]string, lookup func(string) *configdef
 // planDefaults selects the dynamic broker settings to restore, and reports a command for each of
 // the remaining settings that has a different value in the target.
 func (r *Restorer) planDefaults(plan *restorePlan) {
+	// The rest of the plan must see the restored defaults, which the image does not contain yet.
 	plan.local.Static = maps.Clone(plan.local.Static)
 	if plan.local.Static == nil {
 		plan.local.Static = make(configdef.Values)
 	}
+
 	plan.report.Defaults = make(map[string]string)
 	all := plan.point.BrokerConfigs
 	for _, node := range slices.Sorted(maps.Keys(all)) {
@@ -54,11 +56,13 @@ func (r *Restorer) planDefaults(plan *restorePlan) {
 			if current, ok := plan.image.NodeConfigs[node][name]; ok && current == text {
 				continue
 			}
+
 			if reason := r.reasonToOmitSetting(plan, node, name, text); reason != "" {
 				plan.warnf("a broker setting is not restored because %s; to apply it, run `%s`",
 					reason, alterCommand(node, name, text))
 				continue
 			}
+
 			plan.report.Defaults[name] = text
 			plan.local.Static[name], _ = configdef.Broker(name).Parse(text) // checked above
 		}
@@ -69,6 +73,7 @@ func (r *Restorer) reasonToOmitSetting(plan *restorePlan, node metadata.NodeID, 
 	if configdef.CheckBroker(name, text) != nil || configdef.IsStartupOnly(name) {
 		return "this version does not accept it"
 	}
+
 	_, explicit := r.Local.ExplicitSetting(plan.image, name)
 	switch policy := configdef.Broker(name).Copy; {
 	case node != metadata.DefaultNode:

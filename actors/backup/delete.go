@@ -37,6 +37,7 @@ func (r DeleteRequest) validate(clusterID string, points []PointInfo) error {
 	if len(slices.DeleteFunc(selectors, func(set bool) bool { return !set })) != 1 {
 		return errors.New("select the restore points in exactly one way: by ID, by time or all")
 	}
+
 	for _, id := range r.Points {
 		if !slices.ContainsFunc(points, func(p PointInfo) bool { return p.ID == id }) {
 			return fmt.Errorf("cluster %s has no restore point %q, and can delete only its own: "+
@@ -58,6 +59,7 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 	if err != nil {
 		return d, err
 	}
+
 	points, err := w.List(ctx, image.BucketOwnerID())
 	if err == nil {
 		err = req.validate(image.BucketOwnerID(), points)
@@ -65,6 +67,8 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 	if err != nil {
 		return d, err
 	}
+
+	// Points with the same sequence number are deleted together; see generation.
 	var retained []PointInfo
 	for _, g := range generationsOf(points) {
 		if slices.ContainsFunc(g, req.selects) {
@@ -73,12 +77,14 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 			retained = append(retained, g...)
 		}
 	}
+
 	inUse := pointsInUse(image)
 	if i := slices.IndexFunc(d.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
 		id := d.Points[i].ID
 		return d, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
 			inUse[id], id)
 	}
+
 	if d.LastCopies, err = w.lastCopies(ctx, d.Points, retained); err != nil || req.DryRun {
 		return d, err
 	}
@@ -86,6 +92,7 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 		return d, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
 			strings.Join(d.LastCopies, ", "))
 	}
+
 	progress.startPhase("deleting objects", 0)
 	if err := w.remove(ctx, image, d.Points, retained); err != nil {
 		return d, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
@@ -105,6 +112,7 @@ func (w *Writer) lastCopies(ctx context.Context, deleted, retained []PointInfo) 
 		}
 		return true, nil
 	})
+
 	if err == nil {
 		retained = slices.Clone(retained)
 		slices.Reverse(retained) // The latest point usually contains all topics.
@@ -124,12 +132,14 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 	if err := w.deletePoints(ctx, image, deleted); err != nil {
 		return err
 	}
+
 	narrowed := make(map[string]string)
 	for _, p := range deleted {
 		day := dayHoldName(p.Time)
 		if _, done := narrowed[day]; done {
 			continue
 		}
+
 		sameDay := slices.DeleteFunc(slices.Clone(retained), func(p PointInfo) bool { return dayHoldName(p.Time) != day })
 		var err error
 		narrowed[day] = ""
@@ -139,9 +149,12 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 			}
 		}
 	}
+
 	if err := w.releaseHolds(ctx, image, retained, narrowed); err != nil {
 		return err
 	}
+
+	// Unlike Expire, a deletion also sweeps the sequence numbers after the last retained point.
 	tail := gap{upto: math.MaxUint64}
 	if len(retained) > 0 {
 		tail.after = retained[len(retained)-1].Sequence
@@ -157,6 +170,7 @@ func (w *Writer) putTombstone(ctx context.Context, p PointInfo) error {
 	if err != nil || previous >= p.Sequence {
 		return err
 	}
+
 	if err := w.Bucket.Put(ctx, tombstoneKey(p.ClusterID, p.Sequence), nil); err != nil || previous == 0 {
 		return err
 	}

@@ -37,11 +37,13 @@ func (w *Writer) Expire(ctx context.Context, image *metadata.Image, cutoff int64
 	if err != nil || len(points) == 0 {
 		return 0, err
 	}
+
 	all := generationsOf(points)
 	expired := expiredByAge(all, cutoff)
 	if err := w.retainLastCopies(ctx, all, expired); err != nil {
 		return 0, err
 	}
+
 	inUse := pointsInUse(image)
 	var deleted, retained []PointInfo
 	for i, g := range all {
@@ -51,12 +53,16 @@ func (w *Writer) Expire(ctx context.Context, image *metadata.Image, cutoff int64
 			retained = append(retained, g...)
 		}
 	}
+
+	// The points are deleted before their holds and objects, so that an interruption leaves no
+	// point with missing records.
 	if err := w.deletePoints(ctx, image, deleted); err != nil {
 		return 0, err
 	}
 	if err := w.releaseHolds(ctx, image, retained, nil); err != nil {
 		return len(deleted), err
 	}
+
 	gaps := gapsOf(retained)
 	if last := gaps[len(gaps)-1]; last.upto == points[len(points)-1].Sequence {
 		gaps = gaps[:len(gaps)-1] // A deposed leader could still add a root that becomes the next parent.
@@ -164,6 +170,7 @@ func (w *Writer) forEachPoint(
 			loads = append(loads, func() { loaded[i], errs[i] = w.Load(ctx, info) })
 		}
 		actors.RunConcurrently(w.Runtime, loads...)
+
 		for i, err := range errs {
 			if err != nil && !IsDataLoss(err) {
 				return err
@@ -190,6 +197,7 @@ func (w *Writer) deleteObjects(ctx context.Context, image *metadata.Image, keys 
 	if len(keys) == 0 {
 		return nil
 	}
+
 	current, err := w.Source.CurrentImage()
 	if err != nil {
 		return err
@@ -197,6 +205,7 @@ func (w *Writer) deleteObjects(ctx context.Context, image *metadata.Image, keys 
 	if !slices.Equal(current.Bucket.Points, image.Bucket.Points) {
 		return errors.New("another node created a restore point concurrently: retry")
 	}
+
 	return forEach(ctx, w.Runtime, maxConcurrency, keys, w.Bucket.Delete)
 }
 
@@ -224,6 +233,7 @@ func gapsOf(points []PointInfo) (gaps []gap) {
 func (w *Writer) sweepGaps(ctx context.Context, image *metadata.Image, points []PointInfo, gaps []gap) (lost error) {
 	clean := make(map[gap]bool)
 	defer func() { w.clean = clean }()
+
 	for _, g := range gaps {
 		var err error
 		if !w.clean[g] {
@@ -277,6 +287,7 @@ func (w *Writer) sweep(ctx context.Context, image *metadata.Image, g gap, roots 
 			logs[dir] = append(logs[dir], log)
 		}
 	}
+
 	result := newSweepResult(g, logs)
 	var (
 		currentDir string
@@ -288,17 +299,20 @@ func (w *Writer) sweep(ctx context.Context, image *metadata.Image, g gap, roots 
 		defer func() { garbage = garbage[:0] }()
 		return w.deleteObjects(ctx, image, garbage)
 	}
+
 	listErr := w.Bucket.List(ctx, dataDir(image.BucketOwnerID()), func(o objstore.Object) bool {
 		dir, sequence, ok := parseDataKey(o.Key)
 		if !ok || !g.contains(sequence) || w.swept.retained(dir, sequence, result) {
 			return true
 		}
+
 		if dir != currentDir {
 			currentDir = dir
 			if live, err = w.referencedKeys(ctx, logs[dir]); IsDataLoss(err) {
 				lost, err = err, w.repairIfInherited(ctx, roots[0], dir)
 			}
 		}
+
 		if live != nil && !live[o.Key] {
 			garbage = append(garbage, o.Key)
 			if len(garbage) == deleteBatchSize {
@@ -307,6 +321,7 @@ func (w *Writer) sweep(ctx context.Context, image *metadata.Image, g gap, roots 
 		}
 		return err == nil
 	})
+
 	err = cmp.Or(err, listErr, flush(), lost)
 	if err == nil {
 		w.swept = result

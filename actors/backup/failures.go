@@ -21,6 +21,7 @@ type failures struct {
 func (f *failures) fail(t *metadata.Topic, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	if f.errs == nil {
 		f.errs = make(map[metadata.TopicID]error)
 	}

@@ -47,6 +47,7 @@ func (d dailyHold) extend(ctx context.Context, b objstore.Bucket, mu *sync.Mutex
 	if err != nil {
 		return err
 	}
+
 	mu.Lock()
 	defer mu.Unlock()
 	d.ends[dir] = log.Tiered.End()
@@ -78,6 +79,7 @@ func (w *Writer) suspendTieredDeletion(ctx context.Context, attempt PointInfo, c
 	if err == nil {
 		err = capture()
 	}
+
 	// This includes the holds of interrupted attempts, but not those of a newer leader.
 	return cmp.Or(err, w.deleteHolds(ctx, attempt.ClusterID, func(other string) bool {
 		return strings.HasPrefix(other, cutHoldPrefix) && other <= name
@@ -90,6 +92,7 @@ func (w *Writer) extendDailyHold(ctx context.Context, p *Point, c *cut, uploads 
 	if !strings.HasPrefix(w.holds.name, day) {
 		w.holds = newDailyHold("")
 	}
+
 	uploads = slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool {
 		return c.errorOf(u.topic) != nil || !w.holds.lacks(u.dir, *u.Partition)
 	})
@@ -101,6 +104,9 @@ func (w *Writer) extendDailyHold(ctx context.Context, p *Point, c *cut, uploads 
 	if err != nil || maps.Equal(next.ends, previous.ends) {
 		return err
 	}
+
+	// The new hold is written before the previous one is deleted, so that the segments are always
+	// protected.
 	if err := next.put(ctx, w.Bucket, p.ClusterID); err != nil {
 		return err
 	}
@@ -108,6 +114,7 @@ func (w *Writer) extendDailyHold(ctx context.Context, p *Point, c *cut, uploads 
 	if previous.name != "" {
 		_ = tiering.DeleteHold(ctx, w.Bucket, p.ClusterID, previous.name) // Otherwise it expires with its day.
 	}
+
 	return w.checkTieredTopicsExist(p, c)
 }
 
@@ -135,6 +142,7 @@ func (w *Writer) releaseHolds(
 	for _, p := range retained {
 		days[dayHoldName(p.Time)] = true
 	}
+
 	var unneeded []string
 	err := w.Bucket.List(ctx, tiering.HoldsDir(image.BucketOwnerID()), func(o objstore.Object) bool {
 		name := path.Base(o.Key)
@@ -151,6 +159,7 @@ func (w *Writer) releaseHolds(
 	if err != nil {
 		return err
 	}
+
 	return w.deleteObjects(ctx, image, unneeded)
 }
 
@@ -159,6 +168,7 @@ func (w *Writer) releaseHolds(
 func (w *Writer) narrowHold(ctx context.Context, points []PointInfo) (string, error) {
 	last := points[len(points)-1]
 	hold := newDailyHold(dayHoldName(last.Time) + "-" + last.ID + "-" + newNonce())
+
 	var mu sync.Mutex
 	err := w.forEachPoint(ctx, points, func(p *Point, err error) (bool, error) {
 		if err != nil {
@@ -171,6 +181,7 @@ func (w *Writer) narrowHold(ctx context.Context, points []PointInfo) (string, er
 			return hold.extend(ctx, w.Bucket, &mu, dir, logs[dir])
 		})
 	})
+
 	switch {
 	case IsDataLoss(err):
 		return "", nil
@@ -200,6 +211,7 @@ func (r *Restorer) holdAdopted(ctx context.Context, ownerID string, t *topicRest
 	}); err != nil {
 		return err
 	}
+
 	all := slices.Concat(byPartition...)
 	if len(all) == 0 {
 		return nil

@@ -30,6 +30,7 @@ func (r *Restorer) checkDataLoss(ctx context.Context, plan *restorePlan) error {
 				"`troupe backup verify` lists", joinNames(missing)))
 		}
 	}
+
 	for _, t := range plan.topics {
 		if plan.hasExpiredSegments(t, r.Runtime.Now().UnixMilli()) {
 			expired = append(expired, strconv.Quote(t.Name))
@@ -39,6 +40,7 @@ func (r *Restorer) checkDataLoss(ctx context.Context, plan *restorePlan) error {
 		losses = append(losses, fmt.Sprintf("after the restore, a topic deletes the records older than its "+
 			"retention.ms, which affects %s: retain them with --set retention.ms=-1", joinNames(expired)))
 	}
+
 	if len(losses) > 0 && !plan.AcceptDataLoss && !plan.DryRun {
 		return fmt.Errorf("%s; to restore without these records, add --accept-data-loss", strings.Join(losses, "; "))
 	}
@@ -53,6 +55,7 @@ func (p *restorePlan) hasExpiredSegments(t *topicRestore, nowMS int64) bool {
 	if !policy.Delete || policy.RetentionMS < 0 {
 		return false
 	}
+
 	return slices.ContainsFunc(t.source.Partitions, func(log Partition) bool {
 		return slices.ContainsFunc(slices.Concat(log.Tiered, log.Segments), func(s remotelog.Ref) bool {
 			return s.End > log.Start && s.MaxTimestamp >= 0 && nowMS-s.MaxTimestamp > policy.RetentionMS
@@ -71,6 +74,7 @@ func (r Repository) findMissingTiered(ctx context.Context, topics []*topicRestor
 			}
 		}
 	}
+
 	missing := make([]string, len(logs))
 	err := r.forEachIndex(ctx, maxConcurrency, len(logs), func(ctx context.Context, i int) error {
 		err := r.checkTieredObjects(ctx, logs[i])

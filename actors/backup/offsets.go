@@ -105,6 +105,7 @@ func (r *Restorer) restoreOffsets(ctx context.Context, all []offsetsRestore, pro
 		if o.logs.Name == metadata.ShareGroupState {
 			phase, restore = "restoring share offsets", r.restoreShares
 		}
+
 		progress.startPhase(phase, len(o.logs.Partitions))
 		err := forEach(ctx, r.Runtime, replayConcurrency, o.logs.Partitions,
 			func(ctx context.Context, log Partition) error {
@@ -124,6 +125,7 @@ func (r Repository) loadGroups(ctx context.Context, log Partition, x topicIndex)
 	if err := r.replay(ctx, log, c); err != nil {
 		return nil, err
 	}
+
 	for _, id := range c.GroupIDs() {
 		more, err := x.groupRequests(c, id)
 		if err != nil {
@@ -139,6 +141,7 @@ func (r *Restorer) restoreGroups(ctx context.Context, log Partition, x topicInde
 	if err != nil {
 		return err
 	}
+
 	return forEach(ctx, r.Runtime, maxConcurrency, requests, func(ctx context.Context, req GroupRequest) error {
 		if err := r.Target.RestoreGroup(ctx, req); err != nil {
 			return fmt.Errorf("group %q: %w", req.Group, err)
@@ -157,6 +160,7 @@ func (i topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupR
 		if o.Offset < 0 || int(o.Partition) >= t.Partitions {
 			continue
 		}
+
 		if n := len(all); n == 0 || all[n-1].Topic != t.id || len(all[n-1].Offsets) == maxOffsetsPerRequest {
 			all = append(all, GroupRequest{Group: []byte(id), Topic: t.id})
 		}
@@ -164,6 +168,7 @@ func (i topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupR
 		last.Offsets = append(last.Offsets,
 			offsets.RestoredOffset{Partition: o.Partition, Offset: o.Offset, Metadata: []byte(o.Metadata)})
 	}
+
 	consumed, _ := c.Share.InitializedTopics(id)
 	for _, s := range consumed {
 		if t := i.byID[s.ID]; t != nil {
@@ -181,6 +186,7 @@ func (r *Restorer) restoreShares(ctx context.Context, log Partition, x topicInde
 	if err := r.replay(ctx, log, c); err != nil {
 		return err
 	}
+
 	for key, state := range c.All() {
 		if t := x.byID[key.Topic]; t != nil {
 			key.Topic = t.id
@@ -199,12 +205,14 @@ func (r Repository) replay(ctx context.Context, log Partition, machine coordinat
 		if err != nil {
 			return err
 		}
+
 		for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
 			records, err := b.Records()
 			if err != nil {
 				return objstore.WrapError("decode", window.From(b.BaseOffset())[0].Key,
 					fmt.Errorf("%w: %w", remotelog.ErrCorrupt, err))
 			}
+
 			producer := coordination.Producer{
 				ID: b.ProducerID(), Epoch: b.ProducerEpoch(), Transactional: b.Transactional(), Control: b.Control(),
 			}

@@ -35,15 +35,17 @@ func (r *Restorer) selectCopies(
 			copies = append(copies, topicCopy{&p.Topics[i], p})
 		}
 	}
+
 	missing := slices.DeleteFunc(slices.Clone(p.Omitted), func(o OmittedTopic) bool {
 		return !selects(o.Name, o.Internal)
 	})
 	if len(missing) == 0 {
 		return copies, nil
 	}
+
 	var earlier map[string]topicCopy
 	switch plan.MissingTopics {
-	case MissingSkip:
+	case MissingSkip: // Without earlier copies, the loop below omits each topic.
 	case MissingEarlier:
 		var err error
 		if earlier, err = r.findEarlierCopies(ctx, p, missing); err != nil {
@@ -52,6 +54,7 @@ func (r *Restorer) selectCopies(
 	default:
 		return nil, errMissingTopics(p, missing)
 	}
+
 	for _, o := range missing {
 		if c, ok := earlier[o.ID]; ok {
 			copies = append(copies, c)
@@ -104,6 +107,7 @@ func (r Repository) findEarlierCopies(
 		return nil, err
 	}
 	points = slices.DeleteFunc(points, func(info PointInfo) bool { return info.Sequence >= p.Sequence })
+
 	found := make(map[string]topicCopy)
 	_, err = r.findLatest(ctx, points, func(earlier *Point) bool {
 		for _, o := range missing {

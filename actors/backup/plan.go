@@ -85,6 +85,7 @@ func PlanCreate(image *metadata.Image, selects func(topic string) bool) (r Repor
 	for _, t := range selectTopics(image, selects) {
 		r.Topics = append(r.Topics, TopicReport{Name: t.Name, Action: ActionBackUp, Partitions: len(t.Partitions)})
 	}
+
 	var exists, selected bool
 	for name, t := range image.Topics {
 		if !t.Internal {
@@ -178,6 +179,7 @@ func (r *Restorer) findPoint(ctx context.Context, req RestoreRequest, image *met
 			return p, nil
 		}
 	}
+
 	if s.Point == "" && s.ClusterID == "" {
 		if req.Topic == "" { // The latest point of a new cluster would be empty.
 			return nil, errors.New("a cluster restore requires a cluster ID or restore point: run `troupe backup list`")
@@ -235,11 +237,13 @@ func (r *Restorer) plan(
 	for _, t := range image.Topics {
 		plan.inUse = plan.inUse || !t.Internal && !t.Restoring
 	}
+
 	if req.Topic == "" {
 		r.planDefaults(plan)
 	} else if p.Topic(req.Topic).Internal {
 		return plan, fmt.Errorf("cannot restore internal topic %q: restore the consumed topics", req.Topic)
 	}
+
 	err := r.planTopics(ctx, plan)
 	if err == nil && !req.SkipOffsets {
 		err = r.planOffsets(ctx, plan)
@@ -247,12 +251,14 @@ func (r *Restorer) plan(
 	if err != nil {
 		return plan, err
 	}
+
 	if len(p.ACLs) > 0 && r.Local.Setting(image, "authorizer.class.name").Text() == "" {
 		plan.warnf("the restore point has ACLs, but this cluster does not enforce " +
 			"ACLs, so every client can read the restored records; set authorizer.class.name on every node")
 	}
 	plan.report.Warnings = append(plan.report.Warnings,
 		diskSpaceWarnings(plan.topics, image, r.Target.FreeBytes(ctx))...)
+
 	if req.Topic != "" {
 		return plan, errors.Join(plan.checkExposure(), plan.checkSchemaIDs(), r.checkDataLoss(ctx, plan))
 	}
@@ -277,12 +283,14 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 	if err != nil {
 		return err
 	}
+
 	for _, c := range copies {
 		t := &topicRestore{source: c.Topic, point: c.point, NewTopic: NewTopic{
 			Name: cmp.Or(plan.NewName, c.Name), Partitions: len(c.Partitions), Origin: plan.originOf(c),
 			ReplicationFactor: cmp.Or(plan.ReplicationFactor, c.ReplicationFactor),
 			Configs:           plan.topicConfigs(c.Topic),
 		}}
+
 		existing := plan.image.Topics[t.Name]
 		action, err := r.chooseAction(t, existing, plan)
 		if err != nil {
@@ -292,6 +300,7 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 		if action == ActionMerge {
 			continue
 		}
+
 		if action != ActionSkip {
 			plan.topics = append(plan.topics, t)
 			plan.report.Warnings = append(plan.report.Warnings, topicWarnings(plan, t)...)
@@ -310,8 +319,10 @@ func (p *restorePlan) planClusterState() error {
 		p.warnf("the restore omits %s; ensure that the existing ACLs protect the restored topics", s.describeAccess())
 		s.ACLs, s.Credentials, addsAccess = nil, nil, false
 	}
+
 	p.state = s
 	p.report.ACLs, p.report.Quotas, p.report.Credentials = len(s.ACLs), len(s.Quotas), len(s.Credentials)
+
 	if addsAccess && p.inUse {
 		err := fmt.Errorf("the restore would add %s, which may have been deleted deliberately: "+
 			"confirm this with --yes, or omit them with --skip-access-control", s.describeAccess())
@@ -333,6 +344,7 @@ func (t NewTopic) checkRestorable() error {
 	if t.Partitions > topicadmin.MaxPartitionsPerRequest {
 		return topicadmin.ErrTooManyPartitions
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		if _, err := configdef.ParseTopic(name, t.Configs[name]); err != nil {
 			return err
@@ -347,15 +359,18 @@ func (r *Restorer) validateTopic(t *topicRestore, plan *restorePlan) error {
 	if err := t.checkRestorable(); err != nil {
 		return err
 	}
+
 	n := t.NewTopic
 	n.Configs = make(map[string]string)
 	maps.Copy(n.Configs, t.source.Inherited) // The target may not have the restored defaults yet.
 	maps.Copy(n.Configs, t.Configs)
+
 	err := r.Target.ValidateTopic(n)
 	t.AllowConflicts, n.AllowConflicts = true, true
 	if protocol.Code(err) != kerr.InvalidConfig.Code || len(plan.Configs) > 0 {
 		return err
 	}
+
 	if err := r.Target.ValidateTopic(n); err != nil {
 		return err
 	}
@@ -403,6 +418,9 @@ func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 			configs[name] = v
 		}
 	}
+
+	// Later copies take precedence: the topic's overrides replace the inherited values, and the
+	// request's settings replace both.
 	maps.Copy(configs, restoredOverrides(source.Configs, configdef.Topic))
 	maps.Copy(configs, p.Configs)
 	return configs
@@ -415,10 +433,12 @@ func topicWarnings(plan *restorePlan, t *topicRestore) (all []string) {
 		all = append(all, fmt.Sprintf("different ACLs apply to %q and %q, which can expose the restored records; "+
 			"review them with `troupe acl list`", t.source.Name, t.Name))
 	}
+
 	if t.source.isTiered() && !plan.FromSource {
 		all = append(all, fmt.Sprintf("the restore does not read the tiered records of topic %q; "+
 			"run `troupe backup verify --point %s --topic %s`", t.Name, point.ID, t.source.Name))
 	}
+
 	if nodes := image.NumEligibleNodes(); t.ReplicationFactor > nodes {
 		all = append(all, fmt.Sprintf("topic %q has only %d of %d replicas, so it tolerates fewer failures; "+
 			"the rest are added as nodes join, unless you set --replication-factor %[2]d",
@@ -440,6 +460,7 @@ func diskSpaceWarnings(topics []*topicRestore, image *metadata.Image, free int64
 			needed += replicas * p.Segments.Bytes()
 		}
 	}
+
 	if free == 0 || needed <= free/2 {
 		return nil
 	}

@@ -178,6 +178,7 @@ func (p *Point) validate() error {
 	if p.Partial != (len(p.Omitted) > 0) {
 		return errors.New("the partial flag contradicts the list of omitted topics")
 	}
+
 	for _, t := range p.Topics {
 		if id := t.topicID(); hex.EncodeToString(id[:]) != t.ID || len(t.Partitions) == 0 {
 			return fmt.Errorf("topic %q has an invalid ID or no partitions", t.Name)
@@ -201,6 +202,7 @@ func (p *Point) encode() ([]byte, error) {
 		return nil, fmt.Errorf("restore point has %d bytes, exceeding the maximum of %d: set backup.topics.exclude",
 			len(text), maxPointBytes)
 	}
+
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, err = w.Write(text)
@@ -213,6 +215,7 @@ func decodePoint(object []byte) (*Point, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := io.ReadAll(io.LimitReader(r, maxPointBytes+1)) // Reading to the end verifies the checksum.
 	if err != nil {
 		return nil, err
@@ -220,6 +223,7 @@ func decodePoint(object []byte) (*Point, error) {
 	if len(text) > maxPointBytes {
 		return nil, fmt.Errorf("content exceeds %d bytes", maxPointBytes)
 	}
+
 	p := new(Point)
 	if err := json.Unmarshal(text, p); err != nil {
 		return nil, err
@@ -240,6 +244,7 @@ func parsePointKey(key string) (_ PointInfo, ok bool) {
 	if m == nil {
 		return PointInfo{}, false
 	}
+
 	sequence, _ := strconv.ParseUint(m[3], 10, 64) // The pattern allows only ten digits.
 	// This layout also accepts the keys of version 1, so that Load can report their version.
 	at, err := time.Parse("20060102T150405Z", m[4])
@@ -278,6 +283,7 @@ func (p *Point) partitionsByDir() map[string]Partition {
 			all[partitionDir(p.ClusterID, t.ID, i)] = log
 		}
 	}
+
 	for _, t := range p.Omitted {
 		for i, log := range t.Uploaded {
 			all[partitionDir(p.ClusterID, t.ID, i)] = log

@@ -73,6 +73,7 @@ func forEach[T any](
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	var next atomic.Int64
 	worker := func() {
 		for i := next.Add(1); i <= int64(len(items)) && ctx.Err() == nil; i = next.Add(1) {
@@ -81,6 +82,7 @@ func forEach[T any](
 			}
 		}
 	}
+
 	actors.RunConcurrently(r, slices.Repeat([]func(){worker}, min(limit, len(items)))...)
 	return context.Cause(ctx)
 }

@@ -34,6 +34,7 @@ func (r Repository) forEachWindow(
 ) (visitErr error) {
 	var window remotelog.Manifest
 	load := func(page remotelog.Ref) (remotelog.Manifest, error) { return r.loadPage(ctx, page) }
+
 	err := m.Walk(from, load, func(s remotelog.Ref) bool {
 		if len(window) == windowSegments || len(window) > 0 && window.Bytes()+s.Bytes > windowBytes {
 			visitErr, window = visit(window), nil
@@ -41,6 +42,7 @@ func (r Repository) forEachWindow(
 		window = append(window, s)
 		return visitErr == nil && ctx.Err() == nil
 	})
+
 	switch {
 	case visitErr != nil:
 		return visitErr
@@ -60,6 +62,7 @@ func (r Repository) readWindow(ctx context.Context, window remotelog.Manifest, f
 		parts[i], err = r.ReadSegment(ctx, window[i], from)
 		return err
 	})
+
 	if len(parts) == 1 {
 		return parts[0], err
 	}
@@ -82,6 +85,7 @@ func decodeSegment(s remotelog.Ref, object []byte, from int64) ([]byte, error) {
 	if err == nil {
 		_, err = remotelog.ParseIndex(s, object)
 	}
+
 	for b, rest, ok := batch.Next(batches); ok && err == nil; b, rest, ok = batch.Next(rest) {
 		switch invalid := b.CheckStored(); {
 		case invalid != nil:
@@ -122,12 +126,14 @@ func (d downloadBudget) run(ctx context.Context, s remotelog.Ref, download func(
 	if d.runtime.Wait(actors.Forever, d.acquiring, ctx.Done()) != 0 {
 		return ctx.Err()
 	}
+
 	var held int64
 	for held < min(s.Bytes>>20+1, downloadBudgetMiB/2) && d.runtime.Wait(actors.Forever, d.free, ctx.Done()) == 0 {
 		held++
 	}
 	d.acquiring.Release()
 	defer d.release(held)
+
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -150,6 +156,7 @@ func (r Repository) findLatest(ctx context.Context, points []PointInfo, matches 
 		}); err != nil {
 			return nil, err
 		}
+
 		for i, info := range slices.Backward(window) {
 			if errs[i] != nil {
 				return nil, errs[i]
@@ -158,6 +165,7 @@ func (r Repository) findLatest(ctx context.Context, points []PointInfo, matches 
 				return p, err
 			}
 		}
+
 		n = min(max(findBytes/len(objects[0]), 1), maxConcurrency)
 	}
 	return nil, nil

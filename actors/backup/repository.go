@@ -29,6 +29,7 @@ func (r Repository) List(ctx context.Context, clusterID string) (points []PointI
 	if !clusterIDPattern.MatchString(clusterID) {
 		return nil, fmt.Errorf("invalid cluster ID %q", clusterID)
 	}
+
 	err := r.Bucket.List(ctx, pointsDir(clusterID), func(o objstore.Object) bool {
 		if p, ok := parsePointKey(o.Key); ok {
 			points = append(points, p)
@@ -44,6 +45,7 @@ func (r Repository) ListAll(ctx context.Context) ([]PointInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := []PointInfo{}
 	for _, dir := range dirs {
 		if id := strings.TrimSuffix(dir, "/"); clusterIDPattern.MatchString(id) {
@@ -102,9 +104,11 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 	if err != nil {
 		return nil, err
 	}
+
 	points = slices.DeleteFunc(points, func(info PointInfo) bool {
 		return s.Point != "" && s.Point != info.ID || !s.allowsTime(info.Time)
 	})
+
 	var lacking *OmittedTopic
 	p, err := r.findLatest(ctx, points, func(p *Point) bool {
 		lacking = cmp.Or(lacking, p.Omission(s.Topic))
@@ -121,6 +125,7 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 	case lacking != nil:
 		return nil, fmt.Errorf("%w with %s: the backup of the topic failed: %s", errNoPoint, s, lacking.Reason)
 	}
+
 	list := "troupe backup list"
 	if s.FromSource {
 		list += " --from-source"
@@ -134,15 +139,18 @@ func (r Repository) selectionWarnings(ctx context.Context, s Selector, p *Point)
 	if s.Topic == "" || s.Point != "" {
 		return nil
 	}
+
 	points, err := r.List(ctx, p.ClusterID)
 	at := slices.IndexFunc(points, func(info PointInfo) bool { return info.ID == p.ID })
 	if err != nil || at < 0 {
 		return nil
 	}
+
 	load := func(i int) *Point {
 		other, _ := r.Load(ctx, points[i])
 		return cmp.Or(other, new(Point))
 	}
+
 	if next := at + 1; next < len(points) && points[next].Partial && s.allowsTime(points[next].Time) {
 		if o := load(next).Omission(s.Topic); o != nil {
 			all = append(all, fmt.Sprintf("point %s is the last copy of topic %q and lacks any later records, "+

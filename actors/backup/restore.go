@@ -76,6 +76,7 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	if _, set := req.Configs["remote.storage.enable"]; set {
 		return Report{}, errors.New("remote.storage.enable can be changed only after the restore")
 	}
+
 	progress.startPhase("finding the restore point", 0)
 	image, err := r.Target.CurrentImage()
 	if err != nil {
@@ -85,20 +86,24 @@ func (r *Restorer) Restore(ctx context.Context, req RestoreRequest, progress *Tr
 	if err != nil {
 		return Report{}, err
 	}
+
 	plan, err := r.plan(ctx, p, req, image)
 	if err != nil || req.DryRun {
 		return plan.report, err
 	}
+
 	// The schemas come first, so that a conflict leaves no incomplete topic.
 	if err := r.mergeSchemas(ctx, plan, progress); err != nil || plan.mergesRegistry() {
 		return plan.report, err
 	}
+
 	var ownerID string // needed only for tiered segments
 	if slices.ContainsFunc(plan.topics, func(t *topicRestore) bool { return t.source.isTiered() }) {
 		if ownerID, err = r.Target.AcquireBucket(ctx); err != nil {
 			return plan.report, err
 		}
 	}
+
 	if err := r.execute(ctx, plan, ownerID, progress); err != nil {
 		return plan.report, fmt.Errorf("%w from point %s: %w; repeat the command to resume, "+
 			"or delete the incomplete topics to use another point", ErrIncomplete, p.ID, err)
@@ -121,6 +126,7 @@ func (r *Restorer) execute(ctx context.Context, plan *restorePlan, ownerID strin
 	if err != nil {
 		return err
 	}
+
 	progress.startPhase("restoring metadata", 0)
 	return r.finish(ctx, plan)
 }
@@ -132,6 +138,7 @@ func (r *Restorer) createTopics(ctx context.Context, plan *restorePlan, ownerID 
 				return fmt.Errorf("create topic %q: %w", t.Name, err)
 			}
 		}
+
 		if plan.FromSource || !t.source.isTiered() {
 			return nil
 		}
@@ -162,6 +169,7 @@ func (r *Restorer) restoreLogs(ctx context.Context, plan *restorePlan, ownerID s
 			logs = append(logs, logRestore{r, t, i, plan.FromSource, ownerID, budget, progress})
 		}
 	}
+
 	progress.startPhase("restoring records", len(logs))
 	return forEach(ctx, r.Runtime, maxConcurrency, logs, func(ctx context.Context, l logRestore) error {
 		if err := l.run(ctx); err != nil {
@@ -181,6 +189,8 @@ func (l logRestore) send(ctx context.Context, req ImportRequest) (int64, error) 
 
 func (l logRestore) run(ctx context.Context) error {
 	log := l.log()
+
+	// The high watermark records the progress of an interrupted restore.
 	end, err := l.send(ctx, ImportRequest{})
 	if err == nil && end < log.Tiered.End() {
 		end, err = l.adoptTiered(ctx)
@@ -188,6 +198,7 @@ func (l logRestore) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = l.forEachWindow(ctx, log.Segments, max(end, log.copyStart()), func(window remotelog.Manifest) error {
 		_, err := l.send(ctx, ImportRequest{Segments: window, From: max(window[0].Start, log.copyStart())})
 		if err == nil {
@@ -195,6 +206,7 @@ func (l logRestore) run(ctx context.Context) error {
 		}
 		return err
 	})
+
 	if err == nil {
 		_, err = l.send(ctx, ImportRequest{Finish: true, From: log.End})
 	}
@@ -234,6 +246,7 @@ func (r Repository) PrepareImport(ctx context.Context, req ImportRequest, end in
 	case req.Segments.End() <= end:
 		return nil, nil
 	}
+
 	batches, err := r.readWindow(ctx, req.Segments.From(end), from)
 	if err != nil {
 		return nil, err
@@ -247,10 +260,13 @@ func (r *Restorer) finish(ctx context.Context, plan *restorePlan) error {
 	if err != nil {
 		return err
 	}
+
 	finish := new(metadata.FinishRestore)
 	for _, t := range plan.topics {
 		finish.Topics = append(finish.Topics, t.id)
 	}
+
+	// FinishRestore is last, so that clients cannot read the topics before their ACLs exist.
 	for _, c := range append(plan.state.commands(image), metadata.Command{FinishRestore: finish}) {
 		if err := r.Target.Submit(ctx, c); err != nil {
 			return err

@@ -32,6 +32,7 @@ func (p *restorePlan) checkSchemaIDs() error {
 	if !p.usesLocalRegistry() {
 		return nil
 	}
+
 	original, known := p.point.schemasID()
 	switch local := p.image.Topics[metadata.Schemas]; {
 	case !known:
@@ -91,10 +92,12 @@ func (r *Restorer) mergeSchemas(ctx context.Context, plan *restorePlan, progress
 	if !plan.mergesRegistry() && !plan.usesLocalRegistry() {
 		return nil
 	}
+
 	progress.startPhase("merging schemas", 0)
 	if plan.mergesRegistry() {
 		return r.mergeFrom(ctx, plan, plan.point, nil)
 	}
+
 	var points []*Point
 	subjects := make(map[*Point][]host.MergedSubject)
 	for _, t := range plan.topics {
@@ -103,6 +106,7 @@ func (r *Restorer) mergeSchemas(ctx context.Context, plan *restorePlan, progress
 		}
 		subjects[t.point] = append(subjects[t.point], t.subjects()...)
 	}
+
 	for _, p := range points {
 		if err := r.mergeFrom(ctx, plan, p, subjects[p]); err != nil && plan.Confirmed {
 			plan.warnf("the restored records may lack their schemas: %v", err)
@@ -123,6 +127,7 @@ func (r *Restorer) mergeFrom(ctx context.Context, plan *restorePlan, p *Point, s
 		}
 		return nil
 	}
+
 	report, err := r.Target.MergeSchemas(ctx, host.MergeRequest{
 		Subjects: subjects, Related: isRelated(plan.image.Topics[metadata.Schemas], t.topicID()), Restore: true,
 		Read: func(load func([]byte) error) error { return r.readLog(ctx, t.Partitions[0], load) },
@@ -130,6 +135,7 @@ func (r *Restorer) mergeFrom(ctx context.Context, plan *restorePlan, p *Point, s
 	if len(report.Added) > 0 {
 		plan.warnf("the restore added to the registry: %s", joinNames(report.Added))
 	}
+
 	switch {
 	case err != nil:
 		return fmt.Errorf("merge the schemas of point %s: %w", p.ID, err)

@@ -32,6 +32,7 @@ func (t *tieredCopy) run(ctx context.Context, m remotelog.Manifest) (remotelog.M
 	}); err != nil {
 		return nil, err
 	}
+
 	return t.copyManifest(ctx, m)
 }
 
@@ -39,11 +40,13 @@ func (t *tieredCopy) copyManifest(ctx context.Context, m remotelog.Manifest) (re
 	if err := t.check(); err != nil {
 		return nil, err
 	}
+
 	m = m.From(t.logStart)
 	limit := maxConcurrency
 	if m[0].Level > 0 { // The segments of each page are copied concurrently.
 		limit = 1
 	}
+
 	copies := make(remotelog.Manifest, len(m))
 	return copies, t.source.forEachIndex(ctx, limit, len(m), func(ctx context.Context, i int) (err error) {
 		if m[i].Level > 0 {
@@ -64,6 +67,7 @@ func (t *tieredCopy) copyPage(ctx context.Context, page remotelog.Ref) (remotelo
 	if err != nil {
 		return page, err
 	}
+
 	object, ref := remotelog.EncodePage(children)
 	ref.Key = t.keyOf(ref)
 	return ref, t.bucket.Put(ctx, ref.Key, object)
@@ -75,6 +79,7 @@ func (t *tieredCopy) copySegment(ctx context.Context, s remotelog.Ref) (remotelo
 	if t.copied[ref.Key] {
 		return ref, nil
 	}
+
 	return ref, t.budget.run(ctx, s, func() error {
 		object, err := t.source.Bucket.Get(ctx, s.Key, 0, -1)
 		if err != nil {
@@ -83,6 +88,7 @@ func (t *tieredCopy) copySegment(ctx context.Context, s remotelog.Ref) (remotelo
 		if _, err := decodeSegment(s, object, t.logStart); err != nil {
 			return objstore.WrapError("decode", s.Key, err)
 		}
+
 		defer t.progress.add(0, s.Bytes)
 		return t.bucket.Put(ctx, ref.Key, object)
 	})

@@ -40,6 +40,7 @@ func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (
 	if err != nil {
 		return Report{}, err
 	}
+
 	report := Report{Point: p.PointInfo}
 	v := &verifier{Repository: r, VerifyRequest: req, point: p, progress: t, budget: r.newDownloadBudget()}
 	v.warnings = r.selectionWarnings(ctx, req.Selector, p)
@@ -50,11 +51,13 @@ func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (
 		}
 		v.warnf("partial verification: topics that sort before %q are not checked", req.ResumeFrom)
 	}
+
 	for _, o := range p.Omitted {
 		if v.selects(o.Name) {
 			report.Omitted = append(report.Omitted, o.Omission)
 		}
 	}
+
 	topics := slices.DeleteFunc(slices.Clone(p.Topics), func(t Topic) bool {
 		return !v.selects(t.Name) || t.Name < req.ResumeFrom
 	})
@@ -62,10 +65,12 @@ func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (
 		report.Topics = append(report.Topics,
 			TopicReport{topic.Name, ActionVerify, len(topic.Partitions), topic.Bytes()})
 	}
+
 	if !req.DryRun {
 		v.verifyMetadata(topics)
 		err = v.verifyLogs(ctx, topics)
 	}
+
 	report.Problems = slices.Sorted(slices.Values(v.problems))
 	report.Warnings = slices.Sorted(slices.Values(v.warnings))
 	return report, err
@@ -94,6 +99,7 @@ func (v *verifier) verifyMetadata(topics []Topic) {
 			v.problems = append(v.problems, fmt.Sprintf("the point lacks %s: %s", describeOmitted(o), o.Reason))
 		}
 	}
+
 	for _, t := range topics {
 		n := NewTopic{
 			Name: t.Name, Partitions: len(t.Partitions), ReplicationFactor: t.ReplicationFactor,
@@ -105,6 +111,7 @@ func (v *verifier) verifyMetadata(topics []Topic) {
 			v.problems = append(v.problems, fmt.Sprintf("topic %q cannot be restored: %v", t.Name, err))
 		}
 	}
+
 	if err := v.point.check(); err != nil && v.Topic == "" {
 		v.problems = append(v.problems, err.Error())
 	}
@@ -125,6 +132,7 @@ func (v *verifier) verifyLogs(ctx context.Context, topics []Topic) error {
 		if len(jobs) < maxConcurrency && i < len(topics)-1 {
 			continue
 		}
+
 		first := jobs[0].topic.Name
 		v.progress.startPhase("verifying from topic "+first, len(jobs))
 		if err := forEach(ctx, v.runtime, maxConcurrency, jobs, func(ctx context.Context, j job) error {
@@ -143,6 +151,7 @@ func (v *verifier) verifyLog(ctx context.Context, t *Topic, i int) error {
 	if _, _, err := remotelog.DecodeManifest(log.Tiered.AppendTo(nil)); err != nil { // as in the adoption
 		return v.record(fmt.Errorf("tiered segments of %s-%d: %w", t.Name, i, err))
 	}
+
 	lost, err := v.verifyManifest(ctx, log.Tiered, log.Start)
 	if lost {
 		v.warnf("%s-%d: recover the tiered objects; they have no second copy, and new points also need them", t.Name, i)
@@ -150,6 +159,7 @@ func (v *verifier) verifyLog(ctx context.Context, t *Topic, i int) error {
 	if err != nil {
 		return err
 	}
+
 	lost, err = v.verifyManifest(ctx, log.Segments, log.copyStart())
 	switch {
 	case !lost && err == nil && t.Internal:
@@ -157,6 +167,7 @@ func (v *verifier) verifyLog(ctx context.Context, t *Topic, i int) error {
 	case !lost || v.FromSource:
 		return err
 	}
+
 	if err := v.requestRepair(ctx, v.point.PointInfo, partitionDir(v.point.ClusterID, t.ID, i)); err != nil {
 		v.warnf("%s-%d: failed to request a new upload: %v; run `troupe backup create --full`", t.Name, i, err)
 	} else {
@@ -172,6 +183,7 @@ func (v *verifier) verifyOffsets(ctx context.Context, topic string, log Partitio
 		if topic == metadata.ShareGroupState {
 			return v.replay(ctx, log, sharestate.New(sharestate.Config{}))
 		}
+
 		x := newTopicIndex()
 		for i, t := range v.point.Topics {
 			if v.selects(t.Name) {
@@ -193,6 +205,7 @@ func (v *verifier) verifyManifest(ctx context.Context, m remotelog.Manifest, fro
 		}
 		return v.record(err)
 	}
+
 	err := record(v.forEachWindow(ctx, m, from, func(window remotelog.Manifest) error {
 		return forEach(ctx, v.runtime, maxConcurrency, window, func(ctx context.Context, s remotelog.Ref) error {
 			return v.budget.run(ctx, s, func() error {
@@ -216,6 +229,7 @@ func (v *verifier) record(err error) error {
 	if !IsDataLoss(err) {
 		return err
 	}
+
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.problems) >= maxProblems {

@@ -87,6 +87,7 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 	if err != nil {
 		return Created{}, err
 	}
+
 	parent, err := w.loadParent(ctx, image)
 	if err == nil {
 		err = w.startRepairs(ctx, image.BucketOwnerID())
@@ -94,6 +95,7 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 	if err != nil {
 		return Created{}, err
 	}
+
 	// This ID identifies the attempt. The point receives its own ID and time after the cut.
 	info := newPointInfo(image.BucketOwnerID(), max(parent.Sequence, w.deleted)+1, w.Runtime.Now())
 	p := &Point{Version: formatVersion, PointInfo: info}
@@ -102,6 +104,7 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 		failures: &failures{allowPartial: o.AllowPartial, known: w.omitted},
 	}
 	defer c.release(ctx)
+
 	uploads, err := w.capture(ctx, p, c, image)
 	if err == nil {
 		err = w.uploadAll(ctx, c, uploads, progress)
@@ -115,6 +118,7 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 	if err != nil {
 		return Created{}, err
 	}
+
 	w.finishRepairs(ctx)
 	created := Created{p.PointInfo, p.Omissions(), w.warnings}
 	w.warnings = nil
@@ -127,11 +131,13 @@ func (w *Writer) capture(ctx context.Context, p *Point, c *cut, image *metadata.
 		if err := c.take(ctx, image); err != nil {
 			return err
 		}
+
 		p.PointInfo = newPointInfo(p.ClusterID, p.Sequence, w.Runtime.Now().Add(time.Millisecond-1)) // rounds up
 		uploads = w.planUploads(p, c)
 		if err := w.forEachUpload(ctx, c, uploads, w.describe); err != nil {
 			return err
 		}
+
 		if err := c.firstIntolerable(c.topics); err != nil {
 			return err
 		}
@@ -153,8 +159,12 @@ func (w *Writer) forEachUpload(
 		if err == nil {
 			return nil
 		}
+
 		err = fmt.Errorf("back up %s-%d on node %d: %w", u.source.Topic, u.source.Index, u.node, err)
 		c.fail(u.topic, err)
+
+		// Distinguish an outage of the metadata or the bucket, which ends the attempt, from a
+		// failure of this topic.
 		if _, imageErr := w.Source.CurrentImage(); imageErr != nil {
 			return imageErr
 		}
@@ -171,6 +181,7 @@ func omitFailedTopics(p *Point, c *cut) error {
 	if err := c.firstIntolerable(c.topics); err != nil {
 		return err
 	}
+
 	var complete []Topic
 	var first error
 	for i, t := range p.Topics { // c.topics has the same order.
@@ -179,6 +190,7 @@ func omitFailedTopics(p *Point, c *cut) error {
 			complete = append(complete, t)
 			continue
 		}
+
 		omitted := OmittedTopic{Omission: Omission{t.Name, err.Error()}, ID: t.ID, Internal: t.Internal}
 		for _, log := range t.Partitions {
 			log.Start, log.End, log.Tiered = log.copyStart(), log.copyEnd(), nil
@@ -189,11 +201,13 @@ func omitFailedTopics(p *Point, c *cut) error {
 			first = cmp.Or(first, err)
 		}
 	}
+
 	if first != nil && !slices.ContainsFunc(complete, func(t Topic) bool {
 		return !t.Internal && !c.image.RegistryOwns(t.Name)
 	}) {
 		return fmt.Errorf("no selected topic could be backed up: %w", first)
 	}
+
 	p.Topics, p.Partial = complete, len(p.Omitted) > 0
 	return nil
 }
@@ -215,9 +229,11 @@ func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointIn
 	if err != nil || w.uploaded != nil && latest.ID == w.parent {
 		return latest, err
 	}
+
 	if w.deleted, err = w.lastDeletedSequence(ctx, image.BucketOwnerID()); err != nil {
 		return latest, err
 	}
+
 	parent := new(Point)
 	if slices.Contains(image.Bucket.Points, latest.ID) && !w.full {
 		switch loaded, err := w.Load(ctx, latest); {
@@ -231,6 +247,7 @@ func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointIn
 			return latest, err
 		}
 	}
+
 	w.uploaded, w.repairs = parent.partitionsByDir(), make(map[string]bool)
 	w.setParent(latest.ID, parent.Omitted)
 	return latest, nil
@@ -267,11 +284,13 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 			Inherited:         make(map[string]string),
 			Partitions:        make([]Partition, len(t.Partitions)),
 		}
+
 		for _, s := range configdef.TopicSettings {
 			if _, overridden := t.Configs[s.Name]; !overridden && s.Copy.Restore == configdef.RestoreEffective {
 				topic.Inherited[s.Name] = w.Local.TopicSetting(c.image, t, s.Name).Text()
 			}
 		}
+
 		for i, source := range t.Partitions {
 			dir := partitionDir(p.ClusterID, topic.ID, i)
 			topic.Partitions[i] = w.uploaded[dir]
@@ -296,11 +315,13 @@ func (w *Writer) describe(ctx context.Context, u *upload) error {
 	if at.InTransaction {
 		return fmt.Errorf("the partition has transactions, and commits could not be paused: %w", u.cut.pauseErr)
 	}
+
 	*u.Partition = Partition{
 		Start: at.Start, End: at.End, Tiered: at.Tiered.From(at.Start), Compacted: at.Compacted,
 		RecreatedAt: u.source.FirstOffset,
 	}
 	u.lastStable, u.overtaken = at.LastStable, known && previous.copyEnd() < at.Start
+
 	// Forced recovery can replace the end of a log. Compaction can remove the tombstones and
 	// markers that the old segments need.
 	sameHistory := previous.LastEpoch == at.ProbeEpoch && previous.Segments.End() <= at.End
@@ -327,12 +348,14 @@ func (u *upload) priority() int {
 func (w *Writer) uploadAll(ctx context.Context, c *cut, uploads []*upload, progress *Tracker) error {
 	progress.startPhase("uploading", len(uploads))
 	slices.SortStableFunc(uploads, func(a, b *upload) int { return cmp.Compare(a.priority(), b.priority()) })
+
 	err := w.forEachUpload(ctx, c, uploads, func(ctx context.Context, u *upload) error {
 		defer progress.add(1, 0)
 		// A merge is optional. If it fails, the new records may still be readable.
 		if keep := mergeIndex(u.Segments, w.MergeBytes); keep < len(u.Segments) && u.copyEnd() < u.End {
 			_ = w.uploadSegment(ctx, u, keep, progress)
 		}
+
 		for u.copyEnd() < u.End {
 			if err := w.writePages(ctx, u); err != nil {
 				return err
@@ -343,6 +366,8 @@ func (w *Writer) uploadAll(ctx context.Context, c *cut, uploads []*upload, progr
 		}
 		return nil
 	})
+
+	// Retain the completed uploads even after an error, so that the next attempt reuses them.
 	clear(w.uploaded)
 	for _, u := range uploads {
 		w.uploaded[u.dir] = *u.Partition
@@ -404,6 +429,7 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progres
 		return fmt.Errorf("segment covers offsets [%d, %d), expected a prefix of [%d, %d)",
 			got.Segment.Start, got.Segment.End, from, u.End)
 	default:
+		// Reading one byte confirms that the uploader uses the same bucket as this node.
 		if _, err := w.Bucket.Get(ctx, got.Segment.Key, 0, 1); err != nil {
 			// The error is not wrapped, because a retry can upload the segment again.
 			return fmt.Errorf("the metadata leader cannot read the uploaded segment; "+
@@ -411,6 +437,7 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progres
 		}
 		u.Segments, u.LastEpoch = append(u.Segments[:keep:keep], got.Segment), got.LastEpoch
 	}
+
 	progress.add(0, got.Segment.Bytes)
 	return ctx.Err()
 }
@@ -421,9 +448,13 @@ func (w *Writer) publish(ctx context.Context, p *Point) error {
 	if err != nil {
 		return err
 	}
+
+	// The ID is committed before the point is written, because loadParent reuses only the points
+	// that the metadata lists.
 	if err := w.Source.Submit(ctx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{Point: p.ID}}); err != nil {
 		return fmt.Errorf("record the restore point in the metadata: %w", err)
 	}
+
 	latest, err := w.Latest(ctx, p.ClusterID)
 	if err != nil {
 		return err
@@ -431,6 +462,7 @@ func (w *Writer) publish(ctx context.Context, p *Point) error {
 	if latest.ID != w.parent {
 		return fmt.Errorf("another node created restore point %s concurrently", latest.ID)
 	}
+
 	if err := w.Bucket.Put(ctx, p.key(), object); err != nil {
 		return err
 	}
