@@ -34,10 +34,13 @@ func (p *restorePlan) checkExposure() error {
 
 	var exposed []string
 	for _, t := range p.topics {
-		before, after := topicRules(original, t.source.Name), topicRules(current, t.Name)
-		open := len(before) > 0 && (!enforced || allowsEveryone && len(after) == 0)
+		before := topicRules(original, t.source.Name)
+		after := topicRules(current, t.Name)
+		unprotected := !enforced || (allowsEveryone && len(after) == 0)
+		open := len(before) > 0 && unprotected
 		for rule := range before {
-			open = open || rule.Permission == int8(kmsg.ACLPermissionTypeDeny) && !after[rule]
+			losesDenyRule := rule.Permission == int8(kmsg.ACLPermissionTypeDeny) && !after[rule]
+			open = open || losesDenyRule
 		}
 
 		if open {

@@ -75,7 +75,7 @@ func (r Repository) cleanupWarnings(ctx context.Context, image *metadata.Image, 
 	for _, t := range image.Topics {
 		saved := own.Topic(t.Name)
 		for _, id := range []metadata.TopicID{t.ID, originTopic(t)} {
-			backedUp[id] = backedUp[id] || saved != nil && saved.topicID() == t.ID
+			backedUp[id] = backedUp[id] || (saved != nil && saved.topicID() == t.ID)
 		}
 	}
 

@@ -40,7 +40,9 @@ func clusterStateOf(image *metadata.Image) ClusterState {
 // missingFrom returns the entries that image lacks. An existing user receives no credential, even
 // for another mechanism, because that would reactivate an old password.
 func (s ClusterState) missingFrom(image *metadata.Image) ClusterState {
-	acls, users, quotas := map[metadata.ACL]bool{}, map[string]bool{}, map[metadata.QuotaEntity]bool{}
+	acls := map[metadata.ACL]bool{}
+	users := map[string]bool{}
+	quotas := map[metadata.QuotaEntity]bool{}
 	for _, a := range image.ACLs.All() {
 		acls[a] = true
 	}
@@ -124,7 +126,8 @@ func (s ClusterState) commands(image *metadata.Image) (all []metadata.Command) {
 			n++
 		}
 		c := &metadata.AlterCredentials{Set: rest[:n], Secret: []byte(rand.Text())}
-		all, rest = append(all, metadata.Command{AlterCredentials: c}), rest[n:]
+		all = append(all, metadata.Command{AlterCredentials: c})
+		rest = rest[n:]
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(s.GroupConfigs)) {

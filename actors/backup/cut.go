@@ -202,11 +202,13 @@ func (c *cut) mark(ctx context.Context) error {
 		}
 		topics := slices.DeleteFunc(selectTopics(image, c.Selects), func(t *metadata.Topic) bool {
 			// A topic whose restore finished after the first pass has no offsets in this cut.
-			return passOf(t) != pass || c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
+			wasRestoring := c.image != nil && c.image.ByID[t.ID] != nil && c.image.ByID[t.ID].Restoring
+			return passOf(t) != pass || wasRestoring
 		})
 
 		c.findLeaders(topics)
-		c.image, c.topics = image, append(c.topics, topics...)
+		c.image = image
+		c.topics = append(c.topics, topics...)
 		c.broadcast(ctx, StepMark, c.healthy(topics))
 	}
 
@@ -222,8 +224,10 @@ func (c *cut) release(ctx context.Context) {
 func selectTopics(image *metadata.Image, selects func(topic string) bool) (topics []*metadata.Topic) {
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
-		if name != metadata.TransactionState && !t.Restoring &&
-			(t.Internal || image.RegistryOwns(name) || selects(name)) {
+		if name == metadata.TransactionState || t.Restoring {
+			continue
+		}
+		if t.Internal || image.RegistryOwns(name) || selects(name) {
 			topics = append(topics, t)
 		}
 	}
@@ -255,11 +259,13 @@ func (c *cut) broadcast(ctx context.Context, step Step, topics []*metadata.Topic
 	}
 
 	nodes := slices.Sorted(maps.Keys(groups))
-	results, errs := make([]StepResult, len(nodes)), make([]error, len(nodes))
+	results := make([]StepResult, len(nodes))
+	errs := make([]error, len(nodes))
 	var calls []func()
 	for i, node := range nodes {
 		calls = append(calls, func() {
-			results[i], errs[i] = c.source.Step(ctx, node, StepRequest{c.token, step, groups[node]})
+			req := StepRequest{Token: c.token, Step: step, RaftGroups: groups[node]}
+			results[i], errs[i] = c.source.Step(ctx, node, req)
 		})
 	}
 	actors.RunConcurrently(c.runtime, calls...)

@@ -48,16 +48,17 @@ func (r DeleteRequest) validate(clusterID string, points []PointInfo) error {
 }
 
 func (r DeleteRequest) selects(p PointInfo) bool {
-	return r.All || slices.Contains(r.Points, p.ID) || !r.Before.IsZero() && p.Time <= r.Before.UnixMilli()
+	isOld := !r.Before.IsZero() && p.Time <= r.Before.UnixMilli()
+	return r.All || slices.Contains(r.Points, p.ID) || isOld
 }
 
 // Delete deletes restore points of the cluster, and then releases the objects and holds that the
 // remaining points do not need. The second step also completes any interrupted deletion.
-func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracker) (d Deletion, _ error) {
+func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracker) (deletion Deletion, _ error) {
 	progress.startPhase("reading the restore points", 0)
 	image, err := w.Source.CurrentImage()
 	if err != nil {
-		return d, err
+		return deletion, err
 	}
 
 	points, err := w.List(ctx, image.BucketOwnerID())
@@ -65,40 +66,40 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 		err = req.validate(image.BucketOwnerID(), points)
 	}
 	if err != nil {
-		return d, err
+		return deletion, err
 	}
 
 	// Points with the same sequence number are deleted together; see generation.
 	var retained []PointInfo
-	for _, g := range generationsOf(points) {
-		if slices.ContainsFunc(g, req.selects) {
-			d.Points = append(d.Points, g...)
+	for _, sameSequence := range generationsOf(points) {
+		if slices.ContainsFunc(sameSequence, req.selects) {
+			deletion.Points = append(deletion.Points, sameSequence...)
 		} else {
-			retained = append(retained, g...)
+			retained = append(retained, sameSequence...)
 		}
 	}
 
 	inUse := pointsInUse(image)
-	if i := slices.IndexFunc(d.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
-		id := d.Points[i].ID
-		return d, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
+	if i := slices.IndexFunc(deletion.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
+		id := deletion.Points[i].ID
+		return deletion, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
 			inUse[id], id)
 	}
 
-	if d.LastCopies, err = w.lastCopies(ctx, d.Points, retained); err != nil || req.DryRun {
-		return d, err
+	if deletion.LastCopies, err = w.lastCopies(ctx, deletion.Points, retained); err != nil || req.DryRun {
+		return deletion, err
 	}
-	if len(d.LastCopies) > 0 && !req.AcceptDataLoss {
-		return d, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
-			strings.Join(d.LastCopies, ", "))
+	if len(deletion.LastCopies) > 0 && !req.AcceptDataLoss {
+		return deletion, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
+			strings.Join(deletion.LastCopies, ", "))
 	}
 
 	progress.startPhase("deleting objects", 0)
-	if err := w.remove(ctx, image, d.Points, retained); err != nil {
-		return d, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
+	if err := w.remove(ctx, image, deletion.Points, retained); err != nil {
+		return deletion, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
 			"if the points are no longer listed", err)
 	}
-	return d, nil
+	return deletion, nil
 }
 
 // lastCopies returns the names of the topics that only the deleted points contain.
@@ -123,7 +124,9 @@ func (w *Writer) lastCopies(ctx context.Context, deleted, retained []PointInfo) 
 
 func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, retained []PointInfo) error {
 	// The sweeps delete the uploads of failed attempts.
-	w.uploaded, w.swept, w.clean = nil, sweepResult{}, nil
+	w.uploaded = nil
+	w.forgetSweeps()
+
 	if len(deleted) > 0 {
 		if err := w.putTombstone(ctx, deleted[len(deleted)-1]); err != nil {
 			return err
@@ -159,8 +162,14 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 	if len(retained) > 0 {
 		tail.after = retained[len(retained)-1].Sequence
 	}
-	defer func() { w.swept, w.clean = sweepResult{}, nil }()
+	defer w.forgetSweeps()
 	return w.sweepGaps(ctx, image, retained, append(gapsOf(retained), tail))
+}
+
+// forgetSweeps makes the next sweep examine all objects again.
+func (w *Writer) forgetSweeps() {
+	w.swept = sweepResult{}
+	w.clean = nil
 }
 
 // putTombstone prevents the reuse of the sequence numbers up to p's. Otherwise, p would remain the
@@ -178,7 +187,8 @@ func (w *Writer) putTombstone(ctx context.Context, p PointInfo) error {
 }
 
 // lastDeletedSequence returns the highest sequence number that has a tombstone, or 0.
-func (w *Writer) lastDeletedSequence(ctx context.Context, clusterID string) (last uint64, _ error) {
+func (w *Writer) lastDeletedSequence(ctx context.Context, clusterID string) (uint64, error) {
+	var last uint64
 	err := w.Bucket.List(ctx, tombstonesDir(clusterID), func(o objstore.Object) bool {
 		if sequence, err := strconv.ParseUint(path.Base(o.Key), 10, 64); err == nil {
 			last = max(last, sequence)

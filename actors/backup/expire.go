@@ -47,7 +47,8 @@ func (w *Writer) Expire(ctx context.Context, image *metadata.Image, cutoff int64
 	inUse := pointsInUse(image)
 	var deleted, retained []PointInfo
 	for i, g := range all {
-		if expired[i] && !slices.ContainsFunc(g, func(p PointInfo) bool { return inUse[p.ID] != "" }) {
+		isInUse := slices.ContainsFunc(g, func(p PointInfo) bool { return inUse[p.ID] != "" })
+		if expired[i] && !isInUse {
 			deleted = append(deleted, g...)
 		} else {
 			retained = append(retained, g...)
@@ -83,13 +84,17 @@ func pointsInUse(image *metadata.Image) map[string]string {
 // whose time exceeds that of the latest point came from a fast clock, and expires with its
 // successor.
 func expiredByAge(all []generation, cutoff int64) []bool {
-	expired, latest := make([]bool, len(all)), all[len(all)-1][0].Time
+	expired := make([]bool, len(all))
+	latest := all[len(all)-1][0].Time
+
 	successorIsOld := false
 	for i, g := range slices.Backward(all) {
 		old := !slices.ContainsFunc(g, func(p PointInfo) bool {
-			return p.Time >= cutoff && (p.Time <= latest || !successorIsOld)
+			fromFastClock := p.Time > latest
+			return p.Time >= cutoff && (!fromFastClock || !successorIsOld)
 		})
-		expired[i], successorIsOld = old && i < len(all)-2, old
+		expired[i] = old && i < len(all)-2
+		successorIsOld = old
 	}
 	return expired
 }
@@ -164,7 +169,8 @@ func (w *Writer) forEachPoint(
 	ctx context.Context, points []PointInfo, visit func(p *Point, lost error) (more bool, _ error),
 ) error {
 	for chunk := range slices.Chunk(points, pointLoadConcurrency) {
-		loaded, errs := make([]*Point, len(chunk)), make([]error, len(chunk))
+		loaded := make([]*Point, len(chunk))
+		errs := make([]error, len(chunk))
 		var loads []func()
 		for i, info := range chunk {
 			loads = append(loads, func() { loaded[i], errs[i] = w.Load(ctx, info) })
@@ -221,7 +227,7 @@ func gapsOf(points []PointInfo) (gaps []gap) {
 	var previous uint64
 	for i, p := range points {
 		if i == 0 || p.Sequence > previous+1 {
-			gaps = append(gaps, gap{previous, p.Sequence})
+			gaps = append(gaps, gap{after: previous, upto: p.Sequence})
 		}
 		previous = p.Sequence
 	}
@@ -243,7 +249,8 @@ func (w *Writer) sweepGaps(ctx context.Context, image *metadata.Image, points []
 		if err != nil && !IsDataLoss(err) {
 			return err
 		}
-		clean[g], lost = err == nil, cmp.Or(lost, err)
+		clean[g] = err == nil
+		lost = cmp.Or(lost, err)
 	}
 	return lost
 }
@@ -256,7 +263,7 @@ type sweepResult struct {
 }
 
 func newSweepResult(g gap, logs map[string][]Partition) sweepResult {
-	r := sweepResult{g, make(map[string][sha256.Size]byte, len(logs))}
+	r := sweepResult{gap: g, digests: make(map[string][sha256.Size]byte, len(logs))}
 	for dir, versions := range logs {
 		var b []byte
 		for _, log := range versions {
@@ -309,7 +316,8 @@ func (w *Writer) sweep(ctx context.Context, image *metadata.Image, g gap, roots 
 		if dir != currentDir {
 			currentDir = dir
 			if live, err = w.referencedKeys(ctx, logs[dir]); IsDataLoss(err) {
-				lost, err = err, w.repairIfInherited(ctx, roots[0], dir)
+				lost = err
+				err = w.repairIfInherited(ctx, roots[0], dir)
 			}
 		}
 
@@ -347,8 +355,13 @@ func (r Repository) referencedKeys(ctx context.Context, logs []Partition) (map[s
 		keys[page.Key] = true
 		return r.loadPage(ctx, page)
 	}
+	visit := func(segment remotelog.Ref) bool {
+		keys[segment.Key] = true
+		return true
+	}
+
 	for _, log := range logs {
-		err := log.Segments.Walk(log.copyStart(), load, func(s remotelog.Ref) bool { keys[s.Key] = true; return true })
+		err := log.Segments.Walk(log.copyStart(), load, visit)
 		if err != nil {
 			return nil, err
 		}

@@ -47,7 +47,8 @@ func (f *failures) healthy(topics []*metadata.Topic) []*metadata.Topic {
 func (f *failures) firstIntolerable(topics []*metadata.Topic) error {
 	for _, t := range topics {
 		err := f.errorOf(t)
-		permanent := IsDataLoss(err) || f.known[t.ID] && !errors.Is(err, errCutObsolete)
+		failsAgain := f.known[t.ID] && !errors.Is(err, errCutObsolete)
+		permanent := IsDataLoss(err) || failsAgain
 		if err != nil && !permanent && !f.allowPartial {
 			return err
 		}

@@ -33,7 +33,7 @@ type dailyHold struct {
 }
 
 func newDailyHold(name string) dailyHold {
-	return dailyHold{name, make(map[string]tiering.Hold), make(map[string]int64)}
+	return dailyHold{name: name, byPrefix: make(map[string]tiering.Hold), ends: make(map[string]int64)}
 }
 
 // lacks reports whether the hold must be extended for a partition.
@@ -96,7 +96,9 @@ func (w *Writer) extendDailyHold(ctx context.Context, p *Point, c *cut, uploads 
 	uploads = slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool {
 		return c.errorOf(u.topic) != nil || !w.holds.lacks(u.dir, *u.Partition)
 	})
-	previous, next := w.holds, dailyHold{day + "-" + p.ID, maps.Clone(w.holds.byPrefix), maps.Clone(w.holds.ends)}
+	previous := w.holds
+	next := dailyHold{name: day + "-" + p.ID, byPrefix: maps.Clone(previous.byPrefix), ends: maps.Clone(previous.ends)}
+
 	var mu sync.Mutex
 	err := w.forEachUpload(ctx, c, uploads, func(ctx context.Context, u *upload) error {
 		return next.extend(ctx, w.Bucket, &mu, u.dir, *u.Partition)
@@ -148,7 +150,9 @@ func (w *Writer) releaseHolds(
 		name := path.Base(o.Key)
 		day := name[:min(len(name), len(dayHoldName(0)))]
 		replaced := narrowed[day] != "" && narrowed[day] != name
-		if strings.HasPrefix(name, cutHoldPrefix) || strings.HasPrefix(name, dayHoldPrefix) && (!days[day] || replaced) {
+		isCutHold := strings.HasPrefix(name, cutHoldPrefix)
+		isObsoleteDayHold := strings.HasPrefix(name, dayHoldPrefix) && (!days[day] || replaced)
+		if isCutHold || isObsoleteDayHold {
 			unneeded = append(unneeded, o.Key)
 			if name == w.holds.name {
 				w.holds = dailyHold{}

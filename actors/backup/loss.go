@@ -58,7 +58,8 @@ func (p *restorePlan) hasExpiredSegments(t *topicRestore, nowMS int64) bool {
 
 	return slices.ContainsFunc(t.source.Partitions, func(log Partition) bool {
 		return slices.ContainsFunc(slices.Concat(log.Tiered, log.Segments), func(s remotelog.Ref) bool {
-			return s.End > log.Start && s.MaxTimestamp >= 0 && nowMS-s.MaxTimestamp > policy.RetentionMS
+			isExpired := s.MaxTimestamp >= 0 && nowMS-s.MaxTimestamp > policy.RetentionMS
+			return s.End > log.Start && isExpired
 		})
 	})
 }
@@ -70,7 +71,8 @@ func (r Repository) findMissingTiered(ctx context.Context, topics []*topicRestor
 	for _, t := range topics {
 		for i, log := range t.source.Partitions {
 			if len(log.Tiered) > 0 {
-				names, logs = append(names, fmt.Sprintf("%s-%d", t.source.Name, i)), append(logs, log)
+				names = append(names, fmt.Sprintf("%s-%d", t.source.Name, i))
+				logs = append(logs, log)
 			}
 		}
 	}
@@ -79,7 +81,8 @@ func (r Repository) findMissingTiered(ctx context.Context, topics []*topicRestor
 	err := r.forEachIndex(ctx, maxConcurrency, len(logs), func(ctx context.Context, i int) error {
 		err := r.checkTieredObjects(ctx, logs[i])
 		if IsDataLoss(err) {
-			missing[i], err = fmt.Sprintf("%s (%v)", names[i], err), nil
+			missing[i] = fmt.Sprintf("%s (%v)", names[i], err)
+			return nil
 		}
 		return err
 	})

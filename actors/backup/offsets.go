@@ -58,10 +58,13 @@ func (i topicIndex) lookup(name string) (id [16]byte, partitions int) {
 }
 
 func newTopicIndex() topicIndex {
-	return topicIndex{make(map[string]*topicRestore), make(map[[16]byte]*topicRestore)}
+	return topicIndex{byName: make(map[string]*topicRestore), byID: make(map[[16]byte]*topicRestore)}
 }
 
-func (i topicIndex) add(t *topicRestore) { i.byName[t.source.Name], i.byID[t.source.topicID()] = t, t }
+func (i topicIndex) add(t *topicRestore) {
+	i.byName[t.source.Name] = t
+	i.byID[t.source.topicID()] = t
+}
 
 // offsetsRestore is the restore of the offsets of some topics from one coordinator topic.
 type offsetsRestore struct {
@@ -85,7 +88,7 @@ func (r *Restorer) planOffsets(ctx context.Context, plan *restorePlan) error {
 				return err
 			}
 			for _, c := range copies {
-				plan.offsets = append(plan.offsets, offsetsRestore{c.Topic, indexes[t.point]})
+				plan.offsets = append(plan.offsets, offsetsRestore{logs: c.Topic, topics: indexes[t.point]})
 			}
 		}
 		indexes[t.point].add(t)
@@ -120,12 +123,13 @@ func (r *Restorer) restoreOffsets(ctx context.Context, all []offsetsRestore, pro
 }
 
 // loadGroups returns the requests that restore the groups in a partition of the offsets topic.
-func (r Repository) loadGroups(ctx context.Context, log Partition, x topicIndex) (all []GroupRequest, _ error) {
+func (r Repository) loadGroups(ctx context.Context, log Partition, x topicIndex) ([]GroupRequest, error) {
 	c := group.New(group.Config{}, newNonce)
 	if err := r.replay(ctx, log, c); err != nil {
 		return nil, err
 	}
 
+	var all []GroupRequest
 	for _, id := range c.GroupIDs() {
 		more, err := x.groupRequests(c, id)
 		if err != nil {
@@ -150,7 +154,8 @@ func (r *Restorer) restoreGroups(ctx context.Context, log Partition, x topicInde
 	})
 }
 
-func (i topicIndex) groupRequests(c *group.Coordinator, id string) (all []GroupRequest, _ error) {
+func (i topicIndex) groupRequests(c *group.Coordinator, id string) ([]GroupRequest, error) {
+	var all []GroupRequest
 	for _, o := range c.FetchAll(id, i.lookup) {
 		t := i.byName[o.Topic]
 		if o.Corrupt {

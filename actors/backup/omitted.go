@@ -29,10 +29,11 @@ type topicCopy struct {
 // policy to those that p lacks, and reports the outcome for each.
 func (r *Restorer) selectCopies(
 	ctx context.Context, p *Point, plan *restorePlan, selects func(name string, internal bool) bool,
-) (copies []topicCopy, _ error) {
+) ([]topicCopy, error) {
+	var copies []topicCopy
 	for i, t := range p.Topics {
 		if selects(t.Name, t.Internal) {
-			copies = append(copies, topicCopy{&p.Topics[i], p})
+			copies = append(copies, topicCopy{Topic: &p.Topics[i], point: p})
 		}
 	}
 
@@ -112,7 +113,7 @@ func (r Repository) findEarlierCopies(
 	_, err = r.findLatest(ctx, points, func(earlier *Point) bool {
 		for _, o := range missing {
 			if t := earlier.Topic(o.Name); t != nil && t.ID == o.ID && found[o.ID].Topic == nil {
-				found[o.ID] = topicCopy{t, earlier}
+				found[o.ID] = topicCopy{Topic: t, point: earlier}
 			}
 		}
 		return len(found) == len(missing)

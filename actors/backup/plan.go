@@ -89,7 +89,8 @@ func PlanCreate(image *metadata.Image, selects func(topic string) bool) (r Repor
 	var exists, selected bool
 	for name, t := range image.Topics {
 		if !t.Internal {
-			exists, selected = true, selected || selects(name)
+			exists = true
+			selected = selected || selects(name)
 		}
 	}
 	if exists && !selected {
@@ -168,7 +169,8 @@ func (req RestoreRequest) resumes(t *metadata.Topic) bool {
 // findPoint selects the point. Unless the request names one, an interrupted restore continues with
 // its original point.
 func (r *Restorer) findPoint(ctx context.Context, req RestoreRequest, image *metadata.Image) (*Point, error) {
-	s, unfinished := req.Selector, UnfinishedRestores(image)
+	s := req.Selector
+	unfinished := UnfinishedRestores(image)
 	for _, name := range slices.Sorted(maps.Keys(unfinished)) {
 		if s.Point == "" && req.resumes(image.Topics[name]) {
 			s.Point = unfinished[name]
@@ -235,7 +237,8 @@ func (r *Restorer) plan(
 	}
 	plan.report.Warnings = r.selectionWarnings(ctx, req.Selector, p)
 	for _, t := range image.Topics {
-		plan.inUse = plan.inUse || !t.Internal && !t.Restoring
+		isAvailable := !t.Internal && !t.Restoring
+		plan.inUse = plan.inUse || isAvailable
 	}
 
 	if req.Topic == "" {
@@ -278,7 +281,8 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 		}
 		existing := plan.image.Topics[name]
 		skipped := plan.SkipExisting && existing != nil && !existing.Restoring
-		return !internal && (!skipped || plan.point.Omission(name) == nil)
+		skipsOmitted := skipped && plan.point.Omission(name) != nil
+		return !internal && !skipsOmitted
 	})
 	if err != nil {
 		return err
@@ -296,7 +300,8 @@ func (r *Restorer) planTopics(ctx context.Context, plan *restorePlan) error {
 		if err != nil {
 			return fmt.Errorf("cannot restore topic %q: %w", t.Name, err)
 		}
-		plan.report.Topics = append(plan.report.Topics, TopicReport{t.Name, action, t.Partitions, c.Bytes()})
+		plan.report.Topics = append(plan.report.Topics,
+			TopicReport{Name: t.Name, Action: action, Partitions: t.Partitions, Bytes: c.Bytes()})
 		if action == ActionMerge {
 			continue
 		}
@@ -317,11 +322,15 @@ func (p *restorePlan) planClusterState() error {
 	addsAccess := len(s.ACLs)+len(s.Credentials) > 0
 	if addsAccess && p.SkipAccessControl {
 		p.warnf("the restore omits %s; ensure that the existing ACLs protect the restored topics", s.describeAccess())
-		s.ACLs, s.Credentials, addsAccess = nil, nil, false
+		s.ACLs = nil
+		s.Credentials = nil
+		addsAccess = false
 	}
 
 	p.state = s
-	p.report.ACLs, p.report.Quotas, p.report.Credentials = len(s.ACLs), len(s.Quotas), len(s.Credentials)
+	p.report.ACLs = len(s.ACLs)
+	p.report.Quotas = len(s.Quotas)
+	p.report.Credentials = len(s.Credentials)
 
 	if addsAccess && p.inUse {
 		err := fmt.Errorf("the restore would add %s, which may have been deleted deliberately: "+
@@ -366,7 +375,8 @@ func (r *Restorer) validateTopic(t *topicRestore, plan *restorePlan) error {
 	maps.Copy(n.Configs, t.Configs)
 
 	err := r.Target.ValidateTopic(n)
-	t.AllowConflicts, n.AllowConflicts = true, true
+	t.AllowConflicts = true
+	n.AllowConflicts = true
 	if protocol.Code(err) != kerr.InvalidConfig.Code || len(plan.Configs) > 0 {
 		return err
 	}
@@ -384,7 +394,8 @@ func (r *Restorer) chooseAction(t *topicRestore, existing *metadata.Topic, plan 
 	case existing == nil:
 		return ActionCreate, r.validateTopic(t, plan)
 	case sameSource(existing.RestoredFrom, t.Origin) && existing.Restoring:
-		t.id, t.Configs = existing.ID, existing.Configs
+		t.id = existing.ID
+		t.Configs = existing.Configs
 		for _, name := range slices.Sorted(maps.Keys(req.Configs)) {
 			if v, err := configdef.ParseTopic(name, req.Configs[name]); err != nil || v.Text() != t.Configs[name] {
 				return "", fmt.Errorf("the interrupted restore has a different %s: use `troupe topic alter`", name)
@@ -413,8 +424,8 @@ func (p *restorePlan) topicConfigs(source *Topic) map[string]string {
 	configs := make(map[string]string)
 	for name, v := range source.Inherited {
 		s := configdef.Topic(name)
-		if s != nil && s.Copy.Restore == configdef.RestoreEffective &&
-			v != p.local.TopicSetting(p.image, &metadata.Topic{}, name).Text() {
+		restoresEffective := s != nil && s.Copy.Restore == configdef.RestoreEffective
+		if restoresEffective && v != p.local.TopicSetting(p.image, &metadata.Topic{}, name).Text() {
 			configs[name] = v
 		}
 	}

@@ -248,8 +248,8 @@ func parsePointKey(key string) (_ PointInfo, ok bool) {
 	sequence, _ := strconv.ParseUint(m[3], 10, 64) // The pattern allows only ten digits.
 	// This layout also accepts the keys of version 1, so that Load can report their version.
 	at, err := time.Parse("20060102T150405Z", m[4])
-	return PointInfo{ClusterID: m[1], ID: m[2], Sequence: sequence, Time: at.UnixMilli(), Partial: m[5] != ""},
-		err == nil
+	info := PointInfo{ClusterID: m[1], ID: m[2], Sequence: sequence, Time: at.UnixMilli(), Partial: m[5] != ""}
+	return info, err == nil
 }
 
 func (p PointInfo) key() string {

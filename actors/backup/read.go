@@ -36,8 +36,10 @@ func (r Repository) forEachWindow(
 	load := func(page remotelog.Ref) (remotelog.Manifest, error) { return r.loadPage(ctx, page) }
 
 	err := m.Walk(from, load, func(s remotelog.Ref) bool {
-		if len(window) == windowSegments || len(window) > 0 && window.Bytes()+s.Bytes > windowBytes {
-			visitErr, window = visit(window), nil
+		exceedsBytes := len(window) > 0 && window.Bytes()+s.Bytes > windowBytes
+		if len(window) == windowSegments || exceedsBytes {
+			visitErr = visit(window)
+			window = nil
 		}
 		window = append(window, s)
 		return visitErr == nil && ctx.Err() == nil
@@ -110,7 +112,9 @@ type downloadBudget struct {
 const downloadBudgetMiB = 32
 
 func (r Repository) newDownloadBudget() downloadBudget {
-	d := downloadBudget{r.runtime, actors.NewSemaphore(), make(chan struct{}, downloadBudgetMiB)}
+	d := downloadBudget{
+		runtime: r.runtime, acquiring: actors.NewSemaphore(), free: make(chan struct{}, downloadBudgetMiB),
+	}
 	d.release(downloadBudgetMiB)
 	return d
 }
@@ -127,8 +131,9 @@ func (d downloadBudget) run(ctx context.Context, s remotelog.Ref, download func(
 		return ctx.Err()
 	}
 
+	neededMiB := min(s.Bytes>>20+1, downloadBudgetMiB/2)
 	var held int64
-	for held < min(s.Bytes>>20+1, downloadBudgetMiB/2) && d.runtime.Wait(actors.Forever, d.free, ctx.Done()) == 0 {
+	for held < neededMiB && d.runtime.Wait(actors.Forever, d.free, ctx.Done()) == 0 {
 		held++
 	}
 	d.acquiring.Release()
@@ -149,7 +154,9 @@ func (r Repository) findLatest(ctx context.Context, points []PointInfo, matches 
 	for n := 1; len(points) > 0; { // The latest point usually matches.
 		window := points[max(len(points)-n, 0):]
 		points = points[:len(points)-len(window)]
-		objects, errs := make([][]byte, len(window)), make([]error, len(window))
+
+		objects := make([][]byte, len(window))
+		errs := make([]error, len(window))
 		if err := r.forEachIndex(ctx, maxConcurrency, len(window), func(ctx context.Context, i int) error {
 			objects[i], errs[i] = r.Bucket.Get(ctx, window[i].key(), 0, -1)
 			return nil

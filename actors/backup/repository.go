@@ -25,11 +25,12 @@ type Repository struct {
 var clusterIDPattern = regexp.MustCompile(`^[\w-]{1,64}$`)
 
 // List returns a cluster's restore points, oldest first.
-func (r Repository) List(ctx context.Context, clusterID string) (points []PointInfo, _ error) {
+func (r Repository) List(ctx context.Context, clusterID string) ([]PointInfo, error) {
 	if !clusterIDPattern.MatchString(clusterID) {
 		return nil, fmt.Errorf("invalid cluster ID %q", clusterID)
 	}
 
+	var points []PointInfo
 	err := r.Bucket.List(ctx, pointsDir(clusterID), func(o objstore.Object) bool {
 		if p, ok := parsePointKey(o.Key); ok {
 			points = append(points, p)
@@ -106,7 +107,8 @@ func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) 
 	}
 
 	points = slices.DeleteFunc(points, func(info PointInfo) bool {
-		return s.Point != "" && s.Point != info.ID || !s.allowsTime(info.Time)
+		isOtherPoint := s.Point != "" && s.Point != info.ID
+		return isOtherPoint || !s.allowsTime(info.Time)
 	})
 
 	var lacking *OmittedTopic
@@ -170,7 +172,7 @@ func (r Repository) selectionWarnings(ctx context.Context, s Selector, p *Point)
 	hasTopic := func(i int) bool {
 		other := load(i)
 		t, o := other.Topic(s.Topic), other.Omission(s.Topic)
-		return t != nil && t.ID == id || o != nil && o.ID == id
+		return (t != nil && t.ID == id) || (o != nil && o.ID == id)
 	}
 	if at == 0 || hasTopic(0) {
 		return all

@@ -166,7 +166,10 @@ func (r *Restorer) restoreLogs(ctx context.Context, plan *restorePlan, ownerID s
 	budget := r.newDownloadBudget()
 	for _, t := range plan.topics {
 		for i := range int32(t.Partitions) {
-			logs = append(logs, logRestore{r, t, i, plan.FromSource, ownerID, budget, progress})
+			logs = append(logs, logRestore{
+				Restorer: r, topic: t, index: i, fromSource: plan.FromSource,
+				ownerID: ownerID, budget: budget, progress: progress,
+			})
 		}
 	}
 
@@ -183,7 +186,10 @@ func (r *Restorer) restoreLogs(ctx context.Context, plan *restorePlan, ownerID s
 func (l logRestore) log() *Partition { return &l.topic.source.Partitions[l.index] }
 
 func (l logRestore) send(ctx context.Context, req ImportRequest) (int64, error) {
-	req.Topic, req.Partition, req.LogStart, req.FromSource = l.topic.id, l.index, l.log().Start, l.fromSource
+	req.Topic = l.topic.id
+	req.Partition = l.index
+	req.LogStart = l.log().Start
+	req.FromSource = l.fromSource
 	return l.Target.Import(ctx, req)
 }
 
@@ -251,7 +257,8 @@ func (r Repository) PrepareImport(ctx context.Context, req ImportRequest, end in
 	if err != nil {
 		return nil, err
 	}
-	out.Batches, out.End = batches, req.Segments.End()
+	out.Batches = batches
+	out.End = req.Segments.End()
 	return out, nil
 }
 

@@ -16,7 +16,7 @@ const (
 // NewRepository returns a Repository that retries failed requests. One operation can need thousands
 // of requests, and the providers' libraries retry neither timeouts nor truncated responses.
 func NewRepository(b objstore.Bucket, r actors.Runtime) Repository {
-	return Repository{retryingBucket{b, r}, r}
+	return Repository{Bucket: retryingBucket{Bucket: b, runtime: r}, runtime: r}
 }
 
 // retryingBucket relies on immutable objects: all writes of a key have the same content.
@@ -28,8 +28,12 @@ type retryingBucket struct {
 func (b retryingBucket) retry(ctx context.Context, request func() error) error {
 	for attempt := 1; ; attempt++ {
 		err := request()
-		if err == nil || IsDataLoss(err) || attempt == maxRequestAttempts ||
-			b.runtime.Wait(requestBackoff<<(attempt-1), ctx.Done()) == 0 {
+		if err == nil || IsDataLoss(err) || attempt == maxRequestAttempts {
+			return err
+		}
+
+		backoff := requestBackoff << (attempt - 1)
+		if canceled := b.runtime.Wait(backoff, ctx.Done()) == 0; canceled {
 			return err
 		}
 	}

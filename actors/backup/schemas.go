@@ -54,8 +54,12 @@ func (p *restorePlan) checkSchemaIDs() error {
 
 // isRelated reports whether local, which may be nil, is the topic original or a copy of it.
 func isRelated(local *metadata.Topic, original metadata.TopicID) bool {
-	return local != nil && (local.ID == original || originTopic(local) == original ||
-		local.Mirror != nil && local.Mirror.SourceID == original)
+	if local == nil {
+		return false
+	}
+
+	isMirror := local.Mirror != nil && local.Mirror.SourceID == original
+	return local.ID == original || originTopic(local) == original || isMirror
 }
 
 // usesLocalRegistry reports whether the plan restores records, but not the built-in registry's log.
@@ -67,7 +71,8 @@ func (p *restorePlan) usesLocalRegistry() bool {
 // mergesRegistry reports whether the request restores only _schemas, into an existing registry.
 func (p *restorePlan) mergesRegistry() bool {
 	local := p.image.Topics[metadata.Schemas]
-	return p.image.RegistryOwns(p.Topic) && p.NewName == "" && !p.SkipExisting && local != nil && !local.Restoring
+	registryExists := local != nil && !local.Restoring
+	return p.image.RegistryOwns(p.Topic) && p.NewName == "" && !p.SkipExisting && registryExists
 }
 
 // subjects returns the subjects of the topic's records. The default subjects follow the topic's

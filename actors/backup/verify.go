@@ -62,8 +62,9 @@ func (r Repository) Verify(ctx context.Context, req VerifyRequest, t *Tracker) (
 		return !v.selects(t.Name) || t.Name < req.ResumeFrom
 	})
 	for _, topic := range topics {
-		report.Topics = append(report.Topics,
-			TopicReport{topic.Name, ActionVerify, len(topic.Partitions), topic.Bytes()})
+		report.Topics = append(report.Topics, TopicReport{
+			Name: topic.Name, Action: ActionVerify, Partitions: len(topic.Partitions), Bytes: topic.Bytes(),
+		})
 	}
 
 	if !req.DryRun {
@@ -127,7 +128,7 @@ func (v *verifier) verifyLogs(ctx context.Context, topics []Topic) error {
 	var jobs []job
 	for i, t := range topics {
 		for index := range t.Partitions {
-			jobs = append(jobs, job{&topics[i], index})
+			jobs = append(jobs, job{topic: &topics[i], index: index})
 		}
 		if len(jobs) < maxConcurrency && i < len(topics)-1 {
 			continue

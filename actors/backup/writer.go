@@ -61,7 +61,10 @@ type Writer struct {
 }
 
 // StartFull makes the next point independent of all existing backup objects.
-func (w *Writer) StartFull() { w.uploaded, w.full = nil, true }
+func (w *Writer) StartFull() {
+	w.uploaded = nil
+	w.full = true
+}
 
 // CreateOptions controls one attempt to create a restore point.
 type CreateOptions struct {
@@ -120,13 +123,14 @@ func (w *Writer) Create(ctx context.Context, o CreateOptions, progress *Tracker)
 	}
 
 	w.finishRepairs(ctx)
-	created := Created{p.PointInfo, p.Omissions(), w.warnings}
+	created := Created{Point: p.PointInfo, Omitted: p.Omissions(), Warnings: w.warnings}
 	w.warnings = nil
 	return created, nil
 }
 
 // capture takes the cut, fills in p's positions and holds its tiered segments.
-func (w *Writer) capture(ctx context.Context, p *Point, c *cut, image *metadata.Image) (uploads []*upload, _ error) {
+func (w *Writer) capture(ctx context.Context, p *Point, c *cut, image *metadata.Image) ([]*upload, error) {
+	var uploads []*upload
 	err := w.suspendTieredDeletion(ctx, p.PointInfo, func() error {
 		if err := c.take(ctx, image); err != nil {
 			return err
@@ -191,9 +195,11 @@ func omitFailedTopics(p *Point, c *cut) error {
 			continue
 		}
 
-		omitted := OmittedTopic{Omission: Omission{t.Name, err.Error()}, ID: t.ID, Internal: t.Internal}
+		omitted := OmittedTopic{Omission: Omission{Name: t.Name, Reason: err.Error()}, ID: t.ID, Internal: t.Internal}
 		for _, log := range t.Partitions {
-			log.Start, log.End, log.Tiered = log.copyStart(), log.copyEnd(), nil
+			// Both bounds depend on Tiered, so it is cleared afterward.
+			log.Start, log.End = log.copyStart(), log.copyEnd()
+			log.Tiered = nil
 			omitted.Uploaded = append(omitted.Uploaded, log)
 		}
 		p.Omitted = append(p.Omitted, omitted)
@@ -202,13 +208,13 @@ func omitFailedTopics(p *Point, c *cut) error {
 		}
 	}
 
-	if first != nil && !slices.ContainsFunc(complete, func(t Topic) bool {
-		return !t.Internal && !c.image.RegistryOwns(t.Name)
-	}) {
+	hasRecords := func(t Topic) bool { return !t.Internal && !c.image.RegistryOwns(t.Name) }
+	if first != nil && !slices.ContainsFunc(complete, hasRecords) {
 		return fmt.Errorf("no selected topic could be backed up: %w", first)
 	}
 
-	p.Topics, p.Partial = complete, len(p.Omitted) > 0
+	p.Topics = complete
+	p.Partial = len(p.Omitted) > 0
 	return nil
 }
 
@@ -226,7 +232,8 @@ func (r Repository) Latest(ctx context.Context, clusterID string) (PointInfo, er
 // the same leader epochs as the current history.
 func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointInfo, error) {
 	latest, err := w.Latest(ctx, image.BucketOwnerID())
-	if err != nil || w.uploaded != nil && latest.ID == w.parent {
+	isLoaded := w.uploaded != nil && latest.ID == w.parent
+	if err != nil || isLoaded {
 		return latest, err
 	}
 
@@ -248,13 +255,15 @@ func (w *Writer) loadParent(ctx context.Context, image *metadata.Image) (PointIn
 		}
 	}
 
-	w.uploaded, w.repairs = parent.partitionsByDir(), make(map[string]bool)
+	w.uploaded = parent.partitionsByDir()
+	w.repairs = make(map[string]bool)
 	w.setParent(latest.ID, parent.Omitted)
 	return latest, nil
 }
 
 func (w *Writer) setParent(id string, omitted []OmittedTopic) {
-	w.parent, w.omitted = id, make(map[metadata.TopicID]bool)
+	w.parent = id
+	w.omitted = make(map[metadata.TopicID]bool)
 	for _, t := range omitted {
 		w.omitted[parseTopicID(t.ID)] = true
 	}
@@ -307,26 +316,30 @@ func (w *Writer) planUploads(p *Point, c *cut) (uploads []*upload) {
 // describe fills in the partition's position and its reusable segments.
 func (w *Writer) describe(ctx context.Context, u *upload) error {
 	previous, known := w.uploaded[u.dir]
-	at, err := w.Source.Describe(ctx, u.node,
-		DescribeRequest{u.cut.token, u.source.RaftGroup, previous.Segments.End() - 1, u.cut.pauseErr != nil})
+	position, err := w.Source.Describe(ctx, u.node, DescribeRequest{
+		Token: u.cut.token, RaftGroup: u.source.RaftGroup,
+		Probe: previous.Segments.End() - 1, Unpaused: u.cut.pauseErr != nil,
+	})
 	if err != nil {
 		return err
 	}
-	if at.InTransaction {
+	if position.InTransaction {
 		return fmt.Errorf("the partition has transactions, and commits could not be paused: %w", u.cut.pauseErr)
 	}
 
 	*u.Partition = Partition{
-		Start: at.Start, End: at.End, Tiered: at.Tiered.From(at.Start), Compacted: at.Compacted,
-		RecreatedAt: u.source.FirstOffset,
+		Start: position.Start, End: position.End, Tiered: position.Tiered.From(position.Start),
+		Compacted: position.Compacted, RecreatedAt: u.source.FirstOffset,
 	}
-	u.lastStable, u.overtaken = at.LastStable, known && previous.copyEnd() < at.Start
+	u.lastStable = position.LastStable
+	u.overtaken = known && previous.copyEnd() < position.Start
 
 	// Forced recovery can replace the end of a log. Compaction can remove the tombstones and
 	// markers that the old segments need.
-	sameHistory := previous.LastEpoch == at.ProbeEpoch && previous.Segments.End() <= at.End
-	if sameHistory && previous.Compacted == at.Compacted && previous.copyStart() <= u.copyStart() {
-		u.Segments, u.LastEpoch = slices.Clone(previous.Segments.From(u.copyStart())), previous.LastEpoch
+	sameHistory := previous.LastEpoch == position.ProbeEpoch && previous.Segments.End() <= position.End
+	if sameHistory && previous.Compacted == position.Compacted && previous.copyStart() <= u.copyStart() {
+		u.Segments = slices.Clone(previous.Segments.From(u.copyStart()))
+		u.LastEpoch = previous.LastEpoch
 	}
 	return nil
 }
@@ -383,7 +396,8 @@ const mergeRatio = 2
 // len(m). As in size-tiered compaction, the sizes of the trailing segments decrease geometrically.
 // Their number, and the number of times that a record is uploaded, are logarithmic in maxBytes.
 func mergeIndex(m remotelog.Manifest, maxBytes int64) int {
-	first, following := len(m), int64(0)
+	first := len(m)
+	var following int64
 	for i, s := range slices.Backward(m) {
 		if s.Level > 0 || s.Bytes+following >= maxBytes {
 			break
@@ -424,7 +438,9 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progres
 		// an included record.
 		return errCutObsolete
 	case got.Compacted != u.Compacted:
-		u.Segments, u.Compacted = nil, got.Compacted
+		// The log was compacted since the earlier segments were read, so the upload starts again.
+		u.Segments = nil
+		u.Compacted = got.Compacted
 	case got.Segment.Start != from || got.Segment.End <= u.copyEnd() || got.Segment.End > u.End:
 		return fmt.Errorf("segment covers offsets [%d, %d), expected a prefix of [%d, %d)",
 			got.Segment.Start, got.Segment.End, from, u.End)
@@ -435,7 +451,8 @@ func (w *Writer) uploadSegment(ctx context.Context, u *upload, keep int, progres
 			return fmt.Errorf("the metadata leader cannot read the uploaded segment; "+
 				"object.store.url must identify the same bucket on all nodes: %v", err)
 		}
-		u.Segments, u.LastEpoch = append(u.Segments[:keep:keep], got.Segment), got.LastEpoch
+		u.Segments = append(u.Segments[:keep:keep], got.Segment)
+		u.LastEpoch = got.LastEpoch
 	}
 
 	progress.add(0, got.Segment.Bytes)
