@@ -33,10 +33,12 @@ func (m *Manager) Cleanup(ctx context.Context, req tiering.CleanupRequest, t *ba
 		return backup.Report{}, err
 	}
 	defer release()
+
 	image, err := m.currentImage()
 	if err != nil {
 		return backup.Report{}, err
 	}
+
 	report, err := m.repository().Cleanup(ctx, image, tiering.Cleanup{
 		CleanupRequest: req, Owner: m.options.Owner, References: m.referencesOf,
 		Progress: func(description string) { t.Set(backup.Progress{Phase: description}) },
@@ -44,6 +46,7 @@ func (m *Manager) Cleanup(ctx context.Context, req tiering.CleanupRequest, t *ba
 	if err != nil {
 		return backup.Report{}, err
 	}
+
 	if !req.DryRun {
 		m.node.Log.Warn("deleted the objects of a former cluster", "event", "bucket.cleaned_up", "owner_id", req.OwnerID,
 			"deleted_objects", report.Deleted.Objects, "retained_objects", report.Retained.Objects)
@@ -58,10 +61,12 @@ func (m *Manager) referencesOf(ctx context.Context, t *metadata.Topic) (all tier
 		if !leader.Known {
 			return nil, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
 		}
+
 		log, err := call(ctx, m, remoteLogRPC, controlTimeout, leader.Node, remoteLogRequest{p.RaftGroup})
 		if err != nil {
 			return nil, err
 		}
+
 		holds, err := tiering.HoldsFor(ctx, m.repository().Bucket, log.Manifest, log.Start)
 		if err != nil {
 			return nil, err
@@ -78,6 +83,7 @@ func (m *Manager) handleRemoteLog(ctx context.Context, r remoteLogRequest) (remo
 	if ref == nil {
 		return remoteLog{}, errNotLeader
 	}
+
 	err := await(ctx, m, func(done func(*protocol.Error)) { ref.Send(&replica.Barrier{Epoch: v.Epoch, Done: done}) })
 	v = ref.View()
 	return remoteLog{v.LogStart, v.Remote()}, err

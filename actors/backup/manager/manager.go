@@ -175,6 +175,7 @@ func call[Req, Resp any](
 	if m.node.Stopped() {
 		return none, nodectx.ErrStopping
 	}
+
 	ctx, cancel := m.node.Timeout(ctx, timeout)
 	defer cancel()
 	return method.Call(ctx, m.options.RPCs, to, r)
@@ -188,7 +189,11 @@ func await[E any, P interface {
 }](ctx context.Context, m *Manager, start func(done func(P))) error {
 	var result P
 	finished := make(chan struct{})
-	start(func(err P) { result = err; close(finished) })
+	start(func(err P) {
+		result = err
+		close(finished)
+	})
+
 	switch {
 	case m.node.Wait(actors.Forever, finished, ctx.Done()) != 0:
 		return ctx.Err()
@@ -308,14 +313,17 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 	if err := m.checkSupported(); err != nil {
 		return backup.Report{}, err
 	}
+
 	image, err := m.currentImage() // also waits for an election
 	if err != nil {
 		return backup.Report{}, err
 	}
+
 	plan := backup.PlanCreate(image, m.topicFilter())
 	if req.DryRun {
 		return plan, nil
 	}
+
 	created, err := callMetaLeader(ctx, m, createRPC, req, t)
 	report := backup.Report{
 		Point: created.Point, Omitted: created.Omitted, Warnings: append(plan.Warnings, created.Warnings...),
@@ -323,6 +331,7 @@ func (m *Manager) Create(ctx context.Context, req backup.CreateRequest, t *backu
 	if err != nil {
 		return report, err
 	}
+
 	if !m.enabled() {
 		report.Warnings = append(report.Warnings, "continuous backup is off, so the point retains its records, "+
 			"including tiered segments, until a later backup expires it or you run `troupe backup delete`")
@@ -341,6 +350,7 @@ func (m *Manager) Delete(ctx context.Context, req backup.DeleteRequest, t *backu
 	if _, err := m.currentImage(); err != nil { // waits for an election
 		return backup.Report{}, err
 	}
+
 	d, err := callMetaLeader(ctx, m, deleteRPC, req, t)
 	return backup.Report{Deleted: d.Points, LastCopies: d.LastCopies}, err
 }
@@ -353,6 +363,7 @@ func callMetaLeader[Req, Resp any](
 	if leader < 0 {
 		return none, errNoMetaLeader
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	m.node.StartTask(func() {
@@ -362,6 +373,7 @@ func callMetaLeader[Req, Resp any](
 			}
 		}
 	})
+
 	resp, err := call(ctx, m, method, createTimeout, leader, req)
 	if err != nil && leader != m.node.ID && !errors.As(err, new(*transport.RemoteError)) {
 		err = fmt.Errorf("no response from the metadata leader, node %d: %w; repeat the command", leader, err)
@@ -376,6 +388,7 @@ func (m *Manager) Verify(ctx context.Context, req backup.VerifyRequest, t *backu
 		return backup.Report{}, err
 	}
 	defer release()
+
 	req.Lineage = backup.Lineage(m.node.Image())
 	if !req.FromSource { // Any cluster may request a repair, so the requests bypass the ownership check.
 		r = backup.NewRepository(m.options.Owner.Bucket, m.node)
@@ -390,14 +403,16 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 		return backup.Report{}, err
 	}
 	defer release()
+
 	to := target{m, new(topicadmin.Budget)}
 	r := backup.Restorer{Repository: repository, Runtime: m.node, Target: to, Local: m.node.Config}
 	if m.options.Owner != nil {
 		r.OwnBucket = m.repository().Bucket
 	}
+
 	report, err := r.Restore(ctx, req, t)
 	switch {
-	case req.DryRun:
+	case req.DryRun: // A dry run changes nothing, so it is not logged.
 	case err != nil:
 		m.node.Log.Warn("restore failed", "event", "backup.restore_failed", "point", report.Point.ID, "error", err)
 	default:

@@ -48,15 +48,18 @@ type markTable struct {
 func (t *markTable) begin(token string, now time.Time, replicas map[storage.RaftGroupID]retainer) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if isNew = t.token != token || t.marks == nil; isNew {
 		t.stopRetainingLocked()
 		t.token, t.marks, t.unretained = token, make(map[storage.RaftGroupID]mark), false
 		t.retainers = make(map[storage.RaftGroupID]retainer)
 	}
+
 	t.lastUsed = now
 	if t.unretained {
 		return isNew
 	}
+
 	for _, g := range slices.Sorted(maps.Keys(replicas)) {
 		t.retainers[g] = replicas[g]
 		replicas[g].Send(&replica.RetainLog{On: true})
@@ -102,6 +105,7 @@ func (t *markTable) get(token string, now time.Time, group storage.RaftGroupID) 
 	if t.token != token {
 		return mark{}, false
 	}
+
 	t.lastUsed = now
 	k, ok := t.marks[group]
 	k.retained = t.retainers[group] != nil

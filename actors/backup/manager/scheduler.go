@@ -78,6 +78,7 @@ func (m *Manager) Stats() Stats {
 	s := &m.scheduler
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	out := Stats{
 		Created: s.created, Partial: s.partial, Failed: s.failed,
 		UploadedBytes: m.uploadedBytes.Load(), RestoredBytes: m.restoredBytes.Load(),
@@ -85,11 +86,16 @@ func (m *Manager) Stats() Stats {
 	if !m.node.IsMetaLeader() {
 		return out
 	}
+
 	now := m.node.Now()
 	out.Status = backup.Status{
-		Enabled: m.enabled(), IntervalMS: m.interval().Milliseconds(), Latest: s.state.latest,
-		AgeMS: now.Sub(cmp.Or(s.state.latestTime, s.state.activeSince, now)).Milliseconds(), Progress: s.progress.Get(),
+		Enabled:    m.enabled(),
+		IntervalMS: m.interval().Milliseconds(),
+		Latest:     s.state.latest,
+		AgeMS:      now.Sub(cmp.Or(s.state.latestTime, s.state.activeSince, now)).Milliseconds(),
+		Progress:   s.progress.Get(),
 	}
+
 	if s.state.term == m.metaTerm() { // Otherwise another leader may have created a point since.
 		out.Omitted = s.state.omitted
 	}
@@ -148,6 +154,7 @@ func (m *Manager) runIfDue() {
 		// the error.
 		state = m.loadLatest(m.node.Context)
 	}
+
 	if state.isDue(now, m.interval()) {
 		_, _ = m.runBackup(m.node.Context, false) // The error is logged and reported by Stats.
 	}
@@ -161,6 +168,7 @@ func (m *Manager) loadLatest(ctx context.Context) schedulerState {
 	if err == nil && info.Partial {
 		p, err = m.repository().Load(ctx, info)
 	}
+
 	return m.scheduler.update(func(s *schedulerState) {
 		if err == nil && info.ID != "" {
 			s.setLatest(info, m.node.Now())
@@ -182,6 +190,7 @@ func (m *Manager) recordResult(c backup.Created, err error) {
 			state.setLatest(c.Point, now)
 			state.omitted, state.term = c.Omitted, m.metaTerm()
 		}
+
 		switch {
 		case err != nil:
 			s.failed++
@@ -202,6 +211,7 @@ func (m *Manager) handleCreate(ctx context.Context, req backup.CreateRequest) (b
 		return backup.Created{}, err
 	}
 	defer release()
+
 	c, err := m.runBackup(ctx, req.Full)
 	if err == nil { // Scheduled backups would flood the console's timeline.
 		m.node.Log.Info("manual backup finished", "event", "backup.created", "point", c.Point.ID)
@@ -218,19 +228,23 @@ func (m *Manager) handleDelete(ctx context.Context, req backup.DeleteRequest) (b
 		return backup.Deletion{}, err
 	}
 	defer release()
+
 	s := &m.scheduler
 	if m.node.Wait(actors.Forever, s.running, ctx.Done()) != 0 {
 		return backup.Deletion{}, ctx.Err()
 	}
 	defer s.running.Release()
 	defer s.progress.Set(backup.Progress{})
+
 	if err := m.prepareWriter(ctx); err != nil {
 		return backup.Deletion{}, err
 	}
+
 	d, err := s.writer.Delete(ctx, req, &s.progress)
 	if req.DryRun {
 		return d, err
 	}
+
 	if err == nil {
 		m.node.Log.Info("restore points deleted on request", "event", "backup.deleted", "points", len(d.Points),
 			"last_copies", len(d.LastCopies))
@@ -251,17 +265,20 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.Created, err
 	}
 	defer s.running.Release()
 	defer s.progress.Set(backup.Progress{})
+
 	start := m.node.Now()
 	c, err := m.createPoint(ctx, full)
 	if err != nil && (m.node.Stopped() || !m.node.IsMetaLeader()) {
 		s.writer = nil
 		return c, err // The next leader continues.
 	}
+
 	m.recordResult(c, err)
 	if err != nil {
 		m.node.Log.Warn("failed to create a restore point", "event", "backup.failed", "error", err)
 		return c, err
 	}
+
 	id := c.Point.ID
 	m.node.Log.Info("restore point created", "point", id, "bytes", s.progress.Get().Bytes,
 		"elapsed", m.node.Now().Sub(start))
@@ -275,6 +292,7 @@ func (m *Manager) runBackup(ctx context.Context, full bool) (backup.Created, err
 	for _, warning := range backup.PlanCreate(m.node.Image(), m.topicFilter()).Warnings {
 		m.node.Log.Warn("the restore point may not contain the intended topics", "point", id, "reason", warning)
 	}
+
 	if err = m.expireIfDue(ctx); err != nil {
 		m.node.Log.Warn("failed to delete expired backup objects; will retry", "error", err)
 		err = fmt.Errorf("delete expired backup objects: %w", err)
@@ -289,11 +307,13 @@ func (m *Manager) prepareWriter(ctx context.Context) error {
 	if err := m.checkSupported(); err != nil {
 		return err
 	}
+
 	s := &m.scheduler
 	s.progress.Set(backup.Progress{Phase: "confirming the ownership of the objects"})
 	if _, err := m.options.Owner.Acquire(ctx); err != nil {
 		return err
 	}
+
 	if term := m.metaTerm(); s.writer == nil || s.writerTerm != term {
 		s.writerTerm, s.writer = term, &backup.Writer{
 			Repository: m.repository(), Runtime: m.node, Source: source{m, term}, Local: m.node.Config,
@@ -307,10 +327,12 @@ func (m *Manager) createPoint(ctx context.Context, full bool) (backup.Created, e
 	if err := m.prepareWriter(ctx); err != nil {
 		return backup.Created{}, err
 	}
+
 	s := &m.scheduler
 	if full {
 		s.writer.StartFull()
 	}
+
 	for attempt := 1; ; attempt++ {
 		o := backup.CreateOptions{Selects: m.topicFilter(), AllowPartial: attempt == maxAttempts}
 		c, err := s.writer.Create(ctx, o, &s.progress)
@@ -328,17 +350,20 @@ func (m *Manager) expireIfDue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	now, retention := m.node.Now(), m.node.Config.Setting(image, "backup.retention.ms").Int()
 	clusterTime, known := m.options.Clock.At(now.UnixMilli())
 	if !known || retention < 0 ||
 		now.Sub(s.lastExpire).Milliseconds() < min(retention, maxExpireInterval.Milliseconds()) {
 		return nil
 	}
+
 	s.progress.Set(backup.Progress{Phase: "deleting expired objects"})
 	expired, err := s.writer.Expire(ctx, image, min(now.UnixMilli(), clusterTime)-retention)
 	if expired > 0 {
 		m.node.Log.Info("expired restore points deleted", "points", expired)
 	}
+
 	if err == nil || backup.IsDataLoss(err) { // An immediate retry would not find the lost object.
 		s.lastExpire = now
 		err = cmp.Or(err, m.options.Owner.NarrowHolds(ctx, m.referencesOf))

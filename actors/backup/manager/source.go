@@ -114,6 +114,7 @@ func (m *Manager) pauseCommits(ctx context.Context, r backup.StepRequest) backup
 			if c.PauseCommits(now, r.Token) {
 				return nil
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			for _, e := range c.PendingCommits() {
@@ -124,6 +125,7 @@ func (m *Manager) pauseCommits(ctx context.Context, r backup.StepRequest) backup
 		if len(failures) > 0 {
 			return backup.StepResult{Failures: failures}
 		}
+
 		if !recent || m.node.Now().After(deadline) {
 			var unmarked []string
 			for _, e := range pending {
@@ -132,6 +134,7 @@ func (m *Manager) pauseCommits(ctx context.Context, r backup.StepRequest) backup
 			slices.Sort(unmarked)
 			return backup.StepResult{Unmarked: slices.Compact(unmarked)}
 		}
+
 		m.node.Sleep(drainPollInterval)
 	}
 }
@@ -144,12 +147,14 @@ func (m *Manager) awaitEach(
 		group storage.RaftGroupID
 		err   *protocol.Error
 	}
+
 	results := nodectx.NewCollectorExpecting[result](len(groups))
 	failures := make(map[storage.RaftGroupID]string, len(groups))
 	for _, g := range groups {
 		failures[g] = "the partition did not respond in time"
 		start(g, func(err *protocol.Error) { results.Add(result{g, err}) })
 	}
+
 	for _, r := range results.Wait(ctx, m.node) {
 		delete(failures, r.group)
 		if r.err != nil {
@@ -205,9 +210,11 @@ func (m *Manager) markLogs(ctx context.Context, r backup.StepRequest) map[storag
 			retainers[g] = ref
 		}
 	}
+
 	if isNew := m.marks.begin(r.Token, m.node.Now(), retainers); isNew {
 		m.node.StartTask(func() { m.limitRetention(r.Token) })
 	}
+
 	failures := m.awaitBarriers(ctx, r.RaftGroups)
 	marks := make(map[storage.RaftGroupID]mark, len(r.RaftGroups))
 	for _, g := range r.RaftGroups {
@@ -218,6 +225,7 @@ func (m *Manager) markLogs(ctx context.Context, r backup.StepRequest) map[storag
 		if _, failed := failures[g]; failed {
 			continue
 		}
+
 		log := v.Log
 		log.SetCaches(nil, nil) // Do not retain cached records, and never switch to a newer view.
 		marks[g] = mark{epoch: v.Epoch, log: &log, Position: backup.Position{
@@ -225,6 +233,7 @@ func (m *Manager) markLogs(ctx context.Context, r backup.StepRequest) map[storag
 			Tiered: v.Remote(),
 		}}
 	}
+
 	m.marks.add(r.Token, marks)
 	return failures
 }
@@ -246,6 +255,7 @@ func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) 
 	if !ok || ref == nil {
 		return backup.Position{}, errNoMark
 	}
+
 	m.marks.setUploaded(r.Token, r.RaftGroup, r.Probe+1 == k.End || max(k.Start, k.Tiered.End()) >= k.End)
 	k.ProbeEpoch = ref.View().EpochOf(r.Probe)
 	err := await(ctx, m, func(done func(*protocol.Error)) {
@@ -254,6 +264,9 @@ func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) 
 	if err != nil || !r.Unpaused {
 		return k.Position, err
 	}
+
+	// Commits continued during the cut, so the position is consistent only if no transaction has
+	// used the partition (ADR 27).
 	err = await(ctx, m, func(done func(*protocol.Error)) { ref.Send(&replica.Barrier{Epoch: k.epoch, Done: done}) })
 	k.InTransaction = k.LastStable < k.End
 	if err == nil && !k.InTransaction {
@@ -274,6 +287,7 @@ func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) 
 		if err != nil {
 			return false, fmt.Errorf("read offset %d: %w", offset, err)
 		}
+
 		// Compaction can remove the batches of a transaction, and an empty read proves nothing.
 		found = len(chunks) == 0 || log.Source().Cleaned.Upto > from
 		offset = logreader.ForEachBatch(chunks, func(b batch.Batch) { found = found || b.Transactional() })
@@ -289,6 +303,7 @@ func (m *Manager) readSegment(r backup.UploadRequest) (object []byte, out backup
 	if !ok || ref == nil {
 		return nil, out, errNoMark
 	}
+
 	if before := ref.View(); before.LogStart == k.Start || !k.retained {
 		object, out.Segment, err = buildSegment(&before.Log, r.From, r.To)
 		after := ref.View() // A read switches to a newer view if its entries were reclaimed.
@@ -297,6 +312,7 @@ func (m *Manager) readSegment(r backup.UploadRequest) (object []byte, out backup
 			return object, out, err
 		}
 	}
+
 	if k.retained {
 		if object, out.Segment, err = buildSegment(k.log, r.From, r.To); err == nil {
 			out.LastEpoch, out.Compacted = k.log.EpochOf(out.Segment.End-1), k.Compacted
@@ -312,16 +328,19 @@ func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (bac
 		return backup.UploadResult{}, err
 	}
 	defer release()
+
 	object, out, err := m.readSegment(r)
 	if err != nil || out.Deleted {
 		return out, err
 	}
 	m.marks.setUploaded(r.Token, r.RaftGroup, out.Segment.End == r.To)
+
 	m.uploadRate.SetRate(float64(m.node.Setting("backup.upload.max.bytes.per.second").Int()))
 	delay := m.uploadRate.Reserve(m.node.Now(), len(object))
 	if delay > 0 && m.node.Wait(delay, ctx.Done()) == 0 {
 		return out, fmt.Errorf("wait for backup.upload.max.bytes.per.second: %w", ctx.Err())
 	}
+
 	out.Segment.Key, out.Segment.Created = r.Key, m.node.Now().UnixMilli()
 	if err := m.repository().Bucket.Put(ctx, r.Key, object); err != nil {
 		return out, err
@@ -338,6 +357,7 @@ func buildSegment(log *logreader.Log, from, to int64) ([]byte, remotelog.Ref, er
 		offset := w.End()
 		limits := logreader.Limits{MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: to, Class: iosched.Upload}
 		chunks, err := log.ReadBlocking(offset, limits)
+
 		logreader.ForEachBatch(chunks, func(b batch.Batch) {
 			if invalid := b.CheckStored(); invalid != nil {
 				err = invalid
@@ -351,6 +371,7 @@ func buildSegment(log *logreader.Log, from, to int64) ([]byte, remotelog.Ref, er
 			return nil, remotelog.Ref{}, fmt.Errorf("read offset %d: %w", offset, err)
 		}
 	}
+
 	object, segment := w.Finish(w.End(), nil)
 	return object, segment, nil
 }

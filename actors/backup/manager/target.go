@@ -110,6 +110,7 @@ func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metad
 		if topic == nil || !topic.Restoring {
 			return errNotRestoring
 		}
+
 		err := step(topic)
 		deadline = cmp.Or(deadline, n.Now().Add(retryTimeout))
 		if err == nil || errors.As(err, new(permanentError)) || n.Now().After(deadline) ||
@@ -126,6 +127,7 @@ func callLeader[Req any](
 	if !l.Known {
 		return 0, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
 	}
+
 	got, err := call(ctx, m, method, transferTimeout, l.Node, r)
 	if got.Permanent != "" {
 		return 0, permanentError(got.Permanent)
@@ -150,6 +152,7 @@ func (t target) internalTopic(ctx context.Context, name string) (*metadata.Topic
 			return nil, fmt.Errorf("create %s: %w", name, err)
 		}
 	}
+
 	if topic := t.m.node.Image().Topics[name]; topic != nil {
 		return topic, nil
 	}
@@ -164,6 +167,7 @@ func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
 				return err
 			}
 		}
+
 		topic, err := t.internalTopic(ctx, metadata.ConsumerOffsets)
 		if err == nil {
 			p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
@@ -179,6 +183,7 @@ func (t target) RestoreShare(ctx context.Context, key sharestate.Key, s sharedel
 		if _, err := t.internalTopic(ctx, metadata.ShareGroupState); err != nil {
 			return err
 		}
+
 		ctx, cancel := t.m.node.Timeout(ctx, controlTimeout)
 		defer cancel()
 		return await(ctx, t.m, func(done func(*kerr.Error)) {
@@ -212,6 +217,7 @@ func (m *Manager) handleImport(ctx context.Context, r backup.ImportRequest) (res
 	if r.Partition < 0 || int(r.Partition) >= len(t.Partitions) {
 		return resultOf(0, kerr.UnknownTopicOrPartition)
 	}
+
 	ref, v := m.leaderView(t.Partitions[r.Partition].RaftGroup)
 	switch {
 	case ref == nil:
@@ -234,21 +240,25 @@ func (m *Manager) importBatches(
 	if err != nil {
 		return permanentError(fmt.Sprintf("node %d: %v", m.node.ID, err))
 	}
+
 	release, err := m.acquireTransfer(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	v := ref.View()
 	step, err := repository.PrepareImport(ctx, r, v.HighWatermark)
 	if step == nil {
 		return err
 	}
+
 	if len(step.Batches) > 0 {
 		if err := m.checkReplicaSpace(ctx, p); err != nil {
 			return err
 		}
 	}
+
 	err = await(ctx, m, func(done func(*protocol.Error)) {
 		ref.Send(&replica.Import{ImportRequest: *step, Epoch: v.Epoch, Done: done})
 	})
@@ -307,6 +317,7 @@ func (m *Manager) handleGroup(ctx context.Context, r backup.GroupRequest) (resto
 			}
 		}, func(err *protocol.Error) { done(err.Kafka) })
 	})
+
 	if errors.Is(err, kerr.InconsistentGroupProtocol) || errors.Is(err, kerr.GroupIDNotFound) {
 		err = permanentError("a group of another type has the same ID: delete that group")
 	}
