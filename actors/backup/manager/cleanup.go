@@ -55,7 +55,8 @@ func (m *Manager) Cleanup(ctx context.Context, req tiering.CleanupRequest, t *ba
 }
 
 // referencesOf returns holds for the objects that a topic's partitions reference.
-func (m *Manager) referencesOf(ctx context.Context, t *metadata.Topic) (all tiering.Holds, _ error) {
+func (m *Manager) referencesOf(ctx context.Context, t *metadata.Topic) (tiering.Holds, error) {
+	var all tiering.Holds
 	for _, p := range t.Partitions {
 		leader := m.options.Leaders.LeaderOf(p.RaftGroup)
 		if !leader.Known {
@@ -86,5 +87,5 @@ func (m *Manager) handleRemoteLog(ctx context.Context, r remoteLogRequest) (remo
 
 	err := await(ctx, m, func(done func(*protocol.Error)) { ref.Send(&replica.Barrier{Epoch: v.Epoch, Done: done}) })
 	v = ref.View()
-	return remoteLog{v.LogStart, v.Remote()}, err
+	return remoteLog{Start: v.LogStart, Manifest: v.Remote()}, err
 }

@@ -404,7 +404,7 @@ func (m *Manager) Restore(ctx context.Context, req backup.RestoreRequest, t *bac
 	}
 	defer release()
 
-	to := target{m, new(topicadmin.Budget)}
+	to := target{m: m, budget: new(topicadmin.Budget)}
 	r := backup.Restorer{Repository: repository, Runtime: m.node, Target: to, Local: m.node.Config}
 	if m.options.Owner != nil {
 		r.OwnBucket = m.repository().Bucket

@@ -49,9 +49,12 @@ func (t *markTable) begin(token string, now time.Time, replicas map[storage.Raft
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if isNew = t.token != token || t.marks == nil; isNew {
+	isNew = t.token != token || t.marks == nil
+	if isNew {
 		t.stopRetainingLocked()
-		t.token, t.marks, t.unretained = token, make(map[storage.RaftGroupID]mark), false
+		t.token = token
+		t.marks = make(map[storage.RaftGroupID]mark)
+		t.unretained = false
 		t.retainers = make(map[storage.RaftGroupID]retainer)
 	}
 
@@ -95,7 +98,8 @@ func (t *markTable) stopRetainingLocked() {
 	for _, g := range slices.Sorted(maps.Keys(t.retainers)) {
 		t.retainers[g].Send(&replica.RetainLog{})
 	}
-	t.retainers, t.unretained = nil, true
+	t.retainers = nil
+	t.unretained = true
 }
 
 // get returns a mark and renews the lease.

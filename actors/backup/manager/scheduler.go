@@ -119,7 +119,9 @@ func (m *Manager) interval() time.Duration {
 }
 
 func (m *Manager) topicFilter() func(topic string) bool {
-	include, exclude := m.node.Setting("backup.topics").List(), m.node.Setting("backup.topics.exclude").List()
+	include := m.node.Setting("backup.topics").List()
+	exclude := m.node.Setting("backup.topics.exclude").List()
+
 	return func(topic string) bool {
 		matches := func(pattern string) bool {
 			ok, _ := path.Match(pattern, topic) // The settings reject malformed patterns.
@@ -172,13 +174,17 @@ func (m *Manager) loadLatest(ctx context.Context) schedulerState {
 	return m.scheduler.update(func(s *schedulerState) {
 		if err == nil && info.ID != "" {
 			s.setLatest(info, m.node.Now())
-			s.omitted, s.term = p.Omissions(), term
+			s.omitted = p.Omissions()
+			s.term = term
 		}
 	})
 }
 
 func (s *schedulerState) setLatest(p backup.PointInfo, now time.Time) {
-	s.latest, s.latestTime = p, now.Add(-max(now.Sub(time.UnixMilli(p.Time)), 0))
+	// A point from a faster clock counts as new, so that it cannot postpone the next backup.
+	age := max(now.Sub(time.UnixMilli(p.Time)), 0)
+	s.latest = p
+	s.latestTime = now.Add(-age)
 }
 
 // recordResult updates the state and the counters after a backup.
@@ -188,7 +194,8 @@ func (m *Manager) recordResult(c backup.Created, err error) {
 		state.createErr = err
 		if err == nil {
 			state.setLatest(c.Point, now)
-			state.omitted, state.term = c.Omitted, m.metaTerm()
+			state.omitted = c.Omitted
+			state.term = m.metaTerm()
 		}
 
 		switch {
@@ -201,7 +208,9 @@ func (m *Manager) recordResult(c backup.Created, err error) {
 			state.backoff = 0
 			return
 		}
-		state.lastFailure, state.backoff = now, min(max(2*state.backoff, minFailureBackoff), m.interval())
+
+		state.lastFailure = now
+		state.backoff = min(max(2*state.backoff, minFailureBackoff), m.interval())
 	})
 }
 
@@ -252,7 +261,13 @@ func (m *Manager) handleDelete(ctx context.Context, req backup.DeleteRequest) (b
 			m.node.Log.Warn("failed to release the inherited objects of restored topics", "error", err)
 		}
 	}
-	s.update(func(s *schedulerState) { s.latest, s.latestTime, s.omitted = backup.PointInfo{}, time.Time{}, nil })
+
+	// The latest point may have been deleted, even if the request failed.
+	s.update(func(s *schedulerState) {
+		s.latest = backup.PointInfo{}
+		s.latestTime = time.Time{}
+		s.omitted = nil
+	})
 	m.loadLatest(ctx)
 	return d, err
 }
@@ -315,8 +330,9 @@ func (m *Manager) prepareWriter(ctx context.Context) error {
 	}
 
 	if term := m.metaTerm(); s.writer == nil || s.writerTerm != term {
-		s.writerTerm, s.writer = term, &backup.Writer{
-			Repository: m.repository(), Runtime: m.node, Source: source{m, term}, Local: m.node.Config,
+		s.writerTerm = term
+		s.writer = &backup.Writer{
+			Repository: m.repository(), Runtime: m.node, Source: source{m: m, term: term}, Local: m.node.Config,
 			MergeBytes: mergeBytes,
 		}
 	}
@@ -336,8 +352,13 @@ func (m *Manager) createPoint(ctx context.Context, full bool) (backup.Created, e
 	for attempt := 1; ; attempt++ {
 		o := backup.CreateOptions{Selects: m.topicFilter(), AllowPartial: attempt == maxAttempts}
 		c, err := s.writer.Create(ctx, o, &s.progress)
-		if err == nil || attempt == maxAttempts || backup.IsDataLoss(err) || errors.Is(err, errDeposed) ||
-			!m.node.IsMetaLeader() || m.node.Wait(attemptBackoff<<(attempt-1), ctx.Done()) == 0 {
+		isPermanent := backup.IsDataLoss(err) || errors.Is(err, errDeposed)
+		if err == nil || attempt == maxAttempts || isPermanent || !m.node.IsMetaLeader() {
+			return c, err
+		}
+
+		backoff := attemptBackoff << (attempt - 1)
+		if canceled := m.node.Wait(backoff, ctx.Done()) == 0; canceled {
 			return c, err
 		}
 		m.node.Log.Info("retrying backup with a new cut", "attempt", attempt, "error", err)
@@ -351,15 +372,17 @@ func (m *Manager) expireIfDue(ctx context.Context) error {
 		return err
 	}
 
-	now, retention := m.node.Now(), m.node.Config.Setting(image, "backup.retention.ms").Int()
+	now := m.node.Now()
+	retention := m.node.Config.Setting(image, "backup.retention.ms").Int()
 	clusterTime, known := m.options.Clock.At(now.UnixMilli())
-	if !known || retention < 0 ||
-		now.Sub(s.lastExpire).Milliseconds() < min(retention, maxExpireInterval.Milliseconds()) {
+	isDue := now.Sub(s.lastExpire).Milliseconds() >= min(retention, maxExpireInterval.Milliseconds())
+	if !known || retention < 0 || !isDue {
 		return nil
 	}
 
 	s.progress.Set(backup.Progress{Phase: "deleting expired objects"})
-	expired, err := s.writer.Expire(ctx, image, min(now.UnixMilli(), clusterTime)-retention)
+	cutoff := min(now.UnixMilli(), clusterTime) - retention
+	expired, err := s.writer.Expire(ctx, image, cutoff)
 	if expired > 0 {
 		m.node.Log.Info("expired restore points deleted", "points", expired)
 	}

@@ -118,7 +118,8 @@ func (m *Manager) pauseCommits(ctx context.Context, r backup.StepRequest) backup
 			mu.Lock()
 			defer mu.Unlock()
 			for _, e := range c.PendingCommits() {
-				pending, recent = append(pending, e), recent || now-e.PrepareTime < drainTimeoutMS
+				pending = append(pending, e)
+				recent = recent || now-e.PrepareTime < drainTimeoutMS
 			}
 			return nil
 		})
@@ -152,7 +153,7 @@ func (m *Manager) awaitEach(
 	failures := make(map[storage.RaftGroupID]string, len(groups))
 	for _, g := range groups {
 		failures[g] = "the partition did not respond in time"
-		start(g, func(err *protocol.Error) { results.Add(result{g, err}) })
+		start(g, func(err *protocol.Error) { results.Add(result{group: g, err: err}) })
 	}
 
 	for _, r := range results.Wait(ctx, m.node) {
@@ -250,34 +251,40 @@ func (m *Manager) limitRetention(token string) {
 }
 
 func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) (backup.Position, error) {
-	k, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
+	marked, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
 	ref := m.options.Replicas.Get(r.RaftGroup)
 	if !ok || ref == nil {
 		return backup.Position{}, errNoMark
 	}
 
-	m.marks.setUploaded(r.Token, r.RaftGroup, r.Probe+1 == k.End || max(k.Start, k.Tiered.End()) >= k.End)
-	k.ProbeEpoch = ref.View().EpochOf(r.Probe)
+	isUnchanged := r.Probe+1 == marked.End
+	needsNoSegments := max(marked.Start, marked.Tiered.End()) >= marked.End
+	m.marks.setUploaded(r.Token, r.RaftGroup, isUnchanged || needsNoSegments)
+
+	marked.ProbeEpoch = ref.View().EpochOf(r.Probe)
 	err := await(ctx, m, func(done func(*protocol.Error)) {
-		ref.Send(&replica.ConfirmLeadership{Epoch: k.epoch, Done: done})
+		ref.Send(&replica.ConfirmLeadership{Epoch: marked.epoch, Done: done})
 	})
 	if err != nil || !r.Unpaused {
-		return k.Position, err
+		return marked.Position, err
 	}
 
 	// Commits continued during the cut, so the position is consistent only if no transaction has
 	// used the partition (ADR 27).
-	err = await(ctx, m, func(done func(*protocol.Error)) { ref.Send(&replica.Barrier{Epoch: k.epoch, Done: done}) })
-	k.InTransaction = k.LastStable < k.End
-	if err == nil && !k.InTransaction {
-		k.InTransaction, err = hasTransactionalBatch(ctx, &ref.View().Log, k.End)
+	err = await(ctx, m, func(done func(*protocol.Error)) {
+		ref.Send(&replica.Barrier{Epoch: marked.epoch, Done: done})
+	})
+	marked.InTransaction = marked.LastStable < marked.End
+	if err == nil && !marked.InTransaction {
+		marked.InTransaction, err = hasTransactionalBatch(ctx, &ref.View().Log, marked.End)
 	}
-	return k.Position, err
+	return marked.Position, err
 }
 
 // hasTransactionalBatch reports whether a batch from the given offset onward may belong to a
 // transaction.
-func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) (found bool, _ error) {
+func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) (bool, error) {
+	found := false
 	for offset := from; offset < log.HighWatermark && !found; {
 		limits := logreader.Limits{
 			MaxBytes: remotelog.BlockBytes, MinOne: true, Upto: log.HighWatermark, Class: iosched.Upload,
@@ -298,24 +305,26 @@ func hasTransactionalBatch(ctx context.Context, log *logreader.Log, from int64) 
 // readSegment builds the requested segment from the replica's current view, or from the view at
 // the cut if records were deleted since.
 func (m *Manager) readSegment(r backup.UploadRequest) (object []byte, out backup.UploadResult, err error) {
-	k, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
+	marked, ok := m.marks.get(r.Token, m.node.Now(), r.RaftGroup)
 	ref := m.options.Replicas.Get(r.RaftGroup)
 	if !ok || ref == nil {
 		return nil, out, errNoMark
 	}
 
-	if before := ref.View(); before.LogStart == k.Start || !k.retained {
+	if before := ref.View(); before.LogStart == marked.Start || !marked.retained {
 		object, out.Segment, err = buildSegment(&before.Log, r.From, r.To)
 		after := ref.View() // A read switches to a newer view if its entries were reclaimed.
-		out.LastEpoch, out.Compacted = before.EpochOf(out.Segment.End-1), after.Source().Cleaned.Upto
+		out.LastEpoch = before.EpochOf(out.Segment.End - 1)
+		out.Compacted = after.Source().Cleaned.Upto
 		if err == nil || after.LogStart <= r.From {
 			return object, out, err
 		}
 	}
 
-	if k.retained {
-		if object, out.Segment, err = buildSegment(k.log, r.From, r.To); err == nil {
-			out.LastEpoch, out.Compacted = k.log.EpochOf(out.Segment.End-1), k.Compacted
+	if marked.retained {
+		if object, out.Segment, err = buildSegment(marked.log, r.From, r.To); err == nil {
+			out.LastEpoch = marked.log.EpochOf(out.Segment.End - 1)
+			out.Compacted = marked.Compacted
 		}
 		return object, out, err
 	}
@@ -341,7 +350,8 @@ func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (bac
 		return out, fmt.Errorf("wait for backup.upload.max.bytes.per.second: %w", ctx.Err())
 	}
 
-	out.Segment.Key, out.Segment.Created = r.Key, m.node.Now().UnixMilli()
+	out.Segment.Key = r.Key
+	out.Segment.Created = m.node.Now().UnixMilli()
 	if err := m.repository().Bucket.Put(ctx, r.Key, object); err != nil {
 		return out, err
 	}

@@ -48,7 +48,8 @@ const errNotRestoring = permanentError("the topic was deleted, or another restor
 
 // resultOf converts a handler's outcome.
 func resultOf(end int64, err error) (restoreResult, error) {
-	if backup.IsDataLoss(err) || protocol.Code(err) == kerr.CorruptMessage.Code || errors.As(err, new(permanentError)) {
+	isCorrupt := backup.IsDataLoss(err) || protocol.Code(err) == kerr.CorruptMessage.Code
+	if isCorrupt || errors.As(err, new(permanentError)) {
 		return restoreResult{Permanent: err.Error()}, nil
 	}
 	return restoreResult{End: end}, err
@@ -113,8 +114,10 @@ func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metad
 
 		err := step(topic)
 		deadline = cmp.Or(deadline, n.Now().Add(retryTimeout))
-		if err == nil || errors.As(err, new(permanentError)) || n.Now().After(deadline) ||
-			n.Wait(backoff, ctx.Done(), n.Stopping) >= 0 {
+		if err == nil || errors.As(err, new(permanentError)) || n.Now().After(deadline) {
+			return err
+		}
+		if interrupted := n.Wait(backoff, ctx.Done(), n.Stopping) >= 0; interrupted {
 			return err
 		}
 	}
@@ -122,7 +125,7 @@ func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metad
 
 func callLeader[Req any](
 	ctx context.Context, m *Manager, method rpc.Method[Req, restoreResult], p *metadata.Partition, r Req,
-) (end int64, _ error) {
+) (end int64, err error) {
 	l := m.options.Leaders.LeaderOf(p.RaftGroup)
 	if !l.Known {
 		return 0, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
