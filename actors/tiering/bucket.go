@@ -44,6 +44,7 @@ func (b *MeteredBucket) Stats() (all []RequestStats) {
 	if b == nil {
 		b = &MeteredBucket{}
 	}
+
 	for op, name := range operationNames {
 		t := &b.totals[op]
 		all = append(all, RequestStats{name, t.requests.Load(), t.errors.Load(), t.bytes.Load()})
@@ -83,6 +84,7 @@ func (b *MeteredBucket) Get(ctx context.Context, key string, offset, length int6
 func (b *MeteredBucket) List(ctx context.Context, prefix string, visit func(objstore.Object) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	timer := b.runtime.After(b.timeout, cancel)
 	err := b.inner.List(ctx, prefix, func(o objstore.Object) bool {
 		timer.Stop()
@@ -90,6 +92,9 @@ func (b *MeteredBucket) List(ctx context.Context, prefix string, visit func(objs
 		timer = b.runtime.After(b.timeout, cancel)
 		return more
 	})
+
+	// A timer that has fired canceled the context, so report the timeout instead of the
+	// cancellation.
 	if !timer.Stop() && err != nil {
 		err = objstore.WrapError("list", prefix, context.DeadlineExceeded)
 	}

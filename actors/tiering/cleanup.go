@@ -66,11 +66,13 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 	if err != nil {
 		return CleanupResult{}, err
 	}
+
 	c.Progress("finding references")
 	narrowed, err := c.Owner.narrowedHolds(ctx, c.References, remotelog.ClusterDir(c.OwnerID))
 	if err != nil {
 		return CleanupResult{}, err
 	}
+
 	plan, err := c.scan(ctx, narrowed, func(objstore.Object) error { return nil })
 	if err == nil { // The scan of a large bucket takes minutes.
 		err = c.requireUnchanged(ctx, last)
@@ -85,6 +87,7 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 	case c.DryRun:
 		return plan, nil
 	}
+
 	result, err := c.execute(ctx, narrowed, plan.Deleted.Objects)
 	if err != nil {
 		err = fmt.Errorf("clean up cluster %s: %w; repeat the command to resume", c.OwnerID, err)
@@ -99,6 +102,7 @@ func (c Cleanup) requireStopped(ctx context.Context) (first activity, _ error) {
 	if err := o.cluster.Sync(); err != nil {
 		return first, err
 	}
+
 	ids, err := listOwnerIDs(ctx, o)
 	switch {
 	case err != nil:
@@ -108,9 +112,11 @@ func (c Cleanup) requireStopped(ctx context.Context) (first activity, _ error) {
 	case !slices.Contains(ids, c.OwnerID):
 		return first, fmt.Errorf("the bucket has no cluster %q; its clusters are %v", c.OwnerID, ids)
 	}
+
 	if first, err = c.readActivity(ctx); err != nil {
 		return first, err
 	}
+
 	interval := min(cmp.Or(time.Duration(first.intervalMS)*time.Millisecond, maxRenewInterval), maxRenewInterval)
 	for i := range silentIntervals {
 		remaining := time.Duration(silentIntervals-i) * interval
@@ -136,6 +142,7 @@ func (c Cleanup) readActivity(ctx context.Context) (activity, error) {
 	if err != nil {
 		return activity{}, err
 	}
+
 	heartbeat, err := c.Owner.Get(ctx, heartbeatKey(c.OwnerID), 0, -1)
 	if errors.Is(err, objstore.ErrNotFound) {
 		err = nil
@@ -154,10 +161,12 @@ func (c Cleanup) requireUnchanged(ctx context.Context, first activity) error {
 func (c Cleanup) requireHeirsHold(ctx context.Context) error {
 	const unheld = "cluster %s has not yet placed its holds on the objects that it inherited from %s: " +
 		"retry later, or clean up that cluster first"
+
 	image := c.Owner.cluster.Image()
 	if image.Bucket.Inheriting {
 		return errors.New("this cluster has not yet placed its holds on the objects that it inherited: retry later")
 	}
+
 	ids, err := listOwnerIDs(ctx, c.Owner)
 	for _, id := range ids {
 		m, err := readMarker(ctx, c.Owner, id)
@@ -167,6 +176,7 @@ func (c Cleanup) requireHeirsHold(ctx context.Context) error {
 		if id == image.BucketOwnerID() || !slices.Contains(m.Inheriting, c.OwnerID) {
 			continue
 		}
+
 		if revoked, err := exists(ctx, c.Owner, revocationKey(id)); !revoked {
 			return cmp.Or(err, fmt.Errorf(unheld, id, c.OwnerID))
 		}
@@ -184,6 +194,7 @@ func (c Cleanup) scan(
 		listErr := c.Owner.List(ctx, dir, func(o objstore.Object) bool {
 			switch {
 			case slices.ContainsFunc(visited, func(dir string) bool { return strings.HasPrefix(o.Key, dir) }):
+			// The scan of an earlier directory has counted the object.
 			case retains != nil && retains(o.Key):
 				r.Retained.add(o)
 			default:
@@ -192,17 +203,20 @@ func (c Cleanup) scan(
 			}
 			return err == nil
 		})
+
 		visited = append(visited, dir)
 		if err != nil || listErr != nil {
 			return cmp.Or(err, listErr)
 		}
 		return remove(objstore.Object{})
 	}
+
 	for _, dir := range c.BackupDirs {
 		if err := scanDir(dir, nil); err != nil {
 			return r, err
 		}
 	}
+
 	objects, err := loadHoldObjects(ctx, c.Owner, holdsDir, c.OwnerID)
 	if err != nil {
 		return r, err
@@ -212,10 +226,12 @@ func (c Cleanup) scan(
 			objects[i].holds = holds
 		}
 	}
+
 	index := holdIndex{all: objects, used: make(map[string]bool)}
 	if err = scanDir(remotelog.ClusterDir(c.OwnerID), index.protects); err == nil {
 		err = scanDir(HoldsDir(c.OwnerID), nil)
 	}
+
 	for key := range index.used {
 		r.Holders = append(r.Holders, describeHolder(c.Owner.cluster.Image(), key))
 	}
@@ -230,9 +246,13 @@ func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total i
 	if err := o.replaceHolds(ctx, narrowed); err != nil {
 		return CleanupResult{}, err
 	}
+
+	// The revocation precedes the deletions, so that a cluster that returns with this ID takes a
+	// new one.
 	if err := o.Bucket.Put(ctx, revocationKey(c.OwnerID), nil); err != nil {
 		return CleanupResult{}, err
 	}
+
 	var keys []string
 	deleted := 0
 	result, err := c.scan(ctx, nil, func(object objstore.Object) error {
@@ -242,6 +262,7 @@ func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total i
 				return nil
 			}
 		}
+
 		errs := make([]error, len(keys))
 		actors.RunInBatches(o.cluster, len(keys), deleteConcurrency, func(i int) {
 			errs[i] = o.Bucket.Delete(ctx, keys[i])
@@ -250,6 +271,7 @@ func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total i
 		c.Progress(fmt.Sprintf("deleting: %d of %d objects", deleted, total))
 		return cmp.Or(errs...)
 	})
+
 	isFormerID := slices.Contains(o.cluster.Image().Bucket.FormerOwnerIDs, c.OwnerID)
 	if err == nil && result.Retained.Objects == 0 && isFormerID {
 		err = o.commit(ctx, metadata.UpdateBucket{CleanedOwnerID: c.OwnerID})
@@ -273,6 +295,7 @@ func (h *holdIndex) protects(key string) (protected bool) {
 			}
 		}
 	}
+
 	name, isObject := remotelog.ParseName(key)
 	for _, o := range h.inDir {
 		if !isObject || o.holds.Protect(key, name.Start, name.End) {

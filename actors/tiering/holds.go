@@ -131,6 +131,7 @@ func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) (
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
+
 	for _, key := range keys {
 		if strings.HasPrefix(key, HoldsDir(except)) {
 			continue
@@ -141,6 +142,7 @@ func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) (
 		}
 		all = append(all, holdObject{key, holds})
 	}
+
 	// A restore may have added its hold after the listing, just before the backup's hold was
 	// narrowed.
 	again, err := listKeys(ctx, b, dir)
@@ -161,9 +163,11 @@ func HoldsFor(ctx context.Context, b objstore.Bucket, m remotelog.Manifest, from
 			holds = append(holds, h)
 		}
 	}
+
 	for queue := slices.Clone(m.From(from)); len(queue) > 0; queue = queue[1:] {
 		r := queue[0]
 		hold(r)
+
 		first, _, err := remotelog.Manifest{r}.Find(max(from, r.Start), 0, load)
 		if err != nil {
 			return nil, err
@@ -171,6 +175,7 @@ func HoldsFor(ctx context.Context, b objstore.Bucket, m remotelog.Manifest, from
 		if path.Dir(first.Key) == path.Dir(r.Key) {
 			continue // Adopted objects precede the objects of the page's writer.
 		}
+
 		children, err := load(r)
 		if err != nil {
 			return nil, err

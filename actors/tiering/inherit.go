@@ -24,12 +24,14 @@ func (o *Owner) HoldInherited(ctx context.Context) error {
 			return err
 		}
 	}
+
 	// A restored topic also has holds for the objects of its source.
 	for _, id := range append(slices.Clip(image.Bucket.FormerOwnerIDs), image.BucketOwnerID()) {
 		if err := o.addTopicHolds(ctx, id, image, inherited); err != nil {
 			return err
 		}
 	}
+
 	byID := func(a, b metadata.TopicID) int { return bytes.Compare(a[:], b[:]) }
 	for _, id := range slices.SortedFunc(maps.Keys(inherited), byID) {
 		if err := PutHold(ctx, o, image.BucketOwnerID(), TopicHoldName(id), inherited[id]); err != nil {
@@ -49,6 +51,7 @@ func (o *Owner) addTieredObjects(
 		if !isObject || !inPartition || image.ByID[id] == nil {
 			return true
 		}
+
 		dir, holds := path.Dir(object.Key)+"/", to[id]
 		if last := len(holds) - 1; last >= 0 && holds[last].Prefix == dir {
 			holds[last].To = max(holds[last].To, name.End)
@@ -67,11 +70,13 @@ func (o *Owner) addTopicHolds(
 	if err != nil {
 		return err
 	}
+
 	for _, key := range keys {
 		t := heldTopic(image, key)
 		if t == nil {
 			continue
 		}
+
 		holds, err := readHold(ctx, o, key)
 		if err != nil {
 			return err

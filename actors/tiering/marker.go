@@ -30,6 +30,7 @@ func putJSON(ctx context.Context, b objstore.Bucket, key string, v any) error {
 	if err != nil {
 		return err
 	}
+
 	object, err := json.Marshal(envelope{formatVersion, checksum(content), content})
 	if err != nil {
 		return err

@@ -35,11 +35,13 @@ func (o *Owner) narrowedHolds(ctx context.Context, references References, prefix
 	if err != nil || image.Bucket.Inheriting {
 		return nil, err
 	}
+
 	for _, object := range objects {
 		t := heldTopic(image, object.key)
 		if t == nil || t.Restoring || object.holds.Under(prefix) == nil {
 			continue
 		}
+
 		needed, err := references(ctx, t)
 		if err != nil {
 			continue // The existing hold remains in effect.
@@ -48,6 +50,7 @@ func (o *Owner) narrowedHolds(ctx context.Context, references References, prefix
 			narrowed[object.key] = holds
 		}
 	}
+
 	if len(narrowed) == 0 {
 		return nil, nil
 	}
@@ -63,6 +66,7 @@ func (holds Holds) narrowTo(needed Holds) (narrowed Holds) {
 			starts[h.Prefix] = h.From
 		}
 	}
+
 	for _, h := range holds {
 		if start, ok := starts[h.Prefix]; ok && start < h.To {
 			narrowed = append(narrowed, Hold{h.Prefix, max(h.From, start), h.To})
@@ -77,6 +81,7 @@ func (o *Owner) awaitCut(ctx context.Context, ownID string) error {
 	isCut := func(object holdObject) bool {
 		return slices.ContainsFunc(object.holds, func(h Hold) bool { return h.Prefix == remotelog.ClusterDir(ownID) })
 	}
+
 	for range cutWaitSeconds {
 		objects, err := loadHoldObjects(ctx, o, HoldsDir(ownID), "")
 		if err != nil || !slices.ContainsFunc(objects, isCut) {

@@ -117,6 +117,7 @@ func (o *Owner) Put(ctx context.Context, key string, data []byte) error {
 			return err
 		}
 	}
+
 	if err := o.Bucket.Put(ctx, key, data); err != nil {
 		return err
 	}
@@ -139,6 +140,7 @@ func (o *Owner) requireOwned(ctx context.Context, key string) error {
 	if err := o.checkRevocation(ctx); err != nil {
 		return err
 	}
+
 	id, err := o.Acquire(ctx)
 	if err == nil && !owns(id, key) {
 		err = fmt.Errorf("object %s belongs to another cluster: this cluster's owner ID is now %s", key, id)
@@ -150,6 +152,7 @@ func (o *Owner) requireOwned(ctx context.Context, key string) error {
 // have restarted, it blocks until the metadata leader has renewed the claim.
 func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
 	defer func() { o.acquiredID.Store(ownerID) }()
+
 	for waited := time.Duration(0); ; {
 		claim, _, err := o.resolve(ctx)
 		if err != nil {
@@ -158,6 +161,7 @@ func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
 		if o.isConfirmed(claim) {
 			return claim.OwnerID, nil
 		}
+
 		for ; !o.isConfirmed(o.cluster.Image().Bucket.Claim); waited += confirmPollInterval {
 			if waited >= confirmTimeout || o.cluster.Wait(confirmPollInterval, ctx.Done()) == 0 {
 				return "", errors.Join(errUnconfirmed, ctx.Err())
@@ -187,6 +191,7 @@ func (o *Owner) IsWaiting() bool {
 func (o *Owner) Renew(ctx context.Context) error {
 	watched := o.watched
 	o.watched = 0
+
 	claim := o.cluster.Image().Bucket.Claim
 	// Followers record the confirmation too, so that a failover does not interrupt the renewals.
 	if confirmed := o.isConfirmed(claim); claim.Sequence == 0 || !o.cluster.MetaStatus().IsLeader {
@@ -195,6 +200,7 @@ func (o *Owner) Renew(ctx context.Context) error {
 		}
 		return nil
 	}
+
 	if err := o.checkRevocation(ctx); err != nil {
 		return err
 	}
@@ -202,6 +208,9 @@ func (o *Owner) Renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// After a restart, only watch the marker at first, in case another copy is running. The
+	// heartbeat keeps a cleanup from considering this cluster stopped meanwhile.
 	confirmed, intervals := o.isConfirmed(claim), int64(takeoverIntervals)
 	if claim.Tentative {
 		intervals = objectionIntervals
@@ -210,12 +219,16 @@ func (o *Owner) Renew(ctx context.Context) error {
 		o.watched = watched + o.interval
 		return o.Bucket.Put(ctx, heartbeatKey(claim.OwnerID), []byte(rand.Text()))
 	}
+
+	// The first claim after a restart is tentative. The restart object lets a second cluster that
+	// restarts with the same claim detect the conflict; see revokeIfOriginal.
 	tentative := !confirmed && !claim.Tentative
 	if tentative {
 		if err := o.Bucket.Put(ctx, restartKey(claim), nil); err != nil {
 			return err
 		}
 	}
+
 	// Publish each claim before committing the next, so that a copy cannot overtake the original by
 	// retrying, and then mistake the original's marker for an old one of its own.
 	if stored.Sequence < claim.Sequence {
@@ -261,6 +274,7 @@ func (o *Owner) resolve(ctx context.Context) (metadata.BucketClaim, marker, erro
 	if err := o.CheckFormat(ctx); err != nil {
 		return metadata.BucketClaim{}, marker{}, err
 	}
+
 	c, err := o.compare(ctx)
 	if errors.Is(err, errNeedsOwnerID) {
 		if err = o.claimOwnerID(ctx); err == nil {
@@ -287,6 +301,7 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 	if id == "" {
 		return c, errors.New("the cluster has no ID yet: retry when it has formed")
 	}
+
 	if c.stored, err = readMarker(ctx, o.Bucket, id); errors.Is(err, objstore.ErrNotFound) {
 		if image.Bucket.Claim.Sequence > 0 {
 			return c, fmt.Errorf("this node does not use the cluster's original bucket: %w; check object.store.url "+
@@ -295,6 +310,7 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 	} else if err != nil {
 		return c, err
 	}
+
 	c = o.evaluate(c.stored)
 	if c.divergence != "" {
 		if err := o.cluster.Sync(); err != nil { // The image may only be stale.
@@ -302,6 +318,7 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 		}
 		c = o.evaluate(c.stored)
 	}
+
 	switch {
 	case c.claim.Sequence > 0 && c.claim.OwnerID != id:
 		return o.compare(ctx)
@@ -344,6 +361,7 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 		return ctx.Err()
 	}
 	defer o.claiming.Release()
+
 	if err := o.cluster.Sync(); err != nil {
 		return err
 	}
@@ -351,6 +369,7 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 	if !errors.Is(err, errNeedsOwnerID) {
 		return err
 	}
+
 	if err := o.cluster.RequireSharedBucket(); err != nil {
 		return err
 	}
@@ -359,11 +378,13 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 			return err
 		}
 	}
+
 	former := o.cluster.Image().BucketOwnerID()
 	id := former
 	if c.divergence != "" {
 		id = rand.Text()[:22] // the length of a cluster ID
 	}
+
 	if err := putJSON(ctx, o.Bucket, MarkerKey(id), marker{}); err != nil {
 		return err
 	}
@@ -381,6 +402,7 @@ func (o *Owner) commitClaim(ctx context.Context, previous metadata.BucketClaim, 
 		OwnerID: ownerID, Sequence: previous.Sequence + 1, Token: rand.Text(), Term: o.cluster.MetaStatus().Term,
 		IntervalMS: o.interval.Milliseconds(), Tentative: tentative,
 	}
+
 	if err := o.commit(ctx, metadata.UpdateBucket{Claim: next, Disks: o.changedDisk()}); err != nil {
 		return fmt.Errorf("record the claim to the object store in the metadata: %w", err)
 	}
@@ -397,7 +419,10 @@ func (o *Owner) commit(ctx context.Context, u metadata.UpdateBucket) error {
 func (o *Owner) publish(ctx context.Context) error {
 	state := o.cluster.Image().Bucket
 	claim := state.Claim
+
+	// Record the confirmation while the claim's term is still current.
 	o.isConfirmed(claim)
+
 	m := marker{Sequence: claim.Sequence, Token: claim.Token, IntervalMS: claim.IntervalMS}
 	if state.Inheriting {
 		m.Inheriting = state.FormerOwnerIDs

@@ -32,12 +32,14 @@ func (o *Owner) RebuildRemoteLog(ctx context.Context, p *metadata.Partition, now
 	if err != nil {
 		return RemoteLog{}, err
 	}
+
 	// The objects under former owner IDs are found through the topic's holds.
 	if o.cluster.Image().Bucket.Inheriting {
 		if err := o.HoldInherited(ctx); err != nil {
 			return RemoteLog{}, err
 		}
 	}
+
 	objects, err := o.listPartitionObjects(ctx, ownerID, p)
 	if err != nil {
 		return RemoteLog{}, err
@@ -112,12 +114,14 @@ func (o *Owner) listPartitionObjects(
 		if !ok || index != p.Index {
 			continue
 		}
+
 		err := o.List(ctx, dir, func(object objstore.Object) bool {
 			name, ok := remotelog.ParseName(object.Key)
 			inRange := h.From < name.End && name.End <= h.To
 			if !ok || !inRange || name.Epoch < minEpoch {
 				return true
 			}
+
 			stored := storedObject{Object: object, Name: name, age: name.Epoch}
 			if topicID != p.TopicID || name.Epoch == CopiedEpoch {
 				stored.age = -1

@@ -33,6 +33,7 @@ func BuildSegment(log *logreader.Log, from, upto int64, maxBytes int, buf []byte
 			return nil, remotelog.Ref{}, fmt.Errorf("read offset %d for upload: %w", w.End(), err)
 		}
 	}
+
 	byMarker := func(a, b remotelog.Aborted) int { return cmp.Compare(a.Last, b.Last) }
 	object, ref := w.Finish(w.End(), slices.SortedFunc(maps.Values(aborted), byMarker))
 	return object, ref, nil
@@ -45,6 +46,7 @@ func copyBatches(
 	limits.Class = iosched.Upload
 	limits.Blocks = &bufpool.Arena{}
 	defer limits.Blocks.Release()
+
 	chunks, overlapping, err := log.ReadCommitted(w.End(), limits)
 	if err != nil {
 		return err
@@ -52,11 +54,13 @@ func copyBatches(
 	if len(chunks) == 0 {
 		return fmt.Errorf("no batch found below offset %d", limits.Upto)
 	}
+
 	for _, a := range overlapping {
 		if _, known := aborted[a.Last]; !known {
 			aborted[a.Last] = remotelog.Aborted{ProducerID: a.ProducerID, First: a.First, Last: a.Last}
 		}
 	}
+
 	logreader.ForEachBatch(chunks, func(b batch.Batch) { err = cmp.Or(err, w.Add(b)) })
 	return err
 }
@@ -73,6 +77,7 @@ func PageLoader(ctx context.Context, b objstore.Bucket) remotelog.PageLoader {
 		if l := latest[page.Level]; l.key == page.Key {
 			return l.children, nil
 		}
+
 		object, err := b.Get(ctx, page.Key, 0, page.IndexBytes)
 		if err != nil {
 			return nil, err
@@ -81,6 +86,7 @@ func PageLoader(ctx context.Context, b objstore.Bucket) remotelog.PageLoader {
 		if err != nil {
 			return nil, objstore.WrapError("verify", page.Key, err)
 		}
+
 		latest[page.Level] = loaded{page.Key, children}
 		return children, nil
 	}

@@ -36,19 +36,24 @@ type Sweep struct {
 func (s Sweep) Run(ctx context.Context, b objstore.Bucket, holds Holds) (held bool, err error) {
 	holds = holds.Under(s.Dir)
 	load := PageLoader(ctx, b)
+
 	listErr := b.List(ctx, s.Dir, func(o objstore.Object) bool {
 		name, ok := remotelog.ParseName(o.Key)
 		if !ok {
 			return true
 		}
+
 		var garbage bool
 		switch garbage, err = s.isGarbage(o.Key, name, load); {
-		case err != nil || !garbage:
+		case err != nil || !garbage: // The object remains.
 		case holds.Protect(o.Key, name.Start, name.End):
 			held = true
 		default:
 			err = b.Delete(ctx, o.Key)
 		}
+
+		// Names sort by start offset, so the rest of the listing can contain only orphans once it
+		// reaches the log start.
 		return err == nil && (s.Orphans || name.Start < s.LogStart)
 	})
 	return held, errors.Join(err, listErr)
@@ -62,6 +67,7 @@ func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoa
 	if name.End <= s.LogStart {
 		return true, nil
 	}
+
 	decided := name.Epoch < s.Epoch || name.Epoch == s.Epoch && name.Nonce < s.Decided
 	// An object from before a forced recovery may be the only copy of records that the recovery
 	// lost.
@@ -69,6 +75,7 @@ func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoa
 	if !s.Orphans || !decided || beforeRecovery {
 		return false, nil
 	}
+
 	ref, _, err := s.Manifest.Find(name.End-1, name.Level, load)
 	return ref.Key != key, err
 }
@@ -82,10 +89,13 @@ func SweepDeletedTopics(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	holdKeys, err := listKeys(ctx, b, HoldsDir(ownerID))
 	if err != nil || len(dirs)+len(holdKeys) == 0 {
 		return nil, nil, err
 	}
+
+	// Release the topics' own holds first, so that the holds loaded below do not include them.
 	for _, id := range deleted {
 		key := holdKey(ownerID, TopicHoldName(id))
 		if _, exists := slices.BinarySearch(holdKeys, key); exists {
@@ -94,10 +104,13 @@ func SweepDeletedTopics(
 			}
 		}
 	}
+
+	// The caller read the list of deleted topics before this load, as LoadHolds requires.
 	holds, err := LoadHolds(ctx, b)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, id := range deleted {
 		dir := remotelog.TopicDir(ownerID, id)
 		if _, exists := slices.BinarySearch(dirs, dir); !exists {
