@@ -47,7 +47,9 @@ func (b *MeteredBucket) Stats() (all []RequestStats) {
 
 	for op, name := range operationNames {
 		t := &b.totals[op]
-		all = append(all, RequestStats{name, t.requests.Load(), t.errors.Load(), t.bytes.Load()})
+		all = append(all, RequestStats{
+			Operation: name, Requests: t.requests.Load(), Errors: t.errors.Load(), Bytes: t.bytes.Load(),
+		})
 	}
 	return all
 }

@@ -45,7 +45,10 @@ type CleanupResult struct {
 // Usage is an amount of objects.
 type Usage struct{ Objects, Bytes int64 }
 
-func (u *Usage) add(o objstore.Object) { u.Objects, u.Bytes = u.Objects+1, u.Bytes+o.Size }
+func (u *Usage) add(o objstore.Object) {
+	u.Objects++
+	u.Bytes += o.Size
+}
 
 // Cleanup executes a CleanupRequest. It is the only operation that deletes under another owner ID.
 // The ID's revocation records the operator's decision, and remains in the bucket with the marker, so
@@ -117,7 +120,8 @@ func (c Cleanup) requireStopped(ctx context.Context) (first activity, _ error) {
 		return first, err
 	}
 
-	interval := min(cmp.Or(time.Duration(first.intervalMS)*time.Millisecond, maxRenewInterval), maxRenewInterval)
+	stated := time.Duration(first.intervalMS) * time.Millisecond
+	interval := min(cmp.Or(stated, maxRenewInterval), maxRenewInterval)
 	for i := range silentIntervals {
 		remaining := time.Duration(silentIntervals-i) * interval
 		c.Progress(fmt.Sprintf("checking that the cluster is stopped: %s left", remaining))
@@ -147,7 +151,7 @@ func (c Cleanup) readActivity(ctx context.Context) (activity, error) {
 	if errors.Is(err, objstore.ErrNotFound) {
 		err = nil
 	}
-	return activity{m.Token, string(heartbeat), m.IntervalMS}, err
+	return activity{token: m.Token, heartbeat: string(heartbeat), intervalMS: m.IntervalMS}, err
 }
 
 func (c Cleanup) requireUnchanged(ctx context.Context, first activity) error {
@@ -267,7 +271,8 @@ func (c Cleanup) execute(ctx context.Context, narrowed map[string]Holds, total i
 		actors.RunInBatches(o.cluster, len(keys), deleteConcurrency, func(i int) {
 			errs[i] = o.Bucket.Delete(ctx, keys[i])
 		})
-		deleted, keys = deleted+len(keys), keys[:0]
+		deleted += len(keys)
+		keys = keys[:0]
 		c.Progress(fmt.Sprintf("deleting: %d of %d objects", deleted, total))
 		return cmp.Or(errs...)
 	})
@@ -288,10 +293,11 @@ type holdIndex struct {
 
 func (h *holdIndex) protects(key string) (protected bool) {
 	if dir := path.Dir(key) + "/"; dir != h.dir {
-		h.dir, h.inDir = dir, nil
+		h.dir = dir
+		h.inDir = nil
 		for _, o := range h.all {
 			if holds := o.holds.Under(dir); holds != nil {
-				h.inDir = append(h.inDir, holdObject{o.key, holds})
+				h.inDir = append(h.inDir, holdObject{key: o.key, holds: holds})
 			}
 		}
 	}
@@ -299,7 +305,8 @@ func (h *holdIndex) protects(key string) (protected bool) {
 	name, isObject := remotelog.ParseName(key)
 	for _, o := range h.inDir {
 		if !isObject || o.holds.Protect(key, name.Start, name.End) {
-			h.used[o.key], protected = true, true
+			h.used[o.key] = true
+			protected = true
 		}
 	}
 	return protected

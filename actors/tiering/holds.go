@@ -60,11 +60,14 @@ func TopicHoldName(topicID [16]byte) string { return fmt.Sprintf("%s%x", topicHo
 
 // heldTopic returns the topic for which the hold with the given key exists, or nil.
 func heldTopic(image *metadata.Image, key string) *metadata.Topic {
-	var id metadata.TopicID
 	text, isTopic := strings.CutPrefix(path.Base(key), topicHoldPrefix)
-	if b, err := hex.DecodeString(text); !isTopic || err != nil || copy(id[:], b) != len(id) {
+	decoded, err := hex.DecodeString(text)
+
+	var id metadata.TopicID
+	if !isTopic || err != nil || len(decoded) < len(id) {
 		return nil
 	}
+	copy(id[:], decoded)
 	return image.ByID[id]
 }
 
@@ -88,7 +91,8 @@ func listKeys(ctx context.Context, b objstore.Bucket, prefix string) (keys []str
 
 // LoadHolds returns the holds of all clusters. The caller must determine which objects are
 // unreferenced before the call, and must not delete any if it fails.
-func LoadHolds(ctx context.Context, b objstore.Bucket) (all Holds, _ error) {
+func LoadHolds(ctx context.Context, b objstore.Bucket) (Holds, error) {
+	var all Holds
 	objects, err := loadHoldObjects(ctx, b, holdsDir, "")
 	for _, o := range objects {
 		all = append(all, o.holds...)
@@ -118,7 +122,8 @@ const maxHoldLoads = 5
 
 var errHoldsChanged = errors.New("holds changed while they were being read")
 
-func readHold(ctx context.Context, b objstore.Bucket, key string) (holds Holds, _ error) {
+func readHold(ctx context.Context, b objstore.Bucket, key string) (Holds, error) {
+	var holds Holds
 	object, err := b.Get(ctx, key, 0, -1)
 	if err == nil && !decodeJSON(object, &holds) {
 		return nil, fmt.Errorf("hold %s is corrupt or has an unsupported version: restore or delete it", key)
@@ -126,12 +131,13 @@ func readHold(ctx context.Context, b objstore.Bucket, key string) (holds Holds, 
 	return holds, err
 }
 
-func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) (all []holdObject, _ error) {
+func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) ([]holdObject, error) {
 	keys, err := listKeys(ctx, b, dir)
 	if err != nil || len(keys) == 0 {
 		return nil, err
 	}
 
+	var all []holdObject
 	for _, key := range keys {
 		if strings.HasPrefix(key, HoldsDir(except)) {
 			continue
@@ -140,7 +146,7 @@ func loadHoldsOnce(ctx context.Context, b objstore.Bucket, dir, except string) (
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, holdObject{key, holds})
+		all = append(all, holdObject{key: key, holds: holds})
 	}
 
 	// A restore may have added its hold after the listing, just before the backup's hold was
@@ -159,7 +165,8 @@ func HoldsFor(ctx context.Context, b objstore.Bucket, m remotelog.Manifest, from
 	var holds []Hold
 	load := PageLoader(ctx, b)
 	hold := func(r remotelog.Ref) {
-		if h := (Hold{path.Dir(r.Key) + "/", from, m.End()}); !slices.Contains(holds, h) {
+		h := Hold{Prefix: path.Dir(r.Key) + "/", From: from, To: m.End()}
+		if !slices.Contains(holds, h) {
 			holds = append(holds, h)
 		}
 	}

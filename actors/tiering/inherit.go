@@ -52,11 +52,12 @@ func (o *Owner) addTieredObjects(
 			return true
 		}
 
-		dir, holds := path.Dir(object.Key)+"/", to[id]
+		dir := path.Dir(object.Key) + "/"
+		holds := to[id]
 		if last := len(holds) - 1; last >= 0 && holds[last].Prefix == dir {
 			holds[last].To = max(holds[last].To, name.End)
 		} else {
-			to[id] = append(holds, Hold{dir, name.Start, name.End})
+			to[id] = append(holds, Hold{Prefix: dir, From: name.Start, To: name.End})
 		}
 		return true
 	})

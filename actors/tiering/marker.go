@@ -31,7 +31,7 @@ func putJSON(ctx context.Context, b objstore.Bucket, key string, v any) error {
 		return err
 	}
 
-	object, err := json.Marshal(envelope{formatVersion, checksum(content), content})
+	object, err := json.Marshal(envelope{Version: formatVersion, Checksum: checksum(content), Content: content})
 	if err != nil {
 		return err
 	}
@@ -41,8 +41,12 @@ func putJSON(ctx context.Context, b objstore.Bucket, key string, v any) error {
 // decodeJSON reports whether object is intact and has the current version.
 func decodeJSON(object []byte, v any) bool {
 	var e envelope
-	return json.Unmarshal(object, &e) == nil && e.Version == formatVersion && e.Checksum == checksum(e.Content) &&
-		json.Unmarshal(e.Content, v) == nil
+	if json.Unmarshal(object, &e) != nil {
+		return false
+	}
+
+	isUsable := e.Version == formatVersion && e.Checksum == checksum(e.Content)
+	return isUsable && json.Unmarshal(e.Content, v) == nil
 }
 
 // marker identifies the latest metadata.BucketClaim to an owner ID. The zero value precedes all
@@ -80,7 +84,8 @@ func exists(ctx context.Context, b objstore.Bucket, key string) (bool, error) {
 }
 
 // readMarker accepts an empty object, which an operator creates to replace a lost bucket.
-func readMarker(ctx context.Context, b objstore.Bucket, ownerID string) (m marker, _ error) {
+func readMarker(ctx context.Context, b objstore.Bucket, ownerID string) (marker, error) {
+	var m marker
 	object, err := b.Get(ctx, MarkerKey(ownerID), 0, -1)
 	switch {
 	case err != nil || len(object) == 0 || decodeJSON(object, &m):
@@ -101,7 +106,8 @@ var errMarkerCorrupt = errors.New("checksum mismatch: if this persists, replace 
 var ownerDirPattern = regexp.MustCompile(`^[\w-]{22}/$`)
 
 // listOwnerIDs returns the top-level directories whose names have the form of an owner ID.
-func listOwnerIDs(ctx context.Context, b objstore.Bucket) (ids []string, _ error) {
+func listOwnerIDs(ctx context.Context, b objstore.Bucket) ([]string, error) {
+	var ids []string
 	dirs, err := b.ListDirs(ctx, "")
 	for _, dir := range dirs {
 		if ownerDirPattern.MatchString(dir) {

@@ -30,7 +30,8 @@ func (o *Owner) NarrowHolds(ctx context.Context, references References) error {
 // narrowedHolds returns replacements, by key, for the topic holds that apply to the given prefix and
 // exceed their topic's references.
 func (o *Owner) narrowedHolds(ctx context.Context, references References, prefix string) (map[string]Holds, error) {
-	image, narrowed := o.cluster.Image(), make(map[string]Holds)
+	image := o.cluster.Image()
+	narrowed := make(map[string]Holds)
 	objects, err := loadHoldObjects(ctx, o, HoldsDir(image.BucketOwnerID()), "")
 	if err != nil || image.Bucket.Inheriting {
 		return nil, err
@@ -69,7 +70,7 @@ func (holds Holds) narrowTo(needed Holds) (narrowed Holds) {
 
 	for _, h := range holds {
 		if start, ok := starts[h.Prefix]; ok && start < h.To {
-			narrowed = append(narrowed, Hold{h.Prefix, max(h.From, start), h.To})
+			narrowed = append(narrowed, Hold{Prefix: h.Prefix, From: max(h.From, start), To: h.To})
 		}
 	}
 	return narrowed

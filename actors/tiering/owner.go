@@ -174,7 +174,10 @@ func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
 // together. A copy cannot have a leader in the term of a claim that it inherited, because it must
 // first hold an election.
 func (o *Owner) isConfirmed(claim metadata.BucketClaim) bool {
-	if s := o.cluster.MetaStatus(); claim.Sequence > 0 && !claim.Tentative && s.HasLeader && s.Term == claim.Term {
+	s := o.cluster.MetaStatus()
+	isFinal := claim.Sequence > 0 && !claim.Tentative
+	isFromCurrentTerm := s.HasLeader && s.Term == claim.Term
+	if isFinal && isFromCurrentTerm {
 		o.confirmedID.Store(claim.OwnerID)
 	}
 	return o.confirmedID.Load() == claim.OwnerID
@@ -211,11 +214,13 @@ func (o *Owner) Renew(ctx context.Context) error {
 
 	// After a restart, only watch the marker at first, in case another copy is running. The
 	// heartbeat keeps a cleanup from considering this cluster stopped meanwhile.
-	confirmed, intervals := o.isConfirmed(claim), int64(takeoverIntervals)
+	confirmed := o.isConfirmed(claim)
+	intervals := int64(takeoverIntervals)
 	if claim.Tentative {
 		intervals = objectionIntervals
 	}
-	if !confirmed && watched < time.Duration(intervals*claim.IntervalMS)*time.Millisecond {
+	watchTime := time.Duration(intervals*claim.IntervalMS) * time.Millisecond
+	if !confirmed && watched < watchTime {
 		o.watched = watched + o.interval
 		return o.Bucket.Put(ctx, heartbeatKey(claim.OwnerID), []byte(rand.Text()))
 	}
@@ -330,6 +335,9 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 
 func (o *Owner) evaluate(stored marker) comparison {
 	c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}
+	markerIsNewer := stored.Sequence > c.claim.Sequence
+	markerDiffers := stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token
+
 	switch {
 	case o.cluster.MetaStatus().Term-c.claim.Term >= storage.RecoveryTermGap/2:
 		c.divergence = "the cluster was restored from disks or recovered by force"
@@ -337,9 +345,10 @@ func (o *Owner) evaluate(stored marker) comparison {
 		c.divergence = "the cluster was started from copied data directories"
 	case o.revokedID.Load() == c.claim.OwnerID:
 		c.divergence = "another copy of this cluster was started without mark-restored, or the ID was cleaned up"
-	// An older marker is the result of a failed or delayed write.
-	case stored.Sequence > c.claim.Sequence || stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token:
-		c.divergence, c.superseded = "another copy of this cluster has used the bucket", true
+		// An older marker is the result of a failed or delayed write.
+	case markerIsNewer || markerDiffers:
+		c.divergence = "another copy of this cluster has used the bucket"
+		c.superseded = true
 	}
 	return c
 }
@@ -348,8 +357,13 @@ func (o *Owner) evaluate(stored marker) comparison {
 // made the claim since it started, or the other cluster also restarted with it.
 func (o *Owner) revokeIfOriginal(ctx context.Context, claim metadata.BucketClaim) error {
 	restarted, err := exists(ctx, o.Bucket, restartKey(claim))
-	if err != nil || !restarted && !claim.Tentative && !o.isConfirmed(claim) {
+	if err != nil {
 		return err
+	}
+
+	mayBeOriginal := restarted || claim.Tentative || o.isConfirmed(claim)
+	if !mayBeOriginal {
+		return nil
 	}
 	return o.Bucket.Put(ctx, revocationKey(claim.OwnerID), nil)
 }

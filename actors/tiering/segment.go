@@ -87,7 +87,7 @@ func PageLoader(ctx context.Context, b objstore.Bucket) remotelog.PageLoader {
 			return nil, objstore.WrapError("verify", page.Key, err)
 		}
 
-		latest[page.Level] = loaded{page.Key, children}
+		latest[page.Level] = loaded{key: page.Key, children: children}
 		return children, nil
 	}
 }

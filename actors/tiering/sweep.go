@@ -68,7 +68,7 @@ func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoa
 		return true, nil
 	}
 
-	decided := name.Epoch < s.Epoch || name.Epoch == s.Epoch && name.Nonce < s.Decided
+	decided := name.Epoch < s.Epoch || (name.Epoch == s.Epoch && name.Nonce < s.Decided)
 	// An object from before a forced recovery may be the only copy of records that the recovery
 	// lost.
 	beforeRecovery := s.Epoch-name.Epoch >= storage.RecoveryTermGap/2
