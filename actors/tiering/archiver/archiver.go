@@ -142,6 +142,7 @@ func (a *Archiver) Status() Status {
 		Partitions: make(map[storage.RaftGroupID]PartitionStatus, len(state.partitions)), BucketErr: state.bucketErr,
 		AwaitsOwnership: a.owner != nil && a.node.IsMetaLeader() && a.owner.IsWaiting(),
 	}
+
 	for _, p := range state.partitions {
 		s.Partitions[p.ref.RaftGroup] = *p.status.Load()
 	}
@@ -163,11 +164,13 @@ func (a *Archiver) Run() {
 		a.node.FatalUnlessStopping(err)
 		return
 	}
+
 	if a.Bucket != nil {
 		a.node.StartTask(a.checkBucket)
 		a.node.StartTask(a.renewClaim)
 		a.node.StartTask(a.watchLeadership)
 	}
+
 	a.node.Every(a.interval(), func(time.Time) { a.address.Send(tickMsg{}) })
 	actors.AwaitAll(a.node, a.address.Stop)
 }
@@ -236,6 +239,7 @@ func (a *Archiver) HandleBatch(messages []any) {
 			a.setBucketError(&a.renewErr, m.err)
 		}
 	}
+
 	a.startJobs()
 	a.published.Store(&publishedState{a.partitions, cmp.Or(a.bucketErr, a.renewErr)})
 }
@@ -272,12 +276,14 @@ func (a *Archiver) trackPartitions() (added bool) {
 	for _, p := range a.partitions {
 		known[p.ref] = p
 	}
+
 	for _, ref := range a.Replicas.All() {
 		v := ref.View()
 		t, part := topicOf(image, ref)
 		if t == nil || v.Role != replica.Leader {
 			continue
 		}
+
 		// Tiering may have been disabled during the first upload, which leaves an orphan. A known
 		// partition is retained for its whole epoch, because a second instance could upload
 		// concurrently with the first.
@@ -285,6 +291,7 @@ func (a *Archiver) trackPartitions() (added bool) {
 		if (p == nil || p.epoch != v.Epoch) && !mayHaveObjects {
 			continue
 		}
+
 		current := target{ref, v.Epoch, remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)}
 		if p == nil || p.target != current {
 			p, added = &ledPartition{target: current}, true
@@ -294,6 +301,7 @@ func (a *Archiver) trackPartitions() (added bool) {
 		}
 		led[ref.RaftGroup] = p
 	}
+
 	a.partitions = slices.SortedFunc(maps.Values(led), func(p, q *ledPartition) int {
 		return cmp.Compare(p.ref.RaftGroup, q.ref.RaftGroup)
 	})
@@ -334,15 +342,18 @@ func (a *Archiver) startJobs() {
 	if len(a.queue)+len(a.pacer.waiting) == 0 || a.node.Stopped() {
 		return
 	}
+
 	settings, now := a.node.Settings(), a.node.Now()
 	maxJobs := min(settings.Number("remote.log.manager.copier.thread.pool.size"),
 		max(a.Memory/segmentCopies/a.segmentBytes(), 1))
 	a.pacer.limiter.SetRate(float64(settings.Number("remote.log.manager.copy.max.bytes.per.second")))
+
 	for int64(a.jobs) < maxJobs {
 		p, reserved := a.nextPartition(now)
 		if p == nil {
 			break
 		}
+
 		j := &job{
 			services: a.services, target: p.target, uploadState: p.uploads, partition: p,
 			now: a.clusterTime, reserved: reserved, pendingBytes: p.status.Load().PendingBytes,
@@ -354,6 +365,7 @@ func (a *Archiver) startJobs() {
 			a.address.Send(j)
 		})
 	}
+
 	if delay := a.pacer.limiter.Delay(now); delay > 0 && len(a.pacer.waiting) > 0 && a.wakeTimer == nil {
 		// The limit can change during a long delay.
 		a.wakeTimer = a.node.After(min(delay, time.Second), func() { a.address.Send(wakeMsg{}) })
@@ -369,6 +381,7 @@ func (a *Archiver) nextPartition(now time.Time) (p *ledPartition, reserved int) 
 			return p, reserved
 		}
 	}
+
 	for len(a.queue) > 0 {
 		p, a.queue[0], a.queue = a.queue[0], nil, a.queue[1:]
 		p.queued = false
@@ -383,11 +396,14 @@ func (a *Archiver) finishJob(j *job) {
 	p := j.partition
 	p.running, p.uploads = false, j.uploadState
 	a.jobs--
+
+	// The pacer reserved the expected size, so charge or refund the difference.
 	a.pacer.limiter.Reserve(a.node.Now(), j.uploaded-j.reserved)
 	a.pacer.request(p, j.nextUpload)
 	if j.leftOrphans {
 		a.scheduleOrphanSweep(p)
 	}
+
 	status := PartitionStatus{j.pendingBytes, j.err}
 	// A check that only requests an upload does not show that an earlier failure is resolved.
 	if errors.Is(j.err, errLeadershipLost) || j.err == nil && j.reserved == 0 && j.nextUpload > 0 {

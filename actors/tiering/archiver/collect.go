@@ -86,6 +86,7 @@ func (a *Archiver) startCollection() {
 	if !c.ready {
 		return
 	}
+
 	c.pass++
 	work := &collection{ownerID: image.BucketOwnerID(), agingDue: c.pass + a.orphanDelay()}
 	if a.node.IsMetaLeader() {
@@ -94,6 +95,7 @@ func (a *Archiver) startCollection() {
 	} else {
 		c.topics = topicSweepState{}
 	}
+
 	anyHeld := c.topics.heldBy != nil
 	for _, p := range a.partitions {
 		anyHeld = anyHeld || p.sweeps.heldBy != nil
@@ -101,11 +103,13 @@ func (a *Archiver) startCollection() {
 			work.partitions = append(work.partitions, &partitionSweep{Sweep: s, state: &p.sweeps})
 		}
 	}
+
 	work.loadHolds = work.partitions != nil || anyHeld && c.pass >= c.holdsDue
 	if !work.loadHolds && work.deleted == nil && !work.inherit {
 		a.bucketErr = nil
 		return
 	}
+
 	c.ready = false
 	a.node.StartTask(func() {
 		if work.inherit {
@@ -123,6 +127,7 @@ func (c *collector) planSweep(p *ledPartition) (_ tiering.Sweep, due bool) {
 	if v == nil || v.HighWatermark == 0 {
 		return tiering.Sweep{}, false
 	}
+
 	released := state.heldBy != nil && !slices.Equal(state.heldBy, c.holds.Under(p.dir))
 	s := tiering.Sweep{
 		Dir: p.dir, Manifest: v.Remote(), LogStart: v.LogStart, Epoch: p.epoch, Decided: p.uploads.decided,
@@ -139,6 +144,7 @@ func (c *collector) planTopics(work *collection, deleted []metadata.TopicID) {
 	if c.pass >= t.due {
 		work.aged = t.aging
 	}
+
 	released := t.heldBy != nil && !slices.Equal(t.heldBy, c.holds)
 	if len(deleted) > 0 && (work.aged != nil || released || !slices.Equal(deleted, t.swept)) {
 		work.deleted = deleted
@@ -156,9 +162,11 @@ func (c *collector) finish(work *collection) {
 			c.finishSweep(s)
 		}
 	}
+
 	if !work.topicsSwept {
 		return
 	}
+
 	t := &c.topics
 	covered := t.swept // topics that have had, or are scheduled for, their second sweep
 	if work.aged != nil {
@@ -167,6 +175,7 @@ func (c *collector) finish(work *collection) {
 	if t.aging == nil && !slices.Equal(covered, work.deleted) {
 		t.aging, t.due = work.deleted, work.agingDue
 	}
+
 	t.swept, t.heldBy = work.deleted, nil
 	if work.topicsHeld {
 		t.heldBy = work.holds
@@ -179,6 +188,7 @@ func (c *collector) finishSweep(s *partitionSweep) {
 		state.orphansSwept, state.orphansHeld = c.pass, s.held
 	}
 	state.sweptTo = s.LogStart
+
 	if !s.held && !state.orphansHeld {
 		state.heldBy = nil
 	} else {
@@ -194,10 +204,12 @@ func (s *services) sweepPartitions(work *collection) (firstErr error) {
 	if !work.loadHolds {
 		return nil
 	}
+
 	if work.holds, firstErr = tiering.LoadHolds(s.node.Context, s.Bucket); firstErr != nil {
 		return firstErr
 	}
 	work.holdsLoaded = true
+
 	for _, p := range work.partitions {
 		held, err := p.Run(s.node.Context, s.owner, work.holds)
 		p.done, p.held, firstErr = err == nil, held, cmp.Or(firstErr, err)
@@ -211,18 +223,22 @@ func (s *services) sweepTopics(work *collection) error {
 	if work.deleted == nil {
 		return nil
 	}
+
 	held, holds, err := tiering.SweepDeletedTopics(s.node.Context, s.owner, work.ownerID, work.deleted)
 	if err != nil {
 		return err
 	}
+
 	work.topicsSwept = true
 	if held != nil {
 		work.holds, work.holdsLoaded, work.topicsHeld = holds, true, true
 	}
+
 	finished := finishedTopics(work.aged, held)
 	if len(finished) == 0 {
 		return nil
 	}
+
 	ctx, cancel := s.node.Timeout(s.node.Context, replicaTimeout)
 	defer cancel()
 	return s.Metadata.Commit(ctx, metadata.Command{UpdateBucket: &metadata.UpdateBucket{SweptTopics: finished}})

@@ -33,6 +33,7 @@ func (u *uploadPacer) admit(now time.Time) (_ *ledPartition, reserved int) {
 	if i < 0 || u.limiter.Delay(now) > 0 {
 		return nil, 0
 	}
+
 	p := u.waiting[i]
 	reserved = p.uploadBytes
 	u.request(p, 0)

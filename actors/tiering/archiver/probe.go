@@ -44,6 +44,7 @@ func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
 	if err := s.owner.CheckFormat(s.node.Context); err != nil {
 		return err
 	}
+
 	var nonce [8]byte
 	rand.Read(nonce[:]) // never fails
 	probe := probeRequest{binary.BigEndian.Uint64(nonce[:])}
@@ -51,8 +52,11 @@ func (s *services) requireSharedBucket(group storage.RaftGroupID) error {
 	if err := s.Bucket.Put(s.node.Context, key, []byte(key)); err != nil {
 		return err
 	}
+
 	errs := s.probePeers(peers, probe)
 	_ = s.Bucket.Delete(s.node.Context, key) // The startup check and the collector report failing deletions.
+
+	// A failed probe is an error only if the confirmed nodes are still not a majority.
 	for i, err := range errs {
 		if err != nil && len(s.peersToProbe(group)) > 0 {
 			return fmt.Errorf("uploads are paused until a majority of the replicas can read this node's objects; "+
@@ -70,6 +74,7 @@ func (s *services) peersToProbe(group storage.RaftGroupID) (peers []metadata.Nod
 			peers = append(peers, m.Node)
 		}
 	}
+
 	if 2*len(peers) < len(members) {
 		return nil
 	}
@@ -81,6 +86,7 @@ func (s *services) peersToProbe(group storage.RaftGroupID) (peers []metadata.Nod
 func (s *services) probePeers(peers []metadata.NodeID, probe probeRequest) []error {
 	ctx, cancel := s.node.Timeout(s.node.Context, s.requestTimeout())
 	defer cancel()
+
 	errs, calls := make([]error, len(peers)), make([]func(), len(peers))
 	for i, peer := range peers {
 		calls[i] = func() {

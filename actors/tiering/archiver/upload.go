@@ -59,6 +59,7 @@ func (j *job) run() error {
 	if t == nil {
 		return errLeadershipLost
 	}
+
 	settings := t.Settings()
 	plan, err := j.plan(settings.Tier)
 	if err == nil && j.mayOrphan && plan.UploadTo <= plan.UploadFrom {
@@ -66,6 +67,7 @@ func (j *job) run() error {
 		// its object.
 		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteTrimLocal})
 	}
+
 	switch {
 	case err != nil || !settings.Tier.Enabled && len(plan.Manifest) == 0:
 		return err
@@ -74,6 +76,7 @@ func (j *job) run() error {
 	case j.Bucket == nil:
 		return errNoObjectStore
 	}
+
 	var uploadErr error
 	more := j.isUploadDue(settings, plan)
 	if more && j.reserved > 0 {
@@ -85,6 +88,7 @@ func (j *job) run() error {
 	if more {
 		j.nextUpload = int(j.targetBytes(settings))
 	}
+
 	return cmp.Or(uploadErr, j.applyLocalRetention(t, plan), j.applyRetention(t, plan))
 }
 
@@ -93,9 +97,14 @@ func (j *job) request(message func(done func(*protocol.Error)) any) error {
 	if j.leaderView() == nil {
 		return errLeadershipLost
 	}
+
 	var result *protocol.Error
 	done := make(chan struct{})
-	j.ref.Send(message(func(err *protocol.Error) { result = err; close(done) }))
+	j.ref.Send(message(func(err *protocol.Error) {
+		result = err
+		close(done)
+	}))
+
 	switch {
 	case j.node.Wait(replicaTimeout, done, j.node.Stopping) != 0:
 		return fmt.Errorf("the partition did not commit an update within %s: check its replicas", replicaTimeout)
@@ -118,6 +127,7 @@ func (j *job) plan(policy partition.TierPolicy) (partition.TierPlan, error) {
 	if err != nil {
 		return partition.TierPlan{}, err
 	}
+
 	j.pendingBytes = 0
 	if policy.Uploads() {
 		j.pendingBytes = plan.PendingBytes
@@ -134,6 +144,7 @@ func (j *job) commit(u partition.RemoteUpdate) error {
 	if err != nil {
 		return err
 	}
+
 	ignored := u.Op == partition.RemoteAdd && !slices.Contains(j.ref.View().Remote(), u.Refs[0])
 	j.decided = j.nonce + 1
 	if j.mayOrphan || ignored || u.Op == partition.RemoteClear {
@@ -155,6 +166,7 @@ func (j *job) isUploadDue(s *metadata.TopicSettings, plan partition.TierPlan) bo
 		j.pendingSince = time.Time{}
 		return false
 	}
+
 	if j.pendingSince.IsZero() {
 		j.pendingSince = now
 	}
@@ -173,6 +185,7 @@ func (j *job) uploadSegment(
 	if err := j.requireSharedBucket(j.ref.RaftGroup); err != nil {
 		return false, err
 	}
+
 	if image.Bucket.Claim.Sequence == 0 || j.owner.IsWaiting() {
 		// Only deletions after the first claim are recorded, so the topic must be looked up again.
 		// The wait can also outlast this leadership and the next leader's sweep for abandoned
@@ -180,16 +193,19 @@ func (j *job) uploadSegment(
 		_, err := j.owner.Acquire(j.node.Context)
 		return err == nil, err
 	}
+
 	if children := plan.Manifest.NextPage(); children != nil {
 		object, page := remotelog.EncodePage(children)
 		err := j.uploadAndRecord(object, page)
 		return err == nil, err
 	}
+
 	size := int(j.targetBytes(s))
 	buf, _ := j.buffers.Get().(*[]byte)
 	if need := min(size, int(plan.UploadBytes)); buf == nil || cap(*buf) < need {
 		buf = new(make([]byte, 0, need+need/4))
 	}
+
 	object, segment, err := tiering.BuildSegment(&j.ref.View().Log, plan.UploadFrom, plan.SegmentEnd, size, *buf)
 	if protocol.Code(err) == kerr.OffsetOutOfRange.Code {
 		return false, nil // The records were deleted concurrently.
@@ -197,11 +213,13 @@ func (j *job) uploadSegment(
 	if err != nil {
 		return false, err
 	}
+
 	segment.Created = max(j.now, j.node.Now().UnixMilli())
 	if err := j.uploadAndRecord(object, segment); err != nil {
 		return false, err // The storage client may still read the buffer.
 	}
 	j.buffers.Put(&object)
+
 	if segment.End >= plan.SegmentEnd {
 		j.pendingSince = time.Time{}
 	}
@@ -217,6 +235,7 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 		Start: ref.Start, End: ref.End, Epoch: j.epoch, Nonce: j.nonce, Digest: ref.Digest, Level: ref.Level,
 	}
 	ref.Key = j.dir + name.String()
+
 	err := j.owner.Put(j.node.Context, ref.Key, object)
 	if err == nil {
 		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteAdd, Refs: remotelog.Manifest{ref}})
@@ -254,6 +273,7 @@ func (j *job) applyRetention(t *metadata.Topic, plan partition.TierPlan) error {
 	if start <= plan.LogStart {
 		return err
 	}
+
 	if current, err := j.confirmSettings(t); !current {
 		return err
 	}
