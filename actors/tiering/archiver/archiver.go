@@ -241,7 +241,7 @@ func (a *Archiver) HandleBatch(messages []any) {
 	}
 
 	a.startJobs()
-	a.published.Store(&publishedState{a.partitions, cmp.Or(a.bucketErr, a.renewErr)})
+	a.published.Store(&publishedState{partitions: a.partitions, bucketErr: cmp.Or(a.bucketErr, a.renewErr)})
 }
 
 // Stopped implements actors.Actor.
@@ -272,7 +272,8 @@ func topicOf(image *metadata.Image, ref *replica.Ref) (*metadata.Topic, *metadat
 // it added any.
 func (a *Archiver) trackPartitions() (added bool) {
 	image := a.node.Image()
-	known, led := make(map[*replica.Ref]*ledPartition), make(map[storage.RaftGroupID]*ledPartition)
+	known := make(map[*replica.Ref]*ledPartition)
+	led := make(map[storage.RaftGroupID]*ledPartition)
 	for _, p := range a.partitions {
 		known[p.ref] = p
 	}
@@ -287,14 +288,18 @@ func (a *Archiver) trackPartitions() (added bool) {
 		// Tiering may have been disabled during the first upload, which leaves an orphan. A known
 		// partition is retained for its whole epoch, because a second instance could upload
 		// concurrently with the first.
-		p, mayHaveObjects := known[ref], t.Settings().Tier.Enabled || t.RemoteDeletedAt > 0 || v.Source().Remote.Used
-		if (p == nil || p.epoch != v.Epoch) && !mayHaveObjects {
+		p := known[ref]
+		isKnownInEpoch := p != nil && p.epoch == v.Epoch
+		mayHaveObjects := t.Settings().Tier.Enabled || t.RemoteDeletedAt > 0 || v.Source().Remote.Used
+		if !isKnownInEpoch && !mayHaveObjects {
 			continue
 		}
 
-		current := target{ref, v.Epoch, remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)}
+		dir := remotelog.PartitionDir(image.BucketOwnerID(), t.ID, part.Index)
+		current := target{ref: ref, epoch: v.Epoch, dir: dir}
 		if p == nil || p.target != current {
-			p, added = &ledPartition{target: current}, true
+			added = true
+			p = &ledPartition{target: current}
 			p.status.Store(&PartitionStatus{})
 			p.uploads.loadPage = tiering.PageLoader(a.node.Context, a.Bucket)
 			a.scheduleOrphanSweep(p)
@@ -316,10 +321,13 @@ func (a *Archiver) startRound() {
 }
 
 func (a *Archiver) enqueueAll(clusterTime int64) {
-	a.measuring, a.clusterTime = false, clusterTime
+	a.measuring = false
+	a.clusterTime = clusterTime
+
 	for _, p := range a.partitions {
 		if !p.queued && !p.running {
-			p.queued, a.queue = true, append(a.queue, p)
+			p.queued = true
+			a.queue = append(a.queue, p)
 		}
 	}
 }
@@ -344,8 +352,8 @@ func (a *Archiver) startJobs() {
 	}
 
 	settings, now := a.node.Settings(), a.node.Now()
-	maxJobs := min(settings.Number("remote.log.manager.copier.thread.pool.size"),
-		max(a.Memory/segmentCopies/a.segmentBytes(), 1))
+	jobsInBudget := max(a.Memory/segmentCopies/a.segmentBytes(), 1)
+	maxJobs := min(settings.Number("remote.log.manager.copier.thread.pool.size"), jobsInBudget)
 	a.pacer.limiter.SetRate(float64(settings.Number("remote.log.manager.copy.max.bytes.per.second")))
 
 	for int64(a.jobs) < maxJobs {
@@ -383,7 +391,9 @@ func (a *Archiver) nextPartition(now time.Time) (p *ledPartition, reserved int) 
 	}
 
 	for len(a.queue) > 0 {
-		p, a.queue[0], a.queue = a.queue[0], nil, a.queue[1:]
+		p = a.queue[0]
+		a.queue[0] = nil
+		a.queue = a.queue[1:]
 		p.queued = false
 		if !p.running {
 			return p, 0
@@ -394,7 +404,8 @@ func (a *Archiver) nextPartition(now time.Time) (p *ledPartition, reserved int) 
 
 func (a *Archiver) finishJob(j *job) {
 	p := j.partition
-	p.running, p.uploads = false, j.uploadState
+	p.running = false
+	p.uploads = j.uploadState
 	a.jobs--
 
 	// The pacer reserved the expected size, so charge or refund the difference.
@@ -404,9 +415,10 @@ func (a *Archiver) finishJob(j *job) {
 		a.scheduleOrphanSweep(p)
 	}
 
-	status := PartitionStatus{j.pendingBytes, j.err}
+	status := PartitionStatus{PendingBytes: j.pendingBytes, Err: j.err}
 	// A check that only requests an upload does not show that an earlier failure is resolved.
-	if errors.Is(j.err, errLeadershipLost) || j.err == nil && j.reserved == 0 && j.nextUpload > 0 {
+	onlyRequested := j.err == nil && j.reserved == 0 && j.nextUpload > 0
+	if errors.Is(j.err, errLeadershipLost) || onlyRequested {
 		status.Err = p.status.Load().Err
 	}
 	p.status.Store(&status)

@@ -104,7 +104,8 @@ func (a *Archiver) startCollection() {
 		}
 	}
 
-	work.loadHolds = work.partitions != nil || anyHeld && c.pass >= c.holdsDue
+	holdCheckDue := anyHeld && c.pass >= c.holdsDue
+	work.loadHolds = work.partitions != nil || holdCheckDue
 	if !work.loadHolds && work.deleted == nil && !work.inherit {
 		a.bucketErr = nil
 		return
@@ -134,7 +135,8 @@ func (c *collector) planSweep(p *ledPartition) (_ tiering.Sweep, due bool) {
 	}
 	// Without a manifest, the directory contains only garbage, so a full listing costs nothing
 	// extra.
-	s.Orphans = c.pass >= state.orphansDue && state.orphansSwept < state.orphansDue || released && len(s.Manifest) == 0
+	orphanSweepDue := c.pass >= state.orphansDue && state.orphansSwept < state.orphansDue
+	s.Orphans = orphanSweepDue || (released && len(s.Manifest) == 0)
 	return s, s.Orphans || released || v.LogStart > state.sweptTo
 }
 
@@ -155,7 +157,8 @@ func (c *collector) planTopics(work *collection, deleted []metadata.TopicID) {
 func (c *collector) finish(work *collection) {
 	c.ready = true
 	if work.holdsLoaded {
-		c.holds, c.holdsDue = work.holds, c.pass+holdPollIntervals
+		c.holds = work.holds
+		c.holdsDue = c.pass + holdPollIntervals
 	}
 	for _, s := range work.partitions {
 		if s.done {
@@ -170,13 +173,16 @@ func (c *collector) finish(work *collection) {
 	t := &c.topics
 	covered := t.swept // topics that have had, or are scheduled for, their second sweep
 	if work.aged != nil {
-		covered, t.aging = work.aged, nil
+		covered = work.aged
+		t.aging = nil
 	}
 	if t.aging == nil && !slices.Equal(covered, work.deleted) {
-		t.aging, t.due = work.deleted, work.agingDue
+		t.aging = work.deleted
+		t.due = work.agingDue
 	}
 
-	t.swept, t.heldBy = work.deleted, nil
+	t.swept = work.deleted
+	t.heldBy = nil
 	if work.topicsHeld {
 		t.heldBy = work.holds
 	}
@@ -185,7 +191,8 @@ func (c *collector) finish(work *collection) {
 func (c *collector) finishSweep(s *partitionSweep) {
 	state := s.state
 	if s.Orphans {
-		state.orphansSwept, state.orphansHeld = c.pass, s.held
+		state.orphansSwept = c.pass
+		state.orphansHeld = s.held
 	}
 	state.sweptTo = s.LogStart
 
@@ -212,7 +219,9 @@ func (s *services) sweepPartitions(work *collection) (firstErr error) {
 
 	for _, p := range work.partitions {
 		held, err := p.Run(s.node.Context, s.owner, work.holds)
-		p.done, p.held, firstErr = err == nil, held, cmp.Or(firstErr, err)
+		p.done = err == nil
+		p.held = held
+		firstErr = cmp.Or(firstErr, err)
 	}
 	return firstErr
 }
@@ -231,7 +240,9 @@ func (s *services) sweepTopics(work *collection) error {
 
 	work.topicsSwept = true
 	if held != nil {
-		work.holds, work.holdsLoaded, work.topicsHeld = holds, true, true
+		work.holds = holds
+		work.holdsLoaded = true
+		work.topicsHeld = true
 	}
 
 	finished := finishedTopics(work.aged, held)

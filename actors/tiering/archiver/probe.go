@@ -75,7 +75,8 @@ func (s *services) peersToProbe(group storage.RaftGroupID) (peers []metadata.Nod
 		}
 	}
 
-	if 2*len(peers) < len(members) {
+	majorityConfirmed := 2*len(peers) < len(members)
+	if majorityConfirmed {
 		return nil
 	}
 	return peers
@@ -87,7 +88,8 @@ func (s *services) probePeers(peers []metadata.NodeID, probe probeRequest) []err
 	ctx, cancel := s.node.Timeout(s.node.Context, s.requestTimeout())
 	defer cancel()
 
-	errs, calls := make([]error, len(peers)), make([]func(), len(peers))
+	errs := make([]error, len(peers))
+	calls := make([]func(), len(peers))
 	for i, peer := range peers {
 		calls[i] = func() {
 			_, errs[i] = probeRPC.Call(ctx, s.node.Transport, peer, probe)

@@ -69,7 +69,7 @@ func (j *job) run() error {
 	}
 
 	switch {
-	case err != nil || !settings.Tier.Enabled && len(plan.Manifest) == 0:
+	case err != nil || (!settings.Tier.Enabled && len(plan.Manifest) == 0):
 		return err
 	case int64(t.RemoteDeletedAt) > plan.Cleared && !t.Restoring:
 		return j.commit(partition.RemoteUpdate{Op: partition.RemoteClear, Offset: int64(t.RemoteDeletedAt)})
@@ -170,8 +170,11 @@ func (j *job) isUploadDue(s *metadata.TopicSettings, plan partition.TierPlan) bo
 	if j.pendingSince.IsZero() {
 		j.pendingSince = now
 	}
-	return plan.Overdue || plan.UploadBytes >= j.targetBytes(s) || plan.SegmentEnd < plan.UploadTo ||
-		now.Sub(j.pendingSince).Abs().Milliseconds() >= s.Policy.SegmentMS
+
+	fillsSize := plan.UploadBytes >= j.targetBytes(s)
+	fillsTimeSpan := plan.SegmentEnd < plan.UploadTo
+	hasWaited := now.Sub(j.pendingSince).Abs().Milliseconds() >= s.Policy.SegmentMS
+	return plan.Overdue || fillsSize || fillsTimeSpan || hasWaited
 }
 
 // uploadSegment uploads and commits the next segment or page. It reports whether another upload may
@@ -230,7 +233,9 @@ func (j *job) uploadSegment(
 func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 	// The time and the digest distinguish clusters that were started from the same disks, which can
 	// reach the same epoch before one of them changes its owner ID.
-	j.nonce, j.uploaded = max(j.nonce+1, uint64(max(j.node.Now().UnixNano(), 0))), len(object)
+	nowNanos := uint64(max(j.node.Now().UnixNano(), 0))
+	j.nonce = max(j.nonce+1, nowNanos)
+	j.uploaded = len(object)
 	name := remotelog.Name{
 		Start: ref.Start, End: ref.End, Epoch: j.epoch, Nonce: j.nonce, Digest: ref.Digest, Level: ref.Level,
 	}
