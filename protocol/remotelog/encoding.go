@@ -42,9 +42,11 @@ func metadataSection(b []byte, magic string) ([]byte, error) {
 	if end < 0 || string(b[end+12:]) != magic {
 		return nil, corruptf("footer does not end in %q", magic)
 	}
+
 	if v := binary.BigEndian.Uint32(b[end+8:]); v != formatVersion {
 		return nil, fmt.Errorf("unsupported object format version %d: this build reads version %d", v, formatVersion)
 	}
+
 	start := int64(end) - int64(binary.BigEndian.Uint32(b[end:]))
 	if start < 0 || checksum(b[start:end]) != binary.BigEndian.Uint32(b[end+4:]) {
 		return nil, corruptf("metadata checksum mismatch")

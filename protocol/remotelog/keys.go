@@ -28,6 +28,7 @@ func ParsePartition(key string) (topicID [16]byte, partition int32, ok bool) {
 	if _, err := fmt.Sscanf(rest, "tiered/%x/%d/", &id, &partition); err != nil {
 		return topicID, 0, false
 	}
+
 	copy(topicID[:], id)
 	return topicID, partition, partition >= 0 && strings.HasPrefix(key, PartitionDir(ownerID, topicID, partition))
 }
@@ -58,6 +59,9 @@ func ParseName(key string) (n Name, ok bool) {
 	if strings.HasSuffix(name, ".man") {
 		format, fields = format+".%d", append(fields, &n.Level)
 	}
+
+	// Sscanf ignores padding and trailing text, so only a name that encodes identically is
+	// accepted.
 	_, err := fmt.Sscanf(name, format, fields...)
 	return n, err == nil && n.String() == name
 }

@@ -154,6 +154,7 @@ func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
 		}
 		m = append(m, r)
 	}
+
 	if d.bad {
 		return nil, nil, corruptf("manifest is truncated")
 	}
@@ -173,6 +174,7 @@ func EncodePage(children Manifest) ([]byte, Ref) {
 		Level: children[0].Level + 1, Start: children[0].Start, End: children.End(), Bytes: children.Bytes(),
 		IndexBytes: int64(len(object)), MaxTimestamp: -1, Digest: digest(object),
 	}
+
 	for _, r := range children {
 		page.MaxTimestamp, page.Created = max(page.MaxTimestamp, r.MaxTimestamp), max(page.Created, r.Created)
 	}
@@ -185,10 +187,12 @@ func ParsePage(page Ref, object []byte) (Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m, rest, err := DecodeManifest(section)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(rest) > 0 || len(m) == 0 || m[0].Start != page.Start || m.End() != page.End ||
 		slices.ContainsFunc(m, func(r Ref) bool { return r.Level != page.Level-1 }) {
 		return nil, corruptf("page does not cover offsets [%d, %d) at level %d", page.Start, page.End, page.Level)

@@ -66,12 +66,14 @@ func (bld *Builder) Add(b batch.Batch) error {
 		return fmt.Errorf("batch with offsets [%d, %d) does not follow segment end %d",
 			b.BaseOffset(), b.NextOffset(), x.End)
 	}
+
 	if n := len(x.Blocks); n == 0 || x.Blocks[n-1].Bytes+int64(len(b)) > BlockBytes {
 		x.Blocks = append(x.Blocks, Block{Position: int64(len(bld.data)), MaxTimestamp: -1})
 	}
 	if n := len(x.Epochs); n == 0 || x.Epochs[n-1].Epoch != b.LeaderEpoch() {
 		x.Epochs = append(x.Epochs, Epoch{b.LeaderEpoch(), max(b.BaseOffset(), x.Start)})
 	}
+
 	block := &x.Blocks[len(x.Blocks)-1]
 	block.Bytes += int64(len(b))
 	block.End, x.End = b.NextOffset(), b.NextOffset()
@@ -88,19 +90,23 @@ func (bld *Builder) Add(b batch.Batch) error {
 func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
 	x, size := &bld.index, len(bld.data)
 	ref := Ref{Start: x.Start, End: max(end, x.End), Bytes: int64(size), MaxTimestamp: -1}
+
 	b := appendVarints(bld.data, ref.Start, ref.End, int64(len(x.Blocks)))
 	for _, k := range x.Blocks {
 		ref.MaxTimestamp = max(ref.MaxTimestamp, k.MaxTimestamp)
 		b = appendVarints(b, k.Bytes, k.End, k.MaxTimestamp, int64(checksum(b[k.Position:k.Position+k.Bytes])))
 	}
+
 	b = appendVarints(b, int64(len(x.Epochs)))
 	for _, e := range x.Epochs {
 		b = appendVarints(b, int64(e.Epoch), e.Start)
 	}
+
 	b = appendVarints(b, int64(len(aborted)))
 	for _, a := range aborted {
 		b = appendVarints(b, a.ProducerID, a.First, a.Last)
 	}
+
 	b = appendFooter(b, size, segmentMagic)
 	ref.IndexBytes, ref.Digest = int64(len(b)-size), digest(b[size:])
 	return b, ref
@@ -112,6 +118,7 @@ func ParseIndex(ref Ref, suffix []byte) (*Index, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	x, err := decodeIndex(section, ref.Bytes)
 	if err == nil && (x.Start != ref.Start || x.End != ref.End) {
 		return nil, corruptf("segment covers offsets [%d, %d), expected [%d, %d)", x.Start, x.End, ref.Start, ref.End)
@@ -125,11 +132,13 @@ func ParseSegment(object []byte) (_ *Index, batches []byte, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	batches = object[:len(object)-footerBytes-len(section)]
 	x, err := decodeIndex(section, int64(len(batches)))
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, k := range x.Blocks {
 		if err := k.Verify(batches[k.Position : k.Position+k.Bytes]); err != nil {
 			return nil, nil, err
@@ -142,6 +151,7 @@ func ParseSegment(object []byte) (_ *Index, batches []byte, _ error) {
 func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
 	d := &decoder{b: section}
 	x := &Index{Start: d.next(), End: d.next()}
+
 	position, end := int64(0), x.Start
 	for range d.count(4) {
 		k := Block{position, d.next(), d.next(), d.next(), uint32(d.next())}
@@ -150,12 +160,14 @@ func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
 		}
 		x.Blocks, position, end = append(x.Blocks, k), position+k.Bytes, k.End
 	}
+
 	for range d.count(2) {
 		x.Epochs = append(x.Epochs, Epoch{int32(d.next()), d.next()})
 	}
 	for range d.count(3) {
 		x.Aborted = append(x.Aborted, Aborted{d.next(), d.next(), d.next()})
 	}
+
 	if d.bad || len(d.b) > 0 || end > x.End || position != dataBytes {
 		return nil, corruptf("segment index is malformed or does not match %d bytes of batches", dataBytes)
 	}
@@ -168,6 +180,7 @@ func (blk Block) Verify(data []byte) error {
 	if int64(len(data)) != blk.Bytes || checksum(data) != blk.Checksum {
 		return corruptf("checksum mismatch in the block at position %d", blk.Position)
 	}
+
 	for {
 		b, rest, ok := batch.Next(data)
 		if !ok || len(rest) == 0 && b.NextOffset() != blk.End {
