@@ -68,7 +68,8 @@ func referencedSection(r Ref, b []byte, magic string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size := len(section) + footerBytes; int64(size) != r.IndexBytes || digest(b[len(b)-size:]) != r.Digest {
+	size := len(section) + footerBytes
+	if int64(size) != r.IndexBytes || digest(b[len(b)-size:]) != r.Digest {
 		return nil, corruptf("the content differs from the content that was uploaded for this reference")
 	}
 	return section, nil

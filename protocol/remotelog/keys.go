@@ -55,9 +55,11 @@ func (n Name) String() string {
 // manifest page.
 func ParseName(key string) (n Name, ok bool) {
 	name := path.Base(key)
-	format, fields := "%d-%d-%d-%x-%x", []any{&n.Start, &n.End, &n.Epoch, &n.Nonce, &n.Digest}
+	format := "%d-%d-%d-%x-%x"
+	fields := []any{&n.Start, &n.End, &n.Epoch, &n.Nonce, &n.Digest}
 	if strings.HasSuffix(name, ".man") {
-		format, fields = format+".%d", append(fields, &n.Level)
+		format += ".%d"
+		fields = append(fields, &n.Level)
 	}
 
 	// Sscanf ignores padding and trailing text, so only a name that encodes identically is

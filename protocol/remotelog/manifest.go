@@ -59,7 +59,10 @@ func (m Manifest) EstimateBytesFrom(offset int64) int64 {
 	if len(m) == 0 || offset <= m[0].Start {
 		return m.Bytes()
 	}
-	return m.Bytes() - int64(float64(m[0].Bytes)*float64(offset-m[0].Start)/float64(m[0].End-m[0].Start))
+
+	first := m[0]
+	skippedBytes := float64(first.Bytes) * float64(offset-first.Start) / float64(first.End-first.Start)
+	return m.Bytes() - int64(skippedBytes)
 }
 
 // From returns the references that end after offset.
@@ -85,12 +88,17 @@ func (m Manifest) NextPage() Manifest {
 // removed from the start of m. ok is false if the page does not fit, for example because it was
 // already applied.
 func (m Manifest) WithPage(page Ref) (_ Manifest, ok bool) {
-	first, end := len(m)-len(m.From(page.Start)), len(m)-len(m.From(page.End))
-	if first >= end || m[first].Start < page.Start || m[end-1].End != page.End ||
-		slices.ContainsFunc(m[first:end], func(r Ref) bool { return r.Level != page.Level-1 }) {
+	first := len(m) - len(m.From(page.Start))
+	end := len(m) - len(m.From(page.End))
+	fitsRange := first < end && m[first].Start >= page.Start && m[end-1].End == page.End
+	if !fitsRange || !m[first:end].allAtLevel(page.Level-1) {
 		return m, false
 	}
 	return slices.Concat(m[:first], Manifest{page}, m[end:]), true
+}
+
+func (m Manifest) allAtLevel(level int) bool {
+	return !slices.ContainsFunc(m, func(r Ref) bool { return r.Level != level })
 }
 
 // PageLoader returns the references in a manifest page.
@@ -146,10 +154,23 @@ func (m Manifest) AppendTo(b []byte) []byte {
 
 // DecodeManifest decodes the output of AppendTo at the start of b and returns the remaining bytes.
 func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
+	const minRefBytes = 9 // one byte per field
 	d := &decoder{b: b}
-	for i := range d.count(9) {
-		r := Ref{d.text(), int(d.next()), d.next(), d.next(), d.next(), d.next(), d.next(), d.next(), uint64(d.next())}
-		if !r.isValid() || i > 0 && r.Start != m.End() || i == MaxRefs {
+	for i := range d.count(minRefBytes) {
+		r := Ref{
+			Key:          d.text(),
+			Level:        int(d.next()),
+			Start:        d.next(),
+			End:          d.next(),
+			Bytes:        d.next(),
+			IndexBytes:   d.next(),
+			MaxTimestamp: d.next(),
+			Created:      d.next(),
+			Digest:       uint64(d.next()),
+		}
+
+		isContiguous := i == 0 || r.Start == m.End()
+		if !r.isValid() || !isContiguous || i == MaxRefs {
 			return nil, nil, corruptf("manifest reference %d is invalid or not contiguous", i)
 		}
 		m = append(m, r)
@@ -162,8 +183,10 @@ func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
 }
 
 func (r Ref) isValid() bool {
-	return r.Key != "" && r.Level >= 0 && r.Level <= maxLevel && r.Start >= 0 && r.Start < r.End && r.Bytes >= 0 &&
-		r.IndexBytes > footerBytes
+	validLevel := r.Level >= 0 && r.Level <= maxLevel
+	validRange := r.Start >= 0 && r.Start < r.End
+	validSizes := r.Bytes >= 0 && r.IndexBytes > footerBytes
+	return r.Key != "" && validLevel && validRange && validSizes
 }
 
 // EncodePage returns the manifest page that lists children, the result of NextPage. The caller must
@@ -176,7 +199,8 @@ func EncodePage(children Manifest) ([]byte, Ref) {
 	}
 
 	for _, r := range children {
-		page.MaxTimestamp, page.Created = max(page.MaxTimestamp, r.MaxTimestamp), max(page.Created, r.Created)
+		page.MaxTimestamp = max(page.MaxTimestamp, r.MaxTimestamp)
+		page.Created = max(page.Created, r.Created)
 	}
 	return object, page
 }
@@ -193,8 +217,8 @@ func ParsePage(page Ref, object []byte) (Manifest, error) {
 		return nil, err
 	}
 
-	if len(rest) > 0 || len(m) == 0 || m[0].Start != page.Start || m.End() != page.End ||
-		slices.ContainsFunc(m, func(r Ref) bool { return r.Level != page.Level-1 }) {
+	coversRange := len(m) > 0 && m[0].Start == page.Start && m.End() == page.End
+	if len(rest) > 0 || !coversRange || !m.allAtLevel(page.Level-1) {
 		return nil, corruptf("page does not cover offsets [%d, %d) at level %d", page.Start, page.End, page.Level)
 	}
 	return m, nil

@@ -61,22 +61,25 @@ func (bld *Builder) End() int64 { return bld.index.End }
 
 // Add appends a copy of b. It fails if b does not follow the previous batch.
 func (bld *Builder) Add(b batch.Batch) error {
-	x := &bld.index
-	if b.NextOffset() <= x.End || len(bld.data) > 0 && b.BaseOffset() < x.End {
+	index := &bld.index
+	// Only the first batch may begin before the segment's current end; see Index.Start.
+	overlapsPrevious := len(bld.data) > 0 && b.BaseOffset() < index.End
+	if b.NextOffset() <= index.End || overlapsPrevious {
 		return fmt.Errorf("batch with offsets [%d, %d) does not follow segment end %d",
-			b.BaseOffset(), b.NextOffset(), x.End)
+			b.BaseOffset(), b.NextOffset(), index.End)
 	}
 
-	if n := len(x.Blocks); n == 0 || x.Blocks[n-1].Bytes+int64(len(b)) > BlockBytes {
-		x.Blocks = append(x.Blocks, Block{Position: int64(len(bld.data)), MaxTimestamp: -1})
+	if n := len(index.Blocks); n == 0 || index.Blocks[n-1].Bytes+int64(len(b)) > BlockBytes {
+		index.Blocks = append(index.Blocks, Block{Position: int64(len(bld.data)), MaxTimestamp: -1})
 	}
-	if n := len(x.Epochs); n == 0 || x.Epochs[n-1].Epoch != b.LeaderEpoch() {
-		x.Epochs = append(x.Epochs, Epoch{b.LeaderEpoch(), max(b.BaseOffset(), x.Start)})
+	if n := len(index.Epochs); n == 0 || index.Epochs[n-1].Epoch != b.LeaderEpoch() {
+		index.Epochs = append(index.Epochs, Epoch{Epoch: b.LeaderEpoch(), Start: max(b.BaseOffset(), index.Start)})
 	}
 
-	block := &x.Blocks[len(x.Blocks)-1]
+	block := &index.Blocks[len(index.Blocks)-1]
 	block.Bytes += int64(len(b))
-	block.End, x.End = b.NextOffset(), b.NextOffset()
+	block.End = b.NextOffset()
+	index.End = b.NextOffset()
 	if !b.Control() {
 		block.MaxTimestamp = max(block.MaxTimestamp, b.MaxTimestamp())
 	}
@@ -88,17 +91,18 @@ func (bld *Builder) Add(b batch.Batch) error {
 // batch, whichever is greater. The caller must set the Key and Created fields of the Ref and must
 // not use the Builder again.
 func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
-	x, size := &bld.index, len(bld.data)
-	ref := Ref{Start: x.Start, End: max(end, x.End), Bytes: int64(size), MaxTimestamp: -1}
+	index, size := &bld.index, len(bld.data)
+	ref := Ref{Start: index.Start, End: max(end, index.End), Bytes: int64(size), MaxTimestamp: -1}
 
-	b := appendVarints(bld.data, ref.Start, ref.End, int64(len(x.Blocks)))
-	for _, k := range x.Blocks {
-		ref.MaxTimestamp = max(ref.MaxTimestamp, k.MaxTimestamp)
-		b = appendVarints(b, k.Bytes, k.End, k.MaxTimestamp, int64(checksum(b[k.Position:k.Position+k.Bytes])))
+	b := appendVarints(bld.data, ref.Start, ref.End, int64(len(index.Blocks)))
+	for _, block := range index.Blocks {
+		ref.MaxTimestamp = max(ref.MaxTimestamp, block.MaxTimestamp)
+		data := b[block.Position : block.Position+block.Bytes]
+		b = appendVarints(b, block.Bytes, block.End, block.MaxTimestamp, int64(checksum(data)))
 	}
 
-	b = appendVarints(b, int64(len(x.Epochs)))
-	for _, e := range x.Epochs {
+	b = appendVarints(b, int64(len(index.Epochs)))
+	for _, e := range index.Epochs {
 		b = appendVarints(b, int64(e.Epoch), e.Start)
 	}
 
@@ -108,7 +112,8 @@ func (bld *Builder) Finish(end int64, aborted []Aborted) ([]byte, Ref) {
 	}
 
 	b = appendFooter(b, size, segmentMagic)
-	ref.IndexBytes, ref.Digest = int64(len(b)-size), digest(b[size:])
+	ref.IndexBytes = int64(len(b) - size)
+	ref.Digest = digest(b[size:])
 	return b, ref
 }
 
@@ -150,28 +155,32 @@ func ParseSegment(object []byte) (_ *Index, batches []byte, _ error) {
 // decodeIndex decodes the metadata section of a segment that has dataBytes of batches.
 func decodeIndex(section []byte, dataBytes int64) (*Index, error) {
 	d := &decoder{b: section}
-	x := &Index{Start: d.next(), End: d.next()}
+	index := &Index{Start: d.next(), End: d.next()}
 
-	position, end := int64(0), x.Start
+	position, end := int64(0), index.Start
 	for range d.count(4) {
-		k := Block{position, d.next(), d.next(), d.next(), uint32(d.next())}
+		k := Block{
+			Position: position, Bytes: d.next(), End: d.next(), MaxTimestamp: d.next(), Checksum: uint32(d.next()),
+		}
 		if k.Bytes <= 0 || k.Bytes > math.MaxInt32 || k.End <= end {
 			return nil, corruptf("invalid index entry for the block at position %d", position)
 		}
-		x.Blocks, position, end = append(x.Blocks, k), position+k.Bytes, k.End
+		index.Blocks = append(index.Blocks, k)
+		position += k.Bytes
+		end = k.End
 	}
 
 	for range d.count(2) {
-		x.Epochs = append(x.Epochs, Epoch{int32(d.next()), d.next()})
+		index.Epochs = append(index.Epochs, Epoch{Epoch: int32(d.next()), Start: d.next()})
 	}
 	for range d.count(3) {
-		x.Aborted = append(x.Aborted, Aborted{d.next(), d.next(), d.next()})
+		index.Aborted = append(index.Aborted, Aborted{ProducerID: d.next(), First: d.next(), Last: d.next()})
 	}
 
-	if d.bad || len(d.b) > 0 || end > x.End || position != dataBytes {
+	if d.bad || len(d.b) > 0 || end > index.End || position != dataBytes {
 		return nil, corruptf("segment index is malformed or does not match %d bytes of batches", dataBytes)
 	}
-	return x, nil
+	return index, nil
 }
 
 // Verify returns an error unless data is the block's content. Verified data consists of whole
@@ -183,10 +192,13 @@ func (blk Block) Verify(data []byte) error {
 
 	for {
 		b, rest, ok := batch.Next(data)
-		if !ok || len(rest) == 0 && b.NextOffset() != blk.End {
+		isLast := len(rest) == 0
+		if !ok || (isLast && b.NextOffset() != blk.End) {
 			return corruptf("invalid batch in the block at position %d", blk.Position)
 		}
-		if data = rest; len(data) == 0 {
+
+		data = rest
+		if isLast {
 			return nil
 		}
 	}
