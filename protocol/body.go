@@ -24,6 +24,7 @@ func ParseBody(h Header, body []byte) (kmsg.Request, error) {
 	if request == nil {
 		return nil, malformedErrorf("unknown API key %d", h.Key)
 	}
+
 	request.SetVersion(h.Version)
 	if err := checkBodyLimits(h, body, request.IsFlexible()); err != nil {
 		return nil, err
@@ -31,6 +32,7 @@ func ParseBody(h Header, body []byte) (kmsg.Request, error) {
 	if err := request.ReadFrom(body); err != nil {
 		return nil, malformedErrorf("decode %s v%d request body: %v", h.Key.Name(), h.Version, err)
 	}
+
 	if len(body) > MaxElements && h.Key != kmsg.Produce { // each element occupies at least one byte
 		if n := countElements(reflect.ValueOf(request).Elem()); n > MaxElements {
 			return nil, malformedErrorf("%s v%d: %d array elements exceed the limit of %d",
@@ -77,20 +79,22 @@ func walkProduce(version int16, body []byte, flexible bool) error {
 		r.skipString() // transactional id
 	}
 	r.skip(2 + 4) // acks, timeout
+
 	for range r.array() {
 		if version >= 13 {
-			r.skip(16)
+			r.skip(16) // topic ID
 		} else {
 			r.skipString()
 		}
 		for range r.array() {
-			r.skip(4)
+			r.skip(4) // partition
 			r.skipBytes()
 			r.skipFlexibleTags()
 		}
 		r.skipFlexibleTags()
 	}
 	r.skipFlexibleTags()
+
 	if r.err != nil {
 		return fmt.Errorf("%w (Produce v%d)", r.err, version)
 	}
@@ -125,10 +129,12 @@ func (w *bodyWalker) array() func(yield func() bool) {
 	if n < 0 {
 		w.fail("non-nullable array is null")
 	}
+
 	w.elements += max(n, 0)
 	if w.elements > MaxElements {
 		w.fail("%d array elements exceed the limit of %d", w.elements, MaxElements)
 	}
+
 	return func(yield func() bool) {
 		for ; n > 0 && w.err == nil; n-- {
 			if !yield() {

@@ -30,6 +30,7 @@ func Errorf(kafka *kerr.Error, format string, args ...any) *Error {
 			args[i] = text[:maxDetailBytes] // truncate first because quoting large strings is slow
 		}
 	}
+
 	detail := fmt.Sprintf(format, args...)
 	if len(detail) > maxDetailBytes {
 		detail = strings.ToValidUTF8(strings.Clone(detail[:maxDetailBytes]), "") + "…"
@@ -65,6 +66,7 @@ func Detail(err error) *string {
 	if err == nil {
 		return nil
 	}
+
 	s := err.Error()
 	var e *Error
 	if errors.As(err, &e) && e.Detail != "" {

@@ -101,6 +101,7 @@ func (f *FetchResponse) encode(e *ResponseBuffer) {
 		b = binary.BigEndian.AppendUint16(b, uint16(f.ErrorCode))
 		b = binary.BigEndian.AppendUint32(b, uint32(f.SessionID))
 	}
+
 	e.Buf = appendLength(b, len(f.Topics), flexible)
 	for i := range f.Topics {
 		t := &f.Topics[i]
@@ -113,10 +114,12 @@ func (f *FetchResponse) encode(e *ResponseBuffer) {
 		for k := range t.Partitions {
 			f.encodePartition(e, &t.Partitions[k], f.Records[i][k])
 		}
+
 		if flexible {
-			e.Buf = append(e.Buf, 0)
+			e.Buf = append(e.Buf, 0) // no tags
 		}
 	}
+
 	if flexible {
 		e.Buf = f.appendBrokers(e.Buf)
 	}
@@ -131,6 +134,7 @@ func (f *FetchResponse) encodePartition(e *ResponseBuffer, p *kmsg.FetchResponse
 	if f.Version >= 5 {
 		b = binary.BigEndian.AppendUint64(b, uint64(p.LogStartOffset))
 	}
+
 	aborted := len(p.AbortedTransactions)
 	if p.AbortedTransactions == nil {
 		aborted = -1
@@ -140,16 +144,19 @@ func (f *FetchResponse) encodePartition(e *ResponseBuffer, p *kmsg.FetchResponse
 		b = binary.BigEndian.AppendUint64(b, uint64(a.ProducerID))
 		b = binary.BigEndian.AppendUint64(b, uint64(a.FirstOffset))
 		if flexible {
-			b = append(b, 0)
+			b = append(b, 0) // no tags
 		}
 	}
+
 	if f.Version >= 11 {
 		b = binary.BigEndian.AppendUint32(b, uint32(p.PreferredReadReplica))
 	}
+
 	e.Buf = appendLength(b, records.Len(), flexible)
 	for _, chunk := range records {
 		e.appendRecords(chunk)
 	}
+
 	if flexible {
 		e.Buf = appendPartitionTags(e.Buf, p)
 	}
@@ -159,15 +166,17 @@ func (f *FetchResponse) encodePartition(e *ResponseBuffer, p *kmsg.FetchResponse
 func appendPartitionTags(b []byte, p *kmsg.FetchResponseTopicPartition) []byte {
 	count := len(b)
 	b = append(b, 0)
+
 	if d := p.DivergingEpoch; d.Epoch != -1 || d.EndOffset != -1 {
 		b[count]++
-		b = append(b, 0, 4+8+1)
+		b = append(b, 0, 4+8+1) // tag, and the size of the epoch, the offset and the empty tags
 		b = binary.BigEndian.AppendUint32(b, uint32(d.Epoch))
 		b = append(binary.BigEndian.AppendUint64(b, uint64(d.EndOffset)), 0)
 	}
+
 	if l := p.CurrentLeader; l.LeaderID != -1 || l.LeaderEpoch != -1 {
 		b[count]++
-		b = append(b, 1, 4+4+1)
+		b = append(b, 1, 4+4+1) // tag, and the size of the ID, the epoch and the empty tags
 		b = binary.BigEndian.AppendUint32(b, uint32(l.LeaderID))
 		b = append(binary.BigEndian.AppendUint32(b, uint32(l.LeaderEpoch)), 0)
 	}
@@ -180,6 +189,7 @@ func (f *FetchResponse) appendBrokers(b []byte) []byte {
 	if len(f.Brokers) == 0 {
 		return append(b, 0)
 	}
+
 	const before = 4 + 2 + 4 + 1 // throttling, error, session, no topics
 	only := kmsg.FetchResponse{Version: f.Version, Brokers: f.Brokers}
 	return append(b, only.AppendTo(nil)[before:]...)

@@ -13,9 +13,11 @@ func CheckFetchResponse(version int16, body []byte, maxOverhead int) error {
 	if version < MinCheckedFetchVersion || version > MaxCheckedFetchVersion {
 		return malformedErrorf("unsupported Fetch response version %d", version)
 	}
+
 	w := &bodyWalker{reader: reader{b: body}, flexible: version >= 12}
 	length := func() int64 { return max(0, w.readLength(w.flexible, func() int64 { return int64(w.int32()) })) }
 	overhead := int64(len(body))
+
 	w.skip(4 + 2 + 4) // throttle time, error code, session ID
 	for range w.array() {
 		if version >= 13 {
@@ -32,6 +34,7 @@ func CheckFetchResponse(version int16, body []byte, maxOverhead int) error {
 			if version >= 11 {
 				w.skip(4) // preferred read replica
 			}
+
 			records := length()
 			w.skip(records)
 			overhead -= records
@@ -39,6 +42,7 @@ func CheckFetchResponse(version int16, body []byte, maxOverhead int) error {
 		}
 		w.skipFlexibleTags()
 	}
+
 	if w.err == nil && overhead > int64(maxOverhead) {
 		return malformedErrorf("Fetch response has %d bytes of metadata, exceeding %d", overhead, maxOverhead)
 	}

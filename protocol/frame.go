@@ -40,6 +40,7 @@ func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var frame []byte
 	for len(frame) < n {
 		factor := growthFactor
@@ -50,6 +51,7 @@ func ReadFrame(r io.Reader, limit int, grow func(n int) error) ([]byte, error) {
 		if err := grow(step - len(frame)); err != nil {
 			return nil, err
 		}
+
 		larger := make([]byte, step)
 		have := copy(larger, frame)
 		if _, err := io.ReadFull(r, larger[have:]); err != nil {
@@ -65,6 +67,7 @@ func readSize(r io.Reader, limit int) (int, error) {
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return 0, err
 	}
+
 	n := int32(binary.BigEndian.Uint32(prefix[:]))
 	if n < minHeaderBytes {
 		return 0, malformedErrorf("frame size of %d bytes is too small for a request header", n)

@@ -14,6 +14,7 @@ var groupRequestWalkers = map[kmsg.Key]func(w *bodyWalker, version int16){
 func walkJoinGroup(w *bodyWalker, version int16) {
 	const rebalances, instances, flexible, reasons = 1, 5, 6, 8 // first version with each feature
 	w.flexible = version >= flexible
+
 	w.skipString() // group
 	w.skip(4)      // session timeout
 	if version >= rebalances {
@@ -33,6 +34,7 @@ func walkJoinGroup(w *bodyWalker, version int16) {
 func walkSyncGroup(w *bodyWalker, version int16) {
 	const instances, flexible, protocols = 3, 4, 5
 	w.flexible = version >= flexible
+
 	w.skipString() // group
 	w.skip(4)      // generation
 	w.skipString() // member
@@ -59,6 +61,7 @@ func (w *bodyWalker) skipNamedPayloads() {
 func walkOffsetCommit(w *bodyWalker, version int16) {
 	const members, timestamps, retention, last, epochs, instances, flexible, ids = 1, 1, 2, 4, 6, 7, 8, 10
 	w.flexible = version >= flexible
+
 	w.skipString() // group
 	if version >= members {
 		w.skip(4) // generation
@@ -70,6 +73,7 @@ func walkOffsetCommit(w *bodyWalker, version int16) {
 	if version >= retention && version <= last {
 		w.skip(8)
 	}
+
 	partitionBytes := int64(4 + 8) // partition index and offset
 	if version == timestamps {
 		partitionBytes += 8
@@ -83,6 +87,7 @@ func walkOffsetCommit(w *bodyWalker, version int16) {
 func walkTxnOffsetCommit(w *bodyWalker, version int16) {
 	const epochs, flexible, members, ids = 2, 3, 3, 6
 	w.flexible = version >= flexible
+
 	w.skipString() // transactional id
 	w.skipString() // group
 	w.skip(8 + 2)  // producer
@@ -91,6 +96,7 @@ func walkTxnOffsetCommit(w *bodyWalker, version int16) {
 		w.skipString()
 		w.skipString() // instance
 	}
+
 	partitionBytes := int64(4 + 8)
 	if version >= epochs {
 		partitionBytes += 4

@@ -27,18 +27,22 @@ func ParseHeader(frame []byte) (h Header, body []byte, known bool, err error) {
 	if len(frame) < minHeaderBytes {
 		return h, nil, false, malformedErrorf("request header truncated: got %d bytes", len(frame))
 	}
+
 	h.Key = kmsg.Key(int16(binary.BigEndian.Uint16(frame)))
 	h.Version = int16(binary.BigEndian.Uint16(frame[2:]))
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
+
 	r := reader{b: frame[minHeaderBytes:]}
 	if h.Key == kmsg.ControlledShutdown && h.Version == 0 {
 		return h, r.b, true, nil // header v0
 	}
 	h.ClientID = r.nullableString()
+
 	request := kmsg.RequestForKey(h.Key.Int16())
 	if request == nil || h.Version < 0 || h.Version > request.MaxVersion() {
 		return h, nil, false, r.err
 	}
+
 	request.SetVersion(h.Version)
 	if request.IsFlexible() {
 		r.skipTags()

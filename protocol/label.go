@@ -15,6 +15,8 @@ func SanitizeLabel(s string) string {
 	if len(s) <= MaxLabelBytes {
 		return s
 	}
+
+	// Truncate at a character boundary, so that the result remains valid UTF-8.
 	at := MaxLabelBytes
 	for !utf8.RuneStart(s[at]) {
 		at--

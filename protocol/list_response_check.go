@@ -28,6 +28,7 @@ func CheckListResponse(key kmsg.Key, version int16, frame []byte) error {
 	resp := key.Response()
 	resp.SetVersion(version)
 	w := &listWalker{bodyWalker{reader: reader{b: frame}, flexible: resp.IsFlexible()}, version}
+
 	w.skip(4) // correlation ID
 	w.skipFlexibleTags()
 	listWalkers[key](w)
@@ -51,6 +52,7 @@ func (w *listWalker) each(skipElement func()) {
 	if w.elements > maxListElements {
 		w.fail("%d array elements exceed the limit of %d", w.elements, maxListElements)
 	}
+
 	for ; n > 0 && w.err == nil; n-- {
 		skipElement()
 		w.skipFlexibleTags()
@@ -80,8 +82,10 @@ func (w *listWalker) metadata() {
 	if w.elements > maxListBrokers {
 		w.fail("%d brokers exceed the limit of %d", w.elements, maxListBrokers)
 	}
+
 	w.skipStringSince(2) // cluster ID
 	w.skipSince(1, 4)    // controller
+
 	w.each(func() {
 		w.skip(2)           // error code
 		w.skipString()      // topic
@@ -98,6 +102,7 @@ func (w *listWalker) metadata() {
 		})
 		w.skipSince(8, 4) // authorized operations
 	})
+
 	if w.version <= 10 {
 		w.skipSince(8, 4) // authorized operations
 	}
@@ -121,6 +126,7 @@ func (w *listWalker) offsetFetch() {
 		})
 		w.skipSince(2, 2) // error code
 	}
+
 	w.skipSince(3, 4) // throttle time
 	if w.version >= 8 {
 		w.each(skipGroup)
@@ -161,6 +167,7 @@ func (w *listWalker) describeConfigs() {
 		w.skipString() // value
 		w.skip(1)      // read-only flag, or the source of a synonym
 	}
+
 	w.skip(4) // throttle time
 	w.each(func() {
 		w.skip(2)      // error code

@@ -27,6 +27,7 @@ func MaxDecodedBytes(h Header, body []byte) (int, error) {
 	if walk == nil {
 		return len(body) * DecodeFactor, nil
 	}
+
 	w := &bodyWalker{reader: reader{b: body}}
 	walk(w, h.Version)
 	w.skipFlexibleTags()
@@ -39,6 +40,7 @@ func DecodedBytes(r kmsg.Request) int {
 	if !ok {
 		return arrayBytes(reflect.ValueOf(r).Elem())
 	}
+
 	n, tags := len(p.Topics), p.UnknownTags.Len()
 	for i := range p.Topics {
 		n += len(p.Topics[i].Partitions)
@@ -98,6 +100,7 @@ func arrayBytes(v reflect.Value) (n int) {
 		if element.Kind() == reflect.Uint8 {
 			return 0
 		}
+
 		n = v.Len() * int(element.Size())
 		for i := 0; element.Kind() == reflect.Struct && i < v.Len(); i++ {
 			n += arrayBytes(v.Index(i))

@@ -82,6 +82,7 @@ func (r *reader) skipTags() {
 	if r.tags > MaxTags {
 		r.fail("%d tagged fields exceed the limit of %d", r.tags, MaxTags)
 	}
+
 	for ; n > 0 && r.err == nil; n-- {
 		r.uvarint()
 		r.readBytes(int64(r.uvarint()))

@@ -35,17 +35,21 @@ func (b *ResponseBuffer) Len() int { return len(b.Buf) + b.borrowedBytes }
 func (b *ResponseBuffer) Append(correlationID int32, r kmsg.Response) {
 	at, before := len(b.Buf), b.Len()
 	b.Buf = slices.Grow(b.Buf, b.EstimateSize(r)) // avoid repeated reallocation
+
 	b.Buf = append(b.Buf, 0, 0, 0, 0)
 	b.Buf = binary.BigEndian.AppendUint32(b.Buf, uint32(correlationID))
 	// The ApiVersions response header is never flexible, so all clients can parse it (KIP-511).
 	if r.IsFlexible() && kmsg.Key(r.Key()) != kmsg.ApiVersions {
 		b.Buf = append(b.Buf, 0) // no tags
 	}
+
 	if f, ok := r.(*FetchResponse); ok {
 		f.encode(b)
 	} else {
 		b.Buf = r.AppendTo(b.Buf)
 	}
+
+	// The size is known only now. It includes the borrowed chunks and excludes its own four bytes.
 	binary.BigEndian.PutUint32(b.Buf[at:], uint32(b.Len()-before-4))
 }
 
@@ -79,6 +83,7 @@ func (b *ResponseBuffer) AppendBuffers(into [][]byte) [][]byte {
 		into = append(into, l.data)
 		from = l.position
 	}
+
 	if from < len(b.Buf) {
 		into = append(into, b.Buf[from:])
 	}

@@ -79,12 +79,14 @@ func (s *Search) Add(page Page) {
 		s.readsLeft = 0
 		return
 	}
+
 	s.readsLeft--
 	s.read.MaxBytes = min(s.read.MaxBytes*readGrowth, maxReadBytes)
 	s.scan(page)
 	s.read.Committed = s.read.Committed && s.read.Offset < page.Stable
+
 	switch {
-	case s.result.Outcome == Found && s.result.Offset < s.end:
+	case s.result.Outcome == Found && s.result.Offset < s.end: // The result is final.
 	case s.result.Outcome == Found || s.read.Offset >= s.end:
 		s.result = Next{Outcome: NoRecord}
 	case s.readsLeft == 0:
@@ -98,6 +100,7 @@ func (s *Search) scan(page Page) {
 		includesBatch := func(a Aborted) bool {
 			return a.ProducerID == b.ProducerID() && a.FirstOffset <= b.LastOffset()
 		}
+
 		switch {
 		case b.Control():
 			if m, ok := b.Marker(); ok && !m.Commit {
@@ -107,6 +110,7 @@ func (s *Search) scan(page Page) {
 			s.read.Committed = true // Only a read_committed read reports the transaction's outcome.
 			return
 		case b.Transactional() && slices.ContainsFunc(page.Aborted, includesBatch):
+		// Aborted records are not pending.
 		default:
 			s.result = firstRecord(b, s.read.Offset)
 			if s.result.Outcome == Found {
@@ -123,6 +127,7 @@ func firstRecord(b batch.Batch, from int64) (next Next) {
 	if b.Count() == 0 {
 		return next
 	}
+
 	r := b.NewReader()
 	defer r.Close()
 	for r.Next() {
@@ -130,6 +135,7 @@ func firstRecord(b batch.Batch, from int64) (next Next) {
 			return Next{Found, p.Offset, p.Timestamp}
 		}
 	}
+
 	if r.Err() != nil {
 		return Next{Found, max(from, b.BaseOffset()), b.MaxTimestamp()}
 	}
