@@ -32,7 +32,8 @@ func (c RecordChunks) Len() (n int) {
 
 // AddTopic appends a topic without partitions and returns its index.
 func (f *FetchResponse) AddTopic(t kmsg.FetchResponseTopic) int {
-	f.Topics, f.Records = append(f.Topics, t), append(f.Records, nil)
+	f.Topics = append(f.Topics, t)
+	f.Records = append(f.Records, nil)
 	return len(f.Topics) - 1
 }
 
@@ -164,18 +165,18 @@ func (f *FetchResponse) encodePartition(e *ResponseBuffer, p *kmsg.FetchResponse
 
 // appendPartitionTags appends the DivergingEpoch and CurrentLeader tagged fields if they are set.
 func appendPartitionTags(b []byte, p *kmsg.FetchResponseTopicPartition) []byte {
-	count := len(b)
+	countAt := len(b)
 	b = append(b, 0)
 
 	if d := p.DivergingEpoch; d.Epoch != -1 || d.EndOffset != -1 {
-		b[count]++
+		b[countAt]++
 		b = append(b, 0, 4+8+1) // tag, and the size of the epoch, the offset and the empty tags
 		b = binary.BigEndian.AppendUint32(b, uint32(d.Epoch))
 		b = append(binary.BigEndian.AppendUint64(b, uint64(d.EndOffset)), 0)
 	}
 
 	if l := p.CurrentLeader; l.LeaderID != -1 || l.LeaderEpoch != -1 {
-		b[count]++
+		b[countAt]++
 		b = append(b, 1, 4+4+1) // tag, and the size of the ID, the epoch and the empty tags
 		b = binary.BigEndian.AppendUint32(b, uint32(l.LeaderID))
 		b = append(binary.BigEndian.AppendUint32(b, uint32(l.LeaderEpoch)), 0)

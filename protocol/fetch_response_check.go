@@ -14,8 +14,9 @@ func CheckFetchResponse(version int16, body []byte, maxOverhead int) error {
 		return malformedErrorf("unsupported Fetch response version %d", version)
 	}
 
-	w := &bodyWalker{reader: reader{b: body}, flexible: version >= 12}
-	length := func() int64 { return max(0, w.readLength(w.flexible, func() int64 { return int64(w.int32()) })) }
+	w := &bodyWalker{reader: reader{b: body}, flexible: version >= firstFlexibleFetchVersion}
+	fixedLength := func() int64 { return int64(w.int32()) }
+	length := func() int64 { return max(0, w.readLength(w.flexible, fixedLength)) }
 	overhead := int64(len(body))
 
 	w.skip(4 + 2 + 4) // throttle time, error code, session ID

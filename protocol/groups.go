@@ -12,7 +12,12 @@ var groupRequestWalkers = map[kmsg.Key]func(w *bodyWalker, version int16){
 }
 
 func walkJoinGroup(w *bodyWalker, version int16) {
-	const rebalances, instances, flexible, reasons = 1, 5, 6, 8 // first version with each feature
+	const ( // first version with each feature
+		rebalances = 1
+		instances  = 5
+		flexible   = 6
+		reasons    = 8
+	)
 	w.flexible = version >= flexible
 
 	w.skipString() // group
@@ -32,7 +37,11 @@ func walkJoinGroup(w *bodyWalker, version int16) {
 }
 
 func walkSyncGroup(w *bodyWalker, version int16) {
-	const instances, flexible, protocols = 3, 4, 5
+	const ( // first version with each feature
+		instances = 3
+		flexible  = 4
+		protocols = 5
+	)
 	w.flexible = version >= flexible
 
 	w.skipString() // group
@@ -59,7 +68,16 @@ func (w *bodyWalker) skipNamedPayloads() {
 }
 
 func walkOffsetCommit(w *bodyWalker, version int16) {
-	const members, timestamps, retention, last, epochs, instances, flexible, ids = 1, 1, 2, 4, 6, 7, 8, 10
+	const ( // first version with each feature, unless noted
+		members       = 1
+		timestamps    = 1 // the only version
+		retention     = 2
+		lastRetention = 4 // the last version
+		epochs        = 6
+		instances     = 7
+		flexible      = 8
+		ids           = 10
+	)
 	w.flexible = version >= flexible
 
 	w.skipString() // group
@@ -70,7 +88,7 @@ func walkOffsetCommit(w *bodyWalker, version int16) {
 	if version >= instances {
 		w.skipString()
 	}
-	if version >= retention && version <= last {
+	if version >= retention && version <= lastRetention {
 		w.skip(8)
 	}
 
@@ -85,7 +103,12 @@ func walkOffsetCommit(w *bodyWalker, version int16) {
 }
 
 func walkTxnOffsetCommit(w *bodyWalker, version int16) {
-	const epochs, flexible, members, ids = 2, 3, 3, 6
+	const ( // first version with each feature
+		epochs   = 2
+		flexible = 3
+		members  = 3
+		ids      = 6
+	)
 	w.flexible = version >= flexible
 
 	w.skipString() // transactional id

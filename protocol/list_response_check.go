@@ -27,7 +27,8 @@ func IsListResponse(key kmsg.Key) bool { return listWalkers[key] != nil }
 func CheckListResponse(key kmsg.Key, version int16, frame []byte) error {
 	resp := key.Response()
 	resp.SetVersion(version)
-	w := &listWalker{bodyWalker{reader: reader{b: frame}, flexible: resp.IsFlexible()}, version}
+	body := bodyWalker{reader: reader{b: frame}, flexible: resp.IsFlexible()}
+	w := &listWalker{bodyWalker: body, version: version}
 
 	w.skip(4) // correlation ID
 	w.skipFlexibleTags()

@@ -84,7 +84,8 @@ func (r *reader) skipTags() {
 	}
 
 	for ; n > 0 && r.err == nil; n-- {
-		r.uvarint()
-		r.readBytes(int64(r.uvarint()))
+		r.uvarint() // tag
+		size := r.uvarint()
+		r.readBytes(int64(size))
 	}
 }

@@ -33,7 +33,8 @@ func (b *ResponseBuffer) Len() int { return len(b.Buf) + b.borrowedBytes }
 // Append encodes the size, header and body of a response. The records of a FetchResponse must not
 // be modified until Reset.
 func (b *ResponseBuffer) Append(correlationID int32, r kmsg.Response) {
-	at, before := len(b.Buf), b.Len()
+	sizeAt := len(b.Buf)
+	before := b.Len()
 	b.Buf = slices.Grow(b.Buf, b.EstimateSize(r)) // avoid repeated reallocation
 
 	b.Buf = append(b.Buf, 0, 0, 0, 0)
@@ -50,7 +51,7 @@ func (b *ResponseBuffer) Append(correlationID int32, r kmsg.Response) {
 	}
 
 	// The size is known only now. It includes the borrowed chunks and excludes its own four bytes.
-	binary.BigEndian.PutUint32(b.Buf[at:], uint32(b.Len()-before-4))
+	binary.BigEndian.PutUint32(b.Buf[sizeAt:], uint32(b.Len()-before-4))
 }
 
 // EstimateSize returns the approximate number of bytes that a Fetch response adds to Buf. It
@@ -69,7 +70,7 @@ func (b *ResponseBuffer) appendRecords(chunk []byte) {
 		b.Buf = append(b.Buf, chunk...)
 		return
 	}
-	b.borrowed = append(b.borrowed, borrowedChunk{len(b.Buf), chunk})
+	b.borrowed = append(b.borrowed, borrowedChunk{position: len(b.Buf), data: chunk})
 	b.borrowedBytes += len(chunk)
 }
 
@@ -93,5 +94,7 @@ func (b *ResponseBuffer) AppendBuffers(into [][]byte) [][]byte {
 // Reset empties the buffer and drops references to borrowed chunks. Buf retains its capacity.
 func (b *ResponseBuffer) Reset() {
 	clear(b.borrowed)
-	b.Buf, b.borrowed, b.borrowedBytes = b.Buf[:0], b.borrowed[:0], 0
+	b.Buf = b.Buf[:0]
+	b.borrowed = b.borrowed[:0]
+	b.borrowedBytes = 0
 }

@@ -90,7 +90,9 @@ func (s *Search) Add(page Page) {
 	case s.result.Outcome == Found || s.read.Offset >= s.end:
 		s.result = Next{Outcome: NoRecord}
 	case s.readsLeft == 0:
-		s.result = Next{Found, s.read.Offset, page.Batches[len(page.Batches)-1].MaxTimestamp()}
+		// Report the unread remainder as pending, so that a stalled consumer is not hidden.
+		last := page.Batches[len(page.Batches)-1]
+		s.result = Next{Outcome: Found, Offset: s.read.Offset, Timestamp: last.MaxTimestamp()}
 	}
 }
 
@@ -132,12 +134,12 @@ func firstRecord(b batch.Batch, from int64) (next Next) {
 	defer r.Close()
 	for r.Next() {
 		if p := r.Position(); p.Offset >= from {
-			return Next{Found, p.Offset, p.Timestamp}
+			return Next{Outcome: Found, Offset: p.Offset, Timestamp: p.Timestamp}
 		}
 	}
 
 	if r.Err() != nil {
-		return Next{Found, max(from, b.BaseOffset()), b.MaxTimestamp()}
+		return Next{Outcome: Found, Offset: max(from, b.BaseOffset()), Timestamp: b.MaxTimestamp()}
 	}
 	return next
 }
