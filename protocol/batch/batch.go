@@ -45,6 +45,7 @@ func Next(b []byte) (first Batch, rest []byte, ok bool) {
 	if len(b) < HeaderBytes || b[magicAt] != 2 {
 		return nil, b, false
 	}
+
 	n := int64(int32(binary.BigEndian.Uint32(b[lengthAt:]))) + prefixBytes
 	if n < HeaderBytes || n > int64(len(b)) {
 		return nil, b, false
@@ -151,6 +152,7 @@ func (b Batch) SetTransaction(transactional, control bool) {
 	if control {
 		attributes |= controlBit
 	}
+
 	binary.BigEndian.PutUint16(b[attributeAt:], uint16(attributes))
 	b.SetCRC()
 }

@@ -12,10 +12,13 @@ func Build(records []Record) Batch {
 	for _, r := range records {
 		maxTimestamp = max(maxTimestamp, r.Timestamp)
 	}
+
 	b := make(Batch, HeaderBytes)
 	for i, r := range records {
 		b = appendRecord(b, int64(i), r.Timestamp-base, r)
 	}
+
+	// The leader epoch, producer ID, producer epoch and sequence are -1, which means unset.
 	b[magicAt] = 2
 	binary.BigEndian.PutUint32(b[epochAt:], 0xffffffff)
 	binary.BigEndian.PutUint32(b[deltaAt:], uint32(len(records)-1))
@@ -36,7 +39,7 @@ func (b Batch) setLengthAndCRC() {
 }
 
 func appendRecord(b []byte, offset, timestamp int64, r Record) []byte {
-	body := []byte{0}
+	body := []byte{0} // attributes are unused
 	body = binary.AppendVarint(body, timestamp)
 	body = binary.AppendVarint(body, offset)
 	body = appendBytes(body, r.Key)
@@ -46,6 +49,7 @@ func appendRecord(b []byte, offset, timestamp int64, r Record) []byte {
 		body = appendBytes(body, []byte(h.Key))
 		body = appendBytes(body, h.Value)
 	}
+
 	b = binary.AppendVarint(b, int64(len(body)))
 	return append(b, body...)
 }
@@ -71,6 +75,7 @@ func (b Batch) RecompressLevel(codec int8, level int) (Batch, error) {
 	if records, err = compressLevel(codec, level, records); err != nil {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
+
 	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
 	attributes := b.Attributes()&^codecMask | int16(codec)
 	binary.BigEndian.PutUint16(out[attributeAt:], uint16(attributes))

@@ -17,6 +17,7 @@ func Check(b []byte) (Batch, *protocol.Error) {
 	if magic := int8(b[magicAt]); magic != 2 {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "unsupported record batch magic %d: must be 2", magic)
 	}
+
 	batch, rest, ok := Next(b)
 	switch {
 	case !ok:

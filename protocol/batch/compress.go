@@ -17,6 +17,7 @@ func compressLevel(codec int8, level int, records []byte) ([]byte, error) {
 	if codec == 0 {
 		return records, nil
 	}
+
 	c, err := compressors[encoderMode(codec, level)]()
 	if err != nil {
 		return nil, err
@@ -31,6 +32,7 @@ func encoderMode(codec int8, level int) kgo.CompressionCodec {
 	mode := [...]kgo.CompressionCodec{
 		1: kgo.GzipCompression(), 2: kgo.SnappyCompression(), 3: kgo.Lz4Compression(), 4: kgo.ZstdCompression(),
 	}[codec]
+
 	switch {
 	case level == 0:
 	case codec == 1 && level > 0:

@@ -19,11 +19,14 @@ func Decompress(codec int8, b []byte, limit int) ([]byte, error) {
 	if codec == 0 {
 		return b, nil
 	}
+
 	f, err := acquireDecompressor(codec, b, limit)
 	if err != nil {
 		return nil, err
 	}
 	defer releaseDecompressor(codec, f)
+
+	// One extra byte distinguishes output that exceeds the limit from output that reaches it.
 	out, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	switch {
 	case err != nil:

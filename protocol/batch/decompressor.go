@@ -96,6 +96,7 @@ func (d *lz4Decompressor) start(compressed []byte, limit int) error {
 	if compressed == nil {
 		return d.streamDecompressor.start(nil, limit)
 	}
+
 	if len(compressed) < 5 || binary.LittleEndian.Uint32(compressed) != lz4Magic ||
 		compressed[4]&lz4FlagMask != lz4Flags {
 		return errFrame
@@ -126,10 +127,12 @@ func (s *snappyDecompressor) start(compressed []byte, limit int) error {
 	if cap(s.buf) > maxPooledBufferBytes {
 		s.buf = nil
 	}
+
 	s.rest, s.plain, s.remaining, s.xerialFramed = compressed, nil, limit, bytes.HasPrefix(compressed, xerialMagic)
 	if !s.xerialFramed {
 		return nil
 	}
+
 	if len(compressed) < xerialHeader {
 		return io.ErrUnexpectedEOF
 	}
@@ -150,6 +153,7 @@ func (s *snappyDecompressor) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+
 	n := copy(p, s.plain)
 	s.plain = s.plain[n:]
 	return n, nil
@@ -162,6 +166,7 @@ func (s *snappyDecompressor) nextBlock() ([]byte, error) {
 		s.rest = nil
 		return block, nil
 	}
+
 	if len(s.rest) < 4 {
 		return nil, io.ErrUnexpectedEOF
 	}
@@ -169,6 +174,7 @@ func (s *snappyDecompressor) nextBlock() ([]byte, error) {
 	if n > int64(len(s.rest)) {
 		return nil, io.ErrUnexpectedEOF
 	}
+
 	block := s.rest[4:n]
 	s.rest = s.rest[n:]
 	return block, nil
@@ -184,6 +190,7 @@ func (s *snappyDecompressor) decompressBlock(block []byte) error {
 	case n > s.remaining:
 		return ErrTooLarge
 	}
+
 	s.remaining -= n
 	if cap(s.buf) < n {
 		s.buf = make([]byte, n)
@@ -199,6 +206,7 @@ func acquireDecompressor(codec int8, compressed []byte, limit int) (decompressor
 	if codec < 1 || int(codec) >= len(decompressorPools) {
 		return nil, fmt.Errorf("unknown compression codec %d", codec)
 	}
+
 	f := decompressorPools[codec].Get().(decompressor)
 	if err := f.start(compressed, limit); err != nil {
 		releaseDecompressor(codec, f)

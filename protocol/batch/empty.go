@@ -10,11 +10,14 @@ import (
 func Empty(base, next int64, epoch int32) Batch {
 	b := make(Batch, HeaderBytes)
 	b[magicAt] = 2
+
+	// The base timestamp, producer ID, producer epoch and sequence are -1, which means unset.
 	for _, at := range []int{baseTimeAt, producerAt} {
 		binary.BigEndian.PutUint64(b[at:], math.MaxUint64)
 	}
 	binary.BigEndian.PutUint16(b[producerEpochAt:], math.MaxUint16)
 	binary.BigEndian.PutUint32(b[sequenceAt:], math.MaxUint32)
+
 	b.SetBaseOffset(base)
 	b.SetLeaderEpoch(epoch)
 	binary.BigEndian.PutUint32(b[deltaAt:], uint32(min(next-base-1, math.MaxInt32)))

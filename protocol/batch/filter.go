@@ -20,6 +20,7 @@ func (b Batch) Filter(keep func(RecordInfo) bool) (Batch, error) {
 		}
 		return true
 	})
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -28,6 +29,7 @@ func (b Batch) Filter(keep func(RecordInfo) bool) (Batch, error) {
 	case count == 0:
 		return nil, nil
 	}
+
 	kept, err := b.copyRetainedRecords(retain)
 	if err != nil {
 		return nil, err
@@ -40,6 +42,7 @@ func (b Batch) Filter(keep func(RecordInfo) bool) (Batch, error) {
 func (b Batch) copyRetainedRecords(retain []bool) (kept []byte, err error) {
 	s := b.newScanner(MaxDecompressed)
 	defer s.close()
+
 	for _, retained := range retain {
 		size := s.readInt32()
 		if retained {
@@ -58,10 +61,12 @@ func (b Batch) parseFirstRecord(rest []byte, headers int) (Record, int, error) {
 	if used <= 0 || n < 0 || n > int64(len(rest)-used) {
 		return Record{}, 0, ErrRecords
 	}
+
 	r, ok := parseRecord(rest[used:used+int(n)], headers)
 	if !ok {
 		return Record{}, 0, ErrRecords
 	}
+
 	r.Offset += b.BaseOffset()
 	r.Timestamp += b.BaseTimestamp()
 	if b.AppendTime() {
@@ -77,6 +82,7 @@ func (b Batch) withRecords(records []byte, count int32, maxTimestamp int64) (Bat
 	if err != nil {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
+
 	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
 	binary.BigEndian.PutUint32(out[countAt:], uint32(count))
 	binary.BigEndian.PutUint64(out[maxTimeAt:], uint64(maxTimestamp))

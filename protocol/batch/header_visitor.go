@@ -17,13 +17,16 @@ func (s *recordScanner) peekHeader(nameBytes int64) {
 	if nameBytes != int64(len(name)) {
 		return
 	}
+
 	if maxBytes := len(name) + binary.MaxVarintLen32 + maxHeaderValueBytes; len(s.buf)-s.pos < maxBytes {
 		s.fillBuffer(maxBytes)
 	}
+
 	rest := s.buf[s.pos:]
 	if len(rest) < len(name) || string(rest[:len(name)]) != name {
 		return
 	}
+
 	c := cursor{b: rest[len(name):]}
 	if value := c.bytes(); !c.bad && value != nil && len(value) <= maxHeaderValueBytes {
 		s.headers.Visit(value)

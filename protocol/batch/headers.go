@@ -11,6 +11,7 @@ const maxHeaderValueBytes = 1 << 10
 func (b Batch) Headers(name string, f func(offset int64, value []byte) (more bool)) error {
 	s := b.newScanner(MaxDecompressed)
 	defer s.close()
+
 	var scratch []byte
 	previous := int64(-1)
 	for range b.Count() {
@@ -22,6 +23,7 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 			s.fail("offset delta %d is out of order", offset)
 		}
 		previous = offset
+
 		for range 2 { // key and value
 			s.skip(max(s.readLength(end), 0))
 		}
@@ -32,6 +34,7 @@ func (b Batch) Headers(name string, f func(offset int64, value []byte) (more boo
 		if s.err != nil {
 			return s.err
 		}
+
 		s.skip(end - s.read)
 		if value != nil && !f(b.BaseOffset()+offset, value) {
 			return nil
@@ -51,6 +54,7 @@ func (s *recordScanner) findHeader(end int64, name string, scratch *[]byte) []by
 		} else {
 			s.skip(n)
 		}
+
 		n := max(s.readLength(end), 0)
 		switch {
 		case !found:

@@ -24,6 +24,7 @@ type Inspector struct {
 func (b Batch) Inspect(from int32, in *Inspector) error {
 	s := b.newScanner(MaxDecompressed)
 	defer s.close()
+
 	for i, more := int32(0), true; i < b.Count() && more && s.err == nil; i++ {
 		if i < from {
 			s.skip(s.readInt32())
@@ -45,6 +46,7 @@ func (s *recordScanner) inspectRecord(in *Inspector) (o RecordInfo, more bool) {
 		}
 		s.readHeaders(end, in)
 	}
+
 	o.Key, o.Tombstone = in.fields[0].Data, in.fields[1].Data == nil
 	if s.read != end {
 		s.fail("record is %d bytes shorter than its declared length", end-s.read)
@@ -60,9 +62,11 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 	if s.err != nil || size > len(s.buf)-s.pos || s.buf[s.pos+size-1] != 0 {
 		return false
 	}
+
 	b := s.buf[s.pos : s.pos+size]
 	timestamp, at := shortVarint(b, 1)
 	offset, at := shortVarint(b, at)
+
 	for i := range in.fields {
 		var n int
 		n, at = shortVarint(b, at)
@@ -75,6 +79,7 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 			at += n
 		}
 	}
+
 	if at != size-1 { // the header count
 		return false
 	}
@@ -85,6 +90,7 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 // shortVarint decodes a varint of one or two bytes that starts before the last byte of b. On
 // failure, next is len(b).
 func shortVarint(b []byte, at int) (v, next int) {
+	// If both bytes have their continuation bit set, the varint is longer than two bytes.
 	if at+1 >= len(b) || b[at]&b[at+1] >= 0x80 {
 		return 0, len(b)
 	}
@@ -92,13 +98,14 @@ func shortVarint(b []byte, at int) (v, next int) {
 		at++
 		v = v&0x7f | int(b[at])<<7
 	}
-	return v>>1 ^ -(v & 1), at + 1
+	return v>>1 ^ -(v & 1), at + 1 // zigzag decoding
 }
 
 // inspectHeader reads a header, starting after the length of its name.
 func (s *recordScanner) inspectHeader(in *Inspector, nameBytes, end int64) {
 	name := s.readPrefix(nameBytes, max(len(in.HeaderNames[0]), len(in.HeaderNames[1]))+1, &s.key)
 	n := s.readLength(end)
+
 	for i := range in.fields {
 		if string(name) == in.HeaderNames[i] {
 			in.fields[i].Header = s.readPrefix(n, in.MaxBytes[i], &in.buffers[i].Header)
@@ -114,11 +121,13 @@ func (s *recordScanner) readPrefix(n int64, limit int, buffer *[]byte) []byte {
 	if n < 0 {
 		return nil
 	}
+
 	if s.codec == 0 {
 		at := s.pos
 		s.skip(n)
 		return s.buf[at : at+min(s.pos-at, limit)]
 	}
+
 	size := min(n, int64(limit))
 	*buffer = s.appendBytes((*buffer)[:0], size)
 	s.skip(n - size)

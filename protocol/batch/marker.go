@@ -80,6 +80,7 @@ func ParseMarker(id int64, epoch int16, key, value []byte) (m Marker, ok bool) {
 	if len(key) < markerKeyBytes || len(value) < markerValueBytes {
 		return m, false
 	}
+
 	kind := binary.BigEndian.Uint16(key[2:])
 	m = Marker{id, epoch, int32(binary.BigEndian.Uint32(value[2:])), kind == commitMarker}
 	return m, kind == abortMarker || kind == commitMarker
@@ -90,6 +91,7 @@ func (b Batch) Marker() (m Marker, ok bool) {
 	if !b.Control() || b.ProducerID() < 0 || b.Count() != 1 {
 		return m, false
 	}
+
 	err := b.EachWithMaxHeaders(0, func(r Record) bool { // skip headers: an untrusted batch may contain millions
 		m, ok = ParseMarker(b.ProducerID(), b.ProducerEpoch(), r.Key, r.Value)
 		return false

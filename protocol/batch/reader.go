@@ -47,8 +47,11 @@ func (r *Reader) Next() bool {
 	if r.remaining <= 0 || s.err != nil {
 		return false
 	}
+
 	r.remaining--
 	end := s.beginRecord()
+
+	// Peek at the deltas without consuming them, because Decode parses the record from its start.
 	if len(s.buf)-s.pos < maxPrefixBytes {
 		s.fillBuffer(maxPrefixBytes)
 	}
@@ -64,6 +67,7 @@ func (r *Reader) Next() bool {
 		r.end = s.read
 		return false
 	}
+
 	r.current, r.end = RecordPosition{info.Offset, info.Timestamp, end - s.read}, end
 	return true
 }
@@ -86,6 +90,7 @@ func (r *Reader) Decode(maxHeaders int) (Record, bool) {
 		}
 		r.buf = s.appendBytes(r.buf[:0], size)
 	}
+
 	record, ok := parseRecord(r.buf, maxHeaders)
 	if !ok {
 		s.fail("record at offset %d is malformed", r.current.Offset)

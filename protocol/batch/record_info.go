@@ -17,6 +17,7 @@ func (b Batch) EachRecordInfo(f func(RecordInfo) (more bool)) error {
 	s := b.newScanner(MaxDecompressed)
 	defer s.close()
 	s.wantKeys = true
+
 	for range b.Count() {
 		o := s.readRecordInfo()
 		if s.err != nil {
@@ -26,6 +27,7 @@ func (b Batch) EachRecordInfo(f func(RecordInfo) (more bool)) error {
 			return nil
 		}
 	}
+
 	s.expectEOF()
 	return s.err
 }
@@ -53,14 +55,17 @@ func (s *recordScanner) readRecordInfo() (o RecordInfo) {
 	end := s.beginRecord()
 	s.readByte() // attributes are unused
 	o.Timestamp, o.Offset = s.varint(binary.MaxVarintLen64), s.readInt32()
+
 	if n := s.readLength(end); n >= 0 {
 		o.Key = s.readKey(n)
 	}
+
 	n := s.readLength(end)
 	o.Tombstone = n < 0
 	if n > 0 {
 		s.skip(n)
 	}
+
 	s.readHeaders(end, nil)
 	if s.read != end {
 		s.fail("record is %d bytes shorter than its declared length", end-s.read)
@@ -71,7 +76,7 @@ func (s *recordScanner) readRecordInfo() (o RecordInfo) {
 // beginRecord reads a record's length and returns the stream position of its end.
 func (s *recordScanner) beginRecord() (end int64) {
 	size := s.readInt32()
-	if size < minRecordBytes-1 {
+	if size < minRecordBytes-1 { // The length excludes its own byte.
 		s.fail("invalid record length %d", size)
 	}
 	return s.read + size
@@ -100,6 +105,7 @@ func (s *recordScanner) readKey(n int64) []byte {
 		s.skip(n)
 		return s.buf[at:s.pos:s.pos]
 	}
+
 	s.key = s.appendBytes(s.key[:0], n)
 	if s.key == nil {
 		return skippedKey
@@ -109,16 +115,19 @@ func (s *recordScanner) readKey(n int64) []byte {
 
 // readHeaders validates a record's headers. It discards them unless in selects them. in may be nil.
 func (s *recordScanner) readHeaders(end int64, in *Inspector) {
+	// Each header needs at least two bytes, for the lengths of its key and value.
 	n := s.readInt32()
 	if n < 0 || n > (end-s.read)/2 {
 		s.fail("invalid header count %d: record has %d bytes remaining", n, end-s.read)
 	}
+
 	for ; n > 0 && s.err == nil; n-- {
 		key := s.readLength(end)
 		if key < 0 {
 			s.fail("record header has a null key")
 			return
 		}
+
 		if s.headers != nil {
 			s.peekHeader(key)
 		}
@@ -126,6 +135,7 @@ func (s *recordScanner) readHeaders(end int64, in *Inspector) {
 			s.inspectHeader(in, key, end)
 			continue
 		}
+
 		s.skip(key)
 		if value := s.readLength(end); value > 0 {
 			s.skip(value)

@@ -57,9 +57,12 @@ func (b Batch) EachWithMaxHeaders(maxHeaders int, f func(Record) (more bool)) er
 	if err != nil {
 		return err
 	}
+
+	// Reject an impossible count before f runs, because Records allocates for the declared count.
 	if int64(b.Count())*minRecordBytes > int64(len(rest)) {
 		return ErrRecords
 	}
+
 	for range b.Count() {
 		r, size, err := b.parseFirstRecord(rest, maxHeaders)
 		if err != nil {
@@ -99,6 +102,7 @@ func (c *cursor) bytes() []byte {
 		c.bad = true
 		return nil
 	}
+
 	v := c.b[:n:n]
 	c.b = c.b[n:]
 	return v
@@ -110,12 +114,14 @@ func parseRecord(b []byte, maxHeaders int) (Record, bool) {
 	if len(b) == 0 {
 		return Record{}, false
 	}
+
 	c := &cursor{b: b[1:]} // attributes are unused
 	r := Record{Timestamp: c.varint(), Offset: c.varint(), Key: c.bytes(), Value: c.bytes()}
 	n := c.varint()
 	if c.bad || n < 0 || n > int64(len(c.b)) {
 		return r, false
 	}
+
 	for ; n > 0 && !c.bad; n-- {
 		key, value := c.bytes(), c.bytes()
 		if len(r.Headers) < maxHeaders {

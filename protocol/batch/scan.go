@@ -49,6 +49,7 @@ func (b Batch) newScanner(limit int) *recordScanner {
 		s.buf = b.Payload()
 		return s
 	}
+
 	s.buf = s.scratch[:0]
 	s.source, s.err = acquireDecompressor(s.codec, b.Payload(), limit)
 	if s.err != nil {
@@ -61,6 +62,7 @@ func (s *recordScanner) close() {
 	if s.source != nil {
 		releaseDecompressor(s.codec, s.source)
 	}
+
 	key := s.key
 	if cap(key) > scanBytes {
 		key = nil
@@ -81,8 +83,10 @@ func (s *recordScanner) fillBuffer(n int) {
 	if s.source == nil || s.err != nil {
 		return
 	}
+
 	kept := copy(s.scratch, s.buf[s.pos:])
 	s.buf, s.pos = s.scratch[:kept], 0
+
 	for len(s.buf) < n && s.err == nil {
 		got, err := s.source.Read(s.scratch[len(s.buf):])
 		s.buf = s.scratch[:len(s.buf)+got]
@@ -117,17 +121,20 @@ func (s *recordScanner) varint(width int) int64 {
 	if len(s.buf)-s.pos < binary.MaxVarintLen64 {
 		s.fillBuffer(binary.MaxVarintLen64)
 	}
+
 	if s.pos < len(s.buf) && s.buf[s.pos] < 0x80 { // single-byte fast path
 		v := int64(s.buf[s.pos]>>1) ^ -int64(s.buf[s.pos]&1)
 		s.pos++
 		s.read++
 		return v
 	}
+
 	v, n := binary.Varint(s.buf[s.pos:])
 	if n <= 0 || n > width {
 		s.fail("varint is truncated or too long")
 		return 0
 	}
+
 	s.pos += n
 	s.read += int64(n)
 	return v
@@ -152,6 +159,7 @@ func (s *recordScanner) readByte() (v byte) {
 		s.fail("record data is truncated")
 		return 0
 	}
+
 	v = s.buf[s.pos]
 	s.pos++
 	s.read++
@@ -168,6 +176,7 @@ func (s *recordScanner) skip(n int64) {
 		if n == 0 {
 			return
 		}
+
 		s.fillBuffer(1)
 		if s.pos == len(s.buf) {
 			s.fail("record data is truncated")
@@ -188,6 +197,7 @@ func (s *recordScanner) appendBytes(to []byte, n int64) []byte {
 		if n == 0 {
 			return to
 		}
+
 		s.fillBuffer(1)
 		if s.pos == len(s.buf) {
 			s.fail("record data is truncated")

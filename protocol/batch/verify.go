@@ -53,6 +53,7 @@ func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 	s := b.newScanner(d.MaxDecompressedBytes)
 	defer s.close()
 	s.headers = d.Headers
+
 	v.MaxTimestamp = -1
 	inspecting := d.Inspector != nil
 	for i := range b.Count() {
@@ -62,6 +63,7 @@ func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 		} else {
 			o = s.readRecordInfo()
 		}
+
 		if s.err == nil && o.Offset != int64(i) {
 			s.fail("record %d has the offset delta %d", i, o.Offset)
 		}
@@ -70,6 +72,7 @@ func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
 		}
 		v.addRecord(i, o, b.BaseTimestamp(), &d)
 	}
+
 	s.expectEOF()
 	if s.err != nil {
 		return v, b.toProtocolError(s.err, b.Count())

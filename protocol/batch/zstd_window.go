@@ -45,6 +45,7 @@ func (z *zstdDecompressor) start(compressed []byte, limit int) error {
 	if !declaresLargeWindow(compressed) {
 		return z.streamDecompressor.start(compressed, limit)
 	}
+
 	header := append(bytes.Clone(compressed[:zstdWindowAt]), zstdWindow8MiB)
 	z.from.Reset(compressed[len(header):])
 	return z.decoder.Reset(io.MultiReader(bytes.NewReader(header), &z.from))
