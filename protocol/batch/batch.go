@@ -33,6 +33,15 @@ const (
 	deleteHorizonBit = 0x40
 )
 
+// Compression codecs, as stored in the attributes.
+const (
+	codecNone   = 0
+	codecGzip   = 1
+	codecSnappy = 2
+	codecLZ4    = 3
+	codecZstd   = 4
+)
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Batch is one complete encoded record batch. The accessors require at least HeaderBytes, which

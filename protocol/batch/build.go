@@ -76,7 +76,9 @@ func (b Batch) RecompressLevel(codec int8, level int) (Batch, error) {
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
 
-	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
+	out := make(Batch, 0, HeaderBytes+len(records))
+	out = append(out, b[:HeaderBytes]...)
+	out = append(out, records...)
 	attributes := b.Attributes()&^codecMask | int16(codec)
 	binary.BigEndian.PutUint16(out[attributeAt:], uint16(attributes))
 	out.setLengthAndCRC()

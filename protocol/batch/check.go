@@ -36,7 +36,7 @@ func (b Batch) checkHeader() *protocol.Error {
 	case b.Count() <= 0 || b.LastOffsetDelta() != b.Count()-1:
 		return protocol.Errorf(kerr.InvalidRecord, "invalid record count %d for last offset delta %d",
 			b.Count(), b.LastOffsetDelta())
-	case b.Codec() > 4:
+	case b.Codec() > codecZstd:
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression codec %d", b.Codec())
 	case b.Control():
 		return protocol.Errorf(kerr.InvalidRecord, "clients may not write control batches")

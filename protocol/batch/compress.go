@@ -14,7 +14,7 @@ import (
 func compress(codec int8, records []byte) ([]byte, error) { return compressLevel(codec, 0, records) }
 
 func compressLevel(codec int8, level int, records []byte) ([]byte, error) {
-	if codec == 0 {
+	if codec == codecNone {
 		return records, nil
 	}
 
@@ -30,16 +30,19 @@ func compressLevel(codec int8, level int, records []byte) ([]byte, error) {
 func encoderMode(codec int8, level int) kgo.CompressionCodec {
 	const lz4FastLevel = 9 // Kafka uses the high compression mode at all other levels.
 	mode := [...]kgo.CompressionCodec{
-		1: kgo.GzipCompression(), 2: kgo.SnappyCompression(), 3: kgo.Lz4Compression(), 4: kgo.ZstdCompression(),
+		codecGzip:   kgo.GzipCompression(),
+		codecSnappy: kgo.SnappyCompression(),
+		codecLZ4:    kgo.Lz4Compression(),
+		codecZstd:   kgo.ZstdCompression(),
 	}[codec]
 
 	switch {
-	case level == 0:
-	case codec == 1 && level > 0:
+	case level == 0: // The codec's default applies.
+	case codec == codecGzip && level > 0:
 		return mode.WithLevel(min(level, gzip.BestCompression))
-	case codec == 3 && level != lz4FastLevel:
+	case codec == codecLZ4 && level != lz4FastLevel:
 		return mode.WithLevel(int(lz4.Level1))
-	case codec == 4:
+	case codec == codecZstd:
 		return mode.WithLevel(int(zstd.EncoderLevelFromZstd(level)))
 	}
 	return mode
@@ -49,7 +52,7 @@ func encoderMode(codec int8, level int) kgo.CompressionCodec {
 var compressors = func() map[kgo.CompressionCodec]func() (kgo.Compressor, error) {
 	const maxLevel = 22 // Levels outside 0 to 22 select no additional modes.
 	all := make(map[kgo.CompressionCodec]func() (kgo.Compressor, error))
-	for codec := int8(1); codec <= 4; codec++ {
+	for codec := int8(codecGzip); codec <= codecZstd; codec++ {
 		for level := range maxLevel + 1 {
 			mode := encoderMode(codec, level)
 			all[mode] = sync.OnceValues(func() (kgo.Compressor, error) { return kgo.DefaultCompressor(mode) })

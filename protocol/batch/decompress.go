@@ -16,7 +16,7 @@ var ErrTooLarge = errors.New("the decompressed records are larger than the limit
 // Decompress decompresses b with a Kafka codec. It returns ErrTooLarge if the output exceeds limit
 // bytes. Codec 0 returns b unchanged.
 func Decompress(codec int8, b []byte, limit int) ([]byte, error) {
-	if codec == 0 {
+	if codec == codecNone {
 		return b, nil
 	}
 

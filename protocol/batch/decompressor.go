@@ -128,7 +128,10 @@ func (s *snappyDecompressor) start(compressed []byte, limit int) error {
 		s.buf = nil
 	}
 
-	s.rest, s.plain, s.remaining, s.xerialFramed = compressed, nil, limit, bytes.HasPrefix(compressed, xerialMagic)
+	s.rest = compressed
+	s.plain = nil
+	s.remaining = limit
+	s.xerialFramed = bytes.HasPrefix(compressed, xerialMagic)
 	if !s.xerialFramed {
 		return nil
 	}

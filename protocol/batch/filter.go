@@ -83,7 +83,9 @@ func (b Batch) withRecords(records []byte, count int32, maxTimestamp int64) (Bat
 		return nil, fmt.Errorf("batch: compress: %w", err)
 	}
 
-	out := append(append(make(Batch, 0, HeaderBytes+len(records)), b[:HeaderBytes]...), records...)
+	out := make(Batch, 0, HeaderBytes+len(records))
+	out = append(out, b[:HeaderBytes]...)
+	out = append(out, records...)
 	binary.BigEndian.PutUint32(out[countAt:], uint32(count))
 	binary.BigEndian.PutUint64(out[maxTimeAt:], uint64(maxTimestamp))
 	out.setLengthAndCRC()

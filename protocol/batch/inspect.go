@@ -40,14 +40,16 @@ func (s *recordScanner) inspectRecord(in *Inspector) (o RecordInfo, more bool) {
 	end := s.beginRecord()
 	if !s.readBufferedFields(end, in, &o) {
 		s.readByte() // attributes are unused
-		o.Timestamp, o.Offset = s.varint(binary.MaxVarintLen64), s.readInt32()
+		o.Timestamp = s.varint(binary.MaxVarintLen64)
+		o.Offset = s.readInt32()
 		for i := range in.fields {
 			in.fields[i] = Field{Data: s.readPrefix(s.readLength(end), in.MaxBytes[i], &in.buffers[i].Data)}
 		}
 		s.readHeaders(end, in)
 	}
 
-	o.Key, o.Tombstone = in.fields[0].Data, in.fields[1].Data == nil
+	o.Key = in.fields[0].Data
+	o.Tombstone = in.fields[1].Data == nil
 	if s.read != end {
 		s.fail("record is %d bytes shorter than its declared length", end-s.read)
 	}
@@ -59,7 +61,9 @@ func (s *recordScanner) inspectRecord(in *Inspector) (o RecordInfo, more bool) {
 // false.
 func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordInfo) bool {
 	size := int(end - s.read)
-	if s.err != nil || size > len(s.buf)-s.pos || s.buf[s.pos+size-1] != 0 {
+	isBuffered := size <= len(s.buf)-s.pos
+	// A record without headers ends with a header count of zero.
+	if s.err != nil || !isBuffered || s.buf[s.pos+size-1] != 0 {
 		return false
 	}
 
@@ -83,7 +87,11 @@ func (s *recordScanner) readBufferedFields(end int64, in *Inspector, o *RecordIn
 	if at != size-1 { // the header count
 		return false
 	}
-	o.Timestamp, o.Offset, s.pos, s.read = int64(timestamp), int64(offset), s.pos+size, end
+
+	o.Timestamp = int64(timestamp)
+	o.Offset = int64(offset)
+	s.pos += size
+	s.read = end
 	return true
 }
 
@@ -122,7 +130,7 @@ func (s *recordScanner) readPrefix(n int64, limit int, buffer *[]byte) []byte {
 		return nil
 	}
 
-	if s.codec == 0 {
+	if s.codec == codecNone {
 		at := s.pos
 		s.skip(n)
 		return s.buf[at : at+min(s.pos-at, limit)]

@@ -36,7 +36,7 @@ func (m Marker) ResolveCoordinatorEpoch(coordinator int32) Marker {
 // CanEndTransaction reports whether m can end a transaction with the given producer epoch.
 // Transaction version 2 and later require the marker to have a higher epoch.
 func (m Marker) CanEndTransaction(epoch int16, version int8) bool {
-	return m.ProducerEpoch > epoch || m.ProducerEpoch == epoch && version < 2
+	return m.ProducerEpoch > epoch || (m.ProducerEpoch == epoch && version < 2)
 }
 
 // Control record types, stored in the record key.
@@ -82,7 +82,12 @@ func ParseMarker(id int64, epoch int16, key, value []byte) (m Marker, ok bool) {
 	}
 
 	kind := binary.BigEndian.Uint16(key[2:])
-	m = Marker{id, epoch, int32(binary.BigEndian.Uint32(value[2:])), kind == commitMarker}
+	m = Marker{
+		ProducerID:       id,
+		ProducerEpoch:    epoch,
+		CoordinatorEpoch: int32(binary.BigEndian.Uint32(value[2:])),
+		Commit:           kind == commitMarker,
+	}
 	return m, kind == abortMarker || kind == commitMarker
 }
 

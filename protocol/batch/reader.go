@@ -27,13 +27,12 @@ func (b Batch) NewReader() *Reader {
 
 // DecoderBytes returns the approximate maximum memory that the decompressor of a Reader uses.
 func (b Batch) DecoderBytes() int64 {
-	const none, gzip, snappy = 0, 1, 2
 	switch b.Codec() {
-	case none:
+	case codecNone:
 		return 0
-	case gzip:
+	case codecGzip:
 		return 128 << 10
-	case snappy: // the payload can be a single block
+	case codecSnappy: // the payload can be a single block
 		return min(maxSnappyRatio*int64(len(b)), MaxDecompressed)
 	}
 	return maxWindow + 1<<20 // also covers two LZ4 blocks
@@ -60,7 +59,7 @@ func (r *Reader) Next() bool {
 	if prefix.bad {
 		s.fail("record data is truncated")
 	}
-	if s.codec != 0 && end > s.limit {
+	if s.codec != codecNone && end > s.limit {
 		s.fail("%w", ErrTooLarge)
 	}
 	if s.err != nil {
@@ -68,7 +67,8 @@ func (r *Reader) Next() bool {
 		return false
 	}
 
-	r.current, r.end = RecordPosition{info.Offset, info.Timestamp, end - s.read}, end
+	r.current = RecordPosition{Offset: info.Offset, Timestamp: info.Timestamp, Size: end - s.read}
+	r.end = end
 	return true
 }
 
@@ -80,7 +80,7 @@ func (r *Reader) Position() RecordPosition { return r.current }
 // are valid until the next call of Decode.
 func (r *Reader) Decode(maxHeaders int) (Record, bool) {
 	s, size := r.scanner, r.current.Size
-	if s.codec == 0 {
+	if s.codec == codecNone {
 		start := s.pos
 		s.skip(size)
 		r.buf = s.buf[start:s.pos]

@@ -54,7 +54,8 @@ var skippedKey = []byte{}
 func (s *recordScanner) readRecordInfo() (o RecordInfo) {
 	end := s.beginRecord()
 	s.readByte() // attributes are unused
-	o.Timestamp, o.Offset = s.varint(binary.MaxVarintLen64), s.readInt32()
+	o.Timestamp = s.varint(binary.MaxVarintLen64)
+	o.Offset = s.readInt32()
 
 	if n := s.readLength(end); n >= 0 {
 		o.Key = s.readKey(n)
@@ -100,7 +101,7 @@ func (s *recordScanner) readKey(n int64) []byte {
 	case !s.wantKeys:
 		s.skip(n)
 		return skippedKey
-	case s.source == nil && s.codec == 0:
+	case s.source == nil && s.codec == codecNone:
 		at := s.pos
 		s.skip(n)
 		return s.buf[at:s.pos:s.pos]

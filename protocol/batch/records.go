@@ -125,7 +125,7 @@ func parseRecord(b []byte, maxHeaders int) (Record, bool) {
 	for ; n > 0 && !c.bad; n-- {
 		key, value := c.bytes(), c.bytes()
 		if len(r.Headers) < maxHeaders {
-			r.Headers = append(r.Headers, Header{string(key), value})
+			r.Headers = append(r.Headers, Header{Key: string(key), Value: value})
 		}
 	}
 	return r, !c.bad && len(c.b) == 0

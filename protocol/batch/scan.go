@@ -45,7 +45,7 @@ var scannerPool = sync.Pool{New: func() any { return &recordScanner{scratch: mak
 func (b Batch) newScanner(limit int) *recordScanner {
 	s := scannerPool.Get().(*recordScanner)
 	*s = recordScanner{scratch: s.scratch, key: s.key[:0], codec: b.Codec(), limit: int64(limit)}
-	if s.codec == 0 {
+	if s.codec == codecNone {
 		s.buf = b.Payload()
 		return s
 	}
@@ -85,7 +85,8 @@ func (s *recordScanner) fillBuffer(n int) {
 	}
 
 	kept := copy(s.scratch, s.buf[s.pos:])
-	s.buf, s.pos = s.scratch[:kept], 0
+	s.buf = s.scratch[:kept]
+	s.pos = 0
 
 	for len(s.buf) < n && s.err == nil {
 		got, err := s.source.Read(s.scratch[len(s.buf):])

@@ -25,9 +25,9 @@ func (b Batch) CheckStored() *protocol.Error {
 		problem = "invalid offset range"
 	case b.Count() < 0 || b.Count()-1 > b.LastOffsetDelta():
 		problem = "record count does not fit the offset range"
-	case b.Codec() > 4:
+	case b.Codec() > codecZstd:
 		problem = "unknown compression codec"
-	case b.Control() && b.Codec() != 0: // Every replica decodes markers while applying them.
+	case b.Control() && b.Codec() != codecNone: // Every replica decodes markers while applying them.
 		problem = "compressed control batch"
 	case b.Transactional() && b.ProducerID() < 0:
 		problem = "transactional batch without a producer ID"

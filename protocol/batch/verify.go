@@ -94,7 +94,7 @@ func (v *VerifyResult) addRecord(i int32, o RecordInfo, base int64, d *VerifyOpt
 	at := saturatingAdd(base, o.Timestamp)
 	fault := d.checkRecord(o, at)
 	if fault != 0 && len(v.Invalid) < maxInvalidRecords {
-		v.Invalid = append(v.Invalid, InvalidRecord{i, fault, at})
+		v.Invalid = append(v.Invalid, InvalidRecord{Index: i, Reason: fault, Timestamp: at})
 	}
 	v.MaxTimestamp = max(v.MaxTimestamp, at)
 }

@@ -7,7 +7,6 @@ import (
 
 // Constants of the zstd frame format (RFC 8878, section 3.1.1).
 const (
-	codecZstd         = 4
 	zstdMagic         = "\x28\xb5\x2f\xfd"
 	zstdFlagsAt       = 4
 	zstdWindowAt      = 5
@@ -32,9 +31,13 @@ func (b Batch) LimitZstdWindow() {
 }
 
 func declaresLargeWindow(frame []byte) bool {
-	return len(frame) > zstdWindowAt && string(frame[:zstdFlagsAt]) == zstdMagic &&
-		frame[zstdFlagsAt]&zstdSingleSegment == 0 &&
-		frame[zstdWindowAt] > zstdWindow8MiB && frame[zstdWindowAt] <= zstdWindow128MiB
+	if len(frame) <= zstdWindowAt || string(frame[:zstdFlagsAt]) != zstdMagic {
+		return false
+	}
+
+	hasWindow := frame[zstdFlagsAt]&zstdSingleSegment == 0
+	window := frame[zstdWindowAt]
+	return hasWindow && window > zstdWindow8MiB && window <= zstdWindow128MiB
 }
 
 // zstdDecompressor decodes as if LimitZstdWindow had been called, because imported batches are
