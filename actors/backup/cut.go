@@ -81,7 +81,14 @@ type Position struct {
 
 var errUnmarked = errors.New("a committed transaction is still waiting for its markers: run `troupe txn list`")
 
-// cut records consistent log positions on the partition leaders. ADR 27 explains why it is correct.
+// cut records consistent log positions on the partition leaders.
+//
+// A restore point must contain each transaction entirely or not at all. Partitions share no clock
+// or log order, and a transaction's markers reach them at different times, so neither high
+// watermarks nor last stable offsets are consistent by themselves. The cut therefore pauses the
+// commit decisions, waits for the markers of earlier commits, and records the positions during the
+// pause. Produce, fetch and aborts continue. A pause expires and is not persisted, so StepResume
+// must confirm that it was uninterrupted. ADR 27 explains why this is correct.
 type cut struct {
 	runtime actors.Runtime
 	source  Source

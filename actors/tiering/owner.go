@@ -335,6 +335,8 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 
 func (o *Owner) evaluate(stored marker) comparison {
 	c := comparison{claim: o.cluster.Image().Bucket.Claim, stored: stored}
+
+	// An older marker is no evidence, because it results from a failed or delayed write.
 	markerIsNewer := stored.Sequence > c.claim.Sequence
 	markerDiffers := stored.Sequence == c.claim.Sequence && stored.Token != c.claim.Token
 
@@ -345,7 +347,6 @@ func (o *Owner) evaluate(stored marker) comparison {
 		c.divergence = "the cluster was started from copied data directories"
 	case o.revokedID.Load() == c.claim.OwnerID:
 		c.divergence = "another copy of this cluster was started without mark-restored, or the ID was cleaned up"
-		// An older marker is the result of a failed or delayed write.
 	case markerIsNewer || markerDiffers:
 		c.divergence = "another copy of this cluster has used the bucket"
 		c.superseded = true

@@ -48,7 +48,8 @@ func (m *Manager) Cleanup(ctx context.Context, req tiering.CleanupRequest, t *ba
 	}
 
 	if !req.DryRun {
-		m.node.Log.Warn("deleted the objects of a former cluster", "event", "bucket.cleaned_up", "owner_id", req.OwnerID,
+		m.node.Log.Warn("deleted the objects of a former cluster", "event", "bucket.cleaned_up",
+			"owner_id", req.OwnerID,
 			"deleted_objects", report.Deleted.Objects, "retained_objects", report.Retained.Objects)
 	}
 	return backup.Report{Cleanup: report, Warnings: report.Warnings}, nil

@@ -33,6 +33,11 @@ type retainer interface{ Send(message any) }
 
 // markTable holds the marks of the latest cut. It is safe for concurrent use, and the zero value is
 // ready.
+//
+// The uploads follow the cut, and retention or compaction could remove records in between. The
+// table therefore makes each replica retain its entries and postpone compaction until its upload.
+// Both end after compactionLease without a request, so correctness does not depend on them: the
+// writer detects lost records and takes a new cut.
 type markTable struct {
 	mu        sync.Mutex
 	token     string

@@ -181,7 +181,7 @@ func (m *Manager) loadLatest(ctx context.Context) schedulerState {
 }
 
 func (s *schedulerState) setLatest(p backup.PointInfo, now time.Time) {
-	// A point from a faster clock counts as new, so that it cannot postpone the next backup.
+	// A point from a faster clock counts as new, so that the next backup is due within one interval.
 	age := max(now.Sub(time.UnixMilli(p.Time)), 0)
 	s.latest = p
 	s.latestTime = now.Add(-age)
