@@ -54,11 +54,12 @@ func (r DeleteRequest) selects(p PointInfo) bool {
 
 // Delete deletes restore points of the cluster, and then releases the objects and holds that the
 // remaining points do not need. The second step also completes any interrupted deletion.
-func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracker) (deletion Deletion, _ error) {
+func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracker) (Deletion, error) {
+	var d Deletion
 	progress.startPhase("reading the restore points", 0)
 	image, err := w.Source.CurrentImage()
 	if err != nil {
-		return deletion, err
+		return d, err
 	}
 
 	points, err := w.List(ctx, image.BucketOwnerID())
@@ -66,40 +67,40 @@ func (w *Writer) Delete(ctx context.Context, req DeleteRequest, progress *Tracke
 		err = req.validate(image.BucketOwnerID(), points)
 	}
 	if err != nil {
-		return deletion, err
+		return d, err
 	}
 
 	// Points with the same sequence number are deleted together; see generation.
 	var retained []PointInfo
 	for _, sameSequence := range generationsOf(points) {
 		if slices.ContainsFunc(sameSequence, req.selects) {
-			deletion.Points = append(deletion.Points, sameSequence...)
+			d.Points = append(d.Points, sameSequence...)
 		} else {
 			retained = append(retained, sameSequence...)
 		}
 	}
 
 	inUse := pointsInUse(image)
-	if i := slices.IndexFunc(deletion.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
-		id := deletion.Points[i].ID
-		return deletion, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
+	if i := slices.IndexFunc(d.Points, func(p PointInfo) bool { return inUse[p.ID] != "" }); i >= 0 {
+		id := d.Points[i].ID
+		return d, fmt.Errorf("topic %q is being restored from point %s: finish the restore or delete the topic",
 			inUse[id], id)
 	}
 
-	if deletion.LastCopies, err = w.lastCopies(ctx, deletion.Points, retained); err != nil || req.DryRun {
-		return deletion, err
+	if d.LastCopies, err = w.lastCopies(ctx, d.Points, retained); err != nil || req.DryRun {
+		return d, err
 	}
-	if len(deletion.LastCopies) > 0 && !req.AcceptDataLoss {
-		return deletion, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
-			strings.Join(deletion.LastCopies, ", "))
+	if len(d.LastCopies) > 0 && !req.AcceptDataLoss {
+		return d, fmt.Errorf("no other restore point contains %s: add --accept-data-loss to delete the last copy",
+			strings.Join(d.LastCopies, ", "))
 	}
 
 	progress.startPhase("deleting objects", 0)
-	if err := w.remove(ctx, image, deletion.Points, retained); err != nil {
-		return deletion, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
+	if err := w.remove(ctx, image, d.Points, retained); err != nil {
+		return d, fmt.Errorf("%w; the deletion may be incomplete: repeat it, or use --before with an earlier time "+
 			"if the points are no longer listed", err)
 	}
-	return deletion, nil
+	return d, nil
 }
 
 // lastCopies returns the names of the topics that only the deleted points contain.
@@ -143,7 +144,8 @@ func (w *Writer) remove(ctx context.Context, image *metadata.Image, deleted, ret
 			continue
 		}
 
-		sameDay := slices.DeleteFunc(slices.Clone(retained), func(p PointInfo) bool { return dayHoldName(p.Time) != day })
+		isOtherDay := func(p PointInfo) bool { return dayHoldName(p.Time) != day }
+		sameDay := slices.DeleteFunc(slices.Clone(retained), isOtherDay)
 		var err error
 		narrowed[day] = ""
 		if len(sameDay) > 0 {

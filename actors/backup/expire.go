@@ -128,9 +128,11 @@ func (w *Writer) retainLastCopies(ctx context.Context, all []generation, expired
 
 // addOmitted adds the topics that both g and latest lack to needed. unknown is set if a partial
 // point of g is unreadable.
-func (w *Writer) addOmitted(ctx context.Context, g, latest generation, needed map[string]bool) (unknown bool, _ error) {
+func (w *Writer) addOmitted(
+	ctx context.Context, g, latest generation, needed map[string]bool,
+) (unknown bool, err error) {
 	partial := slices.DeleteFunc(slices.Clone(g), func(p PointInfo) bool { return !p.Partial })
-	err := w.forEachPoint(ctx, partial, func(p *Point, err error) (bool, error) {
+	err = w.forEachPoint(ctx, partial, func(p *Point, err error) (bool, error) {
 		if err != nil {
 			return false, err
 		}
@@ -166,7 +168,7 @@ const pointLoadConcurrency = 4
 // forEachPoint calls visit for the points in order, until it returns false or an error. visit
 // receives the error of a missing or corrupt point instead of the point.
 func (w *Writer) forEachPoint(
-	ctx context.Context, points []PointInfo, visit func(p *Point, lost error) (more bool, _ error),
+	ctx context.Context, points []PointInfo, visit func(p *Point, lost error) (more bool, err error),
 ) error {
 	for chunk := range slices.Chunk(points, pointLoadConcurrency) {
 		loaded := make([]*Point, len(chunk))

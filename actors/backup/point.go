@@ -239,7 +239,7 @@ func newPointInfo(clusterID string, sequence uint64, now time.Time) PointInfo {
 var pointKeyPattern = regexp.MustCompile(
 	`^([^/]+)/backup/points/((\d{10})-([\w.]+)-[0-9a-f]{8})(\.partial)?\.json\.gz$`)
 
-func parsePointKey(key string) (_ PointInfo, ok bool) {
+func parsePointKey(key string) (PointInfo, bool) {
 	m := pointKeyPattern.FindStringSubmatch(key)
 	if m == nil {
 		return PointInfo{}, false

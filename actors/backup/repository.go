@@ -95,8 +95,9 @@ func (s Selector) allowsTime(ms int64) bool { return s.Before.IsZero() || ms <= 
 
 // Find loads the selected restore point. It fails on an unreadable candidate instead of using an
 // older point.
-func (r Repository) Find(ctx context.Context, s Selector) (_ *Point, err error) {
+func (r Repository) Find(ctx context.Context, s Selector) (*Point, error) {
 	var points []PointInfo
+	var err error
 	if s.ClusterID == "" && s.Point != "" {
 		points, err = r.ListAll(ctx)
 	} else {

@@ -13,7 +13,7 @@ import (
 
 // schemasID returns the topic ID of the registry that assigned the schema IDs in the point's
 // records.
-func (p *Point) schemasID() (_ metadata.TopicID, known bool) {
+func (p *Point) schemasID() (id metadata.TopicID, known bool) {
 	if t := p.Topic(metadata.Schemas); t != nil {
 		return t.topicID(), true
 	}

@@ -100,7 +100,7 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 
 // requireStopped returns an error unless the owner ID belongs to a cluster that no longer renews its
 // claim, and all clusters that inherited its objects hold them.
-func (c Cleanup) requireStopped(ctx context.Context) (first activity, _ error) {
+func (c Cleanup) requireStopped(ctx context.Context) (first activity, err error) {
 	o := c.Owner
 	if err := o.cluster.Sync(); err != nil {
 		return first, err
@@ -192,7 +192,8 @@ func (c Cleanup) requireHeirsHold(ctx context.Context) error {
 // directory. The holds are loaded after the backups have been visited.
 func (c Cleanup) scan(
 	ctx context.Context, narrowed map[string]Holds, remove func(objstore.Object) error,
-) (r CleanupResult, _ error) {
+) (CleanupResult, error) {
+	var r CleanupResult
 	var visited []string // A directory of the backups can contain an earlier one.
 	scanDir := func(dir string, retains func(key string) bool) (err error) {
 		listErr := c.Owner.List(ctx, dir, func(o objstore.Object) bool {

@@ -150,7 +150,7 @@ func (o *Owner) requireOwned(ctx context.Context, key string) error {
 
 // Acquire verifies the cluster's claim, or creates one, and returns the owner ID. After all nodes
 // have restarted, it blocks until the metadata leader has renewed the claim.
-func (o *Owner) Acquire(ctx context.Context) (ownerID string, _ error) {
+func (o *Owner) Acquire(ctx context.Context) (ownerID string, err error) {
 	defer func() { o.acquiredID.Store(ownerID) }()
 
 	for waited := time.Duration(0); ; {

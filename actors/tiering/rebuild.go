@@ -95,7 +95,7 @@ type storedObject struct {
 // inherited from a former owner ID or adopted in a restore.
 func (o *Owner) listPartitionObjects(
 	ctx context.Context, ownerID string, p *metadata.Partition,
-) (all []storedObject, _ error) {
+) (all []storedObject, err error) {
 	holds, err := readHold(ctx, o, holdKey(ownerID, TopicHoldName(p.TopicID)))
 	if err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		return nil, err

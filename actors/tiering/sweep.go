@@ -84,7 +84,7 @@ func (s Sweep) isGarbage(key string, name remotelog.Name, load remotelog.PageLoa
 // committed. It returns the topics that have protected objects, and the holds that were in effect.
 func SweepDeletedTopics(
 	ctx context.Context, b objstore.Bucket, ownerID string, deleted []metadata.TopicID,
-) (held []metadata.TopicID, _ Holds, _ error) {
+) (held []metadata.TopicID, holds Holds, err error) {
 	dirs, err := b.ListDirs(ctx, remotelog.ClusterDir(ownerID))
 	if err != nil {
 		return nil, nil, err
@@ -106,7 +106,7 @@ func SweepDeletedTopics(
 	}
 
 	// The caller read the list of deleted topics before this load, as LoadHolds requires.
-	holds, err := LoadHolds(ctx, b)
+	holds, err = LoadHolds(ctx, b)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -49,12 +49,12 @@ type VerifyResult struct {
 // Verify decompresses and validates the records of a batch that passed Check. It returns an error
 // if the count or a length is wrong, offset deltas are not consecutive from 0, a header key is
 // null, or trailing data exists. Records that violate d are listed in the result.
-func (b Batch) Verify(d VerifyOptions) (v VerifyResult, _ *protocol.Error) {
+func (b Batch) Verify(d VerifyOptions) (VerifyResult, *protocol.Error) {
 	s := b.newScanner(d.MaxDecompressedBytes)
 	defer s.close()
 	s.headers = d.Headers
 
-	v.MaxTimestamp = -1
+	v := VerifyResult{MaxTimestamp: -1}
 	inspecting := d.Inspector != nil
 	for i := range b.Count() {
 		var o RecordInfo

@@ -87,7 +87,7 @@ func (m Manifest) NextPage() Manifest {
 // WithPage returns m with page in place of the references that it lists. Some of them may have been
 // removed from the start of m. ok is false if the page does not fit, for example because it was
 // already applied.
-func (m Manifest) WithPage(page Ref) (_ Manifest, ok bool) {
+func (m Manifest) WithPage(page Ref) (updated Manifest, ok bool) {
 	first := len(m) - len(m.From(page.Start))
 	end := len(m) - len(m.From(page.End))
 	fitsRange := first < end && m[first].Start >= page.Start && m[end-1].End == page.End
@@ -127,7 +127,7 @@ func (m Manifest) walk(from int64, load PageLoader, visit func(Ref) bool) (more 
 }
 
 // Find returns the object that covers offset and has at most the given level.
-func (m Manifest) Find(offset int64, level int, load PageLoader) (_ Ref, found bool, err error) {
+func (m Manifest) Find(offset int64, level int, load PageLoader) (ref Ref, found bool, err error) {
 	for err == nil {
 		m = m.From(offset)
 		if len(m) == 0 || m[0].Start > offset {
@@ -153,7 +153,7 @@ func (m Manifest) AppendTo(b []byte) []byte {
 }
 
 // DecodeManifest decodes the output of AppendTo at the start of b and returns the remaining bytes.
-func DecodeManifest(b []byte) (m Manifest, rest []byte, _ error) {
+func DecodeManifest(b []byte) (m Manifest, rest []byte, err error) {
 	const minRefBytes = 9 // one byte per field
 	d := &decoder{b: b}
 	for i := range d.count(minRefBytes) {

@@ -132,24 +132,24 @@ func ParseIndex(ref Ref, suffix []byte) (*Index, error) {
 }
 
 // ParseSegment verifies a complete segment and returns its index and its concatenated batches.
-func ParseSegment(object []byte) (_ *Index, batches []byte, _ error) {
+func ParseSegment(object []byte) (index *Index, batches []byte, err error) {
 	section, err := metadataSection(object, segmentMagic)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	batches = object[:len(object)-footerBytes-len(section)]
-	x, err := decodeIndex(section, int64(len(batches)))
+	index, err = decodeIndex(section, int64(len(batches)))
 	if err != nil {
 		return nil, nil, err
 	}
 
-	for _, k := range x.Blocks {
+	for _, k := range index.Blocks {
 		if err := k.Verify(batches[k.Position : k.Position+k.Bytes]); err != nil {
 			return nil, nil, err
 		}
 	}
-	return x, batches, nil
+	return index, batches, nil
 }
 
 // decodeIndex decodes the metadata section of a segment that has dataBytes of batches.

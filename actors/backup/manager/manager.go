@@ -148,7 +148,7 @@ func serve[Req, Resp any](
 	m *Manager, t *rpc.Registry, method rpc.Method[Req, Resp], timeout time.Duration,
 	handle func(context.Context, Req) (Resp, error),
 ) {
-	serveRestore(m, t, method, timeout, func(ctx context.Context, r Req) (none Resp, _ error) {
+	serveRestore(m, t, method, timeout, func(ctx context.Context, r Req) (none Resp, err error) {
 		if err := m.checkSupported(); err != nil {
 			return none, err
 		}
@@ -171,7 +171,7 @@ func serveRestore[Req, Resp any](
 // call sends an RPC to a peer or to this node.
 func call[Req, Resp any](
 	ctx context.Context, m *Manager, method rpc.Method[Req, Resp], timeout time.Duration, to metadata.NodeID, r Req,
-) (none Resp, _ error) {
+) (none Resp, err error) {
 	if m.node.Stopped() {
 		return none, nodectx.ErrStopping
 	}
@@ -247,14 +247,14 @@ func (m *Manager) currentImage() (*metadata.Image, error) {
 	return m.node.Image(), nil
 }
 
-func (m *Manager) acquireTransfer(ctx context.Context) (release func(), _ error) {
+func (m *Manager) acquireTransfer(ctx context.Context) (release func(), err error) {
 	if m.node.Wait(actors.Forever, m.transfers, ctx.Done()) != 0 {
 		return nil, fmt.Errorf("wait for other segment transfers: %w", ctx.Err())
 	}
 	return func() { m.transfers <- struct{}{} }, nil
 }
 
-func (m *Manager) admitOperation(ctx context.Context) (release func(), _ error) {
+func (m *Manager) admitOperation(ctx context.Context) (release func(), err error) {
 	if err := m.checkSupported(); err != nil {
 		return nil, err
 	}
@@ -265,15 +265,15 @@ func (m *Manager) admitOperation(ctx context.Context) (release func(), _ error) 
 }
 
 // admitRead admits an operation that reads the selected bucket.
-func (m *Manager) admitRead(ctx context.Context, s backup.Selector) (_ backup.Repository, release func(), _ error) {
-	r, err := m.openRepository(ctx, s.FromSource)
+func (m *Manager) admitRead(ctx context.Context, s backup.Selector) (r backup.Repository, release func(), err error) {
+	r, err = m.openRepository(ctx, s.FromSource)
 	if err == nil {
 		release, err = m.countOperation()
 	}
 	return r, release, err
 }
 
-func (m *Manager) countOperation() (release func(), _ error) {
+func (m *Manager) countOperation() (release func(), err error) {
 	if m.operations.Add(1) > maxOperations {
 		m.operations.Add(-1)
 		return nil, fmt.Errorf("node %d is already running %d backup operations: retry later", m.node.ID, maxOperations)
@@ -358,7 +358,7 @@ func (m *Manager) Delete(ctx context.Context, req backup.DeleteRequest, t *backu
 // callMetaLeader runs a long operation on the metadata leader, and copies its progress to t.
 func callMetaLeader[Req, Resp any](
 	ctx context.Context, m *Manager, method rpc.Method[Req, Resp], req Req, t *backup.Tracker,
-) (none Resp, _ error) {
+) (none Resp, err error) {
 	leader := m.node.MetaLeader()
 	if leader < 0 {
 		return none, errNoMetaLeader

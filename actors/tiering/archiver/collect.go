@@ -123,7 +123,7 @@ func (a *Archiver) startCollection() {
 
 // planSweep captures the state of a partition and reports whether it needs a sweep. The view
 // reflects all decided uploads, because their jobs have finished.
-func (c *collector) planSweep(p *ledPartition) (_ tiering.Sweep, due bool) {
+func (c *collector) planSweep(p *ledPartition) (sweep tiering.Sweep, due bool) {
 	v, state := p.leaderView(), p.sweeps
 	if v == nil || v.HighWatermark == 0 {
 		return tiering.Sweep{}, false

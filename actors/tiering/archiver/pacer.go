@@ -28,13 +28,13 @@ func (u *uploadPacer) request(p *ledPartition, bytes int) {
 
 // admit removes the first waiting partition without a running job, and reserves the size of its
 // upload. It returns nil if no such partition exists or the limit is exhausted.
-func (u *uploadPacer) admit(now time.Time) (_ *ledPartition, reserved int) {
+func (u *uploadPacer) admit(now time.Time) (p *ledPartition, reserved int) {
 	i := slices.IndexFunc(u.waiting, func(p *ledPartition) bool { return !p.running })
 	if i < 0 || u.limiter.Delay(now) > 0 {
 		return nil, 0
 	}
 
-	p := u.waiting[i]
+	p = u.waiting[i]
 	reserved = p.uploadBytes
 	u.request(p, 0)
 	u.limiter.Reserve(now, reserved)

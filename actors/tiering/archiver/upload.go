@@ -181,7 +181,7 @@ func (j *job) isUploadDue(s *metadata.TopicSettings, plan partition.TierPlan) bo
 // follow.
 func (j *job) uploadSegment(
 	image *metadata.Image, s *metadata.TopicSettings, plan partition.TierPlan,
-) (more bool, _ error) {
+) (more bool, err error) {
 	if s.Policy.Compact {
 		return false, errCompacted
 	}
