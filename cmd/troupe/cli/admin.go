@@ -53,11 +53,13 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 	if err != nil {
 		return AdminSettings{}, err
 	}
+
 	a := AdminSettings{ExpectTLS: s.usesTLS() || caFile != "", Token: cmp.Or(token, s["admin.token"])}
 	s["ssl.ca.location"] = cmp.Or(caFile, s["ssl.ca.location"])
 	if a.TLS, err = s.tlsConfig(); err != nil {
 		return a, err
 	}
+
 	// The admin API does not accept delegation tokens or AWS access keys.
 	if a.Token == "" && s.usesSASL() && s.mechanism() != "AWS_MSK_IAM" &&
 		!strings.EqualFold(s["sasl.tokenauth"], "true") {
@@ -66,6 +68,7 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 			return a, err
 		}
 	}
+
 	s["admin.url"] = cmp.Or(address, s["admin.url"])
 	if s["admin.url"] == "" {
 		node, err := t.findLocalNode()
@@ -78,6 +81,7 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 			t.addDevNodes(s)
 		}
 	}
+
 	a.Addresses, err = s.adminAddresses()
 	return a, err
 }
@@ -91,6 +95,9 @@ func (s settings) adminAddresses() ([]string, error) {
 	if len(all) > 0 {
 		return all, nil
 	}
+
+	// Asking a broker for the address would fail during the outages in which operators most need
+	// the admin API.
 	for _, server := range splitAddresses(s["bootstrap.servers"]) {
 		host, port, err := net.SplitHostPort(server)
 		if err != nil {
@@ -100,6 +107,7 @@ func (s settings) adminAddresses() ([]string, error) {
 			all = append(all, net.JoinHostPort(host, strconv.Itoa(n+adminPortOffset)))
 		}
 	}
+
 	if len(all) == 0 {
 		return nil, fmt.Errorf("cannot derive the admin API address from bootstrap.servers %q: set admin.url",
 			redactValue("bootstrap.servers", s["bootstrap.servers"]))

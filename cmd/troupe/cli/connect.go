@@ -41,6 +41,7 @@ func EscapeControlChars(b []byte) []byte {
 				out = fmt.Appendf(out, `\x%02x`, c)
 			}
 		}
+
 		b = b[n:]
 	}
 	return out

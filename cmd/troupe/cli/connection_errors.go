@@ -41,6 +41,7 @@ func TLSRemedy(err error) string {
 // connectError classifies a failure of the first request and adds the remedy.
 func (s settings) connectError(err error) error {
 	servers, cause := Sanitize(redactValue("bootstrap.servers", s["bootstrap.servers"])), DescribeError(err, "")
+
 	switch {
 	case errors.Is(err, context.Canceled):
 		return Failure{err}
@@ -63,6 +64,7 @@ func (s settings) connectError(err error) error {
 		return Failf("authentication required at %s: %s\nset sasl.username and its password, or select a profile",
 			servers, cause)
 	}
+
 	return Failf("protocol mismatch with %s: %s\nthe client connected %s TLS: check the port and security.protocol",
 		servers, cause, IfElse(s.usesTLS(), "with", "without"))
 }
@@ -99,6 +101,7 @@ func isBrokerError(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return !errors.Is(err, context.Canceled)
 	}
+
 	return errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.MemberIDRequired) || TLSRemedy(err) != ""
 }
 

@@ -66,6 +66,7 @@ func DescribeError(err error, message string) string {
 	if parts := new(kadm.ShardErrors); errors.As(err, &parts) && len(parts.Errs) > 0 {
 		err = parts.Errs[0].Err // Report the first failing broker.
 	}
+
 	text := err.Error()
 	switch {
 	case errors.As(err, &coded):
@@ -76,6 +77,7 @@ func DescribeError(err error, message string) string {
 			text += " (if the topic does not exist, `troupe topic create` shows the rule that prevents its creation; " +
 				"the topics of a mirror and of the schema registry are read-only)"
 		}
+	// franz-go does not export these errors, so only their text identifies them.
 	case strings.Contains(text, "request key is unknown"), strings.Contains(text, "broker is too old"):
 		text = "the cluster does not support this request; it may be running an older version"
 	case text == "unknown broker":
@@ -116,6 +118,7 @@ func withoutBrokenPipe(err error) error {
 	if !isBrokenPipe(err) {
 		return err
 	}
+
 	var remaining []error
 	if all, ok := err.(multiError); ok {
 		for _, one := range all.Unwrap() {

@@ -20,6 +20,7 @@ func ReadInput(name string, in io.Reader, maxBytes int) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
+
 	text, err := io.ReadAll(io.LimitReader(in, int64(maxBytes)+1))
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("input exceeds %d MiB", maxBytes>>20)

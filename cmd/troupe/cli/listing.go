@@ -49,6 +49,7 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 	if err != nil {
 		return nil, err
 	}
+
 	var ids []int32
 	for _, b := range response.Brokers {
 		ids = append(ids, b.NodeID)
@@ -68,6 +69,7 @@ func ListFromCoordinators[T any](
 	if failure, ok := errors.AsType[Failure](err); !ok || !errors.As(failure.Err, new(unreachableError)) {
 		return partial, err
 	}
+
 	for deadline := time.Now().Add(listFailoverTimeout); time.Now().Before(deadline) && awaitListRetry(ctx); {
 		if checkLeaders(ctx, seed, stateTopic) != nil {
 			continue // Brokers silently omit the entries of a leaderless partition.
@@ -76,6 +78,7 @@ func ListFromCoordinators[T any](
 			return all, nil
 		}
 	}
+
 	return partial, err
 }
 
@@ -86,6 +89,7 @@ func checkLeaders(ctx context.Context, seed kmsg.Requestor, topic string) error 
 	if err != nil {
 		return err
 	}
+
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 && t.Topic != nil && *t.Topic == topic {
@@ -110,6 +114,7 @@ type brokerListing[T any] struct {
 func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []int32) (all []T, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := map[int32]chan brokerListing[T]{}
 	for _, id := range ids {
 		result := make(chan brokerListing[T], 1)
@@ -122,6 +127,7 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 			result <- brokerListing[T]{entries, err}
 		}()
 	}
+
 	var failures []string
 	unreachable := false
 	for _, id := range ids {
@@ -132,9 +138,11 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 			unreachable = unreachable || !errors.As(r.err, new(*kerr.Error))
 		}
 	}
+
 	if failures == nil {
 		return all, nil
 	}
+
 	err = errors.New("the list may be incomplete: " + strings.Join(failures, "; "))
 	if unreachable {
 		err = unreachableError{err}
@@ -147,6 +155,8 @@ func awaitListing[T any](
 	ctx context.Context, seed kmsg.Requestor, id int32, result <-chan brokerListing[T],
 ) brokerListing[T] {
 	var err error
+
+	// A result that has already arrived takes precedence over the failure.
 	for err == nil || len(result) > 0 {
 		select {
 		case r := <-result:

@@ -21,6 +21,7 @@ func (t *Tool) findLocalNode() (*localnode.Endpoints, error) {
 	if _, configured := s["bootstrap.servers"]; err != nil || configured {
 		return nil, err
 	}
+
 	e, err := localnode.Read(localnode.Path())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -39,19 +40,23 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 	if node == nil {
 		return nil, err
 	}
+
 	l := node.ListenerFor(s.usesTLS(), s.usesSASL())
 	s["bootstrap.servers"] = l.Local
+
 	var config *tls.Config
 	if s.usesTLS() {
 		if config, err = s.tlsConfig(); err != nil {
 			return nil, err
 		}
 	}
+
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		name := address
 		if address == l.Local || address == l.Advertised {
 			address, name = l.Local, l.Advertised
 		}
+
 		dialer := &net.Dialer{Timeout: ConnectTimeout}
 		if config == nil {
 			return dialer.DialContext(ctx, network, address)
@@ -60,6 +65,7 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 		secure.Config.ServerName, _, _ = net.SplitHostPort(name)
 		return secure.DialContext(ctx, network, address)
 	}
+
 	// franz-go rejects a dialer in combination with a TLS configuration.
 	return []kgo.Opt{kgo.SeedBrokers(l.Local), kgo.DialTLSConfig(nil), kgo.Dialer(dial)}, nil
 }

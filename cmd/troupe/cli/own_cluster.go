@@ -35,8 +35,10 @@ func NewInProcessTool(version string, listeners []OwnListener) (*Tool, []kgo.Opt
 			"and an administrator's credentials (see `troupe profile --help`)",
 			IfElse(s.usesTLS(), "with", "without"), IfElse(s.usesSASL(), "with", "without"))
 	}
+
 	l := listeners[i]
 	s["bootstrap.servers"] = l.Advertised
+
 	dial := new(net.Dialer).DialContext
 	if l.TLS {
 		config, err := s.tlsConfig()
@@ -46,8 +48,10 @@ func NewInProcessTool(version string, listeners []OwnListener) (*Tool, []kgo.Opt
 		config.ServerName, _, _ = net.SplitHostPort(l.Advertised)
 		dial = (&tls.Dialer{Config: config}).DialContext
 	}
+
 	// Package net dials the local system if the address is a wildcard.
 	dialBound := func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, network, l.Bound) }
+
 	// From version 5, ApiVersions names the expected node, and any other node rejects it (KIP-1242).
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 4)

@@ -60,6 +60,7 @@ func (p *Printer) PrintJSON(v any) error {
 	if err := e.Encode(v); err != nil {
 		return err
 	}
+
 	_, err := p.Out.Write(SanitizeJSON(text.Bytes()))
 	return err
 }
@@ -72,6 +73,7 @@ func SanitizeJSON(text []byte) []byte {
 	if !slices.ContainsFunc(leadBytes, func(b byte) bool { return bytes.IndexByte(text, b) >= 0 }) {
 		return text
 	}
+
 	out := make([]byte, 0, len(text))
 	for len(text) > 0 {
 		r, n := utf8.DecodeRune(text)
@@ -108,11 +110,13 @@ func (p *Printer) PrintSections(v any, wanted string, parts ...Section) error {
 	if p.JSON {
 		return p.PrintJSON(v)
 	}
+
 	first := true
 	for _, s := range parts {
 		if wanted != "" && wanted != s.Name || reflect.ValueOf(s.Rows).Len() == 0 {
 			continue
 		}
+
 		name := ""
 		switch {
 		case wanted != "":
@@ -124,6 +128,7 @@ func (p *Printer) PrintSections(v any, wanted string, parts ...Section) error {
 			}
 			fmt.Fprintln(p.Out, strings.ToUpper(s.Name))
 		}
+
 		if err := p.printTable(name, s.Rows); err != nil {
 			return err
 		}
@@ -146,6 +151,7 @@ func (p *Printer) printTable(section string, rows any) error {
 			columns, headers = append(columns, i), append(headers, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
 		}
 	}
+
 	var lines [][]string
 	if !p.awk {
 		lines = append(lines, headers)
@@ -160,6 +166,7 @@ func (p *Printer) printTable(section string, rows any) error {
 		}
 		lines = append(lines, cells)
 	}
+
 	return p.writeLines(lines)
 }
 
@@ -173,6 +180,7 @@ func (p *Printer) writeLines(lines [][]string) error {
 		}
 		return out.Flush()
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, cells := range lines {
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
@@ -225,6 +233,7 @@ func FormatCell(v any) string {
 			text = Sanitize(fmt.Sprint(v))
 		}
 	}
+
 	if text == "" {
 		return "-"
 	}
@@ -276,6 +285,9 @@ func ItemError(name string, err error) error {
 func (p *Printer) PrintResults(all []Result) error {
 	slices.SortStableFunc(all, func(a, b Result) int { return strings.Compare(a.Name, b.Name) })
 	failed := JoinFailures(all)
+
+	// If every item failed, a table would add nothing to the error. JSON output must still be a
+	// valid document.
 	if p.JSON || slices.ContainsFunc(all, func(r Result) bool { return r.Error == "" }) {
 		return errors.Join(p.PrintRows(all), failed)
 	}

@@ -36,6 +36,7 @@ func (p *profiles) load() error {
 	if err != nil {
 		return nil // No configuration directory is available.
 	}
+
 	text, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -43,6 +44,8 @@ func (p *profiles) load() error {
 	if err := yaml.Unmarshal(text, p); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
+
+	// Adding each setting again rejects unknown names and replaces aliases.
 	for name, s := range p.Profiles {
 		for k, v := range s {
 			delete(s, k)
@@ -63,9 +66,12 @@ func (p *profiles) save() error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
+
+	// Renaming a complete file preserves the existing profiles if the write is interrupted.
 	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
 		return err
 	}
@@ -78,6 +84,7 @@ func (s settings) applyProfile(name string) error {
 	if err := all.load(); err != nil {
 		return err
 	}
+
 	named := name != ""
 	if !named {
 		name = all.Current
@@ -87,6 +94,7 @@ func (s settings) applyProfile(name string) error {
 		return fmt.Errorf("profile %q not found: create it with `troupe profile set %s bootstrap.servers=host:port`",
 			name, name)
 	}
+
 	maps.Copy(s, p)
 	return nil
 }
@@ -133,6 +141,7 @@ func profileListCommand() *cobra.Command {
 			if err := all.load(); err != nil {
 				return err
 			}
+
 			var rows []profileRow
 			for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
 				row := profileRow{Name: name, Current: name == all.Current}
@@ -159,6 +168,7 @@ func profileSetCommand() *cobra.Command {
 					s = settings{}
 					all.Profiles[args[0]] = s
 				}
+
 				changes := settings{}
 				if err := changes.addPairs(args[1:]); err != nil {
 					return err
@@ -166,10 +176,12 @@ func profileSetCommand() *cobra.Command {
 				if err := changes.resolvePaths(); err != nil {
 					return err
 				}
+
 				if changes["sasl.password.file"] != "" {
 					delete(s, "sasl.password") // It would take precedence over the file.
 				}
 				maps.Copy(s, changes)
+
 				if all.Current != args[0] && os.Getenv("TROUPE_PROFILE") != args[0] {
 					c.PrintErrf("to select this profile, run `troupe profile use %s`\n", args[0])
 				}
@@ -226,6 +238,7 @@ func (p *profiles) rename(name, to string) error {
 	if _, taken := p.Profiles[to]; taken || to == "" {
 		return fmt.Errorf("profile name %q is empty or already in use: see `troupe profile list`", to)
 	}
+
 	delete(p.Profiles, name)
 	p.Profiles[to] = s
 	if p.Current == name {
@@ -247,6 +260,7 @@ func profileDeleteCommand() *cobra.Command {
 					fmt.Fprintf(c.OutOrStdout(), "profile %s would be deleted with its credentials\n", args[0])
 					return a.FinishPlan()
 				}
+
 				delete(all.Profiles, args[0])
 				if all.Current == args[0] {
 					all.Current = ""
@@ -268,6 +282,7 @@ func updateProfiles(change func(*profiles) error) error {
 	if all.Profiles == nil {
 		all.Profiles = map[string]settings{}
 	}
+
 	if err := change(&all); err != nil {
 		return err
 	}

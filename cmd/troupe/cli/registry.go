@@ -64,6 +64,7 @@ func (t *Tool) RegistryClient(ctx context.Context, address string, maxResponseBy
 	if err != nil {
 		return nil, err
 	}
+
 	o.Fallbacks = nil // A change without a response may have been applied, so it must not be repeated.
 	return schema.NewClient(*o, maxResponseBytes)
 }
@@ -102,6 +103,7 @@ func (s settings) registryOptions(address, version string) (*schema.Options, err
 	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, Usagef("invalid schema registry URL: expected a URL such as http://localhost:8081")
 	}
+
 	c, err := s.tlsConfig()
 	if err != nil {
 		return nil, err
@@ -111,6 +113,7 @@ func (s settings) registryOptions(address, version string) (*schema.Options, err
 		all.AppendCertsFromPEM(pem)
 		c.RootCAs = all // Trust both the broker CAs and the system CAs.
 	}
+
 	return &schema.Options{
 		URL:       address,
 		Login:     s["schema.registry.basic.auth.user.info"],

@@ -21,6 +21,7 @@ import (
 func (t *Tool) discoverRegistry(ctx context.Context) (*schema.Options, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
+
 	client, err := t.Dial(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("find the schema registry (for an external registry, use --registry URL): %w", err)
@@ -35,6 +36,7 @@ func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*
 	if err != nil {
 		return nil, err
 	}
+
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
 	request.UnknownTags.Set(clusterinfo.DiagnosisTag, nil)
@@ -42,6 +44,7 @@ func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*
 	if err != nil {
 		return nil, Failure{Err: fmt.Errorf("find the schema registry: %w", err)}
 	}
+
 	var advertised []string
 	for _, b := range response.Brokers {
 		value, _ := clusterinfo.FindDiagnosisTag(&b.UnknownTags)
@@ -51,6 +54,7 @@ func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*
 	if len(urls) == 0 {
 		return nil, ErrNoRegistry
 	}
+
 	o, err := s.registryOptions(urls[0], t.Version)
 	if err != nil {
 		return nil, err
@@ -62,6 +66,7 @@ func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*
 			return nil, err
 		}
 	}
+
 	first := firstResponsiveRegistry(ctx, *o, urls)
 	o.URL, o.Fallbacks = urls[first], slices.Concat(urls[:first], urls[first+1:])
 	return o, nil
@@ -82,6 +87,7 @@ func (s settings) selectRegistryURLs(advertised []string) (urls []string, truste
 			urls = append(urls, u.String())
 		}
 	}
+
 	if len(secure) > 0 {
 		return secure, true
 	}
@@ -99,10 +105,12 @@ func (s settings) httpCredentials(ctx context.Context) (login, token string, err
 	if !s.usesSASL() || s.mechanism() == "AWS_MSK_IAM" {
 		return "", "", nil
 	}
+
 	if s.mechanism() != "OAUTHBEARER" {
 		password, err := s.secret("sasl.password")
 		return s["sasl.username"] + ":" + password, "", err
 	}
+
 	mechanism, err := s.saslMechanism()
 	if err != nil {
 		return "", "", err
@@ -118,8 +126,10 @@ func firstResponsiveRegistry(ctx context.Context, o schema.Options, urls []strin
 	if len(urls) == 1 {
 		return 0
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, registryTimeout)
 	defer cancel()
+
 	results := make(chan int, len(urls))
 	for i := range urls {
 		go func() {
@@ -130,6 +140,7 @@ func firstResponsiveRegistry(ctx context.Context, o schema.Options, urls []strin
 			}
 		}()
 	}
+
 	for range urls {
 		if i := <-results; i >= 0 {
 			return i
@@ -146,6 +157,7 @@ func isRegistryServing(ctx context.Context, o schema.Options, address string) bo
 		return false
 	}
 	defer client.Close()
+
 	_, err = client.SupportedTypes(ctx)
 	resp, responded := errors.AsType[*sr.ResponseError](err)
 	return err == nil || responded && resp.StatusCode < http.StatusInternalServerError

@@ -18,6 +18,7 @@ const seedGracePeriod = 250 * time.Millisecond
 func responsiveSeeds(ctx context.Context, seeds []string, opts []kgo.Opt) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	defer cancel()
+
 	type result struct {
 		seed string
 		err  error
@@ -33,6 +34,7 @@ func responsiveSeeds(ctx context.Context, seeds []string, opts []kgo.Opt) ([]str
 			results <- result{seed, err}
 		}()
 	}
+
 	var failure error
 	var grace <-chan time.Time
 	responded := map[string]bool{}
@@ -52,6 +54,7 @@ collect:
 			}
 		}
 	}
+
 	if len(responded) == 0 {
 		return nil, failure
 	}

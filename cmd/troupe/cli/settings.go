@@ -86,6 +86,7 @@ func redactValue(name, value string) string {
 	if slices.Contains(secretSettings, name) {
 		return "(secret)"
 	}
+
 	at := strings.LastIndex(value, "@")
 	if at < 0 || !strings.HasSuffix(name, ".url") && name != "bootstrap.servers" && !strings.Contains(value, "://") {
 		return value
@@ -106,6 +107,7 @@ func (s settings) add(name, value string) error {
 		s[name] = value
 		return nil
 	}
+
 	i := slices.IndexFunc(knownSettings, func(k setting) bool {
 		return name == k.name || name == k.alias && name != ""
 	})
@@ -116,6 +118,7 @@ func (s settings) add(name, value string) error {
 		}
 		return fmt.Errorf("unknown connection setting %q; valid settings: %s", name, strings.Join(names, ", "))
 	}
+
 	s[knownSettings[i].name] = value
 	return nil
 }
@@ -150,11 +153,13 @@ func (t *Tool) configuredSettings() (settings, error) {
 	if t.resolved != nil {
 		return maps.Clone(t.resolved), nil
 	}
+
 	s := settings{}
 	if err := s.applyProfile(cmp.Or(t.profile, os.Getenv("TROUPE_PROFILE"))); err != nil {
 		return nil, err
 	}
 	s.override(environmentSettings())
+
 	flags := settings{}
 	if err := flags.addPairs(t.set); err != nil {
 		return nil, fmt.Errorf("-X: %w", err)
@@ -163,6 +168,7 @@ func (t *Tool) configuredSettings() (settings, error) {
 		flags["bootstrap.servers"] = t.brokers
 	}
 	s.override(flags)
+
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
 		return nil, fmt.Errorf("connection settings: %w", err)
 	}
@@ -176,6 +182,7 @@ func environmentSettings() settings {
 			s[k.name] = v
 		}
 	}
+
 	for name, variable := range map[string]string{
 		"bootstrap.servers": "TROUPE_BROKERS", "admin.url": "TROUPE_ADMIN_ADDRESS", "admin.token": "TROUPE_ADMIN_TOKEN",
 	} {
@@ -193,11 +200,15 @@ func (s settings) override(other settings) {
 	if servers := other["bootstrap.servers"]; servers != "" && servers != inherited {
 		delete(s, "admin.url")
 	}
+
+	// The function secret prefers a value to a file, so an inherited value would hide the
+	// overriding file.
 	for _, name := range []string{"sasl.password", "sasl.oauthbearer.client.secret"} {
 		if other[name+".file"] != "" {
 			delete(s, name)
 		}
 	}
+
 	maps.Copy(s, other)
 }
 
@@ -206,6 +217,7 @@ func (s settings) secret(name string) (string, error) {
 	if s[name] != "" || s[name+".file"] == "" {
 		return s[name], nil
 	}
+
 	text, err := os.ReadFile(s[name+".file"])
 	if err != nil {
 		return "", fmt.Errorf("%s.file: %w", name, err)
@@ -243,10 +255,12 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 		kgo.SeedBrokers(seeds...), kgo.ClientID(cmp.Or(s["client.id"], "troupe/"+version)),
 		kgo.MetadataMinAge(100 * time.Millisecond), // detect leader changes quickly
 	}
+
 	protocol := strings.ToUpper(s["security.protocol"])
 	if protocol != "" && !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
 		return nil, fmt.Errorf("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, got %q", protocol)
 	}
+
 	if s.usesTLS() {
 		c, err := s.tlsConfig()
 		if err != nil {
@@ -254,6 +268,7 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 		}
 		opts = append(opts, kgo.DialTLSConfig(c))
 	}
+
 	if s.usesSASL() {
 		m, err := s.saslMechanism()
 		if err != nil {
@@ -269,6 +284,7 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		MinVersion:         tls.VersionTLS12,
 		InsecureSkipVerify: s["enable.ssl.certificate.verification"] == "false",
 	}
+
 	if file := s["ssl.ca.location"]; file != "" {
 		pem, err := s.authorities()
 		if err != nil {
@@ -279,6 +295,7 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 			return nil, fmt.Errorf("ssl.ca.location: %s contains no PEM certificate", file)
 		}
 	}
+
 	if s["ssl.certificate.location"] != "" {
 		certificate, key, err := s.clientKeyPair()
 		if err != nil {
@@ -307,6 +324,7 @@ func (s settings) clientKeyPair() (certificate, key []byte, err error) {
 	if certificate, err = os.ReadFile(s["ssl.certificate.location"]); err != nil {
 		return nil, nil, fmt.Errorf("ssl.certificate.location: %w", err)
 	}
+
 	if certs.IsBinaryStore(certificate) {
 		store := certs.Store{Password: s["ssl.keystore.password"], KeyPassword: s["ssl.key.password"]}
 		if certificate, key, err = store.ToPEM(certificate, false); err != nil {
@@ -314,6 +332,7 @@ func (s settings) clientKeyPair() (certificate, key []byte, err error) {
 		}
 		return certificate, key, nil
 	}
+
 	if key, err = os.ReadFile(cmp.Or(s["ssl.key.location"], s["ssl.certificate.location"])); err == nil {
 		key, err = certs.DecryptKey(key, s["ssl.key.password"])
 	}
@@ -333,9 +352,11 @@ func (s settings) credentials() (m metadata.MirrorSource, err error) {
 		}
 		m.CA = string(ca)
 	}
+
 	if !s.usesSASL() {
 		return m, nil
 	}
+
 	m.Mechanism = s.mechanism()
 	switch {
 	case s["sasl.oauthbearer.token"] != "":
@@ -357,6 +378,7 @@ func (s settings) saslMechanism() (sasl.Mechanism, error) {
 	case err != nil:
 		return nil, err
 	case m.Mechanism == "OAUTHBEARER" || m.Mechanism == "AWS_MSK_IAM":
+		// These mechanisms can work without a user name and password.
 	case m.User == "":
 		return nil, errors.New("sasl.username is required: pass -X sasl.username=NAME and set TROUPE_X_SASL_PASSWORD")
 	case m.TokenAuth && m.Mechanism == "PLAIN":

@@ -49,6 +49,7 @@ func (f *SourceFlags) BuiltInRegistry(ctx context.Context, t *Tool) (*schema.Cli
 	if err != nil {
 		return nil, err
 	}
+
 	o, err := (&Tool{Version: t.Version, Timeout: defaultTimeout, resolved: s}).discoverRegistry(ctx)
 	if err != nil {
 		return nil, err
@@ -63,17 +64,21 @@ func (f *SourceFlags) resolveSettings() (settings, error) {
 			return nil, err
 		}
 	}
+
 	if err := flags.addPairs(f.set); err != nil {
 		return nil, fmt.Errorf("--source-opt: %w", err)
 	}
 	s.override(flags)
+
 	s["bootstrap.servers"] = cmp.Or(f.brokers, s["bootstrap.servers"])
 	if s["bootstrap.servers"] == "" {
 		return nil, errors.New("specify the source cluster with --source or --source-profile")
 	}
+
 	if err := configprovider.ResolveAll(s, os.Environ()); err != nil {
 		return nil, fmt.Errorf("source connection settings: %w", err)
 	}
+
 	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"] == "" && s.mechanism() != "OAUTHBEARER" {
 		return nil, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
 	}
@@ -89,10 +94,12 @@ func (s settings) mirrorSource() (metadata.MirrorSource, error) {
 	if err != nil || !m.TLS {
 		return m, err
 	}
+
 	m.SkipVerify = s["enable.ssl.certificate.verification"] == "false"
 	if s["ssl.certificate.location"] == "" {
 		return m, nil
 	}
+
 	certificate, key, err := s.clientKeyPair()
 	m.Certificate, m.Key = string(certificate), string(key)
 	return m, err

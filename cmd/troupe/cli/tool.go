@@ -85,6 +85,7 @@ func (t *Tool) WithSession(
 func (t *Tool) Run(c *cobra.Command, do func(context.Context, *Session) error) error {
 	ctx, cancel := context.WithTimeout(SignalContext(c), t.Timeout)
 	defer cancel()
+
 	s, err := t.Connect(ctx, c)
 	if err != nil {
 		return err
@@ -115,6 +116,7 @@ func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
+
 	local, err := t.useLocalNode(set)
 	if err != nil {
 		return nil, err
@@ -126,12 +128,14 @@ func (t *Tool) Dial(ctx context.Context, extraOpts ...kgo.Opt) (*kgo.Client, err
 	if err := kgo.ValidateOpts(opts...); err != nil {
 		return nil, err
 	}
+
 	if seeds := splitAddresses(set["bootstrap.servers"]); len(seeds) > 1 {
 		if seeds, err = responsiveSeeds(ctx, seeds, opts); err != nil {
 			return nil, set.connectError(err)
 		}
 		opts = append(opts, kgo.SeedBrokers(seeds...))
 	}
+
 	client, err := kgo.NewClient(append(opts, extraOpts...)...)
 	if err != nil {
 		return nil, err

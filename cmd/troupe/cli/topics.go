@@ -29,6 +29,7 @@ func (s *Session) DescribeTopics(ctx context.Context, names ...string) (kadm.Top
 		if err != nil || time.Now().After(deadline) || !hasPendingTopics(all) {
 			return all, err
 		}
+
 		select {
 		case <-ctx.Done():
 			return all, ctx.Err()
@@ -44,6 +45,7 @@ func (s *Session) ResolvePartitions(ctx context.Context, only []int32, names ...
 	if err != nil {
 		return nil, err
 	}
+
 	set := kadm.TopicsSet{}
 	for _, d := range details {
 		if d.Err != nil {
@@ -69,6 +71,7 @@ func (s *Session) MatchTopics(ctx context.Context, patterns []string) ([]string,
 		}
 		wanted = append(wanted, r)
 	}
+
 	all, err := s.Admin.ListTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -106,16 +109,19 @@ func hasPendingTopics(all kadm.TopicDetails) bool {
 func (s *Session) AwaitTopicLeaders(ctx context.Context, names []string) {
 	ctx, cancel := context.WithTimeout(ctx, topicPropagationTimeout)
 	defer cancel()
+
 	brokers, err := s.Admin.ListBrokers(ctx)
 	if err != nil || len(names) == 0 {
 		return // The topics were created, so this is not an error.
 	}
+
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = &name
 		request.Topics = append(request.Topics, t)
 	}
+
 	for _, b := range brokers {
 		for {
 			resp, err := request.RequestWith(ctx, s.Client.Broker(int(b.NodeID)))
