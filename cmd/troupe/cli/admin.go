@@ -61,8 +61,8 @@ func (t *Tool) AdminSettings(address, token, caFile string) (AdminSettings, erro
 	}
 
 	// The admin API does not accept delegation tokens or AWS access keys.
-	if a.Token == "" && s.usesSASL() && s.mechanism() != "AWS_MSK_IAM" &&
-		!strings.EqualFold(s["sasl.tokenauth"], "true") {
+	isUserPassword := s.mechanism() != "AWS_MSK_IAM" && !strings.EqualFold(s["sasl.tokenauth"], "true")
+	if a.Token == "" && s.usesSASL() && isUserPassword {
 		a.User = s["sasl.username"]
 		if a.Password, err = s.secret("sasl.password"); err != nil {
 			return a, err

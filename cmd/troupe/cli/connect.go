@@ -23,7 +23,8 @@ const maxTerminalRecordBytes = 16 << 10
 func SanitizeForTerminal(b []byte) []byte {
 	suffix := ""
 	if len(b) > maxTerminalRecordBytes {
-		b, suffix = b[:maxTerminalRecordBytes], fmt.Sprintf("… (%d bytes; --raw shows all)\n", len(b))
+		suffix = fmt.Sprintf("… (%d bytes; --raw shows all)\n", len(b))
+		b = b[:maxTerminalRecordBytes]
 	}
 	return append(EscapeControlChars(b), suffix...)
 }
@@ -34,7 +35,9 @@ func EscapeControlChars(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		r, n := utf8.DecodeRune(b)
-		if r == '\n' || r == '\t' || strconv.IsPrint(r) && (r != utf8.RuneError || n > 1) {
+		isInvalidUTF8 := r == utf8.RuneError && n == 1 // An encoded U+FFFD has three bytes.
+		isPrintable := strconv.IsPrint(r) && !isInvalidUTF8
+		if r == '\n' || r == '\t' || isPrintable {
 			out = append(out, b[:n]...)
 		} else {
 			for _, c := range b[:n] {

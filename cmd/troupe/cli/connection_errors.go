@@ -40,7 +40,8 @@ func TLSRemedy(err error) string {
 
 // connectError classifies a failure of the first request and adds the remedy.
 func (s settings) connectError(err error) error {
-	servers, cause := Sanitize(redactValue("bootstrap.servers", s["bootstrap.servers"])), DescribeError(err, "")
+	servers := Sanitize(redactValue("bootstrap.servers", s["bootstrap.servers"]))
+	cause := DescribeError(err, "")
 
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -102,7 +103,8 @@ func isBrokerError(err error) bool {
 		return !errors.Is(err, context.Canceled)
 	}
 
-	return errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.MemberIDRequired) || TLSRemedy(err) != ""
+	isErrorResponse := errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.MemberIDRequired)
+	return isErrorResponse || TLSRemedy(err) != ""
 }
 
 // WithLastBrokerError appends the client's most recent broker error, if any, to a timeout error.

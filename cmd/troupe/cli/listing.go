@@ -66,11 +66,14 @@ func ListFromCoordinators[T any](
 	leaderErr := checkLeaders(ctx, seed, stateTopic)
 	partial, err := ListFromBrokers(ctx, seed, list)
 	err = cmp.Or(err, leaderErr)
-	if failure, ok := errors.AsType[Failure](err); !ok || !errors.As(failure.Err, new(unreachableError)) {
+	failure, isFailure := errors.AsType[Failure](err)
+	isCoordinatorUnreachable := isFailure && errors.As(failure.Err, new(unreachableError))
+	if !isCoordinatorUnreachable {
 		return partial, err
 	}
 
-	for deadline := time.Now().Add(listFailoverTimeout); time.Now().Before(deadline) && awaitListRetry(ctx); {
+	deadline := time.Now().Add(listFailoverTimeout)
+	for time.Now().Before(deadline) && awaitListRetry(ctx) {
 		if checkLeaders(ctx, seed, stateTopic) != nil {
 			continue // Brokers silently omit the entries of a leaderless partition.
 		}
@@ -124,18 +127,18 @@ func (list ListFunc[T]) gather(ctx context.Context, seed kmsg.Requestor, ids []i
 			for kerr.IsRetriable(err) && awaitListRetry(ctx) { // for example, a coordinator is loading
 				entries, err = list(ctx, id)
 			}
-			result <- brokerListing[T]{entries, err}
+			result <- brokerListing[T]{entries: entries, err: err}
 		}()
 	}
 
 	var failures []string
 	unreachable := false
 	for _, id := range ids {
-		r := awaitListing(ctx, seed, id, results[id])
-		all = append(all, r.entries...)
-		if r.err != nil {
-			failures = append(failures, fmt.Sprintf("broker %d: %s", id, DescribeError(r.err, "")))
-			unreachable = unreachable || !errors.As(r.err, new(*kerr.Error))
+		listing := awaitListing(ctx, seed, id, results[id])
+		all = append(all, listing.entries...)
+		if listing.err != nil {
+			failures = append(failures, fmt.Sprintf("broker %d: %s", id, DescribeError(listing.err, "")))
+			unreachable = unreachable || !errors.As(listing.err, new(*kerr.Error))
 		}
 	}
 

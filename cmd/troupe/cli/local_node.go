@@ -41,8 +41,8 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 		return nil, err
 	}
 
-	l := node.ListenerFor(s.usesTLS(), s.usesSASL())
-	s["bootstrap.servers"] = l.Local
+	listener := node.ListenerFor(s.usesTLS(), s.usesSASL())
+	s["bootstrap.servers"] = listener.Local
 
 	var config *tls.Config
 	if s.usesTLS() {
@@ -53,8 +53,9 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		name := address
-		if address == l.Local || address == l.Advertised {
-			address, name = l.Local, l.Advertised
+		if address == listener.Local || address == listener.Advertised {
+			address = listener.Local
+			name = listener.Advertised
 		}
 
 		dialer := &net.Dialer{Timeout: ConnectTimeout}
@@ -67,5 +68,5 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 	}
 
 	// franz-go rejects a dialer in combination with a TLS configuration.
-	return []kgo.Opt{kgo.SeedBrokers(l.Local), kgo.DialTLSConfig(nil), kgo.Dialer(dial)}, nil
+	return []kgo.Opt{kgo.SeedBrokers(listener.Local), kgo.DialTLSConfig(nil), kgo.Dialer(dial)}, nil
 }

@@ -36,21 +36,23 @@ func NewInProcessTool(version string, listeners []OwnListener) (*Tool, []kgo.Opt
 			IfElse(s.usesTLS(), "with", "without"), IfElse(s.usesSASL(), "with", "without"))
 	}
 
-	l := listeners[i]
-	s["bootstrap.servers"] = l.Advertised
+	listener := listeners[i]
+	s["bootstrap.servers"] = listener.Advertised
 
 	dial := new(net.Dialer).DialContext
-	if l.TLS {
+	if listener.TLS {
 		config, err := s.tlsConfig()
 		if err != nil {
 			return nil, nil, err
 		}
-		config.ServerName, _, _ = net.SplitHostPort(l.Advertised)
+		config.ServerName, _, _ = net.SplitHostPort(listener.Advertised)
 		dial = (&tls.Dialer{Config: config}).DialContext
 	}
 
 	// Package net dials the local system if the address is a wildcard.
-	dialBound := func(ctx context.Context, network, _ string) (net.Conn, error) { return dial(ctx, network, l.Bound) }
+	dialBound := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dial(ctx, network, listener.Bound)
+	}
 
 	// From version 5, ApiVersions names the expected node, and any other node rejects it (KIP-1242).
 	versions := kversion.Stable()

@@ -113,13 +113,15 @@ func (p *Printer) PrintSections(v any, wanted string, parts ...Section) error {
 
 	first := true
 	for _, s := range parts {
-		if wanted != "" && wanted != s.Name || reflect.ValueOf(s.Rows).Len() == 0 {
+		isOtherSection := wanted != "" && wanted != s.Name
+		if isOtherSection || reflect.ValueOf(s.Rows).Len() == 0 {
 			continue
 		}
 
 		name := ""
 		switch {
 		case wanted != "":
+			// The only section needs no name.
 		case p.awk:
 			name = s.Name
 		default:
@@ -148,7 +150,8 @@ func (p *Printer) printTable(section string, rows any) error {
 		f := v.Type().Elem().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name != "" && f.Tag.Get("table") != "-" {
-			columns, headers = append(columns, i), append(headers, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
+			columns = append(columns, i)
+			headers = append(headers, strings.ToUpper(strings.ReplaceAll(name, "_", "-")))
 		}
 	}
 
@@ -198,12 +201,13 @@ const maxPaddingBytes = 32 << 20
 // not be empty.
 func paddingBytes(lines [][]string) (n int64) {
 	for column := range len(lines[0]) - 1 {
-		var widest int64
+		var widest, used int64
 		for _, cells := range lines {
 			width := int64(utf8.RuneCountInString(cells[column]))
-			widest, n = max(widest, width), n-width
+			widest = max(widest, width)
+			used += width
 		}
-		n += widest * int64(len(lines))
+		n += widest*int64(len(lines)) - used
 	}
 	return n
 }
@@ -248,7 +252,8 @@ const maxCellBytes = 1024
 func Sanitize(s string) string {
 	suffix := ""
 	if len(s) > maxCellBytes {
-		s, suffix = strings.ToValidUTF8(s[:maxCellBytes], ""), fmt.Sprintf("… (%d bytes)", len(s))
+		suffix = fmt.Sprintf("… (%d bytes)", len(s))
+		s = strings.ToValidUTF8(s[:maxCellBytes], "")
 	}
 	return EscapeNonPrintable(s) + suffix
 }
@@ -271,7 +276,7 @@ type Result struct {
 // NewResult returns a Result that reports action on success, or describes err on failure.
 func NewResult(name, action string, err error, message string) Result {
 	if err != nil {
-		return Result{name, "failed", DescribeError(err, message)}
+		return Result{Name: name, Result: "failed", Error: DescribeError(err, message)}
 	}
 	return Result{Name: name, Result: action}
 }

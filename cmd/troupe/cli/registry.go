@@ -100,7 +100,9 @@ func (s settings) registryOptions(address, version string) (*schema.Options, err
 	if !strings.Contains(address, "://") {
 		address = "http://" + address // as in rpk
 	}
-	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	u, err := url.Parse(address)
+	isWebURL := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isWebURL || u.Host == "" {
 		return nil, Usagef("invalid schema registry URL: expected a URL such as http://localhost:8081")
 	}
 

@@ -75,13 +75,16 @@ func (t *Tool) advertisedRegistry(ctx context.Context, client kmsg.Requestor) (*
 // selectRegistryURLs returns the usable advertised URLs, and whether they may receive credentials.
 // That requires TLS or loopback both for the URL and for the Kafka connection that reported it.
 func (s settings) selectRegistryURLs(advertised []string) (urls []string, trusted bool) {
-	local := !slices.ContainsFunc(splitAddresses(s["bootstrap.servers"]), func(a string) bool { return !isLoopback(a) })
+	isRemote := func(address string) bool { return !isLoopback(address) }
+	local := !slices.ContainsFunc(splitAddresses(s["bootstrap.servers"]), isRemote)
+	isKafkaSecure := local || s.usesTLS()
+
 	var secure []string
 	for _, address := range advertised {
 		switch u, err := url.Parse(address); {
-		case err != nil || u.Host == "":
+		case err != nil || u.Host == "": // The broker advertises no usable URL.
 		case isLoopback(u.Host) && !local: // On this machine, the address belongs to a different server.
-		case isLoopback(u.Host) || u.Scheme == "https" && (local || s.usesTLS()):
+		case isLoopback(u.Host) || (u.Scheme == "https" && isKafkaSecure):
 			secure = append(secure, u.String())
 		default:
 			urls = append(urls, u.String())
@@ -151,7 +154,8 @@ func firstResponsiveRegistry(ctx context.Context, o schema.Options, urls []strin
 
 func isRegistryServing(ctx context.Context, o schema.Options, address string) bool {
 	const maxResponseBytes = 64 << 10
-	o.URL, o.TLS = address, o.TLS.Clone() // The transport modifies its configuration.
+	o.URL = address
+	o.TLS = o.TLS.Clone() // The transport modifies its configuration.
 	client, err := schema.NewClient(o, maxResponseBytes)
 	if err != nil {
 		return false
@@ -160,5 +164,5 @@ func isRegistryServing(ctx context.Context, o schema.Options, address string) bo
 
 	_, err = client.SupportedTypes(ctx)
 	resp, responded := errors.AsType[*sr.ResponseError](err)
-	return err == nil || responded && resp.StatusCode < http.StatusInternalServerError
+	return err == nil || (responded && resp.StatusCode < http.StatusInternalServerError)
 }

@@ -31,7 +31,7 @@ func responsiveSeeds(ctx context.Context, seeds []string, opts []kgo.Opt) ([]str
 				defer client.Close()
 				err = client.Ping(ctx)
 			}
-			results <- result{seed, err}
+			results <- result{seed: seed, err: err}
 		}()
 	}
 
@@ -64,5 +64,6 @@ collect:
 // isUnreachable reports whether err is a failed connection attempt or a timeout.
 func isUnreachable(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && (op.Op == "dial" || op.Timeout()) || errors.Is(err, context.DeadlineExceeded)
+	isNetworkFailure := ok && (op.Op == "dial" || op.Timeout())
+	return isNetworkFailure || errors.Is(err, context.DeadlineExceeded)
 }

@@ -88,7 +88,8 @@ func redactValue(name, value string) string {
 	}
 
 	at := strings.LastIndex(value, "@")
-	if at < 0 || !strings.HasSuffix(name, ".url") && name != "bootstrap.servers" && !strings.Contains(value, "://") {
+	isAddress := strings.HasSuffix(name, ".url") || name == "bootstrap.servers" || strings.Contains(value, "://")
+	if at < 0 || !isAddress {
 		return value
 	}
 	return webScheme.FindString(value) + "(secret)" + value[at:]
@@ -109,7 +110,7 @@ func (s settings) add(name, value string) error {
 	}
 
 	i := slices.IndexFunc(knownSettings, func(k setting) bool {
-		return name == k.name || name == k.alias && name != ""
+		return name == k.name || (name == k.alias && name != "")
 	})
 	if i < 0 {
 		names := make([]string, len(knownSettings))
@@ -234,15 +235,19 @@ func (s settings) mechanism() string {
 }
 
 func (s settings) usesTLS() bool {
-	protocol := strings.ToUpper(s["security.protocol"])
-	return strings.HasSuffix(protocol, "SSL") ||
-		protocol == "" && (s["ssl.ca.location"]+s["ssl.certificate.location"] != "" || s.mechanism() == "AWS_MSK_IAM")
+	if protocol := strings.ToUpper(s["security.protocol"]); protocol != "" {
+		return strings.HasSuffix(protocol, "SSL")
+	}
+
+	hasCertificates := s["ssl.ca.location"] != "" || s["ssl.certificate.location"] != ""
+	return hasCertificates || s.mechanism() == "AWS_MSK_IAM"
 }
 
 func (s settings) usesSASL() bool {
-	protocol := strings.ToUpper(s["security.protocol"])
-	return strings.HasPrefix(protocol, "SASL") ||
-		protocol == "" && (s["sasl.username"] != "" || s.mechanism() == "OAUTHBEARER" || s.mechanism() == "AWS_MSK_IAM")
+	if protocol := strings.ToUpper(s["security.protocol"]); protocol != "" {
+		return strings.HasPrefix(protocol, "SASL")
+	}
+	return s["sasl.username"] != "" || s.mechanism() == "OAUTHBEARER" || s.mechanism() == "AWS_MSK_IAM"
 }
 
 // splitAddresses splits a comma-separated list and omits empty items.
@@ -360,13 +365,17 @@ func (s settings) credentials() (m metadata.MirrorSource, err error) {
 	m.Mechanism = s.mechanism()
 	switch {
 	case s["sasl.oauthbearer.token"] != "":
-		m.Password, m.Extensions = s["sasl.oauthbearer.token"], s["sasl.oauthbearer.extensions"]
+		m.Password = s["sasl.oauthbearer.token"]
+		m.Extensions = s["sasl.oauthbearer.extensions"]
 	case m.Mechanism == "OAUTHBEARER":
-		m.TokenURL, m.User = s["sasl.oauthbearer.token.endpoint.url"], s["sasl.oauthbearer.client.id"]
-		m.Scope, m.Extensions = s["sasl.oauthbearer.scope"], s["sasl.oauthbearer.extensions"]
+		m.TokenURL = s["sasl.oauthbearer.token.endpoint.url"]
+		m.User = s["sasl.oauthbearer.client.id"]
+		m.Scope = s["sasl.oauthbearer.scope"]
+		m.Extensions = s["sasl.oauthbearer.extensions"]
 		m.Password, err = s.secret("sasl.oauthbearer.client.secret")
 	default:
-		m.User, m.TokenAuth = s["sasl.username"], strings.EqualFold(s["sasl.tokenauth"], "true")
+		m.User = s["sasl.username"]
+		m.TokenAuth = strings.EqualFold(s["sasl.tokenauth"], "true")
 		m.Password, err = s.secret("sasl.password")
 	}
 	return m, err

@@ -33,10 +33,10 @@ func (f *SourceFlags) AddFlags(c *cobra.Command) {
 func (f *SourceFlags) IsSet() bool { return f.brokers != "" || f.profile != "" || len(f.set) > 0 }
 
 // Resolve returns the connection settings, including the content of the files that they refer to.
-func (f *SourceFlags) Resolve() (none metadata.MirrorSource, _ error) {
+func (f *SourceFlags) Resolve() (metadata.MirrorSource, error) {
 	s, err := f.resolveSettings()
 	if err != nil {
-		return none, err
+		return metadata.MirrorSource{}, err
 	}
 	return s.mirrorSource()
 }
@@ -79,7 +79,8 @@ func (f *SourceFlags) resolveSettings() (settings, error) {
 		return nil, fmt.Errorf("source connection settings: %w", err)
 	}
 
-	if s["sasl.username"] != "" && s["sasl.password"]+s["sasl.password.file"] == "" && s.mechanism() != "OAUTHBEARER" {
+	hasPassword := s["sasl.password"] != "" || s["sasl.password.file"] != ""
+	if s["sasl.username"] != "" && !hasPassword && s.mechanism() != "OAUTHBEARER" {
 		return nil, errors.New("the source user has no password: use --source-opt sasl.password.file=PATH")
 	}
 	if _, err := s.clientOptions(""); err != nil {

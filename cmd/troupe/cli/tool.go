@@ -102,7 +102,8 @@ func (t *Tool) Connect(ctx context.Context, c *cobra.Command, extraOpts ...kgo.O
 	if err != nil {
 		return nil, err
 	}
-	s.Client, s.Admin = client, adminclient.New(client)
+	s.Client = client
+	s.Admin = adminclient.New(client)
 	return s, nil
 }
 
