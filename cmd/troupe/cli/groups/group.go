@@ -61,6 +61,7 @@ committed offsets or assignments, or if the lag of any of its partitions is unkn
 			if err != nil && len(rows) == 0 {
 				return err
 			}
+
 			slices.SortFunc(rows, compareListings)
 			if !skipLag {
 				addTotalLags(ctx, s, rows)
@@ -68,6 +69,7 @@ committed offsets or assignments, or if the lag of any of its partitions is unkn
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
+
 	c.Flags().StringSliceVar(&states, "state", nil, "filter by state: Stable, Empty, PreparingRebalance, …")
 	c.Flags().StringSliceVar(&types, "type", nil, "filter by type: classic, consumer, streams or share")
 	c.Flags().BoolVar(&skipLag, "no-lag", false, "do not request offsets to compute LAG")
@@ -79,6 +81,7 @@ committed offsets or assignments, or if the lag of any of its partitions is unkn
 func List(ctx context.Context, s *cli.Session, states, types []string) (rows []Listing, err error) {
 	request := kmsg.NewPtrListGroupsRequest()
 	request.StatesFilter, request.TypesFilter = states, types
+
 	for _, result := range s.Client.RequestSharded(ctx, request) {
 		resp, ok := result.Resp.(*kmsg.ListGroupsResponse)
 		if reqErr := result.Err; reqErr != nil || !ok {
@@ -88,6 +91,7 @@ func List(ctx context.Context, s *cli.Session, states, types []string) (rows []L
 		err = errors.Join(err, kerr.ErrorForCode(resp.ErrorCode))
 		rows = append(rows, listingsOf(resp, result.Meta.NodeID)...)
 	}
+
 	slices.SortFunc(rows, compareListings)
 	return rows, err
 }
@@ -158,6 +162,7 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 		MemberCount: len(g.Members), Members: []memberRow{}, Partitions: lag, Address: g.CoordinatorAddress(),
 		Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch,
 	}
+
 	for _, m := range g.Members {
 		row := memberRow{m.ID, m.Instance, m.Client, m.Host, partitionNames(m.Assigned), nil}
 		if m.Epoch != nil {
@@ -165,6 +170,7 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 		}
 		r.Members = append(r.Members, row)
 	}
+
 	for _, p := range lag {
 		r.Lag += *cmp.Or(p.Lag, new(int64))
 	}
@@ -214,6 +220,7 @@ assigned partition without a committed offset is measured from the log start off
 			failed := Describe(ctx, s, args, detail, func(g *adminclient.Group, lag []LagRow) {
 				all = append(all, newGroupReport(g, lag))
 			})
+
 			if s.JSON {
 				return errors.Join(s.PrintRows(all), failed)
 			}
@@ -230,6 +237,7 @@ assigned partition without a committed offset is measured from the log start off
 			return failed
 		}),
 	}
+
 	c.Flags().StringVar(&section, "section", "", "print only this section: summary, members or lag")
 	c.Flags().BoolVar(&skipTimeLag, "no-time-lag", false, "do not fetch records to compute LAG-SECONDS")
 	return c
@@ -255,6 +263,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 				}
 				return errors.Join(s.PrintResults(all), a.FinishPlan())
 			}
+
 			all, err := Delete(ctx, s, args)
 			if err != nil {
 				return err

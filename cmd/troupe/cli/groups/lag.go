@@ -41,10 +41,12 @@ func loadLag(ctx context.Context, s *cli.Session, g *adminclient.Group, detail L
 	if err != nil {
 		return nil, err
 	}
+
 	lags := g.Lags(bounds.Lookup)
 	if detail >= WithOffsetLag {
 		ResolveLag(ctx, s, lags, detail == WithTimeLag)
 	}
+
 	rows, now := []LagRow{}, time.Now()
 	for _, p := range lags {
 		row := LagRow{
@@ -70,6 +72,7 @@ const listLagTimeout = 10 * time.Second
 func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 	ctx, cancel := context.WithTimeout(ctx, listLagTimeout)
 	defer cancel()
+
 	names := make([]string, len(rows))
 	for i, row := range rows {
 		names[i] = row.Group
@@ -79,6 +82,7 @@ func addTotalLags(ctx context.Context, s *cli.Session, rows []Listing) {
 		cause := cli.IfElse(ctx.Err() != nil, "timed out", cli.DescribeError(err, ""))
 		s.Notef("the lag of some groups is unknown or inexact (see `troupe group describe`): %s", cause)
 	}
+
 	for i, name := range names {
 		if total, ok := adminclient.CompleteLag(lags[name]); ok {
 			rows[i].Lag = &total

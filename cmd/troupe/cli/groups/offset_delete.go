@@ -29,6 +29,7 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			if len(topics) == 0 {
 				return cli.Usagef("--topic is required")
 			}
+
 			all, err := DeleteOffsets(ctx, s, args[0], topics, a.PlanOnly())
 			if err != nil {
 				return err
@@ -39,6 +40,7 @@ func offsetDeleteCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(all)
 		}),
 	}
+
 	c.Flags().StringSliceVarP(&topics, "topic", "t", nil, "topics whose offsets to delete")
 	a.AddFlags(c)
 	return c
@@ -56,6 +58,7 @@ func DeleteOffsets(
 	if err := s.Admin.LoadCommitted(ctx, g); err != nil {
 		return nil, err
 	}
+
 	set := kadm.TopicsSet{}
 	for _, topic := range topics {
 		if len(g.Committed[topic]) == 0 {
@@ -64,12 +67,14 @@ func DeleteOffsets(
 		}
 		set.Add(topic, slices.Collect(maps.Keys(g.Committed[topic]))...)
 	}
+
 	if planOnly || len(set) == 0 {
 		for _, partition := range partitionNames(set) {
 			all = append(all, cli.Result{Name: partition, Result: "would be deleted"})
 		}
 		return all, nil
 	}
+
 	if g.Type == adminclient.ShareGroup {
 		deleted, err := s.Admin.DeleteShareGroupOffsets(ctx, name, set.Topics()...)
 		for topic, err := range deleted {
@@ -77,6 +82,7 @@ func DeleteOffsets(
 		}
 		return all, err
 	}
+
 	deleted, err := s.Admin.DeleteOffsets(ctx, name, set)
 	for topic, partitions := range deleted {
 		for partition, err := range partitions {

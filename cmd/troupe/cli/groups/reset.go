@@ -56,6 +56,7 @@ would overwrite the new offsets; the plan lists any members.
   troupe group reset audit --to-group billing --yes    # copy another group's offsets
   echo '[{"topic": "orders", "partition": 0, "offset": 42}]' | troupe group reset billing --offsets - --yes`,
 	}
+
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r.in, r.shiftSet = c.InOrStdin(), c.Flags().Changed("shift")
 		return t.WithSession(func(ctx context.Context, s *cli.Session,
@@ -63,6 +64,7 @@ would overwrite the new offsets; the plan lists any members.
 			return r.run(ctx, s, args[0])
 		})(c, args)
 	}
+
 	c.Flags().StringVar(&r.to, "to", "", "target position: start, end, an offset, +N, -N or @TIME")
 	c.Flags().Int64Var(&r.shift, "shift", 0, "add this number, which may be negative, to each committed offset")
 	c.Flags().StringVar(&r.toGroup,
@@ -87,6 +89,7 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	if err != nil {
 		return err
 	}
+
 	request, err := r.request(ctx, s, selected.topics())
 	if err != nil {
 		return err
@@ -98,6 +101,7 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	if plan, err = selected.filter(plan); err != nil {
 		return err
 	}
+
 	plan = slices.DeleteFunc(plan, func(c adminclient.OffsetChange) bool {
 		skip := r.shiftSet && c.Committed == nil // Guessing a base offset could skip unconsumed records.
 		if skip {
@@ -109,6 +113,7 @@ func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) err
 	if len(plan) == 0 {
 		return r.emptyPlanError(name)
 	}
+
 	rows, err := FinishReset(ctx, s, g, plan, !r.PlanOnly())
 	if rows == nil {
 		return err
@@ -161,6 +166,7 @@ func (r *resetOptions) request(
 		other.Committed.KeepFunc(func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 })
 		req.Offsets, req.Unclamped = other.Committed.Offsets(), true
 	}
+
 	req.Offsets.KeepFunc(func(o kadm.Offset) bool { return topics == nil || slices.Contains(topics, o.Topic) })
 	return req, nil
 }
@@ -175,6 +181,7 @@ func PlanReset(
 	if err != nil && (needsOffsets || !errors.Is(err, adminclient.ErrGroupNotFound)) {
 		return nil, nil, cli.ItemError(name, err)
 	}
+
 	plan, err := s.Admin.PlanReset(ctx, g, r)
 	if err == nil && needsOffsets && len(plan) == 0 {
 		err = noOffsetsError(name)
@@ -191,6 +198,7 @@ func FinishReset(
 		s.Notef("%s has members that would overwrite the new offsets. Stop them first:\n  %s",
 			cli.Sanitize(g.Name), strings.Join(MemberLabels(g.Members...), "\n  "))
 	}
+
 	if apply {
 		err = s.Admin.ApplyReset(ctx, g, plan)
 	}
@@ -201,6 +209,7 @@ func FinishReset(
 	if err != nil {
 		return nil, err
 	}
+
 	results := make([]cli.Result, len(plan))
 	for i, c := range plan {
 		results[i] = cli.NewResult(cli.PartitionName(c.Topic, c.Partition), "", c.Err, "")

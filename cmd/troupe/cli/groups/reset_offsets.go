@@ -39,6 +39,7 @@ func parseOffsetsJSON(text []byte) (kadm.Offsets, error) {
 	if err := json.Unmarshal(text, &all); err != nil {
 		return nil, fmt.Errorf("expected JSON such as %s: %w", example, err)
 	}
+
 	to := kadm.Offsets{}
 	for i, o := range all {
 		if o.Topic == "" || o.Partition == nil || o.Offset == nil {
@@ -57,6 +58,7 @@ func parseOffsetsJSON(text []byte) (kadm.Offsets, error) {
 func parseOffsetLines(in io.Reader) (to kadm.Offsets, err error) {
 	lines := csv.NewReader(in)
 	lines.FieldsPerRecord = -1
+
 	to = kadm.Offsets{}
 	for {
 		line, err := lines.Read()
@@ -66,12 +68,14 @@ func parseOffsetLines(in io.Reader) (to kadm.Offsets, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if len(line) == 1 {
 			line = strings.Fields(line[0])
 		}
 		if n, _ := lines.FieldPos(0); len(line) != 3 {
 			return nil, fmt.Errorf("line %d must have a topic, a partition and an offset, as in orders,0,42", n)
 		}
+
 		partition, partitionErr := strconv.ParseInt(line[1], 10, 32)
 		offset, err := strconv.ParseInt(line[2], 10, 64)
 		err = errors.Join(partitionErr, err)

@@ -38,6 +38,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 					replicas = model.replicas
 				}
 			}
+
 			changes, err := ParseConfigChanges(set, nil)
 			if err != nil {
 				return err
@@ -46,6 +47,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 			for _, c := range changes {
 				configs[c.Name] = c.Value
 			}
+
 			create := s.Admin.CreateTopics
 			if dryRun {
 				create = s.Admin.ValidateCreateTopics
@@ -54,6 +56,7 @@ func createCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var all []cli.Result
 			var names []string
 			for _, m := range responses.Sorted() {
@@ -65,10 +68,12 @@ func createCommand(t *cli.Tool) *cobra.Command {
 					s.Notef("%s: %s", cli.Sanitize(m.Topic), cli.Sanitize(m.ErrMessage))
 				}
 			}
+
 			s.AwaitTopicLeaders(ctx, names)
 			return s.PrintResults(all)
 		}),
 	}
+
 	c.Flags().Int32VarP(&partitions, "partitions", "p", -1,
 		"number of partitions (default: the cluster's num.partitions)")
 	c.Flags().Int16VarP(&replicas, "replicas", "r", -1,
@@ -97,6 +102,7 @@ func loadTopicTemplate(ctx context.Context, s *cli.Session, name string) (m topi
 	if err != nil {
 		return m, cli.ItemError(name, err)
 	}
+
 	all, err := s.Admin.DescribeTopicConfigs(ctx, name)
 	if err != nil {
 		return m, err
@@ -106,6 +112,7 @@ func loadTopicTemplate(ctx context.Context, s *cli.Session, name string) (m topi
 	if err != nil {
 		return m, cli.JoinFailures([]cli.Result{cli.NewResult(name, "", err, set.ErrMessage)})
 	}
+
 	d := details[name].Partitions
 	m = topicTemplate{partitions: int32(len(d)), replicas: int16(d.NumReplicas()), configs: map[string]*string{}}
 	for _, c := range set.Configs {
@@ -162,6 +169,7 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 			if (add > 0) == (to > 0) {
 				return cli.Usagef("specify either --add N (additional partitions) or --to N (total partitions)")
 			}
+
 			change, n := s.Admin.CreatePartitions, add
 			switch {
 			case dryRun && to > 0:
@@ -175,6 +183,7 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var all []cli.Result
 			for _, r := range changed.Sorted() {
 				all = append(all, cli.NewResult(r.Topic,
@@ -183,6 +192,7 @@ func addPartitionsCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(all)
 		}),
 	}
+
 	c.Flags().IntVarP(&add, "add", "n", 0, "number of partitions to add")
 	c.Flags().IntVar(&to, "to", 0, "new total number of partitions")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without adding partitions")
@@ -204,6 +214,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if !deleteRemote && !a.DryRun() {
 				if err := CheckOfflineTieredTopics(ctx, s, args); err != nil {
 					return err
@@ -212,6 +223,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 			if a.PlanOnly() {
 				return planDeletion(ctx, s, args, &a)
 			}
+
 			deleted, err := s.Admin.DeleteTopics(ctx, args...)
 			if err != nil {
 				return err
@@ -223,6 +235,7 @@ func deleteCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(all)
 		}),
 	}
+
 	a.AddFlags(c)
 	addRegexFlag(c, &regex)
 	c.Flags().BoolVar(&deleteRemote, "delete-remote-records", false,
@@ -272,6 +285,7 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 	}
 	ends, _ := s.Admin.ListEndOffsets(ctx, names...) // Best effort: the offsets are only displayed.
 	starts, _ := s.Admin.ListStartOffsets(ctx, names...)
+
 	var all []cli.Result
 	for _, d := range details.Sorted() {
 		offsets := int64(0)

@@ -108,6 +108,7 @@ func configDescribeCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var all []resourceConfigs
 			var failed []cli.Result
 			for _, r := range found {
@@ -122,6 +123,7 @@ func configDescribeCommand(t *cli.Tool) *cobra.Command {
 				cli.JoinFailures(failed))
 		}),
 	}
+
 	c.Flags().BoolVar(&defaults, "defaults", false, "include settings that use their default value")
 	return c
 }
@@ -217,6 +219,7 @@ func ParseConfigChanges(set, unset []string) (all []kadm.AlterConfig, err error)
 		}
 		all = append(all, change)
 	}
+
 	for _, name := range unset {
 		all = append(all, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
@@ -243,10 +246,12 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 	if err != nil {
 		return err
 	}
+
 	if len(all) == 0 {
 		return cli.Usagef("nothing to alter: specify --set name=value or --unset name")
 	}
 	NoteIneffectiveSettings(s, kind, all)
+
 	a := f.approval
 	if a.PlanOnly() {
 		destructive, err := warnAboutRetention(ctx, s, kind, names, all)
@@ -257,6 +262,7 @@ func (f *alterFlags) run(ctx context.Context, s *cli.Session, kind string, names
 			a.AutoApprove()
 		}
 	}
+
 	if err := alterResources(ctx, s, kind, names, all, a.PlanOnly()); err != nil || !a.PlanOnly() {
 		return err
 	}
@@ -272,6 +278,7 @@ func NoteIneffectiveSettings(s *cli.Session, kind string, changes []kadm.AlterCo
 	} else if kind != "topic" {
 		return
 	}
+
 	for _, c := range changes {
 		if d := lookup(c.Name); c.Value != nil && d != nil && d.Support == configdef.NotApplicable {
 			s.Notef("%s has no effect on a Troupe cluster: %s", cli.Sanitize(c.Name),
@@ -293,6 +300,7 @@ func alterResources(
 		}
 		return alterConfigs(ctx, s, all, dryRun, ids, s.Admin.AlterBrokerConfigs, s.Admin.ValidateAlterBrokerConfigs)
 	}
+
 	if resourceType, known := namedResourceTypes[kind]; known {
 		return alterConfigs(ctx, s, all, dryRun, names, newAlterFunc(s, resourceType, false),
 			newAlterFunc(s, resourceType, true))
@@ -312,6 +320,7 @@ func alterConfigs[N any](
 	if err != nil {
 		return err
 	}
+
 	var results []cli.Result
 	for _, r := range altered {
 		results = append(results, cli.NewResult(cmp.Or(r.Name, "all"),

@@ -37,6 +37,7 @@ func describeSubscriptions(ctx context.Context, s *cli.Session) (kadm.ResourceCo
 		s.Notef("no subscriptions found: create one with `troupe config alter client-metrics NAME --set metrics=…`")
 		return nil, nil
 	}
+
 	var names []string
 	for _, r := range listed.Resources {
 		names = append(names, r.Name)
@@ -56,10 +57,12 @@ func describeNamedConfigs(
 		resource.ResourceType, resource.ResourceName = kind, name
 		r.Resources = append(r.Resources, resource)
 	}
+
 	resp, err := r.RequestWith(ctx, s.Client)
 	if err != nil {
 		return nil, err
 	}
+
 	var all kadm.ResourceConfigs
 	for _, resource := range resp.Resources {
 		config := kadm.ResourceConfig{
@@ -94,10 +97,12 @@ func newAlterFunc(s *cli.Session, kind kmsg.ConfigResourceType, validate bool) a
 			}
 			r.Resources = append(r.Resources, resource)
 		}
+
 		resp, err := r.RequestWith(ctx, s.Client)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, resource := range resp.Resources {
 			all = append(all, kadm.AlterConfigsResponse{
 				Name:       resource.ResourceName,

@@ -34,14 +34,17 @@ EPOCH is the latest epoch in the log that does not exceed the requested epoch, o
 		ValidArgsFunction: t.CompleteTopics,
 		Example:           "  troupe topic epoch orders\n  troupe topic epoch orders --partition 0 --epoch 3",
 	}
+
 	c.RunE = t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 		if epoch < 0 {
 			return cli.Usagef("--epoch must be non-negative: `troupe topic describe` shows the current epoch")
 		}
+
 		topics, err := s.DescribeTopics(ctx, args...)
 		if err != nil {
 			return err
 		}
+
 		request, failed := currentEpochs(topics, partitions)
 		if c.Flags().Changed("epoch") {
 			for topic, all := range request {
@@ -52,6 +55,7 @@ EPOCH is the latest epoch in the log that does not exceed the requested epoch, o
 		}
 		return printEpochEndOffsets(ctx, s, request, failed)
 	})
+
 	c.Flags().Int32VarP(&epoch, "epoch", "e", 0, "leader epoch to query (default: each partition's current epoch)")
 	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to query (default: all)")
 	return c
@@ -67,6 +71,7 @@ func currentEpochs(
 			failed = append(failed, cli.NewResult(d.Topic, "", d.Err, ""))
 			continue
 		}
+
 		numbers := only
 		if only == nil {
 			numbers = d.Partitions.Numbers()
@@ -93,6 +98,7 @@ func printEpochEndOffsets(
 	if len(request) == 0 {
 		return cli.JoinFailures(failed)
 	}
+
 	ends, err := s.Admin.OffsetForLeaderEpoch(ctx, request)
 	var rows []epochRow
 	for _, topic := range slices.Sorted(maps.Keys(ends)) {

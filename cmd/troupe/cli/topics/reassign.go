@@ -40,6 +40,7 @@ func moveCommand(t *cli.Tool) *cobra.Command {
 			return o.run(ctx, s, args)
 		}),
 	}
+
 	c.Flags().Int32SliceVar(&o.to, "to", nil, "target broker IDs, starting with the preferred leader")
 	c.Flags().IntVarP(&o.replicas, "replicas", "r", 0,
 		"new replication factor; existing replicas are retained where possible")
@@ -63,10 +64,12 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 		o.cancel}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
 		return cli.Usagef("specify exactly one of --to ID,ID…, --replicas N or --cancel")
 	}
+
 	rows, err := o.planMoves(ctx, s, names)
 	if err != nil {
 		return err
 	}
+
 	if o.cancel || !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.To) < len(r.From) }) {
 		o.approval.AutoApprove()
 	} else if o.approval.PlanOnly() {
@@ -78,6 +81,7 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 		}
 		return errors.Join(s.PrintRows(rows), o.approval.FinishPlan())
 	}
+
 	var request kadm.AlterPartitionAssignmentsReq
 	for _, r := range rows {
 		request.Assign(r.Topic, r.Partition, r.To)
@@ -86,6 +90,7 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 	if err != nil {
 		return err
 	}
+
 	var failed []cli.Result
 	for i := range rows {
 		r := &rows[i]
@@ -111,6 +116,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 	if err != nil {
 		return nil, err
 	}
+
 	b := newReplicaPlacer(all.Brokers, details)
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
@@ -122,6 +128,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 					cli.Sanitize(d.Topic), n, len(d.Partitions))
 			}
 		}
+
 		for _, p := range d.Partitions.Sorted() {
 			if o.partitions != nil && !slices.Contains(o.partitions, p.Partition) {
 				continue
@@ -147,6 +154,7 @@ func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) erro
 	if err != nil {
 		return err
 	}
+
 	for _, r := range rows {
 		for _, id := range r.To {
 			if !slices.ContainsFunc(resp.Brokers,
@@ -187,6 +195,7 @@ func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) ([]int32, 
 		to = slices.DeleteFunc(to, func(id int32) bool { return id == out })
 		r.load[out]--
 	}
+
 	for len(to) < n {
 		var candidates []kadm.BrokerDetail
 		racks := map[string]int{}
@@ -202,6 +211,7 @@ func (r *replicaPlacer) chooseReplicas(p kadm.PartitionDetail, n int) ([]int32, 
 				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition)),
 				n, diagnosis.Count(len(r.all), "available broker"))
 		}
+
 		best := slices.MinFunc(candidates, func(x, y kadm.BrokerDetail) int {
 			return cmp.Or(cmp.Compare(racks[rackOf(x)], racks[rackOf(y)]),
 				cmp.Compare(r.load[x.NodeID], r.load[y.NodeID]), cmp.Compare(x.NodeID, y.NodeID))
@@ -252,6 +262,7 @@ func movesCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var rows []reassignmentRow
 			for _, r := range all.Sorted() {
 				rows = append(rows, reassignmentRow{
@@ -283,6 +294,7 @@ func electCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var all []cli.Result
 			for topic, results := range elected {
 				for n, r := range results {

@@ -18,15 +18,19 @@ import (
 func warnAboutRetention(
 	ctx context.Context, s *cli.Session, kind string, names []string, changes []kadm.AlterConfig,
 ) (found bool, err error) {
+	// An unknown current value is the worst case, so the settings are needed only if a change is
+	// unsafe in that case.
 	if !slices.ContainsFunc(changes, func(c kadm.AlterConfig) bool { return CanDeleteRecords(c, "") }) {
 		return false, nil
 	}
+
 	resources, err := describeConfigs(ctx, s, kind, names)
 	for _, r := range resources {
 		current := map[string]string{}
 		for _, c := range r.Configs {
 			current[c.Key] = c.MaybeValue()
 		}
+
 		for _, c := range changes {
 			if CanDeleteRecords(c, current[c.Name]) {
 				found = true

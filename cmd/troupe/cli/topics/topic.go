@@ -60,6 +60,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			list := s.Admin.ListTopics
 			if internal || len(args) > 0 {
 				list = s.DescribeTopics
@@ -68,6 +69,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var rows []topicRow
 			var failed []cli.Result
 			for _, d := range all.Sorted() {
@@ -81,6 +83,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), cli.JoinFailures(failed))
 		}),
 	}
+
 	c.Flags().BoolVarP(&internal, "internal", "i", false, "include internal topics")
 	c.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with leaderless or under-replicated partitions")
 	addRegexFlag(c, &regex)
@@ -139,6 +142,7 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if s.JSON {
 				return errors.Join(s.PrintRows(all), cli.JoinFailures(failed))
 			}
@@ -155,6 +159,7 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 			return cli.JoinFailures(failed)
 		}),
 	}
+
 	c.Flags().StringVar(&section, "section", "", "print only this section: summary, partitions or configs")
 	c.Flags().BoolVar(&defaults, "defaults", false, "include settings that use their default value")
 	addRegexFlag(c, &regex)
@@ -168,6 +173,7 @@ func describeTopics(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var existing []string
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
@@ -179,6 +185,7 @@ func describeTopics(
 	if len(existing) == 0 {
 		return nil, failed, nil
 	}
+
 	// Ignore errors: leaderless partitions are shown without offsets.
 	starts, _ := s.Admin.ListStartOffsets(ctx, existing...)
 	ends, _ := s.Admin.ListEndOffsets(ctx, existing...)
@@ -186,6 +193,7 @@ func describeTopics(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, name := range existing {
 		d := details[name]
 		desc := topicDescription{
@@ -214,4 +222,5 @@ func describeTopics(
 	return all, failed, nil
 }
 
+// cloneNonNil returns a copy that JSON encodes as [] instead of null if it is empty.
 func cloneNonNil(all []int32) []int32 { return append([]int32{}, all...) }

@@ -43,6 +43,7 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return cli.UsageError(err)
 			}
+
 			b, err := records.ListBounds(ctx, s, false, partitions, args)
 			if err != nil {
 				return err
@@ -58,6 +59,7 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
+
 			if err := s.Admin.ApplyTrim(ctx, plan); err != nil {
 				return err
 			}
@@ -65,6 +67,7 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 			return errors.Join(s.PrintRows(rows), err)
 		}),
 	}
+
 	c.Flags().StringVar(&to, "to", "", "position before which all records are deleted")
 	c.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to trim (default: all)")
 	a.AddFlags(c)
@@ -84,6 +87,7 @@ func trimRows(plan []adminclient.Target) (rows []trimRow, _ error) {
 			}
 			failed = append(failed, cli.Result{Name: cli.PartitionName(t.Topic, t.Partition), Error: row.Error})
 		}
+
 		row.Records = row.NewStart - row.Start
 		rows = append(rows, row)
 	}
