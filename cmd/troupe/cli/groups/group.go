@@ -98,7 +98,9 @@ func List(ctx context.Context, s *cli.Session, states, types []string) (rows []L
 
 func listingsOf(resp *kmsg.ListGroupsResponse, coordinator int32) (rows []Listing) {
 	for _, g := range resp.Groups {
-		rows = append(rows, Listing{g.Group, g.GroupState, g.GroupType, g.ProtocolType, coordinator, nil})
+		rows = append(rows, Listing{
+			Group: g.Group, State: g.GroupState, Type: g.GroupType, Protocol: g.ProtocolType, Coordinator: coordinator,
+		})
 	}
 	return rows
 }
@@ -164,9 +166,13 @@ func newGroupReport(g *adminclient.Group, lag []LagRow) *groupReport {
 	}
 
 	for _, m := range g.Members {
-		row := memberRow{m.ID, m.Instance, m.Client, m.Host, partitionNames(m.Assigned), nil}
+		row := memberRow{
+			Member: m.ID, Instance: m.Instance, Client: m.Client, Host: m.Host, Assigned: partitionNames(m.Assigned),
+		}
 		if m.Epoch != nil {
-			row.consumerMemberDetails = &consumerMemberDetails{*m.Epoch, partitionNames(m.Target), m.Classic}
+			row.consumerMemberDetails = &consumerMemberDetails{
+				Epoch: *m.Epoch, Target: partitionNames(m.Target), Classic: m.Classic,
+			}
 		}
 		r.Members = append(r.Members, row)
 	}

@@ -47,7 +47,8 @@ func loadLag(ctx context.Context, s *cli.Session, g *adminclient.Group, detail L
 		ResolveLag(ctx, s, lags, detail == WithTimeLag)
 	}
 
-	rows, now := []LagRow{}, time.Now()
+	rows := []LagRow{}
+	now := time.Now()
 	for _, p := range lags {
 		row := LagRow{
 			Topic: p.Topic, Partition: p.Partition, Member: p.Members, Epoch: nilIfNegative(p.LeaderEpoch),

@@ -58,9 +58,9 @@ would overwrite the new offsets; the plan lists any members.
 	}
 
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r.in, r.shiftSet = c.InOrStdin(), c.Flags().Changed("shift")
-		return t.WithSession(func(ctx context.Context, s *cli.Session,
-			args []string) error {
+		r.in = c.InOrStdin()
+		r.shiftSet = c.Flags().Changed("shift")
+		return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 			return r.run(ctx, s, args[0])
 		})(c, args)
 	}
@@ -79,9 +79,9 @@ would overwrite the new offsets; the plan lists any members.
 }
 
 func (r *resetOptions) run(ctx context.Context, s *cli.Session, name string) error {
-	if modes := []bool{
-		r.to != "", r.shiftSet, r.toGroup != "", r.offsetsFile != "",
-	}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+	modes := []bool{r.to != "", r.shiftSet, r.toGroup != "", r.offsetsFile != ""}
+	chosen := slices.DeleteFunc(modes, func(on bool) bool { return !on })
+	if len(chosen) != 1 {
 		return cli.Usagef("specify exactly one target: --to POSITION (such as start, 42 or " +
 			"@2026-01-31T12:00:00Z), --shift N, --to-group GROUP or --offsets FILE")
 	}
@@ -143,7 +143,9 @@ func noOffsetsError(name string) error {
 func (r *resetOptions) request(
 	ctx context.Context, s *cli.Session, topics []string,
 ) (req adminclient.ResetRequest, err error) {
-	req.Topics, req.AllTopics = topics, topics == nil
+	req.Topics = topics
+	req.AllTopics = topics == nil
+
 	switch {
 	case r.shiftSet:
 		req.Shift = &r.shift
@@ -164,7 +166,8 @@ func (r *resetOptions) request(
 			return req, err
 		}
 		other.Committed.KeepFunc(func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 })
-		req.Offsets, req.Unclamped = other.Committed.Offsets(), true
+		req.Offsets = other.Committed.Offsets()
+		req.Unclamped = true
 	}
 
 	req.Offsets.KeepFunc(func(o kadm.Offset) bool { return topics == nil || slices.Contains(topics, o.Topic) })
@@ -213,7 +216,9 @@ func FinishReset(
 	results := make([]cli.Result, len(plan))
 	for i, c := range plan {
 		results[i] = cli.NewResult(cli.PartitionName(c.Topic, c.Partition), "", c.Err, "")
-		rows = append(rows, ResetRow{c.Topic, c.Partition, c.Committed, c.Offset, results[i].Error})
+		rows = append(rows, ResetRow{
+			Topic: c.Topic, Partition: c.Partition, Committed: c.Committed, New: c.Offset, Error: results[i].Error,
+		})
 	}
 	return rows, cli.JoinFailures(results)
 }

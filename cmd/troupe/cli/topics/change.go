@@ -290,8 +290,9 @@ func planDeletion(ctx context.Context, s *cli.Session, names []string, a *cli.Ap
 	for _, d := range details.Sorted() {
 		offsets := int64(0)
 		for p := range d.Partitions {
-			if start, end := cli.LookupOffset(starts, d.Topic, p), cli.LookupOffset(ends, d.Topic, p); start != nil &&
-				end != nil {
+			start := cli.LookupOffset(starts, d.Topic, p)
+			end := cli.LookupOffset(ends, d.Topic, p)
+			if start != nil && end != nil {
 				offsets += *end - *start
 			}
 		}

@@ -56,7 +56,9 @@ func configRows(all []kadm.Config, defaults bool) []configRow {
 			continue
 		}
 		rows = append(rows, configRow{
-			c.Key, c.Value, strings.ToLower(strings.TrimSuffix(c.Source.String(), "_CONFIG")),
+			Name:   c.Key,
+			Value:  c.Value,
+			Source: strings.ToLower(strings.TrimSuffix(c.Source.String(), "_CONFIG")),
 		})
 	}
 	slices.SortFunc(rows, func(a, b configRow) int { return cmp.Compare(a.Name, b.Name) })
@@ -116,7 +118,7 @@ func configDescribeCommand(t *cli.Tool) *cobra.Command {
 				if r.Err != nil {
 					failed = append(failed, cli.NewResult(name, "", r.Err, r.ErrMessage))
 				} else {
-					all = append(all, resourceConfigs{name, configRows(r.Configs, defaults)})
+					all = append(all, resourceConfigs{Name: name, Configs: configRows(r.Configs, defaults)})
 				}
 			}
 			return errors.Join(printConfigs(s, all, len(all) > 1 || wantsAllSubscriptions(args)),

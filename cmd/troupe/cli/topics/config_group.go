@@ -54,7 +54,8 @@ func describeNamedConfigs(
 	r := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		resource := kmsg.NewDescribeConfigsRequestResource()
-		resource.ResourceType, resource.ResourceName = kind, name
+		resource.ResourceType = kind
+		resource.ResourceName = name
 		r.Resources = append(r.Resources, resource)
 	}
 
@@ -89,10 +90,13 @@ func newAlterFunc(s *cli.Session, kind kmsg.ConfigResourceType, validate bool) a
 		r.ValidateOnly = validate
 		for _, name := range names {
 			resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-			resource.ResourceType, resource.ResourceName = kind, name
+			resource.ResourceType = kind
+			resource.ResourceName = name
 			for _, c := range changes {
 				set := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-				set.Name, set.Value, set.Op = c.Name, c.Value, kmsg.IncrementalAlterConfigOp(c.Op)
+				set.Name = c.Name
+				set.Value = c.Value
+				set.Op = kmsg.IncrementalAlterConfigOp(c.Op)
 				resource.Configs = append(resource.Configs, set)
 			}
 			r.Resources = append(r.Resources, resource)

@@ -108,9 +108,11 @@ func printEpochEndOffsets(
 			case end.Err != nil:
 				failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", end.Err, ""))
 			case end.EndOffset < 0:
-				rows = append(rows, epochRow{topic, p, end.NodeID, nil, nil})
+				rows = append(rows, epochRow{Topic: topic, Partition: p, Leader: end.NodeID})
 			default:
-				rows = append(rows, epochRow{topic, p, end.NodeID, &end.LeaderEpoch, &end.EndOffset})
+				rows = append(rows, epochRow{
+					Topic: topic, Partition: p, Leader: end.NodeID, Epoch: &end.LeaderEpoch, End: &end.EndOffset,
+				})
 			}
 		}
 	}

@@ -60,8 +60,9 @@ type moveRow struct {
 }
 
 func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) error {
-	if modes := []bool{o.to != nil, o.replicas > 0,
-		o.cancel}; len(slices.DeleteFunc(modes, func(on bool) bool { return !on })) != 1 {
+	modes := []bool{o.to != nil, o.replicas > 0, o.cancel}
+	chosen := slices.DeleteFunc(modes, func(on bool) bool { return !on })
+	if len(chosen) != 1 {
 		return cli.Usagef("specify exactly one of --to ID,ID…, --replicas N or --cancel")
 	}
 
@@ -70,7 +71,8 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 		return err
 	}
 
-	if o.cancel || !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.To) < len(r.From) }) {
+	removesReplicas := slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.To) < len(r.From) })
+	if o.cancel || !removesReplicas {
 		o.approval.AutoApprove()
 	} else if o.approval.PlanOnly() {
 		s.Notef("this plan reduces the number of replicas, which can reduce fault tolerance")
@@ -95,7 +97,8 @@ func (o *moveOptions) run(ctx context.Context, s *cli.Session, names []string) e
 	for i := range rows {
 		r := &rows[i]
 		a := responses[r.Topic][r.Partition]
-		if a.Err != nil && !(o.cancel && errors.Is(a.Err, kerr.NoReassignmentInProgress)) {
+		nothingToCancel := o.cancel && errors.Is(a.Err, kerr.NoReassignmentInProgress)
+		if a.Err != nil && !nothingToCancel {
 			r.Error = cli.DescribeError(a.Err, a.ErrMessage)
 			failed = append(failed, cli.Result{Name: cli.PartitionName(r.Topic, r.Partition), Error: r.Error})
 		} else if a.ErrMessage != "" {
@@ -117,7 +120,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 		return nil, err
 	}
 
-	b := newReplicaPlacer(all.Brokers, details)
+	placer := newReplicaPlacer(all.Brokers, details)
 	for _, d := range details.Sorted() {
 		if d.Err != nil {
 			return nil, cli.ItemError(d.Topic, d.Err)
@@ -135,7 +138,7 @@ func (o *moveOptions) planMoves(ctx context.Context, s *cli.Session, names []str
 			}
 			row := moveRow{Topic: d.Topic, Partition: p.Partition, From: cloneNonNil(p.Replicas), To: o.to}
 			if o.replicas > 0 {
-				if row.To, err = b.chooseReplicas(p, o.replicas); err != nil {
+				if row.To, err = placer.chooseReplicas(p, o.replicas); err != nil {
 					return nil, err
 				}
 			}
@@ -157,8 +160,8 @@ func checkBrokersExist(ctx context.Context, s *cli.Session, rows []moveRow) erro
 
 	for _, r := range rows {
 		for _, id := range r.To {
-			if !slices.ContainsFunc(resp.Brokers,
-				func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+			hasID := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }
+			if !slices.ContainsFunc(resp.Brokers, hasID) {
 				return cli.Failf("broker %d not found (run `troupe broker list` to list brokers)", id)
 			}
 		}
@@ -173,7 +176,7 @@ type replicaPlacer struct {
 }
 
 func newReplicaPlacer(all kadm.BrokerDetails, topics kadm.TopicDetails) *replicaPlacer {
-	b := &replicaPlacer{all, map[int32]int{}}
+	b := &replicaPlacer{all: all, load: map[int32]int{}}
 	for _, d := range topics {
 		for _, p := range d.Partitions {
 			for _, id := range p.Replicas {
@@ -266,8 +269,11 @@ func movesCommand(t *cli.Tool) *cobra.Command {
 			var rows []reassignmentRow
 			for _, r := range all.Sorted() {
 				rows = append(rows, reassignmentRow{
-					r.Topic, r.Partition, cloneNonNil(r.Replicas), cloneNonNil(r.AddingReplicas),
-					cloneNonNil(r.RemovingReplicas),
+					Topic:     r.Topic,
+					Partition: r.Partition,
+					Replicas:  cloneNonNil(r.Replicas),
+					Adding:    cloneNonNil(r.AddingReplicas),
+					Removing:  cloneNonNil(r.RemovingReplicas),
 				})
 			}
 			return s.PrintRows(rows)
@@ -298,11 +304,13 @@ func electCommand(t *cli.Tool) *cobra.Command {
 			var all []cli.Result
 			for topic, results := range elected {
 				for n, r := range results {
-					name, err, action := cli.PartitionName(topic, n), r.Err, "elected"
+					err := r.Err
+					action := "elected"
 					if errors.Is(err, kerr.ElectionNotNeeded) {
-						err, action = nil, "already preferred"
+						err = nil
+						action = "already preferred"
 					}
-					all = append(all, cli.NewResult(name, action, err, r.ErrMessage))
+					all = append(all, cli.NewResult(cli.PartitionName(topic, n), action, err, r.ErrMessage))
 				}
 			}
 			return s.PrintResults(all)

@@ -51,15 +51,17 @@ func CanDeleteRecords(c kadm.AlterConfig, current string) bool {
 		if c.Value == nil {
 			return true
 		}
-		before, unknown := strconv.ParseInt(current, 10, 64)
+		before, parseErr := strconv.ParseInt(current, 10, 64)
 		after, _ := strconv.ParseInt(configdef.Trim(*c.Value), 10, 64) // The broker rejects invalid values.
-		return after >= 0 && (unknown != nil || before < 0 || after < before)
+		isLimited := after >= 0
+		mayHaveBeenUnlimited := parseErr != nil || before < 0
+		return isLimited && (mayHaveBeenUnlimited || after < before)
 	case "remote.storage.enable":
 		isOff := func(value string) bool { return strings.EqualFold(configdef.Trim(value), "false") }
 		return !isOff(current) && (c.Value == nil || isOff(*c.Value))
 	case "cleanup.policy":
 		isNew := func(policy string) bool { return !slices.Contains(configdef.List(current), policy) }
-		return c.Value == nil || c.Op != kadm.SubtractConfig && slices.ContainsFunc(configdef.List(*c.Value), isNew)
+		return c.Value == nil || (c.Op != kadm.SubtractConfig && slices.ContainsFunc(configdef.List(*c.Value), isNew))
 	}
 	return false
 }

@@ -204,9 +204,16 @@ func describeTopics(
 			Configs:    []configRow{},
 		}
 		for _, p := range d.Partitions.Sorted() {
-			desc.Partitions = append(desc.Partitions, partitionRow{p.Partition, p.Leader, p.LeaderEpoch,
-				cloneNonNil(p.Replicas), cloneNonNil(p.ISR), cloneNonNil(p.OfflineReplicas),
-				cli.LookupOffset(starts, name, p.Partition), cli.LookupOffset(ends, name, p.Partition)})
+			desc.Partitions = append(desc.Partitions, partitionRow{
+				Partition: p.Partition,
+				Leader:    p.Leader,
+				Epoch:     p.LeaderEpoch,
+				Replicas:  cloneNonNil(p.Replicas),
+				ISR:       cloneNonNil(p.ISR),
+				Offline:   cloneNonNil(p.OfflineReplicas),
+				Start:     cli.LookupOffset(starts, name, p.Partition),
+				End:       cli.LookupOffset(ends, name, p.Partition),
+			})
 		}
 
 		// An absent section would suggest that the topic has no changed settings.

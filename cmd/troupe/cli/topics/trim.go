@@ -76,12 +76,14 @@ func trimCommand(t *cli.Tool) *cobra.Command {
 
 // trimRows returns the rows of a planned or applied trim, and a Failure that lists the partitions
 // with an error.
-func trimRows(plan []adminclient.Target) (rows []trimRow, _ error) {
+func trimRows(plan []adminclient.Target) ([]trimRow, error) {
+	var rows []trimRow
 	var failed []cli.Result
 	for _, t := range plan {
 		row := trimRow{Topic: t.Topic, Partition: t.Partition, Start: t.Start, NewStart: t.Offset}
 		if t.Err != nil {
-			row.NewStart, row.Error = t.Start, cli.DescribeError(t.Err, "")
+			row.NewStart = t.Start
+			row.Error = cli.DescribeError(t.Err, "")
 			if errors.Is(t.Err, adminclient.ErrBeyondLogEnd) {
 				row.Error += ": select partitions with --partition, or use --to end to delete all records"
 			}
