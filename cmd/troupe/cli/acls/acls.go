@@ -109,6 +109,7 @@ func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (results []Result,
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
 		})
 	}
+
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return nil, err
@@ -116,6 +117,7 @@ func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (results []Result,
 	if len(resp.Results) != len(all) {
 		return nil, cli.Failf("invalid CreateACLs response: sent %d ACLs, got %d results", len(all), len(resp.Results))
 	}
+
 	for i, item := range resp.Results {
 		results = append(results, Result{all[i], cli.ResponseError(item.ErrorCode, item.ErrorMessage)})
 	}
@@ -139,6 +141,7 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		req.Principal, req.Host = nilIfEmpty(f.Principal), nilIfEmpty(f.Host)
 		req.Operation, req.PermissionType =
 			cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
+
 		resp, err := req.RequestWith(ctx, r)
 		if err == nil {
 			err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
@@ -146,6 +149,7 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		if err != nil {
 			return nil, err
 		}
+
 		for _, resource := range resp.Resources {
 			for _, a := range resource.ACLs {
 				item := ACL{
@@ -175,10 +179,12 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Res
 			PermissionType:      cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny),
 		})
 	}
+
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, filterResult := range resp.Results {
 		if err := cli.ResponseError(filterResult.ErrorCode, filterResult.ErrorMessage); err != nil {
 			return nil, err

@@ -39,6 +39,7 @@ func (d aclDiff) changes(f *file) (creations, deletions []change) {
 		}
 		return []string{accessLoss}
 	}
+
 	for _, a := range d.added {
 		c := newChange("create", "acl", a.Principal, describeACL(a))
 		if isOpen(before, a) {
@@ -49,6 +50,7 @@ func (d aclDiff) changes(f *file) (creations, deletions []change) {
 		}
 		creations = append(creations, c)
 	}
+
 	for _, a := range d.removed {
 		required := risks(a, a.Permission == kmsg.ACLPermissionTypeAllow && d.mayApplyToCaller(a))
 		c := newChange("delete", "acl", a.Principal, describeACL(a), required...)
@@ -78,6 +80,7 @@ func (d aclDiff) endangeredResources(f *file) (all []pattern) {
 	before := d.rules(d.current, kmsg.ACLPermissionTypeAllow)
 	after := d.rules(d.result(), kmsg.ACLPermissionTypeDeny)
 	client := authz.Client{Principal: authz.Principal{Type: "User", Name: d.caller}}
+
 	check := func(r acls.Resource, operations ...authz.Operation) {
 		resource := authz.Resource{Kind: authz.Kind(r.Kind), Name: r.Name}
 		if slices.ContainsFunc(operations, func(o authz.Operation) bool {
@@ -86,6 +89,7 @@ func (d aclDiff) endangeredResources(f *file) (all []pattern) {
 			all = append(all, pattern{r, kmsg.ACLResourcePatternTypeLiteral})
 		}
 	}
+
 	check(acls.ClusterResource, authz.Alter, authz.Describe)
 	if len(f.quotas) > 0 {
 		check(acls.ClusterResource, authz.DescribeConfigs)
@@ -108,11 +112,13 @@ func (d aclDiff) rules(all []acls.ACL, favored kmsg.ACLPermissionType) *authz.Ru
 		}
 		set.ByPrincipal[a.Principal] = append(set.ByPrincipal[a.Principal], toMetadataACL(a))
 	}
+
 	for _, list := range set.ByPrincipal {
 		slices.SortFunc(list, func(a, b metadata.ACL) int {
 			return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern))
 		})
 	}
+
 	settings := d.settings.Settings
 	if d.settings.hidden {
 		settings.AllowEveryone = favored == kmsg.ACLPermissionTypeAllow
@@ -148,10 +154,13 @@ func (s patternSet) covers(p pattern) bool {
 	has := func(name string, match kmsg.ACLResourcePatternType) bool {
 		return s[pattern{acls.Resource{Kind: p.Kind, Name: name}, match}]
 	}
+
+	// No prefix covers the wildcard, which selects every name.
 	for n := range len(cli.IfElse(p.Name == authz.Wildcard, "", p.Name)) {
 		if has(p.Name[:n+1], kmsg.ACLResourcePatternTypePrefixed) {
 			return true
 		}
 	}
+
 	return s[p] || has(authz.Wildcard, kmsg.ACLResourcePatternTypeLiteral)
 }

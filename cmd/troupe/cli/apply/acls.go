@@ -21,6 +21,7 @@ func (p *plan) diffACLs(ctx context.Context) error {
 	if len(p.file.acls) == 0 && !p.prunes("acls") {
 		return nil
 	}
+
 	current, err := acls.Find(ctx, p.session.Client, []acls.ACL{{}})
 	if err != nil {
 		return err
@@ -29,15 +30,19 @@ func (p *plan) diffACLs(ctx context.Context) error {
 	if p.prunes("acls") {
 		d.removed = subtract(current, p.file.acls)
 	}
+
 	if n := max(len(d.added), len(d.removed)); n > maxACLChanges {
 		return rejectf("cannot change %d ACLs, because the maximum is %d: apply the file in parts", n, maxACLChanges)
 	} else if n == 0 {
 		return nil
 	}
+
 	if d.settings, err = p.describeAuthorizer(ctx); err != nil {
 		return err
 	}
 	creations, deletions := d.changes(p.file)
+
+	// Deletions follow creations, so they also move to the lockout phase if the creations do.
 	isLockout := func(c change) bool { return slices.Contains(c.Requires, lockout) }
 	createAt, deleteAt := phaseAdd, phaseDelete
 	if slices.ContainsFunc(creations, isLockout) {
@@ -45,6 +50,7 @@ func (p *plan) diffACLs(ctx context.Context) error {
 	} else if slices.ContainsFunc(deletions, isLockout) {
 		deleteAt = phaseLockout
 	}
+
 	p.addSecurityStep(createAt, creations, func(ctx context.Context) error {
 		return firstACLError(acls.Create(ctx, p.session.Client, d.added))
 	})
@@ -66,6 +72,7 @@ func (p *plan) describeAuthorizer(ctx context.Context) (s authorizerSettings, er
 		p.warnf("cannot read the authorizer settings: assuming that resources without ACLs may be open")
 		return authorizerSettings{hidden: true}, ctx.Err()
 	}
+
 	for _, c := range all[0].Configs {
 		switch c.Key {
 		case "allow.everyone.if.no.acl.found":
@@ -83,6 +90,7 @@ func subtract(all, excluded []acls.ACL) (rest []acls.ACL) {
 	for _, a := range excluded {
 		seen[a] = true
 	}
+
 	for _, a := range all {
 		if !seen[a] {
 			seen[a] = true

@@ -72,6 +72,7 @@ Nothing is changed unless --allow lists every risk of the plan:
 			return a.run(cli.SignalContext(c), c, format, f)
 		},
 	}
+
 	f := c.Flags()
 	f.StringVarP(&a.path, "file", "f", "", "YAML file with the desired state, or - for standard input")
 	f.BoolVar(&a.dryRun, "dry-run", false, "validate and print the changes without applying them")
@@ -91,12 +92,14 @@ func (a *applier) load(in io.Reader) (*file, error) {
 				a.allowFlag, risk)
 		}
 	}
+
 	if !historyName.MatchString(a.ifChanged) {
 		return nil, cli.Usagef("--if-changed accepts up to 64 lowercase letters, digits and hyphens")
 	}
 	if a.ifChanged == StartupHistory.Name || a.ifChanged == ManualHistory.Name {
 		return nil, cli.Usagef("--if-changed: %q is reserved; choose another name", a.ifChanged)
 	}
+
 	f, err := loadFile(a.path, in)
 	if err != nil {
 		return nil, err
@@ -116,13 +119,18 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 		p := &plan{file: f, prune: a.prune, replaceUncomparable: slices.Contains(a.allow, accessLoss)}
 		p.allowMorePartitions = a.atStartup
 		err := a.attempt(ctx, c, p)
+
+		// The report retains the changes that earlier attempts applied, which the new plan no
+		// longer contains.
 		changes = slices.DeleteFunc(changes, func(earlier change) bool { return earlier.Status != "applied" })
 		changes = append(changes, p.changes()...)
+
 		isRetriable := errors.As(err, new(cli.Failure)) && !errors.As(err, new(permanentError))
 		if isRetriable && time.Now().Before(deadline) && sleep(ctx, delay) {
 			out.Notef("retrying after error: %v", err)
 			continue
 		}
+
 		if len(changes) > 0 || out.JSON {
 			err = errors.Join(err, cli.CommandError(out.PrintRows(changes)))
 		}
@@ -140,17 +148,21 @@ func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *f
 func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.tool.Timeout)
 	defer cancel()
+
 	if p.session, err = a.tool.Connect(ctx, c, a.clientOpts...); err != nil {
 		return err
 	}
 	defer p.session.Client.Close()
+
 	if a.ifChanged == "" {
 		return a.reconcile(ctx, p)
 	}
+
 	history := History{Name: a.ifChanged, Size: historySize}
 	if a.atStartup {
 		history.Size = 1 // Starting nodes admit clients as soon as the history contains their file.
 	}
+
 	record, err := p.diffHistory(ctx, history)
 	if err != nil {
 		return p.session.CommandError(err)
@@ -159,9 +171,11 @@ func (a *applier) attempt(ctx context.Context, c *cobra.Command, p *plan) (err e
 		p.session.Notef("skipped the file and its passwords, because it was already applied")
 		return nil
 	}
+
 	if err := a.reconcile(ctx, p); err != nil || a.dryRun {
 		return err
 	}
+
 	err = recordError(p.session.Admin.AlterBrokerConfigs(ctx, record))
 	if err != nil && p.mayLockOut() { // A retry would also fail.
 		p.warnf("the next run will apply the file again: %v", err)
@@ -179,6 +193,7 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 	if err != nil {
 		return errors.Join(err, cli.Failf("the plan was not applied in this attempt"))
 	}
+
 	if missing := a.missingConfirmation(p); missing != "" {
 		if !a.dryRun {
 			return rejectf("this plan was not applied: it requires %s", missing)
@@ -188,6 +203,7 @@ func (a *applier) reconcile(ctx context.Context, p *plan) error {
 	if a.dryRun {
 		return nil
 	}
+
 	if err := p.execute(ctx); err != nil {
 		return err
 	}

@@ -64,6 +64,7 @@ func loadFile(name string, in io.Reader) (*file, error) {
 	if err == nil {
 		err = f.resolve(filepath.Dir(name))
 	}
+
 	if err != nil {
 		return nil, cli.Usagef("%s: %s", cli.IfElse(name == "-", "standard input", name),
 			cli.EscapeControlChars([]byte(err.Error())))
@@ -81,12 +82,14 @@ func (f *file) decode(text []byte) error {
 	if err := d.Decode(f); err != nil && !errors.Is(err, io.EOF) {
 		return errors.New(quotedValue.ReplaceAllString(err.Error(), " into"))
 	}
+
 	if f.Topics == nil && f.Users == nil && f.ACLs == nil && f.Quotas == nil {
 		return errors.New("expected at least one of the sections topics, users, acls and quotas")
 	}
 	if !errors.Is(d.Decode(new(any)), io.EOF) {
 		return errors.New("expected a single YAML document")
 	}
+
 	var sections map[string]yaml.Node
 	errs := []error{yaml.Unmarshal(text, &sections)}
 	for _, name := range slices.Sorted(maps.Keys(sections)) {
@@ -103,12 +106,14 @@ func checkValues(n *yaml.Node) error {
 		if n.Kind == yaml.MappingNode && i%2 == 1 {
 			name = n.Content[i-1].Value
 		}
+
 		switch tag := value.ShortTag(); {
 		case tag == "!!null":
 			return fmt.Errorf("line %d: %s has no value", value.Line, name)
 		case tag == "!!float" && (name == "partitions" || name == "replicas"):
 			return fmt.Errorf("line %d: %s must be an integer", value.Line, name)
 		}
+
 		if err := checkValues(value); err != nil {
 			return err
 		}
@@ -124,6 +129,7 @@ func (f *file) resolve(dir string) error {
 			errs = append(errs, fmt.Errorf("%s entry %d: %w", section, i+1, err))
 		}
 	}
+
 	seen := map[[2]string]string{}
 	checkUnique := func(section string, i int, name, key string) {
 		if earlier, ok := seen[[2]string{section, key}]; ok {
@@ -131,6 +137,7 @@ func (f *file) resolve(dir string) error {
 		}
 		seen[[2]string{section, key}] = name
 	}
+
 	for i, t := range f.Topics {
 		// A validate-only request detects collisions only with existing topics.
 		checkUnique("topics", i, t.Name, strings.ReplaceAll(t.Name, ".", "_"))
@@ -201,6 +208,7 @@ func (u *user) resolve(dir string) error {
 	default:
 		return nil
 	}
+
 	if u.password == "" {
 		return fmt.Errorf("the password of %q is empty: check its file or environment variable", u.Name)
 	}
@@ -212,6 +220,7 @@ func (f *file) addACLs(spec security.ACLSpec) error {
 	if spec.Hosts != nil && len(spec.Hosts) == 0 {
 		return errors.New("hosts is empty: list an address, or omit the field to select all addresses")
 	}
+
 	all, err := spec.ACLs()
 	if err != nil {
 		return err
@@ -221,6 +230,7 @@ func (f *file) addACLs(spec security.ACLSpec) error {
 			return err
 		}
 	}
+
 	if len(f.acls)+len(all) > metadata.MaxACLs {
 		return fmt.Errorf("the file expands to more than %d ACLs: use prefixed patterns", metadata.MaxACLs)
 	}
@@ -234,6 +244,7 @@ func (f *file) checkPrune(kinds []string) error {
 		"topics": f.Topics != nil, "configs": f.Topics != nil, "users": f.Users != nil, "acls": f.ACLs != nil,
 		"quotas": f.Quotas != nil,
 	}
+
 	for _, kind := range kinds {
 		if present, known := hasSection[kind]; !known {
 			return cli.Usagef("--prune accepts topics, configs, users, acls and quotas, got %q", kind)

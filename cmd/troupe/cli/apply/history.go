@@ -26,6 +26,9 @@ var (
 // History identifies the files that were most recently applied to a cluster. Each file is a
 // cluster-wide broker setting named troupe.applied.NAME.SEQUENCE.DIGESTS. The name contains all
 // data, because brokers hide the values of unknown settings.
+//
+// Automatic runs skip a recorded file, so that they do not restore revoked access. The cluster
+// holds the record, because a record on the local disk would not cover new nodes.
 type History struct {
 	Name string
 	Size int // maximum number of files
@@ -77,6 +80,8 @@ func (h History) Add(settings map[string]string, digests ...string) map[string]*
 			changes[name] = nil
 		}
 	}
+
+	// The sequence number is padded, because Entries sorts the names as text.
 	changes[fmt.Sprintf("%s%08d.%s", h.prefix(), last+1, strings.Join(digests, "."))] = new("true")
 	return changes
 }
@@ -102,6 +107,7 @@ func (p *plan) clusterSettings(ctx context.Context) (map[string]string, error) {
 	if err := cmp.Or(err, described.Err); err != nil {
 		return nil, resourceError("read the applied files", err, described.ErrMessage)
 	}
+
 	settings := map[string]string{}
 	for _, c := range described.Configs {
 		settings[c.Key] = c.MaybeValue()
@@ -116,6 +122,7 @@ func (p *plan) diffHistory(ctx context.Context, h History) ([]kadm.AlterConfig, 
 	if err != nil || h.isUnchanged(settings, p.file.version) {
 		return nil, err
 	}
+
 	p.isUnconfirmedRevert = h.isUnconfirmedRevert(settings, p.file.version)
 	alters := alterations(h.Add(settings, p.file.version.digests()...))
 	return alters, recordError(p.session.Admin.ValidateAlterBrokerConfigs(ctx, alters))
@@ -129,6 +136,7 @@ func (p *plan) recordForStartup(ctx context.Context) {
 	if err != nil || len(StartupHistory.Entries(settings)) == 0 || ManualHistory.Contains(settings, digest) {
 		return
 	}
+
 	err = recordError(p.session.Admin.AlterBrokerConfigs(ctx, alterations(ManualHistory.Add(settings, digest))))
 	if err != nil {
 		p.warnf("a node that restarts with this file in --apply will apply it again: %v", err)

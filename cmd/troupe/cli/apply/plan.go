@@ -16,7 +16,9 @@ import (
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/security"
 )
 
-// Risks that the operator must allow explicitly.
+// Risks that the operator must allow explicitly. They have names instead of sharing --yes, because
+// a pipeline retains its flags, and permission to rotate passwords must not permit deleting
+// records.
 const (
 	dataLoss   = "data-loss"
 	accessLoss = "access-loss"
@@ -114,12 +116,14 @@ func (p *plan) addSecurityStep(at phase, changes []change, submit func(context.C
 		if !validateOnly {
 			return submit(ctx)
 		}
+
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeClusterAuthorizedOperations = true
 		resp, err := req.RequestWith(ctx, p.session.Client)
 		if err == nil {
 			err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
+
 		if err == nil && !slices.Contains(kadm.DecodeACLOperations(resp.ClusterAuthorizedOperations), kadm.OpAlter) {
 			return rejectf("%s: changing users and ACLs requires Alter on the cluster", cli.Sanitize(changes[0].Name))
 		}
@@ -146,6 +150,7 @@ func (p *plan) risksExcept(allowed []string) string {
 	for _, c := range p.changes() {
 		all = append(all, c.Requires...)
 	}
+
 	all = slices.DeleteFunc(all, func(risk string) bool { return slices.Contains(allowed, risk) })
 	slices.Sort(all)
 	return strings.Join(slices.Compact(all), ",")
@@ -191,6 +196,7 @@ func (p *plan) verify(ctx context.Context) error {
 		p.warnf("the result was not verified, because the caller may have lost its access")
 		return nil
 	}
+
 	var failure error
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		next := plan{session: p.session, file: p.file, prune: p.prune, allowMorePartitions: p.allowMorePartitions}
@@ -201,6 +207,7 @@ func (p *plan) verify(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
+
 		if failure == nil || ctx.Err() == nil { // An earlier error is more specific than the timeout.
 			failure = err
 		}
@@ -214,16 +221,19 @@ func (p *plan) diffQuotas(ctx context.Context) error {
 	if len(p.file.quotas) == 0 && !p.prunes("quotas") {
 		return nil
 	}
+
 	current, err := security.CurrentQuotas(ctx, p.session)
 	if err != nil {
 		return err
 	}
+
 	all := security.DiffQuotas(current, p.file.quotas, p.prunes("quotas"))
 	var changes []change
 	for _, q := range all {
 		action := cli.IfElse(q.Old == nil, "create", cli.IfElse(q.New == nil, "delete", "update"))
 		changes = append(changes, newChange(action, "quota", q.Entity, transition(q.Quota, q.Old, q.New)))
 	}
+
 	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
 		if validateOnly {
 			return security.SubmitQuotas(ctx, p.session.Admin.ValidateAlterClientQuotas, all)

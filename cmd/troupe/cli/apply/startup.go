@@ -109,10 +109,12 @@ func (s *StartupFile) Apply(
 	a := s.applier
 	a.tool, a.clientOpts = t, opts
 	a.ifChanged = ifChanged
+
 	var text strings.Builder
 	streams := &cobra.Command{}
 	streams.SetOut(&text)
 	streams.SetErr(&text)
+
 	err = a.run(ctx, streams, "text", s.file)
 	return text.String(), err
 }

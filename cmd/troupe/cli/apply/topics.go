@@ -23,11 +23,13 @@ func (p *plan) diffTopics(ctx context.Context) error {
 	if len(p.file.Topics) == 0 && !p.prunes("topics") {
 		return nil
 	}
+
 	// WithAuthorizedOps also bypasses the client's metadata cache.
 	current, err := p.session.Admin.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
 	if err != nil {
 		return err
 	}
+
 	var missing []topic
 	existing := map[string]topic{}
 	for _, t := range p.file.Topics {
@@ -38,6 +40,7 @@ func (p *plan) diffTopics(ctx context.Context) error {
 		}
 	}
 	p.createTopics(missing)
+
 	configs, err := p.session.Admin.DescribeTopicConfigs(ctx, slices.Sorted(maps.Keys(existing))...)
 	if err != nil {
 		return err
@@ -50,6 +53,7 @@ func (p *plan) diffTopics(ctx context.Context) error {
 		p.diffConfigs(existing[c.Name], c.Configs)
 		errs = append(errs, p.diffLayout(existing[c.Name], current[c.Name].Partitions, c.Configs))
 	}
+
 	for _, d := range current.Sorted() {
 		// Only some system topics have the internal flag; _schemas does not.
 		isSystem := d.IsInternal || strings.HasPrefix(d.Topic, "_")
@@ -77,16 +81,19 @@ func (p *plan) createTopics(all []topic) {
 			entry.ReplicationFactor = *t.Replicas
 			details = append(details, fmt.Sprint("replicas=", *t.Replicas))
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 			value := t.Configs[name]
 			entry.Configs = append(entry.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: value})
 			settings = append(settings, kadm.AlterConfig{Name: name, Value: value})
 			details = append(details, name+"="+*value)
 		}
+
 		req.Topics = append(req.Topics, entry)
 		names = append(names, t.Name)
 		changes = append(changes, newChange("create", "topic", t.Name, strings.Join(details, " ")))
 	}
+
 	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
 		req.ValidateOnly = validateOnly
 		err := p.submitCreateTopics(ctx, req)
@@ -104,6 +111,7 @@ func (p *plan) submitCreateTopics(ctx context.Context, req *kmsg.CreateTopicsReq
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	for _, t := range resp.Topics {
 		if t.ErrorCode == kerr.TopicAlreadyExists.Code {
@@ -111,6 +119,7 @@ func (p *plan) submitCreateTopics(ctx context.Context, req *kmsg.CreateTopicsReq
 				"the Describe permission on it, or apply the file again if the topic was just created", t.Topic))
 			continue
 		}
+
 		message := *cmp.Or(t.ErrorMessage, new(""))
 		errs = append(errs, resourceError(t.Topic, kerr.ErrorForCode(t.ErrorCode), message))
 		if t.ErrorCode == 0 && message != "" && req.ValidateOnly {
@@ -132,6 +141,7 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config) {
 		}
 	}
 	maps.Copy(wanted, t.Configs)
+
 	var alters []kadm.AlterConfig
 	var changes []change
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
@@ -141,18 +151,21 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config) {
 		} else if old.Source == kmsg.ConfigSourceDynamicTopicConfig && isSameValue(old, *alter.Value) {
 			continue
 		}
+
 		c := newChange("update", "topic", t.Name, transition(name, old.Value, alter.Value))
 		if topics.CanDeleteRecords(alter, old.MaybeValue()) {
 			c.Requires = []string{dataLoss}
 		}
 		alters, changes = append(alters, alter), append(changes, c)
 	}
+
 	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {
 		submit := p.session.Admin.AlterTopicConfigs
 		if validateOnly {
 			submit = p.session.Admin.ValidateAlterTopicConfigs
 			topics.NoteIneffectiveSettings(p.session, "topic", alters)
 		}
+
 		all, err := submit(ctx, alters, t.Name)
 		if err != nil {
 			return err
@@ -182,6 +195,7 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm
 		p.warnf("topic %s has replication factor %d: to change it, run `troupe topic move %[1]s --replicas %[3]d`",
 			t.Name, current.NumReplicas(), *t.Replicas)
 	}
+
 	count := int32(len(current))
 	if t.Partitions == nil || *t.Partitions == count {
 		return nil
@@ -195,12 +209,14 @@ func (p *plan) diffLayout(t topic, current kadm.PartitionDetails, configs []kadm
 		return rejectf("topic %s has %d partitions, which cannot be reduced to %d: correct the file",
 			t.Name, count, *t.Partitions)
 	}
+
 	c := newChange("update", "topic", t.Name,
 		transition("partitions", &count, t.Partitions)+" (changes the key-to-partition mapping)")
 	if slices.ContainsFunc(configs, enablesCompaction) {
 		c.Detail += "; updates and tombstones no longer replace existing records"
 		c.Requires = []string{dataLoss}
 	}
+
 	p.addStep(phaseAdd, []change{c}, func(ctx context.Context, validateOnly bool) error {
 		submit := p.session.Admin.UpdatePartitions
 		if validateOnly {
@@ -223,6 +239,7 @@ func (p *plan) deleteTopic(d kadm.TopicDetail) {
 			r, err := p.session.Admin.DeleteTopic(ctx, d.Topic)
 			return resourceError(d.Topic, err, r.ErrMessage)
 		}
+
 		if !slices.Contains(d.AuthorizedOperations, kadm.OpDelete) {
 			return rejectf("deleting topic %s requires Delete on the topic", cli.Sanitize(d.Topic))
 		}

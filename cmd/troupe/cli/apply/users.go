@@ -21,6 +21,7 @@ func (p *plan) diffUsers(ctx context.Context) error {
 	if len(p.file.Users) == 0 && !p.prunes("users") {
 		return nil
 	}
+
 	unlisted, err := p.session.Admin.DescribeUserSCRAMs(ctx)
 	if err != nil {
 		return err
@@ -31,6 +32,7 @@ func (p *plan) diffUsers(ctx context.Context) error {
 		}
 		delete(unlisted, u.Name)
 	}
+
 	if !p.prunes("users") {
 		return nil
 	}
@@ -62,6 +64,7 @@ func (p *plan) diffUser(ctx context.Context, u user, current []kadm.CredInfo) (e
 		}
 		return nil
 	}
+
 	byState := map[credentialState][]kadm.UpsertSCRAM{}
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		to := kadm.UpsertSCRAM{User: u.Name, Mechanism: m, Iterations: security.DefaultIterations, Password: u.password}
@@ -74,11 +77,13 @@ func (p *plan) diffUser(ctx context.Context, u user, current []kadm.CredInfo) (e
 		}
 		byState[state] = append(byState[state], to)
 	}
+
 	missing, different := byState[credentialMissing], byState[credentialDifferent]
 	// The comparable credentials are written last. Otherwise, an interrupted change would appear
 	// complete while the old password is still valid.
 	outdated := slices.Concat(byState[credentialUncomparable], missing, different)
 	isUncomparable := len(different)+len(byState[credentialSame]) == 0
+
 	switch {
 	case len(current) == 0:
 		p.setCredentials(phaseAdd, newChange("create", "user", u.Name, ""), missing)
@@ -105,11 +110,13 @@ func compareCredential(ctx context.Context, admin *kgo.Client, c kadm.UpsertSCRA
 	if len(admin.OptValue(kgo.SASL).([]sasl.Mechanism)) == 0 {
 		return credentialUncomparable, nil
 	}
+
 	auth := scram.Auth{User: c.User, Pass: c.Password}
 	mechanism := auth.AsSha512Mechanism()
 	if c.Mechanism == kadm.ScramSha256 {
 		mechanism = auth.AsSha256Mechanism()
 	}
+
 	// A starting node admits clients by the prefix of their ID.
 	id := admin.OptValue(kgo.ClientID).(string) + "-apply-password-check"
 	client, err := kgo.NewClient(kgo.SASL(mechanism), kgo.ClientID(id),
@@ -119,6 +126,7 @@ func compareCredential(ctx context.Context, admin *kgo.Client, c kadm.UpsertSCRA
 		return credentialUncomparable, err
 	}
 	defer client.Close()
+
 	switch err := client.Ping(ctx); {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return credentialDifferent, nil
@@ -144,6 +152,7 @@ func (p *plan) setCredentials(at phase, c change, all []kadm.UpsertSCRAM) {
 func (p *plan) deleteUser(u kadm.DescribedUserSCRAM) {
 	c := newChange("delete", "user", u.User, "also expires its delegation tokens", accessLoss)
 	p.addSecurityStep(phaseDelete, []change{c}, func(ctx context.Context) error {
+		// The plan's risks were confirmed before this step runs.
 		var approval cli.Approval
 		approval.AutoApprove()
 		results := []cli.Result{security.DeleteUser(ctx, p.session, u)}

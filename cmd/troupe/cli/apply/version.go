@@ -23,6 +23,7 @@ func newVersion(text []byte, prune []string) (version, error) {
 	if err := errors.Join(yaml.Unmarshal(text, &root), root.Decode(&resources)); err != nil {
 		return version{}, err
 	}
+
 	digest := func(kind string, v any) string {
 		return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%s %#v", kind, v)))
 	}

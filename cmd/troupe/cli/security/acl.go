@@ -88,6 +88,7 @@ func (a *ACLSpec) toSet() (s acls.Set, err error) {
 	if err := acls.CheckNonEmpty(a.Allow, a.Deny, a.Hosts, a.Topics, a.Groups, a.Txns, a.Users, a.Tokens); err != nil {
 		return s, err
 	}
+
 	for _, name := range a.Operations {
 		o, err := kmsg.ParseACLOperation(name)
 		if err != nil {
@@ -95,6 +96,7 @@ func (a *ACLSpec) toSet() (s acls.Set, err error) {
 		}
 		s.Operations = append(s.Operations, o)
 	}
+
 	users := principalNames(a.Users)
 	if i := slices.Index(a.Users, "*"); i >= 0 { // The resource wildcard is "*", not "User:*".
 		users[i] = "*"
@@ -107,12 +109,14 @@ func (a *ACLSpec) toSet() (s acls.Set, err error) {
 	if a.Cluster {
 		s.Resources = append(s.Resources, acls.ClusterResource)
 	}
+
 	if len(a.Allow) > 0 {
 		s.Subjects = acls.Subjects(kmsg.ACLPermissionTypeAllow, principalNames(a.Allow), a.Hosts)
 	}
 	if len(a.Deny) > 0 {
 		s.Subjects = append(s.Subjects, acls.Subjects(kmsg.ACLPermissionTypeDeny, principalNames(a.Deny), a.Hosts)...)
 	}
+
 	if a.Prefixed {
 		s.Pattern = kmsg.ACLResourcePatternTypePrefixed
 	}
@@ -140,6 +144,7 @@ func (a *ACLSpec) ACLs() ([]acls.ACL, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if len(s.Subjects) == 0 || len(s.Resources) == 0 || len(s.Operations) == 0 {
 		return nil, cli.Usagef("specify a principal (--allow or --deny), an --operation and a resource (--topic, " +
 			"--group, --transactional-id, --user, --token or --cluster)")
@@ -162,6 +167,7 @@ func findACLRows(ctx context.Context, s *cli.Session, r *ACLSpec) (rows []aclRow
 	if err != nil {
 		return nil, err
 	}
+
 	all, err := acls.Find(ctx, s.Client, filters)
 	for _, a := range all {
 		rows = append(rows, newACLRow(a, nil))
@@ -223,6 +229,7 @@ func printACLResults(s *cli.Session, results []acls.Result) error {
 			failed = append(failed, cli.Result{Name: d.Principal, Error: d.Err.Error()})
 		}
 	}
+
 	if len(failed) == len(rows) && len(rows) > 0 && !s.JSON {
 		return cli.JoinFailures(failed[:1]) // They usually have the same cause.
 	}
@@ -242,6 +249,7 @@ func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 			if a.PlanOnly() {
 				return errors.Join(s.PrintRows(rows), a.FinishPlan())
 			}
+
 			filters, err := r.toFilters()
 			if err != nil {
 				return err
@@ -253,6 +261,7 @@ func aclDeleteCommand(t *cli.Tool) *cobra.Command {
 			return printACLResults(s, results)
 		}),
 	}
+
 	r.addFlags(c)
 	a.AddFlags(c)
 	return c

@@ -26,6 +26,7 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 	if err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return err
 	}
+
 	old := users[p.upsert.User].CredInfos
 	if len(old) == 0 {
 		a.AutoApprove()
@@ -34,6 +35,7 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 		plan := cli.IfElse(len(old) == 0, "would be created", "already exists; the password would be replaced")
 		return errors.Join(s.PrintResults([]cli.Result{{Name: p.upsert.User, Result: plan}}), a.FinishPlan())
 	}
+
 	var results kadm.AlteredUserSCRAMs
 	for _, upsert := range p.planUpserts(old) { // Kafka allows one change per user in a request.
 		if results, err = s.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert}); err != nil || !results.Ok() {
@@ -41,6 +43,7 @@ func (p passwordChange) run(ctx context.Context, s *cli.Session, a cli.Approval)
 		}
 		old = slices.DeleteFunc(old, func(c kadm.CredInfo) bool { return c.Mechanism == upsert.Mechanism })
 	}
+
 	for _, c := range old {
 		s.Notef("the old password is still valid for %s: run `troupe user set-password` without "+
 			"--mechanism to update all mechanisms", c.Mechanism)
@@ -60,6 +63,7 @@ func (p passwordChange) planUpserts(existing []kadm.CredInfo) []kadm.UpsertSCRAM
 		if !p.exactIterations {
 			upsert.Iterations = max(upsert.Iterations, c.Iterations)
 		}
+
 		if c.Mechanism == p.upsert.Mechanism {
 			all[0] = upsert
 		} else if !p.singleMechanism {

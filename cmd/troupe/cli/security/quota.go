@@ -82,10 +82,12 @@ func quotaListCommand(t *cli.Tool) *cobra.Command {
 				}
 				filter = append(filter, f)
 			}
+
 			all, err := s.Admin.DescribeClientQuotas(ctx, false, filter)
 			if err != nil {
 				return err
 			}
+
 			var rows []quotaRow
 			for _, q := range all {
 				row := quotaRow{Entity: entityName(q.Entity), Quotas: []string{}}
@@ -120,6 +122,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 				return cli.Usagef(
 					"specify an entity (--user, --client-id or --ip) and a change (--set name=value or --unset name)")
 			}
+
 			for _, c := range changes {
 				op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Value == nil}
 				if c.Value != nil {
@@ -129,6 +132,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 				}
 				entry.Ops = append(entry.Ops, op)
 			}
+
 			alter := s.Admin.AlterClientQuotas
 			if dryRun {
 				alter = s.Admin.ValidateAlterClientQuotas
@@ -137,6 +141,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var results []cli.Result
 			for _, a := range all {
 				results = append(results, cli.NewResult(cmp.Or(entityName(a.Entity), "quota"),
@@ -145,6 +150,7 @@ func quotaAlterCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(results)
 		}),
 	}
+
 	e.addFlags(c)
 	f.AddFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "validate the changes without applying them")

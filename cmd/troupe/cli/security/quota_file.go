@@ -83,6 +83,7 @@ func parseQuotas(text []byte) (QuotaSet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := QuotaSet{}
 	for i, w := range entries {
 		if err := all.add(w); err != nil {
@@ -97,6 +98,7 @@ func decodeQuotas(text []byte) ([]fileEntry, error) {
 	if err := decodeStrict(text, &shape); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+
 	switch shape.(type) {
 	case map[string]any:
 		var file struct{ Quotas []fileEntry }
@@ -111,6 +113,7 @@ func decodeQuotas(text []byte) ([]fileEntry, error) {
 		}
 		return all, err
 	}
+
 	// A failed export leaves an empty file, which must not cause all quotas to be deleted.
 	return nil, errors.New("input contains no list of quotas; expected the format of `troupe quota list --format json`")
 }
@@ -123,6 +126,7 @@ func decodeStrict(text []byte, into any) error {
 		d.DisallowUnknownFields()
 		return d.Decode(into)
 	}
+
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(into); err != nil {
@@ -149,6 +153,7 @@ func (r quotaRow) toFileEntry() (w fileEntry) {
 		kind, name, _ := strings.Cut(part, "=")
 		w.Entity = append(w.Entity, fileComponent{kind, name})
 	}
+
 	for _, pair := range r.Quotas {
 		key, value, _ := strings.Cut(pair, "=")
 		w.Values = append(w.Values, fileValue{Key: key, Value: json.Number(value)})
@@ -168,6 +173,7 @@ func (s QuotaSet) AddSpec(q QuotaSpec) error {
 	if len(q.Limits) == 0 {
 		return errors.New("limits must contain at least one quota")
 	}
+
 	var w fileEntry
 	for kind, name := range map[string]*string{"user": q.User, "client-id": q.ClientID, "ip": q.IP} {
 		if name != nil {
@@ -186,6 +192,7 @@ func (s QuotaSet) add(w fileEntry) error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range w.Values {
 		text, err := configdef.ConvertUnits(v.Key, string(cmp.Or(v.Value, v.Values)))
 		if err != nil {
@@ -195,6 +202,7 @@ func (s QuotaSet) add(w fileEntry) error {
 		if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
 			return fmt.Errorf("%q must be a number, got %q", v.Key, text)
 		}
+
 		key := quotaKey{entityKey(e), v.Key}
 		if _, duplicate := s[key]; duplicate {
 			return fmt.Errorf("duplicate quota %q for %q", v.Key, entityName(e))
@@ -210,6 +218,7 @@ func (f fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
 	}) {
 		return nil, errors.New("entity must have a type and a name, as in user=alice or client-id=" + defaultEntityName)
 	}
+
 	for _, p := range f.Entity {
 		part := kadm.ClientQuotaEntityComponent{Type: p.Type}
 		if p.Name != defaultEntityName {

@@ -42,6 +42,7 @@ Use rpk's format if an entity name contains ",user=", ",client-id=" or ",ip=".`,
 			return t.WithSession(im.run)(c, args)
 		},
 	}
+
 	c.Flags().BoolVar(&im.replace, "replace", false, "delete all quotas that are not in the file")
 	im.AddFlags(c)
 	return c
@@ -71,11 +72,13 @@ func (im *quotaImporter) run(ctx context.Context, s *cli.Session, _ []string) er
 	if err != nil {
 		return err
 	}
+
 	changes := DiffQuotas(current, im.wanted, im.replace)
 	if len(changes) == 0 {
 		s.Notef("nothing to change: the cluster already has these quotas")
 		return s.PrintRows(changes)
 	}
+
 	// Validate first, because Kafka applies the valid entries of a partly invalid request.
 	if err := SubmitQuotas(ctx, s.Admin.ValidateAlterClientQuotas, changes); err != nil {
 		return errors.Join(s.PrintRows(changes), err, cli.Failf("nothing was changed"))
@@ -83,6 +86,7 @@ func (im *quotaImporter) run(ctx context.Context, s *cli.Session, _ []string) er
 	if im.PlanOnly() {
 		return errors.Join(s.PrintRows(changes), im.FinishPlan())
 	}
+
 	err = SubmitQuotas(ctx, s.Admin.AlterClientQuotas, changes)
 	return errors.Join(s.PrintRows(changes), err)
 }
@@ -111,6 +115,7 @@ func DiffQuotas(current, wanted QuotaSet, replace bool) (all []QuotaChange) {
 			all = append(all, c)
 		}
 	}
+
 	for key, q := range current {
 		if _, retained := wanted[key]; replace && !retained {
 			all = append(all, QuotaChange{
@@ -118,6 +123,7 @@ func DiffQuotas(current, wanted QuotaSet, replace bool) (all []QuotaChange) {
 			})
 		}
 	}
+
 	slices.SortFunc(all, func(a, b QuotaChange) int {
 		return cmp.Or(cmp.Compare(entityKey(a.components), entityKey(b.components)), cmp.Compare(a.Quota, b.Quota))
 	})
@@ -147,12 +153,14 @@ func SubmitQuotas(ctx context.Context, alter QuotaAlterer, changes []QuotaChange
 	if err != nil {
 		return cli.CommandError(err)
 	}
+
 	var results []cli.Result
 	errByEntity := map[string]string{}
 	for _, a := range responses {
 		r := cli.NewResult(entityName(sortedEntity(a.Entity)), "", a.Err, a.ErrMessage)
 		results, errByEntity[entityKey(a.Entity)] = append(results, r), r.Error
 	}
+
 	for i := range changes {
 		changes[i].Error = errByEntity[entityKey(changes[i].components)]
 	}

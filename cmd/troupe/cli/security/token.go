@@ -88,6 +88,7 @@ func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 			if owner != "" {
 				request.Owner = &parsePrincipals([]string{owner})[0]
 			}
+
 			token, err := s.Admin.CreateDelegationToken(ctx, request)
 			if err != nil {
 				return err
@@ -98,6 +99,7 @@ func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 			})
 		}),
 	}
+
 	c.Flags().StringVar(&owner,
 		"owner", "", "token owner (default: you); another owner requires create_tokens on that user")
 	c.Flags().StringSliceVar(&renewers, "renewer", nil,
@@ -120,6 +122,7 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var rows []tokenRow
 			var secretRows []secretRow
 			for _, d := range all {
@@ -129,12 +132,14 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 					d.MaxTimestamp,
 				})
 			}
+
 			if secrets {
 				return s.PrintRows(secretRows)
 			}
 			return s.PrintRows(rows)
 		}),
 	}
+
 	c.Flags().StringSliceVar(&owners, "owner", nil, "list only the tokens of these users")
 	c.Flags().BoolVar(&secrets, "secrets", false, "print the token secrets")
 	return c
@@ -148,10 +153,12 @@ func applyToTokens(
 	if err != nil {
 		return nil, err
 	}
+
 	known := make(map[string]kadm.DelegationToken)
 	for _, d := range all {
 		known[d.TokenID] = d
 	}
+
 	var results []cli.Result
 	for _, id := range ids {
 		d, ok := known[id]
@@ -211,6 +218,7 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			} else {
 				results, err = expireUserTokens(ctx, s, &a, parsePrincipals(owners))
 			}
+
 			switch {
 			case err != nil:
 				return err
@@ -220,6 +228,7 @@ func tokenExpireCommand(t *cli.Tool) *cobra.Command {
 			return s.PrintResults(results)
 		}),
 	}
+
 	c.Flags().StringSliceVar(&owners, "owner", nil, "expire all tokens that these users own or created")
 	a.AddFlags(c)
 	return c
@@ -242,6 +251,7 @@ func expireUserTokens(
 		s.Notef("token %s of %s was not expired, but the user is a renewer and may know its secret",
 			cli.Sanitize(d.TokenID), cli.Sanitize(formatPrincipal(d.Owner)))
 	}
+
 	var results []cli.Result
 	for _, d := range held {
 		action, err := expireToken(ctx, s, a, d)

@@ -45,6 +45,7 @@ func userListCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var rows []userRow
 			for _, u := range all.Sorted() {
 				row := userRow{User: u.User, Mechanisms: []string{}, Iterations: []int32{}}
@@ -87,10 +88,12 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 				return fmt.Errorf("--iterations must be %d to %d, got %d",
 					sasl.MinIterations, sasl.MaxIterations, iterations)
 			}
+
 			password, err := readPassword(c.InOrStdin(), c.ErrOrStderr(), args[0])
 			if err != nil {
 				return err
 			}
+
 			return t.WithSession(func(ctx context.Context, s *cli.Session, args []string) error {
 				to := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
 				if c.CalledAs() == "set-password" {
@@ -101,6 +104,7 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 			})(c, args)
 		},
 	}
+
 	a.AddConditionalFlags(c, "if the user exists")
 	c.Flags().StringVar(&mechanism,
 		"mechanism", "SCRAM-SHA-512", "set the password only for this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512")
@@ -131,6 +135,7 @@ func readPassword(in io.Reader, prompt io.Writer, user string) (string, error) {
 	} else {
 		line, _ = bufio.NewReader(in).ReadString('\n') // EOF also terminates the line.
 	}
+
 	line = strings.TrimRight(line, "\r\n")
 	if line == "" {
 		return "", errors.New("a password is required: enter it at the prompt or provide it on standard input")
@@ -157,6 +162,7 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 				return cli.Failf("cannot delete %s while logged in as that user, because the connection would close "+
 					"before its delegation tokens are expired: log in as another user", cli.Sanitize(self.User))
 			}
+
 			var all []cli.Result
 			for _, u := range users.Sorted() {
 				if u.Err == nil && !a.PlanOnly() {
@@ -165,6 +171,7 @@ func userDeleteCommand(t *cli.Tool) *cobra.Command {
 					all = append(all, cli.NewResult(u.User, "would be deleted", u.Err, u.ErrMessage))
 				}
 			}
+
 			// Do this last, because users can create tokens until they are deleted.
 			tokens, err := ExpireDeletedUserTokens(ctx, s, &a, all)
 			all = append(all, tokens...)
@@ -192,10 +199,12 @@ func ExpireDeletedUserTokens(
 	if len(deleted) == 0 {
 		return nil, nil
 	}
+
 	results, err := expireUserTokens(ctx, s, a, deleted)
 	for i := range results {
 		results[i].Name = "token " + results[i].Name
 	}
+
 	const hint = "run `troupe token expire --owner NAME`"
 	switch {
 	case err == nil || errors.Is(err, kerr.DelegationTokenAuthDisabled):
