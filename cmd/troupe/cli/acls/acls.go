@@ -28,12 +28,12 @@ type Resource struct {
 }
 
 // ClusterResource is the singleton cluster resource.
-var ClusterResource = Resource{kmsg.ACLResourceTypeCluster, "kafka-cluster"}
+var ClusterResource = Resource{Kind: kmsg.ACLResourceTypeCluster, Name: "kafka-cluster"}
 
 // Resources returns a resource of the given type for each name.
 func Resources(kind kmsg.ACLResourceType, names []string) (all []Resource) {
 	for _, name := range names {
-		all = append(all, Resource{kind, name})
+		all = append(all, Resource{Kind: kind, Name: name})
 	}
 	return all
 }
@@ -60,7 +60,7 @@ type Subject struct {
 func Subjects(p kmsg.ACLPermissionType, principals, hosts []string) (all []Subject) {
 	for _, principal := range orWildcard(principals) {
 		for _, host := range orWildcard(hosts) {
-			all = append(all, Subject{p, principal, host})
+			all = append(all, Subject{Permission: p, Principal: principal, Host: host})
 		}
 	}
 	return all
@@ -87,7 +87,7 @@ func (s Set) ACLs() (all []ACL) {
 	for _, resource := range orWildcard(s.Resources) {
 		for _, subject := range orWildcard(s.Subjects) {
 			for _, o := range orWildcard(s.Operations) {
-				all = append(all, ACL{resource, s.Pattern, subject, o})
+				all = append(all, ACL{Resource: resource, Pattern: s.Pattern, Subject: subject, Operation: o})
 			}
 		}
 	}
@@ -119,7 +119,7 @@ func Create(ctx context.Context, r kmsg.Requestor, all []ACL) (results []Result,
 	}
 
 	for i, item := range resp.Results {
-		results = append(results, Result{all[i], cli.ResponseError(item.ErrorCode, item.ErrorMessage)})
+		results = append(results, Result{ACL: all[i], Err: cli.ResponseError(item.ErrorCode, item.ErrorMessage)})
 	}
 	return results, nil
 }
@@ -136,11 +136,13 @@ func nilIfEmpty(part string) *string {
 func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, err error) {
 	for _, f := range filters {
 		req := kmsg.NewPtrDescribeACLsRequest()
-		req.ResourceType, req.ResourceName = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny), nilIfEmpty(f.Name)
+		req.ResourceType = cmp.Or(f.Kind, kmsg.ACLResourceTypeAny)
+		req.ResourceName = nilIfEmpty(f.Name)
 		req.ResourcePatternType = cmp.Or(f.Pattern, kmsg.ACLResourcePatternTypeAny)
-		req.Principal, req.Host = nilIfEmpty(f.Principal), nilIfEmpty(f.Host)
-		req.Operation, req.PermissionType =
-			cmp.Or(f.Operation, kmsg.ACLOperationAny), cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
+		req.Principal = nilIfEmpty(f.Principal)
+		req.Host = nilIfEmpty(f.Host)
+		req.Operation = cmp.Or(f.Operation, kmsg.ACLOperationAny)
+		req.PermissionType = cmp.Or(f.Permission, kmsg.ACLPermissionTypeAny)
 
 		resp, err := req.RequestWith(ctx, r)
 		if err == nil {
@@ -153,8 +155,10 @@ func Find(ctx context.Context, r kmsg.Requestor, filters []ACL) (found []ACL, er
 		for _, resource := range resp.Resources {
 			for _, a := range resource.ACLs {
 				item := ACL{
-					Resource{resource.ResourceType, resource.ResourceName}, resource.ResourcePatternType,
-					Subject{a.PermissionType, a.Principal, a.Host}, a.Operation,
+					Resource:  Resource{Kind: resource.ResourceType, Name: resource.ResourceName},
+					Pattern:   resource.ResourcePatternType,
+					Subject:   Subject{Permission: a.PermissionType, Principal: a.Principal, Host: a.Host},
+					Operation: a.Operation,
 				}
 				if !slices.Contains(found, item) {
 					found = append(found, item)
@@ -191,11 +195,13 @@ func Delete(ctx context.Context, r kmsg.Requestor, filters []ACL) (results []Res
 		}
 		for _, a := range filterResult.MatchingACLs {
 			item := ACL{
-				Resource{a.ResourceType, a.ResourceName}, a.ResourcePatternType,
-				Subject{a.PermissionType, a.Principal, a.Host}, a.Operation,
+				Resource:  Resource{Kind: a.ResourceType, Name: a.ResourceName},
+				Pattern:   a.ResourcePatternType,
+				Subject:   Subject{Permission: a.PermissionType, Principal: a.Principal, Host: a.Host},
+				Operation: a.Operation,
 			}
 			if !slices.ContainsFunc(results, func(d Result) bool { return d.ACL == item }) {
-				results = append(results, Result{item, cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
+				results = append(results, Result{ACL: item, Err: cli.ResponseError(a.ErrorCode, a.ErrorMessage)})
 			}
 		}
 	}

@@ -31,10 +31,12 @@ func (d aclDiff) changes(f *file) (creations, deletions []change) {
 	endangered := d.endangeredResources(f)
 	before, after := patternsOf(d.current), patternsOf(d.result())
 	isOpen := func(protected patternSet, a acls.ACL) bool {
-		return (d.settings.AllowEveryone || d.settings.hidden) && !protected.covers(pattern{a.Resource, a.Pattern})
+		mayAllowEveryone := d.settings.AllowEveryone || d.settings.hidden
+		return mayAllowEveryone && !protected.covers(pattern{Resource: a.Resource, match: a.Pattern})
 	}
 	risks := func(a acls.ACL, affectsCaller bool) []string {
-		if affectsCaller && slices.ContainsFunc(endangered, patternSet{{a.Resource, a.Pattern}: true}.covers) {
+		selected := patternSet{{Resource: a.Resource, match: a.Pattern}: true}
+		if affectsCaller && slices.ContainsFunc(endangered, selected.covers) {
 			return []string{accessLoss, lockout}
 		}
 		return []string{accessLoss}
@@ -83,10 +85,11 @@ func (d aclDiff) endangeredResources(f *file) (all []pattern) {
 
 	check := func(r acls.Resource, operations ...authz.Operation) {
 		resource := authz.Resource{Kind: authz.Kind(r.Kind), Name: r.Name}
-		if slices.ContainsFunc(operations, func(o authz.Operation) bool {
+		isLost := func(o authz.Operation) bool {
 			return before.Allows(client, o, resource) && !after.Allows(client, o, resource)
-		}) {
-			all = append(all, pattern{r, kmsg.ACLResourcePatternTypeLiteral})
+		}
+		if slices.ContainsFunc(operations, isLost) {
+			all = append(all, pattern{Resource: r, match: kmsg.ACLResourcePatternTypeLiteral})
 		}
 	}
 
@@ -144,7 +147,7 @@ type patternSet map[pattern]bool
 func patternsOf(all []acls.ACL) patternSet {
 	s := patternSet{}
 	for _, a := range all {
-		s[pattern{a.Resource, a.Pattern}] = true
+		s[pattern{Resource: a.Resource, match: a.Pattern}] = true
 	}
 	return s
 }
@@ -152,7 +155,7 @@ func patternsOf(all []acls.ACL) patternSet {
 // covers reports whether one pattern in s selects every resource that p selects.
 func (s patternSet) covers(p pattern) bool {
 	has := func(name string, match kmsg.ACLResourcePatternType) bool {
-		return s[pattern{acls.Resource{Kind: p.Kind, Name: name}, match}]
+		return s[pattern{Resource: acls.Resource{Kind: p.Kind, Name: name}, match: match}]
 	}
 
 	// No prefix covers the wildcard, which selects every name.

@@ -76,7 +76,8 @@ func (p *plan) describeAuthorizer(ctx context.Context) (s authorizerSettings, er
 	for _, c := range all[0].Configs {
 		switch c.Key {
 		case "allow.everyone.if.no.acl.found":
-			s.AllowEveryone, s.hidden = strings.EqualFold(c.MaybeValue(), "true"), c.Value == nil
+			s.AllowEveryone = strings.EqualFold(c.MaybeValue(), "true")
+			s.hidden = c.Value == nil
 		case "super.users":
 			s.SuperUsers, _ = authz.ParseSuperUsers(c.MaybeValue()) // The broker validated the value.
 		}

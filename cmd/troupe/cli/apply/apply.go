@@ -113,7 +113,9 @@ func (a *applier) load(in io.Reader) (*file, error) {
 
 // run applies f, retrying for a.wait, and prints the changes to the output of c.
 func (a *applier) run(ctx context.Context, c *cobra.Command, format string, f *file) error {
-	out, deadline := cli.NewPrinter(c, format), time.Now().Add(a.wait)
+	out := cli.NewPrinter(c, format)
+	deadline := time.Now().Add(a.wait)
+
 	var changes []change
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
 		p := &plan{file: f, prune: a.prune, replaceUncomparable: slices.Contains(a.allow, accessLoss)}

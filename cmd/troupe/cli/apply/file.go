@@ -103,7 +103,8 @@ func (f *file) decode(text []byte) error {
 func checkValues(n *yaml.Node) error {
 	for i, value := range n.Content {
 		name := "an entry"
-		if n.Kind == yaml.MappingNode && i%2 == 1 {
+		isMappingValue := n.Kind == yaml.MappingNode && i%2 == 1 // Content alternates keys and values.
+		if isMappingValue {
 			name = n.Content[i-1].Value
 		}
 
@@ -161,7 +162,9 @@ func (t topic) validate() error {
 	if err := metadata.ValidateTopicName(t.Name); err != nil {
 		return err
 	}
-	if t.Partitions != nil && *t.Partitions < 1 || t.Replicas != nil && *t.Replicas < 1 {
+	invalidPartitions := t.Partitions != nil && *t.Partitions < 1
+	invalidReplicas := t.Replicas != nil && *t.Replicas < 1
+	if invalidPartitions || invalidReplicas {
 		return errors.New("partitions and replicas must be at least 1: omit them to use the defaults")
 	}
 	return nil

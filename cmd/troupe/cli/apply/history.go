@@ -66,13 +66,16 @@ func (h History) isUnchanged(settings map[string]string, v version) bool {
 
 // isUnconfirmedRevert reports whether v returns to earlier resources without a new comment.
 func (h History) isUnconfirmedRevert(settings map[string]string, v version) bool {
-	return h.Contains(settings, v.resources) && !h.isLatest(settings, v.resources) && h.Contains(settings, v.comments)
+	isEarlierVersion := h.Contains(settings, v.resources) && !h.isLatest(settings, v.resources)
+	return isEarlierVersion && h.Contains(settings, v.comments)
 }
 
 // Add returns the changes to settings that record a file and evict the oldest files. A nil value
 // deletes a setting.
 func (h History) Add(settings map[string]string, digests ...string) map[string]*string {
-	changes, entries := map[string]*string{}, h.Entries(settings)
+	changes := map[string]*string{}
+	entries := h.Entries(settings)
+
 	var last int
 	for i, name := range entries {
 		_, _ = fmt.Sscanf(name, h.prefix()+"%d", &last) // A malformed name has no sequence number.

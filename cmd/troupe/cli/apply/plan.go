@@ -105,7 +105,7 @@ func (p *plan) build(ctx context.Context) error {
 // addStep adds a step unless it has no changes.
 func (p *plan) addStep(at phase, changes []change, submit func(ctx context.Context, validateOnly bool) error) {
 	if len(changes) > 0 {
-		p.steps = append(p.steps, step{at, changes, submit})
+		p.steps = append(p.steps, step{phase: at, changes: changes, submit: submit})
 	}
 }
 

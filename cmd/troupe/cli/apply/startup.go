@@ -107,7 +107,8 @@ func (s *StartupFile) Apply(
 	ctx context.Context, t *cli.Tool, ifChanged string, opts ...kgo.Opt,
 ) (output string, err error) {
 	a := s.applier
-	a.tool, a.clientOpts = t, opts
+	a.tool = t
+	a.clientOpts = opts
 	a.ifChanged = ifChanged
 
 	var text strings.Builder

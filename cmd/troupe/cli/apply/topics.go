@@ -145,7 +145,8 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config) {
 	var alters []kadm.AlterConfig
 	var changes []change
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		old, alter := current[name], kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: wanted[name]}
+		old := current[name]
+		alter := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: wanted[name]}
 		if alter.Value == nil {
 			alter.Op = kadm.DeleteConfig
 		} else if old.Source == kmsg.ConfigSourceDynamicTopicConfig && isSameValue(old, *alter.Value) {
@@ -156,7 +157,8 @@ func (p *plan) diffConfigs(t topic, described []kadm.Config) {
 		if topics.CanDeleteRecords(alter, old.MaybeValue()) {
 			c.Requires = []string{dataLoss}
 		}
-		alters, changes = append(alters, alter), append(changes, c)
+		alters = append(alters, alter)
+		changes = append(changes, c)
 	}
 
 	p.addStep(phaseAdd, changes, func(ctx context.Context, validateOnly bool) error {

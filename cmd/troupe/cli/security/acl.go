@@ -41,8 +41,13 @@ type aclRow struct {
 
 func newACLRow(a acls.ACL, err error) aclRow {
 	row := aclRow{
-		a.Principal, a.Host, lowerName(a.Kind), a.Name, lowerName(a.Pattern), lowerName(a.Operation),
-		lowerName(a.Permission), "",
+		Principal:  a.Principal,
+		Host:       a.Host,
+		Resource:   lowerName(a.Kind),
+		Name:       a.Name,
+		Pattern:    lowerName(a.Pattern),
+		Operation:  lowerName(a.Operation),
+		Permission: lowerName(a.Permission),
 	}
 	if err != nil {
 		row.Error = err.Error()

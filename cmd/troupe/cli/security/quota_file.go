@@ -151,7 +151,7 @@ func (r quotaRow) toFileEntry() (w fileEntry) {
 		}
 		rest = strings.TrimPrefix(rest[len(part):], ",")
 		kind, name, _ := strings.Cut(part, "=")
-		w.Entity = append(w.Entity, fileComponent{kind, name})
+		w.Entity = append(w.Entity, fileComponent{Type: kind, Name: name})
 	}
 
 	for _, pair := range r.Quotas {
@@ -177,7 +177,7 @@ func (s QuotaSet) AddSpec(q QuotaSpec) error {
 	var w fileEntry
 	for kind, name := range map[string]*string{"user": q.User, "client-id": q.ClientID, "ip": q.IP} {
 		if name != nil {
-			w.Entity = append(w.Entity, fileComponent{kind, *name})
+			w.Entity = append(w.Entity, fileComponent{Type: kind, Name: *name})
 		}
 	}
 	for key, value := range q.Limits {
@@ -203,19 +203,18 @@ func (s QuotaSet) add(w fileEntry) error {
 			return fmt.Errorf("%q must be a number, got %q", v.Key, text)
 		}
 
-		key := quotaKey{entityKey(e), v.Key}
+		key := quotaKey{entity: entityKey(e), name: v.Key}
 		if _, duplicate := s[key]; duplicate {
 			return fmt.Errorf("duplicate quota %q for %q", v.Key, entityName(e))
 		}
-		s[key] = quota{e, value}
+		s[key] = quota{entity: e, value: value}
 	}
 	return nil
 }
 
 func (f fileEntry) toEntity() (e kadm.ClientQuotaEntity, err error) {
-	if len(f.Entity) == 0 || slices.ContainsFunc(f.Entity, func(p fileComponent) bool {
-		return p.Type == "" || p.Name == ""
-	}) {
+	isIncomplete := func(p fileComponent) bool { return p.Type == "" || p.Name == "" }
+	if len(f.Entity) == 0 || slices.ContainsFunc(f.Entity, isIncomplete) {
 		return nil, errors.New("entity must have a type and a name, as in user=alice or client-id=" + defaultEntityName)
 	}
 

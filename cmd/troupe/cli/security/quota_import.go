@@ -97,7 +97,8 @@ func CurrentQuotas(ctx context.Context, s *cli.Session) (QuotaSet, error) {
 	all := QuotaSet{}
 	for _, q := range described {
 		for _, v := range q.Values {
-			all[quotaKey{entityKey(q.Entity), v.Key}] = quota{sortedEntity(q.Entity), v.Value}
+			key := quotaKey{entity: entityKey(q.Entity), name: v.Key}
+			all[key] = quota{entity: sortedEntity(q.Entity), value: v.Value}
 		}
 	}
 	return all, err
@@ -158,7 +159,8 @@ func SubmitQuotas(ctx context.Context, alter QuotaAlterer, changes []QuotaChange
 	errByEntity := map[string]string{}
 	for _, a := range responses {
 		r := cli.NewResult(entityName(sortedEntity(a.Entity)), "", a.Err, a.ErrMessage)
-		results, errByEntity[entityKey(a.Entity)] = append(results, r), r.Error
+		results = append(results, r)
+		errByEntity[entityKey(a.Entity)] = r.Error
 	}
 
 	for i := range changes {

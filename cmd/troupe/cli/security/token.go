@@ -47,6 +47,16 @@ type secretRow struct {
 	MaxExpiry time.Time `json:"max_expiry"`
 }
 
+func newSecretRow(d kadm.DelegationToken) secretRow {
+	return secretRow{
+		ID:        d.TokenID,
+		Secret:    base64.StdEncoding.EncodeToString(d.HMAC),
+		Owner:     formatPrincipal(d.Owner),
+		Expires:   d.ExpiryTimestamp,
+		MaxExpiry: d.MaxTimestamp,
+	}
+}
+
 func formatPrincipal(p kadm.Principal) string { return p.Type + ":" + p.Name }
 
 func newTokenRow(d kadm.DelegationToken) tokenRow {
@@ -93,10 +103,7 @@ func tokenCreateCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.PrintRows([]secretRow{
-				{token.TokenID, base64.StdEncoding.EncodeToString(token.HMAC), formatPrincipal(token.Owner),
-					token.ExpiryTimestamp, token.MaxTimestamp},
-			})
+			return s.PrintRows([]secretRow{newSecretRow(token)})
 		}),
 	}
 
@@ -127,10 +134,7 @@ func tokenListCommand(t *cli.Tool) *cobra.Command {
 			var secretRows []secretRow
 			for _, d := range all {
 				rows = append(rows, newTokenRow(d))
-				secretRows = append(secretRows, secretRow{
-					d.TokenID, base64.StdEncoding.EncodeToString(d.HMAC), formatPrincipal(d.Owner), d.ExpiryTimestamp,
-					d.MaxTimestamp,
-				})
+				secretRows = append(secretRows, newSecretRow(d))
 			}
 
 			if secrets {

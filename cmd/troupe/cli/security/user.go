@@ -50,8 +50,8 @@ func userListCommand(t *cli.Tool) *cobra.Command {
 			for _, u := range all.Sorted() {
 				row := userRow{User: u.User, Mechanisms: []string{}, Iterations: []int32{}}
 				for _, c := range u.CredInfos {
-					row.Mechanisms, row.Iterations =
-						append(row.Mechanisms, c.Mechanism.String()), append(row.Iterations, c.Iterations)
+					row.Mechanisms = append(row.Mechanisms, c.Mechanism.String())
+					row.Iterations = append(row.Iterations, c.Iterations)
 				}
 				rows = append(rows, row)
 			}
@@ -99,7 +99,11 @@ func userCreateCommand(t *cli.Tool) *cobra.Command {
 				if c.CalledAs() == "set-password" {
 					a.AutoApprove()
 				}
-				change := passwordChange{to, c.Flags().Changed("mechanism"), c.Flags().Changed("iterations")}
+				change := passwordChange{
+					upsert:          to,
+					singleMechanism: c.Flags().Changed("mechanism"),
+					exactIterations: c.Flags().Changed("iterations"),
+				}
 				return change.run(ctx, s, a)
 			})(c, args)
 		},
