@@ -51,6 +51,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			rows := make([]brokerRow, len(all.Brokers))
 			byID := map[int32]*brokerRow{}
 			for i, b := range all.Brokers {
@@ -62,6 +63,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 				}
 				byID[b.NodeID] = &rows[i]
 			}
+
 			all.Topics.EachPartition(func(p kadm.PartitionDetail) {
 				if b := byID[p.Leader]; b != nil {
 					b.Leaders++
@@ -72,6 +74,7 @@ func listCommand(t *cli.Tool) *cobra.Command {
 					}
 				}
 			})
+
 			s.Notef("cluster %s", cli.Sanitize(all.Cluster))
 			return s.PrintRows(rows)
 		}),
@@ -105,11 +108,13 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 				}
 				set = topics.TopicsSet()
 			}
+
 			all, err := cli.ListFromBrokers(ctx, s.Seed(),
 				func(ctx context.Context, id int32) ([]kadm.DescribedLogDir, error) {
 					dirs, err := s.Admin.DescribeBrokerLogDirs(ctx, id, set)
 					return dirs.Sorted(), err
 				})
+
 			var rows []storageRow
 			for _, d := range all {
 				err = errors.Join(err, d.Err)
@@ -117,6 +122,7 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 					rows = append(rows, storageRow{p.Broker, p.Topic, p.Partition, p.Size, p.OffsetLag, p.Dir})
 				}
 			}
+
 			slices.SortStableFunc(rows, func(a, b storageRow) int {
 				return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Topic, b.Topic),
 					cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Broker, b.Broker))

@@ -32,12 +32,14 @@ func fillValue(v reflect.Value, text json.RawMessage, path string) error {
 	case v.Kind() == reflect.Struct:
 		return fillFields(v, text, path)
 	case string(text) == "null":
+		// json.Unmarshal sets a pointer or slice to nil.
 	case v.Kind() == reflect.Pointer && v.Type().Elem().Kind() == reflect.Struct:
 		v.Set(reflect.New(v.Type().Elem()))
 		return fillFields(v.Elem(), text, path)
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
 		return fillList(v, text, path)
 	}
+
 	if err := json.Unmarshal(text, v.Addr().Interface()); err != nil {
 		return cli.Usagef("%s must be of type %s: %w", path, v.Type(), err)
 	}
@@ -49,6 +51,7 @@ func fillList(v reflect.Value, text json.RawMessage, path string) error {
 	if err := json.Unmarshal(text, &parts); err != nil {
 		return cli.Usagef("%s must be a JSON array, [{…}]: %w", path, err)
 	}
+
 	v.Set(reflect.MakeSlice(v.Type(), len(parts), len(parts)))
 	for i, part := range parts {
 		if err := fillFields(v.Index(i), part, fmt.Sprintf("%s[%d]", path, i)); err != nil {
@@ -63,9 +66,11 @@ func fillFields(v reflect.Value, text json.RawMessage, path string) error {
 	if err := json.Unmarshal(text, &given); err != nil {
 		return cli.Usagef("%s must be a JSON object, {…}: %w", path, err)
 	}
+
 	if d, ok := v.Addr().Interface().(defaulter); ok {
 		d.Default()
 	}
+
 	names := exportedFields(v)
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		i := slices.IndexFunc(names, func(field string) bool { return strings.EqualFold(field, name) })

@@ -39,6 +39,7 @@ func quorumCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 				return cli.Failf("the cluster returned no metadata quorum: `troupe broker list` shows its controller")
 			}
@@ -46,6 +47,7 @@ func quorumCommand(t *cli.Tool) *cobra.Command {
 			if err := cli.ResponseError(q.ErrorCode, q.ErrorMessage); err != nil {
 				return err
 			}
+
 			s.Notef("epoch %d, high watermark %d", q.LeaderEpoch, q.HighWatermark)
 			return s.PrintRows(quorumRows(q))
 		}),
@@ -63,6 +65,7 @@ func quorumRows(q kmsg.DescribeQuorumResponseTopicPartition) (rows []quorumRow) 
 		}
 		rows = append(rows, row)
 	}
+
 	slices.SortStableFunc(rows, func(a, b quorumRow) int { return cmp.Compare(a.Node, b.Node) })
 	return rows
 }

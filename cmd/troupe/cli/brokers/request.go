@@ -49,6 +49,7 @@ Produce and Fetch require --to. Produce always uses acks=all, regardless of the 
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error { return o.run(t, c, args) },
 	}
+
 	c.Flags().Int16VarP(&o.version, "version", "v", autoSelect,
 		"request version; -1 selects the latest mutually supported version")
 	c.Flags().Int32Var(&o.brokerID, "to", autoSelect, "ID of the target broker; -1 routes the request automatically")
@@ -64,11 +65,14 @@ func (o *requestOptions) run(t *cli.Tool, c *cobra.Command, args []string) error
 	if err != nil {
 		return err
 	}
+
 	if dryRun, _ := c.Flags().GetBool("dry-run"); dryRun || o.PlanOnly() && !o.isReadOnly(request) {
 		return errors.Join(cli.CommandError(cli.NewPrinter(c, "json").PrintJSON(request)), o.FinishPlan())
 	}
+
 	ctx, cancel := context.WithTimeout(cli.SignalContext(c), t.Timeout)
 	defer cancel()
+
 	versions := kversion.Stable()
 	if o.version != autoSelect {
 		versions.SetMaxKeyVersion(request.Key(), o.version)
@@ -87,11 +91,13 @@ func parseRequest(args []string, in io.Reader) (kmsg.Request, error) {
 	if request == nil {
 		return nil, cli.Usagef("unknown request %q: `troupe broker apis` lists names and keys", args[0])
 	}
+
 	if len(args) > 1 {
 		in = strings.NewReader(args[1])
 	} else if f, ok := in.(*os.File); ok && cli.IsTerminal(f) {
 		return request, nil
 	}
+
 	text, err := io.ReadAll(io.LimitReader(in, maxRequestJSONBytes+1))
 	switch {
 	case err != nil:
@@ -119,12 +125,14 @@ func (o *requestOptions) validate(r kmsg.Request) error {
 	if o.version == autoSelect && r.GetVersion() != 0 {
 		o.version = r.GetVersion()
 	}
+
 	switch {
 	case o.version < autoSelect || o.version > r.MaxVersion():
 		return cli.Usagef("--version for %s must be 0 to %d, got %d", name, r.MaxVersion(), o.version)
 	case o.brokerID < autoSelect, o.brokerID == autoSelect && (name == "Produce" || name == "Fetch"):
 		return cli.Usagef("--to must specify a broker ID: `troupe topic describe` shows partition leaders")
 	}
+
 	r.SetVersion(max(o.version, 0))
 	return nil
 }
@@ -136,6 +144,7 @@ func (o *requestOptions) isReadOnly(r kmsg.Request) bool {
 		return len(m.Topics) == 0 ||
 			!m.AllowAutoTopicCreation && (o.version == autoSelect || o.version >= minAutoCreateFlagVersion)
 	}
+
 	name := kmsg.NameForKey(r.Key())
 	return strings.Contains(name, "Describe") || strings.HasPrefix(name, "List") ||
 		slices.Contains([]string{
@@ -147,6 +156,7 @@ func (o *requestOptions) send(ctx context.Context, s *cli.Session, request kmsg.
 	if err := o.checkVersionSupported(ctx, s, request.Key()); err != nil {
 		return err
 	}
+
 	var to kmsg.Requestor = s.Client
 	if o.brokerID != autoSelect {
 		to = s.Client.Broker(int(o.brokerID))
@@ -164,6 +174,7 @@ func (o *requestOptions) checkVersionSupported(ctx context.Context, s *cli.Sessi
 	if o.version == autoSelect {
 		return nil
 	}
+
 	all, err := s.Admin.ApiVersions(ctx)
 	for _, b := range all.Sorted() {
 		if b.Err != nil || o.brokerID != autoSelect && o.brokerID != b.NodeID {

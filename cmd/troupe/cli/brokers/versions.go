@@ -42,6 +42,7 @@ func apisCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			versions, failed := successfulVersions(all)
 			if release {
 				return errors.Join(s.PrintRows(releaseRows(versions)), failed)
@@ -89,6 +90,7 @@ func apiRows(versions []kadm.BrokerApiVersions) (rows []apiRow) {
 			rows[i].Brokers = append(rows[i].Brokers, b.NodeID)
 		})
 	}
+
 	slices.SortStableFunc(rows, func(a, b apiRow) int { return int(a.Key) - int(b.Key) })
 	return rows
 }
@@ -116,6 +118,7 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 				}
 				return a.FinishPlan()
 			}
+
 			all, err := s.Admin.ApiVersions(ctx)
 			if err != nil {
 				return err
@@ -129,6 +132,7 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 			return err
 		}),
 	}
+
 	c.Flags().StringArrayVarP(&set, "set", "s", nil, "feature level to finalize, as name=level")
 	c.Flags().BoolVar(&downgrade, "downgrade", false, "allow lowering a feature level if no data would be lost")
 	a.AddConditionalFlags(c, "with --set")
@@ -157,16 +161,19 @@ func setFeatures(ctx context.Context, s *cli.Session, set []string, downgrade, d
 		if name == "" || err != nil || level < 0 {
 			return cli.Usagef("%q is not name=level", pair)
 		}
+
 		u := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: int16(level), UpgradeType: upgradeOnly}
 		if downgrade {
 			u.UpgradeType, u.AllowDowngrade = safeDowngrade, true
 		}
 		request.FeatureUpdates = append(request.FeatureUpdates, u)
 	}
+
 	resp, err := request.RequestWith(ctx, s.Client)
 	if err != nil {
 		return err
 	}
+
 	var all []cli.Result
 	for _, u := range request.FeatureUpdates {
 		code, message := resp.ErrorCode, resp.ErrorMessage

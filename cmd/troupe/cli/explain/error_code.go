@@ -28,10 +28,12 @@ func errorCommand() *cobra.Command {
 			if len(args) == 0 {
 				return cli.NewPrinter(c, format).PrintRows(errorRows())
 			}
+
 			found := findError(args[0])
 			if found == nil {
 				return cli.Failf("unknown Kafka error %s", cli.Sanitize(args[0]))
 			}
+
 			e := &Explanation{
 				Subject: fmt.Sprintf("error %d", found.Code),
 				Summary: "is " + found.Message + ": " + found.Description,
@@ -54,6 +56,7 @@ const maxErrorCode = 1000
 // allErrors returns Kafka's errors ordered by code.
 func allErrors() (all []*kerr.Error) {
 	for code := int16(-1); code < maxErrorCode; code++ {
+		// kerr returns UNKNOWN_SERVER_ERROR for an unassigned code.
 		if e := kerr.TypedErrorForCode(code); e != nil && e.Code == code {
 			all = append(all, e)
 		}

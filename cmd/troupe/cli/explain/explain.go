@@ -76,6 +76,7 @@ func (e *Explanation) Print(p *cli.Printer) error {
 		}
 		return p.PrintJSON(e)
 	}
+
 	fmt.Fprintln(p.Out, cli.Sanitize(e.Subject)+" "+e.Summary)
 	PrintCauses(p.Out, e.Causes)
 	return nil

@@ -38,6 +38,7 @@ func lagCommand(t *cli.Tool) *cobra.Command {
 			return run(c, args)
 		},
 	}
+
 	c.Flags().DurationVar(&watch, "watch", 20*time.Second,
 		"maximum sampling duration; sampling ends as soon as the evidence is sufficient")
 	return c
@@ -54,6 +55,7 @@ func explainLag(
 			return explainUnavailableGroup(ctx, survey, name, err)
 		}
 		g.History = history
+
 		// Reading a backlog is expensive, and affects the diagnosis only after a full window.
 		_, final := g.Diagnose()
 		expired := !g.Time.Before(deadline)
@@ -64,6 +66,7 @@ func explainLag(
 				return &Explanation{Subject: name, Summary: summarizeLag(lags), Causes: findings}, nil
 			}
 		}
+
 		if history == nil {
 			s.Notef("sampling the group's commits for up to %s", watch)
 		}
@@ -79,6 +82,7 @@ func sampleGroup(
 ) (diagnosis.Group, []adminclient.PartitionLag, error) {
 	coordinatorCtx, cancel := context.WithTimeout(ctx, coordinatorTimeout)
 	defer cancel()
+
 	d, err := s.Admin.DescribeAnyGroup(coordinatorCtx, name)
 	if err == nil {
 		err = s.Admin.LoadCommitted(coordinatorCtx, d)
@@ -86,12 +90,14 @@ func sampleGroup(
 	if err != nil {
 		return diagnosis.Group{}, nil, err
 	}
+
 	g := diagnosis.Group{Name: name, State: d.State, Members: len(d.Members), Time: time.Now()}
 	for _, m := range d.Members {
 		if m.Epoch != nil && *m.Epoch < *d.AssignmentEpoch {
 			g.Waiting = append(g.Waiting, groups.MemberLabels(m)...)
 		}
 	}
+
 	g.Partitions = evidence.GroupPartitions(d)
 	if err := evidence.LoadOffsets(ctx, s.Client, g.Partitions); err != nil {
 		return g, nil, err
@@ -126,6 +132,7 @@ func summarizeLag(lags []adminclient.PartitionLag) string {
 			drained = drained && p.Lag.Next.Outcome == lag.NoRecord
 		}
 	}
+
 	summary := fmt.Sprintf("has a lag of %s in %d of %s",
 		diagnosis.Count(total, "offset"), lagging, diagnosis.Count(len(lags), "partition"))
 	switch {

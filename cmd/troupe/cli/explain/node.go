@@ -29,12 +29,14 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, a
 	if !ok {
 		return nil, cli.Failf("node %d not found; list the nodes with `troupe broker list`", n.ID)
 	}
+
 	findings, err := diagnosePartitions(ctx, survey, nil, func(p diagnosis.Partition) bool {
 		return slices.Contains(p.Voters, n.ID) || slices.Contains(p.ReadReplicas, n.ID)
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	e := &Explanation{Subject: "node " + arg, Causes: relevantTo(findings, n.ID)}
 	switch {
 	case n.Connected && n.Responds:
@@ -46,6 +48,7 @@ func explainNode(ctx context.Context, _ *cli.Session, survey *evidence.Survey, a
 	default:
 		e.Summary = "is down"
 	}
+
 	leaders := 0
 	for _, p := range survey.Partitions {
 		if p.Leader == n.ID {

@@ -42,6 +42,7 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 	if err != nil {
 		return nil, err
 	}
+
 	var count int32
 	findings, err := diagnosePartitions(ctx, survey, []string{name.Topic}, func(p diagnosis.Partition) bool {
 		count = max(count, p.Partition+1)
@@ -54,12 +55,14 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 		return nil, cli.Failf("%s has no partition %d (partition count: %d)",
 			cli.Sanitize(name.Topic), name.Partition, count)
 	}
+
 	p := survey.Partitions[0]
 	e := &Explanation{Subject: name.String(), Causes: relevantTo(findings, p.Voters...)}
 	if p.Leader < 0 {
 		e.Summary = "has no leader and is unavailable for reads and writes"
 		return e, nil
 	}
+
 	e.Summary = fmt.Sprintf("is led by node %d, with %d of %s in sync",
 		p.Leader, p.InSync, diagnosis.Count(len(p.Voters), "replica"))
 	offsets := []diagnosis.PartitionOffsets{{TopicPartition: name}}
@@ -67,6 +70,7 @@ func explainStuck(ctx context.Context, s *cli.Session, survey *evidence.Survey, 
 		e.Summary += ". Insufficient evidence about transactions: the leader did not return the log offsets"
 		return e, nil
 	}
+
 	e.Summary += fmt.Sprintf("; its log has offsets %d to %d", offsets[0].Start, offsets[0].End)
 	if offsets[0].HasOpenTransaction() {
 		e.Causes = append(e.Causes, diagnosis.DiagnoseTransaction(offsets[0]))

@@ -21,6 +21,7 @@ func withSurvey(
 			return nil, err
 		}
 		defer survey.Client.Close()
+
 		s.Client, s.Admin = survey.Client, adminclient.New(survey.Client)
 		return explain(ctx, s, survey, arg)
 	}
@@ -41,6 +42,7 @@ func diagnosePartitions(
 			return nil, err
 		}
 		survey.Partitions = slices.DeleteFunc(survey.Partitions, func(p diagnosis.Partition) bool { return !match(p) })
+
 		findings := survey.Diagnose()
 		if checks == maxChecks || !diagnosis.Has(findings, diagnosis.NoLeader, diagnosis.ReplicaLagging) {
 			return findings, nil

@@ -35,6 +35,7 @@ func TopCommand(t *cli.Tool) *cobra.Command {
 		Example: "  troupe top\n  troupe top --iterations 1 --interval 10s      # print one ten-second sample",
 		RunE:    func(c *cobra.Command, _ []string) error { return runTop(t, c, w) },
 	}
+
 	c.Flags().DurationVar(&w.interval, "interval", 2*time.Second, "refresh interval")
 	c.Flags().IntVar(&w.rows, "rows", 12, "maximum number of rows per table")
 	c.Flags().IntVarP(&w.iterations, "iterations", "n", 0, "number of reports to print (default: until interrupted)")
@@ -48,12 +49,14 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 	if w.interval < minInterval || w.rows < 1 || w.iterations < 0 {
 		return fmt.Errorf("--interval must be at least %v, --rows at least 1 and --iterations at least 0", minInterval)
 	}
+
 	ctx := cli.SignalContext(c)
 	s, err := t.Connect(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer s.Client.Close()
+
 	before, err := takeSample(ctx, s)
 	tick := time.NewTicker(w.interval)
 	defer tick.Stop()
@@ -63,12 +66,14 @@ func runTop(t *cli.Tool, c *cobra.Command, w *topOptions) error {
 			return nil
 		case <-tick.C:
 		}
+
 		var now sample
 		if now, err = takeSample(ctx, s); err == nil {
 			err = printReport(s, computeRates(before, now, w.rows))
 			before = now
 		}
 	}
+
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -85,10 +90,12 @@ type sample struct {
 func takeSample(ctx context.Context, s *cli.Session) (now sample, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
+
 	now.at = time.Now()
 	if now.ends, err = s.Admin.ListEndOffsets(ctx); err != nil && len(now.ends) == 0 {
 		return now, err
 	}
+
 	listed, err := s.Admin.ListGroups(ctx)
 	if err != nil && len(listed) == 0 {
 		return now, err
@@ -127,6 +134,7 @@ type topReport struct {
 func computeRates(before, now sample, rows int) topReport {
 	seconds := now.at.Sub(before.at).Seconds()
 	perSecond := func(n int64) float64 { return float64(int64(10*float64(n)/seconds+.5)) / 10 }
+
 	m := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
 	for topic, partitions := range now.ends {
 		row, written := topicRate{Topic: topic, Partitions: len(partitions)}, int64(0)
@@ -141,9 +149,11 @@ func computeRates(before, now sample, rows int) topReport {
 		row.ProducedPerSecond = perSecond(written)
 		m.Topics = append(m.Topics, row)
 	}
+
 	for name, group := range now.groups {
 		m.Groups = append(m.Groups, computeGroupRate(name, before.groups[name], group, perSecond))
 	}
+
 	slices.SortFunc(m.Topics, func(a, b topicRate) int {
 		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond),
 			strings.Compare(a.Topic, b.Topic))
@@ -151,6 +161,7 @@ func computeRates(before, now sample, rows int) topReport {
 	slices.SortFunc(m.Groups, func(a, b groupRate) int {
 		return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group))
 	})
+
 	m.Topics, m.Groups = m.Topics[:min(rows, len(m.Topics))], m.Groups[:min(rows, len(m.Groups))]
 	return m
 }
@@ -162,17 +173,20 @@ func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSe
 	for _, p := range before {
 		previous[cli.PartitionName(p.Topic, p.Partition)] = p.Lag
 	}
+
 	var read, written int64
 	for _, p := range now {
 		prev, ok := previous[cli.PartitionName(p.Topic, p.Partition)]
 		if !ok || prev.OffsetLag() == lag.Unknown || p.Lag.OffsetLag() == lag.Unknown {
 			continue
 		}
+
 		written += max(p.Lag.End-prev.End, 0)
 		if prev.Committed >= 0 {
 			read += max(p.Lag.Committed+p.Lag.Completed-prev.Committed-prev.Completed, 0)
 		}
 	}
+
 	row.ConsumedPerSecond = perSecond(read)
 	if netRate := perSecond(read - written); row.Lag > 0 && netRate > 0 {
 		row.CatchUpTime = (time.Duration(float64(row.Lag)/netRate) * time.Second).String()
@@ -185,6 +199,7 @@ func printReport(s *cli.Session, m topReport) error {
 	if cli.IsTerminal(s.Out) && !s.JSON && enableANSI(s.Out) {
 		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
 	}
+
 	if !s.JSON {
 		fmt.Fprintf(s.Out, "%s\n\n", m.At.Format(time.RFC3339))
 	}

@@ -66,6 +66,7 @@ func (e *Explanation) addOngoingCause(d kadm.DescribedTransaction, remaining tim
 		"commit or abort the transaction in the producer",
 		"troupe txn abort " + cli.Sanitize(d.TxnID) + "   # fences the producer",
 	}
+
 	if remaining > 0 {
 		e.AddCause("its producer has neither committed nor aborted it",
 			append(evidence, fmt.Sprintf("it will time out and abort in %s", remaining.Round(time.Second))), remedies)
@@ -84,6 +85,7 @@ func (e *Explanation) addPendingMarkerCauses(ctx context.Context, s *cli.Session
 	if err != nil {
 		return err
 	}
+
 	for _, t := range d.Topics.Sorted() {
 		for _, p := range t.Partitions {
 			if found, ok := topics[t.Topic].Partitions[p]; ok && found.Leader < 0 {
@@ -92,6 +94,7 @@ func (e *Explanation) addPendingMarkerCauses(ctx context.Context, s *cli.Session
 			}
 		}
 	}
+
 	if len(e.Causes) == 0 {
 		e.AddCause("transaction markers are being written", []string{
 			fmt.Sprintf("all partitions have leaders; the coordinator is node %d", d.Coordinator),
@@ -106,6 +109,7 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 	if len(d.Topics) == 0 {
 		return nil
 	}
+
 	stable, err := s.Admin.ListCommittedOffsets(ctx, d.Topics.Topics()...)
 	if err != nil {
 		return err
@@ -114,6 +118,7 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 	if err != nil {
 		return err
 	}
+
 	var blocked []string
 	var records int64
 	for _, t := range d.Topics.Sorted() {
@@ -124,6 +129,7 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 			}
 		}
 	}
+
 	if len(blocked) > 0 {
 		e.Summary += fmt.Sprintf("; read_committed consumers are waiting for %s in %s",
 			diagnosis.Count(records, "offset"), diagnosis.List(blocked))

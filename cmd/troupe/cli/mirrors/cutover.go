@@ -32,6 +32,7 @@ command is interrupted, run it again.`,
   troupe mirror promote old --accept missing-history --yes`,
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
 			o.DryRun, o.QuietMS = approval.PlanOnly(), quiet.Milliseconds()
+
 			deadline := time.Now().Add(wait)
 			status, err := e.Admin.Promote(ctx, name, o)
 			for err == nil && len(status.Blockers) > 0 && canClear(status.Differences) && !o.DryRun &&
@@ -44,6 +45,7 @@ command is interrupted, run it again.`,
 				}
 				status, err = e.Admin.Promote(ctx, name, o)
 			}
+
 			if err == nil {
 				err = printStatus(p, status)
 			}
@@ -63,6 +65,7 @@ command is interrupted, run it again.`,
 			return nil
 		}),
 	}
+
 	approval.AddFlags(c)
 	c.Flags().Lookup("dry-run").Usage = "check for blockers without promoting; exit with code 1 if any exist"
 	c.Flags().DurationVar(&quiet, "quiet-period", 2*time.Second,
@@ -89,6 +92,7 @@ partitions have a leader. The result lists each partition's first missing offset
 transaction. If the command is interrupted, run it again.`,
 		Args: cobra.ExactArgs(1),
 	}
+
 	var topics string
 	addTopicsFlag(c, &topics)
 	c.RunE = e.action(func(ctx context.Context, p *cli.Printer, name string) error {
@@ -96,11 +100,13 @@ transaction. If the command is interrupted, run it again.`,
 		if err != nil {
 			return err
 		}
+
 		status, err := e.Admin.Status(ctx, name)
 		if err != nil {
 			return err
 		}
 		status = status.Filter(selected)
+
 		var open int64
 		for _, part := range status.Partitions {
 			open += part.Transactions
@@ -112,6 +118,7 @@ transaction. If the command is interrupted, run it again.`,
 		}
 		p.Notef("possible loss: %s, all writes of the last %.1f seconds, and %s "+
 			"(counted per partition)", offsets, status.LagSeconds, diagnosis.Count(open, "open transaction"))
+
 		apply, err := confirm(c)
 		if apply {
 			status, err = e.Admin.Promote(ctx, name, mirror.PromoteOptions{Force: true, Topics: topics})
@@ -119,6 +126,7 @@ transaction. If the command is interrupted, run it again.`,
 		if err != nil {
 			return err
 		}
+
 		p.Notef("source records from END onward are not in this cluster; SOURCE-END is the last known source offset")
 		return printStatus(p, status)
 	})
@@ -153,11 +161,13 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 	var flags cli.SourceFlags
 	var approval cli.Approval
 	var report string
+
 	flags.AddFlags(c)
 	approval.AddFlags(c)
 	c.Flags().StringVar(&report, "cutover", "", "file with the JSON status of the promoted mirror")
 	_ = c.MarkFlagRequired("cutover") // The flag exists.
 	c.Args = cobra.ExactArgs(1)
+
 	c.RunE = e.action(func(ctx context.Context, p *cli.Printer, name string) error {
 		text, err := os.ReadFile(report)
 		if err == nil {
@@ -169,11 +179,13 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 		if f.Primary, err = flags.Resolve(); err != nil {
 			return err
 		}
+
 		local, err := e.Tool.Dial(ctx)
 		if err != nil {
 			return err
 		}
 		defer local.Close()
+
 		f.Name, f.Admin, f.Local = name, e.Admin, source.Client{Client: local}
 		switch registry, err := flags.BuiltInRegistry(ctx, e.Tool); {
 		case err == nil:
@@ -182,6 +194,7 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 		case !errors.Is(err, cli.ErrNoRegistry):
 			return err
 		}
+
 		r, err := f.Plan(ctx)
 		switch {
 		case err != nil:
@@ -196,6 +209,7 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 				p.Notef("mirror %s is running; %s had diverged", name, diagnosis.Count(len(r.Diverged), "partition"))
 			}
 		}
+
 		if len(r.Skipped) > 0 {
 			p.Notef("skipped topics remain unchanged and are not mirrored; save their records before you delete them")
 		}

@@ -39,6 +39,7 @@ func blockingError(outcome string, all diff.List) error {
 	if len(blocking) == 0 {
 		return nil
 	}
+
 	remedy := "resolve the blocking differences"
 	kinds := slices.DeleteFunc(slices.Clone(diff.Acceptable), func(kind string) bool {
 		return !slices.ContainsFunc(blocking, func(d diff.Difference) bool { return d.Kind == kind })

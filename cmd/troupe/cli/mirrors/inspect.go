@@ -58,6 +58,7 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 	if len(s.Partitions) == 0 {
 		p.Notef("no topic is mirrored yet, so the lag is unknown; if this persists, check --topics and the problems")
 	}
+
 	for _, part := range s.Partitions {
 		if part.Skipped > 0 {
 			gaps = append(gaps, fmt.Sprintf("%s: the source deleted %s that had not been copied, last %d to %d",
@@ -71,6 +72,7 @@ func printStatus(p *cli.Printer, s mirror.Status) error {
 				fmt.Sprintf("%s: producer %d from offset %d", part.Key(), a.ProducerID, a.FirstOffset))
 		}
 	}
+
 	if len(s.Sync.MovedGroups) > 0 {
 		p.Notef("the offsets of moved groups are not copied for the partitions that they consume on this cluster; " +
 			"to copy them again, delete the groups here before the promotion")
@@ -101,21 +103,25 @@ It exits with code 1 if a finding would block the mirror, or if the source hides
 				return err
 			}
 			defer from.Close()
+
 			o.MirrorOptions, o.Principal = d.options, source.Principal(settings)
 			i, err := migration.Check(ctx, from, o)
 			if err != nil {
 				return err
 			}
+
 			if n := slices.Index(i.Users, o.Principal); n >= 0 {
 				p.Notef("%s is the mirror's user: recreate it only if other clients use it", cli.Sanitize(i.Users[n]))
 				i.Users = slices.Delete(i.Users, n, n+1)
 			}
+
 			var bytes int64
 			for _, t := range i.Topics {
 				bytes += t.Bytes + t.RemoteBytes
 			}
 			p.Notef("%s, %s, %.2f GiB before replication",
 				diagnosis.Count(len(i.Topics), "topic"), diagnosis.Count(i.Groups, "group"), float64(bytes)/(1<<30))
+
 			err = p.PrintSections(i, "", cli.Section{Name: "topics", Rows: i.Topics},
 				listSection("users-to-recreate", i.Users), cli.Section{Name: "findings", Rows: i.Findings},
 				differenceSection(i.Differences))
@@ -128,6 +134,7 @@ It exits with code 1 if a finding would block the mirror, or if the source hides
 			return err
 		}),
 	}
+
 	d.addSelectionFlags(c)
 	addAcceptFlag(c, &o.Accept)
 	c.Flags().BoolVar(&o.Scan, "scan", false, "read all batches instead of the first batch of each partition")
@@ -150,6 +157,7 @@ compares no records. Connect to the source as the mirror's user.`,
 			if v.Parallel < 1 || v.Parallel > maxParallel {
 				return fmt.Errorf("--parallel must be between 1 and %d", maxParallel)
 			}
+
 			settings, err := flags.Resolve()
 			if err != nil {
 				return err
@@ -159,11 +167,13 @@ compares no records. Connect to the source as the mirror's user.`,
 				return err
 			}
 			defer from.Close()
+
 			to, err := e.Tool.Dial(ctx)
 			if err != nil {
 				return err
 			}
 			defer to.Close()
+
 			status, err := e.Admin.Status(ctx, name)
 			if err != nil {
 				return err
@@ -176,6 +186,7 @@ compares no records. Connect to the source as the mirror's user.`,
 			return printVerification(p, r)
 		}),
 	}
+
 	flags.AddFlags(c)
 	addAcceptFlag(c, &v.Accept)
 	c.Flags().StringVar(&v.Topics, "topics", "", "regular expression for the topics to compare (default all)")
@@ -207,10 +218,12 @@ func printVerification(p *cli.Printer, r migration.Result) error {
 	if err != nil {
 		return err
 	}
+
 	if r.Records > 0 {
 		p.Notef("no difference in %s of %s",
 			diagnosis.Count(r.Records, "record"), diagnosis.Count(len(r.Partitions), "partition"))
 	}
+
 	var uncopied int64
 	for _, c := range r.Partitions {
 		uncopied += c.Uncopied

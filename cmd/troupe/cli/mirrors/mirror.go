@@ -35,9 +35,11 @@ destination cluster.`,
   troupe mirror status old
   troupe mirror promote old --yes`,
 	}
+
 	e.Tool.AddConnectionFlags(c)
 	c.PersistentFlags().StringVarP(&e.format, "format", "o", "text",
 		"output format: text, json or awk (tab-separated, no header)")
+
 	c.AddCommand(e.checkCommand(), e.createCommand(), e.updateCommand(), e.listCommand(), e.statusCommand(),
 		e.verifyCommand(), e.promoteCommand(), e.reverseCommand(), e.failbackCommand(),
 		e.changeCommand("pause", "paused", "Stop copying until the mirror is resumed",
@@ -91,6 +93,7 @@ func (e *Env) deleteCommand() *cobra.Command {
 				p.Notef("mirror %s and its cutover report would be deleted; its topics would remain", name)
 				return approval.FinishPlan()
 			}
+
 			if err := e.Admin.Delete(ctx, name); err != nil {
 				return err
 			}
@@ -152,6 +155,7 @@ func (d *definitionFlags) applyOverrides(o *metadata.MirrorOptions) error {
 		return fmt.Errorf("invalid --start-time %q: use a time such as 2026-01-31T12:00:00Z or an age such as 24h",
 			d.start)
 	}
+
 	if o.TopicConfigs == nil {
 		o.TopicConfigs = make(map[string]string)
 	}
@@ -176,6 +180,7 @@ func (e *Env) createCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			d.options.SyncIntervalMS = d.intervalMS()
 			if err := d.applyOverrides(&d.options); err != nil {
 				return err
@@ -197,6 +202,7 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 			if err != nil {
 				return err
 			}
+
 			o := &status.Options
 			setIfChanged(c, "topics", &o.Topics, d.options.Topics)
 			setIfChanged(c, "exclude-topics", &o.ExcludeTopics, d.options.ExcludeTopics)
@@ -211,6 +217,7 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 			if err := d.applyOverrides(o); err != nil {
 				return err
 			}
+
 			change := mirror.Definition{Options: o}
 			if d.source.IsSet() {
 				from, err := d.source.Resolve()
@@ -221,6 +228,7 @@ func (e *Env) updateCommand() (c *cobra.Command) {
 			}
 			return e.Admin.Update(ctx, name, change)
 		})
+
 	c.Long = `Change the options that you specify. Any source flag replaces all connection settings, including the
 credentials. Topic patterns affect only discovery: to remove a topic from the mirror, exclude it and
 then delete it. The start time affects only new and recopied partitions, and the replication factor

@@ -36,12 +36,14 @@ are lost. Consumers of this cluster see a truncation, so stop them until the par
 					"and running consumers would reset their position", key)
 				return approval.FinishPlan()
 			}
+
 			if err := e.Admin.Recopy(ctx, name, key.Topic, key.Index); err != nil {
 				return err
 			}
 			return p.PrintResults([]cli.Result{cli.NewResult(key.String(), "recopying", nil, "")})
 		}),
 	}
+
 	c.Flags().StringVar(&key.Topic, "topic", "", "topic of the partition")
 	c.Flags().Int32Var(&key.Index, "partition", 0, "index of the partition")
 	_ = c.MarkFlagRequired("topic")

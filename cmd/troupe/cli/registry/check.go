@@ -43,6 +43,7 @@ func (r *registry) schemaCheckCommand() *cobra.Command {
 			return errors.Join(s.PrintRows([]compatibilityResult{v}), v.asError())
 		}),
 	}
+
 	d.addFlags(c)
 	c.Flags().VarP(&against, versionFlag,
 		"v", "version to check against: a number, latest, or all (the versions that the "+
@@ -62,6 +63,7 @@ func (r compatibilityResult) asError() error {
 	if r.Compatible {
 		return nil
 	}
+
 	text := fmt.Sprintf("the schema is not compatible with %s (`troupe registry compatibility-level get` "+
 		"shows the required level)", cli.Sanitize(r.Subject))
 	for _, reason := range r.Reasons[:min(len(r.Reasons), maxPrintedReasons)] {

@@ -87,6 +87,7 @@ func (r *registry) contextListCommand() *cobra.Command {
 			if err := cmp.Or(err, s.reserveRows(len(all), "")); err != nil {
 				return requestFailure(err)
 			}
+
 			slices.Sort(all)
 			rows := make([]contextRow, len(all))
 			err = forEachConcurrently(ctx, all, func(ctx context.Context, i int, name string) (err error) {
@@ -128,6 +129,7 @@ func (r *registry) contextDeleteCommand() *cobra.Command {
 			if err != nil {
 				return requestFailure(err)
 			}
+
 			var all []cli.Result
 			for _, name := range args {
 				name = canonicalContext(name)

@@ -47,6 +47,7 @@ func (r *registry) schemaCreateCommand() *cobra.Command {
 			return o.registerSchema(ctx, s, args[0])
 		}),
 	}
+
 	o.addFlags(c)
 	c.Flags().IntVar(&o.id, "id", 0, "schema ID to assign (IMPORT mode only)")
 	c.Flags().IntVar(&o.version, versionFlag, 0, "version to assign (IMPORT mode only)")
@@ -62,10 +63,12 @@ func (o *createOptions) registerSchema(ctx context.Context, s *session, subject 
 	if err != nil {
 		return requestFailure(err)
 	}
+
 	registered, err := s.findByContent(ctx, subject, o.schema)
 	if err != nil {
 		return cli.Failf("schema registered with ID %d, but its version lookup failed: %s", id, describeError(err))
 	}
+
 	return errors.Join(s.PrintRows([]schemaRow{{subject, registered.Version, id, o.schema.Type.String()}}),
 		o.checkOptionsApplied(id, registered))
 }
@@ -97,6 +100,7 @@ func (o *createOptions) printPlan(ctx context.Context, s *session, subject strin
 			newResult(subject, fmt.Sprintf("schema already registered as version %d", existing.Version), err),
 		})
 	}
+
 	v, err := s.testCompatibility(ctx, subject, allVersions, o.schema)
 	if isNotFoundOrUnsupported(err) { // Karapace can only check against a single version.
 		v, err = s.testCompatibility(ctx, subject, latestVersion, o.schema)

@@ -37,10 +37,14 @@ func (d *deleteOptions) execute(remove func(sr.DeleteHow) error) error {
 	if d.PlanOnly() {
 		return nil
 	}
+
+	// The soft delete reports "not found" for an item that is already soft-deleted, which must not
+	// prevent its permanent deletion.
 	err := remove(sr.SoftDelete)
 	if !d.permanent || err != nil && !isNotFoundOrUnsupported(err) {
 		return err
 	}
+
 	deleted := err == nil || hasErrorCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted)
 	if err = remove(sr.HardDelete); err != nil && deleted {
 		return errors.New("soft-deleted, but permanent deletion failed: " + describeError(err))
@@ -103,6 +107,7 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 				return cli.Usagef("--permanent requires a version number, because latest refers to another version " +
 					"after the soft delete")
 			}
+
 			found, err := s.fetchVersion(withDeleted(ctx, d.permanent), args[0], v)
 			if err == nil {
 				err = d.execute(func(how sr.DeleteHow) error {
@@ -113,6 +118,7 @@ func (r *registry) schemaDeleteCommand() *cobra.Command {
 				newResult(args[0], fmt.Sprintf("version %d (id %d) %s", found.Version, found.ID, d.resultText()), err))
 		}),
 	}
+
 	v.addFlag(c, "version number, or latest")
 	_ = c.MarkFlagRequired(versionFlag) // The flag is defined above.
 	d.addDeleteFlags(c)

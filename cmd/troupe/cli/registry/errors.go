@@ -48,6 +48,7 @@ func describeError(err error) string {
 	if resp, ok := errors.AsType[*sr.ResponseError](err); ok {
 		return describeResponseError(resp)
 	}
+
 	urlErr, isURLErr := errors.AsType[*url.Error](err)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -74,11 +75,13 @@ func describeResponseError(resp *sr.ResponseError) string {
 	if resp.StatusCode < http.StatusBadRequest {
 		return "the registry returned a redirect, which is not followed; check the registry URL"
 	}
+
 	message := http.StatusText(resp.StatusCode)
 	if resp.ErrorCode != 0 {
 		message = cmp.Or(resp.Message, message)
 	}
 	text := fmt.Sprintf("the registry returned HTTP %d: %s", resp.StatusCode, cli.Sanitize(message))
+
 	hint := hintsByCode[resp.ErrorCode]
 	// A 404xx code means that the endpoint exists.
 	if hint == "" && resp.ErrorCode/100 != http.StatusNotFound {

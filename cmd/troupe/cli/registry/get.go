@@ -67,6 +67,7 @@ func (r *registry) schemaGetCommand() *cobra.Command {
 			return g.printDetails(s, found)
 		}),
 	}
+
 	g.addFlags(c)
 	g.version.addFlag(c, "version number, or latest")
 	addDeletedFlag(c, &g.deleted)
@@ -111,10 +112,12 @@ func (s *session) findByID(ctx context.Context, id int, subject string) (schemaD
 	if err != nil {
 		return schemaDetails{}, err
 	}
+
 	all, err := s.versionsUsingID(ctx, id)
 	if err != nil && !hasErrorCode(err, sr.ErrSchemaNotFound) { // All versions that used it may be deleted.
 		return schemaDetails{}, err
 	}
+
 	if subject != "" {
 		_, name := splitSubject(subject)
 		all = slices.DeleteFunc(all, func(v sr.SubjectVersion) bool {
@@ -154,6 +157,7 @@ func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 		}
 		return s.PrintRows(rows)
 	}
+
 	var rows []schemaRow
 	for _, v := range t.Versions {
 		rows = append(rows, schemaRow{v.Subject, v.Version, t.ID, t.Type})
@@ -161,6 +165,7 @@ func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 	if len(rows) == 0 {
 		s.Notef("Schema %d exists, but no subject uses it. Use --deleted to show deleted versions.", t.ID)
 	}
+
 	if err := s.PrintRows(rows); err != nil || !s.IsText() {
 		return err
 	}

@@ -37,15 +37,18 @@ TROUPE_X_FROM_TOKEN to a bearer token.`,
   troupe registry import --from https://registry.example.com`,
 		Args: cobra.NoArgs,
 	}
+
 	c.RunE = r.withSession(func(_ context.Context, s *session, _ []string) error {
 		if r.context != "" {
 			return cli.Usagef("import copies all contexts: omit --context")
 		}
+
 		client, err := r.tool.SourceRegistryClient(from, caFile, maxResponseBytes)
 		if err != nil {
 			return err
 		}
 		defer client.Close()
+
 		result, err := runImport(cli.SignalContext(c), endpoint{sourceName, client, r.tool.Timeout, s.Printer},
 			endpoint{"destination", s.Client, r.tool.Timeout, s.Printer}, dryRun, reuseIDs)
 		if err != nil {
@@ -53,6 +56,7 @@ TROUPE_X_FROM_TOKEN to a bearer token.`,
 		}
 		return s.PrintRows([]importResult{result})
 	})
+
 	c.Flags().StringVar(&from, "from", "", "URL of the source registry")
 	c.Flags().StringVar(&caFile, "from-ca", "", "PEM file with additional CA certificates for the source")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check for conflicts and count the changes without applying them")
@@ -77,6 +81,7 @@ func runImport(ctx context.Context, from, to endpoint, dryRun, reuseIDs bool) (i
 	if err := from.warnUnusable(source); err != nil {
 		return importResult{}, err
 	}
+
 	p, err := to.plan(ctx, source)
 	if err == nil && p.reusedIDs > 0 && !reuseIDs {
 		err = fmt.Errorf("the destination may have used %d of these IDs for permanently deleted schemas, whose "+
@@ -85,6 +90,7 @@ func runImport(ctx context.Context, from, to endpoint, dryRun, reuseIDs bool) (i
 	if err != nil {
 		return importResult{}, fmt.Errorf("%w; nothing was changed", err)
 	}
+
 	result := importResult{
 		Versions: len(source.versions), New: len(p.register), Deleted: len(p.softDelete),
 		Settings: len(p.configs) + len(p.modes), Result: "dry run",
@@ -92,6 +98,7 @@ func runImport(ctx context.Context, from, to endpoint, dryRun, reuseIDs bool) (i
 	if dryRun {
 		return result, nil
 	}
+
 	for _, step := range []func(context.Context, *importPlan) error{
 		to.enterImportMode, to.copyVersions, to.copySettings, to.verify, to.leaveImportMode,
 	} {
@@ -114,6 +121,7 @@ func (e endpoint) warnUnusable(source *snapshot) error {
 	if err != nil {
 		return fmt.Errorf("check the source's versions: %w", err)
 	}
+
 	state.ReviewVersions(migration.LocalFormats{}, func(subject, detail string) {
 		e.printer.Notef("warning: %s: %s", subject, cli.EscapeNonPrintable(detail))
 	})
@@ -130,6 +138,7 @@ func (e endpoint) plan(ctx context.Context, source *snapshot) (*importPlan, erro
 	if len(p.conflicts) == 0 {
 		return p, nil
 	}
+
 	for _, conflict := range p.conflicts[:min(len(p.conflicts), maxConflictsShown)] {
 		e.printer.Notef("conflict: %s", cli.EscapeNonPrintable(conflict))
 	}
@@ -160,6 +169,9 @@ func (e endpoint) copyVersions(ctx context.Context, p *importPlan) error {
 		}
 		step()
 	}
+
+	// Deletion runs in reverse order, because a registry refuses to delete a version that is still
+	// referenced.
 	step = e.newProgress("versions soft-deleted", len(p.softDelete))
 	for _, v := range slices.Backward(p.softDelete) {
 		if err := e.do(ctx, http.MethodDelete, v.path(), nil, nil); err != nil {
@@ -181,6 +193,7 @@ func (e endpoint) copySettings(ctx context.Context, p *importPlan) error {
 		}
 		step()
 	}
+
 	for _, subject := range p.modes {
 		if err := e.setMode(ctx, subject, p.subjectMode(subject)); err != nil {
 			return err
@@ -208,11 +221,13 @@ func (e endpoint) leaveImportMode(ctx context.Context, p *importPlan) error {
 		if !isContextScope(scope) || !p.written[scope] && p.destination.scopes[scope].mode != model.Import {
 			continue
 		}
+
 		err := e.do(ctx, http.MethodDelete, scopePath("/mode", scope), nil, nil,
 			sr.RawParams(url.Values{"skipIds": {"true"}})) // The source does not list permanently deleted IDs.
 		if err != nil && !isNotFoundOrUnsupported(err) {
 			return err
 		}
+
 		s, err := e.readSettings(ctx, scope)
 		if err == nil && s.mode != model.ReadWrite {
 			err = e.setMode(ctx, scope, model.ReadWrite)

@@ -33,6 +33,7 @@ func planImport(source, destination *snapshot) *importPlan {
 		source: source, destination: destination,
 		written: map[string]bool{}, visited: map[versionKey]bool{}, identifiers: map[string]*storedVersion{},
 	}
+
 	shared := map[string]bool{} // scopes with versions that are not from the source
 	for key, v := range destination.versions {
 		for _, name := range identifiersOf(v) {
@@ -42,15 +43,19 @@ func planImport(source, destination *snapshot) *importPlan {
 			shared[key.Subject], shared[model.ContextOf(key.Subject)] = true, true
 		}
 	}
+
 	for _, v := range slices.SortedFunc(maps.Values(source.versions), func(a, b *storedVersion) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	}) {
 		p.planVersion(v)
 	}
+
 	scopes := slices.Sorted(maps.Keys(source.scopes))
 	for _, scope := range scopes {
 		p.planConfig(scope, shared[scope])
 	}
+
+	// planMode depends on the scopes that the versions and configurations mark as written.
 	for _, scope := range scopes {
 		p.planMode(scope)
 	}
@@ -96,6 +101,7 @@ func (p *importPlan) planVersion(v *storedVersion) {
 		return
 	}
 	p.visited[v.versionKey] = true
+
 	existing := p.destination.versions[v.versionKey]
 	for _, r := range v.References {
 		if target := p.source.versions[v.resolve(r)]; target != nil {
@@ -107,6 +113,7 @@ func (p *importPlan) planVersion(v *storedVersion) {
 			p.conflictf("%s references %s, which exists only in the destination", v, other)
 		}
 	}
+
 	switch {
 	case existing == nil:
 		p.planRegistration(v)
@@ -115,6 +122,7 @@ func (p *importPlan) planVersion(v *storedVersion) {
 	case existing.deleted && !v.deleted:
 		p.conflictf("%s is deleted in the destination", v)
 	}
+
 	if v.deleted && (existing == nil || !existing.deleted) {
 		p.softDelete = append(p.softDelete, v)
 		p.markWritten(v.Subject)
@@ -125,6 +133,7 @@ func (p *importPlan) planRegistration(v *storedVersion) {
 	if p.identifiers[identifiersOf(v)[0]] == nil && int(v.ID) <= p.destination.scopes[model.ContextOf(v.Subject)].deletedID {
 		p.reusedIDs++
 	}
+
 	for _, name := range identifiersOf(v) {
 		if other := p.identifiers[name]; other == nil {
 			p.identifiers[name] = v
@@ -132,6 +141,7 @@ func (p *importPlan) planRegistration(v *storedVersion) {
 			p.conflictf("%s: %s already identifies the different schema of %s", v, name, other)
 		}
 	}
+
 	p.register = append(p.register, v)
 	p.markWritten(v.Subject)
 }
@@ -141,6 +151,7 @@ func (p *importPlan) planConfig(scope string, shared bool) {
 	if config.ValidateFields != nil && *config.ValidateFields {
 		p.conflictf("%s uses validateFields, which Troupe does not support", describeScope(scope))
 	}
+
 	differing := jsonFields(config)
 	maps.DeleteFunc(differing, func(name string, want any) bool {
 		isDefault := want == (name == "validateNewSchemas") // The other flags are false by default.
@@ -149,6 +160,7 @@ func (p *importPlan) planConfig(scope string, shared bool) {
 	if len(differing) == 0 {
 		return
 	}
+
 	if shared {
 		p.conflictf("%s has other schemas in the destination, and differs in the settings %v",
 			describeScope(scope), slices.Sorted(maps.Keys(differing)))
@@ -173,6 +185,9 @@ func (p *importPlan) planMode(scope string) {
 	if p.written[scope] && !writable && have != want {
 		p.conflictf("%s has the mode %s in the destination; reset it", describeScope(scope), have)
 	}
+
+	// enterImportMode overwrites the mode of a written subject, so even an equal mode must be set
+	// again.
 	if want != "" && (want != have || p.written[scope]) {
 		p.modes = append(p.modes, scope)
 	}

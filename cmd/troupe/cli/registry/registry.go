@@ -40,11 +40,13 @@ by ID. If the registry supports contexts, select one with --context NAME.`,
   troupe registry schema get orders-value --print-schema
   troupe registry schema check-compatibility orders-value --schema order.avsc`,
 	}
+
 	t.AddFlags(c)
 	f := c.PersistentFlags()
 	f.Lookup("timeout").Usage = "total timeout for all registry requests"
 	f.StringVarP(&r.url, "registry", "R", "", "schema registry URL (overrides schema.registry.url)")
 	f.StringVar(&r.context, "context", "", "registry context, such as .staging")
+
 	c.AddCommand(r.subjectCommand(), r.schemaCommand(), r.settingCommand(compatibilitySetting),
 		r.settingCommand(modeSetting), r.contextCommand(), r.importCommand())
 	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -86,11 +88,13 @@ func (r *registry) withSession(
 		if err := r.validateFlags(c); err != nil {
 			return err
 		}
+
 		client, err := r.tool.RegistryClient(cli.SignalContext(c), r.url, maxResponseBytes)
 		if err != nil {
 			return err
 		}
 		defer client.Close()
+
 		ctx, cancel := context.WithTimeout(cli.SignalContext(c), r.tool.Timeout)
 		defer cancel()
 		s := &session{Printer: cli.NewPrinter(c, format), Client: client, context: canonicalContext(r.context)}

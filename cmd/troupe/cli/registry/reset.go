@@ -25,6 +25,7 @@ func (r *registry) settingResetCommand(k setting) *cobra.Command {
 			if len(args) == 0 && !includeGlobal {
 				return cli.Usagef("specify a SUBJECT or --global")
 			}
+
 			var found []resetPlan
 			for _, subject := range targetSubjects(args, includeGlobal) {
 				found = append(found, k.planReset(ctx, s, subject))
@@ -32,6 +33,7 @@ func (r *registry) settingResetCommand(k setting) *cobra.Command {
 			if !slices.ContainsFunc(found, func(item resetPlan) bool { return item.otherFields != "" }) {
 				a.AutoApprove()
 			}
+
 			var all []cli.Result
 			for _, item := range found {
 				all = append(all, k.applyReset(ctx, s, item, a.PlanOnly()))
@@ -39,6 +41,7 @@ func (r *registry) settingResetCommand(k setting) *cobra.Command {
 			return s.printOutcome(a, all...)
 		}),
 	}
+
 	if k.relatedConfig != "" {
 		c.Long = fmt.Sprintf("Resetting the %s also deletes the configuration stored with it: %s.\n"+
 			"If any subject has such configuration, the command requires --yes.", k.flag, k.relatedConfig)
@@ -78,6 +81,7 @@ func (st setting) applyReset(ctx context.Context, s *session, item resetPlan, pl
 	case err == nil:
 		err = s.Do(ctx, http.MethodDelete, st.pathFor(item.subject), nil, nil)
 	}
+
 	return newResult(name,
 		"reset, was "+item.value+cli.IfElse(item.otherFields != "", ", also removed "+item.otherFields, ""), err)
 }

@@ -65,6 +65,7 @@ func (s *session) listVersions(
 			return nil, nil, err
 		}
 	}
+
 	found, missing := make([][]sr.SubjectVersion, len(subjects)), make([]cli.Result, len(requested))
 	err = forEachConcurrently(ctx, subjects, func(ctx context.Context, i int, subject string) error {
 		numbers, err := s.SubjectVersions(ctx, subject)
@@ -75,6 +76,7 @@ func (s *session) listVersions(
 		case hasErrorCode(err, sr.ErrSubjectNotFound): // The subject was deleted concurrently.
 			return nil
 		}
+
 		if err := cmp.Or(err, s.reserveRows(len(numbers), subject)); err != nil {
 			return err
 		}
@@ -102,6 +104,7 @@ func (s *session) printVersions(ctx context.Context, all []sr.SubjectVersion) er
 	if err != nil {
 		return requestFailure(err)
 	}
+
 	slices.SortFunc(rows, func(a, b schemaRow) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
@@ -129,6 +132,7 @@ func (r *registry) schemaReferencesCommand() *cobra.Command {
 			return s.printVersions(ctx, all)
 		}),
 	}
+
 	v.addFlag(c, "version number, or latest")
 	addDeletedFlag(c, &deleted)
 	return c
@@ -140,11 +144,13 @@ func (s *session) findReferrers(ctx context.Context, subject string, v version) 
 	if err != nil {
 		return nil, err
 	}
+
 	var ids []int
 	err = s.Do(ctx, http.MethodGet, versionPath(subject, to.Version)+"/referencedby", nil, &ids)
 	if err := cmp.Or(err, s.reserveRows(len(ids), "")); err != nil {
 		return nil, err
 	}
+
 	found := make([][]sr.SubjectVersion, len(ids))
 	err = forEachConcurrently(withSubjectContext(ctx, subject), ids, func(ctx context.Context, i, id int) (err error) {
 		found[i], err = s.versionsUsingID(ctx, id)

@@ -60,11 +60,13 @@ func (i *schemaInput) loadSchema(c *cobra.Command, _ []string) (err error) {
 	if i.file == "" {
 		return errors.New("--schema is required: specify a file, or - for standard input")
 	}
+
 	kind, known := schemaTypes[strings.ToLower(cmp.Or(i.kind, strings.TrimPrefix(filepath.Ext(i.file), ".")))]
 	if !known {
 		return errors.New("cannot determine the schema type: use --type avro, protobuf or json")
 	}
 	i.schema.Type = kind
+
 	if i.file == "-" {
 		i.schema.Schema, err = readText(c.InOrStdin())
 	} else {
@@ -73,6 +75,7 @@ func (i *schemaInput) loadSchema(c *cobra.Command, _ []string) (err error) {
 	if err != nil {
 		return fmt.Errorf("--schema: %w", err)
 	}
+
 	if i.schema.References, err = parseReferences(i.references); err != nil {
 		return fmt.Errorf("--references: %w", err)
 	}
@@ -124,6 +127,7 @@ func parseReferences(given []string) (all []sr.SchemaReference, err error) {
 			all = append(all, sr.SchemaReference{Name: m[1], Subject: m[2], Version: n})
 			continue
 		}
+
 		more, err := readReferenceFile(item)
 		if err != nil {
 			return nil, fmt.Errorf("%q is neither NAME:SUBJECT:VERSION nor a valid reference file: %w", item, err)
@@ -147,6 +151,7 @@ func readReferenceFile(path string) (all []sr.SchemaReference, err error) {
 	default:
 		all = parseReferenceLines(text)
 	}
+
 	for i, item := range all {
 		if err == nil && (item.Name == "" || item.Subject == "" || item.Version < 1) {
 			err = fmt.Errorf("entry %d must have a name, a subject and a positive version", i+1)
@@ -160,7 +165,7 @@ func readReferenceFile(path string) (all []sr.SchemaReference, err error) {
 func parseReferenceLines(text string) (all []sr.SchemaReference) {
 	for line := range strings.Lines(text) {
 		switch words := strings.Fields(line); len(words) {
-		case 0:
+		case 0: // Blank lines are ignored.
 		case 3:
 			n, _ := strconv.Atoi(words[2]) // The caller rejects version 0.
 			all = append(all, sr.SchemaReference{Name: words[0], Subject: words[1], Version: n})
@@ -175,6 +180,7 @@ func parseProperties(given []string) (*sr.SchemaMetadata, error) {
 	if len(given) == 0 {
 		return nil, nil
 	}
+
 	all := map[string]string{}
 	for _, item := range given {
 		name, value, pair := strings.Cut(item, "=")

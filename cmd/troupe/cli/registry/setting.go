@@ -101,15 +101,17 @@ func (st setting) requestEntry(
 	if err := s.Do(ctx, method, st.pathFor(subject), body, &resp); err != nil {
 		return e, err
 	}
+
 	for name, value := range resp {
 		switch {
-		case string(value) == "null":
+		case string(value) == "null": // The field is not set.
 		case name == "compatibilityLevel", name == st.field:
 			err = cmp.Or(err, json.Unmarshal(value, &e.value))
 		case st.relatedConfig != "":
 			e.otherFields = append(e.otherFields, name)
 		}
 	}
+
 	const maxValueBytes = 64
 	if err != nil || e.value == "" && e.otherFields == nil || len(e.value) > maxValueBytes {
 		return settingEntry{}, errInvalidResponse
@@ -163,6 +165,7 @@ func (r *registry) settingGetCommand(k setting) *cobra.Command {
 					rows = append(rows, settingRow{displayName(subject), value})
 				}
 			}
+
 			if len(rows) == 0 && !s.JSON {
 				return cli.JoinFailures(failed)
 			}
@@ -178,10 +181,12 @@ func (st setting) getValue(ctx context.Context, s *session, subject string) (str
 	if subject == globalSubject {
 		return st.effectiveValue(ctx, s, subject)
 	}
+
 	override, err := st.requestEntry(ctx, s, http.MethodGet, subject, nil)
 	if override.value != "" || err != nil && !isNotFoundOrUnsupported(err) {
 		return override.value, err
 	}
+
 	if _, err := s.SubjectVersions(ctx, subject); err != nil {
 		return "", err
 	}
@@ -213,12 +218,14 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 			if force {
 				ctx = sr.WithParams(ctx, sr.Force)
 			}
+
 			planText := "would be " + value
 			if value == k.purgeValue {
 				planText += ", and the registry may permanently purge its soft-deleted schemas"
 			} else {
 				a.AutoApprove()
 			}
+
 			var all []cli.Result
 			for _, subject := range targetSubjects(args, includeGlobal) {
 				if a.PlanOnly() {
@@ -230,6 +237,7 @@ func (r *registry) settingSetCommand(k setting) *cobra.Command {
 			return s.printOutcome(a, all...)
 		}),
 	}
+
 	c.Flags().StringVar(&value, k.flag, "", strings.Join(k.values, ", "))
 	_ = c.RegisterFlagCompletionFunc(k.flag, cobra.FixedCompletions(k.values, cobra.ShellCompDirectiveNoFileComp))
 	c.Flags().BoolVar(&includeGlobal, "global", false, "also set the global value")

@@ -83,6 +83,7 @@ func (s *snapshot) add(v *storedVersion) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.versions[v.versionKey] = v
+
 	s.bytes += rowOverheadBytes + len(v.Subject) + len(v.Text) + len(v.Metadata) + len(v.RuleSet)
 	for _, r := range v.References {
 		s.bytes += rowOverheadBytes + len(r.Name) + len(r.Subject)
@@ -118,6 +119,7 @@ func (e endpointError) Unwrap() error { return e.cause }
 func (e endpoint) do(ctx context.Context, method, path string, body, into any, params ...sr.Param) error {
 	ctx, cancel := context.WithTimeout(sr.WithParams(ctx, params...), e.timeout)
 	defer cancel()
+
 	err := e.client.Do(ctx, method, path, body, into)
 	if resp, ok := errors.AsType[*sr.ResponseError](err); ok && e.name == sourceName &&
 		resp.StatusCode == http.StatusUnauthorized {
@@ -158,6 +160,7 @@ func (e endpoint) listScopes(ctx context.Context) (scopes []string, err error) {
 	if !slices.Contains(contexts, defaultContext) {
 		contexts = append(contexts, defaultContext)
 	}
+
 	for _, name := range contexts {
 		var subjects []string
 		prefix := model.ContextPrefix(name)
@@ -165,6 +168,7 @@ func (e endpoint) listScopes(ctx context.Context) (scopes []string, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		scopes = append(scopes, prefix)
 		for _, subject := range subjects {
 			if !isSubject(subject) {
@@ -175,6 +179,7 @@ func (e endpoint) listScopes(ctx context.Context) (scopes []string, err error) {
 			}
 		}
 	}
+
 	slices.Sort(scopes)
 	return slices.Compact(scopes), nil
 }
@@ -186,6 +191,7 @@ func (e endpoint) read(ctx context.Context, extra []string) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	scopes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(listed, extra))))
 	s := &snapshot{versions: map[versionKey]*storedVersion{}, scopes: map[string]scopeSettings{}}
 	step := e.newProgress("subjects and contexts read", len(scopes))
@@ -197,6 +203,7 @@ func (e endpoint) read(ctx context.Context, extra []string) (*snapshot, error) {
 		if err != nil {
 			return err
 		}
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.scopes[scope] = settings
@@ -213,6 +220,7 @@ func (e endpoint) readSettings(ctx context.Context, scope string) (s scopeSettin
 	if isContextScope(scope) {
 		ctx = sr.WithParams(ctx, sr.DefaultToGlobal, sr.RawParams(url.Values{"fetchDeletedId": {"true"}}))
 	}
+
 	var body struct {
 		modeBody
 		DeletedID int
@@ -231,6 +239,7 @@ func (e endpoint) readVersions(ctx context.Context, subject string, s *snapshot)
 	if err != nil {
 		return err
 	}
+
 	for _, number := range all {
 		key, v := versionKey{subject, number}, &storedVersion{deleted: !slices.Contains(live, number)}
 		if err := e.do(ctx, http.MethodGet, key.path(), nil, v, sr.ShowDeleted); err != nil {
@@ -240,6 +249,7 @@ func (e endpoint) readVersions(ctx context.Context, subject string, s *snapshot)
 			return fmt.Errorf("%s: requested %s but received %s with ID %d; remove the subject's alias, if any",
 				e.name, key, v.versionKey, v.ID)
 		}
+
 		v.Type = cmp.Or(v.Type, model.Avro)
 		if err := s.add(v); err != nil {
 			return fmt.Errorf("%s: %w", e.name, err)

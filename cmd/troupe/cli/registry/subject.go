@@ -28,6 +28,7 @@ func (r *registry) subjectListCommand() *cobra.Command {
 			if err != nil {
 				return requestFailure(err)
 			}
+
 			var rows []subjectRow
 			for _, name := range all {
 				rows = append(rows, subjectRow{name})
@@ -61,6 +62,7 @@ func (r *registry) completeSubjects(c *cobra.Command, _ []string, _ string) ([]s
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
+
 	return slices.DeleteFunc(names, func(name string) bool { return cli.Sanitize(name) != name }),
 		cobra.ShellCompDirectiveNoFileComp
 }

@@ -43,6 +43,7 @@ func (v *version) Set(s string) error {
 		*v = latestVersion
 		return nil
 	}
+
 	n, err := strconv.ParseInt(s, 10, 32)
 	if err != nil || n < 1 {
 		return errors.New("version must be a positive number or latest")
@@ -70,6 +71,7 @@ func (s *session) fetchVersion(ctx context.Context, subject string, v version) (
 	if err == nil && s.isOtherContext(subject, found.Subject) {
 		return sr.SubjectSchema{}, s.notFoundError(ctx, subject, sr.ErrVersionNotFound)
 	}
+
 	if err == nil && (found.Version < 1 || v != latestVersion && found.Version != int(v)) {
 		err = errInvalidResponse
 	}
@@ -82,6 +84,7 @@ func (s *session) findByContent(ctx context.Context, subject string, schema sr.S
 	if err == nil && s.isOtherContext(subject, found.Subject) {
 		return sr.SubjectSchema{}, s.notFoundError(ctx, subject, sr.ErrSchemaNotFound)
 	}
+
 	if err == nil && found.Version < 1 {
 		err = errInvalidResponse
 	}

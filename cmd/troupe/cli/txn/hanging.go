@@ -31,6 +31,7 @@ func hangingCommand(t *cli.Tool) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if !abort {
 				return s.PrintRows(all)
 			}
@@ -40,6 +41,7 @@ func hangingCommand(t *cli.Tool) *cobra.Command {
 			return abortHanging(ctx, s, all)
 		}),
 	}
+
 	c.Flags().BoolVar(&abort, "abort", false, "write abort markers for the hanging transactions")
 	a.AddFlags(c)
 	return c
@@ -51,10 +53,12 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 	if err != nil || len(open) == 0 {
 		return nil, err
 	}
+
 	ids := make([]int64, len(open))
 	for i, p := range open {
 		ids[i] = p.Producer
 	}
+
 	// Any error is fatal, because an unreachable coordinator may own the transaction.
 	known, err := s.Admin.ListTransactions(ctx, ids, nil)
 	if err != nil {
@@ -66,6 +70,7 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 			return nil, err
 		}
 	}
+
 	for _, p := range open {
 		if !hasCoordinator(described, p) {
 			candidates = append(candidates, p)
@@ -74,6 +79,7 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 	if len(candidates) == 0 {
 		return nil, nil
 	}
+
 	now, err := ListProducers(ctx, s, false, topics...)
 	return stillOpen(candidates, now), err
 }

@@ -60,11 +60,13 @@ func listCommand(t *cli.Tool) *cobra.Command {
 			if err != nil && len(rows) == 0 {
 				return err
 			}
+
 			slices.SortFunc(rows, func(a, b txnListRow) int { return cmp.Compare(a.ID, b.ID) })
 			rows = slices.CompactFunc(rows, func(a, b txnListRow) bool { return a.ID == b.ID })
 			return errors.Join(s.PrintRows(rows), cli.CommandError(err))
 		}),
 	}
+
 	c.Flags().StringSliceVar(&states, "state", nil,
 		"filter by state: Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or Empty")
 	return c
@@ -78,6 +80,7 @@ func listBroker(ctx context.Context, s *cli.Session, id int32, states []string) 
 	if err != nil {
 		return nil, err
 	}
+
 	for _, x := range resp.TransactionStates {
 		rows = append(rows, txnListRow{x.TransactionalID, x.TransactionState, x.ProducerID, id})
 	}
@@ -115,6 +118,7 @@ func describeCommand(t *cli.Tool) *cobra.Command {
 			if err != nil && len(all) == 0 {
 				return err
 			}
+
 			var rows []txnRow
 			var failed []cli.Result
 			for _, d := range all.Sorted() {
@@ -173,6 +177,7 @@ func ListProducers(ctx context.Context, s *cli.Session, all bool, topics ...stri
 	if err != nil {
 		return nil, err
 	}
+
 	for _, p := range found.SortedProducers() {
 		row := producerRow{
 			Topic:            p.Topic,
@@ -240,9 +245,11 @@ func fenceProducer(ctx context.Context, s *cli.Session, open kadm.DescribedTrans
 		if !errors.Is(err, kerr.ConcurrentTransactions) {
 			return err
 		}
+
 		if d, err := describeOngoing(ctx, s, open.TxnID); err != nil && strings.HasSuffix(d.State, "Commit") {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the transaction is still completing: %w", err)
