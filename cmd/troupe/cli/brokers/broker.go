@@ -119,7 +119,14 @@ func storageCommand(t *cli.Tool) *cobra.Command {
 			for _, d := range all {
 				err = errors.Join(err, d.Err)
 				for _, p := range d.Topics.Sorted() {
-					rows = append(rows, storageRow{p.Broker, p.Topic, p.Partition, p.Size, p.OffsetLag, p.Dir})
+					rows = append(rows, storageRow{
+						Broker:    p.Broker,
+						Topic:     p.Topic,
+						Partition: p.Partition,
+						Bytes:     p.Size,
+						Lag:       p.OffsetLag,
+						Directory: p.Dir,
+					})
 				}
 			}
 

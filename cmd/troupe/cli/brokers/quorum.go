@@ -61,7 +61,8 @@ func quorumRows(q kmsg.DescribeQuorumResponseTopicPartition) (rows []quorumRow) 
 			row.Role = cli.IfElse(r.ReplicaID == q.LeaderID, "leader", "voter")
 		}
 		if r.LogEndOffset >= 0 {
-			row.End, row.Lag = &r.LogEndOffset, new(max(q.HighWatermark-r.LogEndOffset, 0))
+			row.End = &r.LogEndOffset
+			row.Lag = new(max(q.HighWatermark-r.LogEndOffset, 0))
 		}
 		rows = append(rows, row)
 	}

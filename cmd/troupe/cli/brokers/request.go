@@ -66,7 +66,9 @@ func (o *requestOptions) run(t *cli.Tool, c *cobra.Command, args []string) error
 		return err
 	}
 
-	if dryRun, _ := c.Flags().GetBool("dry-run"); dryRun || o.PlanOnly() && !o.isReadOnly(request) {
+	dryRun, _ := c.Flags().GetBool("dry-run")
+	lacksApproval := o.PlanOnly() && !o.isReadOnly(request)
+	if dryRun || lacksApproval {
 		return errors.Join(cli.CommandError(cli.NewPrinter(c, "json").PrintJSON(request)), o.FinishPlan())
 	}
 
@@ -141,8 +143,8 @@ func (o *requestOptions) validate(r kmsg.Request) error {
 func (o *requestOptions) isReadOnly(r kmsg.Request) bool {
 	if m, ok := r.(*kmsg.MetadataRequest); ok {
 		const minAutoCreateFlagVersion = 4 // Older versions may create the requested topics.
-		return len(m.Topics) == 0 ||
-			!m.AllowAutoTopicCreation && (o.version == autoSelect || o.version >= minAutoCreateFlagVersion)
+		sendsFlag := o.version == autoSelect || o.version >= minAutoCreateFlagVersion
+		return len(m.Topics) == 0 || (sendsFlag && !m.AllowAutoTopicCreation)
 	}
 
 	name := kmsg.NameForKey(r.Key())
@@ -177,7 +179,8 @@ func (o *requestOptions) checkVersionSupported(ctx context.Context, s *cli.Sessi
 
 	all, err := s.Admin.ApiVersions(ctx)
 	for _, b := range all.Sorted() {
-		if b.Err != nil || o.brokerID != autoSelect && o.brokerID != b.NodeID {
+		isTarget := o.brokerID == autoSelect || o.brokerID == b.NodeID
+		if b.Err != nil || !isTarget {
 			continue
 		}
 		if low, high, known := b.KeyVersions(key); !known || o.version < low || o.version > high {

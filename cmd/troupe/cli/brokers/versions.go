@@ -75,7 +75,7 @@ type releaseRow struct {
 
 func releaseRows(versions []kadm.BrokerApiVersions) (rows []releaseRow) {
 	for _, b := range versions {
-		rows = append(rows, releaseRow{b.NodeID, b.VersionGuess()})
+		rows = append(rows, releaseRow{Broker: b.NodeID, EstimatedRelease: b.VersionGuess()})
 	}
 	return rows
 }
@@ -85,7 +85,8 @@ func apiRows(versions []kadm.BrokerApiVersions) (rows []apiRow) {
 		b.EachKeySorted(func(key, low, high int16) {
 			i := slices.IndexFunc(rows, func(r apiRow) bool { return r.Key == key && r.Min == low && r.Max == high })
 			if i < 0 {
-				i, rows = len(rows), append(rows, apiRow{Key: key, Name: kmsg.NameForKey(key), Min: low, Max: high})
+				i = len(rows)
+				rows = append(rows, apiRow{Key: key, Name: kmsg.NameForKey(key), Min: low, Max: high})
 			}
 			rows[i].Brokers = append(rows[i].Brokers, b.NodeID)
 		})
@@ -142,8 +143,8 @@ func featuresCommand(t *cli.Tool) *cobra.Command {
 func featureRows(r *kmsg.ApiVersionsResponse) (rows []featureRow) {
 	for _, f := range r.SupportedFeatures {
 		row := featureRow{Feature: f.Name, Min: f.MinVersion, Max: f.MaxVersion}
-		if i := slices.IndexFunc(r.FinalizedFeatures,
-			func(l kmsg.ApiVersionsResponseFinalizedFeature) bool { return l.Name == f.Name }); i >= 0 {
+		hasName := func(l kmsg.ApiVersionsResponseFinalizedFeature) bool { return l.Name == f.Name }
+		if i := slices.IndexFunc(r.FinalizedFeatures, hasName); i >= 0 {
 			row.Level = r.FinalizedFeatures[i].MaxVersionLevel
 		}
 		rows = append(rows, row)
@@ -164,7 +165,8 @@ func setFeatures(ctx context.Context, s *cli.Session, set []string, downgrade, d
 
 		u := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: int16(level), UpgradeType: upgradeOnly}
 		if downgrade {
-			u.UpgradeType, u.AllowDowngrade = safeDowngrade, true
+			u.UpgradeType = safeDowngrade
+			u.AllowDowngrade = true
 		}
 		request.FeatureUpdates = append(request.FeatureUpdates, u)
 	}

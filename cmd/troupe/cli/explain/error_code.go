@@ -82,7 +82,7 @@ type errorRow struct {
 
 func errorRows() (rows []errorRow) {
 	for _, e := range allErrors() {
-		rows = append(rows, errorRow{e.Code, e.Message, e.Retriable, e.Description})
+		rows = append(rows, errorRow{Code: e.Code, Name: e.Message, Retriable: e.Retriable, Description: e.Description})
 	}
 	return rows
 }

@@ -59,7 +59,8 @@ func explainLag(
 		// Reading a backlog is expensive, and affects the diagnosis only after a full window.
 		_, final := g.Diagnose()
 		expired := !g.Time.Before(deadline)
-		if final || expired || len(history) > 0 && g.Time.Sub(history[0].Time) >= diagnosis.Window {
+		hasFullWindow := len(history) > 0 && g.Time.Sub(history[0].Time) >= diagnosis.Window
+		if final || expired || hasFullWindow {
 			groups.ResolveLag(ctx, s, lags, true)
 			evidence.SetLag(g.Partitions, lags)
 			if findings, final := g.Diagnose(); final || expired {
@@ -124,7 +125,9 @@ func explainUnavailableGroup(
 
 func summarizeLag(lags []adminclient.PartitionLag) string {
 	total, known := adminclient.TotalLag(lags)
-	timeLag, lagging := adminclient.MaxTimeLag(lags, time.Now()), 0
+	timeLag := adminclient.MaxTimeLag(lags, time.Now())
+
+	lagging := 0
 	drained := true
 	for _, p := range lags {
 		if p.Lag.OffsetLag() > 0 {

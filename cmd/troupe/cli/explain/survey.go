@@ -22,7 +22,8 @@ func withSurvey(
 		}
 		defer survey.Client.Close()
 
-		s.Client, s.Admin = survey.Client, adminclient.New(survey.Client)
+		s.Client = survey.Client
+		s.Admin = adminclient.New(survey.Client)
 		return explain(ctx, s, survey, arg)
 	}
 }

@@ -133,11 +133,15 @@ type topReport struct {
 // lag, up to rows each. Topics with leaderless partitions come first.
 func computeRates(before, now sample, rows int) topReport {
 	seconds := now.at.Sub(before.at).Seconds()
-	perSecond := func(n int64) float64 { return float64(int64(10*float64(n)/seconds+.5)) / 10 }
+	perSecond := func(n int64) float64 {
+		roundedTenths := int64(10*float64(n)/seconds + .5)
+		return float64(roundedTenths) / 10
+	}
 
-	m := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
+	report := topReport{At: now.at.UTC(), Topics: []topicRate{}, Groups: []groupRate{}}
 	for topic, partitions := range now.ends {
-		row, written := topicRate{Topic: topic, Partitions: len(partitions)}, int64(0)
+		row := topicRate{Topic: topic, Partitions: len(partitions)}
+		var written int64
 		for p, o := range partitions {
 			prev, ok := before.ends.Lookup(topic, p)
 			if o.Err != nil {
@@ -147,23 +151,24 @@ func computeRates(before, now sample, rows int) topReport {
 			}
 		}
 		row.ProducedPerSecond = perSecond(written)
-		m.Topics = append(m.Topics, row)
+		report.Topics = append(report.Topics, row)
 	}
 
 	for name, group := range now.groups {
-		m.Groups = append(m.Groups, computeGroupRate(name, before.groups[name], group, perSecond))
+		report.Groups = append(report.Groups, computeGroupRate(name, before.groups[name], group, perSecond))
 	}
 
-	slices.SortFunc(m.Topics, func(a, b topicRate) int {
+	slices.SortFunc(report.Topics, func(a, b topicRate) int {
 		return cmp.Or(cmp.Compare(b.Leaderless, a.Leaderless), cmp.Compare(b.ProducedPerSecond, a.ProducedPerSecond),
 			strings.Compare(a.Topic, b.Topic))
 	})
-	slices.SortFunc(m.Groups, func(a, b groupRate) int {
+	slices.SortFunc(report.Groups, func(a, b groupRate) int {
 		return cmp.Or(cmp.Compare(b.Lag, a.Lag), strings.Compare(a.Group, b.Group))
 	})
 
-	m.Topics, m.Groups = m.Topics[:min(rows, len(m.Topics))], m.Groups[:min(rows, len(m.Groups))]
-	return m
+	report.Topics = report.Topics[:min(rows, len(report.Topics))]
+	report.Groups = report.Groups[:min(rows, len(report.Groups))]
+	return report
 }
 
 func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSecond func(int64) float64) groupRate {
@@ -183,7 +188,8 @@ func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSe
 
 		written += max(p.Lag.End-prev.End, 0)
 		if prev.Committed >= 0 {
-			read += max(p.Lag.Committed+p.Lag.Completed-prev.Committed-prev.Completed, 0)
+			progress := (p.Lag.Committed + p.Lag.Completed) - (prev.Committed + prev.Completed)
+			read += max(progress, 0)
 		}
 	}
 
@@ -197,7 +203,8 @@ func computeGroupRate(name string, before, now []adminclient.PartitionLag, perSe
 // printReport prints a report, clearing the screen first if it writes text to a terminal.
 func printReport(s *cli.Session, m topReport) error {
 	if cli.IsTerminal(s.Out) && !s.JSON && enableANSI(s.Out) {
-		fmt.Fprint(s.Out, "\x1b[H\x1b[2J")
+		const homeAndClear = "\x1b[H\x1b[2J"
+		fmt.Fprint(s.Out, homeAndClear)
 	}
 
 	if !s.JSON {

@@ -39,7 +39,8 @@ func explainTransaction(
 	case "Ongoing":
 		e.Summary = fmt.Sprintf("has been open for %s in %s",
 			now.Sub(started).Round(time.Second), diagnosis.Count(countPartitions(d), "partition"))
-		e.addOngoingCause(d, started.Add(time.Duration(d.TimeoutMillis)*time.Millisecond).Sub(now))
+		deadline := started.Add(time.Duration(d.TimeoutMillis) * time.Millisecond)
+		e.addOngoingCause(d, deadline.Sub(now))
 		return e, summarizeBlockedOffsets(ctx, s, e, d)
 	case "PrepareCommit", "PrepareAbort":
 		e.Summary = fmt.Sprintf("is in state %s; markers are pending for %s",
@@ -125,7 +126,8 @@ func summarizeBlockedOffsets(ctx context.Context, s *cli.Session, e *Explanation
 		for _, p := range t.Partitions {
 			from, to := cli.LookupOffset(stable, t.Topic, p), cli.LookupOffset(ends, t.Topic, p)
 			if from != nil && to != nil && *from < *to {
-				blocked, records = append(blocked, cli.Sanitize(cli.PartitionName(t.Topic, p))), records+*to-*from
+				blocked = append(blocked, cli.Sanitize(cli.PartitionName(t.Topic, p)))
+				records += *to - *from
 			}
 		}
 	}

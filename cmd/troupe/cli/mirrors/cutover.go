@@ -31,12 +31,16 @@ command is interrupted, run it again.`,
   troupe mirror promote old --topics 'billing\..*' --yes
   troupe mirror promote old --accept missing-history --yes`,
 		RunE: e.action(func(ctx context.Context, p *cli.Printer, name string) error {
-			o.DryRun, o.QuietMS = approval.PlanOnly(), quiet.Milliseconds()
+			o.DryRun = approval.PlanOnly()
+			o.QuietMS = quiet.Milliseconds()
 
 			deadline := time.Now().Add(wait)
 			status, err := e.Admin.Promote(ctx, name, o)
-			for err == nil && len(status.Blockers) > 0 && canClear(status.Differences) && !o.DryRun &&
-				time.Now().Before(deadline) {
+			shouldWait := func() bool {
+				mayUnblock := len(status.Blockers) > 0 && canClear(status.Differences)
+				return mayUnblock && !o.DryRun && time.Now().Before(deadline)
+			}
+			for err == nil && shouldWait() {
 				p.Notef("waiting: %s", cli.Sanitize(status.Blockers[0]))
 				select {
 				case <-time.After(time.Second):
@@ -186,7 +190,9 @@ func (e *Env) withFailback(f *migration.Failback, c *cobra.Command) *cobra.Comma
 		}
 		defer local.Close()
 
-		f.Name, f.Admin, f.Local = name, e.Admin, source.Client{Client: local}
+		f.Name = name
+		f.Admin = e.Admin
+		f.Local = source.Client{Client: local}
 		switch registry, err := flags.BuiltInRegistry(ctx, e.Tool); {
 		case err == nil:
 			defer registry.Close()

@@ -27,7 +27,9 @@ func differenceSection(all diff.List) cli.Section {
 	for i, d := range all {
 		r := &rows[i]
 		r.Effect = cli.IfElse(d.Blocking, "blocking", cli.IfElse(d.Accepted, "accepted", "note"))
-		r.Kind, r.Subject, r.Detail = d.Kind, d.Subject, d.Detail
+		r.Kind = d.Kind
+		r.Subject = d.Subject
+		r.Detail = d.Detail
 	}
 	return cli.Section{Name: "differences", Rows: rows}
 }

@@ -104,31 +104,35 @@ It exits with code 1 if a finding would block the mirror, or if the source hides
 			}
 			defer from.Close()
 
-			o.MirrorOptions, o.Principal = d.options, source.Principal(settings)
-			i, err := migration.Check(ctx, from, o)
+			o.MirrorOptions = d.options
+			o.Principal = source.Principal(settings)
+			inspection, err := migration.Check(ctx, from, o)
 			if err != nil {
 				return err
 			}
 
-			if n := slices.Index(i.Users, o.Principal); n >= 0 {
-				p.Notef("%s is the mirror's user: recreate it only if other clients use it", cli.Sanitize(i.Users[n]))
-				i.Users = slices.Delete(i.Users, n, n+1)
+			if n := slices.Index(inspection.Users, o.Principal); n >= 0 {
+				p.Notef("%s is the mirror's user: recreate it only if other clients use it",
+					cli.Sanitize(inspection.Users[n]))
+				inspection.Users = slices.Delete(inspection.Users, n, n+1)
 			}
 
 			var bytes int64
-			for _, t := range i.Topics {
+			for _, t := range inspection.Topics {
 				bytes += t.Bytes + t.RemoteBytes
 			}
-			p.Notef("%s, %s, %.2f GiB before replication",
-				diagnosis.Count(len(i.Topics), "topic"), diagnosis.Count(i.Groups, "group"), float64(bytes)/(1<<30))
+			p.Notef("%s, %s, %.2f GiB before replication", diagnosis.Count(len(inspection.Topics), "topic"),
+				diagnosis.Count(inspection.Groups, "group"), float64(bytes)/(1<<30))
 
-			err = p.PrintSections(i, "", cli.Section{Name: "topics", Rows: i.Topics},
-				listSection("users-to-recreate", i.Users), cli.Section{Name: "findings", Rows: i.Findings},
-				differenceSection(i.Differences))
+			err = p.PrintSections(inspection, "",
+				cli.Section{Name: "topics", Rows: inspection.Topics},
+				listSection("users-to-recreate", inspection.Users),
+				cli.Section{Name: "findings", Rows: inspection.Findings},
+				differenceSection(inspection.Differences))
 			if err == nil {
-				err = blockingError("the inspection is incomplete", i.Differences)
+				err = blockingError("the inspection is incomplete", inspection.Differences)
 			}
-			if err == nil && i.Blocked() {
+			if err == nil && inspection.Blocked() {
 				return errors.New("resolve the blocking findings before you create the mirror")
 			}
 			return err
@@ -178,7 +182,8 @@ compares no records. Connect to the source as the mirror's user.`,
 			if err != nil {
 				return err
 			}
-			v.Principal, v.OnProgress = source.Principal(settings), progressPrinter(p)
+			v.Principal = source.Principal(settings)
+			v.OnProgress = progressPrinter(p)
 			r, err := v.Run(ctx, status, from, source.Client{Client: to})
 			if err != nil {
 				return err

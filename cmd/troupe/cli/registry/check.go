@@ -55,7 +55,7 @@ func (s *session) testCompatibility(
 	ctx context.Context, subject string, v version, schema sr.Schema,
 ) (compatibilityResult, error) {
 	resp, err := s.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, int(v), schema)
-	return compatibilityResult{subject, v.String(), resp.Is, resp.Messages}, err
+	return compatibilityResult{Subject: subject, Version: v.String(), Compatible: resp.Is, Reasons: resp.Messages}, err
 }
 
 // asError returns an error that lists the incompatibilities, or nil if the schema is compatible.

@@ -39,8 +39,10 @@ func isContext(name string) bool {
 // :.staging: as a whole context, and :*: as all contexts.
 func isSubject(subject string) bool {
 	in, name := splitSubject(subject)
-	return (in == "" || isContext(in)) && !slices.Contains([]string{"", ".", ".."}, strings.TrimSpace(name)) &&
-		!strings.HasPrefix(name, ":.") && !strings.HasPrefix(name, ":*:")
+	hasValidContext := in == "" || isContext(in)
+	isEmptyOrDots := slices.Contains([]string{"", ".", ".."}, strings.TrimSpace(name))
+	selectsContexts := strings.HasPrefix(name, ":.") || strings.HasPrefix(name, ":*:")
+	return hasValidContext && !isEmptyOrDots && !selectsContexts
 }
 
 // isOtherContext reports whether the returned subject is in a different context from the requested
@@ -106,11 +108,13 @@ func (r *registry) contextListCommand() *cobra.Command {
 // empty.
 func (s *session) describeContext(ctx context.Context, name string) (row contextRow, err error) {
 	row.Context = name
-	if row.Level, err = compatibilitySetting.effectiveValue(ctx, s, globalSubject); err != nil &&
-		!isNotFoundOrUnsupported(err) {
+	row.Level, err = compatibilitySetting.effectiveValue(ctx, s, globalSubject)
+	if err != nil && !isNotFoundOrUnsupported(err) {
 		return row, err
 	}
-	if row.Mode, err = modeSetting.effectiveValue(ctx, s, globalSubject); err != nil && !isNotFoundOrUnsupported(err) {
+
+	row.Mode, err = modeSetting.effectiveValue(ctx, s, globalSubject)
+	if err != nil && !isNotFoundOrUnsupported(err) {
 		return row, err
 	}
 	return row, nil

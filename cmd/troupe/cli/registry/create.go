@@ -34,7 +34,8 @@ func (r *registry) schemaCreateCommand() *cobra.Command {
   troupe registry schema create orders-value --schema order.proto --references shop/money.proto:money:1
   troupe registry schema create orders-value --schema order.avsc --id 42 --schema-version 3   # requires IMPORT mode`,
 		PreRunE: func(c *cobra.Command, args []string) error {
-			if o.id < 0 || o.version < 0 || o.version > 0 && o.id == 0 {
+			hasVersionWithoutID := o.version > 0 && o.id == 0
+			if o.id < 0 || o.version < 0 || hasVersionWithoutID {
 				return errors.New("--id and --schema-version must be positive, and --schema-version requires --id")
 			}
 			return o.loadSchema(c, args)
@@ -69,8 +70,8 @@ func (o *createOptions) registerSchema(ctx context.Context, s *session, subject 
 		return cli.Failf("schema registered with ID %d, but its version lookup failed: %s", id, describeError(err))
 	}
 
-	return errors.Join(s.PrintRows([]schemaRow{{subject, registered.Version, id, o.schema.Type.String()}}),
-		o.checkOptionsApplied(id, registered))
+	row := schemaRow{Subject: subject, Version: registered.Version, ID: id, Type: o.schema.Type.String()}
+	return errors.Join(s.PrintRows([]schemaRow{row}), o.checkOptionsApplied(id, registered))
 }
 
 // checkOptionsApplied returns an error if the registry accepted the schema but ignored the

@@ -41,7 +41,8 @@ func (d *deleteOptions) execute(remove func(sr.DeleteHow) error) error {
 	// The soft delete reports "not found" for an item that is already soft-deleted, which must not
 	// prevent its permanent deletion.
 	err := remove(sr.SoftDelete)
-	if !d.permanent || err != nil && !isNotFoundOrUnsupported(err) {
+	failed := err != nil && !isNotFoundOrUnsupported(err)
+	if !d.permanent || failed {
 		return err
 	}
 

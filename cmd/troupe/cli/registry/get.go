@@ -37,8 +37,18 @@ type schemaDetails struct {
 
 func newSchemaDetails(id int, s sr.Schema, versions ...sr.SubjectVersion) schemaDetails {
 	// Encode empty lists as [] instead of null.
-	versions, s.References = append([]sr.SubjectVersion{}, versions...), append([]sr.SchemaReference{}, s.References...)
-	return schemaDetails{id, s.Type.String(), versions, s.Schema, s.References, s.SchemaMetadata, s.SchemaRuleSet}
+	versions = append([]sr.SubjectVersion{}, versions...)
+	references := append([]sr.SchemaReference{}, s.References...)
+
+	return schemaDetails{
+		ID:         id,
+		Type:       s.Type.String(),
+		Versions:   versions,
+		Schema:     s.Schema,
+		References: references,
+		Metadata:   s.SchemaMetadata,
+		Rules:      s.SchemaRuleSet,
+	}
 }
 
 func (r *registry) schemaGetCommand() *cobra.Command {
@@ -91,8 +101,9 @@ func (g *getOptions) validate(c *cobra.Command, args []string) error {
 	return nil
 }
 
-func (g *getOptions) findSchema(ctx context.Context, s *session, subject string) (_ schemaDetails, err error) {
+func (g *getOptions) findSchema(ctx context.Context, s *session, subject string) (schemaDetails, error) {
 	var found sr.SubjectSchema
+	var err error
 	switch {
 	case g.id != 0:
 		return s.findByID(withSubjectContext(ctx, subject), g.id, subject)
@@ -101,8 +112,9 @@ func (g *getOptions) findSchema(ctx context.Context, s *session, subject string)
 	default:
 		found, err = s.fetchVersion(ctx, subject, g.version)
 	}
-	return newSchemaDetails(found.ID, found.Schema, sr.SubjectVersion{Subject: found.Subject, Version: found.Version}),
-		err
+
+	use := sr.SubjectVersion{Subject: found.Subject, Version: found.Version}
+	return newSchemaDetails(found.ID, found.Schema, use), err
 }
 
 // findByID returns a schema and the versions that use it, restricted to subject if that is not
@@ -152,7 +164,7 @@ func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 		var rows []propertyRow
 		if t.Metadata != nil {
 			for _, name := range slices.Sorted(maps.Keys(t.Metadata.Properties)) {
-				rows = append(rows, propertyRow{name, t.Metadata.Properties[name]})
+				rows = append(rows, propertyRow{Name: name, Value: t.Metadata.Properties[name]})
 			}
 		}
 		return s.PrintRows(rows)
@@ -160,7 +172,7 @@ func (g *getOptions) printDetails(s *session, t schemaDetails) error {
 
 	var rows []schemaRow
 	for _, v := range t.Versions {
-		rows = append(rows, schemaRow{v.Subject, v.Version, t.ID, t.Type})
+		rows = append(rows, schemaRow{Subject: v.Subject, Version: v.Version, ID: t.ID, Type: t.Type})
 	}
 	if len(rows) == 0 {
 		s.Notef("Schema %d exists, but no subject uses it. Use --deleted to show deleted versions.", t.ID)

@@ -49,8 +49,11 @@ TROUPE_X_FROM_TOKEN to a bearer token.`,
 		}
 		defer client.Close()
 
-		result, err := runImport(cli.SignalContext(c), endpoint{sourceName, client, r.tool.Timeout, s.Printer},
-			endpoint{"destination", s.Client, r.tool.Timeout, s.Printer}, dryRun, reuseIDs)
+		source := endpoint{name: sourceName, client: client, timeout: r.tool.Timeout, printer: s.Printer}
+		destination := endpoint{name: "destination", client: s.Client, timeout: r.tool.Timeout, printer: s.Printer}
+
+		// The session's context would apply --timeout to the whole import instead of each request.
+		result, err := runImport(cli.SignalContext(c), source, destination, dryRun, reuseIDs)
 		if err != nil {
 			return cli.Failure{Err: errors.New(err.Error())} // see withSession
 		}
@@ -218,7 +221,8 @@ func (e endpoint) verify(ctx context.Context, p *importPlan) error {
 // Where possible, they inherit that mode, so that later changes of the global mode apply to them.
 func (e endpoint) leaveImportMode(ctx context.Context, p *importPlan) error {
 	for scope := range p.source.scopes {
-		if !isContextScope(scope) || !p.written[scope] && p.destination.scopes[scope].mode != model.Import {
+		inImportMode := p.written[scope] || p.destination.scopes[scope].mode == model.Import
+		if !isContextScope(scope) || !inImportMode {
 			continue
 		}
 

@@ -40,7 +40,8 @@ func planImport(source, destination *snapshot) *importPlan {
 			p.identifiers[name] = v
 		}
 		if source.versions[key] == nil {
-			shared[key.Subject], shared[model.ContextOf(key.Subject)] = true, true
+			shared[key.Subject] = true
+			shared[model.ContextOf(key.Subject)] = true
 		}
 	}
 
@@ -71,7 +72,8 @@ func (p *importPlan) conflictf(format string, args ...any) {
 }
 
 func (p *importPlan) markWritten(scope string) {
-	p.written[scope], p.written[model.ContextOf(scope)] = true, true
+	p.written[scope] = true
+	p.written[model.ContextOf(scope)] = true
 }
 
 // identifiersOf returns the names by which records refer to the schema of v.
@@ -130,7 +132,9 @@ func (p *importPlan) planVersion(v *storedVersion) {
 }
 
 func (p *importPlan) planRegistration(v *storedVersion) {
-	if p.identifiers[identifiersOf(v)[0]] == nil && int(v.ID) <= p.destination.scopes[model.ContextOf(v.Subject)].deletedID {
+	isNewID := p.identifiers[identifiersOf(v)[0]] == nil
+	highestDeletedID := p.destination.scopes[model.ContextOf(v.Subject)].deletedID
+	if isNewID && int(v.ID) <= highestDeletedID {
 		p.reusedIDs++
 	}
 
@@ -147,7 +151,8 @@ func (p *importPlan) planRegistration(v *storedVersion) {
 }
 
 func (p *importPlan) planConfig(scope string, shared bool) {
-	config, have := p.source.scopes[scope].config, jsonFields(p.destination.scopes[scope].config)
+	config := p.source.scopes[scope].config
+	have := jsonFields(p.destination.scopes[scope].config)
 	if config.ValidateFields != nil && *config.ValidateFields {
 		p.conflictf("%s uses validateFields, which Troupe does not support", describeScope(scope))
 	}
@@ -155,7 +160,8 @@ func (p *importPlan) planConfig(scope string, shared bool) {
 	differing := jsonFields(config)
 	maps.DeleteFunc(differing, func(name string, want any) bool {
 		isDefault := want == (name == "validateNewSchemas") // The other flags are false by default.
-		return reflect.DeepEqual(want, have[name]) || isDefault && have[name] == nil && isContextScope(scope)
+		matchesByDefault := isDefault && have[name] == nil && isContextScope(scope)
+		return matchesByDefault || reflect.DeepEqual(want, have[name])
 	})
 	if len(differing) == 0 {
 		return
@@ -181,7 +187,7 @@ func (p *importPlan) subjectMode(scope string) model.Mode {
 
 func (p *importPlan) planMode(scope string) {
 	want, have := p.subjectMode(scope), p.destination.scopes[scope].mode
-	writable := have == "" || have == model.Import || have == model.ReadWrite && isContextScope(scope)
+	writable := have == "" || have == model.Import || (have == model.ReadWrite && isContextScope(scope))
 	if p.written[scope] && !writable && have != want {
 		p.conflictf("%s has the mode %s in the destination; reset it", describeScope(scope), have)
 	}

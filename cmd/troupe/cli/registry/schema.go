@@ -58,7 +58,8 @@ func (r *registry) schemaListCommand() *cobra.Command {
 // truncate silently.
 func (s *session) listVersions(
 	ctx context.Context, requested []string,
-) (_ []sr.SubjectVersion, missing []cli.Result, err error) {
+) ([]sr.SubjectVersion, []cli.Result, error) {
+	var err error
 	subjects := requested
 	if len(requested) == 0 {
 		if subjects, err = s.allSubjects(ctx); err != nil {
@@ -66,7 +67,8 @@ func (s *session) listVersions(
 		}
 	}
 
-	found, missing := make([][]sr.SubjectVersion, len(subjects)), make([]cli.Result, len(requested))
+	found := make([][]sr.SubjectVersion, len(subjects))
+	missing := make([]cli.Result, len(requested))
 	err = forEachConcurrently(ctx, subjects, func(ctx context.Context, i int, subject string) error {
 		numbers, err := s.SubjectVersions(ctx, subject)
 		switch {
@@ -98,7 +100,7 @@ func (s *session) printVersions(ctx context.Context, all []sr.SubjectVersion) er
 			Type sr.SchemaType `json:"schemaType"`
 		}
 		err := s.Do(ctx, http.MethodGet, versionPath(v.Subject, v.Version), nil, &found)
-		rows[i] = schemaRow{v.Subject, v.Version, found.ID, found.Type.String()}
+		rows[i] = schemaRow{Subject: v.Subject, Version: v.Version, ID: found.ID, Type: found.Type.String()}
 		return err
 	})
 	if err != nil {

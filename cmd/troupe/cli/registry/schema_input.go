@@ -183,15 +183,15 @@ func parseProperties(given []string) (*sr.SchemaMetadata, error) {
 
 	all := map[string]string{}
 	for _, item := range given {
-		name, value, pair := strings.Cut(item, "=")
-		object := strings.HasPrefix(strings.TrimSpace(item), "{")
-		switch {
-		case object && json.Unmarshal([]byte(item), &all) == nil:
-		case !object && pair && name != "":
+		if strings.HasPrefix(strings.TrimSpace(item), "{") {
+			if err := json.Unmarshal([]byte(item), &all); err == nil {
+				continue
+			}
+		} else if name, value, isPair := strings.Cut(item, "="); isPair && name != "" {
 			all[name] = value
-		default:
-			return nil, fmt.Errorf("--metadata-properties: %q is neither name=value nor a JSON object of strings", item)
+			continue
 		}
+		return nil, fmt.Errorf("--metadata-properties: %q is neither name=value nor a JSON object of strings", item)
 	}
 	return &sr.SchemaMetadata{Properties: all}, nil
 }

@@ -113,7 +113,8 @@ func (st setting) requestEntry(
 	}
 
 	const maxValueBytes = 64
-	if err != nil || e.value == "" && e.otherFields == nil || len(e.value) > maxValueBytes {
+	isEmpty := e.value == "" && e.otherFields == nil
+	if err != nil || isEmpty || len(e.value) > maxValueBytes {
 		return settingEntry{}, errInvalidResponse
 	}
 	slices.Sort(e.otherFields)
@@ -162,7 +163,7 @@ func (r *registry) settingGetCommand(k setting) *cobra.Command {
 				if value, err := k.getValue(ctx, s, subject); err != nil {
 					failed = append(failed, newResult(displayName(subject), "", err))
 				} else {
-					rows = append(rows, settingRow{displayName(subject), value})
+					rows = append(rows, settingRow{Subject: displayName(subject), Value: value})
 				}
 			}
 

@@ -35,7 +35,7 @@ func (k versionKey) String() string { return fmt.Sprintf("%q version %d", k.Subj
 func (k versionKey) path() string   { return versionPath(k.Subject, int(k.Version)) }
 
 func (k versionKey) resolve(r model.Reference) versionKey {
-	return versionKey{model.Qualify(model.ContextOf(k.Subject), r.Subject), r.Version}
+	return versionKey{Subject: model.Qualify(model.ContextOf(k.Subject), r.Subject), Version: r.Version}
 }
 
 // storedVersion is a version in the REST API's encoding. Unlike sr.Schema, it preserves unknown
@@ -121,12 +121,13 @@ func (e endpoint) do(ctx context.Context, method, path string, body, into any, p
 	defer cancel()
 
 	err := e.client.Do(ctx, method, path, body, into)
-	if resp, ok := errors.AsType[*sr.ResponseError](err); ok && e.name == sourceName &&
-		resp.StatusCode == http.StatusUnauthorized {
+	resp, responded := errors.AsType[*sr.ResponseError](err)
+	isUnauthorized := responded && resp.StatusCode == http.StatusUnauthorized
+	if isUnauthorized && e.name == sourceName {
 		return errors.New("the source requires valid credentials: set TROUPE_X_FROM_USER_INFO or TROUPE_X_FROM_TOKEN")
 	}
 	if err != nil {
-		return endpointError{e.name + ": " + method + " " + path, err}
+		return endpointError{request: e.name + ": " + method + " " + path, cause: err}
 	}
 	return nil
 }
@@ -228,7 +229,8 @@ func (e endpoint) readSettings(ctx context.Context, scope string) (s scopeSettin
 	if err = e.getOptional(ctx, scopePath("/config", scope), &s.config); err == nil {
 		err = e.getOptional(ctx, scopePath("/mode", scope), &body)
 	}
-	s.mode, s.deletedID = body.Mode, body.DeletedID
+	s.mode = body.Mode
+	s.deletedID = body.DeletedID
 	return s, err
 }
 
@@ -241,7 +243,8 @@ func (e endpoint) readVersions(ctx context.Context, subject string, s *snapshot)
 	}
 
 	for _, number := range all {
-		key, v := versionKey{subject, number}, &storedVersion{deleted: !slices.Contains(live, number)}
+		key := versionKey{Subject: subject, Version: number}
+		v := &storedVersion{deleted: !slices.Contains(live, number)}
 		if err := e.do(ctx, http.MethodGet, key.path(), nil, v, sr.ShowDeleted); err != nil {
 			return err
 		}

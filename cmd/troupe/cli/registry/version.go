@@ -72,7 +72,8 @@ func (s *session) fetchVersion(ctx context.Context, subject string, v version) (
 		return sr.SubjectSchema{}, s.notFoundError(ctx, subject, sr.ErrVersionNotFound)
 	}
 
-	if err == nil && (found.Version < 1 || v != latestVersion && found.Version != int(v)) {
+	isOtherVersion := v != latestVersion && found.Version != int(v)
+	if err == nil && (found.Version < 1 || isOtherVersion) {
 		err = errInvalidResponse
 	}
 	return found, err

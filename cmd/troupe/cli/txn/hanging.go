@@ -90,8 +90,9 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 func stillOpen(before, now []producerRow) []producerRow {
 	return slices.DeleteFunc(before, func(p producerRow) bool {
 		return !slices.ContainsFunc(now, func(q producerRow) bool {
-			return q.Topic == p.Topic && q.Partition == p.Partition && q.Producer == p.Producer && q.Epoch == p.Epoch &&
-				*q.TxnStartOffset == *p.TxnStartOffset
+			samePartition := q.Topic == p.Topic && q.Partition == p.Partition
+			sameProducer := q.Producer == p.Producer && q.Epoch == p.Epoch
+			return samePartition && sameProducer && *q.TxnStartOffset == *p.TxnStartOffset
 		})
 	})
 }

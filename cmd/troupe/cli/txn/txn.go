@@ -82,7 +82,9 @@ func listBroker(ctx context.Context, s *cli.Session, id int32, states []string) 
 	}
 
 	for _, x := range resp.TransactionStates {
-		rows = append(rows, txnListRow{x.TransactionalID, x.TransactionState, x.ProducerID, id})
+		rows = append(rows, txnListRow{
+			ID: x.TransactionalID, State: x.TransactionState, Producer: x.ProducerID, Coordinator: id,
+		})
 	}
 	return rows, kerr.ErrorForCode(resp.ErrorCode)
 }
@@ -237,7 +239,8 @@ func describeOngoing(ctx context.Context, s *cli.Session, id string) (d kadm.Des
 func fenceProducer(ctx context.Context, s *cli.Session, open kadm.DescribedTransaction) error {
 	for {
 		request := kmsg.NewPtrInitProducerIDRequest()
-		request.TransactionalID, request.TransactionTimeoutMillis = &open.TxnID, open.TimeoutMillis
+		request.TransactionalID = &open.TxnID
+		request.TransactionTimeoutMillis = open.TimeoutMillis
 		resp, err := request.RequestWith(ctx, s.Client)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
