@@ -23,6 +23,7 @@ func newAckWatchdog(ctx context.Context, timeout time.Duration) (*ackWatchdog, c
 	p := &ackWatchdog{timeout: timeout}
 	p.timer = time.AfterFunc(timeout, func() { cancel(ackTimeoutError(timeout)) })
 	p.timer.Stop()
+
 	return p, ctx, func() { p.timer.Stop(); cancel(nil) }
 }
 

@@ -41,6 +41,7 @@ milliseconds. TO can also be end.`,
 		Example: "  troupe topic analyze orders\n  troupe topic analyze --regex 'orders-.*' --time-range 48h:24h --section topics",
 		RunE:    t.WithSession(o.run),
 	}
+
 	f := c.Flags()
 	f.StringVarP(&o.timeRange, "time-range", "t", "1m:end", "time range to analyze, as FROM:TO")
 	f.Int64Var(&o.sampleMiB, "sample", 4, "MiB to sample per partition, up to 256")
@@ -69,6 +70,7 @@ func (o *analyzeOptions) run(ctx context.Context, s *cli.Session, topics []strin
 	if err != nil {
 		return cli.Usagef("--time-range: %w", err)
 	}
+
 	r, err := newRangeReader(ctx, s, &o.consumeOptions, from, &to, topics)
 	if err != nil {
 		return err
@@ -77,6 +79,7 @@ func (o *analyzeOptions) run(ctx context.Context, s *cli.Session, topics []strin
 	if err != nil {
 		return err
 	}
+
 	return s.PrintSections(all, o.section, cli.Section{Name: "summary", Rows: []trafficRow{all.Summary}},
 		cli.Section{Name: "topics", Rows: all.Topics}, cli.Section{Name: "partitions", Rows: all.Partitions})
 }
@@ -88,6 +91,7 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 	if err != nil {
 		return from, to, 0, err
 	}
+
 	to, last := Position{From: adminclient.FromEnd}, now.UnixMilli()
 	if until != nil && *until != to {
 		to, last = *until, min(until.N, last)
@@ -95,6 +99,7 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 			return from, to, 0, errors.New("TO must be a time or end, as in 1h:end")
 		}
 	}
+
 	if last <= from.N {
 		return from, to, 0, errors.New("FROM must be in the past and before TO, as in 2h:1h")
 	}
@@ -120,6 +125,7 @@ func (r *rangeReader) analyzeTraffic(
 		all.Topics = append(all.Topics, topicTotal.toRow(topic, nil, seconds))
 		total.add(topicTotal)
 	}
+
 	all.Summary = total.toRow("", nil, seconds)
 	return all, nil
 }
@@ -151,6 +157,7 @@ func (t *trafficStats) toRow(topic string, partition *int32, seconds float64) tr
 		ByteRate:    rate(t.bytes),
 		ReadPercent: 100,
 	}
+
 	if t.read < t.offsets {
 		row.ReadPercent = 100 * t.read / t.offsets
 	}

@@ -38,6 +38,7 @@ FROM:TO lists a range. ` + "`troupe consume`" + ` shows the records themselves.`
 			return listBatches(ctx, s, o, args[0])
 		}),
 	}
+
 	c.Flags().StringVar(&o.offset, "offset", "start", "start position, or a range as FROM:TO")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "partitions to list (default: all)")
 	c.Flags().Int64VarP(&o.limit, "num", "n", 1000, "maximum number of batches, up to 1000000")
@@ -85,6 +86,7 @@ func newBatchRow(partition int32, b batch.Batch) batchRow {
 		CRC:         b.CRC(),
 		Intact:      b.HasValidCRC(),
 	}
+
 	if ms := b.MaxTimestamp(); ms >= 0 {
 		row.Time = time.UnixMilli(min(ms, maxJSONTime.UnixMilli())).UTC()
 	}
@@ -94,6 +96,7 @@ func newBatchRow(partition int32, b batch.Batch) batchRow {
 	if b.BaseSequence() >= 0 {
 		row.Sequence, row.LastSequence = new(b.BaseSequence()), new(b.LastSequence())
 	}
+
 	switch marker, isMarker := b.Marker(); {
 	case isMarker:
 		row.Kind, row.CoordinatorEpoch = cli.IfElse(marker.Commit, "commit", "abort"), new(marker.CoordinatorEpoch)
@@ -116,10 +119,12 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 	if to == nil {
 		to = &Position{From: adminclient.FromEnd}
 	}
+
 	r, err := newRangeReader(ctx, s, o, from, to, []string{topic})
 	if err != nil {
 		return err
 	}
+
 	var rows []batchRow
 	var failed []cli.Result
 	for _, p := range slices.Sorted(maps.Keys(r.next[topic])) {
@@ -130,6 +135,7 @@ func listBatches(ctx context.Context, s *cli.Session, o *consumeOptions, topic s
 			failed = append(failed, cli.NewResult(cli.PartitionName(topic, p), "", err, ""))
 		}
 	}
+
 	if len(rows) > int(o.limit) {
 		next := rows[o.limit]
 		s.Notef("output truncated at offset %d of partition %d: increase --num to list more",
@@ -150,6 +156,7 @@ func (r *rangeReader) readBatchHeaders(
 		if err != nil || len(batches) == 0 { // An empty result means that the remainder was compacted.
 			return rows, err
 		}
+
 		for _, b := range batches {
 			if b.BaseOffset() < stop && len(rows) < maxBatches {
 				rows = append(rows, newBatchRow(partition, b))

@@ -66,6 +66,7 @@ On a terminal, control characters are escaped and long records are truncated. Ne
   troupe consume tasks --share-group workers --num 1            # acquire one record from a share group`,
 		RunE: func(c *cobra.Command, args []string) error { return runConsume(t, c, o, args) },
 	}
+
 	f := c.Flags()
 	f.StringVarP(&o.format, "format", "f", "text", "record output format: text, json or a template")
 	f.StringVarP(&o.offset, "offset", "o", "start", "start position, or a range as FROM:TO")
@@ -112,6 +113,7 @@ func (o *consumeOptions) newSink(p *cli.Printer) (s *recordSink, err error) {
 	if o.limit > 0 {
 		s.remaining = o.limit
 	}
+
 	if s.grep, err = regexp.Compile(o.grep); err != nil {
 		return nil, fmt.Errorf("--grep: %w", err)
 	}
@@ -125,6 +127,7 @@ func (o *consumeOptions) enableDecoding(ctx context.Context, t *cli.Tool, s *rec
 	if err != nil {
 		return err
 	}
+
 	s.printsDecoded = d.isRequested || o.format == "text" && !o.raw
 	s.printsLabels = s.printsDecoded && o.format == "json"
 	if s.printsDecoded || !o.raw && (o.grep != "" || o.field != "") {
@@ -142,12 +145,14 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if r.Attrs.IsControl() {
 		return nil
 	}
+
 	var key, value recordcodec.Decoded
 	decoded := r
 	if s.decode != nil {
 		key, value = s.decode(r)
 		decoded = withJSON(*r, key, value)
 	}
+
 	printed, format := r, s.format
 	if s.printsDecoded {
 		printed = decoded
@@ -156,6 +161,7 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 		!s.filter.Matches(adminclient.BatchRecord(r), key, value) {
 		return nil
 	}
+
 	if s.printsLabels {
 		format = storedFormats{
 			cmp.Or(key.Format, recordcodec.Detect(r.Key, false)),
@@ -165,6 +171,7 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if s.buf, err = format(s.buf[:0], printed); err != nil {
 		return err
 	}
+
 	out := s.buf
 	if s.sanitize {
 		out = cli.SanitizeForTerminal(out)
@@ -172,6 +179,7 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if _, err = s.Out.Write(out); err != nil {
 		return err
 	}
+
 	s.remaining--
 	if s.remaining == 0 {
 		return errLimitReached
@@ -198,6 +206,8 @@ func (s *recordSink) matches(r *kgo.Record) bool {
 }
 
 func (o *consumeOptions) clientOptions() []kgo.Opt {
+	// Transaction markers are not printed, but they advance the position, so that a range can end
+	// with one.
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.Rack(o.rack), kgo.FetchMaxWait(500 * time.Millisecond)}
 	if o.readCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -222,6 +232,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	if err != nil {
 		return err
 	}
+
 	ctx := cli.SignalContext(c)
 	out, err := o.newSink(cli.NewPrinter(c, "text"))
 	if err == nil {
@@ -230,6 +241,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	if err != nil {
 		return err
 	}
+
 	if o.group != "" {
 		if to != nil || o.exit || o.partitions != nil {
 			return errors.New(
@@ -240,11 +252,13 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	if o.shareGroup != "" {
 		return consumeInShareGroup(ctx, t, c, o, out, topics)
 	}
+
 	s, err := t.Connect(ctx, c, o.clientOptions()...)
 	if err != nil {
 		return err
 	}
 	defer s.Client.Close()
+
 	if o.exit && to == nil {
 		to = &Position{From: adminclient.FromEnd}
 	}
@@ -252,6 +266,7 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	if err != nil {
 		return s.CommandError(err)
 	}
+
 	if err = p.run(ctx, out.printRecord); errors.Is(err, errLimitReached) || ctx.Err() != nil {
 		return nil
 	}
@@ -276,6 +291,7 @@ func consumeInGroup(
 		return errors.New("with --group, --offset must be start, end or @TIME and applies only without " +
 			"committed offsets; use `troupe group reset` to set exact offsets")
 	}
+
 	s, err := t.Connect(ctx, c,
 		append(o.subscriptionOptions(topics), kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset),
 			kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())...)
@@ -283,6 +299,7 @@ func consumeInGroup(
 		return err
 	}
 	defer s.Client.CloseAllowingRebalance()
+
 	for err == nil {
 		fetched := s.Client.PollRecords(ctx, 1000)
 		if ctx.Err() != nil {
@@ -291,6 +308,7 @@ func consumeInGroup(
 		if err = fetched.Err(); err != nil {
 			break
 		}
+
 		for _, r := range fetched.Records() {
 			if err = out.printRecord(r); err != nil && !errors.Is(err, errLimitReached) {
 				break
@@ -302,6 +320,8 @@ func consumeInGroup(
 		}
 		s.Client.AllowRebalance()
 	}
+
+	// The commit must also happen after an interrupt, which has canceled ctx.
 	commitCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
 	defer cancel()
 	commitErr := s.Client.CommitMarkedOffsets(commitCtx)

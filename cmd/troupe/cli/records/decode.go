@@ -58,6 +58,7 @@ func (o decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 	if err != nil {
 		return nil, err
 	}
+
 	if o.message != "" {
 		i := strings.LastIndexByte(o.message, ':')
 		if i < 0 {
@@ -67,6 +68,7 @@ func (o decodeOptions) newDecoder(ctx context.Context, t *cli.Tool, note func(st
 			return nil, fmt.Errorf("--proto: %w", err)
 		}
 	}
+
 	d.isRequested = registry != nil || d.value != nil
 	if registry != nil {
 		d.registry = registry
@@ -99,10 +101,12 @@ func (d *decoder) decodeField(
 		f.Topic = source
 		out, err = f.Decode(ctx, d.registry)
 	}
+
 	if err == nil && out.JSON == nil && f.Data != nil && fallback != nil {
 		out.Format = recordcodec.Protobuf
 		out.JSON, err = fallback.ToJSON(f.Data)
 	}
+
 	if err == nil {
 		return out
 	}
@@ -132,6 +136,7 @@ func (d *discoveredRegistry) Find(
 	} else if err != nil {
 		return nil, err
 	}
+
 	if _, checked := d.subjects[subject]; !checked {
 		if len(d.subjects) == maxCheckedSubjects {
 			clear(d.subjects)
@@ -139,6 +144,7 @@ func (d *discoveredRegistry) Find(
 		exists, err := registry.HasSubject(ctx, subject)
 		d.subjects[subject] = exists || err != nil // Lookups by ID can still succeed, or else report the error.
 	}
+
 	if !d.subjects[subject] {
 		return nil, recordcodec.ErrNoSchema
 	}

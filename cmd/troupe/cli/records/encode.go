@@ -37,6 +37,7 @@ func (o encodeOptions) newEncoder(ctx context.Context, s *cli.Session, note func
 	if o.raw && !needsRegistry {
 		return e, nil
 	}
+
 	registry, err := s.Tool.Registry(o.registry)
 	if registry == nil && err == nil {
 		e.isDiscovered = true
@@ -47,6 +48,7 @@ func (o encodeOptions) newEncoder(ctx context.Context, s *cli.Session, note func
 	} else if err != nil {
 		return nil, err
 	}
+
 	for _, name := range []string{o.key, o.value} {
 		if name == "" {
 			continue
@@ -55,6 +57,7 @@ func (o encodeOptions) newEncoder(ctx context.Context, s *cli.Session, note func
 			return nil, cli.Failure{Err: err}
 		}
 	}
+
 	if !o.raw {
 		e.automatic = &pinnedRegistry{Registry: registry, latest: map[string]pinnedVersion{}, notes: e.notes}
 	}
@@ -77,16 +80,21 @@ func (e *encoder) encodeField(ctx context.Context, f recordcodec.Field, schemaNa
 	if schemaName != "" {
 		return f.EncodeWith(ctx, e.selected[schemaName], schemaName)
 	}
+
 	data, err := f.Encode(ctx, e.automatic)
 	if err == nil {
 		return data, nil
 	}
+
 	// A user who has never used the cluster's registry may have no access to it.
 	if e.isDiscovered && errors.As(err, new(lookupError)) &&
 		recordcodec.Detect(f.Data, false) != recordcodec.PlainJSON {
 		e.notes.add("warning: writing unencoded data: " + err.Error())
 		return f.Data, nil
 	}
+
+	// Writing the input unchanged is not the default, because one unencoded record can stop every
+	// consumer of a partition.
 	return nil, fmt.Errorf("%w (--raw writes the input unchanged)", err)
 }
 
@@ -110,6 +118,7 @@ func (r *pinnedRegistry) Latest(ctx context.Context, subject string) (*recordcod
 	if v, ok := r.latest[subject]; ok {
 		return v.schema, v.err
 	}
+
 	s, err := r.Registry.Latest(ctx, subject)
 	if err == nil {
 		r.notes.add(fmt.Sprintf("encoding JSON as %s with subject %s (schema ID %d)", s.Format, subject, s.ID))

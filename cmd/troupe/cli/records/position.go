@@ -29,10 +29,12 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	case "json":
 		return Position{}, errors.New("-o means --offset for this command: use --format json for JSON output")
 	}
+
 	if at, ok := strings.CutPrefix(s, "@"); ok {
 		t, err := ParseTime(at, now)
 		return Position{From: adminclient.AtTime, N: t.UnixMilli()}, err
 	}
+
 	n, err := strconv.ParseInt(s, 10, 64)
 	switch {
 	case err != nil:
@@ -53,6 +55,7 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return time.UnixMilli(ms), nil
 	}
+
 	for _, layout := range []string{
 		time.RFC3339Nano, "2006-01-02T15:04:05.999", "2006-01-02 15:04:05", "2006-01-02T15:04", time.DateOnly,
 	} {
@@ -71,10 +74,12 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 	if from, err = ParsePosition(s, now); err == nil {
 		return from, nil, nil
 	}
+
 	for i := range len(s) {
 		if s[i] != ':' {
 			continue
 		}
+
 		left, right := s[:i], s[i+1:]
 		if left == "" {
 			left = "start"
@@ -83,6 +88,7 @@ func parseRange(s string, now time.Time) (from Position, to *Position, err error
 		if parseErr != nil {
 			continue
 		}
+
 		for _, right := range []string{cli.IfElse(first.From == adminclient.AtTime, "@", "") + right, right} {
 			if second, parseErr := ParsePosition(right, now); parseErr == nil {
 				return first, &second, nil

@@ -63,6 +63,7 @@ An Avro union uses the first matching branch unless you write the value as {"typ
 			return p.run(t, c, args[0], next)
 		},
 	}
+
 	f := c.Flags()
 	f.StringVarP(&p.format, "format", "f", "text", "input format: text, json or a template")
 	f.StringVarP(&p.outputFormat,
@@ -94,6 +95,7 @@ func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 	if !ok {
 		return nil, fmt.Errorf("--compression must be none, gzip, snappy, lz4 or zstd, got %q", p.compression)
 	}
+
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec), kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchMaxBytesFn(p.batch.forTopic), kgo.BrokerMaxWriteBytes(2 * maxRecordBytes),
@@ -102,8 +104,10 @@ func (p *produceOptions) clientOptions() ([]kgo.Opt, error) {
 	if p.partition >= 0 || strings.Contains(p.format, "%p") {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
+
 	switch strings.ToLower(p.acks) {
 	case "all", "-1":
+		// This is the client's default, and the only level that permits idempotent writes.
 	case "1":
 		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 	case "0":
@@ -123,6 +127,7 @@ func (p *produceOptions) newSource(in io.Reader, values []string) (func() (*kgo.
 	if len(values) == 0 {
 		return newRecordSource(in, p.format)
 	}
+
 	return func() (*kgo.Record, error) {
 		if len(values) == 0 {
 			return nil, io.EOF
@@ -154,12 +159,14 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 	if err != nil {
 		return err
 	}
+
 	ctx := cli.SignalContext(c)
 	s, err := t.Connect(ctx, c, opts...)
 	if err != nil {
 		return err
 	}
 	defer s.Client.Close()
+
 	target := describeTarget(ctx, s, topic)
 	p.batch.loadFromTopic(target)
 	report, err := p.newReporter(s.Printer, target)
@@ -170,6 +177,7 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 	if err != nil {
 		return err
 	}
+
 	return cli.CommandError(produceAll(ctx, s, report, func() (*kgo.Record, error) {
 		r, err := next()
 		if err != nil {
@@ -225,18 +233,21 @@ func (r *deliveryReporter) note(format string, args ...any) {
 func (r *deliveryReporter) onDelivery(position int, record *kgo.Record, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if err == nil && r.format != nil {
 		var line []byte
 		if line, err = r.format(nil, record); err == nil {
 			_, err = r.Out.Write(line)
 		}
 	}
+
 	if err != nil {
 		if r.err == nil {
 			r.err, r.errAt = err, position
 		}
 		return
 	}
+
 	if r.n == 0 && r.topic.missing {
 		r.Notef("topic %s did not exist and was created automatically", cli.Sanitize(r.topic.name))
 	}
@@ -247,6 +258,7 @@ func (r *deliveryReporter) onDelivery(position int, record *kgo.Record, err erro
 func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next func() (*kgo.Record, error)) error {
 	watchdog, ctx, cancel := newAckWatchdog(ctx, s.Tool.Timeout)
 	defer cancel()
+
 	send := func(position int, record *kgo.Record) {
 		watchdog.onSend()
 		s.Client.Produce(ctx, record, func(record *kgo.Record, err error) {
@@ -257,6 +269,7 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 			}
 		})
 	}
+
 	var sourceErr error
 	sourceDone := make(chan error, 1)
 	go func() { sourceDone <- sendAll(ctx, next, send) }()
@@ -265,15 +278,18 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	case <-ctx.Done(): // The source may block indefinitely.
 		sourceErr = context.Cause(ctx)
 	}
+
 	flushErr := s.Client.Flush(ctx)
 	if s.Client.BufferedProduceRecords() == 0 {
 		flushErr = nil // Ignore a cancellation after all records completed.
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.format == nil {
 		r.printSummary()
 	}
+
 	failed := cmp.Or(r.err, flushErr)
 	if timeoutErr := new(ackTimeoutError); failed != nil && errors.As(context.Cause(ctx), timeoutErr) {
 		failed = s.WithLastBrokerError(*timeoutErr)
@@ -284,6 +300,7 @@ func produceAll(ctx context.Context, s *cli.Session, r *deliveryReporter, next f
 	if errors.Is(failed, kerr.PolicyViolation) {
 		failed = r.topic.explainPolicyViolation(context.WithoutCancel(ctx), s) // The failure canceled ctx.
 	}
+
 	failed = cmp.Or(failed, sourceErr)
 	if failed != nil {
 		return cli.Failf("%s: after %s: %s",

@@ -31,6 +31,7 @@ func newRangeReader(
 ) (*rangeReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
+
 	if o.regex {
 		matching, err := s.MatchTopics(ctx, topics)
 		if err != nil {
@@ -38,6 +39,7 @@ func newRangeReader(
 		}
 		topics = matching
 	}
+
 	details, err := s.DescribeTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -47,6 +49,7 @@ func newRangeReader(
 			return nil, cli.ItemError(d.Topic, d.Err)
 		}
 	}
+
 	r := &rangeReader{Session: s, topics: details}
 	bounds, err := ListBounds(ctx, s, o.readCommitted, o.partitions, topics)
 	if err != nil {
@@ -73,6 +76,7 @@ func ListBounds(
 	if err != nil {
 		return b, err
 	}
+
 	selected := kadm.TopicsSet{}
 	for topic, partitions := range existing {
 		for _, p := range only {
@@ -89,6 +93,7 @@ func ListBounds(
 // ResolveOffsets resolves p in each partition of b.
 func ResolveOffsets(ctx context.Context, s *cli.Session, p Position, b adminclient.Bounds) (kadm.Offsets, error) {
 	targets, err := s.Admin.Resolve(ctx, p, b)
+
 	found := kadm.Offsets{}
 	for _, t := range targets {
 		err = cmp.Or(err, t.Err)
@@ -110,6 +115,7 @@ func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error
 	if len(r.next) == 0 {
 		return nil
 	}
+
 	begin := map[string]map[int32]kgo.Offset{}
 	r.next.Each(func(o kadm.Offset) {
 		if begin[o.Topic] == nil {
@@ -118,6 +124,7 @@ func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error
 		begin[o.Topic][o.Partition] = kgo.NewOffset().At(o.At)
 	})
 	r.Client.AddConsumePartitions(begin)
+
 	for len(r.next) > 0 {
 		fetched, err := r.poll(ctx)
 		if err != nil {
@@ -128,6 +135,7 @@ func (r *rangeReader) run(ctx context.Context, do func(*kgo.Record) error) error
 				return err
 			}
 		}
+
 		if fetched.NumRecords() == 0 {
 			if err := r.skipGaps(ctx); err != nil {
 				return err
@@ -145,10 +153,13 @@ func (r *rangeReader) poll(ctx context.Context) (kgo.Fetches, error) {
 		pollCtx, cancel = context.WithTimeout(ctx, gapCheckInterval)
 	}
 	defer cancel()
+
 	fetched := r.Client.PollRecords(pollCtx, 1000)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+
+	// An expired pollCtx appears as a fetch error, but only means that no records arrived.
 	for _, e := range fetched.Errors() {
 		if !errors.Is(e.Err, context.DeadlineExceeded) {
 			return nil, e.Err
@@ -164,6 +175,7 @@ func (r *rangeReader) processRecord(record *kgo.Record, do func(*kgo.Record) err
 	if !ok || record.Offset < next.At {
 		return nil
 	}
+
 	next.At = record.Offset + 1
 	r.next.Add(next)
 	if stop, ok := r.stop.Lookup(record.Topic, record.Partition); ok && record.Offset >= stop.At {
@@ -177,12 +189,14 @@ func (r *rangeReader) removeFinished() {
 	if r.stop == nil {
 		return
 	}
+
 	done := map[string][]int32{}
 	r.next.Each(func(o kadm.Offset) {
 		if stop, _ := r.stop.Lookup(o.Topic, o.Partition); o.At >= stop.At {
 			done[o.Topic] = append(done[o.Topic], o.Partition)
 		}
 	})
+
 	for topic, partitions := range done {
 		for _, p := range partitions {
 			r.next.Delete(topic, p)
@@ -196,11 +210,13 @@ func (r *rangeReader) removeFinished() {
 func (r *rangeReader) skipGaps(ctx context.Context) error {
 	var open kadm.OffsetsList
 	r.next.Each(func(o kadm.Offset) { open = append(open, o) })
+
 	for _, o := range open {
 		stop, ok := r.stop.Lookup(o.Topic, o.Partition)
 		if !ok {
 			return nil
 		}
+
 		d := r.topics[o.Topic]
 		for o.At < stop.At {
 			records, next, err := Peek(ctx, r.Session, d, o.Partition, o.At)

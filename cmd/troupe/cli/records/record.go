@@ -77,11 +77,13 @@ func (f storedFormats) appendJSON(b []byte, r *kgo.Record) ([]byte, error) {
 	}
 	j.Key, j.KeyBytes = textOrBinary(r.Key)
 	j.Value, j.ValBytes = textOrBinary(r.Value)
+
 	for _, h := range r.Headers {
 		header := headerJSON{Key: h.Key}
 		header.Value, header.ValBytes = textOrBinary(h.Value)
 		j.Headers = append(j.Headers, header)
 	}
+
 	out := bytes.NewBuffer(b)
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
@@ -97,6 +99,7 @@ func newRecordFormatter(format string) (func([]byte, *kgo.Record) ([]byte, error
 	if format == "text" {
 		format = `%v\n`
 	}
+
 	f, err := kgo.NewRecordFormatter(format)
 	if err != nil {
 		return nil, fmt.Errorf("invalid format %q: %w (see --help)", format, err)
@@ -116,9 +119,11 @@ func newRecordSource(in io.Reader, format string) (func() (*kgo.Record, error), 
 			return j.toRecord(), nil
 		}, nil
 	}
+
 	if format == "text" {
 		return newLineSource(in), nil
 	}
+
 	if strings.HasSuffix(format, `\n`) {
 		in = &trailingNewlineReader{in: in}
 	}
@@ -142,6 +147,7 @@ func newLineSource(in io.Reader) func() (*kgo.Record, error) {
 			}
 			return i + 1, data[:i], nil
 		}
+
 		if atEOF && len(data) > 0 {
 			scanned = 0
 			return len(data), data, nil
@@ -149,8 +155,11 @@ func newLineSource(in io.Reader) func() (*kgo.Record, error) {
 		scanned = len(data)
 		return 0, nil, nil
 	})
+
 	return func() (*kgo.Record, error) {
 		if s.Scan() {
+			// The scanner reuses its buffer. The copy starts non-nil, so that an empty line does
+			// not become a tombstone.
 			return &kgo.Record{Value: append([]byte{}, s.Bytes()...)}, nil
 		}
 		if errors.Is(s.Err(), bufio.ErrTooLong) {

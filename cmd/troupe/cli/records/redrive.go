@@ -59,6 +59,7 @@ was deleted. To skip both checks for a source topic, pass --topic.`,
   troupe group redrive orders --offset @1h --grep 'errors.message=.*exceeded' --yes`,
 		RunE: func(c *cobra.Command, args []string) error { return r.run(t, c, args[0]) },
 	}
+
 	f := c.Flags()
 	f.StringVar(&r.deadLetterTopic,
 		"dead-letter-topic", "", "dead-letter topic to read (default: from the group configuration)")
@@ -88,6 +89,7 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	ctx := cli.SignalContext(c)
 	s, err := t.Connect(ctx, c, kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchMaxBytes(maxRecordBytes), kgo.BrokerMaxWriteBytes(2*maxRecordBytes))
@@ -95,12 +97,14 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 		return err
 	}
 	defer s.Client.Close()
+
 	r.Session, r.group = s, group
 	if r.deadLetterTopic == "" {
 		if r.deadLetterTopic, err = r.lookupDeadLetterTopic(ctx); err != nil {
 			return s.CommandError(err)
 		}
 	}
+
 	if to == nil {
 		to = &Position{From: adminclient.FromEnd}
 	}
@@ -117,6 +121,7 @@ func (r *redriver) lookupDeadLetterTopic(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	for _, resource := range all {
 		for _, c := range resource.Configs {
 			if c.Key == configdef.DeadLetterTopic && c.MaybeValue() != "" {
@@ -136,6 +141,7 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	order := redrive.Request{
 		Group:           r.group,
 		DeadLetterTopic: r.deadLetterTopic,
@@ -151,6 +157,7 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
 		order.Spans = append(order.Spans, redrive.Span{Partition: from.Partition, From: from.At, Upto: stop.At})
 	}
+
 	out, err := redrive.Client{Kafka: r.Client, Timeout: r.Tool.Timeout}.Run(ctx, order, nil)
 	for _, s := range out.Failures {
 		err = errors.Join(err, blockedRecordError(s))
@@ -165,6 +172,7 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 func blockedRecordError(s redrive.Failure) error {
 	partition, reason :=
 		cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
+
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):
 		return cli.Failf(

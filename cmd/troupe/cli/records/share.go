@@ -19,22 +19,26 @@ func consumeInShareGroup(
 		return errors.New("--share-group cannot be combined with --exit, --partition, --offset or --grep; use " +
 			"--num to limit the output")
 	}
+
 	ackErr := make(firstAckError, 1)
 	opts := append(o.subscriptionOptions(topics), kgo.ShareGroup(o.shareGroup),
 		kgo.ShareAckCallback(ackErr.onAckResults))
 	if o.limit > 0 {
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.limit, 500))), kgo.ShareMaxRecordsStrict())
 	}
+
 	s, err := t.Connect(ctx, c, opts...)
 	if err != nil {
 		return err
 	}
 	defer s.Client.Close()
+
 	for err == nil {
 		fetched := s.Client.PollRecords(ctx, 0)
 		if ctx.Err() != nil {
 			break
 		}
+
 		err = fetched.Err()
 		for _, r := range fetched.Records() {
 			ack := kgo.AckRelease
@@ -46,6 +50,8 @@ func consumeInShareGroup(
 			r.Ack(ack)
 		}
 	}
+
+	// The acknowledgements must also be sent after an interrupt, which has canceled ctx.
 	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
 	defer cancel()
 	flushErr := s.Client.FlushAcks(flushCtx)
@@ -66,7 +72,7 @@ func (e firstAckError) onAckResults(_ *kgo.Client, results kgo.ShareAckResults) 
 		select {
 		case e <- cli.Failf("failed to acknowledge records in %s-%d, so they may be delivered again: %s",
 			cli.Sanitize(result.Topic), result.Partition, cli.DescribeError(result.Err, "")):
-		default:
+		default: // An earlier failure is already stored.
 		}
 	}
 }

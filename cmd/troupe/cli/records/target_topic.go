@@ -24,6 +24,7 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	t := targetTopic{name: name, settings: map[string]string{}}
+
 	// Producing does not require DescribeConfigs, and the broker logs a denied request as a warning.
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics, request.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
@@ -35,6 +36,7 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 			return t
 		}
 	}
+
 	all, _ := s.Admin.DescribeTopicConfigs(ctx, name) // The settings are optional.
 	for _, resource := range all {
 		t.missing = errors.Is(resource.Err, kerr.UnknownTopicOrPartition)
@@ -52,6 +54,7 @@ func (t targetTopic) explainPolicyViolation(ctx context.Context, s *cli.Session)
 		return errors.New(cli.DescribeError(kerr.PolicyViolation,
 			"the topics of a mirror and of the schema registry are read-only: see `troupe mirror list`"))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, s.Tool.Timeout)
 	defer cancel()
 	all, err := s.Admin.ValidateCreateTopics(ctx, -1, -1, nil, t.name)
@@ -68,6 +71,7 @@ func (t targetTopic) explainInvalidRecord(first int) string {
 	lines := []string{
 		fmt.Sprintf("INVALID_RECORD: the broker rejected the batch that starts at record %d of the input", first),
 	}
+
 	for _, f := range []struct{ field, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
 		prefix := "troupe." + f.field + ".schema."
 		if cmp.Or(t.settings[prefix+"validation"], "none") != "none" &&
@@ -80,6 +84,7 @@ func (t targetTopic) explainInvalidRecord(first int) string {
 	if len(lines) > 1 {
 		lines = append(lines, `for the reason, search the partition leader's log for "failed schema validation"`)
 	}
+
 	if strings.Contains(t.settings["cleanup.policy"], "compact") {
 		lines = append(lines, "the topic is compacted, so every record requires a key")
 	}

@@ -28,11 +28,13 @@ func (r *rangeReader) samplePartition(
 ) (t trafficStats, err error) {
 	begin, stop := r.next[d.Topic][partition].At, r.stop[d.Topic][partition].At
 	t.offsets = max(stop-begin, 0)
+
 	for t.read < t.offsets && t.bytes < float64(maxBytes) {
 		batches, err := r.fetchBatches(ctx, d, partition, begin+t.read)
 		if err != nil {
 			return t, err
 		}
+
 		for _, b := range batches {
 			if t.bytes >= float64(maxBytes) {
 				break
@@ -47,6 +49,7 @@ func (r *rangeReader) samplePartition(
 			t.read = t.offsets // The remainder was compacted.
 		}
 	}
+
 	if 0 < t.read && t.read < t.offsets {
 		scale := float64(t.offsets) / float64(t.read)
 		t.batches, t.records, t.bytes = t.batches*scale, t.records*scale, t.bytes*scale
