@@ -20,11 +20,15 @@ type ackWatchdog struct {
 // newAckWatchdog returns a watchdog and the context that it cancels on timeout.
 func newAckWatchdog(ctx context.Context, timeout time.Duration) (*ackWatchdog, context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	p := &ackWatchdog{timeout: timeout}
-	p.timer = time.AfterFunc(timeout, func() { cancel(ackTimeoutError(timeout)) })
-	p.timer.Stop()
+	w := &ackWatchdog{timeout: timeout}
+	w.timer = time.AfterFunc(timeout, func() { cancel(ackTimeoutError(timeout)) })
+	w.timer.Stop()
 
-	return p, ctx, func() { p.timer.Stop(); cancel(nil) }
+	stop := func() {
+		w.timer.Stop()
+		cancel(nil)
+	}
+	return w, ctx, stop
 }
 
 // onSend must be called before each record is produced.

@@ -92,9 +92,11 @@ func parseTimeRange(text string, now time.Time) (from, to Position, seconds floa
 		return from, to, 0, err
 	}
 
-	to, last := Position{From: adminclient.FromEnd}, now.UnixMilli()
+	to = Position{From: adminclient.FromEnd}
+	last := now.UnixMilli()
 	if until != nil && *until != to {
-		to, last = *until, min(until.N, last)
+		to = *until
+		last = min(until.N, last)
 		if to.From != adminclient.AtTime {
 			return from, to, 0, errors.New("TO must be a time or end, as in 1h:end")
 		}
@@ -164,8 +166,11 @@ func (t *trafficStats) toRow(topic string, partition *int32, seconds float64) tr
 	if len(t.sizes) > 0 {
 		slices.Sort(t.sizes)
 		percentile := func(percent int) int32 { return t.sizes[(len(t.sizes)*percent-1)/100] }
-		row.Mean, row.P25, row.P50, row.P75, row.P99 =
-			int64(math.Round(t.bytes/t.batches)), percentile(25), percentile(50), percentile(75), percentile(99)
+		row.Mean = int64(math.Round(t.bytes / t.batches))
+		row.P25 = percentile(25)
+		row.P50 = percentile(50)
+		row.P75 = percentile(75)
+		row.P99 = percentile(99)
 	}
 	return row
 }

@@ -99,7 +99,8 @@ func newBatchRow(partition int32, b batch.Batch) batchRow {
 
 	switch marker, isMarker := b.Marker(); {
 	case isMarker:
-		row.Kind, row.CoordinatorEpoch = cli.IfElse(marker.Commit, "commit", "abort"), new(marker.CoordinatorEpoch)
+		row.Kind = cli.IfElse(marker.Commit, "commit", "abort")
+		row.CoordinatorEpoch = new(marker.CoordinatorEpoch)
 	case b.Control():
 		row.Kind = "control"
 	default:

@@ -128,9 +128,10 @@ func (o *consumeOptions) enableDecoding(ctx context.Context, t *cli.Tool, s *rec
 		return err
 	}
 
-	s.printsDecoded = d.isRequested || o.format == "text" && !o.raw
+	s.printsDecoded = d.isRequested || (o.format == "text" && !o.raw)
 	s.printsLabels = s.printsDecoded && o.format == "json"
-	if s.printsDecoded || !o.raw && (o.grep != "" || o.field != "") {
+	searchesDecoded := !o.raw && (o.grep != "" || o.field != "")
+	if s.printsDecoded || searchesDecoded {
 		s.decode = func(r *kgo.Record) (key, value recordcodec.Decoded) { return d.decode(ctx, r) }
 	}
 	return nil
@@ -157,15 +158,15 @@ func (s *recordSink) printRecord(r *kgo.Record) (err error) {
 	if s.printsDecoded {
 		printed = decoded
 	}
-	if !s.matches(printed) && (printed == decoded || !s.matches(decoded)) ||
-		!s.filter.Matches(adminclient.BatchRecord(r), key, value) {
+	matchesGrep := s.matches(printed) || (printed != decoded && s.matches(decoded))
+	if !matchesGrep || !s.filter.Matches(adminclient.BatchRecord(r), key, value) {
 		return nil
 	}
 
 	if s.printsLabels {
 		format = storedFormats{
-			cmp.Or(key.Format, recordcodec.Detect(r.Key, false)),
-			cmp.Or(value.Format, recordcodec.Detect(r.Value, false)),
+			KeyFormat:   cmp.Or(key.Format, recordcodec.Detect(r.Key, false)),
+			ValueFormat: cmp.Or(value.Format, recordcodec.Detect(r.Value, false)),
 		}.appendJSON
 	}
 	if s.buf, err = format(s.buf[:0], printed); err != nil {
@@ -219,7 +220,8 @@ func (o *consumeOptions) clientOptions() []kgo.Opt {
 func (o *consumeOptions) subscriptionOptions(topics []string) []kgo.Opt {
 	opts := o.clientOptions()
 	if o.regex {
-		opts, topics = append(opts, kgo.ConsumeRegex()), slices.Clone(topics)
+		opts = append(opts, kgo.ConsumeRegex())
+		topics = slices.Clone(topics)
 		for i := range topics {
 			topics[i] = cli.AnchorPattern(topics[i])
 		}
@@ -262,12 +264,13 @@ func runConsume(t *cli.Tool, c *cobra.Command, o *consumeOptions, topics []strin
 	if o.exit && to == nil {
 		to = &Position{From: adminclient.FromEnd}
 	}
-	p, err := newRangeReader(ctx, s, o, from, to, topics)
+	reader, err := newRangeReader(ctx, s, o, from, to, topics)
 	if err != nil {
 		return s.CommandError(err)
 	}
 
-	if err = p.run(ctx, out.printRecord); errors.Is(err, errLimitReached) || ctx.Err() != nil {
+	err = reader.run(ctx, out.printRecord)
+	if errors.Is(err, errLimitReached) || ctx.Err() != nil {
 		return nil
 	}
 	return s.CommandError(err)

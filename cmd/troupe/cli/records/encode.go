@@ -87,8 +87,8 @@ func (e *encoder) encodeField(ctx context.Context, f recordcodec.Field, schemaNa
 	}
 
 	// A user who has never used the cluster's registry may have no access to it.
-	if e.isDiscovered && errors.As(err, new(lookupError)) &&
-		recordcodec.Detect(f.Data, false) != recordcodec.PlainJSON {
+	mayLackAccess := e.isDiscovered && errors.As(err, new(lookupError))
+	if mayLackAccess && recordcodec.Detect(f.Data, false) != recordcodec.PlainJSON {
 		e.notes.add("warning: writing unencoded data: " + err.Error())
 		return f.Data, nil
 	}
@@ -125,6 +125,6 @@ func (r *pinnedRegistry) Latest(ctx context.Context, subject string) (*recordcod
 	} else if !errors.Is(err, recordcodec.ErrNoSchema) {
 		err = lookupError{err}
 	}
-	r.latest[subject] = pinnedVersion{s, err}
+	r.latest[subject] = pinnedVersion{schema: s, err: err}
 	return s, err
 }

@@ -184,7 +184,8 @@ func (p *produceOptions) run(t *cli.Tool, c *cobra.Command, topic string, next f
 			return nil, err
 		}
 		p.applyFlags(r)
-		r.Topic, r.Headers = topic, append(r.Headers, extraHeaders...)
+		r.Topic = topic
+		r.Headers = append(r.Headers, extraHeaders...)
 		return r, encoder.encode(ctx, r)
 	}))
 }
@@ -243,7 +244,8 @@ func (r *deliveryReporter) onDelivery(position int, record *kgo.Record, err erro
 
 	if err != nil {
 		if r.err == nil {
-			r.err, r.errAt = err, position
+			r.err = err
+			r.errAt = position
 		}
 		return
 	}
@@ -251,7 +253,8 @@ func (r *deliveryReporter) onDelivery(position int, record *kgo.Record, err erro
 	if r.n == 0 && r.topic.missing {
 		r.Notef("topic %s did not exist and was created automatically", cli.Sanitize(r.topic.name))
 	}
-	r.n, r.last = r.n+1, record
+	r.n++
+	r.last = record
 }
 
 // produceAll produces the records from next and waits until all are acknowledged or one fails.

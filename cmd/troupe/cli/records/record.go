@@ -141,7 +141,8 @@ func newLineSource(in io.Reader) func() (*kgo.Record, error) {
 	scanned := 0 // Searching a long line from its start after each read would take quadratic time.
 	s.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		if i := bytes.IndexByte(data[scanned:], '\n'); i >= 0 {
-			i, scanned = i+scanned, 0
+			i += scanned
+			scanned = 0
 			if runtime.GOOS == "windows" {
 				return i + 1, bytes.TrimSuffix(data[:i], []byte("\r")), nil
 			}
@@ -183,7 +184,8 @@ func (r *trailingNewlineReader) Read(b []byte) (int, error) {
 		return n, nil // The next Read returns the error again.
 	}
 	if errors.Is(err, io.EOF) && r.needsNewline && len(b) > 0 {
-		b[0], r.needsNewline = '\n', false
+		b[0] = '\n'
+		r.needsNewline = false
 		return 1, nil
 	}
 	return 0, err

@@ -98,7 +98,8 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	}
 	defer s.Client.Close()
 
-	r.Session, r.group = s, group
+	r.Session = s
+	r.group = group
 	if r.deadLetterTopic == "" {
 		if r.deadLetterTopic, err = r.lookupDeadLetterTopic(ctx); err != nil {
 			return s.CommandError(err)
@@ -108,11 +109,11 @@ func (r *redriver) run(t *cli.Tool, c *cobra.Command, group string) error {
 	if to == nil {
 		to = &Position{From: adminclient.FromEnd}
 	}
-	p, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.deadLetterTopic})
+	reader, err := newRangeReader(ctx, s, &r.consumeOptions, from, to, []string{r.deadLetterTopic})
 	if err != nil {
 		return s.CommandError(err)
 	}
-	return s.CommandError(r.execute(ctx, p))
+	return s.CommandError(r.execute(ctx, reader))
 }
 
 // lookupDeadLetterTopic returns the dead-letter topic from the group configuration.
@@ -136,7 +137,7 @@ func (r *redriver) lookupDeadLetterTopic(ctx context.Context) (string, error) {
 		cli.Sanitize(r.group), configdef.DeadLetterTopic)
 }
 
-func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
+func (r *redriver) execute(ctx context.Context, reader *rangeReader) error {
 	filter, err := r.newSink(r.Printer)
 	if err != nil {
 		return cli.UsageError(err)
@@ -153,8 +154,8 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 		DryRun:          r.PlanOnly(),
 		TrustedTopics:   r.allowedTopics,
 	}
-	for _, from := range p.next.Sorted() {
-		stop, _ := p.stop.Lookup(from.Topic, from.Partition)
+	for _, from := range reader.next.Sorted() {
+		stop, _ := reader.stop.Lookup(from.Topic, from.Partition)
 		order.Spans = append(order.Spans, redrive.Span{Partition: from.Partition, From: from.At, Upto: stop.At})
 	}
 
@@ -170,8 +171,8 @@ func (r *redriver) execute(ctx context.Context, p *rangeReader) error {
 
 // blockedRecordError describes the dead-letter record that stopped the redrive of a partition.
 func blockedRecordError(s redrive.Failure) error {
-	partition, reason :=
-		cli.PartitionName(cli.Sanitize(s.Topic), s.Partition), cli.Sanitize(cli.DescribeError(s.Err, ""))
+	partition := cli.PartitionName(cli.Sanitize(s.Topic), s.Partition)
+	reason := cli.Sanitize(cli.DescribeError(s.Err, ""))
 
 	switch {
 	case errors.Is(s.Err, redrive.ErrNoTopic):

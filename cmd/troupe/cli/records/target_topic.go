@@ -27,7 +27,8 @@ func describeTarget(ctx context.Context, s *cli.Session, name string) targetTopi
 
 	// Producing does not require DescribeConfigs, and the broker logs a denied request as a warning.
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics, request.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	request.IncludeTopicAuthorizedOperations = true
 	if response, err := request.RequestWith(ctx, s.Seed()); err == nil && len(response.Topics) == 1 {
 		topic := response.Topics[0]
 		// The set is negative if the broker omits it.
@@ -74,8 +75,8 @@ func (t targetTopic) explainInvalidRecord(first int) string {
 
 	for _, f := range []struct{ field, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
 		prefix := "troupe." + f.field + ".schema."
-		if cmp.Or(t.settings[prefix+"validation"], "none") != "none" &&
-			t.settings["troupe.schema.validation.action"] != "report" {
+		isValidated := cmp.Or(t.settings[prefix+"validation"], "none") != "none"
+		if isValidated && t.settings["troupe.schema.validation.action"] != "report" {
 			lines = append(lines, fmt.Sprintf(
 				"the topic requires %ss with a registered schema: use `troupe produce %s SUBJECT` (accepted: %s)",
 				f.field, f.flag, cli.Sanitize(cmp.Or(t.settings[prefix+"subjects"], t.name+"-"+f.field))))

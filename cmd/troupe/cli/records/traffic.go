@@ -17,44 +17,52 @@ type trafficStats struct {
 }
 
 func (t *trafficStats) add(more trafficStats) {
-	t.batches, t.records, t.bytes = t.batches+more.batches, t.records+more.records, t.bytes+more.bytes
-	t.offsets, t.read, t.sizes = t.offsets+more.offsets, t.read+more.read, append(t.sizes, more.sizes...)
+	t.batches += more.batches
+	t.records += more.records
+	t.bytes += more.bytes
+	t.offsets += more.offsets
+	t.read += more.read
+	t.sizes = append(t.sizes, more.sizes...)
 }
 
 // samplePartition reads about maxBytes of batches and extrapolates the totals to the partition's
 // whole range.
 func (r *rangeReader) samplePartition(
 	ctx context.Context, d kadm.TopicDetail, partition int32, maxBytes int64,
-) (t trafficStats, err error) {
+) (stats trafficStats, err error) {
 	begin, stop := r.next[d.Topic][partition].At, r.stop[d.Topic][partition].At
-	t.offsets = max(stop-begin, 0)
+	stats.offsets = max(stop-begin, 0)
 
-	for t.read < t.offsets && t.bytes < float64(maxBytes) {
-		batches, err := r.fetchBatches(ctx, d, partition, begin+t.read)
+	for stats.read < stats.offsets && stats.bytes < float64(maxBytes) {
+		batches, err := r.fetchBatches(ctx, d, partition, begin+stats.read)
 		if err != nil {
-			return t, err
+			return stats, err
 		}
 
 		for _, b := range batches {
-			if t.bytes >= float64(maxBytes) {
+			if stats.bytes >= float64(maxBytes) {
 				break
 			}
 			if b.BaseOffset() < stop && !b.Control() {
 				size := int32(len(b))
-				t.add(trafficStats{batches: 1, records: float64(b.Count()), bytes: float64(size), sizes: []int32{size}})
+				stats.add(trafficStats{
+					batches: 1, records: float64(b.Count()), bytes: float64(size), sizes: []int32{size},
+				})
 			}
-			t.read = min(b.NextOffset(), stop) - begin
+			stats.read = min(b.NextOffset(), stop) - begin
 		}
 		if len(batches) == 0 {
-			t.read = t.offsets // The remainder was compacted.
+			stats.read = stats.offsets // The remainder was compacted.
 		}
 	}
 
-	if 0 < t.read && t.read < t.offsets {
-		scale := float64(t.offsets) / float64(t.read)
-		t.batches, t.records, t.bytes = t.batches*scale, t.records*scale, t.bytes*scale
+	if 0 < stats.read && stats.read < stats.offsets {
+		scale := float64(stats.offsets) / float64(stats.read)
+		stats.batches *= scale
+		stats.records *= scale
+		stats.bytes *= scale
 	}
-	return t, nil
+	return stats, nil
 }
 
 // fetchBatches fetches about 1 MiB of batches at offset from the leader without decoding their
