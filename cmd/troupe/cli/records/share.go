@@ -15,9 +15,11 @@ import (
 func consumeInShareGroup(
 	ctx context.Context, t *cli.Tool, c *cobra.Command, o *consumeOptions, out *recordSink, topics []string,
 ) error {
-	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || o.grep != "" {
-		return errors.New("--share-group cannot be combined with --exit, --partition, --offset or --grep; use " +
-			"--num to limit the output")
+	// A filtered record would be accepted without being printed, so the group would lose it.
+	hasFilter := o.grep != "" || o.field != ""
+	if c.Flags().Changed("offset") || o.exit || o.partitions != nil || hasFilter {
+		return errors.New("--share-group cannot be combined with --exit, --partition, --offset, --grep or --field; " +
+			"use --num to limit the output")
 	}
 
 	ackErr := make(firstAckError, 1)
