@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/cmd/troupe/cli"
 )
@@ -71,17 +72,32 @@ func findHanging(ctx context.Context, s *cli.Session, topics ...string) (candida
 		}
 	}
 
-	for _, p := range open {
-		if !hasCoordinator(described, p) {
-			candidates = append(candidates, p)
-		}
-	}
-	if len(candidates) == 0 {
-		return nil, nil
+	candidates, err = withoutCoordinator(described, open)
+	if err != nil || len(candidates) == 0 {
+		return nil, err
 	}
 
 	now, err := ListProducers(ctx, s, false, topics...)
 	return stillOpen(candidates, now), err
+}
+
+// withoutCoordinator returns the producers in open whose transactions are not in described. It fails
+// if a coordinator could not describe a transaction, which might otherwise be aborted as hanging.
+func withoutCoordinator(described kadm.DescribedTransactions, open []producerRow) ([]producerRow, error) {
+	for _, d := range described.Sorted() {
+		// An ID that has expired since the listing has no transaction.
+		if d.Err != nil && !errors.Is(d.Err, kerr.TransactionalIDNotFound) {
+			return nil, cli.ItemError(d.TxnID, d.Err)
+		}
+	}
+
+	var untracked []producerRow
+	for _, p := range open {
+		if !hasCoordinator(described, p) {
+			untracked = append(untracked, p)
+		}
+	}
+	return untracked, nil
 }
 
 // stillOpen returns the transactions that are open in both samples. This excludes transactions that
