@@ -80,6 +80,7 @@ func (a *adminClient) requestBytes(ctx context.Context, method, path string, q u
 		return nil, err
 	}
 	defer resp.Close()
+
 	body, err := io.ReadAll(resp)
 	if err != nil {
 		return nil, runtimeError{err}
@@ -104,12 +105,15 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 	if err != nil {
 		return nil, runtimeError{err}
 	}
+
+	// Another node would answer a node-specific request, such as a readiness check, about itself.
 	if clusterWide := strings.HasPrefix(path, "/admin/") && path != "/admin/connections"; !clusterWide {
 		s.Addresses = s.Addresses[:1]
 	}
 	if len(q) > 0 {
 		path += "?" + q.Encode()
 	}
+
 	var failures []error
 	for _, address := range responsiveFirst(ctx, s) {
 		e, err := newAdminEndpoint(s, address, cmp.Or(a.responseTimeout, defaultResponseTimeout))
@@ -117,6 +121,7 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 			return nil, err
 		}
 		e.body = a.body
+
 		resp, err := e.request(ctx, method, path)
 		if err == nil {
 			return resp, nil
@@ -138,6 +143,7 @@ func canFailOver(method string, err error) bool {
 // responsiveFirst moves the leading addresses that fail a liveness probe to the end. The kernel accepts
 // connections for a hung process, and a mutating request cannot fail over after it is sent.
 func responsiveFirst(ctx context.Context, s cli.AdminSettings) []string {
+	// The last address needs no probe, because there is no alternative to it.
 	i := 0
 	for i < len(s.Addresses)-1 && isUnresponsive(ctx, s, s.Addresses[i]) {
 		i++
@@ -150,8 +156,10 @@ func isUnresponsive(ctx context.Context, s cli.AdminSettings, address string) bo
 	if err != nil {
 		return false // The actual request reports the invalid address.
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
+
 	resp, err := e.request(ctx, http.MethodGet, "/healthz")
 	if err == nil {
 		_ = resp.Body.Close() // The body is not needed.

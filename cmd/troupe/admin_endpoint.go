@@ -58,10 +58,12 @@ func newAdminEndpoint(s cli.AdminSettings, address string, responseTimeout time.
 	if !e.explicitScheme {
 		address = cli.IfElse(s.ExpectTLS, "https://", "http://") + address
 	}
+
 	var err error
 	if e.url, err = url.Parse(strings.TrimSuffix(address, "/")); err != nil { // The error can contain a password.
 		return nil, errors.New("invalid admin API address: expected host:port or a URL such as https://host:9094")
 	}
+
 	e.transport = &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
@@ -105,16 +107,19 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 		return nil, errors.New(
 			"the request contains credentials: use an https:// address, or http:// to send them unencrypted")
 	}
+
 	var peer netip.AddrPort // remote address, possibly of a proxy
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
 		// An unparsable address leaves peer invalid.
 		peer, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
+
 	r, err := http.NewRequestWithContext(traced, method, e.url.String()+path, bytes.NewReader(e.body.json))
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // The outer error contains the URL.
 	}
 	e.addCredentials(r)
+
 	resp, err := sendOnce(e.transport, r)
 	if err == nil && resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" {
 		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
@@ -122,9 +127,13 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 			r = r.Clone(ctx)
 			r.Body, _ = r.GetBody() // It cannot fail for a bytes.Reader.
 			r.Header.Set("Authorization", "Bearer "+token)
+
+			// The token may go only to the peer that was checked, so the retry must not resolve the
+			// host again.
 			resp, err = sendOnce(pinnedTransport(peer, e.transport), r)
 		}
 	}
+
 	if err != nil {
 		return nil, e.transportError(errors.Unwrap(err))
 	}
@@ -132,6 +141,7 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 		defer resp.Body.Close()
 		return nil, e.statusError(resp)
 	}
+
 	return resp, nil
 }
 
@@ -169,6 +179,7 @@ func (e *adminEndpoint) transportError(err error) error {
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		remedy = "set http.listen to an https:// address on the node, or use an http:// address without a login"
 	}
+
 	if remedy != "" {
 		return fmt.Errorf("TLS handshake with %s failed: %w (%s)", e.url.Redacted(), err, remedy)
 	}
@@ -179,6 +190,7 @@ func (e *adminEndpoint) transportError(err error) error {
 func (e *adminEndpoint) statusError(resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes)) // The status suffices if the read fails.
 	message := cmp.Or(strings.TrimSpace(string(cli.EscapeControlChars(body))), resp.Status)
+
 	switch resp.StatusCode {
 	case http.StatusBadRequest:
 		if strings.HasPrefix(message, "Client sent an HTTP request to an HTTPS server") { // see httpapi
@@ -188,7 +200,7 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 		return errUnsupported
 	case http.StatusUnauthorized:
 		switch {
-		case resp.Request.Header.Get("Authorization") != "":
+		case resp.Request.Header.Get("Authorization") != "": // The node rejected them, so no hint applies.
 		case e.settings.Token+e.settings.Password != "":
 			message += " (credentials were not sent, because the node's http.listen does not use https://)"
 		case e.settings.User != "":

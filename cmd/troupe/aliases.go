@@ -14,6 +14,8 @@ import (
 func resolveCommandAlias(parent *cobra.Command, args, words []string) []string {
 	path := slices.Concat(strings.Fields(parent.CommandPath())[1:], words)
 	leadingFlags := args[:len(args)-len(words)]
+
+	// The longest alias wins, and the remaining words become its arguments.
 	for n := len(path); n > 0; n-- {
 		if target, ok := suggest.CommandAliases[strings.Join(path[:n], " ")]; ok {
 			return slices.Concat(strings.Fields(target), leadingFlags, path[n:])

@@ -41,15 +41,18 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 	if c.KafkaImage {
 		defer printKafkaReadyLines(os.Stdout, c.NodeID)
 	}
+
 	kafka := make([]string, len(addrs.Kafka))
 	for i, l := range addrs.Kafka {
 		kafka[i] = l.Advertised
 	}
+
 	if !isTerminal(os.Stderr) || c.LogFormat == "json" {
 		log.Info("ready for clients", "kafka", strings.Join(kafka, ","), "http", addrs.HTTP,
 			"schema_registry", addrs.RegistryURL, "event", "node.ready")
 		return
 	}
+
 	status := ""
 	if addrs.HTTP != "" {
 		scheme := "http"
@@ -61,6 +64,7 @@ func announceReady(c *config.Config, addrs broker.Addresses, log *slog.Logger) {
 	if addrs.RegistryURL != "" {
 		status += "; schema registry: " + addrs.RegistryURL
 	}
+
 	fmt.Fprintf(os.Stderr, "\nready. Clients connect to %s%s\n\n%s\nCtrl-C stops the node; its data stays in %s.\n\n",
 		strings.Join(kafka, ", "), status, quickStartHelp(kafka[0]), c.DataDir)
 }
@@ -71,6 +75,7 @@ func quickStartHelp(address string) string {
 	if address != "127.0.0.1:9092" && address != "localhost:9092" {
 		brokersFlag = " --brokers " + address
 	}
+
 	self := os.Args[0]
 	return fmt.Sprintf("  %s produce greetings hello%s     # produce a message\n"+
 		"  %s consume greetings --exit%s    # consume it\n", self, brokersFlag, self, brokersFlag)

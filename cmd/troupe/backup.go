@@ -28,6 +28,7 @@ func backupCommand() *cobra.Command {
 transaction entirely or not at all. Set backup.enable=true to create restore points continuously.
 The commands use the admin API, so only the nodes need access to the bucket.`,
 	}
+
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.AddCommand(backupListCommand(a), backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a))
@@ -46,6 +47,7 @@ func backupListCommand(a *adminClient) *cobra.Command {
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/backups", q, &list); err != nil {
 				return err
 			}
+
 			list.Points = slices.DeleteFunc(list.Points, func(p adminapi.RestorePoint) bool {
 				return cluster != "" && p.ClusterID != cluster
 			})
@@ -55,6 +57,7 @@ func backupListCommand(a *adminClient) *cobra.Command {
 			return printBackupList(cli.NewPrinter(c, "text"), list)
 		},
 	}
+
 	c.Flags().StringVar(&cluster, "cluster", "", "list only the restore points of this cluster ID")
 	c.Flags().BoolVar(&fromSource, "from-source", false, fromSourceUsage)
 	addFormatFlags(c, &asJSON)
@@ -70,11 +73,13 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 		Topics  string `json:"topics"`
 		Time    string `json:"time"`
 	}
+
 	var rows []row
 	for _, x := range list.Points {
 		rows = append(rows, row{x.ClusterID, x.ID, ifElse(x.Partial, "partial", "complete"), formatPointTime(x)})
 	}
 	err := p.PrintRows(rows)
+
 	switch s := list.Status; {
 	case s == nil:
 		p.Notef("this cluster is %s; its metadata leader did not report the backup status", list.ClusterID)
@@ -83,6 +88,7 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 	default:
 		p.Notef("this cluster is %s; continuous backup is %s", list.ClusterID, ifElse(s.Enabled, "on", "off"))
 	}
+
 	if list.Status != nil {
 		printOmitted(p, list.Status.Latest, list.Status.Omitted)
 	}
@@ -169,6 +175,7 @@ func backupRestoreCommand(a *adminClient) *cobra.Command {
 		"allow restoring topics with missing tiered objects or records older than their retention")
 	params.BoolP("yes", "y", false,
 		"allow restoring records without their ACLs or schemas, and adding ACLs and users to a cluster in use")
+
 	c := backupOperation(a, "/admin/backups/restore", "restored", params, &cobra.Command{
 		Use: "restore (--topic NAME | --all)", Short: "Restore a topic or a whole cluster",
 		Long: `Restore topics with their original offsets. Existing topics, users and quotas are never overwritten.
@@ -179,6 +186,7 @@ repeat the command to resume.`,
   troupe backup restore --all --cluster OLD_CLUSTER_ID --dry-run
   troupe backup restore --all --cluster OLD_CLUSTER_ID --from-source   # from another bucket`,
 	})
+
 	c.MarkFlagsOneRequired("topic", "all")
 	c.MarkFlagsMutuallyExclusive("topic", "all")
 	c.MarkFlagsMutuallyExclusive("as", "all")
@@ -193,6 +201,7 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 	c.Flags().AddFlagSet(params)
 	addFormatFlags(c, &asJSON)
 	c.Args = cobra.NoArgs
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		q := url.Values{}
 		params.VisitAll(func(f *pflag.Flag) {
@@ -202,16 +211,19 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 				q.Set(f.Name, f.Value.String())
 			}
 		})
+
 		for _, name := range slices.Sorted(maps.Keys(q)) {
 			if slices.Contains(q[name], "") { // An unset shell variable must not select the default.
 				return fmt.Errorf("--%s must not be empty", name)
 			}
 		}
+
 		body, err := a.requestStream(c.Context(), http.MethodPost, path, q)
 		if err != nil {
 			return err
 		}
 		defer body.Close()
+
 		p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 		last, err := followBackup(p, body)
 		if err == nil {
@@ -230,6 +242,7 @@ func backupOperation(a *adminClient, path, outcome string, params *pflag.FlagSet
 func followBackup(p *cli.Printer, body io.ReadCloser) (adminapi.BackupEvent, error) {
 	watchdog := time.AfterFunc(defaultResponseTimeout, func() { _ = body.Close() }) // fails the pending read
 	defer watchdog.Stop()
+
 	var shown adminapi.BackupProgress
 	for events := json.NewDecoder(body); ; watchdog.Reset(defaultResponseTimeout) {
 		var e adminapi.BackupEvent
@@ -239,6 +252,7 @@ func followBackup(p *cli.Printer, body io.ReadCloser) (adminapi.BackupEvent, err
 		if e.Report != nil {
 			return e, nil
 		}
+
 		if x := e.Progress; x != shown && x.Phase != "" {
 			counts := fmt.Sprintf(": %d of %d partitions, %d MiB",
 				x.CompletedPartitions, x.TotalPartitions, x.TransferredBytes>>20)
@@ -258,10 +272,12 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	} else if len(r.Problems) > 0 {
 		failure = fmt.Errorf("restore point %s is incomplete or corrupt; problems: %d", r.Point.ID, len(r.Problems))
 	}
+
 	printOmitted(p, r.Point, r.Omitted)
 	if p.JSON {
 		return errors.Join(failure, p.PrintJSON(r))
 	}
+
 	for _, problem := range r.Problems {
 		fmt.Fprintln(p.Out, cli.Sanitize(problem))
 	}
@@ -271,6 +287,7 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	if failure != nil {
 		return failure
 	}
+
 	if len(r.Topics) > 0 {
 		if err := p.PrintRows(r.Topics); err != nil {
 			return err
@@ -282,6 +299,7 @@ func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) e
 	for _, name := range slices.Sorted(maps.Keys(r.Defaults)) {
 		fmt.Fprintf(p.Out, "cluster default: %s\n", cli.Sanitize(name+"="+r.Defaults[name]))
 	}
+
 	if r.Point.ID != "" {
 		fmt.Fprintf(p.Out, "%s %s %s (%s) of cluster %s\n", cmp.Or(outcome, "selected"),
 			ifElse(r.Point.Partial, "PARTIAL point", "point"), r.Point.ID, formatPointTime(r.Point), r.Point.ClusterID)

@@ -30,6 +30,7 @@ Repeat the command if it is interrupted.`,
 		Example: `  troupe backup cleanup --cluster OLD_CLUSTER_ID --dry-run
   troupe backup cleanup --cluster OLD_CLUSTER_ID --keep-referenced   # retain the history of restored topics`,
 	}
+
 	f := c.Flags()
 	f.StringVar(&cluster, "cluster", "", "owner ID of the former cluster")
 	f.BoolVar(&keep, "keep-referenced", false, "retain the objects that other clusters reference instead of failing")
@@ -37,10 +38,12 @@ Repeat the command if it is interrupted.`,
 	f.BoolVar(&accepted, "accept-data-loss", false, "delete the objects without a confirmation prompt")
 	addFormatFlags(c, &asJSON)
 	_ = c.MarkFlagRequired("cluster") // The flag is defined above.
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if asJSON && !dryRun && !accepted {
 			return errors.New("JSON output requires --dry-run or --accept-data-loss")
 		}
+
 		p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 		q := url.Values{"cluster": {cluster}, "keep-referenced": {strconv.FormatBool(keep)}}
 		if dryRun || !accepted {
@@ -65,6 +68,7 @@ func requestCleanup(c *cobra.Command, a *adminClient, p *cli.Printer, q url.Valu
 		return err
 	}
 	defer body.Close()
+
 	last, err := followBackup(p, body)
 	switch {
 	case err != nil:
@@ -72,6 +76,7 @@ func requestCleanup(c *cobra.Command, a *adminClient, p *cli.Printer, q url.Valu
 	case last.Report.Cleanup == nil:
 		return runtimeError{errors.New(cli.Sanitize(last.Error))}
 	}
+
 	for _, warning := range last.Report.Warnings {
 		p.Notef("warning: %s", cli.Sanitize(warning))
 	}
@@ -89,6 +94,7 @@ func printCleanup(p *cli.Printer, r *adminapi.ClusterCleanup, plan bool) {
 		fmt.Fprintf(p.Out, " up to %s", formatPointTime(r.LatestPoint))
 	}
 	fmt.Fprintln(p.Out)
+
 	if r.RetainedObjects > 0 {
 		fmt.Fprintf(p.Out, "%s %s (%d MiB) for:\n", ifElse(plan, "would retain", "retained"),
 			diagnosis.Count(r.RetainedObjects, "object"), r.RetainedBytes>>20)

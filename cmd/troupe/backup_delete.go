@@ -34,10 +34,12 @@ a confirmation or --accept-data-loss.`,
 				return err
 			}
 			printBackupDeletion(p, plan)
+
 			loses := len(plan.LastCopies) > 0
 			if apply, err := approval.confirm(c, loses, "These topics will have no backup. Type %q to continue"); !apply {
 				return err
 			}
+
 			if len(ids) == 0 { // Exclude the points that were created after the plan.
 				var latest int64 = 1
 				for _, x := range plan.Deleted {
@@ -47,6 +49,7 @@ a confirmation or --accept-data-loss.`,
 			}
 			q.Del("dry-run")
 			q.Set("accept-data-loss", strconv.FormatBool(loses || approval.accepted))
+
 			result, err := requestBackupDeletion(c, a, p, q)
 			if err == nil {
 				fmt.Fprintf(p.Out, "deleted restore points: %d\n", len(result.Deleted))
@@ -54,6 +57,7 @@ a confirmation or --accept-data-loss.`,
 			return err
 		},
 	}
+
 	c.Flags().Var(&before, "before", "delete the points from this time or earlier"+timeFlagUsage)
 	c.Flags().BoolVar(&all, "all", false, "delete all restore points of this cluster")
 	approval.addFlags(c)
@@ -68,6 +72,7 @@ func requestBackupDeletion(
 		return nil, err
 	}
 	defer body.Close()
+
 	last, err := followBackup(p, body)
 	if err == nil && last.Error != "" {
 		err = errors.New(cli.Sanitize(last.Error))

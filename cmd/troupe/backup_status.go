@@ -40,6 +40,7 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 	if s == nil {
 		return errors.New("the metadata leader did not report the backup status: run `troupe cluster status`")
 	}
+
 	updateLatestPoint(s, list)
 	switch {
 	case s.Error != "":
@@ -49,9 +50,11 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 	case s.Latest.Partial:
 		failure = errors.New("the latest restore point is partial: resolve the cause, then run `troupe backup create`")
 	}
+
 	if p.JSON {
 		return errors.Join(failure, p.PrintJSON(s))
 	}
+
 	interval := time.Duration(s.IntervalMS) * time.Millisecond
 	fmt.Fprintf(p.Out, "continuous backup: %s\n", ifElse(s.Enabled, "every "+interval.String(), "off"))
 	if s.Latest.ID != "" {
@@ -62,6 +65,7 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 			fmt.Fprintf(p.Out, "created under the former owner ID %s\n", cli.Sanitize(s.Latest.ClusterID))
 		}
 	}
+
 	for _, t := range s.Omitted {
 		fmt.Fprintf(p.Out, "omitted topic %q: %s\n", t.Name, cli.Sanitize(t.Reason))
 	}

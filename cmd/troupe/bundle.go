@@ -58,6 +58,7 @@ Profiles are available only from nodes on this machine. Review the bundle before
 				}
 				nodes = s.Addresses
 			}
+
 			var redactor *bundle.Redactor
 			if !keepNames {
 				redactor = new(bundle.Redactor)
@@ -66,6 +67,7 @@ Profiles are available only from nodes on this machine. Review the bundle before
 			if err != nil {
 				return err
 			}
+
 			if file != "" {
 				set, err := config.Load(config.Sources{File: file, Catalog: catalog, KeepPlaceholders: true})
 				if err != nil {
@@ -80,6 +82,7 @@ Profiles are available only from nodes on this machine. Review the bundle before
 			return saveBundle(c, output, files)
 		},
 	}
+
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.Flags().StringSliceVar(&nodes, "node", nil,
@@ -98,11 +101,13 @@ func (a *adminClient) collectDiagnostics(
 ) (files []bundle.File, err error) {
 	about := fmt.Sprintf("troupe %s\ncollected on a machine with %d CPUs and %d MiB of memory at %s\n", versionLine(),
 		runtime.NumCPU(), cgroup.MachineMemory()>>20, time.Now().UTC().Format(time.RFC3339))
+
 	collected := 0
 	for i, node := range nodes {
 		client := *a
 		client.address, client.responseTimeout = node, bundleResponseTimeout
 		ctx, cancel := context.WithTimeout(c.Context(), bundleNodeTimeout)
+
 		for _, x := range bundleEndpoints {
 			text, fetchErr := client.requestBytes(ctx, http.MethodGet, x.path, nil)
 			if fetchErr != nil {
@@ -118,6 +123,7 @@ func (a *adminClient) collectDiagnostics(
 				}
 				continue
 			}
+
 			collected++
 			if redactor != nil {
 				text = x.redact(redactor, text)
@@ -126,6 +132,7 @@ func (a *adminClient) collectDiagnostics(
 		}
 		cancel()
 	}
+
 	if collected == 0 {
 		return nil, err
 	}
@@ -141,10 +148,12 @@ func saveBundle(c *cobra.Command, output string, files []bundle.File) error {
 		}
 		return nil
 	}
+
 	f, err := os.OpenFile(output, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return runtimeError{fmt.Errorf("%w: select another file with --output, or use `--output - > FILE`", err)}
 	}
+
 	err = bundle.Write(f, "troupe-bundle", files, now)
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
@@ -153,6 +162,7 @@ func saveBundle(c *cobra.Command, output string, files []bundle.File) error {
 		_ = os.Remove(output) // Do not leave a partial bundle.
 		return runtimeError{err}
 	}
+
 	fmt.Fprintln(c.OutOrStdout(), output)
 	return nil
 }

@@ -33,9 +33,10 @@ Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit
 			if !wait {
 				timeout = 0
 			}
+
 			resp, err := a.pollCanRestart(c.Context(), c.ErrOrStderr(), args[0], time.Now().Add(timeout))
 			switch {
-			case err != nil:
+			case err != nil: // There is no result to print.
 			case asJSON:
 				err = printJSON(c, resp)
 			case resp.Safe:
@@ -43,12 +44,14 @@ Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit
 			default:
 				printStopBlockers(c.OutOrStdout(), resp.Reasons)
 			}
+
 			if err == nil && !resp.Safe {
 				return runtimeError{fmt.Errorf("node %s should not be stopped now", args[0])}
 			}
 			return err
 		},
 	}
+
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the node can be stopped")
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum duration of --wait")
 	addFormatFlags(c, &asJSON)
@@ -66,6 +69,7 @@ func (a *adminClient) pollCanRestart(
 		if resp.Safe || err != nil && !errors.Is(err, errNoResponse) || !time.Now().Before(deadline) {
 			return resp, err
 		}
+
 		reason := fmt.Sprint(err)
 		if len(resp.Reasons) > 0 {
 			reason = resp.Reasons[0]
@@ -74,6 +78,7 @@ func (a *adminClient) pollCanRestart(
 			fmt.Fprintln(progress, "waiting:", reason)
 			last = reason
 		}
+
 		select {
 		case <-time.After(canRestartPollInterval):
 		case <-ctx.Done():
@@ -92,6 +97,7 @@ func printStopBlockers(out io.Writer, lines []string) {
 			fmt.Fprintln(out, line)
 		}
 	}
+
 	for _, reason := range slices.Sorted(maps.Keys(counts)) {
 		if omitted := counts[reason] - maxPartitionsPerReason; omitted > 0 {
 			fmt.Fprintf(out, "and %d more (see --format json): %s\n", omitted, reason)

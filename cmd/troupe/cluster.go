@@ -21,6 +21,7 @@ func clusterCommand() *cobra.Command {
 The commands use the addresses and credentials of your profile (see "troupe profile --help"). Remote logins require
 an https:// address in http.listen. On a node's machine, root and the node's user need no credentials.`,
 	}
+
 	a.addFlags(c)
 	a.addConnectionFlags(c)
 	c.AddCommand(statusCommand(a), readyCommand(a), maintenanceCommand(a), canRestartCommand(a), recoverCommand(a),
@@ -43,11 +44,13 @@ func statusCommand(a *adminClient) *cobra.Command {
 			if err := json.Unmarshal(raw, &status); err != nil {
 				return runtimeError{err}
 			}
+
 			if asJSON {
 				fmt.Fprintln(c.OutOrStdout(), string(raw))
 			} else {
 				printStatus(c.OutOrStdout(), status)
 			}
+
 			if !status.Healthy {
 				return runtimeError{errors.New("the cluster is not healthy")}
 			}
@@ -68,11 +71,13 @@ replicas continue to replicate and vote. The mode persists across restarts. Chec
 			if args[0] != "on" && args[0] != "off" {
 				return fmt.Errorf("expected on or off, got %q", args[0])
 			}
+
 			on := args[0] == "on"
 			if err := a.requestJSON(c.Context(), http.MethodPost,
 				"/admin/maintenance", url.Values{"node": {args[1]}, "on": {fmt.Sprint(on)}}, &struct{}{}); err != nil {
 				return err
 			}
+
 			if on {
 				fmt.Fprintf(c.OutOrStdout(), "node %s is in maintenance: transferring leadership to other nodes\n",
 					args[1])

@@ -26,15 +26,18 @@ var errNoConfirmation = errors.New("aborted: no confirmation received (use --acc
 // contain one format verb for the phrase.
 func confirmDataLoss(c *cobra.Command, prompt string) error {
 	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(prompt, confirmationPhrase))
+
 	in, typed := c.InOrStdin(), make(chan string, 1)
 	var timeout <-chan time.Time
 	if f, ok := in.(io.Writer); !ok || !cli.IsTerminal(f) {
 		timeout = time.After(pipedInputTimeout)
 	}
+
 	go func() {
 		line, _ := bufio.NewReader(in).ReadString('\n') // Accept a line without a trailing newline.
 		typed <- line
 	}()
+
 	select {
 	case <-timeout:
 		return runtimeError{errNoConfirmation}
@@ -68,7 +71,7 @@ func (a *dataLossApproval) confirm(c *cobra.Command, mayLoseData bool, prompt st
 	switch {
 	case a.DryRun():
 		return false, nil
-	case a.accepted:
+	case a.accepted: // --accept-data-loss also implies --yes.
 	case mayLoseData:
 		err = confirmDataLoss(c, prompt)
 	case a.PlanOnly():

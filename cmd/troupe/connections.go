@@ -29,6 +29,7 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 			}, &all); err != nil {
 				return err
 			}
+
 			p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
 			if len(all) > count {
 				all = all[:count]
@@ -37,6 +38,7 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 			return p.PrintRows(all)
 		},
 	}
+
 	c.Flags().StringVar(&filter,
 		"filter", "", "show only connections whose address, user, client ID or software contains this text")
 	c.Flags().IntVar(&count, "count", 999, "maximum number of connections to list, up to 9999")

@@ -81,6 +81,7 @@ The cluster stops when the test closes standard input or exits.`,
 			return err
 		},
 	}
+
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&l.BasePort, "base-port", devBasePort,
@@ -116,6 +117,7 @@ The cluster stops when the test closes standard input or exits.`,
 		"memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
 	f.StringArrayVar(&l.Set, "set", nil, "broker setting for every node, as name=value")
 	l.File.AddFlags(c)
+
 	c.AddCommand(devNodeCommand())
 	return c
 }
@@ -129,16 +131,19 @@ func devNodeCommand() *cobra.Command {
 		f = &faultinject.Faults{
 			Drops: &faultinject.Drops{}, ExemptClientID: dev.ClientID, Token: os.Getenv(dev.FaultTokenEnv),
 		}
+
 		peers, err := faultinject.ParseNodeIDs(blocked)
 		if err != nil {
 			return nil, fmt.Errorf("--blocked-peer: %w", err)
 		}
 		f.SetBlockedPeers(peers...)
+
 		if release != "" {
 			f.Release, err = faultinject.ParseRelease(release)
 		}
 		return f, err
 	})
+
 	c.Use, c.Short, c.Hidden = "node", "Run a node of troupe dev", true
 	c.Flags().StringVar(&release, "as-version", "", "Kafka release whose API versions to advertise")
 	c.Flags().StringArrayVar(&blocked, "blocked-peer", nil, "ID of a node to which traffic is blocked")
@@ -150,12 +155,14 @@ func (f *devFlags) resolveOptions() (err error) {
 	if f.Binary, err = os.Executable(); err != nil {
 		return err
 	}
+
 	if f.Memory, err = config.MemoryPerNode(f.memory, f.Nodes); err != nil {
 		return fmt.Errorf("--memory = %q: %w", f.memory, err)
 	}
 	if err := resources.CheckMemory(f.Memory*int64(f.Nodes), cgroup.MachineMemory()); err != nil {
 		return fmt.Errorf("--nodes %d: %w", f.Nodes, err)
 	}
+
 	if f.Topics, err = dev.ParseTopics(f.topics); err != nil {
 		return fmt.Errorf("--topic: %w", err)
 	}
@@ -167,6 +174,7 @@ func (f *devFlags) resolveOptions() (err error) {
 			return fmt.Errorf("--as-version: %w", err)
 		}
 	}
+
 	out := os.Stdout
 	switch f.print {
 	case "text":
@@ -176,6 +184,7 @@ func (f *devFlags) resolveOptions() (err error) {
 		return fmt.Errorf("--print must be text or json, got %q", f.print)
 	}
 	f.Out, f.Color = out, useColor(out)
+
 	f.Expose = f.listen == "0.0.0.0"
 	if !f.Expose && f.listen != "127.0.0.1" {
 		return fmt.Errorf("--listen must be 127.0.0.1 or 0.0.0.0, got %q", f.listen)
@@ -193,6 +202,7 @@ func (f *devFlags) run(c *cobra.Command) error {
 	if err := f.resolveOptions(); err != nil {
 		return err
 	}
+
 	if f.ports == "auto" {
 		base, release, err := dev.ReservePorts(f.Nodes)
 		if err != nil {
@@ -207,15 +217,18 @@ func (f *devFlags) run(c *cobra.Command) error {
 			defer os.RemoveAll(f.Dir)
 		}
 	}
+
 	if f.BasePort == devBasePort { // Only one cluster can use this port, so clusters do not compete.
 		f.RegistryPort = devRegistryPort
 	}
 	if !f.verbose && f.Ready == nil {
 		f.LogFile = filepath.Join(f.Dir, "nodes.log")
 	}
+
 	if err := f.prepareData(c.Context()); err != nil {
 		return runtimeError{err}
 	}
+
 	if f.secure {
 		f.security = dev.SecurityOptions{TLS: true, SASL: true, ACLs: true}
 	}
@@ -224,6 +237,7 @@ func (f *devFlags) run(c *cobra.Command) error {
 			return runtimeError{err}
 		}
 	}
+
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if f.untilStdin {
@@ -233,6 +247,7 @@ func (f *devFlags) run(c *cobra.Command) error {
 			signals <- os.Interrupt
 		}()
 	}
+
 	if err := dev.Run(context.Background(), f.Options, signals); err != nil {
 		return runtimeError{err}
 	}
@@ -244,6 +259,7 @@ func (f *devFlags) setUpSecurity() (err error) {
 	if f.Secure, err = dev.LoadOrCreateCredentials(filepath.Join(f.Dir, "secure"), f.security); err != nil {
 		return err
 	}
+
 	help, err := f.Secure.WriteClientConfigs(f.BasePort)
 	f.FirstMessage = func(address string) string { return quickStartHelp(address) + help }
 	return err
@@ -264,6 +280,7 @@ func (f *devFlags) prepareData(ctx context.Context) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	var unsupported []error
 	var deletable []string
 	for _, e := range entries {
@@ -281,6 +298,7 @@ func (f *devFlags) prepareData(ctx context.Context) error {
 			}
 		}
 	}
+
 	if !f.fresh {
 		if len(unsupported) == 0 {
 			return nil
@@ -288,6 +306,7 @@ func (f *devFlags) prepareData(ctx context.Context) error {
 		return fmt.Errorf("%w\nTo delete %s, add --fresh: ./task run-cluster -- --fresh",
 			unsupported[len(unsupported)-1], strings.Join(deletable, ", "))
 	}
+
 	for _, dir := range deletable {
 		fmt.Fprintln(f.Out, "deleting", dir)
 		if err := os.RemoveAll(dir); err != nil {
@@ -303,6 +322,7 @@ func checkBucketFormat(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	b, err := objstore.Open(ctx, objstore.FileURL(dir))
 	if err != nil {
 		return err

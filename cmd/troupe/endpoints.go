@@ -18,6 +18,7 @@ func publishEndpoints(c *config.Config, addrs broker.Addresses, log *slog.Logger
 	if path == "" {
 		return func() {}
 	}
+
 	file, err := localnode.Publish(path, localEndpoints(c, addrs))
 	if err != nil {
 		if !errors.Is(err, localnode.ErrInUse) { // expected for the nodes of `troupe dev`

@@ -62,6 +62,7 @@ func normalizeFlagHelp(c *cobra.Command) {
 			}
 		})
 	}
+
 	for _, sub := range c.Commands() {
 		normalizeFlagHelp(sub)
 	}
@@ -73,16 +74,19 @@ func suggestFlag(c *cobra.Command, err error) error {
 	if !ok {
 		return err
 	}
+
 	name := unknown.GetSpecifiedName()
 	if hint := suggest.CommandFlagHints[commands.Name(c)][name]; hint != "" {
 		return fmt.Errorf("%w: %s", err, hint)
 	}
+
 	if unknown.GetSpecifiedShortnames() != "" {
 		if name != "t" {
 			return err
 		}
 		name = "topic" // as in kcat
 	}
+
 	if equivalent := suggest.FlagEquivalents[name]; equivalent != "" && c.Flag(equivalent) != nil {
 		return fmt.Errorf("%w: use --%s", err, equivalent)
 	}
@@ -92,6 +96,7 @@ func suggestFlag(c *cobra.Command, err error) error {
 	if (c.Name() == "server" || c.Name() == "dev") && catalog.Known(name) {
 		return fmt.Errorf("%w: use --set %s=VALUE", err, name)
 	}
+
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {

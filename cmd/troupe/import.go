@@ -26,6 +26,7 @@ func importCommand() *cobra.Command {
 			if err != nil {
 				return runtimeError{err}
 			}
+
 			for _, todo := range todos {
 				fmt.Fprintln(c.ErrOrStderr(), "unresolved:", todo)
 			}

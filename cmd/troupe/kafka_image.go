@@ -13,6 +13,7 @@ func currentKafkaImage(enabled bool) *config.KafkaImage {
 	if !enabled {
 		return nil
 	}
+
 	hostname, err := os.Hostname()
 	if err != nil {
 		hostname = "localhost"

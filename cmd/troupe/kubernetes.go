@@ -52,9 +52,11 @@ func kubernetesBootstrapClaim() func(context.Context, string) error {
 func serveEvictionGuard(ctx context.Context, listen, clusterURL string) error {
 	ctx, stop := signal.NotifyContext(ctx, stopSignals()...)
 	defer stop()
+
 	handler := evictionGuardHandler(clusterURL, slog.Default())
 	s := &http.Server{Addr: listen, Handler: handler, ReadTimeout: disruptionCheckTimeout}
 	context.AfterFunc(ctx, func() { _ = s.Close() }) // The process exits even if this fails.
+
 	err := s.ListenAndServe()
 	if ctx.Err() != nil {
 		return nil
@@ -71,9 +73,10 @@ func evictionGuardHandler(clusterURL string, log *slog.Logger) http.HandlerFunc 
 			reason = err.Error()
 			http.Error(w, reason, http.StatusServiceUnavailable)
 		}
+
 		previous := lastReason.Swap(reason)
 		switch reason {
-		case previous:
+		case previous: // The result has not changed.
 		case "":
 			log.Info("evictions are allowed")
 		default:
@@ -87,16 +90,19 @@ func evictionGuardHandler(clusterURL string, log *slog.Logger) http.HandlerFunc 
 func checkDisruption(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, disruptionCheckTimeout)
 	defer cancel()
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
+
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	resp, err := sendOnce(transport, r)
 	if err != nil {
 		return fmt.Errorf("no ready node responded: %w", err)
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBodyBytes)) // The status suffices.
 		return fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))

@@ -37,6 +37,7 @@ func checkUpgradeCommand() *cobra.Command {
 			return nil
 		},
 	}
+
 	c.Flags().IntVar(&u.rollout.To, "replicas", 0, "new number of brokers")
 	c.Flags().StringVar(&u.rollout.Target.Checksum, "checksum", "", "checksum of the new pod template")
 	c.Flags().StringVar(&u.rollout.Target.PeerTLSStage, "peer-tls-stage", "", "new peer.tls.stage, or disabled")
@@ -50,10 +51,12 @@ func (u *upgradeCheck) run(ctx context.Context) error {
 	if err := checkSettingsWithoutFiles(u.configFile, os.Environ()); err != nil {
 		return fmt.Errorf("invalid configuration:\n%w", err)
 	}
+
 	current := os.Getenv("CURRENT_REPLICAS")
 	if current == "" { // The release is not installed yet.
 		return nil
 	}
+
 	client, err := kubernetes.InCluster()
 	if err != nil {
 		return err
@@ -67,6 +70,7 @@ func (u *upgradeCheck) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(u.checkScale(ctx), u.rollout.CheckPeerTLS()); err != nil {
 		return err
 	}
@@ -102,6 +106,7 @@ func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) err
 	if u.allowUnsafeRestart == u.rollout.ID() || !u.rollout.NeedsRestartCheck() {
 		return nil
 	}
+
 	for {
 		err := checkDisruption(ctx, u.clusterURL+"/disruption/restart")
 		if err == nil {
@@ -111,6 +116,7 @@ func (u *upgradeCheck) checkRestart(ctx context.Context, deadline time.Time) err
 			return fmt.Errorf("cannot restart the brokers safely: %w; retry later, or accept an outage by repeating "+
 				"this upgrade with allowUnsafeRestart=%s", err, u.rollout.ID())
 		}
+
 		select {
 		case <-time.After(canRestartPollInterval):
 		case <-ctx.Done():

@@ -35,10 +35,12 @@ func main() {
 	if args == nil {
 		args = os.Args[1:]
 	}
+
 	ran, err := run(rootCommand(), args)
 	if err == nil {
 		return
 	}
+
 	code := exitCode(ran, err)
 	if errors.As(err, new(serveError)) {
 		time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(code) })
@@ -102,6 +104,7 @@ func unknownSubcommand(parent *cobra.Command, args []string) []string {
 func unknownSubcommandError(parent *cobra.Command, words []string) error {
 	name := words[0]
 	text := fmt.Sprintf("unknown command %q for %s", name, parent.CommandPath())
+
 	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:], words...)); equivalent != "" {
 		return fmt.Errorf("%s: use `troupe %s`", text, equivalent)
 	}
@@ -109,9 +112,11 @@ func unknownSubcommandError(parent *cobra.Command, words []string) error {
 		return fmt.Errorf("%s: %s", text, cmp.Or(suggest.Inapplicable[strings.TrimSuffix(name, ".sh")],
 			"use the script from the Kafka distribution, which also works with Troupe"))
 	}
+
 	if !parent.HasParent() || slices.Contains(words, "--help") || slices.Contains(words, "-h") {
 		return nil // Cobra handles help, its built-in root commands and their suggestions.
 	}
+
 	parent.SuggestionsMinimumDistance = 2 // edit distance
 	if suggestions := parent.SuggestionsFor(name); len(suggestions) > 0 {
 		text += ": did you mean " + strings.Join(suggestions, " or ") + "?"

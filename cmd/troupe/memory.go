@@ -27,6 +27,7 @@ func limitMemory(bytes int64, log *slog.Logger) {
 	if bytes == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
+
 	debug.SetMemoryLimit(bytes - bytes/10 - min(mappedBytes, bytes/5))
 	if os.Getenv("GOGC") == "" {
 		maintainGCHeadroom(min(bytes/gcHeadroomDivisor, maxGCHeadroomBytes))

@@ -24,6 +24,7 @@ func mirrorCommand() *cobra.Command {
 		return approval.confirm(c, true, "Use `troupe mirror promote` if the source is available. Type %q to continue")
 	})
 	approval.addFlags(failover)
+
 	c := env.Command()
 	c.AddCommand(failover)
 	a.addFlags(c)
@@ -42,8 +43,10 @@ func (m mirrorClient) post(ctx context.Context, action, name string, body, resp 
 	if client.body.json, err = json.Marshal(body); err != nil {
 		return err
 	}
+
 	d, _ := body.(adminapi.MirrorDefinition)
 	client.body.secret = d.Source != nil && d.Source.Password+d.Source.Key != ""
+
 	for retries := 0; ; retries++ {
 		err = client.requestJSON(ctx, http.MethodPost, "/admin/mirror/"+action, url.Values{"mirror": {name}}, resp)
 		if retries == rateLimitRetries || !errors.As(err, new(rateLimitError)) {

@@ -23,11 +23,13 @@ import (
 func joinCommand() *cobra.Command {
 	c := serverCommand()
 	run := c.RunE
+
 	c.Use, c.Short, c.Args =
 		"join HOST:PORT[,HOST:PORT...]", "Start a node and add it to an existing cluster", cobra.ExactArgs(1)
 	c.Long = `Start a node that joins an existing cluster. HOST:PORT is the control address of any member; multiple addresses are
 tried in order. This is equivalent to "troupe server --join HOST:PORT" and accepts the same settings. node.id must be unique.
 Replicas are rebalanced onto the new node automatically. Check progress with "troupe cluster moves".`
+
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := c.Flags().Set("join", args[0]); err != nil {
 			return err
@@ -50,10 +52,12 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 			if !cancel && approval.PlanOnly() {
 				return cmp.Or(a.printDecommissionPlan(c, args[0]), approval.FinishPlan())
 			}
+
 			q := url.Values{"node": {args[0]}, "cancel": {strconv.FormatBool(cancel)}}
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/decommission", q, &struct{}{}); err != nil {
 				return err
 			}
+
 			switch {
 			case cancel:
 				fmt.Fprintf(c.OutOrStdout(), "canceled decommissioning of node %s\n", args[0])
@@ -69,6 +73,7 @@ The empty node is then removed and its process exits. It cannot rejoin with its 
 			return nil
 		},
 	}
+
 	c.Flags().BoolVar(&cancel, "cancel", false, "cancel decommissioning and keep the node")
 	c.Flags().BoolVar(&wait, "wait", false, "show progress until the node is removed")
 	approval.AddFlags(c)
@@ -82,6 +87,7 @@ func (a *adminClient) printDecommissionPlan(c *cobra.Command, id string) error {
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(c.OutOrStdout(), "node %s would be permanently removed from cluster %s; replicas to move: %d\n",
 		id, p.ClusterID, p.Replicas)
 	return nil
@@ -96,6 +102,7 @@ func pinsCommand(a *adminClient) *cobra.Command {
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/pins", nil, &pins); err != nil {
 				return err
 			}
+
 			if asJSON {
 				return printJSON(c, pins)
 			}
@@ -130,6 +137,7 @@ Their replicas may start to move immediately. Check progress with "troupe cluste
 			return nil
 		},
 	}
+
 	c.Flags().Var((*singleTopicFlag)(&topic), "topic", "unpin the partitions of this topic")
 	c.Flags().BoolVar(&all, "all", false, "unpin the partitions of all topics")
 	c.MarkFlagsOneRequired("topic", "all")
@@ -174,6 +182,7 @@ const (
 func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id int32) error {
 	tick := time.NewTicker(decommissionPollInterval)
 	defer tick.Stop()
+
 	last, failed, stalePollsLeft := "", 0, maxStalePolls
 	for {
 		s, err := a.fetchMoves(ctx)
@@ -199,6 +208,7 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 				last = line
 			}
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -238,11 +248,13 @@ func printMoves(out io.Writer, s adminapi.Moves) {
 			n.PreferredLeaders, formatMiB(n.SizeBytes), n.MetadataRole)
 	}
 	w.Flush()
+
 	for _, n := range s.Nodes {
 		if n.Drain != nil {
 			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSecond))
 		}
 	}
+
 	if len(s.Running) > 0 {
 		fmt.Fprintln(out)
 		fmt.Fprintln(w, "PARTITION\tTO\tFROM\tPROGRESS\tREMAINING\tWAITING-FOR")
@@ -256,6 +268,7 @@ func printMoves(out io.Writer, s adminapi.Moves) {
 			formatMiB(m.RemainingBytes), moveWaitReason(m))
 	}
 	w.Flush()
+
 	for _, r := range s.Rejected {
 		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.RetryInSeconds, r.Subject, r.Reason)
 	}

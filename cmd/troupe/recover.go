@@ -41,14 +41,18 @@ affected, it is recovered first. Then run the command again to recover the parti
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/recover", q, &p); err != nil {
 				return err
 			}
+
 			printRecoveryPlan(c.OutOrStdout(), p)
 			if len(p.Steps) == 0 && len(p.RecreatedPartitions) == 0 {
 				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum; " +
 					"if all replicas of a partition are quarantined, run troupe salvage")}
 			}
+
 			if apply, err := approval.confirm(c, true, "Type %q to continue"); !apply {
 				return err
 			}
+
+			// The ID restricts the recovery to the plan that the operator has reviewed.
 			q.Set("plan", p.ID)
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/recover", q, &p); err != nil {
 				return err
@@ -58,6 +62,7 @@ affected, it is recovered first. Then run the command again to recover the parti
 			return nil
 		},
 	}
+
 	c.Flags().StringVar(&lost, "lost", "", "comma-separated IDs of permanently lost nodes, or \"\" if all nodes are up")
 	approval.addFlags(c)
 	_ = c.MarkFlagRequired("lost") // The flag is defined above.
@@ -72,6 +77,7 @@ func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 	}
 	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d have lost all replicas, %d are unaffected\n",
 		scope, len(p.Steps), len(p.RecreatedPartitions)+len(p.UnrecoverablePartitions), p.IntactRaftGroups)
+
 	if len(p.Steps) > 0 {
 		fmt.Fprint(out, "\n"+
 			"These partitions will continue from their most recent surviving log. Records at or "+
@@ -90,6 +96,7 @@ func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
 		fmt.Fprintf(out, "\nThese partitions have no surviving replica. They will be recreated without the lost "+
 			"records, even if a lost disk is found later: %s\n", strings.Join(p.RecreatedPartitions, ", "))
 	}
+
 	if len(p.Consequences) > 0 {
 		fmt.Fprintln(out, "\nConsequences:")
 	}

@@ -29,14 +29,17 @@ until you run "troupe cluster recover". The command lists affected partitions an
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
 				return err
 			}
+
 			if apply, err := confirmReplace(c, args[0], r, &approval); !apply {
 				return err
 			}
+
 			// Replace only the incarnation that the operator reviewed, not a newer disk.
 			q.Set("incarnation", strconv.FormatUint(r.Incarnation, 10))
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/replace", q, &struct{}{}); err != nil {
 				return err
 			}
+
 			if r.Draining {
 				fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost; the node is still being "+
 					"decommissioned, do not start it again\n", args[0])

@@ -44,13 +44,17 @@ func commandTree() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	c.AddGroup(&cobra.Group{ID: "run", Title: "Run a cluster:"}, &cobra.Group{
-		ID: "operate", Title: "Manage a Troupe cluster:",
-	}, &cobra.Group{ID: "use", Title: "Use any Kafka-compatible cluster:"},
+
+	c.AddGroup(
+		&cobra.Group{ID: "run", Title: "Run a cluster:"},
+		&cobra.Group{ID: "operate", Title: "Manage a Troupe cluster:"},
+		&cobra.Group{ID: "use", Title: "Use any Kafka-compatible cluster:"},
 		&cobra.Group{
 			ID:    "scripts",
 			Title: "Kafka script equivalents (also available through symlinks such as kafka-topics.sh):",
-		})
+		},
+	)
+
 	addToGroup(c, "run", devCommand(), serverCommand())
 	addToGroup(c, "operate", clusterCommand(), storageCommand(), tlsCommand(), selfTestCommand(), bundleCommand())
 	addToGroup(c, "operate", backupCommand(), mirrorCommand(), salvageCommand())
@@ -67,6 +71,7 @@ func commandTree() *cobra.Command {
 		addToGroup(c, "use", sub)
 	}
 	addToGroup(c, "scripts", kafkatools.Commands(version())...)
+
 	c.AddCommand(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), versionLine()) },
@@ -95,6 +100,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	var check, kafkaImage bool
 	var set []string
 	c := &cobra.Command{Use: "server", Short: "Run a node", Args: cobra.NoArgs, Long: serverHelp()}
+
 	c.Flags().StringVar(&file, "config", os.Getenv("TROUPE_CONFIG"),
 		"path to troupe.yaml or a Kafka server.properties file")
 	c.Flags().BoolVar(&check, "check-config", false,
@@ -107,6 +113,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 	for _, s := range config.Settings {
 		c.Flags().String(s.Flag(), s.Default, s.Doc)
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		flags := map[string]string{}
 		for _, s := range config.Settings {
@@ -114,10 +121,12 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 				flags[s.Name] = f.Value.String()
 			}
 		}
+
 		cfg, err := config.Load(config.Sources{
 			File: file, Environ: os.Environ(), Flags: flags, Set: set, Catalog: catalog,
 			KafkaImage: currentKafkaImage(kafkaImage),
 		})
+
 		warnings := io.Discard // A starting node logs the same warnings.
 		if check {
 			warnings = c.ErrOrStderr()
@@ -134,6 +143,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("invalid configuration:\n%w", err)
 		}
+
 		if check {
 			for _, w := range cfg.Warnings {
 				fmt.Fprintln(warnings, "warning:", w)
@@ -144,6 +154,7 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 			fmt.Fprint(c.OutOrStdout(), cfg)
 			return nil
 		}
+
 		f, err := newFaults()
 		if err != nil {
 			return err

@@ -36,11 +36,13 @@ command also requires --accept-stale-state. Transactions with an unknown outcome
   troupe salvage --dir ./data/store.quarantined-1 --to ./salvaged`,
 		Args: cobra.NoArgs,
 	}
+
 	c.Flags().StringVar(&f.dir, "dir", "data", "data directory or quarantined store of a stopped node")
 	c.Flags().StringVar(&f.to, "to", "", "new data directory; must be empty or not exist")
 	c.Flags().BoolVar(&f.acceptStale, "accept-stale-state", false,
 		"continue although deleted data or revoked access may be restored")
 	f.approval.addFlags(c)
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.to == "" && !f.approval.DryRun() {
 			return errors.New("specify the new data directory with --to, or list the losses with --dry-run")
@@ -61,16 +63,19 @@ func (f *salvageFlags) run(c *cobra.Command) error {
 		return err
 	}
 	defer plan.Close()
+
 	fmt.Fprint(c.OutOrStdout(), plan.Report())
 	if len(plan.StaleState) > 0 && !f.acceptStale && !f.approval.DryRun() {
 		return errors.New("nothing was copied, because deleted data or revoked access may be restored: " +
 			"review the list above and rerun with --accept-stale-state")
 	}
+
 	f.approval.AutoApprove() // A copy without losses destroys nothing.
 	apply, err := f.approval.confirm(c, len(plan.Losses) > 0, "To skip the lost records, type %q")
 	if !apply {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	context.AfterFunc(ctx, stop) // A second signal ends a write that is waiting for disk space.

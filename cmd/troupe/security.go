@@ -34,6 +34,7 @@ func checkSecurity(c *config.Config, warnings io.Writer) error {
 			fmt.Fprintln(warnings, "warning:", w)
 		}
 	}
+
 	_, peerErr := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	_, auditErr := auditOptions(c)
 	return errors.Join(err, peerErr, auditErr)
@@ -83,10 +84,14 @@ func loadPeerIdentity(c config.PeerTLS, self metadata.NodeID) (*certs.Source, er
 	if c.Certificate == "" || c.CAFile == "" {
 		return nil, errors.New("peer.tls.certificate and peer.tls.ca must be set together")
 	}
+
 	source, err := certs.Open("peer.tls", certs.Stores{
-		Keys: certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword}, Trust: certs.Store{Location: c.CAFile},
+		Keys:  certs.Store{Location: c.Certificate, KeyPassword: c.KeyPassword},
+		Trust: certs.Store{Location: c.CAFile},
 	})
-	source.SetValidator(func(now, next *certs.Identity) error { return transport.ValidateReplacement(now, next, self) })
+	source.SetValidator(func(now, next *certs.Identity) error {
+		return transport.ValidateReplacement(now, next, self)
+	})
 	return source, err
 }
 

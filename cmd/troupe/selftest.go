@@ -38,6 +38,7 @@ The network test requires --brokers or --profile, and the clock test requires --
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cli.SignalContext(c), selfTestTimeout)
 			defer cancel()
+
 			all := selftest.CheckDisk(ctx, dir)
 			if target := cmp.Or(c.Flag("brokers").Value.String(), c.Flag("profile").Value.String()); target != "" {
 				network, err := checkNetwork(ctx, cli.ToolFromFlags(c), target)
@@ -52,9 +53,11 @@ The network test requires --brokers or --profile, and the clock test requires --
 			if url := cmp.Or(bucket, os.Getenv("TROUPE_OBJECT_STORE_URL")); url != "" {
 				all = append(all, selftest.CheckBucket(ctx, url))
 			}
+
 			return printSelfTest(c, all, asJSON)
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&dir, "dir", ".", "directory on the disk to test")
 	f.StringVar(&bucket, "object-store", "", "URL of a bucket to test (default $TROUPE_OBJECT_STORE_URL)")
@@ -78,6 +81,7 @@ func checkNetwork(ctx context.Context, t *cli.Tool, target string) ([]selftest.R
 		return nil, err
 	}
 	defer k.Close()
+
 	return selftest.CheckNetwork(ctx, k), nil
 }
 
@@ -85,6 +89,7 @@ func (a adminClient) checkClock(ctx context.Context, node string) selftest.Resul
 	a.address = node
 	ctx, cancel := context.WithTimeout(ctx, clockCheckTimeout)
 	defer cancel()
+
 	sent := time.Now()
 	resp, err := a.request(ctx, http.MethodGet, "/healthz", nil)
 	if err != nil {
@@ -95,6 +100,7 @@ func (a adminClient) checkClock(ctx context.Context, node string) selftest.Resul
 			Measured: err.Error(),
 		}
 	}
+
 	_ = resp.Body.Close() // Only the Date header is needed.
 	return selftest.CheckClock(a.redactedURL(), sent, time.Now(), resp.Header)
 }
@@ -112,6 +118,7 @@ func printSelfTest(c *cobra.Command, all []selftest.Result, asJSON bool) error {
 		}
 		w.Flush()
 	}
+
 	if slices.ContainsFunc(all, func(r selftest.Result) bool { return !r.Passed() }) {
 		return runtimeError{errors.New("one or more self-tests failed")}
 	}

@@ -37,7 +37,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/files"
 )
 
-// serve runs a node until it receives a signal, fails or is removed from the cluster. f is nil
+// serve runs a node until it receives a signal, fails or is removed from the cluster. faults is nil
 // except under `troupe dev`.
 func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *startupFile) error {
 	if err := files.CheckPlatform(); err != nil {
@@ -48,6 +48,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 			return err
 		}
 	}
+
 	signals := make(chan os.Signal, 2)
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		// A service has no terminal, so the sender expects a reload. systemd would not restart the node.
@@ -55,6 +56,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	}
 	signal.Notify(signals, stopSignals()...)
 	signal.Ignore(syscall.SIGPIPE) // The node outlives the reader of its log.
+
 	stderr, level := newStderrQueue(c)
 	defer stderr.Close()
 	logSDKErrors(ctx, newLogger(c, stderr, nil)) // Creating the log exporter can already report errors.
@@ -65,6 +67,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	defer logs.Close()
 	log := newLogger(c, stderr, logs)
 	slog.SetDefault(log) // Libraries that use package log or slog must not block either.
+
 	log.Info("starting node", "event", "node.starting", "version", version(), "settings", c.NonDefaultSettings())
 	for _, w := range c.Warnings {
 		log.Warn("configuration warning", "warning", w)
@@ -72,11 +75,13 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	if len(c.Harmless) > 0 {
 		log.Info("ignoring settings that Troupe does not need", "names", strings.Join(c.Harmless, ", "))
 	}
+
 	limitMemory(c.Memory, log)
 	if err := raiseTimerSlack(); err != nil {
 		log.Info("using the inherited timer slack, which can cost more CPU time", "error", err)
 	}
 	logSDKErrors(ctx, log)
+
 	auditOpts, _ := auditOptions(c) // validated by checkSecurity
 	internal := &hooks.Options{Version: version(), Audit: auditOpts, Telemetry: telemetryOptions(c), LogQueue: stderr}
 	internal.Telemetry.Logs = logs // adds the cluster ID to exported logs
@@ -87,6 +92,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 		internal.Registry = registryhook.New(s.Listen)
 		internal.Registry.HTTPS, internal.Registry.AdvertisedURL = s.HTTPS, s.AdvertisedURL
 	}
+
 	settings := brokerConfig(c, log)
 	settings.LogLevel, settings.Internal = level, internal
 	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }
@@ -96,6 +102,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	if err := file.install(internal); err != nil {
 		return err
 	}
+
 	identity, err := loadPeerIdentity(c.PeerTLS, metadata.NodeID(c.NodeID))
 	if err != nil {
 		return err
@@ -106,6 +113,7 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 		defer stop()
 		go filewatch.Watch(watchCtx, actors.Goroutines{}, log, []filewatch.Reloader{identity}, nil)
 	}
+
 	for {
 		restart, err := runBroker(ctx, c, settings, stderr, signals, file)
 		if !restart {
@@ -137,9 +145,11 @@ func runBroker(
 		return false, runtimeError{errors.Join(err, resources.CheckWritable(c.DataDir))}
 	}
 	file.node.Store(hooks.Node(b))
+
 	withdraw := publishEndpoints(c, b.Addresses(), log)
 	defer withdraw()
 	notifySystemd(log, daemon.SdNotifyReady+"\nSTATUS=joining the cluster and starting replicas")
+
 	announceCtx, cancelAnnounce := context.WithCancel(ctx)
 	defer cancelAnnounce()
 	fileRejected := make(chan error, 1)
@@ -172,6 +182,7 @@ func runBroker(
 	case <-b.Removed():
 		log.Info("stopping: node was removed from the cluster", "event", "node.stopping")
 	}
+
 	notifySystemd(log, daemon.SdNotifyStopping+"\nSTATUS=stopping")
 	go func() {
 		<-signals
@@ -179,6 +190,7 @@ func runBroker(
 		stderr.Flush(context.Background())
 		os.Exit(1)
 	}()
+
 	stopCtx, cancel := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancel()
 	err = errors.Join(b.Stop(stopCtx), fileErr)
@@ -221,6 +233,7 @@ func exitOnFatalError(err error, stderr *logqueue.Queue, logs *telemetry.LogExpo
 	if errors.Is(err, raft.ErrDiverged) { // see runBroker
 		return
 	}
+
 	time.AfterFunc(logqueue.FlushTimeout, func() { os.Exit(1) }) // Standard error may be blocked.
 	stderr.Close()
 	fmt.Fprintln(os.Stderr, "troupe:", err)
@@ -233,10 +246,12 @@ func brokerConfig(c *config.Config, log *slog.Logger) broker.Config {
 	for id, p := range c.Peers {
 		peers[id] = broker.Peer{Control: p.Control, Bulk: p.Bulk}
 	}
+
 	listeners := make([]broker.Listener, len(c.Listeners))
 	for i, l := range c.Listeners {
 		listeners[i] = broker.Listener(l)
 	}
+
 	return broker.Config{
 		NodeID:    c.NodeID,
 		DataDir:   c.DataDir,
@@ -296,10 +311,16 @@ func newExternalRegistry(c *config.Config, log *slog.Logger) recordcodec.Registr
 
 func telemetryOptions(c *config.Config) telemetry.Options {
 	return telemetry.Options{
-		NodeID: c.NodeID, Version: version(), UseEnvironment: true, Exporters: otlp.Exporters{},
-		Partitions: telemetry.Scope(c.Telemetry.Partitions),
-		Endpoint:   c.Telemetry.Endpoint, Protocol: c.Telemetry.OTLPProtocol, PushInterval: c.Telemetry.MetricsInterval,
-		SampleRatio: c.Telemetry.TraceRatio, BufferTraces: c.Telemetry.BufferTraces,
+		NodeID:         c.NodeID,
+		Version:        version(),
+		UseEnvironment: true,
+		Exporters:      otlp.Exporters{},
+		Partitions:     telemetry.Scope(c.Telemetry.Partitions),
+		Endpoint:       c.Telemetry.Endpoint,
+		Protocol:       c.Telemetry.OTLPProtocol,
+		PushInterval:   c.Telemetry.MetricsInterval,
+		SampleRatio:    c.Telemetry.TraceRatio,
+		BufferTraces:   c.Telemetry.BufferTraces,
 	}
 }
 
@@ -307,12 +328,14 @@ func telemetryOptions(c *config.Config) telemetry.Options {
 func newStderrQueue(c *config.Config) (*logqueue.Queue, *slog.LevelVar) {
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
+
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatLogAttr}
 	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)
 	}
+
 	return logqueue.New(h, nil), level
 }
 

@@ -45,6 +45,10 @@ var errFilePending = errors.New("the file in --apply or TROUPE_APPLY is not appl
 
 // startupFile applies the file of `troupe server --apply` once per cluster, and rejects clients
 // meanwhile. Under `troupe dev`, the parent process applies the file, and Path is empty.
+//
+// The cluster records the digest of each applied file in its broker settings. A restart therefore
+// skips the file and does not restore access that was revoked since. A record on the local disk
+// would not cover new nodes (ADR 31).
 type startupFile struct {
 	apply.Startup
 	history  apply.History
@@ -75,6 +79,7 @@ func (f *startupFile) install(o *hooks.Options) error {
 	default:
 		return nil
 	}
+
 	if o.Env == nil {
 		o.Env = new(node.DefaultEnv())
 	}
@@ -83,9 +88,12 @@ func (f *startupFile) install(o *hooks.Options) error {
 		options.Handler = startupHandler{options.Handler, f}
 		return newServer(options)
 	}
+
 	if r := o.Registry; r != nil {
 		newHandler := r.NewHandler
-		r.NewHandler = func(s host.Service, g *httpauth.Gate) http.Handler { return f.wrapHTTP(newHandler(s, g)) }
+		r.NewHandler = func(s host.Service, g *httpauth.Gate) http.Handler {
+			return f.wrapHTTP(newHandler(s, g))
+		}
 	}
 	return nil
 }
@@ -181,6 +189,9 @@ func (f *startupFile) run(ctx context.Context, b *broker.Broker, settings map[st
 		// exited.
 		isRejected := rejection != nil && time.Since(firstRejection) > applyPatience
 		image := hooks.Node(b).Image()
+
+		// No client depends on a new cluster, and its operator is watching. In an existing cluster,
+		// exiting would let one mistake stop every node that restarts.
 		if isRejected && f.isNewCluster(image) {
 			return fmt.Errorf("the new cluster rejects the startup file %s: %w", f.Path, rejection)
 		}
@@ -243,6 +254,7 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 	if err != nil {
 		return "", err
 	}
+
 	commit := func(c metadata.Command) error {
 		ctx, cancel := context.WithTimeout(ctx, applyCommitTimeout)
 		defer cancel()
@@ -265,6 +277,7 @@ func (f *startupFile) attempt(ctx context.Context, b *broker.Broker, settings ma
 	if apply.ManualHistory.Contains(f.clusterSettings(), file.Digest()) {
 		return "none, because troupe apply has already applied the file", record()
 	}
+
 	tool, opts, err := newOwnListenerTool(b, settings)
 	if err != nil {
 		return "", err
@@ -281,6 +294,7 @@ func newOwnListenerTool(b *broker.Broker, settings map[string]string) (*cli.Tool
 	if settings["sasl.scram.bootstrap.users.file"] != "" && !hooks.Node(b).Image().HadUsers() {
 		return nil, nil, errors.New("the users in sasl.scram.bootstrap.users.file do not exist yet")
 	}
+
 	var listeners []cli.OwnListener
 	for _, l := range b.Addresses().Kafka {
 		p, err := authn.ProtocolOf(l.Name, settings["listener.security.protocol.map"])

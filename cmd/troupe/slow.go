@@ -27,6 +27,7 @@ func addSlowCommand(parent *cobra.Command) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			ctx := cli.SignalContext(c)
 			var before, after timing.Snapshot
 			if err := a.requestJSON(ctx, http.MethodGet, "/debug/stages", nil, &before); err != nil {
@@ -38,9 +39,11 @@ func addSlowCommand(parent *cobra.Command) *cobra.Command {
 			if err := a.requestJSON(ctx, http.MethodGet, "/debug/stages", nil, &after); err != nil {
 				return err
 			}
+
 			return explainLatency(a.redactedURL(), after.Since(before), watch).Print(cli.NewPrinter(c, format))
 		},
 	}
+
 	a.addFlags(c)
 	c.Flags().DurationVar(&watch, "watch", 5*time.Second, "sampling duration")
 	parent.AddCommand(c)
@@ -89,6 +92,7 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 		e.Summary = fmt.Sprintf("handled no produce requests in %s", watch)
 		return e
 	}
+
 	p50, p99 := time.Duration(all.Quantile(0.5)), time.Duration(all.Quantile(0.99))
 	e.Summary = fmt.Sprintf("handled %s in %s: p50 %s, p99 %s",
 		diagnosis.Count(all.Count, "produce request"), watch, formatLatency(p50), formatLatency(p99))
@@ -97,12 +101,14 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 			"max.in.flight.requests.per.connection)"
 		return e
 	}
+
 	slowest := 0
 	for i := range produceStages {
 		if r[produceStages[i].stage].Quantile(0.99) > r[produceStages[slowest].stage].Quantile(0.99) {
 			slowest = i
 		}
 	}
+
 	var evidence []string
 	for _, s := range produceStages {
 		c := r[s.stage]

@@ -28,6 +28,7 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 		fmt.Fprintf(out, "; %s %d", name, c.Features[name])
 	}
 	fmt.Fprint(out, "\n\n")
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tUP\tSTATE\tVERSION\tRACK\tKAFKA\tMETADATA\tLEADERS\tPREFERRED\tREPLICAS\tDISK\tFREE")
 	for _, n := range c.Nodes {
@@ -37,6 +38,7 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 			formatMiB(n.DiskUsedBytes), formatMiB(n.DiskFreeBytes))
 	}
 	w.Flush()
+
 	p := c.Partitions
 	fmt.Fprintf(out,
 		"\npartitions: %d; leaderless %d, under-replicated %d, moving %d; replicas quarantined %d, lagging %d, read-only %d\n",
@@ -51,6 +53,7 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 		fmt.Fprintf(out, "object store: the owner ID is now %s; the cluster no longer owns or deletes the objects "+
 			"under %s (see `troupe backup cleanup --help`)\n", c.OwnerID, id)
 	}
+
 	explain.PrintCauses(out, explain.CausesOf(c.Findings))
 	if len(c.Problems) == 0 {
 		return
@@ -144,6 +147,7 @@ func summarizeEffects(effects []adminapi.Problem) string {
 	if len(effects) == 0 {
 		return ""
 	}
+
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprintf("%s %d", kind, count[kind]))

@@ -32,6 +32,7 @@ Offline verification copies a few MiB to TMPDIR.`,
 		Example: "  troupe storage verify --dir ./data\n  troupe storage verify --address 127.0.0.1:9094   # a running node's http.listen, on its own machine",
 		Args:    cobra.NoArgs,
 	}
+
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.Flags().StringVar(&node.address, "address", "", "HTTP address (http.listen) of a running node")
 	node.addCAFlag(c.Flags())
@@ -40,9 +41,11 @@ Offline verification copies a few MiB to TMPDIR.`,
 	for _, name := range onlineFlags {
 		c.MarkFlagsMutuallyExclusive("dir", name)
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 		defer stop()
+
 		r := &storagecmd.Report{Out: c.OutOrStdout(), Progress: c.ErrOrStderr()}
 		err := error(nil)
 		if slices.ContainsFunc(onlineFlags, c.Flags().Changed) {
@@ -81,6 +84,7 @@ Do not use this command if you restored only some nodes. Those nodes are rebuilt
 		Example: "  troupe storage mark-restored --dir ./data",
 		Args:    cobra.NoArgs,
 	}
+
 	c.Flags().StringVar(&dir, "dir", "data", "data directory of a stopped node")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := storagecmd.MarkRestored(dir, c.OutOrStdout()); err != nil {

@@ -33,6 +33,7 @@ func tlsCommand() *cobra.Command {
 		Use: "tls", Short: "Create a certificate authority (CA) and issue TLS certificates", Long: tlsHelp,
 		Example: "  troupe tls init --cluster orders\n  troupe tls node 1 --host kafka-1.example.com\n  troupe tls user alice",
 	}
+
 	dir := c.PersistentFlags().String("dir", "tls", "directory for the CA and issued certificates")
 	getDir := func() caDir { return caDir(*dir) }
 	c.AddCommand(tlsInitCommand(getDir), tlsNodeCommand(getDir), tlsUserCommand(getDir), rotateCACommand(getDir),
@@ -62,6 +63,7 @@ func tlsInitCommand(getDir func() caDir) *cobra.Command {
 				return fmt.Errorf(
 					"a CA already exists in %s: use 'troupe tls rotate-ca' to replace it without downtime", d)
 			}
+
 			a, err := certs.NewAuthority(cluster)
 			if err != nil {
 				return err
@@ -69,11 +71,13 @@ func tlsInitCommand(getDir func() caDir) *cobra.Command {
 			if err := d.saveCA(a, nil); err != nil {
 				return err
 			}
+
 			fmt.Fprintf(c.OutOrStdout(),
 				"Created the CA for cluster %q in %s. Next, for each node: troupe tls node N --host NAME\n", cluster, d)
 			return nil
 		},
 	}
+
 	c.Flags().StringVar(&cluster, "cluster", "troupe",
 		"cluster name for node certificates; peers with a different name are rejected regardless of issuer")
 	return c
@@ -91,11 +95,13 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 			if err != nil || id < 0 {
 				return fmt.Errorf("invalid node ID %q: must be a non-negative integer", args[0])
 			}
+
 			d := getDir()
 			a, err := d.loadCA()
 			if err != nil {
 				return err
 			}
+
 			m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
 			name := "node-" + args[0]
 			return d.issueCertificate(c, a, name, certs.Request{
@@ -104,6 +110,7 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 				fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile)))
 		},
 	}
+
 	c.Flags().StringSliceVar(&hosts, "host", []string{"localhost", "127.0.0.1"},
 		"host name or IP address that clients use to reach the node; may be repeated")
 	c.Flags().IntVar(&days, "days", 365, "certificate validity in days")
@@ -135,6 +142,7 @@ func tlsUserCommand(getDir func() caDir) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if filepath.Base(args[0]) != args[0] || args[0] == "." || args[0] == ".." {
 				return fmt.Errorf("user name %q is not a valid file name", args[0])
 			}
@@ -162,6 +170,7 @@ func rotateCACommand(getDir func() caDir) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			next, err := certs.NewAuthority(old.Certificate.Subject.CommonName)
 			if err != nil {
 				return err
@@ -169,6 +178,7 @@ func rotateCACommand(getDir func() caDir) *cobra.Command {
 			if err := d.saveCA(next, trusted); err != nil {
 				return err
 			}
+
 			fmt.Fprintf(c.OutOrStdout(), "Complete each step on all nodes before starting the next:\n"+
 				" 1. Install %s\n"+
 				" 2. Run 'troupe tls node N' and install the node's new files\n"+
@@ -189,6 +199,7 @@ func removeOldCACommand(getDir func() caDir) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			if approval.PlanOnly() {
 				fmt.Fprintf(c.OutOrStdout(), "%s would no longer trust certificates from previous CAs\n",
 					getDir().path(caCertFile))
@@ -221,6 +232,7 @@ func (d caDir) saveCA(a *certs.Authority, alsoTrusted []byte) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
+
 	certificate, key := a.PEM()
 	if err := writeFileAtomic(d.path(caCertFile), bytes.Join([][]byte{certificate, alsoTrusted}, nil),
 		0o644); err != nil {
@@ -238,10 +250,12 @@ func (d caDir) issueCertificate(
 	if err != nil {
 		return err
 	}
+
 	if err := errors.Join(writeFileAtomic(d.path(name+".key"), key, 0o600),
 		writeFileAtomic(d.path(name+".crt"), certificate, 0o644)); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(c.OutOrStdout(), "Created %s and %s.\n%s", d.path(name+".crt"), d.path(name+".key"), instructions)
 	return nil
 }

@@ -27,6 +27,7 @@ func addReplicaCommands(topic *cobra.Command) *cobra.Command {
 
 Read-only replicas store the log and serve consumers in their rack. They do not vote or delay writes. Manage them
 through a node's admin API (--address) with alter --read-replicas, promote and describe --replicas.`
+
 	for _, c := range topic.Commands() {
 		switch c.Name() {
 		case "describe":
@@ -50,6 +51,7 @@ func delegateToAdminAPI(c, adminCmd *cobra.Command, flags ...string) {
 		if !slices.ContainsFunc(flags, c.Flags().Changed) {
 			return runKafkaClient(c, args)
 		}
+
 		if unsupported := findUnsupportedFlag(c, adminCmd.Flags()); unsupported != "" {
 			return fmt.Errorf("--%s cannot be combined with %s", unsupported, formatChangedFlags(c, flags))
 		}
@@ -92,14 +94,17 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 				&raw); err != nil {
 				return err
 			}
+
 			if f := c.Flag("format"); asJSON || f != nil && f.Value.String() == "json" {
 				fmt.Fprintln(c.OutOrStdout(), string(raw))
 				return nil
 			}
+
 			var all []adminapi.Replica
 			if err := json.Unmarshal(raw, &all); err != nil {
 				return runtimeError{err}
 			}
+
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN-SYNC\tLAG\tLAG-TIME")
 			for _, r := range all {
@@ -126,6 +131,7 @@ func alterTopicCommand(a *adminClient) *cobra.Command {
 			if readers < 0 {
 				return errors.New("--read-replicas is required; use 0 to remove all read-only replicas")
 			}
+
 			q := url.Values{"topic": {args[0]}, "count": {strconv.Itoa(readers)}}
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/read-replicas", q, &struct{}{}); err != nil {
 				return err

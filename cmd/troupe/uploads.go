@@ -24,6 +24,7 @@ func uploadsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var status adminapi.ClusterStatus
 			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/status", nil, &status); err != nil {
 				return err
@@ -41,6 +42,7 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 		Summary: "reports no failing operation. Records wait for a full segment, segment.ms or local retention; " +
 			"remote.copy.lag.ms and remote.log.manager.copy.max.bytes.per.second can delay them further",
 	}
+
 	failing := 0
 	for _, p := range status.Problems {
 		switch clusterhealth.Kind(p.Kind) {
@@ -51,6 +53,7 @@ func explainUploads(status adminapi.ClusterStatus) *explain.Explanation {
 			e.Summary = fmt.Sprintf("is stalled (failing operations: %d)", failing)
 		}
 	}
+
 	for _, f := range explain.CausesOf(status.Findings) {
 		switch f.Code {
 		case diagnosis.OpenTransaction, diagnosis.HangingTransaction:

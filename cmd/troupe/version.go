@@ -31,6 +31,7 @@ func buildFingerprint() string {
 		return ""
 	}
 	defer f.Close()
+
 	if section := f.Section(".note.go.buildid"); section != nil {
 		if id, err := section.Data(); err == nil {
 			return fmt.Sprintf("+build.%.4x", sha256.Sum256(id))
