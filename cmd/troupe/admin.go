@@ -107,7 +107,8 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 	}
 
 	// Another node would answer a node-specific request, such as a readiness check, about itself.
-	if clusterWide := strings.HasPrefix(path, "/admin/") && path != "/admin/connections"; !clusterWide {
+	clusterWide := strings.HasPrefix(path, "/admin/") && path != "/admin/connections"
+	if !clusterWide {
 		s.Addresses = s.Addresses[:1]
 	}
 	if len(q) > 0 {
@@ -137,7 +138,9 @@ func (a *adminClient) request(ctx context.Context, method, path string, q url.Va
 // canFailOver reports whether a failed request was never sent, or is a read that received no response.
 func canFailOver(method string, err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" || method == http.MethodGet && errors.Is(err, errNoResponse)
+	neverSent := ok && op.Op == "dial"
+	unansweredRead := method == http.MethodGet && errors.Is(err, errNoResponse)
+	return neverSent || unansweredRead
 }
 
 // responsiveFirst moves the leading addresses that fail a liveness probe to the end. The kernel accepts

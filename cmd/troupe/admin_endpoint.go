@@ -60,7 +60,8 @@ func newAdminEndpoint(s cli.AdminSettings, address string, responseTimeout time.
 	}
 
 	var err error
-	if e.url, err = url.Parse(strings.TrimSuffix(address, "/")); err != nil { // The error can contain a password.
+	e.url, err = url.Parse(strings.TrimSuffix(address, "/"))
+	if err != nil { // The error can contain a password.
 		return nil, errors.New("invalid admin API address: expected host:port or a URL such as https://host:9094")
 	}
 
@@ -103,7 +104,7 @@ func (e *adminEndpoint) request(ctx context.Context, method, path string) (*http
 // attempt sends the request. If the node requires credentials and none were sent, it retries with the
 // node's local token file when that is readable.
 func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http.Response, error) {
-	if e.body.secret && e.url.Scheme != "https" && !e.isLoopback() && !e.explicitScheme {
+	if e.body.secret && !e.allowsSecrets() {
 		return nil, errors.New(
 			"the request contains credentials: use an https:// address, or http:// to send them unencrypted")
 	}
@@ -121,7 +122,9 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 	e.addCredentials(r)
 
 	resp, err := sendOnce(e.transport, r)
-	if err == nil && resp.StatusCode == http.StatusUnauthorized && resp.Request.Header.Get("Authorization") == "" {
+	lacksCredentials := err == nil && resp.StatusCode == http.StatusUnauthorized &&
+		resp.Request.Header.Get("Authorization") == ""
+	if lacksCredentials {
 		if token := httpauth.ReadLocalToken(resp, peer); token != "" {
 			_ = resp.Body.Close() // The body is not needed.
 			r = r.Clone(ctx)
@@ -145,14 +148,23 @@ func (e *adminEndpoint) attempt(ctx context.Context, method, path string) (*http
 	return resp, nil
 }
 
+// allowsSecrets reports whether a token or a secret body may be sent: the connection is encrypted
+// or local, or the operator has chosen plaintext with an http:// address.
+func (e *adminEndpoint) allowsSecrets() bool {
+	return e.url.Scheme == "https" || e.isLoopback() || e.explicitScheme
+}
+
 // addCredentials adds the token or password, unless the connection could expose it.
 func (e *adminEndpoint) addCredentials(r *http.Request) {
-	s, encrypted := e.settings, e.url.Scheme == "https"
+	s := e.settings
+	encrypted := e.url.Scheme == "https"
+	allowsPassword := encrypted || (e.isLoopback() && !s.ExpectTLS)
+
 	switch {
-	case s.Token != "" && (encrypted || e.isLoopback() || e.explicitScheme):
+	case s.Token != "" && e.allowsSecrets():
 		r.Header.Set("Authorization", "Bearer "+s.Token)
 	case e.url.User != nil: // http.Client sends the credentials in the URL.
-	case s.Password != "" && (encrypted || e.isLoopback() && !s.ExpectTLS):
+	case s.Password != "" && allowsPassword:
 		r.SetBasicAuth(s.User, s.Password)
 	}
 }

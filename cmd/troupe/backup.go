@@ -76,7 +76,12 @@ func printBackupList(p *cli.Printer, list adminapi.BackupList) error {
 
 	var rows []row
 	for _, x := range list.Points {
-		rows = append(rows, row{x.ClusterID, x.ID, ifElse(x.Partial, "partial", "complete"), formatPointTime(x)})
+		rows = append(rows, row{
+			Cluster: x.ClusterID,
+			Point:   x.ID,
+			Topics:  ifElse(x.Partial, "partial", "complete"),
+			Time:    formatPointTime(x),
+		})
 	}
 	err := p.PrintRows(rows)
 
@@ -244,7 +249,8 @@ func followBackup(p *cli.Printer, body io.ReadCloser) (adminapi.BackupEvent, err
 	defer watchdog.Stop()
 
 	var shown adminapi.BackupProgress
-	for events := json.NewDecoder(body); ; watchdog.Reset(defaultResponseTimeout) {
+	events := json.NewDecoder(body)
+	for ; ; watchdog.Reset(defaultResponseTimeout) {
 		var e adminapi.BackupEvent
 		if err := events.Decode(&e); err != nil {
 			return e, fmt.Errorf("lost the connection before the operation finished: %w; repeat the command", err)
@@ -265,44 +271,46 @@ func followBackup(p *cli.Printer, body io.ReadCloser) (adminapi.BackupEvent, err
 // printBackupResult prints the report and returns the operation's failure. outcome is empty for a
 // dry run.
 func printBackupResult(p *cli.Printer, e adminapi.BackupEvent, outcome string) error {
-	r := e.Report
+	report := e.Report
 	var failure error
 	if e.Error != "" {
 		failure = errors.New(cli.Sanitize(e.Error))
-	} else if len(r.Problems) > 0 {
-		failure = fmt.Errorf("restore point %s is incomplete or corrupt; problems: %d", r.Point.ID, len(r.Problems))
+	} else if len(report.Problems) > 0 {
+		failure = fmt.Errorf("restore point %s is incomplete or corrupt; problems: %d",
+			report.Point.ID, len(report.Problems))
 	}
 
-	printOmitted(p, r.Point, r.Omitted)
+	printOmitted(p, report.Point, report.Omitted)
 	if p.JSON {
-		return errors.Join(failure, p.PrintJSON(r))
+		return errors.Join(failure, p.PrintJSON(report))
 	}
 
-	for _, problem := range r.Problems {
+	for _, problem := range report.Problems {
 		fmt.Fprintln(p.Out, cli.Sanitize(problem))
 	}
-	for _, warning := range r.Warnings {
+	for _, warning := range report.Warnings {
 		p.Notef("warning: %s", cli.Sanitize(warning))
 	}
 	if failure != nil {
 		return failure
 	}
 
-	if len(r.Topics) > 0 {
-		if err := p.PrintRows(r.Topics); err != nil {
+	if len(report.Topics) > 0 {
+		if err := p.PrintRows(report.Topics); err != nil {
 			return err
 		}
 	}
-	if r.ACLs+r.Quotas+r.Credentials > 0 {
-		fmt.Fprintf(p.Out, "additions: %d ACLs, %d quotas, %d SCRAM credentials\n", r.ACLs, r.Quotas, r.Credentials)
+	if report.ACLs+report.Quotas+report.Credentials > 0 {
+		fmt.Fprintf(p.Out, "additions: %d ACLs, %d quotas, %d SCRAM credentials\n",
+			report.ACLs, report.Quotas, report.Credentials)
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Defaults)) {
-		fmt.Fprintf(p.Out, "cluster default: %s\n", cli.Sanitize(name+"="+r.Defaults[name]))
+	for _, name := range slices.Sorted(maps.Keys(report.Defaults)) {
+		fmt.Fprintf(p.Out, "cluster default: %s\n", cli.Sanitize(name+"="+report.Defaults[name]))
 	}
 
-	if r.Point.ID != "" {
+	if point := report.Point; point.ID != "" {
 		fmt.Fprintf(p.Out, "%s %s %s (%s) of cluster %s\n", cmp.Or(outcome, "selected"),
-			ifElse(r.Point.Partial, "PARTIAL point", "point"), r.Point.ID, formatPointTime(r.Point), r.Point.ClusterID)
+			ifElse(point.Partial, "PARTIAL point", "point"), point.ID, formatPointTime(point), point.ClusterID)
 	}
 	if outcome == "" {
 		p.Notef("dry run: nothing was changed")

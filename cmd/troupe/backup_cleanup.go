@@ -16,8 +16,8 @@ import (
 
 func backupCleanupCommand(a *adminClient) *cobra.Command {
 	var (
-		cluster                        string
-		keep, dryRun, accepted, asJSON bool
+		cluster                                  string
+		keepReferenced, dryRun, accepted, asJSON bool
 	)
 	c := &cobra.Command{
 		Use: "cleanup --cluster ID", Short: "Delete the objects of a cluster that no longer runs", Args: cobra.NoArgs,
@@ -33,7 +33,8 @@ Repeat the command if it is interrupted.`,
 
 	f := c.Flags()
 	f.StringVar(&cluster, "cluster", "", "owner ID of the former cluster")
-	f.BoolVar(&keep, "keep-referenced", false, "retain the objects that other clusters reference instead of failing")
+	f.BoolVar(&keepReferenced, "keep-referenced", false,
+		"retain the objects that other clusters reference instead of failing")
 	f.BoolVar(&dryRun, "dry-run", false, "print the plan without executing it")
 	f.BoolVar(&accepted, "accept-data-loss", false, "delete the objects without a confirmation prompt")
 	addFormatFlags(c, &asJSON)
@@ -45,7 +46,7 @@ Repeat the command if it is interrupted.`,
 		}
 
 		p := cli.NewPrinter(c, ifElse(asJSON, "json", "text"))
-		q := url.Values{"cluster": {cluster}, "keep-referenced": {strconv.FormatBool(keep)}}
+		q := url.Values{"cluster": {cluster}, "keep-referenced": {strconv.FormatBool(keepReferenced)}}
 		if dryRun || !accepted {
 			if err := requestCleanup(c, a, p, q, true); err != nil || dryRun {
 				return err

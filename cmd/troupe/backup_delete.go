@@ -35,8 +35,9 @@ a confirmation or --accept-data-loss.`,
 			}
 			printBackupDeletion(p, plan)
 
-			loses := len(plan.LastCopies) > 0
-			if apply, err := approval.confirm(c, loses, "These topics will have no backup. Type %q to continue"); !apply {
+			losesLastCopy := len(plan.LastCopies) > 0
+			apply, err := approval.confirm(c, losesLastCopy, "These topics will have no backup. Type %q to continue")
+			if !apply {
 				return err
 			}
 
@@ -48,7 +49,7 @@ a confirmation or --accept-data-loss.`,
 				q = url.Values{"before": {time.UnixMilli(latest).UTC().Format(time.RFC3339Nano)}}
 			}
 			q.Del("dry-run")
-			q.Set("accept-data-loss", strconv.FormatBool(loses || approval.accepted))
+			q.Set("accept-data-loss", strconv.FormatBool(losesLastCopy || approval.accepted))
 
 			result, err := requestBackupDeletion(c, a, p, q)
 			if err == nil {

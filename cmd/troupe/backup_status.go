@@ -36,41 +36,41 @@ or the last backup failed.`,
 
 // printBackupStatus prints the status, and returns an error unless the backups are complete.
 func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error) {
-	s := list.Status
-	if s == nil {
+	status := list.Status
+	if status == nil {
 		return errors.New("the metadata leader did not report the backup status: run `troupe cluster status`")
 	}
 
-	updateLatestPoint(s, list)
+	updateLatestPoint(status, list)
 	switch {
-	case s.Error != "":
-		failure = fmt.Errorf("the last backup failed: %s", cli.Sanitize(s.Error))
-	case s.Latest.ID == "":
+	case status.Error != "":
+		failure = fmt.Errorf("the last backup failed: %s", cli.Sanitize(status.Error))
+	case status.Latest.ID == "":
 		failure = errors.New("the cluster has no restore point: run `troupe backup create`")
-	case s.Latest.Partial:
+	case status.Latest.Partial:
 		failure = errors.New("the latest restore point is partial: resolve the cause, then run `troupe backup create`")
 	}
 
 	if p.JSON {
-		return errors.Join(failure, p.PrintJSON(s))
+		return errors.Join(failure, p.PrintJSON(status))
 	}
 
-	interval := time.Duration(s.IntervalMS) * time.Millisecond
-	fmt.Fprintf(p.Out, "continuous backup: %s\n", ifElse(s.Enabled, "every "+interval.String(), "off"))
-	if s.Latest.ID != "" {
-		age := (time.Duration(s.AgeMS) * time.Millisecond).Round(time.Second)
+	interval := time.Duration(status.IntervalMS) * time.Millisecond
+	fmt.Fprintf(p.Out, "continuous backup: %s\n", ifElse(status.Enabled, "every "+interval.String(), "off"))
+	if status.Latest.ID != "" {
+		age := (time.Duration(status.AgeMS) * time.Millisecond).Round(time.Second)
 		fmt.Fprintf(p.Out, "latest point: %s (%s, %s old)\n",
-			cli.Sanitize(s.Latest.ID), ifElse(s.Latest.Partial, "partial", "complete"), age)
-		if s.Latest.ClusterID != list.ClusterID {
-			fmt.Fprintf(p.Out, "created under the former owner ID %s\n", cli.Sanitize(s.Latest.ClusterID))
+			cli.Sanitize(status.Latest.ID), ifElse(status.Latest.Partial, "partial", "complete"), age)
+		if status.Latest.ClusterID != list.ClusterID {
+			fmt.Fprintf(p.Out, "created under the former owner ID %s\n", cli.Sanitize(status.Latest.ClusterID))
 		}
 	}
 
-	for _, t := range s.Omitted {
+	for _, t := range status.Omitted {
 		fmt.Fprintf(p.Out, "omitted topic %q: %s\n", t.Name, cli.Sanitize(t.Reason))
 	}
-	if s.Progress.Phase != "" {
-		fmt.Fprintf(p.Out, "running: %s\n", cli.Sanitize(s.Progress.Phase))
+	if status.Progress.Phase != "" {
+		fmt.Fprintf(p.Out, "running: %s\n", cli.Sanitize(status.Progress.Phase))
 	}
 	return failure
 }
@@ -80,9 +80,13 @@ func printBackupStatus(p *cli.Printer, list adminapi.BackupList) (failure error)
 func updateLatestPoint(s *adminapi.BackupStatus, list adminapi.BackupList) {
 	owners := append(slices.Clip(list.FormerOwnerIDs), list.ClusterID)
 	for _, x := range list.Points {
-		owner, latest := slices.Index(owners, x.ClusterID), slices.Index(owners, s.Latest.ClusterID)
-		if owner > latest || x.ClusterID == s.Latest.ClusterID && x.Sequence > s.Latest.Sequence {
-			s.Latest, s.Omitted, s.AgeMS = x, nil, time.Now().UnixMilli()-x.TimeMS
+		ownerRank := slices.Index(owners, x.ClusterID)
+		latestRank := slices.Index(owners, s.Latest.ClusterID)
+		laterOfSameOwner := x.ClusterID == s.Latest.ClusterID && x.Sequence > s.Latest.Sequence
+		if ownerRank > latestRank || laterOfSameOwner {
+			s.Latest = x
+			s.Omitted = nil
+			s.AgeMS = time.Now().UnixMilli() - x.TimeMS
 		}
 	}
 }

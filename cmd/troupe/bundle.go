@@ -105,16 +105,17 @@ func (a *adminClient) collectDiagnostics(
 	collected := 0
 	for i, node := range nodes {
 		client := *a
-		client.address, client.responseTimeout = node, bundleResponseTimeout
+		client.address = node
+		client.responseTimeout = bundleResponseTimeout
 		ctx, cancel := context.WithTimeout(c.Context(), bundleNodeTimeout)
 
-		for _, x := range bundleEndpoints {
-			text, fetchErr := client.requestBytes(ctx, http.MethodGet, x.path, nil)
+		for _, endpoint := range bundleEndpoints {
+			text, fetchErr := client.requestBytes(ctx, http.MethodGet, endpoint.path, nil)
 			if fetchErr != nil {
-				line := fmt.Sprintf("%d/%s is missing: %v\n", i+1, x.file, fetchErr)
+				line := fmt.Sprintf("%d/%s is missing: %v\n", i+1, endpoint.file, fetchErr)
 				fmt.Fprint(c.ErrOrStderr(), line)
 				if redactor != nil { // Errors can contain host, user and topic names.
-					line = fmt.Sprintf("%d/%s is missing\n", i+1, x.file)
+					line = fmt.Sprintf("%d/%s is missing\n", i+1, endpoint.file)
 				}
 				about += line
 				err = cmp.Or(err, fetchErr)
@@ -126,9 +127,9 @@ func (a *adminClient) collectDiagnostics(
 
 			collected++
 			if redactor != nil {
-				text = x.redact(redactor, text)
+				text = endpoint.redact(redactor, text)
 			}
-			files = append(files, bundle.File{Name: fmt.Sprintf("%d/%s", i+1, x.file), Text: text})
+			files = append(files, bundle.File{Name: fmt.Sprintf("%d/%s", i+1, endpoint.file), Text: text})
 		}
 		cancel()
 	}

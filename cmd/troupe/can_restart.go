@@ -63,10 +63,12 @@ Exit with code 0 if it is safe. Otherwise, list the affected partitions and exit
 func (a *adminClient) pollCanRestart(
 	ctx context.Context, progress io.Writer, id string, deadline time.Time,
 ) (adminapi.RestartCheck, error) {
-	for last := ""; ; {
+	last := ""
+	for {
 		var resp adminapi.RestartCheck
 		err := a.requestJSON(ctx, http.MethodGet, "/admin/can-restart", url.Values{"node": {id}}, &resp)
-		if resp.Safe || err != nil && !errors.Is(err, errNoResponse) || !time.Now().Before(deadline) {
+		failed := err != nil && !errors.Is(err, errNoResponse)
+		if resp.Safe || failed || !time.Now().Before(deadline) {
 			return resp, err
 		}
 

@@ -73,8 +73,8 @@ replicas continue to replicate and vote. The mode persists across restarts. Chec
 			}
 
 			on := args[0] == "on"
-			if err := a.requestJSON(c.Context(), http.MethodPost,
-				"/admin/maintenance", url.Values{"node": {args[1]}, "on": {fmt.Sprint(on)}}, &struct{}{}); err != nil {
+			q := url.Values{"node": {args[1]}, "on": {fmt.Sprint(on)}}
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/maintenance", q, &struct{}{}); err != nil {
 				return err
 			}
 

@@ -27,12 +27,13 @@ var errNoConfirmation = errors.New("aborted: no confirmation received (use --acc
 func confirmDataLoss(c *cobra.Command, prompt string) error {
 	fmt.Fprintf(c.OutOrStdout(), "\n%s: ", fmt.Sprintf(prompt, confirmationPhrase))
 
-	in, typed := c.InOrStdin(), make(chan string, 1)
+	in := c.InOrStdin()
 	var timeout <-chan time.Time
 	if f, ok := in.(io.Writer); !ok || !cli.IsTerminal(f) {
 		timeout = time.After(pipedInputTimeout)
 	}
 
+	typed := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(in).ReadString('\n') // Accept a line without a trailing newline.
 		typed <- line

@@ -24,9 +24,8 @@ func connectionsCommand(a *adminClient) *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			var all []adminapi.Connection
 			// Request one extra connection to detect truncation.
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", url.Values{
-				"filter": {filter}, "count": {strconv.Itoa(count + 1)},
-			}, &all); err != nil {
+			q := url.Values{"filter": {filter}, "count": {strconv.Itoa(count + 1)}}
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/connections", q, &all); err != nil {
 				return err
 			}
 

@@ -45,7 +45,7 @@ type devFlags struct {
 }
 
 func devCommand() *cobra.Command {
-	l := &devFlags{
+	opts := &devFlags{
 		Options: dev.Options{Args: func(n dev.Node) []string { return n.ServerArgs() }, FirstMessage: quickStartHelp},
 	}
 	c := &cobra.Command{
@@ -74,49 +74,49 @@ The cluster stops when the test closes standard input or exits.`,
   troupe dev --nodes 1 --ports auto --print json --until-stdin-closes --topic orders:6`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			err := l.run(c)
+			err := opts.run(c)
 			if errors.As(err, new(runtimeError)) {
-				return errors.Join(err, resources.CheckWritable(l.Dir))
+				return errors.Join(err, resources.CheckWritable(opts.Dir))
 			}
 			return err
 		},
 	}
 
 	f := c.Flags()
-	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&l.BasePort, "base-port", devBasePort,
+	f.IntVar(&opts.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&opts.BasePort, "base-port", devBasePort,
 		"Kafka port of the first node; increases by 10 for each additional node")
-	f.StringVar(&l.listen, "listen", "127.0.0.1",
+	f.StringVar(&opts.listen, "listen", "127.0.0.1",
 		"set to 0.0.0.0 in a container; without --sasl, any host that reaches the ports can read and modify all data")
-	f.StringVar(&l.ports,
+	f.StringVar(&opts.ports,
 		"ports", "", "set to auto to select free ports and, unless --data is set, use a temporary data directory")
-	f.StringVar(&l.print,
+	f.StringVar(&opts.print,
 		"print", "text", "output format: text, or json to print one line of addresses when ready and send logs "+
 			"to standard error")
-	f.BoolVar(&l.untilStdin, "until-stdin-closes", false,
+	f.BoolVar(&opts.untilStdin, "until-stdin-closes", false,
 		"stop when standard input closes, for example because the parent process exited")
-	f.StringArrayVar(&l.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
-	f.StringVar(&l.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
-	f.BoolVar(&l.Demo, "demo", false,
+	f.StringArrayVar(&opts.topics, "topic", nil, "topic to create at startup, as NAME or NAME:PARTITIONS")
+	f.StringVar(&opts.Dir, "data", filepath.Join("data", "cluster"), "parent directory of the node data directories")
+	f.BoolVar(&opts.Demo, "demo", false,
 		"generate sample traffic in demo-* topics: consumer groups, Avro, transactions, a share group and a quota")
-	f.BoolVar(&l.Registry, "registry", true,
+	f.BoolVar(&opts.Registry, "registry", true,
 		"serve the schema registry; pass --registry=false if another registry uses the _schemas topic")
-	f.BoolVar(&l.verbose, "verbose", false,
+	f.BoolVar(&opts.verbose, "verbose", false,
 		"print node logs instead of writing them to nodes.log in the data directory")
-	f.BoolVar(&l.fresh, "fresh", false,
+	f.BoolVar(&opts.fresh, "fresh", false,
 		"delete node data from previous runs, and the bucket if its format is unsupported")
-	f.BoolVar(&l.security.TLS, "tls", false,
+	f.BoolVar(&opts.security.TLS, "tls", false,
 		"require TLS for Kafka clients and write client configuration files to the data directory")
-	f.BoolVar(&l.security.SASL, "sasl", false,
+	f.BoolVar(&opts.security.SASL, "sasl", false,
 		"require a password for Kafka clients and HTTP; combine with --tls for SASL_SSL")
-	f.BoolVar(&l.secure, "secure", false,
+	f.BoolVar(&opts.secure, "secure", false,
 		"enable TLS, SASL, ACLs and mutual TLS between nodes; resources without ACLs are open to all users")
-	f.StringVar(&l.Release, "as-version", "",
+	f.StringVar(&opts.Release, "as-version", "",
 		"advertise and accept only the API versions of this Kafka release, such as 3.9 (2.1 or later)")
-	f.StringVar(&l.memory, "memory", "",
+	f.StringVar(&opts.memory, "memory", "",
 		"memory budget per node, such as 512MiB (default: one third of the machine's memory, divided equally)")
-	f.StringArrayVar(&l.Set, "set", nil, "broker setting for every node, as name=value")
-	l.File.AddFlags(c)
+	f.StringArrayVar(&opts.Set, "set", nil, "broker setting for every node, as name=value")
+	opts.File.AddFlags(c)
 
 	c.AddCommand(devNodeCommand())
 	return c
@@ -144,7 +144,9 @@ func devNodeCommand() *cobra.Command {
 		return f, err
 	})
 
-	c.Use, c.Short, c.Hidden = "node", "Run a node of troupe dev", true
+	c.Use = "node"
+	c.Short = "Run a node of troupe dev"
+	c.Hidden = true
 	c.Flags().StringVar(&release, "as-version", "", "Kafka release whose API versions to advertise")
 	c.Flags().StringArrayVar(&blocked, "blocked-peer", nil, "ID of a node to which traffic is blocked")
 	return c
@@ -177,13 +179,15 @@ func (f *devFlags) resolveOptions() (err error) {
 
 	out := os.Stdout
 	switch f.print {
-	case "text":
+	case "text": // Everything goes to standard output.
 	case "json":
-		f.Ready, out = os.Stdout, os.Stderr
+		f.Ready = os.Stdout
+		out = os.Stderr
 	default:
 		return fmt.Errorf("--print must be text or json, got %q", f.print)
 	}
-	f.Out, f.Color = out, useColor(out)
+	f.Out = out
+	f.Color = useColor(out)
 
 	f.Expose = f.listen == "0.0.0.0"
 	if !f.Expose && f.listen != "127.0.0.1" {

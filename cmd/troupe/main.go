@@ -105,7 +105,8 @@ func unknownSubcommandError(parent *cobra.Command, words []string) error {
 	name := words[0]
 	text := fmt.Sprintf("unknown command %q for %s", name, parent.CommandPath())
 
-	if equivalent := suggest.FindEquivalent(append(strings.Fields(parent.CommandPath())[1:], words...)); equivalent != "" {
+	path := append(strings.Fields(parent.CommandPath())[1:], words...)
+	if equivalent := suggest.FindEquivalent(path); equivalent != "" {
 		return fmt.Errorf("%s: use `troupe %s`", text, equivalent)
 	}
 	if strings.HasPrefix(name, "kafka-") && !parent.HasParent() {

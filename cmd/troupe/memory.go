@@ -28,7 +28,8 @@ func limitMemory(bytes int64, log *slog.Logger) {
 		return
 	}
 
-	debug.SetMemoryLimit(bytes - bytes/10 - min(mappedBytes, bytes/5))
+	untrackedBytes := bytes / 10
+	debug.SetMemoryLimit(bytes - untrackedBytes - min(mappedBytes, bytes/5))
 	if os.Getenv("GOGC") == "" {
 		maintainGCHeadroom(min(bytes/gcHeadroomDivisor, maxGCHeadroomBytes))
 	}

@@ -18,7 +18,8 @@ import (
 )
 
 func mirrorCommand() *cobra.Command {
-	a, approval := &adminClient{}, &dataLossApproval{}
+	a := &adminClient{}
+	approval := &dataLossApproval{}
 	env := &mirrors.Env{Tool: &cli.Tool{Version: version()}, Admin: mirrorClient{a}}
 	failover := env.FailoverCommand(func(c *cobra.Command) (bool, error) {
 		return approval.confirm(c, true, "Use `troupe mirror promote` if the source is available. Type %q to continue")

@@ -24,8 +24,9 @@ func joinCommand() *cobra.Command {
 	c := serverCommand()
 	run := c.RunE
 
-	c.Use, c.Short, c.Args =
-		"join HOST:PORT[,HOST:PORT...]", "Start a node and add it to an existing cluster", cobra.ExactArgs(1)
+	c.Use = "join HOST:PORT[,HOST:PORT...]"
+	c.Short = "Start a node and add it to an existing cluster"
+	c.Args = cobra.ExactArgs(1)
 	c.Long = `Start a node that joins an existing cluster. HOST:PORT is the control address of any member; multiple addresses are
 tried in order. This is equivalent to "troupe server --join HOST:PORT" and accepts the same settings. node.id must be unique.
 Replicas are rebalanced onto the new node automatically. Check progress with "troupe cluster moves".`
@@ -183,14 +184,16 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 	tick := time.NewTicker(decommissionPollInterval)
 	defer tick.Stop()
 
-	last, failed, stalePollsLeft := "", 0, maxStalePolls
+	lastLine := ""
+	failures := 0
+	stalePollsLeft := maxStalePolls
 	for {
 		s, err := a.fetchMoves(ctx)
 		i := slices.IndexFunc(s.Nodes, func(n adminapi.NodeLoad) bool { return n.ID == id })
 		switch {
 		case err != nil:
-			failed++
-			if failed > maxPollFailures {
+			failures++
+			if failures > maxPollFailures {
 				return err
 			}
 		case i < 0:
@@ -202,10 +205,11 @@ func (a *adminClient) waitForDecommission(ctx context.Context, out io.Writer, id
 				return runtimeError{fmt.Errorf("node %d is no longer being decommissioned", id)}
 			}
 		default:
-			failed, stalePollsLeft = 0, 0
-			if line := formatDrainProgress(s.Nodes[i], s.BytesPerSecond); line != last {
+			failures = 0
+			stalePollsLeft = 0 // From now on, a missing drain means that it was canceled.
+			if line := formatDrainProgress(s.Nodes[i], s.BytesPerSecond); line != lastLine {
 				fmt.Fprintln(out, line)
-				last = line
+				lastLine = line
 			}
 		}
 
@@ -240,40 +244,40 @@ func formatTransfer(bytes int64, rate float64) string {
 }
 
 // printMoves prints the supervisor's plan.
-func printMoves(out io.Writer, s adminapi.Moves) {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tUP\tSTATE\tREPLICAS\tPREFERRED\tSIZE\tMETADATA")
-	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas,
+func printMoves(out io.Writer, moves adminapi.Moves) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "NODE\tUP\tSTATE\tREPLICAS\tPREFERRED\tSIZE\tMETADATA")
+	for _, n := range moves.Nodes {
+		fmt.Fprintf(table, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, ifElse(n.Up, "yes", "NO"), n.State, n.Replicas,
 			n.PreferredLeaders, formatMiB(n.SizeBytes), n.MetadataRole)
 	}
-	w.Flush()
+	table.Flush()
 
-	for _, n := range s.Nodes {
+	for _, n := range moves.Nodes {
 		if n.Drain != nil {
-			fmt.Fprintln(out, formatDrainProgress(n, s.BytesPerSecond))
+			fmt.Fprintln(out, formatDrainProgress(n, moves.BytesPerSecond))
 		}
 	}
 
-	if len(s.Running) > 0 {
+	if len(moves.Running) > 0 {
 		fmt.Fprintln(out)
-		fmt.Fprintln(w, "PARTITION\tTO\tFROM\tPROGRESS\tREMAINING\tWAITING-FOR")
+		fmt.Fprintln(table, "PARTITION\tTO\tFROM\tPROGRESS\tREMAINING\tWAITING-FOR")
 	}
-	for _, m := range s.Running {
+	for _, m := range moves.Running {
 		done := "-"
 		if m.Progress >= 0 {
 			done = fmt.Sprintf("%d %%", int(100*m.Progress))
 		}
-		fmt.Fprintf(w, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.AddingNodes, m.RemovingNodes, done,
+		fmt.Fprintf(table, "%s-%d\t%v\t%v\t%s\t%s\t%s\n", m.Topic, m.Partition, m.AddingNodes, m.RemovingNodes, done,
 			formatMiB(m.RemainingBytes), moveWaitReason(m))
 	}
-	w.Flush()
+	table.Flush()
 
-	for _, r := range s.Rejected {
+	for _, r := range moves.Rejected {
 		fmt.Fprintf(out, "rejected, retrying in %.0f s: %s: %s\n", r.RetryInSeconds, r.Subject, r.Reason)
 	}
 	fmt.Fprintf(out, "\nmoving %d, planned %d%s\n",
-		len(s.Running), len(s.Planned), formatTransfer(s.RemainingBytes, s.BytesPerSecond))
+		len(moves.Running), len(moves.Planned), formatTransfer(moves.RemainingBytes, moves.BytesPerSecond))
 }
 
 // moveWaitReason describes why a move is waiting. Stalled moves do not block other moves.

@@ -37,13 +37,13 @@ affected, it is recovered first. Then run the command again to recover the parti
 		Example: "  troupe cluster recover --lost 2,3\n  troupe cluster recover --lost \"\"",
 		RunE: func(c *cobra.Command, _ []string) error {
 			q := url.Values{"lost": {lost}}
-			var p adminapi.RecoveryPlan
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/recover", q, &p); err != nil {
+			var plan adminapi.RecoveryPlan
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/recover", q, &plan); err != nil {
 				return err
 			}
 
-			printRecoveryPlan(c.OutOrStdout(), p)
-			if len(p.Steps) == 0 && len(p.RecreatedPartitions) == 0 {
+			printRecoveryPlan(c.OutOrStdout(), plan)
+			if len(plan.Steps) == 0 && len(plan.RecreatedPartitions) == 0 {
 				return runtimeError{errors.New("nothing to recover: every surviving Raft group has a quorum; " +
 					"if all replicas of a partition are quarantined, run troupe salvage")}
 			}
@@ -53,8 +53,8 @@ affected, it is recovered first. Then run the command again to recover the parti
 			}
 
 			// The ID restricts the recovery to the plan that the operator has reviewed.
-			q.Set("plan", p.ID)
-			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/recover", q, &p); err != nil {
+			q.Set("plan", plan.ID)
+			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/recover", q, &plan); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.OutOrStdout(),
@@ -70,37 +70,37 @@ affected, it is recovered first. Then run the command again to recover the parti
 }
 
 // printRecoveryPlan prints the recovery steps and the possible data loss.
-func printRecoveryPlan(out io.Writer, p adminapi.RecoveryPlan) {
+func printRecoveryPlan(out io.Writer, plan adminapi.RecoveryPlan) {
 	scope := "with all nodes up"
-	if len(p.LostNodes) > 0 {
-		scope = fmt.Sprintf("with nodes %v permanently lost", p.LostNodes)
+	if len(plan.LostNodes) > 0 {
+		scope = fmt.Sprintf("with nodes %v permanently lost", plan.LostNodes)
 	}
 	fmt.Fprintf(out, "%s: %d Raft groups have lost quorum, %d have lost all replicas, %d are unaffected\n",
-		scope, len(p.Steps), len(p.RecreatedPartitions)+len(p.UnrecoverablePartitions), p.IntactRaftGroups)
+		scope, len(plan.Steps), len(plan.RecreatedPartitions)+len(plan.UnrecoverablePartitions), plan.IntactRaftGroups)
 
-	if len(p.Steps) > 0 {
+	if len(plan.Steps) > 0 {
 		fmt.Fprint(out, "\n"+
 			"These partitions will continue from their most recent surviving log. Records at or "+
 			"after the high watermark may be lost, even if acknowledged. Surviving entries that "+
 			"were not known to be committed will be committed.\n\n")
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "PARTITION\tRECOVERY-NODE\tREPLICA\tSURVIVORS\tHIGH-WATERMARK\tUNCOMMITTED")
-		for _, s := range p.Steps {
+		for _, s := range plan.Steps {
 			fmt.Fprintf(w, "%s\t%d\t%d\t%d of %d\t%d\t%d\n",
 				s.Partition, s.Node, s.Replica, s.SurvivingReplicas, s.Voters, s.HighWatermark, s.UncommittedEntries)
 		}
 		w.Flush()
 	}
 
-	if len(p.RecreatedPartitions) > 0 {
+	if len(plan.RecreatedPartitions) > 0 {
 		fmt.Fprintf(out, "\nThese partitions have no surviving replica. They will be recreated without the lost "+
-			"records, even if a lost disk is found later: %s\n", strings.Join(p.RecreatedPartitions, ", "))
+			"records, even if a lost disk is found later: %s\n", strings.Join(plan.RecreatedPartitions, ", "))
 	}
 
-	if len(p.Consequences) > 0 {
+	if len(plan.Consequences) > 0 {
 		fmt.Fprintln(out, "\nConsequences:")
 	}
-	for _, text := range p.Consequences {
+	for _, text := range plan.Consequences {
 		fmt.Fprintf(out, "  - %s\n", text)
 	}
 }

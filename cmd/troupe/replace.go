@@ -25,22 +25,22 @@ Partitions whose only replica is on this node lose their data. They, and partiti
 until you run "troupe cluster recover". The command lists affected partitions and prompts for confirmation.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"node": {args[0]}}
-			var r adminapi.ReplacementPlan
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &r); err != nil {
+			var plan adminapi.ReplacementPlan
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/replace", q, &plan); err != nil {
 				return err
 			}
 
-			if apply, err := confirmReplace(c, args[0], r, &approval); !apply {
+			if apply, err := confirmReplace(c, args[0], plan, &approval); !apply {
 				return err
 			}
 
 			// Replace only the incarnation that the operator reviewed, not a newer disk.
-			q.Set("incarnation", strconv.FormatUint(r.Incarnation, 10))
+			q.Set("incarnation", strconv.FormatUint(plan.Incarnation, 10))
 			if err := a.requestJSON(c.Context(), http.MethodPost, "/admin/replace", q, &struct{}{}); err != nil {
 				return err
 			}
 
-			if r.Draining {
+			if plan.Draining {
 				fmt.Fprintf(c.OutOrStdout(), "marked the data directory of node %s as lost; the node is still being "+
 					"decommissioned, do not start it again\n", args[0])
 				return nil

@@ -155,11 +155,11 @@ func nodeCommand(newFaults func() (*faultinject.Faults, error)) *cobra.Command {
 			return nil
 		}
 
-		f, err := newFaults()
+		faults, err := newFaults()
 		if err != nil {
 			return err
 		}
-		if err := serve(c.Context(), cfg, f, &startup); err != nil {
+		if err := serve(c.Context(), cfg, faults, &startup); err != nil {
 			return serveError{err}
 		}
 		return nil

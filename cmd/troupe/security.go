@@ -22,7 +22,7 @@ import (
 func checkSecurity(c *config.Config, warnings io.Writer) error {
 	insecure, err := c.AllListeners().Check(authn.Options{
 		Settings: c.Kafka, HTTPS: c.HTTPS || c.RegistryServer.HTTPS,
-		DataDir: c.DataDir, Logger: slog.New(warningHandler{warnings, nil}),
+		DataDir: c.DataDir, Logger: slog.New(warningHandler{out: warnings}),
 	}, startup.Remedies{
 		Clients: fmt.Sprintf(insecureClientListenerHelp, c.NodeID),
 		Peers:   fmt.Sprintf(insecurePeerListenerHelp, c.NodeID),
@@ -51,7 +51,7 @@ func (warningHandler) Enabled(_ context.Context, l slog.Level) bool { return l >
 func (h warningHandler) WithGroup(string) slog.Handler { return h }
 
 func (h warningHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return warningHandler{h.out, slices.Concat(h.attrs, attrs)}
+	return warningHandler{out: h.out, attrs: slices.Concat(h.attrs, attrs)}
 }
 
 func (h warningHandler) Handle(_ context.Context, r slog.Record) error {

@@ -40,7 +40,8 @@ The network test requires --brokers or --profile, and the clock test requires --
 			defer cancel()
 
 			all := selftest.CheckDisk(ctx, dir)
-			if target := cmp.Or(c.Flag("brokers").Value.String(), c.Flag("profile").Value.String()); target != "" {
+			target := cmp.Or(c.Flag("brokers").Value.String(), c.Flag("profile").Value.String())
+			if target != "" {
 				network, err := checkNetwork(ctx, cli.ToolFromFlags(c), target)
 				if err != nil {
 					return err

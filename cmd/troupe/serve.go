@@ -39,11 +39,11 @@ import (
 
 // serve runs a node until it receives a signal, fails or is removed from the cluster. faults is nil
 // except under `troupe dev`.
-func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *startupFile) error {
+func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, file *startupFile) error {
 	if err := files.CheckPlatform(); err != nil {
 		return runtimeError{err}
 	}
-	if f == nil { // `troupe dev` checks the resources of the whole cluster.
+	if faults == nil { // `troupe dev` checks the resources of the whole cluster.
 		if err := checkResources(c); err != nil {
 			return err
 		}
@@ -90,14 +90,17 @@ func serve(ctx context.Context, c *config.Config, f *faultinject.Faults, file *s
 	internal.OnStartupProgress = func(status string) { reportStartupProgress(log, status) }
 	if s := c.RegistryServer; s.Listen != "" {
 		internal.Registry = registryhook.New(s.Listen)
-		internal.Registry.HTTPS, internal.Registry.AdvertisedURL = s.HTTPS, s.AdvertisedURL
+		internal.Registry.HTTPS = s.HTTPS
+		internal.Registry.AdvertisedURL = s.AdvertisedURL
 	}
 
 	settings := brokerConfig(c, log)
-	settings.LogLevel, settings.Internal = level, internal
+	settings.LogLevel = level
+	settings.Internal = internal
 	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }
-	if f != nil {
-		internal.Env, internal.FaultHandler = new(f.WrapEnv(node.DefaultEnv())), f.Handler()
+	if faults != nil {
+		internal.Env = new(faults.WrapEnv(node.DefaultEnv()))
+		internal.FaultHandler = faults.Handler()
 	}
 	if err := file.install(internal); err != nil {
 		return err
@@ -330,7 +333,7 @@ func newStderrQueue(c *config.Config) (*logqueue.Queue, *slog.LevelVar) {
 	_ = level.UnmarshalText([]byte(c.LogLevel)) // validated by config.Load
 
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: formatLogAttr}
-	text := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(os.Stderr)
+	text := c.LogFormat == "text" || (c.LogFormat == "auto" && isTerminal(os.Stderr))
 	var h slog.Handler = slog.NewJSONHandler(os.Stderr, o)
 	if text {
 		h = slog.NewTextHandler(os.Stderr, o)

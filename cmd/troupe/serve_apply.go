@@ -68,13 +68,15 @@ type startupFile struct {
 func (f *startupFile) install(o *hooks.Options) error {
 	switch digest := os.Getenv(dev.PendingFileEnv); {
 	case digest != "":
-		f.history, f.clientID = apply.History{Name: dev.FileHistory}, digest
+		f.history = apply.History{Name: dev.FileHistory}
+		f.clientID = digest
 		f.digest.Store(&digest)
 	case f.Path != "":
 		if _, err := f.reload(); err != nil {
 			return err
 		}
-		f.history, f.clientID = apply.StartupHistory, "troupe-"+rand.Text()
+		f.history = apply.StartupHistory
+		f.clientID = "troupe-" + rand.Text()
 		o.StartupFile = f
 	default:
 		return nil
@@ -85,7 +87,7 @@ func (f *startupFile) install(o *hooks.Options) error {
 	}
 	newServer := o.Env.Server
 	o.Env.Server = func(options server.Options) (node.Server, error) {
-		options.Handler = startupHandler{options.Handler, f}
+		options.Handler = startupHandler{Handler: options.Handler, file: f}
 		return newServer(options)
 	}
 
@@ -145,7 +147,11 @@ func (f *startupFile) Failure() string {
 
 // isApplied reports whether the local metadata records the file, and thus contains its changes.
 func (f *startupFile) isApplied() bool {
-	if !f.applied.Load() && f.node.Load() != nil && f.history.Contains(f.clusterSettings(), *f.digest.Load()) {
+	if f.applied.Load() {
+		return true
+	}
+
+	if f.node.Load() != nil && f.history.Contains(f.clusterSettings(), *f.digest.Load()) {
 		f.applied.Store(true)
 	}
 	return f.applied.Load()

@@ -112,8 +112,9 @@ func explainLatency(node string, r timing.Snapshot, watch time.Duration) *explai
 	var evidence []string
 	for _, s := range produceStages {
 		c := r[s.stage]
-		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage,
-			formatLatency(time.Duration(c.Quantile(0.5))), formatLatency(time.Duration(c.Quantile(0.99)))))
+		p50 := formatLatency(time.Duration(c.Quantile(0.5)))
+		p99 := formatLatency(time.Duration(c.Quantile(0.99)))
+		evidence = append(evidence, fmt.Sprintf("%-9s p50 %8s, p99 %8s", s.stage, p50, p99))
 	}
 
 	if r.IsExplainedByCPU(produceStages[slowest].stage, slowProduceThreshold) {

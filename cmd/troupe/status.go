@@ -126,10 +126,11 @@ func (r *problemRow) print(w io.Writer) {
 	}
 
 	duration := (time.Duration(first.DurationMS) * time.Millisecond).Round(time.Second)
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", first.Kind, ifElse(first.Node < 0, "-", fmt.Sprint(first.Node)),
-		ifElse(first.Partition == "", "-", first.Partition),
-		ifElse(first.Replica == 0, "-", fmt.Sprint(first.Replica)),
-		ifElse(first.DurationMS == 0, "-", duration.String()), text)
+	node := ifElse(first.Node < 0, "-", fmt.Sprint(first.Node))
+	partition := ifElse(first.Partition == "", "-", first.Partition)
+	replica := ifElse(first.Replica == 0, "-", fmt.Sprint(first.Replica))
+	age := ifElse(first.DurationMS == 0, "-", duration.String())
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", first.Kind, node, partition, replica, age, text)
 }
 
 // summarizeEffects counts the problems that result from one cause, such as the partitions that are

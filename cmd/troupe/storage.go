@@ -47,7 +47,7 @@ Offline verification copies a few MiB to TMPDIR.`,
 		defer stop()
 
 		r := &storagecmd.Report{Out: c.OutOrStdout(), Progress: c.ErrOrStderr()}
-		err := error(nil)
+		var err error
 		if slices.ContainsFunc(onlineFlags, c.Flags().Changed) {
 			err = verifyOnline(ctx, &node, r)
 		} else {

@@ -104,10 +104,9 @@ func tlsNodeCommand(getDir func() caDir) *cobra.Command {
 
 			m := certs.Member{Cluster: a.Certificate.Subject.CommonName, Node: metadata.NodeID(id)}
 			name := "node-" + args[0]
-			return d.issueCertificate(c, a, name, certs.Request{
-				Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days),
-			},
-				fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile)))
+			request := certs.Request{Name: name, Hosts: hosts, URI: m.URI().String(), Validity: daysToDuration(days)}
+			help := fmt.Sprintf(nodeSettingsHelp, d.path(name+".crt"), d.path(name+".key"), d.path(caCertFile))
+			return d.issueCertificate(c, a, name, request, help)
 		},
 	}
 
@@ -146,9 +145,10 @@ func tlsUserCommand(getDir func() caDir) *cobra.Command {
 			if filepath.Base(args[0]) != args[0] || args[0] == "." || args[0] == ".." {
 				return fmt.Errorf("user name %q is not a valid file name", args[0])
 			}
-			return d.issueCertificate(c, a, "user-"+args[0], certs.Request{
-				Name: args[0], Validity: daysToDuration(days),
-			}, "The certificate's principal is User:CN="+args[0]+"\n")
+
+			request := certs.Request{Name: args[0], Validity: daysToDuration(days)}
+			help := "The certificate's principal is User:CN=" + args[0] + "\n"
+			return d.issueCertificate(c, a, "user-"+args[0], request, help)
 		},
 	}
 	c.Flags().IntVar(&days, "days", 365, "certificate validity in days")
@@ -234,8 +234,8 @@ func (d caDir) saveCA(a *certs.Authority, alsoTrusted []byte) error {
 	}
 
 	certificate, key := a.PEM()
-	if err := writeFileAtomic(d.path(caCertFile), bytes.Join([][]byte{certificate, alsoTrusted}, nil),
-		0o644); err != nil {
+	trusted := bytes.Join([][]byte{certificate, alsoTrusted}, nil)
+	if err := writeFileAtomic(d.path(caCertFile), trusted, 0o644); err != nil {
 		return err
 	}
 	return writeFileAtomic(d.path(caKeyFile), append(certificate, key...), 0o600)

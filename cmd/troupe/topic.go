@@ -66,7 +66,8 @@ func delegateToAdminAPI(c, adminCmd *cobra.Command, flags ...string) {
 // and --format flags are always supported.
 func findUnsupportedFlag(c *cobra.Command, known *pflag.FlagSet) (name string) {
 	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && known.Lookup(f.Name) == nil && f.Name != "replicas" && f.Name != "format" {
+		supported := known.Lookup(f.Name) != nil || f.Name == "replicas" || f.Name == "format"
+		if f.Changed && !supported {
 			name = f.Name
 		}
 	})
@@ -90,12 +91,13 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 		Use: "describe TOPIC", Short: "Show the role and lag of every replica of a topic", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var raw json.RawMessage
-			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/topic", url.Values{"topic": {args[0]}},
-				&raw); err != nil {
+			q := url.Values{"topic": {args[0]}}
+			if err := a.requestJSON(c.Context(), http.MethodGet, "/admin/topic", q, &raw); err != nil {
 				return err
 			}
 
-			if f := c.Flag("format"); asJSON || f != nil && f.Value.String() == "json" {
+			format := c.Flag("format")
+			if asJSON || (format != nil && format.Value.String() == "json") {
 				fmt.Fprintln(c.OutOrStdout(), string(raw))
 				return nil
 			}
@@ -108,10 +110,10 @@ func describeTopicCommand(a *adminClient) *cobra.Command {
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(w, "PARTITION\tNODE\tROLE\tUP\tIN-SYNC\tLAG\tLAG-TIME")
 			for _, r := range all {
-				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n",
-					r.Partition, r.Node, r.Role, ifElse(r.Pending, " (pending)", ifElse(r.Leaving, " (leaving)", "")),
-					ifElse(r.Up, "yes", "NO"), ifElse(r.InSync, "yes", "NO"),
-					ifElse(r.LagEntries < 0, "unknown", strconv.FormatInt(r.LagEntries, 10)), r.LagMS)
+				change := ifElse(r.Pending, " (pending)", ifElse(r.Leaving, " (leaving)", ""))
+				lag := ifElse(r.LagEntries < 0, "unknown", strconv.FormatInt(r.LagEntries, 10))
+				fmt.Fprintf(w, "%d\t%d\t%s%s\t%s\t%s\t%s\t%d ms\n", r.Partition, r.Node, r.Role, change,
+					ifElse(r.Up, "yes", "NO"), ifElse(r.InSync, "yes", "NO"), lag, r.LagMS)
 			}
 			return w.Flush()
 		},
