@@ -32,6 +32,7 @@ func newACLsCommand(s *script) *cobra.Command {
 		Example: "  troupe kafka-acls --list --topic orders\n  troupe kafka-acls --add --allow-principal User:alice --operation Read --topic orders",
 		RunE:    s.withSession(o.run),
 	}
+
 	f := c.Flags()
 	f.BoolVar(&o.list, "list", false, "print ACLs")
 	f.BoolVar(&o.add, "add", false, "create ACLs")
@@ -106,9 +107,11 @@ func (o *aclsOptions) checkNames() error {
 		o.tokens, o.principals); err != nil {
 		return err
 	}
+
 	if _, known := patterns[o.pattern]; !known || o.add && o.pattern != "literal" && o.pattern != "prefixed" {
 		return fmt.Errorf("invalid --resource-pattern-type %q for this action", o.pattern)
 	}
+
 	for _, p := range slices.Concat(o.allow, o.deny, o.principals, o.users) {
 		if !strings.Contains(p, ":") && p != "*" {
 			return fmt.Errorf("invalid principal %q: use User:%[1]s", p)
@@ -122,11 +125,13 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
+
 	on := func(kind kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) {
 		if len(names) > 0 {
 			all = append(all, acls.Set{Resources: acls.Resources(kind, names), Operations: operations})
 		}
 	}
+
 	if o.producer {
 		on(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe,
 			kmsg.ACLOperationCreate)
@@ -143,15 +148,18 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 		}
 		all = append(all, s)
 	}
+
 	if err := o.checkOperations(all); err != nil {
 		return nil, err
 	}
+
 	for i := range all {
 		all[i].Subjects, all[i].Pattern = o.subjects(), patterns[o.pattern]
 		if len(all[i].Resources) == 0 { // --list
 			all[i].Pattern = kmsg.ACLResourcePatternTypeAny
 		}
 	}
+
 	if o.idempotent { // the cluster resource is always literal
 		all = append(all, acls.Set{
 			Resources:  []acls.Resource{acls.ClusterResource},
@@ -189,6 +197,7 @@ func (o *aclsOptions) checkOperations(all []acls.Set) error {
 	if !o.isExactMatch() {
 		return nil
 	}
+
 	for _, s := range all {
 		for _, a := range s.ACLs() {
 			if a.Operation != kmsg.ACLOperationAll && !slices.Contains(supportedOperations[a.Kind], a.Operation) {
@@ -209,6 +218,7 @@ func (o *aclsOptions) explicitSet() (acls.Set, error) {
 		}
 		s.Operations = append(s.Operations, op)
 	}
+
 	if s.Operations == nil && o.isExactMatch() {
 		s.Operations = []kmsg.ACLOperation{kmsg.ACLOperationAll}
 	}
@@ -224,6 +234,7 @@ func (o *aclsOptions) subjects() (all []acls.Subject) {
 	if !o.isExactMatch() {
 		return nil
 	}
+
 	if len(o.allow) > 0 {
 		all = acls.Subjects(kmsg.ACLPermissionTypeAllow, o.allow, hostsOrWildcard(o.allowFrom))
 	}
@@ -245,10 +256,12 @@ func (o *aclsOptions) run(ctx context.Context, r *session) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	var all []acls.ACL
 	for _, s := range sets {
 		all = append(all, s.ACLs()...)
 	}
+
 	switch {
 	case o.add:
 		return o.create(ctx, r, all)
@@ -272,14 +285,17 @@ func (o *aclsOptions) create(ctx context.Context, r *session, all []acls.ACL) er
 	for _, a := range existing {
 		r.print("Acl (pattern=%s, entry=%s) already exists.\n", formatResource(a), formatEntry(a))
 	}
+
 	all = slices.DeleteFunc(all, func(a acls.ACL) bool { return slices.Contains(existing, a) })
 	if len(all) == 0 {
 		return nil
 	}
+
 	created, err := acls.Create(ctx, r.client, all)
 	if err != nil {
 		return err
 	}
+
 	list := aclListing{"Adding ACLs for resource", nil, map[string][]string{}}
 	for _, a := range created {
 		if a.Err == nil {
@@ -295,6 +311,7 @@ func (o *aclsOptions) listACLs(ctx context.Context, r *session, filters []acls.A
 	if err != nil {
 		return err
 	}
+
 	if o.principals == nil {
 		currentACLListing(found).print(r)
 	}

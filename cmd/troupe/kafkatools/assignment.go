@@ -25,6 +25,7 @@ func parseReplicaAssignment(text string) (all [][]int32, err error) {
 			}
 			replicas = append(replicas, int32(id))
 		}
+
 		all = append(all, replicas)
 		if len(replicas) != len(all[0]) {
 			return nil, errors.New("--replica-assignment: all partitions must have the same number of replicas")
@@ -40,6 +41,7 @@ func (t *topicsOptions) addAssignedPartitions(ctx context.Context, r *session, f
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	q := kmsg.NewPtrCreatePartitionsRequest()
 	q.TimeoutMillis = int32(requestTimeout.Milliseconds())
 	for _, d := range found {
@@ -50,6 +52,7 @@ func (t *topicsOptions) addAssignedPartitions(ctx context.Context, r *session, f
 		}
 		q.Topics = append(q.Topics, one)
 	}
+
 	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return err

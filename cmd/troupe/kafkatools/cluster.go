@@ -33,12 +33,14 @@ func printAPIVersions(ctx context.Context, r *session) error {
 	if err != nil {
 		return err
 	}
+
 	for _, b := range cluster.Brokers {
 		rack := "null"
 		if b.Rack != nil {
 			rack = *b.Rack
 		}
 		r.print("%s:%d (id: %d rack: %s isFenced: false) -> ", b.Host, b.Port, b.NodeID, rack)
+
 		request := kmsg.NewPtrApiVersionsRequest()
 		request.ClientSoftwareName, request.ClientSoftwareVersion = "troupe", "unknown"
 		response, err := request.RequestWith(ctx, r.client.Broker(int(b.NodeID)))
@@ -49,6 +51,7 @@ func printAPIVersions(ctx context.Context, r *session) error {
 			r.print("ERROR: %s\n", err.Error())
 			continue
 		}
+
 		var lines []string
 		for _, api := range response.ApiKeys {
 			lines = append(lines, formatAPIVersions(api))
@@ -72,7 +75,7 @@ func formatAPIVersions(api kmsg.ApiVersionsResponseApiKey) string {
 // describeCluster returns the cluster ID, which is never nil, and the brokers.
 func (sess *session) describeCluster(ctx context.Context) (*kmsg.MetadataResponse, error) {
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{}
+	request.Topics = []kmsg.MetadataRequestTopic{} // A nil list would request all topics.
 	response, err := request.RequestWith(ctx, sess.client)
 	if err == nil && response.ClusterID == nil {
 		err = errors.New("the broker returned no cluster ID")
@@ -130,6 +133,7 @@ func newMetadataQuorumCommand(s *script) *cobra.Command {
 			return printQuorumStatus(ctx, r, quorum, leader)
 		}),
 	}
+
 	c.Flags().Bool("status", false, "print a summary of the quorum")
 	c.Flags().BoolVar(&replication, "replication", false, "print the progress of each replica")
 	requireOneAction(c, "status", "replication")
@@ -147,6 +151,7 @@ func (sess *session) describeQuorum(ctx context.Context) (quorum quorumState, le
 	if err != nil {
 		return quorum, leader, err
 	}
+
 	if len(response.Topics) > 0 && len(response.Topics[0].Partitions) > 0 {
 		quorum = response.Topics[0].Partitions[0]
 	}
@@ -155,6 +160,7 @@ func (sess *session) describeQuorum(ctx context.Context) (quorum quorumState, le
 	if err != nil {
 		return quorum, leader, err
 	}
+
 	for _, voter := range quorum.CurrentVoters {
 		if voter.ReplicaID == quorum.LeaderID {
 			return quorum, voter, nil
@@ -168,6 +174,7 @@ func printQuorumStatus(ctx context.Context, r *session, quorum quorumState, lead
 	if err != nil {
 		return err
 	}
+
 	slowest := leader
 	for _, voter := range quorum.CurrentVoters {
 		if voter.LogEndOffset < slowest.LogEndOffset {
@@ -178,6 +185,7 @@ func printQuorumStatus(ctx context.Context, r *session, quorum quorumState, lead
 	if slowest.LastCaughtUpTimestamp < 0 {
 		lagMS = -1
 	}
+
 	row := func(name string, value any) { r.print("%-24s%v\n", name+":", value) }
 	row("ClusterId", *cluster.ClusterID)
 	row("LeaderId", quorum.LeaderID)
@@ -206,10 +214,12 @@ func printQuorumReplication(r *session, quorum quorumState, leader replicaState)
 	table := tabwriter.NewWriter(r.out, 0, 0, 1, ' ', 0)
 	printRow(table,
 		"NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status")
+
 	row := func(s replicaState, status string) {
 		printRow(table, s.ReplicaID, directoryID(s), s.LogEndOffset, leader.LogEndOffset-s.LogEndOffset,
 			s.LastFetchTimestamp, s.LastCaughtUpTimestamp, status)
 	}
+
 	row(leader, "Leader")
 	for _, voter := range quorum.CurrentVoters {
 		if voter.ReplicaID != leader.ReplicaID {

@@ -81,6 +81,7 @@ func newConfigsCommand(s *script) *cobra.Command {
   troupe kafka-configs --alter --entity-type users --entity-name alice --add-config 'SCRAM-SHA-512=[password=secret]'
   troupe kafka-configs --alter --entity-type clients --entity-default --add-config producer_byte_rate=1048576`,
 	}
+
 	f := c.Flags()
 	f.BoolVar(&o.describe, "describe", false, "print settings")
 	f.BoolVar(&o.alter, "alter", false, "change settings")
@@ -101,6 +102,7 @@ func newConfigsCommand(s *script) *cobra.Command {
 	f.StringVar(&o.file, "add-config-file", "", "properties file containing the settings to apply")
 	c.MarkFlagsMutuallyExclusive("add-config", "add-config-file")
 	f.StringSliceVar(&o.remove, "delete-config", nil, "settings to reset to their defaults")
+
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := errors.Join(o.applyShorthandFlags(c.Flags()), o.validate()); err != nil {
 			return cli.UsageError(err)
@@ -135,12 +137,14 @@ func (o *configsOptions) applyShorthandFlags(f *pflag.FlagSet) error {
 			kinds, names = append(kinds, e.kind), append(names, "")
 		}
 	}
+
 	switch {
 	case kinds == nil:
 		return nil
 	case len(o.kinds)+len(o.names) > 0:
 		return errors.New("use either --entity-type with --entity-name or a shorthand flag such as --topic, not both")
 	}
+
 	o.kinds, o.names = kinds, names
 	return nil
 }
@@ -152,6 +156,7 @@ func (o *configsOptions) validate() error {
 			return fmt.Errorf("--entity-type: unknown type %q", kind)
 		}
 	}
+
 	pair := len(o.kinds) == 2 && slices.Contains(o.kinds, "users") && slices.Contains(o.kinds, "clients")
 	switch {
 	case len(o.kinds) == 0:
@@ -192,10 +197,12 @@ func (o *configsOptions) run(ctx context.Context, r *session) error {
 	if o.describe {
 		return o.describeResources(ctx, r, of)
 	}
+
 	changes, err := o.parseChanges()
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	if of.quota != "" {
 		err = o.alterClientConfigs(ctx, r, changes)
 	} else {
@@ -204,6 +211,7 @@ func (o *configsOptions) run(ctx context.Context, r *session) error {
 	if err != nil {
 		return err
 	}
+
 	if o.names[0] == "" {
 		r.print("Completed updating default config for %s in the cluster.\n", of.kind)
 	} else {
@@ -225,6 +233,7 @@ func (o *configsOptions) parseChanges() (all []kadm.AlterConfig, err error) {
 	} else if all, err = parseAddConfig(o.add); err != nil {
 		return nil, err
 	}
+
 	for _, name := range o.remove {
 		all = append(all, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: strings.TrimSpace(name)})
 	}
@@ -239,6 +248,7 @@ func parseAddConfig(text string) (all []kadm.AlterConfig, err error) {
 		if !ok || name == "" {
 			return nil, fmt.Errorf("--add-config: %q is not name=value", text)
 		}
+
 		var v string
 		if list, ok := strings.CutPrefix(rest, "["); ok {
 			if v, rest, ok = strings.Cut(list, "]"); !ok {
@@ -248,6 +258,7 @@ func parseAddConfig(text string) (all []kadm.AlterConfig, err error) {
 		} else {
 			v, rest, _ = strings.Cut(rest, ",")
 		}
+
 		all, text = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &v}), rest
 	}
 	return all, nil
@@ -261,6 +272,7 @@ func checkDeletedKeysExist(changes []kadm.AlterConfig, has func(name string) boo
 			missing = append(missing, c.Name)
 		}
 	}
+
 	if missing == nil {
 		return nil
 	}

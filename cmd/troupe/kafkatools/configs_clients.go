@@ -41,6 +41,9 @@ func (o *configsOptions) describeClientConfigs(ctx context.Context, r *session) 
 		}
 		r.print("Quota configs for %s are %s\n", formatQuotaEntity(q.Entity), strings.Join(values, ", "))
 	}
+
+	// Only a named user has credentials. The default user and a pair of user and client ID have
+	// none.
 	if o.kinds[0] != "users" || len(o.kinds) > 1 || slices.Contains(o.names, "") {
 		return nil
 	}
@@ -99,6 +102,7 @@ func (o *configsOptions) alterClientConfigs(ctx context.Context, r *session, cha
 	if o.kinds[0] == "ips" {
 		known = ipQuotaKeys
 	}
+
 	for _, c := range changes {
 		if _, ok := mechanisms[c.Name]; ok && o.kinds[0] == "users" && len(o.kinds) == 1 {
 			passwords++
@@ -108,6 +112,7 @@ func (o *configsOptions) alterClientConfigs(ctx context.Context, r *session, cha
 				strings.Join(o.kinds, " and "), c.Name, strings.Join(known, ", "))
 		}
 	}
+
 	switch {
 	case passwords == 0:
 		return o.alterQuotas(ctx, r, changes)
@@ -129,6 +134,7 @@ func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []
 		}
 		entry.Entity = append(entry.Entity, part)
 	}
+
 	for _, c := range changes {
 		op := kadm.AlterClientQuotaOp{Key: c.Name, Remove: c.Op == kadm.DeleteConfig}
 		if !op.Remove {
@@ -139,6 +145,7 @@ func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []
 		}
 		entry.Ops = append(entry.Ops, op)
 	}
+
 	if len(o.remove) > 0 {
 		now, err := o.fetchQuotas(ctx, r)
 		if err != nil {
@@ -152,6 +159,7 @@ func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []
 			return err
 		}
 	}
+
 	done, err := r.admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 	if err != nil {
 		return err
@@ -176,10 +184,12 @@ func alterCredentials(ctx context.Context, r *session, user string, changes []ka
 			deletions = append(deletions, kadm.DeleteSCRAM{User: user, Mechanism: mechanisms[c.Name]})
 			continue
 		}
+
 		m := credentialPattern.FindStringSubmatch(*c.Value)
 		if m == nil || m[2] == "" { // do not print the value, which may be a password
 			return cli.Usagef("%s requires [password=…] or [iterations=…,password=…]", c.Name)
 		}
+
 		one := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[c.Name], Iterations: minIterations, Password: m[2]}
 		if m[1] != "" && m[1] != "-1" {
 			n, err := strconv.ParseInt(m[1], 10, 32)
@@ -190,6 +200,7 @@ func alterCredentials(ctx context.Context, r *session, user string, changes []ka
 		}
 		upserts = append(upserts, one)
 	}
+
 	done, err := r.admin.AlterUserSCRAMs(ctx, deletions, upserts)
 	if err != nil {
 		return err

@@ -25,11 +25,13 @@ func (o *configsOptions) describeResources(ctx context.Context, r *session, enti
 			return err
 		}
 	}
+
 	for _, name := range names {
 		all, err := fetchConfigs(ctx, r, entity, name, o.all)
 		if err != nil {
 			return err
 		}
+
 		if name == "" {
 			r.print("Default configs for %s in the cluster are:\n", entity.kind)
 		} else {
@@ -58,12 +60,15 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 		}
 		return append(names, ""), err
 	case "groups":
+		// A group can exist without settings, and settings without a group, so both lists are
+		// merged.
 		all, err := r.admin.ListGroups(ctx)
 		names = all.Groups()
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	q := kmsg.NewPtrListConfigResourcesRequest()
 	q.ResourceTypes = []int8{int8(entity.resource)}
 	resp, err := q.RequestWith(ctx, r.client)
@@ -73,6 +78,7 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 	if err != nil {
 		return nil, err
 	}
+
 	for _, one := range resp.ConfigResources {
 		names = append(names, one.Name)
 	}
@@ -92,21 +98,24 @@ func fetchConfigs(
 	if err != nil {
 		return nil, err
 	}
+
 	source := entity.source
 	if entity.kind == "brokers" && name == "" {
 		source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	}
+
 	var found []kmsg.DescribeConfigsResponseResourceConfig
 	for _, a := range resp.Resources {
 		if err := cli.ResponseError(a.ErrorCode, a.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, c := range a.Configs {
-			if all || source == 0 || c.Source == source {
+			if all || source == 0 || c.Source == source { // Loggers have no source to filter by.
 				found = append(found, c)
 			}
 		}
 	}
+
 	slices.SortFunc(found, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
 		return cmp.Compare(a.Name, b.Name)
 	})
@@ -143,10 +152,12 @@ func (o *configsOptions) alterResource(
 		one.Configs = append(one.Configs, next)
 	}
 	q.Resources = append(q.Resources, one)
+
 	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}
+
 	for _, a := range resp.Resources {
 		err = errors.Join(err, cli.ResponseError(a.ErrorCode, a.ErrorMessage))
 	}

@@ -36,6 +36,7 @@ func newConsoleConsumerCommand(s *script) *cobra.Command {
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 		Example: "  troupe kafka-console-consumer --topic orders --from-beginning --max-messages 5\n  troupe kafka-console-consumer --topic orders --property print.key=true",
 	}
+
 	f := c.Flags()
 	f.StringVar(&o.topic, "topic", "", "topic to consume")
 	f.StringVar(&o.include, "include", "", "consume all topics matching this regular expression")
@@ -57,6 +58,7 @@ func newConsoleConsumerCommand(s *script) *cobra.Command {
 	f.StringVar(&o.key, "key-deserializer", "", "shorthand for --formatter-property key.deserializer")
 	f.StringVar(&o.value, "value-deserializer", "", "shorthand for --formatter-property value.deserializer")
 	o.AddLegacyFlags(f, "consumer")
+
 	c.MarkFlagsMutuallyExclusive("group", "partition")
 	c.MarkFlagsMutuallyExclusive("topic", "include")
 	c.MarkFlagsMutuallyExclusive("include", "partition")
@@ -75,12 +77,14 @@ func (o *consumerOptions) run(c *cobra.Command) error {
 	if err != nil {
 		return cli.UsageError(err)
 	}
+
 	ctx := cli.SignalContext(c)
 	r, err := o.connect(ctx, c, options...)
 	if err != nil {
 		return err
 	}
 	defer r.client.CloseAllowingRebalance()
+
 	if o.topic != "" {
 		topics, err := r.admin.ListTopicsWithInternal(ctx, o.topic)
 		if err == nil {
@@ -90,9 +94,12 @@ func (o *consumerOptions) run(c *cobra.Command) error {
 			return cli.CommandError(err)
 		}
 	}
+
 	read, err := o.printRecords(ctx, r, form)
 	fmt.Fprintf(r.err, "Processed a total of %d messages\n", read)
 	if o.group != "" {
+		// Ctrl-C has already canceled ctx, but the offsets of the printed records must still be
+		// committed.
 		commitCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		err = errors.Join(err, r.client.CommitMarkedOffsets(commitCtx))
@@ -106,6 +113,7 @@ func (o *consumerOptions) newFormatter() (*recordFormatter, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for name, class := range map[string]string{"key.deserializer": o.key, "value.deserializer": o.value} {
 		if class != "" {
 			set[name] = class
@@ -120,6 +128,7 @@ func (o *consumerOptions) applyClientSettings(f *pflag.FlagSet) error {
 	if err != nil {
 		return err
 	}
+
 	o.fromBeginning = o.fromBeginning || settings["auto.offset.reset"] == "earliest"
 	if o.partition < 0 {
 		err = settings.SetFlagDefault(f, "group", "group.id")
@@ -131,6 +140,7 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 	if o.topic == "" && o.include == "" {
 		return nil, errors.New("--topic or --include is required")
 	}
+
 	from := kgo.NewOffset().AtEnd()
 	if o.fromBeginning || o.offset == "earliest" {
 		from = from.AtStart()
@@ -142,14 +152,16 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 		}
 		from = from.At(at)
 	}
+
 	options := []kgo.Opt{kgo.ConsumeResetOffset(from), kgo.FetchMaxWait(500 * time.Millisecond)}
 	switch o.isolation {
 	case "read_committed":
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	case "read_uncommitted":
+	case "read_uncommitted": // This is the client's default.
 	default:
 		return nil, fmt.Errorf("--isolation-level must be read_committed or read_uncommitted, got %q", o.isolation)
 	}
+
 	if o.partition >= 0 {
 		return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.topic: {o.partition: from}})),
 			nil
@@ -161,6 +173,7 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 	} else {
 		options = append(options, kgo.ConsumeRegex(), kgo.ConsumeTopics(anchorPattern(o.include)))
 	}
+
 	if o.group != "" {
 		options = append(options, kgo.ConsumerGroup(o.group), kgo.AutoCommitMarks())
 	}
@@ -184,10 +197,14 @@ func (o *consumerOptions) printRecords(ctx context.Context, r *session, form *re
 		if err := fetched.Err(); err != nil && !expired {
 			return read, err
 		}
+
 		for _, record := range fetched.Records() {
 			if _, err := r.out.Write(cli.SanitizeRecord(r.out, form.formatRecord(record))); err != nil {
 				return read, err
 			}
+
+			// Only printed records are committed, so the group does not skip the rest of a poll
+			// when --max-messages ends it early.
 			r.client.MarkCommitRecords(record)
 			read++
 			if read == o.maxMessages {

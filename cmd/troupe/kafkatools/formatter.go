@@ -65,6 +65,7 @@ func (f *recordFormatter) formatRecord(r *kgo.Record) []byte {
 			shown = append(shown, f.formatField(r, part))
 		}
 	}
+
 	if shown == nil {
 		return nil
 	}

@@ -38,6 +38,7 @@ func (g *groupsOptions) command() *cobra.Command {
 		RunE:    func(c *cobra.Command, _ []string) error { return g.run(c) },
 		Example: "  troupe kafka-consumer-groups --describe --group billing\n  troupe kafka-consumer-groups --reset-offsets --group billing --topic orders --to-earliest --execute",
 	}
+
 	f := c.Flags()
 	f.BoolVar(&g.list, "list", false, "print the names of groups")
 	f.BoolVar(&g.describe, "describe", false, "print committed offsets and lag")
@@ -64,6 +65,7 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	if err := g.validate(); err != nil {
 		return cli.UsageError(err)
 	}
+
 	if g.list || g.allGroups {
 		all, err := g.listGroups(c)
 		if g.list || err != nil {
@@ -71,6 +73,7 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 		}
 		g.groups = all
 	}
+
 	switch {
 	case len(g.groups) == 0 && g.allGroups:
 		return nil
@@ -112,6 +115,7 @@ func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	if len(g.topics) == 0 {
 		return cli.UsageError(errors.New("--topic is required"))
 	}
+
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	printRow(w, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range g.groups {
@@ -120,6 +124,7 @@ func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 			if err != nil {
 				return err
 			}
+
 			slices.SortStableFunc(done, func(a, b cli.Result) int { return strings.Compare(a.Name, b.Name) })
 			for _, one := range done {
 				if at := strings.LastIndexByte(one.Name, '-'); one.Error == "" && at > 0 {

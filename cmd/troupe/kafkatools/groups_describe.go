@@ -30,10 +30,13 @@ func (g *groupsOptions) describeGroups(c *cobra.Command) error {
 			all = append(all, groupDescription{d, lag})
 		})
 	})
+
+	// An error for one group does not hide the groups that were described.
 	for _, one := range all {
 		if len(one.Members) == 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "\nConsumer group '%s' has no active members.\n", cli.Sanitize(one.Name))
 		}
+
 		w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w)
 		switch {
@@ -58,8 +61,12 @@ func cellsIf(wanted bool, cells ...any) []any {
 }
 
 func (d *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
-	printRow(w, slices.Concat([]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"},
-		cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"), []any{"#MEMBERS"})...)
+	printRow(w, slices.Concat(
+		[]any{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE"},
+		cellsIf(verbose, "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH"),
+		[]any{"#MEMBERS"},
+	)...)
+
 	at := fmt.Sprintf("%s  (%d)", d.CoordinatorAddress(), d.Coordinator.NodeID)
 	printRow(w, slices.Concat([]any{d.Name, at, cmp.Or(d.Assignor, "-"), d.State},
 		cellsIf(verbose, numberOrDash(d.Epoch), numberOrDash(d.AssignmentEpoch)), []any{len(d.Members)})...)
@@ -68,10 +75,14 @@ func (d *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
 func (d *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
 	named := slices.ContainsFunc(d.Members, func(m adminclient.Member) bool { return m.Instance != nil })
 	mixed := verbose && d.hasMemberWithProtocol(true) && d.hasMemberWithProtocol(false)
-	printRow(w, slices.Concat([]any{"GROUP", "CONSUMER-ID"}, cellsIf(named, "GROUP-INSTANCE-ID"),
+	printRow(w, slices.Concat(
+		[]any{"GROUP", "CONSUMER-ID"},
+		cellsIf(named, "GROUP-INSTANCE-ID"),
 		[]any{"HOST", "CLIENT-ID", "#PARTITIONS"},
 		cellsIf(verbose, "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT"),
-		cellsIf(mixed, "UPGRADED"))...)
+		cellsIf(mixed, "UPGRADED"),
+	)...)
+
 	for _, m := range d.Members {
 		printRow(w, slices.Concat([]any{d.Name, m.ID}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
 			[]any{m.Host, cmp.Or(m.Client, "-"), m.NumAssigned()},
@@ -100,8 +111,12 @@ func formatPartitions(set kadm.TopicsSet) string {
 }
 
 func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
-	printRow(w, slices.Concat([]any{"GROUP", "TOPIC", "PARTITION"}, cellsIf(verbose, "LEADER-EPOCH"),
-		[]any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"})...)
+	printRow(w, slices.Concat(
+		[]any{"GROUP", "TOPIC", "PARTITION"},
+		cellsIf(verbose, "LEADER-EPOCH"),
+		[]any{"CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"},
+	)...)
+
 	for _, p := range d.lag {
 		host, name := "-", "-"
 		for _, m := range d.Members {
@@ -109,6 +124,7 @@ func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 				host, name = m.Host, cmp.Or(m.Client, "-")
 			}
 		}
+
 		if p.Committed != nil && p.End != nil {
 			p.Lag = new(*p.End - *p.Committed) // Kafka's formula, which differs from package lag
 		}

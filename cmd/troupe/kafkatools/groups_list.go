@@ -33,6 +33,7 @@ func (f *filterFlag) Set(value string) error {
 	if value == noValue {
 		return nil
 	}
+
 	f.only = nil
 	for word := range strings.SplitSeq(strings.ToLower(value), ",") {
 		f.only = append(f.only, strings.TrimSpace(word))
@@ -90,6 +91,7 @@ func (g *groupsOptions) validate() error {
 			}
 		}
 	}
+
 	switch {
 	case !g.describe && (g.members || g.offsets || g.verbose):
 		return errors.New("--members, --offsets and --verbose require --describe")
@@ -111,6 +113,7 @@ func (g *groupsOptions) listGroups(c *cobra.Command) (names []string, err error)
 		all, err = groups.List(ctx, s, nil, nil)
 		return err
 	})
+
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	if g.list && (g.state.given || g.kind.given) {
 		printRow(w, g.listColumns("GROUP", "TYPE", "STATE")...)

@@ -60,6 +60,7 @@ func (p *lineParser) validate() error {
 			return fmt.Errorf("--property: %s must be non-empty and differ from null.marker", name)
 		}
 	}
+
 	b := p.separators
 	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] ||
 		b["headers.separator"] == b["headers.key.separator"] {
@@ -86,6 +87,7 @@ func (p *lineParser) parseRecord(line string) (*kgo.Record, error) {
 		}
 		line = rest
 	}
+
 	if p.key {
 		key, rest, err := p.cutField(line, "key.separator")
 		if err != nil {
@@ -96,6 +98,7 @@ func (p *lineParser) parseRecord(line string) (*kgo.Record, error) {
 			r.Key = p.bytesOrNull(*key)
 		}
 	}
+
 	r.Value = p.bytesOrNull(line)
 	return r, nil
 }
@@ -144,9 +147,12 @@ func (p *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
 	lines, number := bufio.NewReader(in), 0
 	return func() (*kgo.Record, error) {
 		line, err := lines.ReadString('\n')
+
+		// The last line may lack a newline, so an error counts only when no text came with it.
 		if line == "" {
 			return nil, err
 		}
+
 		number++
 		r, err := p.parseRecord(strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"))
 		if err != nil {

@@ -25,6 +25,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 		Use: "kafka-get-offsets", Short: "Print partition offsets (compatible with kafka-get-offsets.sh)",
 		Example: "  troupe kafka-get-offsets --topic orders\n  troupe kafka-get-offsets --topic orders --time earliest\n  troupe kafka-get-offsets --topic-partitions orders:0-3,audit.*",
 	}
+
 	c.RunE = s.withSession(func(ctx context.Context, r *session) error {
 		wanted, err := parseTopicPartitions(topicPartitions)
 		if topicPartitions == "" {
@@ -33,6 +34,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		all, err := r.admin.ListTopicsWithInternal(ctx)
 		if err != nil {
 			return err
@@ -46,6 +48,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 		if len(found) == 0 {
 			return cli.Failure{Err: errors.New("no topic partitions match the filters")}
 		}
+
 		listed, err := offsetsAt(ctx, r.admin, at, topicNames(found))
 		for _, o := range sortedOffsets(listed) {
 			if !wanted(o.Topic, o.Partition) {
@@ -59,6 +62,7 @@ func newGetOffsetsCommand(s *script) *cobra.Command {
 		}
 		return err
 	})
+
 	c.Flags().StringVar(&topic, "topic", "", "regular expression for topic names (default: all topics)")
 	c.Flags().Int32SliceVar(&partitions, "partitions", nil, "comma-separated partitions to include")
 	c.Flags().StringVar(&topicPartitions,
@@ -99,6 +103,7 @@ func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		from, errFrom := parsePartitionOr(cmp.Or(parts[2], parts[3]), 0)
 		before, errBefore := parsePartitionOr(parts[4], math.MaxInt32)
 		if err := errors.Join(errFrom, errBefore); err != nil {
@@ -107,8 +112,10 @@ func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 		if parts[2] != "" {
 			before = from + 1
 		}
+
 		all = append(all, func(t string, p int32) bool { return int64(p) >= from && int64(p) < before && topic(t) })
 	}
+
 	return func(t string, p int32) bool {
 		return slices.ContainsFunc(all, func(wanted func(string, int32) bool) bool { return wanted(t, p) })
 	}, nil
@@ -150,6 +157,7 @@ func offsetsAt(ctx context.Context, admin *kadm.Client, at string, topics []stri
 	case "earliest-pending-upload", "-6":
 		return admin.ListOffsetsAfterMilli(ctx, -6, topics...) // kadm has no method for this timestamp.
 	}
+
 	ms, err := strconv.ParseInt(at, 10, 64)
 	if err != nil || ms < 0 {
 		return nil, cli.UsageError(

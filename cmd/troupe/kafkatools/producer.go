@@ -26,6 +26,7 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 			if topic == "" {
 				return cli.UsageError(errors.New("--topic is required"))
 			}
+
 			form, err := newLineParser(set)
 			if err != nil {
 				return cli.UsageError(err)
@@ -34,12 +35,14 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 			if !form.isValueOnly() {
 				next = form.newSource(c.InOrStdin())
 			}
+
 			settings, err := s.Settings()
 			err = errors.Join(err, settings.SetFlagDefault(c.Flags(), "compression-codec", "compression.type"),
 				settings.SetFlagDefault(c.Flags(), "request-required-acks", "acks"))
 			if err != nil {
 				return err
 			}
+
 			t, err := s.Tool()
 			if err != nil {
 				return err
@@ -47,6 +50,7 @@ func newConsoleProducerCommand(s *script) *cobra.Command {
 			return records.Produce(t, c, topic, codec, acks, next)
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&topic, "topic", "", "topic to produce to")
 	f.StringArrayVar(&property, "property", nil,

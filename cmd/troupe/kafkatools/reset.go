@@ -68,6 +68,7 @@ func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 	if err != nil {
 		return cli.UsageError(fmt.Errorf("--from-file: %w", err))
 	}
+
 	show, end := g.newResetPrinter(c.OutOrStdout())
 	for _, name := range g.groups {
 		request.Offsets = fromFile[name]
@@ -99,6 +100,7 @@ func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(string, groups
 			_ = w.Write(cells) // reported by w.Error
 		}, func() error { w.Flush(); return w.Error() }
 	}
+
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	printRow(w, "GROUP", "TOPIC", "PARTITION", "NEW-OFFSET")
 	return func(group string, p groups.ResetRow) { printRow(w, group, p.Topic, p.Partition, p.New) }, w.Flush
@@ -112,6 +114,7 @@ func (g *groupsOptions) resetGroup(
 	if err != nil {
 		return nil, err
 	}
+
 	plan = slices.DeleteFunc(plan, func(p adminclient.OffsetChange) bool { return !g.selectsPartition(p) })
 	if len(plan) == 0 {
 		err = cli.Failf("no partitions selected: they do not exist or group %s has no committed offsets for them",
@@ -123,6 +126,7 @@ func (g *groupsOptions) resetGroup(
 				cli.Sanitize(cli.PartitionName(p.Topic, p.Partition))))
 		}
 	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +155,7 @@ func (g *groupsOptions) readResetFile(in io.Reader) (map[string]kadm.Offsets, er
 	if err != nil {
 		return nil, err
 	}
+
 	all := map[string]kadm.Offsets{}
 	for _, line := range lines {
 		if len(line) == 3 && len(g.groups) == 1 {
@@ -160,11 +165,13 @@ func (g *groupsOptions) readResetFile(in io.Reader) (map[string]kadm.Offsets, er
 			return nil, errors.New(
 				"each line must be group,topic,partition,offset or, with a single --group, topic,partition,offset")
 		}
+
 		partition, partitionErr := strconv.ParseInt(line[2], 10, 32)
 		offset, err := strconv.ParseInt(line[3], 10, 64)
 		if err := errors.Join(partitionErr, err); err != nil {
 			return nil, err
 		}
+
 		offsets := all[line[0]]
 		offsets.AddOffset(line[1], int32(partition), offset, -1)
 		all[line[0]] = offsets
@@ -177,6 +184,7 @@ func (g *groupsOptions) resetRequest() (r adminclient.ResetRequest, err error) {
 	if g.file != "" {
 		return r, nil
 	}
+
 	r.AllTopics = g.allTopics
 	if (len(g.topics) > 0) == g.allTopics {
 		return r, errors.New("specify exactly one of --topic or --all-topics")
@@ -185,8 +193,9 @@ func (g *groupsOptions) resetRequest() (r adminclient.ResetRequest, err error) {
 		topic, _, _ := strings.Cut(t, ":")
 		r.Topics = append(r.Topics, topic)
 	}
+
 	switch {
-	case g.earliest:
+	case g.earliest: // The zero position is the start of the log.
 	case g.latest:
 		r.To.From = adminclient.FromEnd
 	case g.current, g.shifted: // --to-current selects the end if no offset is committed.

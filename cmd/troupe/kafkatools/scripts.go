@@ -95,6 +95,7 @@ func (s *script) withSession(do func(context.Context, *session) error) func(*cob
 	return func(c *cobra.Command, _ []string) error {
 		ctx, cancel := context.WithTimeout(cli.SignalContext(c), requestTimeout)
 		defer cancel()
+
 		r, err := s.connect(ctx, c)
 		if err != nil {
 			return err

@@ -36,6 +36,7 @@ func newTopicsCommand(s *script) *cobra.Command {
 		Example: "  troupe kafka-topics --bootstrap-server localhost:9092 --list\n  troupe kafka-topics --create --topic orders --partitions 6",
 		RunE:    s.withSession(t.run),
 	}
+
 	f := c.Flags()
 	f.BoolVar(&t.list, "list", false, "print the names of topics")
 	f.BoolVar(&t.create, "create", false, "create a topic")
@@ -71,6 +72,7 @@ func (t *topicsOptions) run(ctx context.Context, r *session) error {
 	if t.create {
 		return t.createTopic(ctx, r)
 	}
+
 	wanted, err := compileNameFilter(t.topic)
 	if err != nil {
 		return err
@@ -82,6 +84,7 @@ func (t *topicsOptions) run(ctx context.Context, r *session) error {
 	if t.excludeInternal {
 		all.FilterInternal()
 	}
+
 	found := slices.DeleteFunc(all.Sorted(), func(d kadm.TopicDetail) bool { return !wanted(d.Topic) })
 	if len(found) == 0 && t.topic != "" && !t.list {
 		if t.ifExists {
@@ -108,12 +111,14 @@ func (t *topicsOptions) runAction(ctx context.Context, r *session, found []kadm.
 			return d.Topic, d.ErrMessage, d.Err
 		}))
 	}
+
 	if t.partitions < 1 {
 		return cli.UsageError(errors.New("--alter requires --partitions; use kafka-configs to change settings"))
 	}
 	if t.replicaAssignment != "" {
 		return t.addAssignedPartitions(ctx, r, found)
 	}
+
 	done, err := r.admin.UpdatePartitions(ctx, int(t.partitions), topicNames(found)...)
 	return errors.Join(err, joinItemErrors(done.Sorted(),
 		func(d kadm.CreatePartitionsResponse) (string, string, error) { return d.Topic, d.ErrMessage, d.Err }))
@@ -134,6 +139,7 @@ func joinItemErrors[T any](all []T, of func(T) (name, message string, err error)
 			failure = append(failure, fmt.Errorf("%s: %s", cli.Sanitize(name), cli.DescribeError(err, message)))
 		}
 	}
+
 	if failure == nil {
 		return nil
 	}
@@ -152,6 +158,7 @@ func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 			Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value)),
 		})
 	}
+
 	if t.replicaAssignment != "" {
 		all, err := parseReplicaAssignment(t.replicaAssignment)
 		if err == nil && t.partitions >= 0 {
@@ -165,11 +172,13 @@ func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: on})
 		}
 	}
+
 	q.Topics = append(q.Topics, one)
 	resp, err := q.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}
+
 	for _, created := range resp.Topics {
 		if t.ifNotExists && created.ErrorCode == kerr.TopicAlreadyExists.Code {
 			return nil
@@ -197,10 +206,12 @@ func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []ka
 	if len(all) == 0 {
 		return nil
 	}
+
 	configs, err := r.admin.DescribeTopicConfigs(ctx, topicNames(all)...)
 	if err != nil {
 		return err
 	}
+
 	for _, d := range all {
 		if d.Err != nil {
 			return d.Err
@@ -210,11 +221,13 @@ func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []ka
 		if t.override && len(set) == 0 {
 			continue
 		}
+
 		if !t.hasPartitionFilter() {
 			r.print("Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
 				d.Topic, base64.RawURLEncoding.EncodeToString(d.ID[:]), len(d.Partitions), d.Partitions.NumReplicas(),
 				strings.Join(set, ","))
 		}
+
 		for _, p := range d.Partitions.Sorted() {
 			if t.override || !t.matchesPartitionFilter(p, minISR) {
 				continue

@@ -66,11 +66,13 @@ const reconnectBackoff = 250 * time.Millisecond
 func retryUnreachable(ctx context.Context, wait time.Duration, dial func() (*kgo.Client, error)) (*kgo.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+
 	for {
 		client, err := dial()
 		if !errors.Is(err, cli.ErrUnreachable) {
 			return client, err
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil, err
@@ -119,11 +121,13 @@ func (c *Client) Settings() (Settings, error) {
 		}
 		set = p.Map()
 	}
+
 	more, err := ParsePairs("--command-property", slices.Concat(c.LegacyProperties, c.property))
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(set, more)
+
 	if err := configprovider.ResolveAll(set, os.Environ()); err != nil {
 		return nil, cli.UsageError(fmt.Errorf("client configuration: %w", err))
 	}
@@ -136,6 +140,7 @@ func (c *Client) ConnectionSettings() ([]string, error) {
 	if err := c.rejectEmptyConnectionFlags(); err != nil {
 		return nil, err
 	}
+
 	java, err := c.Settings()
 	if err != nil {
 		return nil, err
@@ -143,10 +148,12 @@ func (c *Client) ConnectionSettings() ([]string, error) {
 	if err := java.loadJAASFile(configprovider.JAASFile(os.Getenv("KAFKA_OPTS"))); err != nil {
 		return nil, cli.UsageError(fmt.Errorf("read the JAAS file in KAFKA_OPTS: %w", err))
 	}
+
 	set, err := translateConnectionSettings(java)
 	if err != nil {
 		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 	}
+
 	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && c.Servers == "" {
 		set = append(set, serversName+"="+servers)
 	}
@@ -161,6 +168,7 @@ func (c *Client) rejectEmptyConnectionFlags() (err error) {
 	if c.flags == nil {
 		return nil
 	}
+
 	c.flags.Visit(func(f *pflag.Flag) {
 		selectsCluster := slices.Contains([]string{
 			"bootstrap-server", "broker-list", "command-config", "config-file", "producer.config", "consumer.config",
@@ -213,6 +221,7 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 			set = append(set, name+"="+value)
 		}
 	}
+
 	slices.Sort(set)
 	return set, nil
 }
@@ -224,6 +233,7 @@ func (s Settings) loadJAASFile(path string) error {
 		s["sasl.jaas.config"]+s["sasl.username"]+s["sasl.oauthbearer.token"] != "" {
 		return nil
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -241,6 +251,7 @@ func credentialsFromJAAS(text string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
+
 	var found map[string]string
 	if len(modules) > 0 { // Kafka allows only one module
 		found = modules[0].Options
@@ -249,6 +260,7 @@ func credentialsFromJAAS(text string) ([]string, error) {
 		return nil, fmt.Errorf(
 			"sasl.jaas.config has no username: only login modules with username and password are supported")
 	}
+
 	set := []string{"sasl.username=" + found["username"], "sasl.password=" + found["password"]}
 	if token := found["tokenauth"]; token != "" {
 		set = append(set, "sasl.tokenauth="+token)

@@ -23,6 +23,7 @@ func FormatDouble(v float64) string {
 		n, _ := strconv.Atoi(exponent) // FormatFloat output is always valid
 		return fmt.Sprintf("%sE%d", digits, n)
 	}
+
 	text := strconv.FormatFloat(v, 'f', -1, 64)
 	if !strings.Contains(text, ".") {
 		text += ".0"
@@ -38,6 +39,7 @@ func ParseDuration(iso string, now time.Time) (p adminclient.Position, err error
 	if m == nil || m[1]+m[2]+m[3]+m[4] == "" {
 		return p, fmt.Errorf("--by-duration: invalid duration %q: use a value such as P1D or PT1H30M", iso)
 	}
+
 	var seconds float64
 	for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
 		n, _ := strconv.ParseFloat(cmp.Or(m[i+1], "0"), 64) // overflow yields +Inf, rejected below
@@ -47,6 +49,7 @@ func ParseDuration(iso string, now time.Time) (p adminclient.Position, err error
 		return p, fmt.Errorf("--by-duration must not exceed P%dD, got %q; use --to-earliest for the oldest record",
 			maxDays, iso)
 	}
+
 	return adminclient.Position{From: adminclient.AtTime, N: now.UnixMilli() - 1000*int64(seconds)}, nil
 }
 
@@ -75,6 +78,7 @@ func NewDateFormatter(pattern string) (func(time.Time) string, error) {
 			return nil, fmt.Errorf("unsupported date field %q: use y, MM, d, H, m, s, S or quoted text", p)
 		}
 	}
+
 	return func(t time.Time) string {
 		var text strings.Builder
 		for _, p := range parts {

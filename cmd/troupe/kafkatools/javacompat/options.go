@@ -33,6 +33,7 @@ func (c *Client) Options() (*Options, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	o := &Options{Settings: set, read: map[string]bool{serversName: true}}
 	if c.Servers != "" {
 		o.Override(serversName, c.Servers, "--bootstrap-server")
@@ -60,6 +61,7 @@ func (o *Options) intSetting(name string, defaultValue, minValue, maxValue int) 
 	if text == "" {
 		return defaultValue
 	}
+
 	n, err := strconv.Atoi(text)
 	if err != nil || n < minValue || n > maxValue {
 		o.err = errors.Join(o.err, fmt.Errorf("%s must be between %d and %d, got %q", name, minValue, maxValue, text))
@@ -81,6 +83,7 @@ func enumSetting[T any](o *Options, name, defaultValue string, all map[string]T)
 			return choice
 		}
 	}
+
 	o.err = errors.Join(o.err,
 		fmt.Errorf("%s must be one of %s, got %q", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "), text))
 	return all[defaultValue]
@@ -92,6 +95,7 @@ func (o *Options) Check(notes io.Writer) error {
 	if o.err != nil {
 		return cli.UsageError(o.err)
 	}
+
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
 		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") ||
 			strings.HasPrefix(name, "sasl.")
@@ -123,6 +127,7 @@ func (o *Options) ProducerOpts(maxRecordBytes int) []kgo.Opt {
 	const overheadBytes = 128 // batch and record headers
 	batch := max(o.intSetting("batch.size", 16<<10, 0, MaxBytes), maxRecordBytes+overheadBytes, 512)
 	batch = min(batch, o.intSetting("max.request.size", 1<<20, 512, MaxBytes))
+
 	return append(o.ackOpts(),
 		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(60), // ten per second during topic creation
 		kgo.ProducerBatchMaxBytes(int32(batch)),
@@ -148,10 +153,12 @@ func (o *Options) ackOpts() []kgo.Opt {
 		"1":   kgo.LeaderAck(),
 		"0":   kgo.NoAck(),
 	})
+
 	retries := o.intSetting("retries", math.MaxInt32, 0, math.MaxInt32)
 	canBeIdempotent := acks == kgo.AllISRAcks() && retries > 0
 	idempotent := enumSetting(o, "enable.idempotence", strconv.FormatBool(canBeIdempotent),
 		map[string]bool{"true": true, "false": false})
+
 	id := o.Get("transactional.id")
 	all := []kgo.Opt{kgo.RequiredAcks(acks), kgo.RecordRetries(retries)}
 	switch {
@@ -195,12 +202,14 @@ func (o *Options) GroupOpts(group string) []kgo.Opt {
 	if id := o.Get("group.instance.id"); id != "" {
 		all = append(all, kgo.InstanceID(id))
 	}
+
 	if enumSetting(o, "group.protocol", "classic", map[string]bool{"classic": false, "consumer": true}) {
 		return append(all, kgo.ServerSideBalancer(),
 			kgo.Balancers(enumSetting(o, "group.remote.assignor", "uniform", map[string]kgo.GroupBalancer{
 				"uniform": kgo.StickyBalancer(), "range": kgo.RangeBalancer(),
 			})))
 	}
+
 	const classPrefix = "org.apache.kafka.clients.consumer."
 	session := o.durationSetting("session.timeout.ms", 45_000, 100, math.MaxInt32)
 	return append(all, kgo.SessionTimeout(session),

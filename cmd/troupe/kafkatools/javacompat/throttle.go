@@ -24,6 +24,7 @@ func (t Throttle) Wait(ctx context.Context, start time.Time, index int64) bool {
 	if t < 0 {
 		return ctx.Err() == nil
 	}
+
 	due := start.Add(time.Duration(float64(index) / float64(t) * float64(time.Second)))
 	if early := time.Until(due); early > time.Millisecond { // timers are too coarse for shorter delays
 		select {

@@ -21,13 +21,16 @@ const topicPollInterval = 100 * time.Millisecond
 func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
+
 	for {
 		resp, err := request.RequestWith(ctx, k)
 		if err != nil || len(resp.Topics) != 1 {
 			return
 		}
+
 		if err = kerr.ErrorForCode(resp.Topics[0].ErrorCode); err == nil {
 			// The next request may go to any broker.
 			(&cli.Session{Client: k, Admin: adminclient.New(k)}).AwaitTopicLeaders(ctx, []string{topic})
@@ -35,6 +38,7 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.D
 		if !kerr.IsRetriable(err) {
 			return
 		}
+
 		select {
 		case <-ctx.Done():
 			return

@@ -41,6 +41,7 @@ func NewConsumerCommand(j *javacompat.Client) *cobra.Command {
 		Example: "  troupe kafka-consumer-perf-test --topic load --num-records 1000000",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c) },
 	}
+
 	o.addFlags(c)
 	c.Flags().StringVar(&o.include, "include", "", "consume all topics matching this regular expression")
 	c.Flags().StringVar(&o.group, "group", "", "consumer group ID (default: a random ID)")
@@ -72,6 +73,7 @@ func (cons *consumer) options(c *cobra.Command) (o *javacompat.Options, err erro
 	if cons.date, err = javacompat.NewDateFormatter(cons.dateFormat); err != nil {
 		return nil, cli.Usagef("--date-format: %w", err)
 	}
+
 	o, err = cons.Options()
 	return o, cmp.Or(err, checkFlagRange("num-records", cons.records, 1, maxRecords),
 		checkFlagRange("fetch-size", cons.fetch, 1, javacompat.MaxBytes),
@@ -85,13 +87,16 @@ func (cons *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	set.Override("auto.offset.reset", cli.IfElse(cons.latest, "latest", "earliest"),
 		cli.IfElse(cons.latest, "--from-latest", "omitting --from-latest"))
 	set.Override("max.partition.fetch.bytes", strconv.FormatInt(cons.fetch, 10), "--fetch-size")
+
 	all := append(set.GroupOpts(cmp.Or(cons.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
 		kgo.DisableFetchCRCValidation(),
 		kgo.ClientID(cmp.Or(set.Get("client.id"), "perf-consumer-client")),
 		kgo.OnPartitionsAssigned(cons.rebalances.onAssigned), kgo.OnPartitionsRevoked(cons.rebalances.onRevoked))
+
 	if cons.include == "" {
 		return append(all, kgo.ConsumeTopics(cons.topic)), set.Check(c.ErrOrStderr())
 	}
@@ -107,6 +112,7 @@ func (cons *consumer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, start := cli.SignalContext(c), time.Now()
 	cons.rebalances.since = start
 	k, err := cons.Connect(ctx, options...)
@@ -114,6 +120,7 @@ func (cons *consumer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
+
 	cons.printHeader(cli.IfElse(cons.detailed, "time, threadId", "start.time, end.time") +
 		", data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	all, err := cons.consume(ctx, k, start, func(all, window throughputCounter, now time.Time) {
@@ -122,10 +129,12 @@ func (cons *consumer) run(c *cobra.Command) error {
 	if err != nil {
 		return cli.CommandError(err)
 	}
+
 	short := cons.checkRecordCount(ctx)
 	if now := time.Now(); !cons.detailed {
 		cons.printStats(cons.date(start)+", "+cons.date(now), all, all, now)
 	}
+
 	ctx, cancel := shutdownContext(ctx)
 	defer cancel()
 	return errors.Join(short, cli.CommandError(k.CommitUncommittedOffsets(ctx)))
@@ -158,11 +167,13 @@ func (cons *consumer) consume(
 		if err := fetched.Err(); err != nil && !expired {
 			return all, err
 		}
+
 		fetched.EachRecord(func(record *kgo.Record) {
 			all.add(len(record.Key) + len(record.Value))
 			window.add(len(record.Key) + len(record.Value))
 		})
 		cons.read += int64(fetched.NumRecords())
+
 		if now := time.Now(); cons.detailed && now.Sub(window.start) >= millis(cons.reportingMS) {
 			report(all, window, now)
 			window = throughputCounter{start: now}
@@ -176,6 +187,7 @@ func (cons *consumer) checkRecordCount(ctx context.Context) error {
 	if cons.read >= cons.records {
 		return nil
 	}
+
 	if ctx.Err() == nil {
 		fmt.Fprintf(cons.out,
 			"WARNING: Exiting before consuming the expected number of records: timeout (%d ms) exceeded. You can use the --timeout option to increase the timeout.\n",

@@ -50,6 +50,7 @@ func (p *payloadGenerator) addFlags(c *cobra.Command) {
 // prepare validates the flags and generates or loads payloads before timing starts.
 func (p *payloadGenerator) prepare(out io.Writer) error {
 	p.random, p.maxValueBytes = rand.New(rand.NewPCG(uint64(p.seed), 0)), len(strconv.Itoa(math.MaxInt))
+
 	switch {
 	case p.distribution == "range" || p.distribution == "random":
 		if err := checkFlagRange("record-key-range", p.keys, 1, math.MaxInt32); err != nil {
@@ -58,12 +59,14 @@ func (p *payloadGenerator) prepare(out io.Writer) error {
 	case p.distribution != "none" || p.keys != 0:
 		return cli.Usagef("--key-distribution must be range or random with --record-key-range, or none without it")
 	}
+
 	if p.file != "" {
 		return p.loadPayloadFile(out)
 	}
 	if p.monotonic {
 		return nil
 	}
+
 	if err := checkFlagRange("record-size", p.size, 1, javacompat.MaxBytes); err != nil {
 		return err
 	}
@@ -82,13 +85,15 @@ func (p *payloadGenerator) loadPayloadFile(out io.Writer) error {
 	if err != nil {
 		return cli.Usagef("--payload-file: %w", err)
 	}
+
 	for _, line := range delimiter.Split(string(text), -1) {
 		p.lines, p.maxValueBytes = append(p.lines, []byte(line)), max(p.maxValueBytes, len(line))
 	}
-	// drop trailing empty values, like Java's split
+	// Like Java's split, drop trailing empty values.
 	for len(p.lines) > 0 && len(p.lines[len(p.lines)-1]) == 0 {
 		p.lines = p.lines[:len(p.lines)-1]
 	}
+
 	if len(p.lines) == 0 {
 		return cli.Usagef("--payload-file: %s is empty", p.file)
 	}
@@ -104,6 +109,7 @@ func (p *payloadGenerator) value(index int64) []byte {
 	case p.monotonic:
 		return strconv.AppendInt(nil, index, 10)
 	}
+
 	at := index % (int64(len(p.randomText)) / p.size) * p.size
 	return p.randomText[at : at+p.size]
 }

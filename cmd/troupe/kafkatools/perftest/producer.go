@@ -51,6 +51,7 @@ The command exits with code 1 at the first failed record.`,
 			return nil
 		},
 	}
+
 	f := c.Flags()
 	f.StringVar(&p.topic, "topic", "", "topic to produce to")
 	f.Int64Var(&p.records, "num-records", 0, "number of records to produce")
@@ -71,6 +72,7 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if p.topic == "" {
 		return nil, cli.Usagef("--topic is required")
 	}
+
 	o, err := p.Options()
 	if err := cmp.Or(err, checkFlagRange("num-records", p.records, 1, maxRecords),
 		checkFlagRange("warmup-records", p.warmup, 0, p.records-1), p.throttle.Check(),
@@ -81,11 +83,13 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	if err := p.prepare(c.OutOrStdout()); err != nil {
 		return nil, err
 	}
+
 	p.transactional = cmp.Or(p.transactional, o.Get("transactional.id"))
 	if p.transactional == "" && c.Flags().Changed("transaction-duration-ms") {
 		p.transactional = "performance-producer-" + uuid.NewString()
 	}
 	o.Override("transactional.id", p.transactional, "--transactional-id")
+
 	p.deliveryTimeout, p.maxBlockTime = o.DeliveryTimeout(), o.MaxBlockTime()
 	all := append(o.ProducerOpts(p.maxValueBytes), kgo.DefaultProduceTopic(p.topic),
 		kgo.ClientID(cmp.Or(o.Get("client.id"), "perf-producer-client")))
@@ -97,6 +101,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, fail := context.WithCancelCause(cli.SignalContext(c))
 	defer fail(nil)
 	k, err := p.Connect(ctx, options...)
@@ -104,6 +109,7 @@ func (p *producer) run(c *cobra.Command) error {
 		return err
 	}
 	defer k.Close()
+
 	javacompat.AwaitTopic(ctx, k, p.topic, p.maxBlockTime)
 	p.progress = newProgress(c.OutOrStdout(), millis(p.reportingMS), p.warmup, fail)
 	if p.transactional == "" {
@@ -111,6 +117,7 @@ func (p *producer) run(c *cobra.Command) error {
 	} else {
 		err = p.produceTransactionally(ctx, k)
 	}
+
 	if written := p.progress.printSummary(); err != nil || written < p.records {
 		return cli.Failf("%s: after %d records: %s",
 			cli.Sanitize(p.topic), written, describeProduceError(cmp.Or(context.Cause(ctx), err)))
@@ -143,6 +150,7 @@ func (p *producer) produceTransactionally(ctx context.Context, k *kgo.Client) (e
 	for n := int64(0); n < p.records && err == nil; {
 		n, err = p.runTransaction(ctx, k, n)
 	}
+
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.ConnectTimeout)
 		defer cancel()
@@ -159,17 +167,24 @@ func (p *producer) runTransaction(ctx context.Context, k *kgo.Client, n int64) (
 	if !p.throttle.Wait(ctx, p.progress.start, n) {
 		return n, ctx.Err()
 	}
+
+	// The open context only ends the sending of records. The flush and the commit get the delivery
+	// timeout in addition.
 	open, cancel := context.WithTimeout(ctx, millis(p.transactionMS))
 	defer cancel()
 	ctx, end := context.WithTimeout(ctx, millis(p.transactionMS)+p.deliveryTimeout)
 	defer end()
+
 	if err := k.BeginTransaction(); err != nil {
 		return n, err
 	}
+
+	// A transaction contains at least one record, because the wait for the first one precedes it.
 	for more := true; more; more = n < p.records && p.throttle.Wait(open, p.progress.start, n) {
 		p.send(ctx, k, n)
 		n++
 	}
+
 	if err := cmp.Or(k.Flush(ctx), ctx.Err()); err != nil {
 		return n, err
 	}

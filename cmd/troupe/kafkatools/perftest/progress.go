@@ -29,6 +29,7 @@ func newProgress(out io.Writer, interval time.Duration, warmup int64, fail func(
 		fmt.Fprintf(out, "Warmup first %d records. Steady state results will print after the complete test summary.\n",
 			warmup)
 	}
+
 	now := time.Now()
 	return &progressReporter{
 		out:      out,
@@ -59,6 +60,7 @@ func (p *progressReporter) recordAck(bytes int, sent, now time.Time, steady bool
 	if p.ended {
 		return
 	}
+
 	p.all.add(bytes, now.Sub(sent))
 	p.window.add(bytes, now.Sub(sent))
 	if steady {
@@ -67,11 +69,13 @@ func (p *progressReporter) recordAck(bytes int, sent, now time.Time, steady bool
 		}
 		p.steady.add(bytes, now.Sub(sent))
 	}
+
 	if w := p.window; now.Sub(w.start) >= p.interval {
 		if steady && !p.steadyAnnounced {
 			fmt.Fprintln(p.out, "In steady state.")
 			p.steadyAnnounced = true
 		}
+
 		mb, records := w.rates(now.Sub(w.start))
 		fmt.Fprintf(p.out,
 			"%d records sent, %.1f records/sec (%.2f MB/sec), %.1f ms avg latency, %.1f ms max latency.\n",
@@ -84,6 +88,7 @@ func (p *progressReporter) recordAck(bytes int, sent, now time.Time, steady bool
 func (p *progressReporter) printSummary() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.ended = true
 	p.printTotals(p.all, "")
 	if p.steady != nil {

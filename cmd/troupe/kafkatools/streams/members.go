@@ -43,10 +43,12 @@ func (r *resetter) removeMembers(ctx context.Context, g *adminclient.Group) erro
 	if len(g.Members) == 0 {
 		return nil
 	}
+
 	fmt.Fprintf(r.Out, "Force deleting all active members in the group: %s\n", cli.EscapeNonPrintable(r.id))
 	if r.dryRun {
 		return nil
 	}
+
 	leave := r.leaveClassic
 	if g.Type == adminclient.StreamsGroup {
 		leave = r.leaveStreams
@@ -57,13 +59,17 @@ func (r *resetter) removeMembers(ctx context.Context, g *adminclient.Group) erro
 			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.ID), cli.DescribeError(err, ""))
 		}
 	}
+
 	g.Members = nil
 	return nil
 }
 
 func (r *resetter) leaveClassic(ctx context.Context, coordinator kmsg.Requestor, member string) error {
 	request := kmsg.NewPtrLeaveGroupRequest()
+
+	// LeaveGroup names the member in MemberID before version 3, and in Members from then on.
 	request.Group, request.MemberID, request.Members = r.id, member, []kmsg.LeaveGroupRequestMember{{MemberID: member}}
+
 	resp, err := request.RequestWith(ctx, coordinator)
 	if err != nil {
 		return err
@@ -78,6 +84,7 @@ func (r *resetter) leaveClassic(ctx context.Context, coordinator kmsg.Requestor,
 func (r *resetter) leaveStreams(ctx context.Context, coordinator kmsg.Requestor, member string) error {
 	request := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	request.Group, request.MemberID, request.MemberEpoch = r.id, member, -1
+
 	resp, err := request.RequestWith(ctx, coordinator)
 	if err != nil {
 		return err

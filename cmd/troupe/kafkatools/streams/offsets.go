@@ -73,6 +73,7 @@ func (r *resetter) planOffsets(
 	if err != nil {
 		return nil, err
 	}
+
 	if len(inputs) > 0 {
 		fmt.Fprintf(out, "Following input topics offsets will be reset to (for consumer group %s)\n",
 			cli.EscapeNonPrintable(r.id))
@@ -85,6 +86,7 @@ func (r *resetter) planOffsets(
 	for _, c := range plan {
 		fmt.Fprintf(out, "Topic: %s Partition: %d Offset: %d\n", cli.EscapeNonPrintable(c.Topic), c.Partition, c.Offset)
 	}
+
 	if len(intermediate) > 0 {
 		fmt.Fprintf(out, "Following intermediate topics offsets will be reset to end (for consumer group %s)\n",
 			cli.EscapeNonPrintable(r.id))
@@ -106,6 +108,7 @@ func (s *resetScenario) checkChange(out io.Writer, c *adminclient.OffsetChange) 
 		}
 		c.MoveTo(o.At)
 	}
+
 	switch {
 	case s.request.Shift != nil && c.Committed == nil: // Assuming a base offset could skip unconsumed records.
 		return cli.Failf("nothing was changed: cannot shift %s: the application has no committed offset", name)
@@ -114,6 +117,7 @@ func (s *resetScenario) checkChange(out io.Writer, c *adminclient.OffsetChange) 
 			"Partition %d from topic %s is empty, without a committed record. Falling back to latest known offset.\n",
 			c.Partition, cli.EscapeNonPrintable(c.Topic))
 	case s.file == "" && s.request.Shift == nil && s.request.To.From != adminclient.AtOffset:
+		// Only an explicit offset or a shift can be outside the log.
 	case c.Requested >= c.End:
 		fmt.Fprintf(out, "New offset (%d) is higher than latest offset. Value will be set to %d\n", c.Requested, c.End)
 	case c.Requested <= c.Start:

@@ -57,9 +57,11 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 	if !begins || parts == nil || slices.Contains(e.inputs, topic) {
 		return unrelated, ""
 	}
+
 	name, kind := parts[1]+parts[3], parts[2]
 	otherGroup, read := e.competingGroup(topic), slices.Contains(e.committedTopics, topic)
 	used := read || slices.Contains(e.committedTopics, e.id+"-"+name+"-repartition")
+
 	switch {
 	case slices.Contains(e.internal, topic):
 		return owned, ""

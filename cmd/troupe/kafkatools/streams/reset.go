@@ -46,6 +46,7 @@ topics of shop-eu. This command skips topics named after another group. If owner
 changes nothing until you list the topics to delete with --internal-topics.`,
 		Example: "  troupe kafka-streams-application-reset --application-id shop --input-topics orders --dry-run",
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if r.id == "" {
 			return cli.Usagef("--application-id is required")
@@ -53,6 +54,7 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 		if err := cmp.Or(r.checkTopicFlags(c), r.parseFlags(c)); err != nil {
 			return cli.UsageError(err)
 		}
+
 		ctx, cancel := context.WithTimeout(cli.SignalContext(c), resetTimeout)
 		defer cancel()
 		k, err := j.Connect(ctx)
@@ -60,6 +62,7 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 			return err
 		}
 		defer k.Close()
+
 		r.Session = &cli.Session{
 			Printer: cli.NewPrinter(c, "text"),
 			Tool:    &cli.Tool{Timeout: resetTimeout},
@@ -68,6 +71,7 @@ changes nothing until you list the topics to delete with --internal-topics.`,
 		}
 		return cli.CommandError(r.run(ctx))
 	}
+
 	f := c.Flags()
 	f.StringVar(&r.id, "application-id", "", "application.id of the application to reset")
 	f.StringSliceVar(&r.inputs, "input-topics", nil, "input topics whose offsets are reset")
@@ -110,9 +114,11 @@ func (r *resetter) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if err := r.removeMembers(ctx, p.group); err != nil {
 		return err
 	}
+
 	if r.dryRun {
 		fmt.Fprintln(r.Out,
 			"----Dry run displays the actions which will be performed when running Streams Reset Tool----")
@@ -124,10 +130,12 @@ func (r *resetter) run(ctx context.Context) error {
 		}
 		fmt.Fprintln(r.Out, "Done.")
 	}
+
 	if err := r.deleteTopics(ctx, p.toDelete); err != nil {
 		return err
 	}
 	fmt.Fprintln(r.Out, "Done.")
+
 	if len(p.missing) > 0 {
 		return cli.Failf("topic not found: %s; run `troupe topic list` to see existing topics",
 			cli.Sanitize(strings.Join(p.missing, ", ")))
@@ -142,6 +150,7 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	}
 	_, existing := listed[r.id]
 	delete(listed, r.id)
+
 	p := &resetPlan{}
 	if p.group, err = r.describeGroup(ctx, existing); err != nil {
 		return nil, err
@@ -149,11 +158,13 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	if len(p.group.Members) > 0 && !r.force {
 		return nil, r.activeGroupError(p.group)
 	}
+
 	committed, err := r.Admin.FetchOffsets(ctx, r.id)
 	err = errors.Join(err, committed.Error())
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, err
 	}
+
 	topics, err := r.Admin.ListTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -168,6 +179,7 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	if p.toDelete, err = r.topicsToDelete(e, topics.Names()); err != nil {
 		return nil, err
 	}
+
 	r.printTopics(&p.report)
 	inputs := p.filterExisting(r.inputs, topics, "input", "Topic: ")
 	intermediate := slices.DeleteFunc(p.filterExisting(r.intermediate, topics, "intermediate", "Topic:"),
@@ -198,6 +210,7 @@ func (p *resetPlan) filterExisting(named []string, all kadm.TopicDetails, kind, 
 			existing = append(existing, topic)
 			continue
 		}
+
 		if len(p.missing) == before {
 			fmt.Fprintf(&p.report, "Following %s topics are not found, skipping them\n", kind)
 		}
@@ -211,6 +224,7 @@ func (r *resetter) commitOffsets(ctx context.Context, p *resetPlan) error {
 	if r.dryRun {
 		return nil
 	}
+
 	err := r.Admin.ApplyReset(ctx, p.group, p.offsets)
 	err = cmp.Or(err, p.offsets.Err())
 	if err != nil {

@@ -14,6 +14,7 @@ func (r *resetter) topicsToDelete(e *ownershipEvidence, all []string) ([]string,
 	if len(r.internal) > 0 {
 		return r.internal, r.checkDeletable(e, all)
 	}
+
 	var ownedTopics, ambiguousTopics []string
 	for _, topic := range all {
 		switch v, reason := e.classifyTopic(topic); v {
@@ -25,6 +26,7 @@ func (r *resetter) topicsToDelete(e *ownershipEvidence, all []string) ([]string,
 			r.Notef("%s is not deleted: %s", cli.Sanitize(topic), cli.Sanitize(reason))
 		}
 	}
+
 	if len(ambiguousTopics) > 0 {
 		// Skipping them is also unsafe: the application would reprocess input on top of its old
 		// state.
@@ -59,6 +61,7 @@ func (r *resetter) deleteTopics(ctx context.Context, topics []string) error {
 	if r.dryRun || len(topics) == 0 {
 		return nil
 	}
+
 	g, err := r.describeGroup(ctx, false)
 	if err != nil {
 		return err
@@ -66,10 +69,12 @@ func (r *resetter) deleteTopics(ctx context.Context, topics []string) error {
 	if len(g.Members) > 0 {
 		return r.activeGroupError(g)
 	}
+
 	deleted, err := r.Admin.DeleteTopics(ctx, topics...)
 	if err != nil {
 		return err
 	}
+
 	var all []cli.Result
 	for _, d := range deleted.Sorted() {
 		all = append(all, cli.NewResult(d.Topic, "deleted", d.Err, d.ErrMessage))
