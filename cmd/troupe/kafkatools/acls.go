@@ -108,7 +108,9 @@ func (o *aclsOptions) checkNames() error {
 		return err
 	}
 
-	if _, known := patterns[o.pattern]; !known || o.add && o.pattern != "literal" && o.pattern != "prefixed" {
+	_, known := patterns[o.pattern]
+	filterOnly := o.pattern != "literal" && o.pattern != "prefixed"
+	if !known || (o.add && filterOnly) {
 		return fmt.Errorf("invalid --resource-pattern-type %q for this action", o.pattern)
 	}
 
@@ -126,20 +128,20 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 		return nil, err
 	}
 
-	on := func(kind kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) {
+	addSet := func(kind kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) {
 		if len(names) > 0 {
 			all = append(all, acls.Set{Resources: acls.Resources(kind, names), Operations: operations})
 		}
 	}
 
 	if o.producer {
-		on(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe,
+		addSet(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe,
 			kmsg.ACLOperationCreate)
-		on(kmsg.ACLResourceTypeTransactionalId, o.txns, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
+		addSet(kmsg.ACLResourceTypeTransactionalId, o.txns, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
 	}
 	if o.consumer {
-		on(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe)
-		on(kmsg.ACLResourceTypeGroup, o.groups, kmsg.ACLOperationRead)
+		addSet(kmsg.ACLResourceTypeTopic, o.topics, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe)
+		addSet(kmsg.ACLResourceTypeGroup, o.groups, kmsg.ACLOperationRead)
 	}
 	if !o.producer && !o.consumer {
 		s, err := o.explicitSet()
@@ -154,7 +156,8 @@ func (o *aclsOptions) buildSets() (all []acls.Set, err error) {
 	}
 
 	for i := range all {
-		all[i].Subjects, all[i].Pattern = o.subjects(), patterns[o.pattern]
+		all[i].Subjects = o.subjects()
+		all[i].Pattern = patterns[o.pattern]
 		if len(all[i].Resources) == 0 { // --list
 			all[i].Pattern = kmsg.ACLResourcePatternTypeAny
 		}
@@ -227,7 +230,10 @@ func (o *aclsOptions) explicitSet() (acls.Set, error) {
 
 // isExactMatch reports whether the flags specify exact ACLs instead of filters. Removal by
 // principal uses the same defaults as creation so that it deletes no other ACLs.
-func (o *aclsOptions) isExactMatch() bool { return o.add || o.remove && len(o.allow)+len(o.deny) > 0 }
+func (o *aclsOptions) isExactMatch() bool {
+	hasPrincipal := len(o.allow)+len(o.deny) > 0
+	return o.add || (o.remove && hasPrincipal)
+}
 
 // subjects returns the selected principals and hosts, or nil to match all.
 func (o *aclsOptions) subjects() (all []acls.Subject) {
@@ -296,7 +302,7 @@ func (o *aclsOptions) create(ctx context.Context, r *session, all []acls.ACL) er
 		return err
 	}
 
-	list := aclListing{"Adding ACLs for resource", nil, map[string][]string{}}
+	list := aclListing{head: "Adding ACLs for resource", entries: map[string][]string{}}
 	for _, a := range created {
 		if a.Err == nil {
 			list.add(a.ACL)
@@ -317,14 +323,14 @@ func (o *aclsOptions) listACLs(ctx context.Context, r *session, filters []acls.A
 	}
 	for _, p := range o.principals {
 		r.print("ACLs for principal `%s`\n", p)
-		currentACLListing(slices.DeleteFunc(slices.Clone(found),
-			func(a acls.ACL) bool { return a.Principal != p })).print(r)
+		ofPrincipal := slices.DeleteFunc(slices.Clone(found), func(a acls.ACL) bool { return a.Principal != p })
+		currentACLListing(ofPrincipal).print(r)
 	}
 	return nil
 }
 
 func currentACLListing(all []acls.ACL) *aclListing {
-	list := &aclListing{"Current ACLs for resource", nil, map[string][]string{}}
+	list := &aclListing{head: "Current ACLs for resource", entries: map[string][]string{}}
 	for _, a := range all {
 		list.add(a)
 	}
@@ -349,12 +355,14 @@ func formatEntry(a acls.ACL) string {
 }
 
 func (l *aclListing) add(a acls.ACL) {
-	resource, one := formatResource(a), formatEntry(a)
+	resource := formatResource(a)
+	entry := formatEntry(a)
+
 	if l.entries[resource] == nil {
 		l.resources = append(l.resources, resource)
 	}
-	if !slices.Contains(l.entries[resource], one) {
-		l.entries[resource] = append(l.entries[resource], one)
+	if !slices.Contains(l.entries[resource], entry) {
+		l.entries[resource] = append(l.entries[resource], entry)
 	}
 }
 

@@ -42,18 +42,20 @@ func (t *topicsOptions) addAssignedPartitions(ctx context.Context, r *session, f
 		return cli.UsageError(err)
 	}
 
-	q := kmsg.NewPtrCreatePartitionsRequest()
-	q.TimeoutMillis = int32(requestTimeout.Milliseconds())
+	request := kmsg.NewPtrCreatePartitionsRequest()
+	request.TimeoutMillis = int32(requestTimeout.Milliseconds())
 	for _, d := range found {
-		one := kmsg.NewCreatePartitionsRequestTopic()
-		one.Topic, one.Count = d.Topic, t.partitions
-		for _, replicas := range all[min(len(d.Partitions), len(all)):] {
-			one.Assignment = append(one.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: replicas})
+		topic := kmsg.NewCreatePartitionsRequestTopic()
+		topic.Topic = d.Topic
+		topic.Count = t.partitions
+		existing := min(len(d.Partitions), len(all))
+		for _, replicas := range all[existing:] {
+			topic.Assignment = append(topic.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: replicas})
 		}
-		q.Topics = append(q.Topics, one)
+		request.Topics = append(request.Topics, topic)
 	}
 
-	resp, err := q.RequestWith(ctx, r.client)
+	resp, err := request.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,8 @@ func printAPIVersions(ctx context.Context, r *session) error {
 		r.print("%s:%d (id: %d rack: %s isFenced: false) -> ", b.Host, b.Port, b.NodeID, rack)
 
 		request := kmsg.NewPtrApiVersionsRequest()
-		request.ClientSoftwareName, request.ClientSoftwareVersion = "troupe", "unknown"
+		request.ClientSoftwareName = "troupe"
+		request.ClientSoftwareVersion = "unknown"
 		response, err := request.RequestWith(ctx, r.client.Broker(int(b.NodeID)))
 		if err == nil {
 			err = cli.ResponseError(response.ErrorCode, nil)

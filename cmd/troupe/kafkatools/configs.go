@@ -129,12 +129,14 @@ func (o *configsOptions) applyShorthandFlags(f *pflag.FlagSet) error {
 	var kinds, names []string
 	for _, e := range entityTypes {
 		if name, _ := f.GetString(e.flagName()); name != "" { // the flag is always registered
-			kinds, names = append(kinds, e.kind), append(names, name)
+			kinds = append(kinds, e.kind)
+			names = append(names, name)
 		}
 	}
 	for _, e := range entityTypes {
 		if every, _ := f.GetBool(e.flagName() + "-defaults"); every { // false for unregistered flags
-			kinds, names = append(kinds, e.kind), append(names, "")
+			kinds = append(kinds, e.kind)
+			names = append(names, "")
 		}
 	}
 
@@ -145,7 +147,8 @@ func (o *configsOptions) applyShorthandFlags(f *pflag.FlagSet) error {
 		return errors.New("use either --entity-type with --entity-name or a shorthand flag such as --topic, not both")
 	}
 
-	o.kinds, o.names = kinds, names
+	o.kinds = kinds
+	o.names = names
 	return nil
 }
 
@@ -157,11 +160,11 @@ func (o *configsOptions) validate() error {
 		}
 	}
 
-	pair := len(o.kinds) == 2 && slices.Contains(o.kinds, "users") && slices.Contains(o.kinds, "clients")
+	usersAndClients := len(o.kinds) == 2 && slices.Contains(o.kinds, "users") && slices.Contains(o.kinds, "clients")
 	switch {
 	case len(o.kinds) == 0:
 		return errors.New("--entity-type is required")
-	case len(o.kinds) > 1 && !pair:
+	case len(o.kinds) > 1 && !usersAndClients:
 		return errors.New("--entity-type: only users and clients can be given together, each once")
 	case len(o.names) > len(o.kinds), o.alter && len(o.names) < len(o.kinds):
 		return errors.New("--entity-name or --entity-default is required once for each --entity-type")
@@ -190,12 +193,12 @@ func (o *configsOptions) checkName() error {
 }
 
 func (o *configsOptions) run(ctx context.Context, r *session) error {
-	of := findEntityType(o.kinds[0])
-	if o.describe && of.quota != "" {
+	entity := findEntityType(o.kinds[0])
+	if o.describe && entity.quota != "" {
 		return o.describeClientConfigs(ctx, r)
 	}
 	if o.describe {
-		return o.describeResources(ctx, r, of)
+		return o.describeResources(ctx, r, entity)
 	}
 
 	changes, err := o.parseChanges()
@@ -203,19 +206,19 @@ func (o *configsOptions) run(ctx context.Context, r *session) error {
 		return cli.UsageError(err)
 	}
 
-	if of.quota != "" {
+	if entity.quota != "" {
 		err = o.alterClientConfigs(ctx, r, changes)
 	} else {
-		err = o.alterResource(ctx, r, of, changes)
+		err = o.alterResource(ctx, r, entity, changes)
 	}
 	if err != nil {
 		return err
 	}
 
 	if o.names[0] == "" {
-		r.print("Completed updating default config for %s in the cluster.\n", of.kind)
+		r.print("Completed updating default config for %s in the cluster.\n", entity.kind)
 	} else {
-		r.print("Completed updating config for %s %s.\n", strings.TrimSuffix(of.kind, "s"), o.names[0])
+		r.print("Completed updating config for %s %s.\n", strings.TrimSuffix(entity.kind, "s"), o.names[0])
 	}
 	return nil
 }
@@ -223,7 +226,8 @@ func (o *configsOptions) run(ctx context.Context, r *session) error {
 // parseChanges returns the set and delete operations specified by the flags.
 func (o *configsOptions) parseChanges() (all []kadm.AlterConfig, err error) {
 	if o.file != "" {
-		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(o.file)
+		loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+		p, err := loader.LoadFile(o.file)
 		if err != nil {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
@@ -249,17 +253,18 @@ func parseAddConfig(text string) (all []kadm.AlterConfig, err error) {
 			return nil, fmt.Errorf("--add-config: %q is not name=value", text)
 		}
 
-		var v string
+		var value string
 		if list, ok := strings.CutPrefix(rest, "["); ok {
-			if v, rest, ok = strings.Cut(list, "]"); !ok {
+			if value, rest, ok = strings.Cut(list, "]"); !ok {
 				return nil, fmt.Errorf("--add-config: missing ] in the value of %s", name)
 			}
 			rest = strings.TrimPrefix(rest, ",")
 		} else {
-			v, rest, _ = strings.Cut(rest, ",")
+			value, rest, _ = strings.Cut(rest, ",")
 		}
 
-		all, text = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &v}), rest
+		all = append(all, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
+		text = rest
 	}
 	return all, nil
 }

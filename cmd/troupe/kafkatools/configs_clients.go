@@ -52,12 +52,12 @@ func (o *configsOptions) describeClientConfigs(ctx context.Context, r *session) 
 		return err
 	}
 	for _, u := range users.Sorted() {
-		var has []string
+		var credentials []string
 		for _, c := range u.CredInfos {
-			has = append(has, fmt.Sprintf("%s=iterations=%d", c.Mechanism, c.Iterations))
+			credentials = append(credentials, fmt.Sprintf("%s=iterations=%d", c.Mechanism, c.Iterations))
 		}
 		if u.Err == nil {
-			r.print("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(has, ", "))
+			r.print("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(credentials, ", "))
 		} else if !errors.Is(u.Err, kerr.ResourceNotFound) { // omit users without credentials
 			r.print("Error retrieving SCRAM credential configs for user-principal '%s': %s\n",
 				u.User, cli.DescribeError(u.Err, u.ErrMessage))
@@ -74,7 +74,8 @@ func (o *configsOptions) fetchQuotas(ctx context.Context, r *session) (kadm.Desc
 		if i < len(o.names) && o.names[i] == "" {
 			f.MatchType = kmsg.QuotasMatchTypeDefault
 		} else if i < len(o.names) {
-			f.MatchType, f.MatchName = kmsg.QuotasMatchTypeExact, &o.names[i]
+			f.MatchType = kmsg.QuotasMatchTypeExact
+			f.MatchName = &o.names[i]
 		}
 		filter = append(filter, f)
 	}
@@ -98,13 +99,15 @@ func formatQuotaEntity(parts kadm.ClientQuotaEntity) string {
 }
 
 func (o *configsOptions) alterClientConfigs(ctx context.Context, r *session, changes []kadm.AlterConfig) error {
-	known, passwords := clientQuotaKeys, 0
+	known := clientQuotaKeys
 	if o.kinds[0] == "ips" {
 		known = ipQuotaKeys
 	}
 
+	isSingleUser := o.kinds[0] == "users" && len(o.kinds) == 1
+	passwords := 0
 	for _, c := range changes {
-		if _, ok := mechanisms[c.Name]; ok && o.kinds[0] == "users" && len(o.kinds) == 1 {
+		if _, isMechanism := mechanisms[c.Name]; isMechanism && isSingleUser {
 			passwords++
 		} else if !slices.Contains(known, c.Name) {
 			return cli.Usagef(
@@ -147,13 +150,13 @@ func (o *configsOptions) alterQuotas(ctx context.Context, r *session, changes []
 	}
 
 	if len(o.remove) > 0 {
-		now, err := o.fetchQuotas(ctx, r)
+		current, err := o.fetchQuotas(ctx, r)
 		if err != nil {
 			return err
 		}
 		err = checkDeletedKeysExist(changes, func(name string) bool {
-			return len(now) > 0 &&
-				slices.ContainsFunc(now[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == name })
+			return len(current) > 0 &&
+				slices.ContainsFunc(current[0].Values, func(v kadm.ClientQuotaValue) bool { return v.Key == name })
 		})
 		if err != nil {
 			return err
@@ -190,15 +193,18 @@ func alterCredentials(ctx context.Context, r *session, user string, changes []ka
 			return cli.Usagef("%s requires [password=…] or [iterations=…,password=…]", c.Name)
 		}
 
-		one := kadm.UpsertSCRAM{User: user, Mechanism: mechanisms[c.Name], Iterations: minIterations, Password: m[2]}
-		if m[1] != "" && m[1] != "-1" {
-			n, err := strconv.ParseInt(m[1], 10, 32)
-			if err != nil || n < minIterations {
-				return cli.Usagef("%s requires at least %d iterations, got %s", c.Name, minIterations, m[1])
-			}
-			one.Iterations = int32(n)
+		iterations, password := m[1], m[2]
+		upsert := kadm.UpsertSCRAM{
+			User: user, Mechanism: mechanisms[c.Name], Iterations: minIterations, Password: password,
 		}
-		upserts = append(upserts, one)
+		if iterations != "" && iterations != "-1" {
+			n, err := strconv.ParseInt(iterations, 10, 32)
+			if err != nil || n < minIterations {
+				return cli.Usagef("%s requires at least %d iterations, got %s", c.Name, minIterations, iterations)
+			}
+			upsert.Iterations = int32(n)
+		}
+		upserts = append(upserts, upsert)
 	}
 
 	done, err := r.admin.AlterUserSCRAMs(ctx, deletions, upserts)

@@ -91,10 +91,14 @@ func listEntityNames(ctx context.Context, r *session, entity *entityType) (names
 func fetchConfigs(
 	ctx context.Context, r *session, entity *entityType, name string, all bool,
 ) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	q, one := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName = entity.resource, name
-	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
-	resp, err := q.RequestWith(ctx, r.client)
+	resource := kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType = entity.resource
+	resource.ResourceName = name
+
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	request.Resources = append(request.Resources, resource)
+	request.IncludeSynonyms = true
+	resp, err := request.RequestWith(ctx, r.client)
 	if err != nil {
 		return nil, err
 	}
@@ -141,19 +145,22 @@ func formatSynonyms(all []kmsg.DescribeConfigsResponseResourceConfigConfigSynony
 func (o *configsOptions) alterResource(
 	ctx context.Context, r *session, entity *entityType, changes []kadm.AlterConfig,
 ) error {
-	q, one := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	one.ResourceType, one.ResourceName = entity.resource, o.names[0]
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType = entity.resource
+	resource.ResourceName = o.names[0]
 	for _, c := range changes {
-		next := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		next.Name, next.Value = c.Name, c.Value
+		config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		config.Name = c.Name
+		config.Value = c.Value
 		if c.Op == kadm.DeleteConfig {
-			next.Op = kmsg.IncrementalAlterConfigOpDelete
+			config.Op = kmsg.IncrementalAlterConfigOpDelete
 		}
-		one.Configs = append(one.Configs, next)
+		resource.Configs = append(resource.Configs, config)
 	}
-	q.Resources = append(q.Resources, one)
 
-	resp, err := q.RequestWith(ctx, r.client)
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = append(request.Resources, resource)
+	resp, err := request.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}

@@ -163,8 +163,8 @@ func (o *consumerOptions) clientOptions() ([]kgo.Opt, error) {
 	}
 
 	if o.partition >= 0 {
-		return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{o.topic: {o.partition: from}})),
-			nil
+		partitions := map[string]map[int32]kgo.Offset{o.topic: {o.partition: from}}
+		return append(options, kgo.ConsumePartitions(partitions)), nil
 	}
 	if o.include == "" {
 		options = append(options, kgo.ConsumeTopics(o.topic))

@@ -35,14 +35,14 @@ var deserializers = []string{"key.deserializer", "value.deserializer", "headers.
 
 // newRecordFormatter builds a formatter from the formatter properties.
 func newRecordFormatter(set map[string]string) (*recordFormatter, error) {
-	p := &recordFormatter{map[string]bool{"value": true}, defaultLiterals()}
+	p := &recordFormatter{parts: map[string]bool{"value": true}, literals: defaultLiterals()}
 	for name, value := range set {
 		part, shown := strings.CutPrefix(name, "print.")
-		_, text := p.literals[name]
+		_, isLiteral := p.literals[name]
 		switch {
 		case shown && slices.Contains(printableFields, part):
 			p.parts[part] = strings.EqualFold(strings.TrimSpace(value), "true")
-		case text:
+		case isLiteral:
 			p.literals[name] = value
 		case !slices.Contains(deserializers, name):
 			return nil, fmt.Errorf(

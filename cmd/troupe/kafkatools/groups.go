@@ -82,10 +82,11 @@ func (g *groupsOptions) run(c *cobra.Command) error {
 	case g.describe:
 		return g.describeGroups(c)
 	case g.remove:
-		if err := g.request(c, func(ctx context.Context, s *cli.Session) error {
+		err := g.request(c, func(ctx context.Context, s *cli.Session) error {
 			results, err := groups.Delete(ctx, s, g.groups)
 			return cmp.Or(err, cli.JoinFailures(results))
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "Deletion of requested consumer groups ('%s') was successful.\n",
@@ -120,7 +121,8 @@ func (g *groupsOptions) runDeleteOffsets(c *cobra.Command) (err error) {
 	printRow(w, "TOPIC", "PARTITION", "STATUS")
 	for _, name := range g.groups {
 		err = errors.Join(err, g.request(c, func(ctx context.Context, s *cli.Session) error {
-			done, err := groups.DeleteOffsets(ctx, s, name, strings.Split(strings.Join(g.topics, ","), ","), false)
+			topics := strings.Split(strings.Join(g.topics, ","), ",")
+			done, err := groups.DeleteOffsets(ctx, s, name, topics, false)
 			if err != nil {
 				return err
 			}

@@ -27,7 +27,7 @@ func (g *groupsOptions) describeGroups(c *cobra.Command) error {
 	var all []groupDescription
 	err := g.request(c, func(ctx context.Context, s *cli.Session) error {
 		return groups.Describe(ctx, s, g.groups, groups.OffsetsOnly, func(d *adminclient.Group, lag []groups.LagRow) {
-			all = append(all, groupDescription{d, lag})
+			all = append(all, groupDescription{Group: d, lag: lag})
 		})
 	})
 
@@ -67,9 +67,12 @@ func (d *groupDescription) printState(w *tabwriter.Writer, verbose bool) {
 		[]any{"#MEMBERS"},
 	)...)
 
-	at := fmt.Sprintf("%s  (%d)", d.CoordinatorAddress(), d.Coordinator.NodeID)
-	printRow(w, slices.Concat([]any{d.Name, at, cmp.Or(d.Assignor, "-"), d.State},
-		cellsIf(verbose, numberOrDash(d.Epoch), numberOrDash(d.AssignmentEpoch)), []any{len(d.Members)})...)
+	coordinator := fmt.Sprintf("%s  (%d)", d.CoordinatorAddress(), d.Coordinator.NodeID)
+	printRow(w, slices.Concat(
+		[]any{d.Name, coordinator, cmp.Or(d.Assignor, "-"), d.State},
+		cellsIf(verbose, numberOrDash(d.Epoch), numberOrDash(d.AssignmentEpoch)),
+		[]any{len(d.Members)},
+	)...)
 }
 
 func (d *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
@@ -84,10 +87,16 @@ func (d *groupDescription) printMembers(w *tabwriter.Writer, verbose bool) {
 	)...)
 
 	for _, m := range d.Members {
-		printRow(w, slices.Concat([]any{d.Name, m.ID}, cellsIf(named, *cmp.Or(m.Instance, new(""))),
+		instance := *cmp.Or(m.Instance, new(""))
+		upgraded := m.Classic != nil && !*m.Classic
+		printRow(w, slices.Concat(
+			[]any{d.Name, m.ID},
+			cellsIf(named, instance),
 			[]any{m.Host, cmp.Or(m.Client, "-"), m.NumAssigned()},
-			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned), numberOrDash(d.AssignmentEpoch),
-				formatPartitions(m.Target)), cellsIf(mixed, !*cmp.Or(m.Classic, new(true))))...)
+			cellsIf(verbose, numberOrDash(m.Epoch), formatPartitions(m.Assigned),
+				numberOrDash(d.AssignmentEpoch), formatPartitions(m.Target)),
+			cellsIf(mixed, upgraded),
+		)...)
 	}
 }
 
@@ -118,19 +127,22 @@ func (d *groupDescription) printOffsets(w *tabwriter.Writer, verbose bool) {
 	)...)
 
 	for _, p := range d.lag {
-		host, name := "-", "-"
+		host, clientID := "-", "-"
 		for _, m := range d.Members {
 			if m.ID == p.Member {
-				host, name = m.Host, cmp.Or(m.Client, "-")
+				host, clientID = m.Host, cmp.Or(m.Client, "-")
 			}
 		}
 
 		if p.Committed != nil && p.End != nil {
 			p.Lag = new(*p.End - *p.Committed) // Kafka's formula, which differs from package lag
 		}
-		printRow(w, slices.Concat([]any{d.Name, p.Topic, p.Partition}, cellsIf(verbose, numberOrDash(p.Epoch)), []any{
-			numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag), cmp.Or(p.Member, "-"), host, name,
-		})...)
+		printRow(w, slices.Concat(
+			[]any{d.Name, p.Topic, p.Partition},
+			cellsIf(verbose, numberOrDash(p.Epoch)),
+			[]any{numberOrDash(p.Committed), numberOrDash(p.End), numberOrDash(p.Lag)},
+			[]any{cmp.Or(p.Member, "-"), host, clientID},
+		)...)
 	}
 }
 

@@ -80,11 +80,15 @@ func (g *groupsOptions) parseFilterArgs(_ *cobra.Command, all []string) error {
 
 // validate rejects unknown filter values and flags that do not apply to the action.
 func (g *groupsOptions) validate() error {
-	for _, f := range []struct {
+	filters := []struct {
 		name string
 		of   *filterFlag
 		all  []string
-	}{{"state", &g.state, groupStates}, {"type", &g.kind, groupTypes}} {
+	}{
+		{name: "state", of: &g.state, all: groupStates},
+		{name: "type", of: &g.kind, all: groupTypes},
+	}
+	for _, f := range filters {
 		for _, word := range f.of.only {
 			if !slices.Contains(f.all, word) {
 				return fmt.Errorf("--%s: invalid value %q: must be one of %s", f.name, word, strings.Join(f.all, ", "))

@@ -61,9 +61,10 @@ func (p *lineParser) validate() error {
 		}
 	}
 
-	b := p.separators
-	if b["headers.delimiter"] == b["headers.separator"] || b["headers.delimiter"] == b["headers.key.separator"] ||
-		b["headers.separator"] == b["headers.key.separator"] {
+	delimiter := p.separators["headers.delimiter"]
+	separator := p.separators["headers.separator"]
+	keySeparator := p.separators["headers.key.separator"]
+	if delimiter == separator || delimiter == keySeparator || separator == keySeparator {
 		return errors.New("--property: headers.delimiter, headers.separator and headers.key.separator have to differ")
 	}
 	return nil
@@ -144,7 +145,8 @@ func (p *lineParser) bytesOrNull(text string) []byte {
 
 // newSource returns a function that parses the next line of in, or returns io.EOF.
 func (p *lineParser) newSource(in io.Reader) func() (*kgo.Record, error) {
-	lines, number := bufio.NewReader(in), 0
+	lines := bufio.NewReader(in)
+	number := 0
 	return func() (*kgo.Record, error) {
 		line, err := lines.ReadString('\n')
 

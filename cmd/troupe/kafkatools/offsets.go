@@ -104,16 +104,18 @@ func parseTopicPartitions(list string) (func(string, int32) bool, error) {
 			return nil, err
 		}
 
-		from, errFrom := parsePartitionOr(cmp.Or(parts[2], parts[3]), 0)
-		before, errBefore := parsePartitionOr(parts[4], math.MaxInt32)
+		first, errFrom := parsePartitionOr(cmp.Or(parts[2], parts[3]), 0)
+		end, errBefore := parsePartitionOr(parts[4], math.MaxInt32)
 		if err := errors.Join(errFrom, errBefore); err != nil {
 			return nil, err
 		}
 		if parts[2] != "" {
-			before = from + 1
+			end = first + 1
 		}
 
-		all = append(all, func(t string, p int32) bool { return int64(p) >= from && int64(p) < before && topic(t) })
+		all = append(all, func(t string, p int32) bool {
+			return int64(p) >= first && int64(p) < end && topic(t)
+		})
 	}
 
 	return func(t string, p int32) bool {

@@ -92,13 +92,18 @@ func (g *groupsOptions) resetOffsets(c *cobra.Command) error {
 func (g *groupsOptions) newResetPrinter(out io.Writer) (show func(string, groups.ResetRow), end func() error) {
 	if g.export {
 		w := csv.NewWriter(out)
-		return func(group string, p groups.ResetRow) {
+		show = func(group string, p groups.ResetRow) {
 			cells := []string{group, p.Topic, strconv.Itoa(int(p.Partition)), strconv.FormatInt(p.New, 10)}
 			if len(g.groups) == 1 {
 				cells = cells[1:]
 			}
 			_ = w.Write(cells) // reported by w.Error
-		}, func() error { w.Flush(); return w.Error() }
+		}
+		end = func() error {
+			w.Flush()
+			return w.Error()
+		}
+		return show, end
 	}
 
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -135,10 +140,14 @@ func (g *groupsOptions) resetGroup(
 
 // selectsPartition reports whether --from-file, --all-topics or --topic includes p.
 func (g *groupsOptions) selectsPartition(p adminclient.OffsetChange) bool {
-	return g.file != "" || g.allTopics && p.Committed != nil || slices.ContainsFunc(g.topics, func(t string) bool {
-		topic, partitions, some := strings.Cut(t, ":")
-		return topic == p.Topic &&
-			(!some || slices.Contains(strings.Split(partitions, ","), strconv.Itoa(int(p.Partition))))
+	if g.file != "" || (g.allTopics && p.Committed != nil) {
+		return true
+	}
+
+	number := strconv.Itoa(int(p.Partition))
+	return slices.ContainsFunc(g.topics, func(t string) bool {
+		topic, partitions, hasList := strings.Cut(t, ":")
+		return topic == p.Topic && (!hasList || slices.Contains(strings.Split(partitions, ","), number))
 	})
 }
 
@@ -199,7 +208,8 @@ func (g *groupsOptions) resetRequest() (r adminclient.ResetRequest, err error) {
 	case g.latest:
 		r.To.From = adminclient.FromEnd
 	case g.current, g.shifted: // --to-current selects the end if no offset is committed.
-		r.To.From, r.Shift = adminclient.FromEnd, &g.shift
+		r.To.From = adminclient.FromEnd
+		r.Shift = &g.shift
 	case g.offset != "":
 		r.To.From = adminclient.AtOffset
 		if r.To.N, err = strconv.ParseInt(g.offset, 10, 64); err != nil {

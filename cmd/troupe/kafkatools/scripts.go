@@ -110,7 +110,7 @@ func (s *script) connect(ctx context.Context, c *cobra.Command, more ...kgo.Opt)
 	if err != nil {
 		return nil, err
 	}
-	return &session{c.OutOrStdout(), c.ErrOrStderr(), k, kadm.NewClient(k)}, nil
+	return &session{out: c.OutOrStdout(), err: c.ErrOrStderr(), client: k, admin: kadm.NewClient(k)}, nil
 }
 
 // requireOneAction requires exactly one of the named flags.

@@ -147,14 +147,17 @@ func joinItemErrors[T any](all []T, of func(T) (name, message string, err error)
 }
 
 func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
-	q, one := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
-	one.Topic, one.NumPartitions, one.ReplicationFactor = t.topic, t.partitions, t.replicas
+	request := kmsg.NewPtrCreateTopicsRequest()
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic = t.topic
+	topic.NumPartitions = t.partitions
+	topic.ReplicationFactor = t.replicas
 	for _, pair := range t.config {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok {
 			return cli.UsageError(fmt.Errorf("--config: %q is not name=value", pair))
 		}
-		one.Configs = append(one.Configs, kmsg.CreateTopicsRequestTopicConfig{
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{
 			Name: strings.TrimSpace(name), Value: new(strings.TrimSpace(value)),
 		})
 	}
@@ -167,14 +170,14 @@ func (t *topicsOptions) createTopic(ctx context.Context, r *session) error {
 		if err != nil {
 			return cli.UsageError(err)
 		}
-		for p, on := range all {
-			one.ReplicaAssignment = append(one.ReplicaAssignment,
-				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: on})
+		for p, replicas := range all {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p), Replicas: replicas})
 		}
 	}
 
-	q.Topics = append(q.Topics, one)
-	resp, err := q.RequestWith(ctx, r.client)
+	request.Topics = append(request.Topics, topic)
+	resp, err := request.RequestWith(ctx, r.client)
 	if err != nil {
 		return err
 	}
@@ -197,9 +200,18 @@ func (t *topicsOptions) hasPartitionFilter() bool {
 }
 
 func (t *topicsOptions) matchesPartitionFilter(p kadm.PartitionDetail, minISR int) bool {
-	return !t.hasPartitionFilter() || t.underReplicated && len(p.ISR) < len(p.Replicas) ||
-		t.unavailable && p.Leader < 0 ||
-		t.underMinISR && (p.Leader < 0 || len(p.ISR) < minISR) || t.atMinISR && len(p.ISR) == minISR
+	if !t.hasPartitionFilter() {
+		return true
+	}
+
+	leaderless := p.Leader < 0
+	underReplicated := len(p.ISR) < len(p.Replicas)
+	underMinISR := leaderless || len(p.ISR) < minISR
+	atMinISR := len(p.ISR) == minISR
+	return (t.underReplicated && underReplicated) ||
+		(t.unavailable && leaderless) ||
+		(t.underMinISR && underMinISR) ||
+		(t.atMinISR && atMinISR)
 }
 
 func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []kadm.TopicDetail) error {
@@ -216,8 +228,8 @@ func (t *topicsOptions) describeTopics(ctx context.Context, r *session, all []ka
 		if d.Err != nil {
 			return d.Err
 		}
-		of, _ := configs.On(d.Topic, nil) // empty without the DescribeConfigs permission
-		set, minISR := nonDefaultConfigs(of.Configs)
+		resource, _ := configs.On(d.Topic, nil) // empty without the DescribeConfigs permission
+		set, minISR := nonDefaultConfigs(resource.Configs)
 		if t.override && len(set) == 0 {
 			continue
 		}

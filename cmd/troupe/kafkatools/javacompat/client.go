@@ -115,7 +115,8 @@ type Settings map[string]string
 func (c *Client) Settings() (Settings, error) {
 	set := Settings{}
 	if c.File != "" {
-		p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadFile(c.File)
+		loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+		p, err := loader.LoadFile(c.File)
 		if err != nil {
 			return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 		}
@@ -154,7 +155,8 @@ func (c *Client) ConnectionSettings() ([]string, error) {
 		return nil, cli.UsageError(fmt.Errorf("--command-config: %w", err))
 	}
 
-	if servers := strings.Join(strings.Fields(java[serversName]), ""); servers != "" && c.Servers == "" {
+	servers := strings.Join(strings.Fields(java[serversName]), "")
+	if servers != "" && c.Servers == "" {
 		set = append(set, serversName+"="+servers)
 	}
 	return set, nil
@@ -229,8 +231,9 @@ func translateConnectionSettings(java map[string]string) (set []string, err erro
 // loadJAASFile sets sasl.jaas.config to the file's KafkaClient section if s selects SASL without
 // credentials. It does nothing if path is empty.
 func (s Settings) loadJAASFile(path string) error {
-	if path == "" || !strings.HasPrefix(strings.ToUpper(s["security.protocol"]), "SASL_") ||
-		s["sasl.jaas.config"]+s["sasl.username"]+s["sasl.oauthbearer.token"] != "" {
+	usesSASL := strings.HasPrefix(strings.ToUpper(s["security.protocol"]), "SASL_")
+	hasCredentials := s["sasl.jaas.config"]+s["sasl.username"]+s["sasl.oauthbearer.token"] != ""
+	if path == "" || !usesSASL || hasCredentials {
 		return nil
 	}
 

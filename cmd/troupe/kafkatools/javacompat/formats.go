@@ -74,7 +74,10 @@ var datePart = regexp.MustCompile(`'[^']*'|y+|M+|d+|H+|m+|s+|S+|(?s:.)`)
 func NewDateFormatter(pattern string) (func(time.Time) string, error) {
 	parts := datePart.FindAllString(pattern, -1)
 	for _, p := range parts {
-		if _, known := dateNumber(time.Time{}, p); !known && unicode.IsLetter(rune(p[0])) || p == "'" {
+		_, numeric := dateNumber(time.Time{}, p)
+		unknownField := !numeric && unicode.IsLetter(rune(p[0]))
+		unmatchedQuote := p == "'"
+		if unknownField || unmatchedQuote {
 			return nil, fmt.Errorf("unsupported date field %q: use y, MM, d, H, m, s, S or quoted text", p)
 		}
 	}

@@ -97,8 +97,9 @@ func (o *Options) Check(notes io.Writer) error {
 	}
 
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(o.Settings)), func(name string) bool {
-		return o.read[name] || slices.Contains(connectionProperties, name) || strings.HasPrefix(name, "ssl.") ||
-			strings.HasPrefix(name, "sasl.")
+		forConnection := slices.Contains(connectionProperties, name) ||
+			strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+		return o.read[name] || forConnection
 	})
 	unread = append(unread, o.overridden...)
 	if len(unread) > 0 {
@@ -159,14 +160,14 @@ func (o *Options) ackOpts() []kgo.Opt {
 	idempotent := enumSetting(o, "enable.idempotence", strconv.FormatBool(canBeIdempotent),
 		map[string]bool{"true": true, "false": false})
 
-	id := o.Get("transactional.id")
+	transactionalID := o.Get("transactional.id")
 	all := []kgo.Opt{kgo.RequiredAcks(acks), kgo.RecordRetries(retries)}
 	switch {
-	case idempotent && !canBeIdempotent, id != "" && !idempotent:
+	case idempotent && !canBeIdempotent, transactionalID != "" && !idempotent:
 		o.err = errors.Join(o.err,
 			errors.New("transactions require enable.idempotence, which requires acks=all and retries > 0"))
-	case id != "":
-		all = append(all, kgo.TransactionalID(id),
+	case transactionalID != "":
+		all = append(all, kgo.TransactionalID(transactionalID),
 			kgo.TransactionTimeout(o.durationSetting("transaction.timeout.ms", 60_000, 1, math.MaxInt32)))
 	case idempotent:
 		// otherwise the client can block indefinitely

@@ -23,7 +23,8 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.D
 	defer cancel()
 
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	request.AllowAutoTopicCreation = true
 
 	for {
 		resp, err := request.RequestWith(ctx, k)
@@ -31,9 +32,11 @@ func AwaitTopic(ctx context.Context, k *kgo.Client, topic string, timeout time.D
 			return
 		}
 
-		if err = kerr.ErrorForCode(resp.Topics[0].ErrorCode); err == nil {
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		if err == nil {
 			// The next request may go to any broker.
-			(&cli.Session{Client: k, Admin: adminclient.New(k)}).AwaitTopicLeaders(ctx, []string{topic})
+			session := &cli.Session{Client: k, Admin: adminclient.New(k)}
+			session.AwaitTopicLeaders(ctx, []string{topic})
 		}
 		if !kerr.IsRetriable(err) {
 			return

@@ -92,7 +92,8 @@ func (cons *consumer) groupOptions(c *cobra.Command) ([]kgo.Opt, error) {
 		cli.IfElse(cons.latest, "--from-latest", "omitting --from-latest"))
 	set.Override("max.partition.fetch.bytes", strconv.FormatInt(cons.fetch, 10), "--fetch-size")
 
-	all := append(set.GroupOpts(cmp.Or(cons.group, fmt.Sprint("perf-consumer-", rand.Int32()))),
+	group := cmp.Or(cons.group, fmt.Sprint("perf-consumer-", rand.Int32()))
+	all := append(set.GroupOpts(group),
 		kgo.DisableFetchCRCValidation(),
 		kgo.ClientID(cmp.Or(set.Get("client.id"), "perf-consumer-client")),
 		kgo.OnPartitionsAssigned(cons.rebalances.onAssigned), kgo.OnPartitionsRevoked(cons.rebalances.onRevoked))
@@ -113,7 +114,8 @@ func (cons *consumer) run(c *cobra.Command) error {
 		return err
 	}
 
-	ctx, start := cli.SignalContext(c), time.Now()
+	ctx := cli.SignalContext(c)
+	start := time.Now()
 	cons.rebalances.since = start
 	k, err := cons.Connect(ctx, options...)
 	if err != nil {
@@ -130,14 +132,14 @@ func (cons *consumer) run(c *cobra.Command) error {
 		return cli.CommandError(err)
 	}
 
-	short := cons.checkRecordCount(ctx)
+	countErr := cons.checkRecordCount(ctx)
 	if now := time.Now(); !cons.detailed {
 		cons.printStats(cons.date(start)+", "+cons.date(now), all, all, now)
 	}
 
 	ctx, cancel := shutdownContext(ctx)
 	defer cancel()
-	return errors.Join(short, cli.CommandError(k.CommitUncommittedOffsets(ctx)))
+	return errors.Join(countErr, cli.CommandError(k.CommitUncommittedOffsets(ctx)))
 }
 
 func (cons *consumer) printHeader(columns string) {
@@ -231,7 +233,8 @@ func (t *rebalanceTimer) onAssigned(context.Context, *kgo.Client, map[string][]i
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.since.IsZero() {
-		t.elapsed, t.since = t.elapsed+time.Since(t.since), time.Time{}
+		t.elapsed += time.Since(t.since)
+		t.since = time.Time{}
 	}
 }
 
@@ -239,6 +242,7 @@ func (t *rebalanceTimer) onAssigned(context.Context, *kgo.Client, map[string][]i
 func (t *rebalanceTimer) readAndReset() (elapsed time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	elapsed, t.elapsed = t.elapsed, 0
+	elapsed = t.elapsed
+	t.elapsed = 0
 	return elapsed
 }

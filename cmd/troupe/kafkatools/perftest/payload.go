@@ -49,7 +49,8 @@ func (p *payloadGenerator) addFlags(c *cobra.Command) {
 
 // prepare validates the flags and generates or loads payloads before timing starts.
 func (p *payloadGenerator) prepare(out io.Writer) error {
-	p.random, p.maxValueBytes = rand.New(rand.NewPCG(uint64(p.seed), 0)), len(strconv.Itoa(math.MaxInt))
+	p.random = rand.New(rand.NewPCG(uint64(p.seed), 0))
+	p.maxValueBytes = len(strconv.Itoa(math.MaxInt)) // the longest value of --payload-monotonic
 
 	switch {
 	case p.distribution == "range" || p.distribution == "random":
@@ -70,7 +71,10 @@ func (p *payloadGenerator) prepare(out io.Writer) error {
 	if err := checkFlagRange("record-size", p.size, 1, javacompat.MaxBytes); err != nil {
 		return err
 	}
-	p.randomText, p.maxValueBytes = make([]byte, max(randomTextBytes/p.size, 1)*p.size), int(p.size)
+
+	valueCount := max(randomTextBytes/p.size, 1)
+	p.randomText = make([]byte, valueCount*p.size)
+	p.maxValueBytes = int(p.size)
 	for i := range p.randomText {
 		p.randomText[i] = byte('A' + p.random.IntN(26))
 	}
@@ -87,7 +91,8 @@ func (p *payloadGenerator) loadPayloadFile(out io.Writer) error {
 	}
 
 	for _, line := range delimiter.Split(string(text), -1) {
-		p.lines, p.maxValueBytes = append(p.lines, []byte(line)), max(p.maxValueBytes, len(line))
+		p.lines = append(p.lines, []byte(line))
+		p.maxValueBytes = max(p.maxValueBytes, len(line))
 	}
 	// Like Java's split, drop trailing empty values.
 	for len(p.lines) > 0 && len(p.lines[len(p.lines)-1]) == 0 {
@@ -110,7 +115,8 @@ func (p *payloadGenerator) value(index int64) []byte {
 		return strconv.AppendInt(nil, index, 10)
 	}
 
-	at := index % (int64(len(p.randomText)) / p.size) * p.size
+	valueCount := int64(len(p.randomText)) / p.size
+	at := (index % valueCount) * p.size
 	return p.randomText[at : at+p.size]
 }
 

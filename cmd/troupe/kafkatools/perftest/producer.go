@@ -41,9 +41,9 @@ The command exits with code 1 at the first failed record.`,
 		Example: "  troupe kafka-producer-perf-test --topic load --num-records 1000000 --record-size 1000 --throughput -1 --command-property batch.size=262144",
 		RunE:    func(c *cobra.Command, _ []string) error { return p.run(c) },
 		Args: func(c *cobra.Command, words []string) error { // these two flags take many values
+			takesPairs := c.Flags().Changed("producer-props") || c.Flags().Changed("command-property")
 			for _, word := range words {
-				if !strings.Contains(word, "=") ||
-					!c.Flags().Changed("producer-props") && !c.Flags().Changed("command-property") {
+				if !takesPairs || !strings.Contains(word, "=") {
 					return cli.Usagef("unexpected argument %q", word)
 				}
 			}
@@ -90,7 +90,8 @@ func (p *producer) options(c *cobra.Command) ([]kgo.Opt, error) {
 	}
 	o.Override("transactional.id", p.transactional, "--transactional-id")
 
-	p.deliveryTimeout, p.maxBlockTime = o.DeliveryTimeout(), o.MaxBlockTime()
+	p.deliveryTimeout = o.DeliveryTimeout()
+	p.maxBlockTime = o.MaxBlockTime()
 	all := append(o.ProducerOpts(p.maxValueBytes), kgo.DefaultProduceTopic(p.topic),
 		kgo.ClientID(cmp.Or(o.Get("client.id"), "perf-producer-client")))
 	return all, o.Check(c.ErrOrStderr())
@@ -118,7 +119,8 @@ func (p *producer) run(c *cobra.Command) error {
 		err = p.produceTransactionally(ctx, k)
 	}
 
-	if written := p.progress.printSummary(); err != nil || written < p.records {
+	written := p.progress.printSummary()
+	if err != nil || written < p.records {
 		return cli.Failf("%s: after %d records: %s",
 			cli.Sanitize(p.topic), written, describeProduceError(cmp.Or(context.Cause(ctx), err)))
 	}

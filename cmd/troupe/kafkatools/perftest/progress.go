@@ -50,7 +50,8 @@ func (p *progressReporter) newAckCallback(index int64) func(*kgo.Record, error) 
 			p.fail(err)
 			return
 		}
-		p.recordAck(len(r.Value), at, time.Now(), p.warmup > 0 && index >= p.warmup)
+		steady := p.warmup > 0 && index >= p.warmup
+		p.recordAck(len(r.Value), at, time.Now(), steady)
 	}
 }
 

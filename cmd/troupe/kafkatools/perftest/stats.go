@@ -15,7 +15,10 @@ type throughputCounter struct {
 	records, bytes int64
 }
 
-func (t *throughputCounter) add(bytes int) { t.records, t.bytes = t.records+1, t.bytes+int64(bytes) }
+func (t *throughputCounter) add(bytes int) {
+	t.records++
+	t.bytes += int64(bytes)
+}
 
 // mb returns the byte count in MiB, which Kafka's scripts label MB.
 func (t *throughputCounter) mb() float64 { return float64(t.bytes) / (1 << 20) }
@@ -44,7 +47,8 @@ func newLatencyHistogram(start time.Time) *latencyHistogram {
 func (l *latencyHistogram) add(bytes int, elapsed time.Duration) {
 	l.throughputCounter.add(bytes)
 	l.ms[elapsed.Milliseconds()]++
-	l.sum, l.maxMS = l.sum+elapsed.Seconds()*1000, max(l.maxMS, elapsed.Milliseconds())
+	l.sum += elapsed.Seconds() * 1000
+	l.maxMS = max(l.maxMS, elapsed.Milliseconds())
 }
 
 func (l *latencyHistogram) mean() float64 { return l.sum / float64(max(l.records, 1)) }

@@ -54,8 +54,8 @@ func (r *resetter) removeMembers(ctx context.Context, g *adminclient.Group) erro
 		leave = r.leaveStreams
 	}
 	for _, m := range g.Members {
-		if err := leave(ctx, r.Client.Broker(int(g.Coordinator.NodeID)), m.ID); err != nil &&
-			!errors.Is(err, kerr.UnknownMemberID) {
+		err := leave(ctx, r.Client.Broker(int(g.Coordinator.NodeID)), m.ID)
+		if err != nil && !errors.Is(err, kerr.UnknownMemberID) {
 			return cli.Failf("cannot remove member %s: %s", cli.Sanitize(m.ID), cli.DescribeError(err, ""))
 		}
 	}
@@ -68,7 +68,9 @@ func (r *resetter) leaveClassic(ctx context.Context, coordinator kmsg.Requestor,
 	request := kmsg.NewPtrLeaveGroupRequest()
 
 	// LeaveGroup names the member in MemberID before version 3, and in Members from then on.
-	request.Group, request.MemberID, request.Members = r.id, member, []kmsg.LeaveGroupRequestMember{{MemberID: member}}
+	request.Group = r.id
+	request.MemberID = member
+	request.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member}}
 
 	resp, err := request.RequestWith(ctx, coordinator)
 	if err != nil {
@@ -83,7 +85,9 @@ func (r *resetter) leaveClassic(ctx context.Context, coordinator kmsg.Requestor,
 // leaveStreams sends a leave heartbeat on behalf of a member. Streams groups have no removal API.
 func (r *resetter) leaveStreams(ctx context.Context, coordinator kmsg.Requestor, member string) error {
 	request := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	request.Group, request.MemberID, request.MemberEpoch = r.id, member, -1
+	request.Group = r.id
+	request.MemberID = member
+	request.MemberEpoch = -1
 
 	resp, err := request.RequestWith(ctx, coordinator)
 	if err != nil {

@@ -59,7 +59,9 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 	}
 
 	name, kind := parts[1]+parts[3], parts[2]
-	otherGroup, read := e.competingGroup(topic), slices.Contains(e.committedTopics, topic)
+	otherGroup := e.competingGroup(topic)
+	hasLongerMatch := len(otherGroup) > len(e.id)
+	read := slices.Contains(e.committedTopics, topic)
 	used := read || slices.Contains(e.committedTopics, e.id+"-"+name+"-repartition")
 
 	switch {
@@ -67,9 +69,9 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 		return owned, ""
 	case read && kind == "changelog": // state is restored without commits
 		return foreign, "the application reads it as input"
-	case len(otherGroup) > len(e.id) && used: // the name and committed offsets conflict
+	case hasLongerMatch && used: // the name and committed offsets conflict
 		return ambiguous, ""
-	case len(otherGroup) > len(e.id):
+	case hasLongerMatch:
 		return foreign, "its name matches the internal topics of " + otherGroup
 	case used, generatedName.MatchString(name):
 		return owned, ""
@@ -82,8 +84,8 @@ func (e *ownershipEvidence) classifyTopic(topic string) (v ownership, reason str
 // competingGroup returns the longest other group ID that could own topic by name, or "".
 func (e *ownershipEvidence) competingGroup(topic string) (longest string) {
 	for _, id := range e.otherGroups {
-		if rest, begins := strings.CutPrefix(topic, id+"-"); begins && internalName.MatchString(rest) &&
-			len(id) > len(longest) {
+		rest, begins := strings.CutPrefix(topic, id+"-")
+		if begins && internalName.MatchString(rest) && len(id) > len(longest) {
 			longest = id
 		}
 	}

@@ -110,12 +110,12 @@ type resetPlan struct {
 }
 
 func (r *resetter) run(ctx context.Context) error {
-	p, err := r.buildPlan(ctx)
+	plan, err := r.buildPlan(ctx)
 	if err != nil {
 		return err
 	}
 
-	if err := r.removeMembers(ctx, p.group); err != nil {
+	if err := r.removeMembers(ctx, plan.group); err != nil {
 		return err
 	}
 
@@ -123,22 +123,22 @@ func (r *resetter) run(ctx context.Context) error {
 		fmt.Fprintln(r.Out,
 			"----Dry run displays the actions which will be performed when running Streams Reset Tool----")
 	}
-	fmt.Fprint(r.Out, p.report.String())
-	if len(p.offsets) > 0 {
-		if err := r.commitOffsets(ctx, p); err != nil {
+	fmt.Fprint(r.Out, plan.report.String())
+	if len(plan.offsets) > 0 {
+		if err := r.commitOffsets(ctx, plan); err != nil {
 			return err
 		}
 		fmt.Fprintln(r.Out, "Done.")
 	}
 
-	if err := r.deleteTopics(ctx, p.toDelete); err != nil {
+	if err := r.deleteTopics(ctx, plan.toDelete); err != nil {
 		return err
 	}
 	fmt.Fprintln(r.Out, "Done.")
 
-	if len(p.missing) > 0 {
+	if len(plan.missing) > 0 {
 		return cli.Failf("topic not found: %s; run `troupe topic list` to see existing topics",
-			cli.Sanitize(strings.Join(p.missing, ", ")))
+			cli.Sanitize(strings.Join(plan.missing, ", ")))
 	}
 	return nil
 }
@@ -151,12 +151,12 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	_, existing := listed[r.id]
 	delete(listed, r.id)
 
-	p := &resetPlan{}
-	if p.group, err = r.describeGroup(ctx, existing); err != nil {
+	plan := &resetPlan{}
+	if plan.group, err = r.describeGroup(ctx, existing); err != nil {
 		return nil, err
 	}
-	if len(p.group.Members) > 0 && !r.force {
-		return nil, r.activeGroupError(p.group)
+	if len(plan.group.Members) > 0 && !r.force {
+		return nil, r.activeGroupError(plan.group)
 	}
 
 	committed, err := r.Admin.FetchOffsets(ctx, r.id)
@@ -169,23 +169,23 @@ func (r *resetter) buildPlan(ctx context.Context) (*resetPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &ownershipEvidence{
+	evidence := &ownershipEvidence{
 		id:              r.id,
 		otherGroups:     listed.Groups(),
 		inputs:          slices.Concat(r.inputs, r.intermediate),
 		committedTopics: slices.Collect(maps.Keys(committed)),
 	}
-	e.addTopology(p.group.Topology)
-	if p.toDelete, err = r.topicsToDelete(e, topics.Names()); err != nil {
+	evidence.addTopology(plan.group.Topology)
+	if plan.toDelete, err = r.topicsToDelete(evidence, topics.Names()); err != nil {
 		return nil, err
 	}
 
-	r.printTopics(&p.report)
-	inputs := p.filterExisting(r.inputs, topics, "input", "Topic: ")
-	intermediate := slices.DeleteFunc(p.filterExisting(r.intermediate, topics, "intermediate", "Topic:"),
+	r.printTopics(&plan.report)
+	inputs := plan.filterExisting(r.inputs, topics, "input", "Topic: ")
+	intermediate := slices.DeleteFunc(plan.filterExisting(r.intermediate, topics, "intermediate", "Topic:"),
 		func(t string) bool { return slices.Contains(inputs, t) })
-	p.offsets, err = r.planOffsets(ctx, &p.report, p.group, inputs, intermediate)
-	return p, err
+	plan.offsets, err = r.planOffsets(ctx, &plan.report, plan.group, inputs, intermediate)
+	return plan, err
 }
 
 // printTopics prints the requested input and intermediate topics.
