@@ -148,11 +148,16 @@ func (r *resolver) resolve() *Config {
 	if len(r.unresolved) > 0 {
 		return c // The remaining checks combine settings and need all values.
 	}
+
 	v := r.values
+
+	// validateAll has reported the malformed values, so the parse errors are ignored below.
 	id, _ := strconv.ParseInt(v["node.id"], 10, 32)
 	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
 	r.checkCordonedDirs()
+
 	c.AdminToken, c.Insecure, c.Console = v["admin.token"], v["security.insecure"] == "true", v["console.enabled"]
+
 	if address := v["console.prometheus.url"]; address != "" {
 		c.Prometheus, _ = url.Parse(address)
 	}
@@ -160,6 +165,7 @@ func (r *resolver) resolve() *Config {
 	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed.operations"]
 	c.PeerTLS = PeerTLS{v["peer.tls.certificate"], v["peer.tls.ca"], v["peer.tls.stage"], v["ssl.key.password"]}
 	c.LogLevel, c.LogFormat = v["log.level"], v["log.format"]
+
 	c.DiskFreeBytes, _ = strconv.ParseInt(v["disk.free.min.bytes"], 10, 64)
 	c.DiskFreePercent, _ = strconv.ParseFloat(v["disk.free.min.percent"], 64)
 	c.DiskBallastBytes, _ = strconv.ParseInt(v["disk.ballast.bytes"], 10, 64)
@@ -171,11 +177,13 @@ func (r *resolver) resolve() *Config {
 	c.ScrubInterval, _ = time.ParseDuration(v["disk.scrub.interval"])
 	c.ScrubBytes, _ = strconv.ParseInt(v["disk.scrub.bytes.per.second"], 10, 64)
 	c.RebuildBytes, _ = strconv.ParseInt(v["rebuild.bytes.per.second"], 10, 64)
+
 	c.ShutdownTimeout, _ = time.ParseDuration(v["shutdown.timeout"])
 	c.Memory, _ = parseMemory(v["memory"])
 	if v["memory"] == "" {
 		c.Memory, _ = MemoryPerNode("", 1)
 	}
+
 	c.Telemetry = Telemetry{
 		AllowAnonymous: v["metrics.allow.anonymous"] == "true",
 		BufferTraces:   v["trace.buffer.enabled"] == "true",
@@ -185,9 +193,13 @@ func (r *resolver) resolve() *Config {
 	c.Telemetry.TraceRatio, _ = strconv.ParseFloat(v["trace.ratio"], 64)
 	c.Telemetry.OTLPProtocol = r.explicitValue("otlp.protocol")
 	c.Telemetry.MetricsInterval, _ = time.ParseDuration(r.explicitValue("otlp.metrics.interval"))
+
+	// The members come before the listeners, because the default hosts depend on whether the node
+	// has remote peers.
 	r.resolvePeers(c)
 	r.resolveJoin(c)
 	r.checkPeersConfigured(c)
+
 	r.resolveListeners(c)
 	if len(c.Listeners) > 0 {
 		r.resolveEndpoints(c)
@@ -202,6 +214,7 @@ func (r *resolver) resolveBrokerID() {
 	if !given {
 		return
 	}
+
 	if _, both := r.sources["node.id"]; !both {
 		r.values["node.id"], r.sources["node.id"] = r.values["broker.id"], old
 		r.templates["node.id"] = r.templates["broker.id"]
@@ -209,6 +222,7 @@ func (r *resolver) resolveBrokerID() {
 			r.unresolved["node.id"] = true
 		}
 	}
+
 	if len(r.unresolved) == 0 && r.values["node.id"] != r.values["broker.id"] {
 		r.addErrorf("%s: broker.id = %q conflicts with node.id (%s) = %q; remove broker.id",
 			old, r.printableValue("broker.id"), r.sourceOf("node.id"), r.printableValue("node.id"))
@@ -220,6 +234,7 @@ func (r *resolver) validateAll(c *Config) {
 		if r.unresolved[name] || configprovider.IsSetting(name) {
 			continue
 		}
+
 		s, known := Find(name)
 		check := s.validate
 		if !known || s.Kafka {
@@ -234,6 +249,7 @@ func (r *resolver) validateAll(c *Config) {
 		if check == nil {
 			continue
 		}
+
 		if err := check(r.values[name]); err != nil && isSecret(name) {
 			r.addErrorf("%s: %s has an invalid value", r.sourceOf(name), name)
 		} else if err != nil && r.templates[name] != "" {
@@ -271,6 +287,7 @@ func (r *resolver) resolvePeers(c *Config) {
 		}
 		c.Peers[id] = p
 	}
+
 	if _, in := c.Peers[c.NodeID]; len(c.Peers) > 0 && !in && r.values["join"] == "" {
 		r.addErrorf("%s: peers: node.id %d is not in the list; list all initial members including this "+
 			"node, or set join to add it to an existing cluster", r.sourceOf("peers"), c.NodeID)
@@ -281,6 +298,7 @@ func (r *resolver) resolveJoin(c *Config) {
 	if r.values["join"] == "" {
 		return
 	}
+
 	for addr := range strings.SplitSeq(r.values["join"], ",") {
 		addr = strings.TrimSpace(addr)
 		host, _, err := splitAddress(addr)
@@ -314,6 +332,7 @@ func parsePeer(item string) (int32, Peer, error) {
 	if !ok || err != nil || n < 0 {
 		return 0, Peer{}, fmt.Errorf("%q is not id@host:port[/bulkport]", item)
 	}
+
 	address, bulk, given := strings.Cut(address, "/")
 	host, port, err := splitAddress(address)
 	if err != nil {
@@ -322,12 +341,14 @@ func parsePeer(item string) (int32, Peer, error) {
 	if isWildcard(host) {
 		return 0, Peer{}, fmt.Errorf("%q must specify a reachable host, not a wildcard", item)
 	}
+
 	if !given {
 		bulk = strconv.Itoa(port + 2)
 	}
 	if _, _, err := splitAddress(bracketIPv6(host) + ":" + bulk); err != nil {
 		return 0, Peer{}, fmt.Errorf("%q: bulk %w", item, err)
 	}
+
 	b, _ := strconv.Atoi(bulk)
 	return int32(n), Peer{Control: joinHostPort(host, port), Bulk: joinHostPort(host, b)}, nil
 }
@@ -356,10 +377,12 @@ func (c *Config) advertisedHost(host string) string {
 	if !isWildcard(host) {
 		return host
 	}
+
 	peerAddrs := slices.Clone(c.Join)
 	for _, p := range c.Peers {
 		peerAddrs = append(peerAddrs, p.Control)
 	}
+
 	for _, address := range peerAddrs {
 		if !startup.IsLoopback(address) {
 			if name, err := os.Hostname(); err == nil {

@@ -21,6 +21,7 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 	if err := r.importProperties(file); err != nil {
 		return "", nil, fmt.Errorf("config file: %w", err)
 	}
+
 	r.expandAll(true)
 	r.moveHTTPPort(file)
 	needsPeers := r.discardControllers()
@@ -28,6 +29,7 @@ func Import(file string, known Catalog) (text string, todos []string, err error)
 	r.checkImportedSecurity(c, needsPeers)
 	r.warnUnused()
 	r.noteTwoReplicas()
+
 	if r.sources["data.dir"] != "" {
 		r.warnf("data.dir must be an empty directory, because Troupe cannot read Kafka's data files")
 	}
@@ -77,6 +79,7 @@ func (r *resolver) importProperties(file string) error {
 	p, err := loader.LoadBytes(data)
 	if err != nil {
 		r.addErrorf("%w; malformed escape sequences were copied literally, so check their values", err)
+
 		p, err = loader.LoadBytes(escapeSequence.ReplaceAllFunc(data, func(s []byte) []byte {
 			if string(s) == `\u` || string(s) == `\` {
 				return append([]byte(`\`), s...)
@@ -84,6 +87,7 @@ func (r *resolver) importProperties(file string) error {
 			return s
 		}))
 	}
+
 	if err == nil {
 		r.applyProperties(p.Map(), file)
 	}
@@ -109,6 +113,7 @@ func (r *resolver) importedValues() map[string]string {
 			values[name] = value
 		}
 	}
+
 	for name := range r.sources {
 		if name != "broker.id" && (r.catalog.Unused == nil || !r.catalog.Unused(name)) {
 			values[name] = r.values[name]
@@ -125,6 +130,7 @@ func (r *resolver) discardControllers() bool {
 		r.controllers == "" && r.properties["zookeeper.connect"] == "" && !unresolved {
 		return false
 	}
+
 	r.values["peers"], r.controllers = "", ""
 	r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
 	r.addErrorf("peers: list the initial brokers, including this one, as ID@HOST:CONTROL_PORT,… Troupe has no " +
@@ -140,9 +146,11 @@ func (r *resolver) moveHTTPPort(source string) {
 			c.Listeners = append(c.Listeners, Listener{Listen: joinHostPort(host, port)})
 		}
 	}
+
 	if len(c.Listeners) == 0 || r.values["http.listen"] != "" {
 		return
 	}
+
 	host, base, _ := splitAddress(c.Listeners[0].Listen)
 	if port := r.defaultPort(&c, host, base, 2); port != base+2 {
 		r.set("http.listen", joinHostPort(host, port), source)
@@ -157,10 +165,12 @@ func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
 			r.checkImportedMechanisms(name)
 		}
 	}
+
 	if strings.Contains(r.values["listeners"]+r.values["listener.security.protocol.map"], "SASL_") &&
 		r.values["sasl.jaas.file"] == "" {
 		r.warnf("if Kafka runs with -Djava.security.auth.login.config=FILE, set sasl.jaas.file to that file")
 	}
+
 	if r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true" &&
 		(needsPeers || r.values["peers"] != "" && len(c.AllListeners().InsecurePeers()) > 0) {
 		r.addErrorf("set peer.tls.certificate and peer.tls.ca (see troupe tls --help); Kafka's inter-broker " +

@@ -67,6 +67,7 @@ func (r *resolver) loadKafkaImage(s Sources) {
 	l := &imageLoader{
 		resolver: r, KafkaImage: *s.KafkaImage, pending: map[string]string{}, variables: map[string]string{},
 	}
+
 	l.readFile(s.File)
 	l.readVariables(s.Environ)
 	l.rejectUnreadProperties(s.File)
@@ -112,6 +113,7 @@ func (l *imageLoader) readFile(file string) {
 		l.addErrorf("config file: %w", err)
 		return
 	}
+
 	maps.Copy(l.pending, p.Map())
 }
 
@@ -176,6 +178,7 @@ func (l *imageLoader) setVariable(name, variable, value string) {
 	earlier := l.variables[name]
 	switch {
 	case earlier == "" || l.pending[name] == value:
+		// No variable conflicts with this one.
 	case configdef.IsSecurityName(name):
 		// The replaced image could have used either value, and one of them could be less secure.
 		l.addErrorf("%s and %s have different values: remove one of them", earlier, variable)
@@ -193,6 +196,7 @@ func (l *imageLoader) unescape(variable, value string) string {
 	if !strings.Contains(value, `\`) {
 		return value
 	}
+
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	p, err := loader.LoadBytes([]byte("value=" + value + "\n"))
 	if err != nil || p.Len() != 1 { // The error is omitted, because it can quote a password.
@@ -273,11 +277,13 @@ func (l *imageLoader) translateSecretFiles() {
 			l.replace(store+"filename", store+"location", path.Join("/", secretsDir, file))
 		}
 	}
+
 	for _, store := range []string{"ssl.keystore.", "ssl.truststore.", "ssl.key."} {
 		name := store + "credentials"
 		if l.pending[name] == "" {
 			continue
 		}
+
 		password, err := fs.ReadFile(l.Root, path.Join(secretsDir, l.pending[name]))
 		if err != nil { // The path is omitted, because the value can be a misplaced password.
 			l.addErrorf("%s must name a password file in /%s: %w", l.label(name), secretsDir, errors.Unwrap(err))
@@ -358,7 +364,9 @@ func (l *imageLoader) discardIneffective() {
 		}
 		delete(effective, name)
 	}
+
 	l.pending = effective
+
 	l.warnList("these security settings have no effect in Troupe", unused)
 	l.warnList("these names are not broker settings and have no effect", unknown)
 	l.warnList("other settings override these settings", overridden)
@@ -404,5 +412,6 @@ func (r *resolver) warnKafkaVariables(environ []string) {
 			ignored = append(ignored, variable)
 		}
 	}
+
 	r.warnList("ignoring Kafka's variables, which require the troupe-kafka image ("+kafkaImageGuide+")", ignored)
 }

@@ -39,6 +39,7 @@ func (l *imageLoader) checkRoles() {
 	id := strings.TrimSpace(cmp.Or(l.explicitValue("node.id"), l.values["broker.id"], l.values["node.id"]))
 	const combine = "Troupe has no dedicated controllers. Remove the controller containers, set " +
 		"KAFKA_PROCESS_ROLES=broker,controller on the brokers, and " + listVotersRemedy
+
 	switch {
 	case !slices.Contains(roles, "broker"):
 		l.addErrorf("%s lacks the broker role: %s", l.label("process.roles"), combine)
@@ -153,16 +154,19 @@ func (l *imageLoader) completeListeners() {
 			wildcards = append(wildcards, name+"://"+joinHostPort("", port))
 		}
 	}
+
 	listeners := splitList(l.explicitValue("listeners"))
 	if len(listeners) == 0 {
 		l.values["listeners"] = cmp.Or(strings.Join(wildcards, ","), "PLAINTEXT://:9092")
 	}
+
 	for _, item := range listeners {
 		if name, host, port, err := parseListener(item); err == nil && isWildcard(host) &&
 			!slices.Contains(names, name) {
 			advertised = append(advertised, name+"://"+joinHostPort(l.Hostname, port))
 		}
 	}
+
 	l.values["advertised.listeners"] = strings.Join(advertised, ",")
 }
 
@@ -170,6 +174,7 @@ func (l *imageLoader) completeListeners() {
 // listener becomes the control listener.
 func (l *imageLoader) assignEndpoints() {
 	l.setDefault("http.listen", imageHTTPAddress)
+
 	name, host, port := l.controllerListener()
 	if l.values["peers"]+l.values["join"] == "" {
 		host = "127.0.0.1" // A single node accepts no remote peer connections.
@@ -177,11 +182,13 @@ func (l *imageLoader) assignEndpoints() {
 	} else {
 		l.checkControllerSecurity(name)
 	}
+
 	if l.usesVoters() {
 		l.addBulkPorts()
 	} else if l.values["peers"] != "" {
 		return // The node's entry in peers determines its ports.
 	}
+
 	if port != 0 {
 		l.setDefault("control.listen", joinHostPort(host, port))
 		l.setDefault("bulk.listen", joinHostPort(host, port+imageBulkOffset))
@@ -215,6 +222,7 @@ func (l *imageLoader) checkControllerSecurity(listener string) {
 	if listener == "" {
 		listener, _, _ = strings.Cut(strings.TrimSpace(l.values["listeners"]), ":")
 	}
+
 	// As in Kafka, a controller listener without an entry uses PLAINTEXT.
 	protocol, _ := authn.ProtocolOf(listener, l.values["listener.security.protocol.map"])
 	if (protocol.TLS() || protocol.SASL()) && l.values["peer.tls.certificate"] == "" &&

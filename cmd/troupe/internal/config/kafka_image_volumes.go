@@ -69,6 +69,7 @@ func (l *imageLoader) resolveDataDir() {
 	l.setDefault("data.dir", l.defaultDataDir(mounts))
 	dir := l.values["data.dir"]
 	l.checkVolumes(mounts, dir)
+
 	if l.sources["data.dir"] != "" || l.catalog.isMember(dir) {
 		return
 	}
@@ -90,6 +91,7 @@ func (l *imageLoader) defaultDataDir(mounts []mount) string {
 			inVolume = append(inVolume, dir)
 		}
 	}
+
 	candidates := slices.Concat(mounted, inVolume, []string{imageVolume})
 	if i := slices.IndexFunc(candidates, l.catalog.isMember); i >= 0 {
 		return candidates[i]
@@ -100,11 +102,14 @@ func (l *imageLoader) defaultDataDir(mounts []mount) string {
 // checkVolumes reports each volume that seems intended for the data, but does not store dir.
 func (l *imageLoader) checkVolumes(mounts []mount, dir string) {
 	used := mountOf(mounts, dir)
+
 	// Without a setting, a volume above imageVolume is intended for the data even if dir is in /tmp.
 	hidden := used.implicit || l.sources["data.dir"] == "" && used.dir != dir && mountOf(mounts, imageVolume).implicit
+
 	for _, m := range mounts {
 		switch {
 		case m == used || !m.isVolume():
+			// Only unused volumes are reported.
 		case hidden && m.contains(imageVolume) && !l.catalog.isMember(dir):
 			l.addErrorf("the volume on %s would store no data, because the image's anonymous volume hides %[2]s: "+
 				"mount the volume on %[2]s, or set KAFKA_LOG_DIRS to another directory in it", m.dir, imageVolume)

@@ -54,6 +54,7 @@ type Sources struct {
 // problem per line.
 func Load(s Sources) (*Config, error) {
 	r := newResolver(s)
+
 	environ := s.Environ
 	if s.KafkaImage != nil {
 		environ = slices.DeleteFunc(slices.Clone(environ), needsTranslation) // loadKafkaImage reads them.
@@ -63,6 +64,7 @@ func Load(s Sources) (*Config, error) {
 		r.set(name, s.Flags[name], "flag --"+name)
 	}
 	r.loadSetFlags(s.Set)
+
 	// The file has the lowest precedence, but is read last because its translation may need
 	// providers that the other sources declare.
 	if s.File != "" && !isProperties(s.File) {
@@ -76,14 +78,17 @@ func Load(s Sources) (*Config, error) {
 			r.loadProperties(s.File)
 		}
 	}
+
 	r.expandAll(s.KeepPlaceholders)
 	c := r.resolve()
 	c.KafkaImage = s.KafkaImage != nil
 	c.WarnInsecure = c.KafkaImage && r.sources["security.insecure"] == ""
+
 	r.checkKafkaData(c.DataDir)
 	r.checkAdminToken(s.File)
 	r.checkListenerPrefixes()
 	r.warnUnused()
+
 	c.Warnings = r.warnings
 	c.Harmless = r.harmless
 	if len(r.errs) > 0 {
@@ -101,6 +106,7 @@ func newResolver(s Sources) *resolver {
 	if s.KeepPlaceholders {
 		r.providerEnviron = os.Environ() // Only translatedSettings use it.
 	}
+
 	for _, d := range Settings {
 		if !d.Kafka {
 			r.values[d.Name] = d.Default
@@ -180,11 +186,13 @@ func (r *resolver) loadYAML(path string) {
 		r.addErrorf("config file: %w", err)
 		return
 	}
+
 	var doc map[string]any
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		r.addErrorf("%s: %w", path, err)
 		return
 	}
+
 	flat := map[string]string{}
 	flatten(flat, "", doc)
 	for _, name := range sortedKeys(flat) {
@@ -231,17 +239,21 @@ func (r *resolver) loadEnviron(environ []string) {
 	for _, s := range Settings {
 		names[s.Env()] = s.Name
 	}
+
 	for _, e := range environ {
 		variable, value, _ := strings.Cut(e, "=")
 		if !strings.HasPrefix(variable, "TROUPE_") || strings.HasPrefix(variable, "TROUPE_X_") {
 			continue
 		}
+
 		name, ok := names[variable]
 		if !ok {
 			name = strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(variable, "TROUPE_")), "_", ".")
 		}
+
 		switch {
 		case name == "":
+			// The variable is not a node setting.
 		case !r.isKnown(name) && resemblesSecuritySetting(name) && !serviceVariable.MatchString(variable):
 			r.rejectSecuritySetting(name, "variable "+variable)
 		case !r.isKnown(name):
@@ -279,6 +291,7 @@ func suggestSetting(name string) string {
 	for _, s := range Settings {
 		names = append(names, s.Name)
 	}
+
 	best := suggest.Closest(name, names)
 	if best == "" {
 		return "; run troupe server --help to list the settings"

@@ -29,6 +29,7 @@ func parseMemory(v string) (int64, error) {
 			number, shift = rest, s
 		}
 	}
+
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt64>>shift {
 		return 0, errors.New("must be an integer number of bytes with an optional KiB, MiB, GiB or TiB suffix")

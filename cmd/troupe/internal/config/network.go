@@ -24,6 +24,7 @@ func (r *resolver) resolveListeners(c *Config) {
 			r.addErrorf("%s: listeners: %w", r.sourceOf("listeners"), err)
 			continue
 		}
+
 		l := Listener{
 			Name:           name,
 			Listen:         joinHostPort(host, port),
@@ -34,6 +35,7 @@ func (r *resolver) resolveListeners(c *Config) {
 			l.AdvertisedHost, l.AdvertisedPort = a.AdvertisedHost, a.AdvertisedPort
 			delete(advertised, name)
 		}
+
 		for _, other := range c.Listeners {
 			if other.Name == name || other.Listen == l.Listen {
 				r.addErrorf("%s: listeners: %q duplicates another listener's name or address",
@@ -42,6 +44,7 @@ func (r *resolver) resolveListeners(c *Config) {
 		}
 		c.Listeners = append(c.Listeners, l)
 	}
+
 	for name := range advertised {
 		r.addErrorf("%s: advertised.listeners: %s is not defined in listeners",
 			r.sourceOf("advertised.listeners"), name)
@@ -75,17 +78,20 @@ func (r *resolver) resolveEndpoints(c *Config) {
 	if isWildcard(host) && c.isSingleNode() {
 		peerHost = "127.0.0.1" // A single node accepts no remote peer connections.
 	}
+
 	self := c.Peers[c.NodeID]
 	c.ControlListen, c.ControlAdvertised = r.resolvePeerEndpoint(c, "control", peerHost,
 		r.defaultPort(c, peerHost, port, 1), self.Control)
 	c.BulkListen, c.BulkAdvertised = r.resolvePeerEndpoint(c, "bulk", peerHost,
 		r.defaultPort(c, peerHost, port, 3), self.Bulk)
+
 	c.HTTPListen, c.HTTPS = r.resolveHTTPAddress("http.listen",
 		joinHostPort(host, r.defaultPort(c, host, port, 2)))
 	if s := &c.RegistryServer; r.values["schema.registry.listen"] != "" {
 		s.Listen, s.HTTPS = r.resolveHTTPAddress("schema.registry.listen", joinHostPort(host, defaultRegistryPort))
 		s.AdvertisedURL = r.values["schema.registry.advertised.url"]
 	}
+
 	r.checkPortConflicts(c)
 }
 
@@ -104,6 +110,7 @@ func (r *resolver) defaultPort(c *Config, host string, base, offset int) int {
 	if !slices.ContainsFunc(used, conflicts) {
 		return port
 	}
+
 	for _, name := range []string{"control.listen", "bulk.listen", "http.listen", "schema.registry.listen"} {
 		address, _ := cutHTTPScheme(r.values[name])
 		used = append(used, address)
@@ -140,6 +147,7 @@ func (r *resolver) resolvePeerEndpoint(
 	if peer != "" { // By default, listen on the port that peers dial.
 		_, port, _ = splitAddress(peer)
 	}
+
 	listen, ok := r.resolveAddress(kind+".listen", joinHostPort(host, port))
 	switch {
 	case peer == "" && ok:
@@ -153,12 +161,13 @@ func (r *resolver) resolvePeerEndpoint(
 }
 
 // resolveAddress returns the named address setting, or def if it is unset, and reports whether the
-// resolveAddress is valid.
+// address is valid.
 func (r *resolver) resolveAddress(name, def string) (string, bool) {
 	derived := r.values[name] == ""
 	if derived {
 		r.values[name] = def
 	}
+
 	_, _, err := splitAddress(r.values[name])
 	switch {
 	case err != nil && derived:
@@ -179,6 +188,7 @@ func (r *resolver) checkPortConflicts(c *Config) {
 	for _, l := range c.Listeners {
 		bindings = append(bindings, binding{"listeners", l.Listen})
 	}
+
 	for i, one := range bindings {
 		for _, other := range bindings[i+1:] {
 			if one.setting != other.setting && addressesConflict(one.address, other.address) {

@@ -25,6 +25,7 @@ func (r *resolver) expand(name, text, where string) (string, bool) {
 	if !r.openProviders() {
 		return "", false
 	}
+
 	resolved, err := r.providers.Resolve(text)
 	if err != nil {
 		r.addErrorf("%s: %s: %w", where, name, err)
@@ -40,6 +41,7 @@ func (r *resolver) expandAll(keep bool) {
 		if name != "data.dir" { // Trimming would move an existing node to an empty directory.
 			text = configdef.Trim(text)
 		}
+
 		if configdef.Placeholder.MatchString(text) {
 			r.templates[name] = text
 			ok := false
@@ -50,6 +52,7 @@ func (r *resolver) expandAll(keep bool) {
 				r.unresolved[name] = true
 			}
 		}
+
 		if s, _ := Find(name); s.ignoreCase {
 			text = strings.ToLower(text)
 		}
@@ -72,6 +75,7 @@ func (r *resolver) expandTranslated(values map[string]string, path string) {
 			r.setFromFile(name, values[name], path)
 		}
 	}
+
 	for _, name := range translatedSettings {
 		if !configdef.Placeholder.MatchString(values[name]) {
 			continue
@@ -79,6 +83,7 @@ func (r *resolver) expandTranslated(values map[string]string, path string) {
 		if _, native := Find(name); native && r.sources[name] != "" {
 			continue // A flag or variable overrides it.
 		}
+
 		var ok bool
 		if values[name], ok = r.expand(name, values[name], path); !ok {
 			r.unresolved[name] = true

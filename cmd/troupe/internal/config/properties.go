@@ -31,6 +31,7 @@ func (r *resolver) applyProperties(values map[string]string, path string) {
 	r.expandTranslated(values, path)
 	r.properties = maps.Clone(values)
 	r.translateKafkaSettings(values, path)
+
 	var unused []string
 	for _, name := range sortedKeys(values) {
 		if r.isKnown(name) {
@@ -53,6 +54,7 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 		delete(values, name)
 		return v
 	}
+
 	dirs, dir := take("log.dirs"), take("log.dir")
 	if dirs == "" {
 		dirs = dir
@@ -62,18 +64,21 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 	} else if len(all) == 1 && values["data.dir"] == "" {
 		values["data.dir"] = all[0]
 	}
+
 	controllers := toUpperAll(splitList(take("controller.listener.names")))
 	for _, name := range []string{"listeners", "advertised.listeners"} {
 		if v, ok := values[name]; ok {
 			values[name] = strings.Join(withoutListeners(splitList(v), controllers), ",")
 		}
 	}
+
 	voters, servers, roles :=
 		take("controller.quorum.voters"), take("controller.quorum.bootstrap.servers"), take("process.roles")
 	r.translateQuorumVoters(values, voters, path)
 	if roles != "" && !slices.Contains(splitList(roles), "broker") {
 		values["process.roles"] = roles // Validation rejects it.
 	}
+
 	// Every Troupe node is both broker and controller. A broker-only role or multiple controllers
 	// therefore imply a multi-node cluster.
 	if brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller"); brokerOnly ||
@@ -87,6 +92,7 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 func (r *resolver) checkLogDirs() {
 	switch source := r.sources["log.dirs"]; {
 	case source == "":
+		// The setting is absent, or was translated to data.dir.
 	case r.sources["data.dir"] != "":
 		r.warnf("%s: log.dirs has no effect: data.dir is the only data directory", source)
 	default:

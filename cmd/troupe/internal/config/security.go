@@ -21,6 +21,7 @@ func resemblesSecuritySetting(name string) bool {
 	near := func(known string) bool {
 		return configdef.IsSecurityName(known) && suggest.EditDistance(name, known) <= maxTypos
 	}
+
 	return configdef.IsSecurityName(name) ||
 		slices.ContainsFunc(Settings, func(s Setting) bool { return near(s.Name) }) ||
 		slices.ContainsFunc(configdef.BrokerSettings, func(s configdef.Setting) bool { return near(s.Name) })
@@ -47,6 +48,7 @@ func (r *resolver) checkListenerPrefixes() {
 	if r.unresolved["listeners"] || r.unresolved[protocolMap] {
 		return
 	}
+
 	listeners := splitList(r.values["listeners"])
 	for _, name := range sortedKeys(r.sources) {
 		if err := startup.CheckListenerPrefix(name, listeners, r.values[protocolMap]); err != nil {

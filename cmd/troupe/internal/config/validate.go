@@ -101,6 +101,7 @@ func validatePercent(v string) error {
 }
 
 func validateRatio(v string) error {
+	// The range check is negated so that it also rejects NaN.
 	if f, err := strconv.ParseFloat(v, 64); err != nil || !(f >= 0 && f <= 1) {
 		return errors.New("must be a number from 0 to 1")
 	}
@@ -117,6 +118,7 @@ func splitAddress(v string) (host string, port int, err error) {
 	if _, err := netip.ParseAddr(host); strings.Contains(host, ":") && err != nil {
 		return "", 0, fmt.Errorf("%q: invalid IPv6 address %q", v, host)
 	}
+
 	port, err = strconv.Atoi(p)
 	if err != nil || port < 1 || port > 65535 {
 		return "", 0, fmt.Errorf("port of %q must be 1 to 65535", v)

@@ -43,6 +43,7 @@ func New(settings map[string]string, environ []string) (Set, error) {
 		unused[name] = true
 	}
 	delete(unused, listSetting)
+
 	set := Set{make(map[string]provider)}
 	for _, alias := range configdef.List(settings[listSetting]) {
 		prefix := listSetting + "." + alias
@@ -56,6 +57,7 @@ func New(settings map[string]string, environ []string) (Set, error) {
 		}
 		set.byAlias[alias] = p
 	}
+
 	if len(unused) > 0 {
 		return Set{}, fmt.Errorf("%s: unknown parameter, or the provider is not listed in %s",
 			strings.Join(slices.Sorted(maps.Keys(unused)), ", "), listSetting)
@@ -96,6 +98,7 @@ func (s Set) Resolve(text string) (string, error) {
 			errs = append(errs, errors.New("unresolved placeholder: declare its provider in "+listSetting))
 			return ""
 		}
+
 		value, err := lookup(parts[2], parts[3])
 		if err != nil {
 			errs = append(errs, fmt.Errorf("unresolved placeholder %s: %w", placeholder, err))
@@ -105,6 +108,7 @@ func (s Set) Resolve(text string) (string, error) {
 	if len(errs) > 0 {
 		return "", errs[0]
 	}
+
 	if configdef.Placeholder.MatchString(resolved) {
 		return "", errors.New("the resolved value contains another placeholder; nesting is not supported")
 	}
@@ -118,6 +122,7 @@ func ResolveAll(settings map[string]string, environ []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if IsSetting(name) {
 			delete(settings, name)

@@ -22,6 +22,7 @@ func newEnvProvider(environ []string, pattern string) (provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid allowlist.pattern: %w", err)
 	}
+
 	return func(path, key string) (string, error) {
 		if path != "" {
 			return "", errors.New("the environment provider does not accept a path")
@@ -29,6 +30,7 @@ func newEnvProvider(environ []string, pattern string) (provider, error) {
 		if !allowed.MatchString(key) {
 			return "", errors.New("the variable name does not match allowlist.pattern")
 		}
+
 		for _, entry := range environ {
 			if name, value, _ := strings.Cut(entry, "="); name == key {
 				return value, nil
@@ -46,6 +48,7 @@ func parseAllowedPaths(list string) (allowed allowedPaths, err error) {
 	if list == "" {
 		return nil, nil
 	}
+
 	for path := range strings.SplitSeq(list, ",") {
 		path = strings.TrimSpace(path)
 		if !filepath.IsAbs(path) {
@@ -71,15 +74,18 @@ func (a allowedPaths) readProperty(path, key string) (string, error) {
 	if path == "" {
 		return "", errors.New("expected ${provider:file:key}")
 	}
+
 	data, err := a.readFile(path)
 	if err != nil {
 		return "", err
 	}
+
 	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(data)
 	if err != nil {
 		// The parser's error may quote the file contents.
 		return "", errors.New("the file is not in Java properties format")
 	}
+
 	value, ok := p.Get(key)
 	if !ok {
 		return "", errors.New("the key does not exist in the file")
@@ -101,21 +107,27 @@ func (a allowedPaths) readFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Symbolic links are resolved before the check, because a link in an allowed directory can
+	// point outside it.
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
 	}
 	if !a.contains(path) {
 		return nil, fmt.Errorf("%s is outside allowed.paths", path)
 	}
+
 	// Opening a named pipe could block indefinitely.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("%s exceeds the maximum size of %d bytes", path, maxFileBytes)
