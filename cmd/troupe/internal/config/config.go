@@ -128,8 +128,11 @@ func (c *Config) NonDefaultSettings() string {
 	var pairs []string
 	for _, name := range sortedKeys(c.effective) {
 		value := c.effective[name]
-		switch s, native := Find(name); {
-		case native && !s.Kafka && value == s.Default:
+		s, native := Find(name)
+		isDefault := native && !s.Kafka && value == s.Default
+		switch {
+		case isDefault:
+			// Only the differences are listed.
 		case isSecret(name):
 			pairs = append(pairs, name+"=[redacted]")
 		default:
@@ -153,18 +156,29 @@ func (r *resolver) resolve() *Config {
 
 	// validateAll has reported the malformed values, so the parse errors are ignored below.
 	id, _ := strconv.ParseInt(v["node.id"], 10, 32)
-	c.NodeID, c.DataDir, c.Rack = int32(id), v["data.dir"], v["broker.rack"]
+	c.NodeID = int32(id)
+	c.DataDir = v["data.dir"]
+	c.Rack = v["broker.rack"]
 	r.checkCordonedDirs()
 
-	c.AdminToken, c.Insecure, c.Console = v["admin.token"], v["security.insecure"] == "true", v["console.enabled"]
+	c.AdminToken = v["admin.token"]
+	c.Insecure = v["security.insecure"] == "true"
+	c.Console = v["console.enabled"]
 
 	if address := v["console.prometheus.url"]; address != "" {
 		c.Prometheus, _ = url.Parse(address)
 	}
-	c.Registry = Registry{v["schema.registry.url"], v["schema.registry.basic.auth.user.info"]}
-	c.AuditLog, c.AuditAllowed = v["audit.log"], v["audit.allowed.operations"]
-	c.PeerTLS = PeerTLS{v["peer.tls.certificate"], v["peer.tls.ca"], v["peer.tls.stage"], v["ssl.key.password"]}
-	c.LogLevel, c.LogFormat = v["log.level"], v["log.format"]
+	c.Registry = Registry{URL: v["schema.registry.url"], UserInfo: v["schema.registry.basic.auth.user.info"]}
+	c.AuditLog = v["audit.log"]
+	c.AuditAllowed = v["audit.allowed.operations"]
+	c.PeerTLS = PeerTLS{
+		Certificate: v["peer.tls.certificate"],
+		CAFile:      v["peer.tls.ca"],
+		Stage:       v["peer.tls.stage"],
+		KeyPassword: v["ssl.key.password"],
+	}
+	c.LogLevel = v["log.level"]
+	c.LogFormat = v["log.format"]
 
 	c.DiskFreeBytes, _ = strconv.ParseInt(v["disk.free.min.bytes"], 10, 64)
 	c.DiskFreePercent, _ = strconv.ParseFloat(v["disk.free.min.percent"], 64)
@@ -216,7 +230,8 @@ func (r *resolver) resolveBrokerID() {
 	}
 
 	if _, both := r.sources["node.id"]; !both {
-		r.values["node.id"], r.sources["node.id"] = r.values["broker.id"], old
+		r.values["node.id"] = r.values["broker.id"]
+		r.sources["node.id"] = old
 		r.templates["node.id"] = r.templates["broker.id"]
 		if r.unresolved["broker.id"] {
 			r.unresolved["node.id"] = true

@@ -126,12 +126,14 @@ func (r *resolver) importedValues() map[string]string {
 // that case, it removes any dedicated controllers from peers.
 func (r *resolver) discardControllers() bool {
 	unresolved := r.unresolved["controller.quorum.voters"] || r.unresolved["controller.quorum.bootstrap.servers"]
-	if r.properties["peers"]+r.properties["join"] != "" ||
-		r.controllers == "" && r.properties["zookeeper.connect"] == "" && !unresolved {
+	hasMembers := r.properties["peers"]+r.properties["join"] != ""
+	describesCluster := r.controllers != "" || r.properties["zookeeper.connect"] != "" || unresolved
+	if hasMembers || !describesCluster {
 		return false
 	}
 
-	r.values["peers"], r.controllers = "", ""
+	r.values["peers"] = ""
+	r.controllers = ""
 	r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return strings.HasSuffix(w, votersAsPeers) })
 	r.addErrorf("peers: list the initial brokers, including this one, as ID@HOST:CONTROL_PORT,… Troupe has no " +
 		"dedicated controllers or ZooKeeper. For a single node, remove the setting")
@@ -166,13 +168,14 @@ func (r *resolver) checkImportedSecurity(c *Config, needsPeers bool) {
 		}
 	}
 
-	if strings.Contains(r.values["listeners"]+r.values["listener.security.protocol.map"], "SASL_") &&
-		r.values["sasl.jaas.file"] == "" {
+	usesSASL := strings.Contains(r.values["listeners"]+r.values["listener.security.protocol.map"], "SASL_")
+	if usesSASL && r.values["sasl.jaas.file"] == "" {
 		r.warnf("if Kafka runs with -Djava.security.auth.login.config=FILE, set sasl.jaas.file to that file")
 	}
 
-	if r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true" &&
-		(needsPeers || r.values["peers"] != "" && len(c.AllListeners().InsecurePeers()) > 0) {
+	lacksPeerTLS := r.values["peer.tls.certificate"] == "" && r.values["security.insecure"] != "true"
+	hasInsecurePeers := r.values["peers"] != "" && len(c.AllListeners().InsecurePeers()) > 0
+	if lacksPeerTLS && (needsPeers || hasInsecurePeers) {
 		r.addErrorf("set peer.tls.certificate and peer.tls.ca (see troupe tls --help); Kafka's inter-broker " +
 			"security settings do not apply to connections between nodes")
 	}

@@ -216,7 +216,8 @@ func (l *imageLoader) replace(from, to, value string) {
 		l.warnf("%s overrides %s", l.label(from), l.label(to))
 	}
 	delete(l.pending, from)
-	l.pending[to], l.variables[to] = value, l.label(from)
+	l.pending[to] = value
+	l.variables[to] = l.label(from)
 }
 
 // setDefault changes the value of a setting unless a source has set it.
@@ -341,7 +342,8 @@ func (l *imageLoader) discardIneffective() {
 	effective := maps.Clone(l.pending)
 	for _, name := range sortedKeys(l.pending) {
 		// Troupe's own settings need its prefix, because Kafka ignores variables such as KAFKA_LOG_LEVEL.
-		known := l.catalog.isKnown(name) || configprovider.IsSetting(name) || l.variables[name] == "" && l.isKnown(name)
+		isKnownInFile := l.variables[name] == "" && l.isKnown(name)
+		known := l.catalog.isKnown(name) || configprovider.IsSetting(name) || isKnownInFile
 		switch {
 		case l.isOverridden(name):
 			overridden = append(overridden, l.label(name))
@@ -374,7 +376,8 @@ func (l *imageLoader) discardIneffective() {
 
 // isOverridden reports whether another source or setting takes precedence over a pending setting.
 func (l *imageLoader) isOverridden(name string) bool {
-	hasDataDir := l.sources["data.dir"] != "" || l.pending["data.dir"] != "" && l.variables["data.dir"] == ""
+	dataDirInFile := l.pending["data.dir"] != "" && l.variables["data.dir"] == ""
+	hasDataDir := l.sources["data.dir"] != "" || dataDirInFile
 	switch name {
 	case "log.dirs":
 		return hasDataDir
@@ -391,9 +394,9 @@ func (l *imageLoader) isUnused(name string) bool {
 	forController := slices.ContainsFunc(splitList(l.pending["controller.listener.names"]), func(listener string) bool {
 		return strings.HasPrefix(name, configdef.ListenerPrefix(listener))
 	})
-	return forController || slices.Contains(clientSettings, name) ||
-		l.catalog.Unused != nil && l.catalog.Unused(name) ||
-		name == "metadata.log.dir" && l.pending[name] == l.pending["log.dirs"]
+	isIgnored := l.catalog.Unused != nil && l.catalog.Unused(name)
+	repeatsLogDirs := name == "metadata.log.dir" && l.pending[name] == l.pending["log.dirs"]
+	return forController || slices.Contains(clientSettings, name) || isIgnored || repeatsLogDirs
 }
 
 func (r *resolver) warnList(text string, names []string) {

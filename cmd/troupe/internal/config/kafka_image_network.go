@@ -40,10 +40,11 @@ func (l *imageLoader) checkRoles() {
 	const combine = "Troupe has no dedicated controllers. Remove the controller containers, set " +
 		"KAFKA_PROCESS_ROLES=broker,controller on the brokers, and " + listVotersRemedy
 
+	hasExplicitPeers := l.values["peers"] != "" && !l.usesVoters()
 	switch {
 	case !slices.Contains(roles, "broker"):
 		l.addErrorf("%s lacks the broker role: %s", l.label("process.roles"), combine)
-	case l.values["join"] != "" || l.values["peers"] != "" && !l.usesVoters():
+	case l.values["join"] != "" || hasExplicitPeers:
 		if len(voters)+len(servers) > 0 && !l.usesVoters() {
 			l.warnf("peers or join overrides KAFKA_CONTROLLER_QUORUM_VOTERS and " +
 				"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS")
@@ -103,8 +104,9 @@ func (l *imageLoader) usesVoters() bool {
 func (l *imageLoader) isOnlyServer(servers []string) bool {
 	host, port, _ := splitAddress(servers[0])
 	_, _, ownPort := l.controllerListener()
-	return len(servers) == 1 && port == ownPort && (startup.IsLoopback(servers[0]) || host == l.Hostname ||
-		strings.Contains(l.properties["listeners"]+l.properties["advertised.listeners"], "://"+host+":"))
+	isListed := strings.Contains(l.properties["listeners"]+l.properties["advertised.listeners"], "://"+host+":")
+	isOwnHost := startup.IsLoopback(servers[0]) || host == l.Hostname || isListed
+	return len(servers) == 1 && port == ownPort && isOwnHost
 }
 
 // controllerListener returns the first controller listener. port is 0 if the node has none.
@@ -161,8 +163,8 @@ func (l *imageLoader) completeListeners() {
 	}
 
 	for _, item := range listeners {
-		if name, host, port, err := parseListener(item); err == nil && isWildcard(host) &&
-			!slices.Contains(names, name) {
+		name, host, port, err := parseListener(item)
+		if err == nil && isWildcard(host) && !slices.Contains(names, name) {
 			advertised = append(advertised, name+"://"+joinHostPort(l.Hostname, port))
 		}
 	}
@@ -225,8 +227,9 @@ func (l *imageLoader) checkControllerSecurity(listener string) {
 
 	// As in Kafka, a controller listener without an entry uses PLAINTEXT.
 	protocol, _ := authn.ProtocolOf(listener, l.values["listener.security.protocol.map"])
-	if (protocol.TLS() || protocol.SASL()) && l.values["peer.tls.certificate"] == "" &&
-		!strings.EqualFold(l.values["security.insecure"], "true") {
+	isSecured := protocol.TLS() || protocol.SASL()
+	allowsInsecure := strings.EqualFold(l.values["security.insecure"], "true")
+	if isSecured && l.values["peer.tls.certificate"] == "" && !allowsInsecure {
 		l.addErrorf("listener %s uses %s, but Troupe nodes authenticate each other with their own certificates: set "+
 			"TROUPE_PEER_TLS_CERTIFICATE and TROUPE_PEER_TLS_CA (see troupe tls --help), or allow unauthenticated "+
 			"peers with TROUPE_SECURITY_INSECURE=true", listener, protocol)

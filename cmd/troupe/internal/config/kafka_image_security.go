@@ -77,7 +77,8 @@ func (l *imageLoader) rejectSecurityRequests(environ []string) {
 	const providers = "confluent.authorizer.access.rule.providers"
 	hasAuthorizer := l.pending["authorizer.class.name"] != "" || l.values["authorizer.class.name"] != ""
 	isUnenforced := func(provider string) bool {
-		return !hasAuthorizer || provider != "ZK_ACL" && provider != "KRAFT_ACL"
+		providesACLs := provider == "ZK_ACL" || provider == "KRAFT_ACL"
+		return !hasAuthorizer || !providesACLs
 	}
 	if slices.ContainsFunc(splitList(l.pending[providers]), isUnenforced) {
 		reject(l.label(providers), "use ACLs with KAFKA_AUTHORIZER_CLASS_NAME")

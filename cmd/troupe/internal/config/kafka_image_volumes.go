@@ -104,7 +104,8 @@ func (l *imageLoader) checkVolumes(mounts []mount, dir string) {
 	used := mountOf(mounts, dir)
 
 	// Without a setting, a volume above imageVolume is intended for the data even if dir is in /tmp.
-	hidden := used.implicit || l.sources["data.dir"] == "" && used.dir != dir && mountOf(mounts, imageVolume).implicit
+	isUnmountedDefault := l.sources["data.dir"] == "" && used.dir != dir
+	hidden := used.implicit || (isUnmountedDefault && mountOf(mounts, imageVolume).implicit)
 
 	for _, m := range mounts {
 		switch {

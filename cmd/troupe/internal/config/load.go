@@ -162,7 +162,8 @@ func (r *resolver) set(name, value, source string) {
 		r.addErrorf("%s: unknown setting %q%s", source, name, suggestSetting(name))
 		return
 	}
-	r.values[name], r.sources[name] = value, source
+	r.values[name] = value
+	r.sources[name] = source
 }
 
 // explicitValue returns the value of a setting, or "" if no source sets it.

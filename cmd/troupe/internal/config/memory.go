@@ -23,10 +23,12 @@ func validateMemory(v string) error {
 
 // parseMemory parses a size in bytes with an optional binary unit suffix.
 func parseMemory(v string) (int64, error) {
-	number, shift := v, 0
+	number := v
+	shift := 0
 	for unit, s := range map[string]int{"KiB": 10, "MiB": 20, "GiB": 30, "TiB": 40} {
 		if rest, ok := strings.CutSuffix(v, unit); ok {
-			number, shift = rest, s
+			number = rest
+			shift = s
 		}
 	}
 

@@ -32,7 +32,8 @@ func (r *resolver) resolveListeners(c *Config) {
 			AdvertisedPort: int32(port),
 		}
 		if a, ok := advertised[name]; ok {
-			l.AdvertisedHost, l.AdvertisedPort = a.AdvertisedHost, a.AdvertisedPort
+			l.AdvertisedHost = a.AdvertisedHost
+			l.AdvertisedPort = a.AdvertisedPort
 			delete(advertised, name)
 		}
 
@@ -182,11 +183,13 @@ func (r *resolver) resolveAddress(name, def string) (string, bool) {
 func (r *resolver) checkPortConflicts(c *Config) {
 	type binding struct{ setting, address string }
 	bindings := []binding{
-		{"control.listen", c.ControlListen}, {"bulk.listen", c.BulkListen}, {"http.listen", c.HTTPListen},
-		{"schema.registry.listen", c.RegistryServer.Listen},
+		{setting: "control.listen", address: c.ControlListen},
+		{setting: "bulk.listen", address: c.BulkListen},
+		{setting: "http.listen", address: c.HTTPListen},
+		{setting: "schema.registry.listen", address: c.RegistryServer.Listen},
 	}
 	for _, l := range c.Listeners {
-		bindings = append(bindings, binding{"listeners", l.Listen})
+		bindings = append(bindings, binding{setting: "listeners", address: l.Listen})
 	}
 
 	for i, one := range bindings {
@@ -203,5 +206,6 @@ func (r *resolver) checkPortConflicts(c *Config) {
 func addressesConflict(a, b string) bool {
 	aHost, aPort, aErr := splitAddress(a)
 	bHost, bPort, bErr := splitAddress(b)
-	return aErr == nil && bErr == nil && aPort == bPort && (aHost == bHost || isWildcard(aHost) || isWildcard(bHost))
+	hostsOverlap := aHost == bHost || isWildcard(aHost) || isWildcard(bHost)
+	return aErr == nil && bErr == nil && aPort == bPort && hostsOverlap
 }

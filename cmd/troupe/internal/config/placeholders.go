@@ -12,7 +12,8 @@ import (
 func (r *resolver) openProviders() bool {
 	if r.providers == nil {
 		set, err := configprovider.New(r.values, r.providerEnviron)
-		r.providers, r.providersValid = &set, err == nil
+		r.providers = &set
+		r.providersValid = err == nil
 		if err != nil {
 			r.addErrorf("%w", err)
 		}
@@ -84,8 +85,9 @@ func (r *resolver) expandTranslated(values map[string]string, path string) {
 			continue // A flag or variable overrides it.
 		}
 
-		var ok bool
-		if values[name], ok = r.expand(name, values[name], path); !ok {
+		resolved, ok := r.expand(name, values[name], path)
+		values[name] = resolved
+		if !ok {
 			r.unresolved[name] = true
 		}
 	}

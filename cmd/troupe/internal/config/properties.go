@@ -55,7 +55,8 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 		return v
 	}
 
-	dirs, dir := take("log.dirs"), take("log.dir")
+	dirs := take("log.dirs")
+	dir := take("log.dir")
 	if dirs == "" {
 		dirs = dir
 	}
@@ -72,8 +73,9 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 		}
 	}
 
-	voters, servers, roles :=
-		take("controller.quorum.voters"), take("controller.quorum.bootstrap.servers"), take("process.roles")
+	voters := take("controller.quorum.voters")
+	servers := take("controller.quorum.bootstrap.servers")
+	roles := take("process.roles")
 	r.translateQuorumVoters(values, voters, path)
 	if roles != "" && !slices.Contains(splitList(roles), "broker") {
 		values["process.roles"] = roles // Validation rejects it.
@@ -81,8 +83,8 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 
 	// Every Troupe node is both broker and controller. A broker-only role or multiple controllers
 	// therefore imply a multi-node cluster.
-	if brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller"); brokerOnly ||
-		len(splitList(servers)) > 1 {
+	brokerOnly := roles != "" && !slices.Contains(splitList(roles), "controller")
+	if brokerOnly || len(splitList(servers)) > 1 {
 		r.controllers = cmp.Or(servers, voters, "unspecified")
 	}
 }

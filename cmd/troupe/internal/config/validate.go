@@ -64,7 +64,8 @@ func validateNonNegativeDuration(v string) error {
 func httpURLValidator(example string) func(string) error {
 	return func(v string) error {
 		u, err := url.Parse(v)
-		if v != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
+		isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+		if v != "" && !isHTTP {
 			return errors.New("must be a URL such as " + example)
 		}
 		return nil
@@ -130,5 +131,5 @@ func joinHostPort(host string, port int) string { return net.JoinHostPort(host, 
 
 func isWildcard(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
+	return host == "" || (ip != nil && ip.IsUnspecified())
 }

@@ -44,7 +44,7 @@ func New(settings map[string]string, environ []string) (Set, error) {
 	}
 	delete(unused, listSetting)
 
-	set := Set{make(map[string]provider)}
+	set := Set{byAlias: make(map[string]provider)}
 	for _, alias := range configdef.List(settings[listSetting]) {
 		prefix := listSetting + "." + alias
 		p, err := newProvider(environ, func(option string) (string, bool) {
@@ -126,7 +126,11 @@ func ResolveAll(settings map[string]string, environ []string) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if IsSetting(name) {
 			delete(settings, name)
-		} else if settings[name], err = set.Resolve(settings[name]); err != nil {
+			continue
+		}
+
+		settings[name], err = set.Resolve(settings[name])
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
