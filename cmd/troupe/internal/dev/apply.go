@@ -22,11 +22,13 @@ func (c *cluster) loadFile() (err error) {
 	if c.options.File.Path == "" {
 		return nil
 	}
+
 	c.file, err = c.options.File.Load()
 	s := c.options.Secure
 	if err != nil || s == nil || !s.options.SASL {
 		return err
 	}
+
 	for _, u := range s.users {
 		if c.file.SetsPassword(u.Name) {
 			return fmt.Errorf("apply %s: troupe dev generates the password of %q: use another name, or omit the "+
@@ -43,6 +45,7 @@ func (c *cluster) applyFile(n Node) error {
 		settings["security.protocol"], settings["ssl.ca.location"] = s.options.Protocol(), s.path(caFile)
 		settings["sasl.username"], settings["sasl.password"] = s.users[0].Name, s.users[0].Password
 	}
+
 	tool := cli.NewIsolatedTool("dev", settings)
 	output, err := c.file.Apply(c.context, tool, FileHistory, kgo.ClientID(c.file.Digest()))
 	c.out.print(output)

@@ -30,6 +30,7 @@ func (c *Credentials) endpoint(addresses []string) SecureEndpoint {
 		Java:       c.path(javaFile),
 		Librdkafka: c.path(rdkafkaFile),
 	}
+
 	if c.options.TLS {
 		d.CAFile = c.path(caFile)
 	}
@@ -73,6 +74,7 @@ func (c *Credentials) adminOptions() (opts []kgo.Opt, err error) {
 	if c == nil {
 		return nil, nil
 	}
+
 	if c.options.TLS {
 		config, err := c.clientTLS()
 		if err != nil {
@@ -122,6 +124,7 @@ func (c *Credentials) connectionHelp(d SecureEndpoint) string {
 			with = "TLS and a password"
 		}
 	}
+
 	franz := fmt.Sprintf("kgo.SeedBrokers(%q)", d.Bootstrap)
 	if c.options.TLS {
 		franz += fmt.Sprintf(", // pool: %s\n              kgo.DialTLSConfig(&tls.Config{RootCAs: pool})", d.CAFile)
@@ -130,6 +133,7 @@ func (c *Credentials) connectionHelp(d SecureEndpoint) string {
 		franz += fmt.Sprintf(",\n              kgo.SASL(scram.Auth{User: %q, Pass: password}.AsSha512Mechanism())",
 			d.User)
 	}
+
 	text := fmt.Sprintf(`
 Connect with %s at %s%s:
   kafka-console-producer.sh --bootstrap-server %[2]s --producer.config %[4]s --topic greetings

@@ -40,12 +40,14 @@ func (c *cluster) startDemo() (stop func()) {
 			}
 		})
 	}
+
 	run("demo-shop", produceDemoOrders)
 	if c.nodes[0].RegistryURL != "" {
 		run("demo-checkout", c.produceDemoPayments)
 	}
 	run(demoShipmentProducer, produceDemoShipments)
 	run(demoShareGroup, consumeDemoShipments, kgo.ShareGroup(demoShareGroup), kgo.ConsumeTopics(demoShipmentTopic))
+
 	for group, perTick := range demoGroups {
 		// The instance ID lets the next run replace this member without a session timeout.
 		run(group, func(ctx context.Context, client *kgo.Client) error {
@@ -53,6 +55,7 @@ func (c *cluster) startDemo() (stop func()) {
 		}, kgo.ConsumerGroup(group), kgo.InstanceID(group), kgo.ConsumeTopics(demoTopic),
 			kgo.AutoCommitInterval(time.Second), kgo.FetchMaxWait(demoTick))
 	}
+
 	return func() { cancel(); wg.Wait() }
 }
 
@@ -63,6 +66,7 @@ func (c *cluster) runDemoClient(
 	if err != nil {
 		return err
 	}
+
 	client, err := kgo.NewClient(slices.Concat(login, opts)...)
 	if err != nil {
 		return err
@@ -84,6 +88,7 @@ func produceDemoOrders(ctx context.Context, client *kgo.Client) error {
 	if err := createDemoTopic(ctx, client, demoTopic, demoPartitions); err != nil {
 		return err
 	}
+
 	products := []string{"keyboard", "monitor", "headset", "webcam", "cable"}
 	start, order := time.Now(), 0
 	return everyDemoTick(ctx, func() {

@@ -24,6 +24,7 @@ func produceDemoShipments(ctx context.Context, client *kgo.Client) error {
 	if err := createDemoTopic(ctx, client, demoShipmentTopic, 1); err != nil {
 		return err
 	}
+
 	altered, err := kadm.NewClient(client).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new(demoShipmentProducer)}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: demoShipmentQuota}},
@@ -34,6 +35,7 @@ func produceDemoShipments(ctx context.Context, client *kgo.Client) error {
 	if err != nil {
 		return fmt.Errorf("set the client quota: %w", err)
 	}
+
 	// An injected fault can fail a transactional producer permanently, so each error replaces it.
 	for ctx.Err() == nil {
 		producer, err := kgo.NewClient(append(client.Opts(), kgo.TransactionalID(demoShipmentProducer))...)
@@ -55,9 +57,11 @@ func produceDemoShipment(ctx context.Context, client *kgo.Client) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if err := client.BeginTransaction(); err != nil {
 		return err
 	}
+
 	record := &kgo.Record{Topic: demoShipmentTopic, Value: fmt.Appendf(nil, `{"grams":%d}`, 100+rand.N(5000))}
 	// ProduceSync would delay the shutdown for as long as the partition is unavailable.
 	promise := kgo.AbortingFirstErrPromise(client)
@@ -68,6 +72,7 @@ func produceDemoShipment(ctx context.Context, client *kgo.Client) error {
 	if err := promise.Err(); err != nil {
 		return err
 	}
+
 	return client.EndTransaction(ctx, rand.N(10) > 0)
 }
 

@@ -90,6 +90,7 @@ func (n Node) ServerArgs() []string {
 		"--advertised.listeners=" + listener,
 		"--data.dir=" + n.Dir, "--log.format=text",
 	}
+
 	if n.Peers != "" {
 		args = append(args, "--peers="+n.Peers)
 	}
@@ -105,6 +106,7 @@ func (n Node) ServerArgs() []string {
 	if n.Memory > 0 {
 		args = append(args, fmt.Sprintf("--memory=%d", n.Memory))
 	}
+
 	defaults := append(slices.Clone(devDefaults), "object.store.url="+n.Bucket)
 	for _, s := range append(slices.DeleteFunc(defaults, inEnvironment), n.Set...) {
 		args = append(args, "--set="+s)
@@ -152,6 +154,7 @@ func (o *Options) nodeConfigs() []Node {
 			Memory:  o.Memory,
 			Release: o.Release,
 		}
+
 		all[i].RegistryURL = o.registryURL(all[i])
 		if o.Secure != nil {
 			all[i].Set = o.Secure.nodeSettings(port)
@@ -160,6 +163,7 @@ func (o *Options) nodeConfigs() []Node {
 		all[i].Set = slices.Concat(all[i].Set, o.exposeSettings(all[i]), o.Set)
 		peers = append(peers, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port+1))
 	}
+
 	for i := range all {
 		if len(all) > 1 {
 			all[i].Peers = strings.Join(peers, ",")
@@ -204,6 +208,7 @@ func checkPortsFree(nodes []Node) error {
 func awaitReady(ctx context.Context, nodes []Node) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+
 	for _, n := range nodes {
 		for !isReady(ctx, n) {
 			select {
@@ -222,6 +227,7 @@ func isReady(ctx context.Context, n Node) bool {
 	if err != nil {
 		return false
 	}
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return false

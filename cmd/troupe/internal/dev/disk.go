@@ -36,21 +36,25 @@ func (c *cluster) checkDiskSpace(nodes []Node) error {
 func queryAdminAPI(ctx context.Context, n Node, path string, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
+
 	token, err := os.ReadFile(filepath.Join(n.Dir, httpauth.LocalTokenFile))
 	if err != nil {
 		return err
 	}
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		fmt.Sprintf("http://127.0.0.1:%d/admin/%s", n.Port+httpPortOffset, path), nil)
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET %s: %s", r.URL, resp.Status)
 	}

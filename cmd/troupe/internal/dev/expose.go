@@ -12,6 +12,7 @@ func (o *Options) exposeSettings(n Node) []string {
 	if !o.Expose {
 		return nil
 	}
+
 	all := []string{
 		"security.insecure=true",
 		fmt.Sprintf("control.listen=127.0.0.1:%d", n.Port+1), fmt.Sprintf("bulk.listen=127.0.0.1:%d", n.Port+3),
@@ -20,6 +21,7 @@ func (o *Options) exposeSettings(n Node) []string {
 		all = append(all, registrySetting+"="+strings.Replace(n.RegistryURL, "127.0.0.1", "0.0.0.0", 1),
 			"schema.registry.advertised.url="+n.RegistryURL)
 	}
+
 	if o.Secure != nil {
 		return append(all, fmt.Sprintf("listeners=%s://0.0.0.0:%d", o.Secure.options.Protocol(), n.Port))
 	}

@@ -80,6 +80,7 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := http.NewServeMux()
 	m.HandleFunc("GET /{$}", httpauth.RequireLocal(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, faultAPIHelp, c.options.faultAPIAddress())
@@ -87,6 +88,7 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 	m.HandleFunc("GET "+cli.DevNodesPath, httpauth.RequireLocal(c.handleGetNodes))
 	m.HandleFunc("GET /leader", httpauth.RequireLocal(c.handleGetLeader))
 	m.HandleFunc("POST /reset", httpauth.RequireLocal(c.handleReset))
+
 	for name, fault := range faultHandlers {
 		m.HandleFunc("POST /"+name, httpauth.RequireLocal(func(w http.ResponseWriter, r *http.Request) {
 			targets, err := selectNodes(nodes, "node", r.FormValue("node"))
@@ -94,6 +96,7 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 				return
 			}
+
 			if err := forEachNode(targets, func(n Node) error { return fault(c, n, r.Form) }); err != nil {
 				http.Error(w, err.Error(), http.StatusConflict)
 				return
@@ -101,6 +104,7 @@ func (c *cluster) serveFaultAPI(nodes []Node) (closeServer func(), err error) {
 			w.WriteHeader(http.StatusNoContent)
 		}))
 	}
+
 	handler := faultinject.RequireToken(c.options.Secure.faultToken(), m)
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = s.Serve(l) }() // Serve returns when the server is closed.
@@ -127,6 +131,7 @@ func (c *cluster) handleGetLeader(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
 	m, err := c.awaitLeader(ctx, p)
@@ -134,6 +139,7 @@ func (c *cluster) handleGetLeader(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"node":%d}`+"\n", m.Leader)
 }
@@ -153,6 +159,7 @@ func selectNodes(nodes []Node, field, name string) ([]Node, error) {
 	if name == "all" {
 		return nodes, nil
 	}
+
 	id, err := strconv.Atoi(name)
 	if err != nil || id < 1 || id > len(nodes) {
 		return nil, fmt.Errorf("%s must be 1 to %d or all, got %q", field, len(nodes), name)
@@ -172,6 +179,7 @@ func forEachNode(nodes []Node, do func(Node) error) error {
 			}
 		})
 	}
+
 	all.Wait()
 	return errors.Join(errs...)
 }
@@ -192,6 +200,7 @@ func (c *cluster) runOnEventLoop(f func() error) error {
 		}
 		done <- f()
 	}
+
 	select {
 	case c.requests <- do:
 		return <-done
@@ -249,11 +258,13 @@ func (c *cluster) restart(n Node, q url.Values) error {
 	if err := c.takeDown(n, (*nodeProcess).stop); err != nil {
 		return err
 	}
+
 	canBecomeReady := false
 	err := c.runOnEventLoop(func() error {
 		if !c.down[n.ID] {
 			return errors.New("node was started by a concurrent request")
 		}
+
 		c.down[n.ID] = false
 		canBecomeReady = len(c.blocked.forNode(n)) == 0 && (q.Get("node") == "all" || c.hasMajorityWith(n))
 		return c.startNode(n)
@@ -261,6 +272,7 @@ func (c *cluster) restart(n Node, q url.Values) error {
 	if err != nil {
 		return err
 	}
+
 	if !canBecomeReady {
 		return c.pushBlockedPeers(n)
 	}
@@ -299,11 +311,13 @@ func (n Node) postFault(ctx context.Context, name string, q url.Values) error {
 	if n.faultToken != "" {
 		r.Header.Set("Authorization", "Bearer "+n.faultToken)
 	}
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode == http.StatusNoContent {
 		return nil
 	}

@@ -61,6 +61,7 @@ func (c *cluster) findLeader(ctx context.Context, p topicPartition) (partitionMe
 	if err != nil {
 		return partitionMetadata{}, err
 	}
+
 	votes, notFound := map[int32]int{}, 0
 	var lastErr error
 	for id, peers := range reachable {
@@ -107,11 +108,13 @@ func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartitio
 		return m, err
 	}
 	defer client.Close()
+
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &p.topic}}}
 	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
 		return m, err
 	}
+
 	for _, t := range resp.Topics {
 		for _, m := range t.Partitions {
 			if m.Partition == p.index {
@@ -143,16 +146,19 @@ func (c *cluster) moveLeader(n Node, q url.Values) error {
 	if _, err := c.runningProcess(n); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(c.context, readyTimeout)
 	defer cancel()
 	m, err := c.awaitLeader(ctx, p)
 	if err != nil {
 		return err
 	}
+
 	id := int32(n.ID)
 	if !slices.Contains(m.Replicas, id) {
 		return fmt.Errorf("no replica of %s: specify one of the nodes %v", p, m.Replicas)
 	}
+
 	// Both admin requests can fail while the metadata leader changes, which is common after a fault.
 	return retry(ctx, func() error {
 		m, err := c.findLeader(ctx, p)
@@ -171,12 +177,14 @@ const leadershipRequestTimeout = 3 * time.Second
 func (c *cluster) requestLeadership(ctx context.Context, n Node, p topicPartition, replicas []int32) error {
 	ctx, cancel := context.WithTimeout(ctx, leadershipRequestTimeout)
 	defer cancel()
+
 	// An existing client would keep sending its requests to the previous metadata leader.
 	client, err := c.newKafkaClient(n)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	admin := kadm.NewClient(client)
 	if at := slices.Index(replicas, int32(n.ID)); at > 0 {
 		reordered := slices.Clone(replicas)
@@ -186,6 +194,7 @@ func (c *cluster) requestLeadership(ctx context.Context, n Node, p topicPartitio
 			return fmt.Errorf("reorder the replicas of %s: %w", p, err)
 		}
 	}
+
 	elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{p.topic: {p.index: {}}})
 	return cmp.Or(err, elected[p.topic][p.index].Err)
 }

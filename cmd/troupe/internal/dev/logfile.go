@@ -20,6 +20,7 @@ func appendLog(path, line string) error {
 			return err
 		}
 	}
+
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err

@@ -66,14 +66,17 @@ func (c *cluster) setBlocked(n Node, peers []Node, blocked bool) error {
 func (c *cluster) pushBlockedPeers(nodes ...Node) error {
 	c.pushMu.Lock()
 	defer c.pushMu.Unlock()
+
 	ctx, cancel := context.WithTimeout(c.context, readyTimeout)
 	defer cancel()
+
 	return forEachNode(nodes, func(n Node) error {
 		for {
 			err := c.tryPushBlockedPeers(ctx, n)
 			if !errors.As(err, new(*url.Error)) {
 				return err
 			}
+
 			select {
 			case <-time.After(readyPollInterval):
 			case <-ctx.Done():
@@ -94,6 +97,7 @@ func (c *cluster) tryPushBlockedPeers(ctx context.Context, n Node) error {
 		running = c.children[n.ID].isResponsive()
 		return nil
 	})
+
 	if err != nil || !running {
 		return err
 	}

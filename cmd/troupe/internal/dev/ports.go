@@ -23,6 +23,7 @@ func ReservePorts(nodes int) (base int, release func(), _ error) {
 		// Aligned ranges overlap only if they share a Kafka port.
 		o.BasePort = minPort + portStride*rand.IntN((maxPort-minPort)/portStride)
 		all := o.nodeConfigs()
+
 		// Lock first, because probing another cluster's ports could make its nodes fail to bind.
 		unlock, err := lockPorts(all)
 		if err == nil && checkPortRange(all) == nil && checkPortsFree(all) == nil {
@@ -42,6 +43,7 @@ func lockPorts(nodes []Node) (unlock func(), _ error) {
 			l.Close()
 		}
 	}
+
 	for _, n := range nodes {
 		l, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", n.Port))
 		if err != nil {

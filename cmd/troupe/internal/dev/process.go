@@ -36,11 +36,13 @@ func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*no
 	c.cmd.Env = append(c.cmd.Environ(), FaultTokenEnv+"="+n.faultToken, PendingFileEnv+"="+n.pendingFile)
 	c.cmd.Env = append(c.cmd.Env, apply.FileEnv+"=") // Only this process applies the file.
 	c.cmd.SysProcAttr = childAttributes()
+
 	r, w := io.Pipe()
 	c.cmd.Stdout, c.cmd.Stderr = w, w
 	if err := c.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start node %d: %w", n.ID, err)
 	}
+
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -49,6 +51,9 @@ func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*no
 	go func() {
 		c.err = c.cmd.Wait()
 		w.Close()
+
+		// The output is read to its end before the exit is reported, so that exitError has the last
+		// lines.
 		<-read
 		close(c.exited)
 		if !c.stopping.Load() {
@@ -64,6 +69,7 @@ func (p *nodeProcess) forwardOutput(r io.Reader, out *logMux) {
 	s.Buffer(nil, 1<<20)
 	for s.Scan() {
 		out.printNodeLine(p.node.ID, s.Text())
+
 		p.mu.Lock()
 		p.recentLines = append(p.recentLines, s.Text())
 		if len(p.recentLines) > maxRecentLines {
@@ -112,9 +118,11 @@ func (p *nodeProcess) setPaused(paused bool) error {
 	if !paused {
 		return p.cmd.Process.Signal(resumeSignal)
 	}
+
 	if err := p.cmd.Process.Signal(pauseSignal); err != nil {
 		return err
 	}
+
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(pauseTimeout); p.paused.Load() && isRunning(p.cmd.Process.Pid) &&
@@ -167,6 +175,7 @@ func (l *logMux) printNodeLine(id int, line string) {
 	if l.file != "" && appendLog(l.file, name+" "+line) == nil {
 		return
 	}
+
 	if l.color {
 		name = fmt.Sprintf("\x1b[%dm%s\x1b[0m", colors[(id-1)%len(colors)], name)
 	}

@@ -42,6 +42,7 @@ func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
 			c.children[n.ID].cmd.Process.Pid, n.RegistryURL,
 		})
 	}
+
 	l.Registry = nodes[0].RegistryURL
 	l.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
@@ -60,14 +61,18 @@ func (c *cluster) prepare(nodes []Node) error {
 	if err != nil {
 		return err
 	}
+
 	if err := awaitReady(c.context, nodes); err != nil {
 		return err
 	}
 	if err := c.checkDiskSpace(nodes); err != nil {
 		return err
 	}
+
 	if s := c.options.Secure; s != nil && s.options.SASL {
 		loginOpts := opts
+
+		// Until the file is applied, the nodes serve only this client ID (see PendingFileEnv).
 		if c.file != nil {
 			loginOpts = append(slices.Clone(opts), kgo.ClientID(c.file.Digest()))
 		}
@@ -76,6 +81,7 @@ func (c *cluster) prepare(nodes []Node) error {
 			c.out.print(fmt.Sprintf("cannot log in as the first user in %s: %v\n", s.path(usersFile), err))
 		}
 	}
+
 	if c.file != nil {
 		if err := c.applyFile(nodes[0]); err != nil {
 			return err
@@ -84,6 +90,7 @@ func (c *cluster) prepare(nodes []Node) error {
 			return fmt.Errorf("connect after applying %s: %w", c.options.File.Path, err)
 		}
 	}
+
 	return createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...)
 }
 
@@ -97,6 +104,7 @@ const (
 func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
+
 	for len(nodes) > 0 {
 		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(nodes[0].kafkaAddress()))...)
 		if err != nil {
@@ -104,10 +112,12 @@ func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
 		}
 		err = client.Ping(ctx)
 		client.Close()
+
 		if err == nil {
 			nodes = nodes[1:]
 			continue
 		}
+
 		select {
 		case <-time.After(loginPollInterval):
 		case <-ctx.Done():
@@ -134,6 +144,7 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 		table = append(table,
 			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
+
 	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/",
 		"Metrics:     "+l.Nodes[0].HTTP+"/metrics (Prometheus format, on each node)",
 		"Traces:      "+l.Nodes[0].HTTP+"/console/traces")
@@ -150,6 +161,7 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 			table = append(table, "             "+demoSchemaTopic+" contains Avro records with a registered schema")
 		}
 	}
+
 	first, quickStart := l.Brokers[0], ""
 	if c.options.FirstMessage != nil {
 		quickStart = c.options.FirstMessage(first) + "\n"
@@ -163,6 +175,7 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 
 `, first)
 	}
+
 	return fmt.Sprintf(`
 ready in %.1f s. Bootstrap servers: %s
 %s

@@ -25,6 +25,7 @@ func (o *Options) registryURL(n Node) string {
 	if !o.Registry || inEnvironment(registrySetting) || slices.ContainsFunc(o.Set, isListener) {
 		return ""
 	}
+
 	scheme, port := "http", n.Port+registryPortOffset
 	if o.Secure != nil && o.Secure.options.TLS {
 		scheme = "https"
@@ -42,6 +43,7 @@ func isPortFree(port int) bool {
 		conn.Close()
 		return false
 	}
+
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	return err == nil && l.Close() == nil
 }
@@ -58,6 +60,7 @@ func (c *cluster) produceDemoPayments(ctx context.Context, client *kgo.Client) e
 	if err := createDemoTopic(ctx, client, demoSchemaTopic, 1); err != nil {
 		return err
 	}
+
 	latest, err := c.registerDemoSchemas(ctx)
 	if err != nil {
 		return fmt.Errorf("register the schemas of %s: %w", demoSchemaTopic, err)
@@ -66,6 +69,7 @@ func (c *cluster) produceDemoPayments(ctx context.Context, client *kgo.Client) e
 	if err != nil {
 		return err
 	}
+
 	order := 0
 	return everyDemoTick(ctx, func() {
 		order++
@@ -87,11 +91,13 @@ func (c *cluster) registerDemoSchemas(ctx context.Context) (latest sr.SubjectSch
 			o.Login = s.users[0].Name + ":" + s.users[0].Password
 		}
 	}
+
 	client, err := schema.NewClient(o, schema.MaxSchemaBytes)
 	if err != nil {
 		return latest, err
 	}
 	defer client.Close()
+
 	for _, added := range []string{"", demoAddedField} {
 		latest, err = client.CreateSchema(ctx, demoSchemaTopic+"-value",
 			sr.Schema{Schema: fmt.Sprintf(demoSchema, added)})

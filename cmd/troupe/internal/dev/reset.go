@@ -14,6 +14,7 @@ func (c *cluster) reset(ctx context.Context) error {
 	if err := c.runOnEventLoop(c.restoreProcesses); err != nil {
 		return err
 	}
+
 	// This waits for the HTTP listeners, without which the requests below would fail.
 	if err := c.pushBlockedPeers(c.nodes...); err != nil {
 		return err
@@ -21,6 +22,7 @@ func (c *cluster) reset(ctx context.Context) error {
 	if err := forEachNode(c.nodes, func(n Node) error { return n.postFault(ctx, "reset", nil) }); err != nil {
 		return err
 	}
+
 	if err := awaitReady(ctx, c.nodes); err != nil {
 		return err
 	}
@@ -34,6 +36,7 @@ func (c *cluster) reset(ctx context.Context) error {
 func (c *cluster) restoreProcesses() (err error) {
 	clear(c.blocked)
 	clear(c.down)
+
 	for _, n := range c.nodes {
 		if process := c.children[n.ID]; process.hasExited() {
 			err = c.startNode(n)
@@ -53,6 +56,7 @@ func checkRecovered(ctx context.Context, n Node) error {
 	if err := queryAdminAPI(ctx, n, "status", &status); err != nil {
 		return err
 	}
+
 	for _, peer := range status.Nodes {
 		if !peer.Up {
 			return fmt.Errorf("node %d is unreachable", peer.ID)
@@ -73,6 +77,7 @@ func retry(ctx context.Context, attempt func() error) error {
 		if err == nil {
 			return nil
 		}
+
 		select {
 		case <-time.After(retryInterval):
 		case <-ctx.Done():

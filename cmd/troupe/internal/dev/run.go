@@ -62,6 +62,7 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 	if o.Nodes < 1 {
 		return fmt.Errorf("invalid node count %d: must be at least 1", o.Nodes)
 	}
+
 	nodes := o.nodeConfigs()
 	err := checkPortRange(nodes)
 	if err == nil {
@@ -70,6 +71,7 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 	if err != nil {
 		return err
 	}
+
 	c := &cluster{
 		options:    o,
 		nodes:      nodes,
@@ -88,6 +90,7 @@ func Run(ctx context.Context, o Options, signals <-chan os.Signal) error {
 	if err := c.loadFile(); err != nil {
 		return err
 	}
+
 	defer c.killAll()
 	defer close(c.done)
 	defer func() { c.stopDemo() }()
@@ -102,13 +105,16 @@ func (c *cluster) run(nodes []Node, signals <-chan os.Signal) error {
 			return err
 		}
 	}
+
 	closeServer, err := c.serveFaultAPI(nodes)
 	if err != nil {
 		return err
 	}
 	defer closeServer()
+
 	ready := make(chan error, 1)
 	go func() { ready <- c.prepare(nodes) }()
+
 	for {
 		var err error
 		select {
@@ -142,6 +148,7 @@ func (c *cluster) startNode(n Node) error {
 	if c.file != nil && !c.ready {
 		n.pendingFile = c.file.Digest()
 	}
+
 	started, err := startProcess(c.options, n, c.out, c.died)
 	if err == nil {
 		c.children[n.ID] = started
@@ -154,6 +161,7 @@ func (c *cluster) autoRestart(n Node) {
 	if c.down[n.ID] || !c.children[n.ID].hasExited() {
 		return // The node was stopped or restarted through the fault API.
 	}
+
 	r := c.backoffs[n.ID]
 	r.startedAt = time.Now()
 	c.backoffs[n.ID] = r
@@ -185,6 +193,7 @@ func (c *cluster) scheduleRestart(n Node, reason string) {
 func (c *cluster) stopAll(signals <-chan os.Signal) error {
 	c.out.print("stopping: transferring partition leadership\n")
 	c.stopDemo()
+
 	var stopped sync.WaitGroup
 	for _, child := range c.children {
 		child.terminate()
@@ -192,6 +201,7 @@ func (c *cluster) stopAll(signals <-chan os.Signal) error {
 	}
 	all := make(chan struct{})
 	go func() { stopped.Wait(); close(all) }()
+
 	select {
 	case <-all:
 		return nil

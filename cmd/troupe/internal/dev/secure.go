@@ -57,6 +57,7 @@ func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials,
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Credentials{options: options, dir: dir}
 	text, err := os.ReadFile(s.path(usersFile)) // generate writes this file last.
 	if errors.Is(err, fs.ErrNotExist) {
@@ -65,6 +66,7 @@ func LoadOrCreateCredentials(dir string, options SecurityOptions) (*Credentials,
 		}
 		text, err = os.ReadFile(s.path(usersFile))
 	}
+
 	if err == nil {
 		s.users, err = authn.ReadUsers(text)
 	}
@@ -83,6 +85,7 @@ func (c *Credentials) ensurePeerCertificate() error {
 	if _, err := os.Stat(c.path(peerFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	authority, err := certs.NewAuthority("troupe dev peers")
 	if err != nil {
 		return err
@@ -93,6 +96,7 @@ func (c *Credentials) ensurePeerCertificate() error {
 	if err != nil {
 		return err
 	}
+
 	ca, _ := authority.PEM()
 	if err := os.WriteFile(c.path(peerCAFile), ca, 0o600); err != nil {
 		return err
@@ -113,6 +117,7 @@ func (c *Credentials) generate() error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
@@ -123,6 +128,7 @@ func (c *Credentials) generate() error {
 		rand.Read(secret[:]) // never fails
 		users += name + ":" + hex.EncodeToString(secret[:]) + "\n"
 	}
+
 	for _, f := range []struct {
 		name string
 		text []byte
@@ -138,6 +144,7 @@ func (c *Credentials) generate() error {
 func (c *Credentials) nodeSettings(port int) []string {
 	listeners := fmt.Sprintf("%s://127.0.0.1:%d", c.options.Protocol(), port)
 	all := []string{"listeners=" + listeners, "advertised.listeners=" + listeners}
+
 	if c.options.TLS {
 		all = append(all, "ssl.keystore.location="+c.path(nodeFile))
 	}

@@ -40,11 +40,13 @@ func createTopics(ctx context.Context, address string, topics []Topic, opts ...k
 	if len(topics) == 0 {
 		return nil
 	}
+
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+
 	for _, t := range topics {
 		resp, err := kadm.NewClient(client).CreateTopic(ctx, t.Partitions, -1, nil, t.Name)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
