@@ -42,8 +42,10 @@ func (c *cluster) loadFile() (err error) {
 func (c *cluster) applyFile(n Node) error {
 	settings := map[string]string{"bootstrap.servers": n.kafkaAddress()}
 	if s := c.options.Secure; s != nil { // The protocol selects the settings that apply.
-		settings["security.protocol"], settings["ssl.ca.location"] = s.options.Protocol(), s.path(caFile)
-		settings["sasl.username"], settings["sasl.password"] = s.users[0].Name, s.users[0].Password
+		settings["security.protocol"] = s.options.Protocol()
+		settings["ssl.ca.location"] = s.path(caFile)
+		settings["sasl.username"] = s.users[0].Name
+		settings["sasl.password"] = s.users[0].Password
 	}
 
 	tool := cli.NewIsolatedTool("dev", settings)

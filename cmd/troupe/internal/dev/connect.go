@@ -36,7 +36,8 @@ func (c *Credentials) endpoint(addresses []string) SecureEndpoint {
 	}
 	if c.options.SASL {
 		user := c.users[len(c.users)-1]
-		d.User, d.Password = user.Name, user.Password
+		d.User = user.Name
+		d.Password = user.Password
 	}
 	return d
 }
@@ -83,7 +84,8 @@ func (c *Credentials) adminOptions() (opts []kgo.Opt, err error) {
 		opts = append(opts, kgo.DialTLSConfig(config))
 	}
 	if c.options.SASL {
-		opts = append(opts, kgo.SASL(scram.Auth{User: c.users[0].Name, Pass: c.users[0].Password}.AsSha512Mechanism()))
+		admin := scram.Auth{User: c.users[0].Name, Pass: c.users[0].Password}
+		opts = append(opts, kgo.SASL(admin.AsSha512Mechanism()))
 	}
 	return opts, nil
 }
@@ -116,7 +118,8 @@ func (e SecureEndpoint) clientConfigs() (java, rdkafka string) {
 
 // connectionHelp returns human-readable connection instructions.
 func (c *Credentials) connectionHelp(d SecureEndpoint) string {
-	with, users := "TLS", ""
+	with := "TLS"
+	users := ""
 	if c.options.SASL {
 		users = fmt.Sprintf(" (users and passwords in %s)", c.path(usersFile))
 		with = "a password"

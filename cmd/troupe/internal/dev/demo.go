@@ -90,9 +90,11 @@ func produceDemoOrders(ctx context.Context, client *kgo.Client) error {
 	}
 
 	products := []string{"keyboard", "monitor", "headset", "webcam", "cable"}
-	start, order := time.Now(), 0
+	start := time.Now()
+	order := 0
 	return everyDemoTick(ctx, func() {
-		for range int(10.5 + 8*math.Sin(math.Pi*time.Since(start).Minutes())) { // a two-minute cycle
+		wave := math.Sin(math.Pi * time.Since(start).Minutes()) // a two-minute cycle
+		for range int(10.5 + 8*wave) {
 			order++
 			// Delivery errors are expected while the user injects faults.
 			client.TryProduce(ctx, &kgo.Record{

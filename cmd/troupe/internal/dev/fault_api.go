@@ -215,7 +215,8 @@ var errNodeDown = errors.New("node is not running; restart it first")
 // runningProcess returns the node's process, or errNodeDown if it has exited.
 func (c *cluster) runningProcess(n Node) (process *nodeProcess, err error) {
 	err = c.runOnEventLoop(func() error {
-		if process = c.children[n.ID]; process.hasExited() {
+		process = c.children[n.ID]
+		if process.hasExited() {
 			return errNodeDown
 		}
 		return nil
@@ -243,7 +244,8 @@ func (c *cluster) resume(n Node) error {
 func (c *cluster) takeDown(n Node, end func(*nodeProcess)) error {
 	var process *nodeProcess
 	err := c.runOnEventLoop(func() error {
-		process, c.down[n.ID] = c.children[n.ID], true
+		process = c.children[n.ID]
+		c.down[n.ID] = true
 		return nil
 	})
 	if err == nil {
@@ -266,7 +268,9 @@ func (c *cluster) restart(n Node, q url.Values) error {
 		}
 
 		c.down[n.ID] = false
-		canBecomeReady = len(c.blocked.forNode(n)) == 0 && (q.Get("node") == "all" || c.hasMajorityWith(n))
+		isConnected := len(c.blocked.forNode(n)) == 0
+		restartsAll := q.Get("node") == "all"
+		canBecomeReady = isConnected && (restartsAll || c.hasMajorityWith(n))
 		return c.startNode(n)
 	})
 	if err != nil {

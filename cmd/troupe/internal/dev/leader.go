@@ -36,12 +36,13 @@ func parsePartition(q url.Values) (topicPartition, error) {
 		return topicPartition{}, fmt.Errorf("specify a topic and a partition number, got topic=%q and partition=%q",
 			q.Get("topic"), q.Get("partition"))
 	}
-	return topicPartition{q.Get("topic"), int32(index)}, nil
+	return topicPartition{topic: q.Get("topic"), index: int32(index)}, nil
 }
 
 // awaitLeader returns the partition's metadata when it has a leader. It fails immediately if the
 // partition does not exist.
-func (c *cluster) awaitLeader(ctx context.Context, p topicPartition) (m partitionMetadata, _ error) {
+func (c *cluster) awaitLeader(ctx context.Context, p topicPartition) (partitionMetadata, error) {
+	var m partitionMetadata
 	var notFound error
 	err := retry(ctx, func() (err error) {
 		m, err = c.findLeader(ctx, p)
@@ -62,7 +63,8 @@ func (c *cluster) findLeader(ctx context.Context, p topicPartition) (partitionMe
 		return partitionMetadata{}, err
 	}
 
-	votes, notFound := map[int32]int{}, 0
+	votes := map[int32]int{}
+	notFound := 0
 	var lastErr error
 	for id, peers := range reachable {
 		m, err := c.describePartition(ctx, c.nodes[id-1], p)
@@ -102,17 +104,17 @@ func (c *cluster) reachableNodes() (map[int][]int, error) {
 }
 
 // describePartition returns n's metadata for the partition.
-func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartition) (m partitionMetadata, _ error) {
+func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartition) (partitionMetadata, error) {
 	client, err := c.newKafkaClient(n)
 	if err != nil {
-		return m, err
+		return partitionMetadata{}, err
 	}
 	defer client.Close()
 
 	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &p.topic}}}
 	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
-		return m, err
+		return partitionMetadata{}, err
 	}
 
 	for _, t := range resp.Topics {
@@ -123,7 +125,7 @@ func (c *cluster) describePartition(ctx context.Context, n Node, p topicPartitio
 		}
 		err = kerr.ErrorForCode(t.ErrorCode)
 	}
-	return m, cmp.Or[error](err, kerr.UnknownTopicOrPartition)
+	return partitionMetadata{}, cmp.Or[error](err, kerr.UnknownTopicOrPartition)
 }
 
 func (c *cluster) newKafkaClient(n Node) (*kgo.Client, error) {
@@ -162,9 +164,14 @@ func (c *cluster) moveLeader(n Node, q url.Values) error {
 	// Both admin requests can fail while the metadata leader changes, which is common after a fault.
 	return retry(ctx, func() error {
 		m, err := c.findLeader(ctx, p)
-		if err != nil || m.Leader == id && m.Replicas[0] == id {
+		if err != nil {
 			return err
 		}
+		if m.Leader == id && m.Replicas[0] == id {
+			return nil
+		}
+
+		// Even a successful request returns an error, so that the next attempt checks its effect.
 		return cmp.Or(c.requestLeadership(ctx, n, p, m.Replicas), fmt.Errorf("node %d still leads %s", m.Leader, p))
 	})
 }

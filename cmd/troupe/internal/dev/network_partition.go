@@ -89,7 +89,8 @@ func (c *cluster) pushBlockedPeers(nodes ...Node) error {
 // tryPushBlockedPeers makes one attempt to send n its blocked peers. It skips a stopped or paused
 // node, which receives the list when it restarts or resumes.
 func (c *cluster) tryPushBlockedPeers(ctx context.Context, n Node) error {
-	q, running := url.Values{}, false
+	q := url.Values{}
+	running := false
 	err := c.runOnEventLoop(func() error {
 		for _, id := range c.blocked.forNode(n) {
 			q.Add("from", strconv.Itoa(id))

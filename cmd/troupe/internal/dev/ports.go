@@ -17,7 +17,7 @@ const (
 // ReservePorts returns a random base port with enough free ports for the given number of nodes.
 // Until release is called, no other caller on this machine receives these ports, even while the
 // nodes are starting or stopped.
-func ReservePorts(nodes int) (base int, release func(), _ error) {
+func ReservePorts(nodes int) (base int, release func(), err error) {
 	o := Options{Nodes: nodes}
 	for range maxPortAttempts {
 		// Aligned ranges overlap only if they share a Kafka port.
@@ -36,7 +36,7 @@ func ReservePorts(nodes int) (base int, release func(), _ error) {
 
 // lockPorts binds the UDP port with the number of each Kafka port, as a lock that ends with the
 // process. The caller must call unlock even after an error.
-func lockPorts(nodes []Node) (unlock func(), _ error) {
+func lockPorts(nodes []Node) (unlock func(), err error) {
 	var locks []net.PacketConn
 	unlock = func() {
 		for _, l := range locks {

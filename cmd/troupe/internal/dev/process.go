@@ -38,7 +38,8 @@ func startProcess(o Options, n Node, out *logMux, died chan<- *nodeProcess) (*no
 	c.cmd.SysProcAttr = childAttributes()
 
 	r, w := io.Pipe()
-	c.cmd.Stdout, c.cmd.Stderr = w, w
+	c.cmd.Stdout = w
+	c.cmd.Stderr = w
 	if err := c.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start node %d: %w", n.ID, err)
 	}
@@ -125,8 +126,8 @@ func (p *nodeProcess) setPaused(paused bool) error {
 
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(pauseTimeout); p.paused.Load() && isRunning(p.cmd.Process.Pid) &&
-		time.Now().Before(end); {
+	deadline := time.Now().Add(pauseTimeout)
+	for p.paused.Load() && isRunning(p.cmd.Process.Pid) && time.Now().Before(deadline) {
 		<-tick.C
 	}
 	return nil

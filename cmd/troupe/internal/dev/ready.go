@@ -34,22 +34,26 @@ type NodeInfo struct {
 	Registry string `json:"schema_registry_url,omitempty"`
 }
 
-func (c *cluster) clusterInfo(nodes []Node) (l ClusterInfo) {
+func (c *cluster) clusterInfo(nodes []Node) (info ClusterInfo) {
 	for _, n := range nodes {
-		l.Brokers = append(l.Brokers, n.kafkaAddress())
-		l.Nodes = append(l.Nodes, NodeInfo{
-			n.ID, n.kafkaAddress(), fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset),
-			c.children[n.ID].cmd.Process.Pid, n.RegistryURL,
+		info.Brokers = append(info.Brokers, n.kafkaAddress())
+		info.Nodes = append(info.Nodes, NodeInfo{
+			ID:       n.ID,
+			Kafka:    n.kafkaAddress(),
+			HTTP:     fmt.Sprintf("http://127.0.0.1:%d", n.Port+httpPortOffset),
+			PID:      c.children[n.ID].cmd.Process.Pid,
+			Registry: n.RegistryURL,
 		})
 	}
 
-	l.Registry = nodes[0].RegistryURL
-	l.Faults = "http://" + c.options.faultAPIAddress()
+	info.Registry = nodes[0].RegistryURL
+	info.Faults = "http://" + c.options.faultAPIAddress()
 	if s := c.options.Secure; s != nil {
-		l.Secure, l.FaultsToken = new(s.endpoint(l.Brokers)), s.faultToken()
+		info.Secure = new(s.endpoint(info.Brokers))
+		info.FaultsToken = s.faultToken()
 	}
-	l.Bootstrap = strings.Join(l.Brokers, ",")
-	return l
+	info.Bootstrap = strings.Join(info.Brokers, ",")
+	return info
 }
 
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
@@ -130,26 +134,26 @@ func awaitLogin(ctx context.Context, nodes []Node, opts []kgo.Opt) error {
 // announceReady writes ClusterInfo to Options.Ready if it is set, and prints the welcome message
 // otherwise.
 func (c *cluster) announceReady(nodes []Node, elapsed time.Duration) error {
-	l := c.clusterInfo(nodes)
+	info := c.clusterInfo(nodes)
 	if c.options.Ready != nil {
-		return json.NewEncoder(c.options.Ready).Encode(l)
+		return json.NewEncoder(c.options.Ready).Encode(info)
 	}
-	c.out.print(c.welcomeMessage(l, elapsed))
+	c.out.print(c.welcomeMessage(info, elapsed))
 	return nil
 }
 
-func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
+func (c *cluster) welcomeMessage(info ClusterInfo, elapsed time.Duration) string {
 	var table []string
-	for _, n := range l.Nodes {
+	for _, n := range info.Nodes {
 		table = append(table,
 			fmt.Sprintf("  node %d: Kafka %s, health %s/readyz, process %d", n.ID, n.Kafka, n.HTTP, n.PID))
 	}
 
-	table = append(table, "", "Web console: "+l.Nodes[0].HTTP+"/console/",
-		"Metrics:     "+l.Nodes[0].HTTP+"/metrics (Prometheus format, on each node)",
-		"Traces:      "+l.Nodes[0].HTTP+"/console/traces")
-	if l.Registry != "" {
-		table = append(table, "Schemas:     "+l.Registry+" (schema.registry.url)")
+	table = append(table, "", "Web console: "+info.Nodes[0].HTTP+"/console/",
+		"Metrics:     "+info.Nodes[0].HTTP+"/metrics (Prometheus format, on each node)",
+		"Traces:      "+info.Nodes[0].HTTP+"/console/traces")
+	if info.Registry != "" {
+		table = append(table, "Schemas:     "+info.Registry+" (schema.registry.url)")
 	}
 	if c.options.LogFile != "" {
 		table = append(table, "Node logs:   "+c.options.LogFile+" (--verbose prints them here)")
@@ -157,12 +161,13 @@ func (c *cluster) welcomeMessage(l ClusterInfo, elapsed time.Duration) string {
 	if c.options.Demo {
 		table = append(table, "Demo:        one producer and two consumer groups use the topic "+demoTopic)
 		table = append(table, "             "+demoShipmentTopic+" has a transactional producer and a share group")
-		if l.Registry != "" {
+		if info.Registry != "" {
 			table = append(table, "             "+demoSchemaTopic+" contains Avro records with a registered schema")
 		}
 	}
 
-	first, quickStart := l.Brokers[0], ""
+	first := info.Brokers[0]
+	quickStart := ""
 	if c.options.FirstMessage != nil {
 		quickStart = c.options.FirstMessage(first) + "\n"
 	}
@@ -182,5 +187,5 @@ ready in %.1f s. Bootstrap servers: %s
 
 %sTo test failover, kill -9 a node; it restarts automatically. To list other faults: curl %s
 Ctrl-C stops the cluster and preserves its data.
-`, elapsed.Seconds(), l.Bootstrap, strings.Join(table, "\n"), quickStart, l.Faults)
+`, elapsed.Seconds(), info.Bootstrap, strings.Join(table, "\n"), quickStart, info.Faults)
 }

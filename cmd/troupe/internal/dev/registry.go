@@ -26,7 +26,8 @@ func (o *Options) registryURL(n Node) string {
 		return ""
 	}
 
-	scheme, port := "http", n.Port+registryPortOffset
+	scheme := "http"
+	port := n.Port + registryPortOffset
 	if o.Secure != nil && o.Secure.options.TLS {
 		scheme = "https"
 	}

@@ -22,7 +22,7 @@ type Topic struct {
 func ParseTopics(all []string) (topics []Topic, err error) {
 	for _, s := range all {
 		name, number, hasCount := strings.Cut(s, ":")
-		t := Topic{name, -1}
+		t := Topic{Name: name, Partitions: -1}
 		if hasCount {
 			n, err := strconv.ParseInt(number, 10, 32)
 			if err != nil || n < 1 {
