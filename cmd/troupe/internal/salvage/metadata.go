@@ -35,10 +35,12 @@ func (p *Plan) planMetadataReplica(r *replicaPlan) error {
 	if err != nil {
 		return fmt.Errorf("replay %s: %w", metadataName, err)
 	}
+
 	p.image = machine.Image()
 	if p.image.Meta == nil {
 		return errMetadataLost
 	}
+
 	r.State.RaftGroup = metadata.MetaRaftGroup
 	p.ownsMetadata = p.isOnlyCopy(r, p.image.Meta)
 	switch {
@@ -54,6 +56,7 @@ func (p *Plan) planMetadataReplica(r *replicaPlan) error {
 		}
 		p.rewound = applied < r.State.Last.Index || r.mayLackLatestEntries(p.image.Meta)
 	}
+
 	if p.rewound {
 		p.addLossf(metadataName, "any changes after entry %d (%d later entries are known)",
 			applied, max(r.State.Last.Index, applied)-applied)
@@ -70,13 +73,17 @@ func replayMetadata(r *replicaPlan) (_ *metadata.Machine, applied uint64, _ erro
 	if err := machine.Restore(r.checkpoint.Machine); err != nil {
 		return nil, 0, err
 	}
+
 	applied = r.checkpoint.Index
 	err := r.Scan(applied+1, func(e *raftpb.Entry) error {
 		meta := machine.Image().Meta
+
+		// A single voter is its own majority, so the entries that it stored count as committed.
 		committed := e.GetIndex() <= r.State.Commit || meta == nil || len(meta.CurrentVoters()) == 1
 		if e.GetIndex() != applied+1 || !committed {
 			return nil
 		}
+
 		applied++
 		_, err := machine.Apply(applied, e.GetTerm(), raft.Payload(e))
 		return err

@@ -86,6 +86,7 @@ func NewPlan(o Options) (*Plan, error) {
 	if _, err := os.Stat(p.storeDir); err != nil {
 		return nil, fmt.Errorf("%s is not a node data directory: %w", o.Dir, err)
 	}
+
 	if o.To != "" {
 		if err := p.checkDestination(); err != nil {
 			return nil, err
@@ -96,11 +97,13 @@ func NewPlan(o Options) (*Plan, error) {
 			return nil, err
 		}
 	}
+
 	p.progress.start("searching the data files", 0)
 	var err error
 	if p.store, err = wal.OpenDamaged(p.storeDir, p.progress.addBytes); err != nil {
 		return nil, fmt.Errorf("read %s: %w", p.storeDir, err)
 	}
+
 	if err := p.build(); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot salvage %s: %w%s", o.Dir, err,
 			formatSection("Corrupt files", p.store.Problems())), p.Close())
@@ -122,9 +125,11 @@ func (p *Plan) build() error {
 		p.replicas = append(p.replicas, r)
 		p.progress.replicas++
 	}
+
 	if err := p.planMetadata(); err != nil {
 		return err
 	}
+
 	p.progress.start("locating the losses", 0)
 	return p.planPartitions()
 }
@@ -134,20 +139,25 @@ func (r *replicaPlan) check() (err error) {
 	if r.checkpoint, err = r.Checkpoint(); err != nil {
 		return err
 	}
+
 	s, entries := r.State, uint64(0)
 	r.maxTerm = s.Term
 	if r.checkpoint != nil {
 		r.conf = r.checkpoint.Conf
 		r.maxTerm = max(r.maxTerm, r.checkpoint.Term)
 	}
+
 	err = r.Scan(0, func(e *raftpb.Entry) error {
 		entries++
 		r.maxTerm = max(r.maxTerm, e.GetTerm())
+
+		// A membership change after the checkpoint makes the checkpoint's membership obsolete.
 		if r.conf != nil && e.GetType() != raftpb.EntryNormal && e.GetIndex() > r.checkpoint.Index {
 			r.conf = nil
 		}
 		return nil
 	})
+
 	r.complete = r.checkpoint != nil && !r.EndUnknown && entries == s.Last.Index-s.Start.Index
 	if r.checkpoint == nil && s.Start.Index == raft.BootstrapPosition.Index { // The log has every entry.
 		r.checkpoint = &storage.Checkpoint{Position: raft.BootstrapPosition}
@@ -162,6 +172,7 @@ func (p *Plan) isOnlyCopy(r *replicaPlan, part *metadata.Partition) bool {
 	for _, id := range slices.Concat(r.conf.GetVoters(), r.conf.GetVotersOutgoing(), r.conf.GetLearners()) {
 		inRaft[storage.ReplicaID(id)] = true
 	}
+
 	isSelf := func(m metadata.Replica) bool { return m.ID == r.State.Replica }
 	for _, m := range part.Members() {
 		empty := m.Pending && r.conf != nil && !inRaft[m.ID] && !r.EndUnknown
@@ -170,6 +181,7 @@ func (p *Plan) isOnlyCopy(r *replicaPlan, part *metadata.Partition) bool {
 		}
 		delete(inRaft, m.ID)
 	}
+
 	return len(inRaft) == 0 && slices.ContainsFunc(part.CurrentVoters(), isSelf)
 }
 
@@ -190,6 +202,7 @@ func (p *Plan) planPartitions() error {
 			unassigned[r.State.Replica] = r
 		}
 	}
+
 	placed := p.image.ReplicasOnNode(p.store.Node.NodeID, p.store.Node.Incarnation)
 	for _, txnState := range []bool{true, false} { // Losses in the transaction log affect other partitions.
 		for _, group := range slices.Sorted(maps.Keys(placed)) {
@@ -201,6 +214,7 @@ func (p *Plan) planPartitions() error {
 			}
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(unassigned)) {
 		switch r, name := unassigned[id], fmt.Sprint("replica ", id); {
 		case id < p.image.NextReplica: // deleted
@@ -222,13 +236,16 @@ func (p *Plan) planAssigned(r *replicaPlan, a metadata.PlacedReplica) error {
 		}
 		return nil
 	}
+
 	if r == nil {
+		// A replica that the node had not created yet has lost nothing.
 		if created := p.store.MaxCreatedReplica; created != 0 && a.Replica.ID > created {
 			return nil
 		}
 		r = &replicaPlan{DamagedReplica: &badger.DamagedReplica{State: storage.State{Replica: a.Replica.ID}}}
 		p.replicas = append(p.replicas, r)
 	}
+
 	r.State.RaftGroup = part.RaftGroup
 	switch {
 	case !p.isOnlyCopy(r, part):
@@ -260,6 +277,7 @@ func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 	if r.checkpoint == nil && (topic.UsesBucket || topic.Mirror != nil) {
 		err = errors.New("the checkpoint with its tiered storage or mirror state is lost")
 	}
+
 	switch {
 	case errors.As(err, new(*os.PathError)):
 		return err

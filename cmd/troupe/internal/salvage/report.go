@@ -35,6 +35,7 @@ func (p *Plan) describeLoss(name string, topic *metadata.Topic, loss partition.S
 	if loss.StartUnknown {
 		p.addStalef(name, "records that DeleteRecords or retention removed may reappear")
 	}
+
 	// The default cleanup policy is in the node's configuration, which is unknown here.
 	policy, explicit := topic.Configs["cleanup.policy"]
 	if len(p.Losses) > before && loss.HasKeys && (!explicit || strings.Contains(policy, "compact")) {
@@ -48,16 +49,19 @@ func (p *Plan) Report() string {
 	for _, r := range p.replicas {
 		count[r.action]++
 	}
+
 	noLoss := "\nNo records are lost.\n"
 	if len(p.leftToPeers) > 0 {
 		noLoss = "\nThe salvaged replicas lose no records.\n"
 	}
+
 	report := fmt.Sprintf("Replicas of node %d in %s: %d intact, %d to rewrite, %d unusable.\n",
 		p.store.Node.NodeID, p.storeDir, count[copyLog], count[rewriteLog], count[quarantine]) +
 		formatSection("Corrupt files", p.store.Problems()) +
 		formatSection("Not salvaged; other nodes must rebuild these replicas", p.leftToPeers) +
 		cmp.Or(formatSection("Lost", p.Losses), noLoss) +
 		formatSection("Stale state", p.StaleState)
+
 	// The warnings come last, because the sections can have a line for each partition.
 	if len(p.leftToPeers) > 0 {
 		report += "\nWarning: some replicas were not salvaged, and their copies on other nodes were not checked.\n" +
@@ -119,6 +123,7 @@ func (p *progress) addBytes(n int) {
 	if time.Since(p.printed) < progressInterval {
 		return
 	}
+
 	p.printed = time.Now()
 	line := fmt.Sprintf("%s: %d MiB read", p.step, p.bytes>>20)
 	if p.total > 0 {

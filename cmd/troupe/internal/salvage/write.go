@@ -39,6 +39,7 @@ func (p *Plan) checkDestination() error {
 			return fmt.Errorf("%s is within the corrupt data directory: choose another directory", p.to)
 		}
 	}
+
 	entries, err := os.ReadDir(p.to)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -48,6 +49,7 @@ func (p *Plan) checkDestination() error {
 			return fmt.Errorf("%s is not empty: choose a new directory", p.to)
 		}
 	}
+
 	partial := filepath.Join(p.to, partialName)
 	if unfinished, _ := os.ReadDir(partial); len(unfinished) > 0 {
 		return fmt.Errorf("another salvage has not finished: wait for it, or delete %s and try again", partial)
@@ -104,6 +106,7 @@ func (p *Plan) Write(ctx context.Context) error {
 	if err := p.checkDestination(); err != nil {
 		return err
 	}
+
 	partial := filepath.Join(p.to, partialName)
 	for _, step := range []func() error{
 		func() error { return p.writeStore(ctx, partial) },
@@ -150,6 +153,7 @@ func (p *Plan) writeStore(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+
 	w := &storeWriter{ctx: ctx, store: store}
 	p.progress.start("writing", len(p.replicas))
 	for _, r := range p.replicas {
@@ -158,6 +162,7 @@ func (p *Plan) writeStore(ctx context.Context, dir string) (err error) {
 		}
 		p.progress.replicas++
 	}
+
 	for _, id := range p.store.Removed { // Otherwise, replaying the metadata would recreate them.
 		if err := w.add(storage.Append{State: stateWithoutLog(0, id), Remove: true}); err != nil {
 			return err
@@ -166,6 +171,7 @@ func (p *Plan) writeStore(ctx context.Context, dir string) (err error) {
 	if err := errors.Join(w.flush(), store.SetMaxCreatedReplica(p.store.MaxCreatedReplica)); err != nil {
 		return err
 	}
+
 	node := p.store.Node
 	node.Scrub = storage.ScrubProgress{}
 	node.Rewound = node.Rewound || p.rewound
@@ -190,6 +196,7 @@ func (p *Plan) writeReplica(w *storeWriter, r *replicaPlan) error {
 		if err := r.Scan(0, w.addEntry); err != nil {
 			return err
 		}
+
 		w.log.State = state // The store rejects the write if an entry has become unreadable.
 		w.log.Checkpoint = r.checkpoint
 		return w.addLog()
@@ -210,6 +217,7 @@ func (p *Plan) rewriteReplica(w *storeWriter, r *replicaPlan) error {
 	w.log = storage.Append{
 		State: storage.State{RaftGroup: group, Replica: r.State.Replica, Term: last.Term, Start: last, Last: last},
 	}
+
 	snapshot, err := r.rewrite(last.Index, last.Term, func(data []byte) error {
 		last.Index++
 		return w.addEntry(&raftpb.Entry{Index: new(last.Index), Term: new(last.Term), Data: data})
@@ -217,6 +225,7 @@ func (p *Plan) rewriteReplica(w *storeWriter, r *replicaPlan) error {
 	if err != nil {
 		return err
 	}
+
 	w.log.State.Commit = last.Index
 	w.log.Checkpoint = &storage.Checkpoint{
 		Position: last, Conf: &raftpb.ConfState{Voters: []uint64{uint64(r.State.Replica)}}, Machine: snapshot,
@@ -230,12 +239,16 @@ func (p *Plan) verifyStore(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	p.progress.start("verifying", 0)
 	suspect := store.SuspectReplicas()
 	var corrupt error
 	err = storage.Verify(ctx, store, func(v storage.VerifyProgress) {
 		p.progress.replicas, p.progress.total = v.Replicas, v.Total
 		p.progress.addBytes(int(v.Bytes - p.progress.bytes))
+
+		// The new store contains the replicas that the plan quarantined, so their errors are
+		// expected.
 		if r := v.Report; r != nil && !r.IsIntact() && !errors.Is(suspect[r.Replica], storage.ErrQuarantined) {
 			corrupt = fmt.Errorf("the copy of replica %d is corrupt: %s", r.Replica, strings.Join(r.Corruptions, "; "))
 		}
@@ -284,6 +297,7 @@ func (w *storeWriter) add(a storage.Append) error {
 			return err
 		}
 	}
+
 	w.appends = append(w.appends, a)
 	w.cost = w.cost.Plus(a.Cost())
 	return nil
@@ -293,6 +307,7 @@ func (w *storeWriter) flush() error {
 	if space := w.store.DiskSpace(); space.Total > 0 && space.Free < minFreeBytes {
 		return fmt.Errorf("only %d MiB are free: choose a larger file system", space.Free>>20)
 	}
+
 	err := cmp.Or(w.ctx.Err(), w.store.Write(w.appends))
 	w.appends, w.cost = nil, storage.Cost{}
 	w.bytes = 0
