@@ -68,13 +68,13 @@ func (p *Plan) planMetadataReplica(r *replicaPlan) error {
 
 // replayMetadata applies the committed entries up to the first missing entry, and returns the last index.
 // Skipping a command would shift the IDs that later commands allocate, and assign logs to other topics.
-func replayMetadata(r *replicaPlan) (_ *metadata.Machine, applied uint64, _ error) {
+func replayMetadata(r *replicaPlan) (*metadata.Machine, uint64, error) {
 	machine := metadata.NewMachine()
 	if err := machine.Restore(r.checkpoint.Machine); err != nil {
 		return nil, 0, err
 	}
 
-	applied = r.checkpoint.Index
+	applied := r.checkpoint.Index
 	err := r.Scan(applied+1, func(e *raftpb.Entry) error {
 		meta := machine.Image().Meta
 

@@ -63,7 +63,7 @@ type replicaPlan struct {
 
 	action action
 	// rewrite is set for rewriteLog. See partition.Salvage.Rewrite.
-	rewrite func(index, term uint64, put func([]byte) error) (snapshot []byte, _ error)
+	rewrite func(index, term uint64, put func([]byte) error) (snapshot []byte, err error)
 }
 
 // action specifies how Write handles a replica.
@@ -140,7 +140,8 @@ func (r *replicaPlan) check() (err error) {
 		return err
 	}
 
-	s, entries := r.State, uint64(0)
+	s := r.State
+	var entries uint64
 	r.maxTerm = s.Term
 	if r.checkpoint != nil {
 		r.conf = r.checkpoint.Conf
@@ -216,9 +217,13 @@ func (p *Plan) planPartitions() error {
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(unassigned)) {
-		switch r, name := unassigned[id], fmt.Sprint("replica ", id); {
-		case id < p.image.NextReplica: // deleted
-		case p.ownsMetadata || !r.complete && len(r.conf.GetVoters()) < 2:
+		r := unassigned[id]
+		name := fmt.Sprint("replica ", id)
+		isDamagedWithoutPeers := !r.complete && len(r.conf.GetVoters()) < 2
+		switch {
+		case id < p.image.NextReplica:
+			// The metadata allocated this ID and no longer assigns it, so the replica was deleted.
+		case p.ownsMetadata || isDamagedWithoutPeers:
 			p.addLossf(name, "all records, because the entry of __meta that assigned it is lost")
 		default:
 			p.planReplicated(r, name)
@@ -229,7 +234,8 @@ func (p *Plan) planPartitions() error {
 
 // planAssigned plans a replica that the metadata assigns to this node. r is nil if nothing of it was found.
 func (p *Plan) planAssigned(r *replicaPlan, a metadata.PlacedReplica) error {
-	part, name := a.Partition, clusterhealth.PartitionName(a.Partition)
+	part := a.Partition
+	name := clusterhealth.PartitionName(part)
 	if slices.Contains(p.store.Removed, a.Replica.ID) {
 		if p.rewound {
 			p.addStalef(name, "was deleted and reappears without records; delete its topic again")
@@ -255,7 +261,9 @@ func (p *Plan) planAssigned(r *replicaPlan, a metadata.PlacedReplica) error {
 	default:
 		losses := len(p.Losses)
 		err := p.planRewrite(r, part)
-		p.txnStateLost = p.txnStateLost || part.Topic == metadata.TransactionState && len(p.Losses) > losses
+		if part.Topic == metadata.TransactionState && len(p.Losses) > losses {
+			p.txnStateLost = true
+		}
 		return err
 	}
 	return nil
@@ -263,7 +271,8 @@ func (p *Plan) planAssigned(r *replicaPlan, a metadata.PlacedReplica) error {
 
 // planRewrite determines the losses of a partition's only copy.
 func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
-	name, topic := clusterhealth.PartitionName(part), p.image.Topics[part.Topic]
+	name := clusterhealth.PartitionName(part)
+	topic := p.image.Topics[part.Topic]
 	checkpoint := cmp.Or(r.checkpoint, &storage.Checkpoint{})
 	s, err := partition.PlanSalvage(partition.DamagedLog{
 		Snapshot: checkpoint.Machine, Applied: checkpoint.Index, Last: r.State.Last.Index,
@@ -287,7 +296,8 @@ func (p *Plan) planRewrite(r *replicaPlan, part *metadata.Partition) error {
 	case r.complete && len(s.Withheld) == 0:
 		r.action = copyLog
 	default:
-		r.action, r.rewrite = rewriteLog, s.Rewrite
+		r.action = rewriteLog
+		r.rewrite = s.Rewrite
 		p.describeLoss(name, topic, s.SalvageLoss)
 	}
 	return nil

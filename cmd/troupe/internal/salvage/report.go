@@ -38,7 +38,8 @@ func (p *Plan) describeLoss(name string, topic *metadata.Topic, loss partition.S
 
 	// The default cleanup policy is in the node's configuration, which is unknown here.
 	policy, explicit := topic.Configs["cleanup.policy"]
-	if len(p.Losses) > before && loss.HasKeys && (!explicit || strings.Contains(policy, "compact")) {
+	mayBeCompacted := !explicit || strings.Contains(policy, "compact")
+	if len(p.Losses) > before && loss.HasKeys && mayBeCompacted {
 		p.addStalef(name, "if the topic is compacted, keys that the lost records updated or deleted revert")
 	}
 }

@@ -244,7 +244,8 @@ func (p *Plan) verifyStore(ctx context.Context, dir string) error {
 	suspect := store.SuspectReplicas()
 	var corrupt error
 	err = storage.Verify(ctx, store, func(v storage.VerifyProgress) {
-		p.progress.replicas, p.progress.total = v.Replicas, v.Total
+		p.progress.replicas = v.Replicas
+		p.progress.total = v.Total
 		p.progress.addBytes(int(v.Bytes - p.progress.bytes))
 
 		// The new store contains the replicas that the plan quarantined, so their errors are
@@ -309,7 +310,8 @@ func (w *storeWriter) flush() error {
 	}
 
 	err := cmp.Or(w.ctx.Err(), w.store.Write(w.appends))
-	w.appends, w.cost = nil, storage.Cost{}
+	w.appends = nil
+	w.cost = storage.Cost{}
 	w.bytes = 0
 	return err
 }
