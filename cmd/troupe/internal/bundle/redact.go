@@ -42,12 +42,14 @@ func (r *Redactor) pseudonym(kind, name string) string {
 	if name == "" || kind == "topic" && slices.Contains(internalTopics, name) {
 		return name
 	}
+
 	if r.pseudonyms == nil {
 		r.pseudonyms = map[string]map[string]string{}
 	}
 	if r.pseudonyms[kind] == nil {
 		r.pseudonyms[kind] = map[string]string{}
 	}
+
 	known := r.pseudonyms[kind]
 	if known[name] == "" {
 		known[name] = kind + strconv.Itoa(len(known)+1)
@@ -64,6 +66,7 @@ func (r *Redactor) JSON(text []byte) []byte {
 	if d.Decode(&v) != nil {
 		v = redacted
 	}
+
 	out, _ := json.MarshalIndent(r.redactValue("", v), "", "  ") // decoded JSON is always encodable
 	return append(out, '\n')
 }
@@ -71,6 +74,7 @@ func (r *Redactor) JSON(text []byte) []byte {
 func (r *Redactor) redactValue(field string, value any) any {
 	switch v := value.(type) {
 	case map[string]any:
+		// Pseudonyms are numbered on first use, so sorting the keys makes them deterministic.
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			v[key] = r.redactValue(key, v[key])
 		}
@@ -95,6 +99,7 @@ func (r *Redactor) redactString(field, value string) string {
 		suffix := partitionSuffix.FindString(value)
 		return r.pseudonym("topic", strings.TrimSuffix(value, suffix)) + suffix
 	}
+
 	if value == "" || slices.Contains(allowedJSONFields, field) {
 		return value
 	}
@@ -128,6 +133,7 @@ func (r *Redactor) Metrics(text []byte) []byte {
 		if !metricSample.MatchString(line) {
 			return "# " + redacted
 		}
+
 		return metricLabel.ReplaceAllStringFunc(line, func(label string) string {
 			name, quoted, _ := strings.Cut(label, "=")
 			if slices.Contains(allowedLabels, name) {
@@ -181,10 +187,12 @@ func (r *Redactor) Config(text []byte) []byte {
 		if m == nil {
 			return "# " + redacted
 		}
+
 		name, value := m[1]+m[3], m[2]
 		if value != `""` && (configdef.VisibilityOf(name) != configdef.Public || !plainValue.MatchString(value)) {
 			value = strconv.Quote(redacted)
 		}
+
 		if at := namedPrefix.FindStringSubmatchIndex(name); at != nil {
 			name = name[:at[2]] + r.pseudonym("name", name[at[2]:at[3]]) + name[at[3]:]
 		}

@@ -45,9 +45,11 @@ func describeCommand(c *cobra.Command) commandInfo {
 	if c.Runnable() {
 		t.Usage = c.UseLine()
 	}
+
 	visibleLocalFlags(c).VisitAll(func(f *pflag.Flag) {
 		t.Flags = append(t.Flags, flagInfo{f.Name, f.Shorthand, f.Value.Type(), f.DefValue, f.Usage})
 	})
+
 	for _, sub := range c.Commands() {
 		if sub.IsAvailableCommand() {
 			t.Commands = append(t.Commands, describeCommand(sub))

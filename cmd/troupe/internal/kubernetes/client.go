@@ -38,6 +38,7 @@ func InCluster() (*Client, error) {
 	if err := errors.Join(tokenErr, caErr, namespaceErr); err != nil {
 		return nil, fmt.Errorf("read the pod's service account: %w", err)
 	}
+
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca) // Requests fail if the pool remains empty.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
@@ -59,11 +60,13 @@ func (c *Client) request(ctx context.Context, method, path string, body []byte) 
 	if method == http.MethodPatch {
 		r.Header.Set("Content-Type", "application/apply-patch+yaml")
 	}
+
 	resp, err := c.http.Do(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w; check that the pod can connect to the Kubernetes API", err)
 	}
 	defer resp.Body.Close()
+
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusCreated:

@@ -32,6 +32,7 @@ func (c *Client) ReadyBrokers(ctx context.Context, selector string) (map[int]Rev
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
+
 	type condition struct{ Type, Status string }
 	var pods struct {
 		Items []struct {
@@ -46,11 +47,13 @@ func (c *Client) ReadyBrokers(ctx context.Context, selector string) (map[int]Rev
 	if err := json.Unmarshal(data, &pods); err != nil {
 		return nil, fmt.Errorf("decode pods: %w", err)
 	}
+
 	ready := map[int]Revision{}
 	for _, p := range pods.Items {
 		if p.Metadata.DeletionTimestamp != "" || !slices.Contains(p.Status.Conditions, condition{"Ready", "True"}) {
 			continue
 		}
+
 		ordinal, err := strconv.Atoi(p.Metadata.Labels["apps.kubernetes.io/pod-index"])
 		if err != nil {
 			return nil, fmt.Errorf("a pod with the labels %s has no StatefulSet index: %w", selector, err)
@@ -72,6 +75,7 @@ func (r Rollout) CheckPeerTLS() error {
 	if r.To == 1 {
 		return nil
 	}
+
 	for id := range r.To {
 		current, ok := r.Ready[id]
 		step := slices.Index(peerTLSStages, r.Target.PeerTLSStage) - slices.Index(peerTLSStages, current.PeerTLSStage)
@@ -93,6 +97,7 @@ func (r Rollout) ID() string {
 			replaced = append(replaced, current.Checksum)
 		}
 	}
+
 	slices.Sort(replaced)
 	change := fmt.Appendf(nil, "%q%s", slices.Compact(replaced), r.Target.Checksum)
 	return fmt.Sprintf("rollout-%.4x", sha256.Sum256(change))
@@ -108,6 +113,7 @@ func (r Rollout) NeedsRestartCheck() bool {
 	if retained < minFaultTolerantReplicas {
 		return false
 	}
+
 	firstStopped, lastUnready := -1, -1
 	for id := retained - 1; id >= 0; id-- {
 		if current, ok := r.Ready[id]; !ok {

@@ -32,10 +32,13 @@ func checkTrusted(fd, uid int) error {
 	if int(s.Uid) != uid {
 		return fmt.Errorf("the file belongs to user %d, but this command runs as user %d", s.Uid, uid)
 	}
+
 	// Read permission would suffice for another user to hold the lock.
 	if s.Mode&unix.S_IFMT != unix.S_IFREG || s.Mode&0o077 != 0 || s.Nlink > 1 {
 		return errors.New("not a private regular file")
 	}
+
+	// A running node holds an exclusive lock, so the shared lock must fail.
 	switch err := unix.Flock(fd, unix.LOCK_SH|unix.LOCK_NB); {
 	case err == nil: // Any process may have bound the recorded ports.
 		return errors.New("the node is stopped or still starting")

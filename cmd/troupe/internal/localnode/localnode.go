@@ -58,10 +58,13 @@ func Publish(path string, e Endpoints) (io.Closer, error) {
 	if _, err := Read(path); err == nil {
 		return nil, ErrInUse
 	}
+
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return nil, err
 	}
+
+	// The file is locked and complete before the rename makes it visible to Read.
 	err = errors.Join(lock(f), json.NewEncoder(f).Encode(fileContent{formatVersion, e}))
 	if err == nil {
 		err = os.Rename(f.Name(), path)
@@ -80,6 +83,7 @@ func Read(path string) (Endpoints, error) {
 		return Endpoints{}, err
 	}
 	defer f.Close()
+
 	var c fileContent
 	if err := json.NewDecoder(f).Decode(&c); err != nil {
 		return Endpoints{}, fmt.Errorf("read %s: %w", path, err)

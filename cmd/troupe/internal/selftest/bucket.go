@@ -18,18 +18,21 @@ func CheckBucket(ctx context.Context, url string) Result {
 	const test = "object store"
 	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
 	defer cancel()
+
 	subject, start := configdef.RedactURL("object.store.url", url), time.Now()
 	b, err := objstore.Open(ctx, url)
 	if err != nil {
 		return failedResult(test, subject, err)
 	}
 	defer b.Close()
+
 	if err := tiering.CheckFormat(ctx, b); err != nil {
 		return failedResult(test, subject, err)
 	}
 	if err := objstore.Check(ctx, b, "checks/self-test-"+rand.Text()); err != nil {
 		return failedResult(test, subject, err)
 	}
+
 	elapsed := roundDuration(time.Since(start))
 	return Result{test, subject, "good", fmt.Sprintf("write, read, list and delete in %v", elapsed)}
 }

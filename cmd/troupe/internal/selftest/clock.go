@@ -17,12 +17,14 @@ func CheckClock(node string, sent, received time.Time, header http.Header) Resul
 	if err != nil {
 		return failedResult("clock", node, err)
 	}
+
 	skew := time.Duration(0)
 	if early := sent.Sub(remoteTime.Add(time.Second)); early > 0 {
 		skew = early
 	} else if late := remoteTime.Sub(received); late > 0 {
 		skew = late
 	}
+
 	r := Result{"clock", node, "good", "within 1s of the local clock"}
 	if skew > 0 {
 		r.Measured = fmt.Sprintf("differs from the local clock by at least %v", skew.Round(time.Millisecond))

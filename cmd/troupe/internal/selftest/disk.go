@@ -35,15 +35,18 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	if err := files.CheckPlatform(); err != nil {
 		return []Result{{"disk", dir, "not tested", err.Error()}}
 	}
+
 	f, err := os.CreateTemp(dir, "troupe-self-test-*")
 	if err != nil {
 		return []Result{failedResult("disk", dir, err)}
 	}
 	defer f.Close()
+
 	// Unlink the file now so that it is removed even if the process is killed.
 	if err := os.Remove(f.Name()); err != nil {
 		return []Result{failedResult("disk-sync", dir, err)}
 	}
+
 	var latencies []time.Duration
 	small := make([]byte, syncBytes)
 	for end := time.Now().Add(maxDiskTestDuration); len(latencies) < maxSyncs && time.Now().Before(end) &&
@@ -60,6 +63,7 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	if len(latencies) == 0 {
 		return []Result{failedResult("disk-sync", dir, context.Cause(ctx))}
 	}
+
 	sync := latencyResult("disk-sync", dir, latencies, maxMedianSyncLatency)
 	if latencies[len(latencies)/2] < minPlausibleSyncLatency {
 		sync.Result, sync.Measured =
@@ -87,6 +91,7 @@ func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result 
 			"insufficient free space: the test could cause a node on this disk to reject writes",
 		}
 	}
+
 	large, written, begin := make([]byte, bulkWrite), 0, time.Now()
 	for written < bulkBytes && time.Since(begin) < maxDiskTestDuration && ctx.Err() == nil {
 		n, err := f.Write(large)
@@ -98,6 +103,7 @@ func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result 
 	if err := f.Sync(); err != nil {
 		return failedResult("disk-write", dir, err)
 	}
+
 	rate := float64(written) / time.Since(begin).Seconds()
 	r := Result{"disk-write", dir, "good", fmt.Sprintf("%.0f MiB/s", rate/(1<<20))}
 	if rate < minWriteBytesPerSecond {

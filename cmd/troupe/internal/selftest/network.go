@@ -27,6 +27,7 @@ func CheckNetwork(ctx context.Context, client *kgo.Client) (all []Result) {
 	if err != nil {
 		return []Result{failedResult("network", "cluster", err)}
 	}
+
 	for _, b := range brokers {
 		all = append(all, measureRTT(ctx, fmt.Sprintf("broker %d at %s:%d", b.NodeID, b.Host, b.Port),
 			func(ctx context.Context) error {
@@ -41,6 +42,7 @@ func CheckNetwork(ctx context.Context, client *kgo.Client) (all []Result) {
 func measureRTT(ctx context.Context, name string, probe func(context.Context) error) Result {
 	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
 	defer cancel()
+
 	latencies := make([]time.Duration, 0, numProbes)
 	for i := range numProbes + 1 {
 		begin := time.Now()

@@ -21,6 +21,7 @@ func MarkRestored(dir string, out io.Writer) error {
 	if _, err := os.Stat(storeDir); err != nil {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
+
 	var fatalErr error
 	s, err := wal.Open(badger.Options{
 		Dir:    storeDir,
@@ -30,10 +31,12 @@ func MarkRestored(dir string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	n, err := storage.MarkRestored(s, rand.Uint64())
 	if err := errors.Join(err, fatalErr, s.Close()); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(out, "Marked %s as restored for node %d. Mark every node's data directory before you start any node.\n",
 		dir, n.NodeID)
 	return nil

@@ -29,14 +29,17 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 	if err := files.CheckPlatform(); err != nil {
 		return err
 	}
+
 	storeDir := filepath.Join(dir, "store")
 	if _, err := os.Stat(storeDir); err != nil {
 		return fmt.Errorf("%s is not a node data directory: %w", dir, err)
 	}
+
 	for _, e := range badger.ListQuarantined(storeDir) {
 		fmt.Fprintf(r.Out, "unused store quarantined on %s: %s, %s: %s\n",
 			e.At.UTC().Format(time.DateTime), e.Dir, formatBytes(e.Bytes), e.Cause)
 	}
+
 	s, err := wal.Inspect(storeDir)
 	if u := (*store.UnreadableError)(nil); errors.As(err, &u) {
 		fmt.Fprintf(r.Out, "store: CORRUPT\n  %v\n", u.Cause)
@@ -49,9 +52,11 @@ func VerifyOffline(ctx context.Context, dir string, r *Report) error {
 	if err != nil {
 		return fmt.Errorf("%w: if the node is running, verify it online with --address", err)
 	}
+
 	for _, m := range s.Repairs() {
 		fmt.Fprintf(r.Out, "will be repaired at the next node start: %s\n", m)
 	}
+
 	err = store.Verify(ctx, s, r.addResult)
 	end := httpapi.StoreVersionsOf(s)
 	if err := errors.Join(err, s.Close()); err != nil {
@@ -99,6 +104,7 @@ func (r *Report) addResult(v store.VerifyProgress) {
 	if p := v.Report; p != nil {
 		r.printReplica(p)
 	}
+
 	if time.Since(r.lastProgress) > progressInterval {
 		fmt.Fprintf(r.Progress, "%d of %d replicas, %s read\n", v.Replicas, v.Total, formatBytes(v.Bytes))
 		r.lastProgress = time.Now()
@@ -111,10 +117,12 @@ func (r *Report) printReplica(p *store.ReplicaReport) {
 	if p.RaftGroup != 0 {
 		name += fmt.Sprintf(" of Raft group %d", p.RaftGroup)
 	}
+
 	if p.Last+1 > p.First {
 		r.entries += p.Last + 1 - p.First
 	}
 	r.bytes += p.Bytes
+
 	switch {
 	case p.IsIntact() && p.Last < p.First:
 		fmt.Fprintf(r.Out, "%s: empty log after entry %d, checkpoint at %d: OK\n", name, p.Last, p.Checkpoint)
@@ -137,6 +145,7 @@ func (r *Report) printSummary(e httpapi.StoreVersions) error {
 	}
 	fmt.Fprintf(r.Out, "%d replicas, %d entries, %s read and checked for length and checksum errors; %s\n",
 		r.replicas, r.entries, formatBytes(r.bytes), floor)
+
 	if r.corrupt > 0 {
 		return fmt.Errorf("%w: %d of %d replicas are corrupt; they are rebuilt from their peers, "+
 			"and `troupe salvage` recovers those without another copy",

@@ -66,10 +66,13 @@ func Closest(name string, candidates []string) string {
 
 // EditDistance returns the bytewise Levenshtein distance between a and b.
 func EditDistance(a, b string) int {
+	// Only one row of the distance matrix is stored. diagonal retains the cell of the previous row
+	// that was just overwritten.
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0] = i + 1
