@@ -39,7 +39,8 @@ type Redactor struct {
 
 // pseudonym returns the replacement for a name of the given kind, allocating it on first use.
 func (r *Redactor) pseudonym(kind, name string) string {
-	if name == "" || kind == "topic" && slices.Contains(internalTopics, name) {
+	isInternalTopic := kind == "topic" && slices.Contains(internalTopics, name)
+	if name == "" || isInternalTopic {
 		return name
 	}
 
@@ -188,8 +189,10 @@ func (r *Redactor) Config(text []byte) []byte {
 			return "# " + redacted
 		}
 
-		name, value := m[1]+m[3], m[2]
-		if value != `""` && (configdef.VisibilityOf(name) != configdef.Public || !plainValue.MatchString(value)) {
+		name := m[1] + m[3] // Only one of the pattern's alternatives has matched.
+		value := m[2]
+		isSafe := configdef.VisibilityOf(name) == configdef.Public && plainValue.MatchString(value)
+		if value != `""` && !isSafe {
 			value = strconv.Quote(redacted)
 		}
 

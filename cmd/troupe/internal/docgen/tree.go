@@ -47,7 +47,9 @@ func describeCommand(c *cobra.Command) commandInfo {
 	}
 
 	visibleLocalFlags(c).VisitAll(func(f *pflag.Flag) {
-		t.Flags = append(t.Flags, flagInfo{f.Name, f.Shorthand, f.Value.Type(), f.DefValue, f.Usage})
+		t.Flags = append(t.Flags, flagInfo{
+			Name: f.Name, Short: f.Shorthand, Type: f.Value.Type(), Default: f.DefValue, Usage: f.Usage,
+		})
 	})
 
 	for _, sub := range c.Commands() {

@@ -50,7 +50,8 @@ func (c *Client) ReadyBrokers(ctx context.Context, selector string) (map[int]Rev
 
 	ready := map[int]Revision{}
 	for _, p := range pods.Items {
-		if p.Metadata.DeletionTimestamp != "" || !slices.Contains(p.Status.Conditions, condition{"Ready", "True"}) {
+		isReady := slices.Contains(p.Status.Conditions, condition{Type: "Ready", Status: "True"})
+		if p.Metadata.DeletionTimestamp != "" || !isReady {
 			continue
 		}
 
@@ -114,7 +115,8 @@ func (r Rollout) NeedsRestartCheck() bool {
 		return false
 	}
 
-	firstStopped, lastUnready := -1, -1
+	firstStopped := -1
+	lastUnready := -1
 	for id := retained - 1; id >= 0; id-- {
 		if current, ok := r.Ready[id]; !ok {
 			lastUnready = id

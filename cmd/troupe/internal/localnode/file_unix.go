@@ -34,7 +34,9 @@ func checkTrusted(fd, uid int) error {
 	}
 
 	// Read permission would suffice for another user to hold the lock.
-	if s.Mode&unix.S_IFMT != unix.S_IFREG || s.Mode&0o077 != 0 || s.Nlink > 1 {
+	isRegular := s.Mode&unix.S_IFMT == unix.S_IFREG
+	isPrivate := s.Mode&0o077 == 0
+	if !isRegular || !isPrivate || s.Nlink > 1 {
 		return errors.New("not a private regular file")
 	}
 

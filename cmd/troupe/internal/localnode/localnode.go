@@ -65,7 +65,7 @@ func Publish(path string, e Endpoints) (io.Closer, error) {
 	}
 
 	// The file is locked and complete before the rename makes it visible to Read.
-	err = errors.Join(lock(f), json.NewEncoder(f).Encode(fileContent{formatVersion, e}))
+	err = errors.Join(lock(f), json.NewEncoder(f).Encode(fileContent{Version: formatVersion, Endpoints: e}))
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -19,7 +19,8 @@ func CheckBucket(ctx context.Context, url string) Result {
 	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
 	defer cancel()
 
-	subject, start := configdef.RedactURL("object.store.url", url), time.Now()
+	subject := configdef.RedactURL("object.store.url", url)
+	start := time.Now()
 	b, err := objstore.Open(ctx, url)
 	if err != nil {
 		return failedResult(test, subject, err)
@@ -34,5 +35,6 @@ func CheckBucket(ctx context.Context, url string) Result {
 	}
 
 	elapsed := roundDuration(time.Since(start))
-	return Result{test, subject, "good", fmt.Sprintf("write, read, list and delete in %v", elapsed)}
+	measured := fmt.Sprintf("write, read, list and delete in %v", elapsed)
+	return Result{Test: test, Subject: subject, Result: "good", Measured: measured}
 }

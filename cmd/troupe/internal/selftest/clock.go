@@ -25,12 +25,13 @@ func CheckClock(node string, sent, received time.Time, header http.Header) Resul
 		skew = late
 	}
 
-	r := Result{"clock", node, "good", "within 1s of the local clock"}
+	r := Result{Test: "clock", Subject: node, Result: "good", Measured: "within 1s of the local clock"}
 	if skew > 0 {
 		r.Measured = fmt.Sprintf("differs from the local clock by at least %v", skew.Round(time.Millisecond))
 	}
 	if skew > maxClockSkew {
-		r.Result, r.Measured = "failed", r.Measured+": synchronize all machines with NTP"
+		r.Result = "failed"
+		r.Measured += ": synchronize all machines with NTP"
 	}
 	return r
 }

@@ -33,7 +33,7 @@ const (
 // CheckDisk measures sync latency and write throughput using a temporary file in dir.
 func CheckDisk(ctx context.Context, dir string) []Result {
 	if err := files.CheckPlatform(); err != nil {
-		return []Result{{"disk", dir, "not tested", err.Error()}}
+		return []Result{{Test: "disk", Subject: dir, Result: "not tested", Measured: err.Error()}}
 	}
 
 	f, err := os.CreateTemp(dir, "troupe-self-test-*")
@@ -49,8 +49,8 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 
 	var latencies []time.Duration
 	small := make([]byte, syncBytes)
-	for end := time.Now().Add(maxDiskTestDuration); len(latencies) < maxSyncs && time.Now().Before(end) &&
-		ctx.Err() == nil; {
+	deadline := time.Now().Add(maxDiskTestDuration)
+	for len(latencies) < maxSyncs && time.Now().Before(deadline) && ctx.Err() == nil {
 		begin := time.Now()
 		if _, err = f.Write(small); err == nil {
 			err = f.Sync()
@@ -65,10 +65,11 @@ func CheckDisk(ctx context.Context, dir string) []Result {
 	}
 
 	sync := latencyResult("disk-sync", dir, latencies, maxMedianSyncLatency)
-	if latencies[len(latencies)/2] < minPlausibleSyncLatency {
-		sync.Result, sync.Measured =
-			"slow", sync.Measured+"; the storage appears to be in memory or to ignore fsync, so a power failure would "+
-				"lose acknowledged writes"
+	median := latencies[len(latencies)/2] // latencyResult has sorted them.
+	if median < minPlausibleSyncLatency {
+		sync.Result = "slow"
+		sync.Measured += "; the storage appears to be in memory or to ignore fsync, so a power failure would " +
+			"lose acknowledged writes"
 	}
 	return []Result{sync, measureWriteThroughput(ctx, f, dir)}
 }
@@ -87,12 +88,14 @@ func hasSpaceForTest(r storage.DiskSpace) bool {
 func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result {
 	if !hasSpaceForTest(files.DiskSpace(dir)) {
 		return Result{
-			"disk-write", dir, "not tested",
-			"insufficient free space: the test could cause a node on this disk to reject writes",
+			Test: "disk-write", Subject: dir, Result: "not tested",
+			Measured: "insufficient free space: the test could cause a node on this disk to reject writes",
 		}
 	}
 
-	large, written, begin := make([]byte, bulkWrite), 0, time.Now()
+	large := make([]byte, bulkWrite)
+	written := 0
+	begin := time.Now()
 	for written < bulkBytes && time.Since(begin) < maxDiskTestDuration && ctx.Err() == nil {
 		n, err := f.Write(large)
 		written += n
@@ -105,7 +108,7 @@ func measureWriteThroughput(ctx context.Context, f *os.File, dir string) Result 
 	}
 
 	rate := float64(written) / time.Since(begin).Seconds()
-	r := Result{"disk-write", dir, "good", fmt.Sprintf("%.0f MiB/s", rate/(1<<20))}
+	r := Result{Test: "disk-write", Subject: dir, Result: "good", Measured: fmt.Sprintf("%.0f MiB/s", rate/(1<<20))}
 	if rate < minWriteBytesPerSecond {
 		r.Result = "slow"
 	}

@@ -18,15 +18,18 @@ type Result struct {
 func (r Result) Passed() bool { return r.Result != "failed" }
 
 func failedResult(test, subject string, err error) Result {
-	return Result{test, subject, "failed", err.Error()}
+	return Result{Test: test, Subject: subject, Result: "failed", Measured: err.Error()}
 }
 
 // latencyResult sorts latencies in place and summarizes them. The result is slow if the median
 // exceeds maxMedian.
 func latencyResult(test, subject string, latencies []time.Duration, maxMedian time.Duration) Result {
 	slices.Sort(latencies)
-	p50, p99 := latencies[len(latencies)/2], latencies[len(latencies)*99/100]
-	r := Result{test, subject, "good", fmt.Sprintf("p50 %v, p99 %v", roundDuration(p50), roundDuration(p99))}
+	p50 := latencies[len(latencies)/2]
+	p99 := latencies[len(latencies)*99/100]
+
+	measured := fmt.Sprintf("p50 %v, p99 %v", roundDuration(p50), roundDuration(p99))
+	r := Result{Test: test, Subject: subject, Result: "good", Measured: measured}
 	if p50 > maxMedian {
 		r.Result = "slow"
 		r.Measured += fmt.Sprintf("; p50 should not exceed %v", maxMedian)

@@ -70,16 +70,16 @@ func ReadOnlineResults(body io.Reader, r *Report) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		var l httpapi.VerifyEvent
-		switch err := json.Unmarshal(lines.Bytes(), &l); {
+		var event httpapi.VerifyEvent
+		switch err := json.Unmarshal(lines.Bytes(), &event); {
 		case err != nil:
 			return fmt.Errorf("invalid response %.100q: %w", lines.Bytes(), err)
-		case l.Error != "":
-			return fmt.Errorf("verification failed on the node: %s", l.Error)
-		case l.End != nil:
-			return r.printSummary(*l.End)
+		case event.Error != "":
+			return fmt.Errorf("verification failed on the node: %s", event.Error)
+		case event.End != nil:
+			return r.printSummary(*event.End)
 		}
-		r.addResult(l.VerifyProgress)
+		r.addResult(event.VerifyProgress)
 	}
 	return errors.Join(errors.New("the response ended before verification completed"), lines.Err())
 }

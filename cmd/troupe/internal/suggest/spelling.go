@@ -55,10 +55,12 @@ var CommandFlagHints = map[string]map[string]string{
 // Closest returns the candidate that is most similar to name, or "" if all of them differ in more than
 // a third of its characters.
 func Closest(name string, candidates []string) string {
-	best, minDistance := "", len(name)/3+1
+	best := ""
+	minDistance := len(name)/3 + 1
 	for _, candidate := range candidates {
 		if d := EditDistance(name, candidate); d < minDistance {
-			best, minDistance = candidate, d
+			best = candidate
+			minDistance = d
 		}
 	}
 	return best
@@ -81,7 +83,8 @@ func EditDistance(a, b string) int {
 			if a[i] != b[j] {
 				cost = 1 + min(diagonal, row[j], row[j+1])
 			}
-			diagonal, row[j+1] = row[j+1], cost
+			diagonal = row[j+1]
+			row[j+1] = cost
 		}
 	}
 	return row[len(b)]
