@@ -21,15 +21,18 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), operationTimeout)
 	defer cancel()
+
 	client := c.newInternalClient(c.Addresses()...)
 	defer client.Close()
 	admin := kadm.NewClient(client)
+
 	var lastErr error
 	for {
 		err := check(ctx, admin)
 		if err == nil {
 			return
 		}
+
 		if lastErr == nil || !errors.Is(err, context.DeadlineExceeded) {
 			lastErr = err // prefer the observed state to a deadline error
 		}
@@ -52,6 +55,7 @@ func (c *Cluster) AwaitInSync(topic string, replicas int) {
 			if err != nil {
 				return err
 			}
+
 			for _, p := range results[topic].Partitions.Sorted() {
 				if len(p.ISR) != replicas {
 					return fmt.Errorf("partition %d has ISR %v and replicas %v", p.Partition, p.ISR, p.Replicas)
@@ -82,8 +86,10 @@ func (c *Cluster) AwaitGroup(group, state string, members int) {
 // maxLag.
 func (c *Cluster) AwaitLag(group string, maxLag int64) {
 	c.t.Helper()
+
 	admin := adminclient.New(c.newInternalClient(c.Addresses()...))
 	defer admin.Close()
+
 	c.pollUntil(fmt.Sprintf("group %s to have a lag of at most %d", group, maxLag),
 		func(ctx context.Context, _ *kadm.Client) error {
 			g, err := admin.DescribeAnyGroup(ctx, group)
@@ -93,10 +99,12 @@ func (c *Cluster) AwaitLag(group string, maxLag int64) {
 			if err := admin.LoadCommitted(ctx, g); err != nil {
 				return err
 			}
+
 			bounds, err := admin.ListAvailableBounds(ctx, adminclient.Topics(g)...)
 			if err != nil {
 				return err
 			}
+
 			lags := g.Lags(bounds.Lookup)
 			err = admin.ResolveLag(ctx, adminclient.LagOptions{}, lags)
 			if lag, known := adminclient.TotalLag(lags); lag > maxLag || known == 0 || known < len(lags) {

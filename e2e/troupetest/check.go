@@ -32,6 +32,7 @@ func (p recordPosition) String() string {
 // the client has set Partition and Offset.
 func (c *Cluster) CheckAcknowledged(records ...*kgo.Record) {
 	c.t.Helper()
+
 	unverified := map[recordPosition]*kgo.Record{}
 	for _, r := range records {
 		if other := unverified[positionOf(r)]; other != nil && other != r {
@@ -39,10 +40,12 @@ func (c *Cluster) CheckAcknowledged(records ...*kgo.Record) {
 		}
 		unverified[positionOf(r)] = r
 	}
+
 	client := c.Client(kgo.ConsumePartitions(c.partitionsToVerify(unverified)))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), operationTimeout)
 	defer cancel()
+
 	for len(unverified) > 0 {
 		fetched := client.PollFetches(ctx)
 		if ctx.Err() != nil {
@@ -56,6 +59,7 @@ func (c *Cluster) CheckAcknowledged(records ...*kgo.Record) {
 // log end as lost and removes them from unverified.
 func (c *Cluster) partitionsToVerify(unverified map[recordPosition]*kgo.Record) map[string]map[int32]kgo.Offset {
 	c.t.Helper()
+
 	from := map[string]map[int32]kgo.Offset{}
 	for pos := range unverified {
 		if from[pos.topic] == nil {
@@ -63,11 +67,13 @@ func (c *Cluster) partitionsToVerify(unverified map[recordPosition]*kgo.Record) 
 		}
 		from[pos.topic][pos.partition] = kgo.NewOffset().AtStart()
 	}
+
 	c.pollUntil("log end offsets", func(ctx context.Context, admin *kadm.Client) error {
 		ends, err := admin.ListEndOffsets(ctx, slices.Collect(maps.Keys(from))...)
 		if err == nil {
 			err = ends.Error()
 		}
+
 		for pos, r := range unverified {
 			if end, ok := ends.Lookup(pos.topic, pos.partition); err == nil && (!ok || pos.offset >= end.Offset) {
 				c.t.Errorf("troupetest: record %q was acknowledged at %s, but the log end offset is %d",
@@ -87,6 +93,7 @@ func (c *Cluster) verifyFetchedRecords(unverified map[recordPosition]*kgo.Record
 	if len(read) == 0 {
 		return
 	}
+
 	for _, r := range read {
 		if want := unverified[positionOf(r)]; want != nil &&
 			(!bytes.Equal(want.Value, r.Value) || !bytes.Equal(want.Key, r.Key)) {
@@ -95,6 +102,9 @@ func (c *Cluster) verifyFetchedRecords(unverified map[recordPosition]*kgo.Record
 		}
 		delete(unverified, positionOf(r))
 	}
+
+	// A partition is read in order from its start, so an unverified record before the last offset
+	// can no longer arrive.
 	last := positionOf(read[len(read)-1])
 	for pos, r := range unverified {
 		if pos.topic == last.topic && pos.partition == last.partition && pos.offset < last.offset {
@@ -113,6 +123,7 @@ func (c *Cluster) CheckReplicasEqual() {
 		if err != nil {
 			return err
 		}
+
 		var errs []error
 		topics.EachPartition(func(p kadm.PartitionDetail) { errs = append(errs, c.compareReplicaDigests(p)) })
 		return errors.Join(errs...)
@@ -128,10 +139,12 @@ func (c *Cluster) compareReplicaDigests(p kadm.PartitionDetail) error {
 			return fmt.Errorf("%s: node %d hosts a replica but is down; call Restart first",
 				partitionName(p.Topic, p.Partition), id)
 		}
+
 		digest, err := hooks.Node(m.broker).Digest(p.Topic, p.Partition)
 		if err != nil {
 			return fmt.Errorf("%s at node %d: %w", partitionName(p.Topic, p.Partition), id, err)
 		}
+
 		digest.Replica = 0 // replica IDs always differ
 		if formatted := fmt.Sprintf("%+v", digest); i == 0 {
 			first = formatted

@@ -55,6 +55,7 @@ func (cs *clientSet) closeAll() {
 	closers := cs.closers
 	cs.closers = nil
 	cs.mu.Unlock()
+
 	var wg sync.WaitGroup
 	for _, closeClient := range closers {
 		wg.Go(closeClient)

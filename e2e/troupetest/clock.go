@@ -20,6 +20,7 @@ func (c *Cluster) AdvanceTime(d time.Duration) {
 		c.t.Fatalf("troupetest: AdvanceTime cannot move time back by %s; use SkewClock to change a broker's wall clock",
 			-d)
 	}
+
 	c.recordEvent("AdvanceTime", d)
 	c.advanceClocks(d)
 }
@@ -102,6 +103,7 @@ func (c *adjustableClock) Now() time.Time {
 // After implements actors.Runtime.
 func (c *adjustableClock) After(d time.Duration, f func()) actors.Timer {
 	c.mu.Lock()
+
 	defer c.mu.Unlock()
 	a := &clockTimer{clock: c, deadline: time.Now().Add(d)}
 	c.timers[a] = struct{}{}
@@ -128,6 +130,7 @@ func (c *adjustableClock) Wait(d time.Duration, signals ...<-chan struct{}) int 
 	if d < 0 {
 		return actors.WaitUntil(nil, signals...)
 	}
+
 	expired := make(chan time.Time, 1)
 	defer c.After(d, func() { expired <- time.Time{} }).Stop()
 	return actors.WaitUntil(expired, signals...)

@@ -48,6 +48,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	if _, set := options.settings[objectStoreSetting]; !set {
 		options.settings[objectStoreSetting] = objstore.FileURL(t.TempDir())
 	}
+
 	c := &Cluster{
 		t:         t,
 		options:   options,
@@ -55,18 +56,21 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 		network:   transport.NewNetwork(),
 		peers:     make(map[int32]broker.Peer),
 	}
+
 	if c.options.nodes < 1 {
 		t.Fatalf("troupetest: invalid node count %d: must be at least 1", c.options.nodes)
 	}
 	if err := files.CheckPlatform(); err != nil && c.options.onDisk {
 		t.Skipf("troupetest: OnDisk: %v", err)
 	}
+
 	for id := 1; id <= c.options.nodes; id++ {
 		c.peers[int32(id)] = broker.Peer{
 			Control: fmt.Sprintf("node-%d:1", id), Bulk: fmt.Sprintf("node-%d:2", id),
 		}
 		c.nodes = append(c.nodes, c.newTestNode(id))
 	}
+
 	t.Cleanup(c.cleanup)
 	for _, m := range c.nodes {
 		c.startNode(m)
@@ -75,6 +79,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	for _, m := range c.nodes {
 		c.awaitReady(m)
 	}
+
 	for _, topic := range c.options.topics {
 		c.CreateTopic(topic.name, topic.partitions)
 	}
@@ -88,6 +93,7 @@ func (c *Cluster) Close() {
 	c.t.Helper()
 	c.clients.closeAll()
 	c.maybeCheckInFlight()
+
 	var wg sync.WaitGroup
 	for _, m := range c.nodes {
 		m.captureStatus() // the test may still fail later
@@ -141,6 +147,7 @@ func (c *Cluster) ListenerAddresses(listener string) []string {
 	if index < 0 {
 		c.t.Fatalf("troupetest: unknown listener %s; add it with the Listener option", listener)
 	}
+
 	all := make([]string, len(c.nodes))
 	for i, m := range c.nodes {
 		all[i] = m.extraAddresses[index]
@@ -155,6 +162,7 @@ func (c *Cluster) RegistryURLs() []string {
 	if c.options.registry == nil {
 		c.t.Fatalf("troupetest: the schema registry is disabled; pass registrytest.Enable() to Start")
 	}
+
 	all := make([]string, len(c.nodes))
 	for i, m := range c.nodes {
 		all[i] = m.registryURL
@@ -187,6 +195,7 @@ func (c *Cluster) Kill(id int) {
 func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Context) error) {
 	paused := m.gate.isPaused()
 	m.gate.resume() // blocked requests would delay shutdown
+
 	if m.broker != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
@@ -195,6 +204,7 @@ func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Co
 		}
 		m.image, m.broker = hooks.Node(m.broker).Image(), nil
 	}
+
 	if paused {
 		c.network.Rejoin(metadata.NodeID(m.id))
 	}
@@ -205,6 +215,7 @@ func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Co
 func (c *Cluster) Restart(id int) {
 	c.t.Helper()
 	c.recordEvent("Restart", id)
+
 	m := c.nodeByID(id)
 	c.stopNode(m, (*broker.Broker).Stop)
 	c.startNode(m)

@@ -129,10 +129,12 @@ func (cr *controlRegistry) sleep(wakeup func()) {
 	if s == nil {
 		return
 	}
+
 	cr.leaveCall()
 	defer cr.enterCall(s)
 	cr.sleeping.Add(1)
 	defer cr.sleeping.Add(-1)
+
 	awake := make(chan struct{})
 	go func() { defer close(awake); wakeup() }()
 	select {
@@ -158,9 +160,11 @@ func (cr *controlRegistry) invokeFunc(
 ) (response kmsg.Response, err error, handled bool) {
 	cr.enterCall(s)
 	defer cr.leaveCall()
+
 	if !slices.Contains(cr.funcsForKey(c.key), c) {
 		return nil, nil, false // removed while this request waited for runMu
 	}
+
 	if response, err, handled = c.fn(r); s.drop || handled && !s.keep {
 		cr.remove(c)
 	}

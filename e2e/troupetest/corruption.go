@@ -20,10 +20,12 @@ import (
 func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 	c.t.Helper()
 	c.recordEvent("CorruptTail", id, topic, partition)
+
 	m := c.nodeByID(id)
 	if m.broker != nil || m.image == nil {
 		c.t.Fatalf("troupetest: CorruptTail requires a stopped broker, but node %d is running or was never started", id)
 	}
+
 	p := m.image.Partition(topic, partition)
 	if p == nil {
 		c.t.Fatalf("troupetest: node %d has no metadata for partition %s", id, partitionName(topic, partition))
@@ -32,6 +34,7 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 	if i < 0 {
 		c.t.Fatalf("troupetest: node %d has no replica of %s", id, partitionName(topic, partition))
 	}
+
 	corrupt := m.markCorruptOnDisk
 	if m.store != nil {
 		corrupt = m.corruptLastEntry
@@ -64,6 +67,7 @@ func (n *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
 	if err != nil {
 		return err
 	}
+
 	states, err := store.Replicas()
 	if i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r }); i < 0 ||
 		states[i].Last == states[i].Start {
@@ -73,6 +77,7 @@ func (n *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
 			{State: storage.State{RaftGroup: states[i].RaftGroup, Replica: r}, Quarantine: true},
 		})
 	}
+
 	err = errors.Join(err, store.Close())
 	return errors.Join(err, fatalErr)
 }

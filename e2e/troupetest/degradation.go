@@ -68,6 +68,7 @@ func (c *Cluster) setDiskFull(id int, full bool) {
 	if full {
 		want = diskspace.Full
 	}
+
 	m.faults.SetDiskFull(full)
 	c.pollUntil(fmt.Sprintf("the disk of node %d to be %s", id, want), func(context.Context, *kadm.Client) error {
 		if m.broker == nil {

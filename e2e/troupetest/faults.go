@@ -50,6 +50,7 @@ func (c *Cluster) Heal() {
 	for _, m := range c.nodes {
 		c.network.Rejoin(metadata.NodeID(m.id))
 	}
+
 	for _, m := range c.nodes {
 		if m.gate.isPaused() {
 			c.disconnectFromPeers(m.id) // paused brokers stay isolated until Resume
@@ -70,9 +71,12 @@ func (c *Cluster) Pause(id int) {
 func (c *Cluster) Resume(id int) {
 	c.t.Helper()
 	c.recordEvent("Resume", id)
+
 	m := c.nodeByID(id)
 	m.gate.resume()
 	c.network.Rejoin(metadata.NodeID(m.id))
+
+	// Rejoin has also reconnected the broker to paused peers, which must stay isolated.
 	for _, other := range c.nodes {
 		if other != m && other.gate.isPaused() {
 			c.disconnectPair(id, other.id)
@@ -88,9 +92,11 @@ var errPowerLoss = errors.New("troupetest: simulated power loss")
 func (c *Cluster) PowerLoss(id int) {
 	c.t.Helper()
 	c.recordEvent("PowerLoss", id)
+
 	m := c.nodeByID(id)
 	m.expectFatal.Store(true)
 	m.setWriteError(errPowerLoss)
+
 	if b := m.broker; b != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
@@ -100,9 +106,11 @@ func (c *Cluster) PowerLoss(id int) {
 		}
 		m.image, m.broker = hooks.Node(b).Image(), nil
 	}
+
 	if m.store != nil {
 		m.store.Crash()
 	}
+
 	m.setWriteError(nil)
 	m.expectFatal.Store(false)
 }

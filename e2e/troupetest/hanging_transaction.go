@@ -14,9 +14,11 @@ import (
 func (c *Cluster) InjectHangingTransaction(topic string, partition int32, producerID int64) {
 	c.t.Helper()
 	c.recordEvent("InjectHangingTransaction", topic, partition, producerID)
+
 	b := batch.Build([]batch.Record{{Value: []byte("x"), Timestamp: time.Now().Add(-time.Hour).UnixMilli()}})
 	b.SetProducer(producerID, 0, 0)
 	b.SetTransaction(true, false)
+
 	leader := hooks.Node(c.Broker(c.LeaderOf(topic, partition)))
 	done := make(chan replica.AppendResult, 1)
 	leader.Replica(leader.Image().Partition(topic, partition).RaftGroup).Append(&replica.AppendRequest{

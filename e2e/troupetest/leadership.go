@@ -27,6 +27,7 @@ func (c *Cluster) LeaderOf(topic string, partition int32) (leader int) {
 func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 	c.t.Helper()
 	c.recordEvent("MoveLeader", topic, partition, to)
+
 	c.pollUntil(fmt.Sprintf("node %d to lead %s", to, partitionName(topic, partition)),
 		func(ctx context.Context, admin *kadm.Client) error {
 			p, err := describePartition(ctx, admin, topic, partition)
@@ -39,6 +40,9 @@ func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 			case p.Leader == int32(to):
 				return nil
 			}
+
+			// The election below selects the preferred replica, so the target must be first in the
+			// assignment.
 			if p.Replicas[0] != int32(to) {
 				reordered := append([]int32{int32(to)},
 					slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == int32(to) })...)
@@ -51,10 +55,13 @@ func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 					return err
 				}
 			}
+
 			elected, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{topic: {partition: {}}})
 			if err == nil {
 				err = elected[topic][partition].Err
 			}
+
+			// Even a successful election returns an error, so that the next poll checks its effect.
 			return fmt.Errorf("leader %d, replicas %v, ISR %v (error: %v)", p.Leader, p.Replicas, p.ISR, err)
 		})
 }

@@ -20,6 +20,7 @@ func (c *Cluster) CheckNoLeaks() {
 	c.t.Helper()
 	c.clients.closeAll()
 	c.checkNothingInFlight()
+
 	c.Close()
 	if leaked := c.pollUntilEmpty(c.goroutineStacks); leaked != "" {
 		c.t.Errorf("troupetest: goroutines leaked after cluster shutdown:\n%s", leaked)
@@ -45,6 +46,7 @@ func (c *Cluster) checkNothingInFlight() {
 	if c.controls.sleeping.Load() > 0 {
 		return
 	}
+
 	for _, m := range c.nodes {
 		if m.broker == nil || m.gate.isPaused() {
 			continue
@@ -88,6 +90,7 @@ func (c *Cluster) runWithLabel(f func()) {
 func (c *Cluster) goroutineStacks() string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writes to a Builder cannot fail
+
 	label := fmt.Sprintf("%q:%q", labelKey, c.pprofLabel())
 	stacks := slices.DeleteFunc(strings.Split(profile.String(), "\n\n"), func(s string) bool {
 		return !strings.Contains(s, label)

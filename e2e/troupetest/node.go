@@ -50,12 +50,14 @@ func (c *Cluster) newTestNode(id int) *testNode {
 			timers:      map[*clockTimer]struct{}{},
 		},
 	}
+
 	if name := c.options.kafkaVersion; name != "" {
 		var err error
 		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
 			c.t.Fatalf("troupetest: %v", err)
 		}
 	}
+
 	m.env, m.store = newStorageEnv(c.options.onDisk)
 	m.env.Runtime = &m.clock
 	m.env = c.controls.wrapEnv(m.faults.WrapEnv(withPauseGate(m.env, &m.gate)), id)
@@ -88,6 +90,7 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		}
 		listeners = append(listeners, l)
 	}
+
 	registry := c.options.registry
 	if on := c.options.registryOn; on != nil && !slices.Contains(on, m.id) {
 		registry = nil
@@ -95,6 +98,7 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		registry = new(*registry)
 		registry.Listen = strings.TrimPrefix(m.registryURL, "http://")
 	}
+
 	log := slog.NewTextHandler(m.log, nil)
 	return broker.Config{
 		NodeID:      int32(m.id),
@@ -138,6 +142,7 @@ func (c *Cluster) startNode(m *testNode) {
 			}
 			return
 		}
+
 		if m.address == "" || time.Now().After(deadline) {
 			c.t.Fatalf("troupetest: failed to start node %d: %v", m.id, err)
 		}

@@ -67,6 +67,7 @@ func resolveOptions(opts []Option) (options, error) {
 			return o, fmt.Errorf("%s must be an unsigned integer, got %q", seedEnvVar, seed)
 		}
 	}
+
 	for _, option := range opts {
 		option(&o)
 	}

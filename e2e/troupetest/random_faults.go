@@ -27,6 +27,7 @@ func (c *Cluster) InjectRandomFaults(count int) {
 		case <-c.t.Context().Done():
 			c.t.Fatalf("troupetest: test ended after %d of %d faults", i, count)
 		}
+
 		t.kind.revert(c, t.node)
 		c.awaitAllInSync()
 	}
@@ -84,6 +85,7 @@ func (c *Cluster) awaitAllInSync() {
 		if err != nil {
 			return err
 		}
+
 		var errs []error
 		topics.EachPartition(func(p kadm.PartitionDetail) {
 			if p.Err != nil || len(p.ISR) < len(p.Replicas) {

@@ -49,6 +49,7 @@ func (c *Cluster) reportFailure() {
 	if events := c.events.lastLines(maxPrintedLines); events != "" {
 		c.t.Logf("cluster events since startup at %s:\n%s", c.startTime.Format("15:04:05.000"), events)
 	}
+
 	command := currentTestRun(c.t.Name(), c.options.seed).rerunCommand()
 	if dir, err := c.writeArtifacts(command); err != nil {
 		c.t.Logf("troupetest: failed to write artifacts: %v", err)
@@ -64,12 +65,14 @@ func (c *Cluster) writeArtifacts(command string) (dir string, err error) {
 	if dir, err = os.MkdirTemp(c.t.ArtifactDir(), "cluster-"); err != nil {
 		return "", err
 	}
+
 	files := map[string]string{"repeat.txt": command + "\n", "faults.txt": c.events.lastLines(maxRetainedLines)}
 	for _, m := range c.nodes {
 		status, _ := json.MarshalIndent(m.status, "", "  ") // plain data cannot fail to marshal
 		files[fmt.Sprintf("node-%d.json", m.id)] = string(status) + "\n"
 		files[fmt.Sprintf("node-%d.log", m.id)] = m.log.lastLines(maxRetainedLines)
 	}
+
 	for name, text := range files {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}

@@ -24,6 +24,7 @@ func currentTestRun(test string, seed uint64) testRun {
 	if !ok {
 		return r
 	}
+
 	if pkg, isTest := strings.CutSuffix(info.Path, ".test"); isTest {
 		r.pkg = pkg
 	}
@@ -44,10 +45,12 @@ func (r testRun) rerunCommand() string {
 	if r.windows {
 		seed = "$env:" + seed + ";"
 	}
+
 	selector := "-run"
 	if strings.HasPrefix(r.test, "Benchmark") {
 		selector = "-run '^$' -bench"
 	}
+
 	args := append([]string{seed, "go test -count=1 -artifacts"}, r.flags...)
 	return strings.Join(append(args, selector, "'"+r.runPattern()+"'", r.pkg), " ")
 }

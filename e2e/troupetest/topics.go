@@ -20,6 +20,7 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 	defer cancel()
 	client := c.newInternalClient(c.Addresses()...)
 	defer client.Close()
+
 	err := createTopicWithRetry(ctx, func() error {
 		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(min(len(c.nodes), 3)), nil, name)
 		return err
@@ -27,6 +28,7 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 	if err != nil {
 		c.t.Fatalf("troupetest: create topic %s: %v", name, err)
 	}
+
 	for _, m := range c.nodes {
 		if m.broker != nil {
 			c.awaitLeaders(ctx, m, name)
@@ -52,6 +54,7 @@ func (c *Cluster) awaitLeaders(ctx context.Context, m *testNode, topic string) {
 	c.t.Helper()
 	client := c.newInternalClient(m.address)
 	defer client.Close()
+
 	for {
 		err := checkLeadersKnown(ctx, client, topic)
 		if err == nil {
@@ -76,6 +79,7 @@ func checkLeadersKnown(ctx context.Context, client *kgo.Client, topic string) er
 	if err != nil {
 		return err
 	}
+
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 		return err
 	}
