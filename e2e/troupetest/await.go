@@ -107,7 +107,9 @@ func (c *Cluster) AwaitLag(group string, maxLag int64) {
 
 			lags := g.Lags(bounds.Lookup)
 			err = admin.ResolveLag(ctx, adminclient.LagOptions{}, lags)
-			if lag, known := adminclient.TotalLag(lags); lag > maxLag || known == 0 || known < len(lags) {
+			lag, known := adminclient.TotalLag(lags)
+			allKnown := known > 0 && known >= len(lags)
+			if lag > maxLag || !allKnown {
 				return errors.Join(fmt.Errorf("lag is %d in %d of %d partitions", lag, known, len(lags)), err)
 			}
 			return nil

@@ -21,7 +21,9 @@ type recordPosition struct {
 	offset    int64
 }
 
-func positionOf(r *kgo.Record) recordPosition { return recordPosition{r.Topic, r.Partition, r.Offset} }
+func positionOf(r *kgo.Record) recordPosition {
+	return recordPosition{topic: r.Topic, partition: r.Partition, offset: r.Offset}
+}
 
 func (p recordPosition) String() string {
 	return fmt.Sprintf("offset %d of %s", p.offset, partitionName(p.topic, p.partition))
@@ -75,7 +77,9 @@ func (c *Cluster) partitionsToVerify(unverified map[recordPosition]*kgo.Record) 
 		}
 
 		for pos, r := range unverified {
-			if end, ok := ends.Lookup(pos.topic, pos.partition); err == nil && (!ok || pos.offset >= end.Offset) {
+			end, ok := ends.Lookup(pos.topic, pos.partition)
+			isBeyondEnd := !ok || pos.offset >= end.Offset
+			if err == nil && isBeyondEnd {
 				c.t.Errorf("troupetest: record %q was acknowledged at %s, but the log end offset is %d",
 					r.Value, pos, end.Offset)
 				delete(unverified, pos)

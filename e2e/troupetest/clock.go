@@ -105,14 +105,14 @@ func (c *adjustableClock) After(d time.Duration, f func()) actors.Timer {
 	c.mu.Lock()
 
 	defer c.mu.Unlock()
-	a := &clockTimer{clock: c, deadline: time.Now().Add(d)}
-	c.timers[a] = struct{}{}
-	a.timer = time.AfterFunc(d, func() {
-		if a.Stop() { // false if already stopped or fired
+	t := &clockTimer{clock: c, deadline: time.Now().Add(d)}
+	c.timers[t] = struct{}{}
+	t.timer = time.AfterFunc(d, func() {
+		if t.Stop() { // false if already stopped or fired
 			c.runCallback(f)
 		}
 	})
-	return a
+	return t
 }
 
 // Stop implements actors.Timer.
@@ -141,16 +141,16 @@ func (c *adjustableClock) advanceBy(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advanced += d
-	for a := range c.timers {
-		a.deadline = a.deadline.Add(-d)
+	for t := range c.timers {
+		t.deadline = t.deadline.Add(-d)
 	}
 }
 
 func (c *adjustableClock) rescheduleTimers() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for a := range c.timers {
-		a.timer.Reset(time.Until(a.deadline))
+	for t := range c.timers {
+		t.timer.Reset(time.Until(t.deadline))
 	}
 }
 

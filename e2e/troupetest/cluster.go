@@ -72,12 +72,12 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	}
 
 	t.Cleanup(c.cleanup)
-	for _, m := range c.nodes {
-		c.startNode(m)
+	for _, n := range c.nodes {
+		c.startNode(n)
 	}
 	c.fastForwardStartup()
-	for _, m := range c.nodes {
-		c.awaitReady(m)
+	for _, n := range c.nodes {
+		c.awaitReady(n)
 	}
 
 	for _, topic := range c.options.topics {
@@ -202,7 +202,8 @@ func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Co
 		if err := stopFunc(m.broker, ctx); err != nil {
 			c.t.Errorf("troupetest: node %d: %v", m.id, err)
 		}
-		m.image, m.broker = hooks.Node(m.broker).Image(), nil
+		m.image = hooks.Node(m.broker).Image()
+		m.broker = nil
 	}
 
 	if paused {

@@ -146,8 +146,9 @@ func (cr *controlRegistry) sleep(wakeup func()) {
 // interceptRequest passes a request to the control functions and reports whether any handled it.
 func (cr *controlRegistry) interceptRequest(id int, r *server.Request, p *server.Pending) bool {
 	for _, c := range cr.funcsForKey(r.Body.Key()) {
-		if response, err, handled := cr.invokeFunc(c, &controlCall{node: int32(id), disconnected: r.Connection.Closed},
-			r.Body); handled {
+		call := &controlCall{node: int32(id), disconnected: r.Connection.Closed}
+		response, err, handled := cr.invokeFunc(c, call, r.Body)
+		if handled {
 			sendControlResponse(r.Body, p, response, err)
 			return true
 		}
@@ -165,7 +166,9 @@ func (cr *controlRegistry) invokeFunc(
 		return nil, nil, false // removed while this request waited for runMu
 	}
 
-	if response, err, handled = c.fn(r); s.drop || handled && !s.keep {
+	response, err, handled = c.fn(r)
+	isUsedUp := handled && !s.keep
+	if s.drop || isUsedUp {
 		cr.remove(c)
 	}
 	return response, err, handled
@@ -174,10 +177,11 @@ func (cr *controlRegistry) invokeFunc(
 // sendControlResponse completes a request with the result of a control function.
 func sendControlResponse(r kmsg.Request, p *server.Pending, response kmsg.Response, err error) {
 	produce, _ := r.(*kmsg.ProduceRequest)
+	expectsNoResponse := produce != nil && produce.Acks == 0
 	switch {
 	case err != nil:
 		p.Reject(fmt.Errorf("%w: %w", server.ErrUnavailable, err))
-	case response == nil || produce != nil && produce.Acks == 0: // acks=0 has no response
+	case response == nil || expectsNoResponse:
 		p.Resolve(nil)
 	default:
 		response.SetVersion(r.GetVersion())
@@ -203,7 +207,7 @@ func (h controlHandler) Handle(r *server.Request, p *server.Pending) {
 func (cr *controlRegistry) wrapEnv(w node.Env, id int) node.Env {
 	wrapped := w
 	wrapped.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = controlHandler{o.Handler, id, cr}
+		o.Handler = controlHandler{Handler: o.Handler, id: id, controls: cr}
 		return w.Server(o)
 	}
 	return wrapped

@@ -69,8 +69,8 @@ func (n *testNode) markCorruptOnDisk(r storage.ReplicaID) error {
 	}
 
 	states, err := store.Replicas()
-	if i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r }); i < 0 ||
-		states[i].Last == states[i].Start {
+	i := slices.IndexFunc(states, func(s storage.State) bool { return s.Replica == r })
+	if i < 0 || states[i].Last == states[i].Start {
 		err = errors.Join(err, errEmptyLog)
 	} else {
 		err = store.Write([]storage.Append{

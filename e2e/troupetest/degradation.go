@@ -26,7 +26,8 @@ func (c *Cluster) DelayResponses(id int, d time.Duration) {
 func (c *Cluster) DelayPeerTraffic(a, b int, d time.Duration) {
 	c.t.Helper()
 	c.recordEvent("DelayPeerTraffic", a, b, d)
-	from, to := metadata.NodeID(c.nodeByID(a).id), metadata.NodeID(c.nodeByID(b).id)
+	from := metadata.NodeID(c.nodeByID(a).id)
+	to := metadata.NodeID(c.nodeByID(b).id)
 	c.network.Delay(from, to, d)
 	c.network.Delay(to, from, d)
 }
@@ -64,7 +65,8 @@ func (c *Cluster) RestoreDiskSpace(id int) {
 // the change.
 func (c *Cluster) setDiskFull(id int, full bool) {
 	c.t.Helper()
-	m, want := c.nodeByID(id), diskspace.OK
+	m := c.nodeByID(id)
+	want := diskspace.OK
 	if full {
 		want = diskspace.Full
 	}

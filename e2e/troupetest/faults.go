@@ -22,7 +22,8 @@ func (c *Cluster) Partition(a, b int) {
 
 func (c *Cluster) disconnectPair(a, b int) {
 	c.t.Helper()
-	from, to := metadata.NodeID(c.nodeByID(a).id), metadata.NodeID(c.nodeByID(b).id)
+	from := metadata.NodeID(c.nodeByID(a).id)
+	to := metadata.NodeID(c.nodeByID(b).id)
 	c.network.Cut(from, to)
 	c.network.Cut(to, from)
 }
@@ -104,7 +105,8 @@ func (c *Cluster) PowerLoss(id int) {
 		if ctx.Err() != nil {
 			c.t.Fatalf("troupetest: node %d did not stop after power loss", id)
 		}
-		m.image, m.broker = hooks.Node(b).Image(), nil
+		m.image = hooks.Node(b).Image()
+		m.broker = nil
 	}
 
 	if m.store != nil {
@@ -178,7 +180,7 @@ func (h pausableHandler) Handle(r *server.Request, p *server.Pending) {
 func withPauseGate(w node.Env, g *pauseGate) node.Env {
 	wrapped := w
 	wrapped.Server = func(o server.Options) (node.Server, error) {
-		o.Handler = pausableHandler{o.Handler, g}
+		o.Handler = pausableHandler{Handler: o.Handler, gate: g}
 		return w.Server(o)
 	}
 	return wrapped

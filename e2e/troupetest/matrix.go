@@ -2,6 +2,7 @@ package troupetest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,7 @@ func cartesianProduct(axes []Axis) []Variant {
 			for _, v := range axis {
 				extended = append(extended, Variant{
 					Name:    strings.Trim(prefix.Name+","+v.Name, ","),
-					Options: append(prefix.Options[:len(prefix.Options):len(prefix.Options)], v.Options...),
+					Options: slices.Concat(prefix.Options, v.Options),
 				})
 			}
 		}
@@ -95,7 +96,7 @@ func OverCodecs(names ...string) Axis {
 
 func newAxis[V any](label string, values []V, option func(V) Option) (a Axis) {
 	for _, v := range values {
-		a = append(a, Variant{fmt.Sprintf("%s=%v", label, v), []Option{option(v)}})
+		a = append(a, Variant{Name: fmt.Sprintf("%s=%v", label, v), Options: []Option{option(v)}})
 	}
 	return a
 }

@@ -135,8 +135,11 @@ func (c *Cluster) startNode(m *testNode) {
 			b, err = broker.Start(ctx, c.brokerConfig(m))
 		})
 		if err == nil {
-			m.broker, m.address, m.extraAddresses = b, b.Addresses().Kafka[0].Advertised, nil
-			m.status, m.registryURL = nodeStatus{}, b.Addresses().RegistryURL
+			m.broker = b
+			m.address = b.Addresses().Kafka[0].Advertised
+			m.registryURL = b.Addresses().RegistryURL
+			m.status = nodeStatus{}
+			m.extraAddresses = nil
 			for _, l := range b.Addresses().Kafka[1:] {
 				m.extraAddresses = append(m.extraAddresses, l.Advertised)
 			}

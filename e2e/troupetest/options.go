@@ -80,7 +80,7 @@ func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
 // Topic creates a topic at startup. Its replication factor is 3, or the number of brokers if that
 // is smaller.
 func Topic(name string, partitions int32) Option {
-	return func(o *options) { o.topics = append(o.topics, topicSpec{name, partitions}) }
+	return func(o *options) { o.topics = append(o.topics, topicSpec{name: name, partitions: partitions}) }
 }
 
 // Setting sets a Kafka broker configuration property, such as "log.retention.ms", on every broker.
@@ -114,5 +114,8 @@ func OnDisk() Option { return func(o *options) { o.onDisk = true } }
 
 // Internal is reserved for package registrytest.
 func Internal(registry any, nodes ...int) Option {
-	return func(o *options) { o.registry, o.registryOn = registry.(*hooks.Registry), nodes }
+	return func(o *options) {
+		o.registry = registry.(*hooks.Registry)
+		o.registryOn = nodes
+	}
 }

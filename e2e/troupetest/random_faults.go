@@ -19,16 +19,16 @@ import (
 // sequence.
 func (c *Cluster) InjectRandomFaults(count int) {
 	c.t.Helper()
-	for i, t := range generateFaultSchedule(c.options.seed, len(c.nodes), count) {
-		c.recordEvent("InjectRandomFaults", t)
-		t.kind.inject(c, t.node)
+	for i, fault := range generateFaultSchedule(c.options.seed, len(c.nodes), count) {
+		c.recordEvent("InjectRandomFaults", fault)
+		fault.kind.inject(c, fault.node)
 		select {
-		case <-time.After(t.duration):
+		case <-time.After(fault.duration):
 		case <-c.t.Context().Done():
 			c.t.Fatalf("troupetest: test ended after %d of %d faults", i, count)
 		}
 
-		t.kind.revert(c, t.node)
+		fault.kind.revert(c, fault.node)
 		c.awaitAllInSync()
 	}
 }
@@ -52,16 +52,22 @@ type faultKind struct {
 
 // faultKinds lists the faults that InjectRandomFaults chooses from.
 var faultKinds = []faultKind{
-	{"is killed", (*Cluster).Kill, (*Cluster).Restart},
-	{"is stopped", (*Cluster).Stop, (*Cluster).Restart},
-	{"is paused", (*Cluster).Pause, (*Cluster).Resume},
-	{"is isolated", (*Cluster).Isolate, func(c *Cluster, _ int) { c.Heal() }},
-	{"has a full disk", (*Cluster).FillDisk, (*Cluster).RestoreDiskSpace},
-	{"delays responses", func(c *Cluster, id int) { c.DelayResponses(id, 50*time.Millisecond) },
-		func(c *Cluster, id int) { c.DelayResponses(id, 0) }},
-	{"and its peers drop Produce responses", func(c *Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 3) },
-		func(*Cluster, int) {}},
-	{"loses power", (*Cluster).PowerLoss, (*Cluster).Restart},
+	{name: "is killed", inject: (*Cluster).Kill, revert: (*Cluster).Restart},
+	{name: "is stopped", inject: (*Cluster).Stop, revert: (*Cluster).Restart},
+	{name: "is paused", inject: (*Cluster).Pause, revert: (*Cluster).Resume},
+	{name: "is isolated", inject: (*Cluster).Isolate, revert: func(c *Cluster, _ int) { c.Heal() }},
+	{name: "has a full disk", inject: (*Cluster).FillDisk, revert: (*Cluster).RestoreDiskSpace},
+	{
+		name:   "delays responses",
+		inject: func(c *Cluster, id int) { c.DelayResponses(id, 50*time.Millisecond) },
+		revert: func(c *Cluster, id int) { c.DelayResponses(id, 0) },
+	},
+	{
+		name:   "and its peers drop Produce responses",
+		inject: func(c *Cluster, _ int) { c.DropResponses(int16(kmsg.Produce), 3) },
+		revert: func(*Cluster, int) {}, // The fault ends after three responses.
+	},
+	{name: "loses power", inject: (*Cluster).PowerLoss, revert: (*Cluster).Restart},
 }
 
 // generateFaultSchedule returns a deterministic pseudorandom sequence of faults.
@@ -70,8 +76,9 @@ func generateFaultSchedule(seed uint64, nodes, count int) []scheduledFault {
 	all := make([]scheduledFault, count)
 	for i := range all {
 		all[i] = scheduledFault{
-			&faultKinds[random.IntN(len(faultKinds))], 1 + random.IntN(nodes),
-			time.Duration(random.IntN(200)) * time.Millisecond,
+			kind:     &faultKinds[random.IntN(len(faultKinds))],
+			node:     1 + random.IntN(nodes),
+			duration: time.Duration(random.IntN(200)) * time.Millisecond,
 		}
 	}
 	return all

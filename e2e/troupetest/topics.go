@@ -22,7 +22,8 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 	defer client.Close()
 
 	err := createTopicWithRetry(ctx, func() error {
-		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(min(len(c.nodes), 3)), nil, name)
+		replicas := int16(min(len(c.nodes), 3))
+		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, replicas, nil, name)
 		return err
 	})
 	if err != nil {
@@ -42,7 +43,8 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 func createTopicWithRetry(ctx context.Context, create func() error) error {
 	err := create()
 	for errors.Is(err, kerr.RequestTimedOut) && ctx.Err() == nil {
-		if err = create(); errors.Is(err, kerr.TopicAlreadyExists) {
+		err = create()
+		if errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		}
 	}
