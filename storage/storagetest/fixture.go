@@ -47,6 +47,7 @@ func (f *fixture) reopen() {
 	if err := f.Store.Close(); err != nil {
 		f.Fatalf("close store: %v", err)
 	}
+
 	f.start()
 	if bad := f.SuspectReplicas(); len(bad) > 0 {
 		f.Fatalf("suspect replicas after reopening: %v", bad)
@@ -73,12 +74,14 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 	if got := f.stateOf(r); got != state {
 		f.Fatalf("state of replica %d:\n%+v, want\n%+v", r, got, state)
 	}
+
 	if len(want) == 0 {
 		if state.Last != state.Start {
 			f.Fatalf("invalid test: state %+v has entries, but none are expected", state)
 		}
 		return
 	}
+
 	got, err := f.Entries(r, state.Start.Index+1, state.Last.Index+1, 1<<62)
 	if err != nil {
 		f.Fatalf("read entries: %v", err)
@@ -86,6 +89,7 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 	if err := compareEntries(got, want); err != nil {
 		f.Fatalf("read entries of replica %d: %v", r, err)
 	}
+
 	alloc := func(n int) []byte { return make([]byte, n) }
 	if got, err = storage.ReadEntries(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
 		storage.ReadOptions{Alloc: alloc}); err == nil {
@@ -102,6 +106,7 @@ func (f *fixture) stateOf(r storage.ReplicaID) storage.State {
 	if err != nil {
 		f.Fatalf("list replicas: %v", err)
 	}
+
 	for _, s := range all {
 		if s.Replica == r {
 			return s
@@ -115,6 +120,7 @@ func compareEntries(got, want []*raftpb.Entry) error {
 	if len(got) != len(want) {
 		return fmt.Errorf("%d entries, want %d", len(got), len(want))
 	}
+
 	for i := range got {
 		g, w := got[i], want[i]
 		if g.GetIndex() != w.GetIndex() || g.GetTerm() != w.GetTerm() || g.GetType() != w.GetType() ||
@@ -168,6 +174,8 @@ func entryData(index, term uint64, size int) []byte {
 	if size == 0 {
 		return nil
 	}
+
+	// This is a xorshift generator. Its state must not be zero, so the seed's lowest bit is set.
 	x := index*0x9E3779B97F4A7C15 ^ term<<32 | 1
 	b := make([]byte, 0, size+8)
 	for len(b) < size {

@@ -15,6 +15,7 @@ func testInvalidAppends(t *testing.T, open Opener) {
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 10)...)
 	b.Checkpoint = checkpointAt(20, 5, nil)
 	f.write(a, b)
+
 	for name, change := range map[string]func(*storage.Append){
 		"no Raft group":          func(c *storage.Append) { c.State.RaftGroup = 0 },
 		"zero replica ID":        func(c *storage.Append) { c.State.Replica = 0 },
@@ -49,10 +50,12 @@ func testInvalidAppends(t *testing.T, open Opener) {
 			t.Errorf("%s: %v, want ErrInvalidAppend", name, err)
 		}
 	}
+
 	first := appendAfter(bootstrapAppend(7).State, makeEntries(15, 20, 5, 1)...)
 	if err := f.Write([]storage.Append{first}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Errorf("a new log with a hole: %v, want ErrInvalidAppend", err)
 	}
+
 	f.checkDurable(1, b.State, b.Entries)
 }
 
@@ -61,6 +64,7 @@ func testRejectionIsAtomic(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
+
 	b := appendAfter(a.State, makeEntries(11, 13, 5, 10)...)
 	c := appendAfter(bootstrapAppend(2).State, makeEntries(20, 21, 5, 10)...)
 	if err := f.Write([]storage.Append{b, c}); !errors.Is(err, storage.ErrInvalidAppend) {
@@ -74,6 +78,7 @@ func testLargestWrite(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
+
 	b := appendAfter(a.State, makeEntries(11, 11+2*storage.MaxKeys, 5, 8)...)
 	all := []storage.Append{b}
 	for cost := b.Cost(); cost.Fits(); {
@@ -84,8 +89,10 @@ func testLargestWrite(t *testing.T, open Opener) {
 	if err := f.Write(all); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("a write beyond the bounds: %v, want ErrInvalidAppend", err)
 	}
+
 	f.write(all[:len(all)-1]...)
 	f.checkDurable(1, b.State, b.Entries)
+
 	next := b.State.Last.Index + 1
 	large := appendAfter(b.State, makeEntries(next, next+2, 5, storage.MaxEntryBytes)...)
 	f.write(large)
@@ -96,6 +103,7 @@ func testLargestWrite(t *testing.T, open Opener) {
 	if err := compareEntries(got, large.Entries); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := f.Write([]storage.Append{
 		appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...),
 	}); !errors.Is(err, storage.ErrInvalidAppend) {
@@ -112,10 +120,14 @@ func testOwnership(t *testing.T, open Opener) {
 	c := checkpointAt(12, 5, []byte("machine"))
 	b.Checkpoint = c
 	f.write(a, b)
+
 	for _, e := range b.Entries {
 		clear(e.Data)
 	}
 	clear(c.Machine)
+
+	// The second pass detects a store that shares memory with the results, which the first pass
+	// clears.
 	for range 2 {
 		got, err := f.Entries(1, 11, 21, 1<<62)
 		if err != nil {
@@ -127,6 +139,7 @@ func testOwnership(t *testing.T, open Opener) {
 		for _, e := range got {
 			clear(e.Data)
 		}
+
 		k, err := f.Checkpoint(1)
 		if err != nil || string(k.Machine) != "machine" {
 			t.Fatalf("machine %q, %v", k.Machine, err)
@@ -142,6 +155,7 @@ func testClosed(t *testing.T, open Opener) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	_, err := f.Entries(1, 11, 12, 1)
 	_, err2 := f.Checkpoint(1)
 	_, err3 := f.Node()
@@ -150,6 +164,8 @@ func testClosed(t *testing.T, open Opener) {
 			t.Errorf("call %d on a closed store: %v, want ErrClosed", i, err)
 		}
 	}
+
+	// The fixture's cleanup expects an open store.
 	f.start()
 }
 
@@ -159,11 +175,13 @@ func testReaders(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	s := appendAfter(a.State, makeEntries(11, 31, 5, 1200)...)
 	f.write(a, s)
+
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
 	for range 3 {
 		readers.Go(func() { readUntil(t, f.Store, stop) })
 	}
+
 	state := s.State
 	for term := uint64(6); term < 60; term++ {
 		lo := state.Last.Index - 9
@@ -173,6 +191,7 @@ func testReaders(t *testing.T, open Opener) {
 		f.write(b)
 		state = b.State
 	}
+
 	close(stop)
 	readers.Wait()
 }
@@ -185,11 +204,13 @@ func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 			return
 		default:
 		}
+
 		all, err := s.Replicas()
 		if err != nil || len(all) != 1 {
 			t.Errorf("replicas: %v, %v", all, err)
 			return
 		}
+
 		got, err := s.Entries(1, all[0].Start.Index+1, all[0].Last.Index+1, 1<<62)
 		if errors.Is(err, storage.ErrOutOfRange) {
 			continue // trimmed meanwhile
@@ -198,6 +219,7 @@ func readUntil(t *testing.T, s storage.Store, stop chan struct{}) {
 			t.Errorf("read entries: %v", err)
 			return
 		}
+
 		for i, e := range got {
 			if i > 0 && e.GetTerm() < got[i-1].GetTerm() {
 				t.Errorf("inconsistent read: term %d follows term %d", e.GetTerm(), got[i-1].GetTerm())

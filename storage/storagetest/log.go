@@ -15,6 +15,7 @@ func testNode(t *testing.T, open Opener) {
 	if _, err := f.Node(); !errors.Is(err, storage.ErrNotFound) {
 		t.Fatalf("node of a new disk: %v, want ErrNotFound", err)
 	}
+
 	for _, n := range []storage.Node{
 		{NodeID: 3, Incarnation: 1 << 63},
 		{
@@ -28,6 +29,7 @@ func testNode(t *testing.T, open Opener) {
 			t.Fatal(err)
 		}
 		f.reopen()
+
 		got, err := f.Node()
 		if err != nil || got.NodeID != n.NodeID || got.Incarnation != n.Incarnation || got.ClusterID != n.ClusterID ||
 			len(got.BootstrapMembers) != len(n.BootstrapMembers) || got.BootstrapMembers[1] != n.BootstrapMembers[1] {
@@ -62,6 +64,7 @@ func testMaxBytes(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 100)...)
 	f.write(a, b)
+
 	for _, c := range []struct {
 		lo, hi, maxBytes uint64
 		want             int
@@ -84,11 +87,13 @@ func testBounds(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a, appendAfter(a.State, makeEntries(11, 21, 5, 10)...))
+
 	for _, c := range []struct{ lo, hi uint64 }{{10, 12}, {0, 5}, {11, 22}, {21, 22}, {15, 15}, {16, 15}} {
 		if _, err := f.Entries(1, c.lo, c.hi, 1); !errors.Is(err, storage.ErrOutOfRange) {
 			t.Errorf("[%d, %d): %v, want ErrOutOfRange", c.lo, c.hi, err)
 		}
 	}
+
 	if _, err := f.Entries(2, 11, 12, 1); !errors.Is(err, storage.ErrNotFound) {
 		t.Errorf("entries of an unknown replica: %v, want ErrNotFound", err)
 	}
@@ -124,16 +129,19 @@ func testTruncateMany(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
+
 	s := a.State
 	for lo := uint64(11); lo < 12011; lo += 4000 {
 		b := appendAfter(s, makeEntries(lo, lo+4000, 5, 1)...)
 		f.write(b)
 		s = b.State
 	}
+
 	c := appendAfter(s, makeEntries(11, 13, 6, 1)...)
 	f.write(c)
 	d := appendAfter(c.State, makeEntries(13, 2013, 7, 1)...)
 	f.write(d)
+
 	want := slices.Concat(c.Entries, d.Entries)
 	f.checkDurable(1, d.State, want)
 	f.reclaimAll()
@@ -145,6 +153,7 @@ func testTrim(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, b)
+
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(25, 5, nil)}
 	c.State.Start = storage.Position{Index: 20, Term: 5}
 	f.write(c)
@@ -152,10 +161,12 @@ func testTrim(t *testing.T, open Opener) {
 	if _, err := f.Entries(1, 20, 22, 1); !errors.Is(err, storage.ErrOutOfRange) {
 		t.Errorf("a trimmed entry: %v, want ErrOutOfRange", err)
 	}
+
 	d := storage.Append{State: c.State, Checkpoint: checkpointAt(30, 5, nil)}
 	d.State.Start = d.State.Last // trim the entire log
 	f.write(d)
 	f.checkDurable(1, d.State, nil)
+
 	e := appendAfter(d.State, makeEntries(31, 33, 8, 10)...)
 	f.write(e)
 	f.checkDurable(1, e.State, e.Entries)
@@ -165,18 +176,21 @@ func testTrimMany(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	a := bootstrapAppend(1)
 	f.write(a)
+
 	s := a.State
 	for lo := uint64(11); lo < 12011; lo += 4000 {
 		b := appendAfter(s, makeEntries(lo, lo+4000, 5, 1)...)
 		f.write(b)
 		s = b.State
 	}
+
 	s.Start = storage.Position{Index: 12000, Term: 5}
 	f.write(storage.Append{State: s, Checkpoint: checkpointAt(12005, 5, nil)})
 	want := makeEntries(12001, 12011, 5, 1)
 	f.checkDurable(1, s, want)
 	f.reclaimAll()
 	f.checkDurable(1, s, want)
+
 	b := appendAfter(s, makeEntries(12011, 12020, 6, 1)...)
 	f.write(b)
 	f.checkDurable(1, b.State, slices.Concat(want, b.Entries))

@@ -48,6 +48,7 @@ func testModel(t *testing.T, cases int, open Opener) {
 			t.Fatal(err)
 		}
 		defer os.RemoveAll(dir)
+
 		m := &model{open: open, dir: dir, replicas: map[storage.ReplicaID]*modelReplica{}, term: 5}
 		m.start(t)
 		defer func() { m.store.Close() }()
@@ -66,12 +67,15 @@ func (m *model) start(t *rapid.T) {
 // pickReplica returns a random live replica, bootstrapping it if necessary.
 func (m *model) pickReplica(t *rapid.T) *modelReplica {
 	id := storage.ReplicaID(rapid.IntRange(1, 3).Draw(t, "replica"))
+
+	// The store rejects writes to a removed replica, so its ID cannot be reused.
 	for m.replicas[id] != nil && m.replicas[id].removed {
 		id += 3
 	}
 	if r := m.replicas[id]; r != nil {
 		return r
 	}
+
 	a := bootstrapAppend(id)
 	r := &modelReplica{state: a.State, entries: map[uint64]*raftpb.Entry{}, checkpoint: a.Checkpoint}
 	m.replicas[id] = r
@@ -122,6 +126,7 @@ func (m *model) Append(t *rapid.T) {
 	lo := rapid.Uint64Range(max(r.checkpoint.Index, r.state.Start.Index)+1, r.state.Last.Index+1).Draw(t, "from")
 	n := rapid.Uint64Range(1, 12).Draw(t, "entries")
 	entries := makeEntries(lo, lo+n, m.term, sizes.Draw(t, "size"))
+
 	r.put(entries)
 	m.queueAppend(r, entries, nil)
 }
@@ -156,12 +161,14 @@ func (m *model) Checkpoint(t *rapid.T) {
 func (m *model) Snapshot(t *rapid.T) {
 	r := m.pickReplica(t)
 	m.term++
+
 	p := storage.Position{Index: r.state.Last.Index + rapid.Uint64Range(0, 5).Draw(t, "ahead"), Term: m.term}
 	r.checkpoint = checkpointAt(p.Index, p.Term, nil)
 	if rapid.Bool().Draw(t, "generation") {
 		r.state.Generation++
 		r.state.Next, r.next = storage.LogRange{}, nil
 	}
+
 	r.state.Start = p
 	r.state.Last = p
 	r.state.Term = p.Term
@@ -173,11 +180,13 @@ func (m *model) Snapshot(t *rapid.T) {
 func (m *model) StageEntries(t *rapid.T) {
 	r := m.pickReplica(t)
 	m.term++
+
 	next := &r.state.Next
 	if len(r.next) == 0 || rapid.IntRange(0, 3).Draw(t, "anew") == 0 {
 		p := storage.Position{Index: rapid.Uint64Range(1, 60).Draw(t, "behind"), Term: m.term}
 		*next, r.next = storage.LogRange{Start: p, Last: p}, nil
 	}
+
 	lo := next.Last.Index + 1
 	entries := makeEntries(lo, lo+rapid.Uint64Range(1, 12).Draw(t, "entries"), m.term, sizes.Draw(t, "size"))
 	next.Last = storage.Position{Index: entries[len(entries)-1].GetIndex(), Term: m.term}
@@ -198,15 +207,18 @@ func (m *model) ActivateStaged(t *rapid.T) {
 	if len(r.next) == 0 {
 		t.Skip("no staged entries")
 	}
+
 	next := r.state.Next
 	last := rapid.Uint64Range(next.Start.Index+1, next.Last.Index).Draw(t, "last")
 	start := rapid.Uint64Range(next.Start.Index, last-1).Draw(t, "start")
+
 	r.entries = map[uint64]*raftpb.Entry{}
 	for _, e := range r.next {
 		r.entries[e.GetIndex()] = e
 	}
 	r.state.Start, r.state.Last = next.Start, next.Last
 	r.state.Start, r.state.Last = r.positionAt(start), r.positionAt(last)
+
 	r.state.Generation++
 	r.state.Next, r.next = storage.LogRange{}, nil
 	r.checkpoint = checkpointAt(last, r.state.Last.Term, nil)
@@ -239,6 +251,7 @@ func (m *model) Reopen(t *rapid.T) {
 	if err := m.store.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	m.start(t)
 	if bad := m.store.SuspectReplicas(); len(bad) > 0 {
 		t.Fatalf("got suspect replicas %v, want none", bad)
@@ -269,6 +282,7 @@ func (m *model) compare(t *rapid.T) {
 	for _, s := range all {
 		stored[s.Replica] = s
 	}
+
 	for id, r := range m.replicas {
 		if s, ok := stored[id]; ok == r.removed || ok && s != r.state {
 			t.Fatalf("replica %d is %+v (%v), want %+v (%v)", id, s, ok, r.state, !r.removed)
@@ -278,6 +292,7 @@ func (m *model) compare(t *rapid.T) {
 			r.compare(t, m.store)
 		}
 	}
+
 	if len(stored) > 0 {
 		t.Fatalf("unexpected replicas: %v", stored)
 	}
@@ -289,6 +304,7 @@ func (r *modelReplica) compare(t *rapid.T, s storage.Store) {
 	if err != nil || c.Position != r.checkpoint.Position || string(c.Machine) != string(r.checkpoint.Machine) {
 		t.Fatalf("checkpoint of %d: %+v, %v, want %+v", id, c, err, r.checkpoint)
 	}
+
 	if r.state.Last == r.state.Start {
 		return
 	}
@@ -296,6 +312,7 @@ func (r *modelReplica) compare(t *rapid.T, s storage.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var want []*raftpb.Entry
 	for i := r.state.Start.Index + 1; i <= r.state.Last.Index; i++ {
 		want = append(want, r.entries[i])

@@ -35,10 +35,12 @@ func testNextGeneration(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	log := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, log)
+
 	start := storage.Position{Index: 20, Term: 4}
 	one := stageAppend(log.State, start, makeEntries(21, 40, 5, 1500)...)
 	f.write(one)
 	f.checkDurable(1, one.State, log.Entries) // the current log is unchanged
+
 	more := appendAfter(one.State, makeEntries(31, 33, 5, 10)...)
 	two := stageAppend(more.State, start, makeEntries(40, 61, 6, 1500)...)
 	f.write(more, two)
@@ -64,13 +66,16 @@ func testNextGenerationAbandoned(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	log := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, log)
+
 	one := stageAppend(log.State, storage.Position{Index: 20, Term: 4}, makeEntries(21, 60, 5, 1500)...)
 	f.write(one)
+
 	two := stageAppend(one.State, storage.Position{Index: 40, Term: 5}, makeEntries(41, 50, 6, 1500)...)
 	f.write(two)
 	f.checkDurable(1, two.State, log.Entries)
 	f.reclaimAll()
 	f.checkDurable(1, two.State, log.Entries)
+
 	discard := storage.Append{State: log.State} // clears State.Next
 	f.write(discard)
 	f.checkDurable(1, discard.State, log.Entries)
@@ -101,6 +106,7 @@ func testInvalidNextGeneration(t *testing.T, open Opener) {
 	start := storage.Position{Index: 20, Term: 4}
 	one := stageAppend(log.State, start, makeEntries(21, 40, 5, 10)...)
 	f.write(a, log, one)
+
 	at := func(index, term uint64) storage.Position { return storage.Position{Index: index, Term: term} }
 	for name, c := range map[string]storage.Append{
 		"gap in staged entries":               stageAppend(one.State, start, makeEntries(41, 45, 5, 10)...),
@@ -123,5 +129,6 @@ func testInvalidNextGeneration(t *testing.T, open Opener) {
 			t.Errorf("%s: got %v, want ErrInvalidAppend", name, err)
 		}
 	}
+
 	f.checkDurable(1, one.State, log.Entries)
 }

@@ -14,9 +14,11 @@ func testQuarantine(t *testing.T, open Opener) {
 	a, other := bootstrapAppend(1), bootstrapAppend(2)
 	b := appendAfter(a.State, makeEntries(11, 21, 5, 2000)...)
 	f.write(a, b, other)
+
 	bad := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Quarantine: true}
 	f.write(bad)
 	f.write(bad) // idempotent
+
 	for range 2 {
 		if err := f.SuspectReplicas()[1]; len(f.SuspectReplicas()) != 1 || !errors.Is(err, storage.ErrQuarantined) ||
 			!errors.Is(err, storage.ErrCorrupt) {
@@ -25,6 +27,7 @@ func testQuarantine(t *testing.T, open Opener) {
 		if all, err := f.Replicas(); err != nil || len(all) != 1 || all[0].Replica != 2 {
 			t.Fatalf("Replicas = %v, %v; want only replica 2", all, err)
 		}
+
 		if _, err := f.Entries(1, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("read quarantined replica = %v, want ErrCorrupt", err)
 		}
@@ -32,15 +35,18 @@ func testQuarantine(t *testing.T, open Opener) {
 			storage.ErrCorrupt) {
 			t.Fatalf("write to quarantined replica = %v, want ErrCorrupt", err)
 		}
+
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
 		}
 		f.start()
 	}
+
 	f.write(storage.Append{State: bad.State, Remove: true})
 	f.checkRemoved(1)
 	f.reopen()
 	f.checkRemoved(1)
+
 	if err := f.Write([]storage.Append{
 		{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Quarantine: true},
 	}); !errors.Is(err, storage.ErrInvalidAppend) {
@@ -53,6 +59,7 @@ func testQuarantine(t *testing.T, open Opener) {
 func testDurableVersion(t *testing.T, open Opener) {
 	f := newFixture(t, open)
 	before := f.DurableVersion()
+
 	const writes = 20
 	var all sync.WaitGroup
 	all.Go(func() {
@@ -62,6 +69,7 @@ func testDurableVersion(t *testing.T, open Opener) {
 			}
 		}
 	})
+
 	a := bootstrapAppend(1)
 	f.write(a)
 	for i := uint64(11); i < 11+writes; i++ {
@@ -69,6 +77,7 @@ func testDurableVersion(t *testing.T, open Opener) {
 		f.write(a)
 	}
 	all.Wait()
+
 	f.reopen()
 	if got := f.DurableVersion(); got < before+2*writes+1 {
 		t.Fatalf("version was %d, and after %d writes is only %d", before, 2*writes+1, got)

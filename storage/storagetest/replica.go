@@ -31,6 +31,7 @@ func testSnapshot(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 2000)...)
 	f.write(a, b)
+
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(100, 8, []byte("m"))}
 	c.State.Start = c.Checkpoint.Position
 	c.State.Last = c.State.Start
@@ -38,6 +39,7 @@ func testSnapshot(t *testing.T, open Opener) {
 	c.State.Commit = 100
 	f.write(c)
 	f.checkDurable(1, c.State, nil)
+
 	d := appendAfter(c.State, makeEntries(101, 105, 8, 2000)...)
 	f.write(d)
 	f.checkDurable(1, d.State, d.Entries)
@@ -48,6 +50,7 @@ func testSnapshot(t *testing.T, open Opener) {
 	e.State.Last, e.State.Term = e.State.Start, 9
 	f.write(e)
 	f.checkDurable(1, e.State, nil)
+
 	g := appendAfter(e.State, makeEntries(103, 104, 9, 2000)...)
 	f.write(g)
 	f.checkDurable(1, g.State, g.Entries)
@@ -61,6 +64,7 @@ func testGeneration(t *testing.T, open Opener) {
 	b.Checkpoint = checkpointAt(25, 5, nil)
 	b.State.Start = storage.Position{Index: 10, Term: 5}
 	f.write(a, b)
+
 	c := appendAfter(b.State, makeEntries(3, 40, 7, 1500)...)
 	c.State.Generation, c.State.Start = 1, storage.Position{Index: 2, Term: 4}
 	c.Checkpoint = checkpointAt(36, 7, nil)
@@ -75,6 +79,7 @@ func testCheckpoint(t *testing.T, open Opener) {
 	a := bootstrapAppend(1)
 	b := appendAfter(a.State, makeEntries(11, 31, 5, 10)...)
 	f.write(a, b)
+
 	for i, size := range []int{0, 10, 5000, 4 << 20, 9<<20 + 1, 20, 0} {
 		want := checkpointAt(11+uint64(i), 5, entryData(uint64(i), 1, size))
 		f.write(storage.Append{State: b.State, Checkpoint: want})
@@ -82,6 +87,7 @@ func testCheckpoint(t *testing.T, open Opener) {
 		f.reopen()
 		f.checkCheckpoint(1, want)
 	}
+
 	f.write(storage.Append{State: b.State}) // a nil Checkpoint preserves the stored one
 	f.checkCheckpoint(1, checkpointAt(17, 5, nil))
 }
@@ -105,6 +111,7 @@ func testRemove(t *testing.T, open Opener) {
 	c := appendAfter(other.State, makeEntries(11, 21, 5, 2000)...)
 	f.write(a, other, c)
 	f.write(b)
+
 	removal := storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 1}, Remove: true}
 	f.write(removal)
 	for _, after := range []func(){func() {}, f.reopen, f.reclaimAll, f.reopen} {
@@ -112,17 +119,20 @@ func testRemove(t *testing.T, open Opener) {
 		f.checkRemoved(1)
 		f.checkReplica(2, c.State, c.Entries)
 	}
+
 	if err := f.Write([]storage.Append{a}); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("a write to a removed replica: %v, want ErrRemoved", err)
 	}
 	if !f.IsRemoved(1) || f.IsRemoved(2) || f.IsRemoved(77) {
 		t.Fatalf("removed: 1 %t, 2 %t, 77 %t", f.IsRemoved(1), f.IsRemoved(2), f.IsRemoved(77))
 	}
+
 	f.write(removal) // idempotent
 	f.write(storage.Append{State: storage.State{RaftGroup: raftGroup, Replica: 9}, Remove: true})
 	if err := f.Write([]storage.Append{bootstrapAppend(9)}); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("write to replica removed before creation = %v, want ErrRemoved", err)
 	}
+
 	if err := f.Write([]storage.Append{{State: other.State, Remove: true}, other}); !errors.Is(err,
 		storage.ErrRemoved) {
 		t.Fatalf("append after removal in the same Write = %v, want ErrRemoved", err)
@@ -136,6 +146,7 @@ func (f *fixture) checkRemoved(r storage.ReplicaID) {
 	if err != nil || slices.ContainsFunc(all, func(s storage.State) bool { return s.Replica == r }) {
 		f.Fatalf("replica %d is among %v (%v)", r, all, err)
 	}
+
 	if _, err := f.Entries(r, 11, 12, 1); !errors.Is(err, storage.ErrNotFound) {
 		f.Fatalf("entries of a removed replica: %v, want ErrNotFound", err)
 	}
@@ -150,6 +161,7 @@ func testOrder(t *testing.T, open Opener) {
 	for _, r := range ids {
 		f.write(bootstrapAppend(r))
 	}
+
 	slices.Sort(ids)
 	for range 2 {
 		all, err := f.Replicas()
@@ -170,6 +182,7 @@ func testMaxCreatedReplica(t *testing.T, open Opener) {
 	if got := f.MaxCreatedReplica(); got != 0 {
 		t.Fatalf("MaxCreatedReplica of a new store = %d, want 0", got)
 	}
+
 	for _, r := range []storage.ReplicaID{1 << 40, 7} {
 		if err := f.SetMaxCreatedReplica(r); err != nil {
 			t.Fatal(err)

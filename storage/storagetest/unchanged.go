@@ -32,6 +32,7 @@ func describeTree(t *testing.T, dir string) (lines []string) {
 		if err != nil {
 			return err
 		}
+
 		var content []byte
 		if !e.IsDir() {
 			content, err = os.ReadFile(path)

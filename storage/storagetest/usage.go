@@ -23,19 +23,24 @@ func testUsage(t *testing.T, open Opener) {
 			f.reopen()
 		}
 	}
+
 	a := bootstrapAppend(1)
 	f.write(a)
 	checkLive("bootstrapped", 0)
+
 	b := appendAfter(a.State, makeEntries(11, 51, 5, 5000)...)
 	f.write(b)
 	checkLive("forty entries", 40*5000)
+
 	c := appendAfter(b.State, makeEntries(41, 46, 6, 800)...)
 	f.write(c)
 	checkLive("a tail replaced", 30*5000+5*800)
+
 	d := storage.Append{State: c.State, Checkpoint: checkpointAt(30, 5, make([]byte, 100_000))}
 	d.State.Start = storage.Position{Index: 30, Term: 5}
 	f.write(d)
 	checkLive("trimmed", 10*5000+5*800+100_000)
+
 	f.write(storage.Append{State: d.State, Checkpoint: checkpointAt(30, 5, make([]byte, 40_000))})
 	checkLive("another checkpoint", 10*5000+5*800+40_000)
 
@@ -46,6 +51,7 @@ func testUsage(t *testing.T, open Opener) {
 	}
 	f.write(e)
 	checkLive("next generation staged", 10*5000+5*800+40_000+40*4000)
+
 	g := storage.Append{State: d.State, Checkpoint: checkpointAt(60, 7, nil)}
 	g.State.Generation = 1
 	g.State.Term = 7
@@ -53,9 +59,11 @@ func testUsage(t *testing.T, open Opener) {
 	g.State.Start, g.State.Last = storage.Position{Index: 20, Term: 5}, storage.Position{Index: 60, Term: 7}
 	f.write(g)
 	checkLive("next generation activated", 40*4000)
+
 	other := bootstrapAppend(2)
 	f.write(other, appendAfter(other.State, makeEntries(11, 21, 5, 5000)...))
 	checkLive("another replica", 40*4000+10*5000)
+
 	f.write(storage.Append{State: g.State, Remove: true})
 	checkLive("one removed", 10*5000)
 }

@@ -17,10 +17,12 @@ func testVerify(t *testing.T, open Opener) {
 	b := appendAfter(a.State, makeEntries(11, 811, 5, 5000)...)
 	f.write(a, empty, bad)
 	f.write(b)
+
 	c := storage.Append{State: b.State, Checkpoint: checkpointAt(400, 5, []byte("m"))}
 	c.State.Start = storage.Position{Index: 20, Term: 5}
 	f.write(c)
 	f.write(storage.Append{State: bad.State, Quarantine: true})
+
 	got := map[storage.ReplicaID]storage.ReplicaReport{}
 	last, calls := storage.VerifyProgress{}, 0
 	err := storage.Verify(context.Background(), f, func(v storage.VerifyProgress) {
@@ -37,6 +39,7 @@ func testVerify(t *testing.T, open Opener) {
 		t.Fatalf("Verify = %v, with unexpected final progress %+v after %d calls", err, last, calls)
 	}
 	checkReports(t, got)
+
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := storage.Verify(canceled, f, func(storage.VerifyProgress) {}); !errors.Is(err, context.Canceled) {

@@ -31,6 +31,7 @@ func testGet(t *testing.T, b objstore.Bucket) {
 	size := int64(len(data))
 	must(t, b.Put(ctx, key, []byte("replaced")))
 	must(t, b.Put(ctx, key, data))
+
 	for _, r := range []struct{ offset, length, end int64 }{{0, -1, size}, {3, 5, 8}, {size - 2, -1, size}} {
 		got, err := b.Get(ctx, key, r.offset, r.length)
 		if err != nil || !bytes.Equal(got, data[r.offset:r.end]) {
@@ -40,6 +41,7 @@ func testGet(t *testing.T, b objstore.Bucket) {
 	if _, err := b.Get(ctx, key, size-2, 3); err == nil {
 		t.Error("Get beyond the end of the object succeeded")
 	}
+
 	must(t, b.Delete(ctx, key))
 	must(t, b.Delete(ctx, key))
 	if _, err := b.Get(ctx, key, 0, -1); !errors.Is(err, objstore.ErrNotFound) || !strings.Contains(err.Error(), key) {
@@ -52,10 +54,14 @@ func testList(t *testing.T, b objstore.Bucket) {
 	for _, key := range append([]string{"listing/other"}, keys...) {
 		must(t, b.Put(ctx, key, []byte(key)))
 	}
+
 	dirs, err := b.ListDirs(ctx, "list/")
 	if want := []string{"list/a/", "list/b/"}; err != nil || !slices.Equal(dirs, want) {
 		t.Errorf("ListDirs = %v, %v, want %v", dirs, err, want)
 	}
+
+	// Each pass deletes the objects that it visits and stops after three, so the next pass lists
+	// the remainder.
 	for _, want := range [][]string{keys[:3], keys[3:], nil} {
 		var got []string
 		must(t, b.List(ctx, "list/", func(o objstore.Object) bool {
@@ -70,5 +76,6 @@ func testList(t *testing.T, b objstore.Bucket) {
 			t.Errorf("List = %v, want %v", got, want)
 		}
 	}
+
 	must(t, b.Delete(ctx, "listing/other"))
 }

@@ -47,6 +47,7 @@ func Within(t testing.TB, timeout time.Duration, description string, check func(
 func Poll(timeout time.Duration, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+
 	var last error
 	for interval := time.Millisecond; ; interval = min(2*interval, maxInterval) {
 		start := time.Now()
@@ -55,6 +56,7 @@ func Poll(timeout time.Duration, check func(context.Context) error) error {
 		} else if last == nil || ctx.Err() == nil {
 			last = err // an earlier error is more informative than a context timeout
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("timed out after %s: %w", timeout, last)

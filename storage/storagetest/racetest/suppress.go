@@ -15,11 +15,13 @@ func init() {
 	if strings.Contains(os.Getenv("GORACE"), "suppressions=") {
 		return
 	}
+
 	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		file := filepath.Join(dir, ".ci", "race-suppressions")
 		if _, err := os.Stat(file); err != nil {
 			continue
 		}
+
 		self, err := os.Executable()
 		if err == nil {
 			err = os.Setenv("GORACE", os.Getenv("GORACE")+" suppressions='"+file+"'")

@@ -31,6 +31,7 @@ func Fill(t testing.TB, dir string) (free func()) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	for end, step := int64(0), int64(1<<20); step >= 4096; {
 		switch err := unix.Fallocate(int(f.Fd()), 0, end, step); err {
 		case nil:
@@ -38,10 +39,12 @@ func Fill(t testing.TB, dir string) (free func()) {
 		case unix.ENOSPC:
 			step /= 2
 		case unix.EINTR:
+			// The next iteration retries the same range.
 		default:
 			t.Fatalf("fill %s: %v", dir, err)
 		}
 	}
+
 	return func() {
 		if err := os.Remove(f.Name()); err != nil {
 			t.Error(err)

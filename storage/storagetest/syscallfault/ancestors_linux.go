@@ -21,6 +21,7 @@ func CheckSyncsAncestors(t *testing.T, create func(dir string) error) {
 		}
 		return
 	}
+
 	for _, c := range []struct {
 		ancestor string
 		errno    unix.Errno
@@ -29,6 +30,7 @@ func CheckSyncsAncestors(t *testing.T, create func(dir string) error) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), dirEnv+"="+filepath.Join(base, "parent", "new"))
 		err = Start(cmd, func(call Call) unix.Errno {
@@ -42,6 +44,7 @@ func CheckSyncsAncestors(t *testing.T, create func(dir string) error) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := cmd.Wait(); (err != nil) != (c.errno == unix.EIO) {
 			t.Errorf("the sync of %q fails with %q: got result %v", c.ancestor, c.errno, err)
 		}

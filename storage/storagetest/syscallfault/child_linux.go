@@ -21,6 +21,7 @@ func init() {
 	if err != nil {
 		return
 	}
+
 	_ = os.Unsetenv(socketEnv)
 	fmt.Fprintln(os.Stderr, "execute with system call interception:", execWithFilter(socket))
 	os.Exit(3)
@@ -34,12 +35,14 @@ func execWithFilter(socket int) error {
 	if err != nil {
 		return err
 	}
+
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}
 	if err := installFilter(socket); err != 0 {
 		return fmt.Errorf("seccomp: %w", err)
 	}
+
 	unix.CloseOnExec(socket)
 	return unix.Exec(path, os.Args, os.Environ())
 }
@@ -49,11 +52,13 @@ func execWithFilter(socket int) error {
 func installFilter(socket int) unix.Errno {
 	code := buildFilter()
 	p := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+
 	rights := unix.UnixRights(0)
 	message := unix.Msghdr{Iov: &unix.Iovec{Base: new(byte)}, Control: &rights[0]}
 	message.Iov.SetLen(1)
 	message.SetIovlen(1)
 	message.SetControllen(len(rights))
+
 	// A signal must not restart a call whose notification was already received.
 	const flags = unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
 	listener, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags,
@@ -61,6 +66,7 @@ func installFilter(socket int) unix.Errno {
 	if errno != 0 {
 		return errno
 	}
+
 	binary.NativeEndian.PutUint32(rights[unix.CmsgLen(0):], uint32(listener))
 	_, _, errno = unix.RawSyscall(unix.SYS_SENDMSG, uintptr(socket), uintptr(unsafe.Pointer(&message)), 0)
 	return errno
@@ -71,6 +77,8 @@ func installFilter(socket int) unix.Errno {
 func buildFilter() []unix.SockFilter {
 	const syscallNumberOffset = 0 // in struct seccomp_data
 	p := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: syscallNumberOffset}}
+
+	// Each match jumps over the remaining comparisons and the instruction that allows the call.
 	left := len(interceptedCalls)
 	for number := range interceptedCalls {
 		p = append(p, unix.SockFilter{

@@ -37,24 +37,32 @@ func Start(cmd *exec.Cmd, handler Handler) error {
 	defer unix.Close(pair[0])
 	childSocket := os.NewFile(uintptr(pair[1]), "calls")
 	defer childSocket.Close()
+
 	if cmd.Env == nil {
 		cmd.Env = os.Environ()
 	}
+
+	// The child's extra files follow its three standard descriptors.
 	cmd.Env = append(cmd.Env, socketEnv+"="+strconv.Itoa(3+len(cmd.ExtraFiles)))
 	cmd.ExtraFiles = append(cmd.ExtraFiles, childSocket)
 	cmd.Args[0] = cmd.Path
 	if cmd.Path, err = os.Executable(); err != nil {
 		return err
 	}
+
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
+	// Without the parent's copy of the child's socket, the receive ends if the child exits before
+	// it sends the listener.
 	_ = childSocket.Close()
 	listener, err := receiveListener(pair[0])
 	if err != nil {
 		_ = cmd.Process.Kill()
 		return errors.Join(ErrUnsupported, err, cmd.Wait())
 	}
+
 	go func() {
 		defer unix.Close(listener)
 		for handleNotification(listener, handler) {
@@ -70,6 +78,7 @@ func receiveListener(socket int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	messages, err := unix.ParseSocketControlMessage(rights[:n])
 	if err != nil || len(messages) != 1 {
 		return 0, errors.Join(errors.New("the process sent no descriptor"), err)
@@ -110,11 +119,13 @@ func handleNotification(listener int, handler Handler) bool {
 	if ready[0].Revents&unix.POLLIN == 0 {
 		return false
 	}
+
 	var q notification
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_RECV,
 		uintptr(unsafe.Pointer(&q))); errno != 0 {
 		return errno == unix.ENOENT || errno == unix.EINTR // interrupted by a signal
 	}
+
 	r := notificationResponse{id: q.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 	if path := interceptedCalls[int(q.number)].path(&q); strings.HasPrefix(path, "/") {
 		call := Call{Name: interceptedCalls[int(q.number)].name, Path: path, Direct: isDirect(&q)}
@@ -122,6 +133,7 @@ func handleNotification(listener int, handler Handler) bool {
 			r.err, r.flags = -int32(errno), 0
 		}
 	}
+
 	// The calling thread may have exited.
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(listener), unix.SECCOMP_IOCTL_NOTIF_SEND,
 		uintptr(unsafe.Pointer(&r)))
@@ -183,6 +195,7 @@ func pathFromString(arg int) func(*notification) string {
 			return ""
 		}
 		defer memory.Close()
+
 		b := make([]byte, unix.PathMax)
 		n, _ := memory.ReadAt(b, int64(q.args[arg]))
 		path, _, _ := bytes.Cut(b[:n], []byte{0})
