@@ -91,8 +91,9 @@ func (f *fixture) checkReplica(r storage.ReplicaID, state storage.State, want []
 	}
 
 	alloc := func(n int) []byte { return make([]byte, n) }
-	if got, err = storage.ReadEntries(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
-		storage.ReadOptions{Alloc: alloc}); err == nil {
+	got, err = storage.ReadEntries(f.Store, r, state.Start.Index+1, state.Last.Index+1, 1<<62,
+		storage.ReadOptions{Alloc: alloc})
+	if err == nil {
 		err = compareEntries(got, want)
 	}
 	if err != nil {
@@ -123,8 +124,8 @@ func compareEntries(got, want []*raftpb.Entry) error {
 
 	for i := range got {
 		g, w := got[i], want[i]
-		if g.GetIndex() != w.GetIndex() || g.GetTerm() != w.GetTerm() || g.GetType() != w.GetType() ||
-			!bytes.Equal(g.Data, w.Data) {
+		samePosition := g.GetIndex() == w.GetIndex() && g.GetTerm() == w.GetTerm()
+		if !samePosition || g.GetType() != w.GetType() || !bytes.Equal(g.Data, w.Data) {
 			return fmt.Errorf("%d/%d of type %v and %d bytes, want %d/%d of type %v and %d bytes",
 				g.GetIndex(), g.GetTerm(), g.GetType(),
 				len(g.Data), w.GetIndex(), w.GetTerm(), w.GetType(), len(w.Data))
@@ -176,7 +177,7 @@ func entryData(index, term uint64, size int) []byte {
 	}
 
 	// This is a xorshift generator. Its state must not be zero, so the seed's lowest bit is set.
-	x := index*0x9E3779B97F4A7C15 ^ term<<32 | 1
+	x := ((index * 0x9E3779B97F4A7C15) ^ (term << 32)) | 1
 	b := make([]byte, 0, size+8)
 	for len(b) < size {
 		x ^= x << 13

@@ -84,7 +84,8 @@ func testLargestWrite(t *testing.T, open Opener) {
 	for cost := b.Cost(); cost.Fits(); {
 		first := bootstrapAppend(storage.ReplicaID(len(all) + 1))
 		next := appendAfter(first.State, makeEntries(11, 12, 5, 8)...)
-		all, cost = append(all, next), cost.Plus(next.Cost())
+		all = append(all, next)
+		cost = cost.Plus(next.Cost())
 	}
 	if err := f.Write(all); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("a write beyond the bounds: %v, want ErrInvalidAppend", err)
@@ -104,9 +105,8 @@ func testLargestWrite(t *testing.T, open Opener) {
 		t.Fatal(err)
 	}
 
-	if err := f.Write([]storage.Append{
-		appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...),
-	}); !errors.Is(err, storage.ErrInvalidAppend) {
+	tooLarge := appendAfter(large.State, makeEntries(next+2, next+3, 5, storage.MaxEntryBytes+1)...)
+	if err := f.Write([]storage.Append{tooLarge}); !errors.Is(err, storage.ErrInvalidAppend) {
 		t.Fatalf("an entry beyond the bound: %v, want ErrInvalidAppend", err)
 	}
 }

@@ -31,8 +31,10 @@ func testNode(t *testing.T, open Opener) {
 		f.reopen()
 
 		got, err := f.Node()
-		if err != nil || got.NodeID != n.NodeID || got.Incarnation != n.Incarnation || got.ClusterID != n.ClusterID ||
-			len(got.BootstrapMembers) != len(n.BootstrapMembers) || got.BootstrapMembers[1] != n.BootstrapMembers[1] {
+		sameIdentity := got.NodeID == n.NodeID && got.Incarnation == n.Incarnation && got.ClusterID == n.ClusterID
+		sameMembers := len(got.BootstrapMembers) == len(n.BootstrapMembers) &&
+			got.BootstrapMembers[1] == n.BootstrapMembers[1]
+		if err != nil || !sameIdentity || !sameMembers {
 			t.Fatalf("node %+v, %v, want %+v", got, err, n)
 		}
 	}
@@ -49,12 +51,14 @@ func testBootstrapAppendRead(t *testing.T, open Opener) {
 		makeEntries(24, 25, 6, 8<<20))
 	entries[3].Type = raftpb.EntryConfChangeV2.Enum()
 	b := appendAfter(a.State, entries...)
-	b.State.Vote, b.State.Commit = 2, 17
+	b.State.Vote = 2
+	b.State.Commit = 17
 	f.write(b)
 	f.checkDurable(1, b.State, entries)
 
 	c := storage.Append{State: b.State} // vote only
-	c.State.Term, c.State.Vote = 9, 3
+	c.State.Term = 9
+	c.State.Vote = 3
 	f.write(c)
 	f.checkDurable(1, c.State, entries)
 }
@@ -199,9 +203,9 @@ func testTrimMany(t *testing.T, open Opener) {
 // reclaimAll runs the store's deferred cleanup to completion.
 func (f *fixture) reclaimAll() {
 	f.Helper()
-	t, ok := f.Store.(storage.Reclaimer)
+	reclaimer, ok := f.Store.(storage.Reclaimer)
 	for n := 0; ok; n++ {
-		more, err := t.Reclaim()
+		more, err := reclaimer.Reclaim()
 		if err != nil {
 			f.Fatalf("Reclaim: %v", err)
 		}

@@ -143,7 +143,8 @@ func (m *model) Truncate(t *rapid.T) {
 func (m *model) Vote(t *rapid.T) {
 	r := m.pickReplica(t)
 	m.term++
-	r.state.Term, r.state.Vote = m.term, rapid.Uint64Range(0, 3).Draw(t, "vote")
+	r.state.Term = m.term
+	r.state.Vote = rapid.Uint64Range(0, 3).Draw(t, "vote")
 	m.queueAppend(r, nil, nil)
 }
 
@@ -166,7 +167,8 @@ func (m *model) Snapshot(t *rapid.T) {
 	r.checkpoint = checkpointAt(p.Index, p.Term, nil)
 	if rapid.Bool().Draw(t, "generation") {
 		r.state.Generation++
-		r.state.Next, r.next = storage.LogRange{}, nil
+		r.state.Next = storage.LogRange{}
+		r.next = nil
 	}
 
 	r.state.Start = p
@@ -184,7 +186,8 @@ func (m *model) StageEntries(t *rapid.T) {
 	next := &r.state.Next
 	if len(r.next) == 0 || rapid.IntRange(0, 3).Draw(t, "anew") == 0 {
 		p := storage.Position{Index: rapid.Uint64Range(1, 60).Draw(t, "behind"), Term: m.term}
-		*next, r.next = storage.LogRange{Start: p, Last: p}, nil
+		*next = storage.LogRange{Start: p, Last: p}
+		r.next = nil
 	}
 
 	lo := next.Last.Index + 1
@@ -197,7 +200,8 @@ func (m *model) StageEntries(t *rapid.T) {
 // DiscardStaged discards the next generation.
 func (m *model) DiscardStaged(t *rapid.T) {
 	r := m.pickReplica(t)
-	r.state.Next, r.next = storage.LogRange{}, nil
+	r.state.Next = storage.LogRange{}
+	r.next = nil
 	m.queueAppend(r, nil, nil)
 }
 
@@ -220,7 +224,8 @@ func (m *model) ActivateStaged(t *rapid.T) {
 	r.state.Start, r.state.Last = r.positionAt(start), r.positionAt(last)
 
 	r.state.Generation++
-	r.state.Next, r.next = storage.LogRange{}, nil
+	r.state.Next = storage.LogRange{}
+	r.next = nil
 	r.checkpoint = checkpointAt(last, r.state.Last.Term, nil)
 	r.prune()
 	m.queueAppend(r, nil, r.checkpoint)
@@ -284,7 +289,9 @@ func (m *model) compare(t *rapid.T) {
 	}
 
 	for id, r := range m.replicas {
-		if s, ok := stored[id]; ok == r.removed || ok && s != r.state {
+		s, ok := stored[id]
+		wantStored := !r.removed
+		if ok != wantStored || (ok && s != r.state) {
 			t.Fatalf("replica %d is %+v (%v), want %+v (%v)", id, s, ok, r.state, !r.removed)
 		}
 		delete(stored, id)

@@ -121,7 +121,8 @@ func testInvalidNextGeneration(t *testing.T, open Opener) {
 			at(20, 4), at(39, 5)),
 		"staging and activation in one append": func() storage.Append {
 			c := activateAppend(one.State, start, at(39, 5))
-			c.State.Next, c.NextEntries = one.State.Next, one.NextEntries
+			c.State.Next = one.State.Next
+			c.NextEntries = one.NextEntries
 			return c
 		}(),
 	} {

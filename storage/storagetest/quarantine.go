@@ -31,8 +31,8 @@ func testQuarantine(t *testing.T, open Opener) {
 		if _, err := f.Entries(1, 11, 12, 1); !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("read quarantined replica = %v, want ErrCorrupt", err)
 		}
-		if err := f.Write([]storage.Append{appendAfter(b.State, makeEntries(21, 22, 5, 1)...)}); !errors.Is(err,
-			storage.ErrCorrupt) {
+		more := appendAfter(b.State, makeEntries(21, 22, 5, 1)...)
+		if err := f.Write([]storage.Append{more}); !errors.Is(err, storage.ErrCorrupt) {
 			t.Fatalf("write to quarantined replica = %v, want ErrCorrupt", err)
 		}
 

@@ -47,7 +47,8 @@ func testSnapshot(t *testing.T, open Opener) {
 	// Install a snapshot inside a conflicting tail.
 	e := storage.Append{State: d.State, Checkpoint: checkpointAt(102, 9, nil)}
 	e.State.Start = e.Checkpoint.Position
-	e.State.Last, e.State.Term = e.State.Start, 9
+	e.State.Last = e.State.Start
+	e.State.Term = 9
 	f.write(e)
 	f.checkDurable(1, e.State, nil)
 
@@ -66,7 +67,8 @@ func testGeneration(t *testing.T, open Opener) {
 	f.write(a, b)
 
 	c := appendAfter(b.State, makeEntries(3, 40, 7, 1500)...)
-	c.State.Generation, c.State.Start = 1, storage.Position{Index: 2, Term: 4}
+	c.State.Generation = 1
+	c.State.Start = storage.Position{Index: 2, Term: 4}
 	c.Checkpoint = checkpointAt(36, 7, nil)
 	f.write(c)
 	f.checkDurable(1, c.State, c.Entries)
@@ -133,8 +135,8 @@ func testRemove(t *testing.T, open Opener) {
 		t.Fatalf("write to replica removed before creation = %v, want ErrRemoved", err)
 	}
 
-	if err := f.Write([]storage.Append{{State: other.State, Remove: true}, other}); !errors.Is(err,
-		storage.ErrRemoved) {
+	removeThenAppend := []storage.Append{{State: other.State, Remove: true}, other}
+	if err := f.Write(removeThenAppend); !errors.Is(err, storage.ErrRemoved) {
 		t.Fatalf("append after removal in the same Write = %v, want ErrRemoved", err)
 	}
 	f.checkReplica(2, c.State, c.Entries)

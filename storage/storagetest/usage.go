@@ -56,7 +56,8 @@ func testUsage(t *testing.T, open Opener) {
 	g.State.Generation = 1
 	g.State.Term = 7
 	g.State.Commit = 60
-	g.State.Start, g.State.Last = storage.Position{Index: 20, Term: 5}, storage.Position{Index: 60, Term: 7}
+	g.State.Start = storage.Position{Index: 20, Term: 5}
+	g.State.Last = storage.Position{Index: 60, Term: 7}
 	f.write(g)
 	checkLive("next generation activated", 40*4000)
 

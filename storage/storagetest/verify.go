@@ -24,7 +24,8 @@ func testVerify(t *testing.T, open Opener) {
 	f.write(storage.Append{State: bad.State, Quarantine: true})
 
 	got := map[storage.ReplicaID]storage.ReplicaReport{}
-	last, calls := storage.VerifyProgress{}, 0
+	var last storage.VerifyProgress
+	calls := 0
 	err := storage.Verify(context.Background(), f, func(v storage.VerifyProgress) {
 		if v.Replicas < last.Replicas || v.Bytes < last.Bytes || v.Total != 3 {
 			t.Fatalf("invalid progress %+v after %+v", v, last)

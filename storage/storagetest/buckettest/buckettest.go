@@ -27,7 +27,8 @@ func must(t *testing.T, err error) {
 
 func testGet(t *testing.T, b objstore.Bucket) {
 	const key = "get/object"
-	ctx, data := t.Context(), bytes.Repeat([]byte("0123456"), 1<<20)
+	ctx := t.Context()
+	data := bytes.Repeat([]byte("0123456"), 1<<20)
 	size := int64(len(data))
 	must(t, b.Put(ctx, key, []byte("replaced")))
 	must(t, b.Put(ctx, key, data))
@@ -50,7 +51,8 @@ func testGet(t *testing.T, b objstore.Bucket) {
 }
 
 func testList(t *testing.T, b objstore.Bucket) {
-	ctx, keys := t.Context(), []string{"list/a/1", "list/a/2", "list/b/c/3", "list/d"}
+	ctx := t.Context()
+	keys := []string{"list/a/1", "list/a/2", "list/b/c/3", "list/d"}
 	for _, key := range append([]string{"listing/other"}, keys...) {
 		must(t, b.Put(ctx, key, []byte(key)))
 	}

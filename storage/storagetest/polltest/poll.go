@@ -51,16 +51,19 @@ func Poll(timeout time.Duration, check func(context.Context) error) error {
 	var last error
 	for interval := time.Millisecond; ; interval = min(2*interval, maxInterval) {
 		start := time.Now()
-		if err := check(ctx); err == nil {
+		err := check(ctx)
+		if err == nil {
 			return nil
-		} else if last == nil || ctx.Err() == nil {
+		}
+		if last == nil || ctx.Err() == nil {
 			last = err // an earlier error is more informative than a context timeout
 		}
 
+		slowPause := min(3*time.Since(start), maxSlowInterval)
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("timed out after %s: %w", timeout, last)
-		case <-time.After(max(interval, min(3*time.Since(start), maxSlowInterval))):
+		case <-time.After(max(interval, slowPause)):
 		}
 	}
 }

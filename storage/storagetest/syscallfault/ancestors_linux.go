@@ -45,7 +45,8 @@ func CheckSyncsAncestors(t *testing.T, create func(dir string) error) {
 			t.Fatal(err)
 		}
 
-		if err := cmd.Wait(); (err != nil) != (c.errno == unix.EIO) {
+		wantFailure := c.errno == unix.EIO
+		if err := cmd.Wait(); (err != nil) != wantFailure {
 			t.Errorf("the sync of %q fails with %q: got result %v", c.ancestor, c.errno, err)
 		}
 	}

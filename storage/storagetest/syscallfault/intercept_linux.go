@@ -130,7 +130,8 @@ func handleNotification(listener int, handler Handler) bool {
 	if path := interceptedCalls[int(q.number)].path(&q); strings.HasPrefix(path, "/") {
 		call := Call{Name: interceptedCalls[int(q.number)].name, Path: path, Direct: isDirect(&q)}
 		if errno := handler(call); errno != 0 {
-			r.err, r.flags = -int32(errno), 0
+			r.err = -int32(errno)
+			r.flags = 0
 		}
 	}
 
