@@ -138,13 +138,13 @@ func (c *Cluster) CheckReplicasEqual() {
 func (c *Cluster) compareReplicaDigests(p kadm.PartitionDetail) error {
 	first := ""
 	for i, id := range p.Replicas {
-		m := c.nodes[id-1]
-		if m.broker == nil {
+		n := c.nodes[id-1]
+		if n.broker == nil {
 			return fmt.Errorf("%s: node %d hosts a replica but is down; call Restart first",
 				partitionName(p.Topic, p.Partition), id)
 		}
 
-		digest, err := hooks.Node(m.broker).Digest(p.Topic, p.Partition)
+		digest, err := hooks.Node(n.broker).Digest(p.Topic, p.Partition)
 		if err != nil {
 			return fmt.Errorf("%s at node %d: %w", partitionName(p.Topic, p.Partition), id, err)
 		}

@@ -26,11 +26,11 @@ func (c *Cluster) AdvanceTime(d time.Duration) {
 }
 
 func (c *Cluster) advanceClocks(d time.Duration) {
-	for _, m := range c.nodes { // update all clocks before firing timers: brokers compare clocks
-		m.clock.advanceBy(d)
+	for _, n := range c.nodes { // update all clocks before firing timers: brokers compare clocks
+		n.clock.advanceBy(d)
 	}
-	for _, m := range c.nodes {
-		m.clock.rescheduleTimers()
+	for _, n := range c.nodes {
+		n.clock.rescheduleTimers()
 	}
 }
 
@@ -47,10 +47,10 @@ const (
 // fastForwardStartup advances the clocks during startup until they match real time.
 func (c *Cluster) fastForwardStartup() {
 	remaining := startupClockLag
-	for _, m := range c.nodes {
+	for _, n := range c.nodes {
 		for ready := false; !ready && remaining > startupClockStep; {
 			select {
-			case <-m.broker.Ready():
+			case <-n.broker.Ready():
 				ready = true
 			case <-time.After(startupStepInterval):
 				c.advanceClocks(startupClockStep)

@@ -95,9 +95,9 @@ func (c *Cluster) Close() {
 	c.maybeCheckInFlight()
 
 	var wg sync.WaitGroup
-	for _, m := range c.nodes {
-		m.captureStatus() // the test may still fail later
-		wg.Go(func() { c.stopNode(m, (*broker.Broker).Kill) })
+	for _, n := range c.nodes {
+		n.captureStatus() // the test may still fail later
+		wg.Go(func() { c.stopNode(n, (*broker.Broker).Kill) })
 	}
 	wg.Wait()
 }
@@ -134,8 +134,8 @@ func (c *Cluster) Address(id int) string {
 // Addresses returns the client addresses of all brokers in ID order, for use as bootstrap servers.
 func (c *Cluster) Addresses() []string {
 	all := make([]string, len(c.nodes))
-	for i, m := range c.nodes {
-		all[i] = m.address
+	for i, n := range c.nodes {
+		all[i] = n.address
 	}
 	return all
 }
@@ -149,8 +149,8 @@ func (c *Cluster) ListenerAddresses(listener string) []string {
 	}
 
 	all := make([]string, len(c.nodes))
-	for i, m := range c.nodes {
-		all[i] = m.extraAddresses[index]
+	for i, n := range c.nodes {
+		all[i] = n.extraAddresses[index]
 	}
 	return all
 }
@@ -164,8 +164,8 @@ func (c *Cluster) RegistryURLs() []string {
 	}
 
 	all := make([]string, len(c.nodes))
-	for i, m := range c.nodes {
-		all[i] = m.registryURL
+	for i, n := range c.nodes {
+		all[i] = n.registryURL
 	}
 	return all
 }
@@ -192,22 +192,22 @@ func (c *Cluster) Kill(id int) {
 }
 
 // stopNode stops the node's broker, if running, with stopFunc. It also cancels a Pause.
-func (c *Cluster) stopNode(m *testNode, stopFunc func(*broker.Broker, context.Context) error) {
-	paused := m.gate.isPaused()
-	m.gate.resume() // blocked requests would delay shutdown
+func (c *Cluster) stopNode(n *testNode, stopFunc func(*broker.Broker, context.Context) error) {
+	paused := n.gate.isPaused()
+	n.gate.resume() // blocked requests would delay shutdown
 
-	if m.broker != nil {
+	if n.broker != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
-		if err := stopFunc(m.broker, ctx); err != nil {
-			c.t.Errorf("troupetest: node %d: %v", m.id, err)
+		if err := stopFunc(n.broker, ctx); err != nil {
+			c.t.Errorf("troupetest: node %d: %v", n.id, err)
 		}
-		m.image = hooks.Node(m.broker).Image()
-		m.broker = nil
+		n.image = hooks.Node(n.broker).Image()
+		n.broker = nil
 	}
 
 	if paused {
-		c.network.Rejoin(metadata.NodeID(m.id))
+		c.network.Rejoin(metadata.NodeID(n.id))
 	}
 }
 
@@ -217,8 +217,8 @@ func (c *Cluster) Restart(id int) {
 	c.t.Helper()
 	c.recordEvent("Restart", id)
 
-	m := c.nodeByID(id)
-	c.stopNode(m, (*broker.Broker).Stop)
-	c.startNode(m)
-	c.awaitReady(m)
+	n := c.nodeByID(id)
+	c.stopNode(n, (*broker.Broker).Stop)
+	c.startNode(n)
+	c.awaitReady(n)
 }

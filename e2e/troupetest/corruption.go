@@ -21,12 +21,12 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 	c.t.Helper()
 	c.recordEvent("CorruptTail", id, topic, partition)
 
-	m := c.nodeByID(id)
-	if m.broker != nil || m.image == nil {
+	n := c.nodeByID(id)
+	if n.broker != nil || n.image == nil {
 		c.t.Fatalf("troupetest: CorruptTail requires a stopped broker, but node %d is running or was never started", id)
 	}
 
-	p := m.image.Partition(topic, partition)
+	p := n.image.Partition(topic, partition)
 	if p == nil {
 		c.t.Fatalf("troupetest: node %d has no metadata for partition %s", id, partitionName(topic, partition))
 	}
@@ -35,9 +35,9 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 		c.t.Fatalf("troupetest: node %d has no replica of %s", id, partitionName(topic, partition))
 	}
 
-	corrupt := m.markCorruptOnDisk
-	if m.store != nil {
-		corrupt = m.corruptLastEntry
+	corrupt := n.markCorruptOnDisk
+	if n.store != nil {
+		corrupt = n.corruptLastEntry
 	}
 	if err := corrupt(p.Replicas[i].ID); err != nil {
 		c.t.Fatalf("troupetest: node %d, %s: %v", id, partitionName(topic, partition), err)

@@ -65,18 +65,18 @@ func (c *Cluster) RestoreDiskSpace(id int) {
 // the change.
 func (c *Cluster) setDiskFull(id int, full bool) {
 	c.t.Helper()
-	m := c.nodeByID(id)
+	n := c.nodeByID(id)
 	want := diskspace.OK
 	if full {
 		want = diskspace.Full
 	}
 
-	m.faults.SetDiskFull(full)
+	n.faults.SetDiskFull(full)
 	c.pollUntil(fmt.Sprintf("the disk of node %d to be %s", id, want), func(context.Context, *kadm.Client) error {
-		if m.broker == nil {
+		if n.broker == nil {
 			return nil
 		}
-		if level := hooks.Node(m.broker).Status().Disk; level != want.String() {
+		if level := hooks.Node(n.broker).Status().Disk; level != want.String() {
 			return fmt.Errorf("disk state is %s", level)
 		}
 		return nil

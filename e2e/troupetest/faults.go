@@ -48,13 +48,13 @@ func (c *Cluster) disconnectFromPeers(id int) {
 // Heal removes all network partitions created by Partition and Isolate.
 func (c *Cluster) Heal() {
 	c.recordEvent("Heal")
-	for _, m := range c.nodes {
-		c.network.Rejoin(metadata.NodeID(m.id))
+	for _, n := range c.nodes {
+		c.network.Rejoin(metadata.NodeID(n.id))
 	}
 
-	for _, m := range c.nodes {
-		if m.gate.isPaused() {
-			c.disconnectFromPeers(m.id) // paused brokers stay isolated until Resume
+	for _, n := range c.nodes {
+		if n.gate.isPaused() {
+			c.disconnectFromPeers(n.id) // paused brokers stay isolated until Resume
 		}
 	}
 }
@@ -73,13 +73,13 @@ func (c *Cluster) Resume(id int) {
 	c.t.Helper()
 	c.recordEvent("Resume", id)
 
-	m := c.nodeByID(id)
-	m.gate.resume()
-	c.network.Rejoin(metadata.NodeID(m.id))
+	n := c.nodeByID(id)
+	n.gate.resume()
+	c.network.Rejoin(metadata.NodeID(n.id))
 
 	// Rejoin has also reconnected the broker to paused peers, which must stay isolated.
 	for _, other := range c.nodes {
-		if other != m && other.gate.isPaused() {
+		if other != n && other.gate.isPaused() {
 			c.disconnectPair(id, other.id)
 		}
 	}
@@ -94,27 +94,27 @@ func (c *Cluster) PowerLoss(id int) {
 	c.t.Helper()
 	c.recordEvent("PowerLoss", id)
 
-	m := c.nodeByID(id)
-	m.expectFatal.Store(true)
-	m.setWriteError(errPowerLoss)
+	n := c.nodeByID(id)
+	n.expectFatal.Store(true)
+	n.setWriteError(errPowerLoss)
 
-	if b := m.broker; b != nil {
+	if b := n.broker; b != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
 		_ = b.Kill(ctx) // a disk error is expected
 		if ctx.Err() != nil {
 			c.t.Fatalf("troupetest: node %d did not stop after power loss", id)
 		}
-		m.image = hooks.Node(b).Image()
-		m.broker = nil
+		n.image = hooks.Node(b).Image()
+		n.broker = nil
 	}
 
-	if m.store != nil {
-		m.store.Crash()
+	if n.store != nil {
+		n.store.Crash()
 	}
 
-	m.setWriteError(nil)
-	m.expectFatal.Store(false)
+	n.setWriteError(nil)
+	n.expectFatal.Store(false)
 }
 
 // setWriteError causes all subsequent store writes to fail. A nil error restores them.

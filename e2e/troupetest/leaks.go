@@ -47,12 +47,12 @@ func (c *Cluster) checkNothingInFlight() {
 		return
 	}
 
-	for _, m := range c.nodes {
-		if m.broker == nil || m.gate.isPaused() {
+	for _, n := range c.nodes {
+		if n.broker == nil || n.gate.isPaused() {
 			continue
 		}
-		if leaked := c.pollUntilEmpty(m.describeInFlight); leaked != "" {
-			c.t.Errorf("troupetest: node %d has in-flight resources after all clients closed: %s", m.id, leaked)
+		if leaked := c.pollUntilEmpty(n.describeInFlight); leaked != "" {
+			c.t.Errorf("troupetest: node %d has in-flight resources after all clients closed: %s", n.id, leaked)
 		}
 	}
 }

@@ -39,7 +39,7 @@ type testNode struct {
 
 func (c *Cluster) newTestNode(id int) *testNode {
 	c.t.Helper()
-	m := &testNode{
+	n := &testNode{
 		id:     id,
 		dir:    c.t.TempDir(),
 		log:    &logTail{},
@@ -53,15 +53,15 @@ func (c *Cluster) newTestNode(id int) *testNode {
 
 	if name := c.options.kafkaVersion; name != "" {
 		var err error
-		if m.faults.Release, err = faultinject.ParseRelease(name); err != nil {
+		if n.faults.Release, err = faultinject.ParseRelease(name); err != nil {
 			c.t.Fatalf("troupetest: %v", err)
 		}
 	}
 
-	m.env, m.store = newStorageEnv(c.options.onDisk)
-	m.env.Runtime = &m.clock
-	m.env = c.controls.wrapEnv(m.faults.WrapEnv(withPauseGate(m.env, &m.gate)), id)
-	return m
+	n.env, n.store = newStorageEnv(c.options.onDisk)
+	n.env.Runtime = &n.clock
+	n.env = c.controls.wrapEnv(n.faults.WrapEnv(withPauseGate(n.env, &n.gate)), id)
+	return n
 }
 
 // brokerMemoryBytes is each broker's memory budget for requests and caches. Tests normally use far
@@ -77,32 +77,32 @@ var brokerDisk = broker.Disk{
 }
 
 // brokerConfig returns the node's configuration, reusing its previous addresses.
-func (c *Cluster) brokerConfig(m *testNode) broker.Config {
-	listen := m.address
+func (c *Cluster) brokerConfig(n *testNode) broker.Config {
+	listen := n.address
 	if listen == "" {
 		listen = "127.0.0.1:0"
 	}
 	listeners := []broker.Listener{{Name: "PLAINTEXT", Listen: listen}}
 	for i, name := range c.options.listeners {
 		l := broker.Listener{Name: name, Listen: "127.0.0.1:0"}
-		if m.extraAddresses != nil {
-			l.Listen = m.extraAddresses[i]
+		if n.extraAddresses != nil {
+			l.Listen = n.extraAddresses[i]
 		}
 		listeners = append(listeners, l)
 	}
 
 	registry := c.options.registry
-	if on := c.options.registryOn; on != nil && !slices.Contains(on, m.id) {
+	if on := c.options.registryOn; on != nil && !slices.Contains(on, n.id) {
 		registry = nil
-	} else if m.registryURL != "" {
+	} else if n.registryURL != "" {
 		registry = new(*registry)
-		registry.Listen = strings.TrimPrefix(m.registryURL, "http://")
+		registry.Listen = strings.TrimPrefix(n.registryURL, "http://")
 	}
 
-	log := slog.NewTextHandler(m.log, nil)
+	log := slog.NewTextHandler(n.log, nil)
 	return broker.Config{
-		NodeID:      int32(m.id),
-		DataDir:     m.dir,
+		NodeID:      int32(n.id),
+		DataDir:     n.dir,
 		Peers:       c.peers,
 		Settings:    c.options.settings,
 		MemoryLimit: brokerMemoryBytes,
@@ -111,14 +111,14 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 		Disk:        brokerDisk,
 		Logger:      slog.New(log),
 		Internal: &hooks.Options{
-			Env: hooks.WithNetwork(&m.env, c.network, metadata.NodeID(m.id)), Version: "troupetest",
+			Env: hooks.WithNetwork(&n.env, c.network, metadata.NodeID(n.id)), Version: "troupetest",
 			// The log is in memory and bypasses this queue, so that Cluster.Log is always current.
 			LogQueue: logqueue.New(log, nil),
 			Registry: registry,
 		},
 		OnFatal: func(err error) {
-			if !m.expectFatal.Load() {
-				c.t.Errorf("troupetest: fatal error on node %d: %v", m.id, err)
+			if !n.expectFatal.Load() {
+				c.t.Errorf("troupetest: fatal error on node %d: %v", n.id, err)
 			}
 		},
 	}
@@ -126,40 +126,40 @@ func (c *Cluster) brokerConfig(m *testNode) broker.Config {
 
 // startNode starts the node's broker. It retries on a restart, because another socket may briefly
 // occupy the previous port.
-func (c *Cluster) startNode(m *testNode) {
+func (c *Cluster) startNode(n *testNode) {
 	c.t.Helper()
 	for deadline := time.Now().Add(operationTimeout); ; <-time.After(10 * time.Millisecond) {
 		var b *broker.Broker
 		var err error
 		pprof.Do(c.t.Context(), pprof.Labels(labelKey, c.pprofLabel()), func(ctx context.Context) {
-			b, err = broker.Start(ctx, c.brokerConfig(m))
+			b, err = broker.Start(ctx, c.brokerConfig(n))
 		})
 		if err == nil {
-			m.broker = b
-			m.address = b.Addresses().Kafka[0].Advertised
-			m.registryURL = b.Addresses().RegistryURL
-			m.status = nodeStatus{}
-			m.extraAddresses = nil
+			n.broker = b
+			n.address = b.Addresses().Kafka[0].Advertised
+			n.registryURL = b.Addresses().RegistryURL
+			n.status = nodeStatus{}
+			n.extraAddresses = nil
 			for _, l := range b.Addresses().Kafka[1:] {
-				m.extraAddresses = append(m.extraAddresses, l.Advertised)
+				n.extraAddresses = append(n.extraAddresses, l.Advertised)
 			}
 			return
 		}
 
-		if m.address == "" || time.Now().After(deadline) {
-			c.t.Fatalf("troupetest: failed to start node %d: %v", m.id, err)
+		if n.address == "" || time.Now().After(deadline) {
+			c.t.Fatalf("troupetest: failed to start node %d: %v", n.id, err)
 		}
 	}
 }
 
 // awaitReady waits until a broker serves clients.
-func (c *Cluster) awaitReady(m *testNode) {
+func (c *Cluster) awaitReady(n *testNode) {
 	c.t.Helper()
 	select {
-	case <-m.broker.Ready():
-	case <-m.broker.Done():
-		c.t.Fatalf("troupetest: node %d stopped before becoming ready: %v", m.id, m.broker.Err())
+	case <-n.broker.Ready():
+	case <-n.broker.Done():
+		c.t.Fatalf("troupetest: node %d stopped before becoming ready: %v", n.id, n.broker.Err())
 	case <-time.After(operationTimeout):
-		c.t.Fatalf("troupetest: timed out waiting for node %d to become ready: %v", m.id, m.broker.CheckReady())
+		c.t.Fatalf("troupetest: timed out waiting for node %d to become ready: %v", n.id, n.broker.CheckReady())
 	}
 }

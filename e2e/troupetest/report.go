@@ -43,8 +43,8 @@ func (n *testNode) captureStatus() {
 
 // reportFailure logs diagnostics for a failed test and writes its artifacts.
 func (c *Cluster) reportFailure() {
-	for _, m := range c.nodes {
-		c.t.Logf("node %d log tail:\n%s", m.id, m.log.lastLines(maxPrintedLines))
+	for _, n := range c.nodes {
+		c.t.Logf("node %d log tail:\n%s", n.id, n.log.lastLines(maxPrintedLines))
 	}
 	if events := c.events.lastLines(maxPrintedLines); events != "" {
 		c.t.Logf("cluster events since startup at %s:\n%s", c.startTime.Format("15:04:05.000"), events)
@@ -67,10 +67,10 @@ func (c *Cluster) writeArtifacts(command string) (dir string, err error) {
 	}
 
 	files := map[string]string{"repeat.txt": command + "\n", "faults.txt": c.events.lastLines(maxRetainedLines)}
-	for _, m := range c.nodes {
-		status, _ := json.MarshalIndent(m.status, "", "  ") // plain data cannot fail to marshal
-		files[fmt.Sprintf("node-%d.json", m.id)] = string(status) + "\n"
-		files[fmt.Sprintf("node-%d.log", m.id)] = m.log.lastLines(maxRetainedLines)
+	for _, n := range c.nodes {
+		status, _ := json.MarshalIndent(n.status, "", "  ") // plain data cannot fail to marshal
+		files[fmt.Sprintf("node-%d.json", n.id)] = string(status) + "\n"
+		files[fmt.Sprintf("node-%d.log", n.id)] = n.log.lastLines(maxRetainedLines)
 	}
 
 	for name, text := range files {

@@ -30,9 +30,9 @@ func (c *Cluster) CreateTopic(name string, partitions int32) {
 		c.t.Fatalf("troupetest: create topic %s: %v", name, err)
 	}
 
-	for _, m := range c.nodes {
-		if m.broker != nil {
-			c.awaitLeaders(ctx, m, name)
+	for _, n := range c.nodes {
+		if n.broker != nil {
+			c.awaitLeaders(ctx, n, name)
 		}
 	}
 }
@@ -52,9 +52,9 @@ func createTopicWithRetry(ctx context.Context, create func() error) error {
 }
 
 // awaitLeaders waits until the node reports a leader for every partition of the topic.
-func (c *Cluster) awaitLeaders(ctx context.Context, m *testNode, topic string) {
+func (c *Cluster) awaitLeaders(ctx context.Context, n *testNode, topic string) {
 	c.t.Helper()
-	client := c.newInternalClient(m.address)
+	client := c.newInternalClient(n.address)
 	defer client.Close()
 
 	for {
@@ -64,7 +64,7 @@ func (c *Cluster) awaitLeaders(ctx context.Context, m *testNode, topic string) {
 		}
 		select {
 		case <-ctx.Done():
-			c.t.Fatalf("troupetest: timed out waiting for leaders of topic %s on node %d: %v", topic, m.id, err)
+			c.t.Fatalf("troupetest: timed out waiting for leaders of topic %s on node %d: %v", topic, n.id, err)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
