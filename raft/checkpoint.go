@@ -26,6 +26,10 @@ func (r *Replica) checkpointDue() bool {
 
 // attachCheckpoint adds a state machine checkpoint to w and advances the log start past reclaimable
 // entries.
+//
+// A checkpoint is the only persisted form of the state machine. A restart replays the entries after
+// it, and snapshots are built from it, so the log start must never pass it. It can share a write
+// with appended entries, and then costs no additional sync.
 func (r *Replica) attachCheckpoint(w *pendingWrite) error {
 	w.checkpoint = &storage.Checkpoint{
 		Position: r.applied,

@@ -21,6 +21,8 @@ var ErrDiverged = errors.New("disks were rolled back")
 // term in which a commit hint was applied, because the hint may come from a later leader that
 // replaced the sender's entries.
 func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
+	// Most appends need no check. etcd/raft itself compares an append that continues from the
+	// commit index or later, and it accepts none from an earlier term.
 	if m.GetIndex() >= r.state.Commit || m.GetTerm() < r.term() || m.GetTerm() == r.hintedTerm {
 		return nil
 	}

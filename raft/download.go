@@ -8,9 +8,13 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// logDownload downloads a snapshot's log before the snapshot is stepped into etcd/raft. Until the
-// download is durable, the replica responds and votes based only on its existing log. Entries are
-// written to the next generation, so a download resumes after a restart.
+// logDownload downloads a snapshot's log before the snapshot is stepped into etcd/raft (ADR 4).
+//
+// Raft sends a snapshot as one message and discards the entries that precede it, but a partition's
+// log is its data and can have any size. A MsgSnap is therefore only an offer. The follower
+// requests the entries in chunks, and writes them to the next generation of its log, so a download
+// resumes after a restart. Until the download is durable, the replica responds and votes based only
+// on its existing log.
 //
 // Only applied entries are downloaded, and they are identical on all replicas. A download can
 // therefore continue with a different source or a later snapshot.
@@ -78,6 +82,8 @@ func (r *Replica) handleSnapshot(m *raftpb.Message) error {
 		return err
 	}
 
+	// etcd/raft ignores a stale snapshot. If the log already has the snapshot's last entry, it only
+	// advances the commit index. Neither case replaces the log.
 	at := snapshotPosition(m)
 	isStale := m.GetTerm() < r.term() || at.Index <= r.commit()
 	if p.isComplete(at.Index) || isStale || r.containsPosition(at) {
@@ -116,6 +122,8 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 	d.start = start
 	d.target = at
 
+	// The stored range can be left over from another snapshot. It is usable only if it joins the
+	// new log start without a gap, and does not extend beyond this snapshot.
 	coversStart := stored.Start.Index <= start.Index && start.Index <= stored.Last.Index
 	canResume := stored != (storage.LogRange{}) && coversStart && stored.Last.Index <= at.Index
 	resumeAfter := start
@@ -126,6 +134,9 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 	d.requestDue = true
 	d.idleTicks = 0
 	d.retries = 0
+
+	// If the source merely offers a later snapshot, the stream continues, so that it does not send
+	// the chunks in flight again.
 	if !sameSource || !canResume || d.lastReceived != resumeAfter {
 		d.restartStream(resumeAfter)
 	}
@@ -231,6 +242,8 @@ func (r *Replica) tickDownload() {
 
 	d.idleTicks++
 	if d.idleTicks >= chunkTimeoutTicks {
+		// A throttled source skips this stream without a response, so its silence is no reason to
+		// give up. The repeated requests also renew the source's log pin.
 		if r.isThrottled(r.id) {
 			d.retries = 0
 		}
@@ -247,6 +260,9 @@ func (r *Replica) advanceDownload(fx *Effects) {
 	d := &r.download
 	for _, c := range d.received {
 		last := c.Entries[len(c.Entries)-1]
+
+		// The first chunk replaces any range that an abandoned download left in the next
+		// generation. Later chunks extend the range.
 		start := r.state.Next.Start
 		if c.First == d.start.Index+1 {
 			start = d.start
@@ -264,6 +280,8 @@ func (r *Replica) advanceDownload(fx *Effects) {
 		return
 	}
 
+	// Chunks that wait for the disk count against the window. A slow disk therefore slows the
+	// source instead of accumulating chunks in memory.
 	credit := d.seq + uint64(max(0, d.windowChunks()-d.pendingWrites))
 	if credit <= d.grantedCredit && !d.requestDue {
 		return

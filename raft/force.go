@@ -74,6 +74,10 @@ func Force(f ForceOptions) (storage.Append, error) {
 
 	state.Term = f.Term
 	state.Vote = 0
+
+	// The removals take effect only after they are committed, which the old membership can no
+	// longer achieve. Everything before them is thereby committed too, even if it was never
+	// acknowledged.
 	state.Commit = state.Last.Index
 	a.State = state
 	return a, nil

@@ -10,6 +10,10 @@ import (
 
 // IdleHeartbeat is the heartbeat and response exchanged by two members of an idle Raft group. It is
 // immutable.
+//
+// With thousands of partitions, passing every heartbeat through its replica's mailbox would keep an
+// idle node busy. The heartbeats of an idle group do not change, so the replica describes them in
+// advance, and its node sends and matches them without running the replica.
 type IdleHeartbeat struct {
 	Peer storage.ReplicaID
 	Out  *raftpb.Message // message to send
@@ -77,6 +81,9 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 		}
 	})
 
+	// An absent minority is tolerated, or the failure of one node would activate every group with a
+	// member on it. A leader without a quorum needs ticks, so that its quorum check makes it step
+	// down.
 	lacksQuorum := 2*absentVoters >= len(r.conf.GetVoters())
 	if busy || lacksQuorum {
 		return nil

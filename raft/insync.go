@@ -124,7 +124,12 @@ func (r *Replica) ClassifyMembers() {
 		return r.isReadable(p, commit)
 	})
 
+	// The next call compares the members with this commit index. It cannot use its own, because
+	// commits do not wait for the slowest voter, which under load is almost always slightly behind.
 	t.commit = commit
+
+	// A voter that is only presumed to be caught up must not gain the right to lag. Otherwise, an
+	// election could admit a voter that is hours behind.
 	if progressKnown {
 		t.admitted = t.inSync
 	}

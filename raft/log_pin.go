@@ -106,6 +106,7 @@ func (r *Replica) tickPins() {
 		r.updateReclaimPending()
 	}
 
+	// The order of map iteration is random, which would make simulations irreproducible.
 	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
 		if r.pins[to].expiresAt <= r.tracker.now {
 			r.unpin(to)

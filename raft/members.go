@@ -159,6 +159,7 @@ func (p *reconfigPlanner) earlyChanges(ready []storage.ReplicaID) (promote, drop
 		return cmp.Compare(p.votersInRackOf(a), p.votersInRackOf(b))
 	})
 
+	// Each removal is paired with a promotion, so that the number of voters does not shrink.
 	for _, r := range p.voters {
 		if slices.Contains(p.target.Lost, r) && len(drop) < len(ready) {
 			drop = append(drop, r)
@@ -231,6 +232,9 @@ func (p *reconfigPlanner) changeVoters(promote, drop []storage.ReplicaID) reconf
 		if len(promote) == 0 {
 			return p.chooseTransferee()
 		}
+
+		// By default, etcd/raft would leave the joint configuration automatically, and so remove
+		// this leader before it has transferred leadership.
 		c.Transition = raftpb.ConfChangeTransitionJointExplicit.Enum()
 	}
 

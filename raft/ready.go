@@ -365,6 +365,8 @@ func (r *Replica) restoreSnapshot(s *raftpb.Snapshot, fx *Effects) error {
 		return fmt.Errorf("raft: restore the snapshot at %d: %w", snap.Index, err)
 	}
 
+	// The snapshot's log belongs to the next generation, whether it was downloaded or is inlined.
+	// Activating it in the snapshot's own write replaces the log and the state atomically.
 	if p.start != snap.Position {
 		r.state.Generation++
 		r.state.Next = storage.LogRange{}

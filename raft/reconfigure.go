@@ -44,6 +44,9 @@ type ReconfigStatus struct {
 // vote that it denies because its log is longer.
 func (r *Replica) Reconfigure(target TargetMembers) ReconfigStatus {
 	var out ReconfigStatus
+
+	// Until it has applied an entry of its term, a leader can have an unapplied membership change
+	// from its predecessor, so r.conf is no basis for a plan.
 	if r.role != Leader || r.applied.Term != r.node.BasicStatus().GetTerm() {
 		return out
 	}

@@ -155,6 +155,8 @@ func (r *Replica) replayLog() error {
 
 // Step processes a message from another replica. It ignores local and misaddressed messages.
 func (r *Replica) Step(m *raftpb.Message) error {
+	// etcd/raft trusts local messages. A peer could use one to acknowledge a write that is not
+	// durable.
 	isLocal := raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsg(m.GetType())
 	if m.GetTo() != uint64(r.id) || isLocal {
 		return nil
@@ -176,9 +178,13 @@ func (r *Replica) Step(m *raftpb.Message) error {
 			return err
 		}
 	case raftpb.MsgSnap:
+		// Whether the snapshot needs a download depends on the submitted log, which does not
+		// include the earlier appends of this batch until Ready.
 		r.pendingSnapshots = append(r.pendingSnapshots, m) // see processDeferredMessages
 		return nil
 	case raftpb.MsgHeartbeat:
+		// etcd/raft panics on a commit index beyond its log. The missing entries may have arrived
+		// in this batch, so Ready decides whether they are lost.
 		if m.GetCommit() > r.last {
 			r.suspectHeartbeats = append(r.suspectHeartbeats, m)
 			return nil
@@ -194,6 +200,9 @@ func (r *Replica) Step(m *raftpb.Message) error {
 		r.commits.heartbeatAcked = true
 	case raftpb.MsgAppResp:
 		r.handleReaderFlag(m)
+
+		// Step the response before onSnapshotAcked. It normally ends StateSnapshot, so that
+		// etcd/raft ignores the failure that onSnapshotAcked reports.
 		err := r.step(m)
 		r.onSnapshotAcked(m)
 		return err
@@ -333,6 +342,7 @@ func (r *Replica) IsCandidateUpToDate(request *raftpb.Message) bool {
 func (r *Replica) Propose(data ...[]byte) (first uint64, ok bool) {
 	entries := make([]*raftpb.Entry, len(data))
 	for i, d := range data {
+		// Once in the log, an entry that the store rejects would fail every replica.
 		if len(d) > storage.MaxEntryBytes {
 			return 0, false
 		}

@@ -44,6 +44,9 @@ func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
 
 	stream := s.streams[p.From]
 	queued := stream != nil && stream.canSend()
+
+	// A request that only adds credit reports the receiver's position, which lags behind the chunks
+	// in flight. The stream keeps its own position, or it would send those chunks twice.
 	if stream == nil || !stream.continuesWith(p) {
 		stream = &chunkStream{next: p.Next, seq: p.Seq}
 		s.streams[p.From] = stream
