@@ -159,6 +159,8 @@ func parseRaft(all []RaftMessage, b []byte) ([]RaftMessage, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// With a local-only message, a peer could acknowledge a disk write that has not completed.
 		hasLocalAddress := raft.IsLocalMsgTarget(m.GetFrom()) || raft.IsLocalMsgTarget(m.GetTo())
 		if !hasLocalAddress && !raft.IsLocalMsg(m.GetType()) {
 			all = append(all, RaftMessage{RaftGroup: group, Message: m})

@@ -21,6 +21,16 @@ import (
 
 // GRPCTransport implements Transport with protoactor remoting over gRPC. It uses one actor system
 // per traffic class, so that log entries never delay votes and heartbeats.
+//
+// Protoactor establishes the connections, but it neither authenticates senders nor applies
+// backpressure, and its goroutine handoffs cost more than processing a small frame (ADRs 3 and 4).
+// A Raft message therefore takes another path. Send charges it to the peer's sendWindow. The
+// outbound actor packs it into a frame, and writes that directly to the gRPC stream, which
+// connTracker has intercepted. On the receiving node, the guard checks the sender and passes the
+// frame to inbound on the stream's goroutine.
+//
+// Delivery is best effort. Raft retransmits its messages, so the transport drops them if a peer is
+// down or slow, instead of blocking a replica or queuing without a limit.
 type GRPCTransport struct {
 	options Options
 	log     *slog.Logger
@@ -213,6 +223,8 @@ func (r *GRPCTransport) onConnectionChange(class trafficClass, address string, c
 				p.lost.Store(true)
 			}
 		case !connected:
+			// Only the control connection determines whether the peer is up. The bulk data in
+			// flight may be lost, however, and would then never be credited.
 			r.resetBulk(p)
 		}
 		r.wakeMonitor()
@@ -341,6 +353,8 @@ func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
 	}
 
 	for class := range numClasses {
+		// Disconnect only after the actor has stopped. Otherwise, its next frame would make
+		// protoactor dial again.
 		p.out[class].Stop(func() { r.disconnectIfUnused(class, p.addressFor(class)) })
 	}
 }

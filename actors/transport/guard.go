@@ -86,6 +86,8 @@ func (s *filteredStream) RecvMsg(m any) error {
 		return nil
 	}
 
+	// A message names its own sender, so that ID must match the certificate, or one member could
+	// impersonate another. On a plaintext connection, the ID cannot be verified (ADR 4).
 	identity, authenticated := memberOf(s.Context())
 	dropped := 0
 	var allowed []*remote.MessageEnvelope

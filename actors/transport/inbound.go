@@ -189,6 +189,8 @@ func (i *inbound) handleNotification(p *peer, state *receiveState, f frame) erro
 // deliverAndCredit calls deliver and grants n bytes of flow control credit. It drops frames from an
 // old session, whose contents were already resent or abandoned.
 func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int, deliver func()) {
+	// An unknown sender has no outbound actor that could return credit. See bootIDFor for the
+	// recovery of its window.
 	if p == nil {
 		deliver()
 		return
@@ -206,6 +208,8 @@ func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int,
 		return
 	}
 
+	// The frame's class identifies the window. The frame itself always uses the control connection,
+	// so that credit does not wait behind bulk data in the opposite direction.
 	credit := i.transport.newFrame(frameCredit, f.class, f.from)
 	credit.session = f.session
 	b := credit.newBuffer(creditBodyBytes)

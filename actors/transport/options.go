@@ -104,6 +104,9 @@ func newRemoteConfig(
 	}
 	serve = append(serve, serverBufferOptions(window)...)
 
+	// Protoactor sleeps for two seconds after each failed connection attempt, so it gets only one.
+	// With WaitForReady, gRPC redials within that attempt, using the much shorter backoff above,
+	// until connTracker expires the dial.
 	return remote.Configure(host, portNumber,
 		remote.WithAdvertisedHost(advertised),
 		remote.WithDialOptions(dial...),

@@ -225,6 +225,8 @@ func (o *outbound) send(frame []byte) {
 
 // sendRequest sends an RPC request unless its context is done.
 func (o *outbound) sendRequest(m *message) {
+	// The caller may already have retried on another node, so a canceled request must not be
+	// executed later.
 	if m.callerCtx.Err() != nil {
 		return
 	}
@@ -362,6 +364,8 @@ func (r *GRPCTransport) maybePing(p *peer) {
 // updatePeerState marks a connection up or down. On a change it resets the windows and notifies the
 // Receiver.
 func (r *GRPCTransport) updatePeerState(p *peer) {
+	// A loss takes the peer down even if it has already responded again. Otherwise, a quick restart
+	// would leave the windows charged, and RPCs would wait for responses from the previous process.
 	redial := p.mustRedial.Swap(false)
 	lost := p.lost.Swap(false)
 	if lost || redial {

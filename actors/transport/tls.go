@@ -45,6 +45,9 @@ const (
 
 // Stage is a step in the rolling migration from plaintext to TLS. All nodes must reach a stage
 // before any node advances.
+//
+// The intermediate stages keep nodes at adjacent stages connected. A node dials with TLS only after
+// all nodes accept it, and requires TLS only after all nodes dial with it.
 type Stage uint8
 
 // Migration proceeds from TLSAccepted through TLSOffered to TLSRequired. A new secure cluster
@@ -186,6 +189,9 @@ func (pc *peerCredentials) authenticatePeer(chain []*x509.Certificate) (certs.Me
 // identity instead of host name.
 func (pc *peerCredentials) tlsConfig() *tls.Config {
 	own := pc.security.Identity.Get().Certificate
+
+	// InsecureSkipVerify and RequireAnyClientCert disable only the standard verification.
+	// VerifyConnection replaces it for both clients and servers.
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{"h2"},
@@ -219,6 +225,9 @@ func (pc *peerCredentials) ClientHandshake(
 		return nil, nil, err
 	}
 
+	// The handshake proves only that the server belongs to this cluster, but another member may
+	// have taken over the address. If no node is expected there, as during discovery, any member is
+	// accepted.
 	isPeer := func(n metadata.NodeID) bool { return member.Matches(member.Cluster, n) }
 	if expected := pc.nodesAt(address); len(expected) > 0 && !slices.ContainsFunc(expected, isPeer) {
 		err := fmt.Errorf("expected node %d at this address, but the certificate identifies node %d",
@@ -241,6 +250,8 @@ func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	defer timeout.Stop()
 	raw = scheduled
 
+	// At the limit, evict a waiting connection instead of rejecting the new one. Otherwise, idle
+	// connections could lock the peers out.
 	evicted, full := pc.unauthenticated.Add(raw, preauth.AddressOf(raw))
 	if full {
 		_ = evicted.Close()

@@ -20,8 +20,13 @@ const windowReserveDivisor = 16
 // to half a window of other frames.
 const maxFrameBytes = maxMessage - 64<<20
 
-// sendWindow limits the in-flight bytes for one peer and traffic class. Each connection starts a
-// new session, which discards the previous in-flight count.
+// sendWindow limits the in-flight bytes for one peer and traffic class.
+//
+// Protoactor's send queue has no limit, and a replica must not block on a slow peer. The sender
+// therefore charges each message when it is queued, and drops it if the window is full. The
+// receiver returns credit after it has delivered the message. Credit is cumulative, so the next
+// credit frame makes up for a lost one. Data that is lost with a connection is never credited, so
+// each connection starts a new session, which discards the previous in-flight count.
 //
 // Invariant: acked <= sent. The difference is in transit, or received but not yet credited.
 type sendWindow struct {
