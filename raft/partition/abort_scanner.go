@@ -53,6 +53,9 @@ func (s *AbortScanner) Aborted(tracked []Aborted) []Aborted {
 		if len(s.open) == 0 {
 			break
 		}
+
+		// Only the producer's first abort after the scanned batch can be its transaction. If that
+		// one began later, the scanned transaction was committed.
 		if first, open := s.open[a.ProducerID]; open && a.Last > first {
 			delete(s.open, a.ProducerID)
 			if a.First <= first {

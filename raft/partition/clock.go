@@ -84,6 +84,8 @@ func (p *Partition) ProducerExpiration(now, expiration int64, maxProducers int) 
 	threshold := int64(minProducerExpirationMS)
 	numToEvict := len(p.producers) - maxProducers/2
 	if numRetained := len(idleTimes) - numToEvict; numRetained >= 0 {
+		// A producer expires only if its idle time exceeds the threshold, so subtract 1 to include
+		// the most recently active producer that must be evicted.
 		threshold = max(threshold, idleTimes[numRetained]-1)
 	}
 	return min(threshold, expiration)
@@ -100,6 +102,8 @@ func (p *Partition) ClockDue(now, expiration int64) bool {
 		return true
 	}
 
+	// After the clock has moved back, the interval would not elapse until the clock had passed
+	// clockTime again, and no idle timer would start meanwhile.
 	clockWentBack := now < p.clockTime
 	intervalElapsed := now-p.clockTime >= expiration/clockEntriesPerExpiration
 	timersDue := intervalElapsed || clockWentBack

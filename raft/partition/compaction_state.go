@@ -113,6 +113,8 @@ func (p *Partition) applyRetained(e tailEntry) error {
 	c := &p.compaction
 	c.runs.addEntry(e.index)
 
+	// An interrupted compaction leaves retained entries without an end entry. They must not become
+	// part of this compaction's output.
 	if e.header.First {
 		c.pending = pendingCompaction{term: e.term}
 	}
@@ -150,7 +152,11 @@ func (p *Partition) applyCompactionEnd(e tailEntry) error {
 	}
 
 	c.finish(end)
+
+	// The log start may have advanced since the compaction was planned.
 	c.trim(p.LocalStart())
+
+	// The output contains no aborted records, so consumers need not filter these transactions.
 	p.transactions.dropAbortedBefore(int64(end.upto))
 	p.segments.onCompacted(int64(end.upto), end.index, end.originalBytes)
 	c.runs.dropReclaimed(p.segments.reclaimable)

@@ -73,6 +73,8 @@ type BatchIterator func(from, to int64, f func(batch.Batch) error) error
 // If the dirty range's keys fit in memory, Write looks up the clean records in the offset map.
 // Otherwise, Scan sorts the keys of both ranges in Scratch.
 func (c *Compactor) Scan(iterate BatchIterator) error {
+	// Find the aborted batches before indexing any key, because an aborted record must not
+	// supersede a committed one.
 	if err := c.scanAborted(iterate); err != nil {
 		return err
 	}
@@ -83,6 +85,8 @@ func (c *Compactor) Scan(iterate BatchIterator) error {
 		return nil // all keys fit in memory
 	}
 
+	// Kafka ends a pass when its offset map is full, and rewrites the log in each pass. That is
+	// quadratic in the number of keys, and here every rewrite would also be replicated (ADR 11).
 	c.spillOffsets()
 	c.offsets = nil
 	if c.Start < c.Dirty {
@@ -96,6 +100,8 @@ func (c *Compactor) Scan(iterate BatchIterator) error {
 // MeasureOutputBytes returns the number of bytes that Write will produce. Call it after Scan; it
 // reads all batches.
 func (c *Compactor) MeasureOutputBytes(iterate BatchIterator) (bytes int64, err error) {
+	// Write modifies the output state, which the real run needs unchanged. The shallow copy shares
+	// the results of Scan, and txnRetained is the only map that Write modifies.
 	counting := *c
 	counting.txnRetained = make(map[int64]bool)
 
@@ -254,6 +260,8 @@ func (c *Compactor) spillCleanBatch(b batch.Batch) error {
 
 // markSpilledDuplicates marks each spilled record whose key has a later record in the dirty range.
 func (c *Compactor) markSpilledDuplicates() error {
+	// The references to a key arrive in descending position, so the first is its latest dirty
+	// record, if it has one. Clean records have negative positions and supersede nothing.
 	latest := keyRef{position: -1}
 	return c.sorter.merge(func(ref keyRef) error {
 		switch {
@@ -354,6 +362,9 @@ func (c *Compactor) filterMarker(b batch.Batch) batch.Batch {
 	case !seen && b.BaseOffset() < c.Tombstones:
 		return nil
 	}
+
+	// Counting the marker as a tombstone makes PlanCompaction schedule its removal, even if the log
+	// receives no more records.
 	c.tombstones++
 	return b
 }

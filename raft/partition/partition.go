@@ -12,6 +12,12 @@ import (
 //
 // It maintains three cumulative states: the applied state; the appended state, which adds the
 // uncommitted tail; and, on the leader, the staged state, which adds entries not yet proposed.
+//
+// The leader assigns offsets and checks sequence numbers before it proposes, so that an entry
+// contains the batches exactly as consumers read them. The applied state is not sufficient for
+// this, because producers send further batches before the earlier ones are committed. Raft can
+// still reject staged entries and replace the tail, however, so consumers and snapshots use only
+// the applied state.
 type Partition struct {
 	limits Limits
 	appliedState
@@ -190,6 +196,8 @@ func (p *Partition) parseEntry(index, term uint64, data []byte) (tailEntry, erro
 		return e, fmt.Errorf("partition: entry %d has base offset %d, expected log end offset %d",
 			index, h.BaseOffset, e.next)
 	}
+
+	// Readers locate a timestamp by binary search over the entry headers (ADR 1).
 	if h.MaxTimestamp < e.maxTime {
 		return e, fmt.Errorf("partition: entry %d lowers the maximum timestamp from %d to %d",
 			index, e.maxTime, h.MaxTimestamp)
@@ -215,6 +223,9 @@ func (p *Partition) Apply(index, term uint64, _ []byte) (any, error) {
 	switch e.header.Kind {
 	case KindRecords:
 		p.applyRecords(e)
+
+		// An import can set a log start above the high watermark, at which trim caps it. The log
+		// start then follows as the records are applied.
 		p.trim(p.imports.LogStart)
 	case KindImport:
 		p.applyImport(e)
@@ -256,6 +267,9 @@ func (p *Partition) applyRecords(e tailEntry) {
 			p.applyProducerBatch(id, b)
 		}
 	})
+
+	// One batch without a timestamp makes the age of the whole entry unknown. The timestamps of the
+	// other batches could expire it early, so the next clock entry dates it instead.
 	if untimed {
 		largest = -1
 		p.untimedEnd = e.next

@@ -172,6 +172,9 @@ func (p *Partition) findCompactionEnd(policy Policy, now int64) (end segment, fi
 // appending to. The segment index is much finer than Kafka's log, so this groups the dirty range by
 // Kafka's roll conditions: segment.bytes, segment.ms and max.compaction.lag.ms. As in Kafka,
 // segment.ms compares record timestamps with each other, because they can be far in the past.
+//
+// Treating every closed index segment as rolled would compact updates almost immediately. A
+// consumer with a short lag would then miss updates that Kafka still delivers.
 func (p *Partition) rolledSegments(policy Policy, now int64) []segment {
 	dirty := p.segmentsFrom(p.compaction.Upto)
 	maxAge := min(policy.SegmentMS, policy.MaxLagMS)

@@ -12,6 +12,9 @@ import (
 const maxRecentBatches = 5
 
 // producer is the immutable state of an idempotent producer.
+//
+// The staged state is derived from the applied state's values and can be discarded, so every update
+// creates a copy.
 type producer struct {
 	epoch int16
 	n     int8 // valid elements of recent; at least 1
@@ -86,6 +89,8 @@ func (p *producer) addBatch(s batchMetadata) {
 	hasSequences := p.hasSequences()
 	switch {
 	case s.first < 0 && hasSequences:
+		// A marker must not displace the sequenced batches. The next batch of this epoch continues
+		// their sequence, and their retries must still be detected.
 		return
 	case s.first < 0:
 		s.last = -1

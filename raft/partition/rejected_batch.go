@@ -53,6 +53,7 @@ func (p *Partition) ExpectRetry(t RejectedBatch) {
 	}
 
 	if at := p.findRejected(t.id); at >= 0 {
+		// Retain the lowest rejected sequence, because the producer's retries begin there.
 		if before := p.rejected[at]; before.epoch == t.epoch && before.first < t.first {
 			return
 		}

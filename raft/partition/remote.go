@@ -118,6 +118,8 @@ func (p *Partition) applyRemote(e tailEntry) {
 	case RemoteTrimLocal:
 		p.trimLocal(u.Offset)
 	case RemoteClear:
+		// The request remains in the topic's metadata. Executing it again would delete the segments
+		// that were uploaded after tiering was enabled again.
 		if u.Offset > p.remote.Cleared {
 			p.trim(p.LocalStart())
 			p.remote.Manifest = nil

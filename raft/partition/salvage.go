@@ -47,6 +47,12 @@ type SalvageLoss struct {
 }
 
 // Salvage is the plan to replace a damaged log with a log that has the same offsets (ADR 10).
+//
+// The broker has no representation of lost entries, so the replacement fills the gaps with empty
+// batches. A gap can also contain a transaction marker, which changes the meaning of the intact
+// batches before it. The log is therefore read several times. PlanSalvage replays it to obtain the
+// final state, and then walks the live records to find the gaps and resolve the affected
+// transactions. Rewrite repeats that walk to write the new log.
 type Salvage struct {
 	SalvageLoss
 	log        DamagedLog
@@ -218,6 +224,8 @@ func (s *Salvage) resolve(f TxnFragment, gap OffsetRange) bool {
 	case openAtCheckpoint || f.From >= checkpoint.next || gap.From < checkpoint.AbortedFrom():
 		s.Withheld = append(s.Withheld, f)
 	default:
+		// The checkpoint covers the transaction, and its list of aborts is complete from the gap
+		// onward. It lists the transaction as neither open nor aborted.
 		committed = true
 	}
 

@@ -79,6 +79,13 @@ func (s *segmentIndex) fillMissingTimes(time int64) {
 }
 
 // segmentIndex divides the log into ordered closed segments and one active segment.
+//
+// Retention, compaction and tiering need the age and size of each part of the log, but a partition
+// has no segment files. This index replaces them, and must be bounded because every snapshot
+// contains it. A segment is as old as its newest record, so its time span delays the age limits. If
+// segments closed only by size, each append to a low-volume partition would renew the age of its
+// oldest records. Closing them by segment.ms would need unbounded state. They therefore close
+// early, by time and by size, and are merged where that delays expiration least (ADR 11).
 type segmentIndex struct {
 	closed           []segment
 	targetBytes      int64        // size at which the active segment is closed

@@ -120,6 +120,8 @@ func (p *Partition) DiscardStagedEntries() {
 	s.open = s.open[:0]
 	s.done = nil
 
+	// The tail can still be committed, so its batches determine the next sequence numbers, and
+	// their retries must be detected as duplicates.
 	for _, e := range p.tail {
 		if e.imports != nil {
 			s.imports = *e.imports
@@ -255,6 +257,8 @@ func (p *Partition) validateProducerBatch(known *producer, b batch.Batch, o Stag
 			"producer %d sent sequence %d to a partition that has never had records: expected sequence 0",
 			b.ProducerID(), b.BaseSequence())
 	case b.BaseSequence() >= 0 && p.atProducerLimit(o.MaxProducers): // Coordinators limit their unsequenced producers.
+		// The producer's next batches may be in flight. If capacity becomes free, none of them may
+		// be accepted as its first batch.
 		p.RecordRejection(b)
 		return ErrTooManyProducers
 	}
@@ -342,6 +346,9 @@ func (s *stagedState) reserve(n, limit int) {
 
 	if b, ok := entryBuffers.Get().(*[]byte); ok && cap(*b) >= HeaderBytes+n {
 		s.open = (*b)[:HeaderBytes]
+
+		// Header.encodeTo does not write unset flags, so they would retain the buffer's old
+		// contents.
 		clear(s.open)
 	} else {
 		s.open = make([]byte, HeaderBytes, HeaderBytes+n)

@@ -110,6 +110,8 @@ func (p *Partition) StageImport(r ImportRequest, now int64) (int, *protocol.Erro
 // stageImportedBatches stages at least one entry unless it fails.
 func (p *Partition) stageImportedBatches(r ImportRequest, state ImportState) *protocol.Error {
 	s := p.staged
+
+	// This check prevents concurrent importers from duplicating or reordering batches (ADR 28).
 	if r.appends() && r.Expected != s.next {
 		return ErrImportConflict
 	}
@@ -213,6 +215,9 @@ func (p *Partition) stageCopy(b batch.Batch) {
 	s.reserve(len(b), p.limits.EntryBytes)
 	s.open = append(s.open, b...)
 	copied := batch.Batch(s.open[len(s.open)-len(b):])
+
+	// Every request path assumes that a leader epoch is a Raft term of this partition, so the
+	// source's epoch cannot remain. The batch's checksum does not cover this field.
 	copied.SetLeaderEpoch(int32(s.term))
 	s.header.Batches++
 

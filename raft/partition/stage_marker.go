@@ -40,6 +40,8 @@ func (p *Partition) StageMarker(m batch.Marker, version int8, limit int, now int
 	isUnnecessary := known == nil && (version >= txnVersion2 || atLimit)
 	isDuplicate := known != nil && known.isDuplicateMarker(m)
 	if isUnnecessary || isDuplicate {
+		// The original marker may not be committed yet, so the caller must wait for the producer's
+		// staged batches. Without any, the result is 0.
 		return p.staged.producers[m.ProducerID].next, nil
 	}
 

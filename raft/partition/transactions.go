@@ -43,6 +43,8 @@ func (p *Partition) LastStable() int64 {
 	if len(p.transactions.open) == 0 {
 		return p.next
 	}
+
+	// A trim can advance the log start past the first batch of an open transaction.
 	return max(p.transactions.open[0].first, p.start)
 }
 
@@ -103,6 +105,8 @@ func (t *txnState) limitAborted(limit int) {
 		return
 	}
 
+	// The copy frees the memory of the evicted transactions. Evicting half of them avoids a copy
+	// for every further abort.
 	numRetained := (limit + 1) / 2
 	t.aborted = slices.Clone(t.aborted[len(t.aborted)-numRetained:])
 	t.abortedFrom = t.aborted[0].Last
