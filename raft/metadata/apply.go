@@ -19,6 +19,8 @@ type operation interface {
 
 // operation returns the command's non-nil operation, or nil if this version does not recognize it.
 func (c *Command) operation() operation {
+	// A nil pointer in an interface is not a nil interface, so each operation needs a separate
+	// flag.
 	all := [...]struct {
 		set bool
 		op  operation

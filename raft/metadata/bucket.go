@@ -86,6 +86,7 @@ func (u *UpdateBucket) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	if len(u.Disks) > 0 {
+		// Rebuild the map from the current nodes, so that removed nodes do not accumulate.
 		disks := make(map[NodeID]string)
 		for id := range i.Nodes {
 			if disk := cmp.Or(u.Disks[id], b.Disks[id]); disk != "" {

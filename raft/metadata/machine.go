@@ -12,6 +12,13 @@ import (
 
 // Machine is the metadata state machine and implements raft.Machine. It is not safe for concurrent
 // use, but its images may be shared freely.
+//
+// Every node applies every command, and during an upgrade the nodes run different builds. A result
+// must therefore not depend on the clock or on local settings, and a changed rule requires a new
+// feature level (ADR 14). The proposer's image can be outdated, so commands are validated again
+// when they are applied. A rejection is an ordinary result, which all nodes compute identically. In
+// contrast, a command that this build cannot interpret is an error, because skipping it would make
+// the image diverge.
 type Machine struct{ image *Image }
 
 // NewMachine returns an empty state machine with no node-local configuration.
@@ -73,6 +80,8 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		result = Result{Index: index, Err: rejection}
 	}
 
+	// The update was validated against the registrations, but this node may have been downgraded
+	// since it registered.
 	if next.LevelsAt != m.image.LevelsAt {
 		if err := next.checkBuildCompatible(); err != nil {
 			return nil, err

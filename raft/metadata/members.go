@@ -29,6 +29,13 @@ func (i *Image) setPartition(p *Partition) {
 	i.setTopic(&t)
 }
 
+// apply records only the desired assignment, because Raft can drop a configuration change and the
+// partition's leader can change at any step (ADR 15).
+//
+// New replicas are Pending. Unwanted replicas move to Leaving and continue to run, because the
+// quorum may still depend on them. The partition leader changes the Raft configuration and then
+// sends a ReportMembership, which clears Pending and drops the replicas that have left. Only then
+// does a node delete a leaving replica, unless it is marked as lost.
 func (a *AlterReplicas) apply(i *Image, _ *Result) *protocol.Error {
 	before := i.RaftGroup(a.RaftGroup)
 	if before == nil {
@@ -84,6 +91,8 @@ func (a *AlterReplicas) assign(i *Image, before *Partition) *Partition {
 	}
 	p.Pinned = before.Pinned || a.Pin
 
+	// A new version invalidates the membership reports in flight, so a repeated command must not
+	// change it.
 	if !slices.Equal(p.Replicas, before.Replicas) || !slices.Equal(p.Leaving, before.Leaving) {
 		p.Version = i.Index
 	}
@@ -199,6 +208,9 @@ func replicaIDs(replicas []Replica) []storage.ReplicaID {
 func (m *ReportMembership) apply(i *Image, _ *Result) *protocol.Error {
 	for _, report := range m.RaftGroups {
 		p := i.RaftGroup(report.RaftGroup)
+
+		// Reports can arrive late and out of order. One that predates the assignment or the last
+		// report could drop a current member, whose node would then delete it.
 		isCurrent := p != nil && report.Version == p.Version && report.Index > p.ReportedIndex
 		if isCurrent {
 			i.setPartition(i.applyMembershipReport(p, report))
@@ -271,6 +283,7 @@ func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 	p := *before
 	p.Version = i.Index
 	if at := slices.IndexFunc(p.Leaving, func(r Replica) bool { return r.ID == rr.Replica }); at >= 0 {
+		// During a move, a leaving replica can have the only copy of the log.
 		if err := i.CheckReplaceable(before, rr.Replica); err != nil {
 			return err
 		}
@@ -293,6 +306,8 @@ func (rr *ReplaceReplica) apply(i *Image, _ *Result) *protocol.Error {
 		return err
 	}
 
+	// The replacement needs a new ID, because it lacks the entries and votes that the old replica
+	// acknowledged. The old ID remains listed until Raft has removed it.
 	p.Replicas = slices.Clone(p.Replicas)
 	p.addLeaving(old, true)
 	p.Replicas[at] = i.allocateReplica(node, old.Role)

@@ -44,6 +44,8 @@ func (i *Image) replacePartition(old, p *Partition) {
 	t.Partitions = slices.Clone(t.Partitions)
 	t.Partitions[p.Index] = p
 
+	// The old group's records are gone, so the partition no longer has a prefix that is known to
+	// equal the source.
 	if t.Mirror.Active() && int(p.Index) < len(t.Mirror.Shared) {
 		link := *t.Mirror
 		link.Shared = slices.Clone(link.Shared)

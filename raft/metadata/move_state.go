@@ -145,6 +145,9 @@ func (c *CancelMove) apply(i *Image, _ *Result) *protocol.Error {
 
 	move := before.Move
 	revert := AlterReplicas{Targets: before.TargetsForVoters(move.Origin), Pin: true}
+
+	// TargetsForVoters retains only the current readers. A reader that this move made a voter must
+	// be added again.
 	for _, n := range before.VoterNodes() {
 		if slices.Contains(move.OriginReaders, n) {
 			revert.Targets = append(revert.Targets, Target{Node: n, Role: Reader})
@@ -157,6 +160,8 @@ func (c *CancelMove) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	p := revert.assign(i, before)
+
+	// The original value can be 0, which AlterReplicas.TargetVoters would treat as unchanged.
 	p.TargetVoters = move.OriginTargetVoters
 	i.setPartition(p)
 	return nil

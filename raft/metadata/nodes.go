@@ -21,6 +21,10 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 	}
 
 	i.Meta = &Partition{RaftGroup: MetaRaftGroup, Version: i.Index}
+
+	// The lowest node IDs vote, regardless of their racks. A node could restart with another rack
+	// during the bootstrap, and so give its peers different initial configurations. The supervisor
+	// spreads the voters later (ADR 15).
 	for at, n := range slices.Sorted(maps.Keys(c.InitialNodes)) {
 		r := Replica{ID: MetaReplica(n), Node: n, Incarnation: c.InitialNodes[n], Bootstrap: true}
 		if at >= MetaVoters(len(c.InitialNodes)) {
@@ -145,6 +149,7 @@ func (n *DrainNode) apply(i *Image, _ *Result) *protocol.Error {
 	case n.Cancel && node.State != Draining:
 		return protocol.Errorf(kerr.InvalidRequest, "node %d is not being decommissioned, it is %s", n.Node, node.State)
 	case n.Cancel && i.IsRetired(n.Node, node.Incarnation):
+		// The disk was declared lost, so the node can return only with an empty disk.
 		i.setState(n.Node, Replacing)
 		return nil
 	case n.Cancel:
@@ -278,6 +283,7 @@ func (i *Image) checkDrained(n NodeID) *protocol.Error {
 		return nil
 	}
 	for _, r := range i.Meta.Replicas {
+		// A pending reader can be a voter whose demotion has not been reported yet.
 		mayVote := r.Role == Voter || (r.Pending && !i.IsReplicaLost(r))
 		if r.Node == n && mayVote {
 			return protocol.Errorf(kerr.InvalidRequest, "node %d still votes in the metadata", n)

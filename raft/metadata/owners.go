@@ -26,6 +26,8 @@ func CallerOf(ctx context.Context) fairshare.Tenant {
 // chargeCaller records the caller as the owner of the objects that c created or reconfigured. after is the
 // unpublished result of applying c to before.
 func (c *Command) chargeCaller(before, after *Image) *protocol.Error {
+	// The topic commands have stored a new Topic value in after, so modifying it in place does not
+	// affect a published image.
 	switch op := c.operation().(type) {
 	case *CreateTopic:
 		if t := after.ByID[op.ID]; before.ByID[op.ID] == nil { // not a retry

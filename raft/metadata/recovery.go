@@ -61,6 +61,9 @@ func (i *Image) resetReportedIndex(s storage.RaftGroupID) {
 	if before := i.RaftGroup(s); before != nil {
 		p := *before
 		p.ReportedIndex = 0
+
+		// The new version excludes delayed reports from before the recovery, which the index no
+		// longer does.
 		p.Version = i.Index
 		i.setPartition(&p)
 	}

@@ -20,6 +20,8 @@ func (r *FinishRestore) apply(i *Image, _ *Result) *protocol.Error {
 
 		t := *i.ByID[id]
 		t.Restoring = false
+
+		// The cached settings of a restoring topic disable retention and compaction.
 		t.settings = nil
 		i.resolveTopicSettings(&t)
 		i.putTopic(&t)

@@ -13,6 +13,10 @@ import (
 // Unknown is a JSON object of the fields written by a newer version that this build does not
 // recognize, or empty. Every type in an image has an Unknown field, so older versions preserve such
 // data in images and snapshots. It is a string so that the types remain comparable.
+//
+// Ignoring unknown fields is not sufficient during a rolling upgrade. If an older leader dropped a
+// field when it encoded the data again, a newer node would see an incorrect registration and could
+// retry indefinitely (ADR 14).
 type Unknown string
 
 // Unmarshal decodes JSON into the pointer v and stores unrecognized fields in the Unknown fields.
