@@ -52,8 +52,9 @@ func (a *Append) Cost() Cost {
 	return c
 }
 
-// entriesCost returns an upper bound. If a pack ends because of its size, it exceeds MaxPackBytes
-// together with the next pack.
+// entriesCost returns an upper bound on the cost of the packs that hold entries. A pack ends
+// because of its size only if the next entry does not fit, so it exceeds MaxPackBytes together with
+// the next pack. There are therefore at most two such packs per MaxPackBytes of data.
 func entriesCost(entries []*raftpb.Entry) Cost {
 	bytes := 0
 	for _, e := range entries {

@@ -20,6 +20,16 @@ import (
 // DamagedStore provides the verifiable contents of a store that may be too corrupt to open. It parses
 // the files without Badger, never modifies them, and holds the index in memory. It is not safe for
 // concurrent use.
+//
+// Badger's own recovery would lose data that is still intact: it truncates a log at the first
+// invalid entry, and cannot use a table with a corrupt block. DamagedStore instead collects every
+// table block, memtable log entry and WAL record that passes its checksum, and uses the latest
+// version of each key.
+//
+// A lost key looks like a key that was never written, so the store also tracks what may be missing.
+// A corrupt table block leaves a range of keys in doubt (lostKeys), and a gap in the versions
+// leaves all earlier transactions in doubt (lostUpTo). In either case it searches the data files,
+// which works because each pack contains its own key. See ADR 10.
 type DamagedStore struct {
 	Node              storage.Node
 	Version           uint64 // highest transaction that the store is known to have reached
@@ -119,6 +129,8 @@ func (d *DamagedStore) load() error {
 		}
 	}
 
+	// Apply the removals last. The WAL can still contain earlier appends of a removed replica,
+	// which the loop above has added again.
 	for _, r := range d.Removed {
 		delete(d.Replicas, r)
 	}
@@ -235,6 +247,8 @@ func (d *DamagedStore) loadReplicas() error {
 // loadLostList marks the replicas for which an earlier startup detected lost writes.
 func (d *DamagedStore) loadLostList() error {
 	value, err := d.readSealed(lostKey)
+
+	// If the list is unreadable, any replica could be on it.
 	if _, exists := d.index[string(lostKey)]; exists && value == nil {
 		d.lostUpTo = math.MaxUint64
 	}

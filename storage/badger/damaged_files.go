@@ -202,6 +202,9 @@ func (d *DamagedStore) readMemtableLog(path string, data []byte) {
 	for at := logHeaderBytes; at < written; {
 		r := bytes.NewReader(data[at:])
 		meta, key, value, ok := readLogEntry(r, data)
+
+		// The lengths of a corrupt entry cannot be trusted, so the next entry could start at any
+		// byte.
 		if !ok || len(key) <= versionBytes {
 			skipped = true
 			at++
@@ -215,6 +218,8 @@ func (d *DamagedStore) readMemtableLog(path string, data []byte) {
 		}
 
 		version := y.ParseTs(key)
+
+		// The skipped bytes may have held keys of this transaction, or entire earlier transactions.
 		if skipped {
 			d.addProblemf(path, "the index log is corrupt before byte %d", at)
 			d.lostUpTo = max(d.lostUpTo, version)
@@ -302,6 +307,8 @@ func (d *DamagedStore) searchWindow(path string, window []byte, base int64) (at 
 
 // parseStoredPack returns the pack whose intact header is at the start of b, or nil.
 func parseStoredPack(b []byte) *packRef {
+	// The value log is searched at every byte, so reject most positions without a checksum. b[0] is
+	// the highest byte of the header's length, which is zero even for a full pack.
 	if len(b) < sealBytes+packKeyBytes || b[sealBytes] != 'L' || b[0] != 0 {
 		return nil
 	}

@@ -14,8 +14,14 @@ import (
 	"github.com/troupe-mq/troupe/storage/badger/internal/vlog"
 )
 
-// Space reclamation tolerates some dead data indefinitely. Erasure removes it regardless of its amount
-// (invariant 21, ADR 8).
+// Space reclamation tolerates some dead data indefinitely. Erasure removes it regardless of its
+// amount (invariant 21, ADR 8).
+//
+// Forcing Badger's garbage collection would move the surviving values next to new, short-lived
+// ones, so every pass would rewrite all long-lived data. A pass instead leaves live values in
+// place. It rewrites only the packs that contain both deleted and retained entries, and then
+// replaces the dead ranges of the value log and the extent files with holes or zeros. The LSM tree
+// needs no erasure, because it holds no entries (see appendPacks).
 const (
 	erasureName = "ERASURE"
 	// erasurePollInterval is the time between the transactions that commit an erasure's
@@ -76,6 +82,8 @@ func (s *Store) Erase(ctx context.Context, started time.Time, commit func() erro
 		return err
 	}
 
+	// Only a transaction can commit the result of a maintenance job, so request one at each poll
+	// instead of waiting for other writes.
 	var rewriteErr error // owned by the maintenance job until done is closed
 	for done := s.queueErasure(&rewriteErr); done != nil; {
 		select {
@@ -153,8 +161,10 @@ func (s *Store) afterQueuedTasks(f func()) {
 	})
 }
 
-// eraseExtents frees all dead extents. During the first round, the writer can start to reuse a
-// file. After it, only files that expired later are reusable.
+// eraseExtents frees all dead extents, in two rounds. If the appender is overwriting an expired
+// file, the stale data in the rest of that file can be freed only after ReleaseSpare. The first
+// round must precede that call, or the appender could continue with another file that holds old
+// data. After the first round, only files that expired later are reusable.
 func (s *Store) eraseExtents(ctx context.Context) error {
 	if err := s.extents.dir.Erase(ctx); err != nil {
 		return err

@@ -65,6 +65,9 @@ func (o *Options) flushRecoveredMemtables(log *failStopLogger) error {
 // fail records a write failure and calls the fatal handler.
 func (l *failStopLogger) fail(line string) {
 	err := fmt.Errorf("storage/badger: Badger could not write: %s", line)
+
+	// While the store is loading, UnblockWriters would make its iterators panic. loadAll returns
+	// the error instead.
 	if l.firstErr.CompareAndSwap(nil, &err) && l.loaded.Load() {
 		// Blocked writers would prevent Close.
 		panics.Go("store", l.fatal, func() { compat.UnblockWriters(l.db.Load()) })
@@ -104,6 +107,9 @@ func (l *failStopLogger) Debugf(format string, v ...any) {
 		l.log.Log(context.Background(), traceLevel, "badger", "line", strings.TrimSpace(fmt.Sprintf(format, v...)))
 	}
 
+	// A compaction logs this message just before it writes a table. Blocking here pauses it until
+	// the table fits on the disk, because a failed table write stops the node (see package
+	// manifest).
 	if e := compat.ParseMessage(slog.LevelDebug, format, v); e.Kind == compat.TableStarted && l.tableWatcher != nil {
 		l.guard.WaitInBackground(concurrentTables * tableBytesPerKey * int64(e.Keys))
 		l.tableWatcher.TableStarted(e.Keys)

@@ -169,6 +169,8 @@ func (f *floorFile) advance(version uint64) error {
 func (f *floorFile) writeVersion(version uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	// The WAL continues during a flush, so it may have raised the floor above the flushed version.
 	if version < f.number {
 		return nil
 	}

@@ -115,6 +115,8 @@ func (s *Store) Node() (storage.Node, error) {
 	if errors.Is(fileErr, errTransient) {
 		return n, fileErr // do not mistake a transient error for a new disk
 	}
+
+	// Quarantine gives a new store only a NODE file, so its initial record is not in Badger yet.
 	if fileErr != nil || (missing && stored.Run.Number > 0) {
 		return n, err
 	}

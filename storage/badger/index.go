@@ -11,6 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/storage/panics"
 )
 
+// The index scan visits every pack key, to check the logs for gaps and to rebuild the space
+// accounting. With terabytes of data, it takes minutes. Persisting the accounting would avoid the
+// scan, but it would enlarge every transaction, and an error in it would be permanent and could
+// free live data (ADR 7).
+//
 // Reads and appends need only the replica records, so Open leaves the scan of a large index to a
 // goroutine. Until the index is loaded, the store must not delete, merge or move a pack, free any
 // space or write an extent. The packs that existed on open therefore do not change during the scan.

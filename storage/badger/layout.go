@@ -43,6 +43,13 @@ type span struct {
 
 // layout selects the packs that hold a replica's entries. All other packs are obsolete, so reads
 // never depend on their deletion.
+//
+// Raft can replace the end of a log, and the cut can fall inside a pack. A truncation neither
+// rewrites nor deletes that pack. It shortens the span, and later entries belong to a new epoch,
+// which is part of their keys. For example, if a pack of epoch 0 holds the entries [1, 10) and a
+// new leader replaces them from index 6, the spans become [1, 6) in epoch 0 and [6, ...) in epoch
+// 1. The pack remains, but its entries from index 6 are unreachable. Maintenance deletes the
+// entirely obsolete packs later.
 type layout struct {
 	// epoch is incremented whenever entries are truncated or replaced. An index therefore has at
 	// most one entry per epoch, and an obsolete pack never becomes live again.

@@ -76,6 +76,8 @@ func (l *loader) checkLogs() error {
 		return err
 	}
 
+	// Inspect, which has no floor, must report all corruption before it returns. Unverified files
+	// need the scan too, because it finds the live entries in them.
 	mayDefer := l.floor != nil && len(l.unverified) == 0 && l.tableKeys() > l.options.inlineIndexKeys
 	if mayDefer {
 		if err := l.checkTails(); err != nil || len(l.suspect) == 0 {

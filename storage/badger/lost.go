@@ -25,6 +25,9 @@ func lostWritesError() error {
 // the floor, or if an existing store has no valid floor.
 func (s *Store) checkFloor(reached uint64, recorded floorState) error {
 	s.floorAtOpen = recorded.number
+
+	// A new store needs a durable floor before its first transaction. From then on, a missing floor
+	// counts as lost writes.
 	if fresh := s.version == 0; fresh && !recorded.known && s.floor != nil {
 		return errors.Join(s.floor.advance(0), s.floor.sync(), files.SyncDir(s.options.Dir))
 	}

@@ -122,6 +122,7 @@ func (s *Store) startMaintenance() {
 	m.appendedBytes = 0
 	m.smallBytes = 0
 
+	// Optional tasks write new packs before the old ones can be freed, so they need spare space.
 	optional := len(m.queued.optional) > 0 && s.spareBytes() > baseJobBytes
 	if !optional && len(m.queued.required) == 0 {
 		return
@@ -166,6 +167,9 @@ func (s *Store) takeResult() *maintenanceJob {
 
 	s.cleanupBacklog.Store(false)
 	m.job = nil
+
+	// The unfinished tasks precede those that were queued during the job, because afterQueuedTasks
+	// relies on the order of the queue.
 	m.queued = taskQueues{
 		required: append(j.tasks.required, m.queued.required...),
 		optional: append(j.tasks.optional, m.queued.optional...),
@@ -220,6 +224,9 @@ func (s *Store) findObsoletePacks(j *maintenanceJob, r storage.ReplicaID, first,
 	h := s.lookupRecord(r)
 	version := s.version
 	s.mu.RUnlock()
+
+	// The record of a suspect replica may be stale or missing, so it cannot prove that a pack is
+	// obsolete.
 	if !h.Removed && (!h.Known || h.Suspect) {
 		return nil
 	}
@@ -356,6 +363,9 @@ func (s *Store) rewritePacks(j *maintenanceJob, r storage.ReplicaID, entries spa
 	return err
 }
 
+// replacesAny reports whether j already deletes or rewrites one of the packs. A job reads only
+// committed data, so a later task would otherwise find the same packs and store their entries
+// twice.
 func (j *maintenanceJob) replacesAny(packs []packRef) bool {
 	for _, p := range packs {
 		if _, ok := j.obsolete[string(p.key())]; ok {

@@ -57,6 +57,8 @@ func seekKey(r storage.ReplicaID, s span, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, index)
 }
 
+// key returns the pack's 'L' key. It contains the last index instead of the first, so that a
+// forward seek to any of the pack's entries finds it.
 func (p packRef) key() []byte {
 	return binary.BigEndian.AppendUint16(seekKey(p.replica, p.span, p.to-1), uint16(p.count()))
 }

@@ -117,6 +117,7 @@ func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
 		return err
 	}
 
+	// Obsolete packs count too. Their space is released only when their keys are deleted.
 	x.totals.addPack(p, 1)
 	locationErr := x.retainLocation(p, item)
 	versionErr := checkPackVersion(item, log.version)
@@ -207,6 +208,8 @@ func (x *indexScan) install() {
 	maps.DeleteFunc(x.corrupt, func(r storage.ReplicaID, _ error) bool { return s.lookupRecord(r).Removed })
 
 	for r, log := range x.logs {
+		// Deletion tasks are not persisted, so those that the previous process left unfinished are
+		// queued again.
 		if log.hasGarbage && x.corrupt[r] == nil {
 			s.queueDeletionOfAll(r)
 		}
@@ -241,6 +244,9 @@ func (l *loader) checkLastPacks() {
 		} else if err := checkPackVersion(it.Item(), l.versions[r]); err != nil {
 			l.markSuspect(r, err)
 		}
+
+		// The iterator runs backward, and this prefix sorts before all keys of r. The seek
+		// therefore skips to the last pack of the preceding replica.
 		it.Seek(replicaKey('L', r))
 	}
 }

@@ -229,7 +229,8 @@ func (r *logReader) readAt(p packRef, b []byte, offset int) error {
 		return packReadError(err)
 	}
 
-	// Badger needs no additional file descriptor.
+	// The read may have failed for lack of a file descriptor. Badger already has the file mapped,
+	// so it can read the value without one.
 	value, err := getValue(r.txn, p.key())
 	if err == nil && copy(b, value[min(offset, len(value)):]) < len(b) {
 		return packReadError(errPackLength)

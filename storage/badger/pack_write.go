@@ -65,6 +65,9 @@ func (s *Store) acceptsExtents() bool { return s.extents.enabled && s.isIndexLoa
 
 // startExtentReclaimer starts freeing extents after the index has been loaded.
 func (s *Store) startExtentReclaimer() {
+	// If the index may have lost keys, an unreferenced extent can be the only copy of acknowledged
+	// entries (invariant 24). This includes the staged packs of a suspect replica, which the WAL
+	// does not replay.
 	indexComplete := len(s.suspect) == 0 && len(s.index.corrupt) == 0 && !s.lost
 	if indexComplete {
 		s.extents.dir.ReleaseUnreferenced()
@@ -103,8 +106,11 @@ func appendPacks(packs []newPack, r storage.ReplicaID, s span, entries []*raftpb
 
 		p := packRef{replica: r, span: span{indexRange: rangeOf(s.generation, entries[:n]), epoch: s.epoch}}
 		p.bytes = p.headerBytes() + bytes
+
+		// Badger stores a value below the threshold in the LSM tree, where Erase cannot overwrite
+		// it. Padding keeps a small pack in the value log.
 		if !to.bulk {
-			p.bytes = max(p.bytes, valueThreshold) // Erase requires that the LSM tree holds no entries.
+			p.bytes = max(p.bytes, valueThreshold)
 		}
 
 		packs = append(packs, newPack{packRef: p, placement: to, entries: entries[:n]})
@@ -155,6 +161,9 @@ func (s *Store) putPack(txn *badger.Txn, p *newPack) error {
 	for _, e := range p.entries {
 		value = append(value, e.Data...)
 	}
+
+	// The scratch buffer is reused. Without this, the padding could preserve the data of another
+	// entry beyond its erasure.
 	clear(value[len(value):p.bytes])
 
 	s.reclaim.pacer.RecordWrite(int64(p.bytes))

@@ -158,6 +158,8 @@ func checkManifest(dir string, o badger.Options) (tables []uint64, err error) {
 	path := filepath.Join(dir, badger.ManifestFilename)
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		// Only a new store may lack a manifest. Badger would create an empty one, and delete all
+		// tables as unreferenced.
 		tables, err := files.List(dir, "*.sst")
 		logs, logsErr := files.List(dir, "*.vlog")
 		if err := errors.Join(err, logsErr); err != nil {

@@ -206,6 +206,8 @@ func (s *Store) PrepareReclaim() (commitDue, more bool, err error) {
 	s.startMaintenance()
 	job := s.maintenance.job
 	if job == nil {
+		// Writes sync the floor only periodically, and on an idle store no further write may
+		// follow.
 		return false, false, s.floor.sync()
 	}
 

@@ -18,6 +18,11 @@ import (
 //
 // The extent's header contains its epoch. The replica's epoch must therefore not change from Stage up
 // to and including that transaction: its log may only be extended and trimmed.
+//
+// Staging lets a bulk append be acknowledged without a Badger transaction, which would need two
+// syncs and flush the write buffer. The extent is synced before its WAL record is written. Doing
+// both concurrently would save one I/O, but recovery could then not distinguish a torn extent from
+// a corrupt one (ADR 7).
 type StagedPack struct {
 	Replica           storage.ReplicaID
 	Generation, Epoch uint32
@@ -154,6 +159,8 @@ func (u *replicaUpdate) packAdded(packs []newPack, r storage.ReplicaID, s span, 
 	for entries, p := range SplitStaged(added, u.staged) {
 		switch {
 		case p == nil:
+			// The placement was chosen for the update as a whole. A part between staged packs can
+			// be small, so it must qualify as bulk by itself.
 			to := u.placement
 			to.bulk = to.bulk && (len(entries) == len(added) || isBulk(&storage.Append{Entries: entries}, true))
 			packs = appendPacks(packs, r, s, entries, to)
@@ -180,6 +187,8 @@ func (s *Store) releaseTrimmedStaged(updates replicaUpdates) {
 // retainStaged verifies the packs that the WAL will replay, and protects them from the reclaimer.
 func (s *Store) retainStaged(staged []StagedPack) {
 	for _, p := range staged {
+		// The replay skips these packs. startExtentReclaimer protects them, together with all other
+		// unreferenced extents.
 		if s.lost || s.suspect[p.Replica] != nil {
 			continue
 		}
@@ -189,7 +198,9 @@ func (s *Store) retainStaged(staged []StagedPack) {
 			_, err = s.ReadStaged(&p, p.From, p.To, math.MaxUint64, storage.ReadOptions{Class: iosched.Foreground})
 		}
 
-		// Marking the replica suspect would skip its WAL records, and the next Open would not notice the loss.
+		// An unreadable pack does not make its replica suspect here, because the replay would then
+		// skip all of that replica's WAL records. The replay indexes the pack instead, and the next
+		// Open treats it like any other corrupt pack.
 		s.reopenDue = s.reopenDue || err != nil || !s.extents.enabled
 	}
 }

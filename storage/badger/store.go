@@ -25,6 +25,17 @@ import (
 )
 
 // Store implements storage.Store on Badger.
+//
+// Badger runs in managed mode, so the store assigns the versions. One writer commits them in order.
+// Readers take the replica records and their version under mu, and then read Badger at that version
+// without waiting for the writer.
+//
+// Badger can lose data without returning an error (ADR 9), so the store does not trust it to report
+// a loss. Before Badger opens, checkFiles finds the corruption that would make it panic or discard
+// data. While it runs, failStopLogger stops the node after a write failure that Badger only logs,
+// and package manifest verifies each compaction before its inputs are deleted. Values have their
+// own checksums, because Badger returns an empty value after a failed read. Finally, floorFile
+// reveals acknowledged transactions that are missing after a restart.
 type Store struct {
 	options Options
 	log     *failStopLogger
@@ -299,6 +310,9 @@ func (s *Store) loadAll(recorded floorState) error {
 	if err == nil {
 		err = s.load()
 	}
+
+	// A read error within one log does not fail the load, but makes its replica suspect. Turn it
+	// into a failure of the first attempt, so that openWithRetry can wait for the disk to recover.
 	if err == nil && s.options.canRetry {
 		err = s.findReadIOError()
 	}

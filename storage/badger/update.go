@@ -32,6 +32,7 @@ func (s *Store) updateFor(updates replicaUpdates, r storage.ReplicaID) *replicaU
 
 // addedTo returns the new entries of a generation.
 func (u *replicaUpdate) addedTo(generation uint32) []*raftpb.Entry {
+	// For an older generation, the unsigned difference wraps around and is out of range too.
 	if i := generation - u.after.State.Generation; i < 2 {
 		return u.added[i]
 	}

@@ -71,6 +71,8 @@ func mayLackIndexedValues(dir string, file uint32, end, written int64) bool {
 		last = scanMemtableLog(data).lastValue
 	}
 
+	// A memtable log without value pointers proves nothing, so any data after the valid entries
+	// might be indexed.
 	if last.File == 0 {
 		return written > end
 	}

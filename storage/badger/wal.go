@@ -53,6 +53,8 @@ func (s *Store) checkRecoveredVersion(recorded floorState) error {
 		}
 	}
 
+	// After a power loss, the floor can lag by floorSyncInterval. A valid WAL record also proves
+	// that the store reached its version, even if a gap prevents its replay.
 	if maxSeen > recorded.number {
 		recorded.number = maxSeen
 		recorded.known = true
@@ -94,6 +96,8 @@ func (s *Store) SetWALActive(active bool) error {
 
 // markWALFlushed clears identity.WALActive on close, if the WAL is fully flushed.
 func (s *Store) markWALFlushed() error {
+	// The WAL raises the floor with each record, so a floor above Badger's version means that
+	// records are unflushed.
 	if !s.identityWALActive || s.floor.number > s.version {
 		return nil
 	}
@@ -106,7 +110,8 @@ func (s *Store) markWALFlushed() error {
 }
 
 // encodePrevVersion returns the value of versionKey for transaction number. A WAL flush spans
-// several versions, so it records the preceding version explicitly.
+// several versions, so it records the preceding version explicitly. Otherwise, checkMemTables would
+// mistake the versions in between for missing transactions.
 func encodePrevVersion(version, number uint64) []byte {
 	if number == version+1 {
 		return []byte{1}

@@ -48,6 +48,18 @@ func (s *Store) awaitFlush(run ioMode) error {
 
 // bypassWAL persists a write that is large or not eligible for the WAL. The caller must hold
 // s.bypass and s.writer.
+//
+// A bypass waits for slow syncs. If it held s.writer throughout, one producer of large batches or
+// one replica copy would delay the small writes of all other replicas. Unless it writes the node
+// record, it therefore releases s.writer during its I/O. Its validation remains correct, because
+// concurrent writes affect different replicas (see storage.Store). There are two paths.
+//
+// A staged write syncs its bulk appends to extents, and then logs their locations. It needs no
+// Badger transaction, so the buffered entries of other logs can still grow into large packs.
+//
+// A direct write reserves the next sequence number, and commits to Badger with the buffered writes.
+// WAL records that overtake it contain that number, so that recovery can distinguish an unfinished
+// commit from a lost one. See recoveredLog.Scan.
 func (s *Store) bypassWAL(w writeBatch) error {
 	// Validate first. Once WAL records have overtaken the write, its sequence number cannot be withdrawn.
 	effects, eligible, err := s.planWrite(w)
@@ -64,6 +76,8 @@ func (s *Store) bypassWAL(w writeBatch) error {
 		return s.writeThrough(w, blockWAL)
 	}
 
+	// An extent contains its epoch, and a truncation starts a new epoch only when Badger commits
+	// it. Entries that were staged before that commit would have the old epoch.
 	if eligible && !s.changesEpoch(w, effects) {
 		bulk, rest := s.splitBulk(w)
 		if !rest.isLarge() && w.fitsWhenStaged() {
@@ -128,6 +142,8 @@ func (s *Store) writeThrough(w writeBatch, run ioMode) error {
 		return err
 	}
 
+	// A plain flush has the sequence number of the buffer's last record. An empty buffer has none,
+	// so its transaction needs a new number too.
 	hasDirectWrite := len(w.appends) > 0 || w.node != nil
 	if hasDirectWrite || buffer.isEmpty() {
 		s.directSeq = s.lastSeq.Load() + 1

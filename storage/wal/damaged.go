@@ -150,6 +150,7 @@ func readIntactRecords(dir string) ([]badger.WALRecord, error) {
 	var all []badger.WALRecord
 	for _, b := range segments {
 		for _, r := range scanRecords(b, cmp.Or(saltOf(b), salt)) {
+			// If no header provides the salt, client data could be mistaken for a record.
 			if w, err := decodeBatch(r.body); err == nil && salt != 0 {
 				staged := make([][]badger.StagedPack, len(w.appends))
 				copy(staged, w.staged)

@@ -28,6 +28,9 @@ func (s *Store) startEraser(deadline time.Duration, log *slog.Logger) {
 
 	interval := deadline / passesPerDeadline
 	retryDelay := deadline / retriesPerDeadline
+
+	// If the last pass is unknown or the clock has gone back, the age of the deletions is unknown,
+	// so the first pass starts immediately.
 	last := s.base.LastErasure()
 	if s.DurableVersion() == 0 { // a new store has nothing to erase
 		last = time.Now()

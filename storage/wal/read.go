@@ -38,6 +38,8 @@ func (s *Store) Replicas() ([]storage.State, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
+	// The creation and removal of replicas bypass the WAL. Badger therefore has the complete list,
+	// and the buffers can only have newer states.
 	all, err := s.base.Replicas()
 	for i := range all {
 		if c := s.latestChangeLocked(all[i].Replica); c != nil {

@@ -24,6 +24,16 @@ func (l *recoveredLog) Files() []string { return segmentNames }
 func (l *recoveredLog) StagedPacks() []badger.StagedPack { return l.staged }
 
 // Scan implements badger.WAL.
+//
+// Segments are reused without being cleared, so they contain flushed records as well as unflushed
+// ones. Only the sequence numbers distinguish them: the records after Badger's version are replayed
+// for as long as their numbers are consecutive.
+//
+// One gap is harmless. A direct write has a number but no record, and a crash can interrupt its
+// commit after later records have overtaken it. That write was never acknowledged, whereas the
+// overtaking records may have been, so they are replayed without it.
+//
+// After any other gap, maxSeen exceeds recovered, which the caller treats as lost writes.
 func (l *recoveredLog) Scan(from uint64) (recovered, maxSeen uint64, err error) {
 	salt, scanned, err := readSegments(l.dir)
 	if err != nil {

@@ -73,6 +73,10 @@ func truncates(before storage.State, a *storage.Append) bool {
 // Badger regardless of its size.
 func (s *Store) planWrite(w writeBatch) (effects []appendEffect, eligible bool, err error) {
 	effects, eligible, err = s.planAppends(w.appends)
+
+	// The NODE file must follow a change of identity, and only a commit to Badger updates that
+	// file. The first record after Open has no predecessor to compare with, so it counts as a
+	// change.
 	changesIdentity := w.node != nil && (s.node == nil || !badger.EqualExceptVersions(*w.node, *s.node))
 	return effects, eligible && s.segments != nil && !changesIdentity, err
 }

@@ -53,6 +53,8 @@ func readSegments(dir string) (salt uint64, all []record, err error) {
 			return 0, nil, err
 		}
 		contents[i] = b
+
+		// The segments share their salt, so one intact header suffices to read both.
 		if s := saltOf(b); s != 0 {
 			salt = s
 		}
@@ -80,7 +82,8 @@ func saltOf(b []byte) uint64 {
 	return binary.LittleEndian.Uint64(b[saltAt:])
 }
 
-// scanRecords returns all valid records in a segment. It continues past corrupt and stale records.
+// scanRecords returns all valid records in a segment. It continues past corrupt and stale records,
+// because a later record can prove that an invalid one was durable rather than torn.
 func scanRecords(b []byte, salt uint64) (all []record) {
 	for at := blockBytes; at+recordHeaderBytes <= len(b); {
 		r, ok := parseRecord(b[at:], salt)

@@ -132,6 +132,8 @@ func Open(o badger.Options) (*Store, error) {
 
 // replayAndFlush writes the recovered WAL records to Badger.
 func (s *Store) replayAndFlush(recovered *recoveredLog) error {
+	// After lost writes, every replica is suspect, and Badger's version has already moved past all
+	// WAL records.
 	if s.base.LostWrites() || len(recovered.records) == 0 {
 		return nil
 	}
@@ -332,7 +334,9 @@ func (s *Store) commit(b *writeBuffer, direct writeBatch, number uint64) (err er
 	defer panics.Recover("WAL flush", func(cause error) { err = cause })
 	for _, t := range b.transactionsWith(direct, number) {
 		err := s.disk.commit(t)
-		if isRejection(err) { // not wrapped, because the caller cannot continue
+		// A rejection would tell the caller that the store remains usable, but the buffer may
+		// hold acknowledged writes that now cannot be flushed. The error is therefore not wrapped.
+		if isRejection(err) {
 			return fmt.Errorf("storage/wal: commit a validated transaction: %v", err)
 		}
 		if err != nil {
@@ -418,6 +422,7 @@ func (s *Store) Usage() storage.Usage {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, b := range []*writeBuffer{s.active, s.flushing} {
+		// A buffer remains in s.flushing for a moment after its commit, when u already includes it.
 		if b != nil && b.number > s.base.DurableVersion() {
 			u.Live += b.entryBytes + b.stagedBytes
 			u.InExtents += b.stagedBytes

@@ -97,6 +97,8 @@ func (s *Store) isFull() bool {
 
 // shouldFlush reports whether to flush the active buffer. The caller must hold s.writer.
 func (s *Store) shouldFlush() bool {
+	// Starting a flush waits for the previous flush, and blocks all writes meanwhile. Only a full
+	// buffer is worth that delay.
 	return s.isFull() || (s.isCleanupDue() && s.isFlushIdle())
 }
 

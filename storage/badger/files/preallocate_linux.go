@@ -38,6 +38,9 @@ func (p *Preallocator) Extend(path string, n int64) error {
 		return errors.ErrUnsupported
 	}
 
+	// Badger does not expose its write offset, so the first hole stands for the end of the data.
+	// This would be wrong on a compressing file system, which also stores the zeros within a value
+	// as holes (ADR 7).
 	hole, err := f.Seek(p.written, unix.SEEK_HOLE)
 	if err != nil {
 		return err

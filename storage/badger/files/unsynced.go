@@ -26,6 +26,8 @@ import (
 //
 // It is a no-op on in-memory file systems.
 func DiscardUnsynced(dir string, extraFiles ...string) error {
+	// No disk below such a file system could differ from its pages. They cannot be evicted either,
+	// and the fallback copy would prevent a startup when the file system is full.
 	if isMemoryFS(dir) {
 		return nil
 	}

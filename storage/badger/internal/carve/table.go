@@ -160,6 +160,8 @@ func correctPart(part []byte) bool {
 
 	var candidates []int
 	if body, sum := cutChecksum(part); body != nil {
+		// The part may be a block, whose checksum covers the entire body, or the index, whose
+		// checksum omits the length at the end.
 		candidates = []int{findFlippedBit(body, sum), findFlippedBit(body[:len(body)-4], sum)}
 	}
 

@@ -48,6 +48,8 @@ func DatabaseOf(item *badger.Item) *badger.DB {
 // SealValueLog makes the next write start a new value log file when it ends, unless the active file
 // is empty. No write may be in progress.
 func SealValueLog(db *badger.DB) {
+	// Badger has no public operation for this, but it starts a new file after a write if the entry
+	// count exceeds the maximum.
 	if entries := fields.numEntriesWritten.addr(fields.vlog.value(reflect.ValueOf(db))); *entries > 0 {
 		*entries = db.Opts().ValueLogMaxEntries + 1
 	}

@@ -101,7 +101,10 @@ func (a *Appender) writeAndSync(sources []Source) ([]Location, error) {
 }
 
 // writeCold writes the cold sources without the page cache, and sets their locations. It does
-// nothing if direct I/O is unavailable. See ADR 8.
+// nothing if direct I/O is unavailable.
+//
+// Cold extents belong to followers, whose data consumers rarely read. Allocating and zeroing pages
+// for the page cache took 40% of the CPU time under saturating load (ADR 8).
 func (a *Appender) writeCold(sources []Source, locations []Location) error {
 	if !slices.ContainsFunc(sources, func(s Source) bool { return s.Cold }) {
 		return nil

@@ -132,6 +132,8 @@ func (d *Dir) Retain(l Location) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	// Reserve the number even if the file is missing. A new file with that number would reuse the
+	// lost locations, and releasing them would free its live blocks.
 	d.lastNumber = max(d.lastNumber, l.File)
 	f := d.files[l.File]
 	if f == nil {
@@ -161,6 +163,9 @@ func (d *Dir) HoldUnreferenced() (release func()) {
 		allocated := min(f.size, files.AllocatedBytes(d.filePath(number)))
 		heldBytes[number] = max(0, allocated-f.live.bytes())
 		held[number] = f.live.complement(blocksFor(f.size))
+
+		// Reclamation and erasure free only the blocks outside f.live, so these count as live until
+		// they are released.
 		for _, r := range held[number] {
 			f.live.add(r)
 		}

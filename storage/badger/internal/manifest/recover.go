@@ -187,6 +187,9 @@ func tablesBeforeRewrite(dir string, manifest *os.File) (before tableSet, err er
 func (t tableSet) allFilesExist(dir string) (bool, error) {
 	for id := range t {
 		info, err := os.Stat(table.NewFilename(id, dir))
+
+		// Badger truncates a table before it deletes the file, and a crash can come in between. A
+		// revert must not add such a table to the manifest again.
 		isEmpty := err == nil && info.Size() == 0
 		if errors.Is(err, fs.ErrNotExist) || isEmpty {
 			return false, nil

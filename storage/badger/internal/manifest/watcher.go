@@ -125,6 +125,8 @@ func verifyChange(dir string, before, now tableSet, allWritten func(outputs *tab
 		return err
 	}
 	defer func() { err = errors.Join(err, outputs.close()) }()
+
+	// Comparing every key took 20% of the CPU time of a continuously compacting store (ADR 9).
 	if allWritten(outputs) {
 		return nil
 	}

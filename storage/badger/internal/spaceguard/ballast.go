@@ -66,8 +66,9 @@ func (g *Guard) RestoreBallast(bytes int64) error {
 	return nil
 }
 
-// appendRandom appends n incompressible bytes to path. It syncs after each chunk, so that concurrent
-// client writes do not queue behind a large writeback.
+// appendRandom appends n random bytes to path, because zeros would reserve no space on a
+// compressing file system. It syncs after each chunk, so that concurrent client writes do not queue
+// behind a large writeback.
 func appendRandom(path string, n int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

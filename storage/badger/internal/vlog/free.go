@@ -234,6 +234,9 @@ func (s *Space) NextSparse(now time.Time) (number uint32, live []Range) {
 	limit := s.relocationLimitLocked()
 	minWaste := s.options.FileBytes / sparseDivisor
 	for n, f := range s.files {
+		// Unreferenced ranges that are still held back would count as live, and need not consist of
+		// valid entries. While values are still dying, the file may become empty without a
+		// relocation.
 		settled := f.sealed && len(f.unreferenced) == 0 && now.Sub(f.lastDeath) >= QuietPeriod
 		if !settled || now.Before(f.nextRelocation) {
 			continue

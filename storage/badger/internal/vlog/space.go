@@ -1,6 +1,11 @@
 // Package vlog frees the space of dead values in Badger's value log without reading them. It
 // replaces Badger's garbage collection, which must never run on the same files (ADR 8).
 //
+// That collection learns of dead values only from compactions, reads each file that it frees, and
+// can lose the values that follow a corrupt entry. The store, however, knows the location of every
+// value that it deletes. This package collects these ranges, deletes the files without live values,
+// and punches holes in the others. Only the last values of sparse files are written again.
+//
 // A value never changes its location, and a dead value never becomes live again. A range of a file
 // is dead only if a durable transaction has released it, or if the complete index had no reference
 // to it at the time of Open. A missed release therefore wastes space until the next
@@ -132,6 +137,8 @@ func Open(o Options) (*Space, error) {
 		s.active = max(s.active, number)
 	}
 
+	// The length of the active file is not final. updateLocked records it once Badger has sealed
+	// the file.
 	s.firstNew = s.active
 	delete(s.files, s.active)
 	return s, nil
@@ -200,6 +207,9 @@ func gapsOf(dead, zeros []Range) []gap {
 	gaps := make([]gap, len(dead))
 	for i, r := range dead {
 		gaps[i].Range = r
+
+		// Only an exact match counts. A range that has grown since its erasure also contains values
+		// that were never erased.
 		if at, ok := slices.BinarySearchFunc(zeros, r, compareRanges); ok && zeros[at] == r {
 			gaps[i].state = erased
 		}
