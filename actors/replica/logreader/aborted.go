@@ -35,6 +35,9 @@ const markerScanBytes = 1 << 20
 
 // scanForAborted finds the aborted transactions in chunks that precede the in-memory aborted index.
 // It reads forward until it finds their markers or reaches the indexed range.
+//
+// The index retains only the newest aborted transactions. A complete one would grow with every
+// abort, in memory and in each snapshot, until the records are deleted.
 func (l *Log) scanForAborted(chunks []Chunk, class iosched.Class) ([]partition.Aborted, error) {
 	var scanner partition.AbortScanner
 	next := ForEachBatch(chunks, scanner.AddBatch)

@@ -20,6 +20,11 @@ import (
 // concurrent use. Reads try the tail cache before the store. Offsets are located with a sparse
 // index followed by a binary search of the entry headers. Compacted records are stored out of order
 // in separately indexed entries.
+//
+// A Log takes no lock on the replica and does not pin its entries, so a slow reader holds up
+// neither the actor nor the reclamation of space. In return, a trim or compaction can delete
+// entries during a read. The store then returns ErrOutOfRange, and the read starts again on the
+// newest Log; see newerLogForRetry.
 type Log struct {
 	LogStart      int64 // first retained offset
 	HighWatermark int64 // first offset not committed

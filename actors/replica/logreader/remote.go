@@ -83,6 +83,9 @@ func (l *Log) readRemote(r *batchCollector) error {
 	}
 
 	next := index.FindBlock(r.offset)
+
+	// If the segment has no batch at or after the offset, an empty batch advances the consumer to
+	// its end.
 	if next == len(index.Blocks) {
 		end := min(segment.End, r.limits.Upto)
 		r.out = []Chunk{Chunk(batch.Empty(r.offset, end, l.EpochOf(r.offset)))}
@@ -106,6 +109,8 @@ func (l *Log) readRemote(r *batchCollector) error {
 		l.prefetch(segment, index.Blocks[next:], prefetchBlocks*int64(r.limits.MaxBytes))
 	}
 
+	// If earlier blocks supplied records, return them. The consumer's next read starts at the block
+	// that failed or is still loading.
 	if err != nil && len(r.out) == 0 {
 		return remoteError(err)
 	}

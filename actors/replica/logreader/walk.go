@@ -55,6 +55,9 @@ func (l *Log) collectFrom(index uint64, offset int64, r *batchCollector) error {
 		func(index uint64, data []byte) (bool, error) {
 			more := r.addEntry(data)
 
+			// The next read resumes in this entry if only part of it was collected, and otherwise
+			// in the following one. Compacted entries, which are reported with index 0, need no
+			// bookmark, because Cleaned.FindEntry locates them.
 			mark = nil
 			if index > 0 && len(r.out) > 0 {
 				mark = &bookmark{offset: r.next, index: index}
