@@ -389,6 +389,10 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 	if a.status.Role == raft.Leader {
 		a.ref.confirmed.Store(true)
 		a.handler.onBecomeLeader(a.status.Term)
+
+		// Without its predecessor's sets, a new leader would count every responsive voter as caught
+		// up for up to a heartbeat. can-restart could then approve stopping the only other complete
+		// replica.
 		if a.announcedISR != nil {
 			a.replica.InheritISR(a.announcedISR(a.ref.RaftGroup))
 		}
@@ -437,6 +441,9 @@ func confirmsLog(m *raftpb.Message) bool {
 
 func (a *Actor) reportUnreachable(r storage.ReplicaID) {
 	a.replica.ReportUnreachable(r)
+
+	// The lost message may have been a snapshot. etcd/raft sends the follower no more entries until
+	// it learns the outcome. If no snapshot is pending, the report has no effect.
 	a.replica.ReportSnapshot(r, false)
 }
 

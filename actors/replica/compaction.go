@@ -17,6 +17,12 @@ const compactionEntryBytes = 1 << 20
 
 // Compactor runs the log compactions scheduled by a Maintain request. It runs outside the replica
 // actor and submits one entry at a time.
+//
+// A compaction can read the entire log, which would stall the partition's writes if the actor did
+// it. The Compactor therefore reads an immutable View. It scans the log to find the records to
+// drop, checks that the rest fits on disk, and reads the log again to write the retained records.
+// That output is proposed as Raft entries, so followers do not compact and all replicas store the
+// same bytes.
 type Compactor struct {
 	Runtime actors.Runtime
 	Stop    <-chan struct{}    // aborts the compaction and discards its progress

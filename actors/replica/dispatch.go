@@ -39,6 +39,9 @@ func (a *Actor) dispatchBatch(messages []any) (unprocessed []any) {
 		}
 		if err := a.handleMessage(m); err != nil {
 			a.quarantine(err)
+
+			// Quarantine has already failed the requests among the earlier messages. Returning them
+			// too would complete them twice.
 			return messages[i+1:]
 		}
 	}

@@ -9,8 +9,16 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// fastElection speeds up failover when a Raft group is known to have no leader. Instead of waiting
-// for an election timeout, replicas campaign in preference order, and the first starts immediately.
+// fastElection speeds up failover when a Raft group is known to have no leader: when the leader's
+// node fails, when an election has cleared the known leader, and when the replica starts.
+//
+// Raft's own timer waits at least 12 ticks, and the winner is random. Here, the replicas campaign
+// in the order of the assignment instead, which favors the leader that the supervisor chose
+// (ADR 5). The first one starts immediately, unless another election may be in progress. Each later
+// one leaves its predecessors time to win, so that they do not split the vote.
+//
+// Only the timing changes. The votes follow the normal Raft rules, so a wrong rank or a false
+// report of a failure cannot elect a replica that lacks committed entries.
 //
 // Time is measured in mailbox batches that contain ticks.
 type fastElection struct {
@@ -77,6 +85,8 @@ func (a *Actor) maybeCampaign() {
 	case !a.replica.Durable():
 		return // the local vote, for this replica or a peer, is not yet durable
 	case a.replica.IsCandidate():
+		// Another campaign would discard the votes that are on their way. Each needs a sync on the
+		// voter, which can be slow when thousands of partitions elect together.
 		e.votingTicks++
 		if e.votingTicks <= a.voteTimeoutTicks()+e.rankDelay() {
 			return
@@ -140,6 +150,8 @@ func (a *Actor) breakElectionTie(request *raftpb.Message) {
 		return
 	}
 
+	// A single split vote does not change the rank, so that the preferred replica can still win the
+	// retry.
 	if e.lastSplitTerm != 0 && e.lastSplitTerm != term {
 		e.rank += len(a.members)
 	}
@@ -210,6 +222,10 @@ func (a *Actor) onNodeDown(node metadata.NodeID) {
 		return
 	}
 
+	// A follower that has recently heard from its leader ignores vote requests, so the survivors
+	// must forget the leader to elect each other. Clear the cached status too. Otherwise,
+	// onRoleOrTermChange could call onLeaderLost, which would replace this election with a slower
+	// one.
 	a.replica.ForgetLeader()
 	a.status.Leader = 0
 	a.startFastElection(node)

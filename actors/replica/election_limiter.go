@@ -116,6 +116,9 @@ func (l *ElectionLimiter) passPermitLocked() *Ref {
 func (r *Ref) holdsPermit() bool { return r.permit.state.Load() == permitHeld }
 
 // HasPriority implements actors.Prioritized for the metadata and the logs of coordinators.
+//
+// Both are needed by clients of many partitions, so they must not wait behind thousands of other
+// replicas.
 func (a *Actor) HasPriority() bool {
 	return a.hasCoordinator || a.ref.RaftGroup == metadata.MetaRaftGroup
 }
@@ -165,6 +168,9 @@ func (a *Actor) updatePermit() {
 	status := &a.status
 	age := a.ticks - a.permitTick
 	holdsPermit := a.ref.holdsPermit()
+
+	// Raft groups that cannot elect a leader must not occupy the permits forever. After an expiry,
+	// the replica queues again in the last class.
 	lacksQuorum := holdsPermit && age > 0 && !a.isQuorumReachable()
 	expired := (holdsPermit && age >= permitTicks) || lacksQuorum
 

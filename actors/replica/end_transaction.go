@@ -34,6 +34,8 @@ func (t *EndTransaction) stage(handler *partitionHandler) {
 
 	switch {
 	case err == nil && until <= handler.machine.HighWatermark():
+		// There is no entry to wait for, so no commit will prove that this replica still leads. A
+		// stale leader could report success for a transaction that is open on its successor.
 		handler.checks.add(func() { t.Done(nil) }, t.reject)
 	case err == nil:
 		handler.awaitCommit(pendingAppend{until: until, done: func(a AppendResult) { t.Done(a.Err) }})

@@ -18,6 +18,19 @@ import (
 // Received heartbeats are recorded, and replayed to Raft before the replica next ticks. A heartbeat
 // therefore costs a few atomic operations instead of microseconds, and Raft behaves as if it had
 // processed each message.
+//
+// Most of a node's replicas are usually idle. If every heartbeat entered a mailbox, 1,000 of them
+// would cause about 5,000 activations per second. Stopping the heartbeats altogether would avoid
+// that too, but would suspend failure detection and CheckQuorum (ADR 2).
+//
+// Instead, the design relies on the heartbeats of an idle Raft group being identical. The actor
+// publishes the messages that it sends and expects (maybeEnterIdle). The node's ticker then sends a
+// leader's heartbeats (AdvanceTicks), and its receiver recognizes and answers the expected messages
+// (HandleIdleHeartbeat). Any other Raft message goes to the mailbox, as do the ticks once a
+// heartbeat is overdue, and the actor then takes over again (exitIdle).
+//
+// These goroutines share the state without a lock. After it is published, only silentIntervals and
+// the atomic flags of the peers change.
 type idleState struct {
 	isLeader        bool
 	silentIntervals uint8 // intervals since all peers sent a heartbeat; owned by AdvanceTicks
@@ -238,6 +251,9 @@ func (a *Actor) newIdleState(heartbeats []raft.IdleHeartbeat) *idleState {
 		default:
 			idle.outbound = append(idle.outbound, heartbeat)
 			idle.peers = append(idle.peers, idlePeer{IdleHeartbeat: b, expectedWire: wire.encode(b.In)})
+
+			// A follower becomes idle just after it has received a heartbeat. A leader has only
+			// just sent its heartbeats, and the responses are still due.
 			idle.peers[len(idle.peers)-1].receivedRecently.Store(!idle.isLeader)
 		}
 	}

@@ -90,6 +90,9 @@ func (c *membershipChange) setTarget(members Members, version uint64) {
 			c.target.Learners = append(c.target.Learners, m.Replica)
 		}
 
+		// The leader never adds a replica again after it has left the configuration, because its
+		// node may be about to delete the log. Joined tells such a replica from one that has yet to
+		// be added.
 		if !m.Leaving && (!m.Pending || m.Reinstated) {
 			c.target.Joined = append(c.target.Joined, m.Replica)
 		}
@@ -98,6 +101,8 @@ func (c *membershipChange) setTarget(members Members, version uint64) {
 }
 
 func (a *Actor) onMembersChanged(m *MembersChanged) {
+	// The refresh counts even if a newer update has overtaken its response. It is requested only
+	// once per term, so the leader would otherwise wait for it forever.
 	a.freshness.confirmedTerm = max(a.freshness.confirmedTerm, m.Term)
 	if m.Index < a.freshness.index {
 		return // stale update

@@ -109,6 +109,9 @@ func openActor(
 		traces:  traces,
 	}
 
+	// A partition relearns its commit index from its peers after a restart. The metadata replica
+	// syncs it before applying entries. Otherwise, a restarted node without a quorum could forget a
+	// change that it had already enforced, such as a DENY rule.
 	config := raft.Config{
 		State:      o.State,
 		Checkpoint: checkpoint,

@@ -15,6 +15,18 @@ import (
 
 // partitionHandler is the requestHandler for partitions. It appends record batches and returns
 // their offsets.
+//
+// The actor cannot wait for a commit, so a request moves through a series of lists:
+//
+//  1. It is in queued until the end of the mailbox batch, when Raft has reported the current role.
+//  2. Staging checks it and assigns its offsets. It uses the end of the log including uncommitted
+//     entries, so a producer's next batch need not wait for the previous one to commit. The request
+//     is then in waiting until the high watermark passes its last offset.
+//  3. If min.insync.replicas requires more copies than exist at that point, it waits in committed.
+//
+// A duplicate batch appends nothing, but waits in the same way for the offsets of the original. A
+// loss of leadership fails all lists at once. The client cannot tell whether a staged request will
+// still commit, and relies on idempotence to retry safely.
 type partitionHandler struct {
 	machine      *partition.Partition
 	store        storage.Store
@@ -123,6 +135,9 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return ErrUnexpectedEnd
 	}
 	if p.hasDiskSpace != nil && !p.hasDiskSpace() {
+		// The producer may already have sent its next batch. If it is unknown here, that batch
+		// could be accepted as its first once space is free, and the retry of this one would be out
+		// of order forever.
 		p.machine.RecordRejection(m.Batches)
 		m.reject(ErrDiskFull)
 		return ErrDiskFull
@@ -236,6 +251,7 @@ func (p *partitionHandler) onApplied(e raft.Applied, mayBeRead bool) {
 		p.countCommitted(applied.Next-header.BaseOffset, len(e.Data)-partition.HeaderBytes)
 	}
 
+	// Reads consult the tail first, so it must not retain records that compaction has removed.
 	p.tail.Trim(max(p.machine.LocalStart(), p.machine.CompactedRange().Upto))
 }
 
@@ -379,6 +395,8 @@ func OpenPartition(o Options, spawn Spawner) (*Ref, error) {
 		recreated:     o.Recreated,
 	}
 
+	// openActor creates the raft.Replica, and the handler needs it before the actor processes a
+	// message. The spawner runs between these two points.
 	ref, err := openActor(o, machine, handler, timings, traces, false, func(a *Actor) (Mailbox, error) {
 		handler.committed.replica = a.replica
 		return spawn(a)

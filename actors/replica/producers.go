@@ -136,6 +136,9 @@ func (p *ProducerLimiter) stageRecords(
 	if err == partition.ErrTooManyProducers {
 		owned := int(s.byOwner.Used(ownerOf(m.From)))
 		limit := s.limitWithReserve(to.Producers(), p.partitionLimit(s), now())
+
+		// Subtracting the client's own producers admits it only while the partition has more free
+		// slots than that.
 		o.MaxProducers = max(limit-owned, 1) // 0 would select the default limit
 		staged, err = to.Stage(m.Batches, o)
 		if staged.NewProducer {
@@ -217,6 +220,8 @@ func (u *producerUsage) hasAdminReserve(limit int, now int64) bool {
 
 // advanceWindow replenishes the reserves after each reserve interval.
 func (u *producerUsage) advanceWindow(now int64) {
+	// A large step back of the clock also starts an interval. Otherwise, the reserves would not be
+	// replenished until the clock had caught up.
 	if elapsed := now - u.windowStart; elapsed <= -reserveIntervalMillis || elapsed >= reserveIntervalMillis {
 		u.reserveUsed = 0
 		u.adminReserveUsed = 0

@@ -40,6 +40,9 @@ func (a *Actor) handleTailExpiry(messages []any) []any {
 
 	view := *a.ref.View()
 	a.handler.expireTail(&view)
+
+	// The actor's own copy of the view would keep the evicted entries in memory. The waiting
+	// fetches are not woken, because no offset has changed.
 	a.nextView.DropTail()
 	a.ref.setView(&view)
 	a.publishStatus()

@@ -82,6 +82,9 @@ func (p *partitionHandler) deferUntilVerified(m *AppendRequest) bool {
 	}
 
 	id := b.ProducerID()
+
+	// Check this before the pending verifications, so that the real producer does not wait for the
+	// verification of a client that spoofs its producer ID.
 	continues := p.machine.ContinuesTransaction(b)
 	if continues && p.verifier.isVerifiedOwner(id, m.Transaction.TransactionalID) {
 		return false
@@ -142,6 +145,8 @@ func (v *verificationResult) stage(p *partitionHandler) {
 	case v.err == nil && pending.markerSeen && pending.waiting[0].Transaction.VerifyOnly:
 		v.err = errTxnEnded
 	case v.err == nil && pending.markerSeen:
+		// In transaction version 2, the marker has raised the epoch. Asking again is therefore
+		// safe, because the next transaction cannot adopt this batch.
 		p.requestVerification(v.producer, pending)
 		return
 	}
