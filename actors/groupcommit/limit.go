@@ -18,6 +18,10 @@ const (
 
 // bulkLimiter keeps bulk commits short while the small lane is in use, because small writes wait
 // behind them in the disk's queue. The zero value imposes no limit.
+//
+// The right size depends on the bandwidth of the disk, so the limit is a duration. The limiter
+// converts it to bytes with a moving average of the recent bulk commits. Once the small lane has
+// been quiet for limitedCommits, bulk commits return to their full size, which needs fewer syncs.
 type bulkLimiter struct {
 	remaining   int           // bulk commits that are still limited
 	targetBytes int64         // estimate of the data that the disk commits in the target duration

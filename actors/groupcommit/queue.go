@@ -175,6 +175,9 @@ func (q *Queue) NextGroup(l Lane, maxBytes int64) (group []Write) {
 
 	var bytes int64
 	var cost storage.Cost
+
+	// If the previous group left the backlog waiting, this one must include it. A steady stream of
+	// sparse writes could otherwise starve it.
 	maySeparate := l == SmallLane && !q.sparseOnly
 	if l == SmallLane {
 		q.sparseOnly = false

@@ -106,6 +106,20 @@ func logFatalError(err error) {
 // Writer performs group commits for a node. Writes queued during a sync are merged into the next
 // transaction, so the sync rate is independent of the number of Raft groups. It never delays a
 // write to form a larger group. It is safe for concurrent use.
+//
+// A write passes through three stages:
+//
+//  1. Write adds it to the Queue and wakes its lane. The caller is usually a replica actor, which
+//     continues to process messages during the sync.
+//  2. The lane's goroutine takes a group of waiting writes, merges the appends of each replica and
+//     passes them to the store together. It does not hold mu meanwhile, so the next group forms
+//     while the disk is busy.
+//  3. After the sync, the lane calls the Done callbacks in order. Only then can the Raft groups of
+//     these writes change lanes.
+//
+// A rejected append affects only its replica. Any other error of the store stops the Writer without
+// a retry, because the state of the disk is then unknown: after a failed fsync, Linux still serves
+// the unwritten data from the page cache (ADR 7).
 type Writer struct {
 	store     storage.Store
 	options   Options
