@@ -98,6 +98,8 @@ func (b *balancer) equalize(load func(*planNode) int, edges func(maxCost moveCos
 		for _, h := range path {
 			move(h)
 		}
+
+		// Start with the cheapest hops again, because these moves may have made one possible.
 		pass = 0
 	}
 }

@@ -102,6 +102,8 @@ func (p *Placer) Release(c *metadata.Command) {
 		return
 	}
 
+	// If the cached image lacks c, the cached load may count its reservation, which is wrong if c
+	// has failed.
 	if _, pending := pendingTarget(p.image, c); pending || len(p.reserved) == 0 {
 		p.image = nil
 	}

@@ -80,6 +80,9 @@ type planInput struct {
 // computePlan implements Plan with the supervisor's additional inputs.
 func computePlan(in planInput) []Move {
 	s := newPlanState(in)
+
+	// Repairs come first. Balancing then sees the load that they create, and can retarget their new
+	// replicas without an additional copy.
 	s.planRepairs()
 
 	if !in.image.IsRebalancingPaused() {
@@ -282,6 +285,9 @@ func (s *planState) replaceLostAndDraining(p *planPartition) {
 	for i, r := range p.current.Replicas {
 		eligible := s.byID[r.Node]
 		registered := s.image.Nodes[r.Node]
+
+		// A node that awaits a new disk is not eligible, but keeps its assignments. Its replicas
+		// are rebuilt in place after it rejoins.
 		isBeingReplaced := registered != nil && registered.State == metadata.Replacing
 
 		switch {

@@ -41,6 +41,10 @@ type hop struct {
 type edgeFunc func(from, to *planNode) []hop
 
 // pathSearch finds chains of hops. A chain changes the load of only its first and last nodes.
+//
+// Single hops are not sufficient. The least loaded node may be unable to take anything from the
+// most loaded one, for example because of racks, or because leadership can move only to a node that
+// has a replica. A third node can then receive from one and give to the other.
 type pathSearch struct {
 	nodes   []*planNode // in order of preference as a destination
 	load    func(*planNode) int
@@ -90,6 +94,8 @@ func (s *pathSearch) findImprovement(tieBreak func(*planNode) int) []hop {
 	})
 
 	for _, from := range slices.Backward(s.nodes) {
+		// With a difference of one, a move would only exchange the two loads, and balancing would
+		// never end.
 		isGoal := func(to *planNode) bool { return s.load(to)+2 <= s.load(from) }
 		// A node that was visited from a more loaded source leads to no goal.
 		if s.visited[from.index] || !isGoal(s.nodes[0]) {

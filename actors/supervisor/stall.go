@@ -92,7 +92,8 @@ func (t *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID
 }
 
 // stallReason returns the reason that a reassignment cannot complete, or "". A stalled reassignment
-// does not count against the limits until it progresses again.
+// does not count against the limits until it progresses again. Otherwise, moves to a dead node could
+// occupy every slot, and even the decommission of that node could not begin.
 func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 	for _, r := range p.Replicas {
 		if r.Pending && r.Role == metadata.Voter && !in.Usable(r.Node) {

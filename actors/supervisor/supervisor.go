@@ -77,6 +77,14 @@ type Output struct {
 
 // Supervisor plans replica and leader reassignments. It is deterministic, performs no I/O and is
 // not safe for concurrent use.
+//
+// Each round compares the metadata image with the desired distribution, and starts as many of the
+// planned moves as Limits allows. It does not drive a move after that: the partition's leader
+// changes the Raft configuration, and the nodes start and delete the replicas (ADR 15).
+//
+// Running moves are recorded in the metadata, and nothing here is persisted. A new metadata leader
+// therefore plans again from the image. It loses only history, such as stall timers, backoffs and
+// cooldowns.
 type Supervisor struct {
 	limits       Limits
 	dependencies []planDependency // inputs of the current plan
@@ -130,6 +138,9 @@ func (s *Supervisor) RunRound(in Input) Output {
 	for _, n := range DrainedNodes(in.Image) {
 		add(metadata.Command{RemoveNode: &metadata.RemoveNode{Node: n}})
 	}
+
+	// Removing a node changes the replicas of the metadata Raft group, so a move that was planned
+	// in the same round would be rejected.
 	if m, ok := planMeta(in.Image, in.Usable, longDown); ok && len(out.Commands) == 0 {
 		add(m.command())
 	}
@@ -226,6 +237,7 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 			continue
 		}
 
+		// A change of the preferred leader copies no data, so the limits on transfers do not apply.
 		if m.Reason == ReasonLead {
 			reordered++
 			if reordered <= s.limits.LeaderChanges {

@@ -86,6 +86,9 @@ func (t *transferTracker) remainingBytes(s storage.RaftGroupID) int64 { return t
 
 // completedFraction returns the fraction of the log, from 0 to 1, that the slowest of members has
 // received. It uses the higher of the leader's and the member's report.
+//
+// Both reports are needed, because the leader's match index does not advance while a member
+// downloads the log of a snapshot.
 func (t *transferTracker) completedFraction(r Report, members []storage.ReplicaID) float64 {
 	slowest := 1.0
 	for _, id := range members {
