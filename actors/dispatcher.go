@@ -15,6 +15,10 @@ const slotLease = 5 * time.Millisecond
 // A node failure activates thousands of mailboxes together. If all became runnable, the transport and disk goroutines
 // would wait behind them, and peers would time out. A mailbox therefore needs a slot to start. While mailboxes wait,
 // all slots are revoked and reissued once per slotLease, so a blocked mailbox retains its goroutine but not its slot.
+//
+// A fixed pool of workers would also limit the runnable mailboxes, but a replica can block on a
+// store read. As few as 16 such replicas would then stall every actor, including the metadata
+// replica.
 type dispatcher struct {
 	slots int
 

@@ -23,6 +23,13 @@ const batchesPerYield = 8
 // mailbox is a protoactor mailbox that delivers all queued messages as one batch. An active mailbox runs on its own
 // goroutine, provided by its runner; an idle mailbox has none (ADR 2). System messages have
 // priority. A PoisonPill is delivered separately, after the messages that precede it.
+//
+// Delivering everything at once lets an actor pay its fixed costs once per batch. A replica, for
+// example, proposes all queued Produce requests together. No timer is involved: a lone message is
+// not held back, and batches grow by themselves when the actor falls behind.
+//
+// The queue has no limit, because senders such as the group commit writer must not block. Load is
+// limited where it enters the node instead, for example by the request budget of the Kafka server.
 type mailbox struct {
 	mu     sync.Mutex
 	user   []any
@@ -105,6 +112,8 @@ func (m *mailbox) run() {
 	for {
 		for batches := 1; m.processNext(); batches++ {
 			if batches%batchesPerYield == 0 {
+				// Without this, network and disk goroutines would wait for Go's preemption, which
+				// takes 10 ms.
 				runtime.Gosched()
 			}
 		}

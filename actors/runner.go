@@ -21,6 +21,12 @@ const (
 
 // runner is the actor.Dispatcher of one mailbox. It owns the long-lived goroutine of an active
 // mailbox, which avoids growing a new stack for each activation (ADR 2).
+//
+// Neither simpler rule works. With a new goroutine for each activation, stack growth took 23% of
+// the CPU time for small requests. With a permanent goroutine, each of thousands of idle replicas
+// would retain a stack that the garbage collector must scan. A mailbox therefore uses temporary
+// goroutines until it proves to be active, and gives up its own after a few seconds without
+// messages.
 type runner struct {
 	dispatcher  *dispatcher
 	hasPriority bool   // the mailbox needs no slot
