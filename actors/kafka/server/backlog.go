@@ -129,6 +129,8 @@ func (c *conn) reserveBacklog(grant *requestGrant) error {
 			return nil
 		}
 
+		// Other connections do not wake this reader when they free backlog memory, so it also
+		// polls.
 		select {
 		case <-c.readerWakeup:
 		case <-time.After(backlogRetryInterval):

@@ -20,8 +20,18 @@ import (
 // because most connections are idle and retain it.
 const readBufferBytes = 2 << 10
 
-// conn is a client connection. The reader goroutine decodes and dispatches requests, and the writer
-// goroutine sends responses in request order.
+// conn is a client connection.
+//
+// Responses must be sent in request order. Kafka ensures this by processing one request per
+// connection at a time. Here, requests run concurrently, so that pipelined Produce requests do not
+// wait for each other's commits. The reader goroutine decodes a request, queues a Pending for it
+// and calls the handler. Any goroutine may resolve the Pending, and the writer goroutine sends the
+// responses in queue order.
+//
+// The client thus controls how much work is in flight, and three node-wide budgets limit its
+// memory: requestBudget covers requests, responseBudget covers responses whose size the client
+// controls, and backlogBudget covers finished responses that wait for earlier ones. When a request
+// cannot be admitted, the reader stops reading, and TCP flow control slows the client (ADR 21).
 type conn struct {
 	server             *Server
 	nc                 net.Conn
@@ -170,6 +180,9 @@ func (c *conn) release(p *Pending) {
 	p.unref()
 
 	c.wakeReader()
+
+	// Server.Close checks this condition only once. If the last other request finishes later, the
+	// long polls would otherwise delay the shutdown for the entire grace period.
 	if c.server.isStopping() && c.hasOnlyLongPolls() {
 		c.close()
 	}

@@ -66,6 +66,9 @@ func (c *conn) markIdle() {
 // caller must hold Server.mu.
 func (p *connPool) nextEvictionCandidate() evictionCandidate {
 	now := latency.Now()
+
+	// If no connection qualifies, each arrival of a connection storm would otherwise scan them all
+	// again while holding Server.mu.
 	if p.idle.lastEmptyScan != 0 && time.Duration(p.idle.lastEmptyScan.NanosUntil(now)) < defaultMinIdleTime/10 {
 		return evictionCandidate{}
 	}

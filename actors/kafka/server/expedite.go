@@ -114,6 +114,9 @@ func (s *Server) reclaimBacklog() {
 
 	for _, c := range largest {
 		dueFor := c.expedite()
+
+		// A response remains due after the shortage ends. Also requiring a continuously full budget
+		// keeps separate, brief shortages from closing a connection that waits in JoinGroup.
 		if min(dueFor, fullFor) > s.options.StallTimeout {
 			s.metrics.closedOnError.Add(1)
 			s.log.warn("closed client connection: responses queued after a stalled request hold memory "+

@@ -44,6 +44,9 @@ func (c *conn) readRequests() error {
 	}
 
 	for {
+		// Waiting for capacity first leaves further requests in the socket instead of in memory.
+		// The throttle is checked after a request begins to arrive, because a response can mute the
+		// connection while the reader is idle.
 		for _, step := range []func() error{c.awaitCapacity, c.awaitRequest, c.awaitUnmuted, c.readRequest} {
 			if err := step(); err != nil {
 				return err
@@ -152,6 +155,9 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 	if d > 0 {
 		at = time.Now().Add(d)
 	}
+
+	// The login deadline is fixed, so that a client cannot extend it with requests that need no
+	// authentication, such as ApiVersions.
 	if !c.state.Session.IsAuthenticated() && (at.IsZero() || c.loginDeadline.Before(at)) {
 		at = c.loginDeadline
 	}
@@ -195,6 +201,7 @@ func (c *conn) readRequest() error {
 
 	h, err := c.readAndDispatch(grant)
 	if err != nil {
+		// No Pending was queued, so the writer will not release this request's memory.
 		c.server.backlogBudget.add(grant.tenant, -grant.reserved)
 		grant.release()
 		return err
@@ -247,7 +254,8 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
 	}
 
-	// Only a grant that holds memory may exceed the limit. In one step, smaller requests could starve this one.
+	// Acquire the memory in two steps. Only a grant that already holds memory may exceed the limit
+	// (see claimOverLimitSlot), so smaller requests could starve a single large acquisition.
 	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
 		if err := c.growGrant(grant, n); err != nil {
 			return nil, err
@@ -357,6 +365,8 @@ func (c *conn) dispatch(h protocol.Header, rest []byte, grant *requestGrant, siz
 		budget: c.server.responseBudget, tenant: grant.tenant, sequence: &c.sequence, index: c.queued,
 	}
 
+	// Only a request that follows all earlier responses indicates that the client has read them. A
+	// pipelined request says nothing about its read rate.
 	pipelined := c.queued != c.sequence.written.Load()
 	if !pipelined {
 		c.sequence.pacer.onNextRequest()
@@ -436,6 +446,9 @@ func (c *conn) decode(h protocol.Header, rest []byte, p *Pending) (body kmsg.Req
 	if c.server.options.Handler.Supports(h.Key.Int16(), h.Version) {
 		return protocol.ParseBody(h, rest)
 	}
+
+	// A client sends ApiVersions before it knows the supported versions, so it must receive them
+	// instead of a disconnect (KIP-511).
 	if h.Key == kmsg.ApiVersions {
 		p.Resolve(c.server.options.Handler.Versions())
 		return nil, nil

@@ -61,7 +61,14 @@ type Handler interface {
 	Versions() kmsg.Response
 }
 
-// Pending is a slot in a connection's ordered response queue.
+// Pending is a slot in a connection's ordered response queue. The reader creates it, the handler
+// resolves it, and the writer sends and releases it.
+//
+// The response and the work of a request can end in either order. A Produce request can time out
+// while its records still await the disk, and a finished response can wait behind a long poll. The
+// request's resources are therefore reference-counted: the connection holds one reference until the
+// response is written or discarded, and each Hold adds another. A response that must wait for
+// earlier ones returns the request memory as soon as no Hold is active (see addToBacklog).
 type Pending struct {
 	done      atomic.Bool
 	response  kmsg.Response // nil once it is encoded
@@ -113,6 +120,8 @@ func (p *Pending) Hold() (release func()) {
 
 // releaseHold ends one Hold.
 func (p *Pending) releaseHold() {
+	// Do not wait for the connection's reference, because the response may be queued behind a long
+	// poll.
 	if p.activeHolds.Add(-1) == 0 && p.done.Load() {
 		p.releaseRequestMemory()
 	}
@@ -202,6 +211,8 @@ func (p *Pending) resolve(response kmsg.Response, rejectErr error) {
 		p.applyImpairment()
 	}
 
+	// The accounting must precede the close of ready, after which the writer can release p at any
+	// time.
 	p.addToBacklog(p.response)
 	if p.read != 0 {
 		p.resolved = latency.Now()

@@ -107,6 +107,9 @@ func (g *requestGrant) acquire(n int64, closed, stopping <-chan struct{}, onWait
 // tryAcquire acquires n bytes and returns nil, or returns a channel to wait on before retrying.
 func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	b := g.budget
+
+	// Disk backpressure exempts small requests other than Produce, so that heartbeats and
+	// administration continue while producers wait.
 	g.blockedOnDisk = !g.small && b.diskBacklogged != nil && b.diskBacklogged()
 
 	b.mu.Lock()
@@ -236,7 +239,10 @@ func (g *requestGrant) release() {
 
 // notifyReleased wakes all waiters after g released memory. The caller must hold b.mu.
 func (b *requestBudget) notifyReleased(g *requestGrant) {
-	// A parked request retains a few bytes. Overtaking stops if such requests fill the budget.
+	// A parked request, such as a waiting JoinGroup, has returned most of its memory but retains a
+	// few bytes until its wait ends. It gives up the slot of its size class so that other requests
+	// can use it. The retained bytes remain bounded, because overtaking stops if they fill the
+	// budget.
 	parked := !g.receiving && g.bytes < int64(g.size)
 	if class := g.classState(); class.overLimit == g && (g.bytes == 0 || parked) {
 		class.overLimit = nil
@@ -247,6 +253,8 @@ func (b *requestBudget) notifyReleased(g *requestGrant) {
 // wakeWaiters frees the over-limit slots that are no longer needed and wakes all waiters. The
 // caller must hold b.mu.
 func (b *requestBudget) wakeWaiters() {
+	// A slot remains claimed after its request has arrived. Otherwise, one request after another
+	// could exceed the limit before any of them released memory.
 	for _, slot := range [...]**requestGrant{&b.overLimit, &b.secondOverLimit} {
 		if holder := *slot; holder != nil && (holder.bytes == 0 || holder.tenantLoad() <= b.limit) {
 			*slot = nil
@@ -296,6 +304,9 @@ func (b *requestBudget) closeSlow(now time.Time) {
 
 	for g := range b.arriving {
 		arrived := g.received.Load()
+
+		// A reader that waits for memory does not read from its socket, so even a fast client would
+		// appear slow in an interval that includes such a wait.
 		measurable := g.sampled && !g.waited
 		blocksOthers := measurable && g.bytes > 0 && (g.isOverLimit() || !b.usage.IsBelowAverage(g.tenant))
 		if blocksOthers {

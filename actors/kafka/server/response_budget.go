@@ -79,6 +79,9 @@ func (r *responseGrant) reserve(want int) (granted int, retry <-chan struct{}) {
 	maxGrant := max((budget.limit-used)/4, 0)
 	minGrant := min(int64(want), minResponseBytes) * responseCopies
 	n := min(int64(want)*responseCopies, maxGrant)
+
+	// Without any load, there is no release to wait for, so even the smallest budget admits one
+	// response.
 	if n < minGrant && used > 0 {
 		return 0, ensureChannel(&budget.freed)
 	}
@@ -151,6 +154,9 @@ func (r *responseGrant) mustWriteBeforeNext() bool {
 
 // advanceSequence marks the response as being written, which allows the next to be built.
 func (r *responseGrant) advanceSequence() {
+	// The flag lets most responses avoid the node-wide mutex. reserve sets it before loading
+	// written, and this function uses the opposite order. Either reserve sees the increment, or
+	// this call sees the flag and wakes the waiter.
 	r.sequence.written.Add(1)
 	if !r.sequence.hasWaiter.Load() {
 		return

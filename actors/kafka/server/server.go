@@ -318,6 +318,9 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 	if reason == "" {
 		reason = s.checkCapacity(c, limits, evicted)
 	}
+
+	// The goroutines start with s.mu held. Close sets s.closed under the same mutex, so it either
+	// stops and awaits this connection, or the connection is not admitted.
 	if reason == "" && !s.closed {
 		s.add(c)
 		s.poolOf(c).add(c)
@@ -342,6 +345,9 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 // hold s.mu.
 func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	o := &s.options
+
+	// A per-address limit applies only if it is below the total. Otherwise, a single address would
+	// reach both at once, and its connection would be rejected instead of evicting an idle one.
 	switch {
 	case limits.PerAddress < limits.Total && s.connsByAddress[c.address] >= limits.PerAddress:
 		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", limits.PerAddress)

@@ -63,6 +63,8 @@ func (g *requestGrant) tryOvertake(n int64) bool {
 	}
 	rest := b.usage.Total() - largerUnfinished
 
+	// Overtaking applies only if larger uploads cause the shortage. If none is arriving, or the
+	// rest alone exceeds the limit, g is subject to the main budget like any other request.
 	switch {
 	case class.overLimit == g:
 		return true

@@ -74,6 +74,8 @@ func (c *conn) writeLoop() {
 	}
 	w.releaseBuffer()
 
+	// After a close_notify alert, the client would see an EOF instead of the reset that makes it
+	// retry. See setResetOnClose.
 	if !c.shouldReset() {
 		c.sendCloseNotify()
 	}
@@ -122,6 +124,7 @@ func (w *writer) writeResponses() error {
 			err = w.awaitSendTime(p)
 		}
 		if err != nil {
+			// p has left the queue, so releaseAbandoned will not find it.
 			w.c.server.startGoroutine(&w.c.server.orphans, func() { <-p.ready; w.c.release(p) })
 			return err
 		}
@@ -240,6 +243,8 @@ func (w *writer) flush() error {
 		w.c.server.recordSent(w.sent)
 	}
 
+	// The release must follow the write, because a Fetch response is sent directly from the record
+	// buffers that it returns to their pool.
 	for _, p := range w.sent {
 		w.c.release(p)
 	}
