@@ -158,6 +158,9 @@ func electLeader(ctx context.Context, c Cluster, topic string, n int32, election
 			"The preferred leader was not available. Node %d, the preferred leader of %s-%d, %s.",
 			preferred, topic, n, reason)
 	}
+
+	// The ISR tolerates a lag of replica.lag.time.max.ms, so membership alone does not show that
+	// the preferred replica has the records that a leader needs.
 	switch {
 	case leader.Known && leader.Node == preferred:
 		return protocol.Errorf(kerr.ElectionNotNeeded, "the preferred replica of %s-%d is already the leader", topic, n)

@@ -153,6 +153,9 @@ func (c *Call) incrementalAlter(
 		return alterLogger(c.Cluster, want, validateOnly)
 	}
 
+	// Append and subtract compute a list from the local image, which a concurrent change can make
+	// outdated before the command commits. The command then fails its precondition instead of
+	// overwriting that change, and the next attempt reads the list again.
 	for range maxAlterAttempts {
 		err := c.tryIncrementalAlter(ctx, want, validateOnly)
 		if !errors.Is(err, metadata.ErrConfigConflict) {

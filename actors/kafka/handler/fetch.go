@@ -33,6 +33,15 @@ import (
 //	18  high watermark of the replica
 
 // fetchState tracks an in-flight Fetch request.
+//
+// A fetch reads from immutable views of the replicas, so it does not queue behind writes in their
+// mailboxes. The first attempt runs on the connection's reader. If it cannot complete, a goroutine
+// repeats it whenever a replica publishes a new view or response memory becomes available.
+//
+// The client chooses the wait time, up to 24 days, so a waiting fetch must not hold memory that
+// other requests need. It returns its request memory before the wait. An attempt that must wait for
+// MinBytes discards its records and returns its response memory, at the cost of reading them again.
+// fetchWaiters limits the memory that remains.
 type fetchState struct {
 	call        *Call
 	request     *kmsg.FetchRequest
@@ -97,6 +106,8 @@ func (f *fetchState) openSession() *protocol.Error {
 		return f.resumeSession()
 	}
 
+	// A full fetch closes the session that it names (KIP-227). Without the check of the creator,
+	// any principal could close the sessions of other consumers.
 	if r.SessionID != 0 && f.sessions.isCreatedBy(r.SessionID, f.call.Principal()) {
 		f.sessions.close(r.SessionID)
 	}
@@ -267,6 +278,9 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		return nil
 	}
 
+	// Only now is it certain that this attempt becomes the response. addToResponse marks the
+	// offsets as sent, so calling it for a discarded attempt would hide their changes from the
+	// client.
 	for _, p := range parts {
 		f.addToResponse(result, p)
 		if n := p.records.Len(); n > 0 {
@@ -465,6 +479,7 @@ func (f *fetchState) readRecords(
 		return nil
 	}
 
+	// Without MinOne, a consumer could never pass a batch that is larger than its limits.
 	chunks, aborted, err := f.readChunks(v, offset, logreader.Limits{
 		MaxBytes: maxBytes, MinOne: result.bytes == 0, Upto: upto, Blocks: &result.blocks,
 	})

@@ -106,6 +106,10 @@ func listOffsets(c *Call) {
 						lookupErr := lookupOffset(c, l.view, p.Timestamp, readCommitted, tiered, part)
 						part.ErrorCode = protocol.Code(lookupErr)
 					}
+
+					// A remote search needs sequential reads from the object store. These searches
+					// run concurrently below, because a request for 100 partitions would otherwise
+					// take seconds.
 					if searchesRemoteLog(l.view, p.Timestamp) {
 						remote = append(remote, resolve)
 					} else {

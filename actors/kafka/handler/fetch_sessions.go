@@ -436,6 +436,8 @@ func (s *fetchSession) add(key fetchKey, want kmsg.FetchRequestTopicPartition) {
 	}
 
 	topic.partitions++
+
+	// All partitions share one copy of the name, because s.bytes counts it only once.
 	key.topic = topic.name
 	cached := &cachedPartition{key: key, request: want}
 	cached.element = s.active.PushBack(cached)

@@ -18,6 +18,8 @@ func (f *fetchState) wait() {
 	start := runtime.Now()
 	end := start.Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
 
+	// The loop begins with another attempt, because records may have arrived between the previous
+	// attempt and the start of the watches.
 	for reason := wakeReady; ; {
 		if response := f.tryComplete(reason != wakeReady); response != nil {
 			f.finish(response)
@@ -25,6 +27,9 @@ func (f *fetchState) wait() {
 		}
 
 		reason = f.call.awaitRecords(max(end.Sub(runtime.Now()), 0), changed, f.memoryAvailable, f.cancel.done)
+
+		// An eviction also fires the cancel signal, so it is checked first. The session is still
+		// valid, and the client receives a normal response instead of an epoch error.
 		switch {
 		case f.evicted.Load():
 			f.delayEvictedResponse(start, end)

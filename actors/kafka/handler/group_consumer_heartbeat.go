@@ -40,6 +40,9 @@ func consumerGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 		c.Respond(r)
 	}
 	isDenied := func(name string) bool { return !c.authorize(authz.Describe, authz.Topic, name) }
+
+	// If the group is denied, the topics are not checked, so that the group's error takes
+	// precedence.
 	canReadGroup := c.isAllowed(authz.Read, authz.Group, request.Group)
 	if canReadGroup && slices.ContainsFunc(request.SubscribedTopicNames, isDenied) {
 		reject(errTopicDenied)

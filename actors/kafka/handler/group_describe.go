@@ -22,6 +22,7 @@ type groupDescriber[G any] struct {
 // describeEachGroup describes each distinct group on its coordinator. It calls done with the
 // entries in request order once the described state is committed.
 func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G], done func([]G)) {
+	// A repeated ID costs the client a few bytes, but would repeat an entire description.
 	ids = distinct(ids, func(id string) string { return id })
 	out := make([]G, len(ids))
 	all := &resultCollector{remaining: len(ids) + 1, done: func() { done(out) }}
@@ -35,6 +36,9 @@ func describeEachGroup[G any](c *Call, ids []string, describer groupDescriber[G]
 
 		handle.Do(func(_ int64, coord *group.Coordinator) {
 			g, cause := describer.describe(coord, id)
+
+			// The coordinator applies changes before they commit (ADR 18), so g may describe state
+			// that a failover would discard.
 			coord.AfterCommit(id, func(err *kerr.Error) {
 				switch {
 				case err != nil:

@@ -24,6 +24,9 @@ func offsetCommit(c *Call) {
 
 	all := request.Topics
 	denied := c.filterOffsetCommitTopics(request)
+
+	// If the group is also denied, the request continues so that the group's error takes
+	// precedence.
 	allDenied := len(all) > 0 && len(request.Topics) == 0
 	if allDenied && c.isAllowed(authz.Read, authz.Group, request.Group) {
 		r := request.ResponseKind().(*kmsg.OffsetCommitResponse)

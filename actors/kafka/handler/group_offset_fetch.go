@@ -38,6 +38,8 @@ func offsetFetch(c *Call) {
 		return
 	}
 
+	// An unknown topic may be the destination of a restore that this node has not applied yet.
+	// Reporting no offsets would make the consumer reset its position, so catch up first.
 	c.Go(func() {
 		ctx, cancel := c.contextWithTimeout(offsetFetchSyncTimeoutMS)
 		defer cancel()
@@ -65,6 +67,8 @@ func readGroupOffsets(c *Call, requested []kmsg.OffsetFetchRequestGroup, synced 
 		*out = kmsg.NewOffsetFetchResponseGroup()
 		out.Group = want.Group
 
+		// Without the leadership check, a deposed coordinator could return outdated offsets, and
+		// the consumer would process records again.
 		c.Group(want.Group, authz.Describe).DoLinearizable(func(_ int64, coord *group.Coordinator) {
 			if synced || !c.consumesUnknownTopic(want) {
 				fetchGroupOffsets(c, coord, request.Version, want, out)

@@ -52,6 +52,7 @@ func streamsGroupHeartbeat(c *Call, tracker *coordinator.TopicTracker) {
 					return
 				}
 
+				// Topic creation waits for the metadata log, and must not block the coordinator.
 				c.Go(func() {
 					streams.FilterEndpoints(request, r, env.IsUnauthorized)
 					reportCreationFailure(r, c.createStreamsInternalTopics(missing))

@@ -30,6 +30,16 @@ import (
 
 // produceState tracks an in-flight Produce request. The response is sent when all partitions have a
 // result or the request times out.
+//
+// A request can contain batches for many partitions, whose replicas commit independently. The
+// connection's reader validates the batches and sends them to their replicas before it reads the
+// next request, which preserves the order of pipelined records. It does not wait for the commits:
+// the replica actors report their results concurrently with the reader and the timer, under mu. A
+// throttled request is sent later instead (see scheduleDeferredAppends).
+//
+// A timeout answers the client but does not withdraw the appends, which may still commit. The
+// request therefore retains its memory until the last result arrives. Otherwise, a client with a
+// short timeout could queue unlimited records for a slow disk.
 type produceState struct {
 	call             *Call
 	response         *kmsg.ProduceResponse
@@ -146,6 +156,8 @@ func (p *produceState) recordResult(set func()) {
 	}
 	p.releaseCommittedRecordsLocked()
 
+	// After a timeout, the connection's writer owns the response, so a late result must not modify
+	// it.
 	if p.responded {
 		return
 	}
@@ -267,6 +279,9 @@ func (p *produceState) appendPartition(
 	if p.acks == -1 {
 		minISR = t.MinISR(leader.partition)
 	}
+
+	// The producer retries this error, and may already have sent its next batch. NotifyRejected
+	// prevents that batch from overtaking the retry if the ISR recovers in between.
 	if len(leader.view.InSync) < minISR {
 		leader.ref.NotifyRejected(b)
 		return protocol.Errorf(kerr.NotEnoughReplicas, "%d replicas are in sync, min.insync.replicas is %d",
@@ -279,6 +294,7 @@ func (p *produceState) appendPartition(
 		return err
 	}
 
+	// Mark and count the partition before sending the append, because Done can run immediately.
 	part.ErrorCode = pendingErrorCode
 	p.mu.Lock()
 	p.remaining++
@@ -309,6 +325,8 @@ func (p *produceState) appendPartition(
 			})
 		},
 	}
+
+	// A commit already implies a majority of copies, so only a higher minimum can wait any longer.
 	if majority := leader.partition.ReplicationFactor()/2 + 1; minISR > majority {
 		p.prepareWaitAfterCommit(appendRequest, len(request.Records))
 	}

@@ -64,6 +64,8 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 		defer func() { <-compressionSlots }()
 	}
 
+	// Streaming encoders declare a window of up to 128 MiB at the highest zstd levels, even for a
+	// small batch. Verify would reject it, so the declared size is lowered first.
 	b.LimitZstdWindow()
 	v, err := b.Verify(bv.recordConstraints())
 	if err == nil {
@@ -75,6 +77,8 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 		return nil, err
 	}
 
+	// Retention and timestamp lookups rely on the header's maximum timestamp, so a false value from
+	// the producer must not be stored (ADR 17).
 	if v.MaxTimestamp != b.MaxTimestamp() {
 		b.SetMaxTimestamp(v.MaxTimestamp)
 	}
@@ -102,6 +106,8 @@ func (bv *batchValidator) recompress(b batch.Batch, codec int8) (batch.Batch, *p
 	if err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "%v", err)
 	}
+
+	// The batch can be larger in the topic's codec than in the producer's.
 	return recompressed, bv.checkSize(recompressed)
 }
 

@@ -34,6 +34,8 @@ type Call struct {
 // once, and may be called from any goroutine.
 func (c *Call) Respond(r kmsg.Response) {
 	c.logResponse(r)
+
+	// Resolve hands r to the connection's writer, so the throttle time must be set first.
 	if c.usage != nil {
 		c.applyThrottle(r)
 	}

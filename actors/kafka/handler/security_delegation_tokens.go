@@ -59,6 +59,8 @@ func (c *Call) findTokenByHMAC(secret []byte) (metadata.Token, bool) {
 	return metadata.Token{}, false
 }
 
+// nowMS returns the cluster time, so that a node with a wrong clock does not issue or expire tokens
+// by that clock.
 func (c *Call) nowMS() int64 { return c.Cluster.ClusterTime().UnixMilli() }
 
 // tokenDeadline returns now plus the lifetime in the named setting, or plus requested if that is

@@ -46,6 +46,8 @@ func saslAuthenticate(c *Call) {
 		return
 	}
 
+	// A password check can block, but it must run on the reader goroutine, which owns the session
+	// and assigns the resulting principal to the next request.
 	result, err := session.Authenticate(request.SASLAuthBytes)
 	if err != nil {
 		c.CloseConnection(err)

@@ -91,6 +91,8 @@ func (f *shareFetchState) openSession() (err *protocol.Error) {
 // run applies the acknowledgements, waits for records and responds. A request with acknowledgements
 // does not wait for records: it returns those available once the acknowledgements are persisted.
 func (f *shareFetchState) run() {
+	// The acknowledgements come first, even in a session's last request. Closing the session
+	// releases the member's unacknowledged records, which would then be delivered again.
 	f.applyAcks()
 	if f.request.ShareSessionEpoch == finalShareEpoch {
 		f.sessions.closeSession(f.session)
@@ -102,6 +104,8 @@ func (f *shareFetchState) run() {
 	runtime := f.call.Cluster.Runtime()
 	end := runtime.Now().Add(time.Duration(f.request.MaxWaitMillis) * time.Millisecond)
 
+	// The watches start before the first attempt, so that a record that arrives after it ends the
+	// wait.
 	changed := make(chan struct{}, 1)
 	cancel := f.watchPartitions(func() {
 		select {
@@ -240,6 +244,9 @@ func acquireFromPartitions(
 				close(done)
 			},
 		})
+
+		// The next partition needs only the remaining limits, which OnAcquired sets before the
+		// leadership is confirmed. If the request ends without OnAcquired, done ends the wait.
 		runtime.Wait(actors.Forever, held, done)
 	}
 

@@ -108,6 +108,8 @@ func (c *Call) readShareOffsets(
 			c.shares.ExecuteStateCommand(sharestate.Command{
 				Key: sharestate.Key{Group: want.GroupID, Topic: topic.ID, Partition: n},
 			}, func(state sharestate.State, err *kerr.Error) {
+				// A partition that was added to a consumed topic starts at offset 0, but its state
+				// is created only by the first fetch (ADR 20).
 				hasNoState := err == kerr.GroupIDNotFound || (err == nil && state.Uninitialized())
 				if added && hasNoState {
 					state.Start = 0
@@ -266,6 +268,8 @@ func alterShareGroupOffsets(c *Call) {
 		return
 	}
 
+	// Record the topics in the group before writing their state, because a deletion can find that
+	// state only through the group.
 	c.withCoordinatorTopic(shareCoordinators, func(*metadata.Topic) {
 		c.Group(request.GroupID, authz.Read).Do(func(now int64, coord *group.Coordinator) {
 			coord.Share.UpdateInitializedTopics(now, request.GroupID, toInitialize, nil, func(err *kerr.Error) {

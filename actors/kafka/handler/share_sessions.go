@@ -188,6 +188,8 @@ func (s *shareSessions) updatePartitions(
 func (s *shareSessions) acquireIfCurrent(
 	superseded <-chan struct{}, target sharepartition.Target, t *sharepartition.FetchRequest,
 ) {
+	// The mutex remains held until the request is submitted, so that the session cannot end between
+	// the check and the submission.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 

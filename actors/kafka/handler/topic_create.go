@@ -136,6 +136,9 @@ func (c *Call) planAndCreate(ctx context.Context, n *topicadmin.NewTopic, valida
 	}
 
 	n.ApplyInternalDefaults(c.Cluster)
+
+	// A system topic serves all clients, but a wildcard ACL for topics also matches it. Choosing
+	// its layout therefore requires the same permission as changing a broker setting (ADR 24).
 	n.AllowCustomLayout = topicadmin.IsSystem(c.Cluster.Image(), n.Name) && c.isAllowedOnCluster(authz.AlterConfigs)
 	if err := n.Plan(c.Cluster); err != nil || validateOnly {
 		return id, err

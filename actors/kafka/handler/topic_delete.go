@@ -76,6 +76,8 @@ func (c *Call) deleteTopic(
 		err = c.chargeMutationQuota(len(t.Partitions), minStrictVersion)
 	}
 	if err == nil {
+		// The command names the ID, so it cannot delete a topic that was recreated with the same
+		// name after the lookup.
 		err = submitCommand(ctx, c.Cluster, metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: t.ID}})
 	}
 

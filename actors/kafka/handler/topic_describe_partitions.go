@@ -33,6 +33,8 @@ func describeTopicPartitions(c *Call) {
 
 	pageLimit := int(intSetting(c.Cluster, "max.request.partition.size.limit"))
 	image := c.Cluster.Image()
+
+	// A page has room for at least one partition. Otherwise, the cursor would never advance.
 	remaining := max(min(int(request.ResponsePartitionLimit), pageLimit), 1)
 	for _, name := range c.pagedTopics(image, request, first.Topic) {
 		from := int32(0)

@@ -77,6 +77,8 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 		timeout = minDisconnectAge
 	}
 
+	// This wait needs its own timeout. On a node with a hung disk, each request would otherwise
+	// wait for the timeouts of all earlier requests.
 	if c.Cluster.Runtime().Wait(timeout, i.sem) < 0 {
 		return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "timed out waiting for a block of producer IDs")
 	}
@@ -86,6 +88,9 @@ func (i *producerIDAllocator) allocate(c *Call) (int64, error) {
 		ctx, cancel := c.contextWithTimeout(int32(timeout.Milliseconds()))
 		defer cancel()
 
+		// Blocks begin at random IDs, so that a producer that was redirected from another cluster
+		// is unlikely to share its ID with a local producer, whose records would be discarded as
+		// duplicates (ADR 19).
 		result, err := i.cluster.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 		if err != nil {
 			return 0, protocol.Errorf(kerr.CoordinatorNotAvailable, "%v", err)
