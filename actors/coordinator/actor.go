@@ -46,6 +46,9 @@ const (
 
 // generation identifies one state machine instance by pointer. It detects responses that arrive
 // after a reload or reach a later actor with the same name.
+//
+// The blank field gives the type a size, because pointers to distinct zero-size variables may be
+// equal.
 type generation struct{ _ byte }
 
 // Messages that a coordinator sends to itself.
@@ -126,6 +129,9 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 	batchStart := c.options.Runtime.Now()
 	if c.state == serving {
 		c.adjustForClockJump()
+
+		// An append that failed for lack of space would discard the state machine. Rejecting writes
+		// beforehand keeps it loaded, so that reads continue.
 		c.machine.SetReadOnly(c.options.HasDiskSpace != nil && !c.options.HasDiskSpace())
 	}
 
@@ -159,6 +165,8 @@ func (c *coordinator[C]) HandleBatch(messages []any) {
 	// Expire as of the batch start, because later heartbeats are still in the mailbox.
 	c.machine.Expire(c.wallMillis(batchStart))
 
+	// Flush once per mailbox batch, so that the writes of all its requests and expirations can
+	// share log entries.
 	c.flushWrites()
 	if c.kind.AfterBatch != nil {
 		c.kind.AfterBatch(c.machine, c.epoch)
@@ -181,6 +189,8 @@ func (c *coordinator[C]) Stopped() {
 const maxQueued = 10_000
 
 func (c *coordinator[C]) handleRequest(m *request[C]) {
+	// A failed barrier or load leaves the actor idle although it may still lead. No view change
+	// follows in that case, so the request must start the next attempt.
 	if c.state == idle {
 		c.syncWithLeadership()
 	}
@@ -214,6 +224,8 @@ func (c *coordinator[C]) drainQueue(rejection *protocol.Error) {
 	c.queued = nil
 
 	for _, m := range queued {
+		// Count each request as a step, or the watchdog would mistake a long queue for a stuck
+		// coordinator.
 		c.progress.beginStep()
 		if rejection != nil {
 			m.reject(rejection)

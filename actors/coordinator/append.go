@@ -74,6 +74,9 @@ func (c *coordinator[C]) onAppendResult(m *appendResult) {
 		return
 	}
 
+	// The failed write is already applied, and later requests may have built on it. An undo log
+	// would also have to cover waiting requests and sessions, so the state is rebuilt from the log
+	// instead (ADR 18).
 	c.options.Logger.Warn("coordinator write failed; reloading state from the log",
 		"kind", c.kind.Name, "partition", c.partition, "error", m.err)
 	c.abandon(m.err)

@@ -67,6 +67,9 @@ func (h *Host[C]) Level(pool string) fairshare.Level {
 
 // ownerHeader is the record header that persists coordination.Record.Owner as 8 big-endian bytes. It is
 // omitted for the anonymous principal.
+//
+// Without a persisted owner, every reload would reset the tenants' usage. A header leaves the key
+// and value in Kafka's format (ADR 21).
 const ownerHeader = "owner"
 
 // EncodeOwner returns the record headers that persist owner.

@@ -128,6 +128,9 @@ func (h *Host[C]) applyRetention(now int64, machine C) {
 	}
 
 	more := machine.ApplyRetention(now)
+
+	// One call deletes a limited amount of state. If the rest waited for the next period, the
+	// backlog would grow without bound whenever state expires faster than that.
 	if more {
 		h.scheduleRetention(min(retentionResumeDelay, h.kind.Retention))
 	}

@@ -12,12 +12,23 @@ import (
 )
 
 // leaseDuration is the period after a leadership confirmation during which a coordinator responds
-// from local state. A paused or partitioned coordinator could otherwise confirm assignments that
-// its successor has moved. The successor delays session starts by the same period, so every
-// response remains valid for a full session timeout.
+// from local state.
+//
+// A leader that is paused or cut off regards itself as the leader for a while after its successor
+// is elected. If it kept answering heartbeats, members would believe that their sessions were
+// renewed while the successor expired them and reassigned their partitions. A response that waits
+// for a write is safe, because the write needs a quorum. Any other response needs a quorum's
+// confirmation from within the last leaseDuration. Committed writes count as confirmations, so a
+// busy coordinator rarely has to ask.
+//
+// The successor delays the start of loaded sessions by the same period, so every response remains
+// valid for a full session timeout (ADR 18).
 const leaseDuration = time.Second
 
 // renewLease records that a quorum confirmed leadership as of the given time.
+//
+// Callers pass the time at which they sent the write or check. The time of the result would be
+// unsafe, because the process may have been paused and deposed in between.
 func (c *coordinator[C]) renewLease(at time.Time) {
 	if at.After(c.leaseStart) {
 		c.leaseStart = at

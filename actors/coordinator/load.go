@@ -67,10 +67,15 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 		return
 	}
 
+	// Take the view only now, so that its high watermark covers the writes of the previous
+	// coordinator.
 	view := c.ref.View()
 	machine := c.kind.New(c.host.budget)
 	c.options.Runtime.Go(func() {
 		result := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
+
+		// The actor is idle while this goroutine replays, so a hung read needs its own watchdog
+		// entry.
 		replay := &progress{partition: c.partition}
 		c.options.Watchdog.watch(replay)
 
@@ -138,6 +143,9 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, corrupt *corr
 	producer := producerOf(b)
 	for _, r := range records {
 		record := coordination.Record{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp, Owner: DecodeOwner(r.Headers)}
+
+		// Skip an unreadable record. It would fail every attempt to load, and thus make all keys of
+		// the partition unavailable.
 		if err := machine.Replay(producer, record); err != nil {
 			corrupt.records++
 			if corrupt.first == nil {
@@ -149,6 +157,8 @@ func replayBatch(machine coordination.StateMachine, b batch.Batch, corrupt *corr
 }
 
 func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
+	// A load that was abandoned while it ran has still charged its state to the node's budget, and
+	// must release it.
 	if m.generation != c.generation {
 		m.OnUndelivered()
 		return
@@ -171,6 +181,9 @@ func (c *coordinator[C]) onLoadResult(m *loadResult[C]) {
 
 	c.state = serving
 	c.machine = m.machine
+
+	// The loaded deadlines are based on the clock at the start of the load, so a jump since then
+	// must shift them.
 	c.lastClockCheck = m.startedAt
 	c.adjustForClockJump()
 	c.drainQueue(nil)

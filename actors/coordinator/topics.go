@@ -26,6 +26,8 @@ func (t *TopicTracker) Version(image *metadata.Image) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	// Concurrent callers can pass images out of order. Adopting an older image would make the
+	// version alternate, and groups resolve their regular expressions again whenever it changes.
 	if t.image != nil && image.Index < t.image.Index {
 		return min(t.version, image.Index) // must not exceed the version of a later image
 	}

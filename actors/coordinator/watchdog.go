@@ -21,6 +21,10 @@ const (
 // Watchdog detects stuck coordinators. It counts checks instead of time, so a pause of the process
 // counts once. It observes single steps, so the length of a mailbox or log is irrelevant. The zero
 // value is ready for concurrent use. Only Check requires a non-nil Watchdog.
+//
+// Raft cannot notice a blocked coordinator, because the replica is a separate actor and continues
+// to lead. A stuck actor is not replaced, because its goroutine may hold shared locks. Instead, the
+// Host rejects its requests, and the node is impaired until the step ends (ADR 18).
 type Watchdog struct {
 	mu      sync.Mutex
 	watched []*progress

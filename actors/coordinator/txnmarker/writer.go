@@ -130,6 +130,8 @@ func (c *resultCollector) startTimeout(after func(time.Duration, func()) actors.
 
 func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
 	c.mu.Lock()
+
+	// A marker is no longer pending if it timed out, or if the request names its partition twice.
 	if !c.pending[key] {
 		c.mu.Unlock()
 		return
