@@ -121,6 +121,9 @@ func (a *Account) AdmitGrowth(key string, bytes int64) bool {
 	}
 
 	alloc := a.allocationOf(key)
+
+	// Limit each key even while memory is free, so that one large group cannot lock out the other
+	// groups of its tenant.
 	if a.reserve != nil && alloc.bytes+bytes > a.reserve.PoolBytes/maxKeyDivisor {
 		return false
 	}

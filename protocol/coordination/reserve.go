@@ -4,6 +4,11 @@ import "github.com/troupe-mq/troupe/protocol/fairshare"
 
 // Reserve is memory beyond a Budget's limit for clients that are active while the budget is full (ADR 21). It counts
 // only the growth that it admitted, so state that is idle or was loaded after a failover does not consume it.
+//
+// Committed offsets cannot be evicted, so abandoned groups can fill a budget, and the members of
+// active groups could then not rejoin. Growth that the budget rejects instead becomes a loan of its
+// key, which is repaid as the key shrinks again. A higher limit on total usage for active clients
+// would be simpler, but the idle state loaded after a failover would exceed it too.
 type Reserve struct {
 	Budget    Budget // accounts for the reserve
 	Bytes     int64  // capacity of the reserve

@@ -9,6 +9,15 @@ import (
 
 // Uncommitted tracks applied but uncommitted writes and the responses that depend on them. State
 // machines embed it. The zero value is ready for use.
+//
+// A coordinator applies a write when it creates it, before the write commits. Applying it only at
+// commit would hide it from the requests in between: expiration could, for example, delete an
+// offset that was being committed. The price is that the state in memory may never become durable,
+// so clients must not see it yet.
+//
+// Each response therefore waits for the latest write to its key. Writes commit in order, so this
+// covers all earlier writes, and requests for other keys are not delayed. If a write fails, Abandon
+// fails all waiting responses, and the host rebuilds the state from the log (ADR 18).
 type Uncommitted struct {
 	writes          []*Write          // oldest first
 	inFlight        int               // number of writes already returned by TakeWrites

@@ -49,6 +49,8 @@ func NewWriter(u *Uncommitted, memory *Account, decode Decode, limit int) Writer
 func (w *Writer) Replay(producer Producer, r Record) error {
 	change, err := w.decode(producer, r)
 	if change != nil {
+		// setOwner transfers a key that already has memory. RunAs covers a key that this record
+		// creates.
 		w.memory.setOwner(change.Key(), r.Owner)
 		w.memory.RunAs(fairshare.Tenant{ID: r.Owner}, change.Apply)
 	}
@@ -98,6 +100,7 @@ func (w *Writer) WriteAsProducer(producer Producer, key string, records []Record
 // necessary. The trailer records, which must be small, are appended to each write.
 func (w *Writer) WriteAll(key string, records []Record, trailer ...Record) *kerr.Error {
 	for len(records) > 0 {
+		// Fill only half of the limit, which leaves room for the trailer.
 		n, bytes := 1, records[0].Bytes()
 		for n < len(records) && bytes+records[n].Bytes() <= w.maxBytes/2 {
 			bytes += records[n].Bytes()
@@ -114,6 +117,10 @@ func (w *Writer) WriteAll(key string, records []Record, trailer ...Record) *kerr
 
 // verifyRoundTrip decodes r and checks that it encodes to the same bytes, so that replay reproduces
 // the change.
+//
+// Encoding reports no errors. A string that overflows its 16-bit length, for example, would
+// otherwise be noticed only by the next coordinator, after the client had been told that the write
+// succeeded.
 func (w *Writer) verifyRoundTrip(producer Producer, key string, r Record) (Change, error) {
 	change, err := w.decode(producer, r)
 	switch {

@@ -210,6 +210,9 @@ func (c *Coordinator) readAndFence(now int64, k Key, state *State, leader int32)
 		return kerr.FencedLeaderEpoch
 	}
 
+	// Write even if the leader epoch is unchanged. A leader reads again when the outcome of its
+	// write is unknown, and the new snapshot epoch fences that write in case it is still in flight
+	// (ADR 20).
 	next.LeaderEpoch = leader
 	if err := c.write(now, k, next); err != ErrMemoryLimit {
 		return err
@@ -234,6 +237,8 @@ func (c *Coordinator) compareAndWrite(now int64, k Key, state *State, update Sta
 
 // respondAfterCommit calls done once all pending writes for k are committed.
 func (c *Coordinator) respondAfterCommit(k Key, err *kerr.Error, done Callback) {
+	// Copy the state now. When the callback runs, later commands may have replaced it with
+	// uncommitted state.
 	var state State
 	if s := c.states[k]; s != nil {
 		state = *s
