@@ -13,6 +13,8 @@ func Simple(g Group) [][]Partition {
 		}
 	}
 
+	// Members that are left without a partition must share one. Let all of them try to keep a
+	// previous partition first, because new placements could otherwise fill it.
 	for _, find := range []func(Member, map[Partition]int) (Partition, bool){
 		g.retainablePartition, g.leastSharedPartition,
 	} {

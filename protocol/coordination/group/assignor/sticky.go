@@ -47,6 +47,9 @@ func Sticky(a Application) []Tasks {
 	}
 
 	s := newTaskAssigner(&a)
+
+	// Assign the stateful tasks first, so that they are balanced on their own and not only as part
+	// of the total.
 	s.assignActive(s.listTasks(true))
 	s.assignActive(s.listTasks(false))
 	s.assignStandbys()

@@ -26,6 +26,15 @@ func (s state) String() string { return stateNames[s] }
 // Group is the membership of a classic group. It also represents offset-only groups. During a
 // rebalance, the generation, protocol, leader and members change in memory first and are persisted
 // together with the assignment.
+//
+// A rebalance has two phases. In the join phase (preparingRebalance), heartbeat responses tell the
+// members to rejoin, and their JoinGroup requests wait for each other. The coordinator then starts
+// the next generation and sends all subscriptions to the leader. In the sync phase
+// (completingRebalance), SyncGroup requests wait until the leader supplies the assignment.
+//
+// Members thus learn a generation before it is in the log. After a failover in the sync phase, the
+// new coordinator loads the previous generation and hears from members that are ahead of it; see
+// isUnpersistedGeneration.
 type Group struct {
 	*offsets.Group
 	service *Service
@@ -95,6 +104,9 @@ func (g *Group) transitionTo(s state, now int64) { g.state, g.stateTime = s, now
 
 // isUnpersistedGeneration reports whether the previous coordinator may have started generation
 // without persisting it. Members of such a generation must rejoin and must not be fenced.
+//
+// Heartbeat and SyncGroup return REBALANCE_IN_PROGRESS to them, because clients report
+// ILLEGAL_GENERATION to the user.
 func (g *Group) isUnpersistedGeneration(generation int32) bool {
 	return g.generationFromLog && generation > g.generation
 }
@@ -135,6 +147,8 @@ func (g *Group) ValidateOffsetCommit(now int64, r *kmsg.OffsetCommitRequest) *ke
 	case r.Generation != g.generation:
 		return kerr.IllegalGeneration
 	case g.state == completingRebalance:
+		// The member has the new generation but no assignment for it yet. Commits are accepted in
+		// the join phase, so that members can save their progress before they give up partitions.
 		return kerr.RebalanceInProgress
 	}
 

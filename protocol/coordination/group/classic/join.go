@@ -107,6 +107,8 @@ func (g *Group) joinNewMember(now int64, client member.Client, w *pendingRequest
 	case r.InstanceID != nil && g.static[*r.InstanceID] != "":
 		g.replaceStaticMember(now, id, client, w, r)
 	case r.InstanceID == nil && r.Version >= 4:
+		// Make the client repeat the join with its ID (KIP-394). Otherwise, each retry of a first
+		// join whose response never arrived would add another member.
 		if len(g.pending) >= maxPendingMembers {
 			w.rejectJoin("", kerr.CoordinatorNotAvailable)
 			return
@@ -137,6 +139,9 @@ func (g *Group) joinExistingMember(now int64, client member.Client, w *pendingRe
 		g.updateMemberAndRebalance(now, m, w, r)
 	case g.state == completingRebalance && sameProtocols(m.Protocols, r.Protocols),
 		g.state == stable && m.ID != g.leader && sameProtocols(m.Protocols, r.Protocols):
+		// Nothing changed, so repeating the response suffices. The leader of a stable group is
+		// excluded, because it rejoins to request a new assignment, for example after partitions
+		// were added.
 		g.sendJoinResponse(now, m, w)
 	case g.state == completingRebalance || g.state == stable:
 		g.updateMemberAndRebalance(now, m, w, r)

@@ -23,6 +23,9 @@ func (g *Group) prepareRebalance(now int64) {
 	g.newMemberAdded = false
 	g.joinDeadline = now + g.rebalanceTimeout()
 
+	// The initial delay lets the members of a new group gather. Skip it just after a load: they may
+	// already have waited at the previous coordinator, and frequent failovers would keep the group
+	// from ever starting.
 	delay := g.service.config.InitialRebalanceDelayMS
 	if wasEmpty && delay > 0 && now >= g.service.manager.LoadedAt()+delay {
 		g.inInitialDelay = true
@@ -47,6 +50,8 @@ func (g *Group) abortSync(now int64, err *kerr.Error) {
 
 // maybeCompleteJoin completes the join phase if all members have rejoined.
 func (g *Group) maybeCompleteJoin(now int64) {
+	// A client with a pending ID is about to join, and would start another rebalance if this one
+	// did not wait. An unused ID expires after one session timeout.
 	if g.state != preparingRebalance || g.inInitialDelay || len(g.pending) > 0 {
 		return
 	}
@@ -101,6 +106,8 @@ func (g *Group) completeJoin(now int64) {
 		return
 	}
 
+	// The leader computes the assignment from its JoinGroup response, so an absent static member
+	// cannot remain the leader.
 	if m := g.members[g.leader]; m == nil || m.pendingJoin == nil {
 		g.electLeader()
 	}

@@ -90,6 +90,8 @@ func (s *Service) Decode(r coordination.Record) (coordination.Change, error) {
 
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(r.Value); err != nil {
+		// Without metadata, the change acts as a tombstone. The members rejoin, and the offsets are
+		// retained.
 		return change, fmt.Errorf("group: decoding group metadata value: %w", err)
 	}
 	change.metadata = &v

@@ -76,6 +76,8 @@ func (g *Group) completeSync(now int64, leaderAssignments []kmsg.SyncGroupReques
 		return
 	}
 
+	// Applying the record has stored the assignments and made the group stable. The responses wait
+	// for its commit, so an assignment that fails to commit is never distributed.
 	for _, m := range g.sortedMembers() {
 		if w := m.pendingSync; w != nil {
 			m.pendingSync = nil

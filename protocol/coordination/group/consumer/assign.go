@@ -123,6 +123,9 @@ func (g *group) unusedRegexTombstones(all []*member.Metadata) (records []coordin
 }
 
 // updateTargetAssignment runs the assignor and persists the targets that changed.
+//
+// It blocks the coordinator while it runs. In return, an assignment is never computed from outdated
+// membership (ADR 18).
 func (g *group) updateTargetAssignment(now int64, ctx member.RequestContext) *kerr.Error {
 	if !g.Writable() { // avoid computing an unwritable assignment on every heartbeat
 		return kerr.CoordinatorNotAvailable

@@ -16,6 +16,9 @@ func (s *Service) lookupOrDowngrade(now int64, id string) *group {
 	if g == nil || !s.config.EnableDowngrade || g.nonClassicCount > 0 {
 		return g
 	}
+
+	// Classic assignments identify topics by name. After a load, encodeClassicAssignment does not
+	// know the names until a heartbeat has resolved the subscriptions.
 	topicsResolved := g.metadataVersion != 0
 	alreadyFailed := g.failedDowngradeEpoch == g.Epoch
 	if !topicsResolved || alreadyFailed || !s.manager.Writable() || g.state() != member.StableState {

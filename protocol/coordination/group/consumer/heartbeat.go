@@ -26,6 +26,13 @@ func (s *Service) Heartbeat(
 	})
 }
 
+// handleHeartbeat makes up to three writes: the member's metadata with the group epoch, the target
+// assignment, and the member's current assignment.
+//
+// Each write is applied before the next step runs, so every step reads the ordinary group state. A
+// single write would require decisions on unapplied state, and thus a second copy of the group's
+// query logic. In return, each write must leave a state from which a later heartbeat can continue,
+// possibly at a new coordinator (ADR 18).
 func (s *Service) handleHeartbeat(
 	now int64, client member.Client, r *kmsg.ConsumerGroupHeartbeatRequest, ctx member.RequestContext,
 ) (*kmsg.ConsumerGroupHeartbeatResponse, *protocol.Error) {

@@ -121,6 +121,9 @@ func (g *group) memberIDForJoin(r *kmsg.ConsumerGroupHeartbeatRequest) string {
 // validateEpoch checks the member epoch in r. After a lost response, the previous epoch is accepted
 // if the reported partitions are a subset of the assignment. A rejoin is always accepted and
 // receives the full assignment.
+//
+// The previous epoch is not accepted from a departed static member. Its delayed heartbeat would
+// revive it and block its replacement.
 func (m *groupMember) validateEpoch(r *kmsg.ConsumerGroupHeartbeatRequest) *protocol.Error {
 	switch {
 	case r.MemberEpoch == m.Epoch, r.MemberEpoch == member.JoinEpoch:
@@ -178,6 +181,8 @@ func (g *group) removeMembers(now int64, removed ...*groupMember) *kerr.Error {
 		return err
 	}
 
+	// The stored hash still covers the subscriptions of the removed members, so the next heartbeat
+	// must recompute it.
 	g.metadataVersion = 0
 	g.hasUnownedPartitions = true
 	g.EmptySince = now
@@ -205,6 +210,9 @@ func (g *group) handleLeave(
 
 	var err *kerr.Error
 	if r.MemberEpoch == member.StaticLeaveEpoch && m.Instance != nil {
+		// A departed member cannot acknowledge a revocation. Completing it now releases those
+		// partitions, and keeps a new coordinator from removing the member at the revocation
+		// timeout.
 		departed := m.CurrentAssignment
 		departed.Epoch = member.StaticLeaveEpoch
 		departed.State = member.Stable

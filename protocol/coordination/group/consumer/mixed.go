@@ -172,6 +172,7 @@ func (g *group) joinClassic(
 	m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
 	m.joinDeadline = now + int64(m.RebalanceMS) // deadline for SyncGroup
 
+	// The response names no leader, so the client computes no assignment and proceeds to SyncGroup.
 	out := r.ResponseKind().(*kmsg.JoinGroupResponse)
 	protocol := m.Classic.Protocols[0].Name
 	kind := classic.ConsumerType
@@ -241,6 +242,9 @@ func (s *Service) ClassicHeartbeat(
 	m, err := g.validateClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	if err == nil {
 		m.RenewThroughCommit(now, g.Group, &m.joinDeadline)
+
+		// The metadata is unchanged, but this call also detects topic changes such as added
+		// partitions. The group has no classic leader that would do so.
 		updated := m.Metadata
 		if updateErr := g.updateSubscription(now, m, &updated, nil, ctx()); updateErr != nil {
 			err = updateErr.Kafka

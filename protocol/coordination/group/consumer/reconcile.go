@@ -65,6 +65,9 @@ func (g *group) nextAssignment(m *groupMember, reported ownedPartitions) member.
 	assignedEpoch := func(p member.Partition) int32 { e, _ := m.Assigned.Epoch(p); return e }
 	retained, revoked := m.Assigned.SplitBy(target)
 	revoking := member.NewPartitions(revoked, assignedEpoch)
+
+	// If the member already reports that it owns none of these partitions, there is no revocation
+	// to wait for.
 	if len(revoked) > 0 && !reported.isDisjointFrom(revoking) {
 		next := m.WithEpoch(epoch)
 		next.State = member.Unrevoked

@@ -45,6 +45,8 @@ func (g *group) Expire(now int64) {
 		return
 	}
 
+	// Remove the members together. Each call scans the group, and a network failure can expire all
+	// sessions at once.
 	if err := g.removeMembers(now, removed...); err == nil {
 		return
 	}

@@ -21,6 +21,7 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 		return kerr.GroupIDNotFound
 	}
 
+	// A group in its first rebalance has generation 0, which as a member epoch would mean a join.
 	epoch := max(generation.Number, 1)
 	taken := make(map[member.Partition]bool)
 	key := func(t *member.RecordType, subject string) member.Key {
@@ -62,6 +63,8 @@ func (s *Service) upgradeClassicGroup(now int64, old *classic.Group, topics offs
 	records = append(records, key(epochType, "").Record(&member.GroupEpoch{Epoch: epoch}),
 		key(targetEpochType, "").Record(&member.TargetEpoch{Epoch: epoch}))
 
+	// The write discards the classic members, so their waiting requests must be failed before it.
+	// That cannot be undone, so rule out a read-only log first.
 	if !s.manager.Writable() {
 		return kerr.CoordinatorNotAvailable
 	}

@@ -50,6 +50,8 @@ func (s *Session) OnDisconnect(now, intervalMS int64) {
 // Touch renews the session with timeout sessionMS. Call it for every request, because even a
 // request rejected by a read-only log shows that the member is alive.
 func (s *Session) Touch(now, sessionMS int64) {
+	// renew never shortens a session, so a reduced timeout takes effect only if the old deadline is
+	// discarded.
 	if sessionMS < s.SessionMS {
 		s.ExpiresAt = 0
 	}

@@ -96,6 +96,9 @@ func FitsMemoryBudget(
 		delta -= max(previous.Size(), GuaranteedMemberBytes)
 		before = append([]*Metadata{previous}, before...)
 	}
+
+	// Try the size of the entire assignment first, although part of it may already be charged. The
+	// exact growth needs another scan of all subscriptions.
 	if g.HasCapacity(delta + assignmentBytes) {
 		return true
 	}

@@ -110,6 +110,7 @@ func (mgr *Manager) commitOffsets(
 func commitPriority(g *Group, retainedDelta int64) coordination.Priority {
 	switch {
 	case g == nil:
+		// The new group would have no members, so it would be idle state from the start.
 		return coordination.Unreserved
 	case retainedDelta > 0:
 		return coordination.Retained
@@ -146,6 +147,8 @@ func requestedExpireTime(now int64, r *kmsg.OffsetCommitRequest) int64 {
 	case retentionMS > math.MaxInt64-now:
 		return math.MaxInt64
 	}
+
+	// A result of 0 would select the default retention.
 	return max(1, now+retentionMS)
 }
 

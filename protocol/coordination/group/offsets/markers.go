@@ -38,6 +38,8 @@ func (mgr *Manager) endTransaction(m batch.Marker, version int8) *kerr.Error {
 		return kerr.InvalidProducerEpoch
 	}
 
+	// Invalidate the guards even if no marker is written below. The transaction's first commit may
+	// still be in verification, and must not open a transaction that has already ended.
 	mgr.invalidateGuards(m, version)
 	var groupIDs []string
 	if open {

@@ -139,6 +139,8 @@ func (o *offsetChange) Apply() {
 		o.offset.sequence = o.manager.nextSequence()
 		if o.deleted {
 			g.deleteOffset(o.key)
+
+			// Drop the pending offsets too, or a later commit marker would undo the deletion.
 			g.clearPendingOffsets(o.key)
 			return
 		}

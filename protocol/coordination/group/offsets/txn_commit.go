@@ -14,6 +14,11 @@ import (
 // VerificationGuard tracks a TxnOffsetCommit request during transaction verification. Unless Joined
 // is true, the caller must contact the transaction coordinator first. Otherwise a delayed commit
 // for a completed transaction would remain pending forever.
+//
+// Verification alone is not enough. It runs outside the group coordinator, so the transaction can
+// end, and its marker can arrive here, between the transaction coordinator's answer and the write.
+// The guard is therefore registered before verification starts. A marker that may end the
+// transaction invalidates it, and CommitInTransaction then rejects the request.
 type VerificationGuard struct {
 	producer    int64
 	epoch       int16
@@ -93,6 +98,9 @@ func (mgr *Manager) CommitInTransaction(
 		reject(invalidatedGuardError(r))
 		return
 	}
+
+	// Pending offsets are tracked only by producer ID. If a transaction of another epoch is still
+	// open here, its marker would also decide the new offsets.
 	if p := mgr.producers[guard.producer]; p != nil && p.groups != nil && p.epoch != guard.epoch {
 		reject(kerr.ConcurrentTransactions)
 		return

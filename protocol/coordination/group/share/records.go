@@ -86,6 +86,12 @@ func (a *currentAssignment) ReadFrom(b *kbin.Reader) {
 type initializedTopics []InitializedTopic
 
 // InitializedTopic is a topic that a share group has started to consume.
+//
+// A partition that is added to a consumed topic must start at offset 0, or
+// share.auto.offset.reset=latest would skip its first records. Partition leaders create share state
+// lazily and cannot tell whether a partition was added, so the group records it in FirstAdded.
+// Creating the state eagerly would need a retried, multi-step protocol between the group and share
+// coordinators (ADR 20).
 type InitializedTopic struct {
 	ID         [16]byte
 	Name       string

@@ -48,6 +48,8 @@ func (g *group) updateMemberAndTopology(
 		return &protocol.Error{Kafka: kerr.CoordinatorNotAvailable}
 	}
 
+	// A target computed during the initial delay is empty but has the current epoch. The end of the
+	// delay changes no other input, so it needs its own epoch bump.
 	hasUnassignedTasks := g.initialDelayEnd == 0 && plan.Ready() &&
 		g.epoch == g.targetEpoch.Epoch && g.hasNoActiveTargets()
 	if changed || next != g.groupEpoch || hasUnassignedTasks {

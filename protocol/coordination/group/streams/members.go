@@ -96,6 +96,9 @@ func (g *group) maybeReplaceStaticMember(
 	default:
 		m = &groupMember{id: r.MemberID, memberMetadata: previous.memberMetadata}
 		m.assigned = previous.assigned
+
+		// Interim targets are not in the records below. Without its predecessor's, the member would
+		// move to its final target while the others still follow the interim plan.
 		if next, ok := g.interim[previous.id]; ok {
 			g.AdjustMemory(next.size() - g.interim[m.id].size())
 			g.interim[m.id] = next

@@ -9,6 +9,10 @@ const maxUnknownLagMS = 10 * 60 * 1000
 // restoreProgress estimates whether a warm-up without a reported end offset has caught up. Kafka
 // Streams reports that offset only after restoring a record from each of the task's changelogs. This
 // never happens if a changelog is empty, or if it is idle and the local state is current.
+//
+// Fetching the end offsets from the changelog leaders would be exact, but would add RPCs to the
+// heartbeat path. A wrong estimate only moves a task early, and its new owner restores the rest
+// before it processes records (ADR 18).
 type restoreProgress struct {
 	offset    int64 // restored offset at sampledAt
 	sampledAt int64

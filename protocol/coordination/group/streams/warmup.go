@@ -10,6 +10,11 @@ import (
 // warmupState tracks task migrations that avoid pausing processing. The target owner first restores
 // the state as a warm-up task while the previous owner continues. Only target and current
 // assignments are persisted, so a new coordinator recomputes this state.
+//
+// The assignor ignores restoration lag and produces the final targets. Interim targets override
+// them for the members affected by a migration: a member with current state runs the task, and the
+// target owner gets a warm-up task when a slot is free. As members report their offsets,
+// advanceWarmups recomputes the interim targets until none remain.
 type warmupState struct {
 	// interim holds temporary targets by member ID. It is fixed for an epoch so that all members
 	// reconcile against the same plan.
@@ -86,6 +91,9 @@ func (g *group) advanceWarmups(now int64, ctx HeartbeatContext) {
 }
 
 // bumpEpochWithInterim starts a new epoch with the given interim targets.
+//
+// The new epoch is necessary because a stable member at the target epoch does not look at its
+// target again.
 func (g *group) bumpEpochWithInterim(now int64, interim map[string]tasksByRole) {
 	after := g.groupEpoch
 	after.epoch++
