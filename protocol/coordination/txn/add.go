@@ -42,6 +42,7 @@ func (c *Coordinator) AddPartitions(now int64, req AddPartitionsRequest, done fu
 
 	err := t.validateProducer(req.ProducerID, req.ProducerEpoch)
 	if err == nil && countPartitions(req.Topics) > 0 {
+		// Every record repeats the entire partition list, so avoid a write that changes nothing.
 		alreadyAdded := t.state == ongoing && t.hasAllPartitions(req.Topics) && req.RaftGroup <= t.raftGroup
 		if !alreadyAdded {
 			err = c.addPartitions(now, t, req)
@@ -112,6 +113,7 @@ func (c *Coordinator) VerifyPartitions(
 		err = c.writeMetadata(t.id, t.withMinRaftGroup(req.RaftGroup)) // the topic was recreated after it was added
 	}
 
+	// Capture the metadata now. When the callback runs, t may hold later, uncommitted metadata.
 	var metadata *txnMetadata
 	if err == nil {
 		metadata = t.txnMetadata

@@ -197,6 +197,8 @@ func (c *Coordinator) Expire(now int64) {
 		if t.isPrepared() {
 			err = c.completeTxn(now, t)
 		} else {
+			// The producer has no successor, so record its epoch as the last epoch. Its commit then
+			// fails, but it can still abort or reinitialize.
 			err = c.abortAndFence(now, t, t.epoch, CauseTimeout)
 		}
 		if err != nil {

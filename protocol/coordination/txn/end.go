@@ -13,6 +13,10 @@ const minEndTxnVersionV2 = 5
 
 // EndTxn handles an EndTxn request. It responds when the prepare record commits, before the markers
 // are written.
+//
+// The prepare record is the decision. Once it commits, this coordinator or any successor sends
+// markers until every partition has one, so the producer need not wait for them. Its next request
+// may thus arrive before the transaction is complete, and then waits in c.waiters.
 func (c *Coordinator) EndTxn(now int64, r *kmsg.EndTxnRequest, reply coordination.Reply) {
 	reject := func(err *kerr.Error) kmsg.Response { return endTxnResponse(r, None, None, err) }
 
@@ -51,6 +55,8 @@ func (c *Coordinator) endTxn(now int64, t *transaction, r *kmsg.EndTxnRequest) *
 	case r.Version < minEndTxnVersionV2:
 		return c.endTxnV1(now, t, r)
 	case t.isEpochBumpRetry(r.ProducerID, r.ProducerEpoch):
+		// The first attempt or a timeout has bumped the epoch, so validateProducer would fence this
+		// request.
 		return t.retriedEndResultV2(r.Commit)
 	}
 

@@ -158,6 +158,8 @@ func (c *Coordinator) ensureMemoryForPartitions(now int64, t *transaction, bytes
 		return true
 	}
 
+	// As in ensureMemoryForID, freeing enough memory suffices even if the node remains over budget
+	// after a failover.
 	for freed := int64(0); freed < bytes && !c.memory.AdmitGrowth(t.id, bytes); {
 		n := c.evictOne(now, t.id)
 		freed += n

@@ -24,6 +24,8 @@ func (c *Coordinator) InitProducerID(now int64, r *kmsg.InitProducerIDRequest, r
 	if t := c.transactions[id]; t != nil && !t.isIdle() {
 		err := c.fenceProducer(now, t, r)
 		if err == nil {
+			// The transaction's markers must be written before the ID changes hands. Run the
+			// request again when they are.
 			c.waiters.enqueue(now, id, func(now int64) { c.InitProducerID(now, r, reply) },
 				func(err *kerr.Error) { reply(reject(err)) })
 			return
@@ -79,6 +81,9 @@ func (c *Coordinator) fenceProducer(now int64, t *transaction, r *kmsg.InitProdu
 		return nil
 	}
 
+	// Record a last epoch only if the owner itself is reinitializing. After a new instance takes
+	// over, a request from the fenced producer would otherwise look like a retry and receive its
+	// successor's epoch (ADR 19).
 	lastEpoch := int16(None)
 	if r.ProducerID >= 0 {
 		if r.ProducerID != t.producerID || r.ProducerEpoch != t.epoch {

@@ -13,6 +13,11 @@ const pauseKey = ""
 
 // commitPause delays commit decisions while a backup reads the log end offsets (ADR 27). It is not
 // persisted. The zero value means that commits are not paused.
+//
+// A restore point must contain each transaction entirely or not at all, but markers reach the
+// partitions at different times. The backup therefore stops new decisions and waits for the markers
+// of earlier commits. Delaying only the markers would acknowledge commits that the restore point
+// excludes. Aborts continue, because a restore aborts open transactions anyway.
 type commitPause struct {
 	token    string
 	deadline int64

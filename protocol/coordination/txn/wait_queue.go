@@ -43,6 +43,7 @@ func (w *waitQueue) enqueue(now int64, id string, run func(now int64), reject fu
 
 // resumeWaiters runs the requests waiting for the transaction of id.
 func (w *waitQueue) resumeWaiters(now int64, id string) {
+	// Detach the list first, because a resumed request can enqueue itself again under the same ID.
 	all := w.byID[id]
 	delete(w.byID, id)
 
@@ -81,6 +82,7 @@ func (w *waitQueue) expire(now int64) {
 			continue
 		}
 
+		// Both lists are in arrival order, so this waiter is also the first of its ID.
 		w.byID[pending.id] = w.byID[pending.id][1:]
 		if len(w.byID[pending.id]) == 0 {
 			delete(w.byID, pending.id)
