@@ -132,3 +132,14 @@ func TestReplaySkipsCorruptRecords(t *testing.T) {
 		t.Errorf("unexpected state after replay: %s", c.dumpState())
 	}
 }
+
+// A key with trailing bytes decodes without an error, so Replay must supply the cause itself.
+func TestReplayExplainsNonCanonicalKey(t *testing.T) {
+	record := coordination.Record{Key: append(recordKey("a"), 0)}
+	err := New(Config{}).Replay(coordination.NoProducer, record)
+
+	want := "txn: decoding transactional ID record key: non-canonical encoding"
+	if err == nil || err.Error() != want {
+		t.Errorf("got error %v, want %q", err, want)
+	}
+}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -135,7 +136,8 @@ func (c *Coordinator) decode(_ coordination.Producer, r coordination.Record) (co
 
 	k := kmsg.NewTxnMetadataKey()
 	if err := k.ReadFrom(r.Key); err != nil || !bytes.Equal(k.AppendTo(nil), r.Key) {
-		return nil, fmt.Errorf("txn: decoding transactional ID record key: %w", errors.Join(err))
+		return nil, fmt.Errorf("txn: decoding transactional ID record key: %w",
+			cmp.Or(err, errors.New("non-canonical encoding")))
 	}
 
 	if r.Value == nil {
