@@ -37,8 +37,10 @@ func RunIfChild() {
 	if state == "" {
 		return
 	}
+
 	var r run
 	exitOnError(json.Unmarshal([]byte(state), &r))
+
 	if r.Phase == appendPhase {
 		s := r.open() // never closed, so that the exit is a crash
 		awaitIndex(s)
@@ -46,6 +48,7 @@ func RunIfChild() {
 	} else {
 		r.restart()
 	}
+
 	exitOnError(json.NewEncoder(os.Stdout).Encode(r))
 	os.Exit(0)
 }
@@ -86,10 +89,12 @@ func awaitIndex(s *wal.Store) {
 func (r *run) appendEntries(s *wal.Store) {
 	states, err := s.Replicas()
 	exitOnError(err)
+
 	data := make([]byte, badger.SyntheticEntryBytes)
 	_, _ = rand.Read(data) // never fails
 	writeBytes := int64(len(states) * len(data))
 	pace := time.Tick(max(1, time.Second*time.Duration(writeBytes)/time.Duration(r.BytesPerSecond)))
+
 	for range r.AppendBytes / writeBytes {
 		<-pace
 		appends := make([]storage.Append, len(states))
@@ -99,12 +104,15 @@ func (r *run) appendEntries(s *wal.Store) {
 			states[i].Commit = last.Index
 			appends[i].State = states[i]
 			appends[i].Entries = []*raftpb.Entry{{Index: &last.Index, Term: &last.Term, Data: data}}
+
+			// Adding the log's position staggers the checkpoints of the logs over different writes.
 			if (last.Index+uint64(i))%checkpointEntries == 0 {
 				appends[i].Checkpoint = &storage.Checkpoint{
 					Position: last, Conf: &raftpb.ConfState{}, Machine: make([]byte, checkpointBytes),
 				}
 			}
 		}
+
 		exitOnError(s.Write(appends))
 	}
 }
@@ -115,14 +123,17 @@ func (r *run) restart() {
 	r.IndexScan = measure(func() { awaitIndex(s) })
 	r.HeapBytes = liveHeapBytes()
 	r.Merge = measure(func() { r.finishMerging(s) })
+
 	exitOnError(s.Erase(context.Background())) // the next pass then covers only the removal
 	usage := s.Usage()
 	r.StoredBytes, r.DiskBytes = usage.Live, usage.Disk
 	r.IndexBytes = files.SizeOf(r.Dir, "*.sst")
+
 	r.Erasure = measure(func() {
 		removal := storage.Append{State: storage.State{RaftGroup: 1, Replica: 1}, Remove: true}
 		exitOnError(errors.Join(s.Write([]storage.Append{removal}), s.Erase(context.Background())))
 	})
+
 	r.PeakResidentBytes = peakResidentBytes()
 	exitOnError(s.Close())
 }
@@ -148,6 +159,7 @@ func measure(step func()) Cost {
 	exitOnError(syscall.Getrusage(syscall.RUSAGE_SELF, &before))
 	step()
 	exitOnError(syscall.Getrusage(syscall.RUSAGE_SELF, &after))
+
 	return Cost{
 		CPU:     time.Duration(after.Utime.Nano() + after.Stime.Nano() - before.Utime.Nano() - before.Stime.Nano()),
 		Elapsed: time.Since(started),
@@ -167,6 +179,7 @@ func liveHeapBytes() int64 {
 func peakResidentBytes() int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	exitOnError(err)
+
 	_, value, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int64
 	_, err = fmt.Sscan(value, &kib)

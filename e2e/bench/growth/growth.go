@@ -60,6 +60,7 @@ func (w Workload) Run(ctx context.Context, parent string) (_ Result, err error) 
 		return Result{}, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	r := &run{Workload: w, Dir: filepath.Join(dir, "store")}
 	for _, step := range []func() error{
 		func() error { return w.History.Create(r.Dir) },
@@ -88,6 +89,7 @@ func (w Workload) CheckMerging(r Result) error {
 		l.UnmergedBytes > tails {
 		return fmt.Errorf("layout after merging is %+v, want full packs except for %d bytes", l, tails)
 	}
+
 	recent := int64(float64(w.AppendBytes) * maxMergeLag * w.MergeDelay.Seconds() / r.Append.Elapsed.Seconds())
 	if r.AtCrash.UnmergedBytes > tails+recent {
 		return fmt.Errorf("merging does not keep up: %d bytes were unmerged, want at most %d",
@@ -111,6 +113,7 @@ func (r *run) runChild(ctx context.Context, phase string) error {
 	if err != nil {
 		return err
 	}
+
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
 	cmd.Env, cmd.Stderr = append(os.Environ(), childEnv+"="+string(state)), os.Stderr
 	if state, err = cmd.Output(); err != nil {
@@ -123,10 +126,12 @@ func (r *run) readLayout(l *Layout) error {
 	if r.History.Bytes > 0 {
 		return nil
 	}
+
 	s, err := badger.Inspect(r.Dir, nil)
 	if err != nil {
 		return err
 	}
+
 	err = s.ForEachPack(func(bytes int64) {
 		if bytes < storage.MaxPackBytes/2 {
 			l.UnmergedBytes += bytes

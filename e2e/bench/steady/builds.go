@@ -62,6 +62,7 @@ func buildsCommand() *cobra.Command {
 		"Compare the cost of fixed work between Troupe binaries, or validate the method with one binary",
 		func(ctx context.Context) error { return b.run(ctx, o, c.Flags().Args()) })
 	c.Args = cobra.MinimumNArgs(1)
+
 	o.addVolumeFlag(c)
 	f := c.Flags()
 	f.Lookup("binary").Hidden = true
@@ -69,6 +70,7 @@ func buildsCommand() *cobra.Command {
 	f.IntVar(&b.Turns, "turns", 100, "measured turns per cluster and round")
 	f.StringSliceVar(&b.only, "only", fixedWorkloadNames(), "workloads to run")
 	f.BoolVar(&b.controls, "controls", true, "run the A/A and injected work controls")
+
 	return c
 }
 
@@ -90,6 +92,7 @@ func (c *buildComparison) addBuild(name, arg string) (err error) {
 	if b.path, err = filepath.Abs(fields[0]); err != nil {
 		return err
 	}
+
 	b.settings = append(parseSettings(fields[1:]), cluster.WithFlavor(cluster.Troupe{Binary: b.path}))
 	b.Versions, err = readVersions(b.path)
 	c.Builds = append(c.Builds, b)
@@ -103,6 +106,7 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 	if c.controls && c.rounds < minRounds {
 		return fmt.Errorf("the controls need %d rounds: raise --rounds or pass --controls=false", minRounds)
 	}
+
 	err := checkNames("--only", c.only, fixedWorkloadNames()...)
 	for _, arg := range args {
 		err = errors.Join(err, c.addBuild(arg, arg))
@@ -113,9 +117,11 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 	if err != nil {
 		return err
 	}
+
 	o.binary = c.Builds[0].path
 	c.environment = o.describe()
 	defer func() { fmt.Print(c.markdown()) }()
+
 	for round := range c.rounds {
 		for _, name := range c.only {
 			start := time.Now()
@@ -125,12 +131,14 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 				}
 				c.Failures = append(c.Failures, fmt.Sprintf("%s: round %d failed: %v", name, round+1, err))
 			}
+
 			Logf("round %d, %s: %.0f s", round+1, name, time.Since(start).Seconds())
 			if err := errors.Join(o.save("builds", c), ctx.Err()); err != nil {
 				return err
 			}
 		}
 	}
+
 	if len(c.Failures) > 0 {
 		return fmt.Errorf("%d rounds failed", len(c.Failures))
 	}
@@ -153,12 +161,14 @@ func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkl
 			}
 			targets = append(targets, t)
 		}
+
 		syncDisks()
 		interleave(targets, w.warmUpTurns, w.perTurn)
 		for i, result := range measureCosts(targets, c.Turns, w.perTurn) {
 			b := c.Builds[order[i]]
 			b.Rounds[w.name] = append(b.Rounds[w.name], result)
 		}
+
 		for _, t := range targets {
 			t.killNodes()
 		}
@@ -202,12 +212,14 @@ func (c *buildComparison) markdown() string {
 	for _, b := range c.Builds {
 		table[0] = append(table[0], b.Name)
 	}
+
 	for _, name := range c.only {
 		for _, title := range costTitles {
 			baseline := c.Builds[0].values(name, title)
 			if len(baseline) == 0 {
 				continue
 			}
+
 			cells := []string{name + ": " + title, formatNumber(average(baseline))}
 			for _, b := range c.Builds[1:] {
 				values := b.values(name, title)
@@ -220,6 +232,7 @@ func (c *buildComparison) markdown() string {
 			table = append(table, cells)
 		}
 	}
+
 	text := c.heading("Comparison of builds") + formatTable(table)
 	for _, failure := range slices.Concat(c.Failures, c.failedControls()) {
 		text += "- " + failure + "\n"

@@ -25,10 +25,12 @@ func estimateChange(baseline, values []float64) (_ change, ok bool) {
 	if n < minRounds || slices.Min(baseline) <= 0 || slices.Min(values) <= 0 {
 		return change{}, false
 	}
+
 	logs := make([]float64, n)
 	for i := range logs {
 		logs[i] = math.Log(values[i] / baseline[i])
 	}
+
 	center, variance := average(logs), 0.0
 	for _, v := range logs {
 		variance += (v - center) * (v - center) / float64(n-1)

@@ -73,6 +73,7 @@ func compareCommand() *cobra.Command {
 	c := o.newCommand("kafka", "Compare Troupe with Apache Kafka in steady state, resuming from --out", o.compare)
 	o.addLoadFlags(c)
 	o.addVolumeFlag(c)
+
 	f := c.Flags()
 	f.IntVar(&o.rounds, "rounds", 1, "total runs per system; 0 only regenerates the table and plots")
 	f.StringSliceVar(&o.systems, "systems", localSystems, "systems to measure")
@@ -83,6 +84,7 @@ func compareCommand() *cobra.Command {
 	f.StringSliceVar(&o.Brokers, "brokers", nil, "saturate and measure this existing cluster instead (host:port)")
 	c.MarkFlagsMutuallyExclusive("brokers", "systems")
 	c.MarkFlagsMutuallyExclusive("brokers", "volume")
+
 	return c
 }
 
@@ -113,6 +115,7 @@ func (o *compareOptions) compare(ctx context.Context) error {
 	if o.RateDuration < max(latencyInterval, o.Window) {
 		return fmt.Errorf("--rate-duration must be at least %s", max(latencyInterval, o.Window))
 	}
+
 	if len(o.Brokers) > 0 {
 		o.systems = []string{existing}
 	}
@@ -138,6 +141,7 @@ func (c *comparison) findRun(system string, round int) (r *run, added bool) {
 			return r, false
 		}
 	}
+
 	r = &run{
 		System: system, Round: round, Started: time.Now().UTC(),
 		Values: map[string]float64{}, WarmUpWindows: map[string]int{}, Series: series{},
@@ -159,26 +163,31 @@ func (o *compareOptions) runRounds(ctx context.Context, execute func(context.Con
 	if err != nil {
 		return err
 	}
+
 	var failures error
 	for round := range o.rounds {
 		for _, system := range o.systemOrder(round + 1) {
 			if ctx.Err() != nil {
 				break
 			}
+
 			r, added := c.findRun(system, round+1)
 			if !added && r.Failure == "" {
 				continue
 			}
+
 			r.Failure = ""
 			if err := execute(ctx, r); err != nil {
 				r.Failure = err.Error()
 				failures = errors.Join(failures, fmt.Errorf("round %d, %s: %w", r.Round, system, err))
 			}
+
 			if err := o.saveComparison(c); err != nil {
 				return err
 			}
 		}
 	}
+
 	fmt.Print(c.markdown())
 	return errors.Join(failures, ctx.Err(), o.saveComparison(c))
 }
@@ -208,24 +217,31 @@ func (o *compareOptions) loadComparison() (*comparison, error) {
 	if err != nil && (o.rounds == 0 || !errors.Is(err, fs.ErrNotExist)) {
 		return nil, fmt.Errorf("load %s: %w", path, err)
 	}
+
+	// Without rounds, the command only regenerates the report, so the binary and flags need not
+	// match.
 	if o.rounds == 0 {
 		return c, nil
 	}
+
 	var binary []byte
 	if len(o.Brokers) == 0 {
 		if binary, err = os.ReadFile(o.binary); err != nil {
 			return nil, fmt.Errorf("--binary: %w", err)
 		}
 	}
+
 	fingerprint := fmt.Sprintf("%x", sha256.Sum256(
 		fmt.Appendln(binary, kafkaVersion, o.Window, o.RetentionMiB, o.Producers, o.JSONRate, o.JITFactor,
 			o.Brokers, o.only, o.Volume, o.RateDuration, o.javaVersion)))
+
 	c.Runs = slices.DeleteFunc(c.Runs, func(r *run) bool { return r.Failure != "" && len(r.Values) == 0 })
 	if len(c.Runs) == 0 {
 		c = &comparison{environment: o.describe(), Fingerprint: fingerprint}
 		c.Versions.Java = o.javaVersion
 		return c, nil
 	}
+
 	if c.Fingerprint != fingerprint {
 		return nil, fmt.Errorf("%s was measured with another binary, Java version or flags; choose a new --out", path)
 	}
@@ -243,6 +259,7 @@ func (o *compareOptions) startKafka(ctx context.Context, h *Host) (*cluster.Clus
 	if err != nil {
 		h.Fatal(err)
 	}
+
 	volumes, onVolumes := o.mountVolumes(h, 3)
 	c := startCluster(h, 3, cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true}), o.tlsListener, onVolumes,
 		cluster.Set("offsets.topic.num.partitions", "3"), cluster.Set("transaction.state.log.num.partitions", "3"))
@@ -272,6 +289,7 @@ func (o *compareOptions) withSystem(ctx context.Context, system string, w worklo
 			})
 		})
 	}
+
 	settings := []cluster.Option{o.tlsListener}
 	if system == troupeBadger {
 		settings = append(settings, cluster.Set("disk.extents.enabled", "false"))
@@ -287,6 +305,7 @@ func (t *target) setKafkaFsync(enabled bool) {
 	if enabled {
 		flush.Op, flush.Value = kadm.SetConfig, new("1")
 	}
+
 	altered, err := t.admin.AlterBrokerConfigs(t.ctx, []kadm.AlterConfig{flush})
 	t.check(err, "set "+flush.Name)
 	t.check(altered[0].Err, "set "+flush.Name)
@@ -303,9 +322,11 @@ func (o *compareOptions) measureRun(ctx context.Context, r *run) error {
 			w.run(&runner{target: t, run: r, tls: o.tlsClient})
 		})
 	})
+
 	if stolen := readCPUTicks().stolenSince(ticks); stolen >= 0.05 {
 		r.warn("CPU steal time was %.0f%%", 100*stolen)
 	}
+
 	if isKafka(r.System) && ctx.Err() == nil {
 		err = errors.Join(err, withHost(func(*Host) error {
 			return o.withCluster(ctx, o.sharedKafka(), func(t *target) { o.quiesceKafka(t, r) })
@@ -322,6 +343,7 @@ func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(
 		if !pending || slices.Contains(w.skippedOn, r.System) || ctx.Err() != nil {
 			continue
 		}
+
 		Logf("round %d, %s, %.0f s: %s", r.Round, r.System, time.Since(r.Started).Seconds(), w.name)
 		if err := measure(w); err != nil {
 			Logf("%s failed: %v", w.name, err)
@@ -343,6 +365,7 @@ func (o *compareOptions) quiesceKafka(t *target, r *run) {
 		}
 		return
 	}
+
 	for _, n := range t.nodes() {
 		n.Crash()
 		t.check(os.RemoveAll(n.Data()), "delete Kafka's data")

@@ -54,6 +54,7 @@ func (t *fixedTarget) readAllocations() costs {
 		if m == nil {
 			t.Fatalf("the heap profile of node %d has no allocation counters", n.ID)
 		}
+
 		bytes, _ := strconv.ParseFloat(m[1], 64) // the pattern matches only digits
 		objects, _ := strconv.ParseFloat(m[2], 64)
 		c.add(1, costs{costAllocatedKiB: bytes / 1024, costAllocations: objects})
@@ -69,16 +70,22 @@ func (t *fixedTarget) readCounters() costs {
 		var cpu unix.Timespec
 		t.check(unix.ClockGettime(int32(^n.Pid()<<3|2), &cpu), "read the broker's CPU clock")
 		c[costCPU] += float64(cpu.Nano()) / 1000
+
 		for _, field := range []string{"syscr:", "syscw:"} {
 			calls, err := procNumber(n.Pid(), "io", field)
 			t.check(err, "count system calls")
 			c[costCalls] += float64(calls)
 		}
 	}
+
 	for _, v := range t.volumes {
 		io, err := v.Counts()
 		t.check(err, "count I/Os")
-		c.add(1, costs{costReads: float64(io.Reads), costWrites: float64(io.Writes), costFlushes: float64(io.Flushes)})
+		c.add(1, costs{
+			costReads:   float64(io.Reads),
+			costWrites:  float64(io.Writes),
+			costFlushes: float64(io.Flushes),
+		})
 		c.add(1.0/1024, costs{costReadKiB: float64(io.ReadBytes), costWrittenKiB: float64(io.WrittenBytes)})
 	}
 	return c
@@ -108,6 +115,7 @@ func measureCosts(targets []*fixedTarget, turns, perTurn int) []costs {
 		totals[i] = t.readAllocations()
 		totals[i].add(-2, t.readAllocations())
 	}
+
 	// Separate loops give all targets the same interval, which excludes the slow readings.
 	for i, t := range targets {
 		totals[i].add(-1, t.readCounters())
@@ -116,6 +124,7 @@ func measureCosts(targets []*fixedTarget, turns, perTurn int) []costs {
 	for i, t := range targets {
 		totals[i].add(1, t.readCounters())
 	}
+
 	results := make([]costs, len(targets))
 	for i, t := range targets {
 		results[i] = costs{costP50: summarizeLatencies(latencies[i]).P50, costResident: mib(t.usage().Resident)}

@@ -18,6 +18,7 @@ func (r *runner) measureDiskLimits() {
 	dir, err := os.MkdirTemp(filepath.Dir(r.nodes()[0].Data()), "troupe-bench-disk-")
 	r.check(err, "create a directory")
 	defer os.RemoveAll(dir)
+
 	measure := func(open func(path string) (*os.File, error), ring int) (files int, rate float64) {
 		start := time.Now()
 		for ; time.Since(start) < r.Window; files++ {
@@ -29,6 +30,7 @@ func (r *runner) measureDiskLimits() {
 		}
 		return files, float64(files*fileMiB) / time.Since(start).Seconds()
 	}
+
 	open := func(path string) (*os.File, error) {
 		return os.OpenFile(path, os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o600)
 	}
@@ -36,6 +38,7 @@ func (r *runner) measureDiskLimits() {
 		r.check(os.RemoveAll(path), "delete a file")
 		return open(path)
 	}
+
 	var files int
 	files, r.Values["disk.append"] = measure(replace, retainedFiles)
 	_, r.Values["disk.overwrite"] = measure(open, min(files, retainedFiles))
@@ -43,6 +46,7 @@ func (r *runner) measureDiskLimits() {
 	f, err := open(filepath.Join(dir, "small"))
 	r.check(err, "create a file")
 	defer f.Close()
+
 	latencies := make([]time.Duration, 200)
 	for i := range latencies {
 		start := time.Now()

@@ -24,6 +24,8 @@ func newJSONRecord(due time.Time) *kgo.Record {
 			`{"sku":"SKU-%05d","quantity":%d,"price":%.2f,"currency":"EUR","warehouse":"eu-central-%d"},`,
 			rand.IntN(1e5), 1+rand.IntN(5), 100*rand.Float64(), rand.IntN(4))
 	}
+
+	// The closing brackets replace the comma after the last item.
 	return &kgo.Record{Key: encodeSendTime(due), Value: append(value[:len(value)-1], "]}"...)}
 }
 
@@ -40,6 +42,7 @@ func (t *target) startConsumers(name string, clients ...*kgo.Client) *load {
 		if err := fetches.Err(); err != nil {
 			l.fail(err)
 		}
+
 		fetches.EachRecord(func(r *kgo.Record) {
 			var sent time.Time
 			if len(r.Key) > 0 {
@@ -57,13 +60,16 @@ func (r *runner) measureJSON() {
 	producer := r.startOpenLoop("json-producer", topic, r.JSONRate, 5*time.Millisecond, newJSONRecord,
 		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordPartitioner(kgo.StickyPartitioner()))
 	defer producer.stop()
+
 	w := r.measureLoad(r.startConsumers("json",
 		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-1")),
 		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2"))), 24, 4)
 	r.check(context.Cause(producer.ctx), "produce")
+
 	if want := float64(2 * r.JSONRate); math.Abs(w.rate()-want) > tolerance*want {
 		r.warn("json delivered %.0f records/s instead of %.0f", w.rate(), want)
 	}
+
 	if r.cluster == nil {
 		return
 	}

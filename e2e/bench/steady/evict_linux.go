@@ -19,19 +19,23 @@ func evictMappedFiles(pid int, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	process, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return fmt.Errorf("open process %d: %w", pid, err)
 	}
 	defer unix.Close(process)
+
 	for mapping := range strings.Lines(string(mappings)) {
 		if !strings.Contains(mapping, dir) {
 			continue
 		}
+
 		var start, end uintptr
 		if _, err := fmt.Sscanf(mapping, "%x-%x", &start, &end); err != nil {
 			return fmt.Errorf("parse mapping %q: %w", mapping, err)
 		}
+
 		iovec := [2]uintptr{start, end - start}
 		_, _, errno := unix.Syscall6(unix.SYS_PROCESS_MADVISE,
 			uintptr(process), uintptr(unsafe.Pointer(&iovec)), 1, unix.MADV_PAGEOUT, 0, 0)
@@ -48,6 +52,7 @@ func evictCachedFiles(dir string) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
+
 		f, err := os.Open(path)
 		if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
 			return nil

@@ -53,9 +53,11 @@ func (o *options) startFixed(ctx context.Context, h *Host, w fixedWorkload, sett
 	if err != nil {
 		h.Fatalf("create a TLS certificate: %v", err)
 	}
+
 	volumes, onVolumes := o.mountVolumes(h, w.nodes)
 	defaults := []cluster.Option{listener, onVolumes, cluster.Set("log.retention.check.interval.ms", "1000")}
 	c := startCluster(h, w.nodes, slices.Concat(defaults, settings)...)
+
 	t := &fixedTarget{target: o.newTarget(ctx, h, c), tls: clientTLS, volumes: volumes}
 	t.operate = w.prepare(t)
 	return t
@@ -87,10 +89,12 @@ func (tr traffic) prepareTail(t *fixedTarget) operation {
 	c := t.newFixedClient(tr)
 	c.rewind()
 	t.check(c.fetch(0), "create a fetch session")
+
 	return func() time.Duration {
 		fetched := make(chan error, 1)
 		go func() { fetched <- c.fetch(1) }()
 		t.pause(time.Millisecond) // lets the fetch arrive first
+
 		start := time.Now()
 		c.produce(1)
 		t.check(<-fetched, "fetch")
@@ -107,10 +111,12 @@ func (tr traffic) prepareBacklog(t *fixedTarget) operation {
 	for range backlogBatches {
 		c.produce(tr.partitions)
 	}
+
 	// The restart empties the write buffer and the record cache.
 	t.nodes()[0].Stop()
 	t.nodes()[0].Restart()
 	c.connect()
+
 	return func() time.Duration {
 		start := time.Now()
 		c.rewind()

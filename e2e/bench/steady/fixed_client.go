@@ -42,6 +42,7 @@ var jsonValues = sync.OnceValue(func() (values [][]byte) {
 func (t *fixedTarget) newFixedClient(tr traffic) *fixedClient {
 	replicas := []int32{1, 2, 3}[:len(t.nodes())]
 	t.cluster.CreateTopicAt(fixedTopic, slices.Repeat([][]int32{replicas}, int(tr.partitions))...)
+
 	if tr.retention {
 		altered, err := t.admin.AlterTopicConfigs(t.ctx, []kadm.AlterConfig{
 			{Name: "retention.bytes", Value: new(fmt.Sprint(8 * MiB))},
@@ -50,6 +51,7 @@ func (t *fixedTarget) newFixedClient(tr traffic) *fixedClient {
 		t.check(err, "set the retention")
 		t.check(altered[0].Err, "set the retention")
 	}
+
 	c := &fixedClient{traffic: tr, t: t}
 	c.connect()
 	c.buildBatch()
@@ -67,6 +69,7 @@ func (c *fixedClient) connect() {
 		return nil
 	}).TopicID
 	c.t.listOffsets(fixedTopic, c.t.admin.ListEndOffsets)
+
 	leader := c.t.nodes()[0]
 	options := []kgo.Opt{kgo.SeedBrokers(leader.Addr())}
 	if c.tls {
@@ -86,11 +89,13 @@ func (c *fixedClient) buildBatch() {
 		}
 	}
 	c.batch = batch.Build(records)
+
 	if c.zstd {
 		var err error
 		c.batch, err = c.batch.Recompress(int8(kgo.CodecZstd))
 		c.t.check(err, "compress a batch")
 	}
+
 	if c.idempotent {
 		id, epoch, err := c.t.cluster.Client().ProducerID(c.t.ctx)
 		c.t.check(err, "allocate a producer ID")
@@ -106,14 +111,19 @@ func (c *fixedClient) produce(n int32) {
 	for p := range n {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: c.batch})
 	}
+
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(requestTimeout.Milliseconds())
 	req.Topics = append(req.Topics, topic)
+
 	resp, err := req.RequestWith(c.t.ctx, c.broker)
 	c.t.check(err, "produce")
 	for _, p := range resp.Topics[0].Partitions {
 		c.t.check(kerr.ErrorForCode(p.ErrorCode), "produce")
 	}
+
+	// The batch is reused, so it needs the next sequence number. The broker would otherwise treat
+	// it as a retry and append nothing.
 	if c.idempotent {
 		c.batch.SetProducer(c.batch.ProducerID(), c.batch.ProducerEpoch(), c.batch.LastSequence()+1)
 		c.batch.SetCRC()
@@ -146,10 +156,12 @@ func (c *fixedClient) fetch(batches int) error {
 			req.MaxWaitMillis = int32(requestTimeout.Milliseconds())
 		}
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: fixedTopic, TopicID: c.topicID, Partitions: c.moved}}
+
 		resp, err := req.RequestWith(c.t.ctx, c.broker)
 		if err != nil {
 			return err
 		}
+
 		received, err := c.advance(resp)
 		if err != nil || received == batches {
 			return err
@@ -166,11 +178,13 @@ func (c *fixedClient) advance(resp *kmsg.FetchResponse) (batches int, _ error) {
 	c.sessionID = resp.SessionID
 	c.sessionEpoch++
 	c.moved = nil
+
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return 0, fmt.Errorf("partition %d: %w", p.Partition, err)
 			}
+
 			var last batch.Batch
 			for b, rest, ok := batch.Next(p.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 				last = b
@@ -181,5 +195,6 @@ func (c *fixedClient) advance(resp *kmsg.FetchResponse) (batches int, _ error) {
 			}
 		}
 	}
+
 	return batches, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -19,6 +19,7 @@ func (t *target) measureRebalances(topic string, size int32) (join, leave float6
 	t.check(err, "describe "+topic)
 	group := rebalance.NewGroup(topic+"-members", "consumer",
 		rebalance.Topic{Name: topic, ID: topics[topic].ID, Partitions: size})
+
 	var coordinator kgo.Opt
 	t.eventually(requestTimeout, "find the group coordinator", func(ctx context.Context) error {
 		found := t.admin.FindGroupCoordinators(ctx, group.Name)[group.Name]
@@ -67,6 +68,7 @@ func (t *target) awaitAssignment(group *rebalance.Group, start time.Time, member
 		for _, l := range members {
 			t.check(context.Cause(l.ctx), "send a heartbeat")
 		}
+
 		unassigned, err := group.CountUnassigned(time.Time{})
 		t.check(err, "rebalance")
 		if unassigned == 0 {

@@ -68,11 +68,13 @@ func nodeGrowthCommand() *cobra.Command {
 			if len(sizes) == 0 || sizes[0] <= 0 || !slices.IsSorted(sizes) || entryBytes < 1 || entryBytes > 100_000 {
 				return errors.New("--gb must be positive and ascending, and --entry-bytes between 1 and 100000")
 			}
+
 			s := &scaling{environment: o.describe(), Title: "Growth", Columns: []string{
 				"Stored values, GB", "Entries, millions", "Disk usage, GB", "Startup, s", "Anonymous memory, MiB",
 				"Resident memory, MiB", "Read p50, ms", "Read p99, ms", "Scrub, s",
 			}}
 			defer func() { fmt.Print(s.markdown()) }()
+
 			return o.withTarget(ctx, 1, nil, func(t *target) {
 				t.check(dropPageCache(), "check privileges")
 				topic, entries := t.createTopic("growth", growthPartitions), int64(0)
@@ -83,11 +85,13 @@ func nodeGrowthCommand() *cobra.Command {
 					t.preload(want-entries-produced, entryBytes)
 					t.appendEntries(topic, produced, entryBytes)
 					entries = want
+
 					s.Rows = append(s.Rows, append([]float64{gb}, t.measureStored(topic, entries)...))
 					t.check(o.save("growth", s), "save results")
 				}
 			})
 		})
+
 	c.Flags().Float64SliceVar(&sizes, "gb", []float64{1, 5, 10, 20, 40}, "stored sizes to measure, in GB")
 	c.Flags().IntVar(&entryBytes, "entry-bytes", 800, "value bytes per log entry")
 	return c
@@ -99,6 +103,7 @@ func (t *target) appendEntries(topic string, n int64, bytes int) {
 	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ManualFlushing())
 	defer cl.Close()
+
 	for range n {
 		t.produceAll(cl, growthPartitions, func(i int) *kgo.Record {
 			r := newRecord(bytes)
@@ -114,11 +119,13 @@ func (t *target) produceAll(cl *kgo.Client, n int, next func(i int) *kgo.Record)
 	defer cancel()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
 			fail(err)
 		}
 	}
+
 	for i := 0; i < n && ctx.Err() == nil; i++ {
 		cl.Produce(ctx, next(i), done)
 	}
@@ -138,6 +145,7 @@ func (t *target) restartCold(scrubInterval string) float64 {
 	n := t.nodes()[0]
 	n.Kill()
 	t.check(dropPageCache(), "restart node")
+
 	n.Args("--disk.scrub.interval="+scrubInterval, "--disk.scrub.bytes.per.second=0")
 	start := time.Now()
 	n.Start()
@@ -164,6 +172,7 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 		_, err := n.Fetch(ctx, topic, growthPartitions-1, entries)
 		return err
 	})
+
 	usage, latencies := t.usage(), make([]time.Duration, 200)
 	for i := range latencies {
 		start := time.Now()
@@ -184,6 +193,7 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 		return err
 	})
 	scrub := time.Since(start).Seconds()
+
 	t.restartCold("0s")
 	return []float64{
 		float64(entries*growthPartitions) / 1e6, float64(t.diskBytes()) / 1e9, startup,
@@ -199,6 +209,7 @@ func compactionCommand() *cobra.Command {
 			"Keys, millions", "Elapsed time, s", "CPU time, s", "Peak anonymous memory, MiB", "Log bytes read per key",
 		}}
 		defer func() { fmt.Print(s.markdown()) }()
+
 		for _, millions := range sizes {
 			Logf("compacting %g million keys", millions)
 			err := o.withTarget(ctx, 1, []cluster.Option{cluster.Set("log.cleaner.backoff.ms", "100")},
@@ -212,6 +223,7 @@ func compactionCommand() *cobra.Command {
 		}
 		return nil
 	})
+
 	c.Flags().Float64SliceVar(&sizes, "million-keys", []float64{1, 10, 30}, "key counts to measure, in millions")
 	return c
 }
@@ -224,17 +236,20 @@ func (t *target) measureCompaction(keys int) []float64 {
 	topic := t.createTopic("keys", 1, "max.compaction.lag.ms=1")
 	cl := t.newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(20*time.Millisecond))
 	defer cl.Close()
+
 	t.produceAll(cl, 2*keys, func(i int) *kgo.Record {
 		r := newRecord(16)
 		r.Key = strconv.AppendInt(nil, int64(i%keys)+1e11, 10)
 		return r
 	})
+
 	before, start := t.usage(), time.Now()
 	altered, err := t.admin.AlterTopicConfigs(t.ctx, []kadm.AlterConfig{
 		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("1")},
 	}, topic)
 	t.check(err, "enable compaction")
 	t.check(altered[0].Err, "enable compaction")
+
 	var peak, bytesRead float64
 	t.awaitNode("compact", func(context.Context) error {
 		peak, bytesRead = max(peak, mib(t.usage().Anonymous)), 0
@@ -249,6 +264,7 @@ func (t *target) measureCompaction(keys int) []float64 {
 		}
 		return errPending
 	})
+
 	return []float64{
 		float64(keys) / 1e6, time.Since(start).Seconds(), t.usage().CPU - before.CPU, peak, bytesRead / float64(keys),
 	}

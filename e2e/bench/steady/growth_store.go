@@ -30,6 +30,7 @@ func growthCommand() *cobra.Command {
 	g := &storeGrowth{}
 	c := g.newCommand("growth", "Measure a store's startup, erasure, memory and write amplification against its size",
 		g.run)
+
 	f := c.Flags()
 	f.Float64SliceVar(&g.sparseGB, "sparse-gb", []float64{68.72, 549.8, 4000},
 		"sizes in GB, with a real index and sparse old values")
@@ -39,6 +40,7 @@ func growthCommand() *cobra.Command {
 	f.Int64Var(&g.mibPerSecond, "mib-per-second", 50, "maximum rate of the appends")
 	c.MarkFlagsMutuallyExclusive("real-gb", "sparse-gb")
 	c.MarkFlagsMutuallyExclusive("real-gb", "append-gb")
+
 	c.AddCommand(nodeGrowthCommand())
 	return c
 }
@@ -48,6 +50,7 @@ func (g *storeGrowth) run(ctx context.Context) error {
 		g.logs < 2 || g.logs > 2000 {
 		return errors.New("the sizes and --mib-per-second must be positive, and --logs between 2 and 2000")
 	}
+
 	s := &scaling{environment: g.describe(), Title: "Store growth with sparse old values", Columns: []string{
 		"Stored, GB", "Index, MiB", "Startup, CPU s", "Startup reads, MiB", "Background scan, CPU s", "Erasure, CPU s",
 		"Heap, MiB", "Peak resident memory, MiB", "Bytes written per byte",
@@ -59,6 +62,7 @@ func (g *storeGrowth) run(ctx context.Context) error {
 		s.Columns = append(s.Columns, "Appends, MiB/s", "Unmerged under load, MiB", "Merged pack, KiB", "Disk usage, GB")
 	}
 	defer func() { fmt.Print(s.markdown()) }()
+
 	for _, gb := range sizes {
 		Logf("measuring %g GB", gb)
 		w := growth.Workload{
@@ -68,10 +72,12 @@ func (g *storeGrowth) run(ctx context.Context) error {
 		if isReal {
 			w.AppendBytes, w.History.Bytes = w.History.Bytes, 0
 		}
+
 		r, err := w.Run(ctx, g.dir)
 		if err != nil {
 			return err
 		}
+
 		row := []float64{
 			float64(r.StoredBytes) / 1e9, mib(r.IndexBytes), r.Startup.CPU.Seconds(), mib(r.Startup.Read),
 			r.IndexScan.CPU.Seconds(), r.Erasure.CPU.Seconds(), mib(r.HeapBytes), mib(r.PeakResidentBytes),
@@ -82,6 +88,7 @@ func (g *storeGrowth) run(ctx context.Context) error {
 				float64(r.Final.MergedBytes/max(r.Final.MergedPacks, 1)>>10), float64(r.DiskBytes)/1e9)
 			err = w.CheckMerging(r)
 		}
+
 		s.Rows = append(s.Rows, row)
 		if err := errors.Join(err, g.save(name, s)); err != nil {
 			return err

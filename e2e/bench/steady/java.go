@@ -35,10 +35,12 @@ func readJavaVersion(ctx context.Context) string {
 func (r *runner) measureJavaTools() {
 	topic, records := r.createTopic("java", partitions), max(1, int(200_000*r.Window.Seconds()))
 	before := r.usage()
+
 	produced := r.runJavaTool("ProducerPerformance", topic, records, producerSummary,
 		"--record-size", fmt.Sprint(recordBytes), "--throughput", "-1",
 		"--command-property", "acks=all", "batch.size=131072")
 	r.Values["java.produced"], r.Values["java.p50"], r.Values["java.p99"] = produced[0], produced[1], produced[2]
+
 	r.Values["java.consumed"] = r.runJavaTool("ConsumerPerformance", topic, records, consumerSummary,
 		"--group", topic, "--timeout", "60000")[0]
 	r.recordUsage("java", window{Usage: r.usage().Since(before)})
@@ -49,6 +51,7 @@ func (r *runner) measureJavaTools() {
 func (t *target) runJavaTool(class, topic string, records int, summary *regexp.Regexp, args ...string) []float64 {
 	jars, err := cluster.KafkaJars(t.ctx, kafkaVersion)
 	t.check(err, "download Kafka")
+
 	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "java", append([]string{
@@ -57,10 +60,12 @@ func (t *target) runJavaTool(class, topic string, records int, summary *regexp.R
 	}, args...)...).CombinedOutput()
 	t.Logf("%s", out)
 	t.check(err, "run "+class)
+
 	m := summary.FindStringSubmatch(string(out))
 	if m == nil || m[1] != fmt.Sprint(records) {
 		t.Fatalf("%s did not report %d records; see its output above", class, records)
 	}
+
 	numbers := make([]float64, len(m)-2)
 	for i := range numbers {
 		numbers[i], err = strconv.ParseFloat(m[i+2], 64)

@@ -19,6 +19,7 @@ func summarizeLatencies(all []time.Duration) *Latency {
 	if len(all) == 0 {
 		return &Latency{}
 	}
+
 	slices.Sort(all)
 	at := func(q float64) float64 {
 		return float64(all[min(int(q*float64(len(all))), len(all)-1)]) / float64(time.Millisecond)

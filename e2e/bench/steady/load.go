@@ -52,6 +52,7 @@ func (l *load) record(start time.Time, err error) {
 		l.fail(err)
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.operations++
@@ -73,6 +74,7 @@ func (l *load) drain() (operations int, latencies []time.Duration) {
 func (t *target) startLoad(name string, step func(*load, *kgo.Client), clients ...*kgo.Client) *load {
 	l := &load{name: name}
 	l.ctx, l.fail = context.WithCancelCause(t.ctx)
+
 	var running sync.WaitGroup
 	for _, cl := range clients {
 		running.Go(func() {
@@ -81,6 +83,7 @@ func (t *target) startLoad(name string, step func(*load, *kgo.Client), clients .
 			}
 		})
 	}
+
 	l.stop = sync.OnceFunc(func() {
 		l.fail(nil)
 		for _, cl := range clients {
@@ -144,6 +147,7 @@ func (t *target) startSaturating(name, topic string, producers int) *load {
 	for i := range clients {
 		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic))
 	}
+
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
 		done := func(_ *kgo.Record, err error) { l.record(time.Time{}, err) }
 		for range 256 {
@@ -159,15 +163,18 @@ func (t *target) startTransactions(producers int) *load {
 	for i := range clients {
 		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(fmt.Sprint(topic, "-", i)))
 	}
+
 	return t.startLoad(name, func(l *load, cl *kgo.Client) {
 		records := make([]*kgo.Record, 10)
 		for i := range records {
 			records[i] = newRecord(recordBytes)
 		}
+
 		err := cl.BeginTransaction()
 		if err == nil {
 			err = cl.ProduceSync(l.ctx, records...).FirstErr()
 		}
+
 		start := time.Now()
 		if err == nil {
 			err = cl.EndTransaction(l.ctx, kgo.TryCommit)

@@ -52,6 +52,8 @@ func readCPUTicks() (t cpuTicks) {
 	const steal = 7 // later columns are included in earlier columns; see proc_stat(5)
 	fields := strings.Fields(readProcField("/proc/stat", "cpu "))
 	for _, field := range fields[:min(steal+1, len(fields))] {
+		// The last column that this loop reads is the steal time, which therefore remains in
+		// t.stolen.
 		t.stolen, _ = strconv.ParseInt(field, 10, 64)
 		t.all += t.stolen
 	}
@@ -92,6 +94,7 @@ func readVersions(binary string) (v Versions, err error) {
 	if err != nil {
 		return v, fmt.Errorf("read the troupe binary: %w", err)
 	}
+
 	v.Go, v.Troupe = b.GoVersion, b.Main.Version
 	for _, s := range b.Settings {
 		switch {
@@ -101,6 +104,7 @@ func readVersions(binary string) (v Versions, err error) {
 			v.Troupe += " (modified)"
 		}
 	}
+
 	if me, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range me.Deps {
 			if d.Path == "github.com/twmb/franz-go" {

@@ -33,15 +33,18 @@ func memoryCommand() *cobra.Command {
 			if o.Window <= 0 || duration <= 0 || o.Producers < 1 || m.BudgetMiB < 1 {
 				return errors.New("--window, --duration, --producers and --memory-mib must be positive")
 			}
+
 			m.environment = o.describe()
 			settings := append(parseSettings(m.Settings), cluster.Set("memory", fmt.Sprint(m.BudgetMiB, "MiB")))
 			err := o.withTarget(ctx, 3, settings, func(t *target) { m.measure(t, duration) })
 			if len(m.Windows) == 0 {
 				return err
 			}
+
 			fmt.Print(m.markdown())
 			return errors.Join(err, m.verify(), o.save("memory", m))
 		})
+
 	o.addWindowFlag(c)
 	f := c.Flags()
 	f.DurationVar(&duration, "duration", 10*time.Minute, "duration of the load")
@@ -55,18 +58,22 @@ func (m *memoryRun) measure(t *target, duration time.Duration) {
 	topic := t.createTopic("memory", busyPartitions,
 		fmt.Sprint("retention.bytes=", t.RetentionMiB*MiB), fmt.Sprint("segment.bytes=", MiB))
 	l := t.startSaturating("memory", topic, t.Producers)
+
 	for start := time.Now(); time.Since(start) < duration; {
 		w := t.sample(series{}, 1, l)
 		m.Windows = append(m.Windows, w)
+
 		for _, n := range t.nodes() {
 			peak, err := readPeakResident(n.Pid())
 			t.check(err, "read peak memory")
 			m.PeakMiB = max(m.PeakMiB, mib(peak))
 			m.PeakAnonymousMiB = max(m.PeakAnonymousMiB, mib(t.nodeUsage(n).Anonymous))
 		}
+
 		t.Logf("%.0f s: %.1f MiB/s, peak resident %.0f MiB, peak anonymous %.0f MiB",
 			time.Since(start).Seconds(), w.mibPerSecond(), m.PeakMiB, m.PeakAnonymousMiB)
 	}
+
 	l.stop()
 	m.Retention = t.isRetentionActive(topic)
 	t.killNodes()

@@ -68,6 +68,7 @@ func mirrorCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		kafka := cluster.WithFlavor(cluster.Kafka{Jars: jars, Stock: true})
 		return o.withTarget(ctx, 1, []cluster.Option{kafka}, func(from *target) {
 			from.check(o.withTarget(ctx, 3, []cluster.Option{cluster.Set("memory", "512MiB")}, func(to *target) {
@@ -78,6 +79,7 @@ func mirrorCommand() *cobra.Command {
 			}), "measure mirroring")
 		})
 	})
+
 	c.Flags().IntVar(&r.backlogMiB, "backlog-mib", 256, "data to copy in each round, in MiB")
 	c.Flags().DurationVar(&r.maxWarmUp, "max-warm-up", 5*time.Minute, "maximum time to wait for JIT compilation")
 	c.Flags().StringArrayVar(&r.makerSettings, "mm2", nil, "additional MirrorMaker 2 property, as name=value")
@@ -88,9 +90,11 @@ func (r *mirrorRun) run() string {
 	r.startMirror("mirrored", partitions)
 	r.startMirrorMaker()
 	r.awaitCopy("old." + r.topic)
+
 	// Suspending MirrorMaker lets a backlog build up without discarding its compiled code.
 	r.signalMaker(syscall.SIGSTOP)
 	warmUp := r.warmUp()
+
 	rows := [][]string{{"Round", "Copier", "MiB/s", "Troupe CPU s", "Kafka CPU s", "MirrorMaker CPU s", "JIT CPU s"}}
 	var ratios []float64
 	for round := 1; round <= mirrorRounds; round++ {
@@ -98,9 +102,11 @@ func (r *mirrorRun) run() string {
 		ratios = append(ratios, mirror.rate/maker.rate)
 		rows = append(rows, maker.row(round, "MirrorMaker 2"), mirror.row(round, "Mirror"))
 	}
+
 	ratio, lag := median(ratios), r.measureLag()
 	r.to.Logf("lag: p50 %.0f ms, p99 %.0f ms", lag.P50, lag.P99)
 	promotion, resident := r.measurePromotion(), r.peakResidentMiB()
+
 	return warmUp + formatTable(rows) + formatTable([][]string{
 		{"Target", "Result", "Verdict"},
 		{"Backfill at least 2× MirrorMaker 2", formatNumber(ratio) + "×", formatVerdict(ratio >= 2)},
@@ -126,6 +132,7 @@ func (r *mirrorRun) warmUp() string {
 		if time.Since(started) >= r.maxWarmUp {
 			return fmt.Sprintf("**The warm-up reached its time limit after %d rounds.**\n\n", rounds)
 		}
+
 		maker, _ := r.runRound(rounds)
 		warm++
 		if maker.jitPercent() > maxJITPercent {
@@ -139,6 +146,7 @@ func (r *mirrorRun) warmUp() string {
 func (r *mirrorRun) runRound(round int) (maker, mirror backfill) {
 	r.mirror("pause")
 	r.produce(r.backlogMiB << 20 / recordBytes)
+
 	for i := range 2 {
 		if (round+i)%2 == 0 {
 			mirror = r.measureBackfill(r.topic, func() { r.mirror("resume") })
@@ -147,8 +155,10 @@ func (r *mirrorRun) runRound(round int) (maker, mirror backfill) {
 			r.signalMaker(syscall.SIGSTOP)
 		}
 	}
+
 	r.to.Logf("round %d: MirrorMaker 2 %.0f MiB/s (JIT %.0f%%), mirror %.0f MiB/s, peak memory %d MiB, disk %d MiB",
 		round, maker.rate, maker.jitPercent(), mirror.rate, r.peakResidentMiB(), r.to.diskBytes()>>20)
+
 	r.from.deleteRecords(r.topic)
 	r.to.deleteRecords("old." + r.topic)
 	r.to.eventually(requestTimeout, "mirror the deletion", func(context.Context) error {
@@ -183,6 +193,7 @@ func (r *mirrorRun) signalMaker(s syscall.Signal) {
 func (r *mirrorRun) startMirrorMaker() {
 	jars, err := cluster.MirrorMakerJars(r.to.ctx)
 	r.to.check(err, "download MirrorMaker")
+
 	file := filepath.Join(r.to.out, "mm2.properties")
 	r.to.check(os.WriteFile(file, []byte(strings.Join(slices.Concat([]string{
 		"clusters=old,new", "old->new.enabled=true", "topics=" + r.topic, "replication.factor=3",
@@ -191,6 +202,7 @@ func (r *mirrorRun) startMirrorMaker() {
 		"plugin.discovery=service_load", // Scanning the class path delays the start.
 		"new.session.timeout.ms=300000", // The worker must remain in its group while it is suspended.
 	}, makerTuning, r.makerSettings), "\n")), 0o644), "configure MirrorMaker")
+
 	// The JVM options are those of connect-mirror-maker.sh.
 	cmd := exec.Command("java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", jars+"/*",
 		"org.apache.kafka.connect.mirror.MirrorMaker", file, "--clusters", "new")
@@ -203,6 +215,7 @@ func (r *mirrorRun) startMirrorMaker() {
 func (r *mirrorRun) produce(records int) {
 	cl := r.from.newClient(kgo.DefaultProduceTopic(r.topic), kgo.ProducerLinger(20*time.Millisecond))
 	defer cl.Close()
+
 	result := kgo.AbortingFirstErrPromise(cl)
 	for range records {
 		cl.Produce(r.to.ctx, newRecord(recordBytes), result.Promise())
@@ -245,6 +258,7 @@ func (r *mirrorRun) makerUsage() Usage {
 func (r *mirrorRun) measureBackfill(topic string, resume func()) backfill {
 	syncDisks()
 	to, from, maker, started := r.to.usage(), r.from.usage(), r.makerUsage(), time.Now()
+
 	resume()
 	r.awaitCopy(topic)
 	rate := float64(r.backlogMiB) / time.Since(started).Seconds()
@@ -259,6 +273,7 @@ func (r *mirrorRun) measurePromotion() float64 {
 		return r.from.admin.CommitAllOffsets(ctx, r.topic, r.from.endOffsets(r.topic))
 	})
 	r.to.cluster.WaitInSync(r.topic)
+
 	syncDisks()
 	started := time.Now()
 	r.mirror("promote", "--yes")
@@ -272,11 +287,13 @@ func (r *mirrorRun) measureLag() *Latency {
 		cl.PollFetches(l.ctx).EachRecord(func(record *kgo.Record) { l.record(record.Timestamp, nil) })
 	}, r.to.newClient(kgo.ConsumePartitions(r.to.endOffsets(r.topic).KOffsets())))
 	defer consumer.stop()
+
 	producer := r.from.startOpenLoop("source", r.topic, mirrorLagRate, 5*time.Millisecond, newDefaultRecord)
 	r.to.pause(mirrorLagDuration)
 	r.to.check(context.Cause(producer.ctx), "produce")
 	producer.stop()
 	produced, _ := producer.drain()
+
 	var all []time.Duration
 	r.to.eventually(requestTimeout, "consume the copies", func(context.Context) error {
 		_, more := consumer.drain()

@@ -38,10 +38,12 @@ var colors = map[string]string{
 // renderCharts returns an SVG image of the non-empty charts, in two columns.
 func renderCharts(charts []chart) string {
 	charts = slices.DeleteFunc(charts, func(c chart) bool { return c.maxPoint().y == 0 })
+
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" `+
 		`font-size="12"><rect width="100%%" height="100%%" fill="white"/>`,
 		2*chartWidth, (len(charts)+1)/2*chartHeight)
+
 	for i, c := range charts {
 		fmt.Fprintf(&b, "\n"+`<g transform="translate(%d,%d)">`, i%2*chartWidth+65, i/2*chartHeight+50)
 		c.render(&b)
@@ -74,23 +76,27 @@ func (c chart) render(b *strings.Builder) {
 		toFraction = func(y float64) float64 { return max(0, 1+(math.Log10(y)-topDecade)/logDecades) }
 		toValue = func(fraction float64) float64 { return math.Pow(10, topDecade+(fraction-1)*logDecades) }
 	}
+
 	label := func(x, y float64, attributes, text string) {
 		fmt.Fprintf(b, `<text x="%.0f" y="%.0f" %s>%s</text>`, x, y, attributes, text)
 	}
 	label(0, -28, `font-weight="bold"`, c.title)
 	label(plotWidth/2, plotHeight+34, `text-anchor="middle"`, c.xLabel)
+
 	for i := range divisions + 1 {
 		f := float64(i) / divisions
 		fmt.Fprintf(b, `<path d="M0 %.0fh%d" stroke="#ddd"/>`, plotHeight*(1-f), plotWidth)
 		label(-6, plotHeight*(1-f)+4, `text-anchor="end"`, formatNumber(toValue(f)))
 		label(plotWidth*f, plotHeight+17, `text-anchor="middle"`, formatNumber(limit.x*f))
 	}
+
 	var legend []string
 	for _, l := range c.lines {
 		if !slices.Contains(legend, l.system) {
 			label(float64(104*len(legend)), -10, fmt.Sprintf("fill=%q", colors[l.system]), systemTitles[l.system])
 			legend = append(legend, l.system)
 		}
+
 		fmt.Fprintf(b, `<polyline fill="none" stroke=%q stroke-width="1.5" points="`, colors[l.system])
 		for _, p := range l.points {
 			fmt.Fprintf(b, "%.1f,%.1f ", plotWidth*p.x/limit.x, plotHeight*(1-toFraction(p.y)))

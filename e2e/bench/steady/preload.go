@@ -35,9 +35,11 @@ type offlineLog struct {
 func (t *target) preload(n int64, valueBytes int) {
 	node := t.nodes()[0]
 	node.Stop()
+
 	// After a fatal error, Write fails too.
 	store, err := wal.Open(badger.Options{Dir: filepath.Join(node.Data(), "store"), Fatal: func(error) {}})
 	t.check(err, "open store")
+
 	logs, step := t.loadLogs(store), int64(min(preloadBytes/valueBytes, preloadEntries))
 	for ; n > 0; n -= step {
 		t.check(t.ctx.Err(), "preload")
@@ -45,9 +47,13 @@ func (t *target) preload(n int64, valueBytes int) {
 		var cost storage.Cost
 		for _, l := range logs {
 			a := t.extendLog(l, min(n, step), valueBytes)
+
+			// The last append carries a checkpoint, so that the restart need not replay the
+			// preloaded entries.
 			if n <= step {
 				a.Checkpoint = &storage.Checkpoint{Position: l.state.Last, Conf: l.conf, Machine: l.machine.Snapshot()}
 			}
+
 			cost = cost.Plus(a.Cost())
 			if !cost.Fits() {
 				t.check(store.Write(group), "write entries")
@@ -57,6 +63,7 @@ func (t *target) preload(n int64, valueBytes int) {
 		}
 		t.check(store.Write(group), "write entries")
 	}
+
 	t.check(store.Close(), "close store")
 	node.Start()
 	t.awaitNode("restart node", node.Ready)
@@ -70,10 +77,12 @@ func (t *target) loadLogs(store storage.Store) (logs []*offlineLog) {
 		if s.RaftGroup == metadata.MetaRaftGroup {
 			continue
 		}
+
 		checkpoint, err := store.Checkpoint(s.Replica)
 		t.check(err, "read checkpoint")
 		l := &offlineLog{state: s, conf: checkpoint.Conf, machine: partition.New(partition.Limits{})}
 		t.check(l.machine.Restore(checkpoint.Machine), "restore checkpoint")
+
 		for next := checkpoint.Index + 1; next <= s.Last.Index; {
 			entries, err := store.Entries(s.Replica, next, s.Last.Index+1, math.MaxInt32)
 			t.check(err, "read entries")
@@ -82,6 +91,7 @@ func (t *target) loadLogs(store storage.Store) (logs []*offlineLog) {
 				next++
 			}
 		}
+
 		l.machine.BecomeLeader(s.Last.Term)
 		logs = append(logs, l)
 	}
@@ -96,12 +106,14 @@ func (t *target) extendLog(l *offlineLog, n int64, valueBytes int) storage.Appen
 		if _, err := l.machine.Stage(records, partition.StageOptions{AppendTime: -1}); err != nil {
 			t.Fatalf("stage record: %v", err)
 		}
+
 		l.state.Last.Index++
 		entries[i] = &raftpb.Entry{
 			Index: new(l.state.Last.Index), Term: new(l.state.Last.Term), Data: l.machine.TakeStagedEntries()[0],
 		}
 		t.check(l.apply(entries[i]), "apply entry")
 	}
+
 	l.state.Commit = l.state.Last.Index
 	return storage.Append{State: l.state, Entries: entries, Cold: true}
 }

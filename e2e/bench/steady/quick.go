@@ -40,6 +40,7 @@ func Command() *cobra.Command {
 	o, q := &options{}, &quickRun{Series: series{}}
 	c := o.newCommand("bench", "Measure produce and fetch throughput and latency on three nodes",
 		func(ctx context.Context) error { return q.run(ctx, o) })
+
 	o.addWindowFlag(c)
 	f := c.Flags()
 	f.IntVar(&q.windows, "windows", 3, "measured windows per workload, after one warm-up window")
@@ -48,6 +49,7 @@ func Command() *cobra.Command {
 	f.StringSliceVar(&q.only, "only", quickWorkloads, "workloads to run")
 	f.StringArrayVar(&q.Settings, "set", nil, "setting to apply to every node, as name=value (repeatable)")
 	f.BoolVar(&q.profile, "profile", false, "write a CPU profile of node 1 for each workload to --out")
+
 	c.AddCommand(compareCommand(), buildsCommand(), memoryCommand(),
 		scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand())
 	return c
@@ -60,6 +62,7 @@ func (q *quickRun) run(ctx context.Context, o *options) error {
 	if err := checkNames("--only", q.only, quickWorkloads...); err != nil {
 		return err
 	}
+
 	q.environment = o.describe()
 	return o.withTarget(ctx, 3, parseSettings(q.Settings), func(t *target) {
 		q.measureDisk(t)
@@ -67,6 +70,7 @@ func (q *quickRun) run(ctx context.Context, o *options) error {
 			q.runWorkload(t, name)
 			t.deleteTopics()
 		}
+
 		fmt.Print(q.markdown())
 		t.check(o.save("bench", q), "save results")
 	})
@@ -77,6 +81,7 @@ func (q *quickRun) runWorkload(t *target, name string) {
 		q.measureLoad(t, t.startSequential())
 		return
 	}
+
 	topic := t.createTopic(name, q.Partitions)
 	switch name {
 	case "rate":
@@ -110,11 +115,13 @@ func (q *quickRun) measureLoad(t *target, l *load) {
 	t.Logf("measuring %s", l.name)
 	t.awaitStart(l)
 	t.sample(q.Series, 1, l)
+
 	if q.profile {
 		saved := make(chan error, 1)
 		go func() { saved <- t.saveProfile(l.name, time.Duration(q.windows)*t.Window) }()
 		defer func() { t.check(<-saved, "save the CPU profile") }()
 	}
+
 	w := t.sample(q.Series, q.windows, l)
 	produced := w.sizeMiB()
 	var p50, p99, cpu string
@@ -141,6 +148,7 @@ func (t *target) saveProfile(name string, d time.Duration) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET %s: %s", url, resp.Status)
 	}
+
 	profile, err := io.ReadAll(resp.Body)
 	return errors.Join(err, os.WriteFile(filepath.Join(t.out, name+".pprof"), profile, 0o644))
 }
@@ -151,6 +159,7 @@ func (q *quickRun) measureDisk(t *target) {
 	t.check(err, "create a file")
 	defer os.Remove(f.Name())
 	defer f.Close()
+
 	for _, size := range []int{16 << 10, 1 << 20} {
 		var latencies []time.Duration
 		block, begin := newRecord(size).Value, time.Now()
@@ -160,6 +169,7 @@ func (q *quickRun) measureDisk(t *target) {
 			t.check(errors.Join(err, f.Sync()), "write "+f.Name())
 			latencies = append(latencies, time.Since(start))
 		}
+
 		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), summarizeLatencies(latencies)
 		q.notes += fmt.Sprintf("- Disk baseline, append and fsync of %d KiB: %.0f MiB/s, p50 %.2f ms, p99 %.2f ms.\n",
 			size>>10, rate, l.P50, l.P99)

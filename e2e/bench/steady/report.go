@@ -21,6 +21,7 @@ type report interface {
 func (o *options) save(name string, r report) error {
 	name = o.reportName(name)
 	path := filepath.Join(o.out, name)
+
 	page, err := strings.TrimSpace(r.markdown())+"\n", saveJSON(path+".json", r)
 	if charts := r.charts(); len(charts) > 0 {
 		page += fmt.Sprintf("\n![Plots](%s.svg)\n", name)
@@ -52,6 +53,7 @@ func (e environment) heading(title string) string {
 	if e.Options.Volume != nil {
 		title += " on modeled network volumes"
 	}
+
 	text := fmt.Sprintf("# %s\n\n%s on %s, %d cores, %s, Linux %s, %s.\n",
 		title, subject, m.CPU, m.Cores, m.Memory, m.Kernel, m.FileSystem)
 	if e.Versions.Java != "" {

@@ -38,8 +38,10 @@ func scaleCommand() *cobra.Command {
 			if slices.Min(sizes) < 1 {
 				return errors.New("--sizes must be positive")
 			}
+
 			s := &scaling{environment: o.describe(), Title: "Partition count", Columns: scaleColumns}
 			defer func() { fmt.Print(s.markdown()) }()
+
 			// Frequent retention checks would distort the idle CPU usage.
 			settings := []cluster.Option{cluster.Set("log.retention.check.interval.ms", "300000")}
 			for _, n := range sizes {
@@ -53,6 +55,7 @@ func scaleCommand() *cobra.Command {
 			}
 			return nil
 		})
+
 	c.Flags().Int32SliceVar(&sizes, "sizes", []int32{1000, 3000, 10000}, "partition counts to measure")
 	return c
 }
@@ -63,6 +66,7 @@ func (t *target) measureScale(n int32) []float64 {
 	start := time.Now()
 	t.cluster.CreateTopic(topic, n, 3)
 	created := time.Since(start).Seconds()
+
 	resident, anonymous, cpu := t.measureIdle()
 	t.Logf("%d partitions: created in %.1f s; idle node: %.0f MiB, %.1f%% of a core", n, created, resident, cpu)
 
@@ -79,8 +83,12 @@ func (t *target) measureScale(n int32) []float64 {
 	kill := func() {
 		killed := time.Now()
 		victim.Kill()
-		go func() { t.awaitSuccessors(topic, victim); elected <- time.Since(killed) }()
+		go func() {
+			t.awaitSuccessors(topic, victim)
+			elected <- time.Since(killed)
+		}()
 	}
+
 	for p, latencies := range t.produceRoundRobin(topic, n, 4000, killAfter+afterKill, kill) {
 		if worst := slices.Max(latencies); leaders[p] == victim.ID {
 			gaps = append(gaps, worst)
@@ -88,12 +96,14 @@ func (t *target) measureScale(n int32) []float64 {
 			stalled++
 		}
 	}
+
 	failover, electionTime, termChanges := summarizeLatencies(gaps), <-elected, 0.0
 	for p, epoch := range t.cluster.LeaderEpochs(topic) {
 		if leaders[p] != victim.ID && epoch != epochs[p] {
 			termChanges++
 		}
 	}
+
 	start = time.Now()
 	victim.Restart()
 	return []float64{
@@ -108,6 +118,7 @@ func (t *target) measureScale(n int32) []float64 {
 func (t *target) awaitSuccessors(topic string, victim *cluster.Node) {
 	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
 	defer cancel()
+
 	leaderless := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 || p.Leader == victim.ID }
 	for {
 		got, err := t.nodes()[len(t.nodes())-1].Topic(ctx, topic)
@@ -130,6 +141,7 @@ func (t *target) measureIdle() (residentMiB, anonymousMiB, cpuPercent float64) {
 	for _, n := range t.nodes() {
 		before = append(before, t.nodeUsage(n))
 	}
+
 	t.pause(idleDuration)
 	for i, n := range t.nodes() {
 		u := t.nodeUsage(n).Since(before[i])
@@ -148,6 +160,7 @@ func (t *target) produceRoundRobin(
 	cl := t.newClient(append(cluster.ClientOptions(t.seeds...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))...)
 	defer cl.Close()
+
 	next := func(i int) *kgo.Record {
 		r := newRecord(recordBytes)
 		r.Partition = int32(i) % n
@@ -159,10 +172,12 @@ func (t *target) produceRoundRobin(
 	defer fail(nil)
 	var mu sync.Mutex
 	latencies, begin, sent, injectOnce := map[int32][]time.Duration{}, time.Now(), 0, sync.OnceFunc(fault)
+
 	pace(ctx, rate, duration, func(due time.Time) {
 		if due.Sub(begin) > killAfter {
 			injectOnce()
 		}
+
 		cl.Produce(ctx, next(sent), func(r *kgo.Record, err error) {
 			if err != nil {
 				fail(err)
@@ -173,6 +188,7 @@ func (t *target) produceRoundRobin(
 		})
 		sent++
 	})
+
 	t.flush(ctx, cl)
 	return latencies
 }

@@ -48,17 +48,20 @@ func soakCommand() *cobra.Command {
 			if windows < 6 {
 				return errors.New("--duration must be at least six times --window")
 			}
+
 			s.environment = o.describe()
 			err := o.withTarget(ctx, 3, nil, func(t *target) { s.run(t, windows) })
 			if len(s.LiveMiB) < 6 {
 				return err
 			}
+
 			fmt.Print(s.markdown())
 			if slices.ContainsFunc(s.checks(), func(c soakCheck) bool { return !c.met }) {
 				err = errors.Join(err, errors.New("the soak test missed a limit"))
 			}
 			return errors.Join(err, o.save("soak", s))
 		})
+
 	o.addLoadFlags(c)
 	c.Flags().DurationVar(&duration, "duration", 30*time.Minute, "duration of the run; the first third is warm-up")
 	c.Flags().Float64Var(&s.OverheadMiB, "overhead-mib", storeOverheadMiB,
@@ -71,6 +74,7 @@ func (t *target) startSoakLoads() (bulkTopic, lowTopic string, loads []*load) {
 	// With the defaults, this topic retains about five minutes of data and the bulk topic a few seconds.
 	lowTopic = t.createTopic("low-rate", 1, fmt.Sprint("retention.bytes=", 4*t.RetentionMiB<<20))
 	compacted := t.createTopic("compacted", 1, "cleanup.policy=compact", fmt.Sprint("segment.bytes=", 8<<20))
+
 	bulkTopic, bulk := t.startBulk()
 	return bulkTopic, lowTopic, []*load{
 		bulk, t.startLowRate(lowTopic), t.startLaggingConsumer(bulkTopic),
@@ -90,10 +94,12 @@ func (s *soak) run(t *target, windows int) {
 			t.retainedRecords(lowTopic)*lowRateBytes+soakKeys*soakValueBytes))
 		t.Logf("window %d of %d: %.1f MiB/s, %.0f MiB live, %.0f MiB on disk, %.0f MiB anonymous memory",
 			i+1, windows, w.mibPerSecond(), s.LiveMiB[i], w.diskMiB(), w.anonymousMiB())
+
 		if i == windows/3 {
 			s.Retention = t.isRetentionActive(bulkTopic) && t.isRetentionActive(lowTopic)
 		}
 	}
+
 	s.compareWithNewCluster(t, loads[0])
 }
 
@@ -170,6 +176,7 @@ func (s *soak) markdown() string {
 	for _, c := range s.checks() {
 		table = append(table, []string{c.title, c.value, c.limit, formatVerdict(c.met)})
 	}
+
 	total := combine(s.Series["bulk"])
 	return s.heading("Soak test") + formatTable(table) + fmt.Sprintf(
 		"The run produced %.1f MiB/s for %.0f s. The three nodes wrote %.0f MiB to disk and read %.0f MiB.\n",

@@ -104,13 +104,16 @@ func (g goal) evaluate(values, baseline []float64) (ratio, verdict string) {
 	if len(values) == 0 {
 		return "", ""
 	}
+
 	value, unit := median(values), ""
 	if len(baseline) > 0 && median(baseline) > 0 && !g.absolute {
 		value, unit = value/median(baseline), "×"
 		ratio = formatNumber(value) + unit
 	}
+
 	switch {
 	case unit == "" && !g.absolute:
+		// A relative goal has no verdict without a baseline.
 	case g.min > 0:
 		verdict = fmt.Sprintf("≥ %g%s: %s", g.min, unit, formatVerdict(value >= g.min))
 	case g.max > 0:
@@ -154,6 +157,7 @@ func (c *comparison) markdown() string {
 	}
 	systems := slices.DeleteFunc(append(slices.Clone(localSystems), existing),
 		func(s string) bool { return counts[s] == 0 })
+
 	header := []string{"Median (range)"}
 	for _, s := range systems {
 		header = append(header, fmt.Sprintf("%s, n=%d", systemTitles[s], counts[s]))
@@ -166,12 +170,14 @@ func (c *comparison) markdown() string {
 	if hasFsyncRatio {
 		header = append(header, systemTitles[troupe]+" ÷ "+systemTitles[kafkaFsync])
 	}
+
 	table := [][]string{header}
 	for _, r := range rows {
 		var cells []string
 		for _, s := range systems {
 			cells = append(cells, formatRange(c.values(s, r.key)))
 		}
+
 		if strings.Join(cells, "") != "" {
 			for _, s := range modes {
 				ratio, verdict := c.evaluate(s, r)
@@ -184,6 +190,7 @@ func (c *comparison) markdown() string {
 			table = append(table, append([]string{r.title}, cells...))
 		}
 	}
+
 	text := c.heading("Steady-state comparison") + formatTable(table)
 	for _, r := range c.Runs {
 		if r.Failure != "" {

@@ -45,6 +45,7 @@ func (o *options) newCommand(name, summary string, run func(context.Context) err
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
+
 			if _, err := os.Stat(o.dir); err != nil {
 				return fmt.Errorf("--dir: %w", err)
 			}
@@ -52,9 +53,11 @@ func (o *options) newCommand(name, summary string, run func(context.Context) err
 			if err != nil {
 				return err
 			}
+
 			return run(ctx)
 		},
 	}
+
 	c.Flags().StringVar(&o.binary, "binary", "bin/troupe", "path of the troupe binary to measure")
 	c.Flags().StringVar(&o.dir, "dir", os.TempDir(), "parent directory for temporary data, on the disk to measure")
 	c.Flags().StringVar(&o.out, "out", ".task/bench", "directory for the JSON results, tables and plots")
@@ -128,6 +131,7 @@ func startCluster(h *Host, nodes int, settings ...cluster.Option) (c *cluster.Cl
 			}
 		}
 	})
+
 	defaults := []cluster.Option{
 		cluster.NoVerify(),
 		cluster.Set("log.retention.check.interval.ms", fmt.Sprint(retentionCheckInterval.Milliseconds())),
@@ -152,6 +156,7 @@ func (o *options) newTarget(ctx context.Context, h *Host, c *cluster.Cluster) *t
 	if c != nil {
 		t.seeds = c.Seeds()
 	}
+
 	t.admin = kadm.NewClient(t.newClient())
 	h.Cleanup(t.admin.Close)
 	return t
@@ -225,13 +230,16 @@ func (t *target) createTopic(name string, partitions int32, settings ...string) 
 		key, value, _ := strings.Cut(s, "=")
 		configs[key] = &value
 	}
+
 	replicas := 3
 	if t.cluster != nil {
 		replicas = min(replicas, len(t.nodes()))
 	}
+
 	_, err := t.admin.CreateTopic(t.ctx, partitions, int16(replicas), configs, topic)
 	t.check(err, "create topic "+topic)
 	t.topics = append(t.topics, topic)
+
 	if t.cluster != nil {
 		t.cluster.WaitInSync(topic)
 	}
@@ -244,6 +252,7 @@ func (t *target) createTopic(name string, partitions int32, settings ...string) 
 func (t *target) deleteTopics() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
+
 	for _, topic := range t.topics {
 		_, _ = t.admin.DeleteGroup(ctx, topic) // fails if it is missing or has members; it then expires
 		if _, err := t.admin.DeleteTopic(ctx, topic); err != nil {

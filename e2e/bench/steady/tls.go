@@ -23,12 +23,14 @@ func setUpTLS(h *Host) (cluster.Option, *tls.Config, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	f, err := os.CreateTemp("", "troupe-bench-*.pem")
 	if err != nil {
 		return nil, nil, err
 	}
 	h.Cleanup(func() { os.Remove(f.Name()) })
 	_, err = f.Write(append(key, certificate...))
+
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.Certificate)
 	return cluster.WithTLSListener(f.Name()), &tls.Config{RootCAs: roots}, errors.Join(err, f.Close())
@@ -50,9 +52,11 @@ func (r *runner) measureTLS() {
 	topic := r.createBulkTopic()
 	producer := r.startSaturating("tls", topic, r.Producers)
 	defer producer.stop()
+
 	consumer := r.startConsumers("tls-consumer", r.newClient(kgo.ConsumeTopics(topic)))
 	defer consumer.stop()
 	r.awaitStart(consumer)
+
 	const windows = 4
 	r.recordThroughput("tls", r.measureLoad(producer, 12, windows, consumer))
 	r.Values["tls.consumed"] = r.Series.last(windows, consumer).mibPerSecond()

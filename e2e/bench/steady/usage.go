@@ -31,12 +31,14 @@ func readUsage(pid int) (u Usage, err error) {
 		return u, err
 	}
 	u.CPU = used.Seconds()
+
 	if u.Read, err = procNumber(pid, "io", "read_bytes:"); err != nil {
 		return u, err
 	}
 	if u.Written, err = procNumber(pid, "io", "write_bytes:"); err != nil {
 		return u, err
 	}
+
 	for name, field := range map[string]*int64{"RssAnon:": &u.Anonymous, "VmRSS:": &u.Resident} {
 		kib, err := procNumber(pid, "status", name)
 		if err != nil {
@@ -74,6 +76,7 @@ func parseJITSeconds(stat string) float64 {
 	if m == nil {
 		return 0
 	}
+
 	user, _ := strconv.ParseFloat(m[1], 64) // the pattern matches only digits
 	system, _ := strconv.ParseFloat(m[2], 64)
 	return (user + system) / ticksPerSecond
@@ -85,6 +88,7 @@ func procNumber(pid int, file, name string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, name); ok {
 			return strconv.ParseInt(strings.Fields(rest)[0], 10, 64)

@@ -32,6 +32,7 @@ func (o *options) parseVolume(text string) (err error) {
 	if err != nil || m.Latency < 0 || m.IOPS < 1 || m.MiBPerSecond < 1 {
 		return errors.New("must be a latency and two positive limits, as in " + defaultVolume)
 	}
+
 	o.Volume = &m
 	return nil
 }
@@ -51,6 +52,7 @@ func (o *options) mountVolumes(h *Host, nodes int) (volumes []*volume.Volume, _ 
 				h.Errorf("remove a volume: %v", err)
 			}
 		})
+
 		volumes = append(volumes, v)
 		dirs = append(dirs, filepath.Join(v.Dir, "data"))
 	}

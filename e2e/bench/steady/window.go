@@ -63,6 +63,7 @@ func combine(windows []window) (total window) {
 		total.DiskBytes += w.DiskBytes / n
 		total.latencies = append(total.latencies, w.latencies...)
 	}
+
 	l := summarizeLatencies(total.latencies)
 	total.P50, total.P99 = l.P50, l.P99
 	return total
@@ -80,9 +81,11 @@ func (t *target) sample(s series, n int, loads ...*load) window {
 	for _, l := range loads {
 		l.drain()
 	}
+
 	for range n {
 		t.pause(t.Window)
 		disk, after, clientAfter, end := t.diskBytes(), t.usage(), t.clientCPU(), time.Now()
+
 		for _, l := range loads {
 			t.check(context.Cause(l.ctx), l.name+" workload")
 			w := window{Seconds: end.Sub(start).Seconds(), Usage: after.Since(before), DiskBytes: disk}
@@ -90,6 +93,7 @@ func (t *target) sample(s series, n int, loads ...*load) window {
 			w.Operations, w.latencies = l.drain()
 			s[l.name] = append(s[l.name], combine([]window{w}))
 		}
+
 		before, clientBefore, start = after, clientAfter, end
 	}
 	return s.last(n, loads[0])
@@ -105,6 +109,7 @@ func isSteady(windows []window) bool {
 	if n < 4 {
 		return false
 	}
+
 	a, b := combine(windows[n-4:n-2]), combine(windows[n-2:])
 	agree := func(x, y float64) bool { return math.Abs(x-y) <= tolerance*max(x, y) }
 	return b.Operations > 0 && agree(a.rate(), b.rate()) && agree(a.P50, b.P50) && agree(a.Usage.CPU, b.Usage.CPU)
@@ -138,6 +143,7 @@ func fitLine(points []point) (mean point, slope float64) {
 		mean.x += p.x / float64(len(points))
 		mean.y += p.y / float64(len(points))
 	}
+
 	var covariance, variance float64
 	for _, p := range points {
 		covariance += (p.x - mean.x) * (p.y - mean.y)

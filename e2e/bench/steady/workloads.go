@@ -90,6 +90,7 @@ func (r *runner) measureLoad(l *load, maxJITWindows, windows int, others ...*loa
 	r.awaitStart(l)
 	r.awaitJIT(l, maxJITWindows)
 	r.WarmUpWindows[l.name] = len(r.Series[l.name])
+
 	w := r.sample(r.Series, windows, append([]*load{l}, others...)...)
 	r.checkSteady(l)
 	r.recordLoad(l, w)
@@ -188,11 +189,13 @@ func (r *runner) measureSequential() { r.measureLoad(r.startSequential(), 12, 2)
 func (r *runner) measureGroups() {
 	const size = 100
 	name := r.createTopic("group", size)
+
 	r.measureLoad(r.startLoad("commit", func(l *load, cl *kgo.Client) {
 		start, offsets := time.Now(), kadm.Offsets{}
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
 	}, r.newClient()), 4, 2)
+
 	r.Values["group.join"], r.Values["group.leave"] = r.measureRebalances(name, size)
 }
 
@@ -222,6 +225,7 @@ func (r *runner) measureSaturation() {
 	lowTopic := r.createTopic("low-rate", 1)
 	topic, bulk := r.startBulk()
 	defer bulk.stop()
+
 	r.Values["bulk.initial"] = r.sample(r.Series, 2, bulk).mibPerSecond()
 	r.awaitRetention(topic, func() { r.sample(r.Series, 1, bulk) })
 	r.awaitJIT(bulk, 16)
@@ -234,6 +238,7 @@ func (r *runner) measureSaturation() {
 	mixed := r.sample(r.Series, mixedWindows, bulk, low)
 	bulk.stop()
 	low.stop()
+
 	r.checkSteady(bulk)
 	r.recordThroughput(bulk.name, mixed)
 	r.recordUsage(bulk.name, mixed)
@@ -242,14 +247,18 @@ func (r *runner) measureSaturation() {
 	if r.cluster == nil {
 		return
 	}
+
+	// The local nodes share one disk, unless each has a modeled volume.
 	replicasPerDisk := len(r.nodes())
 	if r.Volume != nil {
 		replicasPerDisk = 1
 	}
+
 	r.recordRatio(diskShareKey, 100*float64(replicasPerDisk)*mixed.mibPerSecond(), r.Values["disk.overwrite"])
 	r.recordRatio("uniform.reads", 100*mib(uniform.Usage.Read), mib(uniform.Usage.Written))
 	r.recordRatio("mixed.reads", 100*mib(mixed.Usage.Read), mib(mixed.Usage.Written))
 	r.Values["disk"] = mixed.diskMiB()
+
 	r.measureColdReads(low.name, lowTopic)
 }
 
@@ -270,6 +279,7 @@ func (r *runner) measureColdReads(name, topic string) {
 		r.warn("cold reads of %s skipped: %v", name, err)
 		return
 	}
+
 	if r.isLocalTroupe() {
 		r.killNodes()
 		for _, n := range r.nodes() {
@@ -277,8 +287,10 @@ func (r *runner) measureColdReads(name, topic string) {
 		}
 		r.cluster.WaitReady()
 	}
+
 	r.pause(2 * r.Window) // lets retention finish
 	r.cluster.WaitInSync(topic)
+
 	w := r.readRepeatedly(topic, readWindows*r.Window, func() {
 		syncDisks()            // dirty pages cannot be evicted
 		if r.isLocalTroupe() { // Kafka does not map records
@@ -288,6 +300,7 @@ func (r *runner) measureColdReads(name, topic string) {
 		}
 		r.check(dropPageCache(), "prepare a cold read")
 	})
+
 	amplification := mib(w.Usage.Read) / w.sizeMiB()
 	if amplification < 1-tolerance {
 		r.warn("cold reads of %s omitted: only %.0f%% of %.0f MiB/s came from disk",
@@ -308,6 +321,7 @@ func (t *target) readRepeatedly(topic string, d time.Duration, prepare func()) w
 		if size == 0 {
 			t.Fatalf("read %s: the topic is empty", topic)
 		}
+
 		total += seconds
 		reads = append(reads, window{
 			Seconds: seconds, Operations: int(size * MiB / recordBytes), Usage: t.usage().Since(before),
@@ -321,8 +335,10 @@ func (t *target) readTopic(topic string) (sizeMiB, seconds float64) {
 	remaining := t.retainedRecords(topic)
 	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
 	defer cancel()
+
 	start, cl := time.Now(), t.newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(10*time.Millisecond))
 	defer cl.Close()
+
 	for remaining > 0 {
 		fetches := cl.PollFetches(ctx)
 		t.check(fetches.Err(), "read "+topic)
