@@ -126,7 +126,8 @@ func (r *run) restart() {
 
 	exitOnError(s.Erase(context.Background())) // the next pass then covers only the removal
 	usage := s.Usage()
-	r.StoredBytes, r.DiskBytes = usage.Live, usage.Disk
+	r.StoredBytes = usage.Live
+	r.DiskBytes = usage.Disk
 	r.IndexBytes = files.SizeOf(r.Dir, "*.sst")
 
 	r.Erasure = measure(func() {

@@ -54,7 +54,7 @@ type Result struct {
 }
 
 // Run measures w in a temporary directory under parent.
-func (w Workload) Run(ctx context.Context, parent string) (_ Result, err error) {
+func (w Workload) Run(ctx context.Context, parent string) (result Result, err error) {
 	dir, err := os.MkdirTemp(parent, "troupe-growth-")
 	if err != nil {
 		return Result{}, err
@@ -84,10 +84,12 @@ const maxMergeLag = 4
 // CheckMerging returns an error if real appends did not reach the layout of a synthetic history, or
 // if merging did not keep up with them.
 func (w Workload) CheckMerging(r Result) error {
+	// The last pack of each log may be incomplete.
 	tails := int64(w.History.Logs) * storage.MaxPackBytes
-	if l := r.Final; l.MergedPacks == 0 || l.MergedBytes/l.MergedPacks < storage.MaxPackBytes*9/10 ||
-		l.UnmergedBytes > tails {
-		return fmt.Errorf("layout after merging is %+v, want full packs except for %d bytes", l, tails)
+	final := r.Final
+	packsAreFull := final.MergedPacks != 0 && final.MergedBytes/final.MergedPacks >= storage.MaxPackBytes*9/10
+	if !packsAreFull || final.UnmergedBytes > tails {
+		return fmt.Errorf("layout after merging is %+v, want full packs except for %d bytes", final, tails)
 	}
 
 	recent := int64(float64(w.AppendBytes) * maxMergeLag * w.MergeDelay.Seconds() / r.Append.Elapsed.Seconds())
@@ -115,7 +117,8 @@ func (r *run) runChild(ctx context.Context, phase string) error {
 	}
 
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Env, cmd.Stderr = append(os.Environ(), childEnv+"="+string(state)), os.Stderr
+	cmd.Env = append(os.Environ(), childEnv+"="+string(state))
+	cmd.Stderr = os.Stderr
 	if state, err = cmd.Output(); err != nil {
 		return fmt.Errorf("%s phase: %w", phase, err)
 	}

@@ -56,7 +56,9 @@ type buildComparison struct {
 
 // buildsCommand returns the command that compares Troupe binaries.
 func buildsCommand() *cobra.Command {
-	o, b := &options{}, &buildComparison{}
+	o := &options{}
+	b := &buildComparison{}
+
 	var c *cobra.Command
 	c = o.newCommand("builds BASELINE [BINARY[,setting=value...]...]",
 		"Compare the cost of fixed work between Troupe binaries, or validate the method with one binary",
@@ -153,7 +155,8 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 func (c *buildComparison) runRound(ctx context.Context, o *options, w fixedWorkload) error {
 	return withHost(func(h *Host) error {
 		// The order is random because a cluster's age determines when its periodic work runs.
-		order, targets := rand.Perm(len(c.Builds)), []*fixedTarget{}
+		order := rand.Perm(len(c.Builds))
+		var targets []*fixedTarget
 		for _, i := range order {
 			t := o.startFixed(ctx, h, w, c.Builds[i].settings...)
 			if c.Builds[i].Name == injectedControl {

@@ -20,7 +20,7 @@ type change struct{ mean, low, high float64 }
 
 // estimateChange returns the geometric mean change of values that are paired by round. ok is false
 // if there are too few rounds or a value is not positive.
-func estimateChange(baseline, values []float64) (_ change, ok bool) {
+func estimateChange(baseline, values []float64) (estimate change, ok bool) {
 	n := len(values)
 	if n < minRounds || slices.Min(baseline) <= 0 || slices.Min(values) <= 0 {
 		return change{}, false
@@ -31,12 +31,16 @@ func estimateChange(baseline, values []float64) (_ change, ok bool) {
 		logs[i] = math.Log(values[i] / baseline[i])
 	}
 
-	center, variance := average(logs), 0.0
+	center := average(logs)
+	variance := 0.0
 	for _, v := range logs {
 		variance += (v - center) * (v - center) / float64(n-1)
 	}
-	margin := tQuantiles[min(n-minRounds, len(tQuantiles)-1)] * math.Sqrt(variance/float64(n))
-	return change{math.Expm1(center), math.Expm1(center - margin), math.Expm1(center + margin)}, true
+
+	quantile := tQuantiles[min(n-minRounds, len(tQuantiles)-1)]
+	standardError := math.Sqrt(variance / float64(n))
+	margin := quantile * standardError
+	return change{mean: math.Expm1(center), low: math.Expm1(center - margin), high: math.Expm1(center + margin)}, true
 }
 
 func average(values []float64) (mean float64) {
@@ -48,7 +52,8 @@ func average(values []float64) (mean float64) {
 
 // isDifference reports whether the change reaches minChange and its interval excludes zero.
 func (c change) isDifference() bool {
-	return math.Abs(c.mean) >= minChange && (c.low > 0 || c.high < 0)
+	excludesZero := c.low > 0 || c.high < 0
+	return math.Abs(c.mean) >= minChange && excludesZero
 }
 
 // String returns Markdown, in which a difference is bold.

@@ -209,12 +209,14 @@ func (o *compareOptions) saveComparison(c *comparison) error {
 
 // loadComparison returns the saved comparison, or a new comparison if it has no results.
 func (o *compareOptions) loadComparison() (*comparison, error) {
-	c, path := &comparison{}, filepath.Join(o.out, o.reportName("comparison")+".json")
+	c := &comparison{}
+	path := filepath.Join(o.out, o.reportName("comparison")+".json")
 	text, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, c)
 	}
-	if err != nil && (o.rounds == 0 || !errors.Is(err, fs.ErrNotExist)) {
+	canStartNew := o.rounds != 0 && errors.Is(err, fs.ErrNotExist)
+	if err != nil && !canStartNew {
 		return nil, fmt.Errorf("load %s: %w", path, err)
 	}
 
@@ -303,7 +305,8 @@ func (o *compareOptions) withSystem(ctx context.Context, system string, w worklo
 func (t *target) setKafkaFsync(enabled bool) {
 	flush := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "log.flush.interval.messages"}
 	if enabled {
-		flush.Op, flush.Value = kadm.SetConfig, new("1")
+		flush.Op = kadm.SetConfig
+		flush.Value = new("1")
 	}
 
 	altered, err := t.admin.AlterBrokerConfigs(t.ctx, []kadm.AlterConfig{flush})
@@ -359,7 +362,9 @@ func (o *compareOptions) runWorkloads(ctx context.Context, r *run, measure func(
 // another run may need the cluster, and removes the cluster otherwise.
 func (o *compareOptions) quiesceKafka(t *target, r *run) {
 	order := o.systemOrder(r.Round)
-	if r.Round < o.rounds || slices.ContainsFunc(order[slices.Index(order, r.System)+1:], isKafka) {
+	laterSystems := order[slices.Index(order, r.System)+1:]
+	mayRunAgain := r.Round < o.rounds || slices.ContainsFunc(laterSystems, isKafka)
+	if mayRunAgain {
 		for start := time.Now(); t.diskBytes() > 512<<20 && time.Since(start) < requestTimeout; {
 			t.pause(time.Second)
 		}

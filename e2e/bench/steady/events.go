@@ -61,9 +61,11 @@ func (r *runner) measureJSON() {
 		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordPartitioner(kgo.StickyPartitioner()))
 	defer producer.stop()
 
-	w := r.measureLoad(r.startConsumers("json",
+	consumers := r.startConsumers("json",
 		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-1")),
-		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2"))), 24, 4)
+		r.newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic+"-2")))
+	const maxJITWindows, windows = 24, 4
+	w := r.measureLoad(consumers, maxJITWindows, windows)
 	r.check(context.Cause(producer.ctx), "produce")
 
 	if want := float64(2 * r.JSONRate); math.Abs(w.rate()-want) > tolerance*want {
@@ -73,7 +75,8 @@ func (r *runner) measureJSON() {
 	if r.cluster == nil {
 		return
 	}
-	busy := 100 * (w.Usage.CPU + w.ClientCPU) / w.Seconds / float64(runtime.NumCPU())
+	cpuSeconds := w.Usage.CPU + w.ClientCPU
+	busy := 100 * cpuSeconds / w.Seconds / float64(runtime.NumCPU())
 	if busy > maxBusyPercent {
 		r.warn("json used %.0f%% of all cores (reduce --json-rate)", busy)
 	}

@@ -25,18 +25,54 @@ type operation func() time.Duration
 
 // The warm-up of workloads with retention fills all partitions.
 var fixedWorkloads = []fixedWorkload{
-	{"one", 3, 20, 10, traffic{partitions: 1, records: 1}.prepareProduce},
-	{"idempotent", 3, 20, 10, traffic{partitions: 1, records: 1, idempotent: true}.prepareProduce},
-	{"fan", 3, 3, 20, traffic{partitions: 32, records: 1}.prepareProduce},
-	{"zstd", 3, 8, 10, traffic{partitions: 1, records: 64, idempotent: true, zstd: true}.prepareProduce},
-	{"bulk", 3, 2, 40, traffic{partitions: 8, records: 128, retention: true}.prepareProduce},
-	{"store", 1, 2, 70, traffic{partitions: 16, records: 128, retention: true}.prepareProduce},
-	{"tls", 1, 8, 10, traffic{partitions: 1, records: 64, idempotent: true, tls: true}.prepareTail},
-	{"tail", 1, 10, 10, traffic{partitions: 1, records: 1}.prepareTail},
-	{"tail300", 1, 10, 10, traffic{partitions: 300, records: 1}.prepareTail},
-	{"backlog", 1, 1, 5, traffic{partitions: 64, records: 4}.prepareBacklog},
-	{"backlog-tls", 1, 1, 5, traffic{partitions: 64, records: 4, tls: true}.prepareBacklog},
-	{"cold", 1, 1, 1, traffic{partitions: 64, records: 4}.prepareColdBacklog},
+	{
+		name: "one", nodes: 3, perTurn: 20, warmUpTurns: 10,
+		prepare: traffic{partitions: 1, records: 1}.prepareProduce,
+	},
+	{
+		name: "idempotent", nodes: 3, perTurn: 20, warmUpTurns: 10,
+		prepare: traffic{partitions: 1, records: 1, idempotent: true}.prepareProduce,
+	},
+	{
+		name: "fan", nodes: 3, perTurn: 3, warmUpTurns: 20,
+		prepare: traffic{partitions: 32, records: 1}.prepareProduce,
+	},
+	{
+		name: "zstd", nodes: 3, perTurn: 8, warmUpTurns: 10,
+		prepare: traffic{partitions: 1, records: 64, idempotent: true, zstd: true}.prepareProduce,
+	},
+	{
+		name: "bulk", nodes: 3, perTurn: 2, warmUpTurns: 40,
+		prepare: traffic{partitions: 8, records: 128, retention: true}.prepareProduce,
+	},
+	{
+		name: "store", nodes: 1, perTurn: 2, warmUpTurns: 70,
+		prepare: traffic{partitions: 16, records: 128, retention: true}.prepareProduce,
+	},
+	{
+		name: "tls", nodes: 1, perTurn: 8, warmUpTurns: 10,
+		prepare: traffic{partitions: 1, records: 64, idempotent: true, tls: true}.prepareTail,
+	},
+	{
+		name: "tail", nodes: 1, perTurn: 10, warmUpTurns: 10,
+		prepare: traffic{partitions: 1, records: 1}.prepareTail,
+	},
+	{
+		name: "tail300", nodes: 1, perTurn: 10, warmUpTurns: 10,
+		prepare: traffic{partitions: 300, records: 1}.prepareTail,
+	},
+	{
+		name: "backlog", nodes: 1, perTurn: 1, warmUpTurns: 5,
+		prepare: traffic{partitions: 64, records: 4}.prepareBacklog,
+	},
+	{
+		name: "backlog-tls", nodes: 1, perTurn: 1, warmUpTurns: 5,
+		prepare: traffic{partitions: 64, records: 4, tls: true}.prepareBacklog,
+	},
+	{
+		name: "cold", nodes: 1, perTurn: 1, warmUpTurns: 1,
+		prepare: traffic{partitions: 64, records: 4}.prepareColdBacklog,
+	},
 }
 
 // fixedTarget is a cluster that is ready to run a fixedWorkload.
@@ -127,7 +163,8 @@ func (tr traffic) prepareBacklog(t *fixedTarget) operation {
 
 // prepareColdBacklog is like prepareBacklog, but each operation reads from disk.
 func (tr traffic) prepareColdBacklog(t *fixedTarget) operation {
-	read, n := tr.prepareBacklog(t), t.nodes()[0]
+	read := tr.prepareBacklog(t)
+	n := t.nodes()[0]
 	return func() time.Duration {
 		t.check(evictMappedFiles(n.Pid(), n.Data()), "evict mapped files")
 		t.check(evictCachedFiles(n.Data()), "evict cached files")

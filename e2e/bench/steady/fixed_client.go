@@ -81,7 +81,8 @@ func (c *fixedClient) connect() {
 }
 
 func (c *fixedClient) buildBatch() {
-	records, now := make([]batch.Record, c.records), time.Now().UnixMilli()
+	records := make([]batch.Record, c.records)
+	now := time.Now().UnixMilli()
 	for i := range records {
 		records[i] = batch.Record{Offset: int64(i), Timestamp: now, Value: newRecord(recordBytes).Value}
 		if c.zstd {
@@ -113,7 +114,8 @@ func (c *fixedClient) produce(n int32) {
 	}
 
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, int32(requestTimeout.Milliseconds())
+	req.Acks = -1
+	req.TimeoutMillis = int32(requestTimeout.Milliseconds())
 	req.Topics = append(req.Topics, topic)
 
 	resp, err := req.RequestWith(c.t.ctx, c.broker)
@@ -140,7 +142,8 @@ func (c *fixedClient) rewind() {
 
 func (c *fixedClient) seek(partition int32, offset int64) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset = partition, offset
+	p.Partition = partition
+	p.FetchOffset = offset
 	p.PartitionMaxBytes = MiB
 	c.moved = append(c.moved, p)
 }
@@ -174,7 +177,7 @@ func (c *fixedClient) fetch(batches int) error {
 }
 
 // advance updates the session from a response and returns the number of batches in it.
-func (c *fixedClient) advance(resp *kmsg.FetchResponse) (batches int, _ error) {
+func (c *fixedClient) advance(resp *kmsg.FetchResponse) (batches int, err error) {
 	c.sessionID = resp.SessionID
 	c.sessionEpoch++
 	c.moved = nil

@@ -27,7 +27,9 @@ func (t *target) measureRebalances(topic string, size int32) (join, leave float6
 		return found.Err
 	})
 
-	start, members, loads := time.Now(), make([]*rebalance.Member, size), make([]*load, size)
+	start := time.Now()
+	members := make([]*rebalance.Member, size)
+	loads := make([]*load, size)
 	for i := range members {
 		members[i] = group.Join(rand.Text())
 		loads[i] = t.startMember(members[i], t.newClient(coordinator))

@@ -36,7 +36,7 @@ type scaling struct {
 
 func (s *scaling) points(column int) (points []point) {
 	for _, r := range s.Rows {
-		points = append(points, point{r[0], r[column]})
+		points = append(points, point{x: r[0], y: r[column]})
 	}
 	return points
 }
@@ -55,17 +55,22 @@ func (s *scaling) markdown() string {
 
 func (s *scaling) charts() (charts []chart) {
 	for i, title := range s.Columns[1:] {
-		charts = append(charts, chart{title: title, xLabel: s.Columns[0], lines: []line{{troupe, s.points(i + 1)}}})
+		lines := []line{{system: troupe, points: s.points(i + 1)}}
+		charts = append(charts, chart{title: title, xLabel: s.Columns[0], lines: lines})
 	}
 	return charts
 }
 
 // nodeGrowthCommand returns the command that measures a node's costs against its stored data.
 func nodeGrowthCommand() *cobra.Command {
-	o, sizes, entryBytes := &options{}, []float64(nil), 0
+	o := &options{}
+	var sizes []float64
+	var entryBytes int
+
 	c := o.newCommand("node", "Measure a node's startup, memory, read latency and scrub time against stored data",
 		func(ctx context.Context) error {
-			if len(sizes) == 0 || sizes[0] <= 0 || !slices.IsSorted(sizes) || entryBytes < 1 || entryBytes > 100_000 {
+			validSizes := len(sizes) > 0 && sizes[0] > 0 && slices.IsSorted(sizes)
+			if !validSizes || entryBytes < 1 || entryBytes > 100_000 {
 				return errors.New("--gb must be positive and ascending, and --entry-bytes between 1 and 100000")
 			}
 
@@ -77,7 +82,9 @@ func nodeGrowthCommand() *cobra.Command {
 
 			return o.withTarget(ctx, 1, nil, func(t *target) {
 				t.check(dropPageCache(), "check privileges")
-				topic, entries := t.createTopic("growth", growthPartitions), int64(0)
+				topic := t.createTopic("growth", growthPartitions)
+
+				var entries int64 // per partition
 				for _, gb := range sizes {
 					t.Logf("filling to %g GB", gb)
 					want := max(int64(gb*1e9)/int64(entryBytes)/growthPartitions, 1)
@@ -173,7 +180,8 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 		return err
 	})
 
-	usage, latencies := t.usage(), make([]time.Duration, 200)
+	usage := t.usage()
+	latencies := make([]time.Duration, 200)
 	for i := range latencies {
 		start := time.Now()
 		_, err := n.Fetch(t.ctx, topic, int32(i), rand.Int64N(entries))
@@ -203,7 +211,9 @@ func (t *target) measureStored(topic string, entries int64) []float64 {
 
 // compactionCommand returns the command that measures log compaction against the key count.
 func compactionCommand() *cobra.Command {
-	o, sizes := &options{}, []float64(nil)
+	o := &options{}
+	var sizes []float64
+
 	c := o.newCommand("compaction", "Measure log compaction against the key count", func(ctx context.Context) error {
 		s := &scaling{environment: o.describe(), Title: "Log compaction", Columns: []string{
 			"Keys, millions", "Elapsed time, s", "CPU time, s", "Peak anonymous memory, MiB", "Log bytes read per key",
@@ -243,7 +253,8 @@ func (t *target) measureCompaction(keys int) []float64 {
 		return r
 	})
 
-	before, start := t.usage(), time.Now()
+	before := t.usage()
+	start := time.Now()
 	altered, err := t.admin.AlterTopicConfigs(t.ctx, []kadm.AlterConfig{
 		{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("1")},
 	}, topic)
@@ -252,7 +263,10 @@ func (t *target) measureCompaction(keys int) []float64 {
 
 	var peak, bytesRead float64
 	t.awaitNode("compact", func(context.Context) error {
-		peak, bytesRead = max(peak, mib(t.usage().Anonymous)), 0
+		peak = max(peak, mib(t.usage().Anonymous))
+
+		// Each poll reads the log from its start.
+		bytesRead = 0
 		log, err := os.ReadFile(t.nodes()[0].Log())
 		t.check(err, "read node log")
 		for _, pass := range compactionFinished.FindAllStringSubmatch(string(log), -1) {

@@ -46,8 +46,8 @@ func growthCommand() *cobra.Command {
 }
 
 func (g *storeGrowth) run(ctx context.Context) error {
-	if slices.Min(slices.Concat(g.sparseGB, g.realGB, []float64{g.appendGB})) <= 0 || g.mibPerSecond < 1 ||
-		g.logs < 2 || g.logs > 2000 {
+	smallestGB := slices.Min(slices.Concat(g.sparseGB, g.realGB, []float64{g.appendGB}))
+	if smallestGB <= 0 || g.mibPerSecond < 1 || g.logs < 2 || g.logs > 2000 {
 		return errors.New("the sizes and --mib-per-second must be positive, and --logs between 2 and 2000")
 	}
 
@@ -55,7 +55,8 @@ func (g *storeGrowth) run(ctx context.Context) error {
 		"Stored, GB", "Index, MiB", "Startup, CPU s", "Startup reads, MiB", "Background scan, CPU s", "Erasure, CPU s",
 		"Heap, MiB", "Peak resident memory, MiB", "Bytes written per byte",
 	}}
-	name, sizes, isReal := "growth-sparse", g.sparseGB, len(g.realGB) > 0
+	name, sizes := "growth-sparse", g.sparseGB
+	isReal := len(g.realGB) > 0
 	if isReal {
 		name, sizes = "growth-real", g.realGB
 		s.Title = "Store growth with real appends"
@@ -70,7 +71,8 @@ func (g *storeGrowth) run(ctx context.Context) error {
 			AppendBytes: int64(g.appendGB * 1e9), BytesPerSecond: g.mibPerSecond << 20, MergeDelay: growthMergeDelay,
 		}
 		if isReal {
-			w.AppendBytes, w.History.Bytes = w.History.Bytes, 0
+			w.AppendBytes = w.History.Bytes
+			w.History.Bytes = 0
 		}
 
 		r, err := w.Run(ctx, g.dir)
@@ -78,14 +80,16 @@ func (g *storeGrowth) run(ctx context.Context) error {
 			return err
 		}
 
+		written := r.Append.Written + r.Startup.Written + r.IndexScan.Written + r.Merge.Written
 		row := []float64{
 			float64(r.StoredBytes) / 1e9, mib(r.IndexBytes), r.Startup.CPU.Seconds(), mib(r.Startup.Read),
 			r.IndexScan.CPU.Seconds(), r.Erasure.CPU.Seconds(), mib(r.HeapBytes), mib(r.PeakResidentBytes),
-			float64(r.Append.Written+r.Startup.Written+r.IndexScan.Written+r.Merge.Written) / float64(w.AppendBytes),
+			float64(written) / float64(w.AppendBytes),
 		}
 		if isReal {
-			row = append(row, mib(w.AppendBytes)/r.Append.Elapsed.Seconds(), mib(r.AtCrash.UnmergedBytes),
-				float64(r.Final.MergedBytes/max(r.Final.MergedPacks, 1)>>10), float64(r.DiskBytes)/1e9)
+			appendRate := mib(w.AppendBytes) / r.Append.Elapsed.Seconds()
+			meanPackKiB := (r.Final.MergedBytes / max(r.Final.MergedPacks, 1)) >> 10
+			row = append(row, appendRate, mib(r.AtCrash.UnmergedBytes), float64(meanPackKiB), float64(r.DiskBytes)/1e9)
 			err = w.CheckMerging(r)
 		}
 

@@ -33,13 +33,16 @@ func readJavaVersion(ctx context.Context) string {
 
 // measureJavaTools runs kafka-producer-perf-test and then kafka-consumer-perf-test.
 func (r *runner) measureJavaTools() {
-	topic, records := r.createTopic("java", partitions), max(1, int(200_000*r.Window.Seconds()))
+	topic := r.createTopic("java", partitions)
+	records := max(1, int(200_000*r.Window.Seconds()))
 	before := r.usage()
 
 	produced := r.runJavaTool("ProducerPerformance", topic, records, producerSummary,
 		"--record-size", fmt.Sprint(recordBytes), "--throughput", "-1",
 		"--command-property", "acks=all", "batch.size=131072")
-	r.Values["java.produced"], r.Values["java.p50"], r.Values["java.p99"] = produced[0], produced[1], produced[2]
+	r.Values["java.produced"] = produced[0]
+	r.Values["java.p50"] = produced[1]
+	r.Values["java.p99"] = produced[2]
 
 	r.Values["java.consumed"] = r.runJavaTool("ConsumerPerformance", topic, records, consumerSummary,
 		"--group", topic, "--timeout", "60000")[0]

@@ -22,7 +22,8 @@ func summarizeLatencies(all []time.Duration) *Latency {
 
 	slices.Sort(all)
 	at := func(q float64) float64 {
-		return float64(all[min(int(q*float64(len(all))), len(all)-1)]) / float64(time.Millisecond)
+		index := min(int(q*float64(len(all))), len(all)-1)
+		return float64(all[index]) / float64(time.Millisecond)
 	}
 	return &Latency{P50: at(0.5), P99: at(0.99), Max: at(1)}
 }

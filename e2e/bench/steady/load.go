@@ -136,7 +136,7 @@ func (t *target) createBulkTopic() string {
 }
 
 // startBulk saturates a new topic with size-based retention.
-func (t *target) startBulk() (topic string, _ *load) {
+func (t *target) startBulk() (topic string, producers *load) {
 	topic = t.createBulkTopic()
 	return topic, t.startSaturating("bulk", topic, t.Producers)
 }
@@ -159,7 +159,8 @@ func (t *target) startSaturating(name, topic string, producers int) *load {
 // startTransactions commits transactions of ten records back to back and records the commit latency.
 func (t *target) startTransactions(producers int) *load {
 	name := fmt.Sprint("txn-", producers)
-	topic, clients := t.createTopic(name, partitions), make([]*kgo.Client, producers)
+	topic := t.createTopic(name, partitions)
+	clients := make([]*kgo.Client, producers)
 	for i := range clients {
 		clients[i] = t.newClient(kgo.DefaultProduceTopic(topic), kgo.TransactionalID(fmt.Sprint(topic, "-", i)))
 	}

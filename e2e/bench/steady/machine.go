@@ -70,11 +70,17 @@ func fileSystem(dir string) (kind string) {
 	mounts, _ := os.ReadFile("/proc/self/mounts")
 	best := ""
 	for line := range strings.Lines(string(mounts)) {
-		f := strings.Fields(line)
-		if len(f) < 3 || len(f[1]) < len(best) || !strings.HasPrefix(dir+"/", strings.TrimSuffix(f[1], "/")+"/") {
+		fields := strings.Fields(line)
+		if len(fields) < 3 {
 			continue
 		}
-		best, kind = f[1], f[2]
+
+		mountPoint := fields[1]
+		containsDir := strings.HasPrefix(dir+"/", strings.TrimSuffix(mountPoint, "/")+"/")
+		if containsDir && len(mountPoint) >= len(best) {
+			best = mountPoint
+			kind = fields[2]
+		}
 	}
 	return kind
 }
@@ -95,7 +101,8 @@ func readVersions(binary string) (v Versions, err error) {
 		return v, fmt.Errorf("read the troupe binary: %w", err)
 	}
 
-	v.Go, v.Troupe = b.GoVersion, b.Main.Version
+	v.Go = b.GoVersion
+	v.Troupe = b.Main.Version
 	for _, s := range b.Settings {
 		switch {
 		case s.Key == "vcs.revision":

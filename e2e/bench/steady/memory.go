@@ -27,7 +27,10 @@ type memoryRun struct {
 
 // memoryCommand returns the command that tests the memory budget under saturating load.
 func memoryCommand() *cobra.Command {
-	o, m, duration := &options{RetentionMiB: 1}, &memoryRun{}, time.Duration(0)
+	o := &options{RetentionMiB: 1}
+	m := &memoryRun{}
+	var duration time.Duration
+
 	c := o.newCommand("memory", "Check the memory budget with 1,000 saturated partitions",
 		func(ctx context.Context) error {
 			if o.Window <= 0 || duration <= 0 || o.Producers < 1 || m.BudgetMiB < 1 {
@@ -118,7 +121,8 @@ func (m *memoryRun) markdown() string {
 
 func (m *memoryRun) charts() []chart {
 	plot := func(title string, value func(window) float64) chart {
-		return chart{title: title, xLabel: "seconds", lines: []line{{troupe, overTime(m.Windows, value)}}}
+		lines := []line{{system: troupe, points: overTime(m.Windows, value)}}
+		return chart{title: title, xLabel: "seconds", lines: lines}
 	}
 	return []chart{
 		plot("Throughput, MiB/s", window.mibPerSecond), plot("Resident memory of three nodes, MiB", window.residentMiB),

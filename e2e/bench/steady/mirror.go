@@ -62,7 +62,9 @@ func (b backfill) row(round int, copier string) []string {
 
 // mirrorCommand returns the command that measures mirroring.
 func mirrorCommand() *cobra.Command {
-	o, r := &options{}, &mirrorRun{}
+	o := &options{}
+	r := &mirrorRun{}
+
 	c := o.newCommand("mirror", "Compare a mirror with MirrorMaker 2", func(ctx context.Context) error {
 		jars, err := cluster.KafkaJars(ctx, kafkaVersion)
 		if err != nil {
@@ -103,9 +105,11 @@ func (r *mirrorRun) run() string {
 		rows = append(rows, maker.row(round, "MirrorMaker 2"), mirror.row(round, "Mirror"))
 	}
 
-	ratio, lag := median(ratios), r.measureLag()
+	ratio := median(ratios)
+	lag := r.measureLag()
 	r.to.Logf("lag: p50 %.0f ms, p99 %.0f ms", lag.P50, lag.P99)
-	promotion, resident := r.measurePromotion(), r.peakResidentMiB()
+	promotion := r.measurePromotion()
+	resident := r.peakResidentMiB()
 
 	return warmUp + formatTable(rows) + formatTable([][]string{
 		{"Target", "Result", "Verdict"},
@@ -127,7 +131,8 @@ func (r *mirrorRun) startMirror(name string, partitions int32) {
 
 // warmUp runs rounds until MirrorMaker stops compiling, and returns a paragraph for the report.
 func (r *mirrorRun) warmUp() string {
-	started, rounds := time.Now(), 0
+	started := time.Now()
+	rounds := 0
 	for warm := 0; warm < mirrorWarmRounds; rounds++ {
 		if time.Since(started) >= r.maxWarmUp {
 			return fmt.Sprintf("**The warm-up reached its time limit after %d rounds.**\n\n", rounds)
@@ -209,7 +214,10 @@ func (r *mirrorRun) startMirrorMaker() {
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	r.to.check(cmd.Start(), "start MirrorMaker")
 	r.maker = cmd.Process
-	r.to.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	r.to.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
 }
 
 func (r *mirrorRun) produce(records int) {
@@ -257,12 +265,20 @@ func (r *mirrorRun) makerUsage() Usage {
 // measureBackfill resumes a copier and waits until it catches up.
 func (r *mirrorRun) measureBackfill(topic string, resume func()) backfill {
 	syncDisks()
-	to, from, maker, started := r.to.usage(), r.from.usage(), r.makerUsage(), time.Now()
+	troupeBefore := r.to.usage()
+	kafkaBefore := r.from.usage()
+	makerBefore := r.makerUsage()
+	started := time.Now()
 
 	resume()
 	r.awaitCopy(topic)
-	rate := float64(r.backlogMiB) / time.Since(started).Seconds()
-	return backfill{rate, r.to.usage().Since(to), r.from.usage().Since(from), r.makerUsage().Since(maker)}
+
+	return backfill{
+		rate:   float64(r.backlogMiB) / time.Since(started).Seconds(),
+		troupe: r.to.usage().Since(troupeBefore),
+		kafka:  r.from.usage().Since(kafkaBefore),
+		maker:  r.makerUsage().Since(makerBefore),
+	}
 }
 
 // measurePromotion returns the duration of the promote command in seconds, including its quiet

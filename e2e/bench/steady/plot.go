@@ -45,7 +45,8 @@ func renderCharts(charts []chart) string {
 		2*chartWidth, (len(charts)+1)/2*chartHeight)
 
 	for i, c := range charts {
-		fmt.Fprintf(&b, "\n"+`<g transform="translate(%d,%d)">`, i%2*chartWidth+65, i/2*chartHeight+50)
+		column, row := i%2, i/2
+		fmt.Fprintf(&b, "\n"+`<g transform="translate(%d,%d)">`, column*chartWidth+65, row*chartHeight+50)
 		c.render(&b)
 		b.WriteString("</g>")
 	}
@@ -55,7 +56,7 @@ func renderCharts(charts []chart) string {
 func (c chart) maxPoint() (m point) {
 	for _, l := range c.lines {
 		for _, p := range l.points {
-			m = point{max(m.x, p.x), max(m.y, p.y)}
+			m = point{x: max(m.x, p.x), y: max(m.y, p.y)}
 		}
 	}
 	return m
@@ -68,8 +69,10 @@ func axisLimit(v float64) float64 {
 }
 
 func (c chart) render(b *strings.Builder) {
-	m := c.maxPoint()
-	limit, topDecade := point{axisLimit(m.x), axisLimit(m.y)}, math.Ceil(math.Log10(m.y))
+	highest := c.maxPoint()
+	limit := point{x: axisLimit(highest.x), y: axisLimit(highest.y)}
+	topDecade := math.Ceil(math.Log10(highest.y))
+
 	toFraction := func(y float64) float64 { return y / limit.y }
 	toValue := func(fraction float64) float64 { return fraction * limit.y }
 	if c.logY {

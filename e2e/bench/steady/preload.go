@@ -40,7 +40,8 @@ func (t *target) preload(n int64, valueBytes int) {
 	store, err := wal.Open(badger.Options{Dir: filepath.Join(node.Data(), "store"), Fatal: func(error) {}})
 	t.check(err, "open store")
 
-	logs, step := t.loadLogs(store), int64(min(preloadBytes/valueBytes, preloadEntries))
+	logs := t.loadLogs(store)
+	step := int64(min(preloadBytes/valueBytes, preloadEntries))
 	for ; n > 0; n -= step {
 		t.check(t.ctx.Err(), "preload")
 		var group []storage.Append
@@ -57,7 +58,8 @@ func (t *target) preload(n int64, valueBytes int) {
 			cost = cost.Plus(a.Cost())
 			if !cost.Fits() {
 				t.check(store.Write(group), "write entries")
-				group, cost = nil, a.Cost()
+				group = nil
+				cost = a.Cost()
 			}
 			group = append(group, a)
 		}

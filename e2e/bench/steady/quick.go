@@ -37,7 +37,8 @@ type quickRun struct {
 // Command returns the root command, which runs a short benchmark. The other benchmarks are its
 // subcommands.
 func Command() *cobra.Command {
-	o, q := &options{}, &quickRun{Series: series{}}
+	o := &options{}
+	q := &quickRun{Series: series{}}
 	c := o.newCommand("bench", "Measure produce and fetch throughput and latency on three nodes",
 		func(ctx context.Context) error { return q.run(ctx, o) })
 
@@ -130,9 +131,12 @@ func (q *quickRun) measureLoad(t *target, l *load) {
 	} else { // At a fixed rate, batches shrink until the brokers use the available CPU.
 		cpu = formatNumber(1024 * w.Usage.CPU / produced)
 	}
-	q.loads, q.rows = append(q.loads, l.name), append(q.rows, []string{
+
+	writesPerByte := mib(w.Usage.Written) / float64(len(t.nodes())) / produced
+	q.loads = append(q.loads, l.name)
+	q.rows = append(q.rows, []string{
 		l.name, formatNumber(w.rate()), formatNumber(w.mibPerSecond()), p50, p99, cpu,
-		formatNumber(mib(w.Usage.Written) / float64(len(t.nodes())) / produced), formatNumber(w.residentMiB()),
+		formatNumber(writesPerByte), formatNumber(w.residentMiB()),
 	})
 }
 
@@ -162,7 +166,8 @@ func (q *quickRun) measureDisk(t *target) {
 
 	for _, size := range []int{16 << 10, 1 << 20} {
 		var latencies []time.Duration
-		block, begin := newRecord(size).Value, time.Now()
+		block := newRecord(size).Value
+		begin := time.Now()
 		for time.Since(begin) < t.Window/4 {
 			start := time.Now()
 			_, err := f.Write(block)
@@ -170,7 +175,8 @@ func (q *quickRun) measureDisk(t *target) {
 			latencies = append(latencies, time.Since(start))
 		}
 
-		rate, l := mib(int64(len(latencies)*size))/time.Since(begin).Seconds(), summarizeLatencies(latencies)
+		rate := mib(int64(len(latencies)*size)) / time.Since(begin).Seconds()
+		l := summarizeLatencies(latencies)
 		q.notes += fmt.Sprintf("- Disk baseline, append and fsync of %d KiB: %.0f MiB/s, p50 %.2f ms, p99 %.2f ms.\n",
 			size>>10, rate, l.P50, l.P99)
 	}
@@ -187,7 +193,7 @@ func (q *quickRun) charts() (charts []chart) {
 	for _, name := range q.loads {
 		charts = append(charts, chart{
 			title: name + ", records/s", xLabel: "seconds, including warm-up",
-			lines: []line{{troupe, overTime(q.Series[name], window.rate)}},
+			lines: []line{{system: troupe, points: overTime(q.Series[name], window.rate)}},
 		})
 	}
 	return charts

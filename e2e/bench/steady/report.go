@@ -22,7 +22,8 @@ func (o *options) save(name string, r report) error {
 	name = o.reportName(name)
 	path := filepath.Join(o.out, name)
 
-	page, err := strings.TrimSpace(r.markdown())+"\n", saveJSON(path+".json", r)
+	page := strings.TrimSpace(r.markdown()) + "\n"
+	err := saveJSON(path+".json", r)
 	if charts := r.charts(); len(charts) > 0 {
 		page += fmt.Sprintf("\n![Plots](%s.svg)\n", name)
 		err = errors.Join(err, os.WriteFile(path+".svg", []byte(renderCharts(charts)), 0o644))
@@ -46,7 +47,8 @@ func (o *options) describe() environment {
 }
 
 func (e environment) heading(title string) string {
-	m, subject := e.Machine, "Troupe "+cmp.Or(e.Versions.Troupe, "(unknown version)")
+	m := e.Machine
+	subject := "Troupe " + cmp.Or(e.Versions.Troupe, "(unknown version)")
 	if len(e.Options.Brokers) > 0 {
 		subject = "Load generator"
 	}
@@ -72,7 +74,8 @@ func (e environment) heading(title string) string {
 
 // median returns the median of values, which must not be empty.
 func median(values []float64) float64 {
-	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	sorted := slices.Sorted(slices.Values(values))
+	n := len(values)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 

@@ -32,7 +32,9 @@ var scaleColumns = []string{
 
 // scaleCommand returns the command that measures a cluster's costs against its partition count.
 func scaleCommand() *cobra.Command {
-	o, sizes := &options{}, []int32(nil)
+	o := &options{}
+	var sizes []int32
+
 	c := o.newCommand("scale", "Measure topic creation, idle cost, latency, failover and restart with many partitions",
 		func(ctx context.Context) error {
 			if slices.Min(sizes) < 1 {
@@ -76,10 +78,12 @@ func (t *target) measureScale(n int32) []float64 {
 	t.Logf("%d partitions: p50 %.1f ms and p99 %.1f ms at 1,000 records/s", n, latency.P50, latency.P99)
 
 	// A partition's failover time is its maximum produce latency.
-	victim, leaders := t.nodes()[0], t.cluster.WaitInSync(topic)
+	victim := t.nodes()[0]
+	leaders := t.cluster.WaitInSync(topic)
+	epochs := t.cluster.LeaderEpochs(topic)
 	var gaps []time.Duration
 	stalled := 0.0
-	epochs, elected := t.cluster.LeaderEpochs(topic), make(chan time.Duration, 1)
+	elected := make(chan time.Duration, 1)
 	kill := func() {
 		killed := time.Now()
 		victim.Kill()
@@ -97,7 +101,9 @@ func (t *target) measureScale(n int32) []float64 {
 		}
 	}
 
-	failover, electionTime, termChanges := summarizeLatencies(gaps), <-elected, 0.0
+	failover := summarizeLatencies(gaps)
+	electionTime := <-elected
+	termChanges := 0.0
 	for p, epoch := range t.cluster.LeaderEpochs(topic) {
 		if leaders[p] != victim.ID && epoch != epochs[p] {
 			termChanges++
@@ -125,8 +131,10 @@ func (t *target) awaitSuccessors(topic string, victim *cluster.Node) {
 		if err == nil && !slices.ContainsFunc(got.Partitions, leaderless) {
 			return
 		}
+
+		interval := 5*time.Millisecond + time.Duration(len(got.Partitions))*20*time.Microsecond
 		select {
-		case <-time.After(5*time.Millisecond + time.Duration(len(got.Partitions))*20*time.Microsecond):
+		case <-time.After(interval):
 		case <-ctx.Done():
 			t.Errorf("wait for new leaders: %v", errors.Join(ctx.Err(), err))
 			return
@@ -145,7 +153,8 @@ func (t *target) measureIdle() (residentMiB, anonymousMiB, cpuPercent float64) {
 	t.pause(idleDuration)
 	for i, n := range t.nodes() {
 		u := t.nodeUsage(n).Since(before[i])
-		residentMiB, anonymousMiB = max(residentMiB, mib(u.Resident)), max(anonymousMiB, mib(u.Anonymous))
+		residentMiB = max(residentMiB, mib(u.Resident))
+		anonymousMiB = max(anonymousMiB, mib(u.Anonymous))
 		cpuPercent = max(cpuPercent, 100*u.CPU/idleDuration.Seconds())
 	}
 	return residentMiB, anonymousMiB, cpuPercent
@@ -171,7 +180,10 @@ func (t *target) produceRoundRobin(
 	ctx, fail := context.WithCancelCause(t.ctx)
 	defer fail(nil)
 	var mu sync.Mutex
-	latencies, begin, sent, injectOnce := map[int32][]time.Duration{}, time.Now(), 0, sync.OnceFunc(fault)
+	latencies := map[int32][]time.Duration{}
+	begin := time.Now()
+	sent := 0
+	injectOnce := sync.OnceFunc(fault)
 
 	pace(ctx, rate, duration, func(due time.Time) {
 		if due.Sub(begin) > killAfter {

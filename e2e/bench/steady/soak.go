@@ -41,7 +41,10 @@ type soak struct {
 
 // soakCommand returns the command that checks a long mixed workload for trends.
 func soakCommand() *cobra.Command {
-	o, s, duration := &options{}, &soak{Series: series{}, Control: series{}}, time.Duration(0)
+	o := &options{}
+	s := &soak{Series: series{}, Control: series{}}
+	var duration time.Duration
+
 	c := o.newCommand("soak", "Check throughput, memory and disk usage for trends under mixed retention",
 		func(ctx context.Context) error {
 			windows := int(duration / o.Window)
@@ -90,8 +93,9 @@ func (s *soak) run(t *target, windows int) {
 	bulkTopic, lowTopic, loads := t.startSoakLoads()
 	for i := range windows {
 		w := t.sample(s.Series, 1, loads...)
-		s.LiveMiB = append(s.LiveMiB, mib(t.retainedRecords(bulkTopic)*recordBytes+
-			t.retainedRecords(lowTopic)*lowRateBytes+soakKeys*soakValueBytes))
+		bulkBytes := t.retainedRecords(bulkTopic) * recordBytes
+		lowRateTopicBytes := t.retainedRecords(lowTopic) * lowRateBytes
+		s.LiveMiB = append(s.LiveMiB, mib(bulkBytes+lowRateTopicBytes+soakKeys*soakValueBytes))
 		t.Logf("window %d of %d: %.1f MiB/s, %.0f MiB live, %.0f MiB on disk, %.0f MiB anonymous memory",
 			i+1, windows, w.mibPerSecond(), s.LiveMiB[i], w.diskMiB(), w.anonymousMiB())
 
@@ -142,7 +146,12 @@ func (s *soak) checks() []soakCheck {
 	windows := s.Series["bulk"][from:len(s.LiveMiB)]
 	checkTrend := func(title string, value func(window) float64, limit float64) soakCheck {
 		change := trend(overTime(windows, value))
-		return soakCheck{title, fmt.Sprintf("%+.1f%%", 100*change), fmt.Sprintf("%+g%%", 100*limit), change/limit <= 1}
+		return soakCheck{
+			title: title,
+			value: fmt.Sprintf("%+.1f%%", 100*change),
+			limit: fmt.Sprintf("%+g%%", 100*limit),
+			met:   change/limit <= 1,
+		}
 	}
 
 	overhead := 0.0
@@ -156,17 +165,21 @@ func (s *soak) checks() []soakCheck {
 	consumed := combine(s.Series["consumer"][from:]).rate()
 	aged := combine(s.Control["old"]).rate() / combine(s.Control["new"]).rate() // NaN if interrupted
 	return []soakCheck{
-		{"Retention active after warm-up", fmt.Sprint(s.Retention), "true", s.Retention},
-		{"Lagging consumer, records/s", formatNumber(consumed), "above 0", consumed > 0},
+		{title: "Retention active after warm-up", value: fmt.Sprint(s.Retention), limit: "true", met: s.Retention},
+		{title: "Lagging consumer, records/s", value: formatNumber(consumed), limit: "above 0", met: consumed > 0},
 		{
-			"Final throughput ÷ that of a concurrent new cluster",
-			fmt.Sprintf("%.2f", aged), fmt.Sprint(1 - tolerance), aged >= 1-tolerance,
+			title: "Final throughput ÷ that of a concurrent new cluster",
+			value: fmt.Sprintf("%.2f", aged),
+			limit: fmt.Sprint(1 - tolerance),
+			met:   aged >= 1-tolerance,
 		},
 		checkTrend("Anonymous memory trend", window.anonymousMiB, tolerance),
 		checkTrend("Disk usage trend", window.diskMiB, tolerance),
 		{
-			"Peak disk usage above 1.25 × live and just expired data, MiB",
-			formatNumber(overhead), formatNumber(s.OverheadMiB), overhead <= s.OverheadMiB,
+			title: "Peak disk usage above 1.25 × live and just expired data, MiB",
+			value: formatNumber(overhead),
+			limit: formatNumber(s.OverheadMiB),
+			met:   overhead <= s.OverheadMiB,
 		},
 	}
 }
@@ -185,7 +198,8 @@ func (s *soak) markdown() string {
 
 func (s *soak) charts() []chart {
 	plot := func(title, load string, value func(window) float64) chart {
-		return chart{title: title, xLabel: "seconds", lines: []line{{troupe, overTime(s.Series[load], value)}}}
+		lines := []line{{system: troupe, points: overTime(s.Series[load], value)}}
+		return chart{title: title, xLabel: "seconds", lines: lines}
 	}
 	return []chart{
 		plot("Saturating produce, MiB/s", "bulk", window.mibPerSecond),

@@ -58,13 +58,15 @@ func (b summaryBar) advantage() float64 {
 // summaryBars returns the rows for which both systems have a result.
 func (c *comparison) summaryBars() (bars []summaryBar) {
 	for _, r := range summaryRows {
-		values, baseline := c.values(cmp.Or(r.system, troupe), r.key), c.values(kafka, r.key)
+		values := c.values(cmp.Or(r.system, troupe), r.key)
+		baseline := c.values(kafka, r.key)
 		if len(values) == 0 || len(baseline) == 0 {
 			continue
 		}
 
 		// A workload that completed no operations has no ratio. The full report warns about it.
-		if bar := (summaryBar{r, median(values), median(baseline)}); bar.troupe > 0 && bar.kafka > 0 {
+		bar := summaryBar{summaryRow: r, troupe: median(values), kafka: median(baseline)}
+		if bar.troupe > 0 && bar.kafka > 0 {
 			bars = append(bars, bar)
 		}
 	}

@@ -32,7 +32,11 @@ const (
 )
 
 func memoryRow(load, title string) row {
-	return row{load + ".resident", "Resident memory of three nodes, " + title + ", MiB", goal{max: 0.33}}
+	return row{
+		key:   load + ".resident",
+		title: "Resident memory of three nodes, " + title + ", MiB",
+		goal:  goal{max: 0.33},
+	}
 }
 
 var rows = []row{
@@ -105,9 +109,11 @@ func (g goal) evaluate(values, baseline []float64) (ratio, verdict string) {
 		return "", ""
 	}
 
-	value, unit := median(values), ""
+	value := median(values)
+	unit := ""
 	if len(baseline) > 0 && median(baseline) > 0 && !g.absolute {
-		value, unit = value/median(baseline), "×"
+		value /= median(baseline)
+		unit = "×"
 		ratio = formatNumber(value) + unit
 	}
 
@@ -227,7 +233,7 @@ func (c *comparison) plotRuns(
 
 	for _, r := range c.Runs {
 		if windows := selectWindows(r); len(windows) > 0 {
-			ch.lines = append(ch.lines, line{r.System, overTime(windows, value)})
+			ch.lines = append(ch.lines, line{system: r.System, points: overTime(windows, value)})
 		}
 	}
 	return ch

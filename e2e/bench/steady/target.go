@@ -225,7 +225,8 @@ func (t *target) newClient(overrides ...kgo.Opt) *kgo.Client {
 
 // createTopic creates a uniquely named topic with name=value settings, and waits for its leaders.
 func (t *target) createTopic(name string, partitions int32, settings ...string) string {
-	topic, configs := fmt.Sprintf("bench-%d-%s", t.started.UnixMilli(), name), map[string]*string{}
+	topic := fmt.Sprintf("bench-%d-%s", t.started.UnixMilli(), name)
+	configs := map[string]*string{}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
 		configs[key] = &value

@@ -39,7 +39,7 @@ func (o *options) parseVolume(text string) (err error) {
 
 // mountVolumes mounts one volume per node until h finishes, and returns the option that stores a
 // cluster's data on them. If o has no volume model, the option has no effect.
-func (o *options) mountVolumes(h *Host, nodes int) (volumes []*volume.Volume, _ cluster.Option) {
+func (o *options) mountVolumes(h *Host, nodes int) (volumes []*volume.Volume, onVolumes cluster.Option) {
 	var dirs []string
 	for o.Volume != nil && len(volumes) < nodes {
 		// A volume holds two minutes of writes, because Kafka deletes expired files after one minute.

@@ -77,14 +77,21 @@ func (s series) last(n int, l *load) window { return combine(s[l.name][len(s[l.n
 
 // sample appends n consecutive windows of each load to s, and returns the total of the first load.
 func (t *target) sample(s series, n int, loads ...*load) window {
-	before, clientBefore, start := t.usage(), t.clientCPU(), time.Now()
+	before := t.usage()
+	clientBefore := t.clientCPU()
+	start := time.Now()
+
+	// Operations that completed before the first window must not count toward it.
 	for _, l := range loads {
 		l.drain()
 	}
 
 	for range n {
 		t.pause(t.Window)
-		disk, after, clientAfter, end := t.diskBytes(), t.usage(), t.clientCPU(), time.Now()
+		disk := t.diskBytes()
+		after := t.usage()
+		clientAfter := t.clientCPU()
+		end := time.Now()
 
 		for _, l := range loads {
 			t.check(context.Cause(l.ctx), l.name+" workload")
@@ -94,7 +101,9 @@ func (t *target) sample(s series, n int, loads ...*load) window {
 			s[l.name] = append(s[l.name], combine([]window{w}))
 		}
 
-		before, clientBefore, start = after, clientAfter, end
+		before = after
+		clientBefore = clientAfter
+		start = end
 	}
 	return s.last(n, loads[0])
 }
@@ -110,9 +119,13 @@ func isSteady(windows []window) bool {
 		return false
 	}
 
-	a, b := combine(windows[n-4:n-2]), combine(windows[n-2:])
+	earlier := combine(windows[n-4 : n-2])
+	later := combine(windows[n-2:])
 	agree := func(x, y float64) bool { return math.Abs(x-y) <= tolerance*max(x, y) }
-	return b.Operations > 0 && agree(a.rate(), b.rate()) && agree(a.P50, b.P50) && agree(a.Usage.CPU, b.Usage.CPU)
+	return later.Operations > 0 &&
+		agree(earlier.rate(), later.rate()) &&
+		agree(earlier.P50, later.P50) &&
+		agree(earlier.Usage.CPU, later.Usage.CPU)
 }
 
 // maxJITPercent is the maximum share of broker CPU time that a warmed-up JVM spends compiling.
@@ -132,7 +145,7 @@ func overTime(windows []window, value func(window) float64) (points []point) {
 	elapsed := 0.0
 	for _, w := range windows {
 		elapsed += w.Seconds
-		points = append(points, point{elapsed, value(w)})
+		points = append(points, point{x: elapsed, y: value(w)})
 	}
 	return points
 }
@@ -155,5 +168,6 @@ func fitLine(points []point) (mean point, slope float64) {
 // trend returns the change of the fitted line from the first point to the last, relative to the mean.
 func trend(points []point) float64 {
 	mean, slope := fitLine(points)
-	return slope * (points[len(points)-1].x - points[0].x) / mean.y
+	span := points[len(points)-1].x - points[0].x
+	return slope * span / mean.y
 }

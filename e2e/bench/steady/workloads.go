@@ -104,7 +104,8 @@ func (r *runner) recordLoad(l *load, w window) {
 		r.warn("%s completed no operations", l.name)
 	}
 	if len(w.latencies) > 0 {
-		r.Values[l.name+".p50"], r.Values[l.name+".p99"] = w.P50, w.P99
+		r.Values[l.name+".p50"] = w.P50
+		r.Values[l.name+".p99"] = w.P99
 	}
 }
 
@@ -174,7 +175,8 @@ func (r *runner) measureCachedReads(name, topic string) {
 
 func (r *runner) measurePartitions() {
 	l := r.startSaturating("partitions", r.createTopic("partitions", busyPartitions), r.Producers)
-	r.recordThroughput(l.name, r.measureLoad(l, 16, 6))
+	const maxJITWindows, windows = 16, 6
+	r.recordThroughput(l.name, r.measureLoad(l, maxJITWindows, windows))
 }
 
 func (r *runner) measureTransactions() {
@@ -191,7 +193,8 @@ func (r *runner) measureGroups() {
 	name := r.createTopic("group", size)
 
 	r.measureLoad(r.startLoad("commit", func(l *load, cl *kgo.Client) {
-		start, offsets := time.Now(), kadm.Offsets{}
+		start := time.Now()
+		offsets := kadm.Offsets{}
 		offsets.AddOffset(name, 0, start.UnixMicro(), -1)
 		l.record(start, kadm.NewClient(cl).CommitAllOffsets(l.ctx, name, offsets))
 	}, r.newClient()), 4, 2)
@@ -234,7 +237,8 @@ func (r *runner) measureSaturation() {
 	low := r.startLowRate(lowTopic)
 	defer low.stop()
 	r.sample(r.Series, 1, bulk, low) // excludes connection setup
-	r.WarmUpWindows[bulk.name], r.WarmUpWindows[low.name] = len(r.Series[bulk.name]), 1
+	r.WarmUpWindows[bulk.name] = len(r.Series[bulk.name])
+	r.WarmUpWindows[low.name] = 1
 	mixed := r.sample(r.Series, mixedWindows, bulk, low)
 	bulk.stop()
 	low.stop()
@@ -307,7 +311,8 @@ func (r *runner) measureColdReads(name, topic string) {
 			name, 100*amplification, w.mibPerSecond())
 		return
 	}
-	r.Values[name+".cold"], r.Values[name+".amplification"] = w.mibPerSecond(), amplification
+	r.Values[name+".cold"] = w.mibPerSecond()
+	r.Values[name+".amplification"] = amplification
 }
 
 // readRepeatedly reads a topic until the reads total at least d. It calls prepare, which is not
@@ -336,7 +341,8 @@ func (t *target) readTopic(topic string) (sizeMiB, seconds float64) {
 	ctx, cancel := context.WithTimeout(t.ctx, requestTimeout)
 	defer cancel()
 
-	start, cl := time.Now(), t.newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(10*time.Millisecond))
+	start := time.Now()
+	cl := t.newClient(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(10*time.Millisecond))
 	defer cl.Close()
 
 	for remaining > 0 {
