@@ -37,6 +37,7 @@ func boundaryValues(name string, t reflect.Type) (all []extreme) {
 	if !reflect.New(t).Elem().CanInt() {
 		return nil
 	}
+
 	for _, n := range validBoundaries[name] {
 		all = append(all, extreme{name: fmt.Sprint(n), set: func(v reflect.Value) { v.SetInt(n) }})
 	}

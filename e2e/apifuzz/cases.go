@@ -40,6 +40,7 @@ func (c Case) buildRequest(h *validreq.Client) (kmsg.Request, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range slices.Backward(c.mutations) {
 		s.value.apply(s.field.resolve(h, r), h)
 	}
@@ -53,6 +54,7 @@ func SingleFieldCases(prefix string) (all []Case) {
 		if !strings.HasPrefix(s.String(), prefix) {
 			continue
 		}
+
 		for _, f := range s.fields {
 			for _, e := range f.extremes() {
 				all = append(all, Case{s, []mutation{{f, e}}})
@@ -69,11 +71,13 @@ func MemoryAmplificationCases(singleFieldCases []Case) (all []Case) {
 	many := slices.DeleteFunc(slices.Clone(singleFieldCases), func(c Case) bool {
 		return c.mutations[0].value.name != manyDistinct
 	})
+
 	for _, long := range singleFieldCases {
 		text := long.mutations[0]
 		if text.value.name != longName && text.value.name != maxLengthString {
 			continue
 		}
+
 		for _, c := range many {
 			if array := c.mutations[0]; c.hasSameShape(long) &&
 				!strings.HasPrefix(text.field.path, array.field.path+"[") {
@@ -88,6 +92,8 @@ func MemoryAmplificationCases(singleFieldCases []Case) (all []Case) {
 // mutation precedes mutations of its elements.
 func RandomPairCase(random *rand.Rand, singleFieldCases []Case) Case {
 	for {
+		// SingleFieldCases lists the cases of a shape consecutively, so the candidates surround
+		// case i.
 		i := random.IntN(len(singleFieldCases))
 		from, to := i, i+1
 		for from > 0 && singleFieldCases[from-1].hasSameShape(singleFieldCases[i]) {
@@ -96,10 +102,12 @@ func RandomPairCase(random *rand.Rand, singleFieldCases []Case) Case {
 		for to < len(singleFieldCases) && singleFieldCases[to].hasSameShape(singleFieldCases[i]) {
 			to++
 		}
+
 		a, b := singleFieldCases[i].mutations[0], singleFieldCases[from+random.IntN(to-from)].mutations[0]
 		if len(b.field.path) < len(a.field.path) {
 			a, b = b, a
 		}
+
 		if a.field.path != b.field.path {
 			return Case{singleFieldCases[i].shape, []mutation{a, b}}
 		}

@@ -27,8 +27,10 @@ func (r *fuzzRun) exhaustConnections(ctx context.Context, idleClient *validreq.C
 	if err := idleClient.Prepare(); err != nil {
 		return fmt.Errorf("prepare for connection exhaustion: %w", err)
 	}
+
 	s := &stalledConnections{address: r.target.PlaintextAddress}
 	defer s.closeAll()
+
 	r.currentCases[0].Store("the first third of requests of 1 to 100 MiB")
 	for _, size := range []int{1 << 20, 8 << 20, 32 << 20, 100 << 20} {
 		s.sendPartialProduce(size)
@@ -38,10 +40,12 @@ func (r *fuzzRun) exhaustConnections(ctx context.Context, idleClient *validreq.C
 		return nil
 	case <-time.After(idleDuration):
 	}
+
 	r.currentCases[0].Store("idle connections at twice the file descriptor limit")
 	for range 2 * MaxOpenFiles {
 		s.connect()
 	}
+
 	write := idleClient.ProduceRequest()
 	write.Topics[0].Partitions[0].Records = batch.Build([]batch.Record{{Value: make([]byte, 1_000_000), Timestamp: 1}})
 	for n := 0; n < exhaustionBatches && ctx.Err() == nil; n++ {
@@ -76,6 +80,7 @@ func (s *stalledConnections) sendPartialProduce(size int) {
 	if c == nil {
 		return
 	}
+
 	part := make([]byte, size/3)
 	binary.BigEndian.PutUint32(part, uint32(size))
 	binary.BigEndian.PutUint16(part[6:], 3) // the version

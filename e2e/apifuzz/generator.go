@@ -14,20 +14,28 @@ func newCaseGenerator(p Plan) func() (Case, bool) {
 	all := SingleFieldCases(p.APIPrefix)
 	amplifying := MemoryAmplificationCases(all)
 	p.Logf("seed %d: %d single-field cases, %d amplification cases", p.Seed, len(all), len(amplifying))
+
 	quick := slices.DeleteFunc(slices.Clone(all), Case.isExpensive)
+
+	// The light cases are consumed one by one, whereas pairs need a copy that remains in shape
+	// order.
 	light := slices.Clone(quick)
 	heavy := slices.DeleteFunc(slices.Clone(all), func(c Case) bool { return !c.isExpensive() })
+
 	shuffle(random, light)
 	shuffle(random, heavy)
 	shuffle(random, amplifying)
+
 	var mu sync.Mutex
 	generated := 0
 	return func() (Case, bool) {
 		mu.Lock()
 		defer mu.Unlock()
+
 		if p.Cases > 0 && generated == p.Cases {
 			return Case{}, false
 		}
+
 		generated++
 		switch {
 		case generated%10 == 0:

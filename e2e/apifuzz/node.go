@@ -33,19 +33,23 @@ func StartNode(t testing.TB, options ...cluster.Option) Target {
 		cluster.Set("sasl.enabled.mechanisms", "PLAIN"),
 		cluster.Set(configdef.TokenSecret, "secret"))
 	n := cluster.New(t, 1, options...).Node(1)
+
 	users := filepath.Join(filepath.Dir(n.Dir), "users")
 	if err := os.WriteFile(users, []byte(validreq.User+":"+validreq.Password+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	saslAddr := fmt.Sprintf("127.0.0.1:%d", n.Ports.Bulk+1)
 	listeners := "listeners=PLAINTEXT://" + n.Addr() + ",SASL_PLAINTEXT://" + saslAddr
 	n.Args(fmt.Sprintf("--memory=%d", int64(MemoryLimit)), "--"+listeners, "--advertised."+listeners,
 		"--set=sasl.plain.users.file="+users)
+
 	n.Start()
 	if err := limitFiles(n.Pid(), MaxOpenFiles); err != nil {
 		t.Fatal(err)
 	}
 	n.WaitReady()
+
 	before := mustCountGoroutines(t, n)
 	return Target{
 		Address: saslAddr, PlaintextAddress: n.Addr(),
@@ -57,9 +61,12 @@ func StartNode(t testing.TB, options ...cluster.Option) Target {
 		},
 		Memory:          func() (int64, error) { return cluster.AnonymousMemory(n.Pid()) },
 		LeakedResources: func(ctx context.Context) (string, error) { return leakedResources(ctx, n, before) },
-		Restart:         func() { n.Stop(); n.Restart() },
-		Errors:          func() []string { return n.LastLogMatch(regexp.MustCompile(`.*level=ERROR.*`)) },
-		Stacks:          func() string { return dumpStacks(n) },
+		Restart: func() {
+			n.Stop()
+			n.Restart()
+		},
+		Errors: func() []string { return n.LastLogMatch(regexp.MustCompile(`.*level=ERROR.*`)) },
+		Stacks: func() string { return dumpStacks(n) },
 	}
 }
 
@@ -79,11 +86,13 @@ func countGoroutines(ctx context.Context, n *cluster.Node) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return 0, err
 	}
 	defer resp.Body.Close()
+
 	line, err := bufio.NewReader(resp.Body).ReadString('\n')
 	if err != nil {
 		return 0, err
@@ -100,6 +109,7 @@ func dumpStacks(n *cluster.Node) string {
 		return err.Error()
 	}
 	defer resp.Body.Close()
+
 	text, err := io.ReadAll(resp.Body)
 	if err == nil {
 		err = os.WriteFile(file, text, 0o600)
@@ -123,10 +133,12 @@ func leakedResources(ctx context.Context, n *cluster.Node, before int) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	var held []string
 	if v := m.Value("troupe_connections"); v > maxHarnessConnections {
 		held = append(held, fmt.Sprintf("%g connections", v))
 	}
+
 	status, err := n.Status(ctx)
 	if err != nil {
 		return "", err
@@ -136,6 +148,7 @@ func leakedResources(ctx context.Context, n *cluster.Node, before int) (string, 
 			held = append(held, fmt.Sprintf("%d %s", v, counter))
 		}
 	}
+
 	now, err := countGoroutines(ctx, n)
 	if now > before+maxExtraGoroutines {
 		held = append(held, fmt.Sprintf("%d goroutines, %d before", now, before))

@@ -29,16 +29,19 @@ func newLatencyProbe(ctx context.Context, address string) (*latencyProbe, error)
 func (p *latencyProbe) watch(ctx context.Context, limit time.Duration, inFlight func() string) error {
 	defer p.Close()
 	p.Timeout = limit
+
 	for i := 0; ctx.Err() == nil; i++ {
 		began := time.Now()
 		if err := p.sendProbe(i); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("probe request did not succeed within %s (%w); cases in flight: %s",
 				limit, err, inFlight())
 		}
+
 		if took := int64(time.Since(began)); took > p.maxLatency.Load() {
 			p.maxLatency.Store(took)
 			p.maxLatencyCases.Store(inFlight())
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(10 * time.Millisecond):
@@ -53,7 +56,10 @@ func (p *latencyProbe) sendProbe(i int) error {
 		_, err := p.DoOnce(p.ProduceRequest())
 		return err
 	}
+
 	r := kmsg.NewPtrMetadataRequest()
+
+	// The list is empty but not nil, because a null list requests all topics.
 	r.Version, r.Topics = 1, []kmsg.MetadataRequestTopic{}
 	_, err := p.DoOnce(r)
 	return err

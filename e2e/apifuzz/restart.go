@@ -14,11 +14,14 @@ import (
 func (r *fuzzRun) verifyAfterRestart() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+
 	before, err := describeState(ctx, r.target.PlaintextAddress)
 	if err != nil {
 		return fmt.Errorf("describe state before restart: %w", err)
 	}
+
 	r.target.Restart()
+
 	after, err := describeState(ctx, r.target.PlaintextAddress)
 	if err == nil && before != after {
 		err = fmt.Errorf("topics changed: got %s, want %s", after, before)

@@ -69,6 +69,7 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+
 	idleClient := validreq.New(ctx, t.PlaintextAddress, "paused")
 	idleClient.Anonymous = true
 	defer idleClient.Close()
@@ -76,19 +77,24 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	if err := idleClient.Prepare(); err != nil {
 		return Report{}, err
 	}
+
 	r := &fuzzRun{probe: w, target: t, limits: l, plan: p, currentCases: make([]atomic.Value, p.Clients)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+
 	var watching sync.WaitGroup
 	watching.Go(func() { r.stopOnError(stop, r.probe.watch(ctx, l.MaxLatency, r.inFlightCases)) })
 	watching.Go(func() { r.stopOnError(stop, r.watchMemory(ctx)) })
+
 	r.runClients(ctx, stop)
 	if ctx.Err() == nil && p.APIPrefix == "" {
 		r.stopOnError(stop, r.exhaustConnections(ctx, idleClient))
 	}
+
 	idleClient.Close()
 	stop(errRunComplete)
 	watching.Wait()
+
 	report := Report{
 		Sent:       int(r.sent.Load()),
 		Memory:     r.memory.Load(),
@@ -96,6 +102,7 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 	}
 	report.MaxLatencyCases, _ = r.probe.maxLatencyCases.Load().(string)
 	report.ValidRequestSummary = r.validStats.String()
+
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, errRunComplete) {
 		return report, err
 	}
@@ -127,11 +134,13 @@ func (r *fuzzRun) runClients(ctx context.Context, stop context.CancelCauseFunc) 
 		defer cancel()
 		ctx = bounded
 	}
+
 	var sending sync.WaitGroup
 	for i := range r.plan.Clients {
 		sending.Go(func() { r.stopOnError(stop, r.runClient(ctx, i, next)) })
 	}
 	sending.Wait()
+
 	for i := range r.currentCases {
 		r.currentCases[i].Store("")
 	}
@@ -145,6 +154,7 @@ func (r *fuzzRun) runClient(ctx context.Context, i int, next func() (Case, bool)
 		if !more {
 			return nil
 		}
+
 		r.currentCases[i].Store(c.String())
 		err := r.sendCase(ctx, h, c)
 		if alive := r.target.Alive(); alive != nil {
@@ -153,6 +163,7 @@ func (r *fuzzRun) runClient(ctx context.Context, i int, next func() (Case, bool)
 		if err != nil && ctx.Err() == nil {
 			return fmt.Errorf("%w; cases in flight: %s", err, r.inFlightCases())
 		}
+
 		if n := r.sent.Add(1); n%1000 == 0 {
 			r.plan.Logf("%d requests, peak memory %d MiB, maximum probe latency %s", n, r.memory.Load()>>20,
 				time.Duration(r.probe.maxLatency.Load()).Round(time.Millisecond))
@@ -177,6 +188,7 @@ func (r *fuzzRun) sendCase(ctx context.Context, h *validreq.Client, c Case) erro
 	default:
 		err = h.Send(ctx, request)
 	}
+
 	if undo := h.Undo(c.shape.key); undo != nil {
 		r.validStats.record(c.shape, fmt.Errorf("cleanup: %w", undo))
 	}
@@ -203,6 +215,7 @@ func (r *fuzzRun) watchMemory(ctx context.Context) error {
 					n>>20, r.limits.Memory>>20, r.inFlightCases())
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(20 * time.Millisecond):
@@ -228,16 +241,19 @@ func (r *fuzzRun) checkFuzzerMemory() {
 func (r *fuzzRun) waitResourcesReleased() error {
 	ctx, cancel := context.WithTimeout(context.Background(), r.limits.ReleaseTimeout)
 	defer cancel()
+
 	leaked, err := "", error(nil)
 	for ctx.Err() == nil {
 		if leaked, err = r.target.LeakedResources(ctx); err == nil && leaked == "" {
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+
 	return fmt.Errorf("resources still held %s after the last connection closed: %s (%v); goroutine dump: %s",
 		r.limits.ReleaseTimeout, leaked, err, r.target.Stacks())
 }

@@ -20,10 +20,12 @@ type validRequestStats struct {
 func (v *validRequestStats) record(s requestShape, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	v.total++
 	if err == nil {
 		return
 	}
+
 	if v.rejected == nil {
 		v.rejected = make(map[string]int)
 	}
@@ -44,6 +46,7 @@ const maxReportedReasons = 20
 func (v *validRequestStats) String() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+
 	text := fmt.Sprintf("%d valid requests, %d rejected", v.total, v.rejectionCount())
 	reasons := slices.SortedFunc(maps.Keys(v.rejected), func(a, b string) int {
 		return cmp.Or(cmp.Compare(v.rejected[b], v.rejected[a]), strings.Compare(a, b))
@@ -60,6 +63,8 @@ func (v *validRequestStats) checkRejectionRate() error {
 	v.mu.Lock()
 	total, rejected := v.total, v.rejectionCount()
 	v.mu.Unlock()
+
+	// Formatting v calls String, which locks the mutex, so it must be released by now.
 	if rejected > 10 && rejected > total/2 {
 		return fmt.Errorf("too many valid requests were rejected for the run to be meaningful: %s", v)
 	}

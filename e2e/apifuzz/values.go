@@ -75,6 +75,7 @@ func integerExtremes(bits int) (all []extreme) {
 			all = append(all, extreme{name: fmt.Sprint(n), set: func(v reflect.Value) { v.SetInt(n) }})
 		}
 	}
+
 	return append(all,
 		extreme{name: "one more", set: func(v reflect.Value) { v.SetInt(v.Int() + 1) }},
 		extreme{name: "one less", set: func(v reflect.Value) { v.SetInt(v.Int() - 1) }})
@@ -106,6 +107,7 @@ func nullableExtremes(t reflect.Type) []extreme {
 	if t.Elem().Kind() == reflect.Struct {
 		return all
 	}
+
 	for _, e := range extremesOf(t.Elem()) {
 		all = append(all, extreme{name: e.name, set: func(v reflect.Value) {
 			v.Set(reflect.New(t.Elem()))
@@ -132,6 +134,8 @@ var stringExtremes = func() (all []extreme) {
 	} {
 		all = append(all, extreme{name: name, set: func(v reflect.Value) { v.SetString(s) }})
 	}
+
+	// Map order is random, but a seed must reproduce the same sequence of cases.
 	return sortByName(all)
 }()
 
@@ -146,6 +150,7 @@ var bytesExtremes = func() []extreme {
 		{name: "ten times", set: func(v reflect.Value) { v.SetBytes(bytes.Repeat(v.Bytes(), 10)) }},
 		{name: "truncated to half", set: func(v reflect.Value) { v.SetBytes(v.Bytes()[:v.Len()/2]) }},
 	}
+
 	for offset := 0; offset < len(validreq.Batch); offset += 3 {
 		all = append(all, corruptAt(offset, false), corruptAt(offset, true))
 	}
@@ -159,6 +164,7 @@ func corruptAt(offset int, validCRC bool) extreme {
 	if validCRC {
 		name += ", with a valid checksum"
 	}
+
 	return extreme{name: name, set: func(v reflect.Value) {
 		b := bytes.Clone(v.Bytes())
 		copy(b[min(offset, len(b)):], "\x7f\xff\xff\xff")
@@ -196,6 +202,7 @@ func repeatFirstElement(v reflect.Value, n int) {
 	if v.Len() == 0 {
 		return
 	}
+
 	n = min(n, maxArrayBytes/max(estimateSize(v.Index(0)), 2))
 	all := reflect.MakeSlice(v.Type(), n, n)
 	for i := range n {
@@ -238,6 +245,7 @@ func estimateSize(v reflect.Value) (n int) {
 		t.Each(func(_ uint32, value []byte) { n += len(value) + 8 })
 		return n + 1
 	}
+
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {

@@ -56,6 +56,7 @@ func (c *Client) BuildRequest(key kmsg.Key, version int16, variant Variant) (kms
 	if err := c.Prepare(); err != nil {
 		return nil, err
 	}
+
 	r := c.defaultRequest(key)
 	r.SetVersion(version)
 	if variant.prepare == nil {
@@ -71,9 +72,11 @@ func (c *Client) Prepare() error {
 			return fmt.Errorf("find coordinator: %w", err)
 		}
 	}
+
 	if err := c.ensureTopic(); err != nil {
 		return fmt.Errorf("prepare topic: %w", err)
 	}
+
 	if c.internalTopicID == ([16]byte{}) {
 		return c.loadInternalTopicID()
 	}
@@ -90,6 +93,7 @@ func (c *Client) loadInternalTopicID() error {
 	r, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	r.Version, t.Topic = 12, kmsg.StringPtr("__consumer_offsets")
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Do(r)
 	if err != nil {
 		return fmt.Errorf("look up internal topic ID: %w", err)

@@ -32,17 +32,20 @@ func (c *connection) Send(ctx context.Context, r kmsg.Request) error {
 	if err := c.dial(ctx); err != nil {
 		return err
 	}
+
 	c.conn.SetDeadline(time.Now().Add(10 * time.Second))
 	if _, err := c.conn.Write(encodeFrame(r, 1)); err != nil {
 		c.Close() // The node rejected the request before reading all of it.
 		return nil
 	}
+
 	c.conn.SetReadDeadline(time.Now().Add(fuzzResponseTimeout))
 	var head [4]byte
 	if _, err := io.ReadFull(c.conn, head[:]); err != nil {
 		c.Close()
 		return nil
 	}
+
 	c.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 	if _, err := io.CopyN(io.Discard, c.conn, int64(binary.BigEndian.Uint32(head[:]))); err != nil {
 		c.Close()
@@ -65,6 +68,7 @@ func (c *connection) exchange(r kmsg.Request) (kmsg.Response, error) {
 		c.Close()
 		return nil, err
 	}
+
 	resp := r.ResponseKind()
 	return resp, resp.ReadFrom(body)
 }
@@ -75,11 +79,15 @@ func (c *connection) roundTrip(r kmsg.Request) ([]byte, error) {
 	if err := c.dial(context.Background()); err != nil {
 		return nil, err
 	}
+
 	c.correlation++
 	c.conn.SetDeadline(time.Now().Add(c.Timeout))
 	if _, err := c.conn.Write(encodeFrame(r, c.correlation)); err != nil {
 		return nil, err
 	}
+
+	// The head holds the frame size, the correlation ID and, in a flexible header, the tag count.
+	// An ApiVersions response never has a flexible header.
 	head := make([]byte, 8, 9)
 	if r.ResponseKind().IsFlexible() && kmsg.Key(r.Key()) != kmsg.ApiVersions {
 		head = head[:9] // no tags
@@ -90,6 +98,7 @@ func (c *connection) roundTrip(r kmsg.Request) ([]byte, error) {
 	if binary.BigEndian.Uint32(head[4:]) != uint32(c.correlation) {
 		return nil, errCorrelation
 	}
+
 	body := make([]byte, int(binary.BigEndian.Uint32(head))+4-len(head))
 	_, err := io.ReadFull(c.conn, body)
 	return body, err
@@ -104,6 +113,7 @@ func (c *connection) dial(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
 	}
+
 	if c.Anonymous {
 		return c.connect(ctx)
 	}

@@ -23,6 +23,7 @@ func (c *Client) defaultRequest(key kmsg.Key) kmsg.Request {
 func (c *Client) Fill(v reflect.Value, name string) {
 	switch {
 	case v.Type() == reflect.TypeFor[kmsg.Tags]():
+		// A default request has no unknown tagged fields.
 	case v.Type() == reflect.TypeFor[[16]byte]():
 		if name == "TopicID" {
 			v.Set(reflect.ValueOf(c.topicID))
@@ -58,6 +59,7 @@ func (c *Client) fillFields(v reflect.Value) {
 	if d, ok := v.Addr().Interface().(interface{ Default() }); ok {
 		d.Default()
 	}
+
 	for i := range v.NumField() {
 		if v.Type().Field(i).IsExported() {
 			c.Fill(v.Field(i), v.Type().Field(i).Name)

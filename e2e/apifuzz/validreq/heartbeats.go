@@ -26,6 +26,7 @@ func (c *Client) ensureMember(m *groupMember, kind string, heartbeat func(m *gro
 	if c.ctx.Err() != nil {
 		return c.ctx.Err()
 	}
+
 	*m = c.newMember(kind)
 	return heartbeat(m)
 }
@@ -93,6 +94,7 @@ func (c *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeart
 	r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = m.group, m.id, m.epoch, 10_000
 	r.ProcessID = kmsg.StringPtr("process")
 	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+
 	if m.epoch == 0 {
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{c.subtopology()},
@@ -153,15 +155,18 @@ func (c *Client) acquireRecords() (first, last int64, err error) {
 	if err := c.openShareSession(); err != nil {
 		return 0, 0, err
 	}
+
 	for range 10 {
 		if err := c.produceBatch(); err != nil {
 			return 0, 0, err
 		}
+
 		c.shareEpoch++
 		resp, err := c.Do(c.shareFetchRequest(c.shareEpoch))
 		if err != nil {
 			return 0, 0, err
 		}
+
 		for _, t := range resp.(*kmsg.ShareFetchResponse).Topics {
 			if a := t.Partitions[0].AcquiredRecords; len(a) > 0 {
 				return a[0].FirstOffset, a[0].LastOffset, nil
@@ -176,13 +181,16 @@ func (c *Client) openShareSession() error {
 	if err := c.ensureShareMember(); err != nil {
 		return err
 	}
+
 	c.closeShareSession()
 	c.shareEpoch = 0
+
 	r := c.shareFetchRequest(0)
 	t := kmsg.NewShareFetchRequestTopic()
 	t.TopicID, t.Partitions =
 		c.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
+
 	_, err := c.Do(r)
 	return err
 }

@@ -19,6 +19,7 @@ var assignment = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest {
 	r := kmsg.NewPtrJoinGroupRequest()
 	r.Version, r.Group, r.MemberID, r.ProtocolType = 3, m.group, m.id, "consumer"
+
 	// The coordinator waits for pending members until the rebalance timeout, which must be less
 	// than requestTimeout.
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 30_000, 5_000
@@ -34,6 +35,7 @@ func (c *Client) ensureClassicMember() error {
 	if c.classic.id != "" && c.syncGroup() == nil {
 		return nil
 	}
+
 	c.classic = classicMember{group: c.uniqueName("classic")}
 	if err := c.joinGroup(); err != nil {
 		return err
@@ -46,6 +48,7 @@ func (c *Client) joinGroup() error {
 	if err != nil {
 		return fmt.Errorf("joining: %w", err)
 	}
+
 	r := resp.(*kmsg.JoinGroupResponse)
 	c.classic.id, c.classic.generation = r.MemberID, r.Generation
 	return nil
@@ -74,6 +77,7 @@ func (c *Client) commitOffset() error {
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic, t.Partitions = c.topic, []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
 	r.Topics = append(r.Topics, t)
+
 	_, err := c.Do(r)
 	return err
 }

@@ -14,6 +14,7 @@ func (c *Client) ensureProducer() error {
 	if c.producer.transaction != "" && c.initProducerID() == nil {
 		return nil
 	}
+
 	c.producer.transaction = c.uniqueName("transaction")
 	return c.initProducerID()
 }
@@ -22,6 +23,7 @@ func (c *Client) initProducerID() error {
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &c.producer.transaction, 60_000
 	r.ProducerID, r.ProducerEpoch = -1, -1
+
 	resp, err := c.Do(r)
 	if err == nil {
 		result := resp.(*kmsg.InitProducerIDResponse)
@@ -35,6 +37,7 @@ func (c *Client) beginTransaction() error {
 	if err := c.ensureProducer(); err != nil {
 		return err
 	}
+
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch =
 		3, c.producer.transaction, c.producer.id, c.producer.epoch
@@ -51,6 +54,7 @@ func (c *Client) beginOffsetTransaction() (group string, err error) {
 	if err := c.beginTransaction(); err != nil {
 		return group, err
 	}
+
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
 	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
 		3, c.producer.transaction, c.producer.id, c.producer.epoch, group

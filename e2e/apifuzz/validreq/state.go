@@ -20,10 +20,12 @@ func (c *Client) DescribeState() (string, error) {
 	if err := c.loadGroups(); err != nil {
 		return "", fmt.Errorf("read group state: %w", err)
 	}
+
 	resp, err := c.Do(topics)
 	if err != nil {
 		return "", err
 	}
+
 	var all []string
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
 		all = append(all, fmt.Sprintf("%s (%x)", *t.Topic, t.TopicID))
@@ -40,6 +42,7 @@ func (c *Client) loadGroups() error {
 	if err != nil {
 		return err
 	}
+
 	for _, g := range resp.(*kmsg.ListGroupsResponse).Groups {
 		if strings.EqualFold(g.GroupType, "share") {
 			group := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
@@ -47,6 +50,7 @@ func (c *Client) loadGroups() error {
 			offsetsReq.Groups = append(offsetsReq.Groups, group)
 		}
 	}
+
 	_, err = c.Do(offsetsReq, kerr.GroupIDNotFound) // A group may be deleted concurrently.
 	return err
 }

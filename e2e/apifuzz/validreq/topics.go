@@ -22,6 +22,7 @@ func (c *Client) ensureTopic() error {
 		}
 	}
 	c.topicID = id
+
 	// Existing groups discover a new topic asynchronously, so use new groups.
 	c.consumer, c.share, c.streams = groupMember{}, groupMember{}, groupMember{}
 	return c.produceBatch()
@@ -44,10 +45,12 @@ func (c *Client) createTopic(topic string, partitions int32) (id [16]byte, err e
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, partitions, 1
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Do(r, kerr.TopicAlreadyExists)
 	if err != nil {
 		return id, err
 	}
+
 	if id = resp.(*kmsg.CreateTopicsResponse).Topics[0].TopicID; id == [16]byte{} {
 		return c.lookupTopicID(topic)
 	}
@@ -58,6 +61,7 @@ func (c *Client) deleteTopics(topics ...string) error {
 	if len(topics) == 0 {
 		return nil
 	}
+
 	r := kmsg.NewPtrDeleteTopicsRequest()
 	r.Version, r.TimeoutMillis, r.TopicNames = 5, 10_000, topics
 	_, err := c.Do(r, kerr.UnknownTopicOrPartition)
@@ -100,6 +104,7 @@ func (c *Client) deleteFuzzedTopics() error {
 	if err != nil {
 		return err
 	}
+
 	var fuzzed []string
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
 		if t.Topic != nil && !t.IsInternal &&

@@ -16,7 +16,10 @@ var undoFuncs = map[kmsg.Key]func(h *Client) error{
 	kmsg.SASLAuthenticate: (*Client).disconnect,
 }
 
-func (c *Client) disconnect() error { c.Close(); return nil }
+func (c *Client) disconnect() error {
+	c.Close()
+	return nil
+}
 
 // resetProducerAndTopic discards the client's producer and topic. As in Kafka, a marker with a
 // higher epoch fences the producer from the partition.

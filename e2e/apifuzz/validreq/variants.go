@@ -35,9 +35,15 @@ func newVariant[R kmsg.Request](name string, f func(h *Client, r R) error) Varia
 }
 
 // sinceVersion returns v restricted to version and later.
-func (v Variant) sinceVersion(version int16) Variant { v.minVersion = version; return v }
+func (v Variant) sinceVersion(version int16) Variant {
+	v.minVersion = version
+	return v
+}
 
-func (v Variant) expectError(err error) Variant { v.WantErr = err; return v }
+func (v Variant) expectError(err error) Variant {
+	v.WantErr = err
+	return v
+}
 
 // variantTables lists the variants by API area.
 var variantTables = []map[kmsg.Key][]Variant{
@@ -56,6 +62,7 @@ func Variants(key kmsg.Key, version int16) (all []Variant) {
 			}
 		}
 	}
+
 	if !known {
 		return []Variant{{}}
 	}

@@ -54,6 +54,7 @@ var adminVariants = map[kmsg.Key][]Variant{
 			if err != nil {
 				return err
 			}
+
 			subscription := resp.(*kmsg.GetTelemetrySubscriptionsResponse)
 			r.ClientInstanceID, r.SubscriptionID = subscription.ClientInstanceID, subscription.SubscriptionID
 			r.Terminating, r.CompressionType, r.Metrics = false, 0, nil
@@ -179,11 +180,11 @@ func (c *Client) resetConfigs() error {
 	r := kmsg.NewPtrAlterConfigsRequest()
 	r.Version = 2
 	r.Resources = []kmsg.AlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.topic}, {
-			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(c.node),
-		},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: c.topic},
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: fmt.Sprint(c.node)},
 		{ResourceType: kmsg.ConfigResourceTypeBroker},
 	}
+
 	_, err := c.Do(r)
 	return err
 }
@@ -195,6 +196,7 @@ func (c *Client) deleteQuotas() error {
 	if err != nil {
 		return err
 	}
+
 	r := kmsg.NewPtrAlterClientQuotasRequest()
 	for _, e := range resp.(*kmsg.DescribeClientQuotasResponse).Entries {
 		out := kmsg.NewAlterClientQuotasRequestEntry()
@@ -207,6 +209,7 @@ func (c *Client) deleteQuotas() error {
 		}
 		r.Entries = append(r.Entries, out)
 	}
+
 	_, err = c.Do(r)
 	return err
 }

@@ -37,6 +37,7 @@ var recordVariants = map[kmsg.Key][]Variant{
 			if err != nil {
 				return err
 			}
+
 			r.SessionID, err = h.openFetchSession(r)
 			r.SessionEpoch = 1
 			return err
@@ -57,6 +58,7 @@ func (c *Client) producerBatch(transactional bool) []byte {
 func (c *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
 	r := *template
 	r.SessionID, r.SessionEpoch, r.ForgottenTopics, r.MaxWaitMillis = 0, 0, nil, 0
+
 	resp, err := c.Do(&r)
 	if err != nil {
 		return 0, err
@@ -73,6 +75,7 @@ func (c *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
 	t.Topic, t.Partitions =
 		c.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
 	req.Topics = append(req.Topics, t)
+
 	resp, err := c.Do(req)
 	if err == nil {
 		r.Topics[0].Partitions[0].FetchOffset = resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset

@@ -38,6 +38,7 @@ var shareVariants = map[kmsg.Key][]Variant{
 			first, last, err := h.acquireRecords()
 			h.shareEpoch++
 			h.fillShareFetch(r, h.shareEpoch)
+
 			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
 			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
 			return err
@@ -48,6 +49,7 @@ var shareVariants = map[kmsg.Key][]Variant{
 			first, last, err := h.acquireRecords()
 			h.shareEpoch++
 			r.GroupID, r.MemberID, r.ShareSessionEpoch = &h.share.group, &h.share.id, h.shareEpoch
+
 			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
 			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
 			return err
@@ -87,6 +89,7 @@ func (c *Client) createEmptyShareGroup() (group string, err error) {
 	if err := c.openShareSession(); err != nil {
 		return "", err
 	}
+
 	c.closeShareSession()
 	group = c.share.group
 	return group, c.leaveShare()
