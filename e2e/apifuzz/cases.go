@@ -27,8 +27,8 @@ type Case struct {
 func (c Case) String() string {
 	var b strings.Builder
 	b.WriteString(c.shape.String())
-	for _, s := range c.mutations {
-		fmt.Fprintf(&b, ", %s = %s", strings.TrimPrefix(s.field.path, "."), s.value.name)
+	for _, m := range c.mutations {
+		fmt.Fprintf(&b, ", %s = %s", strings.TrimPrefix(m.field.path, "."), m.value.name)
 	}
 	return b.String()
 }
@@ -41,8 +41,8 @@ func (c Case) buildRequest(h *validreq.Client) (kmsg.Request, error) {
 		return nil, err
 	}
 
-	for _, s := range slices.Backward(c.mutations) {
-		s.value.apply(s.field.resolve(h, r), h)
+	for _, m := range slices.Backward(c.mutations) {
+		m.value.apply(m.field.resolve(h, r), h)
 	}
 	return r, nil
 }
@@ -57,7 +57,7 @@ func SingleFieldCases(prefix string) (all []Case) {
 
 		for _, f := range s.fields {
 			for _, e := range f.extremes() {
-				all = append(all, Case{s, []mutation{{f, e}}})
+				all = append(all, Case{shape: s, mutations: []mutation{{field: f, value: e}}})
 			}
 		}
 	}
@@ -79,9 +79,10 @@ func MemoryAmplificationCases(singleFieldCases []Case) (all []Case) {
 		}
 
 		for _, c := range many {
-			if array := c.mutations[0]; c.hasSameShape(long) &&
-				!strings.HasPrefix(text.field.path, array.field.path+"[") {
-				all = append(all, Case{c.shape, []mutation{array, text}})
+			array := c.mutations[0]
+			textIsInArray := strings.HasPrefix(text.field.path, array.field.path+"[")
+			if c.hasSameShape(long) && !textIsInArray {
+				all = append(all, Case{shape: c.shape, mutations: []mutation{array, text}})
 			}
 		}
 	}
@@ -103,13 +104,14 @@ func RandomPairCase(random *rand.Rand, singleFieldCases []Case) Case {
 			to++
 		}
 
-		a, b := singleFieldCases[i].mutations[0], singleFieldCases[from+random.IntN(to-from)].mutations[0]
+		a := singleFieldCases[i].mutations[0]
+		b := singleFieldCases[from+random.IntN(to-from)].mutations[0]
 		if len(b.field.path) < len(a.field.path) {
 			a, b = b, a
 		}
 
 		if a.field.path != b.field.path {
-			return Case{singleFieldCases[i].shape, []mutation{a, b}}
+			return Case{shape: singleFieldCases[i].shape, mutations: []mutation{a, b}}
 		}
 	}
 }

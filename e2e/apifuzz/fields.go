@@ -58,8 +58,10 @@ func (s *requestShape) collectFields(t reflect.Type, f field) {
 		s.fields = append(s.fields, f)
 	case t.Kind() == reflect.Struct:
 		for i := range t.NumField() {
-			if name := t.Field(i).Name; t.Field(i).IsExported() && !(f.path == "" && name == "Version") {
-				s.collectFields(t.Field(i).Type, f.child("."+name, i))
+			member := t.Field(i)
+			isRequestVersion := f.path == "" && member.Name == "Version"
+			if member.IsExported() && !isRequestVersion {
+				s.collectFields(member.Type, f.child("."+member.Name, i))
 			}
 		}
 	case t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
@@ -79,7 +81,8 @@ func (f field) child(name string, step int) field {
 
 // resolve returns the field's value in r, allocating missing parents.
 func (f field) resolve(h *validreq.Client, r kmsg.Request) reflect.Value {
-	v, name := reflect.ValueOf(r).Elem(), ""
+	v := reflect.ValueOf(r).Elem()
+	name := ""
 	for _, step := range f.steps {
 		switch step {
 		case stepDereference:
@@ -94,7 +97,8 @@ func (f field) resolve(h *validreq.Client, r kmsg.Request) reflect.Value {
 			}
 			v = v.Index(0)
 		default:
-			name, v = v.Type().Field(step).Name, v.Field(step)
+			name = v.Type().Field(step).Name
+			v = v.Field(step)
 		}
 	}
 	return v

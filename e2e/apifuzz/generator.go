@@ -15,10 +15,8 @@ func newCaseGenerator(p Plan) func() (Case, bool) {
 	amplifying := MemoryAmplificationCases(all)
 	p.Logf("seed %d: %d single-field cases, %d amplification cases", p.Seed, len(all), len(amplifying))
 
+	// light is a copy of quick that can be shuffled. RandomPairCase needs the original order.
 	quick := slices.DeleteFunc(slices.Clone(all), Case.isExpensive)
-
-	// The light cases are consumed one by one, whereas pairs need a copy that remains in shape
-	// order.
 	light := slices.Clone(quick)
 	heavy := slices.DeleteFunc(slices.Clone(all), func(c Case) bool { return !c.isExpensive() })
 

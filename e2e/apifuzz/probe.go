@@ -58,9 +58,8 @@ func (p *latencyProbe) sendProbe(i int) error {
 	}
 
 	r := kmsg.NewPtrMetadataRequest()
-
-	// The list is empty but not nil, because a null list requests all topics.
-	r.Version, r.Topics = 1, []kmsg.MetadataRequestTopic{}
+	r.Version = 1
+	r.Topics = []kmsg.MetadataRequestTopic{} // A null list would request all topics.
 	_, err := p.DoOnce(r)
 	return err
 }

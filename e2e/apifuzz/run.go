@@ -65,7 +65,7 @@ var errRunComplete = errors.New("fuzzing run complete")
 // Run fuzzes the target while monitoring it. If a limit is exceeded, the error lists the cases in
 // flight.
 func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
-	w, err := newLatencyProbe(ctx, t.PlaintextAddress)
+	probe, err := newLatencyProbe(ctx, t.PlaintextAddress)
 	if err != nil {
 		return Report{}, err
 	}
@@ -78,7 +78,7 @@ func Run(ctx context.Context, t Target, l Limits, p Plan) (Report, error) {
 		return Report{}, err
 	}
 
-	r := &fuzzRun{probe: w, target: t, limits: l, plan: p, currentCases: make([]atomic.Value, p.Clients)}
+	r := &fuzzRun{probe: probe, target: t, limits: l, plan: p, currentCases: make([]atomic.Value, p.Clients)}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 
@@ -157,8 +157,8 @@ func (r *fuzzRun) runClient(ctx context.Context, i int, next func() (Case, bool)
 
 		r.currentCases[i].Store(c.String())
 		err := r.sendCase(ctx, h, c)
-		if alive := r.target.Alive(); alive != nil {
-			return fmt.Errorf("node exited (%w); cases in flight: %s", alive, r.inFlightCases())
+		if exitErr := r.target.Alive(); exitErr != nil {
+			return fmt.Errorf("node exited (%w); cases in flight: %s", exitErr, r.inFlightCases())
 		}
 		if err != nil && ctx.Err() == nil {
 			return fmt.Errorf("%w; cases in flight: %s", err, r.inFlightCases())
@@ -189,8 +189,8 @@ func (r *fuzzRun) sendCase(ctx context.Context, h *validreq.Client, c Case) erro
 		err = h.Send(ctx, request)
 	}
 
-	if undo := h.Undo(c.shape.key); undo != nil {
-		r.validStats.record(c.shape, fmt.Errorf("cleanup: %w", undo))
+	if undoErr := h.Undo(c.shape.key); undoErr != nil {
+		r.validStats.record(c.shape, fmt.Errorf("cleanup: %w", undoErr))
 	}
 	return err
 }
@@ -242,7 +242,8 @@ func (r *fuzzRun) waitResourcesReleased() error {
 	ctx, cancel := context.WithTimeout(context.Background(), r.limits.ReleaseTimeout)
 	defer cancel()
 
-	leaked, err := "", error(nil)
+	var leaked string
+	var err error
 	for ctx.Err() == nil {
 		if leaked, err = r.target.LeakedResources(ctx); err == nil && leaked == "" {
 			return nil

@@ -39,7 +39,8 @@ func (e extreme) isExpensive() bool {
 
 // extremes returns the extremes of the field's type and the boundaries of its valid range.
 func (f field) extremes() []extreme {
-	return append(extremesOf(f.typ), boundaryValues(f.path[strings.LastIndexByte(f.path, '.')+1:], f.typ)...)
+	name := f.path[strings.LastIndexByte(f.path, '.')+1:]
+	return append(extremesOf(f.typ), boundaryValues(name, f.typ)...)
 }
 
 func extremesOf(t reflect.Type) []extreme {

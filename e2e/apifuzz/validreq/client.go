@@ -90,8 +90,10 @@ func (c *Client) InternalTopicID() [16]byte { return c.internalTopicID }
 func (c *Client) DeletedTopicID() [16]byte { return c.scratchTopicID }
 
 func (c *Client) loadInternalTopicID() error {
-	r, t := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	r.Version, t.Topic = 12, kmsg.StringPtr("__consumer_offsets")
+	r := kmsg.NewPtrMetadataRequest()
+	t := kmsg.NewMetadataRequestTopic()
+	r.Version = 12
+	t.Topic = kmsg.StringPtr("__consumer_offsets")
 	r.Topics = append(r.Topics, t)
 
 	resp, err := c.Do(r)
@@ -108,7 +110,9 @@ const coordinatorTypes = 2
 
 func (c *Client) findCoordinator(kind int8) error {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, c.resourceName("coordinated")
+	r.Version = 3
+	r.CoordinatorType = kind
+	r.CoordinatorKey = c.resourceName("coordinated")
 	_, err := c.Do(r)
 	return err
 }

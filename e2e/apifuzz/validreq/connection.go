@@ -99,7 +99,8 @@ func (c *connection) roundTrip(r kmsg.Request) ([]byte, error) {
 		return nil, errCorrelation
 	}
 
-	body := make([]byte, int(binary.BigEndian.Uint32(head))+4-len(head))
+	frameBytes := 4 + int(binary.BigEndian.Uint32(head))
+	body := make([]byte, frameBytes-len(head))
 	_, err := io.ReadFull(c.conn, body)
 	return body, err
 }

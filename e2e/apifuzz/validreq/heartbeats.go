@@ -49,8 +49,12 @@ func (c *Client) sendConsumerHeartbeat(m *groupMember) error {
 // afterwards.
 func (c *Client) consumerHeartbeatRequest(m *groupMember) *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = m.group, m.id, m.epoch, 10_000
-	r.SubscribedTopicNames, r.Topics = []string{c.topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	r.Group = m.group
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
+	r.RebalanceTimeoutMillis = 10_000
+	r.SubscribedTopicNames = []string{c.topic}
+	r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return r
 }
 
@@ -70,7 +74,10 @@ func (c *Client) sendShareHeartbeat(m *groupMember) error {
 
 func (c *Client) shareHeartbeatRequest(m *groupMember) *kmsg.ShareGroupHeartbeatRequest {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
-	r.GroupID, r.MemberID, r.MemberEpoch, r.SubscribedTopicNames = m.group, m.id, m.epoch, []string{c.topic}
+	r.GroupID = m.group
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
+	r.SubscribedTopicNames = []string{c.topic}
 	return r
 }
 
@@ -91,9 +98,14 @@ func (c *Client) sendStreamsHeartbeat(m *groupMember) error {
 // streamsHeartbeatRequest returns a full heartbeat. Only a joining member includes the topology.
 func (c *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeartbeatRequest {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Group, r.MemberID, r.MemberEpoch, r.RebalanceTimeoutMillis = m.group, m.id, m.epoch, 10_000
+	r.Group = m.group
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
+	r.RebalanceTimeoutMillis = 10_000
 	r.ProcessID = kmsg.StringPtr("process")
-	r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	r.ActiveTasks = []kmsg.TaskIDs{}
+	r.StandbyTasks = []kmsg.TaskIDs{}
+	r.WarmupTasks = []kmsg.TaskIDs{}
 
 	if m.epoch == 0 {
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
@@ -105,9 +117,11 @@ func (c *Client) streamsHeartbeatRequest(m *groupMember) *kmsg.StreamsGroupHeart
 
 func (c *Client) subtopology() kmsg.StreamsGroupHeartbeatRequestTopologySubtopology {
 	s := kmsg.NewStreamsGroupHeartbeatRequestTopologySubtopology()
-	s.SubtopologyID, s.SourceTopics = "0", []string{c.topic}
+	s.SubtopologyID = "0"
+	s.SourceTopics = []string{c.topic}
 	changelog := kmsg.NewTopicInfo()
-	changelog.Topic, changelog.ReplicationFactor = c.resourceName("changelog"), 1
+	changelog.Topic = c.resourceName("changelog")
+	changelog.ReplicationFactor = 1
 	s.StateChangelogTopics = []kmsg.TopicInfo{changelog}
 	return s
 }
@@ -143,7 +157,10 @@ func (c *Client) leaveShare() error {
 
 func (c *Client) shareLeaveRequest(m groupMember) *kmsg.ShareGroupHeartbeatRequest {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
-	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, m.group, m.id, m.epoch
+	r.Version = 1
+	r.GroupID = m.group
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
 	return r
 }
 
@@ -187,8 +204,8 @@ func (c *Client) openShareSession() error {
 
 	r := c.shareFetchRequest(0)
 	t := kmsg.NewShareFetchRequestTopic()
-	t.TopicID, t.Partitions =
-		c.topicID, []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
+	t.TopicID = c.topicID
+	t.Partitions = []kmsg.ShareFetchRequestTopicPartition{kmsg.NewShareFetchRequestTopicPartition()}
 	r.Topics = append(r.Topics, t)
 
 	_, err := c.Do(r)
@@ -198,13 +215,21 @@ func (c *Client) openShareSession() error {
 // closeShareSession closes the member's session, if any.
 func (c *Client) closeShareSession() {
 	r := c.shareFetchRequest(-1)
-	r.MaxRecords, r.MaxBytes = 0, 0
+	r.MaxRecords = 0
+	r.MaxBytes = 0
 	_, _ = c.DoOnce(r) // Usually no session exists.
 }
 
 func (c *Client) shareFetchRequest(epoch int32) *kmsg.ShareFetchRequest {
 	r := kmsg.NewPtrShareFetchRequest()
-	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, &c.share.group, &c.share.id, epoch
-	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize = 50, 1, 1<<20, 100, 100
+	r.Version = 2
+	r.GroupID = &c.share.group
+	r.MemberID = &c.share.id
+	r.ShareSessionEpoch = epoch
+	r.MaxWaitMillis = 50
+	r.MinBytes = 1
+	r.MaxBytes = 1 << 20
+	r.MaxRecords = 100
+	r.BatchSize = 100
 	return r
 }

@@ -21,14 +21,16 @@ func (c *connection) handshake(ctx context.Context) error {
 		return err
 	}
 	r := kmsg.NewPtrSASLHandshakeRequest()
-	r.Version, r.Mechanism = 1, "PLAIN"
+	r.Version = 1
+	r.Mechanism = "PLAIN"
 	return c.exchangeAndCheck(r)
 }
 
 // login sends the credentials.
 func (c *connection) login() error {
 	r := kmsg.NewPtrSASLAuthenticateRequest()
-	r.Version, r.SASLAuthBytes = 2, plainCredentials
+	r.Version = 2
+	r.SASLAuthBytes = plainCredentials
 	return c.exchangeAndCheck(r)
 }
 
@@ -58,7 +60,8 @@ var authVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.CreateDelegationToken: {
 		newVariant("", func(_ *Client, r *kmsg.CreateDelegationTokenRequest) error {
-			r.Renewers[0].PrincipalType, r.MaxLifetimeMillis = "User", -1
+			r.Renewers[0].PrincipalType = "User"
+			r.MaxLifetimeMillis = -1
 			return nil
 		}),
 	},
@@ -78,7 +81,8 @@ var authVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.DescribeDelegationToken: {
 		newVariant("", func(h *Client, r *kmsg.DescribeDelegationTokenRequest) error {
-			r.Owners[0].PrincipalType, r.Owners[0].PrincipalName = "User", User
+			r.Owners[0].PrincipalType = "User"
+			r.Owners[0].PrincipalName = User
 			_, err := h.createToken()
 			return err
 		}),
@@ -88,7 +92,8 @@ var authVariants = map[kmsg.Key][]Variant{
 // createToken creates a delegation token with a one-minute lifetime and returns its HMAC.
 func (c *Client) createToken() ([]byte, error) {
 	r := kmsg.NewPtrCreateDelegationTokenRequest()
-	r.Version, r.MaxLifetimeMillis = 3, 60_000
+	r.Version = 3
+	r.MaxLifetimeMillis = 60_000
 	resp, err := c.Do(r)
 	if err != nil {
 		return nil, err

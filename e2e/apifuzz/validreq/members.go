@@ -18,11 +18,15 @@ var assignment = []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 // joinRequest returns the member's request to join or rejoin.
 func (m *classicMember) joinRequest() *kmsg.JoinGroupRequest {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.ProtocolType = 3, m.group, m.id, "consumer"
+	r.Version = 3
+	r.Group = m.group
+	r.MemberID = m.id
+	r.ProtocolType = "consumer"
 
 	// The coordinator waits for pending members until the rebalance timeout, which must be less
 	// than requestTimeout.
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 30_000, 5_000
+	r.SessionTimeoutMillis = 30_000
+	r.RebalanceTimeoutMillis = 5_000
 	r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription}}
 	return r
 }
@@ -50,13 +54,17 @@ func (c *Client) joinGroup() error {
 	}
 
 	r := resp.(*kmsg.JoinGroupResponse)
-	c.classic.id, c.classic.generation = r.MemberID, r.Generation
+	c.classic.id = r.MemberID
+	c.classic.generation = r.Generation
 	return nil
 }
 
 func (c *Client) syncGroup() error {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 3, c.classic.group, c.classic.id, c.classic.generation
+	r.Version = 3
+	r.Group = c.classic.group
+	r.MemberID = c.classic.id
+	r.Generation = c.classic.generation
 	r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: r.MemberID, MemberAssignment: assignment}}
 	_, err := c.Do(r)
 	return err
@@ -73,9 +81,12 @@ func (c *Client) ensureCommittedOffset() (group string, err error) {
 
 func (c *Client) commitOffset() error {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = 8, c.offsetsGroup, -1
+	r.Version = 8
+	r.Group = c.offsetsGroup
+	r.Generation = -1
 	t := kmsg.NewOffsetCommitRequestTopic()
-	t.Topic, t.Partitions = c.topic, []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
+	t.Topic = c.topic
+	t.Partitions = []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
 	r.Topics = append(r.Topics, t)
 
 	_, err := c.Do(r)

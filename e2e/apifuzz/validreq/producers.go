@@ -21,13 +21,17 @@ func (c *Client) ensureProducer() error {
 
 func (c *Client) initProducerID() error {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 4, &c.producer.transaction, 60_000
-	r.ProducerID, r.ProducerEpoch = -1, -1
+	r.Version = 4
+	r.TransactionalID = &c.producer.transaction
+	r.TransactionTimeoutMillis = 60_000
+	r.ProducerID = -1
+	r.ProducerEpoch = -1
 
 	resp, err := c.Do(r)
 	if err == nil {
 		result := resp.(*kmsg.InitProducerIDResponse)
-		c.producer.id, c.producer.epoch = result.ProducerID, result.ProducerEpoch
+		c.producer.id = result.ProducerID
+		c.producer.epoch = result.ProducerEpoch
 	}
 	return err
 }
@@ -39,8 +43,10 @@ func (c *Client) beginTransaction() error {
 	}
 
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch =
-		3, c.producer.transaction, c.producer.id, c.producer.epoch
+	r.Version = 3
+	r.TransactionalID = c.producer.transaction
+	r.ProducerID = c.producer.id
+	r.ProducerEpoch = c.producer.epoch
 	r.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: c.topic, Partitions: []int32{0}}}
 	_, err := c.Do(r)
 	return err
@@ -56,8 +62,11 @@ func (c *Client) beginOffsetTransaction() (group string, err error) {
 	}
 
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
-		3, c.producer.transaction, c.producer.id, c.producer.epoch, group
+	r.Version = 3
+	r.TransactionalID = c.producer.transaction
+	r.ProducerID = c.producer.id
+	r.ProducerEpoch = c.producer.epoch
+	r.Group = group
 	_, err = c.Do(r)
 	return group, err
 }

@@ -25,7 +25,9 @@ func (c *Client) Do(r kmsg.Request, ignored ...error) (kmsg.Response, error) {
 		if slices.ContainsFunc(ignored, func(target error) bool { return errors.Is(err, target) }) {
 			return resp, nil
 		}
-		if err == nil || !kerr.IsRetriable(err) || time.Since(began) > retryFor || c.ctx.Err() != nil {
+
+		expired := time.Since(began) > retryFor
+		if err == nil || !kerr.IsRetriable(err) || expired || c.ctx.Err() != nil {
 			return resp, err
 		}
 	}

@@ -12,15 +12,15 @@ import (
 // DescribeState queries all coordinators, which requires them to load their state, and returns the
 // sorted topic names and IDs.
 func (c *Client) DescribeState() (string, error) {
-	transactions, topics := kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrMetadataRequest()
-	topics.Version = 12
-	if _, err := c.Do(transactions); err != nil {
+	if _, err := c.Do(kmsg.NewPtrListTransactionsRequest()); err != nil {
 		return "", fmt.Errorf("read transaction state: %w", err)
 	}
 	if err := c.loadGroups(); err != nil {
 		return "", fmt.Errorf("read group state: %w", err)
 	}
 
+	topics := kmsg.NewPtrMetadataRequest()
+	topics.Version = 12
 	resp, err := c.Do(topics)
 	if err != nil {
 		return "", err
@@ -36,13 +36,14 @@ func (c *Client) DescribeState() (string, error) {
 
 // loadGroups lists all groups and describes the offsets of share groups.
 func (c *Client) loadGroups() error {
-	groups, offsetsReq := kmsg.NewPtrListGroupsRequest(), kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	groups := kmsg.NewPtrListGroupsRequest()
 	groups.Version = 5
 	resp, err := c.Do(groups)
 	if err != nil {
 		return err
 	}
 
+	offsetsReq := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range resp.(*kmsg.ListGroupsResponse).Groups {
 		if strings.EqualFold(g.GroupType, "share") {
 			group := kmsg.NewDescribeShareGroupOffsetsRequestGroup()

@@ -13,10 +13,15 @@ const topicPartitions = 2
 // ensureTopic creates and populates the client's topic if it is missing.
 func (c *Client) ensureTopic() error {
 	id, err := c.lookupTopicID(c.topic)
-	if err != nil || id == c.topicID && id != [16]byte{} {
+	if err != nil {
 		return err
 	}
-	if id == ([16]byte{}) {
+	exists := id != [16]byte{}
+	if exists && id == c.topicID {
+		return nil
+	}
+
+	if !exists {
 		if id, err = c.createTopic(c.topic, topicPartitions); err != nil {
 			return err
 		}
@@ -24,14 +29,17 @@ func (c *Client) ensureTopic() error {
 	c.topicID = id
 
 	// Existing groups discover a new topic asynchronously, so use new groups.
-	c.consumer, c.share, c.streams = groupMember{}, groupMember{}, groupMember{}
+	c.consumer = groupMember{}
+	c.share = groupMember{}
+	c.streams = groupMember{}
 	return c.produceBatch()
 }
 
 // lookupTopicID returns a topic's ID, or zero if the topic does not exist.
 func (c *Client) lookupTopicID(topic string) (id [16]byte, err error) {
 	r := kmsg.NewPtrMetadataRequest()
-	r.Version, r.Topics = 12, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	r.Version = 12
+	r.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 	resp, err := c.Do(r, kerr.UnknownTopicOrPartition)
 	if err != nil {
 		return id, err
@@ -41,9 +49,12 @@ func (c *Client) lookupTopicID(topic string) (id [16]byte, err error) {
 
 func (c *Client) createTopic(topic string, partitions int32) (id [16]byte, err error) {
 	r := kmsg.NewPtrCreateTopicsRequest()
-	r.Version, r.TimeoutMillis = 7, 10_000
+	r.Version = 7
+	r.TimeoutMillis = 10_000
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, partitions, 1
+	t.Topic = topic
+	t.NumPartitions = partitions
+	t.ReplicationFactor = 1
 	r.Topics = append(r.Topics, t)
 
 	resp, err := c.Do(r, kerr.TopicAlreadyExists)
@@ -51,7 +62,9 @@ func (c *Client) createTopic(topic string, partitions int32) (id [16]byte, err e
 		return id, err
 	}
 
-	if id = resp.(*kmsg.CreateTopicsResponse).Topics[0].TopicID; id == [16]byte{} {
+	// The response has no ID if the topic already existed.
+	id = resp.(*kmsg.CreateTopicsResponse).Topics[0].TopicID
+	if id == [16]byte{} {
 		return c.lookupTopicID(topic)
 	}
 	return id, nil
@@ -63,7 +76,9 @@ func (c *Client) deleteTopics(topics ...string) error {
 	}
 
 	r := kmsg.NewPtrDeleteTopicsRequest()
-	r.Version, r.TimeoutMillis, r.TopicNames = 5, 10_000, topics
+	r.Version = 5
+	r.TimeoutMillis = 10_000
+	r.TopicNames = topics
 	_, err := c.Do(r, kerr.UnknownTopicOrPartition)
 	return err
 }
@@ -77,7 +92,9 @@ func (c *Client) produceBatch() error {
 // ProduceRequest returns a request that appends a batch to the client's topic.
 func (c *Client) ProduceRequest() *kmsg.ProduceRequest {
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.Acks, r.TimeoutMillis = 9, -1, 10_000
+	r.Version = 9
+	r.Acks = -1
+	r.TimeoutMillis = 10_000
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = c.topic
 	t.Partitions = []kmsg.ProduceRequestTopicPartition{{Records: Batch}}
@@ -107,8 +124,13 @@ func (c *Client) deleteFuzzedTopics() error {
 
 	var fuzzed []string
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-		if t.Topic != nil && !t.IsInternal &&
-			(!strings.HasPrefix(*t.Topic, namePrefix) || strings.HasPrefix(*t.Topic, c.resourceName("made"))) {
+		if t.Topic == nil || t.IsInternal {
+			continue
+		}
+
+		hasMutatedName := !strings.HasPrefix(*t.Topic, namePrefix)
+		isFromOwnRequest := strings.HasPrefix(*t.Topic, c.resourceName("made"))
+		if hasMutatedName || isFromOwnRequest {
 			fuzzed = append(fuzzed, *t.Topic)
 		}
 	}

@@ -55,10 +55,10 @@ var variantTables = []map[kmsg.Key][]Variant{
 func Variants(key kmsg.Key, version int16) (all []Variant) {
 	known := false
 	for _, table := range variantTables {
-		for _, w := range table[key] {
+		for _, variant := range table[key] {
 			known = true
-			if w.minVersion <= version && version <= w.maxVersion {
-				all = append(all, w)
+			if variant.minVersion <= version && version <= variant.maxVersion {
+				all = append(all, variant)
 			}
 		}
 	}

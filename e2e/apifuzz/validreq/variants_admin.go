@@ -11,11 +11,13 @@ import (
 var adminVariants = map[kmsg.Key][]Variant{
 	kmsg.DescribeConfigs: {
 		newVariant("", func(_ *Client, r *kmsg.DescribeConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ConfigNames = kmsg.ConfigResourceTypeTopic, nil
+			r.Resources[0].ResourceType = kmsg.ConfigResourceTypeTopic
+			r.Resources[0].ConfigNames = nil
 			return nil
 		}),
 		newVariant("of a broker", func(h *Client, r *kmsg.DescribeConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ResourceName = kmsg.ConfigResourceTypeBroker, fmt.Sprint(h.node)
+			r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+			r.Resources[0].ResourceName = fmt.Sprint(h.node)
 			return nil
 		}),
 	},
@@ -25,14 +27,15 @@ var adminVariants = map[kmsg.Key][]Variant{
 			return nil
 		}),
 		newVariant("of a group", func(h *Client, r *kmsg.AlterConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ResourceName =
-				kmsg.ConfigResourceTypeGroupConfig, h.resourceName("configured")
-			r.Resources[0].Configs[0].Name, r.Resources[0].Configs[0].Value =
-				"consumer.session.timeout.ms", kmsg.StringPtr("50000")
+			r.Resources[0].ResourceType = kmsg.ConfigResourceTypeGroupConfig
+			r.Resources[0].ResourceName = h.resourceName("configured")
+			r.Resources[0].Configs[0].Name = "consumer.session.timeout.ms"
+			r.Resources[0].Configs[0].Value = kmsg.StringPtr("50000")
 			return nil
 		}),
 		newVariant("of a broker", func(h *Client, r *kmsg.AlterConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ResourceName = kmsg.ConfigResourceTypeBroker, fmt.Sprint(h.node)
+			r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+			r.Resources[0].ResourceName = fmt.Sprint(h.node)
 			r.Resources[0].Configs[0].Name = "log.retention.ms"
 			return nil
 		}),
@@ -43,7 +46,8 @@ var adminVariants = map[kmsg.Key][]Variant{
 			return nil
 		}),
 		newVariant("of a broker", func(h *Client, r *kmsg.IncrementalAlterConfigsRequest) error {
-			r.Resources[0].ResourceType, r.Resources[0].ResourceName = kmsg.ConfigResourceTypeBroker, fmt.Sprint(h.node)
+			r.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+			r.Resources[0].ResourceName = fmt.Sprint(h.node)
 			r.Resources[0].Configs[0].Name = "log.retention.ms"
 			return nil
 		}),
@@ -56,8 +60,11 @@ var adminVariants = map[kmsg.Key][]Variant{
 			}
 
 			subscription := resp.(*kmsg.GetTelemetrySubscriptionsResponse)
-			r.ClientInstanceID, r.SubscriptionID = subscription.ClientInstanceID, subscription.SubscriptionID
-			r.Terminating, r.CompressionType, r.Metrics = false, 0, nil
+			r.ClientInstanceID = subscription.ClientInstanceID
+			r.SubscriptionID = subscription.SubscriptionID
+			r.Terminating = false
+			r.CompressionType = 0
+			r.Metrics = nil
 			return nil
 		}),
 	},
@@ -97,8 +104,9 @@ var adminVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.UpdateFeatures: {
 		newVariant("", func(_ *Client, r *kmsg.UpdateFeaturesRequest) error {
-			r.FeatureUpdates[0].Feature, r.FeatureUpdates[0].MaxVersionLevel, r.FeatureUpdates[0].UpgradeType =
-				"transaction.version", 2, 1
+			r.FeatureUpdates[0].Feature = "transaction.version"
+			r.FeatureUpdates[0].MaxVersionLevel = 2
+			r.FeatureUpdates[0].UpgradeType = 1
 			return nil
 		}),
 	},
@@ -111,11 +119,14 @@ var adminVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.AlterUserSCRAMCredentials: {
 		newVariant("", func(h *Client, r *kmsg.AlterUserSCRAMCredentialsRequest) error {
-			r.Upsertions, r.Deletions = h.upsertSCRAMRequest().Upsertions, nil
+			r.Upsertions = h.upsertSCRAMRequest().Upsertions
+			r.Deletions = nil
 			return nil
 		}),
 		newVariant("deletes", func(h *Client, r *kmsg.AlterUserSCRAMCredentialsRequest) error {
-			r.Upsertions, r.Deletions[0].Name, r.Deletions[0].Mechanism = nil, h.resourceName("user"), scramSHA256
+			r.Upsertions = nil
+			r.Deletions[0].Name = h.resourceName("user")
+			r.Deletions[0].Mechanism = scramSHA256
 			_, err := h.Do(h.upsertSCRAMRequest())
 			return err
 		}),
@@ -129,35 +140,44 @@ var adminVariants = map[kmsg.Key][]Variant{
 	kmsg.AlterClientQuotas: {
 		newVariant("", func(h *Client, r *kmsg.AlterClientQuotasRequest) error {
 			e := &r.Entries[0]
-			e.Entity[0].Type, e.Entity[0].Name = "user", kmsg.StringPtr(h.resourceName("user"))
-			e.Ops[0].Key, e.Ops[0].Value = "producer_byte_rate", 1e9
+			e.Entity[0].Type = "user"
+			e.Entity[0].Name = kmsg.StringPtr(h.resourceName("user"))
+			e.Ops[0].Key = "producer_byte_rate"
+			e.Ops[0].Value = 1e9
 			return nil
 		}),
 	},
 	kmsg.DescribeACLs: {
 		newVariant("", func(_ *Client, r *kmsg.DescribeACLsRequest) error {
-			r.ResourceType, r.ResourcePatternType, r.Operation, r.PermissionType =
-				kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead,
-				kmsg.ACLPermissionTypeAllow
+			r.ResourceType = kmsg.ACLResourceTypeTopic
+			r.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+			r.Operation = kmsg.ACLOperationRead
+			r.PermissionType = kmsg.ACLPermissionTypeAllow
 			return nil
 		}),
 	},
 	kmsg.CreateACLs: {
 		newVariant("", func(_ *Client, r *kmsg.CreateACLsRequest) error {
 			c := &r.Creations[0]
-			c.ResourceType, c.ResourcePatternType, c.Operation, c.PermissionType =
-				kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLOperationRead,
-				kmsg.ACLPermissionTypeAllow
-			c.Principal, c.Host = "User:somebody", "*"
+			c.ResourceType = kmsg.ACLResourceTypeTopic
+			c.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+			c.Operation = kmsg.ACLOperationRead
+			c.PermissionType = kmsg.ACLPermissionTypeAllow
+			c.Principal = "User:somebody"
+			c.Host = "*"
 			return nil
 		}),
 	},
 	kmsg.DeleteACLs: {
 		newVariant("", func(_ *Client, r *kmsg.DeleteACLsRequest) error {
 			f := &r.Filters[0]
-			f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType =
-				kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-			f.ResourceName, f.Principal, f.Host = nil, nil, nil
+			f.ResourceType = kmsg.ACLResourceTypeAny
+			f.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+			f.Operation = kmsg.ACLOperationAny
+			f.PermissionType = kmsg.ACLPermissionTypeAny
+			f.ResourceName = nil
+			f.Principal = nil
+			f.Host = nil
 			return nil
 		}),
 	},
@@ -169,8 +189,11 @@ const scramSHA256 = 1 // the mechanism SCRAM-SHA-256
 func (c *Client) upsertSCRAMRequest() *kmsg.AlterUserSCRAMCredentialsRequest {
 	r := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-	u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword =
-		c.resourceName("user"), scramSHA256, 4096, make([]byte, 16), make([]byte, 32)
+	u.Name = c.resourceName("user")
+	u.Mechanism = scramSHA256
+	u.Iterations = 4096
+	u.Salt = make([]byte, 16)
+	u.SaltedPassword = make([]byte, 32)
 	r.Upsertions = append(r.Upsertions, u)
 	return r
 }

@@ -16,8 +16,11 @@ var groupVariants = map[kmsg.Key][]Variant{
 	kmsg.SyncGroup: {
 		newVariant("", func(h *Client, r *kmsg.SyncGroupRequest) error {
 			err := h.rejoinGroup()
-			r.Group, r.MemberID, r.Generation = h.classic.group, h.classic.id, h.classic.generation
-			r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+			r.Group = h.classic.group
+			r.MemberID = h.classic.id
+			r.Generation = h.classic.generation
+			r.ProtocolType = kmsg.StringPtr("consumer")
+			r.Protocol = kmsg.StringPtr("range")
 			r.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{
 				{MemberID: r.MemberID, MemberAssignment: assignment},
 			}
@@ -27,14 +30,18 @@ var groupVariants = map[kmsg.Key][]Variant{
 	kmsg.Heartbeat: {
 		newVariant("", func(h *Client, r *kmsg.HeartbeatRequest) error {
 			err := h.ensureClassicMember()
-			r.Group, r.MemberID, r.Generation = h.classic.group, h.classic.id, h.classic.generation
+			r.Group = h.classic.group
+			r.MemberID = h.classic.id
+			r.Generation = h.classic.generation
 			return err
 		}),
 	},
 	kmsg.LeaveGroup: {
 		newVariant("", func(h *Client, r *kmsg.LeaveGroupRequest) error {
 			err := h.ensureClassicMember()
-			r.Group, r.MemberID, r.Members[0].MemberID = h.classic.group, h.classic.id, h.classic.id
+			r.Group = h.classic.group
+			r.MemberID = h.classic.id
+			r.Members[0].MemberID = h.classic.id
 			return err
 		}),
 	},
@@ -47,37 +54,47 @@ var groupVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.ListGroups: {
 		newVariant("", func(_ *Client, r *kmsg.ListGroupsRequest) error {
-			r.StatesFilter, r.TypesFilter = []string{"Stable"}, []string{"classic"}
+			r.StatesFilter = []string{"Stable"}
+			r.TypesFilter = []string{"classic"}
 			return nil
 		}),
 	},
 	kmsg.OffsetCommit: {
 		newVariant("", func(h *Client, r *kmsg.OffsetCommitRequest) (err error) {
 			r.Group, err = h.ensureCommittedOffset()
-			r.Generation, r.MemberID = -1, ""
+			r.Generation = -1
+			r.MemberID = ""
 			return err
 		}),
 		newVariant("as a member", func(h *Client, r *kmsg.OffsetCommitRequest) error {
 			err := h.ensureClassicMember()
-			r.Group, r.MemberID, r.Generation = h.classic.group, h.classic.id, h.classic.generation
+			r.Group = h.classic.group
+			r.MemberID = h.classic.id
+			r.Generation = h.classic.generation
 			return err
 		}),
 		newVariant("as a consumer", func(h *Client, r *kmsg.OffsetCommitRequest) error {
 			err := h.ensureConsumerMember()
-			r.Group, r.MemberID, r.Generation = h.consumer.group, h.consumer.id, h.consumer.epoch
+			r.Group = h.consumer.group
+			r.MemberID = h.consumer.id
+			r.Generation = h.consumer.epoch
 			return err
 		}).sinceVersion(9),
 	},
 	kmsg.OffsetFetch: {
 		newVariant("", func(h *Client, r *kmsg.OffsetFetchRequest) error {
 			group, err := h.ensureCommittedOffset()
-			r.Group, r.Groups[0].Group, r.Groups[0].MemberID, r.Groups[0].MemberEpoch = group, group, nil, -1
+			r.Group = group
+			r.Groups[0].Group = group
+			r.Groups[0].MemberID = nil
+			r.Groups[0].MemberEpoch = -1
 			return err
 		}),
 		newVariant("as a consumer", func(h *Client, r *kmsg.OffsetFetchRequest) error {
 			err := h.ensureConsumerMember()
-			r.Groups[0].Group, r.Groups[0].MemberID, r.Groups[0].MemberEpoch =
-				h.consumer.group, &h.consumer.id, h.consumer.epoch
+			r.Groups[0].Group = h.consumer.group
+			r.Groups[0].MemberID = &h.consumer.id
+			r.Groups[0].MemberEpoch = h.consumer.epoch
 			return err
 		}).sinceVersion(9),
 	},
@@ -95,7 +112,8 @@ var groupVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.ConsumerGroupHeartbeat: {
 		newVariant("joins", func(h *Client, r *kmsg.ConsumerGroupHeartbeatRequest) error {
-			m, version := h.newMember("consumer"), r.Version
+			m := h.newMember("consumer")
+			version := r.Version
 			*r = *h.consumerHeartbeatRequest(&m)
 			r.Version = version
 			return nil
@@ -117,7 +135,8 @@ var groupVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.StreamsGroupHeartbeat: {
 		newVariant("joins", func(h *Client, r *kmsg.StreamsGroupHeartbeatRequest) error {
-			m, version := h.newMember("streams"), r.Version
+			m := h.newMember("streams")
+			version := r.Version
 			*r = *h.streamsHeartbeatRequest(&m)
 			r.Version = version
 			return nil
@@ -141,7 +160,9 @@ var groupVariants = map[kmsg.Key][]Variant{
 		newVariant("", func(h *Client, r *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) error {
 			h.streams = groupMember{} // A group accepts only one description.
 			err := h.ensureStreamsMember()
-			r.Group, r.MemberID, r.TopologyEpoch = h.streams.group, h.streams.id, 0
+			r.Group = h.streams.group
+			r.MemberID = h.streams.id
+			r.TopologyEpoch = 0
 			r.TopologyDescription = h.topologyDescription()
 			return err
 		}),

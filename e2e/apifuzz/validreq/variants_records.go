@@ -19,17 +19,20 @@ var recordVariants = map[kmsg.Key][]Variant{
 		}),
 		newVariant("in a transaction", func(h *Client, r *kmsg.ProduceRequest) error {
 			err := h.beginTransaction()
-			r.TransactionID, r.Topics[0].Partitions[0].Records = &h.producer.transaction, h.producerBatch(true)
+			r.TransactionID = &h.producer.transaction
+			r.Topics[0].Partitions[0].Records = h.producerBatch(true)
 			return err
 		}),
 	},
 	kmsg.Fetch: {
 		newVariant("", func(h *Client, r *kmsg.FetchRequest) error {
-			r.SessionEpoch, r.ForgottenTopics = -1, nil
+			r.SessionEpoch = -1
+			r.ForgottenTopics = nil
 			return h.setFetchOffsetToStart(r)
 		}),
 		newVariant("begins a session", func(h *Client, r *kmsg.FetchRequest) error {
-			r.SessionEpoch, r.ForgottenTopics = 0, nil
+			r.SessionEpoch = 0
+			r.ForgottenTopics = nil
 			return h.setFetchOffsetToStart(r)
 		}).sinceVersion(7),
 		newVariant("in a session", func(h *Client, r *kmsg.FetchRequest) error {
@@ -57,7 +60,10 @@ func (c *Client) producerBatch(transactional bool) []byte {
 // openFetchSession opens a session with the version and partitions of template and returns its ID.
 func (c *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
 	r := *template
-	r.SessionID, r.SessionEpoch, r.ForgottenTopics, r.MaxWaitMillis = 0, 0, nil, 0
+	r.SessionID = 0
+	r.SessionEpoch = 0
+	r.ForgottenTopics = nil
+	r.MaxWaitMillis = 0
 
 	resp, err := c.Do(&r)
 	if err != nil {
@@ -70,10 +76,11 @@ func (c *Client) openFetchSession(template *kmsg.FetchRequest) (int32, error) {
 // deletes records.
 func (c *Client) setFetchOffsetToStart(r *kmsg.FetchRequest) error {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, -1
+	req.Version = 7
+	req.ReplicaID = -1
 	t := kmsg.NewListOffsetsRequestTopic()
-	t.Topic, t.Partitions =
-		c.topic, []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
+	t.Topic = c.topic
+	t.Partitions = []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: earliestTimestamp}}
 	req.Topics = append(req.Topics, t)
 
 	resp, err := c.Do(req)

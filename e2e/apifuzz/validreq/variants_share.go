@@ -6,7 +6,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 var shareVariants = map[kmsg.Key][]Variant{
 	kmsg.ShareGroupHeartbeat: {
 		newVariant("joins", func(h *Client, r *kmsg.ShareGroupHeartbeatRequest) error {
-			m, version := h.newMember("share"), r.Version
+			m := h.newMember("share")
+			version := r.Version
 			*r = *h.shareHeartbeatRequest(&m)
 			r.Version = version
 			return nil
@@ -40,7 +41,9 @@ var shareVariants = map[kmsg.Key][]Variant{
 			h.fillShareFetch(r, h.shareEpoch)
 
 			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
-			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
+			a.FirstOffset = first
+			a.LastOffset = last
+			a.AcknowledgeTypes = []int8{1}
 			return err
 		}),
 	},
@@ -48,10 +51,14 @@ var shareVariants = map[kmsg.Key][]Variant{
 		newVariant("", func(h *Client, r *kmsg.ShareAcknowledgeRequest) error {
 			first, last, err := h.acquireRecords()
 			h.shareEpoch++
-			r.GroupID, r.MemberID, r.ShareSessionEpoch = &h.share.group, &h.share.id, h.shareEpoch
+			r.GroupID = &h.share.group
+			r.MemberID = &h.share.id
+			r.ShareSessionEpoch = h.shareEpoch
 
 			a := &r.Topics[0].Partitions[0].AcknowledgementBatches[0]
-			a.FirstOffset, a.LastOffset, a.AcknowledgeTypes = first, last, []int8{1}
+			a.FirstOffset = first
+			a.LastOffset = last
+			a.AcknowledgeTypes = []int8{1}
 			return err
 		}),
 	},
@@ -79,9 +86,15 @@ var shareVariants = map[kmsg.Key][]Variant{
 // fillShareFetch sets the member, session epoch and limits of r.
 func (c *Client) fillShareFetch(r *kmsg.ShareFetchRequest, epoch int32) {
 	template := c.shareFetchRequest(epoch)
-	r.GroupID, r.MemberID, r.ShareSessionEpoch, r.ForgottenTopicsData = template.GroupID, template.MemberID, epoch, nil
-	r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords, r.BatchSize =
-		template.MaxWaitMillis, template.MinBytes, template.MaxBytes, template.MaxRecords, template.BatchSize
+	r.GroupID = template.GroupID
+	r.MemberID = template.MemberID
+	r.ShareSessionEpoch = epoch
+	r.ForgottenTopicsData = nil
+	r.MaxWaitMillis = template.MaxWaitMillis
+	r.MinBytes = template.MinBytes
+	r.MaxBytes = template.MaxBytes
+	r.MaxRecords = template.MaxRecords
+	r.BatchSize = template.BatchSize
 }
 
 // createEmptyShareGroup returns a share group that has state for the client's topic but no members.

@@ -7,24 +7,30 @@ var topicVariants = map[kmsg.Key][]Variant{
 	kmsg.CreateTopics: {
 		newVariant("", func(h *Client, r *kmsg.CreateTopicsRequest) error {
 			t := &r.Topics[0]
-			t.Topic, t.ReplicaAssignment = h.uniqueName("made"), nil
+			t.Topic = h.uniqueName("made")
+			t.ReplicaAssignment = nil
 			return nil
 		}),
 		newVariant("placed", func(h *Client, r *kmsg.CreateTopicsRequest) error {
 			t := &r.Topics[0]
-			t.Topic, t.NumPartitions, t.ReplicationFactor = h.uniqueName("made"), -1, -1
+			t.Topic = h.uniqueName("made")
+			t.NumPartitions = -1
+			t.ReplicationFactor = -1
 			return nil
 		}),
 	},
 	kmsg.DeleteTopics: {
 		newVariant("", func(h *Client, r *kmsg.DeleteTopicsRequest) error {
 			name, err := h.createScratchTopic()
-			r.TopicNames, r.Topics[0].Topic, r.Topics[0].TopicID = []string{name}, &name, [16]byte{}
+			r.TopicNames = []string{name}
+			r.Topics[0].Topic = &name
+			r.Topics[0].TopicID = [16]byte{}
 			return err
 		}),
 		newVariant("by id", func(h *Client, r *kmsg.DeleteTopicsRequest) error {
 			_, err := h.createScratchTopic()
-			r.Topics[0].Topic, r.Topics[0].TopicID = nil, h.scratchTopicID
+			r.Topics[0].Topic = nil
+			r.Topics[0].TopicID = h.scratchTopicID
 			return err
 		}).sinceVersion(6),
 	},
@@ -41,7 +47,8 @@ var topicVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.DescribeTopicPartitions: {
 		newVariant("", func(_ *Client, r *kmsg.DescribeTopicPartitionsRequest) error {
-			r.Cursor, r.ResponsePartitionLimit = nil, 100
+			r.Cursor = nil
+			r.ResponsePartitionLimit = 100
 			return nil
 		}),
 		newVariant("from a cursor", func(_ *Client, r *kmsg.DescribeTopicPartitionsRequest) error {
@@ -51,7 +58,8 @@ var topicVariants = map[kmsg.Key][]Variant{
 	},
 	kmsg.Metadata: {
 		newVariant("", func(h *Client, r *kmsg.MetadataRequest) error {
-			r.Topics[0].Topic, r.Topics[0].TopicID = &h.topic, [16]byte{}
+			r.Topics[0].Topic = &h.topic
+			r.Topics[0].TopicID = [16]byte{}
 			return nil
 		}),
 		newVariant("by id", func(_ *Client, r *kmsg.MetadataRequest) error {

@@ -6,58 +6,76 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 var transactionVariants = map[kmsg.Key][]Variant{
 	kmsg.InitProducerID: {
 		newVariant("", func(_ *Client, r *kmsg.InitProducerIDRequest) error {
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch = nil, -1, -1
+			r.TransactionalID = nil
+			r.ProducerID = -1
+			r.ProducerEpoch = -1
 			return nil
 		}),
 		newVariant("with an open transaction", func(h *Client, r *kmsg.InitProducerIDRequest) error {
 			err := h.beginTransaction()
-			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch =
-				&h.producer.transaction, 60_000, -1, -1
+			r.TransactionalID = &h.producer.transaction
+			r.TransactionTimeoutMillis = 60_000
+			r.ProducerID = -1
+			r.ProducerEpoch = -1
 			return err
 		}),
 		newVariant("epoch bump", func(h *Client, r *kmsg.InitProducerIDRequest) error {
 			err := h.ensureProducer()
-			r.TransactionalID, r.TransactionTimeoutMillis, r.ProducerID, r.ProducerEpoch =
-				&h.producer.transaction, 60_000, h.producer.id, h.producer.epoch
+			r.TransactionalID = &h.producer.transaction
+			r.TransactionTimeoutMillis = 60_000
+			r.ProducerID = h.producer.id
+			r.ProducerEpoch = h.producer.epoch
 			return err
 		}).sinceVersion(3),
 	},
 	kmsg.AddPartitionsToTxn: {
 		newVariant("", func(h *Client, r *kmsg.AddPartitionsToTxnRequest) error {
 			err := h.ensureProducer()
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch = h.producer.transaction, h.producer.id, h.producer.epoch
+			r.TransactionalID = h.producer.transaction
+			r.ProducerID = h.producer.id
+			r.ProducerEpoch = h.producer.epoch
 			t := &r.Transactions[0]
-			t.TransactionalID, t.ProducerID, t.ProducerEpoch = h.producer.transaction, h.producer.id, h.producer.epoch
+			t.TransactionalID = h.producer.transaction
+			t.ProducerID = h.producer.id
+			t.ProducerEpoch = h.producer.epoch
 			return err
 		}),
 	},
 	kmsg.AddOffsetsToTxn: {
 		newVariant("", func(h *Client, r *kmsg.AddOffsetsToTxnRequest) (err error) {
 			r.Group, err = h.beginOffsetTransaction()
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch = h.producer.transaction, h.producer.id, h.producer.epoch
+			r.TransactionalID = h.producer.transaction
+			r.ProducerID = h.producer.id
+			r.ProducerEpoch = h.producer.epoch
 			return err
 		}),
 	},
 	kmsg.TxnOffsetCommit: {
 		newVariant("", func(h *Client, r *kmsg.TxnOffsetCommitRequest) (err error) {
 			r.Group, err = h.beginOffsetTransaction()
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch = h.producer.transaction, h.producer.id, h.producer.epoch
-			r.Generation, r.MemberID = -1, ""
+			r.TransactionalID = h.producer.transaction
+			r.ProducerID = h.producer.id
+			r.ProducerEpoch = h.producer.epoch
+			r.Generation = -1
+			r.MemberID = ""
 			return err
 		}),
 	},
 	kmsg.EndTxn: {
 		newVariant("", func(h *Client, r *kmsg.EndTxnRequest) error {
 			_, err := h.beginOffsetTransaction()
-			r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit =
-				h.producer.transaction, h.producer.id, h.producer.epoch, true
+			r.TransactionalID = h.producer.transaction
+			r.ProducerID = h.producer.id
+			r.ProducerEpoch = h.producer.epoch
+			r.Commit = true
 			return err
 		}),
 	},
 	kmsg.WriteTxnMarkers: {
 		newVariant("", func(h *Client, r *kmsg.WriteTxnMarkersRequest) error {
 			err := h.beginTransaction()
-			r.Markers[0].ProducerID, r.Markers[0].ProducerEpoch = h.producer.id, h.producer.epoch
+			r.Markers[0].ProducerID = h.producer.id
+			r.Markers[0].ProducerEpoch = h.producer.epoch
 			return err
 		}),
 	},
@@ -71,8 +89,9 @@ var transactionVariants = map[kmsg.Key][]Variant{
 	kmsg.ListTransactions: {
 		newVariant("", func(h *Client, r *kmsg.ListTransactionsRequest) error {
 			err := h.beginTransaction()
-			r.StateFilters, r.ProducerIDFilters, r.DurationFilterMillis =
-				[]string{"Ongoing"}, []int64{h.producer.id}, -1
+			r.StateFilters = []string{"Ongoing"}
+			r.ProducerIDFilters = []int64{h.producer.id}
+			r.DurationFilterMillis = -1
 			return err
 		}),
 	},
