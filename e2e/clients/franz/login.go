@@ -19,12 +19,14 @@ func authOptions() ([]kgo.Opt, error) {
 	if name == "" {
 		return nil, nil
 	}
+
 	ca, err := os.ReadFile(os.Getenv("SSL_CA"))
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
+
 	auth := scram.Auth{User: user, Pass: password, IsToken: os.Getenv("SASL_BY_TOKEN") == "true"}
 	mechanism := map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: user, Pass: password}.AsMechanism(),

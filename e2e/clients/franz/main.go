@@ -23,6 +23,7 @@ func main() {
 		os.Exit(1)
 	}
 	brokers = append(brokers, auth...)
+
 	commands := map[string]func() error{
 		"topics":    func() error { return listTopics(brokers) },
 		"create":    func() error { return createTopic(brokers, args[0]) },
@@ -43,6 +44,7 @@ func listTopics(brokers []kgo.Opt) error {
 		return err
 	}
 	defer admin.Close()
+
 	all, err := admin.ListTopics(context.Background())
 	for _, name := range all.Names() {
 		fmt.Println(name)
@@ -56,6 +58,7 @@ func createTopic(brokers []kgo.Opt, topic string) error {
 		return err
 	}
 	defer admin.Close()
+
 	r, err := admin.CreateTopic(context.Background(), 3, 3, nil, topic)
 	return errors.Join(err, r.Err)
 }
@@ -72,6 +75,7 @@ func produce(brokers []kgo.Opt, topic, codec string) error {
 		return err
 	}
 	defer cl.Close()
+
 	var records []*kgo.Record
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), "\t")
@@ -83,12 +87,14 @@ func produce(brokers []kgo.Opt, topic, codec string) error {
 func consume(brokers []kgo.Opt, topic, group string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+
 	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+
 	for {
 		fetches := cl.PollFetches(ctx)
 		if ctx.Err() != nil {
@@ -97,6 +103,7 @@ func consume(brokers []kgo.Opt, topic, group string) error {
 		if err := fetches.Err(); err != nil {
 			return err
 		}
+
 		fetches.EachRecord(func(r *kgo.Record) {
 			fmt.Printf("%d\t%d\t%s\t%s\n", r.Partition, r.Offset, r.Key, r.Value)
 		})

@@ -17,12 +17,14 @@ func runTransactions(brokers []kgo.Opt, topic, group, count string) error {
 	if err != nil {
 		return err
 	}
+
 	cl, err := kgo.NewClient(append(brokers, kgo.TransactionalID("by-"+group), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+
 	for i := range n {
 		if err := runTransaction(cl, topic, group, i); err != nil {
 			return fmt.Errorf("transaction %d: %w", i, err)
@@ -36,6 +38,7 @@ func runTransaction(cl *kgo.Client, topic, group string, i int) error {
 	if err := cl.BeginTransaction(); err != nil {
 		return err
 	}
+
 	var records []*kgo.Record
 	for p := range int32(3) {
 		records = append(records, &kgo.Record{Partition: p, Value: fmt.Append(nil, i)})
@@ -43,9 +46,11 @@ func runTransaction(cl *kgo.Client, topic, group string, i int) error {
 	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return err
 	}
+
 	if err := commitTxnOffset(ctx, cl, topic, group, int64(i+1)); err != nil {
 		return err
 	}
+
 	return cl.EndTransaction(ctx, kgo.TransactionEndTry(i%3 != 2))
 }
 
@@ -56,8 +61,10 @@ func commitTxnOffset(ctx context.Context, cl *kgo.Client, topic, group string, o
 	if err != nil {
 		return err
 	}
+
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
 	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group, r.Generation = "by-"+group, id, epoch, group, -1
+
 	known, err := kadm.NewClient(cl).ListTopics(ctx, topic)
 	if err != nil {
 		return err
@@ -67,6 +74,7 @@ func commitTxnOffset(ctx context.Context, cl *kgo.Client, topic, group string, o
 	r.Topics = []kmsg.TxnOffsetCommitRequestTopic{
 		{Topic: topic, TopicID: known[topic].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{part}},
 	}
+
 	resp, err := r.RequestWith(ctx, cl)
 	if err != nil {
 		return err
@@ -80,12 +88,14 @@ func printCommitted(brokers []kgo.Opt, topic, count string) error {
 	if err != nil {
 		return err
 	}
+
 	cl, err := kgo.NewClient(append(brokers, kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+
 	for n > 0 {
 		fetched := cl.PollFetches(context.Background())
 		if err := fetched.Err(); err != nil {

@@ -36,6 +36,7 @@ func listTopics(brokers []string) error {
 	if err != nil {
 		return err
 	}
+
 	partitions, err := conn.ReadPartitions()
 	seen := map[string]bool{}
 	for _, p := range partitions {
@@ -54,10 +55,12 @@ func createTopic(brokers []string, topic string) error {
 		return err
 	}
 	defer conn.Close()
+
 	c, err := conn.Controller()
 	if err != nil {
 		return err
 	}
+
 	controller, err := kafka.Dial("tcp", net.JoinHostPort(c.Host, strconv.Itoa(c.Port)))
 	if err != nil {
 		return err
@@ -79,6 +82,7 @@ func produce(brokers []string, topic, codec string) error {
 			return err
 		}
 	}
+
 	var messages []kafka.Message
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), "\t")
@@ -90,12 +94,14 @@ func produce(brokers []string, topic, codec string) error {
 func consume(brokers []string, topic, group string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+
 	r := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: brokers, GroupID: group, Topic: topic, StartOffset: kafka.FirstOffset, MaxWait: 500 * time.Millisecond,
 		ErrorLogger: kafka.LoggerFunc(func(format string, args ...any) {
 			fmt.Fprintf(os.Stderr, format+"\n", args...)
 		}),
 	})
+
 	for {
 		m, err := r.FetchMessage(ctx)
 		if ctx.Err() != nil {
@@ -104,6 +110,7 @@ func consume(brokers []string, topic, group string) error {
 		if err != nil {
 			return errors.Join(err, r.Close())
 		}
+
 		fmt.Printf("%d\t%d\t%s\t%s\n", m.Partition, m.Offset, m.Key, m.Value)
 		if err := r.CommitMessages(context.Background(), m); err != nil {
 			return errors.Join(err, r.Close())

@@ -16,14 +16,17 @@ func configureAuth(config *sarama.Config) error {
 	if mechanism == "" {
 		return nil
 	}
+
 	ca, err := os.ReadFile(os.Getenv("SSL_CA"))
 	if err != nil {
 		return err
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
+
 	net := &config.Net
 	net.TLS.Enable, net.TLS.Config = true, &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+
 	net.SASL.Enable, net.SASL.Mechanism = true, sarama.SASLMechanism(mechanism)
 	net.SASL.User, net.SASL.Password = os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
 	net.SASL.TokenProvider = envTokenProvider{}

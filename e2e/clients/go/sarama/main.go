@@ -21,6 +21,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+
 	brokers, args := strings.Split(os.Args[2], ","), os.Args[3:]
 	verbs := map[string]func() error{
 		"topics":    func() error { return listTopics(config, brokers) },
@@ -41,6 +42,7 @@ func listTopics(config *sarama.Config, brokers []string) error {
 	if err != nil {
 		return err
 	}
+
 	all, err := admin.ListTopics()
 	for name := range all {
 		fmt.Println(name)
@@ -53,6 +55,7 @@ func createTopic(config *sarama.Config, brokers []string, topic string) error {
 	if err != nil {
 		return err
 	}
+
 	err = admin.CreateTopic(topic, &sarama.TopicDetail{NumPartitions: 3, ReplicationFactor: 3}, false)
 	return errors.Join(err, admin.Close())
 }
@@ -60,15 +63,19 @@ func createTopic(config *sarama.Config, brokers []string, topic string) error {
 func produce(config *sarama.Config, brokers []string, topic, codec string) error {
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
+
+	// Sarama rejects an idempotent producer with more than one request in flight.
 	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
 	config.Producer.Retry.Max = 20 // the default of 3 retries at 100 ms may not outlast an election
 	if err := config.Producer.Compression.UnmarshalText([]byte(codec)); err != nil {
 		return err
 	}
+
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	if err != nil {
 		return err
 	}
+
 	var messages []*sarama.ProducerMessage
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		key, value, _ := strings.Cut(lines.Text(), "\t")
@@ -82,17 +89,21 @@ func produce(config *sarama.Config, brokers []string, topic, codec string) error
 func consume(config *sarama.Config, brokers []string, topic, group string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Return.Errors = true
 	member, err := sarama.NewConsumerGroup(brokers, group, config)
 	if err != nil {
 		return err
 	}
+
 	go func() {
 		for err := range member.Errors() {
 			fmt.Fprintln(os.Stderr, err)
 		}
 	}()
+
+	// Consume returns at each rebalance, and must be called again to rejoin.
 	for ctx.Err() == nil && err == nil {
 		err = member.Consume(ctx, []string{topic}, handler{})
 	}

@@ -14,6 +14,7 @@ func runTransactions(config *sarama.Config, brokers []string, topic, group, coun
 	if err != nil {
 		return err
 	}
+
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
 	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
@@ -23,6 +24,7 @@ func runTransactions(config *sarama.Config, brokers []string, topic, group, coun
 	if err != nil {
 		return err
 	}
+
 	for i := range n {
 		if err := runTransaction(producer, topic, group, i); err != nil {
 			return fmt.Errorf("transaction %d: %w", i, err)
@@ -35,6 +37,7 @@ func runTransaction(producer sarama.SyncProducer, topic, group string, i int) er
 	if err := producer.BeginTxn(); err != nil {
 		return err
 	}
+
 	var messages []*sarama.ProducerMessage
 	for p := range int32(3) {
 		messages = append(messages, &sarama.ProducerMessage{
@@ -45,6 +48,7 @@ func runTransaction(producer sarama.SyncProducer, topic, group string, i int) er
 	if err := errors.Join(producer.SendMessages(messages), producer.AddOffsetsToTxn(offsets, group)); err != nil {
 		return err
 	}
+
 	if i%3 == 2 {
 		return producer.AbortTxn()
 	}
@@ -57,11 +61,13 @@ func printCommitted(config *sarama.Config, brokers []string, topic, count string
 	if err != nil {
 		return err
 	}
+
 	config.Consumer.IsolationLevel = sarama.ReadCommitted
 	consumer, err := sarama.NewConsumer(brokers, config)
 	if err != nil {
 		return err
 	}
+
 	got := make(chan *sarama.ConsumerMessage)
 	for p := range int32(3) {
 		from, err := consumer.ConsumePartition(topic, p, sarama.OffsetOldest)
@@ -74,6 +80,7 @@ func printCommitted(config *sarama.Config, brokers []string, topic, count string
 			}
 		}()
 	}
+
 	for range n {
 		fmt.Println(string((<-got).Value))
 	}
