@@ -15,7 +15,7 @@ import (
 // authOptions returns the SASL and TLS options specified by the environment. See
 // e2e/clients/login_test.go.
 func authOptions() ([]kgo.Opt, error) {
-	name, user, password := os.Getenv("SASL_MECHANISM"), os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
+	name := os.Getenv("SASL_MECHANISM")
 	if name == "" {
 		return nil, nil
 	}
@@ -27,6 +27,7 @@ func authOptions() ([]kgo.Opt, error) {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
 
+	user, password := os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
 	auth := scram.Auth{User: user, Pass: password, IsToken: os.Getenv("SASL_BY_TOKEN") == "true"}
 	mechanism := map[string]sasl.Mechanism{
 		"PLAIN":         plain.Auth{User: user, Pass: password}.AsMechanism(),

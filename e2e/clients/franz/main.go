@@ -16,7 +16,9 @@ import (
 )
 
 func main() {
-	brokers, args := []kgo.Opt{kgo.SeedBrokers(strings.Split(os.Args[2], ",")...)}, os.Args[3:]
+	brokers := []kgo.Opt{kgo.SeedBrokers(strings.Split(os.Args[2], ",")...)}
+	args := os.Args[3:]
+
 	auth, err := authOptions()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

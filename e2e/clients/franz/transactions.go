@@ -51,7 +51,8 @@ func runTransaction(cl *kgo.Client, topic, group string, i int) error {
 		return err
 	}
 
-	return cl.EndTransaction(ctx, kgo.TransactionEndTry(i%3 != 2))
+	commit := i%3 != 2
+	return cl.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
 
 // commitTxnOffset sends TxnOffsetCommit directly, because franz-go only commits offsets for a group
@@ -63,7 +64,11 @@ func commitTxnOffset(ctx context.Context, cl *kgo.Client, topic, group string, o
 	}
 
 	r := kmsg.NewPtrTxnOffsetCommitRequest()
-	r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group, r.Generation = "by-"+group, id, epoch, group, -1
+	r.TransactionalID = "by-" + group
+	r.ProducerID = id
+	r.ProducerEpoch = epoch
+	r.Group = group
+	r.Generation = -1
 
 	known, err := kadm.NewClient(cl).ListTopics(ctx, topic)
 	if err != nil {

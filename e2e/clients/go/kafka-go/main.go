@@ -18,7 +18,8 @@ import (
 )
 
 func main() {
-	brokers, args := strings.Split(os.Args[2], ","), os.Args[3:]
+	brokers := strings.Split(os.Args[2], ",")
+	args := os.Args[3:]
 	verbs := map[string]func() error{
 		"topics":  func() error { return listTopics(brokers) },
 		"create":  func() error { return createTopic(brokers, args[0]) },

@@ -25,10 +25,13 @@ func configureAuth(config *sarama.Config) error {
 	pool.AppendCertsFromPEM(ca)
 
 	net := &config.Net
-	net.TLS.Enable, net.TLS.Config = true, &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	net.TLS.Enable = true
+	net.TLS.Config = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 
-	net.SASL.Enable, net.SASL.Mechanism = true, sarama.SASLMechanism(mechanism)
-	net.SASL.User, net.SASL.Password = os.Getenv("SASL_USER"), os.Getenv("SASL_PASSWORD")
+	net.SASL.Enable = true
+	net.SASL.Mechanism = sarama.SASLMechanism(mechanism)
+	net.SASL.User = os.Getenv("SASL_USER")
+	net.SASL.Password = os.Getenv("SASL_PASSWORD")
 	net.SASL.TokenProvider = envTokenProvider{}
 	net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient {
 		if mechanism == sarama.SASLTypeSCRAMSHA512 {

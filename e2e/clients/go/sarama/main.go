@@ -22,7 +22,8 @@ func main() {
 		os.Exit(1)
 	}
 
-	brokers, args := strings.Split(os.Args[2], ","), os.Args[3:]
+	brokers := strings.Split(os.Args[2], ",")
+	args := os.Args[3:]
 	verbs := map[string]func() error{
 		"topics":    func() error { return listTopics(config, brokers) },
 		"create":    func() error { return createTopic(config, brokers, args[0]) },
@@ -65,7 +66,8 @@ func produce(config *sarama.Config, brokers []string, topic, codec string) error
 	config.Producer.Return.Successes = true
 
 	// Sarama rejects an idempotent producer with more than one request in flight.
-	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
+	config.Producer.Idempotent = true
+	config.Net.MaxOpenRequests = 1
 	config.Producer.Retry.Max = 20 // the default of 3 retries at 100 ms may not outlast an election
 	if err := config.Producer.Compression.UnmarshalText([]byte(codec)); err != nil {
 		return err

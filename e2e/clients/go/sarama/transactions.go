@@ -17,7 +17,8 @@ func runTransactions(config *sarama.Config, brokers []string, topic, group, coun
 
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Producer.Return.Successes = true
-	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
+	config.Producer.Idempotent = true
+	config.Net.MaxOpenRequests = 1
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Producer.Transaction.ID = "by-" + group
 	producer, err := sarama.NewSyncProducer(brokers, config)
