@@ -55,6 +55,7 @@ func factories() (f otelcol.Factories, err error) {
 	// The standard telemetry factory depends on the Kubernetes client, which is slow to compile.
 	f.Telemetry = telemetry.NewFactory(func() component.Config { return &struct{}{} },
 		telemetry.WithCreateLogger(newLogger))
+
 	if f.Receivers, err = otelcol.MakeFactoryMap[receiver.Factory](otlpreceiver.NewFactory()); err != nil {
 		return f, err
 	}

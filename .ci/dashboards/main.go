@@ -24,6 +24,7 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: dashboards DIRECTORY")
 	}
+
 	for _, b := range dashboards.All {
 		if err := writeBoard(b, os.Args[1]); err != nil {
 			log.Fatalf("write dashboard %s: %v", b.Name, err)
@@ -41,11 +42,13 @@ func writeBoard(b dashboards.Board, dir string) error {
 			Tags([]string{"troupe"}).AsDropdown(true).IncludeVars(true).KeepTime(true)).
 		WithVariable(dashboard.NewDatasourceVariableBuilder("datasource").Type("prometheus")).
 		WithVariable(variable(dashboards.Filter{Name: "cluster", Metric: "troupe_build_info", Label: "cluster_id"}))
+
 	if f := b.Filter; f.Name != "" {
 		f.Metric = dashboards.SelectCluster(f.Metric)
 		// The pattern .* also matches aggregated series, which lack the label.
 		d.WithVariable(variable(f).Multi(true).IncludeAll(true).AllValue(".*"))
 	}
+
 	for i, p := range b.Stats {
 		d.WithPanel(statPanel(p).Id(uint32(1 + i)).Span(uint32(24 / len(b.Stats))).Height(4))
 	}
@@ -84,6 +87,7 @@ func statPanel(p dashboards.Panel) *stat.PanelBuilder {
 	if len(p.Thresholds) > 0 {
 		steps = append(steps, dashboard.Threshold{Color: "green", Value: new(0.0)})
 	}
+
 	return stat.NewPanelBuilder().Title(p.Title).Description(p.Description).Unit(p.Unit).Datasource(datasource).
 		Targets(targets(p, (*prometheus.DataqueryBuilder).Instant)).NoValue("No data").
 		ReduceOptions(common.NewReduceDataOptionsBuilder().Calcs([]string{"last"})).
@@ -99,6 +103,7 @@ func graphPanel(p dashboards.Panel) *timeseries.PanelBuilder {
 			Placement(common.LegendPlacementBottom)).
 		Tooltip(common.NewVizTooltipOptionsBuilder().Mode(common.TooltipDisplayModeMulti).
 			Sort(common.SortOrderDescending))
+
 	if p.Unit == "percentunit" {
 		g.AxisSoftMax(1)
 	}

@@ -52,6 +52,7 @@ func writeLocalFixtures(binary, version, dir string) error {
 	if err != nil {
 		return err
 	}
+
 	target := goos + "/" + goarch
 	if _, ok := fixturePlatforms[target]; !ok {
 		return fmt.Errorf("%s is built for %s, but the fixtures require Linux or macOS on amd64 or arm64", binary, target)
@@ -68,16 +69,19 @@ func (b fixtureBuild) writePackages() error {
 	npm := packageSources{}
 	npm.add("package", "deploy/fixtures/node", "package.json", "index.js", "index.d.ts")
 	npm.add("package", ".", b.licenses...)
+
 	for _, target := range slices.Sorted(maps.Keys(fixturePlatforms)) {
 		binary, platform := b.binaries[target], fixturePlatforms[target]
 		if binary == "" {
 			continue
 		}
+
 		npm["package/bin/"+platform.node+"/troupe"] = binary
 		if err := b.writeWheel(binary, platform.wheel); err != nil {
 			return err
 		}
 	}
+
 	files, err := npm.read(b.version)
 	if err != nil {
 		return err
@@ -95,8 +99,10 @@ func (b fixtureBuild) writeWheel(binary, platforms string) error {
 	if err != nil {
 		return err
 	}
+
 	name := "troupe_mq-" + version
 	info := name + ".dist-info"
+
 	sources := packageSources{"troupe_mq/bin/troupe": binary}
 	sources.add("troupe_mq", "deploy/fixtures/python/troupe_mq", "__init__.py", "pytest_plugin.py", "py.typed")
 	sources.add(info, "deploy/fixtures/python", "METADATA", "entry_points.txt")
@@ -105,17 +111,21 @@ func (b fixtureBuild) writeWheel(binary, platforms string) error {
 	if err != nil {
 		return err
 	}
+
 	wheel := []byte("Wheel-Version: 1.0\nGenerator: troupe\nRoot-Is-Purelib: false\n")
 	for platform := range strings.SplitSeq(platforms, ".") {
 		wheel = fmt.Appendf(wheel, "Tag: py3-none-%s\n", platform)
 	}
 	files = append(files, file{name: info + "/WHEEL", mode: 0o644, data: wheel})
+
+	// RECORD cannot contain its own checksum, so its entry has neither a digest nor a size.
 	record := []byte(info + "/RECORD,,\n")
 	for _, f := range files {
 		sum := sha256.Sum256(f.data)
 		digest := base64.RawURLEncoding.EncodeToString(sum[:])
 		record = fmt.Appendf(record, "%s,sha256=%s,%d\n", f.name, digest, len(f.data))
 	}
+
 	archive, err := encodeZip(append(files, file{name: info + "/RECORD", mode: 0o644, data: record}))
 	if err != nil {
 		return err
@@ -131,6 +141,7 @@ func pythonVersion(version string) (string, error) {
 	if m == nil {
 		return "", fmt.Errorf("version %q has no equivalent in Python: use X.Y.Z or X.Y.Z-rc.N", version)
 	}
+
 	version = m[1] + map[string]string{"alpha": "a", "beta": "b", "rc": "rc"}[m[2]] + m[3]
 	if commit := m[4]; commit != "" {
 		version += ".dev0+g" + commit
@@ -155,6 +166,7 @@ func (s packageSources) read(version string) (files []file, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch path.Base(name) {
 		case "troupe":
 			f.mode = 0o755
@@ -171,6 +183,7 @@ func encodeZip(files []file) ([]byte, error) {
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
 	modified := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
 	for _, f := range files {
 		header := &zip.FileHeader{Name: f.name, Method: zip.Deflate, Modified: modified}
 		header.SetMode(fs.FileMode(f.mode))
@@ -182,6 +195,7 @@ func encodeZip(files []file) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	err := w.Close()
 	return b.Bytes(), err
 }

@@ -81,6 +81,7 @@ func writeReleaseImages(version, commit string, artifacts []artifact) error {
 	if len(build.binaries) == 0 {
 		return nil
 	}
+
 	if err := build.writeArchives(writeArtifact); err != nil {
 		return err
 	}
@@ -171,6 +172,7 @@ func (b imageBuild) newImage(v variant, arch, packageDir string, binary v1.Layer
 	if err != nil {
 		return nil, err
 	}
+
 	config := v.config
 	config.User = fmt.Sprintf("%d:%[1]d", v.userID)
 	config.Labels = map[string]string{
@@ -178,6 +180,7 @@ func (b imageBuild) newImage(v variant, arch, packageDir string, binary v1.Layer
 		"org.opencontainers.image.version":  b.version,
 		"org.opencontainers.image.revision": b.commit,
 	}
+
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err := mutate.ConfigFile(base, &v1.ConfigFile{
 		OS: "linux", Architecture: arch, RootFS: v1.RootFS{Type: "layers"}, Config: config,
@@ -201,8 +204,10 @@ func encodeImages(repository, tag string, images []v1.Image) ([]byte, error) {
 		if err := cmp.Or(configErr, manifestErr); err != nil {
 			return nil, err
 		}
+
 		index = mutate.AppendManifests(index,
 			mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: config.Platform()}})
+
 		entry := tarball.Descriptor{Config: blobPath(manifest.Config), RepoTags: []string{name}}
 		if i > 0 {
 			entry.RepoTags[0] += "-" + config.Architecture
@@ -212,6 +217,7 @@ func encodeImages(repository, tag string, images []v1.Image) ([]byte, error) {
 		}
 		classic = append(classic, entry)
 	}
+
 	dir, err := os.MkdirTemp("", "troupe-image")
 	if err != nil {
 		return nil, err
@@ -225,6 +231,7 @@ func encodeImages(repository, tag string, images []v1.Image) ([]byte, error) {
 	})); err != nil {
 		return nil, err
 	}
+
 	files, err := readTree(dir, "")
 	if err != nil {
 		return nil, err

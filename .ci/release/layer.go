@@ -25,6 +25,7 @@ func newBinaryLayer(binaryPath string, licenses []string) (v1.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var certificates []byte
 	for root := range bundle.Roots() {
 		if root.Constraint == nil { // PEM cannot express a partial distrust.
@@ -32,12 +33,14 @@ func newBinaryLayer(binaryPath string, licenses []string) (v1.Layer, error) {
 			certificates = append(certificates, pem.EncodeToMemory(block)...)
 		}
 	}
+
 	var files []file
 	for _, dir := range []string{
 		"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "usr/share/", "usr/share/licenses/", licenseDir,
 	} {
 		files = append(files, file{name: dir, mode: 0o755})
 	}
+
 	for _, name := range licenses {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -45,6 +48,7 @@ func newBinaryLayer(binaryPath string, licenses []string) (v1.Layer, error) {
 		}
 		files = append(files, file{name: licenseDir + path.Base(name), mode: 0o644, data: text})
 	}
+
 	return newLayer(append(files,
 		file{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: certificates},
 		file{name: "usr/bin/troupe", mode: 0o755, data: binary},
@@ -61,6 +65,7 @@ func newVariantLayer(v variant, arch, packageDir string) (v1.Layer, error) {
 	if err := runScript("deploy/docker/rootfs.sh", dir, v.name, arch, packageDir); err != nil {
 		return nil, err
 	}
+
 	var files []file
 	root := os.DirFS(dir)
 	err = fs.WalkDir(root, ".", func(name string, _ fs.DirEntry, err error) error {
@@ -84,17 +89,20 @@ func readEntry(root fs.FS, name string, userID int) (file, error) {
 	if err != nil {
 		return file{}, err
 	}
+
 	f := file{name: name, mode: int64(info.Mode().Perm())}
 	if info.Mode()&fs.ModeSymlink != 0 {
 		f.link, err = fs.ReadLink(root, name)
 		return f, err
 	}
+
 	if info.Mode()&fs.ModeSticky != 0 {
 		f.mode |= 0o1000
 	}
 	if f.mode&0o020 != 0 {
 		f.owner = userID
 	}
+
 	if info.IsDir() {
 		f.name += "/"
 		return f, nil

@@ -47,11 +47,13 @@ func main() {
 		}
 		return
 	}
+
 	var release struct{ Version, Commit string }
 	var artifacts []artifact
 	if err := cmp.Or(readJSON("dist/metadata.json", &release), readJSON("dist/artifacts.json", &artifacts)); err != nil {
 		log.Fatalf("read GoReleaser's output: %v", err)
 	}
+
 	if err := writeReleaseImages(release.Version, release.Commit, artifacts); err != nil {
 		log.Fatalf("build the images: %v", err)
 	}
@@ -98,10 +100,12 @@ func writeChart(version string) error {
 	if err != nil {
 		return err
 	}
+
 	for i, f := range files {
 		if f.name != "troupe/Chart.yaml" {
 			continue
 		}
+
 		files[i].data = nil
 		for line := range strings.Lines(string(f.data)) {
 			if key, _, _ := strings.Cut(line, ":"); key == "version" || key == "appVersion" {
@@ -110,6 +114,7 @@ func writeChart(version string) error {
 			files[i].data = append(files[i].data, line...)
 		}
 	}
+
 	archive, err := encodeTarGzip(files)
 	if err != nil {
 		return err
@@ -149,6 +154,7 @@ func encodeTar(files []file) ([]byte, error) {
 			header.Typeflag = tar.TypeSymlink
 			header.Linkname = f.link
 		}
+
 		err := w.WriteHeader(header)
 		if err == nil {
 			_, err = w.Write(f.data)
@@ -157,6 +163,7 @@ func encodeTar(files []file) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	err := w.Close()
 	return b.Bytes(), err
 }
@@ -166,6 +173,7 @@ func encodeTarGzip(files []file) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, err = w.Write(archive)
@@ -179,6 +187,7 @@ func writeArtifact(name string, data []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Fprintf(sums, "%x  %s\n", sha256.Sum256(data), name)
 	return errors.Join(err, sums.Close(), os.WriteFile("dist/"+name, data, 0o644))
 }

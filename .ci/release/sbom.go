@@ -23,6 +23,7 @@ func writeBinarySBOM(binary, notices, document string) error {
 	if err != nil {
 		return err
 	}
+
 	err = runScript("cyclonedx-gomod", "bin", "-json", "-std", "-noserial", "-notimestamp", "-output", document, binary)
 	if err != nil {
 		return err
@@ -31,6 +32,7 @@ func writeBinarySBOM(binary, notices, document string) error {
 	if err := readJSON(document, &bom); err != nil {
 		return err
 	}
+
 	bom.Metadata.Component.Licenses = newLicenses(troupeLicense)
 	for i, module := range *bom.Components {
 		ids := licenses[module.Name]
@@ -39,6 +41,7 @@ func writeBinarySBOM(binary, notices, document string) error {
 		}
 		(*bom.Components)[i].Licenses = newLicenses(ids...)
 	}
+
 	data, err := json.MarshalIndent(bom, "", "  ")
 	if err != nil {
 		return err
@@ -53,6 +56,7 @@ func readModuleLicenses(notices string) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	licenses := map[string][]string{}
 	for _, section := range strings.Split(string(data), "\n===== ")[1:] {
 		heading, text, _ := strings.Cut(section, "\n")
@@ -60,6 +64,7 @@ func readModuleLicenses(notices string) (map[string][]string, error) {
 		if strings.HasPrefix(heading, "Go/") {
 			module = "std"
 		}
+
 		for _, match := range licensecheck.Scan([]byte(text)).Match {
 			if !slices.Contains(licenses[module], match.ID) {
 				licenses[module] = append(licenses[module], match.ID)
@@ -92,12 +97,14 @@ func writeShellSBOM(version string, sources []file) error {
 		}
 		components = append(components, component)
 	}
+
 	bom := cdx.NewBOM()
 	bom.Components = &components
 	bom.Metadata = &cdx.Metadata{Component: &cdx.Component{
 		Type: cdx.ComponentTypeContainer, Name: registry + "troupe-kafka", Version: version,
 		Licenses: newLicenses(troupeLicense),
 	}}
+
 	data, err := json.MarshalIndent(bom, "", "  ")
 	if err != nil {
 		return err
@@ -111,11 +118,13 @@ func parseSourcePackage(control file) (cdx.Component, error) {
 	if fields == nil {
 		return cdx.Component{}, fmt.Errorf("%s has no Source or Version field", control.name)
 	}
+
 	name, version := fields[1], fields[2]
 	license, ok := shellLicenses[name]
 	if !ok {
 		return cdx.Component{}, fmt.Errorf("the license of %s is unknown; add it to shellLicenses", name)
 	}
+
 	return cdx.Component{
 		Type: cdx.ComponentTypeLibrary, Name: name, Version: version, Licenses: newLicenses(license),
 		PackageURL: "pkg:deb/debian/" + name + "@" + url.QueryEscape(version) + "?arch=source&distro=debian-12",

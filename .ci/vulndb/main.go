@@ -33,6 +33,7 @@ const stdlibModule = "stdlib"
 func main() {
 	failOnStdlib := flag.Bool("fail-on-stdlib", false, "also fail on standard library vulnerabilities")
 	flag.Parse()
+
 	stdlibVulns, moduleVulns, err := readReachable(os.Stdin)
 	for _, one := range slices.Sorted(maps.Keys(stdlibVulns)) {
 		fmt.Println("standard library:", one)
@@ -42,6 +43,7 @@ func main() {
 	}
 	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n",
 		len(moduleVulns), len(stdlibVulns))
+
 	if err != nil || len(moduleVulns) > 0 || *failOnStdlib && len(stdlibVulns) > 0 {
 		fmt.Fprintln(os.Stderr, "vulndb:", errors.Join(err, errors.New("see https://pkg.go.dev/vuln/")))
 		os.Exit(1)
@@ -60,12 +62,14 @@ func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, _ err
 		} else if err != nil {
 			return stdlibVulns, moduleVulns, err
 		}
+
 		if m.OSV != nil {
 			summaries[m.OSV.ID] = m.OSV.Summary
 		}
 		if m.Finding == nil || m.Finding.Trace[0].Function == "" {
 			continue
 		}
+
 		at, in := m.Finding.Trace[0], moduleVulns
 		if at.Module == stdlibModule {
 			in = stdlibVulns
