@@ -44,7 +44,8 @@ func main() {
 	fmt.Printf("reachable vulnerabilities: %d in dependencies, %d in the standard library\n",
 		len(moduleVulns), len(stdlibVulns))
 
-	if err != nil || len(moduleVulns) > 0 || *failOnStdlib && len(stdlibVulns) > 0 {
+	foundFatal := len(moduleVulns) > 0 || (*failOnStdlib && len(stdlibVulns) > 0)
+	if err != nil || foundFatal {
 		fmt.Fprintln(os.Stderr, "vulndb:", errors.Join(err, errors.New("see https://pkg.go.dev/vuln/")))
 		os.Exit(1)
 	}
@@ -52,8 +53,9 @@ func main() {
 
 // readReachable returns one-line descriptions of the reachable vulnerabilities in govulncheck's
 // output.
-func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, _ error) {
-	stdlibVulns, moduleVulns = make(map[string]bool), make(map[string]bool)
+func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, err error) {
+	stdlibVulns = make(map[string]bool)
+	moduleVulns = make(map[string]bool)
 	summaries := make(map[string]string)
 	for d := json.NewDecoder(r); ; {
 		var m message
@@ -70,11 +72,13 @@ func readReachable(r io.Reader) (stdlibVulns, moduleVulns map[string]bool, _ err
 			continue
 		}
 
-		at, in := m.Finding.Trace[0], moduleVulns
-		if at.Module == stdlibModule {
-			in = stdlibVulns
+		frame := m.Finding.Trace[0]
+		description := fmt.Sprintf("%s %s@%s, fixed in %s: %s",
+			m.Finding.OSV, frame.Package, frame.Version, m.Finding.FixedVersion, summaries[m.Finding.OSV])
+		if frame.Module == stdlibModule {
+			stdlibVulns[description] = true
+		} else {
+			moduleVulns[description] = true
 		}
-		in[fmt.Sprintf("%s %s@%s, fixed in %s: %s", m.Finding.OSV, at.Package, at.Version, m.Finding.FixedVersion,
-			summaries[m.Finding.OSV])] = true
 	}
 }
