@@ -144,6 +144,9 @@ func (c *buildComparison) run(ctx context.Context, o *options, args []string) er
 	if len(c.Failures) > 0 {
 		return fmt.Errorf("%d rounds failed", len(c.Failures))
 	}
+
+	// A run with one binary validates the machine, so a failed control fails the command. Other
+	// runs only list it in the report.
 	if len(args) == 1 && len(c.failedControls()) > 0 {
 		return errors.New("a control failed; use an idle machine or more --rounds")
 	}

@@ -26,6 +26,8 @@ func estimateChange(baseline, values []float64) (estimate change, ok bool) {
 		return change{}, false
 	}
 
+	// The mean of the logarithms yields the geometric mean of the ratios, and Student's t
+	// distribution its interval.
 	logs := make([]float64, n)
 	for i := range logs {
 		logs[i] = math.Log(values[i] / baseline[i])

@@ -37,6 +37,7 @@ func (t *target) measureRebalances(topic string, size int32) (join, leave float6
 	}
 	join = t.awaitAssignment(group, start, loads)
 
+	// Stopping a member closes its client, so the request to leave needs another.
 	cl := t.newClient(coordinator)
 	defer cl.Close()
 	start = time.Now()

@@ -173,6 +173,8 @@ func (t *target) awaitNode(operation string, done func(context.Context) error) {
 // measureStored returns a row of the growth table without its size, given the entries per partition.
 func (t *target) measureStored(topic string, entries int64) []float64 {
 	n := t.nodes()[0]
+
+	// A scrub interval of zero disables scrubbing, which is measured separately below.
 	startup := t.restartCold("0s")
 	t.cluster.WaitInSync(topic)
 	t.eventually(requestTimeout, "reconnect", func(ctx context.Context) error {

@@ -115,6 +115,8 @@ func (q *quickRun) measureLoad(t *target, l *load) {
 	defer l.stop()
 	t.Logf("measuring %s", l.name)
 	t.awaitStart(l)
+
+	// The first window is the warm-up. It appears in the plot, but not in the table.
 	t.sample(q.Series, 1, l)
 
 	if q.profile {
