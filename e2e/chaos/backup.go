@@ -21,6 +21,7 @@ import (
 // make the cluster under test back up continuously.
 func (r *Run) startStandby(parent string, options ...cluster.Option) []cluster.Option {
 	r.t.Helper()
+
 	dir, err := os.MkdirTemp(parent, "troupe-bucket-")
 	r.must("create the bucket", err)
 	r.t.Cleanup(func() {
@@ -30,8 +31,10 @@ func (r *Run) startStandby(parent string, options ...cluster.Option) []cluster.O
 		}
 		r.must("delete the bucket", os.RemoveAll(dir))
 	})
+
 	url := objstore.FileURL(dir)
 	r.standby = cluster.Start(r.t, standbyNodes, append(options, cluster.Set("backup.source.url", url))...)
+
 	return []cluster.Option{
 		cluster.Set("object.store.url", url),
 		cluster.Set("backup.enable", "true"),
@@ -47,6 +50,7 @@ func (r *Run) startStandby(parent string, options ...cluster.Option) []cluster.O
 // all points in order.
 func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 	r.t.Helper()
+
 	now := time.Now().UnixMilli()
 	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "wait for a complete restore point",
 		func(ctx context.Context) error {
@@ -54,17 +58,22 @@ func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 			if err != nil {
 				return err
 			}
+
 			var list adminapi.BackupList
 			r.must("decode the backup list", json.Unmarshal(body, &list))
 			points = list.Points
 			if slices.ContainsFunc(points, func(p adminapi.RestorePoint) bool { return p.ClusterID != list.ClusterID }) {
 				r.t.Fatalf("the cluster took the new owner ID %s, although it was not copied", list.ClusterID)
 			}
+
+			// A backup begins after the preceding point, so the last point began after this call
+			// only if its predecessor is newer than the call.
 			if n := len(points); n < 2 || points[n-2].TimeMS <= now || points[n-1].Partial {
 				return fmt.Errorf("backup status: %+v", list.Status)
 			}
 			return nil
 		})
+
 	return points
 }
 
@@ -86,19 +95,24 @@ func selectPoints(points []adminapi.RestorePoint, faults []time.Time) (selected 
 // deletes all earlier points, which must not affect the objects that they share with this point.
 func (r *Run) restorePoint(p adminapi.RestorePoint) (omitted []string) {
 	r.t.Helper()
+
 	r.runCommand(r.Cluster, "backup", "delete", "--accept-data-loss",
 		"--before="+time.UnixMilli(p.TimeMS-1).UTC().Format(time.RFC3339Nano))
+
 	out := r.runCommand(r.standby, "backup", "restore", "--from-source", "--all", "--point="+p.ID,
 		"--missing-topics=skip", "--format=json")
 	var report adminapi.BackupReport
 	_, fields, _ := strings.Cut(out, "{\n") // Progress and warnings precede the report.
 	r.must("decode "+out, json.Unmarshal([]byte("{"+fields), &report))
+
 	for _, t := range report.Omitted {
 		r.t.Logf("point %s lacks %s: %s", p.ID, t.Name, t.Reason)
 		omitted = append(omitted, t.Name)
 	}
+
 	if p.Partial != (len(omitted) > 0) {
 		r.t.Fatalf("point %+v: the restore reports the omitted topics %q", p, omitted)
 	}
+
 	return omitted
 }

@@ -33,6 +33,7 @@ func (r *Run) applyKill(f *Fault, w faultPhase) {
 			r.releaseNode(n)
 			continue
 		}
+
 		r.thaw(n) // a process that waits for its disk cannot be killed
 		r.downCount[n]++
 		if r.downCount[n] == 1 {
@@ -57,6 +58,7 @@ func (r *Run) applyPause(f *Fault, w faultPhase) {
 	for _, n := range f.Nodes {
 		switch {
 		case r.downCount[n] > 0:
+			// Another fault has stopped the process.
 		case w == phaseBegin:
 			r.node(n).Pause()
 		default:
@@ -69,6 +71,7 @@ func (r *Run) applyPause(f *Fault, w faultPhase) {
 func (r *Run) applyDiskStall(f *Fault, w faultPhase) {
 	r.t.Helper()
 	f.active = w == phaseBegin || w == phaseToggle && !f.active
+
 	for _, n := range f.Nodes {
 		switch {
 		case !f.active:
@@ -95,9 +98,11 @@ func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
 		} else {
 			r.diskFullCount[n]--
 		}
+
 		if r.powerOffCount[n] > 0 {
 			continue
 		}
+
 		r.thaw(n) // filling a frozen disk would block
 		if disk := r.lab.Host(n).Disk; w == phaseBegin {
 			rootOnly, err := disk.RootOnlyBytes()
@@ -126,5 +131,6 @@ func (r *Run) applyNetworkFault(f *Fault, w faultPhase) {
 	} else {
 		delete(r.links, f)
 	}
+
 	r.lab.Network.Apply(r.network())
 }

@@ -46,6 +46,7 @@ func copierOptions(index int) []kgo.Opt {
 // the remaining rounds and returns false.
 func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 	r.t.Helper()
+
 	r.episodes++
 	r.rec = history.NewRecorder()
 	l := r.startWorkload(fmt.Sprint(r.episodes))
@@ -53,31 +54,38 @@ func (r *Run) Episode(ctx context.Context, rounds []Round) bool {
 	if r.standby != nil {
 		r.startCopies()
 	}
+
 	for i, round := range rounds {
 		if ctx.Err() != nil {
 			break
 		}
+
 		r.t.Logf("episode %d, round %d of %d: %s", r.episodes, i+1, len(rounds), round)
 		r.runRound(round)
+
 		healed := time.Now()
 		r.waitForProgress(l)
 		r.t.Logf("  recovered %s after the last fault ended", time.Since(healed).Round(10*time.Millisecond))
 	}
+
 	r.stopAndVerify(l)
 	return ctx.Err() == nil
 }
 
 func (r *Run) startWorkload(name string) *workload {
 	r.t.Helper()
+
 	l := &workload{
 		topics:  []string{"idempotent." + name, "plain." + name, "probed." + name, "copied." + name},
 		copies:  "copies." + name,
 		groupID: "group." + name,
 	}
+
 	for i, topic := range append(l.topics, l.copies) {
 		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i],
 			replicas)
 	}
+
 	c, rec := r.Cluster, r.rec
 	l.idempotent = load.Start(r.t, c, rec, load.Config{
 		Topic:      l.topics[0],
@@ -92,6 +100,7 @@ func (r *Run) startWorkload(name string) *workload {
 		NonIdempotent: true,
 	})
 	l.source = load.Start(r.t, c, rec, load.Config{Topic: l.topics[3], Partitions: 1, Interval: 20 * time.Millisecond})
+
 	l.copiers = load.StartCopiers(r.t, c, load.CopyConfig{
 		From:       l.topics[3],
 		To:         l.copies,
@@ -99,6 +108,7 @@ func (r *Run) startWorkload(name string) *workload {
 		Copiers:    copierCount,
 		Options:    copierOptions,
 	})
+
 	l.group = load.StartGroup(r.t, c, rec, load.GroupConfig{Group: l.groupID, Topic: l.topics[0], Members: 2})
 	l.stop = append(l.stop, load.Watch(r.t, c, rec, l.topics[0]), load.Watch(r.t, c, rec, l.topics[1]),
 		load.Probe(r.t, c, rec, l.topics[2], probePartitions))
@@ -119,24 +129,29 @@ func (r *Run) waitForProgress(l *workload) {
 // stopAndVerify stops the workload, verifies the episode and deletes its topics.
 func (r *Run) stopAndVerify(l *workload) {
 	r.t.Helper()
+
 	for _, topic := range append(l.topics, l.copies) {
 		r.Cluster.WaitInSync(topic)
 	}
+
 	l.idempotent.StopClean(r.Cluster.Timeout(recoveryTimeout))
 	l.source.StopClean(r.Cluster.Timeout(recoveryTimeout))
 	if errs := l.plain.Stop(r.Cluster.Timeout(recoveryTimeout)); len(errs) > 0 {
 		r.t.Logf("  %d records of the plain producer failed, the first: %v", len(errs), errs[0])
 	}
+
 	l.group.WaitAll(r.rec, r.Cluster.Timeout(checkTimeout))
 	l.group.Stop()
 	for _, stop := range l.stop {
 		stop()
 	}
+
 	counts := l.copiers.Check(r.Cluster.Timeout(checkTimeout))
 	r.Transactions.Add(counts)
 	if !counts.HasCommitsInBothVersions() {
 		r.t.Errorf("got %s, want commits with both transaction versions", counts)
 	}
+
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)
 	h := r.rec.History()
 	for i := range int32(probePartitions) {
@@ -145,13 +160,16 @@ func (r *Run) stopAndVerify(l *workload) {
 			r.t.Error(err)
 		}
 	}
+
 	r.Cluster.Verify()
 	if r.t.Failed() {
 		r.t.FailNow()
 	}
+
 	if r.standby != nil {
 		r.verifyCopies(l, final)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), r.Cluster.Timeout(recoveryTimeout))
 	defer cancel()
 	_, err := r.Cluster.Admin().DeleteTopics(ctx, append(l.topics, l.copies)...)

@@ -182,4 +182,7 @@ func shuffledNodes(r *rand.Rand, nodes int) []int {
 	return ids
 }
 
-func sorted(ids []int) []int { slices.Sort(ids); return ids }
+func sorted(ids []int) []int {
+	slices.Sort(ids)
+	return ids
+}

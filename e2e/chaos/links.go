@@ -85,6 +85,7 @@ func nodesWithoutQuorum(nodes, majority int, running func(node int) bool, links 
 				reached++
 			}
 		}
+
 		if reached < majority {
 			cut = append(cut, n)
 		}

@@ -27,6 +27,7 @@ const (
 // runPersistentFault holds a fault until writes have resumed and the status reflects the fault.
 func (r *Run) runPersistentFault(f *Fault) {
 	r.t.Helper()
+
 	topic := fmt.Sprint("liveness.", time.Now().UnixNano())
 	r.Cluster.CreateTopic(topic, int32(r.nodes()), replicas)
 	r.Cluster.WaitInSync(topic)
@@ -40,6 +41,7 @@ func (r *Run) runPersistentFault(f *Fault) {
 	start := time.Now()
 	r.must(fmt.Sprintf("write during %s", f), r.awaitWrites(witness, topic, f.Duration))
 	r.t.Logf("  all writes succeeded %s after the fault began", time.Since(start).Round(10*time.Millisecond))
+
 	polltest.Within(r.t, r.Cluster.Timeout(recoveryTimeout), "the status reflects the fault",
 		func(ctx context.Context) error {
 			return r.checkStatus(ctx, f, witness, topic)
@@ -47,6 +49,7 @@ func (r *Run) runPersistentFault(f *Fault) {
 	polltest.Consistently(r.t, livenessHold, "the faulty node stays out of the ISR", func(context.Context) error {
 		return checkEvicted(f, witness, topic)
 	})
+
 	r.endQuorumLosses()
 	r.applyFault(f, phaseEnd)
 
@@ -61,6 +64,7 @@ func (r *Run) runPersistentFault(f *Fault) {
 func (r *Run) awaitWrites(witness *cluster.Node, topic string, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
+
 	errs := make([]error, r.nodes())
 	var wg sync.WaitGroup
 	for i := range errs {
@@ -70,6 +74,7 @@ func (r *Run) awaitWrites(witness *cluster.Node, topic string, limit time.Durati
 				if errs[i] == nil {
 					return
 				}
+
 				select {
 				case <-ctx.Done():
 					return
@@ -78,6 +83,7 @@ func (r *Run) awaitWrites(witness *cluster.Node, topic string, limit time.Durati
 			}
 		})
 	}
+
 	wg.Wait()
 	return errors.Join(errs...)
 }
@@ -87,6 +93,7 @@ func (r *Run) awaitWrites(witness *cluster.Node, topic string, limit time.Durati
 func probeWrites(ctx context.Context, witness *cluster.Node, topic string, partition int32) error {
 	ctx, cancel := context.WithTimeout(ctx, livenessAttemptTimeout)
 	defer cancel()
+
 	id := fmt.Sprint("liveness-", partition)
 	client, err := kgo.NewClient(kgo.SeedBrokers(witness.Addr()), kgo.TransactionalID(id), kgo.WithContext(ctx),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -94,6 +101,7 @@ func probeWrites(ctx context.Context, witness *cluster.Node, topic string, parti
 		return err
 	}
 	context.AfterFunc(ctx, client.Close) // also fails records that are in flight
+
 	if err := client.BeginTransaction(); err != nil {
 		return fmt.Errorf("begin transaction %s: %w", id, err)
 	}
@@ -103,6 +111,7 @@ func probeWrites(ctx context.Context, witness *cluster.Node, topic string, parti
 	if err := client.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return fmt.Errorf("commit transaction %s: %w", id, err)
 	}
+
 	var offsets kadm.Offsets
 	offsets.AddOffset(topic, partition, 1, -1)
 	if err := kadm.NewClient(client).CommitAllOffsets(ctx, id, offsets); err != nil {
@@ -122,6 +131,7 @@ func (r *Run) checkStatus(ctx context.Context, f *Fault, witness *cluster.Node, 
 	}) {
 		return fmt.Errorf("nodes %v are ready", f.Nodes)
 	}
+
 	h, err := witness.Health(ctx)
 	if err == nil && h.Healthy {
 		err = errors.New("the cluster is reported as healthy")
@@ -134,6 +144,7 @@ func (r *Run) checkStatus(ctx context.Context, f *Fault, witness *cluster.Node, 
 func checkEvicted(f *Fault, witness *cluster.Node, topic string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
+
 	t, err := witness.Topic(ctx, topic)
 	for _, p := range t.Partitions {
 		if len(f.Nodes) == 1 && slices.Contains(p.ISR, int32(f.Nodes[0])) {

@@ -30,16 +30,19 @@ const operationsPerEpisode = 15
 // operations and returns false.
 func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 	r.t.Helper()
+
 	done := 0
 	for list := range slices.Chunk(ops, operationsPerEpisode) {
 		r.episodes++
 		r.rec = history.NewRecorder()
 		l := r.startWorkload(fmt.Sprint("operated.", r.episodes))
 		r.waitForProgress(l)
+
 		for _, op := range list {
 			if ctx.Err() != nil {
 				break
 			}
+
 			done++
 			r.t.Logf("operation %d of %d: %s", done, len(ops), op)
 			began := time.Now()
@@ -48,14 +51,18 @@ func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 			r.waitForProgress(l)
 			r.t.Logf("  stable after %s", time.Since(began).Round(10*time.Millisecond))
 		}
+
 		if last := done == len(ops) || ctx.Err() != nil; last && r.maintenanceNode != 0 {
 			r.toggleMaintenance(r.maintenanceNode)
 			r.waitUntilStable("the final operation")
 		}
+
+		// A node in maintenance leads no partitions, so the leader counts cannot be balanced.
 		if r.maintenanceNode == 0 {
 			r.runClusterCommand("unpin", "--all")
 			r.waitUntilBalanced()
 		}
+
 		r.stopAndVerify(l)
 	}
 	return ctx.Err() == nil
@@ -91,13 +98,16 @@ func (r *Run) performOperation(op opsplan.Operation, l *workload) {
 // toggleMaintenance enables or disables maintenance mode on a node.
 func (r *Run) toggleMaintenance(node int) {
 	r.t.Helper()
+
 	if r.maintenanceNode == node {
 		r.runClusterCommand("maintenance", "off", fmt.Sprint(node))
 		r.maintenanceNode = 0
 		return
 	}
+
 	r.runClusterCommand("maintenance", "on", fmt.Sprint(node))
 	r.maintenanceNode = node
+
 	description := fmt.Sprintf("wait for node %d to transfer all leaderships", node)
 	r.waitForHealth(description, func(h adminapi.ClusterStatus) error {
 		for _, n := range h.Nodes {
@@ -112,10 +122,13 @@ func (r *Run) toggleMaintenance(node int) {
 // withFault runs do while f is active.
 func (r *Run) withFault(f Fault, do func()) {
 	r.t.Helper()
+
 	r.endQuorumLosses()
 	r.applyFault(&f, phaseBegin)
 	r.beginQuorumLosses()
+
 	do()
+
 	r.endQuorumLosses()
 	r.applyFault(&f, phaseEnd)
 	r.beginQuorumLosses()
@@ -124,11 +137,13 @@ func (r *Run) withFault(f Fault, do func()) {
 // join starts a new node that joins through an existing member.
 func (r *Run) join(number int) {
 	r.t.Helper()
+
 	h := r.lab.Add(r.t)
 	n := r.Cluster.Add()
 	if h.Number != number || int(n.ID) != number {
 		r.t.Fatalf("added host %d and node %d, want ID %d", h.Number, n.ID, number)
 	}
+
 	n.Join(r.runningNodeExcept(0))
 	r.launch(n)
 	n.WaitReady()
@@ -137,11 +152,13 @@ func (r *Run) join(number int) {
 // decommission drains and removes a node, and waits for its process to exit.
 func (r *Run) decommission(number int) {
 	r.t.Helper()
+
 	polltest.Within(r.t, stabilizeTimeout, fmt.Sprintf("decommission %d", number), func(ctx context.Context) error {
 		_, err := r.runningNodeExcept(number).RunAdminCommand(ctx, "cluster", "decommission", fmt.Sprint(number),
 			"--yes")
 		return err
 	})
+
 	if code, out := r.node(number).WaitExit(stabilizeTimeout); code != 0 {
 		r.t.Fatalf("decommissioned node %d exited with code %d, want 0:\n%s", number, code, out)
 	}
@@ -180,12 +197,14 @@ func (r *Run) runClusterCommand(args ...string) {
 
 func (r *Run) reassign(topic string, op opsplan.Operation) {
 	r.t.Helper()
+
 	var req kadm.AlterPartitionAssignmentsReq
 	to := make([]int32, len(op.Replicas))
 	for i, n := range op.Replicas {
 		to[i] = int32(n)
 	}
 	req.Assign(topic, op.Partition, to)
+
 	polltest.Within(r.t, stabilizeTimeout, op.String(), func(ctx context.Context) error {
 		resp, err := r.Cluster.Admin().AlterPartitionAssignments(ctx, req)
 		return errors.Join(err, resp.Error())
@@ -218,6 +237,7 @@ func (r *Run) waitUntilBalanced() {
 				replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)
 			}
 		}
+
 		if slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
 			return fmt.Errorf("replicas by node %v, leaders %v", replicas, leaders)
 		}

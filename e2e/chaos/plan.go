@@ -82,6 +82,7 @@ func (p Plan) Persistent(number int, limit time.Duration) (rounds []Round) {
 		if !slices.Contains(persistentKinds, name) {
 			continue
 		}
+
 		f := Fault{Kind: name, Nodes: oneNode(r, p.Nodes), Duration: limit, Persistent: true}
 		if name == "partial" {
 			f.Nodes = twoNodes(r, p.Nodes)
@@ -108,6 +109,7 @@ const killStandby = "kill-standby"
 // WithStandbyKills adds a kill of standby nodes to every second round, starting with the first. It
 // does not change the other faults.
 func (p Plan) WithStandbyKills(number int, rounds []Round) []Round {
+	// The complement selects a different random stream from the one that generated the rounds.
 	r := p.random(^number)
 	p.Nodes, rounds = standbyNodes, slices.Clone(rounds)
 	for i := 0; i < len(rounds); i += 2 {
@@ -125,6 +127,7 @@ func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {
 	if err != nil {
 		panic(err) // callers validate names
 	}
+
 	f := Fault{
 		Kind:     name,
 		Nodes:    k.selectNodes(r, p.Nodes),
@@ -132,6 +135,7 @@ func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {
 		Duration: randomDuration(r, k.minDuration, k.maxDuration),
 		Strength: r.Float64(),
 	}
+
 	if k.maxToggleInterval > 0 {
 		for next := randomDuration(r, k.maxToggleInterval/4,
 			k.maxToggleInterval); next < f.Duration; next += randomDuration(r, k.maxToggleInterval/4,
@@ -171,6 +175,7 @@ func (r Round) timeline() (events []event) {
 		}
 		events = append(events, event{f.At + f.Duration, i, phaseEnd})
 	}
+
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	return events
 }

@@ -34,10 +34,12 @@ func (s powerLossStats) check(t testing.TB) {
 // leave the host.
 func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 	r.t.Helper()
+
 	if w == phaseEnd {
 		r.restorePower(f)
 		return
 	}
+
 	for _, n := range f.Nodes {
 		r.thaw(n)
 		if r.downCount[n] == 0 {
@@ -47,13 +49,16 @@ func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 			r.must(fmt.Sprintf("write control files on node %d", n), writeControlFiles(r.lab.Host(n).Disk.Dir))
 		}
 	}
+
 	r.applyNetworkFault(f, phaseBegin)
+
 	for _, n := range f.Nodes {
 		r.powerOffCount[n]++
 		if r.powerOffCount[n] == 1 {
 			r.must(fmt.Sprintf("cut the power of node %d", n), r.lab.Host(n).Disk.CutPower())
 		}
 	}
+
 	for _, n := range f.Nodes {
 		r.downCount[n]++
 		if r.downCount[n] == 1 {
@@ -64,16 +69,19 @@ func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
 
 func (r *Run) restorePower(f *Fault) {
 	r.t.Helper()
+
 	for _, n := range f.Nodes {
 		r.powerOffCount[n]--
 		if r.powerOffCount[n] > 0 {
 			continue
 		}
+
 		disk := r.lab.Host(n).Disk
 		r.must(fmt.Sprintf("mount the disk of node %d", n), disk.Restore())
 		if r.diskFullCount[n] == 0 {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
+
 		lost, err := checkControlFiles(disk.Dir)
 		r.must(fmt.Sprintf("check control files on node %d", n), err)
 		r.power.losses++
@@ -81,6 +89,7 @@ func (r *Run) restorePower(f *Fault) {
 			r.power.lost++
 		}
 	}
+
 	r.applyNetworkFault(f, phaseEnd)
 	for _, n := range f.Nodes {
 		r.releaseNode(n)
@@ -107,6 +116,7 @@ func checkControlFiles(dir string) (lost bool, err error) {
 		return false, fmt.Errorf("synced file did not survive the power cut (got %d bytes, want %d): %w",
 			len(synced), len(controlContent), err)
 	}
+
 	unsynced, _ := os.ReadFile(filepath.Join(dir, "unsynced"))
 	return !bytes.Equal(unsynced, controlContent), nil
 }

@@ -40,12 +40,14 @@ type Run struct {
 // Start creates the hosts and starts a cluster on them.
 func Start(t testing.TB, cfg Config) *Run {
 	t.Helper()
+
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
 	}
 	if cfg.Disk == 0 {
 		cfg.Disk = DefaultDisk
 	}
+
 	r := &Run{
 		t:             t,
 		links:         map[*Fault]map[hosts.Path]hosts.Link{},
@@ -53,6 +55,7 @@ func Start(t testing.TB, cfg Config) *Run {
 		powerOffCount: map[int]int{},
 		diskFullCount: map[int]int{},
 	}
+
 	var options []cluster.Option
 	if cfg.tolerateStalls {
 		options = append(options, cluster.TolerateStalls())
@@ -63,16 +66,19 @@ func Start(t testing.TB, cfg Config) *Run {
 	for name, value := range cfg.Settings {
 		options = append(options, cluster.Set(name, value))
 	}
+
 	if cfg.local {
 		r.Cluster = cluster.Start(t, cfg.Nodes, options...)
 		return r
 	}
+
 	r.lab = hosts.New(t, hosts.Options{Hosts: cfg.Nodes, Disk: cfg.Disk, FS: cfg.FS, Dir: cfg.Dir})
 	for _, h := range r.lab.Hosts {
 		if cfg.disableSync {
 			r.must("disable sync", h.DisableSync())
 		}
 	}
+
 	options = append(options, cluster.OnMachines(func(id int32) cluster.Machine { return r.lab.Host(int(id)) }))
 	if cfg.disableSync {
 		options = append(options, cluster.NoVerify())
@@ -85,6 +91,7 @@ func Start(t testing.TB, cfg Config) *Run {
 		n.Args(cfg.args...)
 		r.launch(n)
 	}
+
 	r.Cluster.WaitReady()
 	t.Cleanup(r.clearFaults)
 	return r
@@ -127,15 +134,21 @@ func (r *Run) must(operation string, err error) {
 // runRound applies the round's events at their scheduled times.
 func (r *Run) runRound(round Round) {
 	r.t.Helper()
+
 	if len(round) == 1 && round[0].Persistent {
 		r.runPersistentFault(&round[0])
 		return
 	}
+
 	start := time.Now()
 	for _, e := range round.timeline() {
 		if wait := time.Until(start.Add(e.at)); wait > 0 {
 			time.Sleep(wait) //nolint:forbidigo // follows the fault schedule
 		}
+
+		// Applying a fault takes time, during which a node may or may not have a quorum. Closing
+		// the intervals first and reopening them afterwards excludes that time from the minority
+		// check.
 		r.endQuorumLosses()
 		r.applyFault(&round[e.fault], e.phase)
 		if e.phase == phaseBegin && round[e.fault].Kind != killStandby {
@@ -144,6 +157,7 @@ func (r *Run) runRound(round Round) {
 		r.beginQuorumLosses()
 	}
 	r.endQuorumLosses()
+
 	for n, count := range r.downCount {
 		if count != 0 {
 			r.t.Fatalf("round ended with %d faults still stopping node %d: %s", count, n, round)
@@ -164,6 +178,7 @@ func (r *Run) endQuorumLosses() {
 func (r *Run) beginQuorumLosses() {
 	running := func(n int) bool { return r.downCount[n] == 0 && r.node(n).Running() }
 	cut := nodesWithoutQuorum(r.nodes(), replicas/2+1, running, r.network())
+
 	if len(cut) == r.nodes() {
 		r.quorumLosses = append(r.quorumLosses, history.QuorumLoss{From: time.Now()})
 	}

@@ -62,6 +62,7 @@ func (r *Run) applyStandbyKill(f *Fault, w faultPhase) {
 // have stopped. final contains the records of its non-transactional topics.
 func (r *Run) verifyCopies(l *workload, final []history.ConsumedRecord) {
 	r.t.Helper()
+
 	final = append(final, load.ReadAll(r.t, r.Cluster, l.copies, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	points, now := r.awaitPoint(), time.Now()
 	r.standby.WaitReady()
@@ -69,6 +70,7 @@ func (r *Run) verifyCopies(l *workload, final []history.ConsumedRecord) {
 	r.runCommand(r.standby, "mirror", "verify", mirrorName, r.sourceFlag(), "-b", r.standby.Node(1).Addr())
 	r.runCommand(r.standby, "mirror", "delete", mirrorName, "--yes")
 	r.checkStandby("promoted mirror", l, l.expectedCopy(now, now, nil), final)
+
 	for _, i := range selectPoints(points, r.faultTimes) {
 		p := points[i]
 		omitted := r.restorePoint(p)
@@ -81,11 +83,13 @@ func (r *Run) verifyCopies(l *workload, final []history.ConsumedRecord) {
 // expectedCopy describes a copy of the workload's topics and groups, without their content.
 func (l *workload) expectedCopy(since, until time.Time, omitted []string) history.Copy {
 	c := history.Copy{Since: since, Until: until, Offsets: make(map[history.GroupPartition]int64)}
+
 	for _, topic := range append(l.topics, l.copies) {
 		if !slices.Contains(omitted, topic) {
 			c.Topics = append(c.Topics, topic)
 		}
 	}
+
 	addOffset := func(group, topic string, index int32) {
 		if !slices.Contains(omitted, topic) && !slices.Contains(omitted, "__consumer_offsets") {
 			key := history.GroupPartition{Group: group, Partition: history.Partition{Topic: topic, Index: index}}
@@ -104,11 +108,13 @@ func (l *workload) expectedCopy(since, until time.Time, omitted []string) histor
 // checkStandby reads a copy from the standby, checks it against the history and deletes it.
 func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []history.ConsumedRecord) {
 	r.t.Helper()
+
 	for _, topic := range c.Topics {
 		r.standby.WaitLeaders(topic)
 		c.Records = append(c.Records,
 			load.ReadAll(r.t, r.standby, topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	}
+
 	for key := range c.Offsets {
 		polltest.Within(r.t, r.Cluster.Timeout(checkTimeout), "fetch the offsets of "+key.Group,
 			func(ctx context.Context) error {
@@ -118,6 +124,7 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 				return errors.Join(err, all.Error())
 			})
 	}
+
 	violations := history.CheckCopy(c, r.rec.History(), l.copiers.Stop(), final)
 	for _, v := range violations[:min(len(violations), maxViolations)] {
 		r.t.Error(v)
@@ -125,9 +132,12 @@ func (r *Run) checkStandby(name string, l *workload, c history.Copy, final []his
 	if len(violations) > 0 {
 		r.t.Fatalf("%s has %d violations", name, len(violations))
 	}
+
 	r.t.Logf("%s: %d topics, %d of %d records, %d group offsets",
 		name, len(c.Topics), len(c.Records), len(final), len(c.Offsets))
+
 	r.standby.Verify()
+
 	ctx, cancel := context.WithTimeout(context.Background(), r.Cluster.Timeout(recoveryTimeout))
 	defer cancel()
 	deleted, err := r.standby.Admin().DeleteTopics(ctx, c.Topics...)
