@@ -68,7 +68,9 @@ func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 
 			// A backup begins after the preceding point, so the last point began after this call
 			// only if its predecessor is newer than the call.
-			if n := len(points); n < 2 || points[n-2].TimeMS <= now || points[n-1].Partial {
+			n := len(points)
+			beganAfterCall := n >= 2 && points[n-2].TimeMS > now
+			if !beganAfterCall || points[n-1].Partial {
 				return fmt.Errorf("backup status: %+v", list.Status)
 			}
 			return nil
@@ -84,7 +86,9 @@ func selectPoints(points []adminapi.RestorePoint, faults []time.Time) (selected 
 		followsFault := slices.ContainsFunc(faults, func(t time.Time) bool {
 			return points[i-1].TimeMS < t.UnixMilli() && t.UnixMilli() <= points[i].TimeMS
 		})
-		if followsFault || points[i].Partial && len(selected) > 0 || i == len(points)-1 {
+		laterPartial := points[i].Partial && len(selected) > 0
+		isLast := i == len(points)-1
+		if followsFault || laterPartial || isLast {
 			selected = append(selected, i)
 		}
 	}

@@ -6,30 +6,30 @@ import "fmt"
 
 // applyFault starts, toggles or ends a fault. Overlapping faults are reference counted, so a node
 // restarts only after the last fault that stopped it.
-func (r *Run) applyFault(f *Fault, w faultPhase) {
+func (r *Run) applyFault(f *Fault, phase faultPhase) {
 	r.t.Helper()
 	switch f.Kind {
 	case "kill":
-		r.applyKill(f, w)
+		r.applyKill(f, phase)
 	case killStandby:
-		r.applyStandbyKill(f, w)
+		r.applyStandbyKill(f, phase)
 	case "pause":
-		r.applyPause(f, w)
+		r.applyPause(f, phase)
 	case "slow-disk", "stuck-disk":
-		r.applyDiskStall(f, w)
+		r.applyDiskStall(f, phase)
 	case "full-disk":
-		r.applyDiskFull(f, w)
+		r.applyDiskFull(f, phase)
 	case "power":
-		r.applyPowerLoss(f, w)
+		r.applyPowerLoss(f, phase)
 	default:
-		r.applyNetworkFault(f, w)
+		r.applyNetworkFault(f, phase)
 	}
 }
 
-func (r *Run) applyKill(f *Fault, w faultPhase) {
+func (r *Run) applyKill(f *Fault, phase faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if w == phaseEnd {
+		if phase == phaseEnd {
 			r.releaseNode(n)
 			continue
 		}
@@ -53,13 +53,13 @@ func (r *Run) releaseNode(n int) {
 
 // applyPause sends SIGSTOP or SIGCONT to running nodes. SIGCONT is harmless if the node was
 // restarted during the pause.
-func (r *Run) applyPause(f *Fault, w faultPhase) {
+func (r *Run) applyPause(f *Fault, phase faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
 		switch {
 		case r.downCount[n] > 0:
 			// Another fault has stopped the process.
-		case w == phaseBegin:
+		case phase == phaseBegin:
 			r.node(n).Pause()
 		default:
 			r.node(n).Resume()
@@ -68,9 +68,9 @@ func (r *Run) applyPause(f *Fault, w faultPhase) {
 }
 
 // applyDiskStall freezes the disks when the fault starts and toggles them on each change.
-func (r *Run) applyDiskStall(f *Fault, w faultPhase) {
+func (r *Run) applyDiskStall(f *Fault, phase faultPhase) {
 	r.t.Helper()
-	f.active = w == phaseBegin || w == phaseToggle && !f.active
+	f.active = phase == phaseBegin || (phase == phaseToggle && !f.active)
 
 	for _, n := range f.Nodes {
 		switch {
@@ -90,10 +90,10 @@ const (
 
 // applyDiskFull reduces free space to between reservedBytes and minFreeBytes. A powered-off disk is
 // cleaned up when its power returns.
-func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
+func (r *Run) applyDiskFull(f *Fault, phase faultPhase) {
 	r.t.Helper()
 	for _, n := range f.Nodes {
-		if w == phaseBegin {
+		if phase == phaseBegin {
 			r.diskFullCount[n]++
 		} else {
 			r.diskFullCount[n]--
@@ -104,11 +104,12 @@ func (r *Run) applyDiskFull(f *Fault, w faultPhase) {
 		}
 
 		r.thaw(n) // filling a frozen disk would block
-		if disk := r.lab.Host(n).Disk; w == phaseBegin {
+		if disk := r.lab.Host(n).Disk; phase == phaseBegin {
 			rootOnly, err := disk.RootOnlyBytes()
 			r.must(fmt.Sprintf("measure the disk of node %d", n), err)
-			r.must(fmt.Sprintf("fill the disk of node %d", n),
-				disk.Fill(rootOnly+reservedBytes+int64(f.Strength*(minFreeBytes-reservedBytes))))
+
+			leave := rootOnly + reservedBytes + int64(f.Strength*(minFreeBytes-reservedBytes))
+			r.must(fmt.Sprintf("fill the disk of node %d", n), disk.Fill(leave))
 		} else if r.diskFullCount[n] == 0 {
 			r.must(fmt.Sprintf("release disk space on node %d", n), disk.RemoveFiller())
 		}
@@ -124,8 +125,8 @@ func (r *Run) thaw(n int) {
 }
 
 // applyNetworkFault updates the network configuration for one fault.
-func (r *Run) applyNetworkFault(f *Fault, w faultPhase) {
-	f.active = w == phaseBegin || w == phaseToggle && !f.active
+func (r *Run) applyNetworkFault(f *Fault, phase faultPhase) {
+	f.active = phase == phaseBegin || (phase == phaseToggle && !f.active)
 	if f.active {
 		r.links[f] = f.links(r.nodes())
 	} else {

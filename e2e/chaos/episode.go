@@ -81,9 +81,9 @@ func (r *Run) startWorkload(name string) *workload {
 		groupID: "group." + name,
 	}
 
+	partitionCounts := []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}
 	for i, topic := range append(l.topics, l.copies) {
-		r.Cluster.CreateTopic(topic, []int32{loadPartitions, loadPartitions, probePartitions, 1, loadPartitions}[i],
-			replicas)
+		r.Cluster.CreateTopic(topic, partitionCounts[i], replicas)
 	}
 
 	c, rec := r.Cluster, r.rec
@@ -155,8 +155,8 @@ func (r *Run) stopAndVerify(l *workload) {
 	final := load.Check(r.t, r.Cluster, r.rec, l.topics...)
 	h := r.rec.History()
 	for i := range int32(probePartitions) {
-		if err := history.Linearizable(h, final, history.Partition{Topic: l.topics[2], Index: i},
-			r.Cluster.Timeout(checkTimeout)); err != nil {
+		probed := history.Partition{Topic: l.topics[2], Index: i}
+		if err := history.Linearizable(h, final, probed, r.Cluster.Timeout(checkTimeout)); err != nil {
 			r.t.Error(err)
 		}
 	}

@@ -29,8 +29,10 @@ func (f Fault) links(nodes int) map[hosts.Path]hosts.Link {
 // link returns the fault's effect on traffic from host a to host b.
 func (f Fault) link(a, b int) hosts.Link {
 	from, to := slices.Contains(f.Nodes, a), slices.Contains(f.Nodes, b)
+	isClientPath := a == hosts.Clients || b == hosts.Clients
+
 	switch {
-	case f.blocksPath(from, to, a == hosts.Clients || b == hosts.Clients):
+	case f.blocksPath(from, to, isClientPath):
 		return hosts.Link{Cut: true}
 	case f.Kind == "lossy" && (from || to):
 		return hosts.Link{Loss: f.Strength * maxPacketLoss}
@@ -77,11 +79,14 @@ func mergeLinks(all ...map[hosts.Path]hosts.Link) map[hosts.Path]hosts.Link {
 // nodesWithoutQuorum returns the nodes with two-way connectivity to fewer than majority running
 // nodes, including themselves.
 func nodesWithoutQuorum(nodes, majority int, running func(node int) bool, links map[hosts.Path]hosts.Link) (cut []int) {
+	connected := func(a, b int) bool {
+		return !links[hosts.Path{From: a, To: b}].Cut && !links[hosts.Path{From: b, To: a}].Cut
+	}
+
 	for n := 1; n <= nodes; n++ {
 		reached := 0
 		for m := 1; m <= nodes; m++ {
-			if running(m) && running(n) &&
-				(n == m || !links[hosts.Path{From: n, To: m}].Cut && !links[hosts.Path{From: m, To: n}].Cut) {
+			if running(m) && running(n) && (n == m || connected(n, m)) {
 				reached++
 			}
 		}

@@ -31,9 +31,11 @@ func (r *Run) runPersistentFault(f *Fault) {
 	topic := fmt.Sprint("liveness.", time.Now().UnixNano())
 	r.Cluster.CreateTopic(topic, int32(r.nodes()), replicas)
 	r.Cluster.WaitInSync(topic)
-	witness := r.Cluster.Nodes[slices.IndexFunc(r.Cluster.Nodes, func(n *cluster.Node) bool {
+
+	witnessIndex := slices.IndexFunc(r.Cluster.Nodes, func(n *cluster.Node) bool {
 		return !slices.Contains(f.Nodes, int(n.ID))
-	})]
+	})
+	witness := r.Cluster.Nodes[witnessIndex]
 	r.must("write before the fault", r.awaitWrites(witness, topic, r.Cluster.Timeout(recoveryTimeout)))
 
 	r.applyFault(f, phaseBegin)
@@ -123,12 +125,13 @@ func probeWrites(ctx context.Context, witness *cluster.Node, topic string, parti
 // checkStatus verifies that the witness is ready and reports an unhealthy cluster, and that a faulty
 // node is neither ready nor in sync.
 func (r *Run) checkStatus(ctx context.Context, f *Fault, witness *cluster.Node, topic string) error {
-	if !slices.ContainsFunc(f.Nodes, func(n int) bool {
+	isUnready := func(n int) bool {
 		ctx, cancel := context.WithTimeout(ctx, time.Second) // a paused node does not respond
 		defer cancel()
 		_, err := r.node(n).Get(ctx, "/readyz")
 		return err != nil
-	}) {
+	}
+	if !slices.ContainsFunc(f.Nodes, isUnready) {
 		return fmt.Errorf("nodes %v are ready", f.Nodes)
 	}
 

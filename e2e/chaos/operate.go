@@ -52,7 +52,8 @@ func (r *Run) Operate(ctx context.Context, ops []opsplan.Operation) bool {
 			r.t.Logf("  stable after %s", time.Since(began).Round(10*time.Millisecond))
 		}
 
-		if last := done == len(ops) || ctx.Err() != nil; last && r.maintenanceNode != 0 {
+		isLastEpisode := done == len(ops) || ctx.Err() != nil
+		if isLastEpisode && r.maintenanceNode != 0 {
 			r.toggleMaintenance(r.maintenanceNode)
 			r.waitUntilStable("the final operation")
 		}
@@ -234,11 +235,14 @@ func (r *Run) waitUntilBalanced() {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
 			if n.Up {
-				replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)
+				replicas = append(replicas, n.Replicas)
+				leaders = append(leaders, n.Leaders)
 			}
 		}
 
-		if slices.Max(replicas)-slices.Min(replicas) > 1 || slices.Max(leaders)-slices.Min(leaders) > 1 {
+		replicaSpread := slices.Max(replicas) - slices.Min(replicas)
+		leaderSpread := slices.Max(leaders) - slices.Min(leaders)
+		if replicaSpread > 1 || leaderSpread > 1 {
 			return fmt.Errorf("replicas by node %v, leaders %v", replicas, leaders)
 		}
 		return nil

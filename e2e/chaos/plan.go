@@ -63,7 +63,9 @@ func (p Plan) Mixed(number, n, maxConcurrent int) (rounds []Round) {
 	for range n {
 		var round Round
 		for range 1 + r.IntN(maxConcurrent) {
-			round = append(round, p.randomFault(r, p.Kinds[r.IntN(len(p.Kinds))], randomDuration(r, 0, 3*time.Second)))
+			kind := p.Kinds[r.IntN(len(p.Kinds))]
+			at := randomDuration(r, 0, 3*time.Second)
+			round = append(round, p.randomFault(r, kind, at))
 		}
 		rounds = append(rounds, round)
 	}
@@ -97,7 +99,8 @@ func (p Plan) PowerLosses(number, n int) (rounds []Round) {
 	r := p.random(number)
 	for range n {
 		f := p.randomFault(r, "power", randomDuration(r, 0, 3*time.Second))
-		f.Nodes, f.Duration = allNodes(r, p.Nodes), randomDuration(r, 0, time.Second)
+		f.Nodes = allNodes(r, p.Nodes)
+		f.Duration = randomDuration(r, 0, time.Second)
 		rounds = append(rounds, Round{f})
 	}
 	return rounds
@@ -111,7 +114,9 @@ const killStandby = "kill-standby"
 func (p Plan) WithStandbyKills(number int, rounds []Round) []Round {
 	// The complement selects a different random stream from the one that generated the rounds.
 	r := p.random(^number)
-	p.Nodes, rounds = standbyNodes, slices.Clone(rounds)
+	p.Nodes = standbyNodes
+
+	rounds = slices.Clone(rounds)
 	for i := 0; i < len(rounds); i += 2 {
 		f := p.randomFault(r, "kill", randomDuration(r, 0, 2*time.Second))
 		f.Kind = killStandby
@@ -137,9 +142,8 @@ func (p Plan) randomFault(r *rand.Rand, name string, at time.Duration) Fault {
 	}
 
 	if k.maxToggleInterval > 0 {
-		for next := randomDuration(r, k.maxToggleInterval/4,
-			k.maxToggleInterval); next < f.Duration; next += randomDuration(r, k.maxToggleInterval/4,
-			k.maxToggleInterval) {
+		interval := func() time.Duration { return randomDuration(r, k.maxToggleInterval/4, k.maxToggleInterval) }
+		for next := interval(); next < f.Duration; next += interval() {
 			f.toggleTimes = append(f.toggleTimes, next)
 		}
 	}
@@ -169,11 +173,11 @@ type event struct {
 // timeline returns the round's events in chronological order.
 func (r Round) timeline() (events []event) {
 	for i, f := range r {
-		events = append(events, event{f.At, i, phaseBegin})
-		for _, b := range f.toggleTimes {
-			events = append(events, event{f.At + b, i, phaseToggle})
+		events = append(events, event{at: f.At, fault: i, phase: phaseBegin})
+		for _, toggle := range f.toggleTimes {
+			events = append(events, event{at: f.At + toggle, fault: i, phase: phaseToggle})
 		}
-		events = append(events, event{f.At + f.Duration, i, phaseEnd})
+		events = append(events, event{at: f.At + f.Duration, fault: i, phase: phaseEnd})
 	}
 
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })

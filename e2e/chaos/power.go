@@ -32,10 +32,10 @@ func (s powerLossStats) check(t testing.TB) {
 // applyPowerLoss cuts or restores the power of nodes. It disconnects the network first, because a
 // sync in progress during the cut may falsely succeed, and the resulting acknowledgement must not
 // leave the host.
-func (r *Run) applyPowerLoss(f *Fault, w faultPhase) {
+func (r *Run) applyPowerLoss(f *Fault, phase faultPhase) {
 	r.t.Helper()
 
-	if w == phaseEnd {
+	if phase == phaseEnd {
 		r.restorePower(f)
 		return
 	}

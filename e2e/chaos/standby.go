@@ -64,7 +64,9 @@ func (r *Run) verifyCopies(l *workload, final []history.ConsumedRecord) {
 	r.t.Helper()
 
 	final = append(final, load.ReadAll(r.t, r.Cluster, l.copies, kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
-	points, now := r.awaitPoint(), time.Now()
+	points := r.awaitPoint()
+	now := time.Now()
+
 	r.standby.WaitReady()
 	r.runCommand(r.standby, "mirror", "promote", mirrorName, "--yes", "--quiet-period=500ms")
 	r.runCommand(r.standby, "mirror", "verify", mirrorName, r.sourceFlag(), "-b", r.standby.Node(1).Addr())
@@ -75,7 +77,9 @@ func (r *Run) verifyCopies(l *workload, final []history.ConsumedRecord) {
 		p := points[i]
 		omitted := r.restorePoint(p)
 		// A backup begins after the preceding point. Point times are truncated to milliseconds.
-		want := l.expectedCopy(time.UnixMilli(points[i-1].TimeMS), time.UnixMilli(p.TimeMS+1), omitted)
+		since := time.UnixMilli(points[i-1].TimeMS)
+		until := time.UnixMilli(p.TimeMS + 1)
+		want := l.expectedCopy(since, until, omitted)
 		r.checkStandby("restored point "+p.ID, l, want, final)
 	}
 }
