@@ -32,13 +32,19 @@ func main() {
 func command() *cobra.Command {
 	p := apifuzz.Plan{Logf: standalone.Logf}
 	limits := apifuzz.Limits{Memory: apifuzz.MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
+
 	c := &cobra.Command{
-		Use: "apifuzz", Short: "Fuzz a node's Kafka API with extreme field values", Long: help, Args: cobra.NoArgs,
-		SilenceUsage: true, SilenceErrors: true,
-		Example: "  go run ./e2e/cmd/apifuzz --duration 1h\n  go run ./e2e/cmd/apifuzz --seed 7 --api 'Produce v13'",
+		Use:           "apifuzz",
+		Short:         "Fuzz a node's Kafka API with extreme field values",
+		Long:          help,
+		Args:          cobra.NoArgs,
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		Example:       "  go run ./e2e/cmd/apifuzz --duration 1h\n  go run ./e2e/cmd/apifuzz --seed 7 --api 'Produce v13'",
 		RunE: func(*cobra.Command, []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
+
 			return standalone.Run("apifuzz", func(h *standalone.Host) error {
 				target := apifuzz.StartNode(h)
 				report, err := apifuzz.Run(ctx, target, limits, p)
@@ -49,6 +55,7 @@ func command() *cobra.Command {
 			})
 		},
 	}
+
 	c.Flags().DurationVar(&p.Duration, "duration", 10*time.Minute, "duration of the run")
 	c.Flags().Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "random seed for request selection and order")
 	c.Flags().IntVar(&p.Cases, "cases", 0, "maximum number of requests; 0 is unlimited")
@@ -56,5 +63,6 @@ func command() *cobra.Command {
 	c.Flags().StringVar(&p.APIPrefix, "api", "", "restrict requests to an API or API version, such as 'Fetch v18'")
 	c.Flags().DurationVar(&limits.MaxLatency, "max-latency", time.Second,
 		"maximum response time for a well-behaved client")
+
 	return c
 }

@@ -76,10 +76,14 @@ func command() *cobra.Command {
 			if err := o.validate(); err != nil {
 				return err
 			}
+
+			// --standby defaults to true, but a standby supports neither operations nor persistent
+			// faults.
 			o.Standby = o.Standby && o.Operations == 0 && o.Liveness == 0
 			return run(&o)
 		},
 	}
+
 	f := c.Flags()
 	f.DurationVar(&o.Duration, "duration", 2*time.Minute, "time after which no new episode starts")
 	f.Uint64Var(&o.Seed, "seed", uint64(time.Now().UnixNano()), "random seed for the schedule")
@@ -94,6 +98,7 @@ func command() *cobra.Command {
 	f.StringVar(&o.FS, "fs", "ext4", "file system of the nodes' disks: ext4 or xfs")
 	f.Int64Var(&o.Disk, "disk", chaos.DefaultDisk, "disk size per node in bytes")
 	f.StringVar(&o.Dir, "dir", os.TempDir(), "directory for disk images")
+
 	return c
 }
 
@@ -102,6 +107,7 @@ func faultHelp() string {
 	for _, k := range chaos.Kinds {
 		fmt.Fprintf(&b, "  %-15s%s\n", k.Name, k.Help)
 	}
+
 	b.WriteString("\nOperations:\n")
 	for _, k := range opsplan.Kinds {
 		if slices.Contains(opsplan.ProcessKindNames(), k.Name) {
@@ -132,6 +138,7 @@ func (o *options) validate() error {
 	case o.Disk < 256<<20:
 		return fmt.Errorf("invalid --disk %d: must be at least %d bytes", o.Disk, 256<<20)
 	}
+
 	return chaos.ValidateNames(o.Faults)
 }
 

@@ -20,21 +20,29 @@ func run(o *options) error {
 		o.printPlan()
 		return nil
 	}
+
 	if err := hosts.CheckPrerequisites(); err != nil {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	standalone.Logf("seed %d", o.Seed)
 	rounds, transactions := 0, load.TxnCounts{}
 	began := time.Now()
 	err := standalone.Run("chaos", func(h *standalone.Host) error {
 		r := chaos.Start(h, o.Config)
+
+		// A fatal failure unwinds this function with a panic, so the counts are saved in a deferred
+		// call.
 		defer func() { transactions = r.Transactions }()
+
 		if o.Operations > 0 {
 			r.Operate(ctx, o.operations())
 			return nil
 		}
+
 		for i := 0; o.hasNextEpisode(i, rounds, time.Since(began)); i++ {
 			list := o.episode(i, o.PowerLosses-rounds)
 			if !r.Episode(ctx, list) {
@@ -45,6 +53,7 @@ func run(o *options) error {
 		}
 		return nil
 	})
+
 	standalone.Logf("transactions: %s", transactions)
 	if o.Operations > 0 {
 		standalone.Logf("ran operations for %s with seed %d", time.Since(began).Round(time.Second), o.Seed)
@@ -69,6 +78,7 @@ func (o *options) printPlan() {
 	if o.Operations > 0 {
 		return
 	}
+
 	const episodes = 3
 	rounds := 0
 	for i := 0; i < episodes && (o.PowerLosses == 0 || rounds < o.PowerLosses); i++ {

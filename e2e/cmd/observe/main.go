@@ -39,6 +39,7 @@ func main() {
 	troupe := flag.String("troupe", "bin/troupe", "path of the broker binary")
 	dir := flag.String("dir", "data/observe", "directory for logs and Prometheus data")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	if err := run(ctx, *troupe, *dir, flag.Args()); ctx.Err() == nil {
@@ -330,11 +331,13 @@ func (s *stack) checkQuery(ctx context.Context, query string) error {
 func (s *stack) await(ctx context.Context, subject string, check func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+
 	for tick := time.Tick(pollInterval); ; {
 		err := check(limited)
 		if err == nil {
 			return nil
 		}
+
 		select {
 		case <-tick:
 		case <-limited.Done():

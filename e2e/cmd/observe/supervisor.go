@@ -45,11 +45,14 @@ func (s *supervisor) start(name string, cmd *exec.Cmd) error {
 	cmd.Stderr = io.MultiWriter(&tail, log)
 	cmd.SysProcAttr = childAttributes()
 	cmd.WaitDelay = stopTimeout
+
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", name, err)
 	}
+
 	c := child{cmd.Process, make(chan struct{})}
 	s.children = append(s.children, c)
+
 	go func() {
 		_ = cmd.Wait() // ProcessState describes the result.
 		s.fail(fmt.Errorf("%s exited unexpectedly (%s); last lines of %s:\n%s",
@@ -63,6 +66,7 @@ func (s *supervisor) start(name string, cmd *exec.Cmd) error {
 func (s *supervisor) stopAll() {
 	signal.Ignore(syscall.SIGPIPE) // Ctrl-C also stops a program that reads the output, such as tee.
 	fmt.Println("Stopping...")
+
 	for _, c := range slices.Backward(s.children) {
 		_ = c.process.Signal(syscall.SIGTERM) // The process may have exited.
 		kill := time.AfterFunc(stopTimeout, func() { _ = c.process.Kill() })
@@ -80,6 +84,7 @@ func (l logFile) Write(p []byte) (int, error) {
 	if info, err := os.Stat(path); err == nil && info.Size() >= maxLogBytes {
 		_ = os.Rename(path, path+".1")
 	}
+
 	if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
 		_, _ = f.Write(p)
 		f.Close()

@@ -47,6 +47,7 @@ minimized and its trace is printed.`,
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
 	}
+
 	f := c.Flags()
 	f.Uint64Var(&s.Options.Seed, "seed", 1, "first seed to run")
 	f.Uint64Var(&s.Seeds, "seeds", 0, "number of seeds; 1 unless --hours is set")
@@ -63,11 +64,13 @@ minimized and its trace is printed.`,
 	f.BoolVar(&s.trace, "trace", false, "run one seed and print its event trace")
 	f.IntVar(&s.Jobs, "jobs", runtime.NumCPU(), "number of worker processes")
 	f.IntVar(&s.Tries, "minimize-runs", s.Tries, "maximum number of runs for minimizing a failure")
+
 	f.BoolVar(&s.worker, "worker", false, "run as a worker process")
 	f.Uint64Var(&s.step, "step", 1, "seed increment for a worker")
 	for _, hidden := range []string{"worker", "step"} {
 		_ = f.MarkHidden(hidden)
 	}
+
 	c.RunE = func(c *cobra.Command, _ []string) error { return s.run(c) }
 	return c
 }
@@ -76,6 +79,7 @@ func (s *simFlags) validate() error {
 	if _, err := sim.ParseScenario(s.Options.Scenario); err != nil {
 		return err
 	}
+
 	switch {
 	case s.Options.AllWorkloads && (s.Options.Scenario != "" || s.Options.Operations > 0):
 		return fmt.Errorf("--all-workloads cannot be combined with --scenario or --operations; list the add-ons "+
@@ -96,6 +100,7 @@ func (s *simFlags) run(c *cobra.Command) error {
 	if err := s.validate(); err != nil {
 		return err
 	}
+
 	switch {
 	case s.worker:
 		return sim.RunWorker(s.Options, s.step, os.Stdout)
@@ -107,17 +112,21 @@ func (s *simFlags) run(c *cobra.Command) error {
 				fmt.Fprintln(out, line)
 			}
 		}
+
 		fmt.Fprintf(out, "seed %d: scenario %s, %d nodes, %d replicas, %s simulated, %d events, %d records "+
 			"acknowledged, %d violations, hash %016x\n",
 			r.Seed, r.Scenario, r.Nodes, r.Replicas, r.Simulated, r.Events, r.Acked, len(r.Violations), r.Hash)
 		return violationsError(len(r.Violations))
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
+
 	s.Out = out
 	s.Worker = func(ctx context.Context, first, step uint64) *exec.Cmd {
 		return exec.CommandContext(ctx, self, "--worker", "--seed", strconv.FormatUint(first, 10),
@@ -126,6 +135,7 @@ func (s *simFlags) run(c *cobra.Command) error {
 			"--duration", s.Options.Duration.String(), "--operations", strconv.Itoa(s.Options.Operations),
 			"--all-workloads="+strconv.FormatBool(s.Options.AllWorkloads))
 	}
+
 	sum, err := s.Fleet.Run(ctx)
 	if err != nil {
 		return err
