@@ -30,7 +30,7 @@ func main() {
 }
 
 func command() *cobra.Command {
-	p := apifuzz.Plan{Logf: standalone.Logf}
+	plan := apifuzz.Plan{Logf: standalone.Logf}
 	limits := apifuzz.Limits{Memory: apifuzz.MemoryLimit * 5 / 4, ReleaseTimeout: time.Minute}
 
 	c := &cobra.Command{
@@ -40,14 +40,15 @@ func command() *cobra.Command {
 		Args:          cobra.NoArgs,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Example:       "  go run ./e2e/cmd/apifuzz --duration 1h\n  go run ./e2e/cmd/apifuzz --seed 7 --api 'Produce v13'",
+		Example: "  go run ./e2e/cmd/apifuzz --duration 1h\n" +
+			"  go run ./e2e/cmd/apifuzz --seed 7 --api 'Produce v13'",
 		RunE: func(*cobra.Command, []string) error {
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
 
 			return standalone.Run("apifuzz", func(h *standalone.Host) error {
 				target := apifuzz.StartNode(h)
-				report, err := apifuzz.Run(ctx, target, limits, p)
+				report, err := apifuzz.Run(ctx, target, limits, plan)
 				standalone.Logf("%d requests, peak memory %d MiB, maximum probe latency %s during: %s",
 					report.Sent, report.Memory>>20, report.MaxLatency.Round(time.Millisecond), report.MaxLatencyCases)
 				standalone.Logf("%s", report.ValidRequestSummary)
@@ -56,11 +57,11 @@ func command() *cobra.Command {
 		},
 	}
 
-	c.Flags().DurationVar(&p.Duration, "duration", 10*time.Minute, "duration of the run")
-	c.Flags().Uint64Var(&p.Seed, "seed", uint64(time.Now().UnixNano()), "random seed for request selection and order")
-	c.Flags().IntVar(&p.Cases, "cases", 0, "maximum number of requests; 0 is unlimited")
-	c.Flags().IntVar(&p.Clients, "clients", 4, "number of concurrent fuzzing clients")
-	c.Flags().StringVar(&p.APIPrefix, "api", "", "restrict requests to an API or API version, such as 'Fetch v18'")
+	c.Flags().DurationVar(&plan.Duration, "duration", 10*time.Minute, "duration of the run")
+	c.Flags().Uint64Var(&plan.Seed, "seed", uint64(time.Now().UnixNano()), "random seed for request selection and order")
+	c.Flags().IntVar(&plan.Cases, "cases", 0, "maximum number of requests; 0 is unlimited")
+	c.Flags().IntVar(&plan.Clients, "clients", 4, "number of concurrent fuzzing clients")
+	c.Flags().StringVar(&plan.APIPrefix, "api", "", "restrict requests to an API or API version, such as 'Fetch v18'")
 	c.Flags().DurationVar(&limits.MaxLatency, "max-latency", time.Second,
 		"maximum response time for a well-behaved client")
 

@@ -118,18 +118,20 @@ func faultHelp() string {
 }
 
 func (o *options) validate() error {
+	hasOtherMode := o.Operations+o.PowerLosses > 0
+
 	switch {
 	case o.Nodes < 3 || o.Nodes > 9:
 		return fmt.Errorf("invalid --nodes %d: must be between 3 and 9", o.Nodes)
 	case o.MaxFaults < 1:
 		return fmt.Errorf("invalid --max-faults %d: must be at least 1", o.MaxFaults)
-	case o.Operations < 0 || o.Operations > 0 && o.PowerLosses > 0:
+	case o.Operations < 0 || (o.Operations > 0 && o.PowerLosses > 0):
 		return fmt.Errorf("invalid --operations %d: cannot be negative or combined with --power-losses", o.Operations)
 	case o.Operations > 0 && o.Nodes != 3:
 		return fmt.Errorf("invalid --nodes %d: --operations requires 3", o.Nodes)
 	case o.PowerLosses < 0:
 		return fmt.Errorf("invalid --power-losses %d: cannot be negative", o.PowerLosses)
-	case o.Liveness > 0 && (o.Operations+o.PowerLosses > 0 || len(o.plan().Persistent(0, o.Liveness)) == 0):
+	case o.Liveness > 0 && (hasOtherMode || len(o.plan().Persistent(0, o.Liveness)) == 0):
 		return fmt.Errorf("--liveness requires a fault that can persist, and excludes --operations and --power-losses")
 	case len(o.Faults) == 0:
 		return fmt.Errorf("--faults: name at least one of %s", strings.Join(chaos.Names(), ", "))

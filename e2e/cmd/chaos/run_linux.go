@@ -29,7 +29,8 @@ func run(o *options) error {
 	defer stop()
 
 	standalone.Logf("seed %d", o.Seed)
-	rounds, transactions := 0, load.TxnCounts{}
+	rounds := 0
+	var transactions load.TxnCounts
 	began := time.Now()
 	err := standalone.Run("chaos", func(h *standalone.Host) error {
 		r := chaos.Start(h, o.Config)

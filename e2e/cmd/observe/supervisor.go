@@ -50,7 +50,7 @@ func (s *supervisor) start(name string, cmd *exec.Cmd) error {
 		return fmt.Errorf("start %s: %w", name, err)
 	}
 
-	c := child{cmd.Process, make(chan struct{})}
+	c := child{process: cmd.Process, exited: make(chan struct{})}
 	s.children = append(s.children, c)
 
 	go func() {

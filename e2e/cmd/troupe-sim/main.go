@@ -80,6 +80,7 @@ func (s *simFlags) validate() error {
 		return err
 	}
 
+	hasTooFewNodes := s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes
 	switch {
 	case s.Options.AllWorkloads && (s.Options.Scenario != "" || s.Options.Operations > 0):
 		return fmt.Errorf("--all-workloads cannot be combined with --scenario or --operations; list the add-ons "+
@@ -88,8 +89,7 @@ func (s *simFlags) validate() error {
 		return fmt.Errorf("--exclude refers to the plan of one seed and cannot be combined with --hours or --seeds")
 	case s.Options.Nodes < 0 || s.Options.Nodes > 9 || s.Jobs < 1:
 		return fmt.Errorf("--nodes must be from 0 to 9, --jobs at least 1")
-	case s.Options.Operations < 0 ||
-		s.Options.Operations > 0 && s.Options.Nodes > 0 && s.Options.Nodes < opsplan.MinNodes:
+	case s.Options.Operations < 0 || (s.Options.Operations > 0 && hasTooFewNodes):
 		return fmt.Errorf("--operations %d requires at least %d nodes", s.Options.Operations, opsplan.MinNodes)
 	}
 	return nil
@@ -101,10 +101,11 @@ func (s *simFlags) run(c *cobra.Command) error {
 		return err
 	}
 
+	singleSeed := s.Hours == 0 && s.Seeds <= 1
 	switch {
 	case s.worker:
 		return sim.RunWorker(s.Options, s.step, os.Stdout)
-	case s.trace || s.Hours == 0 && s.Seeds <= 1:
+	case s.trace || singleSeed:
 		s.Options.Trace = s.trace
 		r := sim.RunAndMinimize(out, s.Options, s.Tries)
 		if s.trace && len(r.Violations) == 0 {
