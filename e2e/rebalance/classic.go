@@ -24,6 +24,7 @@ func (classic) nextRequest(m *Member) kmsg.Request {
 	case !m.synced:
 		return syncRequest(m)
 	}
+
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 4, m.group.Name, m.id, m.epoch
 	return r
@@ -36,6 +37,7 @@ func joinRequest(m *Member) kmsg.Request {
 		r.MemberID = m.id
 	}
 	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(SessionTimeout.Milliseconds()), rebalanceTimeoutMS
+
 	p, subscription := kmsg.NewJoinGroupRequestProtocol(), kmsg.NewConsumerMemberMetadata()
 	subscription.Topics = []string{m.group.topic.Name}
 	p.Name, p.Metadata = "range", subscription.AppendTo(nil)
@@ -49,11 +51,13 @@ func syncRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 5, m.group.Name, m.id, m.epoch
 	r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+
 	for i, id := range m.peers {
 		assigned := kmsg.ConsumerMemberAssignmentTopic{Topic: m.group.topic.Name}
 		for p := int32(i); p < m.group.topic.Partitions; p += int32(len(m.peers)) {
 			assigned.Partitions = append(assigned.Partitions, p)
 		}
+
 		all := kmsg.NewConsumerMemberAssignment()
 		all.Topics = append(all.Topics, assigned)
 		r.GroupAssignment = append(r.GroupAssignment,
@@ -77,14 +81,18 @@ func (c classic) handleResponse(m *Member, now time.Time, a kmsg.Response) time.
 	case *kmsg.SyncGroupResponse:
 		return c.handleSync(m, now, r)
 	}
+
 	if code := a.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
 		return c.handleError(m, now, code)
 	}
+
 	m.setAssignment(now, m.assignment)
 	return classicHeartbeatInterval
 }
 
 func (c classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
+	// The coordinator rejects the first JoinGroup request with a member ID, which the member must
+	// send in a second request (KIP-394).
 	if r.ErrorCode == kerr.MemberIDRequired.Code {
 		m.id, m.known = r.MemberID, true
 		return 0
@@ -92,6 +100,7 @@ func (c classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse)
 	if r.ErrorCode != 0 {
 		return c.handleError(m, now, r.ErrorCode)
 	}
+
 	m.id, m.known, m.epoch, m.synced, m.peers = r.MemberID, true, r.Generation, false, nil
 	for _, other := range r.Members {
 		m.peers = append(m.peers, other.MemberID)
@@ -104,6 +113,7 @@ func (c classic) handleSync(m *Member, now time.Time, r *kmsg.SyncGroupResponse)
 	if r.ErrorCode != 0 {
 		return c.handleError(m, now, r.ErrorCode)
 	}
+
 	var assigned kmsg.ConsumerMemberAssignment
 	var all []int32
 	if assigned.ReadFrom(r.MemberAssignment) == nil {
@@ -111,6 +121,7 @@ func (c classic) handleSync(m *Member, now time.Time, r *kmsg.SyncGroupResponse)
 			all = append(all, t.Partitions...)
 		}
 	}
+
 	m.synced = true
 	m.setAssignment(now, all)
 	return classicHeartbeatInterval

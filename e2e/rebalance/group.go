@@ -45,6 +45,7 @@ func NewGroup(name, kind string, t Topic) *Group {
 // Remove releases the assignment of a member that left or failed.
 func (g *Group) Remove(m *Member) {
 	g.setAssignment(m, time.Time{}, nil)
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.members, m)
@@ -55,11 +56,13 @@ func (g *Group) Remove(m *Member) {
 func (g *Group) CountUnassigned(since time.Time) (n int, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	for m := range g.members {
 		if len(m.assignment) == 0 || m.lastResponse.Before(since) {
 			n++
 		}
 	}
+
 	for _, count := range g.readers {
 		if count == 0 {
 			n++
@@ -73,16 +76,19 @@ func (g *Group) CountUnassigned(since time.Time) (n int, err error) {
 func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	m.lastResponse = now
 	if slices.Equal(m.assignment, partitions) {
 		return false
 	}
+
 	for _, p := range m.assignment {
 		g.readers[p]--
 		if g.owners[p] == m {
 			g.owners[p] = nil
 		}
 	}
+
 	m.assignment = partitions
 	for _, p := range partitions {
 		if other := g.owners[p]; other != nil && !g.protocol.sharesPartitions() &&
@@ -90,6 +96,7 @@ func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool
 			g.violation = fmt.Errorf("%s: partition %d assigned to %s in epoch %d while another member owns it",
 				g.Name, p, m.id, m.epoch)
 		}
+
 		g.owners[p] = m
 		g.readers[p]++
 	}

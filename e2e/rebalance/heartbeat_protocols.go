@@ -15,10 +15,12 @@ func (consumer) sharesPartitions() bool { return false }
 func (consumer) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+
 	if m.epoch == 0 || m.sendFull {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
 			rebalanceTimeoutMS, []string{m.group.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
+
 	if m.sendFull && m.epoch > 0 && len(m.assignment) > 0 {
 		r.Topics = append(r.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{
 			TopicID: m.group.topic.ID, Partitions: m.assignment,
@@ -35,6 +37,7 @@ func (consumer) parseResponse(a kmsg.Response) heartbeatResult {
 		intervalMS:    r.HeartbeatIntervalMillis,
 		hasAssignment: r.Assignment != nil,
 	}
+
 	if b.hasAssignment {
 		for _, t := range r.Assignment.Topics {
 			b.assignment = append(b.assignment, t.Partitions...)
@@ -51,6 +54,7 @@ func (share) sharesPartitions() bool { return true }
 func (share) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+
 	if m.epoch == 0 || m.sendFull {
 		r.SubscribedTopicNames = []string{m.group.topic.Name}
 	}
@@ -65,6 +69,7 @@ func (share) parseResponse(a kmsg.Response) heartbeatResult {
 		intervalMS:    r.HeartbeatIntervalMillis,
 		hasAssignment: r.Assignment != nil,
 	}
+
 	if b.hasAssignment {
 		for _, t := range r.Assignment.TopicPartitions {
 			b.assignment = append(b.assignment, t.Partitions...)
@@ -81,6 +86,7 @@ func (streams) sharesPartitions() bool { return false }
 func (streams) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+
 	if m.epoch == 0 {
 		r.RebalanceTimeoutMillis, r.ProcessID = rebalanceTimeoutMS, &m.id
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
@@ -89,6 +95,7 @@ func (streams) nextRequest(m *Member) kmsg.Request {
 			},
 		}
 	}
+
 	if m.epoch == 0 || m.sendFull {
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	}
@@ -106,6 +113,7 @@ func (streams) parseResponse(a kmsg.Response) heartbeatResult {
 		intervalMS:    r.HeartbeatIntervalMillis,
 		hasAssignment: r.ActiveTasks != nil,
 	}
+
 	for _, t := range r.ActiveTasks {
 		b.assignment = append(b.assignment, t.Partitions...)
 	}

@@ -52,6 +52,7 @@ type Member struct {
 // Join adds a member that has not contacted the coordinator yet. id must be unique.
 func (g *Group) Join(id string) *Member {
 	m := &Member{group: g, id: id}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.members[m] = true
@@ -96,6 +97,7 @@ type heartbeatResult struct {
 
 // leaveRequest implements groupProtocol.
 func (p heartbeatProtocol) leaveRequest(m *Member) kmsg.Request {
+	// These protocols have no leave request. A member leaves with a heartbeat whose epoch is -1.
 	m.epoch, m.sendFull = -1, false
 	return p.nextRequest(m)
 }
@@ -105,6 +107,7 @@ func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 	b := p.parseResponse(r)
 	switch err := kerr.TypedErrorForCode(b.code); err {
 	case nil:
+		// The response is applied below.
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
 		m.setAssignment(now, nil)
 		m.epoch = 0
@@ -113,7 +116,9 @@ func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 		m.sendFull = true
 		return retryBackoff
 	}
+
 	m.epoch, m.sendFull = b.epoch, false
+
 	slices.Sort(b.assignment)
 	if !b.hasAssignment {
 		b.assignment = m.assignment
