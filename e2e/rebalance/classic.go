@@ -26,22 +26,31 @@ func (classic) nextRequest(m *Member) kmsg.Request {
 	}
 
 	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 4, m.group.Name, m.id, m.epoch
+	r.Version = 4
+	r.Group = m.group.Name
+	r.MemberID = m.id
+	r.Generation = m.epoch
 	return r
 }
 
 func joinRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.ProtocolType = 9, m.group.Name, "consumer"
+	r.Version = 9
+	r.Group = m.group.Name
+	r.ProtocolType = "consumer"
 	if m.known {
 		r.MemberID = m.id
 	}
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = int32(SessionTimeout.Milliseconds()), rebalanceTimeoutMS
+	r.SessionTimeoutMillis = int32(SessionTimeout.Milliseconds())
+	r.RebalanceTimeoutMillis = rebalanceTimeoutMS
 
-	p, subscription := kmsg.NewJoinGroupRequestProtocol(), kmsg.NewConsumerMemberMetadata()
+	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics = []string{m.group.topic.Name}
-	p.Name, p.Metadata = "range", subscription.AppendTo(nil)
-	r.Protocols = append(r.Protocols, p)
+
+	protocol := kmsg.NewJoinGroupRequestProtocol()
+	protocol.Name = "range"
+	protocol.Metadata = subscription.AppendTo(nil)
+	r.Protocols = append(r.Protocols, protocol)
 	return r
 }
 
@@ -49,8 +58,12 @@ func joinRequest(m *Member) kmsg.Request {
 // members.
 func syncRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 5, m.group.Name, m.id, m.epoch
-	r.ProtocolType, r.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	r.Version = 5
+	r.Group = m.group.Name
+	r.MemberID = m.id
+	r.Generation = m.epoch
+	r.ProtocolType = kmsg.StringPtr("consumer")
+	r.Protocol = kmsg.StringPtr("range")
 
 	for i, id := range m.peers {
 		assigned := kmsg.ConsumerMemberAssignmentTopic{Topic: m.group.topic.Name}
@@ -67,9 +80,13 @@ func syncRequest(m *Member) kmsg.Request {
 }
 
 func (classic) leaveRequest(m *Member) kmsg.Request {
-	r, leaving := kmsg.NewPtrLeaveGroupRequest(), kmsg.NewLeaveGroupRequestMember()
+	leaving := kmsg.NewLeaveGroupRequestMember()
 	leaving.MemberID = m.id
-	r.Version, r.Group, r.Members = 5, m.group.Name, append(r.Members, leaving)
+
+	r := kmsg.NewPtrLeaveGroupRequest()
+	r.Version = 5
+	r.Group = m.group.Name
+	r.Members = append(r.Members, leaving)
 	return r
 }
 
@@ -94,14 +111,20 @@ func (c classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse)
 	// The coordinator rejects the first JoinGroup request with a member ID, which the member must
 	// send in a second request (KIP-394).
 	if r.ErrorCode == kerr.MemberIDRequired.Code {
-		m.id, m.known = r.MemberID, true
+		m.id = r.MemberID
+		m.known = true
 		return 0
 	}
 	if r.ErrorCode != 0 {
 		return c.handleError(m, now, r.ErrorCode)
 	}
 
-	m.id, m.known, m.epoch, m.synced, m.peers = r.MemberID, true, r.Generation, false, nil
+	m.id = r.MemberID
+	m.known = true
+	m.epoch = r.Generation
+	m.synced = false
+
+	m.peers = nil
 	for _, other := range r.Members {
 		m.peers = append(m.peers, other.MemberID)
 	}
@@ -136,7 +159,8 @@ func (classic) handleError(m *Member, now time.Time, code int16) time.Duration {
 		return 0
 	case kerr.UnknownMemberID:
 		m.setAssignment(now, nil)
-		m.epoch, m.known = 0, false
+		m.epoch = 0
+		m.known = false
 	}
 	return retryBackoff
 }

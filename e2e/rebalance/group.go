@@ -91,8 +91,11 @@ func (g *Group) setAssignment(m *Member, now time.Time, partitions []int32) bool
 
 	m.assignment = partitions
 	for _, p := range partitions {
-		if other := g.owners[p]; other != nil && !g.protocol.sharesPartitions() &&
-			now.Before(other.lastResponse.Add(SessionTimeout)) && g.violation == nil {
+		// A member that has received no response for a whole session may have expired, in which case
+		// the coordinator is entitled to reassign its partitions.
+		other := g.owners[p]
+		hasLiveOwner := other != nil && now.Before(other.lastResponse.Add(SessionTimeout))
+		if hasLiveOwner && !g.protocol.sharesPartitions() && g.violation == nil {
 			g.violation = fmt.Errorf("%s: partition %d assigned to %s in epoch %d while another member owns it",
 				g.Name, p, m.id, m.epoch)
 		}

@@ -14,11 +14,16 @@ func (consumer) sharesPartitions() bool { return false }
 
 func (consumer) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+	r.Version = 1
+	r.Group = m.group.Name
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
 
 	if m.epoch == 0 || m.sendFull {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames, r.Topics =
-			rebalanceTimeoutMS, []string{m.group.topic.Name}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		r.RebalanceTimeoutMillis = rebalanceTimeoutMS
+		r.SubscribedTopicNames = []string{m.group.topic.Name}
+		// A null list would mean "unchanged", and a joining member must send an empty list.
+		r.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 
 	if m.sendFull && m.epoch > 0 && len(m.assignment) > 0 {
@@ -31,19 +36,19 @@ func (consumer) nextRequest(m *Member) kmsg.Request {
 
 func (consumer) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.ConsumerGroupHeartbeatResponse)
-	b := heartbeatResult{
+	result := heartbeatResult{
 		code:          r.ErrorCode,
 		epoch:         r.MemberEpoch,
 		intervalMS:    r.HeartbeatIntervalMillis,
 		hasAssignment: r.Assignment != nil,
 	}
 
-	if b.hasAssignment {
+	if result.hasAssignment {
 		for _, t := range r.Assignment.Topics {
-			b.assignment = append(b.assignment, t.Partitions...)
+			result.assignment = append(result.assignment, t.Partitions...)
 		}
 	}
-	return b
+	return result
 }
 
 // share implements the share group protocol (KIP-932).
@@ -53,7 +58,10 @@ func (share) sharesPartitions() bool { return true }
 
 func (share) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
-	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+	r.Version = 1
+	r.GroupID = m.group.Name
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
 
 	if m.epoch == 0 || m.sendFull {
 		r.SubscribedTopicNames = []string{m.group.topic.Name}
@@ -63,19 +71,19 @@ func (share) nextRequest(m *Member) kmsg.Request {
 
 func (share) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.ShareGroupHeartbeatResponse)
-	b := heartbeatResult{
+	result := heartbeatResult{
 		code:          r.ErrorCode,
 		epoch:         r.MemberEpoch,
 		intervalMS:    r.HeartbeatIntervalMillis,
 		hasAssignment: r.Assignment != nil,
 	}
 
-	if b.hasAssignment {
+	if result.hasAssignment {
 		for _, t := range r.Assignment.TopicPartitions {
-			b.assignment = append(b.assignment, t.Partitions...)
+			result.assignment = append(result.assignment, t.Partitions...)
 		}
 	}
-	return b
+	return result
 }
 
 // streams implements the streams group protocol (KIP-1071) with one task per partition.
@@ -85,10 +93,14 @@ func (streams) sharesPartitions() bool { return false }
 
 func (streams) nextRequest(m *Member) kmsg.Request {
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, m.group.Name, m.id, m.epoch
+	r.Version = 1
+	r.Group = m.group.Name
+	r.MemberID = m.id
+	r.MemberEpoch = m.epoch
 
 	if m.epoch == 0 {
-		r.RebalanceTimeoutMillis, r.ProcessID = rebalanceTimeoutMS, &m.id
+		r.RebalanceTimeoutMillis = rebalanceTimeoutMS
+		r.ProcessID = &m.id
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{m.group.topic.Name}},
@@ -97,7 +109,9 @@ func (streams) nextRequest(m *Member) kmsg.Request {
 	}
 
 	if m.epoch == 0 || m.sendFull {
-		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		r.ActiveTasks = []kmsg.TaskIDs{}
+		r.StandbyTasks = []kmsg.TaskIDs{}
+		r.WarmupTasks = []kmsg.TaskIDs{}
 	}
 	if m.sendFull && m.epoch > 0 && len(m.assignment) > 0 {
 		r.ActiveTasks = append(r.ActiveTasks, kmsg.TaskIDs{SubtopologyID: "0", Partitions: m.assignment})
@@ -107,7 +121,7 @@ func (streams) nextRequest(m *Member) kmsg.Request {
 
 func (streams) parseResponse(a kmsg.Response) heartbeatResult {
 	r := a.(*kmsg.StreamsGroupHeartbeatResponse)
-	b := heartbeatResult{
+	result := heartbeatResult{
 		code:          r.ErrorCode,
 		epoch:         r.MemberEpoch,
 		intervalMS:    r.HeartbeatIntervalMillis,
@@ -115,7 +129,7 @@ func (streams) parseResponse(a kmsg.Response) heartbeatResult {
 	}
 
 	for _, t := range r.ActiveTasks {
-		b.assignment = append(b.assignment, t.Partitions...)
+		result.assignment = append(result.assignment, t.Partitions...)
 	}
-	return b
+	return result
 }

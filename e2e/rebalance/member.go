@@ -98,14 +98,15 @@ type heartbeatResult struct {
 // leaveRequest implements groupProtocol.
 func (p heartbeatProtocol) leaveRequest(m *Member) kmsg.Request {
 	// These protocols have no leave request. A member leaves with a heartbeat whose epoch is -1.
-	m.epoch, m.sendFull = -1, false
+	m.epoch = -1
+	m.sendFull = false
 	return p.nextRequest(m)
 }
 
 // handleResponse implements groupProtocol.
 func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Response) time.Duration {
-	b := p.parseResponse(r)
-	switch err := kerr.TypedErrorForCode(b.code); err {
+	result := p.parseResponse(r)
+	switch err := kerr.TypedErrorForCode(result.code); err {
 	case nil:
 		// The response is applied below.
 	case kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound:
@@ -117,15 +118,17 @@ func (p heartbeatProtocol) handleResponse(m *Member, now time.Time, r kmsg.Respo
 		return retryBackoff
 	}
 
-	m.epoch, m.sendFull = b.epoch, false
+	m.epoch = result.epoch
+	m.sendFull = false
 
-	slices.Sort(b.assignment)
-	if !b.hasAssignment {
-		b.assignment = m.assignment
+	slices.Sort(result.assignment)
+	if !result.hasAssignment {
+		result.assignment = m.assignment
 	}
-	if m.setAssignment(now, b.assignment) && !p.sharesPartitions() {
+	changed := m.setAssignment(now, result.assignment)
+	if changed && !p.sharesPartitions() {
 		m.sendFull = true // Acknowledge immediately: another member may be waiting for the revoked partitions.
 		return 0
 	}
-	return time.Duration(b.intervalMS) * time.Millisecond
+	return time.Duration(result.intervalMS) * time.Millisecond
 }
