@@ -18,12 +18,14 @@ func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, err
 	if err != nil {
 		return "", err
 	}
+
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, bin, append(args, "--address="+address(n.Ports.Metrics))...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := n.launch(cmd); err != nil {
 		return "", err
 	}
+
 	if err := cmd.Wait(); err != nil {
 		return out.String(), fmt.Errorf("node %d: troupe %s: %w: %s",
 			n.ID, strings.Join(args, " "), err, strings.TrimSpace(out.String()))

@@ -37,6 +37,7 @@ func build(name string, flags ...string) (string, error) {
 	if path := os.Getenv("E2E_BIN"); path != "" && len(flags) == 0 {
 		return usePrebuilt(path)
 	}
+
 	root, err := Root()
 	if err != nil {
 		return "", err
@@ -49,6 +50,7 @@ func build(name string, flags ...string) (string, error) {
 		name, flags = name+"-race", append(flags, "-race")
 	}
 	path := filepath.Join(root, "bin", "e2e", name)
+
 	// Test processes build concurrently and a running binary cannot be overwritten, so build to a
 	// temporary path and rename.
 	tmpPath := fmt.Sprintf("%s.%d", path, os.Getpid())
@@ -57,6 +59,7 @@ func build(name string, flags ...string) (string, error) {
 	if slices.Contains(flags, "-race") {
 		c.Env = append(os.Environ(), "CGO_ENABLED=1")
 	}
+
 	if out, err := c.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/troupe: %w\n%s", err, out)
 	}

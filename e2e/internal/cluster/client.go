@@ -11,10 +11,12 @@ import (
 // use the last version that has topic names.
 func (n *Node) Broker() *kgo.Broker {
 	n.t.Helper()
+
 	n.once.Do(func() {
 		versions := kversion.Stable()
 		versions.SetMaxKeyVersion(0, 12)
 		versions.SetMaxKeyVersion(1, 12)
+
 		cl, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions),
 			kgo.RequestRetries(0),
@@ -26,5 +28,6 @@ func (n *Node) Broker() *kgo.Broker {
 		}
 		n.client = cl
 	})
+
 	return n.client.SeedBrokers()[0]
 }

@@ -94,10 +94,18 @@ var defaults = map[string]string{
 // New configures a cluster with n initial members without starting them.
 func New(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, dir: createTestDir(t), flavor: flavorFromEnv(), settings: maps.Clone(defaults), verify: true}
+
+	c := &Cluster{
+		t:        t,
+		dir:      createTestDir(t),
+		flavor:   flavorFromEnv(),
+		settings: maps.Clone(defaults),
+		verify:   true,
+	}
 	for _, o := range options {
 		o(c)
 	}
+
 	for range n {
 		c.Add()
 	}
@@ -105,6 +113,7 @@ func New(t testing.TB, n int, options ...Option) *Cluster {
 	for _, node := range c.Nodes {
 		node.peers = c.peers
 	}
+
 	t.Cleanup(c.cleanup)
 	return c
 }
@@ -112,6 +121,7 @@ func New(t testing.TB, n int, options ...Option) *Cluster {
 // Start starts n nodes and waits until all of them are ready.
 func Start(t testing.TB, n int, options ...Option) *Cluster {
 	t.Helper()
+
 	c := New(t, n, options...)
 	for _, node := range c.Nodes {
 		node.Start()
@@ -124,6 +134,7 @@ func Start(t testing.TB, n int, options ...Option) *Cluster {
 // node itself.
 func (c *Cluster) Add() *Node {
 	c.t.Helper()
+
 	id := int32(len(c.Nodes) + 1)
 	n := &Node{
 		ID:    id,
@@ -133,6 +144,7 @@ func (c *Cluster) Add() *Node {
 		c:     c,
 		peers: c.peers,
 	}
+
 	if c.machine != nil {
 		n.machine = c.machine(id)
 	} else {
@@ -143,6 +155,7 @@ func (c *Cluster) Add() *Node {
 		c.cleanups = append(c.cleanups, release)
 		n.Ports = ports
 	}
+
 	c.Nodes = append(c.Nodes, n)
 	return n
 }
@@ -151,11 +164,13 @@ func (c *Cluster) Add() *Node {
 // or E2E_KEEP is set.
 func createTestDir(t testing.TB) string {
 	t.Helper()
+
 	name := "troupe-" + strings.NewReplacer("/", "-", " ", "-").Replace(t.Name()) + "-"
 	dir, err := os.MkdirTemp("", name)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if t.Failed() || os.Getenv("E2E_KEEP") != "" {
 			t.Logf("data and logs are in %s", dir)
@@ -199,6 +214,7 @@ func (c *Cluster) WaitReady() {
 // WaitReady waits until the node is ready for clients.
 func (n *Node) WaitReady() {
 	n.t.Helper()
+
 	err := polltest.Poll(n.c.Timeout(ReadyTimeout), func(ctx context.Context) error {
 		if !n.Running() {
 			n.t.Fatalf("node %d exited before becoming ready; log:\n%s", n.ID, n.Tail(30))
@@ -239,6 +255,7 @@ func (c *Cluster) cleanup() {
 
 func (c *Cluster) shutdown() {
 	c.checkForLeaks()
+
 	for _, n := range c.Running() {
 		n.killForCleanup()
 	}
@@ -247,10 +264,12 @@ func (c *Cluster) shutdown() {
 			n.checkExitAndLog()
 		}
 	}
+
 	c.closeClients()
 	if c.t.Failed() {
 		c.dumpLogs()
 	}
+
 	for _, release := range c.cleanups {
 		release()
 	}
@@ -297,6 +316,7 @@ func (n *Node) Client(options ...kgo.Opt) *kgo.Client {
 
 func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 	c.t.Helper()
+
 	cl, err := kgo.NewClient(c.clientOptions(seeds, options...)...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -325,6 +345,7 @@ func ClientOptions(seeds ...string) []kgo.Opt {
 // Admin returns a shared admin client, which stays open until the final checks complete.
 func (c *Cluster) Admin() *kadm.Client {
 	c.t.Helper()
+
 	c.once.Do(func() {
 		cl, err := kgo.NewClient(c.clientOptions(c.Seeds())...)
 		if err != nil {

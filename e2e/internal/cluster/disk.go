@@ -44,10 +44,12 @@ func (n *Node) Snapshot() (restore func()) {
 
 func (n *Node) copyDataDir() (restore func()) {
 	n.t.Helper()
+
 	backup := filepath.Join(n.Dir, "backup")
 	if out, err := exec.Command("cp", "-a", "--sparse=always", n.Data(), backup).CombinedOutput(); err != nil {
 		n.t.Fatalf("copy %s: %v\n%s", n.Data(), err, out)
 	}
+
 	return func() {
 		n.t.Helper()
 		n.Wipe()
@@ -86,11 +88,13 @@ func (f BitFlip) String() string {
 // ballast and lock files.
 func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	n.t.Helper()
+
 	var files []string
 	candidates := n.storeFiles(pattern)
 	if pattern == "*" {
 		candidates = append(candidates, n.extentFiles()...)
 	}
+
 	for _, f := range candidates {
 		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && name != "extents" &&
 			writtenSize(n, f) > 0 {
@@ -100,6 +104,7 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	if len(files) == 0 {
 		n.t.Fatalf("node %d has no data files matching %s", n.ID, pattern)
 	}
+
 	f := files[random.IntN(len(files))]
 	return n.flipBit(f, random.Int64N(writtenSize(n, f)), random.IntN(8))
 }
@@ -108,6 +113,7 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 // log. It waits for the text, because an in-sync follower may not have written it yet.
 func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
+
 	var file string
 	var at int
 	polltest.Within(n.t, n.c.Timeout(30*time.Second), "the record is stored", func(context.Context) error {
@@ -116,6 +122,7 @@ func (n *Node) FlipAt(text string) BitFlip {
 			if err != nil {
 				return err
 			}
+
 			at = bytes.Index(content, []byte(text))
 			if at >= 0 {
 				return nil
@@ -123,6 +130,7 @@ func (n *Node) FlipAt(text string) BitFlip {
 		}
 		return fmt.Errorf("store of node %d does not contain %q", n.ID, text)
 	})
+
 	return n.flipBit(file, int64(at+len(text)/2), 3)
 }
 
@@ -130,6 +138,7 @@ func (n *Node) FlipAt(text string) BitFlip {
 func (n *Node) Repair(quarantined string, f BitFlip) {
 	n.t.Helper()
 	n.requireStopped("repaired")
+
 	store := filepath.Join(n.Data(), "store")
 	if err := errors.Join(os.RemoveAll(store), os.Rename(quarantined, store)); err != nil {
 		n.t.Fatal(err)
@@ -166,11 +175,13 @@ func (n *Node) storeFiles(pattern string) []string {
 // writtenSize returns the file size in bytes, excluding trailing zeros.
 func writtenSize(n *Node, file string) int64 {
 	n.t.Helper()
+
 	f, err := os.Open(file)
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	defer f.Close()
+
 	var end, at int64
 	b := make([]byte, 1<<20)
 	for {
@@ -187,15 +198,18 @@ func writtenSize(n *Node, file string) int64 {
 
 func (n *Node) flipBit(file string, at int64, bit int) BitFlip {
 	n.t.Helper()
+
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	defer f.Close()
+
 	b := make([]byte, 1)
 	if _, err := f.ReadAt(b, at); err != nil {
 		n.t.Fatal(err)
 	}
+
 	b[0] ^= 1 << bit
 	if _, err := f.WriteAt(b, at); err != nil {
 		n.t.Fatal(err)

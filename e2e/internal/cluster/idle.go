@@ -19,6 +19,7 @@ func CPUTime(pid int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	_, suffix, _ := strings.Cut(string(stat), ") ") // skip the command name, which may contain spaces
 	fields, all := strings.Fields(suffix), 0
 	for _, i := range []int{11, 12} { // utime and stime (fields 14 and 15), indexed after the name
@@ -46,6 +47,7 @@ func checkProcessesIdle(cpuTime func(pid int) (time.Duration, error), pids ...in
 	if len(before) == 0 {
 		return nil
 	}
+
 	time.Sleep(cpuSampleWindow) //nolint:forbidigo // sampling window
 	for pid, previous := range before {
 		used, err := cpuTime(pid)

@@ -57,13 +57,16 @@ const kafkaClusterID = "dHJvdXBlLWUyZS1rYWZrYQ"
 
 // Command implements Flavor.
 func (k Kafka) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
+	// The file exists after the first start, which has also formatted the storage.
 	properties := filepath.Join(n.Dir, "server.properties")
 	if _, err := os.Stat(properties); err == nil {
 		return k.javaCommand(n, "kafka.Kafka", properties), nil
 	}
+
 	if err := k.writeConfig(c, n, properties); err != nil {
 		return nil, err
 	}
+
 	format := k.javaCommand(n, "kafka.tools.StorageTool", "format", "--cluster-id", kafkaClusterID,
 		"--config", properties)
 	if out, err := format.CombinedOutput(); err != nil {
@@ -77,6 +80,7 @@ func (k Kafka) javaCommand(n *Node, main string, args ...string) *exec.Cmd {
 	if k.Stock && main == "kafka.Kafka" {
 		jvm = stockJVM
 	}
+
 	program := []string{"-Dlog4j2.configurationFile=" + filepath.Join(n.Dir, "log4j2.xml"), "-cp", k.Jars + "/*", main}
 	return exec.Command("java", slices.Concat(jvm, program, args)...)
 }
@@ -102,6 +106,7 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	if c.tls {
 		listeners, security = listeners+",SSL://"+n.TLSAddr(), security+",SSL:SSL"
 	}
+
 	lines := []string{
 		"process.roles=" + roles,
 		fmt.Sprintf("node.id=%d", n.ID),
@@ -119,6 +124,7 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		fmt.Sprintf("default.replication.factor=%d", rf),
 		fmt.Sprintf("min.insync.replicas=%d", (rf+1)/2),
 	}
+
 	if k.KeyStore != "" {
 		lines = append(lines, "ssl.keystore.type=PEM", "ssl.keystore.location="+k.KeyStore,
 			"sasl.enabled.mechanisms=SCRAM-SHA-512", "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config="+
@@ -130,6 +136,7 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	for name, value := range c.settings {
 		lines = append(lines, name+"="+value)
 	}
+
 	log := `<Configuration><Appenders><Console name="C" target="SYSTEM_OUT"><PatternLayout pattern="%d{ABSOLUTE} %p %m (%c)%n%ex"/></Console></Appenders><Loggers><Root level="warn"><AppenderRef ref="C"/></Root></Loggers></Configuration>`
 	return errors.Join(
 		os.WriteFile(filepath.Join(n.Dir, "log4j2.xml"), []byte(log), 0o600),
@@ -152,6 +159,7 @@ func (Kafka) Ready(ctx context.Context, _ *Cluster, n *Node) error {
 	if err != nil {
 		return err
 	}
+
 	for _, b := range resp.Brokers {
 		if b.NodeID == n.ID {
 			return nil

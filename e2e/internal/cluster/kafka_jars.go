@@ -59,12 +59,14 @@ func downloadJars(ctx context.Context, pom, dir string) (string, error) {
 	if content, err := os.ReadFile(markerFile); err == nil && string(content) == pom {
 		return dir, nil
 	}
+
 	if err := os.RemoveAll(dir); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
+
 	file := filepath.Join(dir, "pom.xml")
 	if err := os.WriteFile(file, []byte(pom), 0o600); err != nil {
 		return "", err
@@ -74,5 +76,6 @@ func downloadJars(ctx context.Context, pom, dir string) (string, error) {
 	if out, err := mvn.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn (Debian: apt-get install maven openjdk-17-jdk-headless): %w\n%s", err, out)
 	}
+
 	return dir, os.WriteFile(markerFile, []byte(pom), 0o600)
 }

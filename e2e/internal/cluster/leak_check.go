@@ -18,6 +18,7 @@ func (c *Cluster) checkForLeaks() {
 	if c.t.Failed() || c.flavor.Name() != (Troupe{}).Name() {
 		return
 	}
+
 	c.closeClients()
 	for _, n := range c.Running() {
 		if n.process.paused || n.process.exitExpected {
@@ -27,6 +28,7 @@ func (c *Cluster) checkForLeaks() {
 			c.t.Errorf("node %d has a nonzero in-flight counter after all clients closed: %v", n.ID, err)
 		}
 	}
+
 	if err := polltest.Poll(c.Timeout(drainTimeout), c.checkIdle); err != nil {
 		c.t.Errorf("node did not become idle after all clients closed: %v", err)
 	}
@@ -39,6 +41,7 @@ func (n *Node) checkInFlightCounters(ctx context.Context) error {
 	if err != nil {
 		return nil
 	}
+
 	for counter, value := range s.InFlight {
 		if value != 0 {
 			return fmt.Errorf("%s=%d", counter, value)
@@ -55,6 +58,7 @@ func (c *Cluster) closeClients() {
 			n.client = nil
 		}
 	}
+
 	if c.admin != nil {
 		c.admin.Close()
 		c.admin = nil

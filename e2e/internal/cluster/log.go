@@ -85,6 +85,7 @@ func (n *Node) forEachLogLine(f func(at int, line []byte) bool) {
 		return
 	}
 	defer log.Close()
+
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 16<<20)
 	for at := 1; lines.Scan() && f(at, lines.Bytes()); at++ {

@@ -81,6 +81,7 @@ func (n *Node) Data() string {
 	if int(n.ID) <= len(n.c.dataDirs) {
 		return n.c.dataDirs[n.ID-1]
 	}
+
 	dir := filepath.Join(n.Dir, "data")
 	if n.machine == nil {
 		return dir
@@ -119,12 +120,14 @@ func (n *Node) Running() bool {
 // Start starts the process and does not wait for it.
 func (n *Node) Start() {
 	n.t.Helper()
+
 	if n.Running() {
 		n.t.Fatalf("node %d is already running", n.ID)
 	}
 	if n.process != nil && !n.process.exitExpected {
 		n.t.Fatalf("node %d exited unexpectedly: %v; log:\n%s", n.ID, n.process.err, n.Tail(30))
 	}
+
 	n.decommissioned = false
 	if err := n.start(); err != nil {
 		n.t.Fatalf("node %d: %v", n.ID, err)
@@ -139,20 +142,24 @@ func (n *Node) start() error {
 	if err != nil {
 		return err
 	}
+
 	log, err := os.OpenFile(n.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+
 	cmd.Args = append(cmd.Args, n.extraArgs...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, n.Dir
 	cmd.Env, cmd.SysProcAttr = n.environment(), processAttributes()
+
 	if err := n.writeLogMarker(fmt.Sprintf("%s%s %s", startMarker, time.Now().Format(time.TimeOnly), cmd)); err != nil {
 		return err
 	}
 	if err := n.launch(cmd); err != nil {
 		return err
 	}
+
 	p := &process{cmd: cmd, exited: make(chan struct{})}
 	n.process, n.starts = p, n.starts+1
 	go func() { p.err = cmd.Wait(); close(p.exited) }()
@@ -164,6 +171,7 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 	if n.startFunc != nil {
 		start = func() error { return n.startFunc(cmd) }
 	}
+
 	if n.machine == nil {
 		return start()
 	}
@@ -178,6 +186,7 @@ func (n *Node) environment() []string {
 	if mode := os.Getenv("E2E_EXTENTS"); mode == "off" || mode == "alternate" && n.starts%2 == 1 {
 		env = append(env, "TROUPE_DISK_EXTENTS_ENABLED=false")
 	}
+
 	if n.machine == nil {
 		return env
 	}
@@ -206,6 +215,7 @@ func (n *Node) writeLogMarker(text string) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Fprintf(log, "\n%s\n", text)
 	return errors.Join(err, log.Close())
 }
@@ -230,15 +240,20 @@ func (n *Node) Stop() {
 
 func (n *Node) signalAndWait(s syscall.Signal, timeout time.Duration) {
 	n.t.Helper()
+
 	if !n.Running() {
 		n.t.Fatalf("node %d is not running: %s", n.ID, n.Tail(20))
 	}
+
 	p := n.process
 	p.exitExpected = true
 	n.signal(s)
+
+	// A stopped process cannot handle a signal until it continues, but SIGKILL needs no handler.
 	if p.paused && s != syscall.SIGKILL {
 		n.Resume()
 	}
+
 	if !p.wait(timeout) {
 		n.signal(syscall.SIGQUIT) // dumps goroutine stacks to the log
 		n.t.Fatalf("node %d did not exit within %s of signal %s", n.ID, timeout, s)
@@ -271,6 +286,7 @@ func (n *Node) WaitExit(timeout time.Duration) (code int, output string) {
 // stop, because they can still acknowledge requests briefly after the signal.
 func (n *Node) Pause() {
 	n.t.Helper()
+
 	n.process.paused = true
 	n.signal(syscall.SIGSTOP)
 	polltest.Eventually(n.t, fmt.Sprintf("wait for node %d to pause", n.ID),

@@ -49,6 +49,7 @@ func reservePortRange(n int) (base int, release func(), err error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return 0, nil, err
 	}
+
 	blocks := (lastPort - firstPort) / portsBlock
 	for range 10 * blocks {
 		base := firstPort + portsBlock*rand.IntN(blocks)
@@ -58,6 +59,7 @@ func reservePortRange(n int) (base int, release func(), err error) {
 			release()
 		}
 	}
+
 	return 0, nil, fmt.Errorf("cannot find %d consecutive free ports between %d and %d; check for leftover nodes",
 		n, firstPort, lastPort)
 }
@@ -70,6 +72,7 @@ func lockPortBlocks(dir string, base, n int) (release func(), ok bool) {
 			f.Close()
 		}
 	}
+
 	for at := base; at < base+n; at += portsBlock {
 		f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(at)), os.O_CREATE|os.O_RDWR, 0o666)
 		if err == nil {

@@ -21,6 +21,7 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 	if err != nil {
 		return Replica{}, err
 	}
+
 	r, sum := Replica{LogStart: p.LogStartOffset}, sha256.New()
 	for next := p.LogStartOffset; next < p.HighWatermark; {
 		complete, nextOffset := completeBatches(p.RecordBatches)
@@ -28,12 +29,14 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 			return Replica{}, fmt.Errorf("node %d: %s/%d: no batch at offset %d, below high watermark %d",
 				n.ID, topic, partition, next, p.HighWatermark)
 		}
+
 		sum.Write(complete)
 		next = nextOffset
 		if p, err = n.Fetch(ctx, topic, partition, next); err != nil {
 			return Replica{}, err
 		}
 	}
+
 	r.HighWatermark, r.Applied = p.HighWatermark, uint64(p.HighWatermark)
 	r.Hash = hex.EncodeToString(sum.Sum(nil))
 	return r, nil
@@ -51,6 +54,7 @@ func (n *Node) Fetch(
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 0, 0, 1<<20, -1
 	req.Topics = append(req.Topics, t)
+
 	resp, err := req.RequestWith(ctx, n.Broker())
 	if err != nil {
 		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: %w", n.ID, err)
@@ -63,6 +67,7 @@ func (n *Node) Fetch(
 			fmt.Errorf("node %d: Fetch response for %s/%d has %d topics, want one topic with one partition",
 				n.ID, topic, partition, len(resp.Topics))
 	}
+
 	got := resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }

@@ -34,12 +34,14 @@ func (c *Cluster) CreateTopic(topic string, partitions int32, replicas int16) {
 // growTopic increases the partition count and waits until all nodes report the partitions in sync.
 func (c *Cluster) growTopic(topic string, partitions int) {
 	c.t.Helper()
+
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout(convergenceTimeout))
 	defer cancel()
 	r, err := c.Admin().UpdatePartitions(ctx, partitions, topic)
 	if err := errors.Join(err, r.Error()); err != nil {
 		c.t.Fatalf("add partitions to topic %s: %v", topic, err)
 	}
+
 	c.WaitTopic(topic, "all partitions", func(t kmsg.MetadataResponseTopic) error {
 		if len(t.Partitions) != partitions {
 			return fmt.Errorf("got %d partitions, want %d", len(t.Partitions), partitions)
@@ -53,6 +55,7 @@ func (c *Cluster) growTopic(topic string, partitions int) {
 // leader first.
 func (c *Cluster) CreateTopicAt(topic string, assignment ...[]int32) {
 	c.t.Helper()
+
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, -1, -1
 	for i, replicas := range assignment {
@@ -60,6 +63,7 @@ func (c *Cluster) CreateTopicAt(topic string, assignment ...[]int32) {
 		a.Partition, a.Replicas = int32(i), replicas
 		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
 	}
+
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.Topics = 30_000, append(req.Topics, t)
 
@@ -134,6 +138,7 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 	t.Topic = kmsg.StringPtr(topic)
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = append(req.Topics, t)
+
 	resp, err := req.RequestWith(ctx, n.Broker())
 	if err != nil {
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %w", n.ID, err)
@@ -144,6 +149,7 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %s: %w", n.ID, topic, err)
 	}
+
 	got := resp.Topics[0]
 	slices.SortFunc(got.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return int(a.Partition - b.Partition)
@@ -157,6 +163,7 @@ func (c *Cluster) WaitTopic(
 	topic, description string, ok func(kmsg.MetadataResponseTopic) error,
 ) kmsg.MetadataResponseTopic {
 	c.t.Helper()
+
 	var agreed kmsg.MetadataResponseTopic
 	polltest.Within(c.t, c.Timeout(convergenceTimeout), description+" of "+topic,
 		func(ctx context.Context) (err error) {
@@ -176,12 +183,14 @@ func (c *Cluster) consistentTopicMetadata(
 		if err != nil {
 			return got, err
 		}
+
 		for _, p := range got.Partitions {
 			if p.Leader < 1 || !c.Node(p.Leader).Running() {
 				return got, fmt.Errorf("node %d reports partition %d with unavailable leader %d",
 					n.ID, p.Partition, p.Leader)
 			}
 		}
+
 		if i == 0 {
 			first = got
 		} else if err := compareTopicMetadata(first, got); err != nil {
@@ -197,6 +206,7 @@ func compareTopicMetadata(a, b kmsg.MetadataResponseTopic) error {
 		return fmt.Errorf("ID %x with %d partitions versus ID %x with %d",
 			a.TopicID, len(a.Partitions), b.TopicID, len(b.Partitions))
 	}
+
 	for i := range a.Partitions {
 		p, q := &a.Partitions[i], &b.Partitions[i]
 		slices.Sort(p.ISR)
@@ -254,6 +264,7 @@ func leaderIDs(t kmsg.MetadataResponseTopic) []int32 {
 // Leader returns the node that leads a partition, once all running nodes agree.
 func (c *Cluster) Leader(topic string, partition int32) *Node {
 	c.t.Helper()
+
 	ids := c.WaitLeaders(topic)
 	if int(partition) >= len(ids) {
 		c.t.Fatalf("%s has %d partitions; partition %d does not exist", topic, len(ids), partition)
@@ -264,9 +275,11 @@ func (c *Cluster) Leader(topic string, partition int32) *Node {
 // Controller waits until all running nodes agree on a running metadata leader and returns it.
 func (c *Cluster) Controller() *Node {
 	c.t.Helper()
+
 	if c.flavor.Name() == "kafka" {
 		return c.kafkaController()
 	}
+
 	var id int32
 	polltest.Within(c.t, c.Timeout(convergenceTimeout), "wait for metadata leader", func(ctx context.Context) error {
 		for i, n := range c.Running() {
@@ -274,6 +287,7 @@ func (c *Cluster) Controller() *Node {
 			if err != nil {
 				return fmt.Errorf("node %d: %w", n.ID, err)
 			}
+
 			if i == 0 {
 				id = resp.ControllerID
 			}
@@ -292,11 +306,13 @@ func (c *Cluster) Controller() *Node {
 func (c *Cluster) kafkaController() *Node {
 	c.t.Helper()
 	var id int32
+
 	polltest.Within(c.t, c.Timeout(convergenceTimeout), "wait for quorum leader", func(ctx context.Context) error {
 		t, p := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
 		t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		req.Topics = append(req.Topics, t)
+
 		resp, err := req.RequestWith(ctx, c.Running()[0].Broker())
 		if err != nil {
 			return err
@@ -304,6 +320,7 @@ func (c *Cluster) kafkaController() *Node {
 		if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 			return fmt.Errorf("empty DescribeQuorum response: %v", kerr.ErrorForCode(resp.ErrorCode))
 		}
+
 		id = resp.Topics[0].Partitions[0].LeaderID
 		if id < 1 || !c.Node(id).Running() {
 			return fmt.Errorf("quorum leader %d is not running", id)
@@ -316,6 +333,7 @@ func (c *Cluster) kafkaController() *Node {
 // EndOffset returns the partition's end offset as reported by its leader.
 func (c *Cluster) EndOffset(topic string, partition int32) int64 {
 	c.t.Helper()
+
 	var end kadm.ListedOffset
 	polltest.Within(c.t, c.Timeout(convergenceTimeout), "list end offset of "+topic, func(ctx context.Context) error {
 		l, err := c.Admin().ListEndOffsets(ctx, topic)

@@ -35,10 +35,12 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		return nil, err
 	}
 	bin = cmp.Or(n.binary, t.Binary, bin)
+
 	listeners := "PLAINTEXT://" + n.Addr()
 	if c.tls {
 		listeners += ",SSL://" + n.TLSAddr()
 	}
+
 	args := []string{
 		"server",
 		"--node.id=" + strconv.Itoa(int(n.ID)),
@@ -52,6 +54,7 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		// Disk-full tests override these thresholds.
 		"--disk.free.min.bytes=0", "--disk.free.min.percent=0", "--disk.ballast.bytes=0",
 	}
+
 	switch {
 	case n.join != nil:
 		args = append(args, "--join="+n.join.addrForPort(n.join.Ports.Control))
@@ -64,6 +67,7 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	for name, value := range c.settings {
 		args = append(args, "--set="+name+"="+value)
 	}
+
 	return exec.Command(bin, args...), nil
 }
 
@@ -87,12 +91,14 @@ func (Troupe) Replica(ctx context.Context, _ *Cluster, n *Node, topic string, pa
 	if os.Getenv("E2E_COMPARE_FETCH") != "" {
 		return n.readReplica(ctx, topic, partition)
 	}
+
 	q := url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(partition))}}
 	// The node hashes the whole log, and continues after a timeout, so early retries would slow each other down.
 	body, err := n.getWithTimeout(ctx, "/debug/replica?"+q.Encode(), n.c.Timeout(verifyTimeout))
 	if err != nil {
 		return Replica{}, err
 	}
+
 	if err := json.Unmarshal(body, &r); err != nil {
 		return Replica{}, fmt.Errorf("node %d: decode /debug/replica response %.100q: %w", n.ID, body, err)
 	}
@@ -117,6 +123,7 @@ func (n *Node) httpClient() *http.Client {
 	if n.machine == nil {
 		return http.DefaultClient
 	}
+
 	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 		err = n.machine.Do(func() (err error) {
 			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
@@ -136,10 +143,12 @@ func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
 func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address(n.Ports.Metrics)+path, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := n.httpClient().Do(req)
 	if err == nil && resp.StatusCode == http.StatusUnauthorized { // authenticate like the CLI
 		resp.Body.Close()
@@ -150,6 +159,7 @@ func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Dur
 		return nil, fmt.Errorf("node %d: %w", n.ID, err)
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("node %d: %s: %s: %.300s", n.ID, path, resp.Status, strings.TrimSpace(string(body)))
@@ -160,6 +170,7 @@ func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Dur
 // Troupe runs the binary with args and returns its output. A nonzero exit code is an error.
 func (n *Node) Troupe(args ...string) (string, error) {
 	n.t.Helper()
+
 	bin, err := Binary()
 	if err != nil {
 		n.t.Fatal(err)

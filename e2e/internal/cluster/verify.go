@@ -18,9 +18,11 @@ const verifyTimeout = 60 * time.Second
 // topics, have the same applied index and content.
 func (c *Cluster) Verify() {
 	c.t.Helper()
+
 	for _, n := range c.Nodes {
 		switch {
 		case n.process == nil || n.decommissioned:
+			// The node was never started, or has exited permanently.
 		case !n.Running():
 			n.Start()
 		case n.process.paused:
@@ -28,6 +30,7 @@ func (c *Cluster) Verify() {
 		}
 	}
 	c.WaitReady()
+
 	polltest.Within(c.t, c.Timeout(verifyTimeout), "replicas are identical", func(ctx context.Context) error {
 		topics, err := c.Admin().ListTopicsWithInternal(ctx)
 		if err != nil {
@@ -50,6 +53,7 @@ func (c *Cluster) comparePartitionReplicas(ctx context.Context, p kadm.Partition
 		if err != nil {
 			return fmt.Errorf("%s/%d: %w", p.Topic, p.Partition, err)
 		}
+
 		if i == 0 {
 			first = r
 		} else if r != first {
@@ -69,6 +73,7 @@ func (n *Node) Replica(ctx context.Context, topic string, partition int32) (Repl
 // watermark.
 func (c *Cluster) WaitReplicas(topic string, partition int32, highWatermark int64) {
 	c.t.Helper()
+
 	polltest.Within(c.t, c.Timeout(verifyTimeout), fmt.Sprintf("replicas of %s/%d", topic, partition),
 		func(ctx context.Context) error {
 			topics, err := c.Admin().ListTopics(ctx, topic)
@@ -79,9 +84,11 @@ func (c *Cluster) WaitReplicas(topic string, partition int32, highWatermark int6
 			if !ok {
 				return fmt.Errorf("partition %d not found", partition)
 			}
+
 			if err := c.comparePartitionReplicas(ctx, p); err != nil {
 				return err
 			}
+
 			r, err := c.Node(p.Leader).Replica(ctx, topic, partition)
 			if err == nil && r.HighWatermark != highWatermark {
 				err = fmt.Errorf("high watermark is %d, want %d", r.HighWatermark, highWatermark)
