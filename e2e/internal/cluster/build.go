@@ -47,20 +47,21 @@ func build(name string, flags ...string) (string, error) {
 	}
 
 	if os.Getenv("E2E_RACE") == "1" {
-		name, flags = name+"-race", append(flags, "-race")
+		name += "-race"
+		flags = append(flags, "-race")
 	}
 	path := filepath.Join(root, "bin", "e2e", name)
 
 	// Test processes build concurrently and a running binary cannot be overwritten, so build to a
 	// temporary path and rename.
 	tmpPath := fmt.Sprintf("%s.%d", path, os.Getpid())
-	c := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", tmpPath, "./cmd/troupe"})...)
-	c.Dir = root
+	cmd := exec.Command("go", slices.Concat([]string{"build"}, flags, []string{"-o", tmpPath, "./cmd/troupe"})...)
+	cmd.Dir = root
 	if slices.Contains(flags, "-race") {
-		c.Env = append(os.Environ(), "CGO_ENABLED=1")
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	}
 
-	if out, err := c.CombinedOutput(); err != nil {
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/troupe: %w\n%s", err, out)
 	}
 	return path, os.Rename(tmpPath, path)

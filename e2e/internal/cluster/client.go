@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
@@ -14,13 +15,15 @@ func (n *Node) Broker() *kgo.Broker {
 
 	n.once.Do(func() {
 		versions := kversion.Stable()
-		versions.SetMaxKeyVersion(0, 12)
-		versions.SetMaxKeyVersion(1, 12)
+		versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 12)
+		versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), 12)
 
 		cl, err := kgo.NewClient(append([]kgo.Opt{
-			kgo.SeedBrokers(n.Addr()), kgo.MaxVersions(versions),
+			kgo.SeedBrokers(n.Addr()),
+			kgo.MaxVersions(versions),
 			kgo.RequestRetries(0),
-			kgo.DialTimeout(n.requestTimeout(time.Second)), kgo.RetryTimeout(5 * time.Second),
+			kgo.DialTimeout(n.requestTimeout(time.Second)),
+			kgo.RetryTimeout(5 * time.Second),
 			kgo.RequestTimeoutOverhead(n.requestTimeout(5 * time.Second)),
 		}, n.c.credentials...)...)
 		if err != nil {

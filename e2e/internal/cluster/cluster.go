@@ -53,7 +53,8 @@ func WithFlavor(f Flavor) Option { return func(c *Cluster) { c.flavor = f } }
 func WithTLSListener(keyStore string) Option {
 	return func(c *Cluster) {
 		c.tls = true
-		c.settings["ssl.keystore.type"], c.settings["ssl.keystore.location"] = "PEM", keyStore
+		c.settings["ssl.keystore.type"] = "PEM"
+		c.settings["ssl.keystore.location"] = keyStore
 	}
 }
 

@@ -96,8 +96,9 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 	}
 
 	for _, f := range candidates {
-		if name := filepath.Base(f); name != "BALLAST" && name != "LOCK" && name != "extents" &&
-			writtenSize(n, f) > 0 {
+		name := filepath.Base(f)
+		excluded := name == "BALLAST" || name == "LOCK" || name == "extents"
+		if !excluded && writtenSize(n, f) > 0 {
 			files = append(files, f)
 		}
 	}
@@ -214,5 +215,5 @@ func (n *Node) flipBit(file string, at int64, bit int) BitFlip {
 	if _, err := f.WriteAt(b, at); err != nil {
 		n.t.Fatal(err)
 	}
-	return BitFlip{file, at, bit}
+	return BitFlip{File: file, At: at, Bit: bit}
 }

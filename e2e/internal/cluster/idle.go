@@ -21,15 +21,17 @@ func CPUTime(pid int) (time.Duration, error) {
 	}
 
 	_, suffix, _ := strings.Cut(string(stat), ") ") // skip the command name, which may contain spaces
-	fields, all := strings.Fields(suffix), 0
+	fields := strings.Fields(suffix)
+
+	total := 0
 	for _, i := range []int{11, 12} { // utime and stime (fields 14 and 15), indexed after the name
 		ticks, err := strconv.Atoi(fields[i])
 		if err != nil {
 			return 0, err
 		}
-		all += ticks
+		total += ticks
 	}
-	return time.Duration(all) * time.Second / clockTicks, nil
+	return time.Duration(total) * time.Second / clockTicks, nil
 }
 
 // cpuSampleWindow spans several clock ticks.
@@ -38,7 +40,8 @@ const cpuSampleWindow = 100 * time.Millisecond
 // checkProcessesIdle returns an error if a process uses more than half a CPU during the sample
 // window.
 func checkProcessesIdle(cpuTime func(pid int) (time.Duration, error), pids ...int) error {
-	begin, before := time.Now(), make(map[int]time.Duration)
+	begin := time.Now()
+	before := make(map[int]time.Duration)
 	for _, pid := range pids {
 		if used, err := cpuTime(pid); err == nil { // unsupported on some platforms
 			before[pid] = used
@@ -51,7 +54,9 @@ func checkProcessesIdle(cpuTime func(pid int) (time.Duration, error), pids ...in
 	time.Sleep(cpuSampleWindow) //nolint:forbidigo // sampling window
 	for pid, previous := range before {
 		used, err := cpuTime(pid)
-		if elapsed := time.Since(begin); err == nil && 2*(used-previous) > elapsed {
+		elapsed := time.Since(begin)
+		busy := 2*(used-previous) > elapsed
+		if err == nil && busy {
 			return fmt.Errorf("process %d used %v of CPU time in %v", pid, used-previous, elapsed)
 		}
 	}

@@ -90,23 +90,29 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 	for _, p := range n.peers {
 		voters = append(voters, fmt.Sprintf("%d@%s", p.ID, p.addrForPort(p.Ports.Control)))
 	}
-	rf := min(3, len(n.peers))
-	listeners, security := "PLAINTEXT://"+n.Addr(), "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
+
+	listeners := "PLAINTEXT://" + n.Addr()
+	security := "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"
 	roles := "broker"
 	if slices.Contains(n.peers, n) {
 		roles += ",controller"
 		listeners += ",CONTROLLER://" + n.addrForPort(n.Ports.Control)
 	}
 	if len(k.Users) > 0 {
-		listeners, security = listeners+",SASL_PLAINTEXT://"+k.SASLAddr(n), security+",SASL_PLAINTEXT:SASL_PLAINTEXT"
+		listeners += ",SASL_PLAINTEXT://" + k.SASLAddr(n)
+		security += ",SASL_PLAINTEXT:SASL_PLAINTEXT"
 	}
 	if k.KeyStore != "" {
-		listeners, security = listeners+",SASL_SSL://"+k.SASLAddr(n), security+",SASL_SSL:SASL_SSL"
+		listeners += ",SASL_SSL://" + k.SASLAddr(n)
+		security += ",SASL_SSL:SASL_SSL"
 	}
 	if c.tls {
-		listeners, security = listeners+",SSL://"+n.TLSAddr(), security+",SSL:SSL"
+		listeners += ",SSL://" + n.TLSAddr()
+		security += ",SSL:SSL"
 	}
 
+	rf := min(3, len(n.peers))
+	minISR := (rf + 1) / 2
 	lines := []string{
 		"process.roles=" + roles,
 		fmt.Sprintf("node.id=%d", n.ID),
@@ -120,9 +126,9 @@ func (k Kafka) writeConfig(c *Cluster, n *Node, properties string) error {
 		fmt.Sprintf("offsets.topic.replication.factor=%d", rf),
 		fmt.Sprintf("transaction.state.log.replication.factor=%d", rf),
 		fmt.Sprintf("share.coordinator.state.topic.replication.factor=%d", rf),
-		fmt.Sprintf("share.coordinator.state.topic.min.isr=%d", (rf+1)/2),
+		fmt.Sprintf("share.coordinator.state.topic.min.isr=%d", minISR),
 		fmt.Sprintf("default.replication.factor=%d", rf),
-		fmt.Sprintf("min.insync.replicas=%d", (rf+1)/2),
+		fmt.Sprintf("min.insync.replicas=%d", minISR),
 	}
 
 	if k.KeyStore != "" {

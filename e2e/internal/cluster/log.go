@@ -88,6 +88,9 @@ func (n *Node) forEachLogLine(f func(at int, line []byte) bool) {
 
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 16<<20)
-	for at := 1; lines.Scan() && f(at, lines.Bytes()); at++ {
+	for at := 1; lines.Scan(); at++ {
+		if !f(at, lines.Bytes()) {
+			return
+		}
 	}
 }

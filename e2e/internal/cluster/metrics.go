@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
@@ -28,7 +29,7 @@ func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	if err != nil {
 		return Metrics{}, fmt.Errorf("node %d: /metrics: %w", n.ID, err)
 	}
-	return Metrics{n.ID, families}, nil
+	return Metrics{node: n.ID, families: families}, nil
 }
 
 // Labels selects series by alternating label names and values.
@@ -36,11 +37,9 @@ type Labels []string
 
 func (l Labels) match(m *dto.Metric) bool {
 	for i := 0; i < len(l); i += 2 {
-		found := false
-		for _, have := range m.Label {
-			found = found || have.GetName() == l[i] && have.GetValue() == l[i+1]
-		}
-		if !found {
+		name, value := l[i], l[i+1]
+		matches := func(label *dto.LabelPair) bool { return label.GetName() == name && label.GetValue() == value }
+		if !slices.ContainsFunc(m.Label, matches) {
 			return false
 		}
 	}

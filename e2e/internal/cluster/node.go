@@ -150,10 +150,13 @@ func (n *Node) start() error {
 	defer log.Close()
 
 	cmd.Args = append(cmd.Args, n.extraArgs...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, n.Dir
-	cmd.Env, cmd.SysProcAttr = n.environment(), processAttributes()
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Dir = n.Dir
+	cmd.Env = n.environment()
+	cmd.SysProcAttr = processAttributes()
 
-	if err := n.writeLogMarker(fmt.Sprintf("%s%s %s", startMarker, time.Now().Format(time.TimeOnly), cmd)); err != nil {
+	marker := fmt.Sprintf("%s%s %s", startMarker, time.Now().Format(time.TimeOnly), cmd)
+	if err := n.writeLogMarker(marker); err != nil {
 		return err
 	}
 	if err := n.launch(cmd); err != nil {
@@ -161,8 +164,12 @@ func (n *Node) start() error {
 	}
 
 	p := &process{cmd: cmd, exited: make(chan struct{})}
-	n.process, n.starts = p, n.starts+1
-	go func() { p.err = cmd.Wait(); close(p.exited) }()
+	n.process = p
+	n.starts++
+	go func() {
+		p.err = cmd.Wait()
+		close(p.exited)
+	}()
 	return nil
 }
 
@@ -183,7 +190,10 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 // E2E_EXTENTS=alternate disables them in every second run of a node.
 func (n *Node) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "TROUPE_") })
-	if mode := os.Getenv("E2E_EXTENTS"); mode == "off" || mode == "alternate" && n.starts%2 == 1 {
+
+	mode := os.Getenv("E2E_EXTENTS")
+	isSecondRun := n.starts%2 == 1
+	if mode == "off" || (mode == "alternate" && isSecondRun) {
 		env = append(env, "TROUPE_DISK_EXTENTS_ENABLED=false")
 	}
 
@@ -232,8 +242,11 @@ func (n *Node) Crash() {
 func (n *Node) Stop() {
 	n.t.Helper()
 	n.signalAndWait(syscall.SIGTERM, n.c.Timeout(15*time.Second))
-	if code := n.process.cmd.ProcessState.ExitCode(); code != 0 &&
-		!(n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)) {
+
+	// The JVM exits with 128 plus the signal number even after an orderly shutdown.
+	code := n.process.cmd.ProcessState.ExitCode()
+	isJVMShutdown := n.c.flavor.Name() == "kafka" && code == 128+int(syscall.SIGTERM)
+	if code != 0 && !isJVMShutdown {
 		n.t.Errorf("node %d exited with code %d after SIGTERM, want 0", n.ID, code)
 	}
 }
@@ -275,7 +288,9 @@ func (p *process) wait(timeout time.Duration) bool {
 // restart the node.
 func (n *Node) WaitExit(timeout time.Duration) (code int, output string) {
 	n.t.Helper()
-	n.process.exitExpected, n.decommissioned = true, true
+	n.process.exitExpected = true
+	n.decommissioned = true
+
 	if !n.process.wait(timeout) {
 		n.t.Fatalf("node %d is still running after %s; log:\n%s", n.ID, timeout, n.Tail(30))
 	}

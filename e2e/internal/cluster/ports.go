@@ -53,11 +53,16 @@ func reservePortRange(n int) (base int, release func(), err error) {
 	blocks := (lastPort - firstPort) / portsBlock
 	for range 10 * blocks {
 		base := firstPort + portsBlock*rand.IntN(blocks)
-		if release, ok := lockPortBlocks(dir, base, n); ok && arePortsFree(base, base+n-1) {
-			return base, release, nil
-		} else if ok {
-			release()
+		release, ok := lockPortBlocks(dir, base, n)
+		if !ok {
+			continue
 		}
+
+		// The locks exclude only other tests, so another program may still use a port.
+		if arePortsFree(base, base+n-1) {
+			return base, release, nil
+		}
+		release()
 	}
 
 	return 0, nil, fmt.Errorf("cannot find %d consecutive free ports between %d and %d; check for leftover nodes",

@@ -25,8 +25,10 @@ func checkThreadsStopped(pid int) error {
 		if err != nil {
 			continue // thread exited
 		}
-		if _, after, ok := bytes.Cut(b, []byte(") ")); ok && len(after) > 0 &&
-			!strings.ContainsRune("TtDZX", rune(after[0])) {
+
+		// The state follows the command name, which is in parentheses.
+		_, after, ok := bytes.Cut(b, []byte(") "))
+		if ok && len(after) > 0 && !strings.ContainsRune("TtDZX", rune(after[0])) {
 			return fmt.Errorf("%s is in state %c", filepath.Dir(t), after[0])
 		}
 	}

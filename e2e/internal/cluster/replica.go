@@ -22,7 +22,8 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 		return Replica{}, err
 	}
 
-	r, sum := Replica{LogStart: p.LogStartOffset}, sha256.New()
+	r := Replica{LogStart: p.LogStartOffset}
+	sum := sha256.New()
 	for next := p.LogStartOffset; next < p.HighWatermark; {
 		complete, nextOffset := completeBatches(p.RecordBatches)
 		if nextOffset <= next {
@@ -37,7 +38,8 @@ func (n *Node) readReplica(ctx context.Context, topic string, partition int32) (
 		}
 	}
 
-	r.HighWatermark, r.Applied = p.HighWatermark, uint64(p.HighWatermark)
+	r.HighWatermark = p.HighWatermark
+	r.Applied = uint64(p.HighWatermark)
 	r.Hash = hex.EncodeToString(sum.Sum(nil))
 	return r, nil
 }
@@ -48,11 +50,19 @@ func (n *Node) Fetch(
 	ctx context.Context, topic string, partition int32, offset int64,
 ) (kmsg.FetchResponseTopicPartition, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
+	p.Partition = partition
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
+
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	t.Topic = topic
+	t.Partitions = append(t.Partitions, p)
+
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 0, 0, 1<<20, -1
+	req.MaxWaitMillis = 0
+	req.MinBytes = 0
+	req.MaxBytes = 1 << 20
+	req.SessionEpoch = -1 // no fetch session
 	req.Topics = append(req.Topics, t)
 
 	resp, err := req.RequestWith(ctx, n.Broker())
@@ -91,7 +101,10 @@ func completeBatches(b []byte) (complete []byte, nextOffset int64) {
 		if size > len(b)-at {
 			break
 		}
-		nextOffset = int64(binary.BigEndian.Uint64(b[at:])) + int64(binary.BigEndian.Uint32(b[at+batchLastDelta:])) + 1
+
+		baseOffset := int64(binary.BigEndian.Uint64(b[at:]))
+		lastOffsetDelta := int64(binary.BigEndian.Uint32(b[at+batchLastDelta:]))
+		nextOffset = baseOffset + lastOffsetDelta + 1
 		at += size
 	}
 	return b[:at], nextOffset

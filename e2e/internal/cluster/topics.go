@@ -57,15 +57,20 @@ func (c *Cluster) CreateTopicAt(topic string, assignment ...[]int32) {
 	c.t.Helper()
 
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, -1, -1
+	t.Topic = topic
+	// An explicit assignment requires both counts to be -1.
+	t.NumPartitions = -1
+	t.ReplicationFactor = -1
 	for i, replicas := range assignment {
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(i), replicas
+		a.Partition = int32(i)
+		a.Replicas = replicas
 		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
 	}
 
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 30_000, append(req.Topics, t)
+	req.TimeoutMillis = 30_000
+	req.Topics = append(req.Topics, t)
 
 	client := c.Client()
 	c.createAndWait(topic, func(ctx context.Context) error {
@@ -211,8 +216,10 @@ func compareTopicMetadata(a, b kmsg.MetadataResponseTopic) error {
 		p, q := &a.Partitions[i], &b.Partitions[i]
 		slices.Sort(p.ISR)
 		slices.Sort(q.ISR)
-		if p.Partition != q.Partition || p.Leader != q.Leader || p.LeaderEpoch != q.LeaderEpoch ||
-			!slices.Equal(p.Replicas, q.Replicas) || !slices.Equal(p.ISR, q.ISR) {
+
+		sameLeader := p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch
+		sameMembers := slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.ISR, q.ISR)
+		if p.Partition != q.Partition || !sameLeader || !sameMembers {
 			return fmt.Errorf("%s; %s", formatPartition(p), formatPartition(q))
 		}
 	}
@@ -234,7 +241,8 @@ func (c *Cluster) WaitLeaders(topic string) []int32 {
 // LeaderEpochs is like WaitLeaders, but returns the leader epochs, which are Troupe's Raft terms.
 func (c *Cluster) LeaderEpochs(topic string) (epochs []int32) {
 	c.t.Helper()
-	for _, p := range c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil }).Partitions {
+	metadata := c.WaitTopic(topic, "leaders", func(kmsg.MetadataResponseTopic) error { return nil })
+	for _, p := range metadata.Partitions {
 		epochs = append(epochs, p.LeaderEpoch)
 	}
 	return epochs
@@ -308,8 +316,9 @@ func (c *Cluster) kafkaController() *Node {
 	var id int32
 
 	polltest.Within(c.t, c.Timeout(convergenceTimeout), "wait for quorum leader", func(ctx context.Context) error {
-		t, p := kmsg.NewDescribeQuorumRequestTopic(), kmsg.NewDescribeQuorumRequestTopicPartition()
-		t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
+		t := kmsg.NewDescribeQuorumRequestTopic()
+		t.Topic = "__cluster_metadata"
+		t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		req.Topics = append(req.Topics, t)
 

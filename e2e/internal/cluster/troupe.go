@@ -152,7 +152,8 @@ func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Dur
 	resp, err := n.httpClient().Do(req)
 	if err == nil && resp.StatusCode == http.StatusUnauthorized { // authenticate like the CLI
 		resp.Body.Close()
-		req.Header.Set("Authorization", "Bearer "+httpauth.ReadLocalToken(resp, netip.MustParseAddrPort(req.URL.Host)))
+		token := httpauth.ReadLocalToken(resp, netip.MustParseAddrPort(req.URL.Host))
+		req.Header.Set("Authorization", "Bearer "+token)
 		resp, err = n.httpClient().Do(req)
 	}
 	if err != nil {
