@@ -29,6 +29,7 @@ func Anomalies(all []Transaction, final []ConsumedRecord, strict bool) []Violati
 		txnByValue:   make(map[string]int),
 		visible:      make(map[string]bool),
 	}
+
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
@@ -39,8 +40,10 @@ func Anomalies(all []Transaction, final []ConsumedRecord, strict bool) []Violati
 	for _, s := range final {
 		g.visible[s.Value] = true
 	}
+
 	g.addWriteEdges(final)
 	g.addReadEdges()
+
 	g.reportFirstCycle("G0", isWriteDependency, isWriteDependency)
 	g.reportFirstCycle("G1c", isReadDependency, func(dependency) bool { return true })
 	return g.found
@@ -73,6 +76,7 @@ func (g *dependencyGraph) addViolation(kind, format string, a ...any) {
 func (g *dependencyGraph) addWriteEdges(final []ConsumedRecord) {
 	log := slices.Clone(final)
 	slices.SortFunc(log, func(a, b ConsumedRecord) int { return cmp.Compare(a.Offset, b.Offset) })
+
 	type stream struct {
 		partition Partition
 		producer  string // empty in strict mode
@@ -83,6 +87,7 @@ func (g *dependencyGraph) addWriteEdges(final []ConsumedRecord) {
 		if !ok {
 			continue // reported by CheckTransactions
 		}
+
 		k := stream{partition: s.Partition}
 		if !g.strict {
 			k.producer = g.transactions[i].Producer
@@ -101,6 +106,7 @@ func (g *dependencyGraph) addReadEdges() {
 		for _, v := range t.Reads {
 			read[v] = true
 		}
+
 		for _, v := range t.Reads {
 			on, ok := g.txnByValue[v]
 			switch {
@@ -113,6 +119,7 @@ func (g *dependencyGraph) addReadEdges() {
 				g.addViolation("G1b", "%v read %q of %v, but not the later value %q",
 					t, v, g.transactions[on], g.transactions[on].lastValueInPartition(v))
 			}
+
 			if g.isCommitted(t) {
 				g.edges = append(g.edges, dependency{from: on, to: i, isRead: true, value: v})
 			}
@@ -150,11 +157,14 @@ func (g *dependencyGraph) reportFirstCycle(kind string, required, allowed func(d
 			next[d.from] = append(next[d.from], d)
 		}
 	}
+
+	// A valid history has no candidates, so it needs no path search for any edge.
 	candidates := cycleCandidates(next)
 	for _, d := range g.edges {
 		if !required(d) || !candidates[d.from] || !candidates[d.to] {
 			continue
 		}
+
 		back := shortestPath(next, d.to, d.from)
 		if back == nil {
 			continue
@@ -162,6 +172,7 @@ func (g *dependencyGraph) reportFirstCycle(kind string, required, allowed func(d
 		if d.to == d.from { // self-loop
 			back = nil
 		}
+
 		g.addViolation(kind, "%s", g.formatCycle(append([]dependency{d}, back...)))
 		return
 	}
@@ -178,12 +189,14 @@ func cycleCandidates(next map[int][]dependency) map[int]bool {
 			inDegree[d.to]++
 		}
 	}
+
 	var free []int
 	for i := range remaining {
 		if inDegree[i] == 0 {
 			free = append(free, i)
 		}
 	}
+
 	for len(free) > 0 {
 		i := free[0]
 		free = free[1:]
@@ -206,11 +219,15 @@ func shortestPath(next map[int][]dependency, from, to int) (all []dependency) {
 			if _, known := parent[d.to]; known {
 				continue
 			}
+
 			parent[d.to] = d
 			if d.to != to {
 				reached = append(reached, d.to)
 				continue
 			}
+
+			// Follow the parents back to the start. The first step is unconditional, because from
+			// equals to when the path is a self-loop.
 			for at := to; len(all) == 0 || at != from; at = parent[at].from {
 				all = append([]dependency{parent[at]}, all...)
 			}

@@ -24,6 +24,8 @@ func Check(h History, final []ConsumedRecord) []Violation {
 	slices.SortFunc(c.final, func(a, b ConsumedRecord) int {
 		return cmp.Or(cmp.Compare(a.Partition.String(), b.Partition.String()), cmp.Compare(a.Offset, b.Offset))
 	})
+
+	// checkUniqueOffsets must precede checkAckedSends, which reads the index that it builds.
 	c.checkUniqueOffsets()
 	c.checkAckedSends()
 	c.checkFinalLog()
@@ -34,6 +36,7 @@ func Check(h History, final []ConsumedRecord) []Violation {
 	}) {
 		c.checkMonotonic("HighWatermark", p.String(), h.Watermarks[p], h.Watermarks[p])
 	}
+
 	for key, reads := range h.Reads {
 		name := fmt.Sprintf("group %s, %s", key.Group, key.Partition)
 		c.checkMonotonic("Committed", name, append(slices.Clone(h.Commits[key]), reads...), reads)
@@ -69,6 +72,7 @@ func (c *checker) checkUniqueOffsets() {
 		}
 		c.valueAt[pos] = s.Value
 	}
+
 	for _, s := range c.history.Consumed {
 		switch actual, ok := c.valueAt[logPosition{s.Partition, s.Offset}]; {
 		case !ok:
@@ -88,12 +92,14 @@ func (c *checker) checkAckedSends() {
 		if s.Outcome != Acked {
 			continue
 		}
+
 		pos := logPosition{s.Partition, s.Offset}
 		if other, ok := acked[pos]; ok {
 			c.addViolation("Reused", "%s offset %d was acknowledged for %q and for %q",
 				s.Partition, s.Offset, other, s.Value)
 		}
 		acked[pos] = s.Value
+
 		switch actual, ok := c.valueAt[pos]; {
 		case !ok:
 			c.addViolation("Lost", "%s offset %d: acknowledged record %q is missing from the final log",
@@ -112,6 +118,7 @@ func (c *checker) checkFinalLog() {
 	for _, s := range c.history.Sends {
 		sent[s.Value] = s
 	}
+
 	first := map[string]ConsumedRecord{}
 	for _, s := range c.final {
 		send, ok := sent[s.Value]
@@ -125,6 +132,7 @@ func (c *checker) checkFinalLog() {
 		case send.Outcome == Rejected:
 			c.addViolation("Invented", "%s offset %d contains %q, which was rejected", s.Partition, s.Offset, s.Value)
 		}
+
 		if before, ok := first[s.Value]; ok && send.Idempotent {
 			c.addViolation("Duplicated", "%s offsets %d and %d both hold %q of idempotent producer %s",
 				s.Partition, before.Offset, s.Offset, s.Value, send.Producer)
@@ -141,6 +149,7 @@ func (c *checker) checkProducerOrder() {
 		producer  string
 		partition Partition
 	}
+
 	rank, count := map[string]int{}, map[stream]int{}
 	by := map[string]Send{}
 	for _, s := range c.history.Sends {
@@ -148,12 +157,14 @@ func (c *checker) checkProducerOrder() {
 		count[k]++
 		rank[s.Value], by[s.Value] = count[k], s
 	}
+
 	last := map[stream]ConsumedRecord{}
 	for _, s := range c.final {
 		send, ok := by[s.Value]
 		if !ok || !send.Idempotent {
 			continue
 		}
+
 		k := stream{send.Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
 			c.addViolation("Reordered",
@@ -187,6 +198,9 @@ func (c *checker) checkMonotonic(kind, name string, observations, queries []Offs
 	byInvocation := slices.SortedFunc(slices.Values(queries), func(a, b OffsetObservation) int {
 		return a.Invoked.Compare(b.Invoked)
 	})
+
+	// Both lists are in time order, so one pass suffices: before each query, add the observations
+	// that had completed when it started.
 	best, next := map[int32]OffsetObservation{}, 0 // by epoch
 	for _, q := range byInvocation {
 		for ; next < len(byReturn) && byReturn[next].Returned.Before(q.Invoked); next++ {
@@ -194,6 +208,7 @@ func (c *checker) checkMonotonic(kind, name string, observations, queries []Offs
 				best[a.Epoch] = a
 			}
 		}
+
 		if best := maxObservation(best, q.Epoch); q.Offset < best.Offset {
 			c.addViolation(kind, "%s regressed: observed %d at %s, then %d in a request started at %s",
 				name, best.Offset, best.Returned.Format(timeFormat), q.Offset, q.Invoked.Format(timeFormat))
@@ -222,6 +237,7 @@ func (h History) LongestAckGap() (longest time.Duration, from time.Time) {
 		at    time.Time
 		delta int
 	}
+
 	var steps []step
 	for _, s := range h.Sends {
 		steps = append(steps, step{s.Invoked, 1})
@@ -230,6 +246,7 @@ func (h History) LongestAckGap() (longest time.Duration, from time.Time) {
 		}
 	}
 	slices.SortFunc(steps, func(a, b step) int { return a.at.Compare(b.at) })
+
 	// since is the time of the last acknowledgement, or of the first send after an idle period.
 	var since time.Time
 	outstanding := 0
@@ -241,9 +258,11 @@ func (h History) LongestAckGap() (longest time.Duration, from time.Time) {
 			outstanding++
 			continue
 		}
+
 		if d := s.at.Sub(since); d > longest {
 			longest, from = d, since
 		}
+
 		outstanding--
 		since = s.at
 	}

@@ -22,6 +22,7 @@ type Copy struct {
 func CheckCopy(cp Copy, h History, transactions []Transaction, final []ConsumedRecord) []Violation {
 	c := checker{history: History{Consumed: cp.Records}, final: final}
 	c.checkUniqueOffsets() // Each record of the copy is at the same offset in the original.
+
 	copied, ends := make(map[logPosition]bool), make(map[Partition]int64)
 	sent, transactional := make(map[string]Send), make(map[string]bool)
 	for _, s := range h.Sends {
@@ -37,18 +38,23 @@ func CheckCopy(cp Copy, h History, transactions []Transaction, final []ConsumedR
 				r.Partition, r.Offset, s.Invoked.Format(timeFormat))
 		}
 	}
+
+	// A transactional topic can have gaps, because the copy may have aborted a transaction that
+	// later committed in the original.
 	for _, r := range final {
 		if !transactional[r.Partition.Topic] && r.Offset < ends[r.Partition] &&
 			!copied[logPosition{r.Partition, r.Offset}] {
 			c.addViolation("Lost", "%s offset %d is missing, but later offsets exist", r.Partition, r.Offset)
 		}
 	}
+
 	for _, s := range h.Sends {
 		if s.Outcome == Acked && s.Returned.Before(cp.Since) && cp.has(s.Partition) && s.Offset >= ends[s.Partition] {
 			c.addViolation("Lost", "%s offset %d was acknowledged at %s, but the copy ends at %d",
 				s.Partition, s.Offset, s.Returned.Format(timeFormat), ends[s.Partition])
 		}
 	}
+
 	return slices.Concat(c.found, cp.checkOffsets(h, ends), cp.checkTransactions(transactions, committed))
 }
 
@@ -64,6 +70,7 @@ func (c Copy) checkOffsets(h History, ends map[Partition]int64) []Violation {
 				acked = max(acked, o.Offset)
 			}
 		}
+
 		if offset < acked || offset > ends[key.Partition] {
 			result.addViolation("Committed", "group %s, %s: got offset %d, want between %d and the end offset %d",
 				key.Group, key.Partition, offset, acked, ends[key.Partition])
@@ -80,11 +87,15 @@ func (c Copy) checkTransactions(all []Transaction, committed []ConsumedRecord) [
 		if !slices.ContainsFunc(t.writtenPartitions(), c.has) {
 			continue
 		}
+
+		// A commit that began after Until must be absent from the copy. A commit that was not yet
+		// acknowledged at Since may be present or absent.
 		if t.CommitInvoked.After(c.Until) {
 			t.Outcome = TxnAborted
 		} else if t.Outcome == TxnCommitted && !t.CommitReturned.Before(c.Since) {
 			t.Outcome = TxnUnknown
 		}
+
 		covered = append(covered, t)
 		for key, offset := range c.Offsets {
 			if key.Group == t.Producer {

@@ -62,6 +62,7 @@ func Linearizable(h History, final []ConsumedRecord, p Partition, timeout time.D
 	if len(ops) > MaxOperations {
 		return fmt.Errorf("%s: %d operations exceed the maximum of %d", p, len(ops), MaxOperations)
 	}
+
 	switch result := porcupine.CheckOperationsTimeout(partitionModel, ops, timeout); result {
 	case porcupine.Ok:
 		return nil
@@ -83,10 +84,12 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 			byValue[s.Value] = s
 		}
 	}
+
 	for i, s := range h.Sends {
 		if s.Partition != p {
 			continue
 		}
+
 		at, found := byValue[s.Value]
 		op := porcupine.Operation{
 			ClientId: i,
@@ -102,6 +105,7 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 		}
 		ops = append(ops, op)
 	}
+
 	for i, a := range h.Watermarks[p] {
 		ops = append(ops, porcupine.Operation{
 			ClientId: len(h.Sends) + i,
@@ -117,6 +121,7 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 // and describes its last operation.
 func describeFirstViolation(ops []porcupine.Operation, timeout time.Duration) string {
 	slices.SortFunc(ops, func(a, b porcupine.Operation) int { return int(min(1, max(-1, a.Return-b.Return))) })
+
 	from, to := 0, len(ops) // ops[:from] is linearizable and ops[:to] is not
 	for from+1 < to {
 		middle := (from + to) / 2
@@ -126,6 +131,7 @@ func describeFirstViolation(ops []porcupine.Operation, timeout time.Duration) st
 			to = middle
 		}
 	}
+
 	last := ops[to-1]
 	return fmt.Sprintf("first invalid operation is %+v, invoked at %s",
 		last.Input, time.Unix(0, last.Call).Format(timeFormat))

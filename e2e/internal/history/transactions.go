@@ -48,6 +48,7 @@ func CheckTransactions(all []Transaction, final, seen []ConsumedRecord, offsets 
 		finalByValue: make(map[string][]ConsumedRecord),
 		txnByValue:   make(map[string]int),
 	}
+
 	for i, t := range all {
 		for _, values := range t.Records {
 			for _, v := range values {
@@ -58,6 +59,7 @@ func CheckTransactions(all []Transaction, final, seen []ConsumedRecord, offsets 
 	for _, s := range final {
 		c.finalByValue[s.Value] = append(c.finalByValue[s.Value], s)
 	}
+
 	c.checkAtomicity()
 	c.checkReadsDurable(seen)
 	c.checkOffsetChain(offsets)
@@ -115,6 +117,7 @@ func (c *txnChecker) checkAtomicity() {
 		case visible > 0 && visible < total:
 			c.addViolation("Torn", "%v: %d of %d records are visible", t, visible, total)
 		}
+
 		for _, p := range t.writtenPartitions() {
 			for _, v := range t.Records[p] {
 				if n := len(c.finalByValue[v]); n > 1 {
@@ -146,11 +149,13 @@ func (c *txnChecker) checkOffsetChain(offsets map[string]int64) {
 		if visible, total := c.countVisible(t); visible == 0 && total > 0 || total == 0 && t.Outcome != TxnCommitted {
 			continue
 		}
+
 		if at := reached[t.Producer]; at != t.From {
 			c.addViolation("Torn", "%v: preceding visible transactions end at offset %d", t, at)
 		}
 		reached[t.Producer] = t.To
 	}
+
 	for producer, at := range offsets {
 		if reached[producer] != at {
 			c.addViolation("Torn", "group offset of %s is %d, but its visible transactions end at %d",
@@ -170,6 +175,7 @@ func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 			}
 		}
 	}
+
 	type stream struct {
 		producer  string
 		partition Partition
@@ -182,6 +188,7 @@ func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 				s.Partition, s.Offset, s.Value)
 			continue
 		}
+
 		k := stream{c.transactions[i].Producer, s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
 			c.addViolation("Reordered",
