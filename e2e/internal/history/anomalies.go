@@ -69,7 +69,7 @@ type dependencyGraph struct {
 }
 
 func (g *dependencyGraph) addViolation(kind, format string, a ...any) {
-	g.found = append(g.found, Violation{kind, fmt.Sprintf(format, a...)})
+	g.found = append(g.found, Violation{Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
 // addWriteEdges adds the write-write dependencies implied by log order.
@@ -108,20 +108,21 @@ func (g *dependencyGraph) addReadEdges() {
 		}
 
 		for _, v := range t.Reads {
-			on, ok := g.txnByValue[v]
+			writer, ok := g.txnByValue[v]
 			switch {
 			case !ok:
 				continue
 			case !g.visible[v]:
-				g.addViolation("G1a", "%v read %q of %v, which is missing from the final log", t, v, g.transactions[on])
+				g.addViolation("G1a", "%v read %q of %v, which is missing from the final log",
+					t, v, g.transactions[writer])
 				continue
-			case g.strict && on != i && !read[g.transactions[on].lastValueInPartition(v)]:
+			case g.strict && writer != i && !read[g.transactions[writer].lastValueInPartition(v)]:
 				g.addViolation("G1b", "%v read %q of %v, but not the later value %q",
-					t, v, g.transactions[on], g.transactions[on].lastValueInPartition(v))
+					t, v, g.transactions[writer], g.transactions[writer].lastValueInPartition(v))
 			}
 
 			if g.isCommitted(t) {
-				g.edges = append(g.edges, dependency{from: on, to: i, isRead: true, value: v})
+				g.edges = append(g.edges, dependency{from: writer, to: i, isRead: true, value: v})
 			}
 		}
 	}
@@ -181,10 +182,11 @@ func (g *dependencyGraph) reportFirstCycle(kind string, required, allowed func(d
 // cycleCandidates returns the transactions in or reachable from a cycle, by repeatedly removing
 // transactions without dependencies (Kahn's algorithm).
 func cycleCandidates(next map[int][]dependency) map[int]bool {
-	remaining, inDegree := make(map[int]bool), make(map[int]int)
-	for on, all := range next {
-		remaining[on] = true
-		for _, d := range all {
+	remaining := make(map[int]bool)
+	inDegree := make(map[int]int)
+	for from, edges := range next {
+		remaining[from] = true
+		for _, d := range edges {
 			remaining[d.to] = true
 			inDegree[d.to]++
 		}

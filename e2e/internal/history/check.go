@@ -31,9 +31,11 @@ func Check(h History, final []ConsumedRecord) []Violation {
 	c.checkFinalLog()
 	c.checkProducerOrder()
 	c.checkMinorityAcks()
-	for _, p := range slices.SortedFunc(maps.Keys(h.Watermarks), func(a, b Partition) int {
+
+	partitions := slices.SortedFunc(maps.Keys(h.Watermarks), func(a, b Partition) int {
 		return cmp.Compare(a.String(), b.String())
-	}) {
+	})
+	for _, p := range partitions {
 		c.checkMonotonic("HighWatermark", p.String(), h.Watermarks[p], h.Watermarks[p])
 	}
 
@@ -57,7 +59,7 @@ type checker struct {
 }
 
 func (c *checker) addViolation(kind, format string, a ...any) {
-	c.found = append(c.found, Violation{kind, fmt.Sprintf(format, a...)})
+	c.found = append(c.found, Violation{Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
 // checkUniqueOffsets verifies that each offset has a single value in the final log and in all
@@ -65,7 +67,7 @@ func (c *checker) addViolation(kind, format string, a ...any) {
 func (c *checker) checkUniqueOffsets() {
 	c.valueAt = make(map[logPosition]string, len(c.final))
 	for _, s := range c.final {
-		pos := logPosition{s.Partition, s.Offset}
+		pos := logPosition{partition: s.Partition, offset: s.Offset}
 		if before, ok := c.valueAt[pos]; ok {
 			c.addViolation("Reused", "%s offset %d was read twice in the final log: %q and %q",
 				s.Partition, s.Offset, before, s.Value)
@@ -74,7 +76,8 @@ func (c *checker) checkUniqueOffsets() {
 	}
 
 	for _, s := range c.history.Consumed {
-		switch actual, ok := c.valueAt[logPosition{s.Partition, s.Offset}]; {
+		pos := logPosition{partition: s.Partition, offset: s.Offset}
+		switch actual, ok := c.valueAt[pos]; {
 		case !ok:
 			c.addViolation("Lost", "%s offset %d: consumed record %q is missing from the final log",
 				s.Partition, s.Offset, s.Value)
@@ -93,7 +96,7 @@ func (c *checker) checkAckedSends() {
 			continue
 		}
 
-		pos := logPosition{s.Partition, s.Offset}
+		pos := logPosition{partition: s.Partition, offset: s.Offset}
 		if other, ok := acked[pos]; ok {
 			c.addViolation("Reused", "%s offset %d was acknowledged for %q and for %q",
 				s.Partition, s.Offset, other, s.Value)
@@ -150,22 +153,24 @@ func (c *checker) checkProducerOrder() {
 		partition Partition
 	}
 
-	rank, count := map[string]int{}, map[stream]int{}
-	by := map[string]Send{}
+	rank := map[string]int{} // by value: position in the send order of its stream
+	count := map[stream]int{}
+	sendByValue := map[string]Send{}
 	for _, s := range c.history.Sends {
-		k := stream{s.Producer, s.Partition}
+		k := stream{producer: s.Producer, partition: s.Partition}
 		count[k]++
-		rank[s.Value], by[s.Value] = count[k], s
+		rank[s.Value] = count[k]
+		sendByValue[s.Value] = s
 	}
 
 	last := map[stream]ConsumedRecord{}
 	for _, s := range c.final {
-		send, ok := by[s.Value]
+		send, ok := sendByValue[s.Value]
 		if !ok || !send.Idempotent {
 			continue
 		}
 
-		k := stream{send.Producer, s.Partition}
+		k := stream{producer: send.Producer, partition: s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
 			c.addViolation("Reordered",
 				"%s: %q at offset %d precedes %q at offset %d, but producer %s sent them in the opposite order",
@@ -179,8 +184,9 @@ func (c *checker) checkProducerOrder() {
 func (c *checker) checkMinorityAcks() {
 	for _, cut := range c.history.QuorumLosses {
 		for _, s := range c.history.Sends {
-			if s.Outcome == Acked && (cut.Node == 0 || cut.Node == s.Node) && !s.Invoked.Before(cut.From) &&
-				!s.Returned.After(cut.To) {
+			targetAffected := cut.Node == 0 || cut.Node == s.Node
+			withinLoss := !s.Invoked.Before(cut.From) && !s.Returned.After(cut.To)
+			if s.Outcome == Acked && targetAffected && withinLoss {
 				c.addViolation("Minority",
 					"%s: %q was sent at %s and acknowledged at %s, while node %d had no quorum (0 means all nodes)",
 					s.Partition, s.Value, s.Invoked.Format(timeFormat), s.Returned.Format(timeFormat), cut.Node)
@@ -201,7 +207,8 @@ func (c *checker) checkMonotonic(kind, name string, observations, queries []Offs
 
 	// Both lists are in time order, so one pass suffices: before each query, add the observations
 	// that had completed when it started.
-	best, next := map[int32]OffsetObservation{}, 0 // by epoch
+	best := map[int32]OffsetObservation{} // by epoch
+	next := 0
 	for _, q := range byInvocation {
 		for ; next < len(byReturn) && byReturn[next].Returned.Before(q.Invoked); next++ {
 			if a := byReturn[next]; a.Offset > best[a.Epoch].Offset {
@@ -209,9 +216,9 @@ func (c *checker) checkMonotonic(kind, name string, observations, queries []Offs
 			}
 		}
 
-		if best := maxObservation(best, q.Epoch); q.Offset < best.Offset {
+		if highest := maxObservation(best, q.Epoch); q.Offset < highest.Offset {
 			c.addViolation(kind, "%s regressed: observed %d at %s, then %d in a request started at %s",
-				name, best.Offset, best.Returned.Format(timeFormat), q.Offset, q.Invoked.Format(timeFormat))
+				name, highest.Offset, highest.Returned.Format(timeFormat), q.Offset, q.Invoked.Format(timeFormat))
 		}
 	}
 }
@@ -240,9 +247,9 @@ func (h History) LongestAckGap() (longest time.Duration, from time.Time) {
 
 	var steps []step
 	for _, s := range h.Sends {
-		steps = append(steps, step{s.Invoked, 1})
+		steps = append(steps, step{at: s.Invoked, delta: 1})
 		if s.Outcome == Acked {
-			steps = append(steps, step{s.Returned, -1})
+			steps = append(steps, step{at: s.Returned, delta: -1})
 		}
 	}
 	slices.SortFunc(steps, func(a, b step) int { return a.at.Compare(b.at) })

@@ -23,16 +23,24 @@ func CheckCopy(cp Copy, h History, transactions []Transaction, final []ConsumedR
 	c := checker{history: History{Consumed: cp.Records}, final: final}
 	c.checkUniqueOffsets() // Each record of the copy is at the same offset in the original.
 
-	copied, ends := make(map[logPosition]bool), make(map[Partition]int64)
-	sent, transactional := make(map[string]Send), make(map[string]bool)
+	sent := make(map[string]Send)
 	for _, s := range h.Sends {
 		sent[s.Value] = s
 	}
+
+	// The history has no sends for transactional records, so an unknown value belongs to a
+	// transaction. If it does not, checkTransactions reports it.
+	copied := make(map[logPosition]bool)
+	ends := make(map[Partition]int64)
+	transactional := make(map[string]bool) // by topic
 	var committed []ConsumedRecord
 	for _, r := range cp.Records {
-		copied[logPosition{r.Partition, r.Offset}], ends[r.Partition] = true, r.Offset+1
+		copied[logPosition{partition: r.Partition, offset: r.Offset}] = true
+		ends[r.Partition] = r.Offset + 1
+
 		if s, ok := sent[r.Value]; !ok {
-			committed, transactional[r.Partition.Topic] = append(committed, r), true
+			committed = append(committed, r)
+			transactional[r.Partition.Topic] = true
 		} else if s.Invoked.After(cp.Until) {
 			c.addViolation("Invented", "%s offset %d was sent at %s, after the time of the copy",
 				r.Partition, r.Offset, s.Invoked.Format(timeFormat))
@@ -42,14 +50,16 @@ func CheckCopy(cp Copy, h History, transactions []Transaction, final []ConsumedR
 	// A transactional topic can have gaps, because the copy may have aborted a transaction that
 	// later committed in the original.
 	for _, r := range final {
-		if !transactional[r.Partition.Topic] && r.Offset < ends[r.Partition] &&
-			!copied[logPosition{r.Partition, r.Offset}] {
+		beforeEnd := r.Offset < ends[r.Partition]
+		missing := !copied[logPosition{partition: r.Partition, offset: r.Offset}]
+		if beforeEnd && missing && !transactional[r.Partition.Topic] {
 			c.addViolation("Lost", "%s offset %d is missing, but later offsets exist", r.Partition, r.Offset)
 		}
 	}
 
 	for _, s := range h.Sends {
-		if s.Outcome == Acked && s.Returned.Before(cp.Since) && cp.has(s.Partition) && s.Offset >= ends[s.Partition] {
+		required := s.Outcome == Acked && s.Returned.Before(cp.Since) && cp.has(s.Partition)
+		if required && s.Offset >= ends[s.Partition] {
 			c.addViolation("Lost", "%s offset %d was acknowledged at %s, but the copy ends at %d",
 				s.Partition, s.Offset, s.Returned.Format(timeFormat), ends[s.Partition])
 		}

@@ -38,12 +38,13 @@ var partitionModel = porcupine.Model{
 		s := state.(partitionState)
 		switch op := in.(type) {
 		case appendOp:
-			return op.offset == s.length && op.epoch >= s.epoch, partitionState{op.offset + 1, op.epoch}
+			valid := op.offset == s.length && op.epoch >= s.epoch
+			return valid, partitionState{length: op.offset + 1, epoch: op.epoch}
 		case readOp:
 			if op.epoch < s.epoch {
 				return op.watermark <= s.length, s
 			}
-			return op.watermark == s.length, partitionState{s.length, op.epoch}
+			return op.watermark == s.length, partitionState{length: s.length, epoch: op.epoch}
 		}
 		return false, s
 	},
@@ -93,13 +94,14 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 		at, found := byValue[s.Value]
 		op := porcupine.Operation{
 			ClientId: i,
-			Input:    appendOp{at.Offset, at.Epoch},
+			Input:    appendOp{offset: at.Offset, epoch: at.Epoch},
 			Call:     s.Invoked.UnixNano(),
 			Return:   math.MaxInt64,
 		}
 		switch {
 		case s.Outcome == Acked:
-			op.Input, op.Return = appendOp{s.Offset, at.Epoch}, s.Returned.UnixNano()
+			op.Input = appendOp{offset: s.Offset, epoch: at.Epoch}
+			op.Return = s.Returned.UnixNano()
 		case !found:
 			continue
 		}
@@ -109,7 +111,7 @@ func buildOperations(h History, final []ConsumedRecord, p Partition) (ops []porc
 	for i, a := range h.Watermarks[p] {
 		ops = append(ops, porcupine.Operation{
 			ClientId: len(h.Sends) + i,
-			Input:    readOp{a.Offset, a.Epoch},
+			Input:    readOp{watermark: a.Offset, epoch: a.Epoch},
 			Call:     a.Invoked.UnixNano(),
 			Return:   a.Returned.UnixNano(),
 		})

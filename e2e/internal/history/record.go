@@ -136,7 +136,9 @@ func (r *Recorder) Return(send int, o Outcome, offset int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := &r.mu.h.Sends[send]
-	s.Outcome, s.Offset, s.Returned = o, offset, time.Now()
+	s.Outcome = o
+	s.Offset = offset
+	s.Returned = time.Now()
 }
 
 // RecordConsumed records that a consumer received a record.
@@ -150,21 +152,27 @@ func (r *Recorder) RecordConsumed(p Partition, offset int64, value string) {
 func (r *Recorder) RecordWatermark(p Partition, offset int64, epoch int32, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Watermarks[p] = append(r.mu.h.Watermarks[p], OffsetObservation{offset, epoch, invoked, time.Now()})
+
+	observed := OffsetObservation{Offset: offset, Epoch: epoch, Invoked: invoked, Returned: time.Now()}
+	r.mu.h.Watermarks[p] = append(r.mu.h.Watermarks[p], observed)
 }
 
 // RecordCommit records an acknowledged offset commit.
 func (r *Recorder) RecordCommit(c GroupPartition, offset int64, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Commits[c] = append(r.mu.h.Commits[c], OffsetObservation{offset, 0, invoked, time.Now()})
+
+	observed := OffsetObservation{Offset: offset, Invoked: invoked, Returned: time.Now()}
+	r.mu.h.Commits[c] = append(r.mu.h.Commits[c], observed)
 }
 
 // RecordOffsetFetch records a fetched committed offset, or -1 if the group has no offset.
 func (r *Recorder) RecordOffsetFetch(c GroupPartition, offset int64, invoked time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.mu.h.Reads[c] = append(r.mu.h.Reads[c], OffsetObservation{offset, 0, invoked, time.Now()})
+
+	observed := OffsetObservation{Offset: offset, Invoked: invoked, Returned: time.Now()}
+	r.mu.h.Reads[c] = append(r.mu.h.Reads[c], observed)
 }
 
 // History returns a snapshot that later calls to Return do not modify.

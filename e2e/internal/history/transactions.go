@@ -75,7 +75,7 @@ type txnChecker struct {
 }
 
 func (c *txnChecker) addViolation(kind, format string, a ...any) {
-	c.found = append(c.found, Violation{kind, fmt.Sprintf(format, a...)})
+	c.found = append(c.found, Violation{Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
 // String identifies the transaction in messages.
@@ -131,9 +131,10 @@ func (c *txnChecker) checkAtomicity() {
 // checkReadsDurable verifies that every consumed record is at the same offset in the final log.
 func (c *txnChecker) checkReadsDurable(seen []ConsumedRecord) {
 	for _, s := range seen {
-		if !slices.ContainsFunc(c.finalByValue[s.Value], func(now ConsumedRecord) bool {
-			return now.Partition == s.Partition && now.Offset == s.Offset
-		}) {
+		atSameOffset := func(final ConsumedRecord) bool {
+			return final.Partition == s.Partition && final.Offset == s.Offset
+		}
+		if !slices.ContainsFunc(c.finalByValue[s.Value], atSameOffset) {
 			c.addViolation("AbortedRead",
 				"%s offset %d: read_committed consumer received %q, which is missing from the final log",
 				s.Partition, s.Offset, s.Value)
@@ -146,7 +147,10 @@ func (c *txnChecker) checkReadsDurable(seen []ConsumedRecord) {
 func (c *txnChecker) checkOffsetChain(offsets map[string]int64) {
 	reached := make(map[string]int64)
 	for _, t := range c.transactions {
-		if visible, total := c.countVisible(t); visible == 0 && total > 0 || total == 0 && t.Outcome != TxnCommitted {
+		// A transaction without records leaves no trace in the log, so its outcome must decide.
+		visible, total := c.countVisible(t)
+		tookEffect := visible > 0 || (total == 0 && t.Outcome == TxnCommitted)
+		if !tookEffect {
 			continue
 		}
 
@@ -189,7 +193,7 @@ func (c *txnChecker) checkProducerOrder(final []ConsumedRecord) {
 			continue
 		}
 
-		k := stream{c.transactions[i].Producer, s.Partition}
+		k := stream{producer: c.transactions[i].Producer, partition: s.Partition}
 		if before, ok := last[k]; ok && rank[before.Value] > rank[s.Value] {
 			c.addViolation("Reordered",
 				"%s: %q at offset %d precedes %q at offset %d, but %s sent them in the opposite order",
