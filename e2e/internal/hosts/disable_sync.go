@@ -20,6 +20,9 @@ var syncSyscalls = []uint32{
 func (h *Host) DisableSync() error {
 	// Load the system call number.
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}}
+
+	// Jt is the number of instructions to skip. A match skips the remaining comparisons and the
+	// instruction that allows the call.
 	for i, call := range syncSyscalls {
 		filter = append(filter, unix.SockFilter{
 			Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K,
@@ -32,6 +35,7 @@ func (h *Host) DisableSync() error {
 		// Skip the call and return errno 0.
 		unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO},
 	)
+
 	return h.Do(func() error { // processes inherit the filter of the thread that starts them
 		program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 		if err := unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0,

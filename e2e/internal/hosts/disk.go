@@ -41,10 +41,15 @@ func newDisk(base, fs string, size int64) (*Disk, error) {
 	if d.fs == "" {
 		d.fs = "ext4"
 	}
-	mkfs := map[string][]string{"ext4": {"mkfs.ext4", "-q", "-F"}, "xfs": {"mkfs.xfs", "-q", "-f"}}[d.fs]
+
+	mkfs := map[string][]string{
+		"ext4": {"mkfs.ext4", "-q", "-F"},
+		"xfs":  {"mkfs.xfs", "-q", "-f"},
+	}[d.fs]
 	if mkfs == nil {
 		return nil, fmt.Errorf("unsupported file system %q: must be ext4 or xfs", fs)
 	}
+
 	f, err := os.Create(d.image)
 	if err != nil {
 		return nil, err
@@ -59,15 +64,18 @@ func newDisk(base, fs string, size int64) (*Disk, error) {
 // NewStandaloneDisk creates a disk of size bytes without a host. It is removed at test cleanup.
 func NewStandaloneDisk(t testing.TB, fs string, size int64) *Disk {
 	t.Helper()
+
 	removeStaleDisks()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d, err := newDisk(filepath.Join(dir, "disk"), fs, size)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		if err := errors.Join(d.close(), os.RemoveAll(dir)); err != nil {
 			t.Errorf("remove disk: %v", err)
@@ -103,9 +111,11 @@ func (d *Disk) Restore() error {
 	if err := d.mount(); err != nil || d.hasPower() {
 		return err
 	}
+
 	if err := unix.Unmount(d.Dir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", d.Dir, err)
 	}
+
 	d.copies++
 	image := fmt.Sprintf("%s.image.%d", d.Dir, d.copies)
 	if err := runCommand("cp", "--sparse=always", d.image, image); err != nil {
@@ -148,6 +158,7 @@ func (d *Disk) ioctl(request uint, call func(fd int) error) error {
 		return err
 	}
 	defer f.Close()
+
 	if err := call(int(f.Fd())); err != nil {
 		return fmt.Errorf("ioctl %#x on %s: %w", request, d.Dir, err)
 	}
@@ -160,6 +171,7 @@ func (d *Disk) Fill(leave int64) error {
 	if err != nil || free <= leave {
 		return err
 	}
+
 	f, err := os.OpenFile(d.fillerPath(), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
@@ -169,6 +181,7 @@ func (d *Disk) Fill(leave int64) error {
 	if err != nil {
 		return err
 	}
+
 	// The file's metadata overhead is unknown, so halve the allocation after each ENOSPC.
 	end := at.Size()
 	for step := free - leave; step >= 4096; {
@@ -232,11 +245,13 @@ func removeStaleDisks() {
 	if err != nil {
 		return
 	}
+
 	for line := range strings.Lines(string(mounts)) {
 		fields := strings.Fields(line)
 		if len(fields) < 2 {
 			continue
 		}
+
 		dir := filepath.Dir(fields[1])
 		of, ours := strings.CutPrefix(filepath.Base(dir), dirPrefix)
 		id, _, _ := strings.Cut(of, "-")
@@ -244,6 +259,7 @@ func removeStaleDisks() {
 		if !ours || err != nil || unix.Kill(pid, 0) == nil {
 			continue
 		}
+
 		_ = unix.Unmount(fields[1], unix.MNT_DETACH)
 		_ = os.RemoveAll(dir)
 	}

@@ -26,15 +26,18 @@ type FailingDisk struct {
 // NewFailingDisk creates a FailingDisk that is removed at test cleanup.
 func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 	t.Helper()
+
 	Require(t)
 	if _, err := exec.LookPath("mkfs." + fs); err != nil {
 		t.Fatalf("mkfs.%s is not installed: run ./task setup", fs)
 	}
+
 	removeStaleDisks()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := &FailingDisk{device: filepath.Join(dir, "device"), Disk: &Disk{Dir: filepath.Join(dir, "disk"), fs: fs}}
 	r.image = filepath.Join(r.device, "image")
 	t.Cleanup(func() {
@@ -43,6 +46,7 @@ func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 			t.Errorf("remove disk: %v", err)
 		}
 	})
+
 	if err := r.build(size); err != nil {
 		t.Fatal(err)
 	}
@@ -57,6 +61,7 @@ func (d *FailingDisk) build(size int64) error {
 	if err := unix.Mount("tmpfs", d.device, "tmpfs", 0, fmt.Sprintf("size=%d,mode=755", size+1<<20)); err != nil {
 		return fmt.Errorf("mount tmpfs: %w", err)
 	}
+
 	f, err := os.Create(d.image)
 	if err != nil {
 		return err
@@ -64,6 +69,7 @@ func (d *FailingDisk) build(size int64) error {
 	if err := errors.Join(unix.Fallocate(int(f.Fd()), 0, 0, size), f.Close()); err != nil {
 		return err
 	}
+
 	mkfs := map[string][]string{
 		"ext4": {"mkfs.ext4", "-q", "-F", "-E", "nodiscard,lazy_journal_init=1", "-b", "4096"},
 		"xfs":  {"mkfs.xfs", "-q", "-f", "-K"},
@@ -71,6 +77,7 @@ func (d *FailingDisk) build(size int64) error {
 	if err := runCommand(append(mkfs, d.image)...); err != nil {
 		return err
 	}
+
 	// Omit discard, so that blocks freed later do not release tmpfs space for other writes.
 	d.options = "loop,noatime"
 	return errors.Join(d.mount(), d.limitWritesToOneBlock(), d.Trim())
@@ -83,6 +90,7 @@ func (d *FailingDisk) limitWritesToOneBlock() error {
 	if err := unix.Stat(d.Dir, &s); err != nil {
 		return err
 	}
+
 	limit := fmt.Sprintf("/sys/dev/block/%d:%d/queue/max_sectors_kb", unix.Major(s.Dev), unix.Minor(s.Dev))
 	return os.WriteFile(limit, []byte("4"), 0)
 }

@@ -55,6 +55,7 @@ func hostOf(last byte) int {
 // New creates a Lab that is destroyed at test cleanup.
 func New(t testing.TB, o Options) *Lab {
 	t.Helper()
+
 	removeStaleDisks()
 	l := &Lab{Network: newNetwork(), options: o}
 	t.Cleanup(func() {
@@ -65,6 +66,7 @@ func New(t testing.TB, o Options) *Lab {
 			t.Logf("images of the disks are in %s", l.dir)
 		}
 	})
+
 	if err := l.build(o); err != nil {
 		t.Fatalf("hosts: %v", err)
 	}
@@ -78,12 +80,14 @@ func (l *Lab) build(o Options) (err error) {
 	if l.subnet, err = freeSubnet(); err != nil {
 		return err
 	}
+
 	tun, err := openTUN(fmt.Sprintf("troupe%d", l.subnet.Addr().As4()[2]),
 		netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
 	if err != nil {
 		return err
 	}
 	l.Network.attachHost(Clients, tun)
+
 	for i := range o.Hosts {
 		if err := l.addHost(i+1, o); err != nil {
 			return fmt.Errorf("host %d: %w", i+1, err)
@@ -103,13 +107,17 @@ func (l *Lab) Add(t testing.TB) *Host {
 }
 
 func (l *Lab) addHost(number int, o Options) error {
+	// Add the host before its resources exist, so that close releases them even if a later step
+	// fails.
 	h := &Host{Number: number, addr: l.addrWithLastByte(byte(number))}
 	l.Hosts = append(l.Hosts, h)
+
 	space, err := newNamespace()
 	if err != nil {
 		return err
 	}
 	h.netns = space
+
 	err = space.do(func() error {
 		tun, err := openTUN("eth0", netip.PrefixFrom(h.addr, l.subnet.Bits()))
 		if err == nil {
@@ -117,6 +125,7 @@ func (l *Lab) addHost(number int, o Options) error {
 		}
 		return err
 	})
+
 	if err == nil && o.Disk > 0 {
 		h.Disk, err = newDisk(filepath.Join(l.dir, fmt.Sprintf("disk%d", number)), o.FS, o.Disk)
 	}
@@ -143,6 +152,7 @@ func (l *Lab) close(failed bool) error {
 			errs = append(errs, h.Disk.close())
 		}
 	}
+
 	if !failed {
 		errs = append(errs, os.RemoveAll(l.dir))
 	}
@@ -185,6 +195,7 @@ func freeSubnet() (netip.Prefix, error) {
 			taken[p.Addr().As4()[2]] = true
 		}
 	}
+
 	for range 1000 {
 		if third := byte(rand.IntN(256)); !taken[third] {
 			return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 18, third, 0}), 24), nil

@@ -36,10 +36,12 @@ func (n *namespace) runThread(ready chan<- error) {
 		runtime.UnlockOSThread()
 		return
 	}
+
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		ready <- fmt.Errorf("create network namespace: %w", err)
 		return
 	}
+
 	ready <- setInterfaceUp("lo")
 	for f := range n.work {
 		f()
@@ -49,7 +51,10 @@ func (n *namespace) runThread(ready chan<- error) {
 // do runs f on the namespace's thread and waits for it.
 func (n *namespace) do(f func() error) (err error) {
 	done := make(chan struct{})
-	n.work <- func() { err = f(); close(done) }
+	n.work <- func() {
+		err = f()
+		close(done)
+	}
 	<-done
 	return err
 }

@@ -63,6 +63,7 @@ func (n *Network) Lost(p Path) int64 {
 
 func (n *Network) attachHost(host int, tun *os.File) {
 	p := &port{host: host, tun: tun, delays: map[int]chan<- delayedPacket{}}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.mu.ports[host] = p
@@ -83,6 +84,7 @@ func (n *Network) close() error {
 		errs = append(errs, p.tun.Close())
 	}
 	n.mu.Unlock()
+
 	n.done.Wait()
 	return errors.Join(errs...)
 }
@@ -94,6 +96,7 @@ func (n *Network) forward(from *port) {
 			close(queue)
 		}
 	}()
+
 	buffer := make([]byte, 1<<16)
 	for {
 		size, err := from.tun.Read(buffer)
@@ -118,6 +121,7 @@ func (n *Network) destinationPort(packet []byte) *port {
 func (n *Network) routePacket(from, to *port, packet []byte) {
 	path := Path{from.host, to.host}
 	link := (*n.links.Load())[path]
+
 	switch {
 	case link.Cut || link.Loss > 0 && rand.Float64() < link.Loss:
 		n.countDrop(path)
@@ -141,6 +145,7 @@ func (n *Network) enqueueDelayed(from, to *port, packet []byte, due time.Time) {
 		n.done.Go(func() { deliverDelayed(waiting, to) })
 		queue, from.delays[to.host] = waiting, waiting
 	}
+
 	select {
 	case queue <- delayedPacket{packet, due}:
 	default:

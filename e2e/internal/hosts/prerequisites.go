@@ -25,11 +25,13 @@ func CheckPrerequisites() error {
 	if os.Geteuid() != 0 {
 		errs = append(errs, errors.New("network namespaces and mounts require root"))
 	}
+
 	for _, device := range []string{"/dev/net/tun", "/dev/loop-control"} {
 		if _, err := os.Stat(device); err != nil {
 			errs = append(errs, fmt.Errorf("device %s is unavailable: %w", device, err))
 		}
 	}
+
 	for tool, pkg := range map[string]string{"mkfs.ext4": "e2fsprogs", "mount": "mount"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			errs = append(errs, fmt.Errorf("%s is not installed: apt-get install -y %s", tool, pkg))

@@ -20,6 +20,7 @@ func openTUN(name string, addr netip.Prefix) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("/dev/net/tun: %w", err)
 	}
+
 	if err := errors.Join(attachTUN(fd, name), configureInterface(name, addr)); err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("interface %s: %w", name, err)
@@ -43,7 +44,10 @@ func configureInterface(name string, addr netip.Prefix) error {
 			return r.SetInet4Addr(addr.Addr().AsSlice())
 		}),
 		interfaceIoctl(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.AsSlice()) }),
-		interfaceIoctl(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
+		interfaceIoctl(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
+			r.SetUint32(mtu)
+			return nil
+		}),
 		setInterfaceUp(name),
 	)
 }
@@ -62,6 +66,7 @@ func interfaceIoctl(name string, request uint, fill func(*unix.Ifreq) error) err
 		return err
 	}
 	defer unix.Close(s)
+
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return err
@@ -69,6 +74,7 @@ func interfaceIoctl(name string, request uint, fill func(*unix.Ifreq) error) err
 	if err := fill(ifr); err != nil {
 		return err
 	}
+
 	if err := unix.IoctlIfreq(s, request, ifr); err != nil {
 		return fmt.Errorf("ioctl %#x: %w", request, err)
 	}
