@@ -38,8 +38,8 @@ func (h *Host) DisableSync() error {
 
 	return h.Do(func() error { // processes inherit the filter of the thread that starts them
 		program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-		if err := unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0,
-			0); err != nil {
+		err := unix.Prctl(unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program)), 0, 0)
+		if err != nil {
 			return fmt.Errorf("install seccomp filter: %w", err)
 		}
 		return nil

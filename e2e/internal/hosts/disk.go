@@ -177,13 +177,13 @@ func (d *Disk) Fill(leave int64) error {
 		return err
 	}
 	defer f.Close()
-	at, err := f.Stat()
+	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
 
 	// The file's metadata overhead is unknown, so halve the allocation after each ENOSPC.
-	end := at.Size()
+	end := info.Size()
 	for step := free - leave; step >= 4096; {
 		switch err := unix.Fallocate(int(f.Fd()), 0, end, step); {
 		case err == nil:
@@ -253,10 +253,15 @@ func removeStaleDisks() {
 		}
 
 		dir := filepath.Dir(fields[1])
-		of, ours := strings.CutPrefix(filepath.Base(dir), dirPrefix)
-		id, _, _ := strings.Cut(of, "-")
+		suffix, ours := strings.CutPrefix(filepath.Base(dir), dirPrefix)
+		id, _, _ := strings.Cut(suffix, "-")
 		pid, err := strconv.Atoi(id)
-		if !ours || err != nil || unix.Kill(pid, 0) == nil {
+		if !ours || err != nil {
+			continue
+		}
+
+		// Signal 0 only tests whether the process exists.
+		if unix.Kill(pid, 0) == nil {
 			continue
 		}
 

@@ -38,19 +38,22 @@ func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 		t.Fatal(err)
 	}
 
-	r := &FailingDisk{device: filepath.Join(dir, "device"), Disk: &Disk{Dir: filepath.Join(dir, "disk"), fs: fs}}
-	r.image = filepath.Join(r.device, "image")
+	d := &FailingDisk{
+		Disk:   &Disk{Dir: filepath.Join(dir, "disk"), fs: fs},
+		device: filepath.Join(dir, "device"),
+	}
+	d.image = filepath.Join(d.device, "image")
 	t.Cleanup(func() {
-		_ = r.Disk.close()
-		if err := errors.Join(unix.Unmount(r.device, unix.MNT_DETACH), os.RemoveAll(dir)); err != nil {
+		_ = d.Disk.close()
+		if err := errors.Join(unix.Unmount(d.device, unix.MNT_DETACH), os.RemoveAll(dir)); err != nil {
 			t.Errorf("remove disk: %v", err)
 		}
 	})
 
-	if err := r.build(size); err != nil {
+	if err := d.build(size); err != nil {
 		t.Fatal(err)
 	}
-	return r
+	return d
 }
 
 // build fully allocates the image, formats it and trims the unused blocks.
@@ -105,10 +108,10 @@ const ioctlTrim = 0xc0185879 // FITRIM
 // Trim deallocates unused blocks in the image. Blocks that the file system later preallocates are
 // still unwritten, so FailWrites also affects them.
 func (d *FailingDisk) Trim() error {
-	fullRange := struct{ start, length, least uint64 }{0, ^uint64(0), 0}
+	fullRange := struct{ start, length, minLength uint64 }{length: ^uint64(0)}
 	return d.ioctl(ioctlTrim, func(fd int) error {
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlTrim,
-			uintptr(unsafe.Pointer(&fullRange))); errno != 0 {
+		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlTrim, uintptr(unsafe.Pointer(&fullRange)))
+		if errno != 0 {
 			return errno
 		}
 		return nil

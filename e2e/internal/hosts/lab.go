@@ -81,8 +81,9 @@ func (l *Lab) build(o Options) (err error) {
 		return err
 	}
 
-	tun, err := openTUN(fmt.Sprintf("troupe%d", l.subnet.Addr().As4()[2]),
-		netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits()))
+	name := fmt.Sprintf("troupe%d", l.subnet.Addr().As4()[2])
+	clientsAddr := netip.PrefixFrom(l.addrWithLastByte(clientsByte), l.subnet.Bits())
+	tun, err := openTUN(name, clientsAddr)
 	if err != nil {
 		return err
 	}

@@ -111,19 +111,23 @@ func (n *Network) forward(from *port) {
 
 // destinationPort looks up the port by the last byte of an IPv4 packet's destination.
 func (n *Network) destinationPort(packet []byte) *port {
-	const header, destination = 20, 16
-	if len(packet) < header || packet[0]>>4 != 4 {
+	const (
+		header      = 20 // minimum size of an IPv4 header
+		destination = 16 // offset of the destination address
+	)
+	isIPv4 := len(packet) >= header && packet[0]>>4 == 4
+	if !isIPv4 {
 		return nil
 	}
 	return n.port(hostOf(packet[destination+3]))
 }
 
 func (n *Network) routePacket(from, to *port, packet []byte) {
-	path := Path{from.host, to.host}
+	path := Path{From: from.host, To: to.host}
 	link := (*n.links.Load())[path]
 
 	switch {
-	case link.Cut || link.Loss > 0 && rand.Float64() < link.Loss:
+	case link.Cut || (link.Loss > 0 && rand.Float64() < link.Loss):
 		n.countDrop(path)
 	case link.Delay > 0 || from.delays[to.host] != nil:
 		// A path continues to use its queue after the delay is removed, to preserve packet order.
@@ -143,13 +147,14 @@ func (n *Network) enqueueDelayed(from, to *port, packet []byte, due time.Time) {
 	if queue == nil {
 		waiting := make(chan delayedPacket, maxDelayedPackets)
 		n.done.Go(func() { deliverDelayed(waiting, to) })
-		queue, from.delays[to.host] = waiting, waiting
+		from.delays[to.host] = waiting
+		queue = waiting
 	}
 
 	select {
-	case queue <- delayedPacket{packet, due}:
+	case queue <- delayedPacket{packet: packet, due: due}:
 	default:
-		n.countDrop(Path{from.host, to.host})
+		n.countDrop(Path{From: from.host, To: to.host})
 	}
 }
 

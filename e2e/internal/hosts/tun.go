@@ -38,7 +38,9 @@ func attachTUN(fd int, name string) error {
 }
 
 func configureInterface(name string, addr netip.Prefix) error {
-	mask := netip.PrefixFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), addr.Bits()).Masked().Addr()
+	allOnes := netip.AddrFrom4([4]byte{255, 255, 255, 255})
+	mask := netip.PrefixFrom(allOnes, addr.Bits()).Masked().Addr()
+
 	return errors.Join(
 		interfaceIoctl(name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error {
 			return r.SetInet4Addr(addr.Addr().AsSlice())
