@@ -47,6 +47,7 @@ type Copiers struct {
 // StartCopiers starts the copiers and a read_committed consumer of the destination.
 func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 	t.Helper()
+
 	p := &Copiers{
 		t:                t,
 		c:                c,
@@ -55,14 +56,17 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 		versionDetectors: make(map[string]*txnVersionDetector),
 	}
 	p.mu.committed, p.mu.last = make(map[string]int), make(map[string]error)
+
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	t.Cleanup(p.cancel)
+
 	reader := c.Client(kgo.ConsumeTopics(cfg.To), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	p.done.Go(func() {
 		consume(p.ctx, reader, p.seen)
 		reader.Close()
 	})
+
 	for i := range cfg.Copiers {
 		worker := &copier{Copiers: p, name: p.Name(i)}
 		if cfg.Options != nil {
@@ -106,21 +110,28 @@ func (c *copier) run() {
 // runSession runs transactions on a new client until it fails, must restart or is stopped.
 func (c *copier) runSession() error {
 	s, err := c.c.Session(append([]kgo.Opt{
-		kgo.TransactionalID(c.name), kgo.TransactionTimeout(10 * time.Second),
-		kgo.ConsumerGroup(c.name), kgo.ConsumeTopics(c.cfg.From), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.SessionTimeout(6 * time.Second),
+		kgo.TransactionalID(c.name),
+		kgo.TransactionTimeout(10 * time.Second),
+		kgo.ConsumerGroup(c.name),
+		kgo.ConsumeTopics(c.cfg.From),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.SessionTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0),
 		kgo.ProduceRequestTimeout(5 * time.Second),
 	}, c.options...)...)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+
 	// InitProducerId aborts any transaction left open by the previous session.
 	if _, _, err := s.Client().ProducerID(c.ctx); err != nil {
 		return err
 	}
+
 	for c.ctx.Err() == nil {
 		if alive, err := c.runTransaction(s); err != nil || !alive {
 			return err
@@ -136,14 +147,22 @@ func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 	if len(records) == 0 {
 		return true, nil
 	}
+
 	if err := s.Begin(); err != nil {
 		return false, err
 	}
 	began := time.Now()
+
+	// The transaction counts as aborted until its commit is requested, because it cannot commit
+	// without that request.
 	work := history.Transaction{
-		Producer: c.name, Records: make(map[history.Partition][]string),
-		From: records[0].Offset, To: records[len(records)-1].Offset + 1, Outcome: history.TxnAborted,
+		Producer: c.name,
+		Records:  make(map[history.Partition][]string),
+		From:     records[0].Offset,
+		To:       records[len(records)-1].Offset + 1,
+		Outcome:  history.TxnAborted,
 	}
+
 	copies := make([]*kgo.Record, len(records))
 	for i, r := range records {
 		to := history.Partition{Topic: c.cfg.To, Index: int32(r.Offset) % c.cfg.Partitions}
@@ -151,18 +170,24 @@ func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 		work.Records[to] = append(work.Records[to], value)
 		copies[i] = &kgo.Record{Topic: to.Topic, Partition: to.Index, Value: []byte(value)}
 	}
+
 	number := c.recordBegin(work)
 	promise := kgo.AbortingFirstErrPromise(s.Client())
 	for _, r := range copies {
 		s.Produce(context.Background(), r, promise.Promise())
 	}
+
 	if c.count%31 == 30 {
 		return false, nil // simulate a crash with records in flight
 	}
+
+	// Record the unknown outcome before the request, which can take effect even if it returns an
+	// error.
 	commit := promise.Err() == nil && c.count%7 != 6
 	if commit {
 		c.recordOutcome(number, history.TxnUnknown)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), endTxnTimeout)
 	defer cancel()
 	committed, err := s.End(ctx, kgo.TransactionEndTry(commit))
@@ -174,6 +199,7 @@ func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 	default:
 		c.recordOutcome(number, history.TxnAborted)
 	}
+
 	return time.Since(began) < possibleRetryThreshold, nil
 }
 
@@ -187,6 +213,7 @@ func (c *Copiers) recordBegin(t history.Transaction) (number int) {
 func (c *Copiers) recordOutcome(number int, outcome history.TxnOutcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	t := &c.mu.all[number]
 	t.Outcome = outcome
 	switch outcome {
@@ -214,6 +241,7 @@ func (c *Copiers) Wait(n int, timeout time.Duration) {
 			defer c.mu.Unlock()
 			return c.mu.committed[name], c.mu.last[name]
 		}
+
 		have, _ := count()
 		polltest.Within(c.t, timeout, fmt.Sprintf("%d more transactions of %s", n, name),
 			func(context.Context) error {

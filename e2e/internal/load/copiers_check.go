@@ -17,12 +17,15 @@ import (
 // violation. It returns the transaction counts.
 func (c *Copiers) Check(timeout time.Duration) TxnCounts {
 	c.t.Helper()
+
 	all := c.Stop()
 	polltest.Within(c.t, timeout, "wait for transactions to complete", c.checkNoOpenTransactions)
+
 	offsets := make(map[string]int64)
 	polltest.Within(c.t, timeout, "fetch group offsets for "+c.cfg.To, func(ctx context.Context) error {
 		return c.fetchGroupOffsets(ctx, offsets)
 	})
+
 	final := ReadAll(c.t, c.c, c.cfg.To, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	violations := append(history.CheckTransactions(all, final, c.seen.History().Consumed, offsets),
 		history.Anomalies(all, final, false)...)
@@ -33,6 +36,7 @@ func (c *Copiers) Check(timeout time.Duration) TxnCounts {
 		}
 		c.t.Error(v)
 	}
+
 	tally := c.countTransactions(all)
 	c.t.Logf("transactions: %s; %d records in the final log, %d consumed during the run",
 		tally, len(final), len(c.seen.History().Consumed))
@@ -49,6 +53,7 @@ func (c *Copiers) checkNoOpenTransactions(ctx context.Context) error {
 	for _, t := range open {
 		return fmt.Errorf("the transaction of %s is %s", t.TxnID, t.State)
 	}
+
 	ends, err := c.c.Admin().ListEndOffsets(ctx, c.cfg.To)
 	if err != nil {
 		return err
@@ -58,6 +63,7 @@ func (c *Copiers) checkNoOpenTransactions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for n, end := range ends[c.cfg.To] {
 		if at := stable[c.cfg.To][n].Offset; at != end.Offset {
 			return fmt.Errorf("%s/%d: got last stable offset %d, want end offset %d", c.cfg.To, n, at, end.Offset)

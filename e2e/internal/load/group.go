@@ -46,13 +46,16 @@ type Group struct {
 // StartGroup starts the members.
 func StartGroup(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg GroupConfig) *Group {
 	t.Helper()
+
 	g := &Group{t: t, c: c, rec: rec, cfg: cfg}
 	g.mu.seen = map[string]bool{}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	t.Cleanup(g.cancel)
+
 	for range cfg.Members {
 		g.Join()
 	}
+
 	admin := kadm.NewClient(c.Client())
 	g.done.Go(func() {
 		g.pollCommittedOffsets(admin)
@@ -64,6 +67,7 @@ func StartGroup(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Gro
 // Join adds a member.
 func (g *Group) Join(options ...kgo.Opt) *kgo.Client {
 	g.t.Helper()
+
 	o := []kgo.Opt{
 		kgo.ConsumeTopics(g.cfg.Topic),
 		kgo.ConsumerGroup(g.cfg.Group),
@@ -75,6 +79,7 @@ func (g *Group) Join(options ...kgo.Opt) *kgo.Client {
 		kgo.HeartbeatInterval(time.Second),
 		kgo.Dialer(dialRetriable),
 	}
+
 	cl := g.c.Client(append(append(o, g.cfg.Options...), options...)...)
 	g.Clients = append(g.Clients, cl)
 	g.done.Go(func() { g.runMember(cl) })
@@ -87,6 +92,7 @@ func (g *Group) runMember(cl *kgo.Client) {
 		if fetches.IsClientClosed() {
 			return
 		}
+
 		g.recordFetchErrors(fetches)
 		records := fetches.Records()
 		g.recordConsumed(records)
@@ -130,18 +136,22 @@ func (g *Group) recordConsumed(records []*kgo.Record) {
 func (g *Group) commit(cl *kgo.Client, records []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(g.ctx, g.c.Timeout(5*time.Second))
 	defer cancel()
+
 	ends := map[int32]int64{}
 	for _, r := range records {
 		ends[r.Partition] = r.Offset + 1
 	}
+
 	invoked := time.Now()
 	err := cl.CommitRecords(ctx, records...)
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.mu.last = err
 	if err != nil {
 		return
 	}
+
 	g.mu.commits++
 	for p, end := range ends {
 		g.rec.RecordCommit(g.key(p), end, invoked)
@@ -164,6 +174,7 @@ func (g *Group) pollCommittedOffsets(admin *kadm.Client) {
 			return
 		case <-tick.C:
 		}
+
 		invoked := time.Now()
 		ctx, cancel := context.WithTimeout(g.ctx, 3*time.Second)
 		offsets, err := admin.FetchOffsets(ctx, g.cfg.Group)
@@ -171,6 +182,7 @@ func (g *Group) pollCommittedOffsets(admin *kadm.Client) {
 		if err != nil {
 			continue
 		}
+
 		offsets.Each(func(o kadm.OffsetResponse) {
 			if o.Err == nil && o.Topic == g.cfg.Topic {
 				g.rec.RecordOffsetFetch(g.key(o.Partition), o.At, invoked)
@@ -193,9 +205,11 @@ func (g *Group) WaitCommits(n int, timeout time.Duration) {
 
 func (g *Group) waitForCount(timeout time.Duration, description string, count func() int, more int) {
 	g.t.Helper()
+
 	g.mu.Lock()
 	want := count() + more
 	g.mu.Unlock()
+
 	polltest.Within(g.t, timeout, fmt.Sprintf("group %s: %d more %s", g.cfg.Group, more, description),
 		func(context.Context) error {
 			g.mu.Lock()
@@ -211,6 +225,7 @@ func (g *Group) waitForCount(timeout time.Duration, description string, count fu
 // partition.
 func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 	g.t.Helper()
+
 	h := rec.History()
 	polltest.Within(g.t, timeout, "group "+g.cfg.Group+" reads everything", func(context.Context) error {
 		g.mu.Lock()
@@ -223,6 +238,7 @@ func (g *Group) WaitAll(rec *history.Recorder, timeout time.Duration) {
 		}
 		return nil
 	})
+
 	polltest.Within(g.t, timeout, "group "+g.cfg.Group+" commits everything", g.checkAllCommitted)
 }
 
@@ -235,6 +251,7 @@ func (g *Group) checkAllCommitted(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for p, end := range ends[g.cfg.Topic] {
 		o, _ := offsets.Lookup(g.cfg.Topic, p)
 		if o.Err != nil || end.Err != nil || end.Offset > 0 && o.At != end.Offset {

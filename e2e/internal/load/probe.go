@@ -26,8 +26,10 @@ const (
 // not retried, and the rate is low enough for a linearizability check.
 func Probe(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string, partitions int32) (stop func()) {
 	t.Helper()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
+
 	var done sync.WaitGroup
 	run := runCounter.Add(1)
 	for _, n := range c.Nodes {
@@ -44,7 +46,11 @@ func Probe(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string
 			done.Go(func() { runPeriodically(ctx, probeInterval, p.read) })
 		}
 	}
-	return func() { cancel(); done.Wait() }
+
+	return func() {
+		cancel()
+		done.Wait()
+	}
 }
 
 // runPeriodically calls f with a sequence number at interval d until ctx is canceled.
@@ -57,6 +63,7 @@ func runPeriodically(ctx context.Context, d time.Duration, f func(ctx context.Co
 			return
 		case <-tick.C:
 		}
+
 		requestCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 		f(requestCtx, i)
 		cancel()
@@ -82,11 +89,13 @@ func (p prober) append(ctx context.Context, i int) {
 	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.Topics = -1, int32(probeTimeout.Milliseconds()), append(req.Topics, topic)
+
 	id := p.rec.InvokeAt(p.node, p.name, p.partition, value)
 	resp, err := p.broker.Request(ctx, req)
 	if err != nil {
 		return
 	}
+
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode == 0 {
@@ -104,11 +113,13 @@ func (p prober) read(ctx context.Context, _ int) {
 	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = append(req.Topics, topic)
+
 	invoked := time.Now()
 	resp, err := p.broker.Request(ctx, req)
 	if err != nil {
 		return
 	}
+
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode == 0 {
@@ -128,11 +139,13 @@ func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.SessionEpoch, req.Topics = 1<<16, -1, append(req.Topics, topic)
+
 	invoked := time.Now()
 	resp, err := p.broker.Request(ctx, req)
 	if err != nil {
 		return
 	}
+
 	for _, t := range resp.(*kmsg.FetchResponse).Topics {
 		for _, got := range t.Partitions {
 			if got.ErrorCode != 0 {

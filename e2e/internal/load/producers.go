@@ -53,6 +53,7 @@ var runCounter atomic.Int64
 // Start starts the producers.
 func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) *Producers {
 	t.Helper()
+
 	if cfg.Producers == 0 {
 		cfg.Producers = 1
 	}
@@ -62,9 +63,11 @@ func Start(t testing.TB, c *cluster.Cluster, rec *history.Recorder, cfg Config) 
 	if cfg.Interval == 0 {
 		cfg.Interval = 5 * time.Millisecond
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Producers{t: t, rec: rec, cfg: cfg, cancel: cancel}
 	t.Cleanup(cancel)
+
 	run := runCounter.Add(1)
 	for i := range cfg.Producers {
 		cl := c.Client(append(producerOptions(cfg), cfg.Options...)...)
@@ -93,6 +96,7 @@ func producerOptions(cfg Config) []kgo.Opt {
 func (p *Producers) run(ctx context.Context, cl *kgo.Client, name string) {
 	tick := time.NewTicker(p.cfg.Interval)
 	defer tick.Stop()
+
 	for i := 0; p.cfg.Limit == 0 || i < p.cfg.Limit; i++ {
 		if i%p.cfg.Burst == 0 {
 			select {
@@ -109,10 +113,12 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 	partition := history.Partition{Topic: p.cfg.Topic, Index: int32(i) % p.cfg.Partitions}
 	value := fmt.Sprintf("%s-%d", name, i)
 	id := p.rec.Invoke(name, !p.cfg.NonIdempotent, partition, value)
+
 	p.mu.Lock()
 	p.mu.sent++
 	p.mu.Unlock()
 	p.inFlight.Add(1)
+
 	r := &kgo.Record{
 		Topic:     partition.Topic,
 		Partition: partition.Index,
@@ -121,12 +127,15 @@ func (p *Producers) send(ctx context.Context, cl *kgo.Client, name string, i int
 	// Do not use ctx: canceling an in-flight record would break the idempotent producer's sequence.
 	cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		defer p.inFlight.Done()
+
 		p.mu.Lock()
 		p.mu.n++
 		if err != nil {
 			p.mu.errs = append(p.mu.errs, fmt.Errorf("%s: %w", value, err))
 		}
 		p.mu.Unlock()
+
+		// A failed send keeps the outcome Unknown, because its record may still be in the log.
 		if err == nil {
 			p.rec.Return(id, history.Acked, r.Offset)
 		}
@@ -164,15 +173,18 @@ func (p *Producers) Wait(n int, timeout time.Duration) {
 // send all their records first.
 func (p *Producers) Stop(timeout time.Duration) []error {
 	p.t.Helper()
+
 	if p.cfg.Limit == 0 {
 		p.cancel()
 	}
+
 	all := make(chan struct{})
 	go func() {
 		p.done.Wait()
 		p.inFlight.Wait()
 		close(all)
 	}()
+
 	after := time.NewTimer(timeout)
 	defer after.Stop()
 	select {
@@ -183,9 +195,11 @@ func (p *Producers) Stop(timeout time.Duration) []error {
 		p.t.Fatalf("producers of %s: only %d of %d sends completed after %s; first error: %v",
 			p.cfg.Topic, p.mu.n, p.mu.sent, timeout, p.firstErrLocked())
 	}
+
 	for _, cl := range p.clients {
 		cl.Close()
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.errs

@@ -22,14 +22,17 @@ const readTimeout = 2 * time.Minute
 // markers.
 func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt) []history.ConsumedRecord {
 	t.Helper()
+
 	ctx, cancel := context.WithTimeout(context.Background(), c.Timeout(readTimeout))
 	defer cancel()
+
 	starts := listOffsetsWithRetry(t, c, topic, "start", func(ctx context.Context) (kadm.ListedOffsets, error) {
 		return c.Admin().ListStartOffsets(ctx, topic)
 	})
 	ends := listOffsetsWithRetry(t, c, topic, "end", func(ctx context.Context) (kadm.ListedOffsets, error) {
 		return c.Admin().ListEndOffsets(ctx, topic)
 	})
+
 	from, remaining := map[int32]kgo.Offset{}, map[int32]int64{}
 	for p, end := range ends[topic] {
 		start := starts[topic][p]
@@ -40,6 +43,9 @@ func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt)
 	if len(remaining) == 0 {
 		return nil
 	}
+
+	// Keep control records, because the last offset of a partition may be a transaction marker, and
+	// readTo waits until it has seen that offset.
 	cl := c.Client(append([]kgo.Opt{
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
@@ -74,6 +80,7 @@ func readTo(
 			t.Fatalf("read %s/%d: %v; %d records read, still to read up to %v",
 				topic, e.Partition, e.Err, len(seen), ends)
 		}
+
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset < ends[r.Partition] && !r.Attrs.IsControl() {
 				seen = append(seen, toConsumedRecord(r))
@@ -98,9 +105,11 @@ func toConsumedRecord(r *kgo.Record) history.ConsumedRecord {
 // Check reads and returns the topics' final logs, and fails the test on any history violation.
 func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...string) (final []history.ConsumedRecord) {
 	t.Helper()
+
 	for _, topic := range topics {
 		final = append(final, ReadAll(t, c, topic)...)
 	}
+
 	h := rec.History()
 	violations := history.Check(h, final)
 	for i, v := range violations {
@@ -110,6 +119,7 @@ func Check(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topics ...st
 		}
 		t.Error(v)
 	}
+
 	t.Logf("history: %d records sent, %d acknowledged, %d in the final log, %d consumed during the run",
 		len(h.Sends), h.Acked(), len(final), len(h.Consumed))
 	if len(h.Sends) > 0 && h.Acked() == 0 {

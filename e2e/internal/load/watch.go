@@ -16,13 +16,17 @@ import (
 // Watch consumes a topic and polls its high watermarks until stop is called.
 func Watch(t testing.TB, c *cluster.Cluster, rec *history.Recorder, topic string) (stop func()) {
 	t.Helper()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
+
 	consumer := c.Client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	admin := kadm.NewClient(c.Client())
+
 	var done sync.WaitGroup
 	done.Go(func() { consume(ctx, consumer, rec) })
 	done.Go(func() { pollWatermarks(ctx, admin, rec, topic) })
+
 	return func() {
 		cancel()
 		done.Wait()
@@ -50,10 +54,12 @@ func pollWatermarks(ctx context.Context, admin *kadm.Client, rec *history.Record
 			return
 		case <-tick.C:
 		}
+
 		invoked := time.Now()
 		requestCtx, cancel := context.WithTimeout(ctx, 3*time.Second)
 		ends, _ := admin.ListEndOffsets(requestCtx, topic) // errors are checked per partition
 		cancel()
+
 		ends.Each(func(o kadm.ListedOffset) {
 			if o.Err == nil {
 				rec.RecordWatermark(history.Partition{Topic: topic, Index: o.Partition}, o.Offset,
