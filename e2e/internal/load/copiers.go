@@ -55,7 +55,8 @@ func StartCopiers(t testing.TB, c *cluster.Cluster, cfg CopyConfig) *Copiers {
 		seen:             history.NewRecorder(),
 		versionDetectors: make(map[string]*txnVersionDetector),
 	}
-	p.mu.committed, p.mu.last = make(map[string]int), make(map[string]error)
+	p.mu.committed = make(map[string]int)
+	p.mu.last = make(map[string]error)
 
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	t.Cleanup(p.cancel)
@@ -141,7 +142,7 @@ func (c *copier) runSession() error {
 }
 
 // runTransaction copies a batch of records. It returns false if the session must restart.
-func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ error) {
+func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, err error) {
 	c.count++
 	records := s.PollRecords(c.ctx, 1+c.count%20).Records()
 	if len(records) == 0 {
@@ -183,7 +184,8 @@ func (c *copier) runTransaction(s *kgo.GroupTransactSession) (alive bool, _ erro
 
 	// Record the unknown outcome before the request, which can take effect even if it returns an
 	// error.
-	commit := promise.Err() == nil && c.count%7 != 6
+	plannedAbort := c.count%7 == 6
+	commit := promise.Err() == nil && !plannedAbort
 	if commit {
 		c.recordOutcome(number, history.TxnUnknown)
 	}

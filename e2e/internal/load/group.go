@@ -254,7 +254,9 @@ func (g *Group) checkAllCommitted(ctx context.Context) error {
 
 	for p, end := range ends[g.cfg.Topic] {
 		o, _ := offsets.Lookup(g.cfg.Topic, p)
-		if o.Err != nil || end.Err != nil || end.Offset > 0 && o.At != end.Offset {
+		// An empty partition has no records to consume, so it never gets a committed offset.
+		differs := end.Offset > 0 && o.At != end.Offset
+		if o.Err != nil || end.Err != nil || differs {
 			return fmt.Errorf("partition %d: committed %d of %d (%v, %v)", p, o.At, end.Offset, o.Err, end.Err)
 		}
 	}

@@ -82,13 +82,20 @@ type prober struct {
 // append produces a single-record batch. Any error leaves the outcome unknown.
 func (p prober) append(ctx context.Context, i int) {
 	value := fmt.Sprintf("%s-%d", p.name, i)
+	record := batch.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}
+
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records =
-		p.partition.Index, batch.Build([]batch.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte(value)}})
+	part.Partition = p.partition.Index
+	part.Records = batch.Build([]batch.Record{record})
+
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
+	topic.Topic = p.partition.Topic
+	topic.Partitions = append(topic.Partitions, part)
+
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis, req.Topics = -1, int32(probeTimeout.Milliseconds()), append(req.Topics, topic)
+	req.Acks = -1
+	req.TimeoutMillis = int32(probeTimeout.Milliseconds())
+	req.Topics = append(req.Topics, topic)
 
 	id := p.rec.InvokeAt(p.node, p.name, p.partition, value)
 	resp, err := p.broker.Request(ctx, req)
@@ -108,9 +115,13 @@ func (p prober) append(ctx context.Context, i int) {
 // read queries the high watermark, then fetches the preceding records in the same leader epoch.
 func (p prober) read(ctx context.Context, _ int) {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.Timestamp = p.partition.Index, -1
+	part.Partition = p.partition.Index
+	part.Timestamp = -1 // latest offset
+
 	topic := kmsg.NewListOffsetsRequestTopic()
-	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
+	topic.Topic = p.partition.Topic
+	topic.Partitions = append(topic.Partitions, part)
+
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = append(req.Topics, topic)
 
@@ -133,12 +144,19 @@ func (p prober) read(ctx context.Context, _ int) {
 // fetch reads from the leader of the given epoch and records the batches and high watermark.
 func (p prober) fetch(ctx context.Context, epoch int32, from int64) {
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch =
-		p.partition.Index, from, 1<<16, epoch
+	part.Partition = p.partition.Index
+	part.FetchOffset = from
+	part.PartitionMaxBytes = 1 << 16
+	part.CurrentLeaderEpoch = epoch
+
 	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.Partitions = p.partition.Topic, append(topic.Partitions, part)
+	topic.Topic = p.partition.Topic
+	topic.Partitions = append(topic.Partitions, part)
+
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.SessionEpoch, req.Topics = 1<<16, -1, append(req.Topics, topic)
+	req.MaxBytes = 1 << 16
+	req.SessionEpoch = -1 // no fetch session
+	req.Topics = append(req.Topics, topic)
 
 	invoked := time.Now()
 	resp, err := p.broker.Request(ctx, req)

@@ -33,11 +33,13 @@ func ReadAll(t testing.TB, c *cluster.Cluster, topic string, options ...kgo.Opt)
 		return c.Admin().ListEndOffsets(ctx, topic)
 	})
 
-	from, remaining := map[int32]kgo.Offset{}, map[int32]int64{}
+	from := map[int32]kgo.Offset{}
+	remaining := map[int32]int64{}
 	for p, end := range ends[topic] {
 		start := starts[topic][p]
 		if start.Offset < end.Offset {
-			from[p], remaining[p] = kgo.NewOffset().At(start.Offset), end.Offset
+			from[p] = kgo.NewOffset().At(start.Offset)
+			remaining[p] = end.Offset
 		}
 	}
 	if len(remaining) == 0 {
