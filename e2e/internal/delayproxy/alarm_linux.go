@@ -25,10 +25,12 @@ func (a alarm) await(at time.Time) error {
 	if left <= 0 {
 		return nil
 	}
+
 	raw, err := a.timer.SyscallConn()
 	if err != nil {
 		return err
 	}
+
 	once := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}
 	var set error
 	if err := raw.Control(func(fd uintptr) { set = unix.TimerfdSettime(int(fd), 0, &once, nil) }); err != nil {
@@ -37,6 +39,7 @@ func (a alarm) await(at time.Time) error {
 	if set != nil {
 		return os.NewSyscallError("timerfd_settime", set)
 	}
+
 	var expirations [8]byte
 	_, err = a.timer.Read(expirations[:])
 	return err

@@ -30,6 +30,7 @@ func Listen(at, to string, delay time.Duration) (*Relay, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Relay{listener: l, target: to, delay: delay, open: make(map[net.Conn]struct{})}
 	r.active.Go(r.accept)
 	return r, nil
@@ -41,10 +42,12 @@ func (r *Relay) Addr() string { return r.listener.Addr().String() }
 // Close closes all connections and waits for the relay's goroutines to exit.
 func (r *Relay) Close() {
 	_ = r.listener.Close()
+
 	r.mu.Lock()
 	open := r.open
 	r.open = nil
 	r.mu.Unlock()
+
 	for c := range open {
 		_ = c.Close()
 	}
@@ -64,15 +67,18 @@ func (r *Relay) accept() {
 // proxyConn forwards data until both directions are closed.
 func (r *Relay) proxyConn(client net.Conn) {
 	defer client.Close()
+
 	server, err := net.Dial("tcp", r.target)
 	if err != nil {
 		return // the client observes a closed connection
 	}
 	defer server.Close()
+
 	if !r.trackConns(client, server) {
 		return
 	}
 	defer r.untrackConns(client, server)
+
 	var wg sync.WaitGroup
 	wg.Go(func() { copyWithDelay(client.(*net.TCPConn), server.(*net.TCPConn), r.delay) })
 	wg.Go(func() { copyWithDelay(server.(*net.TCPConn), client.(*net.TCPConn), r.delay) })
@@ -115,6 +121,7 @@ func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
 	queue := make(chan chunk, maxChunksInFlight)
 	var delivering sync.WaitGroup
 	delivering.Go(func() { deliverChunks(queue, from, to) })
+
 	buffer := make([]byte, maxChunkBytes)
 	for {
 		n, err := from.Read(buffer)
@@ -125,6 +132,7 @@ func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
 			break
 		}
 	}
+
 	close(queue)
 	delivering.Wait()
 }
@@ -132,6 +140,9 @@ func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
 // deliverChunks writes each chunk at its delivery time.
 func deliverChunks(queue <-chan chunk, from, to *net.TCPConn) {
 	alarm, err := newAlarm()
+
+	// The loop drains the queue even after an error, so that copyWithDelay never blocks on a full
+	// queue.
 	for p := range queue {
 		if err == nil {
 			err = errors.Join(alarm.await(p.due), write(to, p.data))
@@ -140,6 +151,7 @@ func deliverChunks(queue <-chan chunk, from, to *net.TCPConn) {
 			_ = from.Close() // notify the sender; queued chunks are discarded
 		}
 	}
+
 	alarm.close()
 	_ = to.CloseWrite()
 }

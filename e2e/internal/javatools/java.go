@@ -37,6 +37,7 @@ func Jars(t testing.TB) string {
 // StartJava runs a Java source file until test cleanup.
 func StartJava(t testing.TB, file string) *Java {
 	t.Helper()
+
 	cmd := exec.Command("java", "-Xmx256m", "-cp", filepath.Join(Jars(t), "*"), file)
 	j := &Java{t: t}
 	cmd.Stderr = &j.log
@@ -45,6 +46,7 @@ func StartJava(t testing.TB, file string) *Java {
 	if inErr != nil || outErr != nil {
 		t.Fatal(inErr, outErr)
 	}
+
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -55,6 +57,7 @@ func StartJava(t testing.TB, file string) *Java {
 			t.Errorf("%v\n%s", err, &j.log)
 		}
 	})
+
 	j.in, j.out = json.NewEncoder(in), bufio.NewReaderSize(out, 1<<20)
 	return j
 }
@@ -62,9 +65,11 @@ func StartJava(t testing.TB, file string) *Java {
 // Call sends a request and decodes the response. It fails the test on error.
 func (j *Java) Call(request, response any) {
 	j.t.Helper()
+
 	if err := j.in.Encode(request); err != nil {
 		j.t.Fatal(err)
 	}
+
 	line, err := j.out.ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, response)

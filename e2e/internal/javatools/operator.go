@@ -58,15 +58,18 @@ func (o *Operator) Run(line string) (out string, code int) {
 	if words[0] == "cluster" { // this tool expects the subcommand before the flags
 		command, words = append(command, words[1]), words[1:]
 	}
+
 	command = append(command, "--bootstrap-server", o.Server)
 	if o.CommandConfig != "" {
 		command = append(command, "--command-config", o.CommandConfig)
 	}
+
 	var result struct {
 		Out  string
 		Code int
 	}
 	o.Java.Call(append(command, words[1:]...), &result)
+
 	return strings.ReplaceAll(result.Out, o.Server, fmt.Sprintf("%-*s", len(o.Server), "SERVER")), result.Code
 }
 
@@ -82,6 +85,7 @@ func NormalizeOutput(out string, code int, masks ...Mask) string {
 	for _, m := range masks {
 		out = m.Pattern.ReplaceAllString(out, m.Replacement)
 	}
+
 	var lines []string
 	for l := range strings.Lines(out) {
 		l = strings.Join(strings.Fields(l), " ")
@@ -89,6 +93,7 @@ func NormalizeOutput(out string, code int, masks ...Mask) string {
 			lines = append(lines, l)
 		}
 	}
+
 	slices.Sort(lines)
 	return fmt.Sprintf("%s\n(ends with %d)", strings.Join(lines, "\n"), code)
 }

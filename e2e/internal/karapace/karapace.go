@@ -29,9 +29,11 @@ func Start(t testing.TB, broker string) (url string, stop func()) {
 	cmd.Env = append(os.Environ(), "KARAPACE_BOOTSTRAP_URI="+broker, fmt.Sprint("KARAPACE_PORT=", port),
 		"KARAPACE_HOST=127.0.0.1", "KARAPACE_ADVERTISED_HOSTNAME=127.0.0.1", "KARAPACE_KARAPACE_REGISTRY=true",
 		"KARAPACE_LOG_LEVEL=ERROR")
+
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	stop = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	t.Cleanup(stop)
 	return fmt.Sprint("http://127.0.0.1:", port), stop

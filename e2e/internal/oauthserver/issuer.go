@@ -43,8 +43,10 @@ type Issuer struct {
 // Start starts an issuer with one key and stops it at test cleanup.
 func Start(t testing.TB) *Issuer {
 	t.Helper()
+
 	i := &Issuer{t: t, lifetime: time.Hour}
 	i.Rotate()
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /keys", i.handleKeys)
 	mux.HandleFunc("POST /token", i.handleToken)
@@ -72,6 +74,7 @@ func (i *Issuer) Rotate() {
 	if err != nil {
 		i.t.Fatal(err)
 	}
+
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.keys = append(i.keys, key)
@@ -108,10 +111,12 @@ func (i *Issuer) sign(user string, groups ...string) (string, error) {
 	newest, lifetime := len(i.keys)-1, i.lifetime
 	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: keyID(newest)}
 	i.mu.Unlock()
+
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, nil)
 	if err != nil {
 		return "", err
 	}
+
 	now, claims := time.Now(), map[string]any{"scope": "kafka"}
 	if len(groups) > 0 {
 		claims["groups"] = groups
@@ -128,6 +133,7 @@ func (i *Issuer) sign(user string, groups ...string) (string, error) {
 func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+
 	var set jose.JSONWebKeySet
 	for id, k := range i.keys {
 		set.Keys = append(set.Keys, jose.JSONWebKey{
@@ -146,6 +152,7 @@ func (i *Issuer) handleToken(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "invalid client credentials", http.StatusUnauthorized)
 		return
 	}
+
 	token, err := i.sign(user)
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -164,6 +171,7 @@ func (i *Issuer) writeResponse(w http.ResponseWriter, body any, err error) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(body) // the client reports a truncated response
 }

@@ -90,6 +90,7 @@ type Cluster struct {
 // Plan generates n operations, each valid after its predecessors complete.
 func Plan(r *rand.Rand, c Cluster, n int, kinds []string) (ops []Operation) {
 	c.Members, c.nextNodeID, c.maintenanceNode = slices.Clone(c.Members), slices.Max(c.Members)+1, -1
+
 	for len(ops) < n {
 		if op, ok := c.tryOperation(r, kinds[r.IntN(len(kinds))]); ok {
 			ops = append(ops, op)
@@ -102,6 +103,7 @@ func Plan(r *rand.Rand, c Cluster, n int, kinds []string) (ops []Operation) {
 // currently invalid.
 func (c *Cluster) tryOperation(r *rand.Rand, kind string) (Operation, bool) {
 	op := Operation{Kind: kind, Node: c.Members[r.IntN(len(c.Members))]}
+
 	switch kind {
 	case "join":
 		if len(c.Members) >= MaxNodes {
@@ -121,12 +123,15 @@ func (c *Cluster) tryOperation(r *rand.Rand, kind string) (Operation, bool) {
 	case "replace":
 		return op, op.Node != c.maintenanceNode
 	case "maintenance":
+		// At most one node is in maintenance, so the operation ends the current maintenance if
+		// there is one.
 		if c.maintenanceNode >= 0 {
 			op.Node, c.maintenanceNode = c.maintenanceNode, -1
 			break
 		}
 		c.maintenanceNode = op.Node
 	case "readers":
+		// A read-only replica needs a node that is not a voter of the partition.
 		if c.readers == 0 && len(c.Members) == c.Replicas {
 			return op, false
 		}

@@ -54,16 +54,19 @@ type ClientMetric struct {
 // Listen starts a receiver and stops it at test cleanup.
 func Listen(t testing.TB) *Receiver {
 	t.Helper()
+
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := &Receiver{address: l.Addr().String(), metrics: make(map[string]map[string]bool)}
 	s := grpc.NewServer()
 	tracecol.RegisterTraceServiceServer(s, r)
 	metricscol.RegisterMetricsServiceServer(s, metricsService{r: r})
 	r.logClusters = make(map[string]string)
 	logscol.RegisterLogsServiceServer(s, logsService{r: r})
+
 	go s.Serve(l)
 	t.Cleanup(s.Stop)
 	return r
@@ -78,6 +81,7 @@ func (r *Receiver) Export(
 ) (*tracecol.ExportTraceServiceResponse, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for _, from := range request.ResourceSpans {
 		node := attributes(from.GetResource().GetAttributes())["troupe.node.id"]
 		for _, scope := range from.ScopeSpans {
@@ -115,6 +119,7 @@ func (l logsService) Export(
 ) (*logscol.ExportLogsServiceResponse, error) {
 	l.r.mu.Lock()
 	defer l.r.mu.Unlock()
+
 	for _, from := range request.ResourceLogs {
 		if of := attributes(from.GetResource().GetAttributes()); of["troupe.cluster.id"] != "" {
 			l.r.logClusters[of["troupe.node.id"]] = of["troupe.cluster.id"]
@@ -142,6 +147,7 @@ func (m metricsService) Export(
 ) (*metricscol.ExportMetricsServiceResponse, error) {
 	m.r.mu.Lock()
 	defer m.r.mu.Unlock()
+
 	for _, from := range request.ResourceMetrics {
 		of := attributes(from.GetResource().GetAttributes())
 		node := of["troupe.node.id"]
@@ -151,6 +157,7 @@ func (m metricsService) Export(
 					m.r.clients = append(m.r.clients, ClientMetric{metric.Name, of})
 					continue
 				}
+
 				if m.r.metrics[metric.Name] == nil {
 					m.r.metrics[metric.Name] = make(map[string]bool)
 				}
@@ -192,6 +199,7 @@ func (r *Receiver) ClientMetrics() []ClientMetric {
 func (r *Receiver) TraceCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	ids := make(map[string]bool)
 	for _, s := range r.spans {
 		ids[s.Trace] = true
@@ -203,6 +211,7 @@ func (r *Receiver) TraceCount() int {
 func (r *Receiver) Trace(id string) Trace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var all Trace
 	for _, s := range r.spans {
 		if s.Trace == id {
@@ -218,6 +227,7 @@ func (r *Receiver) Linked(id string) (all Trace) {
 	r.mu.Lock()
 	spans := slices.Clone(r.spans)
 	r.mu.Unlock()
+
 	for _, s := range spans {
 		if slices.Contains(s.Links, id) {
 			all = append(all, r.Trace(s.Trace)...)
@@ -268,11 +278,13 @@ func (t Trace) CoveredFraction(parent Span) float64 {
 			descendants[s.ID] = descendants[s.ID] || descendants[s.Parent]
 		}
 	}
+
 	covered, at := time.Duration(0), parent.Begin
 	for _, s := range t { // sorted by start time
 		if s.ID == parent.ID || !descendants[s.ID] || !s.End.After(at) || !s.Begin.Before(parent.End) {
 			continue
 		}
+
 		begin, end := s.Begin, s.End
 		if begin.Before(at) {
 			begin = at
@@ -280,6 +292,7 @@ func (t Trace) CoveredFraction(parent Span) float64 {
 		if end.After(parent.End) {
 			end = parent.End
 		}
+
 		covered += end.Sub(begin)
 		at = end
 	}
@@ -291,10 +304,12 @@ func (t Trace) Print(w io.Writer) {
 	if len(t) == 0 {
 		return
 	}
+
 	known := map[string]bool{}
 	for _, s := range t {
 		known[s.ID] = true
 	}
+
 	for _, s := range t {
 		if !known[s.Parent] {
 			t.print(w, s, 0)
@@ -311,12 +326,14 @@ func (t Trace) print(w io.Writer, s Span, depth int) {
 			attrs += fmt.Sprintf(" %s=%s", name[strings.LastIndex(name, ".")+1:], v)
 		}
 	}
+
 	node := "client"
 	if s.Node != "" {
 		node = "node " + s.Node
 	}
 	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node,
 		strings.Repeat("  ", depth), s.Name, attrs)
+
 	for _, child := range t {
 		if child.Parent == s.ID {
 			t.print(w, child, depth+1)

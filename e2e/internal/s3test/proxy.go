@@ -84,10 +84,12 @@ func (p *Proxy) Injected() int {
 func (p *Proxy) nextRequest(r *http.Request) (Fault, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if strings.Contains(r.URL.Path, "/marker") {
 		p.markerRequests++
 	}
 	p.requests++
+
 	if len(p.faults) == 0 || p.requests%p.every != 0 {
 		return none, p.latency
 	}
@@ -99,6 +101,7 @@ func (p *Proxy) nextRequest(r *http.Request) (Fault, time.Duration) {
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fault, latency := p.nextRequest(r)
 	time.Sleep(latency) //nolint:forbidigo // injected latency
+
 	switch fault {
 	case SlowDown:
 		http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)

@@ -48,23 +48,30 @@ func (s *Server) URL() string {
 // cannot be parallel.
 func Start(t testing.TB) *Server {
 	t.Helper()
+
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": accessKey, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": "",
 		"MINIO_ROOT_USER": accessKey, "MINIO_ROOT_PASSWORD": secret, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
 	} {
 		t.Setenv(name, value)
 	}
+
 	s := &Server{Proxy: newProxy(&url.URL{Scheme: "http", Host: startProcess(t)})}
 	s.setFront(t, httptest.NewServer(s.Proxy))
+
 	client := s3.New(s3.Options{
-		BaseEndpoint: &s.endpoint, Region: region, UsePathStyle: true, RetryMaxAttempts: 1,
-		Credentials: credentials.NewStaticCredentialsProvider(accessKey, secret, ""),
+		BaseEndpoint:     &s.endpoint,
+		Region:           region,
+		UsePathStyle:     true,
+		RetryMaxAttempts: 1,
+		Credentials:      credentials.NewStaticCredentialsProvider(accessKey, secret, ""),
 	})
 	b, err := objstore.Open(t.Context(), s.URL())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
+
 	polltest.Within(t, 3*time.Minute, "the S3 server stores objects", func(ctx context.Context) error {
 		if _, err := client.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: new(bucketName)}); err != nil {
 			if _, err := client.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: new(bucketName)}); err != nil {
@@ -80,10 +87,12 @@ func Start(t testing.TB) *Server {
 // E2E_OBJECT_STORE_URL selects an existing bucket of any provider, in which it uses a new prefix.
 func NewBucketURL(t testing.TB) string {
 	t.Helper()
+
 	existing := os.Getenv("E2E_OBJECT_STORE_URL")
 	if existing == "" {
 		return Start(t).URL()
 	}
+
 	u, err := url.Parse(existing)
 	if err != nil {
 		t.Fatal(err)
@@ -95,10 +104,12 @@ func NewBucketURL(t testing.TB) string {
 // payload's SHA-256.
 func (s *Server) UseTLS(t testing.TB) {
 	t.Helper()
+
 	front := httptest.NewUnstartedServer(s.Proxy)
 	front.Config.ErrorLog = s.forward.ErrorLog
 	front.StartTLS()
 	s.setFront(t, front)
+
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw})
 	if err := os.WriteFile(file, certificate, 0o600); err != nil {
@@ -123,8 +134,10 @@ var seaweedPorts = []string{
 
 func startProcess(t testing.TB) (address string) {
 	t.Helper()
+
 	dir, port := t.TempDir(), cluster.FreeRange(t, len(seaweedPorts))
 	address = fmt.Sprintf("127.0.0.1:%d", port)
+
 	cmd := exec.Command("minio", "server", dir, "--address", address, "--no-compat") // omits MD5 ETags
 	if os.Getenv("E2E_S3_SERVER") == "seaweedfs" {
 		cmd = exec.Command("weed", "server", "-s3", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir="+dir,
@@ -133,15 +146,18 @@ func startProcess(t testing.TB) (address string) {
 			cmd.Args = append(cmd.Args, fmt.Sprintf("-%s=%d", flag, port+i))
 		}
 	}
+
 	log, err := os.Create(filepath.Join(t.ArtifactDir(), "s3-server.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
+
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start the S3 server: %v; run the test with ./task test:s3", err)
 	}
+
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()

@@ -35,6 +35,7 @@ func Run(name string, f func(*Host) error) (err error) {
 			err = errFailed
 		}
 	}()
+
 	return h.catchFailure(func() error { return f(h) })
 }
 
@@ -59,7 +60,11 @@ func (h *Host) runCleanups() error {
 	for len(h.cleanups) > 0 {
 		last := h.cleanups[len(h.cleanups)-1]
 		h.cleanups = h.cleanups[:len(h.cleanups)-1]
-		errs = append(errs, h.catchFailure(func() error { last(); return nil }))
+
+		errs = append(errs, h.catchFailure(func() error {
+			last()
+			return nil
+		}))
 	}
 	return errors.Join(errs...)
 }

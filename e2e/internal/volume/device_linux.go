@@ -58,8 +58,10 @@ func (d *device) readCounts() Counts {
 func (d *device) schedule(size int, requests, bytes *int64) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	*requests++
 	*bytes += int64(size)
+
 	now := time.Now()
 	queued := max(d.iops.ReserveN(now, 1).DelayFrom(now), d.bandwidth.ReserveN(now, size).DelayFrom(now))
 	return now.Add(queued + d.latency)

@@ -34,11 +34,13 @@ func serve() (err error) {
 	if _, err := unix.Setsid(); err != nil {
 		return fmt.Errorf("create a session: %w", err)
 	}
+
 	var c config
 	requests, responses := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	if err := requests.Decode(&c); err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
+
 	dir, err := os.MkdirTemp("", "troupe-volume-")
 	if err != nil {
 		return err
@@ -51,10 +53,13 @@ func serve() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, unmount(image)) }()
+
 	if err := mountFileSystem(image, mountPoint); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, unmount(mountPoint)) }()
+
+	// The model applies only from here, so that formatting the volume is not delayed.
 	d.setModel(c.Model)
 	defer d.setModel(Model{}) // unmounting writes all dirty pages
 
@@ -74,16 +79,23 @@ func mountImage(path string, bytes int64) (*device, error) {
 	if err := data.Truncate(bytes); err != nil {
 		return nil, err
 	}
+
 	d := &device{RawFileSystem: fuse.NewDefaultRawFileSystem(), data: data, bytes: bytes}
 	d.setModel(Model{})
 	server, err := fuse.NewServer(d, path, &fuse.MountOptions{
-		Name: "volume", DirectMountStrict: true, AllowOther: true, MaxWrite: maxRequestBytes,
-		ExtraCapabilities: fuse.CAP_ASYNC_DIO, MaxBackground: maxRequests, CongestionThreshold: maxRequests,
+		Name:                "volume",
+		DirectMountStrict:   true,
+		AllowOther:          true,
+		MaxWrite:            maxRequestBytes,
+		ExtraCapabilities:   fuse.CAP_ASYNC_DIO,
+		MaxBackground:       maxRequests,
+		CongestionThreshold: maxRequests,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("mount %s (requires /dev/fuse): %w", path, err)
 	}
 	go server.Serve()
+
 	// A subprocess that inherited /dev/fuse would wait for its own I/O forever if the server died.
 	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // requires Linux 5.11
 	return d, nil
@@ -94,6 +106,7 @@ func mountFileSystem(image, dir string) (err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
+
 	// Without direct I/O, the loop device would send one request at a time.
 	loop, err := run("losetup", "--find", "--show", "--direct-io=on", image)
 	if err != nil {
@@ -103,6 +116,7 @@ func mountFileSystem(image, dir string) (err error) {
 		_, detachErr := run("losetup", "--detach", loop) // takes effect when the device is unused
 		err = errors.Join(err, detachErr)
 	}()
+
 	// A loop device retains the settings of its previous user. These are the kernel's defaults.
 	for name, value := range map[string]string{"max_sectors_kb": "1280", "read_ahead_kb": "128"} {
 		path := filepath.Join("/sys/block", filepath.Base(loop), "queue", name)
@@ -110,6 +124,7 @@ func mountFileSystem(image, dir string) (err error) {
 			return err
 		}
 	}
+
 	_, err = run("mkfs.ext4", "-q", "-b4096", "-m0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", loop)
 	if err == nil { // noinit_itable prevents background writes
 		_, err = run("mount", "-t", "ext4", "-o", "noatime,noinit_itable", loop, dir)

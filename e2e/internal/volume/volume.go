@@ -62,10 +62,12 @@ func Mount(model Model, bytes int64) (*Volume, error) {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		return nil, errors.New("a modeled volume requires root on Linux")
 	}
+
 	server := exec.Command("/proc/self/exe")
 	// Delayed requests block in system calls. Without spare Ps, new requests would wait for sysmon.
 	server.Env = append(os.Environ(), serverEnv+"=1", "GOMAXPROCS=32")
 	server.Stderr = os.Stderr
+
 	stdin, err := server.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -74,12 +76,15 @@ func Mount(model Model, bytes int64) (*Volume, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := server.Start(); err != nil {
 		return nil, fmt.Errorf("start the volume server: %w", err)
 	}
+
 	v := &Volume{
-		requests: stdin, responses: json.NewDecoder(stdout),
-		stop: sync.OnceValue(func() error { return errors.Join(stdin.Close(), server.Wait()) }),
+		requests:  stdin,
+		responses: json.NewDecoder(stdout),
+		stop:      sync.OnceValue(func() error { return errors.Join(stdin.Close(), server.Wait()) }),
 	}
 	if err := v.call(config{model, bytes}, &v.Dir); err != nil {
 		return nil, errors.Join(err, v.Close())
