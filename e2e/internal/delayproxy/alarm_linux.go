@@ -32,12 +32,13 @@ func (a alarm) await(at time.Time) error {
 	}
 
 	once := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}
-	var set error
-	if err := raw.Control(func(fd uintptr) { set = unix.TimerfdSettime(int(fd), 0, &once, nil) }); err != nil {
+	var setErr error
+	err = raw.Control(func(fd uintptr) { setErr = unix.TimerfdSettime(int(fd), 0, &once, nil) })
+	if err != nil {
 		return err
 	}
-	if set != nil {
-		return os.NewSyscallError("timerfd_settime", set)
+	if setErr != nil {
+		return os.NewSyscallError("timerfd_settime", setErr)
 	}
 
 	var expirations [8]byte

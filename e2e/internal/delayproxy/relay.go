@@ -126,7 +126,7 @@ func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			queue <- chunk{append([]byte(nil), buffer[:n]...), time.Now().Add(delay)}
+			queue <- chunk{data: append([]byte(nil), buffer[:n]...), due: time.Now().Add(delay)}
 		}
 		if err != nil {
 			break

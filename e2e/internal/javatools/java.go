@@ -58,7 +58,8 @@ func StartJava(t testing.TB, file string) *Java {
 		}
 	})
 
-	j.in, j.out = json.NewEncoder(in), bufio.NewReaderSize(out, 1<<20)
+	j.in = json.NewEncoder(in)
+	j.out = bufio.NewReaderSize(out, 1<<20)
 	return j
 }
 

@@ -56,7 +56,8 @@ func (o *Operator) Run(line string) (out string, code int) {
 	words := strings.Fields(line)
 	command := []string{toolClasses[words[0]]}
 	if words[0] == "cluster" { // this tool expects the subcommand before the flags
-		command, words = append(command, words[1]), words[1:]
+		command = append(command, words[1])
+		words = words[1:]
 	}
 
 	command = append(command, "--bootstrap-server", o.Server)
@@ -70,7 +71,8 @@ func (o *Operator) Run(line string) (out string, code int) {
 	}
 	o.Java.Call(append(command, words[1:]...), &result)
 
-	return strings.ReplaceAll(result.Out, o.Server, fmt.Sprintf("%-*s", len(o.Server), "SERVER")), result.Code
+	placeholder := fmt.Sprintf("%-*s", len(o.Server), "SERVER")
+	return strings.ReplaceAll(result.Out, o.Server, placeholder), result.Code
 }
 
 // Mask replaces output that varies between runs.

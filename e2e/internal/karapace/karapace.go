@@ -25,7 +25,8 @@ func Require(t testing.TB) {
 func Start(t testing.TB, broker string) (url string, stop func()) {
 	port := cluster.FreeRange(t, 1)
 	cmd := exec.Command(os.Getenv(interpreterVariable), "-m", "karapace")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), t.Output(), t.Output()
+	cmd.Dir = t.TempDir()
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	cmd.Env = append(os.Environ(), "KARAPACE_BOOTSTRAP_URI="+broker, fmt.Sprint("KARAPACE_PORT=", port),
 		"KARAPACE_HOST=127.0.0.1", "KARAPACE_ADVERTISED_HOSTNAME=127.0.0.1", "KARAPACE_KARAPACE_REGISTRY=true",
 		"KARAPACE_LOG_LEVEL=ERROR")
@@ -34,7 +35,10 @@ func Start(t testing.TB, broker string) (url string, stop func()) {
 		t.Fatal(err)
 	}
 
-	stop = sync.OnceFunc(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	stop = sync.OnceFunc(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
 	t.Cleanup(stop)
 	return fmt.Sprint("http://127.0.0.1:", port), stop
 }

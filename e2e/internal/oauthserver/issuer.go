@@ -108,7 +108,8 @@ func keyID(key int) string { return fmt.Sprint("key-", key) }
 
 func (i *Issuer) sign(user string, groups ...string) (string, error) {
 	i.mu.Lock()
-	newest, lifetime := len(i.keys)-1, i.lifetime
+	newest := len(i.keys) - 1
+	lifetime := i.lifetime
 	key := jose.JSONWebKey{Key: i.keys[newest], KeyID: keyID(newest)}
 	i.mu.Unlock()
 
@@ -117,7 +118,8 @@ func (i *Issuer) sign(user string, groups ...string) (string, error) {
 		return "", err
 	}
 
-	now, claims := time.Now(), map[string]any{"scope": "kafka"}
+	now := time.Now()
+	claims := map[string]any{"scope": "kafka"}
 	if len(groups) > 0 {
 		claims["groups"] = groups
 	}
@@ -147,8 +149,8 @@ func (i *Issuer) handleKeys(w http.ResponseWriter, _ *http.Request) {
 func (i *Issuer) handleToken(w http.ResponseWriter, r *http.Request) {
 	user, secret, ok := r.BasicAuth()
 	// Kafka's clients send the secret verbatim, whereas RFC 6749 requires encoding.
-	if !ok || secret != Secret && secret != url.QueryEscape(Secret) ||
-		r.FormValue("grant_type") != "client_credentials" {
+	validSecret := secret == Secret || secret == url.QueryEscape(Secret)
+	if !ok || !validSecret || r.FormValue("grant_type") != "client_credentials" {
 		http.Error(w, "invalid client credentials", http.StatusUnauthorized)
 		return
 	}

@@ -89,10 +89,13 @@ type Cluster struct {
 
 // Plan generates n operations, each valid after its predecessors complete.
 func Plan(r *rand.Rand, c Cluster, n int, kinds []string) (ops []Operation) {
-	c.Members, c.nextNodeID, c.maintenanceNode = slices.Clone(c.Members), slices.Max(c.Members)+1, -1
+	c.Members = slices.Clone(c.Members)
+	c.nextNodeID = slices.Max(c.Members) + 1
+	c.maintenanceNode = -1
 
 	for len(ops) < n {
-		if op, ok := c.tryOperation(r, kinds[r.IntN(len(kinds))]); ok {
+		kind := kinds[r.IntN(len(kinds))]
+		if op, ok := c.tryOperation(r, kind); ok {
 			ops = append(ops, op)
 		}
 	}
@@ -126,7 +129,8 @@ func (c *Cluster) tryOperation(r *rand.Rand, kind string) (Operation, bool) {
 		// At most one node is in maintenance, so the operation ends the current maintenance if
 		// there is one.
 		if c.maintenanceNode >= 0 {
-			op.Node, c.maintenanceNode = c.maintenanceNode, -1
+			op.Node = c.maintenanceNode
+			c.maintenanceNode = -1
 			break
 		}
 		c.maintenanceNode = op.Node
@@ -136,9 +140,11 @@ func (c *Cluster) tryOperation(r *rand.Rand, kind string) (Operation, bool) {
 			return op, false
 		}
 		c.readers = 1 - c.readers
-		op.Node, op.Readers = 0, c.readers
+		op.Node = 0
+		op.Readers = c.readers
 	case "reassign":
-		op.Node, op.Partition = 0, int32(r.IntN(c.Partitions))
+		op.Node = 0
+		op.Partition = int32(r.IntN(c.Partitions))
 		for _, i := range r.Perm(len(c.Members))[:c.Replicas] {
 			op.Replicas = append(op.Replicas, c.Members[i])
 		}

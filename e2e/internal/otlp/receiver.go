@@ -121,8 +121,9 @@ func (l logsService) Export(
 	defer l.r.mu.Unlock()
 
 	for _, from := range request.ResourceLogs {
-		if of := attributes(from.GetResource().GetAttributes()); of["troupe.cluster.id"] != "" {
-			l.r.logClusters[of["troupe.node.id"]] = of["troupe.cluster.id"]
+		resource := attributes(from.GetResource().GetAttributes())
+		if clusterID := resource["troupe.cluster.id"]; clusterID != "" {
+			l.r.logClusters[resource["troupe.node.id"]] = clusterID
 		}
 	}
 	return &logscol.ExportLogsServiceResponse{}, nil
@@ -149,12 +150,12 @@ func (m metricsService) Export(
 	defer m.r.mu.Unlock()
 
 	for _, from := range request.ResourceMetrics {
-		of := attributes(from.GetResource().GetAttributes())
-		node := of["troupe.node.id"]
+		resource := attributes(from.GetResource().GetAttributes())
+		node := resource["troupe.node.id"]
 		for _, scope := range from.ScopeMetrics {
 			for _, metric := range scope.Metrics {
-				if of["client_instance_id"] != "" {
-					m.r.clients = append(m.r.clients, ClientMetric{metric.Name, of})
+				if resource["client_instance_id"] != "" {
+					m.r.clients = append(m.r.clients, ClientMetric{Name: metric.Name, Resource: resource})
 					continue
 				}
 
@@ -279,9 +280,12 @@ func (t Trace) CoveredFraction(parent Span) float64 {
 		}
 	}
 
-	covered, at := time.Duration(0), parent.Begin
+	var covered time.Duration
+	at := parent.Begin    // the time before which all coverage is counted
 	for _, s := range t { // sorted by start time
-		if s.ID == parent.ID || !descendants[s.ID] || !s.End.After(at) || !s.Begin.Before(parent.End) {
+		isDescendant := s.ID != parent.ID && descendants[s.ID]
+		overlapsRemainder := s.End.After(at) && s.Begin.Before(parent.End)
+		if !isDescendant || !overlapsRemainder {
 			continue
 		}
 
@@ -331,8 +335,11 @@ func (t Trace) print(w io.Writer, s Span, depth int) {
 	if s.Node != "" {
 		node = "node " + s.Node
 	}
-	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(s.Begin.Sub(t[0].Begin)), ms(s.End.Sub(s.Begin)), node,
-		strings.Repeat("  ", depth), s.Name, attrs)
+
+	start := s.Begin.Sub(t[0].Begin)
+	duration := s.End.Sub(s.Begin)
+	indent := strings.Repeat("  ", depth)
+	fmt.Fprintf(w, "%8.3f ms %8.3f ms  %-7s %s%s%s\n", ms(start), ms(duration), node, indent, s.Name, attrs)
 
 	for _, child := range t {
 		if child.Parent == s.ID {

@@ -64,7 +64,8 @@ func (p *Proxy) Requests() int {
 func (p *Proxy) Inject(n int, faults ...Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.every, p.faults = n, faults
+	p.every = n
+	p.faults = faults
 }
 
 // SetLatency delays each request by d.

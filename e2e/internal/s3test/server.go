@@ -135,7 +135,8 @@ var seaweedPorts = []string{
 func startProcess(t testing.TB) (address string) {
 	t.Helper()
 
-	dir, port := t.TempDir(), cluster.FreeRange(t, len(seaweedPorts))
+	dir := t.TempDir()
+	port := cluster.FreeRange(t, len(seaweedPorts))
 	address = fmt.Sprintf("127.0.0.1:%d", port)
 
 	cmd := exec.Command("minio", "server", dir, "--address", address, "--no-compat") // omits MD5 ETags
@@ -153,7 +154,8 @@ func startProcess(t testing.TB) (address string) {
 	}
 	defer log.Close()
 
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	cmd.Dir = dir
+	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start the S3 server: %v; run the test with ./task test:s3", err)
 	}

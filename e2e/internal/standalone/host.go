@@ -28,8 +28,8 @@ var errFailed = errors.New("run failed; see the errors above")
 func Run(name string, f func(*Host) error) (err error) {
 	h := &Host{name: name}
 	defer func() {
-		if e := h.runCleanups(); err == nil {
-			err = e
+		if cleanupErr := h.runCleanups(); err == nil {
+			err = cleanupErr
 		}
 		if err == nil && h.failed {
 			err = errFailed

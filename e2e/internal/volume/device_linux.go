@@ -63,7 +63,9 @@ func (d *device) schedule(size int, requests, bytes *int64) time.Time {
 	*bytes += int64(size)
 
 	now := time.Now()
-	queued := max(d.iops.ReserveN(now, 1).DelayFrom(now), d.bandwidth.ReserveN(now, size).DelayFrom(now))
+	iopsDelay := d.iops.ReserveN(now, 1).DelayFrom(now)
+	bandwidthDelay := d.bandwidth.ReserveN(now, size).DelayFrom(now)
+	queued := max(iopsDelay, bandwidthDelay)
 	return now.Add(queued + d.latency)
 }
 

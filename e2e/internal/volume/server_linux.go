@@ -36,7 +36,8 @@ func serve() (err error) {
 	}
 
 	var c config
-	requests, responses := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	requests := json.NewDecoder(os.Stdin)
+	responses := json.NewEncoder(os.Stdout)
 	if err := requests.Decode(&c); err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
@@ -47,7 +48,8 @@ func serve() (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	image, mountPoint := filepath.Join(dir, "image"), filepath.Join(dir, "mount")
+	image := filepath.Join(dir, "image")
+	mountPoint := filepath.Join(dir, "mount")
 	d, err := mountImage(image, c.Bytes)
 	if err != nil {
 		return err

@@ -86,7 +86,7 @@ func Mount(model Model, bytes int64) (*Volume, error) {
 		responses: json.NewDecoder(stdout),
 		stop:      sync.OnceValue(func() error { return errors.Join(stdin.Close(), server.Wait()) }),
 	}
-	if err := v.call(config{model, bytes}, &v.Dir); err != nil {
+	if err := v.call(config{Model: model, Bytes: bytes}, &v.Dir); err != nil {
 		return nil, errors.Join(err, v.Close())
 	}
 	return v, nil
