@@ -35,17 +35,19 @@ func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket
 	if !strings.Contains(key, tiering.MarkerKey("")) {
 		w.Bucket.Requests++
 	}
+
 	delay, execute, respond := w.RandDuration(60*time.Millisecond), true, true
 	if w.Permille(w.Bucket.FaultPermille) {
 		switch w.RandIntN(3) {
-		case 0:
+		case 0: // The request is rejected.
 			execute, respond = false, false
-		case 1:
+		case 1: // The request takes effect, but the client receives an error.
 			respond = false
-		default:
+		default: // The request stalls.
 			delay = w.RandDuration(MaxBucketStall)
 		}
 	}
+
 	err, done := objstore.WrapError("request", key, errBucketFault), make(chan struct{})
 	w.After(delay, func() {
 		if execute {
@@ -55,6 +57,7 @@ func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket
 		}
 		c.p.After(w.RandDuration(60*time.Millisecond), func() { close(done) })
 	})
+
 	if (Runtime{c.p}).Wait(actors.Forever, done, ctx.Done()) != 0 {
 		return objstore.WrapError("request", key, context.DeadlineExceeded)
 	}
@@ -89,10 +92,12 @@ func (c bucketClient) Get(ctx context.Context, key string, offset, length int64)
 	if err != nil {
 		return nil, err
 	}
+
 	w := c.p.world
 	if name, ok := remotelog.ParseName(key); ok && name.Level == 0 {
 		w.Bucket.RemoteReads++
 	}
+
 	if len(data) > 0 && w.Permille(w.Bucket.FaultPermille/4) {
 		data[w.RandIntN(len(data))] ^= 1
 	}
@@ -105,6 +110,7 @@ func (c bucketClient) List(ctx context.Context, prefix string, visit func(objsto
 		objects = b.Objects(prefix)
 		return nil
 	})
+
 	for err == nil && len(objects) > 0 && visit(objects[0]) {
 		objects = objects[1:]
 	}
@@ -146,6 +152,7 @@ func (w *World) ReadRemoteLog(v *replica.View, referenced map[string]bool) (all 
 		referenced[page.Key] = true
 		return tiering.PageLoader(ctx, w.Bucket)(page)
 	}
+
 	var readErr error
 	err := v.Remote().Walk(v.LogStart, load, func(r remotelog.Ref) bool {
 		referenced[r.Key] = true
@@ -156,6 +163,7 @@ func (w *World) ReadRemoteLog(v *replica.View, referenced map[string]bool) (all 
 		all = append(all, data...)
 		return readErr == nil
 	})
+
 	err = errors.Join(err, readErr)
 	if err != nil {
 		w.ReportViolation(NoDataLoss, "the remote log of Raft group %d is unreadable: %v", v.RaftGroup, err)

@@ -152,6 +152,7 @@ func (w *World) checkLogDurable(p *Process, m transport.RaftMessage, action stri
 func (w *World) checkVoteDurable(p *Process, m transport.RaftMessage) {
 	term, from, to := m.Message.GetTerm(), storage.ReplicaID(m.Message.GetFrom()), m.Message.GetTo()
 	w.checkSingleVote(m.RaftGroup, term, from, to)
+
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, from)
 	if !ok || s.Term < term || s.Term == term && s.Vote != to {
 		w.ReportViolation(DurableBeforeAck,
@@ -173,6 +174,7 @@ func (w *World) checkSingleLeader(s storage.RaftGroupID, term uint64, r storage.
 	if k.lastLeader == (termLeader{term, r}) {
 		return // fast path for repeated heartbeats
 	}
+
 	if other, ok := k.leaders[term]; ok && other != r {
 		w.ReportViolation(OneLeader, "replicas %d and %d are both leaders of Raft group %d in term %d",
 			other, r, s, term)
@@ -215,13 +217,16 @@ func (w *World) checkAfterBatch(m *mailbox) {
 	if m.observed.ref == nil {
 		m.observed.ref = a.Ref()
 	}
+
 	v := m.observed.ref.View()
 	if v == m.observed.view {
 		return
 	}
+
 	before := m.observed.view
 	m.observed.view, m.observed.previous = v, before
 	w.HashUint64(uint64(v.Epoch)<<32 | uint64(v.HighWatermark))
+
 	w.checkView(m.process, v, before)
 	w.checkRemoteLog(m.process, v)
 	w.checkCommittedEntries(m, v)
@@ -237,6 +242,7 @@ func (w *World) checkImageNotReverted(p *Process, r storage.ReplicaID) {
 	if p.image == nil || p.image.Index == 0 || w.Checks.lostState[r] != "" {
 		return
 	}
+
 	if highest := w.Checks.imageIndexes[r]; p.image.Index < highest {
 		w.ReportViolation(MonotonicMetadata, "%s uses the metadata at index %d, but had applied index %d",
 			p.Name(), p.image.Index, highest)
@@ -254,20 +260,26 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 			p.Name(), v.RaftGroup,
 			v.LogStart, v.HighWatermark, v.LastStable, before.LogStart, before.HighWatermark, before.LastStable)
 	}
+
+	// A replica that has sent messages as the leader counts even before it publishes that role. See
+	// recordLeaderConf.
 	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
 		k.recordLeaderConf(v, before)
 		w.checkVoterChange(v, before)
 	}
+
 	if v.Role != replica.Leader {
 		return
 	}
 	if before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch {
 		w.RecordEvent(p, "leader of Raft group %d in epoch %d, high watermark %d", v.RaftGroup, v.Epoch, v.HighWatermark)
 	}
+
 	if v.LogStart > k.LogStart {
 		w.Observer.OnLogTrimmed(p, v, k.LogStart)
 		k.LogStart = v.LogStart
 	}
+
 	w.checkSingleLeader(v.RaftGroup, uint64(v.Epoch), v.Replica)
 	k.checkEpochWatermarks(w, p, v)
 }
@@ -275,6 +287,8 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 // checkEpochWatermarks verifies that a leader's initial watermarks are at least the maximum
 // watermarks of the preceding epoch.
 func (h *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.View) {
+	// A deposed leader can still publish views after its successor, so the epoch is not always the
+	// last one.
 	at := len(h.Epochs)
 	for at > 0 && h.Epochs[at-1].epoch >= v.Epoch {
 		at--
@@ -284,8 +298,10 @@ func (h *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.Vie
 		copy(h.Epochs[at+1:], h.Epochs[at:])
 		h.Epochs[at] = epochWatermarks{v.Epoch, v.HighWatermark, v.HighWatermark, v.LastStable, v.LastStable}
 	}
+
 	h.Epochs[at].HighWatermark = max(h.Epochs[at].HighWatermark, v.HighWatermark)
 	h.Epochs[at].lastStable = max(h.Epochs[at].lastStable, v.LastStable)
+
 	if at > 0 && h.Epochs[at-1].lastStable > h.Epochs[at].initialLastStable {
 		w.ReportViolation(MonotonicOffsets,
 			"%s became leader of Raft group %d in epoch %d with last stable offset %d, but epoch %d reached %d",
@@ -298,6 +314,9 @@ func (h *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.Vie
 			p.Name(), v.RaftGroup, v.Epoch,
 			h.Epochs[at].initialHighWatermark, h.Epochs[at-1].epoch, h.Epochs[at-1].HighWatermark)
 	}
+
+	// Conversely, a deposed leader must not advance beyond the point at which its successor
+	// started.
 	if at+1 < len(h.Epochs) && v.HighWatermark > h.Epochs[at+1].initialHighWatermark {
 		w.ReportViolation(MonotonicOffsets,
 			"%s published high watermark %d for Raft group %d in epoch %d, but epoch %d started at %d",
@@ -320,6 +339,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 			first = s.Start.Index + 1
 		}
 	}
+
 	k := w.Checks.RaftGroup(v.RaftGroup)
 	for i := first; i <= last; i++ {
 		if w.Checks.corrupted[entryKey{v.Replica, i}] {
@@ -329,6 +349,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 		if !ok {
 			continue // compacted or covered by a snapshot
 		}
+
 		switch known := k.digestAt(i); {
 		case *known == (entryDigest{}):
 			*known = digestOf(entry)
@@ -343,6 +364,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 					"%d, term %d on another replica", i, v.RaftGroup, entry.Term, v.Replica, known.term)
 		}
 	}
+
 	m.observed.applied = max(m.observed.applied, last)
 }
 
@@ -351,11 +373,13 @@ func (w *World) checkImage(p *Process) {
 	if p.Node == nil {
 		return
 	}
+
 	i := p.Node.Image()
 	if i == p.image {
 		return
 	}
 	p.image = i
+
 	if i.ClusterID != "" {
 		if w.Checks.ClusterID == "" {
 			w.Checks.ClusterID = i.ClusterID
@@ -364,10 +388,12 @@ func (w *World) checkImage(p *Process) {
 			w.ReportViolation(OneCluster, "%s has cluster ID %s, want %s", p.Name(), i.ClusterID, w.Checks.ClusterID)
 		}
 	}
+
 	newest := i.Index > w.Checks.LatestImage.Index
 	if newest {
 		w.Checks.LatestImage = i
 	}
+
 	for _, t := range i.Topics {
 		for _, part := range t.Partitions {
 			w.checkUniqueIDs(t.ID, part)
@@ -377,6 +403,7 @@ func (w *World) checkImage(p *Process) {
 			}
 		}
 	}
+
 	if i.Meta != nil {
 		w.checkUniqueIDs(metadata.TopicID{}, i.Meta)
 		w.checkAssignment(i.Meta, newest)
@@ -405,6 +432,7 @@ func (w *World) checkUniqueIDs(topic metadata.TopicID, part *metadata.Partition)
 		w.ReportViolation(UniqueIDs, "Raft group ID %d was assigned to topics %x and %x",
 			part.RaftGroup, k.topic, topic)
 	}
+
 	for _, r := range part.Replicas {
 		o, known := w.Checks.replicas[r.ID]
 		if !known {

@@ -50,6 +50,7 @@ func (q *eventQueue) Add(e Event) {
 	q.seq++
 	e.seq = q.seq
 	q.events = append(q.events, e)
+
 	i := len(q.events) - 1
 	for i > 0 && e.before(&q.events[(i-1)/4]) {
 		q.events[i] = q.events[(i-1)/4]
@@ -66,6 +67,7 @@ func (q *eventQueue) pop() Event {
 	last := q.events[n]
 	q.events[n] = Event{}
 	q.events = q.events[:n]
+
 	if n > 0 {
 		q.siftDown(last)
 	}
@@ -88,6 +90,7 @@ func (q *eventQueue) minChild(i int) int {
 	if first >= end {
 		return 0
 	}
+
 	for c := first + 1; c < end; c++ {
 		if q.events[c].before(&q.events[first]) {
 			first = c

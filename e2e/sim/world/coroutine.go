@@ -22,6 +22,7 @@ func (pool *coroutinePool) acquire(f func()) *coroutine {
 		c.do = f
 		return c
 	}
+
 	c := &coroutine{do: f}
 	c.resume, c.kill = iter.Pull(c.run)
 	return c
@@ -45,6 +46,7 @@ func (c *coroutine) run(yield func(struct{}) bool) {
 			panic(cause)
 		}
 	}()
+
 	for alive := true; alive; alive = yield(struct{}{}) {
 		c.do()
 		c.do = nil

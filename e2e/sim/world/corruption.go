@@ -16,20 +16,24 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 	if err != nil {
 		panic(err)
 	}
+
 	for range 1 + w.RandIntN(2) {
 		if len(replicas) == 0 {
 			return
 		}
+
 		s := replicas[w.RandIntN(len(replicas))]
 		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index ||
 			w.Checks.lostState[s.Replica] != "" {
 			continue
 		}
+
 		entryCount := s.Last.Index - s.Start.Index
 		index := s.Start.Index + 1 + uint64(w.RandIntN(int(entryCount)))
 		if nearTail {
 			index = s.Last.Index - uint64(w.RandIntN(min(storage.TailEntries, int(entryCount))))
 		}
+
 		m.MayExit = true
 		w.Checks.corrupted[entryKey{s.Replica, index}] = true
 		if remove {
@@ -37,13 +41,18 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 		} else {
 			store.CorruptEntry(s.Replica, index)
 		}
+
 		w.RecordEvent(w.Clients, "disk corruption injected")
 		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t",
 			index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
+
+		// A corrupt entry before the tail can remain undetected, so its replica is still allowed to
+		// vote and acknowledge.
 		if remove || s.Last.Index-index < storage.TailEntries {
 			w.Checks.lostState[s.Replica] = fmt.Sprintf("entry %d was lost", index)
 		}
 	}
+
 	store.Crash() // reopen the store so that it verifies the logs
 }
 
@@ -54,6 +63,7 @@ func (w *World) LosePartitionReplicas(m *Machine) (lost int) {
 	if err != nil {
 		panic(err)
 	}
+
 	for _, s := range replicas {
 		if s.RaftGroup == metadata.MetaRaftGroup {
 			continue
@@ -62,6 +72,7 @@ func (w *World) LosePartitionReplicas(m *Machine) (lost int) {
 		w.Checks.lostState[s.Replica] = "the replica was erased from disk"
 		lost++
 	}
+
 	m.MayExit = true
 	return lost
 }
@@ -72,6 +83,7 @@ func (w *World) IsReplicaCorrupt(r storage.ReplicaID) bool {
 	if w.Checks.lostState[r] != "" {
 		return true
 	}
+
 	for at := range w.Checks.corrupted {
 		if at.replica == r {
 			return true
@@ -86,6 +98,7 @@ func (w *World) tearPendingWrite(m *Machine) {
 	if store.Pending() == 0 {
 		return
 	}
+
 	for _, r := range store.CrashWithTornWrite(w.RandIntN(store.Pending())) {
 		m.MayExit = true
 		w.Checks.lostState[r] = "torn final write"

@@ -69,6 +69,7 @@ func (s *simWriter) submit(w groupcommit.Write, push func(groupcommit.Write)) {
 	if s.closed {
 		return
 	}
+
 	s.unsyncedBytes += w.Append.DataBytes()
 	s.queue.BulkBytes = s.p.world.BulkLaneBytes
 	push(w)
@@ -118,6 +119,7 @@ func (s *simWriter) writeGroup(l groupcommit.Lane) {
 		s.lanes[l] = simLane{}
 		return
 	}
+
 	if appends := groupcommit.Merge(group); len(appends) > 0 {
 		if err := s.disk.Store.Write(appends); err != nil {
 			s.options.Fatal(err)
@@ -128,10 +130,12 @@ func (s *simWriter) writeGroup(l groupcommit.Lane) {
 			s.disk.Store.Postpone(other) // a crash can preserve either write without the other
 		}
 	}
+
 	sync := s.p.world.syncTime(s.disk)
 	if l == groupcommit.BulkLane && s.p.world.BulkLaneBytes > 0 {
 		sync += s.p.world.RandDuration(20 * time.Millisecond)
 	}
+
 	if s.disk.CrashOnWrite {
 		s.p.After(s.p.world.RandDuration(sync), func() {
 			if s.disk.CrashOnWrite { // cleared when the fault ends, after which nothing would restart the machine
@@ -148,6 +152,9 @@ func (s *simWriter) completeGroup(l groupcommit.Lane, group []groupcommit.Write)
 		s.p.After(hungPollInterval, func() { s.completeGroup(l, group) })
 		return
 	}
+
+	// The store syncs a prefix of its pending writes. Move the other lane's write to the end and
+	// exclude it, because its own sync has not completed.
 	durable := s.disk.Store.Pending()
 	if other := s.lanes[1-l]; other.replica != 0 && s.disk.Store.Postpone(other.replica) {
 		durable--
@@ -156,12 +163,14 @@ func (s *simWriter) completeGroup(l groupcommit.Lane, group []groupcommit.Write)
 		}
 	}
 	s.disk.Store.Sync(durable)
+
 	for _, w := range group {
 		s.unsyncedBytes -= w.Append.DataBytes()
 		if w.Done != nil {
 			w.Done()
 		}
 	}
+
 	s.queue.Complete(l, time.Duration(s.p.world.Now-s.lanes[l].start))
 	s.lanes[l] = simLane{}
 	s.scheduleWrites()

@@ -34,6 +34,7 @@ func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entr
 	if w.RestoredFromBackup {
 		return // The invariant is disabled, and the gap between the terms would make the check slow.
 	}
+
 	confs := []*raftpb.ConfState{v.Conf}
 	if before != nil && before.Conf != v.Conf {
 		confs = append(confs, before.Conf)
@@ -46,16 +47,19 @@ func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entr
 			}
 		}
 	}
+
 	holders := w.durableReplicas(v.RaftGroup, index, entry)
 	if w.Checks.RaftGroup(v.RaftGroup).topic == (metadata.TopicID{}) && v.RaftGroup != metadata.MetaRaftGroup {
 		return // the Raft group is not yet in any observed image
 	}
+
 	for _, c := range confs {
 		if hasQuorum(c.GetVoters(), holders) &&
 			(len(c.GetVotersOutgoing()) == 0 || hasQuorum(c.GetVotersOutgoing(), holders)) {
 			return
 		}
 	}
+
 	w.ReportViolation(DurableBeforeAck,
 		"entry %d of Raft group %d is committed on replica %d but durable only on %v, not a quorum of %v",
 		index, v.RaftGroup, v.Replica, holders, v.Conf)
@@ -118,6 +122,7 @@ func (w *World) durableReplicas(
 			holders = append(holders, r)
 			continue
 		}
+
 		stored, ok := store.EntryInfo(memory.Durable, r, index)
 		state, known := store.State(memory.Durable, r)
 		if known && (ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term ||

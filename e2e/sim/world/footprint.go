@@ -59,15 +59,18 @@ func (f *footprint) visitReference(v reflect.Value, field string) {
 	if v.Kind() == reflect.Pointer && v.Type().Elem().Kind() == reflect.Struct {
 		field = v.Type().String()
 	}
+
 	r := reference{v.UnsafePointer(), v.Type(), field}
 	if v.IsNil() || f.visited[r] {
 		return
 	}
 	f.visited[r] = true
+
 	if v.Kind() == reflect.Pointer {
 		f.visit(v.Elem(), field)
 		return
 	}
+
 	f.sizes[field] += v.Len()
 	for entries := v.MapRange(); entries.Next(); {
 		f.visit(entries.Value(), field)
@@ -77,7 +80,9 @@ func (f *footprint) visitReference(v reflect.Value, field string) {
 func (f *footprint) visitStruct(v reflect.Value, field string) {
 	switch t := v.Type(); {
 	case strings.Contains(t.PkgPath(), "/e2e/"), strings.HasSuffix(t.PkgPath(), "storage/memory"),
-		strings.HasPrefix(t.PkgPath(), "google.golang.org/"): // Protobuf messages reference global descriptors.
+		strings.HasPrefix(t.PkgPath(), "google.golang.org/"):
+		// Skip the simulator and the store, which are not node state, and Protobuf messages, which
+		// reference global descriptors.
 	case t.PkgPath() == "sync/atomic" && strings.HasPrefix(t.Name(), "Pointer["):
 		target := t.Field(0).Type.Elem().Elem() // The first field has the type [0]*T.
 		f.visit(reflect.NewAt(target, v.FieldByName("v").UnsafePointer()), field)

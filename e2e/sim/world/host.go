@@ -48,6 +48,7 @@ func (m *mailbox) Send(message any) {
 		}
 		return
 	}
+
 	m.queue = append(m.queue, message)
 	m.schedule()
 }
@@ -57,6 +58,7 @@ func (m *mailbox) schedule() {
 		return
 	}
 	m.scheduled = true
+
 	w := m.process.world
 	if w.BatchCost > 0 && m.process.Machine != nil {
 		m.process.busyUntil = max(m.process.busyUntil, w.Now).Plus(w.BatchCost)
@@ -65,12 +67,14 @@ func (m *mailbox) schedule() {
 		})
 		return
 	}
+
 	if w.OneIn(8) {
 		m.process.After(w.RandDuration(300*time.Microsecond), func() {
 			m.process.readyMailboxes = append(m.process.readyMailboxes, m)
 		})
 		return
 	}
+
 	m.process.readyMailboxes = append(m.process.readyMailboxes, m)
 }
 
@@ -86,6 +90,7 @@ func (m *mailbox) processBatch() {
 	if m.stopped {
 		return
 	}
+
 	if batch := m.queue; len(batch) > 0 {
 		m.queue = m.spare[:0]
 		m.actor.HandleBatch(batch)
@@ -93,12 +98,15 @@ func (m *mailbox) processBatch() {
 		m.spare = batch
 		m.process.world.checkAfterBatch(m)
 	}
+
 	if len(m.stopCallbacks) == 0 {
 		return
 	}
+
 	m.stopped = true
 	m.actor.Stopped()
 	delete(m.process.mailboxes, m.name)
+
 	undelivered := m.queue
 	m.queue = nil
 	actors.NotifyUndelivered(undelivered...)

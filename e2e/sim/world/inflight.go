@@ -11,6 +11,7 @@ func (w *World) CheckResourcesReleased() {
 	for deadline := w.Now.Plus(maxResponseTime); !w.Stopped && w.describeInFlight() != "" && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
+
 	if outstanding := w.describeInFlight(); outstanding != "" && !w.Stopped {
 		w.ReportViolation(NoResourceLeak, "%s, although no request is pending", outstanding)
 	}
@@ -21,6 +22,7 @@ func (w *World) describeInFlight() string {
 	if w.oldestPendingRequest() != nil {
 		return "" // clients may still be sending requests
 	}
+
 	for _, m := range w.RunningMachines() {
 		if m.Process.Node == nil {
 			continue

@@ -90,6 +90,7 @@ func (w *World) ReportViolation(i Invariant, format string, a ...any) {
 	if w.Stopped || w.RestoredFromBackup && slices.Contains(historyInvariants, i) {
 		return
 	}
+
 	v := Violation{i, fmt.Sprint(w.Now.Time().Sub(startTime)), fmt.Sprintf(format, a...)}
 	w.Violations = append(w.Violations, v)
 	w.Tracef(w.Clients, "VIOLATION of %s (%s): %s", i.Name, i.Text, v.Text)

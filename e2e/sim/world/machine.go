@@ -52,13 +52,16 @@ func (w *World) Start(m *Machine) {
 	if m.Process != nil || m.Retired || m.Absent {
 		return
 	}
+
 	p := newProcess(w, m)
 	m.Process = p
 	m.StartCount++
+
 	if !w.ExactClocks && w.OneIn(4) {
 		m.Skew = w.RandDuration(20*time.Second) - 10*time.Second
 		w.Observer.OnClockSkew(m.Skew)
 	}
+
 	w.RecordEvent(p, "process started (start count %d)", m.StartCount)
 	w.RunInProcess(p, func() {
 		n, err := node.StartWithEnv(w.nodeEnv(p), w.nodeConfig(m))
@@ -66,6 +69,7 @@ func (w *World) Start(m *Machine) {
 			panic(fatalExit{err})
 		}
 		p.Node = n
+
 		(Runtime{p}).Go(func() {
 			if (Runtime{p}).Wait(actors.Forever, n.Removed()) == 0 {
 				w.After(0, func() { w.handleNodeRemoved(p) })
@@ -129,17 +133,22 @@ func (s simServer) HTTPMemory() server.HTTPMemory { return server.HTTPMemory{} }
 func (s simServer) CloseConnections() {}
 
 // Close implements node.Server.
-func (s simServer) Close() error { s.p.Serving = false; return nil }
+func (s simServer) Close() error {
+	s.p.Serving = false
+	return nil
+}
 
 func (w *World) nodeConfig(m *Machine) node.Config {
 	peers, join := m.Peers, []string(nil)
 	if m.UseJoin {
 		peers, join = nil, w.joinAddresses(m)
 	}
+
 	var registry host.Config
 	if w.Registry != nil {
 		registry = w.Registry(m)
 	}
+
 	return node.Config{
 		ID:        m.ID,
 		Dir:       "sim",
@@ -162,9 +171,12 @@ func (w *World) nodeConfig(m *Machine) node.Config {
 // allSettings returns the default broker settings with the scenario's overrides.
 func (w *World) allSettings() map[string]string {
 	all := map[string]string{
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "2",
-		"group.initial.rebalance.delay.ms": "100", "auto.create.topics.enable": "false",
-		"group.min.session.timeout.ms": "1000", "replication.factor.raise.enable": "false",
+		"offsets.topic.num.partitions":         "1",
+		"transaction.state.log.num.partitions": "2",
+		"group.initial.rebalance.delay.ms":     "100",
+		"auto.create.topics.enable":            "false",
+		"group.min.session.timeout.ms":         "1000",
+		"replication.factor.raise.enable":      "false",
 	}
 	maps.Copy(all, w.Settings)
 	return all
@@ -202,9 +214,11 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 	if p == nil {
 		return
 	}
+
 	w.RecordEvent(p, "process exited: %s", reason)
 	m.Process = nil
 	p.Kill()
+
 	m.Disk.CrashOnWrite = false
 	switch l {
 	case TornWrite:
@@ -213,6 +227,7 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 		m.Disk.Store.Sync(w.RandIntN(m.Disk.Store.Pending() + 1))
 	}
 	m.Disk.Store.Crash()
+
 	w.closeConnectionsTo(m.ID)
 	w.Observer.Disconnect(m.ID)
 }
@@ -230,11 +245,13 @@ func (w *World) handleProcessExit(p *Process, cause any, stack []byte) {
 	case !removed && !m.MayExit:
 		w.ReportViolation(NoUnexpectedExit, "%s exited with a fatal error: %v", p.Name(), f.cause)
 	}
+
 	w.Crash(m, LoseUnsynced, fmt.Sprint(cause))
 	if removed {
 		m.Retired = true
 		return
 	}
+
 	w.After(time.Second+w.RandDuration(4*time.Second), func() { w.Start(m) })
 }
 

@@ -21,6 +21,7 @@ func (w *World) joinAddresses(m *Machine) []string {
 	for _, other := range w.Members() {
 		switch {
 		case other == m:
+			// A node cannot join through itself.
 		case other.Process != nil && other.Process.Serving:
 			open = append(open, other.controlAddr())
 		default:
@@ -59,6 +60,7 @@ func (w *World) isDecommissioned(m *Machine) bool {
 	if err != nil || !m.Decommissioning {
 		return false
 	}
+
 	for _, other := range w.RunningMachines() {
 		if n := other.Process.Node; n != nil && n.Image().IsRetired(m.ID, id.Incarnation) {
 			return true
@@ -97,6 +99,7 @@ func (w *World) Isolate(n metadata.NodeID) (heal func()) {
 			others = append(others, other)
 		}
 	}
+
 	each := func(delta int) {
 		for _, other := range others {
 			w.AdjustBlockCount(n, other, delta)
@@ -105,6 +108,8 @@ func (w *World) Isolate(n metadata.NodeID) (heal func()) {
 	}
 	each(1)
 	return func() {
+		// Healing has already cleared all block counts, and a negative count would block the route
+		// again.
 		if !w.Healed {
 			each(-1)
 		}

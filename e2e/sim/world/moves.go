@@ -36,6 +36,7 @@ func (w *World) checkAssignment(part *metadata.Partition, newest bool) {
 			h.lost = append(h.lost, r.ID)
 		}
 	}
+
 	if !newest {
 		return
 	}
@@ -43,6 +44,7 @@ func (w *World) checkAssignment(part *metadata.Partition, newest bool) {
 		w.ReportViolation(SafeMoves, "%s-%d had %d voters and is assigned to %v, which no operator requested",
 			part.Topic, part.Index, h.originVoters, nodes)
 	}
+
 	h.target = nodes
 	if !part.IsReconfiguring() {
 		h.originVoters = len(nodes)
@@ -59,12 +61,14 @@ func (w *World) checkVoterChange(v, before *replica.View) {
 	if before == nil || before.Conf == v.Conf {
 		return
 	}
+
 	k := w.Checks.RaftGroup(v.RaftGroup)
 	h := &k.moves
 	from, to := k.sortedNodes(before.Conf.GetVoters()), k.sortedNodes(v.Conf.GetVoters())
 	if h.wasAssigned(to) {
 		return
 	}
+
 	hadLostVoter := slices.ContainsFunc(h.lost, func(r storage.ReplicaID) bool {
 		return slices.Contains(before.Conf.GetVoters(), uint64(r))
 	})
@@ -90,6 +94,7 @@ func (w *World) rackTolerance(voters []metadata.NodeID) (racks int) {
 	for _, n := range voters {
 		byRack[w.Rack(n)]++
 	}
+
 	remaining := len(voters)
 	for _, n := range slices.Backward(slices.Sorted(maps.Values(byRack))) {
 		remaining -= n

@@ -65,6 +65,7 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 		w.Tracef(from, "dropped message to n%d", l.to)
 		return
 	}
+
 	copies := 1
 	delay := w.Network.Latency + MinLatency + w.RandDuration(MaxJitter)
 	ordered := true
@@ -79,6 +80,7 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 		}
 		delay += w.RandDuration(n.Delay)
 	}
+
 	for range copies {
 		at := w.Now.Plus(delay)
 		if ordered {
@@ -87,6 +89,8 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 		} else {
 			at = at.Plus(w.RandDuration(5 * time.Millisecond))
 		}
+
+		// A packet in flight is lost if its route is blocked or its sender exits before it arrives.
 		w.Events.Add(Event{At: at, Process: to, Do: func() {
 			if w.Network.isOpen(l.from, l.to) && from.Machine.Process == from {
 				deliver()

@@ -16,6 +16,7 @@ func (w *World) WaitForResponses() {
 	for deadline := w.Now.Plus(maxResponseTime); !w.Stopped && w.oldestPendingRequest() != nil && w.Now < deadline; {
 		w.Run(w.Now.Plus(time.Second))
 	}
+
 	if o := w.oldestPendingRequest(); o != nil && !w.Stopped {
 		w.ReportViolation(RequestsComplete, "%s received %s (version %d) at %s and never responded", o.process.Name(),
 			kmsg.NameForKey(o.Request.Key()), o.Request.GetVersion(), time.Duration(o.Since))

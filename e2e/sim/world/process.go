@@ -111,6 +111,7 @@ func (p *Process) poll() bool {
 	if p.hasFinishedTasks {
 		p.removeFinishedTasks()
 	}
+
 	woke := false
 	var empty <-chan struct{}
 	for i := range p.tasks {
@@ -119,6 +120,7 @@ func (p *Process) poll() bool {
 			woke = true
 		}
 	}
+
 	return p.deliverResponses() || woke
 }
 
@@ -140,6 +142,7 @@ func (p *Process) deliverResponses() bool {
 	if first == len(p.Pending) {
 		return false // common case
 	}
+
 	remaining := p.Pending[:first]
 	for _, a := range p.Pending[first:] {
 		if a.isComplete() {
@@ -148,6 +151,7 @@ func (p *Process) deliverResponses() bool {
 			remaining = append(remaining, a)
 		}
 	}
+
 	clear(p.Pending[len(remaining):])
 	p.Pending = remaining
 	return true
@@ -161,5 +165,6 @@ func (p *Process) Kill() {
 			s.task.kill()
 		}
 	}
+
 	p.tasks, p.ready, p.readyMailboxes, p.Pending, p.mailboxes, p.Delayed = nil, nil, nil, nil, nil, nil
 }

@@ -22,6 +22,7 @@ func (w *World) Skip(d time.Duration) {
 	for len(w.Events.events) > 0 && w.Events.events[0].At <= w.Now.Plus(MinLatency+MaxJitter) {
 		Runtime{w.Clients}.Wait(MinLatency + MaxJitter)
 	}
+
 	var postponed []Event
 	for len(w.Events.events) > 0 {
 		e := w.Events.pop()
@@ -33,6 +34,7 @@ func (w *World) Skip(d time.Duration) {
 	for _, e := range postponed {
 		w.Events.Add(e)
 	}
+
 	w.Now = w.Now.Plus(d)
 	w.Trace = w.Trace[max(0, len(w.Trace)-maxSkippedTraceLines):]
 	w.RecordEvent(w.Clients, "skipped %s", d)

@@ -45,6 +45,7 @@ func (r Runtime) Go(f func()) {
 	if !r.Process.Alive {
 		return
 	}
+
 	t := &task{process: r.Process, index: len(r.Process.tasks), coroutine: r.Process.world.coroutines.acquire(f)}
 	r.Process.tasks = append(r.Process.tasks, taskSlot{task: t})
 	r.Process.ready = append(r.Process.ready, t)
@@ -61,7 +62,10 @@ func (r Runtime) After(d time.Duration, f func()) actors.Timer {
 func (r Runtime) Timeout(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	end := r.After(d, cancel)
-	return ctx, func() { end.Stop(); cancel() }
+	return ctx, func() {
+		end.Stop()
+		cancel()
+	}
 }
 
 // Wait implements actors.Runtime.
@@ -73,11 +77,13 @@ func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 	if t == nil {
 		panic("sim: Wait called outside a task started by Runtime.Go")
 	}
+
 	var n waitSet
 	copy(n[:], all)
 	if got := n.poll(new(<-chan struct{})); got >= 0 || d == 0 {
 		return got
 	}
+
 	t.waitCount++
 	if d > 0 {
 		round := t.waitCount
@@ -87,10 +93,14 @@ func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 			}
 		})
 	}
+
 	t.parked = true
 	if r.Process.Alive {
 		r.Process.tasks[t.index].waitSet = n
 	}
+
+	// The task blocks here. If yield returns false, the process was killed, and the panic unwinds
+	// the task's stack.
 	if !t.yield(struct{}{}) {
 		panic(killed{})
 	}
@@ -121,6 +131,7 @@ func (t *task) run() {
 	t.process.running = t
 	_, more := t.resume()
 	t.process.running = before
+
 	if t.do == nil {
 		t.process.world.coroutines.release(t.coroutine)
 	}

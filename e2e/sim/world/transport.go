@@ -48,6 +48,7 @@ func (t *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
 	if _, known := t.peers[n]; known || n == t.p.Machine.ID {
 		return
 	}
+
 	t.peers[n] = &peerConn{}
 	t.peerIDs = append(t.peerIDs, n)
 	t.dial(n, t.peers[n])
@@ -61,11 +62,14 @@ func (t *simTransport) dial(n metadata.NodeID, k *peerConn) {
 		if k.up || t.peers[n] != k {
 			return
 		}
+
+		// Schedule the next attempt first, because this ping or its response can be lost.
 		t.dial(n, k)
 		m := w.Machines[n]
 		if m == nil || m.Process == nil {
 			return
 		}
+
 		other := m.Process
 		w.sendPacket(t.p, other, false, func() {
 			if other.transport.receiver != nil {
@@ -105,6 +109,7 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 	if k == nil || k.up == up || t.receiver == nil {
 		return
 	}
+
 	k.up = up
 	if up {
 		k.lost = make(chan struct{})
@@ -112,6 +117,7 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 		close(k.lost)
 		t.dial(n, k)
 	}
+
 	t.p.world.Tracef(t.p, "connection to n%d up: %t", n, up)
 	t.receiver.OnPeerStateChange(n, up)
 }
@@ -127,6 +133,7 @@ func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	if m.RaftGroup != 0 { // liveness probes belong to no Raft group
 		w.checkOutgoingMessage(t.p, m)
 	}
+
 	k := t.peers[to]
 	if k == nil || !k.up {
 		t.p.After(0, func() { t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
@@ -135,6 +142,7 @@ func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	if m.IsBulk() && t.isBulkBlocked(to) {
 		return
 	}
+
 	class := 0
 	if isBulk(m.Message) {
 		class = 1
@@ -180,6 +188,7 @@ func (t *simTransport) Flush() {
 	if !t.needsFlush {
 		return
 	}
+
 	t.needsFlush = false
 	for _, n := range t.peerIDs {
 		k := t.peers[n]
@@ -198,11 +207,13 @@ func (t *simTransport) transmit(to metadata.NodeID, bulk bool, messages []transp
 	if other == nil {
 		return
 	}
+
 	from := t.p.Machine.ID
 	w.sendPacket(t.p, other, bulk, func() {
 		if other.transport.receiver == nil {
 			return
 		}
+
 		copies, own := make([]transport.RaftMessage, len(messages)), make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.hashReceivedMessage(other, m)
@@ -220,6 +231,7 @@ func copyMessage(c, m *raftpb.Message, deep bool) *raftpb.Message {
 	if deep {
 		return proto.CloneOf(m)
 	}
+
 	c.Type, c.To, c.From, c.Term, c.LogTerm, c.Index, c.Commit, c.Vote =
 		m.Type, m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.Vote
 	c.Snapshot, c.Reject, c.RejectHint, c.Context = m.Snapshot, m.Reject, m.RejectHint, m.Context
@@ -257,6 +269,7 @@ func (t *simTransport) callProcess(
 	var callErr error
 	responded := false
 	me := t.p.Machine.ID
+
 	w.sendPacket(t.p, other, false, func() {
 		if other.transport.receiver == nil {
 			return
@@ -279,6 +292,7 @@ func (t *simTransport) callProcess(
 			})
 		})
 	})
+
 	switch (Runtime{t.p}).Wait(actors.Forever, done, ctx.Done(), lost) {
 	case 1:
 		return nil, ctx.Err()
@@ -317,6 +331,7 @@ func (t *simTransport) deliver(to metadata.NodeID, bulk bool, f func(transport.R
 	if k == nil || !k.up || t.p.world.Machines[to].Process == nil {
 		return false
 	}
+
 	other := t.p.world.Machines[to].Process
 	t.p.world.sendPacket(t.p, other, bulk, func() {
 		if other.transport.receiver != nil {

@@ -110,12 +110,14 @@ func New(o Options, settings map[string]string, lateResponseOneIn int) *World {
 		Settings:          settings,
 		lateResponseOneIn: lateResponseOneIn,
 	}
+
 	if w.OneIn(3) {
 		w.TimeScale = 10
 	}
 	if w.Options.Duration == 0 {
 		w.Options.Duration = 2 * time.Minute * time.Duration(w.TimeScale)
 	}
+
 	w.deepCopyMessages = w.OneIn(8)
 	w.Clients = newProcess(w, nil)
 	w.addInitialMachines()
@@ -135,10 +137,12 @@ func (w *World) NewCluster(name string, nodes int, settings map[string]string) *
 
 func (w *World) addInitialMachines() {
 	w.Machines, w.Network, w.Checks = make(map[metadata.NodeID]*Machine), newNetwork(), newInvariantState()
+
 	peers := make(map[metadata.NodeID]transport.Address)
 	for id := range metadata.NodeID(w.Options.Nodes) {
 		peers[id] = transport.Address{Control: fmt.Sprintf("n%d:9093", id), Bulk: fmt.Sprintf("n%d:9095", id)}
 	}
+
 	for id := range metadata.NodeID(w.Options.Nodes) {
 		w.Machines[id] = &Machine{ID: id, Disk: NewDisk(), Peers: peers}
 		w.NodeIDs = append(w.NodeIDs, id)
@@ -195,8 +199,10 @@ func (w *World) step(e Event) {
 		}
 		e.stop.done = true
 	}
+
 	switch p := e.Process; {
 	case !p.Alive:
+		// The events of a process end with it.
 	case p.Paused:
 		p.Delayed = append(p.Delayed, e)
 	default:
@@ -219,6 +225,7 @@ func (w *World) RunInProcess(p *Process, f func()) {
 			p.world.handleProcessExit(p, cause, debug.Stack())
 		}
 	}()
+
 	f()
 	p.runUntilIdle()
 }
