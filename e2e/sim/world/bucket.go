@@ -36,7 +36,8 @@ func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket
 		w.Bucket.Requests++
 	}
 
-	delay, execute, respond := w.RandDuration(60*time.Millisecond), true, true
+	delay := w.RandDuration(60 * time.Millisecond)
+	execute, respond := true, true
 	if w.Permille(w.Bucket.FaultPermille) {
 		switch w.RandIntN(3) {
 		case 0: // The request is rejected.
@@ -48,7 +49,8 @@ func (c bucketClient) do(ctx context.Context, key string, operation func(*Bucket
 		}
 	}
 
-	err, done := objstore.WrapError("request", key, errBucketFault), make(chan struct{})
+	err := objstore.WrapError("request", key, errBucketFault)
+	done := make(chan struct{})
 	w.After(delay, func() {
 		if execute {
 			if result := operation(w.Bucket); respond {
@@ -117,7 +119,8 @@ func (c bucketClient) List(ctx context.Context, prefix string, visit func(objsto
 	return err
 }
 
-func (c bucketClient) ListDirs(ctx context.Context, prefix string) (dirs []string, _ error) {
+func (c bucketClient) ListDirs(ctx context.Context, prefix string) ([]string, error) {
+	var dirs []string
 	err := c.do(ctx, prefix, func(b *Bucket) (err error) {
 		dirs, err = b.ListDirs(ctx, prefix)
 		return err
@@ -137,9 +140,11 @@ func (bucketClient) Close() error { return nil }
 // checkRemoteLog verifies that committed uploads cover the records that a replica has deleted
 // locally.
 func (w *World) checkRemoteLog(p *Process, v *replica.View) {
-	if m := v.Remote(); v.LocalStart() > v.LogStart && (m.End() < v.LocalStart() || m[0].Start > v.LogStart) {
+	remote := v.Remote()
+	deletedLocally := v.LocalStart() > v.LogStart
+	if deletedLocally && (remote.End() < v.LocalStart() || remote[0].Start > v.LogStart) {
 		w.ReportViolation(NoDataLoss, "%s: Raft group %d deleted offsets %d-%d locally, but its uploads end at %d",
-			p.Name(), v.RaftGroup, v.LogStart, v.LocalStart(), m.End())
+			p.Name(), v.RaftGroup, v.LogStart, v.LocalStart(), remote.End())
 	}
 }
 

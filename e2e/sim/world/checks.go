@@ -93,16 +93,16 @@ func newInvariantState() *invariantState {
 }
 
 func (i *invariantState) RaftGroup(s storage.RaftGroupID) *groupHistory {
-	k := i.RaftGroups[s]
-	if k == nil {
-		k = &groupHistory{
+	history := i.RaftGroups[s]
+	if history == nil {
+		history = &groupHistory{
 			members:      make(map[storage.ReplicaID]metadata.NodeID),
 			leaders:      make(map[uint64]storage.ReplicaID),
 			confsByEpoch: make(map[int32][2]*raftpb.ConfState),
 		}
-		i.RaftGroups[s] = k
+		i.RaftGroups[s] = history
 	}
-	return k
+	return history
 }
 
 // addMember records the node that hosts a replica.
@@ -140,7 +140,8 @@ func (w *World) checkOutgoingMessage(p *Process, m transport.RaftMessage) {
 func (w *World) checkLogDurable(p *Process, m transport.RaftMessage, action string) {
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, storage.ReplicaID(m.Message.GetFrom()))
 	term := m.Message.GetTerm()
-	if !ok || s.Term < term || s.Term == term && s.Last.Index < m.Message.GetIndex() {
+	isDurable := s.Term > term || (s.Term == term && s.Last.Index >= m.Message.GetIndex())
+	if !ok || !isDurable {
 		w.ReportViolation(DurableBeforeAck,
 			"replica %d of Raft group %d %s in term %d at index %d, but its durable state has "+
 				"term %d and last index %d",
@@ -150,11 +151,13 @@ func (w *World) checkLogDurable(p *Process, m transport.RaftMessage, action stri
 
 // checkVoteDurable verifies that a granted vote is durable and unique in its term.
 func (w *World) checkVoteDurable(p *Process, m transport.RaftMessage) {
-	term, from, to := m.Message.GetTerm(), storage.ReplicaID(m.Message.GetFrom()), m.Message.GetTo()
+	term := m.Message.GetTerm()
+	from, to := storage.ReplicaID(m.Message.GetFrom()), m.Message.GetTo()
 	w.checkSingleVote(m.RaftGroup, term, from, to)
 
 	s, ok := p.Machine.Disk.Store.State(memory.Durable, from)
-	if !ok || s.Term < term || s.Term == term && s.Vote != to {
+	isDurable := s.Term > term || (s.Term == term && s.Vote == to)
+	if !ok || !isDurable {
 		w.ReportViolation(DurableBeforeAck,
 			"replica %d of Raft group %d voted for %d in term %d, but its durable state has term %d and vote %d",
 			from, m.RaftGroup, to, term, s.Term, s.Vote)
@@ -170,21 +173,23 @@ func (w *World) hashReceivedMessage(_ *Process, m transport.RaftMessage) {
 }
 
 func (w *World) checkSingleLeader(s storage.RaftGroupID, term uint64, r storage.ReplicaID) {
-	k := w.Checks.RaftGroup(s)
-	if k.lastLeader == (termLeader{term, r}) {
+	history := w.Checks.RaftGroup(s)
+	leader := termLeader{term: term, replica: r}
+	if history.lastLeader == leader {
 		return // fast path for repeated heartbeats
 	}
 
-	if other, ok := k.leaders[term]; ok && other != r {
+	if other, ok := history.leaders[term]; ok && other != r {
 		w.ReportViolation(OneLeader, "replicas %d and %d are both leaders of Raft group %d in term %d",
 			other, r, s, term)
 	}
-	k.leaders[term], k.lastLeader = r, termLeader{term, r}
+	history.leaders[term] = r
+	history.lastLeader = leader
 }
 
 // checkSingleVote verifies that a replica votes for at most one candidate per term.
 func (w *World) checkSingleVote(s storage.RaftGroupID, term uint64, r storage.ReplicaID, to uint64) {
-	key := voteKey{s, r, term}
+	key := voteKey{raftGroup: s, replica: r, term: term}
 	if before, ok := w.Checks.votes[key]; ok && before != to {
 		w.ReportViolation(OneLeader, "replica %d of Raft group %d voted for %d in term %d after voting for %d",
 			r, s, to, term, before)
@@ -224,7 +229,8 @@ func (w *World) checkAfterBatch(m *mailbox) {
 	}
 
 	before := m.observed.view
-	m.observed.view, m.observed.previous = v, before
+	m.observed.view = v
+	m.observed.previous = before
 	w.HashUint64(uint64(v.Epoch)<<32 | uint64(v.HighWatermark))
 
 	w.checkView(m.process, v, before)
@@ -252,7 +258,7 @@ func (w *World) checkImageNotReverted(p *Process, r storage.ReplicaID) {
 
 // checkView verifies a new view against previously published views.
 func (w *World) checkView(p *Process, v, before *replica.View) {
-	k := w.Checks.RaftGroup(v.RaftGroup)
+	history := w.Checks.RaftGroup(v.RaftGroup)
 	if before != nil &&
 		(v.HighWatermark < before.HighWatermark || v.LastStable < before.LastStable || v.LogStart < before.LogStart) {
 		w.ReportViolation(MonotonicOffsets,
@@ -263,25 +269,26 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 
 	// A replica that has sent messages as the leader counts even before it publishes that role. See
 	// recordLeaderConf.
-	if v.Role == replica.Leader || k.leaders[uint64(v.Epoch)] == v.Replica {
-		k.recordLeaderConf(v, before)
+	if v.Role == replica.Leader || history.leaders[uint64(v.Epoch)] == v.Replica {
+		history.recordLeaderConf(v, before)
 		w.checkVoterChange(v, before)
 	}
 
 	if v.Role != replica.Leader {
 		return
 	}
-	if before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch {
+	justElected := before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch
+	if justElected {
 		w.RecordEvent(p, "leader of Raft group %d in epoch %d, high watermark %d", v.RaftGroup, v.Epoch, v.HighWatermark)
 	}
 
-	if v.LogStart > k.LogStart {
-		w.Observer.OnLogTrimmed(p, v, k.LogStart)
-		k.LogStart = v.LogStart
+	if v.LogStart > history.LogStart {
+		w.Observer.OnLogTrimmed(p, v, history.LogStart)
+		history.LogStart = v.LogStart
 	}
 
 	w.checkSingleLeader(v.RaftGroup, uint64(v.Epoch), v.Replica)
-	k.checkEpochWatermarks(w, p, v)
+	history.checkEpochWatermarks(w, p, v)
 }
 
 // checkEpochWatermarks verifies that a leader's initial watermarks are at least the maximum
@@ -296,7 +303,13 @@ func (h *groupHistory) checkEpochWatermarks(w *World, p *Process, v *replica.Vie
 	if at == len(h.Epochs) || h.Epochs[at].epoch != v.Epoch {
 		h.Epochs = append(h.Epochs, epochWatermarks{})
 		copy(h.Epochs[at+1:], h.Epochs[at:])
-		h.Epochs[at] = epochWatermarks{v.Epoch, v.HighWatermark, v.HighWatermark, v.LastStable, v.LastStable}
+		h.Epochs[at] = epochWatermarks{
+			epoch:                v.Epoch,
+			initialHighWatermark: v.HighWatermark,
+			HighWatermark:        v.HighWatermark,
+			initialLastStable:    v.LastStable,
+			lastStable:           v.LastStable,
+		}
 	}
 
 	h.Epochs[at].HighWatermark = max(h.Epochs[at].HighWatermark, v.HighWatermark)
@@ -340,9 +353,9 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 		}
 	}
 
-	k := w.Checks.RaftGroup(v.RaftGroup)
+	history := w.Checks.RaftGroup(v.RaftGroup)
 	for i := first; i <= last; i++ {
-		if w.Checks.corrupted[entryKey{v.Replica, i}] {
+		if w.Checks.corrupted[entryKey{replica: v.Replica, index: i}] {
 			continue
 		}
 		entry, ok := store.EntryInfo(memory.Live, v.Replica, i)
@@ -350,7 +363,7 @@ func (w *World) checkCommittedEntries(m *mailbox, v *replica.View) {
 			continue // compacted or covered by a snapshot
 		}
 
-		switch known := k.digestAt(i); {
+		switch known := history.digestAt(i); {
 		case *known == (entryDigest{}):
 			*known = digestOf(entry)
 			w.HashUint64(entry.Term<<32 | uint64(entry.CRC))
@@ -374,47 +387,48 @@ func (w *World) checkImage(p *Process) {
 		return
 	}
 
-	i := p.Node.Image()
-	if i == p.image {
+	image := p.Node.Image()
+	if image == p.image {
 		return
 	}
-	p.image = i
+	p.image = image
 
-	if i.ClusterID != "" {
+	if image.ClusterID != "" {
 		if w.Checks.ClusterID == "" {
-			w.Checks.ClusterID = i.ClusterID
+			w.Checks.ClusterID = image.ClusterID
 		}
-		if i.ClusterID != w.Checks.ClusterID {
-			w.ReportViolation(OneCluster, "%s has cluster ID %s, want %s", p.Name(), i.ClusterID, w.Checks.ClusterID)
+		if image.ClusterID != w.Checks.ClusterID {
+			w.ReportViolation(OneCluster, "%s has cluster ID %s, want %s", p.Name(), image.ClusterID, w.Checks.ClusterID)
 		}
 	}
 
-	newest := i.Index > w.Checks.LatestImage.Index
+	newest := image.Index > w.Checks.LatestImage.Index
 	if newest {
-		w.Checks.LatestImage = i
+		w.Checks.LatestImage = image
 	}
 
-	for _, t := range i.Topics {
+	for _, t := range image.Topics {
 		for _, part := range t.Partitions {
 			w.checkUniqueIDs(t.ID, part)
 			w.checkAssignment(part, newest)
 			if newest {
-				w.checkMembersNotDeleted(i, part)
+				w.checkMembersNotDeleted(image, part)
 			}
 		}
 	}
 
-	if i.Meta != nil {
-		w.checkUniqueIDs(metadata.TopicID{}, i.Meta)
-		w.checkAssignment(i.Meta, newest)
+	if image.Meta != nil {
+		w.checkUniqueIDs(metadata.TopicID{}, image.Meta)
+		w.checkAssignment(image.Meta, newest)
 	}
 }
 
 // checkMembersNotDeleted verifies that no replica listed in the latest image was deleted from disk.
 func (w *World) checkMembersNotDeleted(i *metadata.Image, part *metadata.Partition) {
 	for _, r := range part.Members() {
-		if m := w.Machines[r.Node]; !i.IsReplicaLost(r) && w.Checks.lostState[r.ID] == "" &&
-			m.Disk.Store.IsRemoved(r.ID) {
+		m := w.Machines[r.Node]
+		isIntact := !i.IsReplicaLost(r) && w.Checks.lostState[r.ID] == ""
+		if isIntact && m.Disk.Store.IsRemoved(r.ID) {
 			w.ReportViolation(DurableBeforeAck,
 				"%s deleted replica %d of %s-%d, which may still be a Raft group member",
 				m.Name(), r.ID, part.Topic, part.Index)
@@ -424,21 +438,22 @@ func (w *World) checkMembersNotDeleted(i *metadata.Image, part *metadata.Partiti
 
 // checkUniqueIDs verifies that a partition does not reuse a Raft group ID or replica ID.
 func (w *World) checkUniqueIDs(topic metadata.TopicID, part *metadata.Partition) {
-	k := w.Checks.RaftGroup(part.RaftGroup)
-	if k.topic == (metadata.TopicID{}) {
-		k.topic = topic
+	history := w.Checks.RaftGroup(part.RaftGroup)
+	if history.topic == (metadata.TopicID{}) {
+		history.topic = topic
 	}
-	if k.topic != topic {
+	if history.topic != topic {
 		w.ReportViolation(UniqueIDs, "Raft group ID %d was assigned to topics %x and %x",
-			part.RaftGroup, k.topic, topic)
+			part.RaftGroup, history.topic, topic)
 	}
 
 	for _, r := range part.Replicas {
+		owner := replicaOwner{raftGroup: part.RaftGroup, node: r.Node}
 		o, known := w.Checks.replicas[r.ID]
 		if !known {
-			w.Checks.replicas[r.ID] = replicaOwner{part.RaftGroup, r.Node}
-			k.addMember(r.ID, r.Node)
-		} else if o != (replicaOwner{part.RaftGroup, r.Node}) {
+			w.Checks.replicas[r.ID] = owner
+			history.addMember(r.ID, r.Node)
+		} else if o != owner {
 			w.ReportViolation(UniqueIDs, "replica ID %d was assigned to Raft group %d on n%d and Raft group %d on n%d",
 				r.ID, o.raftGroup, o.node, part.RaftGroup, r.Node)
 		}

@@ -52,18 +52,23 @@ func (q *eventQueue) Add(e Event) {
 	q.events = append(q.events, e)
 
 	i := len(q.events) - 1
-	for i > 0 && e.before(&q.events[(i-1)/4]) {
-		q.events[i] = q.events[(i-1)/4]
-		i = (i - 1) / 4
+	for i > 0 {
+		parent := (i - 1) / 4
+		if !e.before(&q.events[parent]) {
+			break
+		}
+		q.events[i] = q.events[parent]
+		i = parent
 	}
 	q.events[i] = e
 }
 
-func (e *Event) before(o *Event) bool { return e.At < o.At || e.At == o.At && e.seq < o.seq }
+func (e *Event) before(o *Event) bool { return e.At < o.At || (e.At == o.At && e.seq < o.seq) }
 
 // pop removes and returns the earliest event.
 func (q *eventQueue) pop() Event {
-	first, n := q.events[0], len(q.events)-1
+	first := q.events[0]
+	n := len(q.events) - 1
 	last := q.events[n]
 	q.events[n] = Event{}
 	q.events = q.events[:n]

@@ -22,34 +22,34 @@ func (w *World) CorruptEntries(m *Machine, remove, nearTail bool) {
 			return
 		}
 
-		s := replicas[w.RandIntN(len(replicas))]
-		if s.RaftGroup == metadata.MetaRaftGroup || s.Last.Index <= s.Start.Index ||
-			w.Checks.lostState[s.Replica] != "" {
+		state := replicas[w.RandIntN(len(replicas))]
+		isEmpty := state.Last.Index <= state.Start.Index
+		if state.RaftGroup == metadata.MetaRaftGroup || isEmpty || w.Checks.lostState[state.Replica] != "" {
 			continue
 		}
 
-		entryCount := s.Last.Index - s.Start.Index
-		index := s.Start.Index + 1 + uint64(w.RandIntN(int(entryCount)))
+		entryCount := state.Last.Index - state.Start.Index
+		index := state.Start.Index + 1 + uint64(w.RandIntN(int(entryCount)))
 		if nearTail {
-			index = s.Last.Index - uint64(w.RandIntN(min(storage.TailEntries, int(entryCount))))
+			index = state.Last.Index - uint64(w.RandIntN(min(storage.TailEntries, int(entryCount))))
 		}
 
 		m.MayExit = true
-		w.Checks.corrupted[entryKey{s.Replica, index}] = true
+		w.Checks.corrupted[entryKey{replica: state.Replica, index: index}] = true
 		if remove {
-			store.LoseEntry(s.Replica, index)
+			store.LoseEntry(state.Replica, index)
 		} else {
-			store.CorruptEntry(s.Replica, index)
+			store.CorruptEntry(state.Replica, index)
 		}
 
 		w.RecordEvent(w.Clients, "disk corruption injected")
 		w.Tracef(w.Clients, "corrupted entry %d of replica %d, Raft group %d (log range %d-%d) on %s, removed: %t",
-			index, s.Replica, s.RaftGroup, s.Start.Index+1, s.Last.Index, m.Name(), remove)
+			index, state.Replica, state.RaftGroup, state.Start.Index+1, state.Last.Index, m.Name(), remove)
 
 		// A corrupt entry before the tail can remain undetected, so its replica is still allowed to
 		// vote and acknowledge.
-		if remove || s.Last.Index-index < storage.TailEntries {
-			w.Checks.lostState[s.Replica] = fmt.Sprintf("entry %d was lost", index)
+		if remove || state.Last.Index-index < storage.TailEntries {
+			w.Checks.lostState[state.Replica] = fmt.Sprintf("entry %d was lost", index)
 		}
 	}
 
@@ -121,7 +121,8 @@ func (w *World) RecordStateLoss(m *Machine, before memory.Backup, reason string)
 // Subsequent events are checked only against each other.
 func (w *World) ResetHistory() {
 	cluster := w.Checks.ClusterID
-	w.RestoredFromBackup, w.Checks = true, newInvariantState()
+	w.RestoredFromBackup = true
+	w.Checks = newInvariantState()
 	w.Checks.ClusterID = cluster
 	for _, id := range w.NodeIDs {
 		w.Checks.RaftGroup(metadata.MetaRaftGroup).addMember(metadata.MetaReplica(id), id)

@@ -9,7 +9,9 @@ type entryDigest struct {
 	crc  uint32
 }
 
-func digestOf(s memory.EntryInfo) entryDigest { return entryDigest{s.Term, s.Type, s.CRC} }
+func digestOf(s memory.EntryInfo) entryDigest {
+	return entryDigest{term: s.Term, kind: s.Type, crc: s.CRC}
+}
 
 // digestAt returns the slot for an entry's digest, growing the slice if necessary.
 func (h *groupHistory) digestAt(index uint64) *entryDigest {

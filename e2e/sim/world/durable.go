@@ -54,8 +54,8 @@ func (w *World) checkDurableOnQuorum(v, before *replica.View, index uint64, entr
 	}
 
 	for _, c := range confs {
-		if hasQuorum(c.GetVoters(), holders) &&
-			(len(c.GetVotersOutgoing()) == 0 || hasQuorum(c.GetVotersOutgoing(), holders)) {
+		isJoint := len(c.GetVotersOutgoing()) > 0
+		if hasQuorum(c.GetVoters(), holders) && (!isJoint || hasQuorum(c.GetVotersOutgoing(), holders)) {
 			return
 		}
 	}
@@ -125,8 +125,9 @@ func (w *World) durableReplicas(
 
 		stored, ok := store.EntryInfo(memory.Durable, r, index)
 		state, known := store.State(memory.Durable, r)
-		if known && (ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term ||
-			state.Start.Index >= index) {
+		hasEntry := ok && stored.Term == entry.Term && stored.CRC == entry.CRC && state.Term >= entry.Term
+		isCompacted := state.Start.Index >= index
+		if known && (hasEntry || isCompacted) {
 			holders = append(holders, r)
 		}
 	}

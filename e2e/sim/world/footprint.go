@@ -60,7 +60,7 @@ func (f *footprint) visitReference(v reflect.Value, field string) {
 		field = v.Type().String()
 	}
 
-	r := reference{v.UnsafePointer(), v.Type(), field}
+	r := reference{address: v.UnsafePointer(), of: v.Type(), field: field}
 	if v.IsNil() || f.visited[r] {
 		return
 	}

@@ -8,7 +8,8 @@ import (
 // CheckResourcesReleased verifies that all in-flight counters reach zero when no request is
 // pending.
 func (w *World) CheckResourcesReleased() {
-	for deadline := w.Now.Plus(maxResponseTime); !w.Stopped && w.describeInFlight() != "" && w.Now < deadline; {
+	deadline := w.Now.Plus(maxResponseTime)
+	for !w.Stopped && w.describeInFlight() != "" && w.Now < deadline {
 		w.Run(w.Now.Plus(time.Second))
 	}
 

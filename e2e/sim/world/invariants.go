@@ -15,47 +15,126 @@ type Invariant struct {
 // The invariants checked by the simulator.
 var (
 	NoDataLoss = Invariant{
-		1, "NoDataLoss", "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer",
+		Number: 1,
+		Name:   "NoDataLoss",
+		Text:   "an acknowledged record is never lost, reordered, or duplicated for an idempotent producer",
 	}
 	DurableBeforeAck = Invariant{
-		2, "DurableBeforeAck", "entries and hard state are durable on a quorum before commit or acknowledgement",
+		Number: 2,
+		Name:   "DurableBeforeAck",
+		Text:   "entries and hard state are durable on a quorum before commit or acknowledgement",
 	}
 	MonotonicOffsets = Invariant{
-		3, "MonotonicOffsets", "the high watermark and the last stable offset never decrease",
+		Number: 3,
+		Name:   "MonotonicOffsets",
+		Text:   "the high watermark and the last stable offset never decrease",
 	}
 	IdenticalReplicas = Invariant{
-		4, "IdenticalReplicas", "replicas of a Raft group store identical bytes at every committed index",
+		Number: 4,
+		Name:   "IdenticalReplicas",
+		Text:   "replicas of a Raft group store identical bytes at every committed index",
 	}
-	OneLeader            = Invariant{5, "OneLeader", "a Raft group has at most one leader per term"}
+	OneLeader = Invariant{
+		Number: 5,
+		Name:   "OneLeader",
+		Text:   "a Raft group has at most one leader per term",
+	}
 	NoVoteAfterStateLoss = Invariant{
-		6, "NoVoteAfterStateLoss", "a replica that lost any part of its durable state neither votes nor acknowledges",
+		Number: 6,
+		Name:   "NoVoteAfterStateLoss",
+		Text:   "a replica that lost any part of its durable state neither votes nor acknowledges",
 	}
-	UniqueIDs        = Invariant{7, "UniqueIDs", "Raft group IDs and replica IDs are never reused"}
-	OneCluster       = Invariant{8, "OneCluster", "all nodes belong to the same cluster"}
-	Retriable        = Invariant{9, "Retriable", "errors caused by an unavailable disk or leader are retriable"}
+	UniqueIDs = Invariant{
+		Number: 7,
+		Name:   "UniqueIDs",
+		Text:   "Raft group IDs and replica IDs are never reused",
+	}
+	OneCluster = Invariant{
+		Number: 8,
+		Name:   "OneCluster",
+		Text:   "all nodes belong to the same cluster",
+	}
+	Retriable = Invariant{
+		Number: 9,
+		Name:   "Retriable",
+		Text:   "errors caused by an unavailable disk or leader are retriable",
+	}
 	RequestsComplete = Invariant{
-		0, "RequestsComplete", "every request eventually receives a response or its connection is closed",
+		Number: 0,
+		Name:   "RequestsComplete",
+		Text:   "every request eventually receives a response or its connection is closed",
 	}
-	NoResourceLeak     = Invariant{11, "NoResourceLeak", "all resources acquired for a request are released"}
-	AtomicTransactions = Invariant{12, "AtomicTransactions", "a transaction is atomic and completes in bounded time"}
-	ExclusiveOwnership = Invariant{0, "ExclusiveOwnership",
-		"a partition, share-group record or streams task has one owner at a time, and a " +
-			"record is not delivered early or after completion"}
+	NoResourceLeak = Invariant{
+		Number: 11,
+		Name:   "NoResourceLeak",
+		Text:   "all resources acquired for a request are released",
+	}
+	AtomicTransactions = Invariant{
+		Number: 12,
+		Name:   "AtomicTransactions",
+		Text:   "a transaction is atomic and completes in bounded time",
+	}
+	ExclusiveOwnership = Invariant{
+		Number: 0,
+		Name:   "ExclusiveOwnership",
+		Text: "a partition, share-group record or streams task has one owner at a time, and a " +
+			"record is not delivered early or after completion",
+	}
 	MonotonicMetadata = Invariant{
-		18, "MonotonicMetadata", "metadata that a node has applied never reverts, including across a restart",
+		Number: 18,
+		Name:   "MonotonicMetadata",
+		Text:   "metadata that a node has applied never reverts, including across a restart",
 	}
-	TimeLimits   = Invariant{22, "TimeLimits", "every time limit on data takes effect within its documented delay"}
-	BoundedState = Invariant{0, "BoundedState", "state grows with live data, not with history"}
-	SafeMoves    = Invariant{
-		23, "SafeMoves", "no step of a move leaves fewer voters or less rack tolerance than both its origin and target",
+	TimeLimits = Invariant{
+		Number: 22,
+		Name:   "TimeLimits",
+		Text:   "every time limit on data takes effect within its documented delay",
 	}
-	AuthorizedAccess = Invariant{14, "AuthorizedAccess", "every access to data is authorized"}
-	VerifiedResults  = Invariant{20, "VerifiedResults", "a command that reports success has verified its result"}
-	Available        = Invariant{15, "Available", "a healthy majority accepts writes while one fault persists"}
-	AccurateStatus   = Invariant{20, "AccurateStatus", "readiness, the ISR and cluster health reflect a fault"}
-	StableLeaders    = Invariant{0, "StableLeaders", "leadership changes only if a fault requires it"}
-	NoUnexpectedExit = Invariant{0, "NoUnexpectedExit", "no process panics or exits unless a disk fault was injected"}
-	Converges        = Invariant{0, "Converges", "the cluster recovers after all faults are healed"}
+	BoundedState = Invariant{
+		Number: 0,
+		Name:   "BoundedState",
+		Text:   "state grows with live data, not with history",
+	}
+	SafeMoves = Invariant{
+		Number: 23,
+		Name:   "SafeMoves",
+		Text:   "no step of a move leaves fewer voters or less rack tolerance than both its origin and target",
+	}
+	AuthorizedAccess = Invariant{
+		Number: 14,
+		Name:   "AuthorizedAccess",
+		Text:   "every access to data is authorized",
+	}
+	VerifiedResults = Invariant{
+		Number: 20,
+		Name:   "VerifiedResults",
+		Text:   "a command that reports success has verified its result",
+	}
+	Available = Invariant{
+		Number: 15,
+		Name:   "Available",
+		Text:   "a healthy majority accepts writes while one fault persists",
+	}
+	AccurateStatus = Invariant{
+		Number: 20,
+		Name:   "AccurateStatus",
+		Text:   "readiness, the ISR and cluster health reflect a fault",
+	}
+	StableLeaders = Invariant{
+		Number: 0,
+		Name:   "StableLeaders",
+		Text:   "leadership changes only if a fault requires it",
+	}
+	NoUnexpectedExit = Invariant{
+		Number: 0,
+		Name:   "NoUnexpectedExit",
+		Text:   "no process panics or exits unless a disk fault was injected",
+	}
+	Converges = Invariant{
+		Number: 0,
+		Name:   "Converges",
+		Text:   "the cluster recovers after all faults are healed",
+	}
 )
 
 // Invariants lists all invariants.
@@ -87,11 +166,12 @@ func (v Violation) String() string {
 
 // ReportViolation records a violation and stops the simulation.
 func (w *World) ReportViolation(i Invariant, format string, a ...any) {
-	if w.Stopped || w.RestoredFromBackup && slices.Contains(historyInvariants, i) {
+	isDisabled := w.RestoredFromBackup && slices.Contains(historyInvariants, i)
+	if w.Stopped || isDisabled {
 		return
 	}
 
-	v := Violation{i, fmt.Sprint(w.Now.Time().Sub(startTime)), fmt.Sprintf(format, a...)}
+	v := Violation{Invariant: i, At: fmt.Sprint(w.Now.Time().Sub(startTime)), Text: fmt.Sprintf(format, a...)}
 	w.Violations = append(w.Violations, v)
 	w.Tracef(w.Clients, "VIOLATION of %s (%s): %s", i.Name, i.Text, v.Text)
 	w.Stopped = true

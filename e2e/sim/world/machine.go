@@ -139,7 +139,8 @@ func (s simServer) Close() error {
 }
 
 func (w *World) nodeConfig(m *Machine) node.Config {
-	peers, join := m.Peers, []string(nil)
+	peers := m.Peers
+	var join []string
 	if m.UseJoin {
 		peers, join = nil, w.joinAddresses(m)
 	}
@@ -209,7 +210,7 @@ const (
 )
 
 // Crash kills the machine's process and applies the crash mode to its disk.
-func (w *World) Crash(m *Machine, l CrashMode, reason string) {
+func (w *World) Crash(m *Machine, mode CrashMode, reason string) {
 	p := m.Process
 	if p == nil {
 		return
@@ -220,7 +221,7 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 	p.Kill()
 
 	m.Disk.CrashOnWrite = false
-	switch l {
+	switch mode {
 	case TornWrite:
 		w.tearPendingWrite(m)
 	case KeepUnsyncedPrefix:
@@ -236,14 +237,14 @@ func (w *World) Crash(m *Machine, l CrashMode, reason string) {
 // removed.
 func (w *World) handleProcessExit(p *Process, cause any, stack []byte) {
 	m := p.Machine
-	f, isFatal := cause.(fatalExit)
+	fatal, isFatal := cause.(fatalExit)
 	removed := isFatal && w.isDecommissioned(m)
 	switch {
 	case !isFatal:
 		w.ReportViolation(NoUnexpectedExit, "%s panicked: %v", p.Name(), cause)
 		w.Tracef(p, "%s", stack)
 	case !removed && !m.MayExit:
-		w.ReportViolation(NoUnexpectedExit, "%s exited with a fatal error: %v", p.Name(), f.cause)
+		w.ReportViolation(NoUnexpectedExit, "%s exited with a fatal error: %v", p.Name(), fatal.cause)
 	}
 
 	w.Crash(m, LoseUnsynced, fmt.Sprint(cause))

@@ -17,18 +17,18 @@ func (w *World) Members() []*Machine {
 
 // joinAddresses returns the control addresses of the other members, with serving nodes first.
 func (w *World) joinAddresses(m *Machine) []string {
-	var open, rest []string
+	var serving, rest []string
 	for _, other := range w.Members() {
 		switch {
 		case other == m:
 			// A node cannot join through itself.
 		case other.Process != nil && other.Process.Serving:
-			open = append(open, other.controlAddr())
+			serving = append(serving, other.controlAddr())
 		default:
 			rest = append(rest, other.controlAddr())
 		}
 	}
-	return append(open, rest...)
+	return append(serving, rest...)
 }
 
 // AddMachine adds m to the simulation if absent, and starts it.
@@ -100,18 +100,18 @@ func (w *World) Isolate(n metadata.NodeID) (heal func()) {
 		}
 	}
 
-	each := func(delta int) {
+	adjustRoutes := func(delta int) {
 		for _, other := range others {
 			w.AdjustBlockCount(n, other, delta)
 			w.AdjustBlockCount(other, n, delta)
 		}
 	}
-	each(1)
+	adjustRoutes(1)
 	return func() {
 		// Healing has already cleared all block counts, and a negative count would block the route
 		// again.
 		if !w.Healed {
-			each(-1)
+			adjustRoutes(-1)
 		}
 	}
 }

@@ -26,7 +26,8 @@ func (w *World) RecordReassignment(voters int) {
 // checkAssignment records an assignment, and verifies that it has no fewer voters than both the origin and any
 // operator's request. The voter count of the metadata Raft group follows the cluster size instead.
 func (w *World) checkAssignment(part *metadata.Partition, newest bool) {
-	h, nodes := &w.Checks.RaftGroup(part.RaftGroup).moves, part.VoterNodes()
+	h := &w.Checks.RaftGroup(part.RaftGroup).moves
+	nodes := part.VoterNodes()
 	slices.Sort(nodes)
 	if !h.wasAssigned(nodes) {
 		h.assignments = append(h.assignments, nodes)
@@ -40,7 +41,8 @@ func (w *World) checkAssignment(part *metadata.Partition, newest bool) {
 	if !newest {
 		return
 	}
-	if part.RaftGroup != metadata.MetaRaftGroup && len(nodes) < min(h.originVoters, w.Checks.minRequestedVoters) {
+	minVoters := min(h.originVoters, w.Checks.minRequestedVoters)
+	if part.RaftGroup != metadata.MetaRaftGroup && len(nodes) < minVoters {
 		w.ReportViolation(SafeMoves, "%s-%d had %d voters and is assigned to %v, which no operator requested",
 			part.Topic, part.Index, h.originVoters, nodes)
 	}
@@ -64,7 +66,8 @@ func (w *World) checkVoterChange(v, before *replica.View) {
 
 	k := w.Checks.RaftGroup(v.RaftGroup)
 	h := &k.moves
-	from, to := k.sortedNodes(before.Conf.GetVoters()), k.sortedNodes(v.Conf.GetVoters())
+	from := k.sortedNodes(before.Conf.GetVoters())
+	to := k.sortedNodes(v.Conf.GetVoters())
 	if h.wasAssigned(to) {
 		return
 	}
@@ -72,8 +75,9 @@ func (w *World) checkVoterChange(v, before *replica.View) {
 	hadLostVoter := slices.ContainsFunc(h.lost, func(r storage.ReplicaID) bool {
 		return slices.Contains(before.Conf.GetVoters(), uint64(r))
 	})
-	if len(to) < min(len(from), len(h.target)) ||
-		!hadLostVoter && w.rackTolerance(to) < min(w.rackTolerance(from), w.rackTolerance(h.target)) {
+	losesVoters := len(to) < min(len(from), len(h.target))
+	losesRackTolerance := w.rackTolerance(to) < min(w.rackTolerance(from), w.rackTolerance(h.target))
+	if losesVoters || (losesRackTolerance && !hadLostVoter) {
 		w.ReportViolation(SafeMoves, "Raft group %d moves from nodes %v to %v through %v, which tolerates fewer failures",
 			v.RaftGroup, from, h.target, to)
 	}

@@ -38,13 +38,16 @@ func newNetwork() *network {
 }
 
 // isOpen reports whether no fault blocks the route.
-func (n *network) isOpen(from, to metadata.NodeID) bool { return n.Blocked[route{from, to}] == 0 }
+func (n *network) isOpen(from, to metadata.NodeID) bool {
+	return n.Blocked[route{from: from, to: to}] == 0
+}
 
 // AdjustBlockCount adds (delta 1) or removes (delta -1) a fault that blocks a route.
 func (w *World) AdjustBlockCount(from, to metadata.NodeID, delta int) {
-	w.Network.Blocked[route{from, to}] += delta
-	if w.Network.Blocked[route{from, to}] == 0 {
-		delete(w.Network.Blocked, route{from, to}) // lookups in an empty map are faster
+	r := route{from: from, to: to}
+	w.Network.Blocked[r] += delta
+	if w.Network.Blocked[r] == 0 {
+		delete(w.Network.Blocked, r) // lookups in an empty map are faster
 	}
 }
 
@@ -60,9 +63,9 @@ const (
 // sendPacket schedules deliver on the destination process, subject to loss, duplication, delay and
 // reordering.
 func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
-	l := stream{route{from.Machine.ID, to.Machine.ID}, bulk}
-	if !w.Network.isOpen(l.from, l.to) {
-		w.Tracef(from, "dropped message to n%d", l.to)
+	link := stream{route: route{from: from.Machine.ID, to: to.Machine.ID}, bulk: bulk}
+	if !w.Network.isOpen(link.from, link.to) {
+		w.Tracef(from, "dropped message to n%d", link.to)
 		return
 	}
 
@@ -84,15 +87,15 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 	for range copies {
 		at := w.Now.Plus(delay)
 		if ordered {
-			at = max(at, w.Network.lastDelivery[l]+1)
-			w.Network.lastDelivery[l] = at
+			at = max(at, w.Network.lastDelivery[link]+1)
+			w.Network.lastDelivery[link] = at
 		} else {
 			at = at.Plus(w.RandDuration(5 * time.Millisecond))
 		}
 
 		// A packet in flight is lost if its route is blocked or its sender exits before it arrives.
 		w.Events.Add(Event{At: at, Process: to, Do: func() {
-			if w.Network.isOpen(l.from, l.to) && from.Machine.Process == from {
+			if w.Network.isOpen(link.from, link.to) && from.Machine.Process == from {
 				deliver()
 			}
 		}})
@@ -112,7 +115,7 @@ func (w *World) closeConnectionsTo(n metadata.NodeID) {
 // peers then reconnect.
 func (w *World) ResetConnections(n metadata.NodeID) {
 	for _, other := range w.NodeIDs {
-		for _, r := range []route{{n, other}, {other, n}} {
+		for _, r := range []route{{from: n, to: other}, {from: other, to: n}} {
 			if p := w.Machines[r.from].Process; other != n && p != nil && p.transport != nil {
 				p.After(0, func() { p.transport.setPeerState(r.to, false) })
 			}

@@ -13,7 +13,8 @@ const maxResponseTime = 60 * time.Second
 // WaitForResponses runs until no request is pending, and reports a violation on timeout. A request
 // without a response leaks memory and blocks its client indefinitely.
 func (w *World) WaitForResponses() {
-	for deadline := w.Now.Plus(maxResponseTime); !w.Stopped && w.oldestPendingRequest() != nil && w.Now < deadline; {
+	deadline := w.Now.Plus(maxResponseTime)
+	for !w.Stopped && w.oldestPendingRequest() != nil && w.Now < deadline {
 		w.Run(w.Now.Plus(time.Second))
 	}
 
@@ -34,7 +35,7 @@ func (w *World) oldestPendingRequest() (oldest *processRequest) {
 	for _, m := range w.RunningMachines() {
 		for _, a := range m.Process.Pending {
 			if oldest == nil || a.Since < oldest.Since {
-				oldest = &processRequest{a, m.Process}
+				oldest = &processRequest{PendingRequest: a, process: m.Process}
 			}
 		}
 	}

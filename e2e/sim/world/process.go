@@ -83,7 +83,8 @@ func (p *Process) After(d time.Duration, f func()) {
 
 // wake marks t runnable and sets the result of its Wait call.
 func (p *Process) wake(t *task, got int) {
-	t.parked, t.waitResult = false, got
+	t.parked = false
+	t.waitResult = got
 	p.tasks[t.index].waitSet = waitSet{}
 	p.ready = append(p.ready, t)
 }
@@ -100,8 +101,10 @@ func (p *Process) runUntilIdle() {
 			m := p.readyMailboxes[0]
 			p.readyMailboxes = p.readyMailboxes[1:]
 			m.processBatch()
-		case !p.poll():
-			return
+		default:
+			if progressed := p.poll(); !progressed {
+				return
+			}
 		}
 	}
 }
@@ -166,5 +169,10 @@ func (p *Process) Kill() {
 		}
 	}
 
-	p.tasks, p.ready, p.readyMailboxes, p.Pending, p.mailboxes, p.Delayed = nil, nil, nil, nil, nil, nil
+	p.tasks = nil
+	p.ready = nil
+	p.readyMailboxes = nil
+	p.Pending = nil
+	p.mailboxes = nil
+	p.Delayed = nil
 }

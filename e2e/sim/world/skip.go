@@ -27,7 +27,9 @@ func (w *World) Skip(d time.Duration) {
 	for len(w.Events.events) > 0 {
 		e := w.Events.pop()
 		delay := time.Duration(e.At - w.Now)
-		delay = min(delay, skipGrace+skipSpacing*time.Duration(bits.Len64(uint64(delay/skipGrace))))
+		// Compress long delays logarithmically, so that timers keep their order but all fire soon.
+		doublings := bits.Len64(uint64(delay / skipGrace))
+		delay = min(delay, skipGrace+skipSpacing*time.Duration(doublings))
 		e.At = max(e.At, w.Now.Plus(d+delay))
 		postponed = append(postponed, e)
 	}

@@ -78,9 +78,9 @@ func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 		panic("sim: Wait called outside a task started by Runtime.Go")
 	}
 
-	var n waitSet
-	copy(n[:], all)
-	if got := n.poll(new(<-chan struct{})); got >= 0 || d == 0 {
+	var channels waitSet
+	copy(channels[:], all)
+	if got := channels.poll(new(<-chan struct{})); got >= 0 || d == 0 {
 		return got
 	}
 
@@ -96,7 +96,7 @@ func (r Runtime) Wait(d time.Duration, all ...<-chan struct{}) int {
 
 	t.parked = true
 	if r.Process.Alive {
-		r.Process.tasks[t.index].waitSet = n
+		r.Process.tasks[t.index].waitSet = channels
 	}
 
 	// The task blocks here. If yield returns false, the process was killed, and the panic unwinds

@@ -56,15 +56,15 @@ func (t *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
 
 // dial pings a peer until a response arrives, which brings the connection up. Only a process exit,
 // a reset or the node itself closes a connection: a network fault merely delays or drops messages.
-func (t *simTransport) dial(n metadata.NodeID, k *peerConn) {
+func (t *simTransport) dial(n metadata.NodeID, conn *peerConn) {
 	w := t.p.world
 	t.p.After(w.RandDuration(maxConnectDelay), func() {
-		if k.up || t.peers[n] != k {
+		if conn.up || t.peers[n] != conn {
 			return
 		}
 
 		// Schedule the next attempt first, because this ping or its response can be lost.
-		t.dial(n, k)
+		t.dial(n, conn)
 		m := w.Machines[n]
 		if m == nil || m.Process == nil {
 			return
@@ -105,17 +105,17 @@ func (t *simTransport) RemovePeer(n metadata.NodeID) {
 
 // setPeerState notifies the node of a connection state change.
 func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
-	k := t.peers[n]
-	if k == nil || k.up == up || t.receiver == nil {
+	conn := t.peers[n]
+	if conn == nil || conn.up == up || t.receiver == nil {
 		return
 	}
 
-	k.up = up
+	conn.up = up
 	if up {
-		k.lost = make(chan struct{})
+		conn.lost = make(chan struct{})
 	} else {
-		close(k.lost)
-		t.dial(n, k)
+		close(conn.lost)
+		t.dial(n, conn)
 	}
 
 	t.p.world.Tracef(t.p, "connection to n%d up: %t", n, up)
@@ -134,8 +134,8 @@ func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 		w.checkOutgoingMessage(t.p, m)
 	}
 
-	k := t.peers[to]
-	if k == nil || !k.up {
+	conn := t.peers[to]
+	if conn == nil || !conn.up {
 		t.p.After(0, func() { t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
 		return
 	}
@@ -147,7 +147,7 @@ func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 	if isBulk(m.Message) {
 		class = 1
 	}
-	k.out[class] = append(k.out[class], m)
+	conn.out[class] = append(conn.out[class], m)
 	t.needsFlush = true
 }
 
@@ -191,10 +191,10 @@ func (t *simTransport) Flush() {
 
 	t.needsFlush = false
 	for _, n := range t.peerIDs {
-		k := t.peers[n]
-		for class, messages := range k.out {
+		conn := t.peers[n]
+		for class, messages := range conn.out {
 			if len(messages) > 0 {
-				k.out[class] = nil
+				conn.out[class] = nil
 				t.transmit(n, class == 1, messages)
 			}
 		}
@@ -214,7 +214,8 @@ func (t *simTransport) transmit(to metadata.NodeID, bulk bool, messages []transp
 			return
 		}
 
-		copies, own := make([]transport.RaftMessage, len(messages)), make([]raftpb.Message, len(messages))
+		copies := make([]transport.RaftMessage, len(messages))
+		own := make([]raftpb.Message, len(messages))
 		for i, m := range messages {
 			w.hashReceivedMessage(other, m)
 			copies[i] = transport.RaftMessage{
@@ -232,9 +233,18 @@ func copyMessage(c, m *raftpb.Message, deep bool) *raftpb.Message {
 		return proto.CloneOf(m)
 	}
 
-	c.Type, c.To, c.From, c.Term, c.LogTerm, c.Index, c.Commit, c.Vote =
-		m.Type, m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.Vote
-	c.Snapshot, c.Reject, c.RejectHint, c.Context = m.Snapshot, m.Reject, m.RejectHint, m.Context
+	c.Type = m.Type
+	c.To = m.To
+	c.From = m.From
+	c.Term = m.Term
+	c.LogTerm = m.LogTerm
+	c.Index = m.Index
+	c.Commit = m.Commit
+	c.Vote = m.Vote
+	c.Snapshot = m.Snapshot
+	c.Reject = m.Reject
+	c.RejectHint = m.RejectHint
+	c.Context = m.Context
 	c.Entries = append(c.Entries, m.Entries...)
 	return c
 }
@@ -243,11 +253,11 @@ var errNotConnected = errors.New("sim: peer is not connected")
 
 // Call implements transport.Transport.
 func (t *simTransport) Call(ctx context.Context, to metadata.NodeID, kind string, body []byte) ([]byte, error) {
-	k := t.peers[to]
-	if k == nil || !k.up || t.p.world.Machines[to].Process == nil {
+	conn := t.peers[to]
+	if conn == nil || !conn.up || t.p.world.Machines[to].Process == nil {
 		return nil, errNotConnected
 	}
-	return t.callProcess(ctx, t.p.world.Machines[to].Process, k.lost, kind, body)
+	return t.callProcess(ctx, t.p.world.Machines[to].Process, conn.lost, kind, body)
 }
 
 // CallAddress implements transport.Transport.
@@ -316,7 +326,11 @@ func (t *simTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequ
 // SendChunk implements transport.Transport.
 func (t *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	m := snapshotpb.NewChunk(chunk)
-	return t.isBulkBlocked(to) || t.deliver(to, true, func(r transport.Receiver) {
+	if t.isBulkBlocked(to) {
+		return true // The chunk is lost without the sender noticing.
+	}
+
+	return t.deliver(to, true, func(r transport.Receiver) {
 		received, err := proto.CloneOf(m).ToRaft()
 		if err != nil {
 			panic(err) // The simulated network never corrupts messages, so the sender has a bug.
@@ -327,8 +341,8 @@ func (t *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 
 // deliver calls f on the peer, subject to network faults. It returns false if the peer is down.
 func (t *simTransport) deliver(to metadata.NodeID, bulk bool, f func(transport.Receiver)) bool {
-	k := t.peers[to]
-	if k == nil || !k.up || t.p.world.Machines[to].Process == nil {
+	conn := t.peers[to]
+	if conn == nil || !conn.up || t.p.world.Machines[to].Process == nil {
 		return false
 	}
 

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
@@ -136,7 +137,9 @@ func (w *World) NewCluster(name string, nodes int, settings map[string]string) *
 }
 
 func (w *World) addInitialMachines() {
-	w.Machines, w.Network, w.Checks = make(map[metadata.NodeID]*Machine), newNetwork(), newInvariantState()
+	w.Machines = make(map[metadata.NodeID]*Machine)
+	w.Network = newNetwork()
+	w.Checks = newInvariantState()
 
 	peers := make(map[metadata.NodeID]transport.Address)
 	for id := range metadata.NodeID(w.Options.Nodes) {
@@ -240,8 +243,7 @@ func (w *World) HashUint64(v uint64) {
 // HashBytes adds b to the run hash.
 func (w *World) HashBytes(b []byte) {
 	for len(b) >= 8 {
-		w.HashUint64(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 |
-			uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
+		w.HashUint64(binary.LittleEndian.Uint64(b))
 		b = b[8:]
 	}
 	for _, c := range b {
@@ -251,10 +253,6 @@ func (w *World) HashBytes(b []byte) {
 
 // RecordEvent adds the format string to the run hash and the formatted message to the trace.
 func (w *World) RecordEvent(p *Process, format string, a ...any) {
-	if !w.Options.Trace {
-		w.HashBytes([]byte(format))
-		return
-	}
 	w.HashBytes([]byte(format))
 	w.Tracef(p, format, a...)
 }
