@@ -51,10 +51,12 @@ func (s Scenario) withAddon(addon Scenario) Scenario {
 		strings.HasPrefix(base, tieredScenario.Name) && addon.transactional {
 		return s
 	}
+
 	s.Name += "+" + addon.Name
 	s.transactional = s.transactional || addon.transactional
 	s.topics = append(slices.Clone(s.topics), addon.topics...)
 	s.workloads = append(slices.Clone(s.workloads), addon.workloads...)
+
 	settings := maps.Clone(addon.settings)
 	if settings == nil {
 		settings = make(map[string]string)

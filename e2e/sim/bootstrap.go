@@ -21,9 +21,11 @@ func runBootstrapClient(c *clients.Client) {
 	w := c.World
 	for n := 0; !w.Stopping; n++ {
 		c.Send(c.RandomNode(), newAutoCreateRequest(fmt.Sprintf("%s%d", autoTopicPrefix, w.RandIntN(3))))
+
 		r := kmsg.NewPtrFindCoordinatorRequest()
 		r.Version, r.CoordinatorKey = 3, clients.GroupName
 		c.Send(c.RandomNode(), r)
+
 		if n < 500 {
 			c.Wait(w.RandDuration(40 * time.Millisecond))
 			continue
@@ -64,6 +66,7 @@ func (sim *simulation) killUnregistered(skipOneIn int) {
 				starting = append(starting, m)
 			}
 		}
+
 		switch {
 		case sim.Healed || serving > 0 && len(starting) == 0:
 		case serving == 0 || len(sim.RunningMachines()) < len(sim.NodeIDs):

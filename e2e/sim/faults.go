@@ -49,6 +49,7 @@ func (sim *simulation) buildPlan() []Fault {
 		plan = append(plan, sim.planFaults(plan)...)
 		slices.SortStableFunc(plan, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 	}
+
 	for i := range plan {
 		plan[i].Number = i + 1
 	}
@@ -66,10 +67,12 @@ func (sim *simulation) planFaults(operations []Fault) (plan []Fault) {
 				nodes = append(nodes, metadata.NodeID(f.operation.Node))
 			}
 		}
+
 		f := sim.randomFault(nodes)
 		f.At = at
 		plan = append(plan, f)
 	}
+
 	if f, ok := sim.randomFinalFault(); ok {
 		f.At = sim.Options.Duration
 		plan = append(plan, f)
@@ -82,13 +85,16 @@ func (sim *simulation) randomFault(nodes []metadata.NodeID) Fault {
 	n := nodes[sim.RandIntN(len(nodes))]
 	other := nodes[sim.RandIntN(len(nodes))]
 	duration := 200*time.Millisecond + sim.RandDuration(12*time.Second)
+
 	faultTypes := sim.scenario.faults
 	if faultTypes == nil {
 		faultTypes = defaultFaults
 	}
+
 	if sim.scenario.transactional && sim.OneIn(6) {
 		return txnCrashFault(sim)
 	}
+
 	switch t := faultTypes[sim.RandIntN(len(faultTypes))]; {
 	case t == faultPowerLoss, t.losesDurableData() && !sim.toleratesDiskLoss():
 		return crashFault(n, world.LoseUnsynced, duration)
@@ -154,10 +160,12 @@ func (sim *simulation) schedulePlan(plan []Fault) {
 		if sim.IsExcluded(f.Number) || f.afterHealing || f.At == unscheduled {
 			continue
 		}
+
 		sim.After(f.At, func() {
 			if sim.Healed {
 				return
 			}
+
 			sim.RecordEvent(sim.Clients, "fault begins")
 			sim.Tracef(sim.Clients, "FAULT %s", f)
 			f.begin(sim)
@@ -207,6 +215,7 @@ func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fau
 	for _, n := range nodes {
 		side[n] = w.OneIn(2)
 	}
+
 	each := func(w *simulation, delta int) {
 		for _, a := range nodes {
 			for _, b := range nodes {
@@ -216,6 +225,7 @@ func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fau
 			}
 		}
 	}
+
 	return Fault{
 		Description: fmt.Sprintf("network partition: %v", side),
 		Duration:    d,
@@ -312,6 +322,7 @@ func leaderTransferFault(d time.Duration) Fault {
 				if w.Healed || m.Process == nil || m.Process.Node == nil || m.Process.Paused {
 					return
 				}
+
 				p := m.Process
 				w.RunInProcess(p, func() {
 					for _, at := range w.Partitions() {

@@ -103,15 +103,18 @@ func (s Summary) isComplete(f *Fleet) bool {
 func (f *Fleet) Run(ctx context.Context) (Summary, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan Result)
 	failed := make(chan error, f.Jobs)
 	var workers sync.WaitGroup
 	for i := range uint64(f.Jobs) {
 		workers.Go(func() { failed <- f.superviseWorker(ctx, f.Options.Seed+i, results) })
 	}
+
 	sum, err := f.collectResults(ctx, results, failed)
 	cancel()
 	workers.Wait()
+
 	fmt.Fprintln(f.Out, sum)
 	if len(sum.Failed) > 0 {
 		f.reportFailure(sum.Failed[0].Seed)
@@ -131,6 +134,7 @@ func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<
 	if err := c.Start(); err != nil {
 		return fmt.Errorf("start a worker: %w", err)
 	}
+
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		var r Result
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
@@ -141,7 +145,10 @@ func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<
 		case <-ctx.Done():
 		}
 	}
+
 	err = c.Wait()
+
+	// A worker runs until it is killed, so only a cancellation explains its exit.
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -152,12 +159,14 @@ func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<
 func (f *Fleet) collectResults(ctx context.Context, results <-chan Result, failed <-chan error) (Summary, error) {
 	var sum Summary
 	began := time.Now()
+
 	interval := f.ProgressInterval
 	if interval == 0 {
 		interval = 10 * time.Second
 	}
 	progress := time.NewTicker(interval)
 	defer progress.Stop()
+
 	for !sum.isComplete(f) {
 		select {
 		case r := <-results:
@@ -176,6 +185,7 @@ func (f *Fleet) collectResults(ctx context.Context, results <-chan Result, faile
 			return sum, nil
 		}
 	}
+
 	sum.Elapsed = time.Since(began)
 	return sum, nil
 }
@@ -205,11 +215,13 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	if len(r.Violations) == 0 {
 		return r
 	}
+
 	fmt.Fprintf(out, "seed %d failed: %v\nminimizing the failure (up to %d runs)\n", o.Seed, r.Violations[0], tries)
 	minimal, report := Minimize(o, r, tries)
 	for _, line := range report.Trace {
 		fmt.Fprintln(out, line)
 	}
+
 	fmt.Fprintf(out, "remaining faults and clients (of %d):\n", len(r.planIndexes()))
 	for _, f := range report.Plan {
 		if !contains(minimal.Exclude, f.Number) {
@@ -221,6 +233,7 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 			fmt.Fprintf(out, "  #%d client %s\n", -1-i, name)
 		}
 	}
+
 	flags := fmt.Sprintf("--scenario %s --duration %s", report.Scenario, report.Duration)
 	if o.Operations > 0 {
 		flags = fmt.Sprintf("--operations %d", o.Operations)

@@ -27,8 +27,10 @@ var healthScenario = Scenario{
 // enumeration of both for each cluster size.
 func (sim *simulation) runHealthFaults() (plan []Fault) {
 	probes := sim.startHealthCluster()
+
 	pairs := max(1, int(sim.Options.Duration/(healthFaultDuration+healthRecoveryTime)/2))
 	first := int(uint32(sim.Options.Seed)) / len(sim.scenario.sizes) * pairs
+
 	for i := 0; i < 2*pairs && !sim.Stopped; i++ {
 		target, index := sim.NodeIDs[sim.RandIntN(len(sim.NodeIDs))], first+i/2
 		if leader := sim.Machines[target].Process.Node.MetaLeader(); leader >= 0 && sim.OneIn(3) {
@@ -39,6 +41,7 @@ func (sim *simulation) runHealthFaults() (plan []Fault) {
 			types := sim.healthFaultTypes(target)
 			f = types[index%len(types)]
 		}
+
 		f.Number, f.At, f.Duration = i+1, time.Duration(sim.Now), healthFaultDuration
 		plan = append(plan, f.Fault)
 		if !sim.IsExcluded(f.Number) {
@@ -47,6 +50,7 @@ func (sim *simulation) runHealthFaults() (plan []Fault) {
 			sim.awaitRecovery()
 		}
 	}
+
 	sim.finishPersistentFaults()
 	return plan
 }
@@ -74,11 +78,13 @@ func (sim *simulation) healthFaultTypes(n metadata.NodeID) []persistentFault {
 			outside = append(outside, id)
 		}
 	}
+
 	restart := Fault{end: func(*simulation) {}, begin: func(w *simulation) {
 		w.Crash(w.Machines[n], world.LoseUnsynced, "power failure")
 		w.After(time.Second, func() { w.Start(w.Machines[n]) })
 	}}
 	cutOff := cutFault(rack, outside, bothDirections)
+
 	return []persistentFault{
 		sim.clusterPauseFault(time.Second + sim.RandDuration(9*time.Second)),
 		{Fault: starvationFault(0, 900*time.Millisecond, sim.NodeIDs...)},
@@ -112,6 +118,7 @@ func (sim *simulation) lostLinksFault(n metadata.NodeID, mask int, d linkDirecti
 			lost = append(lost, sim.NodeIDs[(slices.Index(sim.NodeIDs, n)+1+i)%len(sim.NodeIDs)])
 		}
 	}
+
 	f := persistentFault{Fault: cutFault([]metadata.NodeID{n}, lost, d), affected: []metadata.NodeID{n}, yields: true}
 	if len(lost) == 1 { // the two ends are indistinguishable
 		f.affected = append(f.affected, lost[0])
@@ -132,9 +139,11 @@ func cutFault(nodes, others []metadata.NodeID, d linkDirection) Fault {
 			}
 		}
 	}
+
 	return Fault{
 		Description: fmt.Sprintf("traffic of %v %s %v is lost", nodes, d, others),
-		begin:       func(w *simulation) { adjust(w, 1) }, end: func(w *simulation) { adjust(w, -1) },
+		begin:       func(w *simulation) { adjust(w, 1) },
+		end:         func(w *simulation) { adjust(w, -1) },
 	}
 }
 
@@ -187,11 +196,13 @@ func stallFault(
 		if ended {
 			return
 		}
+
 		p.Paused = true
 		paused, running := schedule(w)
 		w.After(paused, func() { w.resumeProcess(p) })
 		w.After(paused+running, func() { stall(w, p) })
 	}
+
 	return Fault{Description: description, end: func(*simulation) { ended = true }, begin: func(w *simulation) {
 		for _, n := range nodes {
 			stall(w, w.Machines[n].Process)

@@ -18,6 +18,7 @@ func idleReassignmentFault() Fault {
 		begin: func(w *simulation) {
 			w.setAllDisksSlow(true)
 			w.After(6*time.Second, func() { w.setAllDisksSlow(false) })
+
 			for range 8 {
 				w.After(w.RandDuration(5*time.Second), func() {
 					at := clients.Partition{
@@ -29,6 +30,7 @@ func idleReassignmentFault() Fault {
 						_ = o.reassignTo(at.Topic,
 							opsplan.Operation{Partition: at.Number, Replicas: w.randomAssignment()})
 					})
+
 					for range 3 {
 						w.After(w.RandDuration(2*time.Second), func() { w.transferLeadership(at) })
 					}
@@ -53,6 +55,7 @@ func (sim *simulation) randomAssignment() (nodes []int) {
 			eligible = append(eligible, id)
 		}
 	}
+
 	for _, i := range sim.Random.Perm(len(eligible))[:min(sim.Replicas, len(eligible))] {
 		nodes = append(nodes, int(eligible[i]))
 	}
@@ -66,6 +69,7 @@ func (sim *simulation) transferLeadership(at clients.Partition) {
 		if p.Node == nil || p.Paused {
 			continue
 		}
+
 		sim.RunInProcess(p, func() {
 			part := p.Node.Image().Partition(at.Topic, at.Number)
 			if part == nil {

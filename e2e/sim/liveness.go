@@ -29,6 +29,7 @@ func (sim *simulation) runPersistentFaults() (plan []Fault) {
 	faults := sim.planPersistentFaults()
 	sim.startCluster()
 	probes := sim.StartProbes(0)
+
 	for _, f := range faults {
 		plan = append(plan, f.Fault)
 		sim.Run(max(sim.Now, world.Instant(f.At)))
@@ -38,6 +39,7 @@ func (sim *simulation) runPersistentFaults() (plan []Fault) {
 			sim.Run(sim.Now.Plus(faultFreeDuration))
 		}
 	}
+
 	sim.finishPersistentFaults()
 	return plan
 }
@@ -45,6 +47,7 @@ func (sim *simulation) runPersistentFaults() (plan []Fault) {
 func (sim *simulation) runPersistentFault(f persistentFault, probes []*clients.Probe) {
 	sim.RecordEvent(sim.Clients, "fault begins")
 	sim.Tracef(sim.Clients, "FAULT %s", f.Fault)
+
 	f.begin(sim)
 	if f.affected == nil && !f.harmless {
 		sim.checkUniformFault(f)
@@ -70,6 +73,7 @@ func (sim *simulation) awaitRecovery() {
 			longest = max(longest, s.HoldDown)
 		}
 	}
+
 	sim.Run(sim.Now.Plus(longest))
 	sim.expectStatus("without a fault", sim.describeIncompleteRecovery)
 }
@@ -92,11 +96,13 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 	if after := sim.probeEpochs(sim.healthyMachine(nil)); !f.restarts && !slices.Equal(before, after) {
 		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v", f.Description, before, after)
 	}
+
 	for _, m := range sim.RunningMachines() {
 		if s := m.Process.Node.HealthView().Local(); !s.Serving() {
 			sim.ReportViolation(world.AccurateStatus, "%s: %s is unhealthy: %s", f.Description, m.Name(), s.Cause)
 		}
 	}
+
 	if f.restarts {
 		sim.expectStatus(f.Description, func() string { return sim.describeUnready(nil) })
 	}
@@ -106,10 +112,14 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
 	start, witness := sim.Now, sim.healthyMachine(f.affected)
 	before := sim.probeEpochs(witness)
+
+	// A fault that is not harmless may change leaders until failoverLimit, so the epochs are
+	// compared from then on.
 	sim.Run(start.Plus(failoverLimit))
 	if !f.harmless {
 		before = sim.probeEpochs(witness)
 	}
+
 	for ; sim.Now < start.Plus(f.Duration) && !sim.Stopped; sim.Run(sim.Now.Plus(time.Second)) {
 		for _, p := range probes {
 			if gap := time.Duration(sim.Now - p.WaitingSince); gap > maxProbeGap {
@@ -118,10 +128,12 @@ func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Pr
 			}
 		}
 	}
+
 	if after := sim.probeEpochs(witness); (f.evicts || f.harmless) && !slices.Equal(before, after) {
 		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v after the failover",
 			f.Description, before, after)
 	}
+
 	sim.expectStatus(f.Description, func() string { return sim.describeUnready(f.affected) })
 	sim.expectStatus(f.Description, func() string { return sim.describeHiddenFault(f, witness) })
 }
@@ -155,6 +167,7 @@ func (sim *simulation) describeIncompleteRecovery() string {
 	if h := sim.assessHealth(witness); !h.Healthy {
 		return fmt.Sprintf("the cluster is unhealthy: %+v", h.Problems)
 	}
+
 	for _, p := range probePartitions(witness.Node) {
 		if witness.Node.Leadership(p.RaftGroup).Node != p.Replicas[0].Node {
 			return fmt.Sprintf("%s is not led by its preferred replica", clusterhealth.PartitionName(p))
@@ -169,6 +182,7 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 	if sim.Stopped {
 		return ""
 	}
+
 	unready := 0
 	for _, id := range f.affected {
 		reported := slices.ContainsFunc(h.Problems, func(p clusterhealth.Problem) bool {
@@ -183,6 +197,7 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 			unready++
 		}
 	}
+
 	if f.yields && unready != 1 {
 		return fmt.Sprintf("%d of the nodes %v are not ready, want 1", unready, f.affected)
 	}
@@ -211,6 +226,7 @@ func (sim *simulation) describeStaleLeadership(witness *node.Node, evicted metad
 func (sim *simulation) assessHealth(p *world.Process) (h clusterhealth.Cluster) {
 	done := false
 	sim.RunInProcess(p, func() { world.Runtime{Process: p}.Go(func() { h, done = p.Node.Health(background), true }) })
+
 	for !done && !sim.Stopped {
 		sim.Run(sim.Now.Plus(10 * time.Millisecond))
 	}

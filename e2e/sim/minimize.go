@@ -14,11 +14,13 @@ func Minimize(o world.Options, failed Report, tries int) (world.Options, Report)
 	m := minimizer{options: o, want: failed.Violations[0].Invariant, tries: tries}
 	m.candidates = failed.planIndexes()
 	m.tryExclude(failed.faultsAfterViolation(o))
+
 	for size := len(m.candidates) / 2; size > 0 && m.tries > 0; {
 		if !m.tryExcludeChunks(size) || size > len(m.candidates) {
 			size /= 2
 		}
 	}
+
 	m.options.Trace = true
 	return m.options, Run(m.options)
 }
@@ -72,6 +74,7 @@ func (m *minimizer) tryExclude(parts []int) bool {
 	if len(parts) == 0 {
 		return false
 	}
+
 	m.tries--
 	o := m.options
 	o.Exclude = append(slices.Clone(o.Exclude), parts...)
@@ -79,6 +82,7 @@ func (m *minimizer) tryExclude(parts []int) bool {
 	if len(r.Violations) == 0 || r.Violations[0].Invariant != m.want {
 		return false
 	}
+
 	m.options = o
 	m.candidates = slices.DeleteFunc(m.candidates, func(p int) bool { return slices.Contains(parts, p) })
 	return true

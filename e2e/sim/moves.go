@@ -43,16 +43,19 @@ func (sim *simulation) runMoveActions() (plan []Fault) {
 	sim.startMachines()
 	sim.Run(sim.Now.Plus(healthRecoveryTime)) // the topics must span all racks
 	sim.After(0, sim.startClients)
+
 	done := false
 	sim.Spawn("operator", func(c *clients.Client) {
 		o := &operator{Client: c, world: sim, waitForCompletion: true, retryTimeout: longRetryTimeout}
 		for !sim.TopicsCreated {
 			c.Wait(time.Second)
 		}
+
 		for len(plan) == 0 || sim.Now < world.Instant(sim.Options.Duration) {
 			action := moveActions[(sim.Options.Seed+uint64(len(plan)))%uint64(len(moveActions))]
 			f := Fault{Number: len(plan) + 1, At: time.Duration(sim.Now), Description: action.description}
 			plan = append(plan, f)
+
 			o.requireSuccess("wait for stable cluster before "+f.String(), o.retry(o.checkStable))
 			if !sim.IsExcluded(f.Number) {
 				sim.Tracef(sim.Clients, "OPERATION %s", f)
@@ -61,6 +64,7 @@ func (sim *simulation) runMoveActions() (plan []Fault) {
 		}
 		done = true
 	})
+
 	for !done && !sim.Stopped {
 		sim.Run(sim.Now.Plus(time.Second))
 	}
@@ -102,6 +106,7 @@ func (o *operator) reviseMoves() error {
 		if err != nil {
 			return err
 		}
+
 		disk := o.world.Machines[metadata.NodeID(op.Replicas[0])].Disk
 		disk.Latency = o.world.RandDuration(200 * time.Millisecond)
 		o.reviseReassignment(clients.MainTopic, op)
@@ -116,12 +121,14 @@ func (o *operator) moveToRebootingNode() error {
 	if err != nil {
 		return err
 	}
+
 	if err := o.perform(opsplan.Operation{Kind: "kill", Node: op.Replicas[0], Duration: rebootDuration}); err != nil {
 		return err
 	}
 	if err := o.retry(o.checkStable); err != nil {
 		return err
 	}
+
 	if got := o.world.LatestImage().Partition(movedTopic, 0).VoterNodes(); int(got[0]) != op.Replicas[0] {
 		return fmt.Errorf("the move to nodes %v ended on %v", op.Replicas, got)
 	}
@@ -132,15 +139,18 @@ func (o *operator) moveToRebootingNode() error {
 func (o *operator) trimDuringThrottledMove() error {
 	at := clients.Partition{Topic: movedTopic}
 	o.Fill(at, 1<<20)
+
 	if err := o.setThrottle(new("1000")); err != nil {
 		return err
 	}
 	if _, err := o.moveWithinRacks(movedTopic, 1); err != nil {
 		return err
 	}
+
 	o.Wait(3 * time.Second)
 	o.DeleteAllRecords(at)
 	o.Wait(reclamationLimit)
+
 	for _, r := range o.world.LatestImage().Partition(movedTopic, 0).CurrentVoters() {
 		const maxControlEntries = 8 // Fill wrote 32 entries
 		s, _ := o.world.Machines[r.Node].Disk.Store.State(memory.Live, r.ID)
@@ -148,6 +158,7 @@ func (o *operator) trimDuringThrottledMove() error {
 			return fmt.Errorf("n%d retains %d entries %s after their deletion", r.Node, retained, reclamationLimit)
 		}
 	}
+
 	return o.setThrottle(nil)
 }
 
@@ -167,25 +178,30 @@ func (o *operator) drainWithImpairedNode() error {
 	impaired := w.Machines[w.rackPeer(source)]
 	impaired.Disk.Hung = true
 	o.Wait(healthFaultDuration)
+
 	before := w.LatestImage().Partition(movedTopic, 0).VoterNodes()
 	if err := o.submitCommand(impaired.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: source}}); err != nil {
 		return err
 	}
+
 	// A pinned partition would wait for the impaired node.
 	unpin := metadata.Command{UnpinReplicas: &metadata.UnpinReplicas{Topic: movedTopic}}
 	if err := o.submitCommand(impaired.ID, unpin); err != nil {
 		return err
 	}
+
 	// Cancel the drain as soon as the move starts, so that the node is not removed.
 	after := before
 	for end := w.Now.Plus(shortRetryTimeout); slices.Contains(after, source) && w.Now < end; {
 		o.Wait(10 * time.Millisecond)
 		after = w.LatestImage().Partition(movedTopic, 0).VoterNodes()
 	}
+
 	if slices.Contains(after, source) || slices.Contains(after, impaired.ID) && !slices.Contains(before, impaired.ID) {
 		return fmt.Errorf("draining n%d changed voters %v to %v while the disk of n%d hung",
 			source, before, after, impaired.ID)
 	}
+
 	impaired.Disk.Hung = false
 	return o.submitCommand(impaired.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: source, Cancel: true}})
 }

@@ -48,6 +48,7 @@ func (sim *simulation) afterWitnessed(m *world.Machine, period time.Duration, f 
 			witnesses[other.ID] = other.Process
 		}
 	}
+
 	for k := range witnessChecks {
 		sim.After(period*time.Duration(k+1)/witnessChecks, func() {
 			for id, o := range witnesses {
@@ -73,6 +74,7 @@ func diskRollbackFault(w *simulation, n metadata.NodeID) Fault {
 		disk = w.Machines[n].Disk
 		w.afterWitnessed(w.Machines[n], witnessPeriod, func() { backup = &b })
 	})
+
 	description := fmt.Sprintf("disk of n%d is restored from a backup taken at %s", n, at.Round(time.Millisecond))
 	return Fault{Description: description, afterHealing: true, begin: func(w *simulation) {
 		m := w.Machines[n]
@@ -80,11 +82,13 @@ func diskRollbackFault(w *simulation, n metadata.NodeID) Fault {
 		if m.Retired || backup == nil || m.Disk != disk {
 			return
 		}
+
 		w.Crash(m, world.KeepUnsyncedPrefix, description)
 		before := m.Disk.Store.Backup()
 		m.Disk.Store.RestoreBackup(*backup)
 		m.MayExit = true
 		w.RecordStateLoss(m, before, description)
+
 		w.UseJoinIfPeersRetired(m)
 		w.After(w.RandDuration(2*time.Second), func() { w.Start(m) })
 		if _, err := m.Disk.Store.Node(); err != nil { // the backup predates the store's initialization
@@ -101,6 +105,7 @@ func diskWipeFault(n metadata.NodeID) Fault {
 		if m.Retired {
 			return
 		}
+
 		w.Crash(m, world.KeepUnsyncedPrefix, description)
 		m.MayExit = true
 		w.ReplaceDisk(m, description)
@@ -116,10 +121,12 @@ func (sim *simulation) declareDiskLost(m *world.Machine) {
 	if p == nil {
 		return
 	}
+
 	lost := p.Node.Image().Nodes[m.ID]
 	if now, err := m.Disk.Store.Node(); lost == nil || err == nil && now.Incarnation == lost.Incarnation {
 		return // the old incarnation is no longer a member
 	}
+
 	sim.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
@@ -159,6 +166,7 @@ func misconfiguredNodeFault(w *simulation, d time.Duration) Fault {
 			if w.Machines[id] != nil {
 				return
 			}
+
 			m := &world.Machine{
 				ID:            id,
 				Disk:          world.NewDisk(),
@@ -188,9 +196,12 @@ func clockJumpFault(w *simulation, n metadata.NodeID, d time.Duration) Fault {
 		span = time.Hour
 	}
 	skew := w.RandDuration(span) - span/2
+
 	return Fault{Description: fmt.Sprintf("clock of n%d is skewed by %s", n, skew.Round(time.Millisecond)), Duration: d,
 		begin: func(w *simulation) {
 			w.Machines[n].Skew = skew
 			w.OnClockSkew(skew)
-		}, end: func(w *simulation) { w.Machines[n].Skew = skew / 1000 }}
+		},
+		end: func(w *simulation) { w.Machines[n].Skew = skew / 1000 },
+	}
 }

@@ -19,16 +19,19 @@ func (sim *simulation) planOperations() []Fault {
 	if sim.Options.Nodes < opsplan.MinNodes || sim.Options.Nodes > opsplan.MaxNodes {
 		return nil
 	}
+
 	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: sim.Replicas}
 	for _, id := range sim.NodeIDs {
 		c.Members = append(c.Members, int(id))
 	}
+
 	if n := sim.Options.Operations; n > 0 {
 		return sim.operationsToFaults(opsplan.Plan(sim.Random, c, n, opsplan.Names()))
 	}
 	if sim.OneIn(3) && !sim.scenario.frequentReassignment {
 		return nil
 	}
+
 	gap := (10*time.Second + sim.RandDuration(30*time.Second)) * time.Duration(sim.TimeScale)
 	// Faults cover the other operation types.
 	kinds := []string{"join", "decommission", "cancel", "maintenance", "reassign", "readers"}
@@ -36,6 +39,7 @@ func (sim *simulation) planOperations() []Fault {
 		gap /= 4
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
+
 	plan := sim.operationsToFaults(opsplan.Plan(sim.Random, c, int(sim.Options.Duration/gap), kinds))
 	for i := range plan {
 		plan[i].At = 6*time.Second + gap*time.Duration(i) + sim.RandDuration(gap)
@@ -51,6 +55,7 @@ func (sim *simulation) operationsToFaults(ops []opsplan.Operation) (plan []Fault
 		if op.Kind == "join" {
 			sim.Machines[id] = &world.Machine{ID: id, Disk: world.NewDisk(), Absent: true, UseJoin: true}
 		}
+
 		plan = append(plan, Fault{
 			At:          unscheduled,
 			Description: "operator: " + op.String(),
@@ -77,6 +82,7 @@ func (sim *simulation) runOperations(plan []Fault) {
 			c.RefreshMetadata()
 			c.Wait(time.Second)
 		}
+
 		for i := range plan {
 			if f := &plan[i]; !sim.IsExcluded(f.Number) {
 				f.At = time.Duration(sim.Now)
@@ -88,13 +94,17 @@ func (sim *simulation) runOperations(plan []Fault) {
 				o.requireSuccess("wait for stable cluster after "+f.String(), o.retry(o.checkStable))
 			}
 		}
+
 		if sim.maintenanceNode != nil {
 			o.requireSuccess("end maintenance", o.toggleMaintenance(sim.maintenanceNode))
 		}
+
+		// Pinned partitions are not balanced automatically.
 		o.requireSuccess("unpin reassigned partitions", o.retry(o.unpinAll))
 		o.requireSuccess("wait for balanced cluster", o.retry(o.checkBalanced))
 		done = true
 	})
+
 	for !done && !sim.Stopped {
 		sim.Run(sim.Now.Plus(time.Second))
 	}
@@ -120,6 +130,7 @@ func (o *operator) checkStable() error {
 			return fmt.Errorf("%s: %w", m.Name(), err)
 		}
 	}
+
 	return o.checkHealth(func(h clusterhealth.Cluster) error {
 		if !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return fmt.Errorf("%d partitions moving, %d under-replicated; %+v",
@@ -135,6 +146,7 @@ func (o *operator) checkBalanced() error {
 	if err := o.checkStable(); err != nil {
 		return err
 	}
+
 	return o.checkHealth(func(h clusterhealth.Cluster) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
@@ -160,6 +172,7 @@ func describeImbalance(i *metadata.Image) string {
 		}
 		replicas[id] = 0
 	}
+
 	for _, t := range i.Topics {
 		for _, p := range t.Partitions {
 			if p.IsReconfiguring() {
@@ -170,6 +183,7 @@ func describeImbalance(i *metadata.Image) string {
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
 		t := i.Topics[name]
 		inTopic := make(map[metadata.NodeID]int)

@@ -64,6 +64,7 @@ func (o *operator) callAdmin(exclude metadata.NodeID, f func(context.Context, *n
 	if len(up) == 0 {
 		return clients.ErrRefused
 	}
+
 	p := up[w.RandIntN(len(up))].Process
 	done := make(chan struct{})
 	var result error
@@ -78,6 +79,7 @@ func (o *operator) callAdmin(exclude metadata.NodeID, f func(context.Context, *n
 			})
 		})
 	})
+
 	if o.Wait(adminCallTimeout+time.Second, done) < 0 {
 		return clients.ErrTimeout
 	}
@@ -151,6 +153,7 @@ func (o *operator) decommission(m *world.Machine) error {
 	if err := o.submitCommand(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
+
 	return o.awaitCompletion(func() error {
 		if !m.Retired {
 			return fmt.Errorf("%s has not finished draining", m.Name())
@@ -171,6 +174,7 @@ func (o *operator) drainAndCancel(m *world.Machine, after time.Duration) error {
 	if err := o.submitCommand(m.ID, metadata.Command{DrainNode: &metadata.DrainNode{Node: m.ID}}); err != nil {
 		return err
 	}
+
 	o.Wait(after)
 	err := o.retry(func() error {
 		if m.Retired {
@@ -183,6 +187,7 @@ func (o *operator) drainAndCancel(m *world.Machine, after time.Duration) error {
 	if err != nil || !m.Retired {
 		return err
 	}
+
 	o.world.ReplaceDisk(m, "rejoining after removal")
 	m.Retired, m.UseJoin = false, true
 	o.world.Start(m)
@@ -194,11 +199,13 @@ func (o *operator) replaceDisk(m *world.Machine) error {
 	o.world.Crash(m, world.LoseUnsynced, "disk failure")
 	m.MayExit = true
 	o.world.ReplaceDisk(m, "disk replaced")
+
 	err := o.submitCommand(m.ID, metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: m.ID}})
 	o.world.Start(m)
 	if err != nil {
 		return err
 	}
+
 	err = o.awaitCompletion(func() error { return o.checkServing(m) })
 	m.MayExit = !o.waitForCompletion
 	return err
@@ -217,6 +224,7 @@ func (o *operator) restart(m *world.Machine) error {
 	if err != nil {
 		return err
 	}
+
 	o.world.stopGracefully(m, func() bool { return false })
 	if err := o.retry(func() error {
 		if m.Process != nil {
@@ -226,6 +234,7 @@ func (o *operator) restart(m *world.Machine) error {
 	}); err != nil {
 		return err
 	}
+
 	o.world.Start(m)
 	return nil
 }
@@ -245,6 +254,7 @@ func (o *operator) toggleMaintenance(m *world.Machine) error {
 	if on {
 		w.maintenanceNode = m
 	}
+
 	err := o.retry(func() error {
 		return o.callAdmin(noNode, func(ctx context.Context, n *node.Node) error {
 			return n.SetMaintenance(ctx, m.ID, on)
@@ -253,6 +263,7 @@ func (o *operator) toggleMaintenance(m *world.Machine) error {
 	if err != nil || !on {
 		return err
 	}
+
 	return o.awaitCompletion(func() error {
 		return o.checkHealth(func(h clusterhealth.Cluster) error {
 			for _, n := range h.Nodes {
@@ -272,6 +283,7 @@ func (o *operator) reassign(op opsplan.Operation) error {
 	if o.world.scenario.frequentReassignment {
 		topic = o.world.RandomPartition(func(clients.TopicPlan) bool { return true }).Topic
 	}
+
 	err := o.reassignTo(topic, op)
 	if err == nil && o.world.OneIn(2) {
 		o.reviseReassignment(topic, op)
@@ -297,6 +309,7 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	if op.Replicas != nil {
 		o.world.RecordReassignment(len(op.Replicas))
 	}
+
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = 5000
 	t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
@@ -308,10 +321,12 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 	}
 	t.Partitions = append(t.Partitions, p)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := o.Request(o.RandomNode(), r)
 	if err != nil {
 		return err
 	}
+
 	a := resp.(*kmsg.AlterPartitionAssignmentsResponse)
 	if a.ErrorCode != 0 {
 		return kerr.ErrorForCode(a.ErrorCode)

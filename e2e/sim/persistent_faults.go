@@ -28,8 +28,10 @@ func (sim *simulation) persistentFaultTypes(a, b metadata.NodeID) []persistentFa
 		return persistentFault{Fault: f, affected: []metadata.NodeID{a}, evicts: true}
 	}
 	onLink := func(f Fault) persistentFault { return persistentFault{Fault: f, affected: []metadata.NodeID{a, b}} }
+
 	latency := time.Second + sim.RandDuration(3*time.Second)
 	var reconnect func()
+
 	return []persistentFault{
 		onNode(Fault{
 			Description: fmt.Sprintf("the disk of n%d hangs", a),
@@ -40,8 +42,14 @@ func (sim *simulation) persistentFaultTypes(a, b metadata.NodeID) []persistentFa
 		onNode(bulkFault(fmt.Sprintf("from n%d", a), func(from, _ metadata.NodeID) bool { return from == a })),
 		onLink(Fault{
 			Description: fmt.Sprintf("the link between n%d and n%d is cut", a, b),
-			begin:       func(w *simulation) { w.AdjustBlockCount(a, b, 1); w.AdjustBlockCount(b, a, 1) },
-			end:         func(w *simulation) { w.AdjustBlockCount(a, b, -1); w.AdjustBlockCount(b, a, -1) },
+			begin: func(w *simulation) {
+				w.AdjustBlockCount(a, b, 1)
+				w.AdjustBlockCount(b, a, 1)
+			},
+			end: func(w *simulation) {
+				w.AdjustBlockCount(a, b, -1)
+				w.AdjustBlockCount(b, a, -1)
+			},
 		}),
 		{Fault: diskLatencyFault(latency, sim.NodeIDs...)},
 		{Fault: slowRejoinFault(a), restarts: true},

@@ -26,6 +26,7 @@ func (sim *simulation) resumeProcess(p *world.Process) {
 	if p == nil || !p.Paused {
 		return
 	}
+
 	p.Paused = false
 	for _, e := range p.Delayed {
 		e.At = sim.Now
@@ -57,11 +58,13 @@ func (sim *simulation) stopGracefully(m *world.Machine, shouldRestart func() boo
 	if p == nil || p.Node == nil || p.Paused {
 		return
 	}
+
 	sim.RunInProcess(p, func() {
 		(world.Runtime{Process: p}).Go(func() {
 			ctx, cancel := (world.Runtime{Process: p}).Timeout(background, 5*time.Second)
 			defer cancel()
 			p.Node.Drain(ctx)
+
 			sim.After(0, func() {
 				if p.Alive {
 					sim.Crash(m, world.KeepUnsyncedPrefix, "shutdown")

@@ -60,6 +60,7 @@ func run(o world.Options, body func(*simulation) []Fault) Report {
 	runMu.Lock()
 	defer runMu.Unlock()
 	defer reduceGCFrequency()()
+
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], o.Seed)
 	before := rand.Reader
@@ -69,9 +70,11 @@ func run(o world.Options, body func(*simulation) []Fault) Report {
 		rand.Reader = before
 		uuid.SetRand(nil)
 	}()
+
 	w := newSimulation(o)
 	plan := body(w)
 	w.teardown()
+
 	return Report{
 		Seed:        o.Seed,
 		Scenario:    w.scenario.Name,
@@ -108,12 +111,14 @@ func newSimulation(o world.Options) *simulation {
 	if scenario.transactional {
 		lateResponseOneIn = clients.DuplicateOneIn
 	}
+
 	w := world.New(o, scenario.settings, lateResponseOneIn)
 	w.Memory, w.Racks = scenario.memory, scenario.racks
 	w.BulkLaneBytes = scenario.bulkLaneBytes
 	if scenario.registry {
 		enableRegistry(w)
 	}
+
 	load := clients.New(w, scenario.topics, replicas, scenario.transactional)
 	load.TopicDefaults = scenario.topicDefaults
 	load.OffsetsExpire = scenario.expiresOffsets()
@@ -136,6 +141,7 @@ func (sim *simulation) runPlan() []Fault {
 		sim.Acked = sim.outcomes[combined.Acknowledged]
 		return nil
 	}
+
 	plan := sim.buildPlan()
 	sim.startCluster()
 	sim.schedulePlan(plan)
@@ -144,6 +150,7 @@ func (sim *simulation) runPlan() []Fault {
 	} else {
 		sim.Run(world.Instant(sim.Options.Duration))
 	}
+
 	if !sim.Stopped {
 		sim.heal()
 		for _, f := range plan {
@@ -216,10 +223,12 @@ func (sim *simulation) startClients() {
 func (sim *simulation) heal() {
 	sim.RecordEvent(sim.Clients, "all faults healed")
 	sim.Healed = true
+
 	clear(sim.Network.Blocked)
 	sim.Network.Noise = nil
 	sim.ResponseLossPermille = 0
 	sim.healBucket()
+
 	for _, id := range sim.NodeIDs {
 		m := sim.Machines[id]
 		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
@@ -229,6 +238,7 @@ func (sim *simulation) heal() {
 		}
 		sim.Start(m)
 	}
+
 	if m := sim.maintenanceNode; m != nil {
 		sim.Spawn("operator", func(c *clients.Client) {
 			(&operator{Client: c, world: sim, retryTimeout: longRetryTimeout}).toggleMaintenance(m)
@@ -244,6 +254,7 @@ func (sim *simulation) converge() {
 	if !sim.waitForConvergence() {
 		return
 	}
+
 	sim.CheckTransactions()
 	sim.CheckShareGroup()
 	sim.CheckStreamsGroup()
@@ -252,6 +263,7 @@ func (sim *simulation) converge() {
 	if !sim.waitForConvergence() { // a paused client may have sent its last batches during the checks
 		return
 	}
+
 	sim.verifyHistory()
 	sim.WaitForResponses()
 	sim.CheckResourcesReleased()
@@ -266,6 +278,7 @@ func (sim *simulation) waitForConvergence() bool {
 	for ; reason != "" && !sim.Stopped && sim.Now < deadline; reason = sim.describeUnconverged() {
 		sim.Run(sim.Now.Plus(500 * time.Millisecond))
 	}
+
 	if reason != "" && !sim.Stopped {
 		sim.traceReplicaStates()
 		sim.ReportViolation(world.Converges, "%s", reason)
@@ -278,6 +291,7 @@ func (sim *simulation) waitForConvergence() bool {
 func (sim *simulation) waitForClientRecovery() {
 	healed := sim.Now
 	sim.Run(healed.Plus(clients.RecoveryPeriod))
+
 	members := sim.hasClient("member-a") || sim.hasClient("member-b")
 	for sim.TopicsCreated && members && sim.LastAssignedAt < healed {
 		if sim.Now > healed.Plus(clients.ConvergenceTimeout) {
@@ -323,6 +337,7 @@ func (sim *simulation) describeUnconverged() string {
 			return fmt.Sprintf("%s does not serve clients", m.Name())
 		}
 	}
+
 	image := sim.Image()
 	if image.Meta == nil {
 		return "the cluster has not bootstrapped"
@@ -333,6 +348,7 @@ func (sim *simulation) describeUnconverged() string {
 	if reason := describeImbalance(image); reason != "" && sim.hasOperations {
 		return reason
 	}
+
 	if reason := sim.describeDivergence(metadata.MetaRaftGroup, placement(image.Meta)); reason != "" {
 		return reason
 	}
@@ -343,6 +359,7 @@ func (sim *simulation) describeUnconverged() string {
 			}
 		}
 	}
+
 	return sim.DescribeHangingTxn()
 }
 
@@ -367,6 +384,7 @@ func (sim *simulation) describeDivergence(
 		if sim.Machines[n].Process == nil {
 			return fmt.Sprintf("n%d is down and hosts replica %d of Raft group %d", n, r, s)
 		}
+
 		ref := sim.Machines[n].Process.Node.Replica(s)
 		if ref != nil && ref.View().Role == replica.Leader {
 			leaders++
@@ -374,12 +392,14 @@ func (sim *simulation) describeDivergence(
 				return fmt.Sprintf("Raft group %d is in a joint configuration: %v", s, conf)
 			}
 		}
+
 		if sim.IsReplicaCorrupt(r) {
 			continue // a replica with undetected corruption may still be the leader
 		}
 		if ref == nil {
 			return fmt.Sprintf("n%d has no replica of Raft group %d", n, s)
 		}
+
 		v := ref.View()
 		if first == nil {
 			first = v
@@ -391,6 +411,7 @@ func (sim *simulation) describeDivergence(
 				v.HighWatermark, v.Applied(), r)
 		}
 	}
+
 	if leaders != 1 {
 		return fmt.Sprintf("Raft group %d has %d leaders, want 1", s, leaders)
 	}

@@ -255,12 +255,14 @@ func ParseScenario(name string) (Scenario, error) {
 	if name == "" {
 		return Scenario{}, nil
 	}
+
 	parts := strings.Split(name, "+")
 	k, known := findScenario(Scenarios, parts[0])
 	for _, addon := range parts[1:] {
 		g, found := findScenario(addons, addon)
 		k, known = k.withAddon(g), known && found
 	}
+
 	if !known {
 		return Scenario{}, fmt.Errorf("unknown scenario %q; valid scenarios: %s", name, ScenarioNames())
 	}
@@ -297,22 +299,26 @@ func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 	if o.Operations > 0 {
 		index = 0 // operation runs use the basic scenario
 	}
+
 	if o.Scenario == "" {
 		o.Scenario = Scenarios[index].Name
 		if transacts := r.IntN(addonOneIn) == 0; o.Operations == 0 {
 			o.Scenario += randomAddonSuffix(o, transacts)
 		}
 	}
+
 	k, err := ParseScenario(o.Scenario)
 	if err != nil {
 		panic(err)
 	}
+
 	o.Duration = cmp.Or(o.Duration, k.duration)
 	if o.Nodes == 0 && k.sizes != nil {
 		o.Nodes = k.sizes[o.Seed%uint64(len(k.sizes))]
 	} else if o.Nodes == 0 {
 		o.Nodes = k.minNodes + nodes%(k.maxNodes-k.minNodes+1)
 	}
+
 	if k.replicateToAll {
 		return k, o.Nodes
 	}

@@ -122,14 +122,17 @@ func (sim *simulation) checkBucket() {
 	if sim.scenario.topicDefaults["remote.storage.enable"] == "" {
 		return
 	}
+
 	const quietPeriod = 15 * time.Second
 	for deadline := sim.Now.Plus(3 * clients.ConvergenceTimeout); !sim.Stopped; {
 		before := sim.Bucket.Requests
 		sim.Run(sim.Now.Plus(quietPeriod))
+
 		reason := "the idle cluster continues to send object store requests"
 		if sim.Bucket.Requests == before {
 			reason = sim.describeBucketBacklog()
 		}
+
 		if reason == "" {
 			return
 		}
@@ -144,6 +147,7 @@ func (sim *simulation) describeBucketBacklog() string {
 	if id := image.BucketOwnerID(); id != image.ClusterID {
 		return "the cluster mistook itself for a copy and uses the owner ID " + id
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(image.RaftGroups)) {
 		t := image.Topics[image.RaftGroups[id].Topic]
 		for _, m := range sim.RunningMachines() {
@@ -151,6 +155,7 @@ func (sim *simulation) describeBucketBacklog() string {
 			if ref == nil || ref.View().Role != replica.Leader || t == nil || !t.Settings().Tier.Enabled {
 				continue
 			}
+
 			v := ref.View()
 			done := v.LocalStart()
 			if !sim.scenario.noClockJumps { // Future timestamps delay local retention, but not uploads.
@@ -162,6 +167,7 @@ func (sim *simulation) describeBucketBacklog() string {
 			}
 		}
 	}
+
 	for _, o := range sim.Bucket.Objects(remotelog.ClusterDir(image.ClusterID)) {
 		if !referenced[o.Key] {
 			return fmt.Sprintf("unreferenced object %s was not deleted", o.Key)

@@ -27,12 +27,14 @@ func (sim *simulation) verifyHistory() {
 			if part == nil {
 				continue
 			}
+
 			start := sim.compareReplicas(plan, p, part, &final)
 			if !plan.Compacted {
 				starts[p.History()] = start
 			}
 		}
 	}
+
 	h := sim.History
 	h.Sends = retainedSends(h.Sends, starts)
 	for _, v := range history.Check(h, final) {
@@ -63,10 +65,12 @@ func (sim *simulation) compareReplicas(
 		if sim.IsReplicaCorrupt(r.ID) {
 			continue
 		}
+
 		v := sim.Machines[r.Node].Process.Node.Replica(part.RaftGroup).View()
 		if plan.Compacted {
 			sim.CheckCompactedReplica(p, v, r.Node)
 		}
+
 		all, ok := sim.readAll(p, v, r.Node)
 		switch {
 		case !ok:
@@ -78,6 +82,7 @@ func (sim *simulation) compareReplicas(
 				p.Topic, p.Number, from, r.Node)
 		}
 	}
+
 	for offset, value := range sim.Observed[p] {
 		if offset >= start && !plan.Compacted {
 			*final = append(*final, history.ConsumedRecord{Partition: p.History(), Offset: offset, Value: value})
@@ -92,6 +97,7 @@ func (sim *simulation) readAll(p clients.Partition, v *replica.View, n metadata.
 	reader := sim.NewClient("verify")
 	reader.RecordBatches(p, v.LogStart, sim.ReadRemoteLog(v, map[string]bool{}),
 		&clients.FetchResult{HighWatermark: v.HighWatermark, Next: v.LogStart})
+
 	for offset := v.LocalStart(); offset < v.HighWatermark; {
 		chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
 		if err != nil || len(chunks) == 0 {
@@ -101,6 +107,7 @@ func (sim *simulation) readAll(p clients.Partition, v *replica.View, n metadata.
 				p.Topic, p.Number, offset, n, err)
 			return nil, false
 		}
+
 		for _, c := range chunks {
 			all = append(all, c...)
 			f := &clients.FetchResult{HighWatermark: v.HighWatermark, Next: offset}
