@@ -47,8 +47,10 @@ const addonOneIn = 4
 // withAddon returns the scenario with an added workload. It ignores an add-on that duplicates the
 // scenario or is incompatible with its offset expiry.
 func (s Scenario) withAddon(addon Scenario) Scenario {
-	if base, _, _ := strings.Cut(s.Name, "+"); base == addon.Name || addon.needsOffsets && s.expiresOffsets() ||
-		strings.HasPrefix(base, tieredScenario.Name) && addon.transactional {
+	base, _, _ := strings.Cut(s.Name, "+")
+	losesOffsets := addon.needsOffsets && s.expiresOffsets()
+	alreadyTransactional := addon.transactional && strings.HasPrefix(base, tieredScenario.Name)
+	if base == addon.Name || losesOffsets || alreadyTransactional {
 		return s
 	}
 
@@ -73,10 +75,15 @@ func (s Scenario) expiresOffsets() bool { return s.settings["offsets.retention.m
 // add-ons use a separate generator so that existing seeds are unaffected.
 func randomAddonSuffix(o *world.Options, transacts bool) (names string) {
 	r := rand.New(rand.NewPCG(o.Seed, 0x677565737473))
-	newer := r.IntN(addonOneIn) == 0
-	for i, g := range addons {
-		if o.AllWorkloads || i == 0 && transacts || i > 0 && newer {
-			names += "+" + g.Name
+	addsGroups := r.IntN(addonOneIn) == 0
+
+	for i, addon := range addons {
+		selected := addsGroups
+		if i == 0 { // the transactions add-on
+			selected = transacts
+		}
+		if o.AllWorkloads || selected {
+			names += "+" + addon.Name
 		}
 	}
 	return names

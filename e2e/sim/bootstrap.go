@@ -23,7 +23,8 @@ func runBootstrapClient(c *clients.Client) {
 		c.Send(c.RandomNode(), newAutoCreateRequest(fmt.Sprintf("%s%d", autoTopicPrefix, w.RandIntN(3))))
 
 		r := kmsg.NewPtrFindCoordinatorRequest()
-		r.Version, r.CoordinatorKey = 3, clients.GroupName
+		r.Version = 3
+		r.CoordinatorKey = clients.GroupName
 		c.Send(c.RandomNode(), r)
 
 		if n < 500 {
@@ -37,7 +38,8 @@ func runBootstrapClient(c *clients.Client) {
 // newAutoCreateRequest builds a Metadata request that creates topic.
 func newAutoCreateRequest(topic string) *kmsg.MetadataRequest {
 	r := kmsg.NewPtrMetadataRequest()
-	r.Version, r.AllowAutoTopicCreation = 12, true
+	r.Version = 12
+	r.AllowAutoTopicCreation = true
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &topic
 	r.Topics = append(r.Topics, t)
@@ -58,7 +60,8 @@ func (sim *simulation) startWithBootstrapFaults() {
 // yet registered. One in skipOneIn runs skips the crash.
 func (sim *simulation) killUnregistered(skipOneIn int) {
 	sim.After(time.Millisecond, func() {
-		serving, starting := 0, []*world.Machine(nil)
+		serving := 0
+		var starting []*world.Machine
 		for _, m := range sim.RunningMachines() {
 			if m.Process.Serving {
 				serving++
@@ -68,7 +71,8 @@ func (sim *simulation) killUnregistered(skipOneIn int) {
 		}
 
 		switch {
-		case sim.Healed || serving > 0 && len(starting) == 0:
+		case sim.Healed || (serving > 0 && len(starting) == 0):
+			// The opportunity has passed, so stop polling.
 		case serving == 0 || len(sim.RunningMachines()) < len(sim.NodeIDs):
 			sim.killUnregistered(skipOneIn)
 		case !sim.OneIn(skipOneIn):

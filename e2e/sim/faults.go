@@ -82,7 +82,7 @@ func (sim *simulation) planFaults(operations []Fault) (plan []Fault) {
 
 // randomFault selects one of the scenario's fault types and targets the given nodes.
 func (sim *simulation) randomFault(nodes []metadata.NodeID) Fault {
-	n := nodes[sim.RandIntN(len(nodes))]
+	target := nodes[sim.RandIntN(len(nodes))]
 	other := nodes[sim.RandIntN(len(nodes))]
 	duration := 200*time.Millisecond + sim.RandDuration(12*time.Second)
 
@@ -97,17 +97,17 @@ func (sim *simulation) randomFault(nodes []metadata.NodeID) Fault {
 
 	switch t := faultTypes[sim.RandIntN(len(faultTypes))]; {
 	case t == faultPowerLoss, t.losesDurableData() && !sim.toleratesDiskLoss():
-		return crashFault(n, world.LoseUnsynced, duration)
+		return crashFault(target, world.LoseUnsynced, duration)
 	case t == faultKill:
-		return crashFault(n, world.KeepUnsyncedPrefix, duration)
+		return crashFault(target, world.KeepUnsyncedPrefix, duration)
 	case t == faultPartition:
 		return partitionFault(sim, nodes, duration)
 	case t == faultOneWayPartition:
-		return oneWayPartitionFault(n, other, duration)
+		return oneWayPartitionFault(target, other, duration)
 	case t == faultClockJump && !sim.scenario.noClockJumps:
-		return clockJumpFault(sim, n, duration)
+		return clockJumpFault(sim, target, duration)
 	default:
-		return sim.newSimpleFault(t, n, duration)
+		return sim.newSimpleFault(t, target, duration)
 	}
 }
 
@@ -183,13 +183,13 @@ func (sim *simulation) schedulePlan(plan []Fault) {
 	}
 }
 
-func crashFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
+func crashFault(n metadata.NodeID, mode world.CrashMode, d time.Duration) Fault {
 	description := fmt.Sprintf("power failure on n%d", n)
-	if l == world.KeepUnsyncedPrefix {
+	if mode == world.KeepUnsyncedPrefix {
 		description = fmt.Sprintf("n%d is killed", n)
 	}
 	return Fault{Description: description, Duration: d,
-		begin: func(w *simulation) { w.Crash(w.Machines[n], l, description) },
+		begin: func(w *simulation) { w.Crash(w.Machines[n], mode, description) },
 		end:   func(w *simulation) { w.Start(w.Machines[n]) },
 	}
 }
@@ -216,7 +216,7 @@ func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fau
 		side[n] = w.OneIn(2)
 	}
 
-	each := func(w *simulation, delta int) {
+	adjustRoutes := func(w *simulation, delta int) {
 		for _, a := range nodes {
 			for _, b := range nodes {
 				if a != b && side[a] != side[b] {
@@ -229,8 +229,8 @@ func partitionFault(w *simulation, nodes []metadata.NodeID, d time.Duration) Fau
 	return Fault{
 		Description: fmt.Sprintf("network partition: %v", side),
 		Duration:    d,
-		begin:       func(w *simulation) { each(w, 1) },
-		end:         func(w *simulation) { each(w, -1) },
+		begin:       func(w *simulation) { adjustRoutes(w, 1) },
+		end:         func(w *simulation) { adjustRoutes(w, -1) },
 	}
 }
 
@@ -301,13 +301,14 @@ func crashLoopFault(w *simulation, d time.Duration) Fault {
 	times := 4 + w.RandIntN(8)
 	return Fault{Description: fmt.Sprintf("nodes are killed and started %d times", times), begin: func(w *simulation) {
 		for range times {
-			at, n := w.RandDuration(d/2), w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
+			at := w.RandDuration(d / 2)
+			m := w.Machines[w.NodeIDs[w.RandIntN(len(w.NodeIDs))]]
 			w.After(at, func() {
-				if w.Healed || n.Process == nil {
+				if w.Healed || m.Process == nil {
 					return
 				}
-				w.Crash(n, world.CrashMode(w.RandIntN(2)), "crash loop")
-				w.After(w.RandDuration(30*time.Millisecond), func() { w.Start(n) })
+				w.Crash(m, world.CrashMode(w.RandIntN(2)), "crash loop")
+				w.After(w.RandDuration(30*time.Millisecond), func() { w.Start(m) })
 			})
 		}
 	}}
@@ -369,15 +370,16 @@ func corruptionFault(w *simulation, d time.Duration) Fault {
 }
 
 // crashOnWriteFault cuts a node's power during its next write.
-func crashOnWriteFault(n metadata.NodeID, l world.CrashMode, d time.Duration) Fault {
+func crashOnWriteFault(n metadata.NodeID, mode world.CrashMode, d time.Duration) Fault {
 	description := fmt.Sprintf("power failure on n%d during a write", n)
-	if l == world.TornWrite {
+	if mode == world.TornWrite {
 		description += ", which is torn"
 	}
 	return Fault{Description: description, Duration: d,
 		begin: func(w *simulation) {
-			d := w.Machines[n].Disk
-			d.CrashOnWrite, d.CrashMode = true, l
+			disk := w.Machines[n].Disk
+			disk.CrashOnWrite = true
+			disk.CrashMode = mode
 		},
 		end: func(w *simulation) {
 			w.Machines[n].Disk.CrashOnWrite = false

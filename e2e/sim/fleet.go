@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -96,7 +97,9 @@ func (s Summary) String() string {
 }
 
 func (s Summary) isComplete(f *Fleet) bool {
-	return f.Seeds > 0 && s.Seeds >= f.Seeds || f.Hours > 0 && s.Simulated.Hours() >= f.Hours
+	reachedSeeds := f.Seeds > 0 && s.Seeds >= f.Seeds
+	reachedHours := f.Hours > 0 && s.Simulated.Hours() >= f.Hours
+	return reachedSeeds || reachedHours
 }
 
 // Run runs the seeds, then minimizes the first failure and prints its trace.
@@ -124,14 +127,14 @@ func (f *Fleet) Run(ctx context.Context) (Summary, error) {
 
 // superviseWorker starts a worker process and forwards its results.
 func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<- Result) error {
-	c := f.Worker(ctx, first, uint64(f.Jobs))
-	out, err := c.StdoutPipe()
+	cmd := f.Worker(ctx, first, uint64(f.Jobs))
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
 	var stderr strings.Builder
-	c.Stderr = &stderr
-	if err := c.Start(); err != nil {
+	cmd.Stderr = &stderr
+	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start a worker: %w", err)
 	}
 
@@ -146,7 +149,7 @@ func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<
 		}
 	}
 
-	err = c.Wait()
+	err = cmd.Wait()
 
 	// A worker runs until it is killed, so only a cancellation explains its exit.
 	if ctx.Err() != nil {
@@ -224,13 +227,13 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 
 	fmt.Fprintf(out, "remaining faults and clients (of %d):\n", len(r.planIndexes()))
 	for _, f := range report.Plan {
-		if !contains(minimal.Exclude, f.Number) {
+		if !slices.Contains(minimal.Exclude, f.Number) {
 			fmt.Fprintf(out, "  %s\n", f)
 		}
 	}
 	for i, name := range report.Clients {
-		if !contains(minimal.Exclude, -1-i) {
-			fmt.Fprintf(out, "  #%d client %s\n", -1-i, name)
+		if index := clientPlanIndex(i); !slices.Contains(minimal.Exclude, index) {
+			fmt.Fprintf(out, "  #%d client %s\n", index, name)
 		}
 	}
 
@@ -243,15 +246,6 @@ func RunAndMinimize(out io.Writer, o world.Options, tries int) Report {
 	}
 	fmt.Fprintf(out, "reproduce with: --seed %d --nodes %d %s --trace\n", o.Seed, report.Nodes, flags)
 	return r
-}
-
-func contains(all []int, n int) bool {
-	for _, x := range all {
-		if x == n {
-			return true
-		}
-	}
-	return false
 }
 
 func joinInts(all []int) string {

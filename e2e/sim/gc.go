@@ -26,7 +26,8 @@ const ballastBytes = 64 << 20
 // tuneWorkerRuntime allocates the ballast and sets GOMAXPROCS to 1. A simulation is
 // single-threaded, so additional threads would only take CPU time from other workers.
 func tuneWorkerRuntime() (restore func()) {
-	before, ballast := runtime.GOMAXPROCS(1), make([]byte, ballastBytes)
+	before := runtime.GOMAXPROCS(1)
+	ballast := make([]byte, ballastBytes)
 	return func() {
 		runtime.KeepAlive(ballast)
 		runtime.GOMAXPROCS(before)

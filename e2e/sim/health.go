@@ -32,17 +32,22 @@ func (sim *simulation) runHealthFaults() (plan []Fault) {
 	first := int(uint32(sim.Options.Seed)) / len(sim.scenario.sizes) * pairs
 
 	for i := 0; i < 2*pairs && !sim.Stopped; i++ {
-		target, index := sim.NodeIDs[sim.RandIntN(len(sim.NodeIDs))], first+i/2
+		target := sim.NodeIDs[sim.RandIntN(len(sim.NodeIDs))]
 		if leader := sim.Machines[target].Process.Node.MetaLeader(); leader >= 0 && sim.OneIn(3) {
 			target = leader
 		}
-		f := sim.lostLinksFault(target, 1+index%(1<<(len(sim.NodeIDs)-1)-1), linkDirections[sim.RandIntN(3)])
+
+		index := first + i/2
+		linkSets := 1<<(len(sim.NodeIDs)-1) - 1 // nonempty sets of the target's links
+		f := sim.lostLinksFault(target, 1+index%linkSets, linkDirections[sim.RandIntN(3)])
 		if i%2 == 1 {
 			types := sim.healthFaultTypes(target)
 			f = types[index%len(types)]
 		}
 
-		f.Number, f.At, f.Duration = i+1, time.Duration(sim.Now), healthFaultDuration
+		f.Number = i + 1
+		f.At = time.Duration(sim.Now)
+		f.Duration = healthFaultDuration
 		plan = append(plan, f.Fault)
 		if !sim.IsExcluded(f.Number) {
 			sim.runPersistentFault(f, probes)
@@ -73,7 +78,8 @@ func (sim *simulation) healthFaultTypes(n metadata.NodeID) []persistentFault {
 	var crashes []Fault
 	for _, id := range sim.NodeIDs {
 		if sim.Rack(id) == sim.Rack(n) {
-			rack, crashes = append(rack, id), append(crashes, crashFault(id, world.LoseUnsynced, 0))
+			rack = append(rack, id)
+			crashes = append(crashes, crashFault(id, world.LoseUnsynced, 0))
 		} else {
 			outside = append(outside, id)
 		}
@@ -112,10 +118,11 @@ var linkDirections = [3]linkDirection{bothDirections, outgoing, incoming}
 
 // lostLinksFault cuts the links of node n that the bits of mask select.
 func (sim *simulation) lostLinksFault(n metadata.NodeID, mask int, d linkDirection) persistentFault {
+	position := slices.Index(sim.NodeIDs, n)
 	var lost []metadata.NodeID
 	for i := range len(sim.NodeIDs) - 1 {
 		if mask&(1<<i) != 0 {
-			lost = append(lost, sim.NodeIDs[(slices.Index(sim.NodeIDs, n)+1+i)%len(sim.NodeIDs)])
+			lost = append(lost, sim.NodeIDs[(position+1+i)%len(sim.NodeIDs)])
 		}
 	}
 

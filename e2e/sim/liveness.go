@@ -83,7 +83,9 @@ func (sim *simulation) planPersistentFaults() (plan []persistentFault) {
 		order := sim.Random.Perm(len(sim.NodeIDs))
 		types := sim.persistentFaultTypes(sim.NodeIDs[order[0]], sim.NodeIDs[order[len(order)-1]])
 		f := types[(sim.Options.Seed+uint64(len(plan)))%uint64(len(types))]
-		f.Number, f.At, f.Duration = len(plan)+1, at+sim.RandDuration(time.Second), persistentFaultDuration
+		f.Number = len(plan) + 1
+		f.At = at + sim.RandDuration(time.Second)
+		f.Duration = persistentFaultDuration
 		plan = append(plan, f)
 	}
 	return plan
@@ -110,7 +112,8 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 
 // checkPartialFault verifies that writes resume and continue, and that the status shows the fault.
 func (sim *simulation) checkPartialFault(f persistentFault, probes []*clients.Probe) {
-	start, witness := sim.Now, sim.healthyMachine(f.affected)
+	start := sim.Now
+	witness := sim.healthyMachine(f.affected)
 	before := sim.probeEpochs(witness)
 
 	// A fault that is not harmless may change leaders until failoverLimit, so the epochs are
@@ -190,7 +193,11 @@ func (sim *simulation) describeHiddenFault(f persistentFault, witness *world.Mac
 		})
 		p := sim.Machines[id].Process
 		ready := p != nil && !p.Paused && p.Node.CheckReady() == nil
-		if reported && (ready || h.Healthy) || !ready && h.Healthy || f.evicts && !reported {
+
+		contradictsReport := reported && (ready || h.Healthy)
+		hidesUnready := !ready && h.Healthy
+		omitsEviction := f.evicts && !reported
+		if contradictsReport || hidesUnready || omitsEviction {
 			return fmt.Sprintf("n%d has ready=%t, but cluster healthy=%t: %+v", id, ready, h.Healthy, h.Problems)
 		}
 		if !ready {
@@ -215,7 +222,8 @@ func (sim *simulation) describeStaleLeadership(witness *node.Node, evicted metad
 	replicates := sim.Network.BulkBlocked != nil // only its outgoing appends are blocked
 	for _, p := range probePartitions(witness) {
 		l := witness.Leadership(p.RaftGroup)
-		if !l.Known || l.Node == evicted || !replicates && slices.Contains(l.InSync, evicted) {
+		staleISR := !replicates && slices.Contains(l.InSync, evicted)
+		if !l.Known || l.Node == evicted || staleISR {
 			return fmt.Sprintf("%s has leadership %+v", clusterhealth.PartitionName(p), l)
 		}
 	}
@@ -225,7 +233,12 @@ func (sim *simulation) describeStaleLeadership(witness *node.Node, evicted metad
 // assessHealth runs the simulation until the node has assessed the cluster health.
 func (sim *simulation) assessHealth(p *world.Process) (h clusterhealth.Cluster) {
 	done := false
-	sim.RunInProcess(p, func() { world.Runtime{Process: p}.Go(func() { h, done = p.Node.Health(background), true }) })
+	sim.RunInProcess(p, func() {
+		world.Runtime{Process: p}.Go(func() {
+			h = p.Node.Health(background)
+			done = true
+		})
+	})
 
 	for !done && !sim.Stopped {
 		sim.Run(sim.Now.Plus(10 * time.Millisecond))
@@ -236,7 +249,8 @@ func (sim *simulation) assessHealth(p *world.Process) (h clusterhealth.Cluster) 
 // healthyMachine returns the first running machine that is not affected, or any machine otherwise.
 func (sim *simulation) healthyMachine(affected []metadata.NodeID) *world.Machine {
 	all := sim.RunningMachines()
-	return all[max(0, slices.IndexFunc(all, func(m *world.Machine) bool { return !slices.Contains(affected, m.ID) }))]
+	unaffected := slices.IndexFunc(all, func(m *world.Machine) bool { return !slices.Contains(affected, m.ID) })
+	return all[max(0, unaffected)]
 }
 
 // probeEpochs returns the leader epochs of the probe partitions, as known to a machine.

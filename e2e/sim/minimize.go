@@ -16,7 +16,8 @@ func Minimize(o world.Options, failed Report, tries int) (world.Options, Report)
 	m.tryExclude(failed.faultsAfterViolation(o))
 
 	for size := len(m.candidates) / 2; size > 0 && m.tries > 0; {
-		if !m.tryExcludeChunks(size) || size > len(m.candidates) {
+		reduced := m.tryExcludeChunks(size)
+		if !reduced || size > len(m.candidates) {
 			size /= 2
 		}
 	}
@@ -39,10 +40,14 @@ func (r Report) planIndexes() []int {
 		all = append(all, f.Number)
 	}
 	for i := range r.Clients {
-		all = append(all, -1-i)
+		all = append(all, clientPlanIndex(i))
 	}
 	return all
 }
+
+// clientPlanIndex returns the plan index of the scenario's client i. It is negative, so that
+// Options.Exclude can list both clients and faults.
+func clientPlanIndex(i int) int { return -1 - i }
 
 // faultsAfterViolation returns the faults scheduled too late to have caused the violation.
 func (r Report) faultsAfterViolation(o world.Options) []int {
@@ -60,7 +65,8 @@ func (r Report) faultsAfterViolation(o world.Options) []int {
 func (m *minimizer) tryExcludeChunks(size int) bool {
 	reduced := false
 	for at := 0; at < len(m.candidates) && m.tries > 0; {
-		if m.tryExclude(slices.Clone(m.candidates[at:min(at+size, len(m.candidates))])) {
+		chunk := slices.Clone(m.candidates[at:min(at+size, len(m.candidates))])
+		if m.tryExclude(chunk) {
 			reduced = true
 		} else {
 			at += size

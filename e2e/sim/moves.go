@@ -197,7 +197,9 @@ func (o *operator) drainWithImpairedNode() error {
 		after = w.LatestImage().Partition(movedTopic, 0).VoterNodes()
 	}
 
-	if slices.Contains(after, source) || slices.Contains(after, impaired.ID) && !slices.Contains(before, impaired.ID) {
+	stillOnSource := slices.Contains(after, source)
+	movedToImpaired := slices.Contains(after, impaired.ID) && !slices.Contains(before, impaired.ID)
+	if stillOnSource || movedToImpaired {
 		return fmt.Errorf("draining n%d changed voters %v to %v while the disk of n%d hung",
 			source, before, after, impaired.ID)
 	}

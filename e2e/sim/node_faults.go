@@ -56,7 +56,9 @@ func (sim *simulation) afterWitnessed(m *world.Machine, period time.Duration, f 
 					delete(witnesses, id)
 				}
 			}
-			if k == witnessChecks-1 && p != nil && m.Process == p && len(witnesses) > 0 {
+			isLastCheck := k == witnessChecks-1
+			keptRunning := p != nil && m.Process == p
+			if isLastCheck && keptRunning && len(witnesses) > 0 {
 				f()
 			}
 		})
@@ -123,7 +125,7 @@ func (sim *simulation) declareDiskLost(m *world.Machine) {
 	}
 
 	lost := p.Node.Image().Nodes[m.ID]
-	if now, err := m.Disk.Store.Node(); lost == nil || err == nil && now.Incarnation == lost.Incarnation {
+	if now, err := m.Disk.Store.Node(); lost == nil || (err == nil && now.Incarnation == lost.Incarnation) {
 		return // the old incarnation is no longer a member
 	}
 
@@ -147,7 +149,8 @@ func (sim *simulation) declareDiskLost(m *world.Machine) {
 func (sim *simulation) mostCurrentPeer(exclude *world.Machine) (p *world.Process) {
 	for _, other := range sim.RunningMachines() {
 		q := other.Process
-		if other != exclude && q.Node != nil && q.Serving && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
+		isServingPeer := other != exclude && q.Node != nil && q.Serving
+		if isServingPeer && (p == nil || q.Node.Image().Index > p.Node.Image().Index) {
 			p = q
 		}
 	}

@@ -20,13 +20,13 @@ func (sim *simulation) planOperations() []Fault {
 		return nil
 	}
 
-	c := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: sim.Replicas}
+	cluster := opsplan.Cluster{Partitions: clients.MainPartitions, Replicas: sim.Replicas}
 	for _, id := range sim.NodeIDs {
-		c.Members = append(c.Members, int(id))
+		cluster.Members = append(cluster.Members, int(id))
 	}
 
 	if n := sim.Options.Operations; n > 0 {
-		return sim.operationsToFaults(opsplan.Plan(sim.Random, c, n, opsplan.Names()))
+		return sim.operationsToFaults(opsplan.Plan(sim.Random, cluster, n, opsplan.Names()))
 	}
 	if sim.OneIn(3) && !sim.scenario.frequentReassignment {
 		return nil
@@ -40,7 +40,7 @@ func (sim *simulation) planOperations() []Fault {
 		kinds = append(kinds, "reassign", "reassign", "reassign", "reassign")
 	}
 
-	plan := sim.operationsToFaults(opsplan.Plan(sim.Random, c, int(sim.Options.Duration/gap), kinds))
+	plan := sim.operationsToFaults(opsplan.Plan(sim.Random, cluster, int(sim.Options.Duration/gap), kinds))
 	for i := range plan {
 		plan[i].At = 6*time.Second + gap*time.Duration(i) + sim.RandDuration(gap)
 	}
@@ -113,7 +113,9 @@ func (sim *simulation) runOperations(plan []Fault) {
 // requireSuccess reports err as a violation. Rejections are allowed during minimization, which can
 // invalidate operations.
 func (o *operator) requireSuccess(description string, err error) {
-	if w := o.world; err != nil && !(isPermanentError(err) && len(w.Options.Exclude) > 0) {
+	w := o.world
+	isMinimizing := len(w.Options.Exclude) > 0
+	if err != nil && !(isMinimizing && isPermanentError(err)) {
 		w.traceReplicaStates()
 		w.ReportViolation(world.Converges, "%s: %v", description, err)
 	}
@@ -150,7 +152,8 @@ func (o *operator) checkBalanced() error {
 	return o.checkHealth(func(h clusterhealth.Cluster) error {
 		var replicas, leaders []int
 		for _, n := range h.Nodes {
-			replicas, leaders = append(replicas, n.Replicas), append(leaders, n.Leaders)
+			replicas = append(replicas, n.Replicas)
+			leaders = append(leaders, n.Leaders)
 		}
 		if !isBalanced(replicas) || !isBalanced(leaders) {
 			return fmt.Errorf("replicas by node %v, leaders %v", replicas, leaders)
@@ -164,16 +167,16 @@ func isBalanced(all []int) bool { return slices.Max(all)-slices.Min(all) <= 1 }
 
 // describeImbalance describes an ineligible node, an active reassignment or uneven replica
 // placement that pins do not explain, or returns "".
-func describeImbalance(i *metadata.Image) string {
+func describeImbalance(image *metadata.Image) string {
 	replicas := make(map[metadata.NodeID]int)
-	for id, n := range i.Nodes {
+	for id, n := range image.Nodes {
 		if !n.AcceptsReplicas() {
 			return fmt.Sprintf("n%d is %s", id, n.State)
 		}
 		replicas[id] = 0
 	}
 
-	for _, t := range i.Topics {
+	for _, t := range image.Topics {
 		for _, p := range t.Partitions {
 			if p.IsReconfiguring() {
 				return fmt.Sprintf("%s-%d is being reassigned", t.Name, p.Index)
@@ -184,8 +187,8 @@ func describeImbalance(i *metadata.Image) string {
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
-		t := i.Topics[name]
+	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
+		t := image.Topics[name]
 		inTopic := make(map[metadata.NodeID]int)
 		for _, p := range t.Partitions {
 			for _, r := range p.Replicas {
@@ -207,7 +210,8 @@ func canImproveBalance(p *metadata.Partition, inTopic, totals map[metadata.NodeI
 	for to := range totals {
 		improves := func(r metadata.Replica) bool {
 			excess := inTopic[r.Node] - inTopic[to]
-			return excess >= 2 || excess == 1 && totals[r.Node] >= totals[to]+2
+			improvesTotals := totals[r.Node] >= totals[to]+2
+			return excess >= 2 || (excess == 1 && improvesTotals)
 		}
 		if !slices.Contains(p.Nodes(), to) && slices.ContainsFunc(p.Replicas, improves) {
 			return true

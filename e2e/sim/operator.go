@@ -189,7 +189,8 @@ func (o *operator) drainAndCancel(m *world.Machine, after time.Duration) error {
 	}
 
 	o.world.ReplaceDisk(m, "rejoining after removal")
-	m.Retired, m.UseJoin = false, true
+	m.Retired = false
+	m.UseJoin = true
 	o.world.Start(m)
 	return nil
 }
@@ -327,11 +328,11 @@ func (o *operator) reassignTo(topic string, op opsplan.Operation) error {
 		return err
 	}
 
-	a := resp.(*kmsg.AlterPartitionAssignmentsResponse)
-	if a.ErrorCode != 0 {
-		return kerr.ErrorForCode(a.ErrorCode)
+	result := resp.(*kmsg.AlterPartitionAssignmentsResponse)
+	if result.ErrorCode != 0 {
+		return kerr.ErrorForCode(result.ErrorCode)
 	}
-	return kerr.ErrorForCode(a.Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(result.Topics[0].Partitions[0].ErrorCode)
 }
 
 // checkHealth passes a random node's cluster health report to ok.

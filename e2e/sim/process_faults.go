@@ -13,7 +13,8 @@ func pauseFault(n metadata.NodeID, d time.Duration) Fault {
 	var stopped *world.Process
 	return Fault{Description: fmt.Sprintf("n%d is paused", n), Duration: d,
 		begin: func(w *simulation) {
-			if stopped = w.Machines[n].Process; stopped != nil {
+			stopped = w.Machines[n].Process
+			if stopped != nil {
 				stopped.Paused = true
 			}
 		},

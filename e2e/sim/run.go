@@ -71,27 +71,27 @@ func run(o world.Options, body func(*simulation) []Fault) Report {
 		uuid.SetRand(nil)
 	}()
 
-	w := newSimulation(o)
-	plan := body(w)
-	w.teardown()
+	sim := newSimulation(o)
+	plan := body(sim)
+	sim.teardown()
 
 	return Report{
 		Seed:        o.Seed,
-		Scenario:    w.scenario.Name,
-		Replicas:    w.Replicas,
-		Hash:        w.Hash,
-		Simulated:   time.Duration(w.Now),
-		Events:      w.Steps,
-		Acked:       w.Acked,
-		Commits:     w.Commits(),
-		TxnOutcomes: w.TxnOutcomeCounts(),
-		Outcomes:    w.outcomes,
-		Nodes:       w.Options.Nodes,
-		Duration:    w.Options.Duration,
+		Scenario:    sim.scenario.Name,
+		Replicas:    sim.Replicas,
+		Hash:        sim.Hash,
+		Simulated:   time.Duration(sim.Now),
+		Events:      sim.Steps,
+		Acked:       sim.Acked,
+		Commits:     sim.Commits(),
+		TxnOutcomes: sim.TxnOutcomeCounts(),
+		Outcomes:    sim.outcomes,
+		Nodes:       sim.Options.Nodes,
+		Duration:    sim.Options.Duration,
 		Plan:        plan,
-		Clients:     w.clientNames(),
-		Violations:  w.Violations,
-		Trace:       w.Trace,
+		Clients:     sim.clientNames(),
+		Violations:  sim.Violations,
+		Trace:       sim.Trace,
 	}
 }
 
@@ -113,7 +113,8 @@ func newSimulation(o world.Options) *simulation {
 	}
 
 	w := world.New(o, scenario.settings, lateResponseOneIn)
-	w.Memory, w.Racks = scenario.memory, scenario.racks
+	w.Memory = scenario.memory
+	w.Racks = scenario.racks
 	w.BulkLaneBytes = scenario.bulkLaneBytes
 	if scenario.registry {
 		enableRegistry(w)
@@ -194,7 +195,7 @@ func (sim *simulation) teardown() {
 // hasClient reports whether the named client is in the scenario and not excluded.
 func (sim *simulation) hasClient(client string) bool {
 	i := slices.Index(sim.clientNames(), client)
-	return i >= 0 && !sim.IsExcluded(-1-i)
+	return i >= 0 && !sim.IsExcluded(clientPlanIndex(i))
 }
 
 func (sim *simulation) clientNames() (all []string) {
@@ -212,7 +213,7 @@ func (sim *simulation) startClients() {
 	sim.Spawn("setup", func(c *clients.Client) {
 		sim.CreateTopics(c)
 		for i, member := range sim.scenario.workloads {
-			if !sim.IsExcluded(-1 - i) {
+			if !sim.IsExcluded(clientPlanIndex(i)) {
 				sim.Spawn(member.name, member.run)
 			}
 		}
@@ -231,7 +232,8 @@ func (sim *simulation) heal() {
 
 	for _, id := range sim.NodeIDs {
 		m := sim.Machines[id]
-		m.Disk.Slow, m.Disk.CrashOnWrite = false, false
+		m.Disk.Slow = false
+		m.Disk.CrashOnWrite = false
 		m.Disk.SetFull(false)
 		if m.Process != nil {
 			sim.resumeProcess(m.Process)
@@ -241,7 +243,8 @@ func (sim *simulation) heal() {
 
 	if m := sim.maintenanceNode; m != nil {
 		sim.Spawn("operator", func(c *clients.Client) {
-			(&operator{Client: c, world: sim, retryTimeout: longRetryTimeout}).toggleMaintenance(m)
+			o := &operator{Client: c, world: sim, retryTimeout: longRetryTimeout}
+			o.toggleMaintenance(m)
 		})
 	}
 }
@@ -274,9 +277,11 @@ func (sim *simulation) converge() {
 // waitForConvergence waits for the cluster to stabilize. It returns false after a timeout or
 // violation.
 func (sim *simulation) waitForConvergence() bool {
-	deadline, reason := sim.Now.Plus(clients.ConvergenceTimeout), sim.describeUnconverged()
-	for ; reason != "" && !sim.Stopped && sim.Now < deadline; reason = sim.describeUnconverged() {
+	deadline := sim.Now.Plus(clients.ConvergenceTimeout)
+	reason := sim.describeUnconverged()
+	for reason != "" && !sim.Stopped && sim.Now < deadline {
 		sim.Run(sim.Now.Plus(500 * time.Millisecond))
+		reason = sim.describeUnconverged()
 	}
 
 	if reason != "" && !sim.Stopped {

@@ -257,16 +257,17 @@ func ParseScenario(name string) (Scenario, error) {
 	}
 
 	parts := strings.Split(name, "+")
-	k, known := findScenario(Scenarios, parts[0])
+	scenario, known := findScenario(Scenarios, parts[0])
 	for _, addon := range parts[1:] {
 		g, found := findScenario(addons, addon)
-		k, known = k.withAddon(g), known && found
+		scenario = scenario.withAddon(g)
+		known = known && found
 	}
 
 	if !known {
 		return Scenario{}, fmt.Errorf("unknown scenario %q; valid scenarios: %s", name, ScenarioNames())
 	}
-	return k, nil
+	return scenario, nil
 }
 
 func findScenario(all []Scenario, name string) (Scenario, bool) {
@@ -289,12 +290,15 @@ func ScenarioNames() string {
 // resolveScenario derives the replication factor and any unset scenario and node count from the
 // seed. It uses separate generators, so passing the resolved values explicitly reproduces the same
 // run.
-func resolveScenario(o *world.Options) (k Scenario, replicas int) {
+func resolveScenario(o *world.Options) (scenario Scenario, replicas int) {
 	r := rand.New(rand.NewPCG(o.Seed, 0x7368617065))
-	index, nodes, replicaDraw :=
-		r.IntN(len(Scenarios)-explicitOnlyScenarios-newerScenarios), r.IntN(1<<16), r.IntN(1<<16)
+	randomScenarios := len(Scenarios) - explicitOnlyScenarios
+	index := r.IntN(randomScenarios - newerScenarios)
+	nodeDraw := r.IntN(1 << 16)
+	replicaDraw := r.IntN(1 << 16)
+
 	if late := rand.New(rand.NewPCG(o.Seed, 0x6e65776572)); late.IntN(newerScenarioOneIn) == 0 {
-		index = len(Scenarios) - explicitOnlyScenarios - 1 - late.IntN(newerScenarios)
+		index = randomScenarios - 1 - late.IntN(newerScenarios)
 	}
 	if o.Operations > 0 {
 		index = 0 // operation runs use the basic scenario
@@ -307,25 +311,25 @@ func resolveScenario(o *world.Options) (k Scenario, replicas int) {
 		}
 	}
 
-	k, err := ParseScenario(o.Scenario)
+	scenario, err := ParseScenario(o.Scenario)
 	if err != nil {
 		panic(err)
 	}
 
-	o.Duration = cmp.Or(o.Duration, k.duration)
-	if o.Nodes == 0 && k.sizes != nil {
-		o.Nodes = k.sizes[o.Seed%uint64(len(k.sizes))]
+	o.Duration = cmp.Or(o.Duration, scenario.duration)
+	if o.Nodes == 0 && scenario.sizes != nil {
+		o.Nodes = scenario.sizes[o.Seed%uint64(len(scenario.sizes))]
 	} else if o.Nodes == 0 {
-		o.Nodes = k.minNodes + nodes%(k.maxNodes-k.minNodes+1)
+		o.Nodes = scenario.minNodes + nodeDraw%(scenario.maxNodes-scenario.minNodes+1)
 	}
 
-	if k.replicateToAll {
-		return k, o.Nodes
+	if scenario.replicateToAll {
+		return scenario, o.Nodes
 	}
-	if k.maxReplicas == 0 {
-		return k, min(3, o.Nodes)
+	if scenario.maxReplicas == 0 {
+		return scenario, min(3, o.Nodes)
 	}
-	return k, 1 + replicaDraw%min(k.maxReplicas, o.Nodes)
+	return scenario, 1 + replicaDraw%min(scenario.maxReplicas, o.Nodes)
 }
 
 // toleratesDiskLoss reports whether every topic survives the loss of one disk. Corruption is

@@ -44,7 +44,8 @@ var tieredScenario = Scenario{
 // because these faults suspend local retention and object deletion.
 func tieredChangesScenario() Scenario {
 	s := tieredScenario
-	s.Name, s.Description = "tiered-changes", "tiered topics with clock jumps, holds and disabled tiering"
+	s.Name = "tiered-changes"
+	s.Description = "tiered topics with clock jumps, holds and disabled tiering"
 	s.noClockJumps = false
 	s.faults = slices.Concat(s.faults, slices.Repeat([]faultType{faultHold}, 4))
 	s.topics = append(slices.Clone(s.topics), clients.ToggledPlan)
@@ -57,7 +58,8 @@ const holdOwner = "other-cluster"
 // holdFault holds all objects on behalf of another cluster. The objects that are uploaded and
 // committed in the first half of the period must exist at its end.
 func holdFault(id int, d time.Duration) Fault {
-	ctx, name := context.Background(), fmt.Sprint(id)
+	ctx := context.Background()
+	name := fmt.Sprint(id)
 	var protected []string
 	return Fault{
 		Description: "another cluster holds all objects", Duration: d,
@@ -143,7 +145,8 @@ func (sim *simulation) checkBucket() {
 }
 
 func (sim *simulation) describeBucketBacklog() string {
-	image, referenced := sim.Image(), make(map[string]bool)
+	image := sim.Image()
+	referenced := make(map[string]bool)
 	if id := image.BucketOwnerID(); id != image.ClusterID {
 		return "the cluster mistook itself for a copy and uses the owner ID " + id
 	}

@@ -47,7 +47,8 @@ func retainedSends(all []history.Send, starts map[history.Partition]int64) []his
 	var retained []history.Send
 	for _, s := range all {
 		start, ok := starts[s.Partition]
-		if ok && !(s.Outcome == history.Acked && s.Offset < start) {
+		wasTrimmed := s.Outcome == history.Acked && s.Offset < start
+		if ok && !wasTrimmed {
 			retained = append(retained, s)
 		}
 	}
@@ -60,7 +61,8 @@ func (sim *simulation) compareReplicas(
 	plan clients.TopicPlan, p clients.Partition, part *metadata.Partition, final *[]history.ConsumedRecord,
 ) int64 {
 	var first []byte
-	start, from := int64(-1), metadata.NodeID(-1)
+	start := int64(-1)
+	from := metadata.NodeID(-1)
 	for _, r := range part.Replicas {
 		if sim.IsReplicaCorrupt(r.ID) {
 			continue
@@ -76,7 +78,9 @@ func (sim *simulation) compareReplicas(
 		case !ok:
 			return v.LogStart
 		case from < 0:
-			first, start, from = all, v.LogStart, r.Node
+			first = all
+			start = v.LogStart
+			from = r.Node
 		case !bytes.Equal(first, all):
 			sim.ReportViolation(world.IdenticalReplicas, "%s-%d differs between n%d and n%d",
 				p.Topic, p.Number, from, r.Node)
