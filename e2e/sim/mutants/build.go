@@ -69,6 +69,7 @@ func Build(root, dir string) (binary string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	replacements := make(map[string]string)
 	for name, src := range sources {
 		path := filepath.Join(dir, fmt.Sprintf("%d.go", len(replacements)))
@@ -77,6 +78,7 @@ func Build(root, dir string) (binary string, err error) {
 			return "", err
 		}
 	}
+
 	overlay, err := json.Marshal(map[string]any{"Replace": replacements})
 	if err != nil {
 		return "", err
@@ -85,6 +87,7 @@ func Build(root, dir string) (binary string, err error) {
 	if err := os.WriteFile(overlayPath, overlay, 0o600); err != nil {
 		return "", err
 	}
+
 	binary = filepath.Join(dir, "worker")
 	cmd := exec.Command("go", "build", "-overlay", overlayPath, "-ldflags", "-s -w", "-o", binary, "./"+workerDir)
 	cmd.Dir = root
@@ -114,6 +117,7 @@ func overlaySources(root string, mutants []Mutant) (map[string]string, error) {
 			}
 		}
 	}
+
 	sources[selectorDir+"/mutant.go"] = selectorSource
 	sources[workerDir+"/main.go"] = workerSource
 	return sources, errors.Join(errs...)
@@ -130,18 +134,24 @@ func patchFile(root string, sources map[string]string, p Patch) error {
 		}
 		src = string(data)
 	}
+
 	src, err := p.apply(src)
 	if err != nil {
 		return err
 	}
+
 	file, err := parser.ParseFile(token.NewFileSet(), p.File, src, parser.SkipObjectResolution)
 	if err != nil {
 		return fmt.Errorf("parse patched source: %w", err)
 	}
+
+	// The import shares the line of the package clause, so that it does not shift the line numbers
+	// of the file.
 	if !loaded {
 		end := file.Name.End() - file.FileStart
 		src = fmt.Sprintf("%s; import %q%s", src[:end], modulePrefix+selectorDir, src[end:])
 	}
+
 	sources[p.File] = src
 	return nil
 }

@@ -30,10 +30,12 @@ func (p Patch) apply(src string) (string, error) {
 	if len(pattern) == 0 {
 		return "", errors.New("pattern contains no Go tokens")
 	}
+
 	tokens, err := tokenize(src)
 	if err != nil {
 		return "", fmt.Errorf("scan source: %w", err)
 	}
+
 	sameText := func(a, b sourceToken) bool { return a.text == b.text }
 	var matches, start, end int
 	for i := range len(tokens) - len(pattern) + 1 {
@@ -45,6 +47,7 @@ func (p Patch) apply(src string) (string, error) {
 	if matches != 1 {
 		return "", fmt.Errorf("pattern %q has %d matches, want 1", p.Old, matches)
 	}
+
 	// A trailing newline could terminate a statement that continues after the match.
 	return src[:start] + strings.TrimSpace(p.New) + src[end:], nil
 }
@@ -65,6 +68,7 @@ func tokenize(src string) ([]sourceToken, error) {
 	)
 	file := token.NewFileSet().AddFile("", -1, len(src))
 	s.Init(file, []byte(src), errs.Add, 0)
+
 	for {
 		pos, kind, text := s.Scan()
 		switch kind {
@@ -77,6 +81,7 @@ func tokenize(src string) ([]sourceToken, error) {
 				tokens = tokens[:n-1]
 			}
 		}
+
 		if text == "" {
 			text = kind.String()
 		}
