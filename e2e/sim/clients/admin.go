@@ -51,6 +51,7 @@ func (c *Client) produceToSideTopic(name string) {
 	if !c.RefreshMetadata() || c.TopicIDs[name] == [16]byte{} {
 		return
 	}
+
 	p := c.NewBatch(Partition{name, 0}, false)
 	acks := int16(c.World.RandIntN(3) - 1)
 	if c.sendBatchWithAcks(p, acks) && acks != 0 {
@@ -66,6 +67,7 @@ func (c *Client) querySideTopic(p Partition) {
 	if !ok {
 		return
 	}
+
 	c.Send(leader, c.randomSideRequest(p))
 	if w.OneIn(2) {
 		c.Wait(w.RandDuration(2 * time.Millisecond))
@@ -115,17 +117,20 @@ func (c *Client) deleteRecords(p Partition) {
 	if !ok {
 		return
 	}
+
 	to := int64(len(w.Observed[p])) // approximates the end offset
 	to = max(to-int64(w.RandIntN(60))-20, 0)
 	if to == 0 {
 		return
 	}
+
 	c.Request(leader, c.newDeleteRecordsRequest(p, to))
 }
 
 // newDeleteRecordsRequest builds a request and records that offsets below to may be deleted.
 func (c *Client) newDeleteRecordsRequest(p Partition, to int64) *kmsg.DeleteRecordsRequest {
 	c.World.Trimmed[p] = max(c.World.Trimmed[p], to)
+
 	r := kmsg.NewPtrDeleteRecordsRequest()
 	r.Version, r.TimeoutMillis = 2, 5000
 	t := kmsg.NewDeleteRecordsRequestTopic()

@@ -46,6 +46,7 @@ func (m *member) findCoordinator() bool {
 	if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
 	}
+
 	m.coordinator = metadata.NodeID(resp.(*kmsg.FindCoordinatorResponse).NodeID)
 	return true
 }
@@ -58,19 +59,23 @@ func (m *member) join() bool {
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = "range", []byte{}
 	r.Protocols = append(r.Protocols, p)
+
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil {
 		return false
 	}
+
 	a := resp.(*kmsg.JoinGroupResponse)
 	switch {
 	case a.ErrorCode == kerr.MemberIDRequired.Code:
+		// The coordinator requires a second JoinGroup with the member ID that it has assigned.
 		m.id = a.MemberID
 		return m.join()
 	case a.ErrorCode != 0:
 		m.id = ""
 		return false
 	}
+
 	m.id, m.generation = a.MemberID, a.Generation
 	var memberIDs []string
 	for _, other := range a.Members {
@@ -84,6 +89,7 @@ func (m *member) join() bool {
 func (m *member) sync(memberIDs []string) bool {
 	r := kmsg.NewPtrSyncGroupRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = m.World.randomVersion(0, 4), m.group, m.id, m.generation
+
 	slices.Sort(memberIDs)
 	for i, id := range memberIDs {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
@@ -93,10 +99,12 @@ func (m *member) sync(memberIDs []string) bool {
 		}
 		r.GroupAssignment = append(r.GroupAssignment, a)
 	}
+
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil || resp.(*kmsg.SyncGroupResponse).ErrorCode != 0 {
 		return false
 	}
+
 	m.owned = nil
 	for _, n := range resp.(*kmsg.SyncGroupResponse).MemberAssignment {
 		m.owned = append(m.owned, Partition{MainTopic, int32(n)})
@@ -114,11 +122,13 @@ func (m *member) fetchOffsets() bool {
 		t.Partitions = append(t.Partitions, p.Number)
 	}
 	r.Topics = append(r.Topics, t)
+
 	sentAt := m.World.Now.Time()
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 		return false
 	}
+
 	m.position = map[Partition]int64{}
 	for _, t := range resp.(*kmsg.OffsetFetchResponse).Topics {
 		for _, got := range t.Partitions {
@@ -139,6 +149,7 @@ func (m *member) recordOffset(
 	if m.group != GroupName {
 		return // RunManyGroups maintains its own model
 	}
+
 	key := history.GroupPartition{Group: GroupName, Partition: p.History()}
 	observations[key] = append(observations[key], history.OffsetObservation{
 		Offset: offset, Invoked: sentAt, Returned: m.World.Now.Time(),
@@ -157,11 +168,13 @@ func (m *member) consume() {
 				return
 			}
 		}
+
 		if !m.heartbeat() {
 			return
 		}
 		m.SleepUpTo(w.ThinkTime())
 	}
+
 	if w.KillMembers || w.OneIn(3) {
 		m.id = ""
 		return
@@ -192,11 +205,13 @@ func (m *member) commit(p Partition) bool {
 	part.Partition, part.Offset, part.LeaderEpoch = p.Number, m.position[p], -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	sentAt := m.World.Now.Time()
 	resp, err := m.Request(m.coordinator, r)
 	if err != nil || resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
+
 	m.recordOffset(m.World.History.Commits, p, part.Offset, sentAt)
 	return true
 }

@@ -73,10 +73,12 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 	if m == nil || m.Process == nil || !m.Process.Serving {
 		return nil
 	}
+
 	p := m.Process
 	if k := c.conns[n]; k != nil && k.to == p && !isClosed(k.closed) {
 		return k
 	}
+
 	closed := make(chan struct{})
 	c.World.connectionCount++
 	k := &connection{
@@ -85,6 +87,7 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 		openedAt: c.World.Now,
 		state:    &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}},
 	}
+
 	c.conns[n] = k
 	c.World.connections = append(c.World.connections, k)
 	return k
@@ -140,9 +143,11 @@ func (c *Client) Send(n metadata.NodeID, r kmsg.Request) *call {
 		close(q.done)
 		return q
 	}
+
 	q.conn = k
 	header := protocol.Header{Key: kmsg.Key(r.Key()), Version: r.GetVersion()}
 	body := r.AppendTo(nil)
+
 	k.lastRequestAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastRequestAt+1)
 	w.Events.Add(world.Event{At: k.lastRequestAt, Process: k.to, Do: func() {
 		if isClosed(k.closed) {
@@ -169,10 +174,12 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 	if err != nil {
 		panic(err) // bug in the simulated client
 	}
+
 	p := k.to
 	image := p.Node.Image()
 	pending := server.NewPending()
 	pending.SetConnectionAge(time.Duration(ld.Now - k.openedAt))
+
 	p.Pending = append(p.Pending, world.PendingRequest{
 		Pending: pending,
 		Request: request,
@@ -188,11 +195,13 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 					k.close()
 					return
 				}
+
 				q.response = completed.Response()
 				if q.response == nil && !q.noResponse || completed.RejectCause() != nil {
 					q.err = errConnectionLost
 					k.close()
 				}
+
 				close(q.done)
 				if completed.ClosesConnection() {
 					k.close()
@@ -216,6 +225,7 @@ func (ld *Load) checkResponse(p *world.Process, image *metadata.Image, request k
 	if r == nil {
 		return
 	}
+
 	ld.HashBytes(r.AppendTo(nil))
 	produced, ok := r.(*kmsg.ProduceResponse)
 	if !ok {
@@ -271,10 +281,12 @@ func (ld *Load) checkAckCommitted(p *world.Process, at Partition, end int64) {
 	if part == nil {
 		return
 	}
+
 	high := int64(0)
 	for _, m := range ld.Checks.RaftGroup(part.RaftGroup).Epochs {
 		high = max(high, m.HighWatermark)
 	}
+
 	if end > high {
 		ld.ReportViolation(world.DurableBeforeAck,
 			"%s acknowledged %s-%d up to offset %d, but the maximum high watermark is %d",
@@ -288,12 +300,14 @@ func (c *Client) Await(q *call, d time.Duration) (kmsg.Response, error) {
 	if q.conn != nil {
 		closed = q.conn.closed
 	}
+
 	switch c.Wait(d, q.done, closed) {
 	case 0:
 		return q.response, q.err
 	case 1:
 		return nil, errConnectionLost
 	}
+
 	q.conn.close()
 	return nil, ErrTimeout
 }
@@ -318,6 +332,7 @@ func (c *Client) RefreshMetadata() bool {
 	if err != nil {
 		return false
 	}
+
 	clear(c.Leaders)
 	clear(c.epochs)
 	clear(c.TopicIDs)

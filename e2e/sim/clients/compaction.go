@@ -48,6 +48,7 @@ func RunKeyedProducer(c *Client) {
 			}
 			records = append(records, r)
 		}
+
 		p := &pendingBatch{partition: at, batch: w.maybeCompress(batch.Build(records))}
 		if c.SendBatch(p) {
 			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
@@ -57,6 +58,7 @@ func RunKeyedProducer(c *Client) {
 				}
 			}
 		}
+
 		c.SleepUpTo(w.ThinkTime())
 	}
 }
@@ -82,6 +84,7 @@ func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 	if h, ok, _ := partition.ParseHeader(data); !ok || h.Kind != partition.KindRecords {
 		return
 	}
+
 	at := Partition{part.Topic, part.Index}
 	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
@@ -100,6 +103,7 @@ func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 // content at its offset is unchanged.
 func (ld *Load) observeKeyedRecord(p Partition, r keyedRecord, source string) {
 	ld.observeRecord(p, r.offset, r.key+"="+r.value, source)
+
 	all := ld.keyed[p]
 	if all == nil {
 		all = make(map[string]keyedRecord)
@@ -108,6 +112,7 @@ func (ld *Load) observeKeyedRecord(p Partition, r keyedRecord, source string) {
 	if last, ok := all[r.key]; !ok || last.offset < r.offset {
 		all[r.key] = r
 	}
+
 	ld.ends[p] = max(ld.ends[p], r.offset+1)
 }
 
@@ -124,6 +129,7 @@ func (ld *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.N
 				p.Topic, p.Number, v.HighWatermark, n, offset, err)
 			return
 		}
+
 		for _, c := range chunks {
 			for rest := []byte(c); len(rest) > 0; {
 				b, after, ok := batch.Next(rest)
@@ -146,6 +152,7 @@ func (ld *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.N
 			}
 		}
 	}
+
 	ld.checkLatestRetained(p, n, retained)
 	if known := ld.ends[p]; v.HighWatermark < known {
 		ld.ReportViolation(world.NoDataLoss, "%s-%d ends at %d on n%d, but offset %d was committed",
@@ -162,7 +169,9 @@ func (ld *Load) checkLatestRetained(p Partition, n metadata.NodeID, retained map
 		got, found := retained[key]
 		switch {
 		case found && got.offset >= last.offset:
+			// The latest record is retained.
 		case last.value == tombstone && !found:
+			// The key was removed together with its tombstone.
 		default:
 			ld.ReportViolation(world.NoDataLoss,
 				"%s-%d on n%d: key %s: want %q at offset %d, got %q at offset %d (found: %t)",
@@ -178,6 +187,7 @@ func (ld *Load) WaitForCompaction() {
 	if ld.Stopped || !slices.ContainsFunc(ld.plans, func(t TopicPlan) bool { return t.Compacted }) {
 		return
 	}
+
 	reason := ""
 	for deadline := ld.Now.Plus(ConvergenceTimeout); ld.Now < deadline; ld.Run(ld.Now.Plus(time.Second)) {
 		if reason = ld.describeUncompacted(); reason == "" || ld.Stopped {
@@ -211,6 +221,7 @@ func (ld *Load) countLeaderRecords(part *metadata.Partition) (rows int) {
 		if ref == nil || ref.View().Role != replica.Leader {
 			continue
 		}
+
 		v := ref.View()
 		for offset := v.LogStart; offset < v.HighWatermark; {
 			chunks, err := v.Read(offset, logreader.Limits{MaxBytes: 1 << 20, MinOne: true, Upto: v.HighWatermark})
@@ -236,6 +247,7 @@ func RunReadToEndConsumer(c *Client) {
 		p := w.randomCompactedPartition()
 		at, ok := c.listOffset(p, -2)
 		end, endOK := c.listOffset(p, -1)
+
 		since := w.Now
 		for ok && endOK && at < end && !w.Stopping {
 			f, fetched := c.fetch(p, at, 500*time.Millisecond)

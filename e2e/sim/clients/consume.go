@@ -54,15 +54,18 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 	part.LastFetchedEpoch = f.lastFetchedEpoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Request(n, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return FetchResult{}, false
 	}
+
 	a := resp.(*kmsg.FetchResponse)
 	if a.ErrorCode != 0 || len(a.Topics) == 0 {
 		return FetchResult{}, false
 	}
+
 	got := a.Topics[0].Partitions[0]
 	out := FetchResult{
 		code:             got.ErrorCode,
@@ -72,6 +75,7 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 		epoch:            -1,
 		preferredReplica: metadata.NodeID(got.PreferredReadReplica),
 	}
+
 	if got.ErrorCode == kerr.OffsetOutOfRange.Code && got.LogStartOffset <= offset && offset < got.HighWatermark {
 		c.World.ReportViolation(world.Retriable, "%s-%d: retained offset %d was reported as out of range",
 			p.Topic, p.Number, offset)
@@ -81,10 +85,12 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 			"%s-%d: divergence at epoch %d, offset %d reported to a consumer at offset %d, epoch %d",
 			p.Topic, p.Number, d.Epoch, d.EndOffset, offset, f.lastFetchedEpoch)
 	}
+
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
 		return out, true
 	}
+
 	c.RecordBatches(p, offset, got.RecordBatches, &out)
 	return out, true
 }
@@ -96,16 +102,19 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 		if !ok {
 			return
 		}
+
 		records, err := current.Records()
 		if err != nil {
 			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v",
 				p.Topic, p.Number, current.BaseOffset(), err)
 			return
 		}
+
 		for _, r := range records {
 			if r.Offset < offset {
 				continue
 			}
+
 			if r.Offset > f.Next && !c.World.isCompacted(p.Topic) {
 				c.World.ReportViolation(world.NoDataLoss, "%s-%d: offset gap: expected %d, got %d",
 					p.Topic, p.Number, f.Next, r.Offset)
@@ -115,6 +124,7 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 					"%s-%d: fetch returned offset %d, but the high watermark is %d",
 					p.Topic, p.Number, r.Offset, f.HighWatermark)
 			}
+
 			if c.World.isCompacted(p.Topic) {
 				c.World.observeKeyedRecord(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
 			} else {
@@ -122,6 +132,7 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 			}
 			f.Next, f.hasRecords = r.Offset+1, true
 		}
+
 		if current.NextOffset() > f.Next && !c.World.isCompacted(p.Topic) {
 			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)",
 				p.Topic, p.Number, f.Next, current.NextOffset())
@@ -147,6 +158,7 @@ func (c *Client) listOffset(p Partition, timestamp int64) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
+
 	r := kmsg.NewPtrListOffsetsRequest()
 	r.Version = c.World.randomVersion(1, 10)
 	t := kmsg.NewListOffsetsRequestTopic()
@@ -155,11 +167,13 @@ func (c *Client) listOffset(p Partition, timestamp int64) (int64, bool) {
 	part.Partition, part.Timestamp, part.CurrentLeaderEpoch = p.Number, timestamp, -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Request(leader, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return 0, false
 	}
+
 	got := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
@@ -182,12 +196,14 @@ func RunConsumer(c *Client) {
 				position[p] = at
 			}
 		}
+
 		if w.OneIn(30) {
 			position[p] = 0 // rewind
 		}
 		if w.OneIn(10) {
 			c.listOffset(p, w.Now.Time().Add(-w.RandDuration(time.Minute)).UnixMilli())
 		}
+
 		c.SleepUpTo(c.World.ThinkTime())
 	}
 }

@@ -65,9 +65,13 @@ func (ld *Load) recordOwnership(partition int32, memberID string, sentAt world.I
 		ld.ReportViolation(world.ExclusiveOwnership, "%s was assigned %s-%d, which %s has owned since %s",
 			memberID, feedTopic, partition, o.memberID, o.since.Time().Sub(world.Instant(0).Time()))
 	}
+
 	if o.memberID != memberID || ld.Now >= o.until {
 		o.memberID, o.since = memberID, ld.Now
 	}
+
+	// The coordinator cannot have renewed the session before the heartbeat was sent, so the
+	// ownership lasts at least this long.
 	o.until = sentAt.Plus(sessionTimeout)
 }
 
@@ -99,6 +103,7 @@ func (ld *Load) checkOffsetCommit(partition int32, memberID string, offset int64
 		ld.ReportViolation(world.NoDataLoss, "%s moved committed offset %d of %s-%d backward to %d",
 			memberID, f.committed, feedTopic, partition, offset)
 	}
+
 	if offset >= f.committed {
 		f.committed, f.committedAt = offset, ld.Now
 	}
@@ -132,6 +137,7 @@ func RunFeedProducer(c *Client) {
 			partitions++
 			c.createPartitions(feedTopic, partitions)
 		}
+
 		at := int32(w.RandIntN(int(partitions)))
 		p := &pendingBatch{partition: Partition{feedTopic, at}}
 		var records []batch.Record
@@ -143,6 +149,7 @@ func RunFeedProducer(c *Client) {
 			})
 		}
 		p.batch = w.maybeCompress(batch.Build(records))
+
 		if !c.SendBatch(p) {
 			c.createPartitions(feedTopic, partitions) // the previous request may have failed
 			continue
@@ -171,6 +178,7 @@ func (ld *Load) CheckConsumerGroup() {
 	if !ld.TopicsCreated || topic == nil {
 		return
 	}
+
 	members := []*subscriber{
 		newSubscriber(ld.NewClient("last-a"), 0, false), newSubscriber(ld.NewClient("last-b"), 0, false),
 	}
@@ -186,10 +194,12 @@ func (ld *Load) CheckConsumerGroup() {
 			})
 		})
 	}
+
 	for deadline := ld.Now.Plus(ConvergenceTimeout); reason != "" && !ld.Stopped &&
 		ld.Now < deadline; reason = ld.describeGroupLag(members, len(topic.Partitions)) {
 		ld.Run(ld.Now.Plus(time.Second))
 	}
+
 	if reason != "" {
 		ld.ReportViolation(world.Converges, "%s after faults were healed: %s", ConvergenceTimeout, reason)
 	}
@@ -204,6 +214,7 @@ func (ld *Load) describeGroupLag(members []*subscriber, partitions int) string {
 				feedTopic, n, f.read, f.acked)
 		}
 	}
+
 	for _, s := range members {
 		if n := len(s.positions); n < partitions/len(members) || n > (partitions+1)/len(members) {
 			return fmt.Sprintf("%s reads %d of the %d partitions of %s", s.id, n, partitions, feedTopic)

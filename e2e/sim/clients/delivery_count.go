@@ -45,9 +45,13 @@ func (f *unresolvedFetches) countSince(at world.Instant) (n int) {
 func (m *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Instant) {
 	state := m.recordState(t.partition, t.offset)
 	lower, upper := state.durableCount+1, len(state.deliveries)+m.unresolved.countSince(sent)
+
+	// A release that was acknowledged after this request was sent may have followed the delivery,
+	// so it gives no lower bound.
 	if state.releasedAt >= t.sentAt {
 		lower = 1
 	}
+
 	if n := int(t.count); n < lower || n > upper {
 		w.ReportViolation(world.ExclusiveOwnership, "%s: %s-%d offset %d has delivery count %d, want between %d and %d",
 			t.memberID, t.partition.Topic, t.partition.Number,

@@ -55,17 +55,20 @@ func (c *javaConsumer) poll(p Partition, pos *position) {
 		delete(c.Leaders, p)
 		return
 	}
+
 	if pos.epoch >= 0 && pos.validated != epoch {
 		if !c.validatePosition(p, pos, leader, epoch) {
 			return
 		}
 		pos.validated, pos.preferred = epoch, false
 	}
+
 	to := leader
 	if pos.preferred {
 		to = pos.preferredReplica
 	}
 	got, ok := c.fetchFrom(to, p, c.nextFetchParams(pos, epoch))
+
 	switch {
 	case !ok:
 		pos.preferred = false
@@ -113,11 +116,13 @@ func (c *javaConsumer) validatePosition(p Partition, pos *position, leader metad
 	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = p.Number, epoch, pos.epoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Request(leader, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return false
 	}
+
 	got := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
 	switch {
 	case got.ErrorCode != 0:
@@ -141,6 +146,7 @@ func (c *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32)
 			c.name, epoch, pos.offset, p.Topic, p.Number,
 			w.maxLogStart(p))
 	}
+
 	if start, ok := c.listOffset(p, -2); ok && start > pos.offset {
 		pos.offset, pos.epoch = start, -1
 	}

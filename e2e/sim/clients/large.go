@@ -21,6 +21,7 @@ func RunLargeProducer(c *Client) {
 			size = storage.MaxEntryBytes // only once per run, because it is expensive to build
 		}
 		size += 64 - w.RandIntN(128)
+
 		p := &pendingBatch{
 			partition: Partition{LargeTopic, 0},
 			batch:     batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}}),
@@ -33,6 +34,7 @@ func RunLargeProducer(c *Client) {
 					"batch of %d bytes was acknowledged, but the maximum entry size is %d", size, storage.MaxEntryBytes)
 			}
 		}
+
 		c.SleepUpTo(10 * w.ThinkTime())
 	}
 }

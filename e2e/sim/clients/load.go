@@ -95,6 +95,7 @@ func New(w *world.World, plans []TopicPlan, replicas int, transactional bool) *L
 		},
 		registry: registryModel{textByID: make(map[int32]string)},
 	}
+
 	if slices.ContainsFunc(plans, func(t TopicPlan) bool { return t.Name == jobsTopic }) {
 		l.jobs = &shareGroupModel{due: make(map[string]time.Time), all: make(map[recordKey]*shareRecordState)}
 	}
@@ -152,6 +153,7 @@ func (ld *Load) observeRecord(p Partition, offset int64, value, source string) {
 		at = make(map[int64]string)
 		ld.Observed[p] = at
 	}
+
 	if before, ok := at[offset]; ok && before != value {
 		ld.ReportViolation(world.NoDataLoss, "%s-%d offset %d: %q %s, but the previous value was %q",
 			p.Topic, p.Number, offset, value, source, before)

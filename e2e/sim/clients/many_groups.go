@@ -71,6 +71,7 @@ func (o *groupOwner) step() {
 			return
 		}
 	}
+
 	if len(o.due) > 0 && o.due[0].at <= w.Now {
 		name := o.due[0].name
 		o.due = o.due[1:]
@@ -78,6 +79,7 @@ func (o *groupOwner) step() {
 		o.checkOffset(name)
 		return
 	}
+
 	name := fmt.Sprintf("%s-%d", o.name, w.RandIntN(groupsPerClient))
 	switch w.RandIntN(12) {
 	case 0, 1, 2, 3:
@@ -116,6 +118,7 @@ func (o *groupOwner) commitNextOffset(name string) {
 	o.next++
 	sentAt := w.Now
 	code, err := o.sendOffsetCommit(name, o.next, maxOffsetMetadataBytes-w.RandIntN(64))
+
 	switch {
 	case err != nil || code != 0 && isRetriable(code):
 		g.uncertain = append(g.uncertain, uncertainWrite{o.next, sentAt})
@@ -137,6 +140,7 @@ func (o *groupOwner) sendOffsetCommit(group string, offset int64, bytes int) (in
 	part.Offset, part.LeaderEpoch, part.Metadata = offset, -1, kmsg.StringPtr(strings.Repeat("m", bytes))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := o.Request(o.coordinator, r)
 	if err != nil {
 		return 0, err
@@ -152,11 +156,13 @@ func (o *groupOwner) checkOffset(name string) {
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic, t.Partitions = MainTopic, []int32{0}
 	r.Topics = append(r.Topics, t)
+
 	resp, err := o.Request(o.coordinator, r)
 	if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 		o.coordinator = -1
 		return
 	}
+
 	got := resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
 	if got.ErrorCode == 0 && !o.isOffsetPossible(g, got.Offset) {
 		o.World.ReportViolation(world.NoDataLoss,
@@ -190,6 +196,7 @@ func (o *groupOwner) deleteGroup(name string) {
 		o.coordinator = -1
 		return
 	}
+
 	switch code := resp.(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode; {
 	case code == 0:
 		g.offset = -1
@@ -210,6 +217,7 @@ func (o *groupOwner) joinAndCommit(name string) {
 	if !m.join() {
 		return
 	}
+
 	p := Partition{MainTopic, 0}
 	o.next++
 	m.position[p] = o.next
@@ -219,6 +227,7 @@ func (o *groupOwner) joinAndCommit(name string) {
 		g.offset, g.at = o.next, sentAt
 		g.pruneUncertain(w.Now)
 	}
+
 	if w.OneIn(2) {
 		m.leave()
 	}
@@ -230,6 +239,7 @@ func (o *groupOwner) joinDuringDeletion(name string) {
 	g.uncertain = append(g.uncertain, uncertainWrite{-1, w.Now})
 	o.Send(o.coordinator, newDeleteGroupRequest(name))
 	o.Wait(w.RandDuration(2 * time.Millisecond))
+
 	m := &member{Client: o.Client, group: name, coordinator: o.coordinator, position: map[Partition]int64{}}
 	if m.join() {
 		m.leave()
@@ -243,6 +253,7 @@ func (o *groupOwner) commitWithExtremeSizes() {
 	if !w.OneIn(4) {
 		return
 	}
+
 	length := []int{1, 249, 32_766, 32_767}[w.RandIntN(4)]
 	_, err := o.sendOffsetCommit(strings.Repeat("n", length), 1, []int{0, 4096, 4097, 32_767}[w.RandIntN(4)])
 	if err != nil {

@@ -32,6 +32,7 @@ func RunManyProducers(c *Client) {
 			c.SleepUpTo(w.ThinkTime())
 			continue
 		}
+
 		id, at := ids[w.RandIntN(len(ids))], w.randomMainPartition()
 		last := sent[id][at]
 		switch {
@@ -43,6 +44,7 @@ func RunManyProducers(c *Client) {
 		default:
 			c.sendNext(id, last, at)
 		}
+
 		c.SleepUpTo(w.ThinkTime() / 4)
 	}
 }
@@ -52,6 +54,7 @@ func (c *Client) sendNext(id int64, last *lastSent, at Partition) {
 	p := c.NewBatch(at, true)
 	p.batch.SetProducer(id, 0, last.next)
 	last.next += int32(len(p.records))
+
 	last.batch = nil
 	if c.sendUntilAcked([]*pendingBatch{p}) {
 		last.batch, last.base = p, c.World.History.Sends[p.records[0]].Offset
@@ -64,6 +67,7 @@ func (c *Client) resendLastBatch(last *lastSent) {
 	if !c.SendBatch(p) {
 		return
 	}
+
 	o := c.AwaitProduce(p)
 	switch {
 	case o.Err != nil || o.Code != 0 && isRetriable(o.Code):

@@ -55,6 +55,7 @@ func (ld *Load) StartProbes(pause time.Duration) (all []*Probe) {
 			}
 		})
 	}
+
 	start("metadata", (*Probe).alterConfig)
 	for i := range ProbePlan.Partitions {
 		start(fmt.Sprint("partition-", i), func(p *Probe) bool { return p.produce(i) })
@@ -102,15 +103,18 @@ func (p *Probe) produce(partition int32) bool {
 	if !ok || m.Topics[0].ErrorCode != 0 {
 		return false
 	}
+
 	p.brokers = nil
 	for _, b := range m.Brokers {
 		p.brokers = append(p.brokers, metadata.NodeID(b.NodeID))
 	}
+
 	leader := metadata.NodeID(m.Topics[0].Partitions[partition].Leader)
 	if !slices.Contains(p.brokers, leader) {
 		return false
 	}
 	p.bootstrap = leader
+
 	records := batch.Build([]batch.Record{{Timestamp: p.client.World.Now.Time().UnixMilli(), Value: []byte("probe")}})
 	r, ok := p.request(leader, &kmsg.ProduceRequest{
 		Version: 9, Acks: -1, TimeoutMillis: 4000, Topics: []kmsg.ProduceRequestTopic{{
@@ -150,6 +154,8 @@ func (p *Probe) restartTransaction() bool {
 		TransactionalID: &p.Name, TransactionTimeoutMillis: int32(transactionTimeout.Milliseconds()),
 	}
 	id, ok := p.request(coordinator, request).(*kmsg.InitProducerIDResponse)
+
+	// The coordinator responds with this error while it aborts the previous transaction.
 	if ok && id.ErrorCode == kerr.ConcurrentTransactions.Code {
 		p.client.Wait(probeTimeout / 2)
 		id, ok = p.request(coordinator, request).(*kmsg.InitProducerIDResponse)
@@ -157,6 +163,7 @@ func (p *Probe) restartTransaction() bool {
 	if !ok || id.ErrorCode != 0 {
 		return false
 	}
+
 	topic := kmsg.AddPartitionsToTxnRequestTopic{Topic: ProbePlan.Name}
 	for i := range ProbePlan.Partitions {
 		topic.Partitions = append(topic.Partitions, i)

@@ -27,6 +27,7 @@ func (c *Client) NewBatch(p Partition, idempotent bool) *pendingBatch {
 	for range 1 + w.RandIntN(3) {
 		id, value := w.recordSend(c.name, idempotent, p)
 		out.records = append(out.records, id)
+
 		v := []byte(value)
 		if w.OneIn(12) {
 			v = append(v, make([]byte, 3000)...)
@@ -37,6 +38,7 @@ func (c *Client) NewBatch(p Partition, idempotent bool) *pendingBatch {
 			Value:     v,
 		})
 	}
+
 	out.batch = w.maybeCompress(batch.Build(records))
 	return out
 }
@@ -72,6 +74,7 @@ func (c *Client) sendBatchWithAcks(p *pendingBatch, acks int16) bool {
 	if !ok {
 		return false
 	}
+
 	r := kmsg.NewPtrProduceRequest()
 	r.Version, r.Acks, r.TimeoutMillis = c.World.randomVersion(minProduceVersion(p.batch), 13), acks, 4000
 	t := kmsg.NewProduceRequestTopic()
@@ -80,6 +83,7 @@ func (c *Client) sendBatchWithAcks(p *pendingBatch, acks int16) bool {
 	part.Partition, part.Records = p.partition.Number, p.batch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	p.call = c.Send(leader, r)
 	p.call.noResponse = acks == 0
 	return true
@@ -115,6 +119,7 @@ func (c *Client) awaitProduceUnchecked(p *pendingBatch) produceResult {
 		delete(c.Leaders, p.partition)
 		return produceResult{Err: err}
 	}
+
 	part := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	if part.ErrorCode != 0 {
 		delete(c.Leaders, p.partition)
@@ -164,6 +169,7 @@ func RunIdempotentProducer(c *Client) {
 			c.SleepUpTo(c.World.ThinkTime())
 			continue
 		}
+
 		next := map[Partition]int32{}
 		for alive := true; alive && !w.Stopping; {
 			at := w.randomUncompactedPartition()
@@ -174,6 +180,7 @@ func RunIdempotentProducer(c *Client) {
 				next[at] += int32(len(p.records))
 				window = append(window, p)
 			}
+
 			alive = c.sendUntilAcked(window)
 			c.SleepUpTo(c.World.ThinkTime())
 		}
@@ -188,21 +195,25 @@ func (c *Client) sendUntilAcked(window []*pendingBatch) bool {
 		if c.World.Stopping && tries > 20 {
 			return false
 		}
+
 		for _, p := range window {
 			p.call = nil
 			if !c.SendBatch(p) {
 				break
 			}
 		}
+
 		window = c.awaitAcks(window)
 		if len(window) == 0 {
 			return true
 		}
+
 		for _, p := range window[1:] {
 			if p.call != nil {
 				c.Await(p.call, RequestTimeout) // drain responses before retrying
 			}
 		}
+
 		if c.World.OneIn(8) && !c.World.Stopping {
 			c.SleepUpTo(45 * time.Second) // simulate a long client pause
 		}
@@ -220,6 +231,7 @@ func (c *Client) awaitAcks(window []*pendingBatch) []*pendingBatch {
 			c.World.ReportViolation(world.NoDataLoss, "%s got %v for the next batch in sequence",
 				c.name, kerr.ErrorForCode(o.Code))
 		}
+
 		if o.Err != nil || o.Code != 0 {
 			break
 		}

@@ -41,6 +41,7 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 	if !ok {
 		return nil, offset, false
 	}
+
 	r := kmsg.NewPtrFetchRequest()
 	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), 300, 1, 16<<10
 	r.SessionEpoch, r.IsolationLevel = -1, 1
@@ -50,20 +51,24 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Number, offset, int32(200+c.World.RandIntN(8<<10))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	resp, err := c.Request(leader, r)
 	if err != nil {
 		delete(c.Leaders, p)
 		return nil, offset, false
 	}
+
 	a := resp.(*kmsg.FetchResponse)
 	if a.ErrorCode != 0 || len(a.Topics) == 0 {
 		return nil, offset, false
 	}
+
 	got := a.Topics[0].Partitions[0]
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
 		return nil, offset, false
 	}
+
 	seen, next = c.filterAborted(p, offset, got)
 	return seen, next, true
 }
@@ -76,6 +81,7 @@ func (c *Client) filterAborted(
 	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(a.FirstOffset - b.FirstOffset)
 	})
+
 	abortedProducers := make(map[int64]bool) // producers whose current transaction is aborted
 	next = offset
 	for b, rest, ok := batch.Next(got.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
@@ -84,6 +90,7 @@ func (c *Client) filterAborted(
 				"%s-%d: read_committed fetch returned offset %d, but the last stable offset is %d",
 				p.Topic, p.Number, b.LastOffset(), got.LastStableOffset)
 		}
+
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
 			abortedProducers[aborted[0].ProducerID], aborted = true, aborted[1:]
 		}
@@ -91,9 +98,11 @@ func (c *Client) filterAborted(
 		if m, ok := b.Marker(); ok && !m.Commit {
 			delete(abortedProducers, m.ProducerID)
 		}
+
 		if b.Control() || b.Transactional() && abortedProducers[b.ProducerID()] {
 			continue
 		}
+
 		records, err := b.Records()
 		if err != nil {
 			c.World.ReportViolation(world.IdenticalReplicas, "%s-%d: a batch at offset %d cannot be read: %v",
@@ -136,6 +145,7 @@ func (ld *Load) DescribeHangingTxn() string {
 	if !ld.transactional {
 		return ""
 	}
+
 	image := ld.Image()
 	for _, name := range SortedKeys(image.Topics) {
 		for _, p := range image.Topics[name].Partitions {
@@ -159,6 +169,7 @@ func (ld *Load) CheckTransactions() {
 	if !ld.transactional || !ld.TopicsCreated {
 		return
 	}
+
 	var final []history.ConsumedRecord
 	var offsets map[string]int64
 	done, open := false, ""
@@ -172,15 +183,18 @@ func (ld *Load) CheckTransactions() {
 		}
 		done = true
 	}
+
 	ld.After(time.Millisecond, func() { ld.Spawn("judge", readFinalState) })
 	for deadline := ld.Now.Plus(ConvergenceTimeout); !done && !ld.Stopped && ld.Now < deadline; {
 		ld.Run(ld.Now.Plus(time.Second))
 	}
+
 	if !done {
 		ld.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s",
 			ConvergenceTimeout, open)
 		return
 	}
+
 	found := history.CheckTransactions(ld.transactions, final, ld.committed, offsets)
 	for _, v := range append(found, history.Anomalies(ld.transactions, final, false)...) {
 		ld.ReportViolation(world.AtomicTransactions, "%v", v)
@@ -196,10 +210,12 @@ func (c *Client) DescribeUnfinishedTxn() string {
 		if err != nil {
 			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), err)
 		}
+
 		a := resp.(*kmsg.ListTransactionsResponse)
 		if a.ErrorCode != 0 {
 			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), kerr.ErrorForCode(a.ErrorCode))
 		}
+
 		for _, t := range a.TransactionStates {
 			if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.TransactionState) {
 				return fmt.Sprintf("the transaction of %s is in state %s at %s",

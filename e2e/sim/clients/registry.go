@@ -61,6 +61,7 @@ func (c *Client) callRegistry(request func(context.Context, *world.Process, *sch
 	if s == nil {
 		return false
 	}
+
 	var err error
 	done, runtime := make(chan struct{}), world.Runtime{Process: p}
 	p.After(world.MinLatency, func() {
@@ -71,6 +72,7 @@ func (c *Client) callRegistry(request func(context.Context, *world.Process, *sch
 			c.World.After(world.MinLatency, func() { close(done) })
 		})
 	})
+
 	return c.Wait(2*time.Second, done) == 0 && err == nil
 }
 
@@ -100,8 +102,10 @@ func RunSchemaWriter(c *Client) {
 		if time.Duration(ld.Now)/registryPhase%2 == 1 {
 			continue
 		}
+
 		switch m := c.registerSchema(); {
 		case m == nil:
+			// The registration was not acknowledged, so the model does not contain it.
 		case !ld.OneIn(3):
 			c.deleteSchema(m)
 		case len(retained) > 0 && !ld.OneIn(4):
@@ -119,6 +123,7 @@ func (c *Client) registerSchema() (m *modelSchema) {
 	ld.registry.subjects++
 	name := fmt.Sprint("S", ld.registry.subjects)
 	schema := registry.Schema{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[]}`, name)}
+
 	c.changeRegistry(registry.Command{Operation: registry.Register, Subject: name, Schema: schema},
 		func(r registry.Result) {
 			ld.observeSchema(r.Version.ID, schema.Text)
@@ -135,6 +140,7 @@ func (c *Client) deleteSchema(m *modelSchema) {
 	if c.World.OneIn(2) {
 		command.Operation, command.Version = registry.DeleteVersion, m.Number
 	}
+
 	c.changeRegistry(command, func(registry.Result) { m.deletedAt = c.World.Now })
 	m.purgeSent, command.Permanent = true, true
 	c.changeRegistry(command, func(registry.Result) { m.purgedAt = c.World.Now })
@@ -166,6 +172,7 @@ func (ld *Load) checkSchemas(p *world.Process, state *registry.State, before wor
 	for v := range state.WithPrefix("", registry.All) {
 		ld.observeSchema(v.ID, v.Text)
 	}
+
 	precedes := func(at world.Instant) bool { return at != 0 && at < before }
 	for _, m := range ld.registry.acknowledged {
 		// A delayed attempt can register a deleted schema again, but with another version or ID.
@@ -187,6 +194,7 @@ func (ld *Load) CheckRegistry() {
 	if len(serving) == 0 {
 		return
 	}
+
 	var last *modelSchema
 	deadline := ld.Now.Plus(schemaregistry.RequestTimeout)
 	register := func(c *Client) {
@@ -196,9 +204,11 @@ func (ld *Load) CheckRegistry() {
 	}
 	ld.After(0, func() { ld.Spawn("last schema", register) })
 	ld.Run(deadline.Plus(5 * time.Second))
+
 	if last == nil {
 		ld.ReportViolation(world.Converges, "the healed cluster does not accept a schema")
 	}
+
 	var first []string
 	for _, m := range serving {
 		s := registryOf(m.Process)
@@ -206,6 +216,7 @@ func (ld *Load) CheckRegistry() {
 			continue
 		}
 		ld.checkSchemas(m.Process, s.Cached(), ld.Now)
+
 		versions := []string{}
 		for v := range s.Cached().WithPrefix("", registry.All) {
 			versions = append(versions, fmt.Sprintln(v.Subject, v.Number, v.ID, v.GUID, v.Deleted))

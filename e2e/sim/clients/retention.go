@@ -40,6 +40,7 @@ func (ld *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 	if part == nil {
 		return
 	}
+
 	at, retention := Partition{part.Topic, part.Index}, ld.retention(part.Topic)
 	for offset := from; offset < v.LogStart && retention > 0; offset++ {
 		sent, known := ld.sent[at][offset]

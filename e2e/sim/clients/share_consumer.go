@@ -61,21 +61,25 @@ func (s *shareConsumer) heartbeat() bool {
 		}
 		s.coordinator = m.coordinator
 	}
+
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
 	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, shareGroup, s.id, s.epoch
 	if s.epoch == 0 {
 		r.SubscribedTopicNames = []string{jobsTopic}
 	}
+
 	resp, err := s.Request(s.coordinator, r)
 	if err != nil {
 		s.coordinator = 0
 		return false
 	}
+
 	a := resp.(*kmsg.ShareGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
 		s.coordinator, s.epoch, s.assignment = 0, 0, nil
 		return false
 	}
+
 	s.epoch = a.MemberEpoch
 	if a.Assignment != nil {
 		s.assignment = make(map[metadata.TopicID][]int32)
@@ -125,6 +129,7 @@ func (s *shareConsumer) poll(p Partition) int {
 	if s.acceptAll {
 		maxRecords = 1000
 	}
+
 	got := s.fetch(p, maxRecords)
 	if len(got) > 0 {
 		if !s.acceptAll {
@@ -143,6 +148,7 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	if !ok {
 		return nil
 	}
+
 	r := kmsg.NewPtrShareFetchRequest()
 	r.Version, r.GroupID, r.MemberID = 2, kmsg.StringPtr(shareGroup), &s.id
 	r.ShareSessionEpoch, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = s.session[leader], 300, 1, 1<<20
@@ -153,6 +159,7 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	part.Partition = p.Number
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	unresolved := &s.World.jobs.unresolved
 	attempt := unresolved.begin(s.World.Now)
 	resp, err := s.Request(leader, r)
@@ -162,12 +169,16 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 		s.session[leader] = 0
 		return nil
 	}
+
 	a := resp.(*kmsg.ShareFetchResponse)
 	s.session[leader]++
 	if a.ErrorCode != 0 {
 		s.session[leader] = 0
 		return nil
 	}
+
+	// A partition with an error may still have delivered records, so its request remains
+	// unresolved.
 	complete := true
 	for _, t := range a.Topics {
 		for _, part := range t.Partitions {
@@ -180,6 +191,7 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 			got = append(got, s.recordDeliveries(at, attempt.sentAt, part)...)
 		}
 	}
+
 	if complete {
 		unresolved.resolve(attempt)
 	}
@@ -197,6 +209,7 @@ func (s *shareConsumer) recordDeliveries(
 				p.Topic, p.Number, b.BaseOffset(), err)
 			return nil
 		}
+
 		for _, r := range records {
 			for _, a := range part.AcquiredRecords {
 				if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
@@ -235,12 +248,14 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 	if !ok || s.session[leader] == 0 {
 		return
 	}
+
 	r := kmsg.NewPtrShareAcknowledgeRequest()
 	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, kmsg.StringPtr(shareGroup), &s.id, s.session[leader]
 	t := kmsg.NewShareAcknowledgeRequestTopic()
 	t.TopicID = s.TopicIDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
 	part.Partition = p.Number
+
 	var ackTypes []sharedelivery.AckType
 	var acked []delivery
 	for _, d := range all {
@@ -257,12 +272,14 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 	if len(acked) == 0 {
 		return
 	}
+
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	sentAt := s.World.Now
 	if !s.sendAcknowledge(leader, r) {
 		return
 	}
+
 	for i, d := range acked {
 		s.World.jobs.recordAckSucceeded(s.World, d, ackTypes[i], sentAt)
 	}
@@ -275,6 +292,7 @@ func (s *shareConsumer) sendAcknowledge(leader metadata.NodeID, r *kmsg.ShareAck
 		s.session[leader] = 0
 		return false
 	}
+
 	s.session[leader]++
 	a := resp.(*kmsg.ShareAcknowledgeResponse)
 	return len(a.Topics) == 1 && len(a.Topics[0].Partitions) == 1 && a.Topics[0].Partitions[0].ErrorCode == 0

@@ -98,11 +98,13 @@ func (m *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
 			t.memberID, t.partition.Topic, t.partition.Number, t.offset,
 			due.Sub(w.Now.Time()), w.maxClockSkew)
 	}
+
 	if state.completedAt > 0 && t.sentAt > state.completedAt {
 		w.ReportViolation(world.ExclusiveOwnership,
 			"%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", t.memberID, t.partition.Topic,
 			t.partition.Number, t.offset, state.completedAt.Time(), state.accepted)
 	}
+
 	state.deliveries = append(state.deliveries, t)
 }
 
@@ -123,12 +125,14 @@ func (m *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedeliver
 	if v == sharedelivery.Release || len(state.terminalAcks) > 1 || w.Now >= t.sentAt.Plus(recordLockDuration) {
 		return
 	}
+
 	for _, o := range state.deliveries {
 		if o.memberID != t.memberID && o.sentAt > t.receivedAt && o.receivedAt < sentAt {
 			w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d concurrently with %s",
 				t.memberID, t.partition.Topic, t.partition.Number, t.offset, o.memberID)
 		}
 	}
+
 	state.completedAt, state.accepted = w.Now, v == sharedelivery.Accept
 }
 
@@ -138,6 +142,7 @@ func RunJobProducer(c *Client) {
 	for !w.Stopping && !c.configureShareGroup() {
 		c.SleepUpTo(w.ThinkTime())
 	}
+
 	for w.jobs.configured = true; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
 		p := &pendingBatch{partition: Partition{jobsTopic, int32(w.RandIntN(jobsPartitions))}}
 		var records []batch.Record
@@ -153,6 +158,7 @@ func RunJobProducer(c *Client) {
 			}
 			records = append(records, r)
 		}
+
 		p.batch = w.maybeCompress(batch.Build(records))
 		if c.SendBatch(p) {
 			c.AwaitProduce(p)
@@ -172,6 +178,7 @@ func (c *Client) configureShareGroup() bool {
 		resource.Configs = append(resource.Configs, s)
 	}
 	r.Resources = append(r.Resources, resource)
+
 	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return false
@@ -185,6 +192,7 @@ func (ld *Load) CheckShareGroup() {
 	if ld.jobs == nil || !ld.jobs.configured {
 		return
 	}
+
 	reason := "final check did not complete"
 	ld.After(time.Millisecond, func() {
 		ld.Spawn("last", func(c *Client) {
@@ -196,6 +204,7 @@ func (ld *Load) CheckShareGroup() {
 			s.leave(true)
 		})
 	})
+
 	timeout := ConvergenceTimeout + ld.maxClockSkew // delivery times use node clocks, which may lag
 	for deadline := ld.Now.Plus(timeout); reason != "" && !ld.Stopped && ld.Now < deadline; {
 		ld.Run(ld.Now.Plus(time.Second))
@@ -212,6 +221,7 @@ func (s *shareConsumer) describeUnprocessed() (reason string) {
 	for _, l := range s.readAllCommitted(Partition{deadLetterTopic, 0}) {
 		deadLetters[l.Value] = true
 	}
+
 	for n := range int32(jobsPartitions) {
 		p := Partition{jobsTopic, n}
 		for _, r := range s.readAllCommitted(p) {

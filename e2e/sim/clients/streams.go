@@ -57,6 +57,7 @@ func RunStreamsMember(c *Client) {
 			w.heartbeat()
 			c.SleepUpTo(c.World.ThinkTime())
 		}
+
 		if w.epoch > 0 && c.World.OneIn(2) {
 			w.epoch = -1
 			clear(w.activeTasks)
@@ -74,6 +75,7 @@ func (s *streamsMember) heartbeat() {
 		}
 		s.coordinator = m.coordinator
 	}
+
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, streamsGroup, s.id, s.epoch
 	if s.epoch == 0 {
@@ -84,6 +86,7 @@ func (s *streamsMember) heartbeat() {
 			},
 		}
 	}
+
 	if s.epoch <= 0 || s.sendFullState {
 		for n := range s.World.taskOwners {
 			if owner := &s.World.taskOwners[n]; owner.memberID == s.id && !s.activeTasks[int32(n)] {
@@ -92,6 +95,7 @@ func (s *streamsMember) heartbeat() {
 		}
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = s.activeTaskIDs(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	}
+
 	s.sendFullState = true
 	sentAt := s.World.Now
 	resp, err := s.Request(s.coordinator, r)
@@ -99,6 +103,7 @@ func (s *streamsMember) heartbeat() {
 		s.coordinator = 0
 		return
 	}
+
 	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
 	if a.ErrorCode != 0 {
 		s.coordinator = 0
@@ -108,6 +113,7 @@ func (s *streamsMember) heartbeat() {
 		}
 		return
 	}
+
 	s.epoch, s.sendFullState = a.MemberEpoch, false
 	s.applyAssignment(sentAt, a)
 }
@@ -133,6 +139,7 @@ func (s *streamsMember) applyAssignment(sentAt world.Instant, a *kmsg.StreamsGro
 			}
 		}
 	}
+
 	for n := range int32(taskCount) {
 		if !s.activeTasks[n] {
 			continue
@@ -152,6 +159,7 @@ func (ld *Load) CheckStreamsGroup() {
 	if !ld.TopicsCreated || !slices.ContainsFunc(ld.plans, func(t TopicPlan) bool { return t.Name == workTopic }) {
 		return
 	}
+
 	done := 0
 	ld.After(time.Millisecond, func() {
 		ld.Spawn("last", func(c *Client) {
@@ -162,6 +170,7 @@ func (ld *Load) CheckStreamsGroup() {
 			}
 		})
 	})
+
 	for deadline := ld.Now.Plus(ConvergenceTimeout); done < taskCount && !ld.Stopped && ld.Now < deadline; {
 		ld.Run(ld.Now.Plus(time.Second))
 	}

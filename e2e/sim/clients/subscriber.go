@@ -64,6 +64,7 @@ func runSubscriberLoop(c *Client, static bool) {
 				s.stallAndCommit()
 			}
 		}
+
 		if w.OneIn(3) {
 			s.crash()
 		} else {
@@ -94,10 +95,12 @@ func (s *subscriber) leave() {
 	if s.epoch <= 0 {
 		return
 	}
+
 	for _, n := range s.assignedPartitions() {
 		s.commit(n)
 	}
 	s.clearAssignment()
+
 	s.epoch = groupmember.LeaveEpoch
 	if s.instance != nil && !s.World.OneIn(4) {
 		s.epoch = groupmember.StaticLeaveEpoch
@@ -126,6 +129,7 @@ func (s *subscriber) requestCoordinator(r kmsg.Request) (kmsg.Response, bool) {
 		}
 		s.coordinator = n
 	}
+
 	resp, err := s.groupClient.Request(s.coordinator, r)
 	if err != nil {
 		s.onDisconnect()
@@ -150,15 +154,18 @@ func (s *subscriber) poll() {
 	if len(all) == 0 {
 		return
 	}
+
 	n := all[s.World.RandIntN(len(all))]
 	if s.positions[n] < 0 && !s.fetchOffset(n) {
 		return
 	}
+
 	if f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond); ok && f.code == 0 &&
 		f.hasRecords {
 		s.World.recordConsumedRange(n, s.id, s.positions[n], f.Next)
 		s.positions[n] = f.Next
 	}
+
 	if s.World.OneIn(3) {
 		s.commit(n)
 	}
@@ -171,6 +178,7 @@ func (s *subscriber) newHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 	if r.MemberEpoch < 0 {
 		return r
 	}
+
 	if s.sendFullState || s.epoch == groupmember.JoinEpoch {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{feedTopic}
 	}
@@ -191,9 +199,11 @@ func (s *subscriber) heartbeat() {
 	if s.TopicIDs[feedTopic] == (metadata.TopicID{}) && !s.RefreshMetadata() {
 		return
 	}
+
 	for n := range s.revoked {
 		s.World.recordRevocation(n, s.id)
 	}
+
 	r, sentAt := s.newHeartbeatRequest(), s.World.Now
 	s.sendFullState = true
 	if s.firstPendingAt == 0 {
@@ -203,6 +213,7 @@ func (s *subscriber) heartbeat() {
 	if !ok {
 		return
 	}
+
 	a := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 	switch code := a.ErrorCode; {
 	case code == 0:
@@ -235,9 +246,11 @@ func (s *subscriber) applyAssignment(a *kmsg.ConsumerGroupHeartbeatResponse, sen
 			}
 		}
 	}
+
 	for _, n := range slices.Sorted(maps.Keys(assigned)) {
 		s.World.recordOwnership(n, s.id, sentAt)
 	}
+
 	for _, n := range s.assignedPartitions() {
 		if _, keeps := assigned[n]; !keeps {
 			s.revoked[n] = true
@@ -263,15 +276,18 @@ func (s *subscriber) fetchOffset(n int32) bool {
 	t.Topic, t.Partitions = feedTopic, []int32{n}
 	g.Topics = append(g.Topics, t)
 	r.Groups = append(r.Groups, g)
+
 	sentAt := s.World.Now
 	resp, ok := s.requestCoordinator(r)
 	if !ok {
 		return false
 	}
+
 	got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 	if got.ErrorCode != 0 || got.Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
+
 	s.positions[n] = max(0, got.Topics[0].Partitions[0].Offset)
 	s.World.checkFetchedOffset(n, s.id, s.positions[n], sentAt)
 	return true
@@ -283,6 +299,7 @@ func (s *subscriber) commit(n int32) {
 	if offset < 0 {
 		return
 	}
+
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.Generation, r.MemberID, r.InstanceID = 9, feedGroup, s.epoch, s.id, s.instance
 	t := kmsg.NewOffsetCommitRequestTopic()
@@ -291,6 +308,7 @@ func (s *subscriber) commit(n int32) {
 	part.Partition, part.Offset, part.LeaderEpoch = n, offset, -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
+
 	sentAt := s.World.Now
 	if resp, ok := s.requestCoordinator(r); ok &&
 		resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {

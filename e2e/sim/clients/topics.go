@@ -86,12 +86,14 @@ func (ld *Load) CreateTopics(c *Client) {
 		for _, plan := range ld.Topics() {
 			r.Topics = append(r.Topics, ld.newTopicRequest(plan))
 		}
+
 		c.Request(c.RandomNode(), r)
 		if c.RefreshMetadata() && ld.allTopicsExist(c) {
 			ld.TopicsCreated = true
 			ld.Tracef(ld.Clients, "topics created")
 			return
 		}
+
 		c.SleepUpTo(300 * time.Millisecond)
 	}
 }
@@ -109,11 +111,13 @@ func (ld *Load) allTopicsExist(c *Client) bool {
 func (ld *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(ld.Replicas)
+
 	configs := make(map[string]string)
 	if !plan.Compacted {
 		maps.Copy(configs, ld.TopicDefaults)
 	}
 	maps.Copy(configs, plan.Configs)
+
 	for _, name := range SortedKeys(configs) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = name, kmsg.StringPtr(configs[name])

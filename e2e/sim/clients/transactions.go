@@ -60,6 +60,7 @@ func runTxnClient(c *Client, burst bool) {
 	if w.OneIn(exhaustEpochsOneIn) {
 		t.exhaustEpochs()
 	}
+
 	for !w.Stopping {
 		t.useV2, t.burst = w.OneIn(2), burst
 		t.session++
@@ -68,6 +69,7 @@ func runTxnClient(c *Client, burst bool) {
 				t.waitForNextTxn()
 			}
 		}
+
 		t.SleepUpTo(w.ThinkTime())
 		if w.OneIn(6) && !w.Stopping {
 			t.SleepUpTo(2 * transactionTimeout) // let the last transaction time out
@@ -83,15 +85,18 @@ func (t *txnClient) initProducer() bool {
 	if !t.findTxnCoordinator() {
 		return false
 	}
+
 	resp, err := t.requestWithFaults(t.coordinator, t.newInitProducerIDRequest())
 	if err != nil {
 		return false
 	}
+
 	a := resp.(*kmsg.InitProducerIDResponse)
 	t.checkTxnError("InitProducerId", a.ErrorCode)
 	if a.ErrorCode != 0 {
 		return false
 	}
+
 	t.setIdentity(producerIdentity{a.ProducerID, a.ProducerEpoch})
 	return true
 }
@@ -103,6 +108,7 @@ func (t *txnClient) setIdentity(identity producerIdentity) {
 		t.producerIdentity, t.next = identity, make(map[Partition]int32)
 		t.topicIDs = make(map[string][]metadata.TopicID)
 	}
+
 	w, me := t.World, fmt.Sprintf("%s session %d", t.name, t.session)
 	if other, known := w.identityOwners[identity]; known && other != me {
 		w.ReportViolation(world.AtomicTransactions, "producer ID %d and epoch %d were assigned to both %s and %s",
@@ -136,15 +142,18 @@ func (c *Client) stableOffset(group string) (int64, bool) {
 	if !ok {
 		return 0, false
 	}
+
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version, r.Group, r.RequireStable = 7, group, true
 	topic := kmsg.NewOffsetFetchRequestTopic()
 	topic.Topic, topic.Partitions = MainTopic, []int32{0}
 	r.Topics = append(r.Topics, topic)
+
 	resp, err := c.Request(n, r)
 	if err != nil {
 		return 0, false
 	}
+
 	a := resp.(*kmsg.OffsetFetchResponse)
 	if a.ErrorCode != 0 || a.Topics[0].Partitions[0].ErrorCode != 0 {
 		return 0, false
@@ -183,17 +192,23 @@ func (t *txnClient) runTransaction() bool {
 		To:       t.groupOffset + 1 + int64(w.RandIntN(3)),
 		Outcome:  history.TxnAborted,
 	}
+
 	if w.OneIn(3) {
 		work.Reads = t.consume()
 	}
+
+	// Add the transaction to the history before its first write, because the session can end at any
+	// later step. It counts as aborted until EndTxn shows otherwise.
 	number, began := len(w.transactions), w.Now
 	w.transactions = append(w.transactions, work)
+
 	if w.OneIn(8) && !t.writeToSideTopic() {
 		return false
 	}
 	if !t.writeAllPartitions(work.Records) {
 		return false
 	}
+
 	for k := range 1 + w.RandIntN(4) {
 		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
 		value := fmt.Sprintf("%s-%d-%d", t.name, t.count, k)
@@ -205,6 +220,7 @@ func (t *txnClient) runTransaction() bool {
 	if !t.commitOffset(work.To) || w.OneIn(60) {
 		return false
 	}
+
 	commit := !w.OneIn(5)
 	if !commit && w.OneIn(2) {
 		t.produceWithoutWaiting(work.Records)
@@ -212,6 +228,7 @@ func (t *txnClient) runTransaction() bool {
 	if commit {
 		w.recordCommitRequested(work)
 	}
+
 	outcome, alive := t.endTransaction(commit)
 	w.transactions[number].Outcome = outcome
 	if outcome == history.TxnCommitted {
@@ -239,6 +256,7 @@ func (t *txnClient) produceWithoutWaiting(records map[history.Partition][]string
 		!t.retry(func() (int16, bool) { return t.addPartition(p) }, "AddPartitionsToTxn") {
 		return
 	}
+
 	value := fmt.Sprintf("%s-%d-left", t.name, t.count)
 	records[p.History()] = append(records[p.History()], value)
 	t.Send(n, t.newProduceRequest(p, t.nextBatch(p, value)))
@@ -267,12 +285,14 @@ func (t *txnClient) write(p Partition, value string) bool {
 			}
 			t.added[p] = true
 		}
+
 		t.recordTopicIDs(p.Topic)
 		code, ok := t.produce(p, b)
 		t.recordTopicIDs(p.Topic)
 		if ok && code == 0 {
 			t.next[p]++
 		}
+
 		if code == kerr.OutOfOrderSequenceNumber.Code && b.BaseSequence() > 0 && len(t.topicIDs[p.Topic]) > 1 {
 			// A recreated topic expects sequence 0. Like the Java producer, abort and bump the
 			// epoch.
@@ -327,11 +347,13 @@ func (t *txnClient) produce(p Partition, b batch.Batch) (int16, bool) {
 	if !ok {
 		return 0, false
 	}
+
 	resp, err := t.requestWithFaults(leader, t.newProduceRequest(p, b))
 	if err != nil {
 		delete(t.Leaders, p)
 		return 0, false
 	}
+
 	code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
 	if code != 0 {
 		delete(t.Leaders, p)
@@ -346,6 +368,7 @@ func (t *txnClient) newProduceRequest(p Partition, b batch.Batch) *kmsg.ProduceR
 	if t.useV2 {
 		r.Version = t.World.randomVersion(12, 13)
 	}
+
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.TopicID = p.Topic, t.TopicIDs[p.Topic]
 	part := kmsg.NewProduceRequestTopicPartition()
@@ -362,6 +385,7 @@ func (t *txnClient) addPartition(p Partition) (int16, bool) {
 	topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 	topic.Topic, topic.Partitions = p.Topic, []int32{p.Number}
 	r.Topics = append(r.Topics, topic)
+
 	resp, err := t.requestWithFaults(t.coordinator, r)
 	if err != nil {
 		t.findTxnCoordinator()
@@ -383,11 +407,13 @@ func (t *txnClient) commitOffset(to int64) bool {
 	if !t.useV2 && !t.retry(t.addGroup, "AddOffsetsToTxn") {
 		return false
 	}
+
 	return t.retry(func() (int16, bool) {
 		n, ok := t.lookupCoordinator(0, t.group())
 		if !ok {
 			return 0, false
 		}
+
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
 		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch =
 			t.World.randomVersion(0, 4), t.name, t.group(), t.id, t.epoch
@@ -401,6 +427,7 @@ func (t *txnClient) commitOffset(to int64) bool {
 		part.Offset, part.LeaderEpoch = to, -1
 		topic.Partitions = append(topic.Partitions, part)
 		r.Topics = append(r.Topics, topic)
+
 		resp, err := t.requestWithFaults(n, r)
 		if err != nil {
 			return 0, false
@@ -431,12 +458,14 @@ func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, ali
 		if t.useV2 {
 			r.Version = 5
 		}
+
 		resp, err := t.requestWithFaults(t.coordinator, r)
 		if err != nil {
 			t.commitMayApply = t.commitMayApply || err != ErrRefused
 			t.findTxnCoordinator()
 			return 0, false
 		}
+
 		a := resp.(*kmsg.EndTxnResponse)
 		t.commitMayApply = t.commitMayApply || isTxnRetriable(a.ErrorCode) // the decision may still have been logged
 		if a.ErrorCode == 0 && t.useV2 {
@@ -444,6 +473,7 @@ func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, ali
 		}
 		return t.refreshCoordinatorOnError(a.ErrorCode), true
 	}, "EndTxn")
+
 	switch {
 	case succeeded && commit:
 		return history.TxnCommitted, true

@@ -30,6 +30,7 @@ func (t *txnClient) writeAllPartitions(records map[history.Partition][]string) b
 	if !t.burst || !t.useV2 {
 		return true
 	}
+
 	value := func(p Partition) string { return fmt.Sprintf("%s-%d-all-%d", t.name, t.count, p.Number) }
 	var r *kmsg.ProduceRequest
 	for n := range int32(copiesPartitions) {
@@ -41,6 +42,7 @@ func (t *txnClient) writeAllPartitions(records map[history.Partition][]string) b
 			r.Topics[0].Partitions = append(r.Topics[0].Partitions, req.Topics[0].Partitions...)
 		}
 	}
+
 	_, _ = t.requestWithFaults(t.RandomNode(), r) // accepted records are deduplicated by sequence number
 	for n := range int32(copiesPartitions) {
 		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {

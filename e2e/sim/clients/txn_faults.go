@@ -25,6 +25,7 @@ func (t *txnClient) requestWithFaults(n metadata.NodeID, r kmsg.Request) (kmsg.R
 		}
 		w.After(delay, func() { w.sendDuplicate(t.name, n, r) })
 	}
+
 	w.maybeFailNode(n)
 	return t.Client.Request(n, r)
 }
@@ -58,12 +59,14 @@ func (ld *Load) maybeFailNode(n metadata.NodeID) {
 	if ld.PendingTxnCrashes == 0 || ld.Healed || !ld.OneIn(3) {
 		return
 	}
+
 	ld.PendingTxnCrashes--
 	isolate, downtime := ld.OneIn(3), ld.RandDuration(6*time.Second)
 	ld.After(ld.RandDuration(6*time.Millisecond), func() {
 		m := ld.Machines[n]
 		switch {
 		case ld.Healed || m == nil || m.Process == nil:
+			// Faults have ended, or there is no process to fail.
 		case isolate:
 			ld.RecordEvent(m.Process, "isolated during a transactional request")
 			ld.After(downtime, ld.Isolate(n))

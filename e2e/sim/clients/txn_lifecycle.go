@@ -23,6 +23,7 @@ func (t *txnClient) exhaustEpochs() {
 			t.SleepUpTo(w.ThinkTime())
 			continue
 		}
+
 		var q *call
 		for range min(400, last-t.epoch) {
 			q = t.Send(t.coordinator, t.newInitProducerIDRequest())
@@ -31,6 +32,7 @@ func (t *txnClient) exhaustEpochs() {
 			t.Await(q, RequestTimeout)
 		}
 	}
+
 	w.Tracef(w.Clients, "%s reached epoch %d of producer ID %d", t.name, t.epoch, t.id)
 }
 
@@ -85,6 +87,7 @@ func (ld *Load) mayOffsetHaveExpired(group string, offset int64) bool {
 	if !ld.OffsetsExpire || offset > 0 {
 		return false
 	}
+
 	if began, ok := ld.lastCommitBegan[group]; ok && ld.Now < began.Plus(offsetRetention-2*ld.maxClockSkew-time.Second) {
 		ld.ReportViolation(world.AtomicTransactions,
 			"group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
