@@ -102,7 +102,9 @@ func (c *Client) randomSideRequest(p Partition) kmsg.Request {
 		r := kmsg.NewPtrListOffsetsRequest()
 		r.Version = 7
 		part := kmsg.NewListOffsetsRequestTopicPartition()
-		part.Partition, part.Timestamp, part.CurrentLeaderEpoch = p.Number, -3, -1
+		part.Partition = p.Number
+		part.Timestamp = maxTimestamp
+		part.CurrentLeaderEpoch = -1
 		r.Topics = append(r.Topics, kmsg.ListOffsetsRequestTopic{
 			Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part},
 		})

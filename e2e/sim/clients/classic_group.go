@@ -65,20 +65,20 @@ func (m *member) join() bool {
 		return false
 	}
 
-	a := resp.(*kmsg.JoinGroupResponse)
+	joined := resp.(*kmsg.JoinGroupResponse)
 	switch {
-	case a.ErrorCode == kerr.MemberIDRequired.Code:
+	case joined.ErrorCode == kerr.MemberIDRequired.Code:
 		// The coordinator requires a second JoinGroup with the member ID that it has assigned.
-		m.id = a.MemberID
+		m.id = joined.MemberID
 		return m.join()
-	case a.ErrorCode != 0:
+	case joined.ErrorCode != 0:
 		m.id = ""
 		return false
 	}
 
-	m.id, m.generation = a.MemberID, a.Generation
+	m.id, m.generation = joined.MemberID, joined.Generation
 	var memberIDs []string
-	for _, other := range a.Members {
+	for _, other := range joined.Members {
 		memberIDs = append(memberIDs, other.MemberID)
 	}
 	return m.sync(memberIDs)
@@ -189,7 +189,7 @@ func (m *member) read(p Partition) {
 	case ok && f.code == 0 && f.hasRecords:
 		m.position[p] = f.Next
 	case ok && f.code == kerr.OffsetOutOfRange.Code:
-		if at, ok := m.listOffset(p, -2); ok {
+		if at, ok := m.listOffset(p, earliestTimestamp); ok {
 			m.position[p] = max(at, m.position[p])
 		}
 	}

@@ -75,22 +75,22 @@ func (c *Client) connect(n metadata.NodeID) *connection {
 	}
 
 	p := m.Process
-	if k := c.conns[n]; k != nil && k.to == p && !isClosed(k.closed) {
-		return k
+	if conn := c.conns[n]; conn != nil && conn.to == p && !isClosed(conn.closed) {
+		return conn
 	}
 
 	closed := make(chan struct{})
 	c.World.connectionCount++
-	k := &connection{
+	conn := &connection{
 		to:       p,
 		closed:   closed,
 		openedAt: c.World.Now,
 		state:    &server.Connection{ID: c.World.connectionCount, Closed: closed, Values: map[string]any{}},
 	}
 
-	c.conns[n] = k
-	c.World.connections = append(c.World.connections, k)
-	return k
+	c.conns[n] = conn
+	c.World.connections = append(c.World.connections, conn)
+	return conn
 }
 
 func isClosed(c chan struct{}) bool {
@@ -112,13 +112,14 @@ func (c *connection) close() {
 // Disconnect implements world.Observer.
 func (ld *Load) Disconnect(n metadata.NodeID) {
 	remaining := ld.connections[:0]
-	for _, k := range ld.connections {
+	for _, conn := range ld.connections {
 		switch {
-		case isClosed(k.closed):
-		case k.to.Machine.ID == n && !k.to.Alive:
-			ld.After(ld.RandDuration(world.MaxResetDelay), k.close)
+		case isClosed(conn.closed):
+			// Forget the connection.
+		case conn.to.Machine.ID == n && !conn.to.Alive:
+			ld.After(ld.RandDuration(world.MaxResetDelay), conn.close)
 		default:
-			remaining = append(remaining, k)
+			remaining = append(remaining, conn)
 		}
 	}
 	ld.connections = remaining
@@ -137,25 +138,25 @@ type call struct {
 func (c *Client) Send(n metadata.NodeID, r kmsg.Request) *call {
 	w := c.World
 	q := &call{done: make(chan struct{})}
-	k := c.connect(n)
-	if k == nil {
+	conn := c.connect(n)
+	if conn == nil {
 		q.err = ErrRefused
 		close(q.done)
 		return q
 	}
 
-	q.conn = k
+	q.conn = conn
 	header := protocol.Header{Key: kmsg.Key(r.Key()), Version: r.GetVersion()}
 	body := r.AppendTo(nil)
 
-	k.lastRequestAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), k.lastRequestAt+1)
-	w.Events.Add(world.Event{At: k.lastRequestAt, Process: k.to, Do: func() {
-		if isClosed(k.closed) {
+	conn.lastRequestAt = max(w.Now.Plus(world.MinLatency+w.RandDuration(world.MaxJitter)), conn.lastRequestAt+1)
+	w.Events.Add(world.Event{At: conn.lastRequestAt, Process: conn.to, Do: func() {
+		if isClosed(conn.closed) {
 			return
 		}
 		w.HashUint64(uint64(r.Key()))
 		w.HashBytes(body)
-		w.dispatchRequest(k, header, body, q)
+		w.dispatchRequest(conn, header, body, q)
 	}})
 	return q
 }
@@ -169,16 +170,16 @@ func (a addr) String() string  { return string(a) }
 var _ net.Addr = addr("")
 
 // dispatchRequest passes a request to the node's handler and schedules delivery of the response.
-func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q *call) {
+func (ld *Load) dispatchRequest(conn *connection, h protocol.Header, body []byte, q *call) {
 	request, err := protocol.ParseBody(h, body)
 	if err != nil {
 		panic(err) // bug in the simulated client
 	}
 
-	p := k.to
+	p := conn.to
 	image := p.Node.Image()
 	pending := server.NewPending()
-	pending.SetConnectionAge(time.Duration(ld.Now - k.openedAt))
+	pending.SetConnectionAge(time.Duration(ld.Now - conn.openedAt))
 
 	p.Pending = append(p.Pending, world.PendingRequest{
 		Pending: pending,
@@ -186,25 +187,26 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 		Since:   ld.Now,
 		OnResponse: func(completed *server.Pending) {
 			ld.checkResponse(p, image, request, completed)
-			k.lastResponseAt = max(ld.Now.Plus(world.MinLatency+ld.RandDuration(world.MaxJitter)), k.lastResponseAt+1)
-			ld.Events.Add(world.Event{At: k.lastResponseAt, Process: ld.Clients, Do: func() {
-				if isClosed(k.closed) || isClosed(q.done) {
+			conn.lastResponseAt = max(ld.Now.Plus(world.MinLatency+ld.RandDuration(world.MaxJitter)), conn.lastResponseAt+1)
+			ld.Events.Add(world.Event{At: conn.lastResponseAt, Process: ld.Clients, Do: func() {
+				if isClosed(conn.closed) || isClosed(q.done) {
 					return
 				}
 				if ld.Permille(ld.ResponseLossPermille) {
-					k.close()
+					conn.close()
 					return
 				}
 
 				q.response = completed.Response()
-				if q.response == nil && !q.noResponse || completed.RejectCause() != nil {
+				missingResponse := q.response == nil && !q.noResponse
+				if missingResponse || completed.RejectCause() != nil {
 					q.err = errConnectionLost
-					k.close()
+					conn.close()
 				}
 
 				close(q.done)
 				if completed.ClosesConnection() {
-					k.close()
+					conn.close()
 				}
 			}})
 		},
@@ -214,7 +216,7 @@ func (ld *Load) dispatchRequest(k *connection, h protocol.Header, body []byte, q
 		ClientID:   "sim",
 		Client:     addr("10.0.0.1:1"),
 		Listener:   "PLAINTEXT",
-		Connection: k.state,
+		Connection: conn.state,
 	}, pending)
 }
 
@@ -343,8 +345,9 @@ func (c *Client) RefreshMetadata() bool {
 		c.TopicIDs[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.Leader >= 0 {
-				c.Leaders[Partition{*t.Topic, p.Partition}], c.epochs[Partition{*t.Topic, p.Partition}] =
-					metadata.NodeID(p.Leader), p.LeaderEpoch
+				at := Partition{*t.Topic, p.Partition}
+				c.Leaders[at] = metadata.NodeID(p.Leader)
+				c.epochs[at] = p.LeaderEpoch
 			}
 		}
 	}

@@ -245,8 +245,8 @@ func RunReadToEndConsumer(c *Client) {
 	w := c.World
 	for !w.Stopping {
 		p := w.randomCompactedPartition()
-		at, ok := c.listOffset(p, -2)
-		end, endOK := c.listOffset(p, -1)
+		at, ok := c.listOffset(p, earliestTimestamp)
+		end, endOK := c.listOffset(p, latestTimestamp)
 
 		since := w.Now
 		for ok && endOK && at < end && !w.Stopping {

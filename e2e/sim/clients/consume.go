@@ -61,12 +61,12 @@ func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (Fetch
 		return FetchResult{}, false
 	}
 
-	a := resp.(*kmsg.FetchResponse)
-	if a.ErrorCode != 0 || len(a.Topics) == 0 {
+	fetched := resp.(*kmsg.FetchResponse)
+	if fetched.ErrorCode != 0 || len(fetched.Topics) == 0 {
 		return FetchResult{}, false
 	}
 
-	got := a.Topics[0].Partitions[0]
+	got := fetched.Topics[0].Partitions[0]
 	out := FetchResult{
 		code:             got.ErrorCode,
 		logStart:         got.LogStartOffset,
@@ -152,7 +152,14 @@ func valueOf(v []byte) string {
 	return string(v)
 }
 
-// listOffset sends ListOffsets for a timestamp (-1 for latest, -2 for earliest).
+// The special timestamps of ListOffsets.
+const (
+	latestTimestamp   = -1
+	earliestTimestamp = -2
+	maxTimestamp      = -3 // selects the record with the highest timestamp
+)
+
+// listOffset sends ListOffsets for a timestamp, which can be one of the special timestamps.
 func (c *Client) listOffset(p Partition, timestamp int64) (int64, bool) {
 	leader, ok := c.findLeader(p)
 	if !ok {
@@ -192,7 +199,7 @@ func RunConsumer(c *Client) {
 		case ok && f.code == 0:
 			position[p] = f.Next
 		case ok && f.code == kerr.OffsetOutOfRange.Code:
-			if at, ok := c.listOffset(p, -2); ok {
+			if at, ok := c.listOffset(p, earliestTimestamp); ok {
 				position[p] = at
 			}
 		}

@@ -195,9 +195,10 @@ func (ld *Load) CheckConsumerGroup() {
 		})
 	}
 
-	for deadline := ld.Now.Plus(ConvergenceTimeout); reason != "" && !ld.Stopped &&
-		ld.Now < deadline; reason = ld.describeGroupLag(members, len(topic.Partitions)) {
+	deadline := ld.Now.Plus(ConvergenceTimeout)
+	for reason != "" && !ld.Stopped && ld.Now < deadline {
 		ld.Run(ld.Now.Plus(time.Second))
+		reason = ld.describeGroupLag(members, len(topic.Partitions))
 	}
 
 	if reason != "" {

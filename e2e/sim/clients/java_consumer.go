@@ -147,7 +147,7 @@ func (c *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32)
 			w.maxLogStart(p))
 	}
 
-	if start, ok := c.listOffset(p, -2); ok && start > pos.offset {
+	if start, ok := c.listOffset(p, earliestTimestamp); ok && start > pos.offset {
 		pos.offset, pos.epoch = start, -1
 	}
 }

@@ -125,13 +125,12 @@ func (p Partition) History() history.Partition {
 
 // recordSend adds a send to the history and returns its index and unique value.
 func (ld *Load) recordSend(producer string, idempotent bool, p Partition) (id int, value string) {
-	l := ld
-	l.values++
-	value = fmt.Sprintf("%s-%d", producer, l.values)
-	l.History.Sends = append(l.History.Sends, history.Send{
+	ld.values++
+	value = fmt.Sprintf("%s-%d", producer, ld.values)
+	ld.History.Sends = append(ld.History.Sends, history.Send{
 		Producer: producer, Idempotent: idempotent, Partition: p.History(), Value: value, Invoked: ld.Now.Time(),
 	})
-	return len(l.History.Sends) - 1, value
+	return len(ld.History.Sends) - 1, value
 }
 
 // recordSendResult records the outcome of a send.

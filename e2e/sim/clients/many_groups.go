@@ -114,18 +114,18 @@ func (g *groupModel) pruneUncertain(now world.Instant) {
 
 // commitNextOffset commits a new offset without joining the group.
 func (o *groupOwner) commitNextOffset(name string) {
-	w, g := o.World, o.model(name)
+	w, model := o.World, o.model(name)
 	o.next++
 	sentAt := w.Now
 	code, err := o.sendOffsetCommit(name, o.next, maxOffsetMetadataBytes-w.RandIntN(64))
 
 	switch {
-	case err != nil || code != 0 && isRetriable(code):
-		g.uncertain = append(g.uncertain, uncertainWrite{o.next, sentAt})
+	case err != nil || (code != 0 && isRetriable(code)):
+		model.uncertain = append(model.uncertain, uncertainWrite{o.next, sentAt})
 		o.coordinator = -1
 	case code == 0:
-		g.offset, g.at = o.next, sentAt
-		g.pruneUncertain(w.Now)
+		model.offset, model.at = o.next, sentAt
+		model.pruneUncertain(w.Now)
 		o.due = append(o.due, dueGroup{name, sentAt.Plus(offsetRetention + w.RandDuration(1500*time.Millisecond))})
 	}
 }
@@ -150,7 +150,7 @@ func (o *groupOwner) sendOffsetCommit(group string, offset int64, bytes int) (in
 
 // checkOffset compares a group's committed offset with the model.
 func (o *groupOwner) checkOffset(name string) {
-	g := o.model(name)
+	model := o.model(name)
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version, r.Group = o.World.randomVersion(2, 7), name
 	t := kmsg.NewOffsetFetchRequestTopic()
@@ -164,19 +164,19 @@ func (o *groupOwner) checkOffset(name string) {
 	}
 
 	got := resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0]
-	if got.ErrorCode == 0 && !o.isOffsetPossible(g, got.Offset) {
+	if got.ErrorCode == 0 && !o.isOffsetPossible(model, got.Offset) {
 		o.World.ReportViolation(world.NoDataLoss,
 			"group %s: got offset %d, want %d (committed at %s) or an uncertain write in %v",
-			name, got.Offset, g.offset,
-			time.Duration(g.at), g.uncertain)
+			name, got.Offset, model.offset,
+			time.Duration(model.at), model.uncertain)
 	}
 }
 
 // isOffsetPossible reports whether offset is consistent with the model.
 func (o *groupOwner) isOffsetPossible(g *groupModel, offset int64) bool {
 	mayHaveExpired := o.World.Now > g.at.Plus(offsetRetention-2*o.World.maxClockSkew-time.Second)
-	return offset == g.offset || offset == -1 && mayHaveExpired ||
-		slices.ContainsFunc(g.uncertain, func(m uncertainWrite) bool { return m.offset == offset })
+	isUncertain := slices.ContainsFunc(g.uncertain, func(m uncertainWrite) bool { return m.offset == offset })
+	return offset == g.offset || (offset == -1 && mayHaveExpired) || isUncertain
 }
 
 // newDeleteGroupRequest builds a DeleteGroups request for one group.
@@ -188,31 +188,31 @@ func newDeleteGroupRequest(name string) *kmsg.DeleteGroupsRequest {
 
 // deleteGroup deletes a group and updates the model.
 func (o *groupOwner) deleteGroup(name string) {
-	w, g := o.World, o.model(name)
+	w, model := o.World, o.model(name)
 	sentAt := w.Now
 	resp, err := o.Request(o.coordinator, newDeleteGroupRequest(name))
 	if err != nil {
-		g.uncertain = append(g.uncertain, uncertainWrite{-1, sentAt})
+		model.uncertain = append(model.uncertain, uncertainWrite{-1, sentAt})
 		o.coordinator = -1
 		return
 	}
 
 	switch code := resp.(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode; {
 	case code == 0:
-		g.offset = -1
-		g.pruneUncertain(w.Now)
-	case code == kerr.GroupIDNotFound.Code && !o.isOffsetPossible(g, -1):
+		model.offset = -1
+		model.pruneUncertain(w.Now)
+	case code == kerr.GroupIDNotFound.Code && !o.isOffsetPossible(model, -1):
 		w.ReportViolation(world.NoDataLoss, "group %s not found, but it committed offset %d at %s",
-			name, g.offset, time.Duration(g.at))
+			name, model.offset, time.Duration(model.at))
 	case code != kerr.GroupIDNotFound.Code && code != kerr.NonEmptyGroup.Code:
-		g.uncertain = append(g.uncertain, uncertainWrite{-1, sentAt})
+		model.uncertain = append(model.uncertain, uncertainWrite{-1, sentAt})
 		o.coordinator = -1
 	}
 }
 
 // joinAndCommit joins a group and commits an offset, then leaves or lets the session expire.
 func (o *groupOwner) joinAndCommit(name string) {
-	w, g := o.World, o.model(name)
+	w, model := o.World, o.model(name)
 	m := &member{Client: o.Client, group: name, coordinator: o.coordinator, position: map[Partition]int64{}}
 	if !m.join() {
 		return
@@ -221,11 +221,11 @@ func (o *groupOwner) joinAndCommit(name string) {
 	p := Partition{MainTopic, 0}
 	o.next++
 	m.position[p] = o.next
-	g.uncertain = append(g.uncertain, uncertainWrite{o.next, w.Now})
+	model.uncertain = append(model.uncertain, uncertainWrite{o.next, w.Now})
 	sentAt := w.Now
 	if m.heartbeat() && m.commit(p) {
-		g.offset, g.at = o.next, sentAt
-		g.pruneUncertain(w.Now)
+		model.offset, model.at = o.next, sentAt
+		model.pruneUncertain(w.Now)
 	}
 
 	if w.OneIn(2) {
@@ -254,8 +254,9 @@ func (o *groupOwner) commitWithExtremeSizes() {
 		return
 	}
 
-	length := []int{1, 249, 32_766, 32_767}[w.RandIntN(4)]
-	_, err := o.sendOffsetCommit(strings.Repeat("n", length), 1, []int{0, 4096, 4097, 32_767}[w.RandIntN(4)])
+	nameBytes := []int{1, 249, 32_766, 32_767}[w.RandIntN(4)]
+	metadataBytes := []int{0, 4096, 4097, 32_767}[w.RandIntN(4)]
+	_, err := o.sendOffsetCommit(strings.Repeat("n", nameBytes), 1, metadataBytes)
 	if err != nil {
 		o.coordinator = -1
 	}

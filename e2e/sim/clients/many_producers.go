@@ -70,7 +70,8 @@ func (c *Client) resendLastBatch(last *lastSent) {
 
 	o := c.AwaitProduce(p)
 	switch {
-	case o.Err != nil || o.Code != 0 && isRetriable(o.Code):
+	case o.Err != nil || (o.Code != 0 && isRetriable(o.Code)):
+		// A fault explains the failure, so there is no offset to compare.
 	case o.Code != 0:
 		c.World.ReportViolation(world.NoDataLoss, "%s resent the batch at %s-%d offset %d and got %v",
 			c.name, p.partition.Topic, p.partition.Number, last.base, kerr.ErrorForCode(o.Code))

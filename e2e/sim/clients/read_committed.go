@@ -58,12 +58,12 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 		return nil, offset, false
 	}
 
-	a := resp.(*kmsg.FetchResponse)
-	if a.ErrorCode != 0 || len(a.Topics) == 0 {
+	fetched := resp.(*kmsg.FetchResponse)
+	if fetched.ErrorCode != 0 || len(fetched.Topics) == 0 {
 		return nil, offset, false
 	}
 
-	got := a.Topics[0].Partitions[0]
+	got := fetched.Topics[0].Partitions[0]
 	if got.ErrorCode != 0 {
 		delete(c.Leaders, p)
 		return nil, offset, false
@@ -99,7 +99,8 @@ func (c *Client) filterAborted(
 			delete(abortedProducers, m.ProducerID)
 		}
 
-		if b.Control() || b.Transactional() && abortedProducers[b.ProducerID()] {
+		isAborted := b.Transactional() && abortedProducers[b.ProducerID()]
+		if b.Control() || isAborted {
 			continue
 		}
 
@@ -172,13 +173,13 @@ func (ld *Load) CheckTransactions() {
 
 	var final []history.ConsumedRecord
 	var offsets map[string]int64
-	done, open := false, ""
+	done, unfinished := false, ""
 	readFinalState := func(c *Client) {
 		for n := range int32(copiesPartitions) {
 			final = append(final, c.readAllCommitted(Partition{copiesTopic, n})...)
 		}
 		offsets = c.finalOffsets()
-		for open = c.DescribeUnfinishedTxn(); open != ""; open = c.DescribeUnfinishedTxn() {
+		for unfinished = c.DescribeUnfinishedTxn(); unfinished != ""; unfinished = c.DescribeUnfinishedTxn() {
 			c.SleepUpTo(time.Second)
 		}
 		done = true
@@ -191,7 +192,7 @@ func (ld *Load) CheckTransactions() {
 
 	if !done {
 		ld.ReportViolation(world.Converges, "final transaction state is unavailable %s after faults were healed; %s",
-			ConvergenceTimeout, open)
+			ConvergenceTimeout, unfinished)
 		return
 	}
 
@@ -211,12 +212,12 @@ func (c *Client) DescribeUnfinishedTxn() string {
 			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), err)
 		}
 
-		a := resp.(*kmsg.ListTransactionsResponse)
-		if a.ErrorCode != 0 {
-			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), kerr.ErrorForCode(a.ErrorCode))
+		listed := resp.(*kmsg.ListTransactionsResponse)
+		if listed.ErrorCode != 0 {
+			return fmt.Sprintf("ListTransactions failed on %s: %v", m.Name(), kerr.ErrorForCode(listed.ErrorCode))
 		}
 
-		for _, t := range a.TransactionStates {
+		for _, t := range listed.TransactionStates {
 			if slices.Contains([]string{"Ongoing", "PrepareCommit", "PrepareAbort"}, t.TransactionState) {
 				return fmt.Sprintf("the transaction of %s is in state %s at %s",
 					t.TransactionalID, t.TransactionState, m.Name())
@@ -229,7 +230,7 @@ func (c *Client) DescribeUnfinishedTxn() string {
 // readAllCommitted reads all committed records of a partition, retrying on errors.
 func (c *Client) readAllCommitted(p Partition) (all []history.ConsumedRecord) {
 	for at := int64(0); ; {
-		end, ok := c.listOffset(p, -1)
+		end, ok := c.listOffset(p, latestTimestamp)
 		for ok && at < end {
 			seen, next, fetched := c.fetchCommitted(p, at)
 			if !fetched {

@@ -80,14 +80,15 @@ func (c *Client) callRegistry(request func(context.Context, *world.Process, *sch
 // succeeds.
 func (c *Client) changeRegistry(command registry.Command, acknowledge func(registry.Result)) bool {
 	for range 4 {
-		if c.callRegistry(func(ctx context.Context, p *world.Process, s *schemaregistry.Service) error {
+		succeeded := c.callRegistry(func(ctx context.Context, p *world.Process, s *schemaregistry.Service) error {
 			result, err := s.Execute(ctx, command)
 			c.World.RecordEvent(p, "registry: %s %s: %v", command.Operation, command.Subject, err)
 			if err == nil {
 				acknowledge(result)
 			}
 			return err
-		}) {
+		})
+		if succeeded {
 			return true
 		}
 	}
@@ -99,7 +100,7 @@ func RunSchemaWriter(c *Client) {
 	ld := c.World
 	var retained []*modelSchema
 	for ; !ld.Stopping; c.SleepUpTo(500 * time.Millisecond * time.Duration(ld.TimeScale)) {
-		if time.Duration(ld.Now)/registryPhase%2 == 1 {
+		if isIdlePhase := (time.Duration(ld.Now)/registryPhase)%2 == 1; isIdlePhase {
 			continue
 		}
 
@@ -179,7 +180,7 @@ func (ld *Load) checkSchemas(p *world.Process, state *registry.State, before wor
 		switch v := state.ByIDInSubject(m.ID, m.Subject); {
 		case v == nil && precedes(m.registeredAt) && !m.purgeSent:
 			ld.ReportViolation(world.NoDataLoss, "%s lacks the acknowledged schema %d", p.Name(), m.ID)
-		case v != nil && v.Number == m.Number && (precedes(m.purgedAt) || precedes(m.deletedAt) && !v.Deleted):
+		case v != nil && v.Number == m.Number && (precedes(m.purgedAt) || (precedes(m.deletedAt) && !v.Deleted)):
 			ld.ReportViolation(world.NoDataLoss, "%s serves the deleted schema %d", p.Name(), m.ID)
 		}
 	}

@@ -74,16 +74,16 @@ func (s *shareConsumer) heartbeat() bool {
 		return false
 	}
 
-	a := resp.(*kmsg.ShareGroupHeartbeatResponse)
-	if a.ErrorCode != 0 {
+	result := resp.(*kmsg.ShareGroupHeartbeatResponse)
+	if result.ErrorCode != 0 {
 		s.coordinator, s.epoch, s.assignment = 0, 0, nil
 		return false
 	}
 
-	s.epoch = a.MemberEpoch
-	if a.Assignment != nil {
+	s.epoch = result.MemberEpoch
+	if result.Assignment != nil {
 		s.assignment = make(map[metadata.TopicID][]int32)
-		for _, t := range a.Assignment.TopicPartitions {
+		for _, t := range result.Assignment.TopicPartitions {
 			s.assignment[t.TopicID] = t.Partitions
 		}
 	}
@@ -170,9 +170,9 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 		return nil
 	}
 
-	a := resp.(*kmsg.ShareFetchResponse)
+	fetched := resp.(*kmsg.ShareFetchResponse)
 	s.session[leader]++
-	if a.ErrorCode != 0 {
+	if fetched.ErrorCode != 0 {
 		s.session[leader] = 0
 		return nil
 	}
@@ -180,7 +180,7 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	// A partition with an error may still have delivered records, so its request remains
 	// unresolved.
 	complete := true
-	for _, t := range a.Topics {
+	for _, t := range fetched.Topics {
 		for _, part := range t.Partitions {
 			at := Partition{jobsTopic, part.Partition}
 			if part.ErrorCode != 0 {
@@ -211,19 +211,19 @@ func (s *shareConsumer) recordDeliveries(
 		}
 
 		for _, r := range records {
-			for _, a := range part.AcquiredRecords {
-				if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
-					t := delivery{
+			for _, acquired := range part.AcquiredRecords {
+				if acquired.FirstOffset <= r.Offset && r.Offset <= acquired.LastOffset {
+					d := delivery{
 						memberID:   s.id,
 						partition:  p,
 						offset:     r.Offset,
 						sentAt:     sentAt,
 						receivedAt: s.World.Now,
-						count:      a.DeliveryCount,
+						count:      acquired.DeliveryCount,
 					}
-					s.World.jobs.checkDeliveryCount(s.World, t, world.FromUnixMilli(r.Timestamp))
-					s.World.jobs.checkDelivery(s.World, t, string(r.Value))
-					got = append(got, t)
+					s.World.jobs.checkDeliveryCount(s.World, d, world.FromUnixMilli(r.Timestamp))
+					s.World.jobs.checkDelivery(s.World, d, string(r.Value))
+					got = append(got, d)
 				}
 			}
 		}
@@ -262,11 +262,11 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 		if d.partition != p {
 			continue
 		}
-		v := s.randomAckType()
-		ackTypes, acked = append(ackTypes, v), append(acked, d)
-		s.World.jobs.recordAckSent(d, v)
+		ackType := s.randomAckType()
+		ackTypes, acked = append(ackTypes, ackType), append(acked, d)
+		s.World.jobs.recordAckSent(d, ackType)
 		b := kmsg.NewShareAcknowledgeRequestTopicPartitionAcknowledgementBatch()
-		b.FirstOffset, b.LastOffset, b.AcknowledgeTypes = d.offset, d.offset, []int8{int8(v)}
+		b.FirstOffset, b.LastOffset, b.AcknowledgeTypes = d.offset, d.offset, []int8{int8(ackType)}
 		part.AcknowledgementBatches = append(part.AcknowledgementBatches, b)
 	}
 	if len(acked) == 0 {

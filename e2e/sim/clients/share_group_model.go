@@ -83,57 +83,59 @@ type shareGroupModel struct {
 }
 
 func (m *shareGroupModel) recordState(p Partition, offset int64) *shareRecordState {
-	if m.all[recordKey{p, offset}] == nil {
-		m.all[recordKey{p, offset}] = &shareRecordState{terminalAcks: make(map[string]bool)}
+	key := recordKey{p, offset}
+	if m.all[key] == nil {
+		m.all[key] = &shareRecordState{terminalAcks: make(map[string]bool)}
 	}
-	return m.all[recordKey{p, offset}]
+	return m.all[key]
 }
 
 // checkDelivery records a delivery and verifies that the record is due and not yet completed.
-func (m *shareGroupModel) checkDelivery(w *Load, t delivery, value string) {
-	state := m.recordState(t.partition, t.offset)
+func (m *shareGroupModel) checkDelivery(w *Load, d delivery, value string) {
+	state := m.recordState(d.partition, d.offset)
 	if due := m.due[value]; due.After(w.Now.Time().Add(w.maxClockSkew)) {
 		w.ReportViolation(world.ExclusiveOwnership,
 			"%s acquired %s-%d offset %d %s before its delivery time; maximum clock skew is %s",
-			t.memberID, t.partition.Topic, t.partition.Number, t.offset,
+			d.memberID, d.partition.Topic, d.partition.Number, d.offset,
 			due.Sub(w.Now.Time()), w.maxClockSkew)
 	}
 
-	if state.completedAt > 0 && t.sentAt > state.completedAt {
+	if state.completedAt > 0 && d.sentAt > state.completedAt {
 		w.ReportViolation(world.ExclusiveOwnership,
-			"%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", t.memberID, t.partition.Topic,
-			t.partition.Number, t.offset, state.completedAt.Time(), state.accepted)
+			"%s acquired %s-%d offset %d, which was completed at %s (accepted: %v)", d.memberID, d.partition.Topic,
+			d.partition.Number, d.offset, state.completedAt.Time(), state.accepted)
 	}
 
-	state.deliveries = append(state.deliveries, t)
+	state.deliveries = append(state.deliveries, d)
 }
 
 // recordAckSent records that a member is about to acknowledge a record.
-func (m *shareGroupModel) recordAckSent(t delivery, v sharedelivery.AckType) {
-	if v != sharedelivery.Release {
-		m.recordState(t.partition, t.offset).terminalAcks[t.memberID] = true
+func (m *shareGroupModel) recordAckSent(d delivery, ackType sharedelivery.AckType) {
+	if ackType != sharedelivery.Release {
+		m.recordState(d.partition, d.offset).terminalAcks[d.memberID] = true
 	}
 }
 
 // recordAckSucceeded records a successful acknowledgement and checks for overlapping acquisitions.
 // After lock expiry, success may only mean that another member completed the record.
-func (m *shareGroupModel) recordAckSucceeded(w *Load, t delivery, v sharedelivery.AckType, sentAt world.Instant) {
-	state := m.recordState(t.partition, t.offset)
-	if v == sharedelivery.Release {
-		m.recordRelease(w, t)
+func (m *shareGroupModel) recordAckSucceeded(w *Load, d delivery, ackType sharedelivery.AckType, sentAt world.Instant) {
+	state := m.recordState(d.partition, d.offset)
+	if ackType == sharedelivery.Release {
+		m.recordRelease(w, d)
 	}
-	if v == sharedelivery.Release || len(state.terminalAcks) > 1 || w.Now >= t.sentAt.Plus(recordLockDuration) {
+	lockMayHaveExpired := w.Now >= d.sentAt.Plus(recordLockDuration)
+	if ackType == sharedelivery.Release || len(state.terminalAcks) > 1 || lockMayHaveExpired {
 		return
 	}
 
 	for _, o := range state.deliveries {
-		if o.memberID != t.memberID && o.sentAt > t.receivedAt && o.receivedAt < sentAt {
+		if o.memberID != d.memberID && o.sentAt > d.receivedAt && o.receivedAt < sentAt {
 			w.ReportViolation(world.ExclusiveOwnership, "%s acquired %s-%d offset %d concurrently with %s",
-				t.memberID, t.partition.Topic, t.partition.Number, t.offset, o.memberID)
+				d.memberID, d.partition.Topic, d.partition.Number, d.offset, o.memberID)
 		}
 	}
 
-	state.completedAt, state.accepted = w.Now, v == sharedelivery.Accept
+	state.completedAt, state.accepted = w.Now, ackType == sharedelivery.Accept
 }
 
 // RunJobProducer configures the share group and produces records, some with a delivery time.
@@ -143,7 +145,8 @@ func RunJobProducer(c *Client) {
 		c.SleepUpTo(w.ThinkTime())
 	}
 
-	for w.jobs.configured = true; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
+	w.jobs.configured = true
+	for ; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
 		p := &pendingBatch{partition: Partition{jobsTopic, int32(w.RandIntN(jobsPartitions))}}
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {

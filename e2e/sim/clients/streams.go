@@ -52,16 +52,16 @@ type streamsMember struct {
 // RunStreamsMember follows task assignments, and periodically leaves or crashes.
 func RunStreamsMember(c *Client) {
 	for incarnation := 0; !c.World.Stopping; incarnation++ {
-		w := &streamsMember{Client: c, id: fmt.Sprintf("%s-%d", c.name, incarnation), activeTasks: make(map[int32]bool)}
+		s := &streamsMember{Client: c, id: fmt.Sprintf("%s-%d", c.name, incarnation), activeTasks: make(map[int32]bool)}
 		for rounds := 10 + c.World.RandIntN(60); rounds > 0 && !c.World.Stopping; rounds-- {
-			w.heartbeat()
+			s.heartbeat()
 			c.SleepUpTo(c.World.ThinkTime())
 		}
 
-		if w.epoch > 0 && c.World.OneIn(2) {
-			w.epoch = -1
-			clear(w.activeTasks)
-			w.heartbeat()
+		if s.epoch > 0 && c.World.OneIn(2) {
+			s.epoch = -1
+			clear(s.activeTasks)
+			s.heartbeat()
 		}
 	}
 }
@@ -104,18 +104,18 @@ func (s *streamsMember) heartbeat() {
 		return
 	}
 
-	a := resp.(*kmsg.StreamsGroupHeartbeatResponse)
-	if a.ErrorCode != 0 {
+	result := resp.(*kmsg.StreamsGroupHeartbeatResponse)
+	if result.ErrorCode != 0 {
 		s.coordinator = 0
-		if !isRetriable(a.ErrorCode) {
+		if !isRetriable(result.ErrorCode) {
 			s.epoch = 0
 			clear(s.activeTasks)
 		}
 		return
 	}
 
-	s.epoch, s.sendFullState = a.MemberEpoch, false
-	s.applyAssignment(sentAt, a)
+	s.epoch, s.sendFullState = result.MemberEpoch, false
+	s.applyAssignment(sentAt, result)
 }
 
 func (s *streamsMember) activeTaskIDs() []kmsg.TaskIDs {
@@ -145,8 +145,9 @@ func (s *streamsMember) applyAssignment(sentAt world.Instant, a *kmsg.StreamsGro
 			continue
 		}
 		owner := &s.World.taskOwners[n]
-		if owner.memberID != s.id && owner.memberID != "" && !owner.revoked &&
-			s.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout) {
+		ownedByOther := owner.memberID != s.id && owner.memberID != "" && !owner.revoked
+		sessionIsLive := s.World.Now < owner.lastHeartbeat.Plus(streamsSessionTimeout)
+		if ownedByOther && sessionIsLive {
 			s.World.ReportViolation(world.ExclusiveOwnership, "%s was assigned streams task %d, which %s still owns",
 				s.id, n, owner.memberID)
 		}
@@ -160,22 +161,22 @@ func (ld *Load) CheckStreamsGroup() {
 		return
 	}
 
-	done := 0
+	assigned := 0
 	ld.After(time.Millisecond, func() {
 		ld.Spawn("last", func(c *Client) {
 			k := &streamsMember{Client: c, id: c.name, activeTasks: make(map[int32]bool)}
-			for ; done < taskCount; done = len(k.activeTasks) {
+			for ; assigned < taskCount; assigned = len(k.activeTasks) {
 				k.heartbeat()
 				c.SleepUpTo(time.Second)
 			}
 		})
 	})
 
-	for deadline := ld.Now.Plus(ConvergenceTimeout); done < taskCount && !ld.Stopped && ld.Now < deadline; {
+	for deadline := ld.Now.Plus(ConvergenceTimeout); assigned < taskCount && !ld.Stopped && ld.Now < deadline; {
 		ld.Run(ld.Now.Plus(time.Second))
 	}
-	if done < taskCount {
+	if assigned < taskCount {
 		ld.ReportViolation(world.Converges, "final streams member has %d of %d tasks %s after faults were healed",
-			done, taskCount, ConvergenceTimeout)
+			assigned, taskCount, ConvergenceTimeout)
 	}
 }

@@ -160,8 +160,8 @@ func (s *subscriber) poll() {
 		return
 	}
 
-	if f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond); ok && f.code == 0 &&
-		f.hasRecords {
+	f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond)
+	if ok && f.code == 0 && f.hasRecords {
 		s.World.recordConsumedRange(n, s.id, s.positions[n], f.Next)
 		s.positions[n] = f.Next
 	}
@@ -179,10 +179,11 @@ func (s *subscriber) newHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 		return r
 	}
 
-	if s.sendFullState || s.epoch == groupmember.JoinEpoch {
+	needsFullState := s.sendFullState || s.epoch == groupmember.JoinEpoch
+	if needsFullState {
 		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{feedTopic}
 	}
-	if s.sendFullState || s.epoch == groupmember.JoinEpoch || len(s.revoked) > 0 {
+	if needsFullState || len(s.revoked) > 0 {
 		assigned := kmsg.ConsumerGroupHeartbeatRequestTopic{
 			TopicID: s.TopicIDs[feedTopic], Partitions: s.assignedPartitions(),
 		}
@@ -214,12 +215,12 @@ func (s *subscriber) heartbeat() {
 		return
 	}
 
-	a := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
-	switch code := a.ErrorCode; {
+	result := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+	switch code := result.ErrorCode; {
 	case code == 0:
-		s.sendFullState, s.epoch = false, a.MemberEpoch
+		s.sendFullState, s.epoch = false, result.MemberEpoch
 		clear(s.revoked)
-		s.applyAssignment(a, sentAt)
+		s.applyAssignment(result, sentAt)
 		s.firstPendingAt = 0
 	case code == kerr.UnknownMemberID.Code, code == kerr.FencedMemberEpoch.Code, code == kerr.GroupIDNotFound.Code:
 		s.clearAssignment()
@@ -310,8 +311,8 @@ func (s *subscriber) commit(n int32) {
 	r.Topics = append(r.Topics, t)
 
 	sentAt := s.World.Now
-	if resp, ok := s.requestCoordinator(r); ok &&
-		resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
+	resp, ok := s.requestCoordinator(r)
+	if ok && resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
 		s.World.checkOffsetCommit(n, s.id, offset, sentAt)
 	}
 }

@@ -91,13 +91,13 @@ func (t *txnClient) initProducer() bool {
 		return false
 	}
 
-	a := resp.(*kmsg.InitProducerIDResponse)
-	t.checkTxnError("InitProducerId", a.ErrorCode)
-	if a.ErrorCode != 0 {
+	result := resp.(*kmsg.InitProducerIDResponse)
+	t.checkTxnError("InitProducerId", result.ErrorCode)
+	if result.ErrorCode != 0 {
 		return false
 	}
 
-	t.setIdentity(producerIdentity{a.ProducerID, a.ProducerEpoch})
+	t.setIdentity(producerIdentity{result.ProducerID, result.ProducerEpoch})
 	return true
 }
 
@@ -154,11 +154,11 @@ func (c *Client) stableOffset(group string) (int64, bool) {
 		return 0, false
 	}
 
-	a := resp.(*kmsg.OffsetFetchResponse)
-	if a.ErrorCode != 0 || a.Topics[0].Partitions[0].ErrorCode != 0 {
+	result := resp.(*kmsg.OffsetFetchResponse)
+	if result.ErrorCode != 0 || result.Topics[0].Partitions[0].ErrorCode != 0 {
 		return 0, false
 	}
-	return max(0, a.Topics[0].Partitions[0].Offset), true
+	return max(0, result.Topics[0].Partitions[0].Offset), true
 }
 
 // isTxnRetriable reports whether a transactional producer may retry after code.
@@ -252,9 +252,14 @@ func (t *txnClient) consume() (values []string) {
 func (t *txnClient) produceWithoutWaiting(records map[history.Partition][]string) {
 	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
 	n, ok := t.findLeader(p)
-	if !ok || !t.useV2 && !t.added[p] &&
-		!t.retry(func() (int16, bool) { return t.addPartition(p) }, "AddPartitionsToTxn") {
+	if !ok {
 		return
+	}
+	if !t.useV2 && !t.added[p] {
+		addPartition := func() (int16, bool) { return t.addPartition(p) }
+		if !t.retry(addPartition, "AddPartitionsToTxn") {
+			return
+		}
 	}
 
 	value := fmt.Sprintf("%s-%d-left", t.name, t.count)
@@ -466,12 +471,12 @@ func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, ali
 			return 0, false
 		}
 
-		a := resp.(*kmsg.EndTxnResponse)
-		t.commitMayApply = t.commitMayApply || isTxnRetriable(a.ErrorCode) // the decision may still have been logged
-		if a.ErrorCode == 0 && t.useV2 {
-			t.setIdentity(producerIdentity{a.ProducerID, a.ProducerEpoch})
+		result := resp.(*kmsg.EndTxnResponse)
+		t.commitMayApply = t.commitMayApply || isTxnRetriable(result.ErrorCode) // the decision may still have been logged
+		if result.ErrorCode == 0 && t.useV2 {
+			t.setIdentity(producerIdentity{result.ProducerID, result.ProducerEpoch})
 		}
-		return t.refreshCoordinatorOnError(a.ErrorCode), true
+		return t.refreshCoordinatorOnError(result.ErrorCode), true
 	}, "EndTxn")
 
 	switch {

@@ -88,7 +88,8 @@ func (ld *Load) mayOffsetHaveExpired(group string, offset int64) bool {
 		return false
 	}
 
-	if began, ok := ld.lastCommitBegan[group]; ok && ld.Now < began.Plus(offsetRetention-2*ld.maxClockSkew-time.Second) {
+	minLifetime := offsetRetention - 2*ld.maxClockSkew - time.Second
+	if began, ok := ld.lastCommitBegan[group]; ok && ld.Now < began.Plus(minLifetime) {
 		ld.ReportViolation(world.AtomicTransactions,
 			"group %s has no offset, but a transaction committed an offset less than %s ago", group, offsetRetention)
 	}
