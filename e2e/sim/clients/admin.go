@@ -20,7 +20,7 @@ func RunAdmin(c *Client) {
 		case 2:
 			c.deleteRecords(w.randomMainPartition())
 		case 3:
-			c.querySideTopic(Partition{fmt.Sprintf("side%d", w.RandIntN(2)), 0})
+			c.querySideTopic(Partition{Topic: fmt.Sprintf("side%d", w.RandIntN(2)), Number: 0})
 		default:
 			c.produceToSideTopic(fmt.Sprintf("side%d", w.RandIntN(2)))
 		}
@@ -30,7 +30,8 @@ func RunAdmin(c *Client) {
 
 func (c *Client) createTopic(name string) {
 	r := kmsg.NewPtrCreateTopicsRequest()
-	r.Version, r.TimeoutMillis = 7, 5000
+	r.Version = 7
+	r.TimeoutMillis = 5000
 	r.Topics = append(r.Topics, c.World.newTopicRequest(TopicPlan{Name: name, Partitions: 1}))
 	c.Request(c.RandomNode(), r)
 }
@@ -41,7 +42,9 @@ func (c *Client) deleteTopic(name string) {
 
 func newDeleteTopicRequest(name string) *kmsg.DeleteTopicsRequest {
 	r := kmsg.NewPtrDeleteTopicsRequest()
-	r.Version, r.TimeoutMillis, r.TopicNames = 5, 5000, []string{name}
+	r.Version = 5
+	r.TimeoutMillis = 5000
+	r.TopicNames = []string{name}
 	return r
 }
 
@@ -52,7 +55,7 @@ func (c *Client) produceToSideTopic(name string) {
 		return
 	}
 
-	p := c.NewBatch(Partition{name, 0}, false)
+	p := c.NewBatch(Partition{Topic: name, Number: 0}, false)
 	acks := int16(c.World.RandIntN(3) - 1)
 	if c.sendBatchWithAcks(p, acks) && acks != 0 {
 		c.AwaitProduce(p)
@@ -91,9 +94,15 @@ func (c *Client) randomSideRequest(p Partition) kmsg.Request {
 		return c.newDeleteRecordsRequest(p, 1)
 	case 1:
 		r := kmsg.NewPtrFetchRequest()
-		r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.SessionEpoch = 12, 20_000, 1<<20, 1<<20, -1
+		r.Version = 12
+		r.MaxWaitMillis = 20_000
+		r.MinBytes = 1 << 20
+		r.MaxBytes = 1 << 20
+		r.SessionEpoch = -1
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.Number, 1<<20, -1
+		part.Partition = p.Number
+		part.PartitionMaxBytes = 1 << 20
+		part.CurrentLeaderEpoch = -1
 		r.Topics = append(r.Topics, kmsg.FetchRequestTopic{
 			Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part},
 		})
@@ -134,11 +143,13 @@ func (c *Client) newDeleteRecordsRequest(p Partition, to int64) *kmsg.DeleteReco
 	c.World.Trimmed[p] = max(c.World.Trimmed[p], to)
 
 	r := kmsg.NewPtrDeleteRecordsRequest()
-	r.Version, r.TimeoutMillis = 2, 5000
+	r.Version = 2
+	r.TimeoutMillis = 5000
 	t := kmsg.NewDeleteRecordsRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewDeleteRecordsRequestTopicPartition()
-	part.Partition, part.Offset = p.Number, to
+	part.Partition = p.Number
+	part.Offset = to
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 	return r

@@ -41,7 +41,8 @@ func RunClassicGroupMember(c *Client) {
 // findCoordinator looks up the group coordinator and reports whether it succeeded.
 func (m *member) findCoordinator() bool {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorKey = 3, m.group
+	r.Version = 3
+	r.CoordinatorKey = m.group
 	resp, err := m.Request(m.RandomNode(), r)
 	if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 		return false
@@ -54,10 +55,15 @@ func (m *member) findCoordinator() bool {
 // join joins the next generation and obtains an assignment.
 func (m *member) join() bool {
 	r := kmsg.NewPtrJoinGroupRequest()
-	r.Version, r.Group, r.MemberID, r.ProtocolType = m.World.randomVersion(2, 9), m.group, m.id, "consumer"
-	r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 4000, 3000
+	r.Version = m.World.randomVersion(2, 9)
+	r.Group = m.group
+	r.MemberID = m.id
+	r.ProtocolType = "consumer"
+	r.SessionTimeoutMillis = 4000
+	r.RebalanceTimeoutMillis = 3000
 	p := kmsg.NewJoinGroupRequestProtocol()
-	p.Name, p.Metadata = "range", []byte{}
+	p.Name = "range"
+	p.Metadata = []byte{}
 	r.Protocols = append(r.Protocols, p)
 
 	resp, err := m.Request(m.coordinator, r)
@@ -76,7 +82,8 @@ func (m *member) join() bool {
 		return false
 	}
 
-	m.id, m.generation = joined.MemberID, joined.Generation
+	m.id = joined.MemberID
+	m.generation = joined.Generation
 	var memberIDs []string
 	for _, other := range joined.Members {
 		memberIDs = append(memberIDs, other.MemberID)
@@ -88,12 +95,16 @@ func (m *member) join() bool {
 // has one byte per partition number.
 func (m *member) sync(memberIDs []string) bool {
 	r := kmsg.NewPtrSyncGroupRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = m.World.randomVersion(0, 4), m.group, m.id, m.generation
+	r.Version = m.World.randomVersion(0, 4)
+	r.Group = m.group
+	r.MemberID = m.id
+	r.Generation = m.generation
 
 	slices.Sort(memberIDs)
 	for i, id := range memberIDs {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
-		a.MemberID, a.MemberAssignment = id, []byte{}
+		a.MemberID = id
+		a.MemberAssignment = []byte{}
 		for n := i; n < MainPartitions; n += len(memberIDs) {
 			a.MemberAssignment = append(a.MemberAssignment, byte(n))
 		}
@@ -107,7 +118,7 @@ func (m *member) sync(memberIDs []string) bool {
 
 	m.owned = nil
 	for _, n := range resp.(*kmsg.SyncGroupResponse).MemberAssignment {
-		m.owned = append(m.owned, Partition{MainTopic, int32(n)})
+		m.owned = append(m.owned, Partition{Topic: MainTopic, Number: int32(n)})
 	}
 	return true
 }
@@ -115,7 +126,8 @@ func (m *member) sync(memberIDs []string) bool {
 // fetchOffsets initializes the positions from the group's committed offsets.
 func (m *member) fetchOffsets() bool {
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group = m.World.randomVersion(2, 7), m.group
+	r.Version = m.World.randomVersion(2, 7)
+	r.Group = m.group
 	t := kmsg.NewOffsetFetchRequestTopic()
 	t.Topic = MainTopic
 	for _, p := range m.owned {
@@ -135,7 +147,7 @@ func (m *member) fetchOffsets() bool {
 			if got.ErrorCode != 0 {
 				return false
 			}
-			p := Partition{MainTopic, got.Partition}
+			p := Partition{Topic: MainTopic, Number: got.Partition}
 			m.position[p] = max(got.Offset, 0)
 			m.recordOffset(m.World.History.Reads, p, got.Offset, sentAt)
 		}
@@ -198,11 +210,16 @@ func (m *member) read(p Partition) {
 // commit commits the member's position in p.
 func (m *member) commit(p Partition) bool {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = m.World.randomVersion(2, 9), m.group, m.generation, m.id
+	r.Version = m.World.randomVersion(2, 9)
+	r.Group = m.group
+	r.Generation = m.generation
+	r.MemberID = m.id
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewOffsetCommitRequestTopicPartition()
-	part.Partition, part.Offset, part.LeaderEpoch = p.Number, m.position[p], -1
+	part.Partition = p.Number
+	part.Offset = m.position[p]
+	part.LeaderEpoch = -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 
@@ -218,14 +235,19 @@ func (m *member) commit(p Partition) bool {
 
 func (m *member) heartbeat() bool {
 	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.Generation, r.MemberID = m.World.randomVersion(0, 4), m.group, m.generation, m.id
+	r.Version = m.World.randomVersion(0, 4)
+	r.Group = m.group
+	r.Generation = m.generation
+	r.MemberID = m.id
 	resp, err := m.Request(m.coordinator, r)
 	return err == nil && resp.(*kmsg.HeartbeatResponse).ErrorCode == 0
 }
 
 func (m *member) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
-	r.Version, r.Group, r.MemberID = 2, m.group, m.id
+	r.Version = 2
+	r.Group = m.group
+	r.MemberID = m.id
 	m.Request(m.coordinator, r)
 	m.id = ""
 }

@@ -242,7 +242,7 @@ func (ld *Load) checkResponse(p *world.Process, image *metadata.Image, request k
 				continue
 			}
 
-			at := Partition{topicName(p, t.Topic, t.TopicID), part.Partition}
+			at := Partition{Topic: topicName(p, t.Topic, t.TopicID), Number: part.Partition}
 			lastOffset := part.BaseOffset + int64(b.LastOffsetDelta())
 			ld.checkAckCommitted(p, at, lastOffset+1)
 			if produce.Acks == -1 {
@@ -345,7 +345,7 @@ func (c *Client) RefreshMetadata() bool {
 		c.TopicIDs[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.Leader >= 0 {
-				at := Partition{*t.Topic, p.Partition}
+				at := Partition{Topic: *t.Topic, Number: p.Partition}
 				c.Leaders[at] = metadata.NodeID(p.Leader)
 				c.epochs[at] = p.LeaderEpoch
 			}

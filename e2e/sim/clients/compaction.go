@@ -53,7 +53,7 @@ func RunKeyedProducer(c *Client) {
 		if c.SendBatch(p) {
 			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
 				for i, r := range records {
-					w.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), o.Base + int64(i)},
+					w.observeKeyedRecord(at, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: o.Base + int64(i)},
 						"was acknowledged")
 				}
 			}
@@ -85,7 +85,7 @@ func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 		return
 	}
 
-	at := Partition{part.Topic, part.Index}
+	at := Partition{Topic: part.Topic, Number: part.Index}
 	for b, rest, ok := batch.Next(partition.Payload(data)); ok; b, rest, ok = batch.Next(rest) {
 		records, err := b.Records()
 		if err != nil {
@@ -94,7 +94,7 @@ func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 				at.Topic, at.Number, b.BaseOffset(), err)
 		}
 		for _, r := range records {
-			ld.observeKeyedRecord(at, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was committed")
+			ld.observeKeyedRecord(at, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}, "was committed")
 		}
 	}
 }
@@ -143,12 +143,13 @@ func (ld *Load) CheckCompactedReplica(p Partition, v *replica.View, n metadata.N
 					return
 				}
 				for _, r := range records {
-					record := keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}
+					record := keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}
 					ld.observeKeyedRecord(p, record, "is retained on "+ld.Machines[n].Name())
 					retained[record.key] = record
 					rows++
 				}
-				offset, rest = b.NextOffset(), after
+				offset = b.NextOffset()
+				rest = after
 			}
 		}
 	}
@@ -256,7 +257,8 @@ func RunReadToEndConsumer(c *Client) {
 				c.SleepUpTo(500 * time.Millisecond)
 				since = max(since, w.Now.Plus(-1)) // unavailability is not a stall
 			case f.Next > at:
-				at, since = f.Next, w.Now
+				at = f.Next
+				since = w.Now
 			case w.Now > since.Plus(readStallTimeout):
 				w.ReportViolation(world.NoDataLoss,
 					"%s: %s-%d has end offset %d, but fetches at %d are empty (high watermark %d)",

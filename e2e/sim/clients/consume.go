@@ -44,13 +44,21 @@ func (c *Client) fetch(p Partition, offset int64, maxWait time.Duration) (FetchR
 func (c *Client) fetchFrom(n metadata.NodeID, p Partition, f fetchParams) (FetchResult, bool) {
 	offset := f.offset
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes =
-		c.World.randomVersion(4, 18), int32(f.wait.Milliseconds()), 1, 16<<10
-	r.SessionEpoch, r.IsolationLevel, r.Rack = -1, int8(c.World.RandIntN(2)), f.rack
+	r.Version = c.World.randomVersion(4, 18)
+	r.MaxWaitMillis = int32(f.wait.Milliseconds())
+	r.MinBytes = 1
+	r.MaxBytes = 16 << 10
+	r.SessionEpoch = -1
+	r.IsolationLevel = int8(c.World.RandIntN(2))
+	r.Rack = f.rack
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
+	t.Topic = p.Topic
+	t.TopicID = c.TopicIDs[p.Topic]
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.Number, offset, 8<<10, f.epoch
+	part.Partition = p.Number
+	part.FetchOffset = offset
+	part.PartitionMaxBytes = 8 << 10
+	part.CurrentLeaderEpoch = f.epoch
 	part.LastFetchedEpoch = f.lastFetchedEpoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
@@ -126,18 +134,20 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 			}
 
 			if c.World.isCompacted(p.Topic) {
-				c.World.observeKeyedRecord(p, keyedRecord{string(r.Key), keyedValue(r.Value), r.Offset}, "was read")
+				c.World.observeKeyedRecord(p, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}, "was read")
 			} else {
 				c.World.observeRecord(p, r.Offset, valueOf(r.Value), "was read")
 			}
-			f.Next, f.hasRecords = r.Offset+1, true
+			f.Next = r.Offset + 1
+			f.hasRecords = true
 		}
 
 		if current.NextOffset() > f.Next && !c.World.isCompacted(p.Topic) {
 			c.World.ReportViolation(world.NoDataLoss, "%s-%d: batch is missing the records in [%d, %d)",
 				p.Topic, p.Number, f.Next, current.NextOffset())
 		}
-		f.Next, f.epoch = max(f.Next, current.NextOffset()), current.LeaderEpoch()
+		f.Next = max(f.Next, current.NextOffset())
+		f.epoch = current.LeaderEpoch()
 		b = rest
 	}
 }
@@ -171,7 +181,9 @@ func (c *Client) listOffset(p Partition, timestamp int64) (int64, bool) {
 	t := kmsg.NewListOffsetsRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.Timestamp, part.CurrentLeaderEpoch = p.Number, timestamp, -1
+	part.Partition = p.Number
+	part.Timestamp = timestamp
+	part.CurrentLeaderEpoch = -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 

@@ -67,7 +67,8 @@ func (ld *Load) recordOwnership(partition int32, memberID string, sentAt world.I
 	}
 
 	if o.memberID != memberID || ld.Now >= o.until {
-		o.memberID, o.since = memberID, ld.Now
+		o.memberID = memberID
+		o.since = ld.Now
 	}
 
 	// The coordinator cannot have renewed the session before the heartbeat was sent, so the
@@ -105,7 +106,8 @@ func (ld *Load) checkOffsetCommit(partition int32, memberID string, offset int64
 	}
 
 	if offset >= f.committed {
-		f.committed, f.committedAt = offset, ld.Now
+		f.committed = offset
+		f.committedAt = ld.Now
 	}
 }
 
@@ -139,7 +141,7 @@ func RunFeedProducer(c *Client) {
 		}
 
 		at := int32(w.RandIntN(int(partitions)))
-		p := &pendingBatch{partition: Partition{feedTopic, at}}
+		p := &pendingBatch{partition: Partition{Topic: feedTopic, Number: at}}
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {
 			w.values++
@@ -164,9 +166,11 @@ func RunFeedProducer(c *Client) {
 // createPartitions requests a new partition count and ignores errors.
 func (c *Client) createPartitions(topic string, partitions int32) {
 	r := kmsg.NewPtrCreatePartitionsRequest()
-	r.Version, r.TimeoutMillis = 3, 5000
+	r.Version = 3
+	r.TimeoutMillis = 5000
 	t := kmsg.NewCreatePartitionsRequestTopic()
-	t.Topic, t.Count = topic, partitions
+	t.Topic = topic
+	t.Count = partitions
 	r.Topics = append(r.Topics, t)
 	c.Request(c.RandomNode(), r)
 }

@@ -62,5 +62,6 @@ func (m *shareGroupModel) checkDeliveryCount(w *Load, t delivery, sent world.Ins
 // recordRelease records a successfully acknowledged release.
 func (m *shareGroupModel) recordRelease(w *Load, t delivery) {
 	state := m.recordState(t.partition, t.offset)
-	state.durableCount, state.releasedAt = max(state.durableCount, int(t.count)), w.Now
+	state.durableCount = max(state.durableCount, int(t.count))
+	state.releasedAt = w.Now
 }

@@ -60,7 +60,8 @@ func (c *javaConsumer) poll(p Partition, pos *position) {
 		if !c.validatePosition(p, pos, leader, epoch) {
 			return
 		}
-		pos.validated, pos.preferred = epoch, false
+		pos.validated = epoch
+		pos.preferred = false
 	}
 
 	to := leader
@@ -79,7 +80,8 @@ func (c *javaConsumer) poll(p Partition, pos *position) {
 	case got.code != 0:
 		pos.preferred = false
 	case got.preferredReplica >= 0:
-		pos.preferredReplica, pos.preferred = got.preferredReplica, true
+		pos.preferredReplica = got.preferredReplica
+		pos.preferred = true
 	default:
 		if got.hasRecords {
 			pos.epoch = got.epoch
@@ -109,11 +111,14 @@ func (c *javaConsumer) nextFetchParams(pos *position, epoch int32) fetchParams {
 // at the start of the next epoch.
 func (c *javaConsumer) validatePosition(p Partition, pos *position, leader metadata.NodeID, epoch int32) bool {
 	r := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	r.Version, r.ReplicaID = c.World.randomVersion(2, 4), -1
+	r.Version = c.World.randomVersion(2, 4)
+	r.ReplicaID = -1
 	t := kmsg.NewOffsetForLeaderEpochRequestTopic()
 	t.Topic = p.Topic
 	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = p.Number, epoch, pos.epoch
+	part.Partition = p.Number
+	part.CurrentLeaderEpoch = epoch
+	part.LeaderEpoch = pos.epoch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 
@@ -148,7 +153,8 @@ func (c *javaConsumer) handleOutOfRange(p Partition, pos *position, epoch int32)
 	}
 
 	if start, ok := c.listOffset(p, earliestTimestamp); ok && start > pos.offset {
-		pos.offset, pos.epoch = start, -1
+		pos.offset = start
+		pos.epoch = -1
 	}
 }
 

@@ -23,7 +23,7 @@ func RunLargeProducer(c *Client) {
 		size += 64 - w.RandIntN(128)
 
 		p := &pendingBatch{
-			partition: Partition{LargeTopic, 0},
+			partition: Partition{Topic: LargeTopic, Number: 0},
 			batch:     batch.Build([]batch.Record{{Timestamp: w.Now.Time().UnixMilli(), Value: make([]byte, size)}}),
 		}
 		if c.SendBatch(p) {

@@ -136,10 +136,12 @@ func (ld *Load) recordSend(producer string, idempotent bool, p Partition) (id in
 // recordSendResult records the outcome of a send.
 func (ld *Load) recordSendResult(id int, o history.Outcome, offset int64) {
 	s := &ld.History.Sends[id]
-	s.Outcome, s.Offset, s.Returned = o, offset, ld.Now.Time()
+	s.Outcome = o
+	s.Offset = offset
+	s.Returned = ld.Now.Time()
 	if o == history.Acked {
 		ld.Acked++
-		p := Partition{s.Partition.Topic, s.Partition.Index}
+		p := Partition{Topic: s.Partition.Topic, Number: s.Partition.Index}
 		ld.observeRecord(p, offset, s.Value, "was acknowledged")
 		ld.recordSendTime(p, offset, s.Invoked)
 	}

@@ -114,30 +114,36 @@ func (g *groupModel) pruneUncertain(now world.Instant) {
 
 // commitNextOffset commits a new offset without joining the group.
 func (o *groupOwner) commitNextOffset(name string) {
-	w, model := o.World, o.model(name)
+	w := o.World
+	model := o.model(name)
 	o.next++
 	sentAt := w.Now
 	code, err := o.sendOffsetCommit(name, o.next, maxOffsetMetadataBytes-w.RandIntN(64))
 
 	switch {
 	case err != nil || (code != 0 && isRetriable(code)):
-		model.uncertain = append(model.uncertain, uncertainWrite{o.next, sentAt})
+		model.uncertain = append(model.uncertain, uncertainWrite{offset: o.next, at: sentAt})
 		o.coordinator = -1
 	case code == 0:
-		model.offset, model.at = o.next, sentAt
+		model.offset = o.next
+		model.at = sentAt
 		model.pruneUncertain(w.Now)
-		o.due = append(o.due, dueGroup{name, sentAt.Plus(offsetRetention + w.RandDuration(1500*time.Millisecond))})
+		o.due = append(o.due, dueGroup{name: name, at: sentAt.Plus(offsetRetention + w.RandDuration(1500*time.Millisecond))})
 	}
 }
 
 // sendOffsetCommit commits as a non-member with the given metadata size and returns the error code.
 func (o *groupOwner) sendOffsetCommit(group string, offset int64, bytes int) (int16, error) {
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation = o.World.randomVersion(2, 9), group, -1
+	r.Version = o.World.randomVersion(2, 9)
+	r.Group = group
+	r.Generation = -1
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = MainTopic
 	part := kmsg.NewOffsetCommitRequestTopicPartition()
-	part.Offset, part.LeaderEpoch, part.Metadata = offset, -1, kmsg.StringPtr(strings.Repeat("m", bytes))
+	part.Offset = offset
+	part.LeaderEpoch = -1
+	part.Metadata = kmsg.StringPtr(strings.Repeat("m", bytes))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 
@@ -152,9 +158,11 @@ func (o *groupOwner) sendOffsetCommit(group string, offset int64, bytes int) (in
 func (o *groupOwner) checkOffset(name string) {
 	model := o.model(name)
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group = o.World.randomVersion(2, 7), name
+	r.Version = o.World.randomVersion(2, 7)
+	r.Group = name
 	t := kmsg.NewOffsetFetchRequestTopic()
-	t.Topic, t.Partitions = MainTopic, []int32{0}
+	t.Topic = MainTopic
+	t.Partitions = []int32{0}
 	r.Topics = append(r.Topics, t)
 
 	resp, err := o.Request(o.coordinator, r)
@@ -182,17 +190,19 @@ func (o *groupOwner) isOffsetPossible(g *groupModel, offset int64) bool {
 // newDeleteGroupRequest builds a DeleteGroups request for one group.
 func newDeleteGroupRequest(name string) *kmsg.DeleteGroupsRequest {
 	r := kmsg.NewPtrDeleteGroupsRequest()
-	r.Version, r.Groups = 1, []string{name}
+	r.Version = 1
+	r.Groups = []string{name}
 	return r
 }
 
 // deleteGroup deletes a group and updates the model.
 func (o *groupOwner) deleteGroup(name string) {
-	w, model := o.World, o.model(name)
+	w := o.World
+	model := o.model(name)
 	sentAt := w.Now
 	resp, err := o.Request(o.coordinator, newDeleteGroupRequest(name))
 	if err != nil {
-		model.uncertain = append(model.uncertain, uncertainWrite{-1, sentAt})
+		model.uncertain = append(model.uncertain, uncertainWrite{offset: -1, at: sentAt})
 		o.coordinator = -1
 		return
 	}
@@ -205,26 +215,28 @@ func (o *groupOwner) deleteGroup(name string) {
 		w.ReportViolation(world.NoDataLoss, "group %s not found, but it committed offset %d at %s",
 			name, model.offset, time.Duration(model.at))
 	case code != kerr.GroupIDNotFound.Code && code != kerr.NonEmptyGroup.Code:
-		model.uncertain = append(model.uncertain, uncertainWrite{-1, sentAt})
+		model.uncertain = append(model.uncertain, uncertainWrite{offset: -1, at: sentAt})
 		o.coordinator = -1
 	}
 }
 
 // joinAndCommit joins a group and commits an offset, then leaves or lets the session expire.
 func (o *groupOwner) joinAndCommit(name string) {
-	w, model := o.World, o.model(name)
+	w := o.World
+	model := o.model(name)
 	m := &member{Client: o.Client, group: name, coordinator: o.coordinator, position: map[Partition]int64{}}
 	if !m.join() {
 		return
 	}
 
-	p := Partition{MainTopic, 0}
+	p := Partition{Topic: MainTopic, Number: 0}
 	o.next++
 	m.position[p] = o.next
-	model.uncertain = append(model.uncertain, uncertainWrite{o.next, w.Now})
+	model.uncertain = append(model.uncertain, uncertainWrite{offset: o.next, at: w.Now})
 	sentAt := w.Now
 	if m.heartbeat() && m.commit(p) {
-		model.offset, model.at = o.next, sentAt
+		model.offset = o.next
+		model.at = sentAt
 		model.pruneUncertain(w.Now)
 	}
 
@@ -235,8 +247,9 @@ func (o *groupOwner) joinAndCommit(name string) {
 
 // joinDuringDeletion races JoinGroup with DeleteGroups. Both must receive a response.
 func (o *groupOwner) joinDuringDeletion(name string) {
-	w, g := o.World, o.model(name)
-	g.uncertain = append(g.uncertain, uncertainWrite{-1, w.Now})
+	w := o.World
+	g := o.model(name)
+	g.uncertain = append(g.uncertain, uncertainWrite{offset: -1, at: w.Now})
 	o.Send(o.coordinator, newDeleteGroupRequest(name))
 	o.Wait(w.RandDuration(2 * time.Millisecond))
 

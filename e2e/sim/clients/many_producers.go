@@ -25,7 +25,8 @@ func RunManyProducers(c *Client) {
 	for !w.Stopping {
 		if len(ids) < producersPerClient {
 			if id, ok := c.initProducerID(); ok {
-				ids, sent[id] = append(ids, id), map[Partition]*lastSent{}
+				ids = append(ids, id)
+				sent[id] = map[Partition]*lastSent{}
 			}
 		}
 		if len(ids) == 0 {
@@ -33,7 +34,8 @@ func RunManyProducers(c *Client) {
 			continue
 		}
 
-		id, at := ids[w.RandIntN(len(ids))], w.randomMainPartition()
+		id := ids[w.RandIntN(len(ids))]
+		at := w.randomMainPartition()
 		last := sent[id][at]
 		switch {
 		case last == nil:
@@ -57,7 +59,8 @@ func (c *Client) sendNext(id int64, last *lastSent, at Partition) {
 
 	last.batch = nil
 	if c.sendUntilAcked([]*pendingBatch{p}) {
-		last.batch, last.base = p, c.World.History.Sends[p.records[0]].Offset
+		last.batch = p
+		last.base = c.World.History.Sends[p.records[0]].Offset
 	}
 }
 

@@ -76,11 +76,15 @@ func (c *Client) sendBatchWithAcks(p *pendingBatch, acks int16) bool {
 	}
 
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.Acks, r.TimeoutMillis = c.World.randomVersion(minProduceVersion(p.batch), 13), acks, 4000
+	r.Version = c.World.randomVersion(minProduceVersion(p.batch), 13)
+	r.Acks = acks
+	r.TimeoutMillis = 4000
 	t := kmsg.NewProduceRequestTopic()
-	t.Topic, t.TopicID = p.partition.Topic, c.TopicIDs[p.partition.Topic]
+	t.Topic = p.partition.Topic
+	t.TopicID = c.TopicIDs[p.partition.Topic]
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = p.partition.Number, p.batch
+	part.Partition = p.partition.Number
+	part.Records = p.batch
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 

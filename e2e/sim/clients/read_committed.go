@@ -23,7 +23,7 @@ func RunReadCommittedConsumer(c *Client) {
 	w := c.World
 	position := make(map[Partition]int64)
 	for !w.Stopping {
-		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
+		p := Partition{Topic: copiesTopic, Number: int32(w.RandIntN(copiesPartitions))}
 		if seen, next, ok := c.fetchCommitted(p, position[p]); ok {
 			position[p] = next
 			w.committed = append(w.committed, seen...)
@@ -43,12 +43,19 @@ func (c *Client) fetchCommitted(p Partition, offset int64) (seen []history.Consu
 	}
 
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = c.World.randomVersion(4, 18), 300, 1, 16<<10
-	r.SessionEpoch, r.IsolationLevel = -1, 1
+	r.Version = c.World.randomVersion(4, 18)
+	r.MaxWaitMillis = 300
+	r.MinBytes = 1
+	r.MaxBytes = 16 << 10
+	r.SessionEpoch = -1
+	r.IsolationLevel = 1
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = p.Topic, c.TopicIDs[p.Topic]
+	t.Topic = p.Topic
+	t.TopicID = c.TopicIDs[p.Topic]
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Number, offset, int32(200+c.World.RandIntN(8<<10))
+	part.Partition = p.Number
+	part.FetchOffset = offset
+	part.PartitionMaxBytes = int32(200 + c.World.RandIntN(8<<10))
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 
@@ -92,7 +99,8 @@ func (c *Client) filterAborted(
 		}
 
 		for len(aborted) > 0 && aborted[0].FirstOffset <= b.LastOffset() {
-			abortedProducers[aborted[0].ProducerID], aborted = true, aborted[1:]
+			abortedProducers[aborted[0].ProducerID] = true
+			aborted = aborted[1:]
 		}
 		next = max(next, b.NextOffset())
 		if m, ok := b.Marker(); ok && !m.Commit {
@@ -173,10 +181,11 @@ func (ld *Load) CheckTransactions() {
 
 	var final []history.ConsumedRecord
 	var offsets map[string]int64
-	done, unfinished := false, ""
+	done := false
+	unfinished := ""
 	readFinalState := func(c *Client) {
 		for n := range int32(copiesPartitions) {
-			final = append(final, c.readAllCommitted(Partition{copiesTopic, n})...)
+			final = append(final, c.readAllCommitted(Partition{Topic: copiesTopic, Number: n})...)
 		}
 		offsets = c.finalOffsets()
 		for unfinished = c.DescribeUnfinishedTxn(); unfinished != ""; unfinished = c.DescribeUnfinishedTxn() {
@@ -236,7 +245,8 @@ func (c *Client) readAllCommitted(p Partition) (all []history.ConsumedRecord) {
 			if !fetched {
 				break
 			}
-			all, at = append(all, seen...), next
+			all = append(all, seen...)
+			at = next
 		}
 		if ok && at >= end {
 			return all
@@ -248,7 +258,8 @@ func (c *Client) readAllCommitted(p Partition) (all []history.ConsumedRecord) {
 // finalOffsets returns the committed offset of each transactional group, omitting offsets that may
 // have expired.
 func (c *Client) finalOffsets() map[string]int64 {
-	offsets, queried := make(map[string]int64), make(map[string]bool)
+	offsets := make(map[string]int64)
+	queried := make(map[string]bool)
 	for _, t := range c.World.transactions {
 		if queried[t.Producer] {
 			continue

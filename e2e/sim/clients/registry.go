@@ -63,7 +63,8 @@ func (c *Client) callRegistry(request func(context.Context, *world.Process, *sch
 	}
 
 	var err error
-	done, runtime := make(chan struct{}), world.Runtime{Process: p}
+	done := make(chan struct{})
+	runtime := world.Runtime{Process: p}
 	p.After(world.MinLatency, func() {
 		runtime.Go(func() {
 			ctx, cancel := runtime.Timeout(context.Background(), schemaregistry.RequestTimeout)
@@ -139,11 +140,13 @@ func (c *Client) registerSchema() (m *modelSchema) {
 func (c *Client) deleteSchema(m *modelSchema) {
 	command := registry.Command{Operation: registry.DeleteSubject, Subject: m.Subject}
 	if c.World.OneIn(2) {
-		command.Operation, command.Version = registry.DeleteVersion, m.Number
+		command.Operation = registry.DeleteVersion
+		command.Version = m.Number
 	}
 
 	c.changeRegistry(command, func(registry.Result) { m.deletedAt = c.World.Now })
-	m.purgeSent, command.Permanent = true, true
+	m.purgeSent = true
+	command.Permanent = true
 	c.changeRegistry(command, func(registry.Result) { m.purgedAt = c.World.Now })
 }
 

@@ -41,7 +41,8 @@ func (ld *Load) OnLogTrimmed(p *world.Process, v *replica.View, from int64) {
 		return
 	}
 
-	at, retention := Partition{part.Topic, part.Index}, ld.retention(part.Topic)
+	at := Partition{Topic: part.Topic, Number: part.Index}
+	retention := ld.retention(part.Topic)
 	for offset := from; offset < v.LogStart && retention > 0; offset++ {
 		sent, known := ld.sent[at][offset]
 		if age := ld.Now.Time().Sub(sent); known && age < retention-ld.maxClockSkew {

@@ -63,7 +63,10 @@ func (s *shareConsumer) heartbeat() bool {
 	}
 
 	r := kmsg.NewPtrShareGroupHeartbeatRequest()
-	r.Version, r.GroupID, r.MemberID, r.MemberEpoch = 1, shareGroup, s.id, s.epoch
+	r.Version = 1
+	r.GroupID = shareGroup
+	r.MemberID = s.id
+	r.MemberEpoch = s.epoch
 	if s.epoch == 0 {
 		r.SubscribedTopicNames = []string{jobsTopic}
 	}
@@ -76,7 +79,9 @@ func (s *shareConsumer) heartbeat() bool {
 
 	result := resp.(*kmsg.ShareGroupHeartbeatResponse)
 	if result.ErrorCode != 0 {
-		s.coordinator, s.epoch, s.assignment = 0, 0, nil
+		s.coordinator = 0
+		s.epoch = 0
+		s.assignment = nil
 		return false
 	}
 
@@ -103,7 +108,7 @@ func (s *shareConsumer) assignedPartitions() []int32 {
 // pollRandomPartition polls one of the assigned partitions.
 func (s *shareConsumer) pollRandomPartition() {
 	if all := s.assignedPartitions(); len(all) > 0 {
-		s.poll(Partition{jobsTopic, all[s.World.RandIntN(len(all))]})
+		s.poll(Partition{Topic: jobsTopic, Number: all[s.World.RandIntN(len(all))]})
 	}
 }
 
@@ -114,7 +119,7 @@ func (s *shareConsumer) drain() {
 		return
 	}
 	for _, n := range s.assignedPartitions() {
-		for s.poll(Partition{jobsTopic, n}) > 0 {
+		for s.poll(Partition{Topic: jobsTopic, Number: n}) > 0 {
 			if !s.heartbeat() {
 				return
 			}
@@ -136,7 +141,7 @@ func (s *shareConsumer) poll(p Partition) int {
 			s.SleepUpTo(s.World.ThinkTime())
 		}
 		for n := range int32(jobsPartitions) {
-			s.acknowledge(Partition{jobsTopic, n}, got)
+			s.acknowledge(Partition{Topic: jobsTopic, Number: n}, got)
 		}
 	}
 	return len(got)
@@ -150,9 +155,16 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	}
 
 	r := kmsg.NewPtrShareFetchRequest()
-	r.Version, r.GroupID, r.MemberID = 2, kmsg.StringPtr(shareGroup), &s.id
-	r.ShareSessionEpoch, r.MaxWaitMillis, r.MinBytes, r.MaxBytes = s.session[leader], 300, 1, 1<<20
-	r.MaxRecords, r.BatchSize, r.ShareAcquireMode = int32(maxRecords), int32(maxRecords), int8(s.World.RandIntN(2))
+	r.Version = 2
+	r.GroupID = kmsg.StringPtr(shareGroup)
+	r.MemberID = &s.id
+	r.ShareSessionEpoch = s.session[leader]
+	r.MaxWaitMillis = 300
+	r.MinBytes = 1
+	r.MaxBytes = 1 << 20
+	r.MaxRecords = int32(maxRecords)
+	r.BatchSize = int32(maxRecords)
+	r.ShareAcquireMode = int8(s.World.RandIntN(2))
 	t := kmsg.NewShareFetchRequestTopic()
 	t.TopicID = s.TopicIDs[p.Topic]
 	part := kmsg.NewShareFetchRequestTopicPartition()
@@ -182,7 +194,7 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 	complete := true
 	for _, t := range fetched.Topics {
 		for _, part := range t.Partitions {
-			at := Partition{jobsTopic, part.Partition}
+			at := Partition{Topic: jobsTopic, Number: part.Partition}
 			if part.ErrorCode != 0 {
 				delete(s.Leaders, at)
 				complete = false
@@ -250,7 +262,10 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 	}
 
 	r := kmsg.NewPtrShareAcknowledgeRequest()
-	r.Version, r.GroupID, r.MemberID, r.ShareSessionEpoch = 2, kmsg.StringPtr(shareGroup), &s.id, s.session[leader]
+	r.Version = 2
+	r.GroupID = kmsg.StringPtr(shareGroup)
+	r.MemberID = &s.id
+	r.ShareSessionEpoch = s.session[leader]
 	t := kmsg.NewShareAcknowledgeRequestTopic()
 	t.TopicID = s.TopicIDs[jobsTopic]
 	part := kmsg.NewShareAcknowledgeRequestTopicPartition()
@@ -263,10 +278,13 @@ func (s *shareConsumer) acknowledge(p Partition, all []delivery) {
 			continue
 		}
 		ackType := s.randomAckType()
-		ackTypes, acked = append(ackTypes, ackType), append(acked, d)
+		ackTypes = append(ackTypes, ackType)
+		acked = append(acked, d)
 		s.World.jobs.recordAckSent(d, ackType)
 		b := kmsg.NewShareAcknowledgeRequestTopicPartitionAcknowledgementBatch()
-		b.FirstOffset, b.LastOffset, b.AcknowledgeTypes = d.offset, d.offset, []int8{int8(ackType)}
+		b.FirstOffset = d.offset
+		b.LastOffset = d.offset
+		b.AcknowledgeTypes = []int8{int8(ackType)}
 		part.AcknowledgementBatches = append(part.AcknowledgementBatches, b)
 	}
 	if len(acked) == 0 {

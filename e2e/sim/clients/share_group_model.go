@@ -83,7 +83,7 @@ type shareGroupModel struct {
 }
 
 func (m *shareGroupModel) recordState(p Partition, offset int64) *shareRecordState {
-	key := recordKey{p, offset}
+	key := recordKey{Partition: p, offset: offset}
 	if m.all[key] == nil {
 		m.all[key] = &shareRecordState{terminalAcks: make(map[string]bool)}
 	}
@@ -135,7 +135,8 @@ func (m *shareGroupModel) recordAckSucceeded(w *Load, d delivery, ackType shared
 		}
 	}
 
-	state.completedAt, state.accepted = w.Now, ackType == sharedelivery.Accept
+	state.completedAt = w.Now
+	state.accepted = ackType == sharedelivery.Accept
 }
 
 // RunJobProducer configures the share group and produces records, some with a delivery time.
@@ -147,7 +148,7 @@ func RunJobProducer(c *Client) {
 
 	w.jobs.configured = true
 	for ; !w.Stopping; c.SleepUpTo(w.ThinkTime()) {
-		p := &pendingBatch{partition: Partition{jobsTopic, int32(w.RandIntN(jobsPartitions))}}
+		p := &pendingBatch{partition: Partition{Topic: jobsTopic, Number: int32(w.RandIntN(jobsPartitions))}}
 		var records []batch.Record
 		for range 1 + w.RandIntN(4) {
 			w.values++
@@ -174,10 +175,12 @@ func (c *Client) configureShareGroup() bool {
 	r := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r.Version = 1
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeGroupConfig, shareGroup
+	resource.ResourceType = kmsg.ConfigResourceTypeGroupConfig
+	resource.ResourceName = shareGroup
 	for _, name := range SortedKeys(shareGroupConfigs) {
 		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		s.Name, s.Value = name, kmsg.StringPtr(shareGroupConfigs[name])
+		s.Name = name
+		s.Value = kmsg.StringPtr(shareGroupConfigs[name])
 		resource.Configs = append(resource.Configs, s)
 	}
 	r.Resources = append(r.Resources, resource)
@@ -220,13 +223,14 @@ func (ld *Load) CheckShareGroup() {
 // describeUnprocessed describes a record that was neither accepted nor dead-lettered, or returns
 // "". A record that was both is a violation.
 func (s *shareConsumer) describeUnprocessed() (reason string) {
-	w, deadLetters := s.World, make(map[string]bool)
-	for _, l := range s.readAllCommitted(Partition{deadLetterTopic, 0}) {
+	w := s.World
+	deadLetters := make(map[string]bool)
+	for _, l := range s.readAllCommitted(Partition{Topic: deadLetterTopic, Number: 0}) {
 		deadLetters[l.Value] = true
 	}
 
 	for n := range int32(jobsPartitions) {
-		p := Partition{jobsTopic, n}
+		p := Partition{Topic: jobsTopic, Number: n}
 		for _, r := range s.readAllCommitted(p) {
 			switch state := w.jobs.recordState(p, r.Offset); {
 			case deadLetters[r.Value] && state.accepted:

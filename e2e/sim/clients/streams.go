@@ -77,9 +77,13 @@ func (s *streamsMember) heartbeat() {
 	}
 
 	r := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch = 1, streamsGroup, s.id, s.epoch
+	r.Version = 1
+	r.Group = streamsGroup
+	r.MemberID = s.id
+	r.MemberEpoch = s.epoch
 	if s.epoch == 0 {
-		r.RebalanceTimeoutMillis, r.ProcessID = 600_000, &s.id
+		r.RebalanceTimeoutMillis = 600_000
+		r.ProcessID = &s.id
 		r.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{workTopic}},
@@ -93,7 +97,9 @@ func (s *streamsMember) heartbeat() {
 				owner.revoked = true
 			}
 		}
-		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = s.activeTaskIDs(), []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		r.ActiveTasks = s.activeTaskIDs()
+		r.StandbyTasks = []kmsg.TaskIDs{}
+		r.WarmupTasks = []kmsg.TaskIDs{}
 	}
 
 	s.sendFullState = true
@@ -114,7 +120,8 @@ func (s *streamsMember) heartbeat() {
 		return
 	}
 
-	s.epoch, s.sendFullState = result.MemberEpoch, false
+	s.epoch = result.MemberEpoch
+	s.sendFullState = false
 	s.applyAssignment(sentAt, result)
 }
 

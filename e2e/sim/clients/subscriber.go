@@ -160,7 +160,7 @@ func (s *subscriber) poll() {
 		return
 	}
 
-	f, ok := s.fetch(Partition{feedTopic, n}, s.positions[n], 300*time.Millisecond)
+	f, ok := s.fetch(Partition{Topic: feedTopic, Number: n}, s.positions[n], 300*time.Millisecond)
 	if ok && f.code == 0 && f.hasRecords {
 		s.World.recordConsumedRange(n, s.id, s.positions[n], f.Next)
 		s.positions[n] = f.Next
@@ -174,14 +174,19 @@ func (s *subscriber) poll() {
 // newHeartbeatRequest builds the next heartbeat.
 func (s *subscriber) newHeartbeatRequest() *kmsg.ConsumerGroupHeartbeatRequest {
 	r := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.MemberEpoch, r.InstanceID = 1, feedGroup, s.id, s.epoch, s.instance
+	r.Version = 1
+	r.Group = feedGroup
+	r.MemberID = s.id
+	r.MemberEpoch = s.epoch
+	r.InstanceID = s.instance
 	if r.MemberEpoch < 0 {
 		return r
 	}
 
 	needsFullState := s.sendFullState || s.epoch == groupmember.JoinEpoch
 	if needsFullState {
-		r.RebalanceTimeoutMillis, r.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{feedTopic}
+		r.RebalanceTimeoutMillis = int32(rebalanceTimeout.Milliseconds())
+		r.SubscribedTopicNames = []string{feedTopic}
 	}
 	if needsFullState || len(s.revoked) > 0 {
 		assigned := kmsg.ConsumerGroupHeartbeatRequestTopic{
@@ -205,7 +210,8 @@ func (s *subscriber) heartbeat() {
 		s.World.recordRevocation(n, s.id)
 	}
 
-	r, sentAt := s.newHeartbeatRequest(), s.World.Now
+	r := s.newHeartbeatRequest()
+	sentAt := s.World.Now
 	s.sendFullState = true
 	if s.firstPendingAt == 0 {
 		s.firstPendingAt = sentAt
@@ -218,7 +224,8 @@ func (s *subscriber) heartbeat() {
 	result := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 	switch code := result.ErrorCode; {
 	case code == 0:
-		s.sendFullState, s.epoch = false, result.MemberEpoch
+		s.sendFullState = false
+		s.epoch = result.MemberEpoch
 		clear(s.revoked)
 		s.applyAssignment(result, sentAt)
 		s.firstPendingAt = 0
@@ -272,9 +279,12 @@ func (s *subscriber) fetchOffset(n int32) bool {
 	r := kmsg.NewPtrOffsetFetchRequest()
 	r.Version = 9
 	g := kmsg.NewOffsetFetchRequestGroup()
-	g.Group, g.MemberID, g.MemberEpoch = feedGroup, &s.id, s.epoch
+	g.Group = feedGroup
+	g.MemberID = &s.id
+	g.MemberEpoch = s.epoch
 	t := kmsg.NewOffsetFetchRequestGroupTopic()
-	t.Topic, t.Partitions = feedTopic, []int32{n}
+	t.Topic = feedTopic
+	t.Partitions = []int32{n}
 	g.Topics = append(g.Topics, t)
 	r.Groups = append(r.Groups, g)
 
@@ -302,11 +312,17 @@ func (s *subscriber) commit(n int32) {
 	}
 
 	r := kmsg.NewPtrOffsetCommitRequest()
-	r.Version, r.Group, r.Generation, r.MemberID, r.InstanceID = 9, feedGroup, s.epoch, s.id, s.instance
+	r.Version = 9
+	r.Group = feedGroup
+	r.Generation = s.epoch
+	r.MemberID = s.id
+	r.InstanceID = s.instance
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = feedTopic
 	part := kmsg.NewOffsetCommitRequestTopicPartition()
-	part.Partition, part.Offset, part.LeaderEpoch = n, offset, -1
+	part.Partition = n
+	part.Offset = offset
+	part.LeaderEpoch = -1
 	t.Partitions = append(t.Partitions, part)
 	r.Topics = append(r.Topics, t)
 

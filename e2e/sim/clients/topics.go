@@ -52,7 +52,7 @@ func (ld *Load) randomCompactedPartition() Partition {
 
 // randomMainPartition selects a partition of the main topic.
 func (ld *Load) randomMainPartition() Partition {
-	return Partition{MainTopic, int32(ld.RandIntN(MainPartitions))}
+	return Partition{Topic: MainTopic, Number: int32(ld.RandIntN(MainPartitions))}
 }
 
 // randomSharedPartition selects a partition of any non-dedicated topic.
@@ -72,7 +72,7 @@ func (ld *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
 			continue
 		}
 		for n := range t.Partitions {
-			all = append(all, Partition{t.Name, n})
+			all = append(all, Partition{Topic: t.Name, Number: n})
 		}
 	}
 	return all
@@ -82,7 +82,8 @@ func (ld *Load) Partitions(filter ...func(TopicPlan) bool) (all []Partition) {
 func (ld *Load) CreateTopics(c *Client) {
 	for !ld.Stopping {
 		r := kmsg.NewPtrCreateTopicsRequest()
-		r.Version, r.TimeoutMillis = 7, 5000
+		r.Version = 7
+		r.TimeoutMillis = 5000
 		for _, plan := range ld.Topics() {
 			r.Topics = append(r.Topics, ld.newTopicRequest(plan))
 		}
@@ -110,7 +111,9 @@ func (ld *Load) allTopicsExist(c *Client) bool {
 // newTopicRequest converts a plan to a CreateTopics entry.
 func (ld *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = plan.Name, plan.Partitions, int16(ld.Replicas)
+	t.Topic = plan.Name
+	t.NumPartitions = plan.Partitions
+	t.ReplicationFactor = int16(ld.Replicas)
 
 	configs := make(map[string]string)
 	if !plan.Compacted {
@@ -120,7 +123,8 @@ func (ld *Load) newTopicRequest(plan TopicPlan) kmsg.CreateTopicsRequestTopic {
 
 	for _, name := range SortedKeys(configs) {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = name, kmsg.StringPtr(configs[name])
+		c.Name = name
+		c.Value = kmsg.StringPtr(configs[name])
 		t.Configs = append(t.Configs, c)
 	}
 	return t

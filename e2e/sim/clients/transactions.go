@@ -62,7 +62,8 @@ func runTxnClient(c *Client, burst bool) {
 	}
 
 	for !w.Stopping {
-		t.useV2, t.burst = w.OneIn(2), burst
+		t.useV2 = w.OneIn(2)
+		t.burst = burst
 		t.session++
 		if t.initProducer() && t.fetchGroupOffset() {
 			for t.runTransaction() && !w.Stopping {
@@ -97,7 +98,7 @@ func (t *txnClient) initProducer() bool {
 		return false
 	}
 
-	t.setIdentity(producerIdentity{result.ProducerID, result.ProducerEpoch})
+	t.setIdentity(producerIdentity{id: result.ProducerID, epoch: result.ProducerEpoch})
 	return true
 }
 
@@ -105,11 +106,13 @@ func (t *txnClient) initProducer() bool {
 // resets the sequence numbers.
 func (t *txnClient) setIdentity(identity producerIdentity) {
 	if identity != t.producerIdentity || t.next == nil {
-		t.producerIdentity, t.next = identity, make(map[Partition]int32)
+		t.producerIdentity = identity
+		t.next = make(map[Partition]int32)
 		t.topicIDs = make(map[string][]metadata.TopicID)
 	}
 
-	w, me := t.World, fmt.Sprintf("%s session %d", t.name, t.session)
+	w := t.World
+	me := fmt.Sprintf("%s session %d", t.name, t.session)
 	if other, known := w.identityOwners[identity]; known && other != me {
 		w.ReportViolation(world.AtomicTransactions, "producer ID %d and epoch %d were assigned to both %s and %s",
 			identity.id, identity.epoch, me, other)
@@ -127,7 +130,9 @@ func (t *txnClient) findTxnCoordinator() bool {
 // lookupCoordinator returns the coordinator of a group (kind 0) or transactional ID (kind 1).
 func (c *Client) lookupCoordinator(kind int8, key string) (metadata.NodeID, bool) {
 	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorType, r.CoordinatorKey = 3, kind, key
+	r.Version = 3
+	r.CoordinatorType = kind
+	r.CoordinatorKey = key
 	resp, err := c.Request(c.RandomNode(), r)
 	if err != nil {
 		return -1, false
@@ -144,9 +149,12 @@ func (c *Client) stableOffset(group string) (int64, bool) {
 	}
 
 	r := kmsg.NewPtrOffsetFetchRequest()
-	r.Version, r.Group, r.RequireStable = 7, group, true
+	r.Version = 7
+	r.Group = group
+	r.RequireStable = true
 	topic := kmsg.NewOffsetFetchRequestTopic()
-	topic.Topic, topic.Partitions = MainTopic, []int32{0}
+	topic.Topic = MainTopic
+	topic.Partitions = []int32{0}
 	r.Topics = append(r.Topics, topic)
 
 	resp, err := c.Request(n, r)
@@ -184,7 +192,9 @@ func (t *txnClient) checkTxnError(operation string, code int16) {
 func (t *txnClient) runTransaction() bool {
 	w := t.World
 	t.count++
-	t.added, t.commitMayApply, t.needsNewEpoch = make(map[Partition]bool), false, false
+	t.added = make(map[Partition]bool)
+	t.commitMayApply = false
+	t.needsNewEpoch = false
 	work := history.Transaction{
 		Producer: t.group(),
 		Records:  map[history.Partition][]string{},
@@ -199,7 +209,8 @@ func (t *txnClient) runTransaction() bool {
 
 	// Add the transaction to the history before its first write, because the session can end at any
 	// later step. It counts as aborted until EndTxn shows otherwise.
-	number, began := len(w.transactions), w.Now
+	number := len(w.transactions)
+	began := w.Now
 	w.transactions = append(w.transactions, work)
 
 	if w.OneIn(8) && !t.writeToSideTopic() {
@@ -210,7 +221,7 @@ func (t *txnClient) runTransaction() bool {
 	}
 
 	for k := range 1 + w.RandIntN(4) {
-		p := Partition{copiesTopic, int32(w.RandIntN(copiesPartitions))}
+		p := Partition{Topic: copiesTopic, Number: int32(w.RandIntN(copiesPartitions))}
 		value := fmt.Sprintf("%s-%d-%d", t.name, t.count, k)
 		work.Records[p.History()] = append(work.Records[p.History()], value)
 		if !t.write(p, value) || w.OneIn(60) {
@@ -232,14 +243,15 @@ func (t *txnClient) runTransaction() bool {
 	outcome, alive := t.endTransaction(commit)
 	w.transactions[number].Outcome = outcome
 	if outcome == history.TxnCommitted {
-		t.groupOffset, w.lastCommitBegan[work.Producer] = work.To, began
+		t.groupOffset = work.To
+		w.lastCommitBegan[work.Producer] = began
 	}
 	return alive && !t.needsNewEpoch
 }
 
 // consume returns the next committed values of a random output partition.
 func (t *txnClient) consume() (values []string) {
-	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
+	p := Partition{Topic: copiesTopic, Number: int32(t.World.RandIntN(copiesPartitions))}
 	seen, next, _ := t.fetchCommitted(p, t.position[p])
 	t.position[p] = next
 	for _, s := range seen {
@@ -250,7 +262,7 @@ func (t *txnClient) consume() (values []string) {
 
 // produceWithoutWaiting sends a record that races with the subsequent abort.
 func (t *txnClient) produceWithoutWaiting(records map[history.Partition][]string) {
-	p := Partition{copiesTopic, int32(t.World.RandIntN(copiesPartitions))}
+	p := Partition{Topic: copiesTopic, Number: int32(t.World.RandIntN(copiesPartitions))}
 	n, ok := t.findLeader(p)
 	if !ok {
 		return
@@ -273,7 +285,7 @@ func (t *txnClient) produceWithoutWaiting(records map[history.Partition][]string
 // writeToSideTopic writes to a topic that may be deleted during the transaction. Only transaction
 // progress is verified, not the record. It returns false if the session must restart.
 func (t *txnClient) writeToSideTopic() bool {
-	p := Partition{fmt.Sprintf("side%d", t.World.RandIntN(2)), 0}
+	p := Partition{Topic: fmt.Sprintf("side%d", t.World.RandIntN(2)), Number: 0}
 	if _, exists := t.TopicIDs[p.Topic]; !exists {
 		return true
 	}
@@ -369,15 +381,20 @@ func (t *txnClient) produce(p Partition, b batch.Batch) (int16, bool) {
 // newProduceRequest builds a transactional Produce request for b.
 func (t *txnClient) newProduceRequest(p Partition, b batch.Batch) *kmsg.ProduceRequest {
 	r := kmsg.NewPtrProduceRequest()
-	r.Version, r.Acks, r.TimeoutMillis, r.TransactionID = t.World.randomVersion(3, 11), -1, 4000, &t.name
+	r.Version = t.World.randomVersion(3, 11)
+	r.Acks = -1
+	r.TimeoutMillis = 4000
+	r.TransactionID = &t.name
 	if t.useV2 {
 		r.Version = t.World.randomVersion(12, 13)
 	}
 
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.TopicID = p.Topic, t.TopicIDs[p.Topic]
+	topic.Topic = p.Topic
+	topic.TopicID = t.TopicIDs[p.Topic]
 	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = p.Number, append(batch.Batch(nil), b...)
+	part.Partition = p.Number
+	part.Records = append(batch.Batch(nil), b...)
 	topic.Partitions = append(topic.Partitions, part)
 	r.Topics = append(r.Topics, topic)
 	return r
@@ -386,9 +403,13 @@ func (t *txnClient) newProduceRequest(p Partition, b batch.Batch) *kmsg.ProduceR
 // addPartition sends AddPartitionsToTxn, as clients did before KIP-890.
 func (t *txnClient) addPartition(p Partition) (int16, bool) {
 	r := kmsg.NewPtrAddPartitionsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch = t.World.randomVersion(0, 3), t.name, t.id, t.epoch
+	r.Version = t.World.randomVersion(0, 3)
+	r.TransactionalID = t.name
+	r.ProducerID = t.id
+	r.ProducerEpoch = t.epoch
 	topic := kmsg.NewAddPartitionsToTxnRequestTopic()
-	topic.Topic, topic.Partitions = p.Topic, []int32{p.Number}
+	topic.Topic = p.Topic
+	topic.Partitions = []int32{p.Number}
 	r.Topics = append(r.Topics, topic)
 
 	resp, err := t.requestWithFaults(t.coordinator, r)
@@ -420,16 +441,21 @@ func (t *txnClient) commitOffset(to int64) bool {
 		}
 
 		r := kmsg.NewPtrTxnOffsetCommitRequest()
-		r.Version, r.TransactionalID, r.Group, r.ProducerID, r.ProducerEpoch =
-			t.World.randomVersion(0, 4), t.name, t.group(), t.id, t.epoch
+		r.Version = t.World.randomVersion(0, 4)
+		r.TransactionalID = t.name
+		r.Group = t.group()
+		r.ProducerID = t.id
+		r.ProducerEpoch = t.epoch
 		if t.useV2 {
 			r.Version = t.World.randomVersion(5, 6)
 		}
 		r.Generation = -1
 		topic := kmsg.NewTxnOffsetCommitRequestTopic()
-		topic.Topic, topic.TopicID = MainTopic, t.TopicIDs[MainTopic]
+		topic.Topic = MainTopic
+		topic.TopicID = t.TopicIDs[MainTopic]
 		part := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		part.Offset, part.LeaderEpoch = to, -1
+		part.Offset = to
+		part.LeaderEpoch = -1
 		topic.Partitions = append(topic.Partitions, part)
 		r.Topics = append(r.Topics, topic)
 
@@ -443,8 +469,11 @@ func (t *txnClient) commitOffset(to int64) bool {
 
 func (t *txnClient) addGroup() (int16, bool) {
 	r := kmsg.NewPtrAddOffsetsToTxnRequest()
-	r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Group =
-		t.World.randomVersion(0, 4), t.name, t.id, t.epoch, t.group()
+	r.Version = t.World.randomVersion(0, 4)
+	r.TransactionalID = t.name
+	r.ProducerID = t.id
+	r.ProducerEpoch = t.epoch
+	r.Group = t.group()
 	resp, err := t.requestWithFaults(t.coordinator, r)
 	if err != nil {
 		t.findTxnCoordinator()
@@ -458,8 +487,11 @@ func (t *txnClient) addGroup() (int16, bool) {
 func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, alive bool) {
 	succeeded := t.retry(func() (int16, bool) {
 		r := kmsg.NewPtrEndTxnRequest()
-		r.Version, r.TransactionalID, r.ProducerID, r.ProducerEpoch, r.Commit =
-			t.World.randomVersion(0, 4), t.name, t.id, t.epoch, commit
+		r.Version = t.World.randomVersion(0, 4)
+		r.TransactionalID = t.name
+		r.ProducerID = t.id
+		r.ProducerEpoch = t.epoch
+		r.Commit = commit
 		if t.useV2 {
 			r.Version = 5
 		}
@@ -474,7 +506,7 @@ func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, ali
 		result := resp.(*kmsg.EndTxnResponse)
 		t.commitMayApply = t.commitMayApply || isTxnRetriable(result.ErrorCode) // the decision may still have been logged
 		if result.ErrorCode == 0 && t.useV2 {
-			t.setIdentity(producerIdentity{result.ProducerID, result.ProducerEpoch})
+			t.setIdentity(producerIdentity{id: result.ProducerID, epoch: result.ProducerEpoch})
 		}
 		return t.refreshCoordinatorOnError(result.ErrorCode), true
 	}, "EndTxn")

@@ -34,7 +34,7 @@ func (t *txnClient) writeAllPartitions(records map[history.Partition][]string) b
 	value := func(p Partition) string { return fmt.Sprintf("%s-%d-all-%d", t.name, t.count, p.Number) }
 	var r *kmsg.ProduceRequest
 	for n := range int32(copiesPartitions) {
-		p := Partition{copiesTopic, n}
+		p := Partition{Topic: copiesTopic, Number: n}
 		records[p.History()] = append(records[p.History()], value(p))
 		if req := t.newProduceRequest(p, t.nextBatch(p, value(p))); r == nil {
 			r = req
@@ -45,7 +45,7 @@ func (t *txnClient) writeAllPartitions(records map[history.Partition][]string) b
 
 	_, _ = t.requestWithFaults(t.RandomNode(), r) // accepted records are deduplicated by sequence number
 	for n := range int32(copiesPartitions) {
-		if p := (Partition{copiesTopic, n}); !t.write(p, value(p)) {
+		if p := (Partition{Topic: copiesTopic, Number: n}); !t.write(p, value(p)) {
 			return false
 		}
 	}

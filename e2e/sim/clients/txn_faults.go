@@ -61,7 +61,8 @@ func (ld *Load) maybeFailNode(n metadata.NodeID) {
 	}
 
 	ld.PendingTxnCrashes--
-	isolate, downtime := ld.OneIn(3), ld.RandDuration(6*time.Second)
+	isolate := ld.OneIn(3)
+	downtime := ld.RandDuration(6 * time.Second)
 	ld.After(ld.RandDuration(6*time.Millisecond), func() {
 		m := ld.Machines[n]
 		switch {

@@ -40,8 +40,9 @@ func (t *txnClient) exhaustEpochs() {
 // ID.
 func (t *txnClient) newInitProducerIDRequest() *kmsg.InitProducerIDRequest {
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis =
-		t.World.randomVersion(2, 5), &t.name, int32(transactionTimeout.Milliseconds())
+	r.Version = t.World.randomVersion(2, 5)
+	r.TransactionalID = &t.name
+	r.TransactionTimeoutMillis = int32(transactionTimeout.Milliseconds())
 	return r
 }
 
