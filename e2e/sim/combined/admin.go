@@ -47,6 +47,7 @@ func (s *scenario) administer() {
 		s.createTopic()
 		return
 	}
+
 	switch t, n := l.topic, s.RandIntN(16); {
 	case n == 0:
 		s.deleteTopic(t)
@@ -58,6 +59,7 @@ func (s *scenario) administer() {
 		t.compacts = true
 		s.tracef("compact %s: %v", t.name, t.cluster.configure(t.name, compactionSettings))
 	case t.keyed:
+		// The remaining changes apply only to topics without compaction.
 	case n < 9:
 		s.changeRetention(t)
 	case n < 11:
@@ -77,6 +79,7 @@ func (s *scenario) createTopic() {
 	for i := range int32(1 + s.RandIntN(2)) {
 		t.logs = append(t.logs, &log{Key: source.Key{Topic: t.name, Index: i}, topic: t})
 	}
+
 	configs := s.chooseSettings(t)
 	s.eventually("create a topic", func() error {
 		return s.primary.createTopic(t.name, len(t.logs), t.replicas, configs)
@@ -84,12 +87,14 @@ func (s *scenario) createTopic() {
 	if s.hasRegistry() {
 		s.eventually("register a schema", func() error { return s.registerSchema(t) })
 	}
+
 	t.secret = s.OneIn(2)
 	if t.secret {
 		s.sleepUpTo(5 * time.Second)
 		denial := topicACL(t.name, intruder, kmsg.ACLOperationRead, kmsg.ACLPermissionTypeDeny)
 		s.eventually("create an ACL", func() error { return s.primary.createACL(denial) })
 	}
+
 	s.topics = append(s.topics, t)
 	s.tracef("created %s with %d replicas, secret: %t, %v", t.name, t.replicas, t.secret, configs)
 }
@@ -107,6 +112,7 @@ func (s *scenario) chooseSettings(t *topic) map[string]string {
 		}
 		return configs
 	}
+
 	configs := map[string]string{"segment.ms": pick(s, []string{"2000", "30000"})}
 	t.inheritsDefaults = s.OneIn(2)
 	if !t.inheritsDefaults {
@@ -114,6 +120,7 @@ func (s *scenario) chooseSettings(t *topic) map[string]string {
 		configs["retention.ms"] = milliseconds(t.retention)
 	}
 	t.minRetention = s.retentionOf(t)
+
 	if s.OneIn(2) {
 		maps.Copy(configs, s.tieringSettings(t))
 	}
@@ -144,7 +151,11 @@ func (s *scenario) deleteTopic(t *topic) {
 
 func (s *scenario) changeRetention(t *topic) {
 	d := pick(s, retentions)
+
+	// Lower the bounds before the request, because it can take effect even if it fails. Only an
+	// acknowledgement allows a longer retention.
 	t.minRetention, t.retention = min(t.minRetention, d), min(s.retentionOf(t), d)
+
 	err := t.cluster.configure(t.name, map[string]string{"retention.ms": milliseconds(d)})
 	if err == nil {
 		t.retention = d
@@ -160,6 +171,7 @@ func (s *scenario) changeDefaultRetention() {
 			t.minRetention = min(t.minRetention, d)
 		}
 	}
+
 	err := s.primary.configure("", map[string]string{"log.retention.ms": milliseconds(d)})
 	if err == nil {
 		s.defaultRetention = d
@@ -173,6 +185,7 @@ func (s *scenario) changeTiering(t *topic) {
 		s.tracef("enable tiering of %s: %v", t.name, t.cluster.configure(t.name, s.tieringSettings(t)))
 		return
 	}
+
 	t.purgedAt = never
 	err := t.cluster.configure(t.name,
 		map[string]string{"remote.storage.enable": "false", "remote.log.delete.on.disable": "true"})
@@ -196,6 +209,7 @@ func (s *scenario) changeACL(t *topic) {
 		s.tracef("delete ACL %v: %v", a, s.primary.deleteACL(a))
 		return
 	}
+
 	a := topicACL(t.name, pick(s, users), pick(s, []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite}),
 		pick(s, []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}))
 	switch s.RandIntN(12) {
@@ -205,6 +219,7 @@ func (s *scenario) changeACL(t *topic) {
 		a.Kind, a.Operation = int8(kmsg.ACLResourceTypeGroup), int8(kmsg.ACLOperationRead)
 		a.Pattern, a.Name = int8(kmsg.ACLResourcePatternTypePrefixed), "group"
 	}
+
 	s.acls = append(s.acls, a)
 	s.tracef("create ACL %v: %v", a, s.primary.createACL(a))
 }

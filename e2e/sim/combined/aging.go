@@ -68,17 +68,22 @@ func RunAging(w *world.World) map[string]int {
 		"object.store.url": "sim://bucket", "transaction.state.log.num.partitions": "1",
 		"share.coordinator.state.topic.num.partitions": "1",
 	}
+
 	s.primary = newCluster(w)
 	s.clusters = append(s.clusters, s.primary)
 	s.standby = s.addCluster("b", 1, maps.Clone(w.Settings))
 	s.standby.MirrorSource = s.dial
+
+	// The standby has already cloned the settings, so only the primary creates backups.
 	w.Settings["backup.enable"] = "true"
+
 	a := &aging{scenario: s, consumers: s.newGroup(false), workers: s.newGroup(true), accepted: make(map[int64]bool)}
 	return s.run(a.direct, week)
 }
 
 func (a *aging) direct() {
 	a.setUp()
+
 	for a.Now < world.Instant(a.Options.Duration) {
 		for i, actor := range agingActors {
 			if !a.IsExcluded(-1-i) && a.isDue(actor.interval) {
@@ -88,6 +93,7 @@ func (a *aging) direct() {
 		a.idle(a.RandDuration(maxIdleTime))
 		a.sampleState()
 	}
+
 	a.auditTimeLimits()
 	a.checkGrowth()
 	a.stopping = true
@@ -101,9 +107,11 @@ func (a *aging) setUp() {
 	for _, p := range profiles {
 		a.createStream(p.name, p)
 	}
+
 	a.queue = a.streams[0].logs[0]
 	a.queue.commits = append(a.queue.commits, &offsetCommit{attempt{a.Now, never}, a.workers, 0})
 	a.eventually("create a share group", func() error { return a.primary.commit(a.workers, a.queue.Key, 0) })
+
 	o := metadata.MirrorOptions{
 		Topics: originalPrefix + "-.*", Groups: ".*", FollowLogStart: a.OneIn(2), ReplicationFactor: 1,
 	}
@@ -136,6 +144,7 @@ func (a *aging) rehearseRestore() {
 		ClusterID: a.image().BucketOwnerID(), Topic: t.name,
 		Before: a.Now.Time().Add(-a.RandDuration(min(week, time.Duration(a.Now)/2))),
 	})
+
 	for _, restored := range a.liveTopics(isRestored) {
 		a.deleteTopic(restored)
 	}

@@ -71,6 +71,7 @@ func (a *aging) createStream(suffix string, p profile) {
 	t := &topic{name: originalPrefix + suffix, cluster: a.primary, replicas: min(replicationFactor, a.Options.Nodes)}
 	t.keyed = p.policy != "delete"
 	t.compacts = t.keyed
+
 	t.retention = cmp.Or(p.retention, a.defaultRetention)
 	if p.policy == "compact" {
 		t.retention = forever
@@ -79,9 +80,11 @@ func (a *aging) createStream(suffix string, p profile) {
 	for i := range int32(p.partitions) {
 		t.logs = append(t.logs, &log{Key: source.Key{Topic: t.name, Index: i}, topic: t})
 	}
+
 	a.eventually("create a topic", func() error {
 		return a.primary.createTopic(t.name, p.partitions, t.replicas, p.configs())
 	})
+
 	a.topics = append(a.topics, t)
 	a.streams = append(a.streams, &stream{topic: t, profile: p})
 }
@@ -114,14 +117,17 @@ func (a *aging) produceTo(s *stream) {
 	if s.profile.transactional {
 		id, commit = &s.name, &attempt{never, never}
 	}
+
 	p, err := a.primary.initProducer(id)
 	if err != nil {
 		return
 	}
+
 	batches, records := 1, 1
 	if s.profile.bursts && a.isDue(burstInterval) {
 		batches, records = burstBatches, burstBatchRecords
 	}
+
 	l := pick(a.scenario, s.logs)
 	next := func() update { return update{key: s.firstKey + a.RandIntN(keyCount)} }
 	for range batches {
@@ -129,11 +135,13 @@ func (a *aging) produceTo(s *stream) {
 			return
 		}
 	}
+
 	retires := s.keyed && a.isDue(day)
 	deletes := retires && s.retention == forever // Otherwise, the key is a window that expires.
 	if deletes && !a.writeBatch(p, l, commit, 1, func() update { return update{s.firstKey, true} }) {
 		return
 	}
+
 	if commit != nil {
 		a.endTransaction(a.primary, p, commit)
 	}
@@ -156,6 +164,7 @@ func (a *aging) runBatchJob() {
 			},
 		})
 	}
+
 	id, sentAt := fmt.Sprint("job", a.nextID()), a.Now
 	if _, err := a.primary.initProducer(&id); err == nil {
 		a.leftovers = append(a.leftovers, leftover{
@@ -163,6 +172,7 @@ func (a *aging) runBatchJob() {
 			exists: func() (bool, error) { return a.primary.hasTransactionalID(id) },
 		})
 	}
+
 	if p, err := a.primary.initProducer(nil); err == nil && a.write(p, l, nil) {
 		a.leftovers = append(a.leftovers, leftover{
 			name: fmt.Sprint("producer ", p.id), used: attempt{sentAt, a.Now}, limit: day, delay: day/8 + maxStepDelay,
@@ -201,6 +211,7 @@ func (a *aging) consumeQueue() {
 		if err := a.runShareConsumer(fmt.Sprint("worker", a.nextID())); err != nil {
 			return err
 		}
+
 		start, err := a.primary.committed(a.workers, l.Key)
 		if err == nil && start < l.end {
 			return fmt.Errorf("%s starts at offset %d of %d", a.workers.name, start, l.end)
@@ -217,10 +228,12 @@ func (a *aging) runShareConsumer(member string) error {
 	if err != nil {
 		return err
 	}
+
 	leader, id := a.primary.leader(l.Key), a.image().Topics[l.Topic].ID
 	closed := make(chan struct{})
 	defer close(closed)
 	leader.closed = closed
+
 	fetch := kmsg.ShareFetchRequest{
 		GroupID: &name, MemberID: &member, MaxWaitMillis: 100, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500,
 		BatchSize: 500, Topics: []kmsg.ShareFetchRequestTopic{{
@@ -234,6 +247,7 @@ func (a *aging) runShareConsumer(member string) error {
 	if code := cmp.Or(joined.ErrorCode, fetched.ErrorCode); code != 0 || len(fetched.Topics) == 0 {
 		return kerr.ErrorForCode(code)
 	}
+
 	acks := a.processJobs(fetched.Topics[0].Partitions[0])
 	ack := kmsg.ShareAcknowledgeRequest{
 		GroupID: &name, MemberID: &member, ShareSessionEpoch: -1, Topics: []kmsg.ShareAcknowledgeRequestTopic{{
@@ -246,6 +260,7 @@ func (a *aging) runShareConsumer(member string) error {
 	if err != nil || len(acked.Topics) == 0 || acked.Topics[0].Partitions[0].ErrorCode != 0 {
 		return err
 	}
+
 	for _, b := range acks {
 		for offset := b.FirstOffset; offset <= b.LastOffset; offset++ {
 			a.accepted[offset] = b.AcknowledgeTypes[0] == int8(sharedelivery.Accept)
@@ -265,6 +280,7 @@ func (a *aging) processJobs(p kmsg.ShareFetchResponseTopicPartition) (acks []ack
 				a.ReportViolation(world.ExclusiveOwnership, "offset %d of %s is delivered again", offset, a.queue)
 			}
 		}
+
 		ackType := sharedelivery.Accept
 		if r.DeliveryCount == 1 && a.OneIn(4) { // Further deliveries would be throttled.
 			ackType = sharedelivery.Release

@@ -65,8 +65,10 @@ func (a *aging) checkGrowth() {
 	if len(g.late) == 0 {
 		return
 	}
+
 	var grown []string
 	for _, name := range slices.Sorted(maps.Keys(g.late[0])) {
+		// The smallest late sample ignores temporary peaks.
 		size := math.MaxInt
 		for _, sample := range g.late {
 			size = min(size, sample[name])
@@ -88,6 +90,7 @@ func (a *aging) measureState() map[string]int {
 		bytes += o.Size
 	}
 	sizes := map[string]int{"objects": len(objects), "KiB of objects": int(bytes >> 10)}
+
 	for _, c := range a.clusters {
 		for _, m := range c.RunningMachines() {
 			raise(sizes, m.Process.Footprint())
@@ -107,6 +110,7 @@ func (c *cluster) measureReplica(store storage.Store, r storage.State) map[strin
 	if p == nil {
 		return nil
 	}
+
 	bytes := 0
 	if checkpoint, _ := store.Checkpoint(r.Replica); checkpoint != nil {
 		bytes = len(checkpoint.Machine)
@@ -115,6 +119,7 @@ func (c *cluster) measureReplica(store storage.Store, r storage.State) map[strin
 	for _, e := range entries {
 		bytes += len(e.GetData())
 	}
+
 	name := p.Topic + " on " + c.Name
 	return map[string]int{"entries of " + name: len(entries), "KiB of " + name: bytes >> 10}
 }

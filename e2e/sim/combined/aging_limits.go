@@ -43,6 +43,7 @@ func (a *aging) auditTimeLimits() {
 			a.outcomes["mirror audits"]++
 		}
 	}
+
 	a.leftovers = slices.DeleteFunc(a.leftovers, a.auditLeftover)
 	a.awaitRemoval(stateCheckInterval, func() error { return a.checkRestorePoints(now) })
 }
@@ -55,6 +56,7 @@ func (a *aging) awaitRemoval(interval time.Duration, check func() error) {
 		a.idle(interval / attemptsPerInterval)
 		err = check()
 	}
+
 	if err != nil {
 		a.ReportViolation(world.TimeLimits, "%v", err)
 	}
@@ -68,9 +70,11 @@ func (a *aging) auditLog(on *cluster, p profile, l *log, due world.Instant) erro
 		c, err = a.read(on, l.Topic, l)
 		return err
 	})
+
 	if err := errors.Join(l.check(c, expectation{cutoff: never}, a.Now), p.checkNotEarly(l, c, a.Now)); err != nil {
 		a.ReportViolation(world.NoDataLoss, "%s on %s: %v", l, on.Name, err)
 	}
+
 	err := errors.Join(l.checkEnd(c, due), p.checkRetention(l, c, due), p.checkCompaction(c, due))
 	if err == nil && on == a.primary && p.localRetention > 0 {
 		err = a.checkLocalRetention(p, l, c, due)
@@ -78,6 +82,7 @@ func (a *aging) auditLog(on *cluster, p profile, l *log, due world.Instant) erro
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", l, on.Name, err)
 	}
+
 	if c.start > 0 {
 		a.outcomes["audits after retention"]++
 	}
@@ -110,6 +115,7 @@ func (p profile) checkRetention(l *log, c contents, now world.Instant) error {
 	if l.topic.retention == forever || len(c.records) == 0 {
 		return nil
 	}
+
 	maxAge := withResolution(l.topic.retention)
 	if p.localRetention > 0 {
 		maxAge += week // segment.ms
@@ -140,8 +146,10 @@ func (p profile) checkCompaction(c contents, now world.Instant) error {
 	if p.maxLag == 0 {
 		return nil // Compaction has no deadline, so only checkGrowth applies.
 	}
+
 	maxLag := withResolution(p.maxLag)
 	maxTombstoneAge := maxLag + maxStepDelay + withResolution(p.tombstoneRetention()) + p.tombstoneRetention()
+
 	previous := make(map[int]*record)
 	for _, r := range c.records {
 		if old := previous[r.key]; old != nil && r.isOlder(maxLag, now) {
@@ -190,6 +198,7 @@ func (a *aging) auditLeftover(l leftover) (expired bool) {
 		}
 		return nil
 	})
+
 	if age := time.Duration(a.Now - l.used.sentAt); expired && age+time.Millisecond < l.limit {
 		a.ReportViolation(world.NoDataLoss, "%s expired within %s, but its limit is %s", l.name, age, l.limit)
 	}
@@ -205,6 +214,7 @@ func (a *aging) checkRestorePoints(now world.Instant) error {
 	if err != nil {
 		return err
 	}
+
 	minAge := time.Duration(now)
 	for _, p := range points {
 		age := time.Duration(now - world.FromUnixMilli(p.Time))
@@ -213,6 +223,7 @@ func (a *aging) checkRestorePoints(now world.Instant) error {
 		}
 		minAge = min(minAge, age)
 	}
+
 	if minAge > maxIdleTime {
 		return fmt.Errorf("no restore point was created for %s", minAge)
 	}

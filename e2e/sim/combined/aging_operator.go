@@ -41,20 +41,24 @@ func (a *aging) operate() {
 	for range 3 {
 		s.logs = append(s.logs, a.randomLog(isOriginal))
 	}
+
 	for range 1 + a.RandIntN(maxShiftActions) {
 		s.act()
 		a.sleepUpTo(time.Second)
 	}
+
 	s.node.Disk.Latency = 0
 	a.Start(s.node)
 	a.resumeMirror()
 	a.eventually("stabilize the cluster", a.checkStable)
+
 	for _, l := range s.logs {
 		got, want := a.voters(l), s.targets[l]
 		if want != nil && !slices.Equal(got, want) {
 			a.ReportViolation(world.VerifiedResults, "the move of %s to the nodes %v ended on %v", l, want, got)
 		}
 	}
+
 	if a.OneIn(3) {
 		a.rebalance()
 	}
@@ -109,11 +113,13 @@ func (s *shift) randomTarget(l *log) []metadata.NodeID {
 	if s.OneIn(2) {
 		avoided = s.voters(l)
 	}
+
 	for _, i := range s.Random.Perm(len(members)) {
 		if !slices.Contains(avoided, members[i].ID) {
 			candidates = append(candidates, members[i].ID)
 		}
 	}
+
 	for _, id := range append(candidates, avoided...) {
 		sharesRack := func(n metadata.NodeID) bool { return s.Rack(n) == s.Rack(id) }
 		if ignoresRacks || !slices.ContainsFunc(nodes, sharesRack) {
@@ -131,9 +137,11 @@ func (s *shift) reassign(target func(*log) []metadata.NodeID) {
 		nodes := target(l)
 		err := s.primary.reassign(l.Key, nodes)
 		s.tracef("reassign %s to %v: %v", l, nodes, err)
+
 		delete(s.targets, l)
 		switch {
 		case err != nil:
+			// The outcome may be unknown, so the partition has no expected target.
 		case nodes == nil:
 			s.outcomes["cancellations"]++
 		case !s.node.Decommissioning:
@@ -158,6 +166,7 @@ func (s *shift) resize() {
 		s.tracef("cancel the drain of %s: %v", s.node.Name(), err)
 		return
 	}
+
 	if n := len(s.Members()); n >= maxNodes || n > replicationFactor && s.OneIn(2) {
 		clear(s.targets)
 		s.node.Decommissioning = true
@@ -165,6 +174,7 @@ func (s *shift) resize() {
 		s.tracef("drain %s: %v", s.node.Name(), err)
 		return
 	}
+
 	m := &world.Machine{ID: s.nextNodeID(), Disk: world.NewDisk(), Absent: true, UseJoin: true}
 	s.Machines[m.ID] = m
 	s.AddMachine(m)
@@ -205,6 +215,7 @@ func (a *aging) checkBalanced() error {
 	if a.Racks > 0 {
 		return nil // Rack diversity takes precedence.
 	}
+
 	for _, s := range a.streams {
 		members := a.Members()
 		replicas, leaders := make([]int, len(members)), make([]int, len(members))
@@ -219,6 +230,7 @@ func (a *aging) checkBalanced() error {
 				}
 			}
 		}
+
 		if slices.Max(replicas) > slices.Min(replicas)+1 || slices.Max(leaders) > slices.Min(leaders)+1 {
 			return fmt.Errorf("the nodes have %v replicas and %v preferred leaders of %s", replicas, leaders, s.name)
 		}
@@ -236,6 +248,7 @@ func (a *aging) checkStable() error {
 			return fmt.Errorf("%s is joining or leaving", m.Name())
 		}
 	}
+
 	_, err := command(a.primary, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
 		if h := n.Health(ctx); !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
 			return none, fmt.Errorf("%d partitions are moving and %d are under-replicated: %+v",
@@ -259,11 +272,13 @@ func (c client) reassign(k source.Key, nodes []metadata.NodeID) error {
 	for _, n := range nodes {
 		p.Replicas = append(p.Replicas, int32(n))
 	}
+
 	r := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	r.TimeoutMillis = serverTimeoutMS
 	r.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: k.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p},
 	}}
+
 	resp, err := r.RequestWith(background, c)
 	if err != nil {
 		return err

@@ -36,16 +36,19 @@ func (s *scenario) writeBatch(p *producer, l *log, commit *attempt, count int, n
 	for i := range records {
 		records[i], encoded[i] = s.newRecord(l, commit, next())
 	}
+
 	b := batch.Build(encoded)
 	b.SetProducer(p.id, p.epoch, p.sequences[l])
 	b.SetTransaction(commit != nil, false)
 	b.SetCRC()
 	p.sequences[l] += int32(len(records))
+
 	base, err := l.topic.cluster.produce(l.Key, p.txnID, b)
 	s.tracef("write record %d to %s on %s: offset %d, %v", records[0].id, l, l.topic.cluster.Name, base, err)
 	if err != nil {
 		return false
 	}
+
 	for i, r := range records {
 		if err := l.locate(r, base+int64(i)); err != nil {
 			s.ReportViolation(world.NoDataLoss, "%s on %s acknowledged a write: %v", l, l.topic.cluster.Name, err)
@@ -62,17 +65,21 @@ func (s *scenario) newRecord(l *log, commit *attempt, u update) (*record, batch.
 		tombstone: u.tombstone, commit: commit,
 	}
 	l.records = append(l.records, r)
+
 	encoded := batch.Record{
 		Timestamp: s.Now.Time().UnixMilli(), Key: binary.AppendUvarint(nil, uint64(r.key)),
 		Headers: []batch.Header{{Key: "id", Value: []byte(strconv.Itoa(r.id))}},
 	}
+
 	switch {
 	case r.tombstone:
+		// A tombstone has a null value.
 	case l.topic.keyed && !l.topic.compacts && s.OneIn(3):
 		encoded.Value = make([]byte, largeRecordBytes)
 	default:
 		encoded.Value = make([]byte, s.RandIntN(200))
 	}
+
 	if all := l.topic.schemas; len(all) > 0 && !r.tombstone {
 		r.schema = all[len(all)-1]
 		encoded.Value = append(recordcodec.NewIdentifier(int(r.schema.ID)), encoded.Value...)
@@ -97,11 +104,13 @@ func (s *scenario) transact() {
 	if first == nil {
 		return
 	}
+
 	on, commit := first.topic.cluster, &attempt{never, never}
 	p, err := on.initProducer(&id)
 	if err != nil {
 		return
 	}
+
 	for range 2 + s.RandIntN(2) {
 		l := s.randomLog(func(t *topic) bool { return t.cluster == on })
 		if l == nil || !s.write(p, l, commit) {
@@ -134,12 +143,14 @@ func (s *scenario) consume() {
 	if l == nil {
 		return
 	}
+
 	g := s.groups[i]
 	if s.OneIn(40) {
 		g.deleted, s.groups[i] = true, s.newGroup(g.share)
 		s.tracef("delete group %s: %v", g.name, s.primary.deleteGroup(g.name))
 		return
 	}
+
 	s.advance(g, l)
 }
 
@@ -149,6 +160,7 @@ func (s *scenario) advance(g *group, l *log) {
 	position = max(position, 0)
 	c := &offsetCommit{attempt{s.Now, never}, g, position + s.Random.Int64N(l.end-position+1)}
 	l.commits = append(l.commits, c)
+
 	err := s.primary.commit(g, l.Key, c.offset)
 	if err == nil {
 		c.ackedAt = s.Now
@@ -166,6 +178,7 @@ func (s *scenario) newGroup(share bool) *group {
 
 // trim deletes a prefix of a partition.
 func (s *scenario) trim(l *log, before int64) {
+	// Record the request before sending it, because it can take effect even if it fails.
 	l.trimRequested, l.topic.trimmedAt = max(l.trimRequested, before), s.Now
 	err := l.topic.cluster.deleteRecords(l.Key, before)
 	if err == nil {

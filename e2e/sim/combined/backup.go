@@ -36,6 +36,7 @@ func (s *scenario) backUpTopic(t *topic) {
 		if err == nil && s.recordBackup(report, topics, startedAt, t) {
 			return
 		}
+
 		healthy := s.healthyFor()
 		if t.replicas >= 3 {
 			healthy = s.faults.absentFor(s.Now)
@@ -83,6 +84,7 @@ func (s *scenario) restore() {
 	if len(topics) == 0 {
 		return
 	}
+
 	t := pick(s, topics)
 	selector := backup.Selector{ClusterID: t.backupID, Topic: t.name}
 	switch s.RandIntN(6) {
@@ -104,9 +106,11 @@ func (s *scenario) selectListedPoint() {
 	if len(points) == 0 {
 		return
 	}
+
 	want := pick(s, points)
 	selector := backup.Selector{ClusterID: want.ClusterID, Before: time.UnixMilli(want.Time)}
 	report, err := s.primary.verifyBackup(backup.VerifyRequest{Selector: selector, DryRun: true})
+
 	points, _ = s.primary.listBackups()
 	if err == nil && report.Point.Sequence < want.Sequence &&
 		slices.Contains(points, want) {
@@ -151,18 +155,21 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 	if !ok {
 		return
 	}
+
 	e, point := s.expectationOf(verified.Point), verified.Point
 	if selector.Before.IsZero() && !t.deleted {
 		e.completeAt = max(e.completeAt, backedUpAt)
 	} else if !selector.Before.IsZero() && point.Time > selector.Before.UnixMilli() {
 		s.ReportViolation(world.VerifiedResults, "the time %s selects the later point %s", selector.Before, point.ID)
 	}
+
 	into, name := pick(s, []*cluster{s.primary, s.standby}), fmt.Sprint("restored", s.nextID())
 	if s.hasRegistry() { // The standby's registry belongs to the mirror.
 		into = s.primary
 	}
 	request := backup.RestoreRequest{Selector: backup.Selector{Point: point.ID, Topic: t.name}, NewName: name}
 	request.Confirmed = true // The original's ACLs do not apply to the new name.
+
 	stopConsumer := s.consumeDuringRestore(into, name, t)
 	report, ok := s.restoreVerified(into, request)
 	stopConsumer(ok)
@@ -170,10 +177,12 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 		s.eventually("delete a topic", func() error { return into.deleteTopic(name) })
 		return
 	}
+
 	read := make(map[*log]contents)
 	s.checkRestored(into, name, t, e, read, report)
 	s.checkAtomicRestore(point, t.logs, read)
 	s.outcomes["topic restores"]++
+
 	if restored := s.liveTopics(isRestored); len(restored) >= maxRestoredTopics {
 		s.deleteTopic(restored[0])
 	}
@@ -205,14 +214,17 @@ func (s *scenario) restoreCluster(ownerID string) {
 	if err != nil || verified.Point.Partial {
 		return
 	}
+
 	into := s.addCluster(fmt.Sprint("new", s.nextID()), 1, s.standby.Settings)
 	into.startAll()
 	defer into.discard()
 	s.await(func() bool { return into.serving(0) != nil })
+
 	report, ok := s.restoreVerified(into, backup.RestoreRequest{Selector: backup.Selector{Point: verified.Point.ID}})
 	if !ok {
 		return
 	}
+
 	var logs []*log
 	read, e := make(map[*log]contents), s.expectationOf(verified.Point)
 	for _, t := range s.topics {
@@ -225,6 +237,7 @@ func (s *scenario) restoreCluster(ownerID string) {
 			}
 		}
 	}
+
 	s.checkAtomicRestore(verified.Point, logs, read)
 	s.outcomes["cluster restores"]++
 }
@@ -281,9 +294,11 @@ func (s *scenario) consumeDuringRestore(on *cluster, name string, t *topic) (sto
 	if len(l.commits) == 0 {
 		return func(bool) {}
 	}
+
 	g, k := pick(s, l.commits).group, source.Key{Topic: name, Index: l.Index}
 	var stopped, started bool
 	var first int64
+
 	s.spawn(func() {
 		for began := s.Now; !stopped && !started; s.sleepUpTo(20*time.Millisecond + time.Duration(s.Now-began)/10) {
 			if layout, _ := source.ReadLayout(background, on, []string{name}); len(layout.Topics[name].Partitions) > 0 {
@@ -292,6 +307,7 @@ func (s *scenario) consumeDuringRestore(on *cluster, name string, t *topic) (sto
 			}
 		}
 	})
+
 	return func(restored bool) {
 		stopped = true
 		if !restored || !started || g.share {

@@ -118,8 +118,10 @@ func (c *cluster) invoke(ctx context.Context, from *world.Process, n metadata.No
 		world.Runtime{Process: from}.Wait(c.latency(), ctx.Done())
 		return errRefused
 	}
+
 	c.calls = append(slices.DeleteFunc(c.calls, func(k *call) bool { return k.finished || !k.from.Alive }), k)
 	k.to.After(c.latency(), func() { start(k) })
+
 	if (world.Runtime{Process: from}).Wait(actors.Forever, k.done, ctx.Done()) != 0 {
 		k.finished = true
 		return ctx.Err()
@@ -166,6 +168,7 @@ func (c client) as(user string) client {
 func (c client) send(ctx context.Context, n metadata.NodeID, r kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := world.Runtime{Process: c.process}.Timeout(ctx, requestTimeout)
 	defer cancel()
+
 	if p := c.to.serving(n); p != nil && r.GetVersion() == 0 {
 		version := r.MaxVersion()
 		for version > 0 && !p.Handler.Supports(r.Key(), version) {
@@ -173,11 +176,13 @@ func (c client) send(ctx context.Context, n metadata.NodeID, r kmsg.Request) (km
 		}
 		r.SetVersion(version)
 	}
+
 	header := protocol.Header{Key: kmsg.Key(r.Key()), Version: r.GetVersion()}
 	request, err := protocol.ParseBody(header, r.AppendTo(nil))
 	if err != nil {
 		return nil, err
 	}
+
 	var body []byte
 	err = c.to.invoke(ctx, c.process, n, func(k *call) {
 		c.dispatch(k.to, request, func(p *server.Pending) {
@@ -192,6 +197,7 @@ func (c client) send(ctx context.Context, n metadata.NodeID, r kmsg.Request) (km
 	if err != nil {
 		return nil, err
 	}
+
 	c.to.HashUint64(uint64(len(body)))
 	response := r.ResponseKind()
 	return response, response.ReadFrom(body)
@@ -203,6 +209,7 @@ func (c client) dispatch(p *world.Process, r kmsg.Request, respond func(*server.
 	pending := server.NewPending()
 	p.Pending = append(p.Pending,
 		world.PendingRequest{Pending: pending, Request: r, Since: c.to.Now, OnResponse: respond})
+
 	from := authz.Client{Principal: authz.Principal{Type: "User", Name: c.user}, Host: clientAddress.Addr()}
 	p.Handler.Handle(&server.Request{
 		Body: r, ClientID: "sim", Client: net.TCPAddrFromAddrPort(clientAddress), From: from, Listener: "PLAINTEXT",

@@ -49,9 +49,11 @@ func (s *scenario) injectFault() {
 	if s.comparing {
 		return
 	}
+
 	c, d := pick(s, []*cluster{s.primary, s.standby}), s.RandDuration(maxFaultDuration)
 	m := pick(s, c.Members())
 	name := c.Name + "/" + m.Name()
+
 	switch n := s.RandIntN(10); {
 	case n < 2:
 		c.Crash(m, pick(s, []world.CrashMode{world.LoseUnsynced, world.KeepUnsyncedPrefix}), "crash")
@@ -90,6 +92,7 @@ func (s *scenario) runDiskCopy() {
 	for _, m := range s.primary.Members() {
 		disks = append(disks, m.Disk.Store.Backup())
 	}
+
 	claim, topics := s.primary.Checks.LatestImage.Bucket.Claim.Sequence, s.liveTopics(isOriginal)
 	s.sleepUpTo(30 * time.Second)
 	// A copy of a block device has the identity of the original. Unless it is marked or the
@@ -97,6 +100,7 @@ func (s *scenario) runDiskCopy() {
 	// 19).
 	marked := s.OneIn(3)
 	sameIdentity := s.OneIn(2) && (marked || s.primary.Checks.LatestImage.Bucket.Claim.Sequence >= claim+3)
+
 	c := s.addCluster(fmt.Sprint("copy", s.nextID()), len(disks), s.primary.Settings)
 	defer c.discard()
 	for i, m := range c.Members() {
@@ -112,9 +116,11 @@ func (s *scenario) runDiskCopy() {
 			m.Disk.Store.Reopen()
 		}
 	}
+
 	c.ResetHistory()
 	s.tracef("start %s, marked as restored: %t, same identity: %t", c.Name, marked, sameIdentity)
 	c.startAll()
+
 	for range 4 {
 		s.sleepUpTo(15 * time.Second)
 		s.misuse(c, topics)
@@ -129,6 +135,7 @@ func (s *scenario) misuse(c *cluster, topics []*topic) {
 		s.tracef("back up %s: %v", c.Name, err)
 		return
 	}
+
 	if t := pick(s, topics); s.OneIn(2) {
 		s.tracef("delete %s on %s: %v", t.name, c.Name, c.deleteTopic(t.name))
 	} else {

@@ -53,6 +53,7 @@ func (c client) createTopic(name string, partitions, replicas int, configs map[s
 		t.Configs = append(t.Configs,
 			kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: kmsg.StringPtr(configs[key])})
 	}
+
 	r := kmsg.CreateTopicsRequest{TimeoutMillis: serverTimeoutMS, Topics: []kmsg.CreateTopicsRequestTopic{t}}
 	resp, err := r.RequestWith(background, c)
 	if err != nil {
@@ -90,6 +91,7 @@ func (c client) configure(topic string, configs map[string]string) error {
 		resource.Configs = append(resource.Configs,
 			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: kmsg.StringPtr(configs[key])})
 	}
+
 	r := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
 	resp, err := r.RequestWith(background, c)
 	if err != nil {
@@ -152,6 +154,7 @@ func (c client) initProducer(txnID *string) (*producer, error) {
 	if txnID != nil {
 		to = c.coordinator(background, txnCoordinator, *txnID)
 	}
+
 	r := kmsg.NewPtrInitProducerIDRequest()
 	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 5, txnID, 15_000
 	resp, err := r.RequestWith(background, to)
@@ -206,6 +209,7 @@ func (b broker) fetch(k source.Key, offset int64, maxBytes int32) (p kmsg.FetchR
 	r := kmsg.NewPtrFetchRequest()
 	r.Version, r.IsolationLevel, r.MinBytes, r.MaxWaitMillis = 12, 1, 1, 500
 	r.Topics = []kmsg.FetchRequestTopic{{Topic: k.Topic, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
+
 	resp, err := r.RequestWith(background, b)
 	switch {
 	case err != nil:
@@ -239,6 +243,7 @@ func (c client) commit(g *group, k source.Key, offset int64) error {
 		}
 		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 	}
+
 	r := kmsg.OffsetCommitRequest{Version: 8, Group: g.name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic:      k.Topic,
 		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: k.Index, Offset: offset, LeaderEpoch: -1}},
@@ -256,6 +261,7 @@ func (c client) committed(g *group, k source.Key) (int64, error) {
 	if g.share {
 		return to.shareStart(g.name, k)
 	}
+
 	r := kmsg.OffsetFetchRequest{
 		Version: 7, Group: g.name, RequireStable: true,
 		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: k.Topic, Partitions: []int32{k.Index}}},
@@ -267,6 +273,7 @@ func (c client) committed(g *group, k source.Key) (int64, error) {
 	if resp.ErrorCode != 0 {
 		return noOffset, errorUnless(resp.ErrorCode, kerr.GroupIDNotFound)
 	}
+
 	p := resp.Topics[0].Partitions[0]
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }

@@ -60,6 +60,7 @@ func (s *scenario) createMirror() {
 	if s.hasRegistry() {
 		o.Topics += "|" + metadata.Schemas
 	}
+
 	s.mirrorCreated = true
 	s.eventually("create the mirror", func() error { return s.standby.createMirror(o) })
 	s.tracef("created the mirror: %+v", o)
@@ -69,6 +70,7 @@ func (s *scenario) createMirror() {
 func (s *scenario) resetStandby() {
 	s.pauseApplications()
 	defer func() { s.paused = false }()
+
 	for _, t := range s.liveTopics(func(t *topic) bool { return t.cluster == s.standby && !isRestored(t) }) {
 		t.deleted = true
 	}
@@ -77,6 +79,7 @@ func (s *scenario) resetStandby() {
 			s.eventually("delete a topic", func() error { return s.standby.deleteTopic(t.name) })
 		}
 	}
+
 	if s.hasRegistry() {
 		s.eventually("delete the registry", func() error {
 			// This fails if an earlier attempt has deleted the topic.
@@ -84,8 +87,10 @@ func (s *scenario) resetStandby() {
 			return s.standby.deleteTopic(metadata.Schemas)
 		})
 	}
+
 	s.eventually("delete the mirror", s.standby.deleteMirror)
 	s.await(func() bool { return s.healthyFor() > settleTime })
+
 	for _, t := range s.topics {
 		t.promoted = false
 	}
@@ -114,7 +119,9 @@ func (s *scenario) repairMirror() {
 	for _, p := range status.Partitions {
 		switch {
 		case topicState(status, p.Topic) != mirror.TopicMirroring:
-		case p.Topic == metadata.Schemas: // A recopy would remove the schemas of copied records.
+			// The remedies apply only to topics that are still mirrored.
+		case p.Topic == metadata.Schemas:
+			// A recopy would remove the schemas of copied records.
 		case p.State == mirror.Stopped && s.isDeletedOriginal(p.Topic):
 			s.tracef("delete the stopped %s: %v", p.Topic, s.standby.deleteTopic(p.Topic))
 		case p.State == mirror.Stopped && !strings.Contains(p.Error, "ACL"), s.OneIn(30) && !s.stopping:
@@ -122,6 +129,7 @@ func (s *scenario) repairMirror() {
 			s.outcomes["recopies"]++
 		}
 	}
+
 	s.repairACLs(strings.Join(status.Sync.Problems, "; "))
 }
 
@@ -142,11 +150,13 @@ func (s *scenario) repairACLs(problems string) {
 			s.tracef("create ACL %v: %v", a, s.primary.createACL(a))
 		}
 	}
+
 	want, sourceErr := source.ReadACLs(background, s.primary)
 	got, err := source.ReadACLs(background, s.standby)
 	if err != nil || sourceErr != nil {
 		return
 	}
+
 	for _, a := range s.acls {
 		if slices.Contains(want, a) && !slices.Contains(got, a) {
 			s.tracef("create ACL %v on the standby: %v", a, s.standby.createACL(a))
@@ -166,6 +176,7 @@ func (s *scenario) auditMirror() {
 	if err != nil {
 		return
 	}
+
 	s.checkMirroredSchemas(l, c)
 	// A promotion whose response was lost can take effect at any time, and appends abort markers.
 	status, _ := s.standby.mirrorStatus()
@@ -197,16 +208,19 @@ func (s *scenario) promote(o mirror.PromoteOptions) error {
 	if s.mirrorPromoted { // An earlier attempt took effect late.
 		return nil
 	}
+
 	if !o.Force {
 		s.pauseApplications()
 		defer func() { s.paused, s.comparing = false, false }()
 		s.sleepUpTo(8 * time.Second)
 	}
+
 	result, err := s.standby.promoteMirror(o)
 	if err == nil && len(result.Blockers) > 0 {
 		s.blockers = result.Differences.Blocking()
 		return errors.New(strings.Join(result.Blockers, "; "))
 	}
+
 	s.comparing = err == nil && !o.Force
 	s.adoptPromoted(o)
 	return err
@@ -217,6 +231,7 @@ func (s *scenario) adoptPromoted(o mirror.PromoteOptions) {
 	if s.comparing {
 		s.await(func() bool { return s.healthyFor() > settleTime })
 	}
+
 	for _, t := range s.liveTopics(isMirrored) {
 		if topicState(status, t.name) == mirror.TopicPromoted {
 			s.adopt(t, status, o)
@@ -224,6 +239,7 @@ func (s *scenario) adoptPromoted(o mirror.PromoteOptions) {
 			s.ReportViolation(world.VerifiedResults, "the promotion succeeded without %s", t.name)
 		}
 	}
+
 	s.mirrorPromoted = status.State == metadata.MirrorPromoted
 }
 
@@ -233,6 +249,7 @@ func (s *scenario) awaitPromotion() (status mirror.Status) {
 		if status, err = s.standby.mirrorStatus(); err != nil {
 			return err
 		}
+
 		for _, p := range status.Partitions {
 			if topicState(status, p.Topic) == mirror.TopicPromoting ||
 				topicState(status, p.Topic) == mirror.TopicPromoted && p.State != mirror.Promoted {
@@ -255,6 +272,7 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 		if p.Topic != t.name {
 			continue
 		}
+
 		l := t.logs[p.Partition]
 		c, e := read[l], expectationOfMirror(p)
 		err := s.checkOffsets(s.standby, t.name, l, c, e)
@@ -268,9 +286,11 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 		}
 		s.checkMirroredSchemas(l, c)
 	}
+
 	if t.secret {
 		s.intrude(s.standby, t)
 	}
+
 	t.promoted = true
 	s.topics = append(s.topics, t.fork(s.standby, t.name, read))
 	if s.comparing {
@@ -286,6 +306,7 @@ func (s *scenario) compare(l *log, c contents, o mirror.PromoteOptions) error {
 	t, read := l.topic, make(map[*log]contents)
 	s.readTopic(s.primary, t.name, t, read)
 	original := read[l]
+
 	accepted := accepts(o, diff.MissingRecords) || accepts(o, diff.MissingHistory)
 	for _, r := range original.records {
 		expired := r.offset < c.start && r.isOlder(s.retentionOf(t), s.latestClock())
@@ -293,6 +314,7 @@ func (s *scenario) compare(l *log, c contents, o mirror.PromoteOptions) error {
 			return fmt.Errorf("offset %d is missing from %s", r.offset, c)
 		}
 	}
+
 	if len(c.records) > 0 && c.records[0].offset < l.trimmed && !accepts(o, diff.DeletedRecords) {
 		return fmt.Errorf("the deleted offset %d has returned", c.records[0].offset)
 	}
@@ -330,6 +352,7 @@ func (s *scenario) finishMirror() {
 	if s.mirrorPromoted {
 		return
 	}
+
 	if len(s.liveTopics(isMirrored)) == 0 {
 		s.createTopic()
 	}
@@ -337,6 +360,7 @@ func (s *scenario) finishMirror() {
 		s.createMirror()
 	}
 	s.resumeMirror()
+
 	var o mirror.PromoteOptions
 	acceptAt := s.Now.Plus(recoveryBound / 3) // Chance alone must not exhaust the bound.
 	s.eventually("promote the mirror", func() error {

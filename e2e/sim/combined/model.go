@@ -149,6 +149,7 @@ func (l *log) locate(r *record, offset int64) error {
 	if i := slices.IndexFunc(l.records, func(other *record) bool { return other.offset == offset }); i >= 0 {
 		return fmt.Errorf("records %d and %d both have offset %d", l.records[i].id, r.id, offset)
 	}
+
 	r.offset = offset
 	return nil
 }
@@ -177,6 +178,7 @@ func (l *log) check(c contents, e expectation, now world.Instant) error {
 			return fmt.Errorf("offset %d was written %s too late", r.offset, time.Duration(sentAt-e.cutoff))
 		}
 	}
+
 	for _, r := range l.records {
 		if r.offset == noOffset || c.has(r) || !e.requires(r, c) {
 			continue
@@ -220,6 +222,7 @@ func (l *log) mayCompact(c contents, r *record, cutoff world.Instant) bool {
 	if !l.topic.compacts {
 		return false
 	}
+
 	supersedes := func(other *record) bool {
 		return other.key == r.key && other.visibility().sentAt < cutoff &&
 			(other.offset > r.offset || other.offset == noOffset)
@@ -239,6 +242,7 @@ func checkAtomic(read map[*log]contents, logs []*log, now world.Instant) error {
 			visible[r.commit] = r.commit != nil
 		}
 	}
+
 	for _, l := range logs {
 		for _, r := range l.records {
 			if c := read[l]; visible[r.commit] && !c.has(r) && !l.mayLack(c, r, never, now) {

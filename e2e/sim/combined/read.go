@@ -28,6 +28,7 @@ func (s *scenario) read(from *cluster, topic string, l *log) (c contents, err er
 	if c.end, err = leader.bound(k, source.LastStable); err != nil {
 		return c, fmt.Errorf("list the offsets of %s on %s: %w", k, from.Name, err)
 	}
+
 	maxBytes := pick(s, []int32{500, 1 << 20, 1 << 20})
 	for offset, empty := c.start, 0; offset < c.end; {
 		p, err := leader.fetch(k, offset, maxBytes)
@@ -54,6 +55,7 @@ func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition)
 	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
+
 	for b, rest, ok := batch.Next(p.RecordBatches); ok; b, rest, ok = batch.Next(rest) {
 		for ; len(pending) > 0 && pending[0].FirstOffset <= b.LastOffset(); pending = pending[1:] {
 			aborted[pending[0].ProducerID] = true
@@ -61,10 +63,12 @@ func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition)
 		if m, ok := b.Marker(); ok && !m.Commit {
 			delete(aborted, m.ProducerID)
 		}
+
 		if b.Count() == 0 && (next > 0 || len(rest) > 0 || b.NextOffset() < p.LastStableOffset) {
 			return offset, fmt.Errorf("the empty batch at offset %d stops some clients", b.BaseOffset())
 		}
 		next = b.NextOffset()
+
 		if b.Control() || b.Transactional() && aborted[b.ProducerID()] {
 			continue
 		}
@@ -72,6 +76,7 @@ func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition)
 			return offset, err
 		}
 	}
+
 	if next <= offset {
 		return offset, fmt.Errorf("the response for offset %d does not advance the consumer", offset)
 	}
@@ -83,6 +88,7 @@ func (c *contents) addBatch(l *log, from int64, b batch.Batch) error {
 	if err != nil {
 		return err
 	}
+
 	for _, received := range records {
 		if received.Offset < from {
 			continue
@@ -90,6 +96,7 @@ func (c *contents) addBatch(l *log, from int64, b batch.Batch) error {
 		if n := len(c.records); n > 0 && c.records[n-1].offset >= received.Offset {
 			return fmt.Errorf("offset %d follows offset %d", received.Offset, c.records[n-1].offset)
 		}
+
 		id, _ := strconv.Atoi(string(received.Headers[0].Value)) // No record has the ID 0.
 		r, err := l.observe(id, received.Offset)
 		if err != nil {
@@ -120,6 +127,7 @@ func (s *scenario) audit(l *log) error {
 	if err != nil {
 		return err
 	}
+
 	if err := l.check(c, expectation{cutoff: never}, s.latestClock()); err != nil {
 		s.ReportViolation(world.NoDataLoss, "%s on %s: %v", l, on.Name, err)
 	}
@@ -143,6 +151,7 @@ func (s *scenario) intrude(on *cluster, t *topic) {
 	if err != nil {
 		return
 	}
+
 	leader.user = intruder
 	if p, _ := leader.fetch(l.Key, start, 1); len(p.RecordBatches) > 0 && (on != s.standby || !t.promoted) {
 		s.ReportViolation(world.AuthorizedAccess, "%s read %s on %s", intruder, l, on.Name)

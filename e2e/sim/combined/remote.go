@@ -102,6 +102,7 @@ func (r *remote) ListGroups(ctx context.Context) (kadm.ListedGroups, error) {
 	if failures != nil {
 		return nil, failures
 	}
+
 	all := make(kadm.ListedGroups)
 	for _, b := range cluster.Brokers {
 		to := r.link(broker{client: r.client, id: metadata.NodeID(b.NodeID)})
@@ -110,6 +111,7 @@ func (r *remote) ListGroups(ctx context.Context) (kadm.ListedGroups, error) {
 			failures = errors.Join(failures, err)
 			continue
 		}
+
 		failures = errors.Join(failures, kerr.ErrorForCode(resp.ErrorCode))
 		for _, g := range resp.Groups {
 			all[g.Group] = kadm.ListedGroup{
@@ -135,6 +137,7 @@ func (r *remote) groupOffsets(ctx context.Context, id string, stable bool) (kadm
 	if err != nil {
 		return nil, err
 	}
+
 	all := make(kadm.OffsetResponses)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {

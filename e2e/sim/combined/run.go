@@ -101,10 +101,18 @@ func (s *scenario) run(direct func(), overtime time.Duration) map[string]int {
 			}
 		}
 	}()
+
 	s.primary.startAll()
 	s.standby.startAll()
+
 	finished := false
-	s.After(0, func() { s.spawn(func() { direct(); finished = true }) })
+	s.After(0, func() {
+		s.spawn(func() {
+			direct()
+			finished = true
+		})
+	})
+
 	for deadline := s.Now.Plus(s.Options.Duration + overtime); !finished && !s.Stopped; {
 		s.Run(s.Now.Plus(time.Second))
 		if s.Now > deadline {
@@ -119,11 +127,14 @@ func newScenario(w *world.World) *scenario {
 	w.TimeScale = min(w.TimeScale, 3) // Timeouts and retention periods do not scale.
 	s.backupRetention = pick(s, []time.Duration{45 * time.Second, 3 * time.Minute, forever})
 	s.groups = []*group{s.newGroup(false), s.newGroup(false), s.newGroup(s.OneIn(2))}
+
 	w.Name, w.ExactClocks, w.Settings = "a", !s.OneIn(4), s.commonSettings()
 	s.primary = newCluster(w)
 	s.clusters = append(s.clusters, s.primary)
 	s.standby = s.addCluster("b", pick(s, []int{1, 3}), maps.Clone(w.Settings))
 	s.standby.MirrorSource = s.dial
+
+	// The standby has already cloned the settings, so only the primary creates backups.
 	maps.Copy(w.Settings, map[string]string{
 		"backup.enable": "true", "backup.interval.ms": strconv.Itoa(30_000 * w.TimeScale),
 		"backup.retention.ms": milliseconds(s.backupRetention), "backup.topics": originalPrefix + "*",
@@ -156,8 +167,10 @@ func (s *scenario) direct() {
 		grant := topicACL("*", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow)
 		s.eventually("create an ACL", func() error { return s.primary.createACL(grant) })
 	}
+
 	s.createTopic()
 	s.createTopic()
+
 	stop := make(chan struct{})
 	actors := allActors
 	if s.hasRegistry() {
@@ -169,10 +182,12 @@ func (s *scenario) direct() {
 			s.spawn(func() { s.repeat(a, stop) })
 		}
 	}
+
 	s.sleep(s.Options.Duration)
 	close(stop)
 	s.await(func() bool { return s.running == 0 && s.healthyFor() > 0 })
 	s.tracef("all faults healed")
+
 	s.stopping = true
 	s.finishBackups()
 	s.finishMirror()
@@ -217,6 +232,7 @@ func (s *scenario) eventually(action string, f func() error) {
 		if err == nil {
 			return
 		}
+
 		s.tracef("failed to %s: %v", action, err)
 		if min(s.healthyFor(), time.Duration(s.Now-began)) > recoveryBound {
 			s.ReportViolation(world.Converges, "cannot %s within %s without faults: %v", action, recoveryBound, err)

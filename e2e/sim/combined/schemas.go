@@ -70,15 +70,18 @@ func (s *scenario) changeSchemas() {
 	if l == nil {
 		return
 	}
+
 	if t := l.topic; len(t.schemas) > 2 && s.OneIn(4) {
 		s.purgeSchema(t.schemas[0])
 		t.schemas = t.schemas[1:]
 		return
 	}
+
 	p, err := s.primary.initProducer(nil)
 	if err != nil || s.registerSchema(l.topic) != nil || !s.write(p, l, nil) {
 		return
 	}
+
 	s.sleepUpTo(300 * time.Millisecond)
 	if !s.mirrorCreated || !isMirrored(l.topic) {
 		return
@@ -120,10 +123,12 @@ func (s *scenario) checkSchemas(on *cluster, topic string, c contents, cutoff wo
 	if !s.hasRegistry() {
 		return
 	}
+
 	state, err := on.readRegistry()
 	if err != nil {
 		return // A consumer would retry.
 	}
+
 	for _, r := range c.records {
 		if r.schema == nil || r.schema.purgedAt <= cutoff {
 			continue
