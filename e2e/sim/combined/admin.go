@@ -43,7 +43,7 @@ func milliseconds(d time.Duration) string {
 // administer makes one random change to a topic, a setting or an ACL.
 func (s *scenario) administer() {
 	l := s.randomLog(anyTopic)
-	if l == nil || len(s.liveTopics(isOriginal)) < maxOriginalTopics && s.OneIn(3) {
+	if l == nil || (len(s.liveTopics(isOriginal)) < maxOriginalTopics && s.OneIn(3)) {
 		s.createTopic()
 		return
 	}
@@ -154,7 +154,8 @@ func (s *scenario) changeRetention(t *topic) {
 
 	// Lower the bounds before the request, because it can take effect even if it fails. Only an
 	// acknowledgement allows a longer retention.
-	t.minRetention, t.retention = min(t.minRetention, d), min(s.retentionOf(t), d)
+	t.minRetention = min(t.minRetention, d)
+	t.retention = min(s.retentionOf(t), d)
 
 	err := t.cluster.configure(t.name, map[string]string{"retention.ms": milliseconds(d)})
 	if err == nil {
@@ -210,8 +211,10 @@ func (s *scenario) changeACL(t *topic) {
 		return
 	}
 
-	a := topicACL(t.name, pick(s, users), pick(s, []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite}),
-		pick(s, []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny}))
+	user := pick(s, users)
+	operation := pick(s, []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite})
+	permission := pick(s, []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny})
+	a := topicACL(t.name, user, operation, permission)
 	switch s.RandIntN(12) {
 	case 0:
 		a.Pattern, a.Name = int8(kmsg.ACLResourcePatternTypePrefixed), originalPrefix

@@ -174,7 +174,8 @@ func (p profile) checkNotEarly(l *log, c contents, now world.Instant) error {
 		if r.isOlder(p.minLag+p.tombstoneRetention(), now) {
 			break
 		}
-		required := !r.isOlder(p.minLag, now) || r.tombstone && !superseded[r.key]
+		isLatestTombstone := r.tombstone && !superseded[r.key]
+		required := !r.isOlder(p.minLag, now) || isLatestTombstone
 		if required && r.visibility().ackedAt != never && r.offset < c.end && !c.has(r) {
 			return fmt.Errorf("offset %d was compacted within %s", r.offset, time.Duration(now-r.sentAt))
 		}

@@ -167,7 +167,7 @@ func (s *shift) resize() {
 		return
 	}
 
-	if n := len(s.Members()); n >= maxNodes || n > replicationFactor && s.OneIn(2) {
+	if n := len(s.Members()); n >= maxNodes || (n > replicationFactor && s.OneIn(2)) {
 		clear(s.targets)
 		s.node.Decommissioning = true
 		err := s.primary.submit(metadata.Command{DrainNode: &metadata.DrainNode{Node: s.node.ID}})
@@ -249,19 +249,19 @@ func (a *aging) checkStable() error {
 		}
 	}
 
-	_, err := command(a.primary, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
+	_, err := command(a.primary, func(ctx context.Context, n *node.Node) (struct{}, error) {
 		if h := n.Health(ctx); !h.Healthy || h.IsReassigning() || h.Partitions.UnderReplicated > 0 {
-			return none, fmt.Errorf("%d partitions are moving and %d are under-replicated: %+v",
+			return struct{}{}, fmt.Errorf("%d partitions are moving and %d are under-replicated: %+v",
 				h.Partitions.Moving, h.Partitions.UnderReplicated, h.Problems)
 		}
-		return none, nil
+		return struct{}{}, nil
 	})
 	return err
 }
 
 func (c *cluster) submit(change metadata.Command) error {
-	_, err := command(c, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
-		return none, n.SubmitAdminCommand(ctx, change)
+	_, err := command(c, func(ctx context.Context, n *node.Node) (struct{}, error) {
+		return struct{}{}, n.SubmitAdminCommand(ctx, change)
 	})
 	return err
 }

@@ -39,19 +39,19 @@ func (c *cluster) restoreBackup(r backup.RestoreRequest) (backup.Report, error) 
 
 // createMirror succeeds if the mirror exists.
 func (c *cluster) createMirror(o metadata.MirrorOptions) error {
-	_, err := command(c, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
+	_, err := command(c, func(ctx context.Context, n *node.Node) (struct{}, error) {
 		if n.Image().Mirrors[mirrorName] != nil {
-			return none, nil
+			return struct{}{}, nil
 		}
 		d := mirror.Definition{Source: &metadata.MirrorSource{}, Options: &o}
-		return none, n.Mirrors().Create(ctx, mirrorName, d)
+		return struct{}{}, n.Mirrors().Create(ctx, mirrorName, d)
 	})
 	return err
 }
 
 func (c *cluster) pauseMirror(paused bool) error {
-	_, err := command(c, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
-		return none, n.Mirrors().SetPaused(ctx, mirrorName, paused)
+	_, err := command(c, func(ctx context.Context, n *node.Node) (struct{}, error) {
+		return struct{}{}, n.Mirrors().SetPaused(ctx, mirrorName, paused)
 	})
 	return err
 }
@@ -70,19 +70,19 @@ func (c *cluster) promoteMirror(o mirror.PromoteOptions) (mirror.Status, error) 
 
 // deleteMirror succeeds if the mirror does not exist.
 func (c *cluster) deleteMirror() error {
-	_, err := command(c, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
+	_, err := command(c, func(ctx context.Context, n *node.Node) (struct{}, error) {
 		err := n.Mirrors().Delete(ctx, mirrorName)
 		if _, missing := n.Image().FindMirror(mirrorName); missing != nil && fmt.Sprint(err) == missing.Error() {
-			return none, nil
+			return struct{}{}, nil
 		}
-		return none, err
+		return struct{}{}, err
 	})
 	return err
 }
 
 func (c *cluster) recopy(k source.Key) error {
-	_, err := command(c, func(ctx context.Context, n *node.Node) (none struct{}, _ error) {
-		return none, n.Mirrors().Recopy(ctx, mirrorName, k.Topic, k.Index)
+	_, err := command(c, func(ctx context.Context, n *node.Node) (struct{}, error) {
+		return struct{}{}, n.Mirrors().Recopy(ctx, mirrorName, k.Topic, k.Index)
 	})
 	return err
 }

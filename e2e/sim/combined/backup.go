@@ -41,7 +41,8 @@ func (s *scenario) backUpTopic(t *topic) {
 		if t.replicas >= 3 {
 			healthy = s.faults.absentFor(s.Now)
 		}
-		if min(healthy, time.Duration(startedAt-began), time.Duration(startedAt-t.trimmedAt)) > backupBound {
+		eligibleFor := min(healthy, time.Duration(startedAt-began), time.Duration(startedAt-t.trimmedAt))
+		if eligibleFor > backupBound {
 			s.ReportViolation(world.Converges, "the healthy topic %s was not backed up within %s: omitted %v, %v",
 				t.name, backupBound, report.Omitted, err)
 		}
@@ -132,7 +133,8 @@ func (s *scenario) verifyLastCopy(t *topic, selector backup.Selector) (report ba
 	s.eventually("verify the last backup of "+t.name, func() (err error) {
 		report, err = s.verify(selector)
 		ok = err == nil
-		if t.deleted || !selector.Before.IsZero() || s.damaged && len(report.Problems) > 0 {
+		hasInjectedDamage := s.damaged && len(report.Problems) > 0
+		if t.deleted || !selector.Before.IsZero() || hasInjectedDamage {
 			return nil
 		}
 		return err
@@ -199,7 +201,8 @@ func (s *scenario) restoreVerified(into *cluster, request backup.RestoreRequest)
 	s.eventually("restore the verified point "+request.Point, func() (err error) {
 		report, err = into.restoreBackup(request)
 		s.tracef("restore %s as %q on %s: %v", request.Selector, request.NewName, into.Name, err)
-		if ok = err == nil; !ok {
+		ok = err == nil
+		if !ok {
 			if _, unverified := s.verify(request.Selector); unverified != nil {
 				return nil
 			}
@@ -228,8 +231,8 @@ func (s *scenario) restoreCluster(ownerID string) {
 	var logs []*log
 	read, e := make(map[*log]contents), s.expectationOf(verified.Point)
 	for _, t := range s.topics {
-		if slices.ContainsFunc(verified.Topics, func(r backup.TopicReport) bool { return r.Name == t.name }) &&
-			isOriginal(t) {
+		inPoint := slices.ContainsFunc(verified.Topics, func(r backup.TopicReport) bool { return r.Name == t.name })
+		if inPoint && isOriginal(t) {
 			s.checkRestored(into, t.name, t, e, read, report)
 			logs = append(logs, t.logs...)
 			if t.secret {
@@ -271,7 +274,9 @@ func (s *scenario) checkOffsets(on *cluster, name string, l *log, c contents, e 
 	for _, g := range l.groups() {
 		offset := s.readOffset(on, g, source.Key{Topic: name, Index: l.Index})
 		lowest, highest := l.offsetRange(g, e)
-		if offset < min(lowest, c.end) || offset > max(min(highest, c.end), c.start) {
+		repeatsRecords := offset < min(lowest, c.end)
+		skipsRecords := offset > max(min(highest, c.end), c.start)
+		if repeatsRecords || skipsRecords {
 			return fmt.Errorf("%s resumes at %d, but its offset was between %d and %d, and the log has [%d, %d)",
 				g.name, offset, lowest, highest, c.start, c.end)
 		}

@@ -137,7 +137,8 @@ func (c *cluster) finish(k *call, err error) {
 }
 
 // command runs an administrative command on a random node, as the HTTP API does.
-func command[T any](c *cluster, f func(context.Context, *node.Node) (T, error)) (result T, _ error) {
+func command[T any](c *cluster, f func(context.Context, *node.Node) (T, error)) (T, error) {
+	var result T
 	err := c.invoke(context.Background(), c.Clients, c.anyNode(), func(k *call) {
 		runtime := world.Runtime{Process: k.to}
 		runtime.Go(func() {

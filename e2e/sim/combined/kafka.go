@@ -161,7 +161,8 @@ func (c client) initProducer(txnID *string) (*producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &producer{txnID, resp.ProducerID, resp.ProducerEpoch, map[*log]int32{}}, kerr.ErrorForCode(resp.ErrorCode)
+	p := &producer{txnID, resp.ProducerID, resp.ProducerEpoch, map[*log]int32{}}
+	return p, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // produce returns the base offset of the batch. It uses transaction version 2.
@@ -203,7 +204,7 @@ func (c client) deleteRecords(k source.Key, before int64) error {
 }
 
 // fetch reads with the isolation level read_committed.
-func (b broker) fetch(k source.Key, offset int64, maxBytes int32) (p kmsg.FetchResponseTopicPartition, _ error) {
+func (b broker) fetch(k source.Key, offset int64, maxBytes int32) (p kmsg.FetchResponseTopicPartition, err error) {
 	at := kmsg.NewFetchRequestTopicPartition()
 	at.Partition, at.FetchOffset, at.PartitionMaxBytes = k.Index, offset, maxBytes
 	r := kmsg.NewPtrFetchRequest()

@@ -251,8 +251,9 @@ func (s *scenario) awaitPromotion() (status mirror.Status) {
 		}
 
 		for _, p := range status.Partitions {
-			if topicState(status, p.Topic) == mirror.TopicPromoting ||
-				topicState(status, p.Topic) == mirror.TopicPromoted && p.State != mirror.Promoted {
+			state := topicState(status, p.Topic)
+			partitionLags := state == mirror.TopicPromoted && p.State != mirror.Promoted
+			if state == mirror.TopicPromoting || partitionLags {
 				return fmt.Errorf("%s is %s", p.Key(), p.State)
 			}
 		}
@@ -324,7 +325,7 @@ func (s *scenario) compare(l *log, c contents, o mirror.PromoteOptions) error {
 // compareGroups treats all offsets up to start as equal.
 func (s *scenario) compareGroups(l *log, start int64, o mirror.PromoteOptions) error {
 	for _, g := range l.groups() {
-		if accepts(o, diff.GroupOffsets) || g.share && accepts(o, diff.ShareGroups) {
+		if accepts(o, diff.GroupOffsets) || (g.share && accepts(o, diff.ShareGroups)) {
 			continue
 		}
 		want, got := s.readOffset(s.primary, g, l.Key), s.readOffset(s.standby, g, l.Key)

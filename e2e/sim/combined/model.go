@@ -183,7 +183,8 @@ func (l *log) check(c contents, e expectation, now world.Instant) error {
 		if r.offset == noOffset || c.has(r) || !e.requires(r, c) {
 			continue
 		}
-		if !l.mayLack(c, r, e.cutoff, now) && !(e.missesTombstones && l.topic.compacts && r.tombstone) {
+		isReportedLoss := e.missesTombstones && l.topic.compacts && r.tombstone
+		if !l.mayLack(c, r, e.cutoff, now) && !isReportedLoss {
 			return fmt.Errorf("offset %d is missing from %s", r.offset, c)
 		}
 	}
@@ -206,7 +207,8 @@ func (e expectation) requires(r *record, c contents) bool {
 // compaction may leave a gap, because consumers skip it without an error.
 func (l *log) mayLack(c contents, r *record, cutoff, now world.Instant) bool {
 	t := l.topic
-	if r.offset < c.start && (r.offset < l.trimRequested || r.sentAt < t.purgedAt || r.isOlder(t.minRetention, now)) {
+	mayBeRemoved := r.offset < l.trimRequested || r.sentAt < t.purgedAt || r.isOlder(t.minRetention, now)
+	if r.offset < c.start && mayBeRemoved {
 		return true
 	}
 	return l.mayCompact(c, r, cutoff)
@@ -230,8 +232,13 @@ func (l *log) mayCompact(c contents, r *record, cutoff world.Instant) bool {
 	revived := func(other *record) bool { return other.key == r.key && other.offset < r.offset && !other.tombstone }
 	// The records that were sent after r are the most likely to supersede it.
 	i, _ := l.find(r.id)
-	return slices.ContainsFunc(l.records[i:], supersedes) || r.tombstone && !slices.ContainsFunc(c.records, revived) ||
-		slices.ContainsFunc(l.records[:i], supersedes)
+	if slices.ContainsFunc(l.records[i:], supersedes) {
+		return true
+	}
+	if r.tombstone && !slices.ContainsFunc(c.records, revived) {
+		return true
+	}
+	return slices.ContainsFunc(l.records[:i], supersedes)
 }
 
 // checkAtomic returns an error if the partitions contain only a part of a transaction.

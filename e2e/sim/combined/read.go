@@ -50,7 +50,7 @@ func (s *scenario) read(from *cluster, topic string, l *log) (c contents, err er
 }
 
 // add appends the committed records of a response, and returns the offset of the next fetch.
-func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition) (next int64, _ error) {
+func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition) (next int64, err error) {
 	pending, aborted := p.AbortedTransactions, make(map[int64]bool)
 	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -69,7 +69,8 @@ func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition)
 		}
 		next = b.NextOffset()
 
-		if b.Control() || b.Transactional() && aborted[b.ProducerID()] {
+		isAborted := b.Transactional() && aborted[b.ProducerID()]
+		if b.Control() || isAborted {
 			continue
 		}
 		if err := c.addBatch(l, offset, b); err != nil {

@@ -33,17 +33,17 @@ type actor struct {
 }
 
 var allActors = []actor{
-	{"producer", 3 * time.Second, true, (*scenario).produce},
-	{"transactions", 5 * time.Second, true, (*scenario).transact},
-	{"consumers", 4 * time.Second, true, (*scenario).consume},
-	{"admin", 8 * time.Second, true, (*scenario).administer},
-	{"auditor", 10 * time.Second, false, (*scenario).auditRandomLog},
-	{"intruder", 2 * time.Second, false, (*scenario).intrudeStandby},
-	{"backups", 30 * time.Second, false, (*scenario).backUp},
-	{"restores", 40 * time.Second, false, (*scenario).restore},
-	{"disk-copies", 150 * time.Second, false, (*scenario).runDiskCopy},
-	{"mirror", 10 * time.Second, false, (*scenario).operateMirror},
-	{"faults", 40 * time.Second, false, (*scenario).injectFault},
+	{name: "producer", interval: 3 * time.Second, pauses: true, act: (*scenario).produce},
+	{name: "transactions", interval: 5 * time.Second, pauses: true, act: (*scenario).transact},
+	{name: "consumers", interval: 4 * time.Second, pauses: true, act: (*scenario).consume},
+	{name: "admin", interval: 8 * time.Second, pauses: true, act: (*scenario).administer},
+	{name: "auditor", interval: 10 * time.Second, act: (*scenario).auditRandomLog},
+	{name: "intruder", interval: 2 * time.Second, act: (*scenario).intrudeStandby},
+	{name: "backups", interval: 30 * time.Second, act: (*scenario).backUp},
+	{name: "restores", interval: 40 * time.Second, act: (*scenario).restore},
+	{name: "disk-copies", interval: 150 * time.Second, act: (*scenario).runDiskCopy},
+	{name: "mirror", interval: 10 * time.Second, act: (*scenario).operateMirror},
+	{name: "faults", interval: 40 * time.Second, act: (*scenario).injectFault},
 }
 
 // ActorNames lists the actors. The plan index of the first is -1, that of the second -2, and so on.
@@ -200,7 +200,10 @@ func (s *scenario) direct() {
 
 func (s *scenario) repeat(a actor, stop <-chan struct{}) {
 	defer func() { s.running-- }()
-	for (world.Runtime{Process: s.Clients}).Wait(1+s.RandDuration(a.interval*time.Duration(s.TimeScale)), stop) < 0 {
+
+	runtime := world.Runtime{Process: s.Clients}
+	maxPause := a.interval * time.Duration(s.TimeScale)
+	for runtime.Wait(1+s.RandDuration(maxPause), stop) < 0 {
 		switch {
 		case !a.pauses:
 			a.act(s)

@@ -16,7 +16,7 @@ import (
 )
 
 // schemaActor follows allActors if the clusters run the registry.
-var schemaActor = actor{"schemas", 5 * time.Second, true, (*scenario).changeSchemas}
+var schemaActor = actor{name: "schemas", interval: 5 * time.Second, pauses: true, act: (*scenario).changeSchemas}
 
 // SchemaActorNames is like ActorNames for RunWithSchemas.
 func SchemaActorNames() []string { return append(ActorNames(), schemaActor.name) }
@@ -109,10 +109,11 @@ func (s *scenario) checkMirroredSchemas(l *log, c contents) {
 // checkRestoredSchemas verifies that a restored topic has the schemas that existed at the point,
 // unless the restore has reported a fault. No conflict is possible.
 func (s *scenario) checkRestoredSchemas(on *cluster, name string, c contents, e expectation, report backup.Report) {
-	if !slices.ContainsFunc(report.Warnings, func(text string) bool {
-		return strings.Contains(text, "lacks the schemas") ||
-			strings.Contains(text, "may lack their schemas") && !strings.Contains(text, "conflicts")
-	}) {
+	reportsFault := func(text string) bool {
+		mayLack := strings.Contains(text, "may lack their schemas") && !strings.Contains(text, "conflicts")
+		return strings.Contains(text, "lacks the schemas") || mayLack
+	}
+	if !slices.ContainsFunc(report.Warnings, reportsFault) {
 		s.checkSchemas(on, name, c, e.cutoff, "restored schemas")
 	}
 }
