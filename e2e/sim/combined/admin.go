@@ -217,10 +217,13 @@ func (s *scenario) changeACL(t *topic) {
 	a := topicACL(t.name, user, operation, permission)
 	switch s.RandIntN(12) {
 	case 0:
-		a.Pattern, a.Name = int8(kmsg.ACLResourcePatternTypePrefixed), originalPrefix
+		a.Pattern = int8(kmsg.ACLResourcePatternTypePrefixed)
+		a.Name = originalPrefix
 	case 1:
-		a.Kind, a.Operation = int8(kmsg.ACLResourceTypeGroup), int8(kmsg.ACLOperationRead)
-		a.Pattern, a.Name = int8(kmsg.ACLResourcePatternTypePrefixed), "group"
+		a.Kind = int8(kmsg.ACLResourceTypeGroup)
+		a.Operation = int8(kmsg.ACLOperationRead)
+		a.Pattern = int8(kmsg.ACLResourcePatternTypePrefixed)
+		a.Name = "group"
 	}
 
 	s.acls = append(s.acls, a)

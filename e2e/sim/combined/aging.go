@@ -60,7 +60,8 @@ type aging struct {
 // RunAging is like Run, but simulates months with default time limits by skipping idle time.
 func RunAging(w *world.World) map[string]int {
 	s := &scenario{World: w, outcomes: make(map[string]int), defaultRetention: week}
-	w.Name, w.ExactClocks = "a", true
+	w.Name = "a"
+	w.ExactClocks = true
 	if w.Options.Nodes > replicationFactor {
 		w.Racks = replicationFactor
 	}
@@ -109,7 +110,7 @@ func (a *aging) setUp() {
 	}
 
 	a.queue = a.streams[0].logs[0]
-	a.queue.commits = append(a.queue.commits, &offsetCommit{attempt{a.Now, never}, a.workers, 0})
+	a.queue.commits = append(a.queue.commits, &offsetCommit{attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: 0})
 	a.eventually("create a share group", func() error { return a.primary.commit(a.workers, a.queue.Key, 0) })
 
 	o := metadata.MirrorOptions{

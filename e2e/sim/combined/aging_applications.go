@@ -115,7 +115,8 @@ func (a *aging) produceTo(s *stream) {
 	var id *string
 	var commit *attempt
 	if s.profile.transactional {
-		id, commit = &s.name, &attempt{never, never}
+		id = &s.name
+		commit = &attempt{sentAt: never, ackedAt: never}
 	}
 
 	p, err := a.primary.initProducer(id)
@@ -123,9 +124,11 @@ func (a *aging) produceTo(s *stream) {
 		return
 	}
 
-	batches, records := 1, 1
+	batches := 1
+	records := 1
 	if s.profile.bursts && a.isDue(burstInterval) {
-		batches, records = burstBatches, burstBatchRecords
+		batches = burstBatches
+		records = burstBatchRecords
 	}
 
 	l := pick(a.scenario, s.logs)
@@ -138,7 +141,7 @@ func (a *aging) produceTo(s *stream) {
 
 	retires := s.keyed && a.isDue(day)
 	deletes := retires && s.retention == forever // Otherwise, the key is a window that expires.
-	if deletes && !a.writeBatch(p, l, commit, 1, func() update { return update{s.firstKey, true} }) {
+	if deletes && !a.writeBatch(p, l, commit, 1, func() update { return update{key: s.firstKey, tombstone: true} }) {
 		return
 	}
 
@@ -154,10 +157,11 @@ func (a *aging) advanceGroup() { a.advance(a.consumers, a.queue) }
 
 // runBatchJob uses a group, a transactional ID and a producer ID once, and abandons them.
 func (a *aging) runBatchJob() {
-	g, l := a.newGroup(false), a.queue
+	g := a.newGroup(false)
+	l := a.queue
 	if sentAt := a.Now; a.primary.commit(g, l.Key, l.end) == nil {
 		a.leftovers = append(a.leftovers, leftover{
-			name: "the offset of " + g.name, used: attempt{sentAt, a.Now}, limit: week,
+			name: "the offset of " + g.name, used: attempt{sentAt: sentAt, ackedAt: a.Now}, limit: week,
 			exists: func() (bool, error) {
 				offset, err := a.primary.committed(g, l.Key)
 				return offset != noOffset, err
@@ -165,17 +169,18 @@ func (a *aging) runBatchJob() {
 		})
 	}
 
-	id, sentAt := fmt.Sprint("job", a.nextID()), a.Now
+	id := fmt.Sprint("job", a.nextID())
+	sentAt := a.Now
 	if _, err := a.primary.initProducer(&id); err == nil {
 		a.leftovers = append(a.leftovers, leftover{
-			name: "the transactional ID " + id, used: attempt{sentAt, a.Now}, limit: week, delay: time.Minute,
+			name: "the transactional ID " + id, used: attempt{sentAt: sentAt, ackedAt: a.Now}, limit: week, delay: time.Minute,
 			exists: func() (bool, error) { return a.primary.hasTransactionalID(id) },
 		})
 	}
 
 	if p, err := a.primary.initProducer(nil); err == nil && a.write(p, l, nil) {
 		a.leftovers = append(a.leftovers, leftover{
-			name: fmt.Sprint("producer ", p.id), used: attempt{sentAt, a.Now}, limit: day, delay: day/8 + maxStepDelay,
+			name: fmt.Sprint("producer ", p.id), used: attempt{sentAt: sentAt, ackedAt: a.Now}, limit: day, delay: day/8 + maxStepDelay,
 			exists: func() (bool, error) { return a.primary.hasProducer(l.Key, p.id) },
 		})
 	}
@@ -222,14 +227,16 @@ func (a *aging) consumeQueue() {
 
 // runShareConsumer joins the share group, acquires records once and accepts or releases them.
 func (a *aging) runShareConsumer(member string) error {
-	l, name := a.queue, a.workers.name
+	l := a.queue
+	name := a.workers.name
 	join := kmsg.ShareGroupHeartbeatRequest{GroupID: name, MemberID: member, SubscribedTopicNames: []string{l.Topic}}
 	joined, err := join.RequestWith(background, a.primary.coordinator(background, groupCoordinator, name))
 	if err != nil {
 		return err
 	}
 
-	leader, id := a.primary.leader(l.Key), a.image().Topics[l.Topic].ID
+	leader := a.primary.leader(l.Key)
+	id := a.image().Topics[l.Topic].ID
 	closed := make(chan struct{})
 	defer close(closed)
 	leader.closed = closed
@@ -291,6 +298,6 @@ func (a *aging) processJobs(p kmsg.ShareFetchResponseTopicPartition) (acks []ack
 	}
 	// The start offset in a backup or mirror can now be at the end of the log.
 	l := a.queue
-	l.commits = append(l.commits, &offsetCommit{attempt{a.Now, never}, a.workers, int64(len(l.records))})
+	l.commits = append(l.commits, &offsetCommit{attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: int64(len(l.records))})
 	return acks
 }

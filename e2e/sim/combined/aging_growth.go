@@ -44,7 +44,8 @@ type growth struct {
 }
 
 func (a *aging) sampleState() {
-	g, age := &a.growth, time.Duration(a.Now)
+	g := &a.growth
+	age := time.Duration(a.Now)
 	switch {
 	case a.Now < g.sampledAt.Plus(sampleInterval):
 		return

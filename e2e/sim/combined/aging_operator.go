@@ -53,7 +53,8 @@ func (a *aging) operate() {
 	a.eventually("stabilize the cluster", a.checkStable)
 
 	for _, l := range s.logs {
-		got, want := a.voters(l), s.targets[l]
+		got := a.voters(l)
+		want := s.targets[l]
 		if want != nil && !slices.Equal(got, want) {
 			a.ReportViolation(world.VerifiedResults, "the move of %s to the nodes %v ended on %v", l, want, got)
 		}
@@ -108,7 +109,8 @@ func (a *aging) voters(l *log) []metadata.NodeID {
 // randomTarget returns random nodes, usually in different racks. Half of the targets move as many replicas as possible.
 func (s *shift) randomTarget(l *log) []metadata.NodeID {
 	var nodes, spare []metadata.NodeID
-	members, ignoresRacks := s.Members(), s.OneIn(4)
+	members := s.Members()
+	ignoresRacks := s.OneIn(4)
 	var candidates, avoided []metadata.NodeID
 	if s.OneIn(2) {
 		avoided = s.voters(l)
@@ -218,7 +220,8 @@ func (a *aging) checkBalanced() error {
 
 	for _, s := range a.streams {
 		members := a.Members()
-		replicas, leaders := make([]int, len(members)), make([]int, len(members))
+		replicas := make([]int, len(members))
+		leaders := make([]int, len(members))
 		for i, m := range members {
 			for _, l := range s.logs {
 				position := slices.Index(a.voters(l), m.ID)

@@ -25,7 +25,7 @@ type update struct {
 // write sends one batch of random records without retries, and reports whether it was acknowledged.
 func (s *scenario) write(p *producer, l *log, commit *attempt) bool {
 	return s.writeBatch(p, l, commit, 1+s.RandIntN(2), func() update {
-		return update{s.RandIntN(keyCount), l.topic.keyed && s.OneIn(3)}
+		return update{key: s.RandIntN(keyCount), tombstone: l.topic.keyed && s.OneIn(3)}
 	})
 }
 
@@ -53,7 +53,8 @@ func (s *scenario) writeBatch(p *producer, l *log, commit *attempt, count int, n
 		if err := l.locate(r, base+int64(i)); err != nil {
 			s.ReportViolation(world.NoDataLoss, "%s on %s acknowledged a write: %v", l, l.topic.cluster.Name, err)
 		}
-		r.ackedAt, l.end = s.Now, max(l.end, r.offset+1)
+		r.ackedAt = s.Now
+		l.end = max(l.end, r.offset+1)
 		s.outcomes[Acknowledged]++
 	}
 	return true
@@ -61,7 +62,7 @@ func (s *scenario) writeBatch(p *producer, l *log, commit *attempt, count int, n
 
 func (s *scenario) newRecord(l *log, commit *attempt, u update) (*record, batch.Record) {
 	r := &record{
-		attempt: attempt{s.Now, never}, id: s.nextID(), key: u.key, offset: noOffset,
+		attempt: attempt{sentAt: s.Now, ackedAt: never}, id: s.nextID(), key: u.key, offset: noOffset,
 		tombstone: u.tombstone, commit: commit,
 	}
 	l.records = append(l.records, r)
@@ -100,12 +101,14 @@ func (s *scenario) produce() {
 
 // transact writes to several partitions of one cluster, and commits, aborts or crashes.
 func (s *scenario) transact() {
-	first, id := s.randomLog(anyTopic), "application"
+	first := s.randomLog(anyTopic)
+	id := "application"
 	if first == nil {
 		return
 	}
 
-	on, commit := first.topic.cluster, &attempt{never, never}
+	on := first.topic.cluster
+	commit := &attempt{sentAt: never, ackedAt: never}
 	p, err := on.initProducer(&id)
 	if err != nil {
 		return
@@ -139,14 +142,16 @@ func (s *scenario) endTransaction(on *cluster, p *producer, commit *attempt) {
 
 // consume advances a group on the primary to an offset that it can have reached.
 func (s *scenario) consume() {
-	l, i := s.randomLog(isOriginal), s.RandIntN(len(s.groups))
+	l := s.randomLog(isOriginal)
+	i := s.RandIntN(len(s.groups))
 	if l == nil {
 		return
 	}
 
 	g := s.groups[i]
 	if s.OneIn(40) {
-		g.deleted, s.groups[i] = true, s.newGroup(g.share)
+		g.deleted = true
+		s.groups[i] = s.newGroup(g.share)
 		s.tracef("delete group %s: %v", g.name, s.primary.deleteGroup(g.name))
 		return
 	}
@@ -158,7 +163,7 @@ func (s *scenario) consume() {
 func (s *scenario) advance(g *group, l *log) {
 	_, position := l.offsetRange(g, expectation{cutoff: never})
 	position = max(position, 0)
-	c := &offsetCommit{attempt{s.Now, never}, g, position + s.Random.Int64N(l.end-position+1)}
+	c := &offsetCommit{attempt: attempt{sentAt: s.Now, ackedAt: never}, group: g, offset: position + s.Random.Int64N(l.end-position+1)}
 	l.commits = append(l.commits, c)
 
 	err := s.primary.commit(g, l.Key, c.offset)
@@ -179,7 +184,8 @@ func (s *scenario) newGroup(share bool) *group {
 // trim deletes a prefix of a partition.
 func (s *scenario) trim(l *log, before int64) {
 	// Record the request before sending it, because it can take effect even if it fails.
-	l.trimRequested, l.topic.trimmedAt = max(l.trimRequested, before), s.Now
+	l.trimRequested = max(l.trimRequested, before)
+	l.topic.trimmedAt = s.Now
 	err := l.topic.cluster.deleteRecords(l.Key, before)
 	if err == nil {
 		l.trimmed = max(l.trimmed, before)

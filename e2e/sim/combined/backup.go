@@ -30,7 +30,8 @@ func (s *scenario) backUp() {
 
 func (s *scenario) backUpTopic(t *topic) {
 	for began := s.Now; !t.deleted; s.sleepUpTo(5 * time.Second) {
-		startedAt, topics := s.Now, s.liveTopics(isOriginal)
+		startedAt := s.Now
+		topics := s.liveTopics(isOriginal)
 		report, err := s.primary.createBackup(s.OneIn(10))
 		s.tracef("back up: point %s, omitted %v, %v", report.Point.ID, report.Omitted, err)
 		if err == nil && s.recordBackup(report, topics, startedAt, t) {
@@ -56,7 +57,9 @@ func (s *scenario) recordBackup(
 	s.outcomes["backups"]++
 	for _, t := range topics {
 		if !t.deleted && !omits(report, t.name) {
-			t.backedUpAt, t.backupID, found = startedAt, report.Point.ClusterID, found || t == want
+			t.backedUpAt = startedAt
+			t.backupID = report.Point.ClusterID
+			found = found || t == want
 		}
 	}
 	return found
@@ -144,7 +147,8 @@ func (s *scenario) verifyLastCopy(t *topic, selector backup.Selector) (report ba
 
 // expectationOf returns the expected contents of a point.
 func (s *scenario) expectationOf(p backup.PointInfo) expectation {
-	at, skew := world.FromUnixMilli(p.Time), world.Instant(s.primary.maxSkew)
+	at := world.FromUnixMilli(p.Time)
+	skew := world.Instant(s.primary.maxSkew)
 	return expectation{
 		completeAt: at - skew - world.Instant(maxCutDuration), cutoff: at + skew + world.Instant(time.Millisecond),
 		abortsOpen: true,
@@ -158,14 +162,16 @@ func (s *scenario) restoreTopic(t *topic, selector backup.Selector) {
 		return
 	}
 
-	e, point := s.expectationOf(verified.Point), verified.Point
+	e := s.expectationOf(verified.Point)
+	point := verified.Point
 	if selector.Before.IsZero() && !t.deleted {
 		e.completeAt = max(e.completeAt, backedUpAt)
 	} else if !selector.Before.IsZero() && point.Time > selector.Before.UnixMilli() {
 		s.ReportViolation(world.VerifiedResults, "the time %s selects the later point %s", selector.Before, point.ID)
 	}
 
-	into, name := pick(s, []*cluster{s.primary, s.standby}), fmt.Sprint("restored", s.nextID())
+	into := pick(s, []*cluster{s.primary, s.standby})
+	name := fmt.Sprint("restored", s.nextID())
 	if s.hasRegistry() { // The standby's registry belongs to the mirror.
 		into = s.primary
 	}
@@ -229,7 +235,8 @@ func (s *scenario) restoreCluster(ownerID string) {
 	}
 
 	var logs []*log
-	read, e := make(map[*log]contents), s.expectationOf(verified.Point)
+	read := make(map[*log]contents)
+	e := s.expectationOf(verified.Point)
 	for _, t := range s.topics {
 		inPoint := slices.ContainsFunc(verified.Topics, func(r backup.TopicReport) bool { return r.Name == t.name })
 		if inPoint && isOriginal(t) {
@@ -300,7 +307,8 @@ func (s *scenario) consumeDuringRestore(on *cluster, name string, t *topic) (sto
 		return func(bool) {}
 	}
 
-	g, k := pick(s, l.commits).group, source.Key{Topic: name, Index: l.Index}
+	g := pick(s, l.commits).group
+	k := source.Key{Topic: name, Index: l.Index}
 	var stopped, started bool
 	var first int64
 
@@ -308,7 +316,8 @@ func (s *scenario) consumeDuringRestore(on *cluster, name string, t *topic) (sto
 		for began := s.Now; !stopped && !started; s.sleepUpTo(20*time.Millisecond + time.Duration(s.Now-began)/10) {
 			if layout, _ := source.ReadLayout(background, on, []string{name}); len(layout.Topics[name].Partitions) > 0 {
 				offset, err := on.committed(g, k)
-				first, started = offset, err == nil
+				first = offset
+				started = err == nil
 			}
 		}
 	})

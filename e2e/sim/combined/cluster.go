@@ -131,7 +131,8 @@ func (c *cluster) invoke(ctx context.Context, from *world.Process, n metadata.No
 
 func (c *cluster) finish(k *call, err error) {
 	if !k.finished {
-		k.finished, k.err = true, err
+		k.finished = true
+		k.err = err
 		k.from.After(c.latency(), func() { close(k.done) })
 	}
 }

@@ -50,7 +50,8 @@ func (s *scenario) injectFault() {
 		return
 	}
 
-	c, d := pick(s, []*cluster{s.primary, s.standby}), s.RandDuration(maxFaultDuration)
+	c := pick(s, []*cluster{s.primary, s.standby})
+	d := s.RandDuration(maxFaultDuration)
 	m := pick(s, c.Members())
 	name := c.Name + "/" + m.Name()
 
@@ -93,7 +94,8 @@ func (s *scenario) runDiskCopy() {
 		disks = append(disks, m.Disk.Store.Backup())
 	}
 
-	claim, topics := s.primary.Checks.LatestImage.Bucket.Claim.Sequence, s.liveTopics(isOriginal)
+	claim := s.primary.Checks.LatestImage.Bucket.Claim.Sequence
+	topics := s.liveTopics(isOriginal)
 	s.sleepUpTo(30 * time.Second)
 	// A copy of a block device has the identity of the original. Unless it is marked or the
 	// original has written a later claim, it is indistinguishable from a restart (see invariant

@@ -32,7 +32,7 @@ func (c client) leader(k source.Key) broker {
 		return broker{err: err}
 	}
 	p, err := layout.Locate(k)
-	return broker{c, metadata.NodeID(p.Leader), err}
+	return broker{client: c, id: metadata.NodeID(p.Leader), err: err}
 }
 
 func (c client) coordinator(ctx context.Context, kind int8, key string) broker {
@@ -41,7 +41,7 @@ func (c client) coordinator(ctx context.Context, kind int8, key string) broker {
 	if err != nil {
 		return broker{err: err}
 	}
-	return broker{c, metadata.NodeID(resp.NodeID), kerr.ErrorForCode(resp.ErrorCode)}
+	return broker{client: c, id: metadata.NodeID(resp.NodeID), err: kerr.ErrorForCode(resp.ErrorCode)}
 }
 
 // createTopic succeeds if the topic exists.
@@ -156,12 +156,14 @@ func (c client) initProducer(txnID *string) (*producer, error) {
 	}
 
 	r := kmsg.NewPtrInitProducerIDRequest()
-	r.Version, r.TransactionalID, r.TransactionTimeoutMillis = 5, txnID, 15_000
+	r.Version = 5
+	r.TransactionalID = txnID
+	r.TransactionTimeoutMillis = 15_000
 	resp, err := r.RequestWith(background, to)
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{txnID, resp.ProducerID, resp.ProducerEpoch, map[*log]int32{}}
+	p := &producer{txnID: txnID, id: resp.ProducerID, epoch: resp.ProducerEpoch, sequences: map[*log]int32{}}
 	return p, kerr.ErrorForCode(resp.ErrorCode)
 }
 
@@ -206,9 +208,14 @@ func (c client) deleteRecords(k source.Key, before int64) error {
 // fetch reads with the isolation level read_committed.
 func (b broker) fetch(k source.Key, offset int64, maxBytes int32) (p kmsg.FetchResponseTopicPartition, err error) {
 	at := kmsg.NewFetchRequestTopicPartition()
-	at.Partition, at.FetchOffset, at.PartitionMaxBytes = k.Index, offset, maxBytes
+	at.Partition = k.Index
+	at.FetchOffset = offset
+	at.PartitionMaxBytes = maxBytes
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.IsolationLevel, r.MinBytes, r.MaxWaitMillis = 12, 1, 1, 500
+	r.Version = 12
+	r.IsolationLevel = 1
+	r.MinBytes = 1
+	r.MaxWaitMillis = 500
 	r.Topics = []kmsg.FetchRequestTopic{{Topic: k.Topic, Partitions: []kmsg.FetchRequestTopicPartition{at}}}
 
 	resp, err := r.RequestWith(background, b)

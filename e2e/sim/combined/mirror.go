@@ -94,7 +94,8 @@ func (s *scenario) resetStandby() {
 	for _, t := range s.topics {
 		t.promoted = false
 	}
-	s.mirrorCreated, s.mirrorPromoted = false, false
+	s.mirrorCreated = false
+	s.mirrorPromoted = false
 }
 
 func (s *scenario) pauseApplications() {
@@ -275,7 +276,8 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 		}
 
 		l := t.logs[p.Partition]
-		c, e := read[l], expectationOfMirror(p)
+		c := read[l]
+		e := expectationOfMirror(p)
 		err := s.checkOffsets(s.standby, t.name, l, c, e)
 		c.end = min(c.end, p.End) // The promotion has appended abort markers.
 		err = errors.Join(err, l.check(c, e, s.latestClock()))
@@ -304,7 +306,8 @@ func (s *scenario) adopt(t *topic, status mirror.Status, o mirror.PromoteOptions
 // compare returns an error if an application would notice a planned promotion of l, whose copy has
 // the contents c, except for the accepted differences.
 func (s *scenario) compare(l *log, c contents, o mirror.PromoteOptions) error {
-	t, read := l.topic, make(map[*log]contents)
+	t := l.topic
+	read := make(map[*log]contents)
 	s.readTopic(s.primary, t.name, t, read)
 	original := read[l]
 
@@ -328,7 +331,8 @@ func (s *scenario) compareGroups(l *log, start int64, o mirror.PromoteOptions) e
 		if accepts(o, diff.GroupOffsets) || (g.share && accepts(o, diff.ShareGroups)) {
 			continue
 		}
-		want, got := s.readOffset(s.primary, g, l.Key), s.readOffset(s.standby, g, l.Key)
+		want := s.readOffset(s.primary, g, l.Key)
+		got := s.readOffset(s.standby, g, l.Key)
 		if max(want, start) != max(got, start) || (want == noOffset) != (got == noOffset) {
 			return fmt.Errorf("%s resumes at offset %d instead of %d", g.name, got, want)
 		}
@@ -377,7 +381,8 @@ func (s *scenario) finishMirror() {
 func (s *scenario) randomPromotion(force bool) mirror.PromoteOptions {
 	o := mirror.PromoteOptions{Force: force}
 	if l := s.randomLog(isMirrored); l != nil && s.OneIn(2) {
-		o.Topics, o.Accept = l.Topic, []string{diff.SplitGroups}
+		o.Topics = l.Topic
+		o.Accept = []string{diff.SplitGroups}
 	}
 	return s.acceptDifference(o, false)
 }

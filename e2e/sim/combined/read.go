@@ -40,7 +40,8 @@ func (s *scenario) read(from *cluster, topic string, l *log) (c contents, err er
 		} else if offset, err = c.add(l, offset, p); err != nil {
 			s.ReportViolation(world.NoDataLoss, "%s on %s: %v", k, from.Name, err)
 		} else {
-			empty, c.end = 0, max(c.end, offset)
+			empty = 0
+			c.end = max(c.end, offset)
 		}
 		if err != nil {
 			return c, fmt.Errorf("fetch offset %d of %s on %s: %w", offset, k, from.Name, err)
@@ -51,7 +52,8 @@ func (s *scenario) read(from *cluster, topic string, l *log) (c contents, err er
 
 // add appends the committed records of a response, and returns the offset of the next fetch.
 func (c *contents) add(l *log, offset int64, p kmsg.FetchResponseTopicPartition) (next int64, err error) {
-	pending, aborted := p.AbortedTransactions, make(map[int64]bool)
+	pending := p.AbortedTransactions
+	aborted := make(map[int64]bool)
 	slices.SortFunc(pending, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
@@ -120,7 +122,8 @@ func (s *scenario) readTopic(from *cluster, name string, t *topic, read map[*log
 
 // audit verifies that a partition contains every record that it must retain.
 func (s *scenario) audit(l *log) error {
-	end, on := l.end, l.topic.cluster
+	end := l.end
+	on := l.topic.cluster
 	c, err := s.read(on, l.Topic, l)
 	if l.topic.deleted {
 		return nil

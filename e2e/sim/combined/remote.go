@@ -32,7 +32,7 @@ func (s *scenario) dial(from world.Runtime, o source.DialOptions) source.Remote 
 	if o.Leader != "" {
 		var id metadata.NodeID
 		_, err := fmt.Sscanf(o.Leader, "n%d:", &id)
-		r.leader = r.link(broker{r.client, id, err})
+		r.leader = r.link(broker{client: r.client, id: id, err: err})
 	}
 	return r
 }
@@ -43,7 +43,7 @@ type link struct {
 	to       kmsg.Requestor
 }
 
-func (r *remote) link(to kmsg.Requestor) link { return link{r.scenario, to} }
+func (r *remote) link(to kmsg.Requestor) link { return link{scenario: r.scenario, to: to} }
 
 // Request implements kmsg.Requestor.
 func (l link) Request(ctx context.Context, r kmsg.Request) (kmsg.Response, error) {

@@ -128,7 +128,9 @@ func newScenario(w *world.World) *scenario {
 	s.backupRetention = pick(s, []time.Duration{45 * time.Second, 3 * time.Minute, forever})
 	s.groups = []*group{s.newGroup(false), s.newGroup(false), s.newGroup(s.OneIn(2))}
 
-	w.Name, w.ExactClocks, w.Settings = "a", !s.OneIn(4), s.commonSettings()
+	w.Name = "a"
+	w.ExactClocks = !s.OneIn(4)
+	w.Settings = s.commonSettings()
 	s.primary = newCluster(w)
 	s.clusters = append(s.clusters, s.primary)
 	s.standby = s.addCluster("b", pick(s, []int{1, 3}), maps.Clone(w.Settings))
@@ -156,7 +158,8 @@ func (s *scenario) commonSettings() map[string]string {
 // addCluster returns a cluster that is not started.
 func (s *scenario) addCluster(name string, nodes int, settings map[string]string) *cluster {
 	c := newCluster(s.NewCluster(name, nodes, settings))
-	c.ExactClocks, c.Registry = s.ExactClocks, s.Registry
+	c.ExactClocks = s.ExactClocks
+	c.Registry = s.Registry
 	s.clusters = append(s.clusters, c)
 	return c
 }

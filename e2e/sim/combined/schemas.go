@@ -59,7 +59,7 @@ func (s *scenario) registerSchema(t *topic) error {
 	})
 	s.tracef("register a schema for %s: %v", t.name, err)
 	if err == nil {
-		t.schemas = append(t.schemas, &schema{result.Version, never})
+		t.schemas = append(t.schemas, &schema{Version: result.Version, purgedAt: never})
 	}
 	return err
 }
