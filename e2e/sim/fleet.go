@@ -91,7 +91,8 @@ type Summary struct {
 // String returns a one-line summary.
 func (s Summary) String() string {
 	return fmt.Sprintf(
-		"%d seeds, %.2f simulated hours in %s (%.1f simulated hours a minute), %d events, %d records acknowledged, %d transactions, %d violations",
+		"%d seeds, %.2f simulated hours in %s (%.1f simulated hours a minute), "+
+			"%d events, %d records acknowledged, %d transactions, %d violations",
 		s.Seeds, s.Simulated.Hours(), s.Elapsed.Round(time.Second), SimulatedHoursPerMinute(s.Simulated, s.Elapsed),
 		s.Events, s.Acked, s.Transactions, len(s.Failed))
 }

@@ -175,7 +175,8 @@ func (sim *simulation) clusterPauseFault(d time.Duration) persistentFault {
 	schedule := func(w *simulation) (paused, running time.Duration) {
 		return d + w.RandDuration(100*time.Millisecond), time.Hour
 	}
-	return persistentFault{Fault: stallFault(fmt.Sprint("all nodes pause for ", d), schedule, sim.NodeIDs), harmless: true}
+	pause := stallFault(fmt.Sprint("all nodes pause for ", d), schedule, sim.NodeIDs)
+	return persistentFault{Fault: pause, harmless: true}
 }
 
 // starvationFault gives nodes the CPU only briefly, between stalls of a random length.

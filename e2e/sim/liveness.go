@@ -96,7 +96,8 @@ func (sim *simulation) checkUniformFault(f persistentFault) {
 	before := sim.probeEpochs(sim.healthyMachine(nil))
 	sim.Run(sim.Now.Plus(f.Duration))
 	if after := sim.probeEpochs(sim.healthyMachine(nil)); !f.restarts && !slices.Equal(before, after) {
-		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v", f.Description, before, after)
+		sim.ReportViolation(world.StableLeaders, "%s: leader epochs changed from %v to %v",
+			f.Description, before, after)
 	}
 
 	for _, m := range sim.RunningMachines() {

@@ -166,7 +166,10 @@ func (o *operator) trimDuringThrottledMove() error {
 func (o *operator) setThrottle(rate *string) error {
 	return o.submitCommand(noNode, metadata.Command{AlterConfigs: &metadata.AlterConfigs{
 		Node: new(metadata.DefaultNode),
-		Set:  map[string]*string{configdef.ThrottleAllReplicas: new("true"), "follower.replication.throttled.rate": rate},
+		Set: map[string]*string{
+			configdef.ThrottleAllReplicas:         new("true"),
+			"follower.replication.throttled.rate": rate,
+		},
 	}})
 }
 

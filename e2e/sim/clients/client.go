@@ -187,7 +187,8 @@ func (ld *Load) dispatchRequest(conn *connection, h protocol.Header, body []byte
 		Since:   ld.Now,
 		OnResponse: func(completed *server.Pending) {
 			ld.checkResponse(p, image, request, completed)
-			conn.lastResponseAt = max(ld.Now.Plus(world.MinLatency+ld.RandDuration(world.MaxJitter)), conn.lastResponseAt+1)
+			latency := world.MinLatency + ld.RandDuration(world.MaxJitter)
+			conn.lastResponseAt = max(ld.Now.Plus(latency), conn.lastResponseAt+1)
 			ld.Events.Add(world.Event{At: conn.lastResponseAt, Process: ld.Clients, Do: func() {
 				if isClosed(conn.closed) || isClosed(q.done) {
 					return

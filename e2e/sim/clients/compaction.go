@@ -53,8 +53,8 @@ func RunKeyedProducer(c *Client) {
 		if c.SendBatch(p) {
 			if o := c.AwaitProduce(p); o.Code == 0 && o.Err == nil {
 				for i, r := range records {
-					w.observeKeyedRecord(at, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: o.Base + int64(i)},
-						"was acknowledged")
+					record := keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: o.Base + int64(i)}
+					w.observeKeyedRecord(at, record, "was acknowledged")
 				}
 			}
 		}
@@ -94,7 +94,8 @@ func (ld *Load) OnCommit(p *world.Process, s storage.RaftGroupID, data []byte) {
 				at.Topic, at.Number, b.BaseOffset(), err)
 		}
 		for _, r := range records {
-			ld.observeKeyedRecord(at, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}, "was committed")
+			record := keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}
+			ld.observeKeyedRecord(at, record, "was committed")
 		}
 	}
 }

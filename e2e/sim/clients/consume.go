@@ -134,7 +134,8 @@ func (c *Client) RecordBatches(p Partition, offset int64, b []byte, f *FetchResu
 			}
 
 			if c.World.isCompacted(p.Topic) {
-				c.World.observeKeyedRecord(p, keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}, "was read")
+				record := keyedRecord{key: string(r.Key), value: keyedValue(r.Value), offset: r.Offset}
+				c.World.observeKeyedRecord(p, record, "was read")
 			} else {
 				c.World.observeRecord(p, r.Offset, valueOf(r.Value), "was read")
 			}

@@ -71,8 +71,7 @@ func (ld *Load) recordOwnership(partition int32, memberID string, sentAt world.I
 		o.since = ld.Now
 	}
 
-	// The coordinator cannot have renewed the session before the heartbeat was sent, so the
-	// ownership lasts at least this long.
+	// Count from the send time, because the coordinator cannot have renewed the session earlier.
 	o.until = sentAt.Plus(sessionTimeout)
 }
 

@@ -128,7 +128,8 @@ func (o *groupOwner) commitNextOffset(name string) {
 		model.offset = o.next
 		model.at = sentAt
 		model.pruneUncertain(w.Now)
-		o.due = append(o.due, dueGroup{name: name, at: sentAt.Plus(offsetRetention + w.RandDuration(1500*time.Millisecond))})
+		nearExpiry := sentAt.Plus(offsetRetention + w.RandDuration(1500*time.Millisecond))
+		o.due = append(o.due, dueGroup{name: name, at: nearExpiry})
 	}
 }
 

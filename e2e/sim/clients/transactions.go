@@ -504,7 +504,8 @@ func (t *txnClient) endTransaction(commit bool) (outcome history.TxnOutcome, ali
 		}
 
 		result := resp.(*kmsg.EndTxnResponse)
-		t.commitMayApply = t.commitMayApply || isTxnRetriable(result.ErrorCode) // the decision may still have been logged
+		// After a retriable error, the decision may still have been logged.
+		t.commitMayApply = t.commitMayApply || isTxnRetriable(result.ErrorCode)
 		if result.ErrorCode == 0 && t.useV2 {
 			t.setIdentity(producerIdentity{id: result.ProducerID, epoch: result.ProducerEpoch})
 		}

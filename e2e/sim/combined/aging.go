@@ -110,7 +110,9 @@ func (a *aging) setUp() {
 	}
 
 	a.queue = a.streams[0].logs[0]
-	a.queue.commits = append(a.queue.commits, &offsetCommit{attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: 0})
+	a.queue.commits = append(a.queue.commits, &offsetCommit{
+		attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: 0,
+	})
 	a.eventually("create a share group", func() error { return a.primary.commit(a.workers, a.queue.Key, 0) })
 
 	o := metadata.MirrorOptions{

@@ -173,14 +173,16 @@ func (a *aging) runBatchJob() {
 	sentAt := a.Now
 	if _, err := a.primary.initProducer(&id); err == nil {
 		a.leftovers = append(a.leftovers, leftover{
-			name: "the transactional ID " + id, used: attempt{sentAt: sentAt, ackedAt: a.Now}, limit: week, delay: time.Minute,
+			name: "the transactional ID " + id, used: attempt{sentAt: sentAt, ackedAt: a.Now},
+			limit: week, delay: time.Minute,
 			exists: func() (bool, error) { return a.primary.hasTransactionalID(id) },
 		})
 	}
 
 	if p, err := a.primary.initProducer(nil); err == nil && a.write(p, l, nil) {
 		a.leftovers = append(a.leftovers, leftover{
-			name: fmt.Sprint("producer ", p.id), used: attempt{sentAt: sentAt, ackedAt: a.Now}, limit: day, delay: day/8 + maxStepDelay,
+			name: fmt.Sprint("producer ", p.id), used: attempt{sentAt: sentAt, ackedAt: a.Now},
+			limit: day, delay: day/8 + maxStepDelay,
 			exists: func() (bool, error) { return a.primary.hasProducer(l.Key, p.id) },
 		})
 	}
@@ -298,6 +300,8 @@ func (a *aging) processJobs(p kmsg.ShareFetchResponseTopicPartition) (acks []ack
 	}
 	// The start offset in a backup or mirror can now be at the end of the log.
 	l := a.queue
-	l.commits = append(l.commits, &offsetCommit{attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: int64(len(l.records))})
+	l.commits = append(l.commits, &offsetCommit{
+		attempt: attempt{sentAt: a.Now, ackedAt: never}, group: a.workers, offset: int64(len(l.records)),
+	})
 	return acks
 }

@@ -163,7 +163,8 @@ func (s *scenario) consume() {
 func (s *scenario) advance(g *group, l *log) {
 	_, position := l.offsetRange(g, expectation{cutoff: never})
 	position = max(position, 0)
-	c := &offsetCommit{attempt: attempt{sentAt: s.Now, ackedAt: never}, group: g, offset: position + s.Random.Int64N(l.end-position+1)}
+	offset := position + s.Random.Int64N(l.end-position+1)
+	c := &offsetCommit{attempt: attempt{sentAt: s.Now, ackedAt: never}, group: g, offset: offset}
 	l.commits = append(l.commits, c)
 
 	err := s.primary.commit(g, l.Key, c.offset)

@@ -279,7 +279,8 @@ func (w *World) checkView(p *Process, v, before *replica.View) {
 	}
 	justElected := before == nil || before.Role != replica.Leader || before.Epoch != v.Epoch
 	if justElected {
-		w.RecordEvent(p, "leader of Raft group %d in epoch %d, high watermark %d", v.RaftGroup, v.Epoch, v.HighWatermark)
+		w.RecordEvent(p, "leader of Raft group %d in epoch %d, high watermark %d",
+			v.RaftGroup, v.Epoch, v.HighWatermark)
 	}
 
 	if v.LogStart > history.LogStart {
@@ -398,7 +399,8 @@ func (w *World) checkImage(p *Process) {
 			w.Checks.ClusterID = image.ClusterID
 		}
 		if image.ClusterID != w.Checks.ClusterID {
-			w.ReportViolation(OneCluster, "%s has cluster ID %s, want %s", p.Name(), image.ClusterID, w.Checks.ClusterID)
+			w.ReportViolation(OneCluster, "%s has cluster ID %s, want %s",
+				p.Name(), image.ClusterID, w.Checks.ClusterID)
 		}
 	}
 

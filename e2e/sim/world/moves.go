@@ -78,7 +78,8 @@ func (w *World) checkVoterChange(v, before *replica.View) {
 	losesVoters := len(to) < min(len(from), len(h.target))
 	losesRackTolerance := w.rackTolerance(to) < min(w.rackTolerance(from), w.rackTolerance(h.target))
 	if losesVoters || (losesRackTolerance && !hadLostVoter) {
-		w.ReportViolation(SafeMoves, "Raft group %d moves from nodes %v to %v through %v, which tolerates fewer failures",
+		w.ReportViolation(SafeMoves,
+			"Raft group %d moves from nodes %v to %v through %v, which tolerates fewer failures",
 			v.RaftGroup, from, h.target, to)
 	}
 }
