@@ -185,12 +185,16 @@ func (c *candidate) checkDefaults() error {
 // at the first incompatible version.
 func (c *candidate) incompatibilities(previous []*Version) ([]string, error) {
 	direction, transitive := strings.CutSuffix(c.config.Level, "_TRANSITIVE")
+	if direction == "NONE" {
+		return nil, nil
+	}
+
 	group := valueOf(c.config.Group)
 	properties := c.Properties()
 
 	for _, v := range previous {
 		inOtherGroup := group != "" && v.Properties()[group] != properties[group]
-		if direction == "NONE" || inOtherGroup {
+		if inOtherGroup {
 			continue
 		}
 
