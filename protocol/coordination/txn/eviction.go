@@ -40,7 +40,9 @@ func (i evictionIndex) update(t *transaction, owner fairshare.ID) {
 		lru = &i[owner].unused
 	}
 
-	t.lruOwner, t.lruList, t.lruElement = owner, lru, lru.PushBack(t)
+	t.lruOwner = owner
+	t.lruList = lru
+	t.lruElement = lru.PushBack(t)
 }
 
 func (i evictionIndex) remove(t *transaction) {

@@ -74,7 +74,14 @@ func openS3(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s3Bucket{bucket{blob.PrefixedBucket(b, keyPrefix(u))}, client, u.Host, keyPrefix(u), opener.Options}, nil
+
+	return s3Bucket{
+		bucket:  bucket{blob: blob.PrefixedBucket(b, keyPrefix(u))},
+		client:  client,
+		name:    u.Host,
+		prefix:  keyPrefix(u),
+		options: opener.Options,
+	}, nil
 }
 
 func (b s3Bucket) Put(ctx context.Context, key string, data []byte) error {

@@ -184,7 +184,8 @@ func (st setting) getValue(ctx context.Context, s *session, subject string) (str
 	}
 
 	override, err := st.requestEntry(ctx, s, http.MethodGet, subject, nil)
-	if override.value != "" || err != nil && !isNotFoundOrUnsupported(err) {
+	failed := err != nil && !isNotFoundOrUnsupported(err)
+	if override.value != "" || failed {
 		return override.value, err
 	}
 
