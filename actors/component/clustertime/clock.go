@@ -96,6 +96,8 @@ func (c *Clock) Measure() Time {
 	ctx, cancel := c.node.Timeout(c.node.Context, clockTimeout)
 	defer cancel()
 
+	// Every peer adds a response, even if it is down or fails. Otherwise each measurement during an
+	// outage would wait for the whole timeout.
 	clocks := nodectx.NewCollectorExpecting[reading](len(peers))
 	for _, peer := range peers {
 		query := func() {

@@ -23,6 +23,11 @@ const (
 // sizeLimiter enforces maxMetadataBytes on the metadata leader before a command is proposed.
 // Applying entries does not depend on it, so it needs no feature level, and a log that already
 // exceeds the limit still replays.
+//
+// Comparing a command with the image alone is not enough, because concurrent commands would each
+// pass the check against the same image. Each command therefore reserves its estimated growth until
+// it completes. It can briefly count twice, in the image and as a reservation, which errs on the
+// safe side.
 type sizeLimiter struct {
 	mu                   sync.Mutex
 	measured             *metadata.Image // last image measured; initially nil

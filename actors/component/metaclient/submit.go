@@ -94,6 +94,8 @@ func (cl *Client) RetryOnLeader(ctx context.Context, attempt func() (Outcome, er
 		case err == nil && !outcome.NotLeader:
 			return outcome.result(), cl.waitForApplied(ctx, outcome)
 		case err != nil && !errors.Is(err, ErrNoLeader):
+			// Only ErrNoLeader proves that nothing was sent. After any other error, the leader may
+			// have proposed the command, and a retry could apply it twice.
 			return metadata.Result{}, leaderTimeoutError(err)
 		}
 

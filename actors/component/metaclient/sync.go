@@ -60,6 +60,9 @@ func (cl *Client) ReadIndex() (uint64, error) {
 		return index, nil
 	}
 
+	// This node may have lost only its link to the metadata leader. An index from a peer
+	// distinguishes that case from quorum loss, so that a node with a stale image is fenced
+	// (ADR 13).
 	for _, peer := range cl.node.Peers() {
 		if cl.node.Stopped() || !cl.node.Alive(peer) {
 			continue

@@ -199,6 +199,9 @@ func (n *Node) ConfiguredPeers() []metadata.NodeID {
 // Peers returns all other configured or registered nodes, excluding removed nodes.
 func (n *Node) Peers() []metadata.NodeID {
 	i := n.Image()
+
+	// Absence from the image does not prove a removal: the node may not have registered yet, or the
+	// image may still be empty.
 	peers := slices.DeleteFunc(n.ConfiguredPeers(), func(id metadata.NodeID) bool {
 		return i.Nodes[id] == nil && len(i.RetiredIncarnations[id]) > 0
 	})
