@@ -56,6 +56,8 @@ func (r *Recreator) endOrphanedTransactions(ctx context.Context, surviving []*me
 	}
 
 	for _, t := range orphans {
+		// Without evidence of a commit, the transaction aborts, because a wrong commit would expose
+		// an incomplete transaction.
 		commit := committed[producerEpoch{producer: t.producer, epoch: t.epoch + 1}]
 		if err := r.endTransaction(ctx, t, commit); err != nil {
 			return err

@@ -24,6 +24,12 @@ type placeRequest struct {
 
 // Place sends r to the supervisor on the metadata leader, which selects the nodes and commits the resulting command.
 // Results, errors and retries are the same as for Submit.
+//
+// Any node accepts topic creation. If each selected nodes from its own image, concurrent requests
+// would all select the same least loaded node. The supervisor also counts the placements that are
+// not applied yet. The leader proposes the command itself, because returning it to the sender would
+// add a round trip, and the reservation would need an expiry time in case the sender fails
+// (ADR 15).
 func (pl *Placer) Place(ctx context.Context, r supervisor.Request) (metadata.Result, error) {
 	return pl.Metadata.RetryOnLeader(ctx, func() (outcome, error) { return pl.placeOnce(ctx, r) })
 }
@@ -64,6 +70,9 @@ func (pl *Placer) placeAsLeader(ctx context.Context, r supervisor.Request, done 
 			return
 		}
 
+		// The supervisor's reservation must last until the outcome is known. If it ended earlier, a
+		// concurrent request would find these replicas neither in the reservations nor in the
+		// image.
 		finish := func(got outcome) {
 			release()
 			done(got)

@@ -69,6 +69,8 @@ func (ctl *Controller) Topic(ctx context.Context, topic string) ([]ReplicaStatus
 		quorum, _ := ctl.Quorums.QuorumStatus(ctx, p.RaftGroup) // on error, lag is reported as unknown
 		removing := p.Reassignment().Removing
 		for at, r := range p.Members() {
+			// During a move, the leaving voters can include the leader and every replica that has
+			// data, so they are listed too.
 			leaving := at >= len(p.Replicas)
 			if leaving && (r.Lost || !slices.Contains(removing, r.Node)) {
 				continue

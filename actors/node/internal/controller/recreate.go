@@ -164,6 +164,9 @@ func (r *Recreator) recreatePartition(ctx context.Context, lost *metadata.Partit
 		Start: remote.Start, End: remote.Manifest.End(), Remote: remote.Manifest, Cleared: int64(t.RemoteDeletedAt),
 	}
 
+	// Consumers still hold positions in the lost log, whose end is unknown. If offsets restarted at
+	// 0, they would skip the new records, so the log starts far above every known offset. A mirror
+	// or a restore needs no gap, because it copies the records again at their original offsets.
 	if !recovery.IsRefilled(image, t) {
 		c.FirstOffset = recovery.FirstOffset(max(lost.FirstOffset, log.End, committed))
 		log.End = c.FirstOffset

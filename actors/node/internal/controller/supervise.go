@@ -79,6 +79,9 @@ func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
 func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
 	health := n.Health().Of(id)
 	stable := id == n.ID || health.UpFor >= minUptimeForMoves
+
+	// A working connection is not enough. A move to an impaired or fenced node could replace a
+	// healthy replica with one on a failing disk.
 	return stable && health.CanLead() && !n.placer.Space.IsLow(id)
 }
 
