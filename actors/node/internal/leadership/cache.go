@@ -25,6 +25,16 @@ type announcement struct {
 
 // leaderCache holds the latest local or remote announcement for each Raft group, ordered by epoch
 // and then by sequence number.
+//
+// Partitions elect their leaders independently of the metadata, so the image does not show who
+// leads. Yet every node must tell clients the leader and ISR of every partition, including those
+// that it does not host. Each leader therefore announces itself directly to all peers, which also
+// works without a metadata quorum.
+//
+// Delivery is best effort. Announcements can overtake each other, so they carry a sequence number.
+// They can be lost, so a node repeats all of them every fullGossipInterval and whenever a peer
+// comes up. A failed leader cannot withdraw its announcement, so LeaderOf also checks the health of
+// the sender.
 type leaderCache struct {
 	self metadata.NodeID
 
@@ -65,6 +75,9 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	l.mu.Lock()
 	prev, ok := l.leaders[v.RaftGroup]
 	sameLeader := ok && prev.epoch == v.Epoch && prev.node == l.self
+
+	// A change of only the caught-up voters is announced too, because peers need them for
+	// can-restart.
 	unchanged := sameLeader && slices.Equal(prev.inSync, v.InSync) && slices.Equal(prev.caughtUp, v.CaughtUp)
 	superseded := ok && prev.epoch > v.Epoch
 	ignored := unchanged || superseded

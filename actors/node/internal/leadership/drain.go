@@ -23,6 +23,9 @@ func (mgr *Manager) Drain(ctx context.Context, announce func()) error {
 	mgr.draining.Store(true)
 	setDraining := &replica.SetDraining{On: true}
 	mgr.replicas.Each(func(r *replica.Ref) { r.Send(setDraining) })
+
+	// The peers must know before the first transfer. Otherwise, nodes that stop together would
+	// transfer leaderships back and forth.
 	announce()
 
 	start := mgr.nodeCtx.Now()

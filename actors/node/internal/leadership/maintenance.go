@@ -57,6 +57,9 @@ func (mgr *Manager) transferIfIneligible(wasIneligible bool) (ineligible bool) {
 
 // resignStalledLeaders ends the stalled leaderships that other nodes can take over. A transfer is
 // impossible if the leader cannot apply its first entry or deliver its log to a follower.
+//
+// A replica resigns by withholding its heartbeats and appends. For Raft, that is message loss, so
+// it needs no write to a disk that may be hung, and cannot affect safety (ADR 6).
 func (mgr *Manager) resignStalledLeaders() {
 	mgr.replicas.Each(func(r *replica.Ref) {
 		if r.IsStalled() && mgr.hasHealthyRemoteQuorum(r) {
