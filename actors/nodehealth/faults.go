@@ -78,6 +78,9 @@ func (c *condition) observe(faulty bool) {
 }
 
 // checkDisk compares the probe writes of the local node with those of its peers.
+//
+// An absolute limit would cause elections under overload. With a comparison, a uniformly slow
+// cluster does not fail over, because no node would be a better leader.
 func (m *Machine) checkDisk() {
 	threshold := slowDiskLatency
 	if m.disk.active {
@@ -86,6 +89,9 @@ func (m *Machine) checkDisk() {
 
 	latency := m.input.DiskLatency
 	faster := m.countReports(func(p *peer) bool { return slowDiskRatio*p.report.diskLatency <= latency })
+
+	// The latency is that of the last probe write, so it can be arbitrarily old unless the probes
+	// are running.
 	slow := m.probingDisk && latency >= threshold && m.isLiveMajority(faster)
 	m.disk.observe(slow)
 
@@ -97,6 +103,8 @@ func (m *Machine) checkDisk() {
 func (m *Machine) checkBulk() {
 	blocked := 0
 	for _, p := range m.peers {
+		// An old report would repeat the count of the previous check, which looks like blocked
+		// traffic.
 		if !p.hasReport() || m.now-p.reportedAt > checkInterval {
 			continue
 		}
@@ -109,6 +117,8 @@ func (m *Machine) checkBulk() {
 		}
 	}
 
+	// An idle node sends no bulk frames, so an unchanged count shows a fault only while the probes
+	// are running.
 	m.bulk.observe(m.probingBulk && m.isLiveMajority(blocked))
 	m.probingBulk = m.canCompare() && (m.bulk.suspected() || m.input.HasStalledLeader())
 }

@@ -37,6 +37,8 @@ func (r rank) isBelow(other rank, hasHigherID bool) bool {
 	case r.yielding != other.yielding:
 		return r.yielding
 	case r.reliable != other.reliable:
+		// Under packet loss, the links of one node fail in turn, so it can have as many working
+		// links as the other end at any moment.
 		return r.reliable < other.reliable
 	case r.metaLeader != other.metaLeader:
 		return other.metaLeader
@@ -68,6 +70,10 @@ func (m *Machine) brokenLink(p *peer) (r rank, broken bool) {
 }
 
 // checkLinks decides whether the local node is the worse end of a broken link.
+//
+// The two ends have no working link on which to agree which of them yields. Each learns the other's
+// rank from a third node and applies the same order, so that they select the same end. A node that
+// has lost several links thus yields, instead of taking all its healthy peers out of service.
 func (m *Machine) checkLinks() {
 	local := m.rank()
 	mustYield := false

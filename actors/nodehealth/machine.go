@@ -73,6 +73,17 @@ type Actions struct {
 
 // Machine derives the health of all nodes from one node's observations. It is not safe for
 // concurrent use.
+//
+// Raft does not detect every fault. Its heartbeats need neither the disk nor the bulk connection,
+// so a leader with a hung disk or blocked replication traffic can retain partitions that accept no
+// writes. Separate detectors for such faults contradict each other: one can fence a healthy node
+// because another lets a badly connected metadata leader continue. One machine therefore makes all
+// of these decisions (ADR 6).
+//
+// It counts rounds instead of reading a clock, because a paused node would otherwise blame its
+// peers for the silence. Each node finds its own faults by comparing itself with the reports of its
+// peers. Leaving that to the metadata leader would make failover depend on the metadata quorum and
+// on that leader's links.
 type Machine struct {
 	self  metadata.NodeID
 	peers []*peer // members and connected nodes, sorted by ID
@@ -147,6 +158,9 @@ func (m *Machine) SetConnected(id metadata.NodeID, connected bool) {
 		p.connected = connected
 		p.silentFor = 0
 		p.report = nil
+
+		// A shutdown announcement survives the disconnect, so that the outage counts as graceful and
+		// does not lengthen the hold-down.
 		if connected {
 			p.stopping = false
 		}
@@ -168,6 +182,9 @@ func (m *Machine) ObserveBulk(from metadata.NodeID) { m.peer(from).bulkReceived+
 // ObserveReport records a peer's report, and reports whether its state changed. It retains r.
 func (m *Machine) ObserveReport(from metadata.NodeID, r *Report) bool {
 	p := m.peer(from)
+
+	// The peer has lost a link. It can still look healthy from here, although the groups that
+	// depend on that link are about to hold elections.
 	if p.report != nil && r.rank.reached < p.report.rank.reached {
 		m.expectFailover()
 	}

@@ -92,6 +92,9 @@ func DecodeReport(b []byte) (*Report, error) {
 	r.rank = d.rank()
 
 	count := d.next()
+
+	// The count comes from the network, so it is checked before it determines the size of an
+	// allocation.
 	if count > uint64(len(d.rest)/minLinkBytes) {
 		return nil, errInvalidReport
 	}

@@ -134,6 +134,9 @@ func (m *Monitor) publish(input func()) {
 
 	before := m.node.Health()
 	m.node.SetHealth(after)
+
+	// Every round produces a new view, but LeadersChanged causes scans of all partitions, so it
+	// fires only for a new state or cause.
 	if maps.EqualFunc(before.Nodes, after.Nodes, isSameState) {
 		return
 	}

@@ -35,6 +35,8 @@ func (m *Monitor) AwaitCurrentMetadata() {
 		committed, err = m.options.Metadata.ReadIndex()
 	}
 
+	// If the quorum was unreachable, committed is 0 and the loop ends at once. Fencing does not
+	// fire ImageChanged, so the wait needs a timeout.
 	for {
 		changed := m.node.ImageChanged.Changed()
 		if m.node.Image().Index >= committed || m.node.Fenced() {
