@@ -92,17 +92,23 @@ func (c *compactionWorker) skipAll(reason string) {
 func (c *compactionWorker) compactAll(now int64) {
 	start := c.nodeCtx.Now()
 	c.runPass(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) string {
+		// The policy is read for each partition, because it can change during a pass. A topic that
+		// is no longer compacted may already contain records without keys.
 		policy := t.Settings().Policy
 		if c.nodeCtx.Image().IsMirrorPaused(t) { // The source may no longer compact the topic.
 			return reasonMirrorPaused
 		}
 
+		// A topic with max.compaction.lag.ms retains its dirty ratio, because a throttled move must
+		// not delay that deadline.
 		throttled := ""
 		if policy.MaxLagMS == math.MaxInt64 && c.nodeCtx.Image().IsThrottled(p) {
 			policy.DirtyRatio = max(policy.DirtyRatio, throttledDirtyRatio)
 			throttled = reasonThrottledMove
 		}
 
+		// The earlier partitions of this pass can have taken many minutes since the cluster time
+		// was measured.
 		elapsedMS := c.nodeCtx.Now().Sub(start).Milliseconds()
 		reason := c.compactPartition(p, ref, policy, now+elapsedMS)
 		return cmp.Or(reason, throttled)

@@ -19,6 +19,8 @@ func (mgr *Manager) RunRetention() {
 	interval := mgr.nodeCtx.Settings().Millis("log.retention.check.interval.ms")
 	mgr.Clock.Measure() // initializes the offset used by Clock.At
 
+	// As in Kafka, producers expire at their own interval. Otherwise a short
+	// producer.id.expiration.ms would have no effect until the next retention pass.
 	producerInterval := mgr.nodeCtx.Settings().Millis("producer.id.expiration.check.interval.ms")
 	if producerInterval < interval {
 		mgr.nodeCtx.StartTask(func() {
@@ -84,6 +86,10 @@ func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m 
 }
 
 // searchExpired runs the searches that the replicas request, one at a time, and sends them the results.
+//
+// A replica's segment index has a resolution of about 2% of the log. If segment.ms or segment.bytes
+// is smaller, deleting only whole segments would retain records for longer than Kafka does. The
+// search finds the boundary within a segment by timestamp.
 func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMaintenance, now int64) {
 	deadline := mgr.nodeCtx.Now().Add(maintenanceTimeout)
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {

@@ -47,6 +47,8 @@ func (mgr *Manager) RunScrubber() {
 		return
 	}
 
+	// Without persisted progress, a node that restarts more often than the interval or the duration
+	// of a pass would never verify all of its data.
 	progress := mgr.nodeCtx.Identity().Scrub
 	for {
 		if progress.Cursor == (storage.VerifyCursor{}) {
@@ -128,6 +130,7 @@ func (mgr *Manager) scrubTables() {
 
 	bytes, err := checker.CheckTables()
 	if storage.IsReadIOError(err) {
+		// An I/O error can be transient, and must not stop the node unless it recurs.
 		mgr.nodeCtx.Log.Warn("disk read failed while verifying the tables; retrying", "error", err)
 		mgr.nodeCtx.Sleep(storage.ReadRetryDelay)
 		bytes, err = checker.CheckTables()

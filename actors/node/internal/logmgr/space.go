@@ -48,6 +48,11 @@ type SpaceOptions struct {
 
 // SpaceMonitor tracks the disk space level of this node and its peers. It is safe for concurrent
 // use.
+//
+// A node's free space also affects the decisions of its peers. They must not transfer leaderships
+// to a node that rejects writes, or send entries that a full node would drop. A compaction
+// replicates its output, so the leader needs the headroom of every replica. The nodes exchange this
+// state directly, so it is available without a metadata quorum.
 type SpaceMonitor struct {
 	nodeCtx       *nodectx.Node
 	options       SpaceOptions
@@ -258,6 +263,8 @@ func (s *SpaceMonitor) compactionHeadroom(low bool) int64 {
 
 	free := space.Free - s.options.Writer.UnwrittenBytes()
 	if low {
+		// A disk becomes full below half of the watermark, and remains full until 5/8 of it is
+		// free. The allowance stops at the higher of these two limits.
 		return min(mark/8, free-mark*5/8)
 	}
 	return free - mark
