@@ -81,6 +81,8 @@ func (m *Manager) admitNode(_ metadata.NodeID, req joinRequest) (joinResponse, e
 	bothHaveCluster := req.BootstrapMembers != nil && self.BootstrapMembers != nil
 	switch {
 	case bothHaveCluster && !maps.Equal(req.BootstrapMembers, self.BootstrapMembers):
+		// This must not be a permanent rejection. The caller would exit, although it may hold the
+		// only remaining data of the original cluster.
 		return joinResponse{OtherCluster: true, RetryReason: fmt.Sprintf(
 			"the data directory of node %d belongs to another cluster than node %d (cluster %s): check join and "+
 				"peers; if node %[2]d lost its disk and formed a new cluster, stop it and keep this directory",
@@ -316,6 +318,8 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 		}
 	}
 
+	// The replica already exists if the node crashed before it persisted the record below, and has
+	// repeated the join.
 	if _, err := replicamgr.State(m.Disk, placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
 		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{replicamgr.InitialAppend(placed)})
 	}
@@ -389,6 +393,8 @@ func (m *Manager) MetaState() (state storage.State, members replica.Members, ver
 		return state, nodectx.MetaMembers(m.nodeCtx.Identity().BootstrapMembers), 0, nil
 	}
 
+	// A blank replica is merely waiting for the log, and retains its ID. A missing replica may
+	// have voted, so it must be replaced by one with a new ID.
 	lostMeta := state.Replica == 0
 	placed, err := m.joinCluster(lostMeta)
 	if err != nil {

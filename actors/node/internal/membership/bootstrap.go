@@ -50,6 +50,11 @@ type bootstrapDecision struct {
 // expected nodes responded that they have a new disk, in which case they become the initial
 // members, or if a bootstrapped node lists its current incarnation as an initial member. This
 // prevents a node that lost its disk from voting again under its old replica ID.
+//
+// An empty disk does not show whether the cluster is new or the node has lost its data. A majority
+// of empty disks proves nothing either: the node that did not respond may hold the existing
+// cluster, and the others would form a second one. The wait for all nodes therefore has no time
+// limit (invariant 8).
 func decideBootstrap(
 	self handshake, expected []metadata.NodeID, responses map[metadata.NodeID]handshake,
 ) (bootstrapDecision, error) {

@@ -20,6 +20,8 @@ func (m *Manager) isClone(node metadata.NodeID, incarnation, runID uint64) bool 
 		return false
 	}
 
+	// An up-to-date copy sends the same run report as a restart. The only difference is that the
+	// previous run still responds on the existing connection.
 	running, ok := m.handshakePeer(node, m.newHandshake())
 	return ok && running.Incarnation == incarnation && running.RunID != runID
 }

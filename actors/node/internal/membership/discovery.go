@@ -13,6 +13,8 @@ import (
 // metadata cannot supply their addresses without a leader, so the member learns them from
 // handshakes.
 
+// maxAnnouncedPeers bounds the memory for addresses, because handshakes are accepted from
+// unverified nodes.
 const maxAnnouncedPeers = 256
 
 // announcedPeer is a node of this cluster, with the address in its last handshake.

@@ -121,6 +121,8 @@ func (m *Manager) DiskLossBlocker(id metadata.NodeID) string {
 	}
 	actors.RunConcurrently(m.nodeCtx, calls...)
 
+	// A leader that is down or did not respond has contributed no Raft groups, so its partitions
+	// count as needing the disk.
 	needed := partitionsNeedingNode(m.nodeCtx.Image(), id, expendableRaftGroups)
 	if len(needed) == 0 {
 		return ""

@@ -38,6 +38,9 @@ func (m *Manager) Start() error {
 			return context.Canceled // A rejected clone must not open its replicas.
 		}
 	}
+
+	// No peer is verified until this flag is set, so no Raft message is exchanged before the check
+	// above.
 	m.rollbackChecked.Store(true)
 
 	switch bootstrapped := m.nodeCtx.Identity().BootstrapMembers != nil; {
@@ -62,6 +65,10 @@ func (m *Manager) Start() error {
 }
 
 // authorizeBootstrap returns nil if the given disks may form a new cluster.
+//
+// Handshakes cannot rule out an existing cluster if all initial members have lost their disks and
+// join omits the surviving nodes. The operator can therefore disable the bootstrap, or record it
+// outside the disks, as the Helm chart does (ADR 32).
 func (m *Manager) authorizeBootstrap(initialMembers map[metadata.NodeID]uint64) error {
 	switch {
 	case m.DisableBootstrap:
@@ -152,6 +159,8 @@ func (m *Manager) agreeOnInitialMembers() (map[metadata.NodeID]uint64, error) {
 			return nil, err
 		}
 
+		// Only a new cluster needs permission. If the cluster exists, it lists this disk as an
+		// initial member, and this node merely completes its part of that bootstrap.
 		if decision.bootstrap && !decision.clusterExists {
 			if err := m.authorizeBootstrap(decision.initialMembers); err != nil {
 				return nil, err

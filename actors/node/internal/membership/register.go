@@ -91,6 +91,8 @@ func (m *Manager) isRegistered() bool {
 	}
 
 	want := m.nodeCtx.Registration()
+
+	// The state, such as draining, is set by the cluster and is not part of the registration.
 	want.State = current.State
 	return m.nodeCtx.Stopped() || reflect.DeepEqual(*current, want)
 }

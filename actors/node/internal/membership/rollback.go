@@ -44,6 +44,9 @@ type runCheckResponse struct {
 // detectRollback returns an error if the report shows a disk that is older than the known run.
 // Delayed reports of the same run are accepted.
 func detectRollback(known storage.Run, report runReport) error {
+	// A copy from before the known run starts with a run number that was already used. A copy that
+	// was taken during the known run starts with the next number, like a normal restart, so only
+	// its store version reveals it.
 	switch {
 	case known.Incarnation != report.Incarnation || known.ID == report.ID:
 		return nil // another disk, or the same run
@@ -218,6 +221,8 @@ func (m *Manager) checkPeerRun(from metadata.NodeID, report runReport) (runCheck
 		return resp, nil
 	}
 
+	// The peer starts to acknowledge writes after this response. If its run were only in memory, a
+	// power loss in the whole cluster would erase the evidence of a later rollback.
 	err := m.updateRecord(func(*storage.Node) {})
 	if err != nil {
 		m.nodeCtx.FatalUnlessStopping(err)

@@ -14,6 +14,9 @@ const maxTimeoutFactor = 4
 // adaptiveTimeouts allows each call twice the duration of the previous call to the same target. A
 // lost request is then retried quickly, and a slow target is still reached. The zero value is ready
 // for concurrent use.
+//
+// A fixed timeout would prevent all progress on a slow network, because its expiry discards the
+// work and every retry has the same limit.
 type adaptiveTimeouts[Target comparable] struct {
 	mu   sync.Mutex
 	last map[Target]time.Duration

@@ -45,6 +45,15 @@ func (m *Manager) OnPeerDisconnected(peer metadata.NodeID) {
 
 // startVerification checks a peer's cluster identity and disk in the background, unless a check is
 // in progress.
+//
+// A connection shows only which node ID the peer uses. The process can belong to another cluster,
+// or run on a retired, cloned or rolled-back disk, and its votes could then elect a leader that
+// lacks committed data. The handshake rules out the first two cases, and the run check rules out
+// the others.
+//
+// A failed check schedules no retry. The peer's next message starts another check, as does
+// WatchForRemoval. The peer remains in verifying while the task sleeps, so the sleeps limit the
+// rate of handshakes and log records.
 func (m *Manager) startVerification(peer metadata.NodeID) {
 	if m.nodeCtx.Identity().BootstrapMembers == nil || !m.rollbackChecked.Load() {
 		return
