@@ -12,6 +12,13 @@ import (
 
 // checkedStore wraps the node's store. When any read finds corruption, it notifies the affected
 // replica, which is then quarantined unless it is the only voter.
+//
+// A quarantine is permanent, and the replica may be the last copy of its data, so the response
+// depends on the error. A checksum failure or similar corruption is reported at once. An I/O error
+// can be transient, so it counts as corruption only if a delayed retry fails too (readretry.go).
+// Any other failure, such as a wrong file owner or the limit on open files, says nothing about the
+// data. Such a read is repeated until it succeeds, and appears in the cluster status meanwhile
+// (unreadable.go).
 type checkedStore struct {
 	storage.Store
 	mgr *Manager

@@ -17,6 +17,8 @@ import (
 // ForceLocal schedules the forced recovery of a local replica without its lost members. It calls
 // done exactly once.
 func (mgr *Manager) ForceLocal(s recovery.Step, done func(error)) {
+	// On the reconciliation goroutine, nothing can reopen the replica between its stop and the
+	// forced write.
 	mgr.tasks.add(func() { done(mgr.forceReplica(s)) })
 }
 

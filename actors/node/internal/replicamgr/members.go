@@ -21,6 +21,12 @@ const (
 
 // ReportMembershipChanges periodically reports the membership changes of locally led Raft groups to
 // the metadata, until the node stops.
+//
+// The metadata holds the desired assignment, and each Raft group's configuration holds the actual
+// membership. A move ends, and the old replicas are deleted, only after the leader has reported the
+// new configuration. A report can be lost, and a leader can fail before it sends one. Each
+// round therefore compares the two states instead of reacting to events, and a new leader continues
+// without any handover (ADR 15).
 func (mgr *Manager) ReportMembershipChanges() {
 	var last *metadata.Image
 	mgr.nodeCtx.Every(membershipReportInterval, func(time.Time) { last = mgr.reportMembershipOnce(last) })
@@ -32,6 +38,8 @@ func (mgr *Manager) reportMembershipOnce(last *metadata.Image) *metadata.Image {
 	image := mgr.nodeCtx.Image()
 	reports, rewound := mgr.collectMembershipChanges(image, image == last)
 
+	// A report can fail, and its replica can be idle by the next round. That round must not skip
+	// idle replicas.
 	last = image
 	if len(reports)+len(rewound) > 0 {
 		last = nil

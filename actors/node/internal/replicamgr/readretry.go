@@ -70,6 +70,8 @@ func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
 		retry.corruption = corruption
 	}
 
+	// A confirmed corruption stays in the map, so that later reads fail at once instead of starting
+	// another retry.
 	if retry.corruption == nil {
 		delete(rr.byReplica, r)
 	}
@@ -177,6 +179,7 @@ func (s retryingStore) waitForRetry(r storage.ReplicaID, err error) bool {
 	}
 	retry := s.mgr.readRetries.get(r)
 	if retry == nil {
+		// The retry has already finished without finding corruption, which removed it.
 		return true
 	}
 	return s.mgr.nodeCtx.Wait(actors.Forever, retry.done, s.mgr.nodeCtx.Stopping) == 0

@@ -15,6 +15,12 @@ import (
 )
 
 // Reconcile aligns the running replicas with each new image until the node stops.
+//
+// Deleting data is irreversible, and after a restart the image can be older than the disk. The two
+// kinds of unassigned replicas are therefore treated differently. A running replica was listed by
+// an earlier image, so its absence is a committed change, and replica IDs are never reused. It is
+// deleted at once. A replica that is only on the disk may be newer than the image. It is retained
+// until ScheduleOrphanCleanup has confirmed that the image is current.
 func (mgr *Manager) Reconcile() {
 	for {
 		imageChanged := mgr.nodeCtx.ImageChanged.Changed()
@@ -41,6 +47,9 @@ const openRetryInterval = 5 * time.Second
 // of membership changes.
 func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 	mgr.Membership.UpdatePeers(image)
+
+	// A retired disk can hold the only copy of partitions that were recreated without it. The image
+	// no longer lists their old replicas, so continuing would delete that data (ADR 36).
 	if mgr.Membership.CheckRemoved(image) {
 		return nil
 	}
@@ -212,6 +221,9 @@ func (mgr *Manager) openAll(
 // checkMissingState reports whether a replica without stored state may have existed on this disk,
 // so that it must not be created. If the loss is certain, it marks the replica lost.
 func (mgr *Manager) checkMissingState(p metadata.PlacedReplica) bool {
+	// A replica that is neither a bootstrap replica nor pending has joined its group, so it must
+	// have had a state. For the others, only the highest created ID distinguishes a new replica
+	// from a lost one.
 	member := !p.Replica.Bootstrap && !p.Replica.Pending
 	switch {
 	case !member && p.Replica.ID > mgr.Disk.MaxCreatedReplica():
@@ -264,6 +276,7 @@ func (mgr *Manager) openPartition(p metadata.PlacedReplica, state storage.State,
 	o.Recreated = p.Partition.IsRecreated()
 	switch p.Partition.Topic {
 	case metadata.ConsumerOffsets, metadata.TransactionState, metadata.ShareGroupState:
+		// Coordinators are elected before other partitions (ADR 5), so they have no start delay.
 		o.HasCoordinator = true
 	default:
 		o.StartDelayTicks = min(count/replicasPerStartDelayTick, maxStartDelayTicks)

@@ -14,6 +14,10 @@ import (
 
 // refreshQueue holds new leaders that need an up-to-date replica assignment before they change
 // membership.
+//
+// A new leader's image can be older than its predecessor's. Acting on it could restore a replica
+// whose move was cancelled, so a leader catches up with the metadata once per term (ADR 15). A
+// failover creates many leaders at once, and one barrier serves all that are queued.
 type refreshQueue struct {
 	mu    sync.Mutex
 	terms map[*replica.Ref]uint64 // term of each request

@@ -59,6 +59,8 @@ func (h replicaHost) OnSnapshotRestored(s storage.RaftGroupID, r storage.Replica
 
 // Quarantine implements replica.Node.
 func (h replicaHost) Quarantine(s storage.RaftGroupID, r storage.ReplicaID, cause error) {
+	// An error that is both transient and corrupt is a first I/O error, which no retry has
+	// confirmed. See checkReadError.
 	if errors.Is(cause, errTransient) && errors.Is(cause, storage.ErrCorrupt) {
 		h.mgr.handleTransientReadError(s, r, cause)
 		return

@@ -22,6 +22,9 @@ const (
 // throttle enforces Kafka's replication throttles and implements replica.Throttle. The sender
 // enforces both rates: the nodes that send to a destination each use an equal share of its follower
 // rate (ADR 4).
+//
+// The receiver cannot enforce its own rate, because it could only discard appends that have already
+// used the network.
 type throttle struct {
 	self     metadata.NodeID
 	now      func() time.Time
@@ -113,6 +116,9 @@ func (t *throttle) addPartition(p *metadata.Partition, senders map[metadata.Node
 			if leader := t.leaderOf(p.RaftGroup); !slices.Contains(senders[r.Node], leader) {
 				senders[r.Node] = append(senders[r.Node], leader)
 			}
+
+			// All partitions with this destination share one limiter, so the last of them sets the
+			// rate for the complete list of senders.
 			l := t.followerLimiter(r.Node)
 			l.SetRate(float64(rate) / float64(len(senders[r.Node])))
 			limiters = append(limiters, l)
