@@ -89,6 +89,8 @@ func (b *joinBatcher) expect(key txnKey, joins int) *expectedJoins {
 	r := &expectedJoins{joins: joins}
 	r.timer = b.after(joinBatchDelay, func() {
 		b.updateAndSend(key, func(t *joinBatch) {
+			// The timer can fire just before it is stopped, and must not end the wait of a later
+			// request.
 			if t.expected == r {
 				t.expected = nil
 			}

@@ -75,6 +75,9 @@ func mergeJoins(all []pendingJoin) txn.JoinBatchRequest {
 
 	for _, j := range all {
 		out.Topics[j.Topic] = append(out.Topics[j.Topic], j.Partition)
+
+		// Topic names can be reused. The transaction records its newest Raft group ID, so that its
+		// markers can wait for an image that contains all of its topics. See routeMarkers.
 		out.RaftGroup = max(out.RaftGroup, j.RaftGroup)
 	}
 	return out

@@ -66,6 +66,9 @@ func (p *producerIDAllocator) fetchBlock(done chan struct{}) {
 	ctx, cancel := nodeCtx.Timeout(nodeCtx.Context, producerIDFetchTimeout)
 	defer cancel()
 
+	// Each block follows a random gap. Otherwise a producer that is redirected from another
+	// cluster, or from a copy of this one, could share its ID with a local producer, whose records
+	// would be discarded as duplicates.
 	result, err := p.mgr.Metadata.Submit(ctx, metadata.ProducerIDBlockCommand(actors.Random()))
 	if err == nil && result.Err != nil {
 		err = result.Err

@@ -78,6 +78,19 @@ type (
 )
 
 // markerSender sends transaction markers to partition leaders and retries until they are committed.
+//
+// A partition that never receives its marker blocks read_committed consumers indefinitely, so there
+// is no retry limit. The sender needs no durable state: the decision is already committed in
+// __transaction_state, and a new coordinator sends all markers again.
+//
+// Sending too often is harmful too. In transaction protocol V1, consecutive transactions share a
+// producer epoch, so a duplicate or late marker can end the next transaction. The sender therefore
+// merges a reissued decision with the one in flight, and delays the retry of an RPC whose outcome
+// is unknown.
+//
+// Markers share an RPC only if they are already queued. Waiting for more would also delay
+// read_committed consumers and the producer's next transaction, and no benchmark has shown a
+// benefit (ADR 19).
 type markerSender struct {
 	nodeCtx *nodectx.Node
 	leaders LeaderTracker
