@@ -57,6 +57,8 @@ func (m *Manager) initialize(read sharestate.Command, deadline time.Time, done s
 				return
 			}
 
+			// Under the default reset policy, the group would skip the records that were written to
+			// the added partition before its first fetch.
 			state.Start = 0
 			m.sendStateCommand(sharestate.Command{Op: sharestate.Write, Key: read.Key, State: state}, deadline, done)
 		})

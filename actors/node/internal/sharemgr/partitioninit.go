@@ -58,6 +58,8 @@ func (m *Manager) queryPartitionInit(k sharestate.Key, deadline time.Time, done 
 // consume the partition.
 func (m *Manager) deleteStateIfUnused(k sharestate.Key, snapshot int32) {
 	m.queryPartitionInit(k, m.nodeCtx.Now().Add(coordinatorTimeout), func(_ bool, err *kerr.Error) {
+		// Only this error confirms that the group does not consume the partition. After any other,
+		// the state may still be in use.
 		if err == kerr.InvalidRequest {
 			m.states.Do(k.String(), func(_ int64, core *sharestate.Coordinator) { core.DeleteOrphan(k, snapshot) },
 				func(*protocol.Error) {})
