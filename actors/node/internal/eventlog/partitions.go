@@ -58,6 +58,10 @@ var (
 
 // Partitions logs changes in the availability and leadership of all partitions. The zero value is
 // ready. It is not safe for concurrent use.
+//
+// It also covers the partitions that this node does not host, so that the log of any surviving node
+// describes an incident. One failure can affect thousands of partitions, so each call writes at
+// most one record per type of event (ADR 30).
 type Partitions struct {
 	states map[storage.RaftGroupID]*partitionState
 }

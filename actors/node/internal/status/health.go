@@ -68,12 +68,18 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 	snap.Outages = o.peerEvents.Outages(o.nodeCtx.Now())
 	snap.ForeignPeers = o.Membership.ForeignPeers()
 
+	// Starvation comes from node health instead of the reports, because a starved node may be too
+	// slow to send its report.
 	snap.Starved = map[metadata.NodeID]bool{}
 	for id, s := range o.nodeCtx.Health().Nodes {
 		snap.Starved[id] = s.Starved
 	}
 
 	snap.SetEmptyDisks(emptyDisks)
+
+	// A leader retains a silent replica in its ISR until a timeout. After a quick disk replacement,
+	// the ISR can thus list a lost replica on a node that is up, so only replicas that their node
+	// confirms are counted.
 	snap.ConfirmISRs(o.Leaders.InSync)
 
 	// Use a new timeout, because an unresponsive node exhausts the first.

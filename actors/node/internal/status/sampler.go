@@ -23,6 +23,11 @@ const (
 
 // samples holds the measurements that require actors, peers or the disk. RunSampler publishes them,
 // and Observe reads them.
+//
+// A scrape cannot collect them itself. It would have to give up on slow coordinators and peers, so
+// a busy node would omit consumer lag, and each gap restarts the timer of an alert. Instead, a
+// partition retains its last lag until it is measured again, and the age of the sample is exported
+// with it.
 type samples struct {
 	requested    chan struct{} // capacity 1; requests a sample before the next interval
 	observed     atomic.Bool   // set by the first observation

@@ -22,6 +22,9 @@ const (
 
 // slowWriteTracker detects slow writes, and decides whether the disk or the CPU causes them. It is
 // safe for concurrent use.
+//
+// Write latency is elapsed time, so it includes waits for a CPU. Without the comparison with timer
+// lateness, the status of a node under a CPU limit would recommend a faster disk.
 type slowWriteTracker struct {
 	mu          sync.Mutex
 	samples     []latency.Snapshot // oldest first

@@ -235,6 +235,8 @@ func (o *Observer) nodeConditions() (all []clusterhealth.Stall) {
 	all = append(all, o.admissionConditions()...)
 
 	local := o.nodeCtx.Health().Local()
+
+	// admissionConditions has already reported a rejection of clients, with its specific cause.
 	if local.State == nodehealth.Impaired && !local.OnlyRejectsClients() {
 		all = append(all, clusterhealth.Stall{Phase: clusterhealth.Impaired, Detail: local.Cause})
 	}
