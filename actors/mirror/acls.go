@@ -24,6 +24,12 @@ const minACLInterval = 250 * time.Millisecond
 
 // aclBarrier ensures that records are imported only after the ACLs that preceded them on the source.
 // The fetchers of a worker share its checks.
+//
+// Copying ACLs only in the periodic pass is insufficient: the source can protect a topic and
+// receive records for it between two passes, and this cluster would serve them under the old ACLs.
+// A fetcher therefore fetches first, then awaits a check that reads the source's ACLs, and only
+// then imports. A successful check covers all records below the fetch's high watermark until it
+// expires, so a backlog does not need a check for each fetch. If a check fails, copying waits.
 type aclBarrier struct {
 	syncer *syncer
 	begun  atomic.Int64 // number of checks

@@ -167,6 +167,7 @@ func (s *Service) probe(
 	}
 	defer client.Close()
 
+	// The slice must not be nil, which would request all topics.
 	layout, err := client.Layout(ctx, append([]string{}, topics...))
 	switch {
 	case err != nil:

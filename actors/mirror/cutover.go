@@ -14,6 +14,11 @@ import (
 )
 
 // prepareCutover performs the final synchronization, and returns all differences that remain.
+//
+// The mirror never changes its source, so it cannot stop the producers and must observe that they
+// have stopped. It records the source's log ends and group offsets, waits for the quiet period, and
+// takes a snapshot of each cluster. A log end that has moved shows a remaining producer, and a
+// group offset that has moved shows a remaining consumer.
 func (s *syncer) prepareCutover(ctx context.Context, o PromoteOptions) diff.List {
 	differences, err := s.compareIdleSource(ctx, o)
 	s.report("source", err)

@@ -82,6 +82,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		return // The results can contain records that were written after a pause.
 	}
 
+	// The schema and ACL barriers must follow the fetch. Only a check of the source that begins
+	// afterward covers every schema and ACL that preceded these records.
 	now := f.node.Now()
 	f.schemas.withhold(ctx, tasks, results)
 	f.readTombstoneRetention(ctx, tasks, results, now)
@@ -113,6 +115,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	}
 	actors.RunConcurrently(f.node, commits...)
 
+	// The batches are committed or discarded. Release their memory first, because the verifier's
+	// fetch draws on the same budget and could otherwise wait for this round's own reservation.
 	f.releaseMemory()
 	f.verifyOnce(ctx, tasks)
 
@@ -261,6 +265,10 @@ func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
 	for _, t := range tasks {
 		epoch, checked := epochs[t.key]
 		end := ends[t.key]
+
+		// The source reports where the epoch of the last copied batch ends in its log. If that is
+		// before the local log end, or the source has only an earlier epoch, the mirror has records
+		// that the source no longer has.
 		truncated := end.Offset >= 0 && (end.Offset < t.view.HighWatermark || end.Epoch < epoch)
 		switch {
 		case checked && end.Err != nil:

@@ -70,6 +70,8 @@ func (f *fetcher) guardGaps(ctx context.Context, t *task, r *partition.ImportReq
 		return nil
 	}
 
+	// Whether a key has lost its tombstone is known only after the copy has caught up. The cursor
+	// stores the pending comparison with these batches, so that it survives a leader change.
 	r.Cursor.VerifyTo = t.view.HighWatermark
 	if t.view.OpenTransactions == 0 {
 		return nil

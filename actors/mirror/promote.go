@@ -46,6 +46,14 @@ type PromoteOptions struct {
 }
 
 // Promote implements Admin.
+//
+// A promotion has three stages. One metadata command records the decision (cutOver). Each partition
+// leader then ends its import (dispatchTransitions). Finally, the metadata leader makes a topic
+// writable once all of its partitions have done so (releaseTopics). The workers perform the last
+// two stages, so they complete even if this call times out or its node fails.
+//
+// A planned promotion first compares both clusters, and records the decision only if no difference
+// blocks it. A failover skips the comparison, because the source may be unavailable.
 func (s *Service) Promote(ctx context.Context, name string, o PromoteOptions) (Status, error) {
 	selected, err := source.NewFilter(o.Topics)
 	if err == nil {
@@ -95,6 +103,7 @@ func (p promotion) status(ctx context.Context) Status {
 
 // failOver promotes the topics and reports their preceding lag, which delimits the possible loss.
 func (p promotion) failOver(ctx context.Context, topics []*metadata.Topic) (Status, error) {
+	// A promoted partition reports no lag in seconds, so capture the lag before the cutover.
 	before := make(map[source.Key]PartitionStatus)
 	for _, part := range p.status(ctx).Partitions {
 		before[part.Key()] = part

@@ -28,6 +28,11 @@ const (
 )
 
 // task copies one partition during one local leader epoch.
+//
+// A task has no lock. The worker sets busy and lends the task to one operation, which updates it on
+// another goroutine and returns it in its result message. Meanwhile, the worker may use only the
+// fields up to busy. Status requests never read a task: finishTask publishes a copy of its
+// progress.
 type task struct {
 	group storage.RaftGroupID
 	name  string // of the topic
@@ -135,6 +140,8 @@ func (w *worker) dispatchCopies(now time.Time) {
 		case t.permanentFault(w.mirror) != nil:
 			w.finishTask(t, t.permanentFault(w.mirror))
 		case w.layout.at.Before(t.notBefore):
+			// The task is new or has failed since the layout was requested, so the layout may lack
+			// its topic or name an outdated source leader.
 			stale = true
 		case w.tryRoute(t):
 			key := fetcherKey{address: t.leader.Address, slot: int(t.group % fetchersPerBroker)}
@@ -221,6 +228,7 @@ func (w *worker) tryRoute(t *task) bool {
 		return false
 	}
 
+	// A new source leader may have a shorter log, so the check for truncation must be repeated.
 	t.validated = t.validated && leader == t.leader
 	t.leader = leader
 	return true
@@ -276,6 +284,9 @@ func (w *worker) finishRound(m roundMsg) {
 	f := m.fetcher
 	f.busy = false
 
+	// The bandwidth limit delays later rounds by the time that this round's bytes take at the
+	// configured rate. That time begins no earlier than the round, so an idle period earns no
+	// credit for a burst.
 	if rate := w.mirror.Options.BytesPerSecond; rate > 0 {
 		if w.resumeAt.Before(f.usedAt) {
 			w.resumeAt = f.usedAt

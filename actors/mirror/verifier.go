@@ -35,6 +35,14 @@ func digestOf(key []byte) keyDigest {
 // verifier determines whether a mirror has missed a tombstone. It compares the copied records with
 // the source. For each record that the source has since removed, the local log must have a later
 // record with the same key once it has caught up.
+//
+// A lag alone does not show that a tombstone was missed, and stopping at every suspicious gap would
+// force needless recopies. The verifier therefore works alongside the copy, one bounded step per
+// round, and alternates between two activities. It compares the records below end with the source
+// to collect the keys of removed records, and it searches the later local records for these keys. A
+// key that remains at the end of a caught-up log stops the partition with faultStaleKey.
+//
+// Only the cursor's VerifyTo is durable, so a new leader starts the comparison again.
 type verifier struct {
 	end      int64 // the cursor's VerifyTo
 	compared int64 // next offset to compare with the source
@@ -55,6 +63,8 @@ func (f *fetcher) verifyOnce(ctx context.Context, tasks []*task) {
 	}
 
 	t := tasks[at]
+
+	// The round has just committed its batches, so the task's view is outdated.
 	t.view = t.ref.View()
 	end := t.cursor().VerifyTo
 	if end == 0 || t.cursor().Fault != 0 {
