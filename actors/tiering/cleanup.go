@@ -76,6 +76,8 @@ func (c Cleanup) Run(ctx context.Context) (CleanupResult, error) {
 		return CleanupResult{}, err
 	}
 
+	// The first scan deletes nothing, so that objects in use can fail the request before it changes
+	// the bucket.
 	plan, err := c.scan(ctx, narrowed, func(objstore.Object) error { return nil })
 	if err == nil { // The scan of a large bucket takes minutes.
 		err = c.requireUnchanged(ctx, last)
@@ -120,6 +122,8 @@ func (c Cleanup) requireStopped(ctx context.Context) (first activity, err error)
 		return first, err
 	}
 
+	// Wait by the renewal interval that the other cluster states in its marker, which can differ
+	// from this cluster's.
 	stated := time.Duration(first.intervalMS) * time.Millisecond
 	interval := min(cmp.Or(stated, maxRenewInterval), maxRenewInterval)
 	for i := range silentIntervals {
@@ -213,6 +217,9 @@ func (c Cleanup) scan(
 		if err != nil || listErr != nil {
 			return cmp.Or(err, listErr)
 		}
+
+		// Finish this directory's deletions before the next directory begins, because their order
+		// matters; see BackupDirs.
 		return remove(objstore.Object{})
 	}
 

@@ -19,6 +19,12 @@ import (
 //
 // A hold is effective for objects that a partition or another hold still references after PutHold
 // returns.
+//
+// Holds are stored in the bucket instead of the metadata, because a restored topic or a copy of a
+// cluster references objects that another cluster deletes. Two ordering rules replace a lock. A
+// backup writes its hold before it captures a manifest, and a sweep captures its state before it
+// loads the holds. Either the sweep sees the hold, or the manifest is newer than the sweep's state
+// and does not need the objects that it deletes.
 type Hold struct {
 	Prefix string `json:"prefix"`
 	From   int64  `json:"from"`

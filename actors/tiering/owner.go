@@ -192,6 +192,7 @@ func (o *Owner) IsWaiting() bool {
 // Renew renews the claim on the metadata leader. Every node must call it periodically, and never
 // concurrently. It sends no requests until the cluster has written to the bucket.
 func (o *Owner) Renew(ctx context.Context) error {
+	// Only uninterrupted watching counts, so a failed check or a lost leadership restarts the count.
 	watched := o.watched
 	o.watched = 0
 
@@ -326,6 +327,7 @@ func (o *Owner) compare(ctx context.Context) (c comparison, err error) {
 
 	switch {
 	case c.claim.Sequence > 0 && c.claim.OwnerID != id:
+		// The owner ID changed during the comparison, so the marker belongs to the former ID.
 		return o.compare(ctx)
 	case c.claim.Sequence == 0 || c.divergence != "":
 		return c, errNeedsOwnerID
@@ -400,6 +402,8 @@ func (o *Owner) claimOwnerID(ctx context.Context) error {
 		id = rand.Text()[:22] // the length of a cluster ID
 	}
 
+	// Create the marker before the claim is committed. Once a claim exists, compare treats a missing
+	// marker as a wrong bucket.
 	if err := putJSON(ctx, o.Bucket, MarkerKey(id), marker{}); err != nil {
 		return err
 	}

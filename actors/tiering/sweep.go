@@ -19,6 +19,12 @@ const CopiedEpoch = math.MaxInt32
 // Sweep describes the objects that a partition needs, according to a committed state of its leader.
 // The state may be arbitrarily old, because Sweep deletes only objects that no later state can
 // reference.
+//
+// A sweep needs no replicated queue of pending deletions. It lists the directory and compares each
+// object's name with the state, so it can be repeated after a crash, and a deposed leader can
+// safely finish it. Apart from the exceptions in isGarbage, an object is garbage if it ends at or
+// before the log start, or if the manifest lacks it and its upload is decided. An undecided upload
+// must remain, because the leader may be about to record it.
 type Sweep struct {
 	Dir      string
 	Manifest remotelog.Manifest

@@ -81,6 +81,8 @@ func (j *job) run() error {
 	more := j.isUploadDue(settings, plan)
 	if more && j.reserved > 0 {
 		more, uploadErr = j.uploadSegment(image, settings, plan)
+
+		// The upload may have extended the manifest, on which retention depends.
 		if plan, err = j.plan(settings.Tier); err != nil {
 			return err
 		}
@@ -145,6 +147,8 @@ func (j *job) commit(u partition.RemoteUpdate) error {
 		return err
 	}
 
+	// The state machine ignores a segment that would create a gap or an overlap, so a successful
+	// commit can still leave the object unreferenced.
 	ignored := u.Op == partition.RemoteAdd && !slices.Contains(j.ref.View().Remote(), u.Refs[0])
 	j.decided = j.nonce + 1
 	if j.mayOrphan || ignored || u.Op == partition.RemoteClear {
@@ -245,6 +249,9 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 	if err == nil {
 		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteAdd, Refs: remotelog.Manifest{ref}})
 	}
+
+	// A request can take effect after it has timed out, so a failure can leave an object. A later
+	// update decides whether the manifest contains it; see commit.
 	j.mayOrphan = j.mayOrphan || err != nil
 	return err
 }
