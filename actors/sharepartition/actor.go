@@ -14,6 +14,14 @@ import (
 )
 
 // actor serves one share partition.
+//
+// Races between lock timers and state writes can lock records permanently or redeliver acknowledged
+// records (ADR 20). Timeouts, write results and departures of members are therefore all messages,
+// and only the actor changes the delivery state.
+//
+// A batch first changes the state in memory. At its end, the actor writes the whole state to the
+// share coordinator, unless a write is in flight. Acknowledgements that arrive meanwhile wait in
+// unsaved and share the next write. Acquisitions write nothing; see confirmAndDeliver.
 type actor struct {
 	host     *Host
 	sequence int64 // position in the host's start order
@@ -153,6 +161,7 @@ func (a *actor) checkLeadership() {
 
 // unloadState discards the in-memory state and fails all pending acknowledgements with cause.
 func (a *actor) unloadState(cause *protocol.Error) {
+	// The response to a command or lookup that is still in flight becomes stale.
 	a.requestID++
 	a.phase = phaseUnloaded
 	a.delivery = nil
@@ -232,6 +241,8 @@ func (a *actor) onStateResponse(response *stateResponse) {
 		return
 	}
 	if response.err != nil {
+		// A failed write may still take effect, so the state in memory is no longer reliable. The
+		// next request reads the state again, which also fences that write.
 		reading := a.phase == phaseLoading
 		a.unloadState(translateStateError(response.err))
 		if reading {
@@ -291,6 +302,8 @@ func (a *actor) initDelivery(first int64) {
 	a.syncClock(a.host.now())
 
 	if a.state.Start == sharestate.Unset {
+		// Deliver nothing until the start offset is durable. Otherwise, the next leader could
+		// resolve the reset policy to a different offset.
 		a.delivery.Trim(first)
 		a.phase = phaseInitializing
 		return

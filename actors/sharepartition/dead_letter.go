@@ -19,6 +19,11 @@ type deadLetterResult struct {
 }
 
 // writeDeadLetters starts writing the pending dead-letter records. At most one write is in flight.
+//
+// No write is atomic across the dead-letter topic and the share state, so a record passes through
+// three steps. Its Archiving state is persisted, which prevents redelivery. The dead-letter record
+// is written. Finally, its Archived state is persisted. A new leader that loads Archiving repeats
+// the second step, so a failover can duplicate a dead-letter record but does not omit it.
 func (a *actor) writeDeadLetters() {
 	if a.deadLettersInFlight || !a.isActive() {
 		return

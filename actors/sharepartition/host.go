@@ -168,6 +168,8 @@ func (h *Host) send(target Target, member string, isFetch bool, message request)
 		message.arrivalTime().at = h.now()
 		handle.Send(message)
 		if handle.unused {
+			// This acknowledgement may have started the actor. Without this message, it would keep
+			// running although no member fetches from it.
 			handle.Send(partitionUnused{})
 		}
 	}

@@ -137,6 +137,8 @@ func (w *Writer) runTask(t *task) {
 // attemptTask tries the write once, then completes t, schedules a retry or drops the records.
 func (w *Writer) attemptTask(t *task) {
 	if !t.IsLeader() {
+		// The first offset reports that nothing was written, which leaves the records to the next
+		// leader.
 		t.done(t.Ranges[0].First)
 		return
 	}
@@ -153,6 +155,8 @@ func (w *Writer) attemptTask(t *task) {
 		backoff := min(minBackoff<<(t.attempts-1), maxBackoff)
 		w.options.Runtime.After(backoff, func() { w.enqueue(t) })
 	default:
+		// Giving up lets the group advance. Otherwise, an unavailable dead-letter topic would block
+		// it indefinitely.
 		w.dropRecords(t, upto, err)
 	}
 }
@@ -255,6 +259,8 @@ func (w *Writer) writeBatch(t *task) (upto int64, err error) {
 		return 0, readErr // Only the last attempt omits the contents.
 	}
 	if len(builder.records) == 0 {
+		// The first record always fits, so only the hop limit can have rejected it. Drop just that
+		// record.
 		return upto + 1,
 			protocol.Errorf(kerr.InvalidConfig,
 				"record was already forwarded between dead-letter topics %d times; the topics probably form a cycle",
