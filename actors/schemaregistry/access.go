@@ -112,6 +112,7 @@ func (a *Access) FindUnreadable(s *registry.State, roots ...*registry.Version) *
 		}
 	}
 
+	// A readable version grants access to its references, so only a Deny ACL can hide one of them.
 	return registry.First(registry.Where(s.WithReferences(roots...), func(v *registry.Version) bool {
 		return a.isHidden(a.client, v.Subject)
 	}))

@@ -168,6 +168,8 @@ func (c *recordChecker) lookUp(f *fieldChecker, id recordcodec.Identifier) error
 		v = c.state.Identified(id, f.subjects)
 		switch {
 		case v == nil && !c.isCurrent:
+			// The producer may have registered the schema through another node just now. Only a
+			// current state shows that the ID is invalid.
 			return errStaleState
 		case v == nil:
 			return fmt.Errorf("the %s has schema %v, which is not registered under subject %.300s",
@@ -202,6 +204,8 @@ func (c *recordChecker) decode(f *fieldChecker, data []byte) error {
 	case err == nil:
 		return nil
 	case c.maxSteps < schema.MaxValidationSteps && errors.Is(err, schema.ErrStepLimit):
+		// Only the largest lane allows the full number of steps, so the record is not yet known to
+		// be invalid.
 		return errLaneLimit
 	case !c.canReveal(f.last):
 		err = errors.New("the details require the Describe permission for its subject and references")

@@ -42,6 +42,9 @@ func (s *Service) RegisterRPCs(r *rpc.Registry) {
 func (s *Service) Execute(ctx context.Context, c registry.Command) (registry.Result, error) {
 	for ambiguous := false; ; {
 		o := s.attempt(ctx, c)
+
+		// A later attempt without effect does not show that an earlier one had none, so the doubt
+		// persists.
 		ambiguous = ambiguous || o.Ambiguous
 
 		switch {
@@ -139,6 +142,9 @@ func (s *Service) commit(ctx context.Context, c registry.Command, d decision, f 
 	}
 	defer s.writer.Release()
 
+	// Catch up while holding the semaphore, so that the decision reflects this node's previous
+	// change. The append succeeds only if the log still ends where the snapshot does, which detects
+	// the changes of other nodes.
 	if _, err := s.Current(ctx); err != nil {
 		return failure(err), true
 	}

@@ -73,6 +73,11 @@ var errValidationTimeout = errors.New("validation timed out; send smaller batche
 // validator implements host.Validator. It scans a batch until a record needs a newer state, a
 // compiled schema or another time slice. It then releases its slot and buffers, waits, and resumes
 // at that record. A batch whose schemas exceed one workingSet takes several passes.
+//
+// Clients control both schemas and records, so one batch can be very expensive. Scanning it to the
+// end would occupy a slot for that whole time, and waiting within a scan would retain the slot,
+// buffers and compiled schemas. The waits do block the connection's reader, which preserves the
+// order of its batches and applies backpressure.
 type validator struct {
 	service *Service
 	tenant  fairshare.Tenant
@@ -106,6 +111,8 @@ func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.In
 	}
 
 	v.inspector = v.checker.newInspector(0, func(record *[2]batch.Field) bool {
+		// This runs without a slot and cannot wait, so it stops at the first record that needs more
+		// work or is invalid. Finish resumes at that record and reports any violation.
 		if v.checker.lookups > maxInlineLookups || v.checker.check(record) != nil {
 			return false
 		}
@@ -275,6 +282,9 @@ func (v *validator) sync() error {
 		return err
 	}
 
+	// While a mirror supplies the schemas, an unknown ID may only be late. The state then does not
+	// count as current, so such an ID leads back here and returns the retriable error instead of a
+	// violation.
 	v.syncErr = incomplete
 	v.checker.state = state
 	v.checker.isCurrent = incomplete == nil
