@@ -42,8 +42,8 @@ func newPrincipalACLs(list []metadata.ACL) *principalACLs {
 	}
 }
 
-// The metadata image never modifies a principal's list, so the same slice means the same ACLs.
-// isBuiltFrom reports whether a was built from this same slice, by identity.
+// isBuiltFrom reports whether a was built from this same slice, by identity. The metadata image
+// never modifies a principal's list, so the same slice means the same ACLs.
 func (a *principalACLs) isBuiltFrom(list []metadata.ACL) bool {
 	return len(a.list) == len(list) && &a.list[0] == &list[0]
 }

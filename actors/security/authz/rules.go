@@ -8,6 +8,13 @@ import (
 
 // Rules is an immutable, indexed form of metadata.ACLs. Like Kafka's StandardAuthorizer, it gives
 // denials precedence and denies by default.
+//
+// Every request is authorized, so Allows neither scans the ACLs nor contends for a lock once the
+// indexes exist. ACLs are grouped by principal, and a check reads only those of the client, its
+// groups and User:*. For each, it needs at most three lookups: the wildcard, the literal name and
+// the longest matching prefix, which includes the grants of the shorter prefixes. A principal's
+// index is built on first use and reused until its ACLs change, so a new ACL does not rebuild the
+// indexes of other principals.
 type Rules struct {
 	acls        *metadata.ACLs
 	version     uint32
