@@ -38,6 +38,10 @@ func AlterConfigs(
 		return err
 	}
 
+	// The checks read t from a local image, so two concurrent changes could each be valid and
+	// combine to an invalid result. The precondition makes this change conditional on the settings
+	// that the retention policy and the compaction lag check have read. A replacement retains no
+	// earlier override, so it needs none.
 	if change.Precondition == nil && !change.Replace {
 		change.Precondition = metadata.ConfigPrecondition{}
 	}
