@@ -148,6 +148,8 @@ func (c *comparison) compareOffsets(id string, from, to Group) {
 func (c *comparison) compareOffset(k source.Key, from, to Group) (found List) {
 	log := c.from.Logs[k]
 	phase := c.Topics[k.Topic]
+
+	// The mirror limits a copied offset to the copied records, so the same limit applies here.
 	want := min(from.Offsets[k].At, log.End)
 	got, exists := to.Offsets[k]
 	exists = exists && got.At >= 0 && from.Share == to.Share

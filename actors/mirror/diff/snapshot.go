@@ -77,7 +77,8 @@ func (g Groups) MarkCommitting(earlier Groups) {
 	}
 }
 
-// A request for more groups could exceed the response size limit, so requests are concurrent.
+// A request for more groups could exceed the response size limit, so the groups are divided among
+// small requests that run concurrently.
 const (
 	groupsPerRequest   = 32
 	concurrentRequests = 32

@@ -37,6 +37,12 @@ type Failback struct {
 var ErrDiverged = errors.New("this cluster has diverged since the cutover: use `troupe mirror failback --save-to DIR`")
 
 // Run performs the failback. Repeat it after an error.
+//
+// The order of the steps protects the divergent records. The topics are first attached to a paused
+// mirror, which makes them read-only, so that no record can arrive between saving a topic and
+// deleting it. The schemas are then merged, and each divergent topic is saved before it is deleted.
+// The mirror resumes last, and copies the deleted topics again. A repeated run derives its progress
+// from both clusters.
 func (f Failback) Run(ctx context.Context) (Report, error) {
 	primary, err := source.New(f.Primary)
 	if err != nil {

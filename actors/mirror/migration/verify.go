@@ -106,6 +106,8 @@ func (v *verifier) compareRecords(ctx context.Context, p mirror.PartitionStatus,
 		return c, err
 	}
 
+	// Each cluster compacts on its own, so the batches of a correct copy can differ. A compacted
+	// topic is compared by the latest committed record of each key.
 	bound := source.HighWatermark
 	if compacted {
 		bound = source.LastStable

@@ -75,6 +75,8 @@ func (r *networkRemote) IsRestricted(ctx context.Context) (_ bool, err error) {
 
 // IsRestricted implements Remote.IsRestricted for any connection to a cluster.
 func IsRestricted(ctx context.Context, to kmsg.Requestor) (bool, error) {
+	// A super user may perform every operation, so one missing operation is proof enough. A
+	// negative value means that the broker did not report the operations, which proves nothing.
 	lacks := func(operations int32, o kmsg.ACLOperation) bool { return operations >= 0 && operations&(1<<o) == 0 }
 
 	describe := kmsg.NewPtrDescribeClusterRequest()

@@ -99,6 +99,8 @@ func ListOffsets(ctx context.Context, to kmsg.Requestor, partitions []Partition,
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			err := kerr.ErrorForCode(p.ErrorCode)
+
+			// Only a lookup by time can legitimately find no offset.
 			if err == nil && p.Offset < 0 && timestamp < 0 {
 				err = kerr.OffsetNotAvailable
 			}

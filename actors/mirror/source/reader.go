@@ -93,6 +93,9 @@ func (r *Reader) buffer(f Fetched) {
 		r.End = max(r.End, f.LastStable)
 	}
 
+	// A fetch returns the batches of aborted transactions too, and lists only the producer and
+	// first offset of each transaction. That producer's batches are hidden from there until its
+	// abort marker.
 	slices.SortFunc(f.Aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
