@@ -139,6 +139,9 @@ func (l *Log) serveAppend(_ metadata.NodeID, r appendRequest, reply func(string,
 	ref.Append(&replica.AppendRequest{
 		Batches: r.Batch, Epoch: r.After.LeaderEpoch, ExpectedEnd: &r.After.Offset, MinISR: minISR,
 		Done: func(result replica.AppendResult) {
+			// The RPC's result reports a rejection, which certainly had no effect. Any other
+			// failure is sent as an error, because the batch may still be committed and the caller
+			// must not assume otherwise.
 			switch result.Err {
 			case nil:
 				reply("", nil)

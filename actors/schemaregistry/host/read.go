@@ -93,6 +93,8 @@ func (l *Log) serveRead(_ metadata.NodeID, r readRequest) (ReadResult, error) {
 		return ReadResult{}, fmt.Errorf("topic %s has %d partitions instead of one, so it is not a registry's log; "+
 			"delete the topic, or unset schema.registry.listen", t.Name, len(t.Partitions))
 	case r.From.RaftGroup > ref.View().RaftGroup:
+		// The reader has already seen a later incarnation of the topic, so this replica is
+		// outdated.
 		return ReadResult{}, errNotLeader
 	case (r.Linearizable || !canResume(ref.View(), r.From)) && !l.confirmLeadership(ref):
 		return ReadResult{}, errNotLeader // A reset must not revert the reader to a deposed leader's log.
