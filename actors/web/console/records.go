@@ -37,13 +37,14 @@ const (
 	maxConcurrentFetchBytes = 8 << 20
 )
 
+// recordReader scans a topic's partitions forward or backward and collects matching records. It
+// decodes one record at a time and charges its memory to the request.
+//
 // A page must show the records of many partitions in time order, within limits on time and memory.
 // Each partition has a cursor, which advances in steps: a fetch followed by a scan. readMerged
 // repeatedly takes the next message among the cursors' buffers, after refilling the empty buffers.
 // Once the scan limits are reached, it merges only the buffered messages, and the next page resumes
 // from the cursors' positions.
-// recordReader scans a topic's partitions forward or backward and collects matching records. It
-// decodes one record at a time and charges its memory to the request.
 type recordReader struct {
 	readRange  func(context.Context, adminclient.Range) (adminclient.Read, error)
 	id         kadm.TopicID
