@@ -58,8 +58,8 @@ func (s Sweep) Run(ctx context.Context, b objstore.Bucket, holds Holds) (held bo
 			err = b.Delete(ctx, o.Key)
 		}
 
-		// Names sort by start offset, so any garbage after the log start is an orphan. Only an
-		// orphan sweep needs the rest of the listing.
+		// Only orphans can be garbage at or after the log start. Names sort by start offset, so
+		// other sweeps can end the listing there.
 		return err == nil && (s.Orphans || name.Start < s.LogStart)
 	})
 	return held, errors.Join(err, listErr)

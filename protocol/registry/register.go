@@ -140,7 +140,7 @@ func (d *decision) addVersion(latest *Version) error {
 }
 
 // guidFor returns the schema's digest. If a different schema has that GUID, it derives another.
-// The digest is MD5, so a client can construct such a collision.
+// This can happen because the digest omits the type and the field boundaries.
 func (s *State) guidFor(schema *Schema) uuid.UUID {
 	for guid := schema.digest(); ; guid = md5.Sum(append(guid[:], encodeJSON(schema)...)) {
 		if other := First(s.ByGUID(guid)); other == nil || other.equal(schema) {

@@ -97,7 +97,8 @@ func (a *AlterReplicas) nextMove(p *Partition) *Move {
 	case p.Move == nil:
 		return nil
 	case p.HasOperatorMove() && requester == BySupervisor:
-		// The supervisor replaced a node in an operator's move. Target remains the operator's choice.
+		// The supervisor may replace a node or change the readers during an operator's move, but
+		// Target remains the operator's choice.
 		return p.Move
 	case p.Move.Requester == requester && slices.Equal(p.Move.Target, target):
 		return p.Move
