@@ -28,8 +28,9 @@ const batchesPerYield = 8
 // example, proposes all queued Produce requests together. No timer is involved: a lone message is
 // not held back, and batches grow by themselves when the actor falls behind.
 //
-// The queue has no limit, because senders such as the group commit writer must not block. Load is
-// limited where it enters the node instead, for example by the request budget of the Kafka server.
+// The queue has no limit, so a send never waits for the actor. The group commit writer's callbacks,
+// which must not block, rely on this. Load is limited where it enters the node instead, for example
+// by the request budget of the Kafka server.
 type mailbox struct {
 	mu     sync.Mutex
 	user   []any

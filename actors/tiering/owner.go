@@ -213,8 +213,8 @@ func (o *Owner) Renew(ctx context.Context) error {
 		return err
 	}
 
-	// After a restart, only watch the marker at first, in case another copy is running. The
-	// heartbeat keeps a cleanup from considering this cluster stopped meanwhile.
+	// After all nodes have restarted, only watch the marker at first, in case another copy is
+	// running. The heartbeat keeps a cleanup from considering this cluster stopped meanwhile.
 	confirmed := o.isConfirmed(claim)
 	intervals := int64(takeoverIntervals)
 	if claim.Tentative {
@@ -226,8 +226,8 @@ func (o *Owner) Renew(ctx context.Context) error {
 		return o.Bucket.Put(ctx, heartbeatKey(claim.OwnerID), []byte(rand.Text()))
 	}
 
-	// The first claim after a restart is tentative. The restart object lets a second cluster that
-	// restarts with the same claim detect the conflict; see revokeIfOriginal.
+	// The first claim after such a restart is tentative. The restart object lets a second cluster
+	// that restarts with the same claim detect the conflict; see revokeIfOriginal.
 	tentative := !confirmed && !claim.Tentative
 	if tentative {
 		if err := o.Bucket.Put(ctx, restartKey(claim), nil); err != nil {

@@ -20,13 +20,11 @@ type counts struct {
 	raised         bool
 }
 
-// nodeCounts is the size of the cluster.
 type nodeCounts struct {
 	eligible  int // see metadata.Image.NumEligibleNodes
 	placeable int // see metadata.Image.NumPlacementNodes
 }
 
-// countSettings contains the broker settings that affect the size of a new topic.
 type countSettings struct {
 	defaultPartitions int
 	defaultReplicas   int
@@ -80,8 +78,8 @@ func resolveCounts(request counts, nodes nodeCounts, settings countSettings) (co
 		return result, ErrTooManyPartitions
 	}
 
-	// A replication factor of 2 tolerates a failure in Kafka but not in Raft, so it becomes 3. Without
-	// a third node, the replica is added when one joins.
+	// A replication factor of 2 tolerates a failure in Kafka but not in Raft, which is why
+	// raiseTwoReplicas makes it 3. Without a third node, the replica is added when one joins.
 	wantsTwo := max(result.replicas, result.targetReplicas) == 2
 	if result.raised || (wantsTwo && settings.raiseTwoReplicas) {
 		result.raised = true

@@ -69,8 +69,6 @@ func (d *decision) register() (err error) {
 		d.Normalize = d.Normalize && !d.Schema.mayHaveMapEntries()
 	}
 
-	// This precedes the check of the mode, because serializers register their schema at every
-	// start, even in a read-only registry.
 	d.result.Version, err = d.state.FindRegistered(d.Command, d.Formats)
 	if d.result.Version != nil || err != nil {
 		return err

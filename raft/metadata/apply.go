@@ -189,8 +189,7 @@ func (d *DeleteTopic) apply(i *Image, _ *Result) *protocol.Error {
 	delete(i.Topics, t.Name)
 	delete(i.ByID, t.ID)
 
-	// Only DeletedTopics authorizes the deletion of the topic's objects. Before the first claim,
-	// the cluster has written none.
+	// Before its first claim, the cluster has written no objects.
 	if t.UsesBucket && i.Bucket.Claim.Sequence > 0 {
 		i.Bucket.DeletedTopics = append(slices.Clip(i.Bucket.DeletedTopics), t.ID)
 	}

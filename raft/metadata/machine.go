@@ -80,8 +80,8 @@ func (m *Machine) Apply(index, _ uint64, data []byte) (any, error) {
 		result = Result{Index: index, Err: rejection}
 	}
 
-	// The update was validated against the registrations, but this node may have been downgraded
-	// since it registered.
+	// The update was validated against the registrations, which need not describe this build, for
+	// example after a downgrade.
 	if next.LevelsAt != m.image.LevelsAt {
 		if err := next.checkBuildCompatible(); err != nil {
 			return nil, err

@@ -22,9 +22,9 @@ func (c *FormCluster) apply(i *Image, _ *Result) *protocol.Error {
 
 	i.Meta = &Partition{RaftGroup: MetaRaftGroup, Version: i.Index}
 
-	// The lowest node IDs vote, regardless of their racks. A node could restart with another rack
-	// during the bootstrap, and so give its peers different initial configurations. The supervisor
-	// spreads the voters later (ADR 15).
+	// The lowest node IDs vote, regardless of their racks. Otherwise, a node that restarts with
+	// another rack during the bootstrap could give its peers different initial configurations. The
+	// supervisor spreads the voters later (ADR 15).
 	for at, n := range slices.Sorted(maps.Keys(c.InitialNodes)) {
 		r := Replica{ID: MetaReplica(n), Node: n, Incarnation: c.InitialNodes[n], Bootstrap: true}
 		if at >= MetaVoters(len(c.InitialNodes)) {

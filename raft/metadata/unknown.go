@@ -87,7 +87,8 @@ func newLayout(t reflect.Type) *structLayout {
 		case f.Type == reflect.TypeFor[Unknown]():
 			s.unknown = f.Index
 		case f.Anonymous || !f.IsExported() || name == "-":
-			// The field has no JSON name. VisibleFields lists the fields of an embedded struct separately.
+			// The field has no JSON name. VisibleFields lists the fields of an embedded struct
+			// separately.
 		case name != "":
 			s.fields[name] = f.Index
 		default:

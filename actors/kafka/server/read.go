@@ -30,7 +30,7 @@ func (c *conn) readLoop() {
 	err := c.readRequests()
 	c.logCloseReason(err)
 
-	// After a timeout or a failed login, the writer sends the pending responses before it closes.
+	// If the connection stays open here, the writer closes it after the pending responses.
 	drainResponses := c.server.isStopping() || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, new(authError))
 	if !drainResponses {
 		c.close()
@@ -254,8 +254,8 @@ func (c *conn) readFrame(grant *requestGrant) ([]byte, error) {
 		return protocol.ReadFrame(r, limit, func(n int) error { return c.growGrant(grant, n) })
 	}
 
-	// Acquire the memory in two steps. Only a grant that already holds memory may exceed the limit
-	// (see claimOverLimitSlot), so smaller requests could starve a single large acquisition.
+	// Acquire the memory in two steps. claimOverLimitSlot rejects a grant that holds no memory, so
+	// smaller requests could starve a single large acquisition.
 	for _, n := range []int{minPreallocatedBytes, grant.size - minPreallocatedBytes} {
 		if err := c.growGrant(grant, n); err != nil {
 			return nil, err

@@ -133,8 +133,8 @@ func (g *requestGrant) tryAcquire(n int64) <-chan struct{} {
 	return nil
 }
 
-// admitLocked reports whether g can acquire n more bytes now. It may claim an over-limit slot for g.
-// The caller must hold the budget's mutex.
+// admitLocked reports whether g can acquire n more bytes now. It may claim an over-limit slot for
+// g. The caller must hold the budget's mutex.
 func (g *requestGrant) admitLocked(n, limit int64) bool {
 	if g.blockedOnDisk {
 		return false
@@ -149,7 +149,6 @@ func (g *requestGrant) admitLocked(n, limit int64) bool {
 		return true
 	}
 
-	// Partially received requests could fill the budget and wait for each other forever.
 	return g.claimOverLimitSlot()
 }
 
@@ -157,9 +156,9 @@ func (g *requestGrant) admitLocked(n, limit int64) bool {
 func (g *requestGrant) tenantLoad() int64 { return g.budget.usage.Load(g.tenant, g.budget.limit) }
 
 // claimOverLimitSlot reports whether g may exceed the limit, and claims a slot if one is free. One
-// partially received request at a time is allowed to, which guarantees progress. Its tenant could
-// stall it, so one request of another tenant is also allowed to, if its size is at most half of the
-// limit.
+// request that already holds memory is allowed to, so that such requests cannot wait for each other
+// forever. Its tenant could stall it, so one request of another tenant is also allowed to, if its
+// size is at most half of the limit.
 func (g *requestGrant) claimOverLimitSlot() bool {
 	b := g.budget
 	sameTenant := func(other *requestGrant) bool { return other != nil && other.tenant == g.tenant }

@@ -154,9 +154,9 @@ func (r *responseGrant) mustWriteBeforeNext() bool {
 
 // advanceSequence marks the response as being written, which allows the next to be built.
 func (r *responseGrant) advanceSequence() {
-	// The flag lets most responses avoid the node-wide mutex. reserve sets it before loading
-	// written, and this function uses the opposite order. Either reserve sees the increment, or
-	// this call sees the flag and wakes the waiter.
+	// The flag spares the node-wide mutex for responses that do not call reserve. reserve sets the
+	// flag before loading written, and this function uses the opposite order. Either reserve sees
+	// the increment, or this call sees the flag and wakes the waiter.
 	r.sequence.written.Add(1)
 	if !r.sequence.hasWaiter.Load() {
 		return

@@ -346,8 +346,9 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 func (s *Server) checkAddressLimits(c *conn, limits ConnectionLimits) string {
 	o := &s.options
 
-	// A per-address limit applies only if it is below the total. Otherwise, a single address would
-	// reach both at once, and its connection would be rejected instead of evicting an idle one.
+	// max.connections.per.ip applies only if it is below the total. Otherwise, a single address
+	// would reach both at once, and its connection would be rejected instead of evicting an idle
+	// one.
 	switch {
 	case limits.PerAddress < limits.Total && s.connsByAddress[c.address] >= limits.PerAddress:
 		return fmt.Sprintf("address has reached max.connections.per.ip (%d)", limits.PerAddress)

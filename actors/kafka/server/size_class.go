@@ -51,8 +51,8 @@ func (g *requestGrant) setReceiving(receiving bool) {
 }
 
 // tryOvertake reports whether g may acquire n bytes from a budget that is full of partially
-// received larger requests. It may claim the over-limit slot of g's size class. The caller must hold
-// the budget's mutex.
+// received larger requests. It may claim the over-limit slot of g's size class. The caller must
+// hold the budget's mutex.
 func (g *requestGrant) tryOvertake(n int64) bool {
 	b := g.budget
 	class := g.classState()
@@ -63,8 +63,9 @@ func (g *requestGrant) tryOvertake(n int64) bool {
 	}
 	rest := b.usage.Total() - largerUnfinished
 
-	// Overtaking applies only if larger uploads cause the shortage. If none is arriving, or the
-	// rest alone exceeds the limit, g is subject to the main budget like any other request.
+	// Unless g already holds the slot, it overtakes only if larger requests cause the shortage. If
+	// none is arriving, or the rest alone exceeds the limit, g is subject to the main budget like
+	// any other request.
 	switch {
 	case class.overLimit == g:
 		return true

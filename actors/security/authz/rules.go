@@ -9,12 +9,12 @@ import (
 // Rules is an immutable, indexed form of metadata.ACLs. Like Kafka's StandardAuthorizer, it gives
 // denials precedence and denies by default.
 //
-// Every request is authorized, so Allows neither scans the ACLs nor contends for a lock once the
-// indexes exist. ACLs are grouped by principal, and a check reads only those of the client, its
-// groups and User:*. For each, it needs at most three lookups: the wildcard, the literal name and
-// the longest matching prefix, which includes the grants of the shorter prefixes. A principal's
-// index is built on first use and reused until its ACLs change, so a new ACL does not rebuild the
-// indexes of other principals.
+// Authorization is on the path of most requests, so Allows neither scans the ACLs nor contends for
+// a lock once the indexes exist. ACLs are grouped by principal, and a check reads only those of the
+// client, its groups and User:*. For each, it needs at most three lookups: the wildcard, the
+// literal name and the longest matching prefix, which includes the grants of the shorter prefixes.
+// A principal's index is built on first use and reused until its ACLs change, so a new ACL does not
+// rebuild the indexes of other principals.
 type Rules struct {
 	acls        *metadata.ACLs
 	version     uint32
@@ -133,7 +133,7 @@ func (r *Rules) isOpen(resource Resource) bool {
 // AllowsAny implements Authorizer according to KIP-679: an allow counts unless a deny covers its
 // entire pattern. It scans all of the client's ACLs.
 func (r *Rules) AllowsAny(c Client, o Operation, k Kind) bool {
-	if r.Allows(c, o, Resource{Kind: k, Name: "hardcode"}) { // Kafka's placeholder for a name without ACLs
+	if r.Allows(c, o, Resource{Kind: k, Name: "hardcode"}) { // Kafka probes the same name
 		return true
 	}
 

@@ -250,8 +250,8 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteAdd, Refs: remotelog.Manifest{ref}})
 	}
 
-	// A request can take effect after it has timed out, so a failure can leave an object. A later
-	// update decides whether the manifest contains it; see commit.
+	// Any failure can leave an object, even that of Put, which can take effect after a timeout. A
+	// later update decides whether the manifest contains it; see commit.
 	j.mayOrphan = j.mayOrphan || err != nil
 	return err
 }

@@ -134,8 +134,8 @@ func (c *Console) deleteRecords(ctx context.Context, r *http.Request) (string, e
 		return "", badInput("the form contains offsets of another topic")
 	}
 
-	// DeleteRecords identifies a topic by name, so the ID is compared just before the request (ADR
-	// 30).
+	// DeleteRecords identifies a topic by name, so the ID is compared just before the request
+	// (ADR 30).
 	d, err := describeCurrentTopic(ctx, client, r)
 	if err != nil {
 		return "", err

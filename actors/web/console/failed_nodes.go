@@ -36,8 +36,8 @@ func (c *Console) avoidFailedNodes(dial dialFunc) dialFunc {
 			return nil, refused
 		}
 
-		// The watch ends when the node fails or the connection closes. It first cancels the dial
-		// and later closes the connection, so it must outlive the dial's context.
+		// The watch ends when the node fails or the connection closes. Its end cancels a dial in
+		// progress or closes the established connection, so it must outlive the dial's context.
 		watch, stop := context.WithCancel(context.WithoutCancel(ctx))
 		panics.Go("console", c.logPanic, func() {
 			defer stop()

@@ -199,7 +199,7 @@ func (c *Console) partitionPage(ctx context.Context, r *http.Request) (*pageData
 		})
 	}
 
-	settings, _ := describeTopicSettings(ctx, client, d.Topic) // Without DescribeConfigs, the section is hidden.
+	settings, _ := describeTopicSettings(ctx, client, d.Topic) // a failure hides tiered offsets
 	isTiered := func(s setting) bool { return s.Name == "remote.storage.enable" && s.Value == "true" }
 	if slices.ContainsFunc(settings[d.Topic], isTiered) {
 		page.addWarning("cannot load tiered storage offsets", view.addTieredOffsets(ctx, client))

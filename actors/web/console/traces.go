@@ -108,7 +108,8 @@ func (c *Console) tracePage(ctx context.Context, r *http.Request) (*pageData, er
 	view := &traceView{ID: id.String()}
 	report := c.options.Node.Traces(ctx, tracebuffer.Query{Trace: id}, allows)
 
-	// The trace has no spans of its own if it shares a batch with another trace. Show that trace.
+	// A batch's spans belong to only one of its records' traces. If that is another trace, show it
+	// instead.
 	if len(report.Spans) == 0 && len(report.Requests) == 1 && report.Requests[0].Name == "produce" {
 		view.Via = view.ID
 		view.ID = report.Requests[0].Trace

@@ -32,8 +32,8 @@ func (mgr *Manager) DispatchRaftMessages(from metadata.NodeID, messages []transp
 			continue
 		}
 
-		// Heartbeats arrive undecoded, because an idle replica can recognize the expected one by
-		// its bytes. A heartbeat that does not match gets a second attempt after it is decoded.
+		// A heartbeat can arrive undecoded, because an idle replica can recognize the expected one
+		// by its bytes. A heartbeat that does not match gets a second attempt after it is decoded.
 		resp, handled := h.ref.HandleIdleHeartbeat(m)
 		if !handled && m.Message == nil {
 			if err := m.Decode(); err != nil {

@@ -13,7 +13,8 @@
 //
 // Invariants:
 //   - A replica's initial state is durable before it is opened.
-//   - Data is deleted only on the basis of a confirmed image, never during metadata replay.
+//   - A replica that is not running is deleted only on the basis of a confirmed image, never during
+//     metadata replay. A running partition replica is deleted once an image no longer assigns it.
 //   - A former member whose state is missing from the disk is lost and is never recreated under the
 //     same ID.
 //   - A membership change is reported to the metadata only after a majority of the voters has

@@ -70,8 +70,8 @@ func (rr *readRetries) finish(r storage.ReplicaID, corruption error) {
 		retry.corruption = corruption
 	}
 
-	// A confirmed corruption stays in the map, so that later reads fail at once instead of starting
-	// another retry.
+	// A confirmed corruption stays in the map, so that a later I/O error counts as corruption
+	// without another retry.
 	if retry.corruption == nil {
 		delete(rr.byReplica, r)
 	}

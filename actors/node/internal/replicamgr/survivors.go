@@ -24,7 +24,7 @@ func (mgr *Manager) Survivors() ([]recovery.Survivor, error) {
 	if err != nil {
 		return nil, err
 	}
-	image := mgr.nodeCtx.Image() // read last, so it covers the replicas created so far
+	image := mgr.nodeCtx.Image() // read last, so it is at least as new as the table
 	if err := mgr.checkAllOpen(image, table, maxCreated, states); err != nil {
 		return nil, err
 	}
