@@ -189,8 +189,8 @@ func (c *coordinator[C]) Stopped() {
 const maxQueued = 10_000
 
 func (c *coordinator[C]) handleRequest(m *request[C]) {
-	// A failed barrier or load leaves the actor idle although it may still lead. No view change
-	// follows in that case, so the request must start the next attempt.
+	// A failed barrier or load leaves the actor idle although it may still lead. A view change may
+	// never follow, so the request starts the next attempt.
 	if c.state == idle {
 		c.syncWithLeadership()
 	}

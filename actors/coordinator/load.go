@@ -74,8 +74,7 @@ func (c *coordinator[C]) onBarrierResult(m *barrierResult) {
 	c.options.Runtime.Go(func() {
 		result := &loadResult[C]{generation: m.generation, machine: machine, startedAt: c.options.Runtime.Now()}
 
-		// The actor is idle while this goroutine replays, so a hung read needs its own watchdog
-		// entry.
+		// The replay runs outside the actor's steps, so a hung read needs its own watchdog entry.
 		replay := &progress{partition: c.partition}
 		c.options.Watchdog.watch(replay)
 

@@ -104,8 +104,8 @@ func (v *validator) Begin(topic string, policy *metadata.SchemaPolicy) *batch.In
 	v.reportOnly = policy.ReportOnly
 	v.verdict = host.Verdict{}
 
-	// Decoding is a separate, resumable pass in Finish. Only IDs are checked while the batch is
-	// verified.
+	// A policy that decodes records leaves all checks to the resumable passes of Finish. Other
+	// policies check the IDs while the batch is verified.
 	if policy.Key.Decode || policy.Value.Decode {
 		return nil
 	}

@@ -20,8 +20,9 @@ import (
 // and only the actor changes the delivery state.
 //
 // A batch first changes the state in memory. At its end, the actor writes the whole state to the
-// share coordinator, unless a write is in flight. Acknowledgements that arrive meanwhile wait in
-// unsaved and share the next write. Acquisitions write nothing; see confirmAndDeliver.
+// share coordinator if it changed, unless a write is in flight or nextWriteAt is still ahead.
+// Acknowledgements wait in unsaved meanwhile and share the next write. Acquisitions write nothing;
+// see confirmAndDeliver.
 type actor struct {
 	host     *Host
 	sequence int64 // position in the host's start order

@@ -122,7 +122,7 @@ func (v *avroValidator) checkBlocks(t *avroType, depth int) error {
 		before := len(v.data)
 		items := max(count, -count)
 
-		// Such items contain nothing to check, and a few bytes can declare billions of them.
+		// Empty items contain nothing to check, and a few bytes can declare billions of them.
 		if t.kind == "array" && t.element.zeroBytes {
 			items = 0
 		}

@@ -16,7 +16,7 @@ func newIdentity(plain, normalized string) identity {
 // change if a client parses and prints the schema. They cover referenced types only for Avro, and
 // do not cover the indexes of nested Protobuf messages.
 //
-// Lookups compare digests instead of text, because every library prints a schema differently.
+// Lookups compare digests instead of text, because libraries print a schema differently.
 func (p *Parsed) Identity() (plain, normalized Digest) {
 	id := p.identity()
 	return id.plain, id.normalized

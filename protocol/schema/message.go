@@ -36,7 +36,6 @@ type messageSchema struct {
 	types typeResolver
 }
 
-// maxAnyLookups is the initial allowance of a limitedResolver.
 const maxAnyLookups = 100
 
 // limitedResolver limits the number of google.protobuf.Any lookups, because each one decodes its

@@ -19,7 +19,7 @@ import (
 func (c *Call) logMetadataChanges() {
 	switch kmsg.Key(c.Body.Key()) {
 	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.OffsetCommit, kmsg.Heartbeat:
-		// These requests change no metadata, so they need no wrapper.
+		// No wrapper is needed.
 	default:
 		c.Cluster = &loggingCluster{Cluster: c.Cluster, from: c.requester()}
 	}

@@ -252,8 +252,8 @@ func (f *fetchState) readPartitions(image *metadata.Image, expired bool) *protoc
 		maxBytes, f.memoryAvailable = f.call.pending.ReserveResponse(
 			f.call.maxFetchBytes(f.request.MaxBytes))
 		if maxBytes == 0 {
-			// Even an expired fetch keeps waiting for memory while an earlier response is pending,
-			// because its own response could not be sent before that one.
+			// Unless it was evicted, even an expired fetch keeps waiting for memory while an
+			// earlier response is pending, because its own could not be sent before that one.
 			mustRespond := expired && (f.evicted.Load() || f.call.pending.IsNextResponse())
 			if !mustRespond {
 				return nil
@@ -311,7 +311,7 @@ func (f *fetchState) readActive(
 	for next := f.session.active.Front(); next != nil; {
 		cached := next.Value.(*cachedPartition)
 
-		// The read may move this partition to the idle list, so its successor must be found first.
+		// setIdle removes this partition from the list, so its successor must be found first.
 		next = next.Next()
 		p := f.readPartition(image, cached, result, expired)
 		switch {

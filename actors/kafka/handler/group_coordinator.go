@@ -56,9 +56,9 @@ func (c *Call) groupClient() member.Client {
 
 // resultCollector serializes a known number of asynchronous results and calls done after the last.
 //
-// A result can arrive while the caller is still starting operations. Callers therefore count one
-// extra result, and collect it with an empty function after they have started the last operation.
-// This also calls done if there are no operations.
+// A result can arrive while the caller is still starting operations. Callers therefore start with
+// too high a count, usually by one, and collect the excess after they have started the last
+// operation. This also calls done if there are no operations.
 type resultCollector struct {
 	mu        sync.Mutex
 	remaining int

@@ -38,8 +38,8 @@ import (
 // throttled request is sent later instead (see scheduleDeferredAppends).
 //
 // A timeout answers the client but does not withdraw the appends, which may still commit. The
-// request therefore retains its memory until the last result arrives. Otherwise, a client with a
-// short timeout could queue unlimited records for a slow disk.
+// request therefore retains the memory of its records until every append has committed or failed.
+// Otherwise, a client with a short timeout could queue unlimited records for a slow disk.
 type produceState struct {
 	call             *Call
 	response         *kmsg.ProduceResponse

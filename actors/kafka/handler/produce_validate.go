@@ -64,8 +64,6 @@ func (bv *batchValidator) validate(b batch.Batch) (batch.Batch, *protocol.Error)
 		defer func() { <-compressionSlots }()
 	}
 
-	// Streaming encoders declare a window of up to 128 MiB at the highest zstd levels, even for a
-	// small batch. Verify would reject it, so the declared size is lowered first.
 	b.LimitZstdWindow()
 	v, err := b.Verify(bv.recordConstraints())
 	if err == nil {

@@ -198,7 +198,7 @@ func (c *Coordinator) Expire(now int64) {
 			err = c.completeTxn(now, t)
 		} else {
 			// The producer has no successor, so record its epoch as the last epoch. Its commit then
-			// fails, but it can still abort or reinitialize.
+			// fails, but it can still reinitialize or, in protocol V2, abort.
 			err = c.abortAndFence(now, t, t.epoch, CauseTimeout)
 		}
 		if err != nil {

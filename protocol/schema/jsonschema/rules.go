@@ -53,7 +53,7 @@ func (c *checker) compareNumbers(w, r *node) (found problems) {
 
 	switch {
 	case r.multipleOf == nil:
-		// The reader accepts any number.
+		// The reader does not require a multiple.
 	case w.multipleOf == nil:
 		found.add(c.report("MULTIPLE_OF_ADDED", r, "multipleOf", "", reasonAdded))
 	case w.multipleOf.isMultipleOf(*r.multipleOf, &c.budget):

@@ -33,8 +33,8 @@ func (s state) String() string { return stateNames[s] }
 // (completingRebalance), SyncGroup requests wait until the leader supplies the assignment.
 //
 // Members thus learn a generation before it is in the log. After a failover in the sync phase, the
-// new coordinator loads the previous generation and hears from members that are ahead of it; see
-// isUnpersistedGeneration.
+// new coordinator loads the last persisted generation and hears from members that are ahead of it;
+// see isUnpersistedGeneration.
 type Group struct {
 	*offsets.Group
 	service *Service

@@ -26,8 +26,8 @@ func (s *Service) Heartbeat(
 	})
 }
 
-// handleHeartbeat makes up to three writes: the member's metadata with the group epoch, the target
-// assignment, and the member's current assignment.
+// handleHeartbeat updates the group in up to three steps, which write the member's metadata with
+// the group epoch, the target assignment, and the member's current assignment.
 //
 // Each write is applied before the next step runs, so every step reads the ordinary group state. A
 // single write would require decisions on unapplied state, and thus a second copy of the group's
@@ -61,8 +61,8 @@ func (s *Service) handleHeartbeat(
 		return nil, err
 	}
 
-	// Look up the member again: for a join, m was a temporary value, and applying its records has
-	// created the registered member.
+	// Look up the member again: for a new member, m was a temporary value, and applying its records
+	// has created the registered one.
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	m.connection = max(m.connection, client.Connection)

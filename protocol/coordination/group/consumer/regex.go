@@ -63,8 +63,8 @@ func (g *group) isRegexStale(now int64, regex string, ctx member.RequestContext)
 	}
 
 	// Resolution is expensive and automation can change ACLs often, so changes for other principals
-	// do not count. Comparing only Own would not work either: members with different principals
-	// share this entry.
+	// do not count. Own alone would differ without any change, because members with different
+	// principals share this entry.
 	aclsChanged := cached.aclVersion.All != ctx.ACLVersion.All && cached.aclVersion.Own != ctx.ACLVersion.Own
 	return aclsChanged || cached.version != ctx.Version || now-cached.resolvedAt >= regexRefreshIntervalMS
 }

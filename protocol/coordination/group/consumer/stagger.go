@@ -18,8 +18,8 @@ func staggeredInterval(now int64, id string, intervalMS int64) int64 {
 		phase += intervalMS
 	}
 
-	// Heartbeats never arrive exactly in phase. Without a tolerance, a slightly early one would get
-	// an interval of almost zero.
+	// Heartbeats rarely arrive exactly in phase. Without a tolerance, a slightly early one would
+	// get an interval of almost zero.
 	tolerance := intervalMS / 50
 	inPhase := phase <= tolerance || phase >= intervalMS-tolerance
 	if inPhase {

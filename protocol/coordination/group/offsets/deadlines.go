@@ -8,8 +8,8 @@ import "github.com/troupe-mq/troupe/protocol/coordination"
 // or members. Only the groups in mgr.active are visited, which excludes those that merely store
 // offsets, and each of them caches its earliest deadline.
 //
-// BeginRequest marks the cache as stale, which is always safe but costs a scan of the members.
-// Heartbeats avoid that scan with OnSessionRenewed. The cached deadline may then be too early, but
+// BeginRequest marks the cache as stale, which is always safe but costs a scan of the members. Most
+// heartbeats avoid that scan with OnSessionRenewed. The cached deadline may then be too early, but
 // never too late.
 func (mgr *Manager) NextDeadline() (next int64) {
 	for id, g := range mgr.active {

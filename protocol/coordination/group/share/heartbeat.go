@@ -56,8 +56,8 @@ func (s *Service) handleHeartbeat(
 		return nil, err
 	}
 
-	// Look up the member again: for a join, m was a temporary value, and applying its record has
-	// created the registered member.
+	// Look up the member again: for a new member, m was a temporary value, and applying its record
+	// has created the registered one.
 	m = g.members[r.MemberID]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	previous := m.Assigned

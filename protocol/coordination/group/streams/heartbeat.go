@@ -99,8 +99,8 @@ func (svc *Service) handleHeartbeat(
 		return nil, false, err
 	}
 
-	// Look up the member again: for a join, m was a temporary value, and applying its records has
-	// created the registered member.
+	// Look up the member again: for a new member, m was a temporary value, and applying its records
+	// has created the registered one.
 	m = g.members[m.id]
 	m.Touch(now, ctx.SessionTimeoutMS)
 	createTopics, err = g.shouldCreateTopics(m, r.Topology, ctx.Principal, client.Host)
