@@ -128,8 +128,6 @@ func (b *builder) build() (*Node, error) {
 		{"status", withoutError(b.initObserver)},
 	} {
 		if err := b.nodeCtx.RunAs(step.name, step.run); err != nil {
-			// Release whatever the earlier steps have opened, such as the data directory and the
-			// ports.
 			return nil, errors.Join(err, b.lifecycle.close())
 		}
 	}

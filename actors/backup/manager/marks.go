@@ -36,8 +36,8 @@ type retainer interface{ Send(message any) }
 //
 // The uploads follow the cut, and retention or compaction could remove records in between. The
 // table therefore makes each replica retain its entries and postpone compaction until its upload.
-// Both end after compactionLease without a request, so correctness does not depend on them: the
-// writer detects lost records and takes a new cut.
+// Both end after compactionLease without a request, and a low disk also ends the retention. This is
+// safe, because the writer detects lost records and takes a new cut.
 type markTable struct {
 	mu        sync.Mutex
 	token     string

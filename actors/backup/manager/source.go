@@ -269,8 +269,8 @@ func (m *Manager) handleDescribe(ctx context.Context, r backup.DescribeRequest) 
 		return marked.Position, err
 	}
 
-	// Commits continued during the cut, so the position is consistent only if no transaction has
-	// used the partition (ADR 27).
+	// Commits may have continued during the cut, so the position is consistent only if no
+	// transaction was open at the mark or has written to the partition since (ADR 27).
 	err = await(ctx, m, func(done func(*protocol.Error)) {
 		ref.Send(&replica.Barrier{Epoch: marked.epoch, Done: done})
 	})

@@ -216,7 +216,8 @@ func latestRecords(ctx context.Context, r *source.Reader, end int64) (map[keyDig
 			digest := sha256.Sum256(record.Key)
 			switch key := keyDigest(digest[:]); {
 			case record.Key == nil || record.Offset < start:
-				// The first batch can begin before the compared range.
+				// A record without a key is not compared, and the first batch can begin before the
+				// compared range.
 			case record.Value == nil && record.Offset < end:
 				delete(latest, key)
 			default:

@@ -408,7 +408,7 @@ func notInSync(part *metadata.Partition, l Leader) (lagging []metadata.NodeID) {
 	for _, r := range part.Replicas {
 		switch {
 		case r.Role != metadata.Voter || slices.Contains(l.InSync, r.Node):
-			// Only voters belong in the ISR, so nothing is missing.
+			// The replica is in sync, or is not a voter and does not belong in the ISR.
 		case r.Pending:
 			pending = append(pending, r.Node)
 		default:

@@ -46,11 +46,11 @@ func (ctl *Controller) PlanRecovery(ctx context.Context, lost []metadata.NodeID)
 	}
 	survivors = append(survivors, remote...)
 
-	// A node without a metadata replica opens no other replica until the metadata has a leader. A
-	// plan for the partitions would treat all of that node's replicas as lost.
 	if len(withoutMeta) == 0 {
 		return recovery.NewPlan(image, lost, survivors), nil
 	}
+	// A node without a metadata replica opens no other replica until the metadata has a leader. A
+	// plan for the partitions would treat all of that node's replicas as lost.
 	p := recovery.NewMetaPlan(image, lost, withoutMeta, survivors)
 	if len(p.Steps) == 0 {
 		return recovery.Plan{},
@@ -144,11 +144,10 @@ func validateLostNodes(
 // reviewed. Execution continues after ctx is done, because a partial recovery could readmit the
 // lost nodes.
 //
-// Raft has no unclean election, so a group that has lost its majority stays unavailable until the
-// lost members are removed by force. The surviving replica with the latest log appends that change
-// in a new term, and the other survivors follow through normal replication. Acknowledged records
-// beyond that log are lost, so a recovery never starts automatically. The plan's ID is derived from
-// all its inputs, which prevents a different loss than the operator accepted (ADR 10).
+// Raft has no unclean election, so a group that has permanently lost its majority stays unavailable
+// until the lost members are removed by force. The surviving replica with the latest log appends
+// that change in a new term, and the other survivors follow through normal replication.
+// Acknowledged records beyond that log are lost, so a recovery never starts automatically (ADR 10).
 func (ctl *Controller) Recover(ctx context.Context, lost []metadata.NodeID, id string) (recovery.Plan, error) {
 	p, err := ctl.PlanRecovery(ctx, lost)
 	switch {

@@ -76,8 +76,8 @@ func (l *leaderCache) updateLocal(v *replica.View) {
 	prev, ok := l.leaders[v.RaftGroup]
 	sameLeader := ok && prev.epoch == v.Epoch && prev.node == l.self
 
-	// A change of only the caught-up voters is announced too, because peers need them for
-	// can-restart.
+	// A change of only the caught-up voters is announced too, because peers use them, for example
+	// for can-restart and readiness.
 	unchanged := sameLeader && slices.Equal(prev.inSync, v.InSync) && slices.Equal(prev.caughtUp, v.CaughtUp)
 	superseded := ok && prev.epoch > v.Epoch
 	ignored := unchanged || superseded

@@ -92,8 +92,6 @@ func (c *compactionWorker) skipAll(reason string) {
 func (c *compactionWorker) compactAll(now int64) {
 	start := c.nodeCtx.Now()
 	c.runPass(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) string {
-		// The policy is read for each partition, because it can change during a pass. A topic that
-		// is no longer compacted may already contain records without keys.
 		policy := t.Settings().Policy
 		if c.nodeCtx.Image().IsMirrorPaused(t) { // The source may no longer compact the topic.
 			return reasonMirrorPaused

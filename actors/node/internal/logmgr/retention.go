@@ -87,9 +87,9 @@ func (mgr *Manager) enforceRetention(p *metadata.Partition, ref *replica.Ref, m 
 
 // searchExpired runs the searches that the replicas request, one at a time, and sends them the results.
 //
-// A replica's segment index has a resolution of about 2% of the log. If segment.ms or segment.bytes
-// is smaller, deleting only whole segments would retain records for longer than Kafka does. The
-// search finds the boundary within a segment by timestamp.
+// A segment of a replica's index can cover about 2% of the log's bytes or time span. If
+// segment.bytes or segment.ms is smaller, deleting only whole segments would retain records for
+// longer than Kafka does. The search finds the boundary within a segment by timestamp.
 func (mgr *Manager) searchExpired(pending map[storage.RaftGroupID]*pendingMaintenance, now int64) {
 	deadline := mgr.nodeCtx.Now().Add(maintenanceTimeout)
 	mgr.forEachLedPartition(func(p *metadata.Partition, ref *replica.Ref, t *metadata.Topic) {

@@ -318,8 +318,8 @@ func (m *Manager) applyJoinResponse(resp joinResponse) (metadata.PlacedReplica, 
 		}
 	}
 
-	// The replica already exists if the node crashed before it persisted the record below, and has
-	// repeated the join.
+	// The replica can already exist: the node may have crashed before it persisted the record
+	// below, or restarted while the replica was still blank.
 	if _, err := replicamgr.State(m.Disk, placed.Replica.ID); errors.Is(err, storage.ErrNotFound) {
 		replicamgr.Write(m.nodeCtx, m.Writer, []storage.Append{replicamgr.InitialAppend(placed)})
 	}

@@ -15,8 +15,8 @@ const maxTimeoutFactor = 4
 // lost request is then retried quickly, and a slow target is still reached. The zero value is ready
 // for concurrent use.
 //
-// A fixed timeout would prevent all progress on a slow network, because its expiry discards the
-// work and every retry has the same limit.
+// A fixed timeout that is too short for the network would prevent all progress, because its expiry
+// discards the work and every retry has the same limit.
 type adaptiveTimeouts[Target comparable] struct {
 	mu   sync.Mutex
 	last map[Target]time.Duration

@@ -57,8 +57,7 @@ func (c *cachedAssessment) ifYoungerThan(maxAge time.Duration, now time.Time) *A
 //
 // Metrics that each node derives from its own replicas would contradict the cluster status. For
 // example, no node would count a partition whose replicas are all down. One node therefore assesses
-// the cluster with the rules of the status, and every node exports that result. Neither the cost
-// nor the outcome depends on which nodes are scraped.
+// the cluster with the rules of the status, and every node exports that result. See assessingNode.
 type assessments struct {
 	computing  coalescer[Assessment]
 	computed   *cachedAssessment // accessed only by the computation in progress

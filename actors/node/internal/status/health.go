@@ -77,9 +77,6 @@ func (o *Observer) buildSnapshot(ctx context.Context) clusterhealth.Snapshot {
 
 	snap.SetEmptyDisks(emptyDisks)
 
-	// A leader retains a silent replica in its ISR until a timeout. After a quick disk replacement,
-	// the ISR can thus list a lost replica on a node that is up, so only replicas that their node
-	// confirms are counted.
 	snap.ConfirmISRs(o.Leaders.InSync)
 
 	// Use a new timeout, because an unresponsive node exhausts the first.
