@@ -212,7 +212,7 @@ func (e *adminEndpoint) statusError(resp *http.Response) error {
 		return errUnsupported
 	case http.StatusUnauthorized:
 		switch {
-		case resp.Request.Header.Get("Authorization") != "": // The node rejected them, so no hint applies.
+		case resp.Request.Header.Get("Authorization") != "": // Credentials were sent, so no hint applies.
 		case e.settings.Token+e.settings.Password != "":
 			message += " (credentials were not sent, because the node's http.listen does not use https://)"
 		case e.settings.User != "":

@@ -66,8 +66,8 @@ func (r *Run) awaitPoint() (points []adminapi.RestorePoint) {
 				r.t.Fatalf("the cluster took the new owner ID %s, although it was not copied", list.ClusterID)
 			}
 
-			// A backup begins after the preceding point, so the last point began after this call
-			// only if its predecessor is newer than the call.
+			// A backup begins after the preceding point, so a predecessor that is newer than this
+			// call proves that the last point began after the call.
 			n := len(points)
 			beganAfterCall := n >= 2 && points[n-2].TimeMS > now
 			if !beganAfterCall || points[n-1].Partial {

@@ -108,8 +108,8 @@ func (c classic) handleResponse(m *Member, now time.Time, a kmsg.Response) time.
 }
 
 func (c classic) handleJoin(m *Member, now time.Time, r *kmsg.JoinGroupResponse) time.Duration {
-	// The coordinator rejects the first JoinGroup request with a member ID, which the member must
-	// send in a second request (KIP-394).
+	// The coordinator rejects a JoinGroup request without a member ID and returns an ID, which the
+	// member must send in a second request (KIP-394).
 	if r.ErrorCode == kerr.MemberIDRequired.Code {
 		m.id = r.MemberID
 		m.known = true

@@ -152,7 +152,7 @@ func (f *Fleet) superviseWorker(ctx context.Context, first uint64, results chan<
 
 	err = cmd.Wait()
 
-	// A worker runs until it is killed, so only a cancellation explains its exit.
+	// A worker runs until it is killed, so any exit without a cancellation is a failure.
 	if ctx.Err() != nil {
 		return nil
 	}

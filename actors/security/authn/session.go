@@ -277,7 +277,8 @@ func (s *Session) completeLogin(o *sasl.Identity, now time.Time) error {
 	s.account.Store(s.nextAccount)
 	s.groups = o.Groups
 
-	// The session ends when the credential expires or after connections.max.reauth.ms, whichever is first.
+	// The session ends when the credential expires or after connections.max.reauth.ms, whichever is
+	// first.
 	s.expires = o.Expires
 
 	life := s.listener.findMechanism(s.mechanism).maxSessionLifetime

@@ -95,7 +95,8 @@ func (w *Web) AuthenticateBearer(token string) (authz.Principal, authz.Groups, e
 		var identity sasl.Identity
 		identity, err = v.verify(token)
 		if errors.Is(err, errGroupsClaim) {
-			// The token is genuine but its groups are unknown, so reject it even if another listener accepted it.
+			// The token is genuine but its groups are unknown, so reject it even if another
+			// listener accepted it.
 			user = ""
 			break
 		}

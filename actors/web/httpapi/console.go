@@ -13,7 +13,7 @@ import (
 // only allowed cross-site request is a top-level link navigation.
 func GuardConsole(pages http.Handler, public bool, names []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Each exception rewrites a copy of the request to look local in one respect, so that
+		// Each exception rewrites only the exempted fields in a copy of the request, so that
 		// NonLocalReason still applies its other checks. The console receives the original request.
 		checked := r
 		isNavigation := r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" &&

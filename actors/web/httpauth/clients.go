@@ -54,7 +54,7 @@ func (g *Gate) identifyClient(r *http.Request) (Caller, *Denial) {
 	}
 
 	// Admin tokens use the Bearer scheme too. A JWT has three parts, and its header is a JSON
-	// object, whose base64 encoding starts with "ey".
+	// object, whose base64 encoding normally starts with "ey".
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	isJWT := ok && strings.HasPrefix(token, "ey") && strings.Count(token, ".") == 2
 	if !isJWT {

@@ -98,7 +98,7 @@ func (o *consumerOptions) run(c *cobra.Command) error {
 	read, err := o.printRecords(ctx, r, form)
 	fmt.Fprintf(r.err, "Processed a total of %d messages\n", read)
 	if o.group != "" {
-		// Ctrl-C has already canceled ctx, but the offsets of the printed records must still be
+		// Ctrl-C may have canceled ctx, but the offsets of the printed records must still be
 		// committed.
 		commitCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()

@@ -105,7 +105,7 @@ func (r *run) appendEntries(s *wal.Store) {
 			appends[i].State = states[i]
 			appends[i].Entries = []*raftpb.Entry{{Index: &last.Index, Term: &last.Term, Data: data}}
 
-			// Adding the log's position staggers the checkpoints of the logs over different writes.
+			// Adding i staggers the checkpoints of the logs over different writes.
 			if (last.Index+uint64(i))%checkpointEntries == 0 {
 				appends[i].Checkpoint = &storage.Checkpoint{
 					Position: last, Conf: &raftpb.ConfState{}, Machine: make([]byte, checkpointBytes),

@@ -77,8 +77,6 @@ func command() *cobra.Command {
 				return err
 			}
 
-			// --standby defaults to true, but a standby supports neither operations nor persistent
-			// faults.
 			o.Standby = o.Standby && o.Operations == 0 && o.Liveness == 0
 			return run(&o)
 		},

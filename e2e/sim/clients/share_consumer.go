@@ -189,8 +189,8 @@ func (s *shareConsumer) fetch(p Partition, maxRecords int) (got []delivery) {
 		return nil
 	}
 
-	// A partition with an error may still have delivered records, so its request remains
-	// unresolved.
+	// The broker may have counted deliveries for a partition that reports an error, so the request
+	// then remains unresolved.
 	complete := true
 	for _, t := range fetched.Topics {
 		for _, part := range t.Partitions {

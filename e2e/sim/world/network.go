@@ -93,7 +93,7 @@ func (w *World) sendPacket(from, to *Process, bulk bool, deliver func()) {
 			at = at.Plus(w.RandDuration(5 * time.Millisecond))
 		}
 
-		// A packet in flight is lost if its route is blocked or its sender exits before it arrives.
+		// A packet is also lost if, on arrival, its route is blocked or its sender has exited.
 		w.Events.Add(Event{At: at, Process: to, Do: func() {
 			if w.Network.isOpen(link.from, link.to) && from.Machine.Process == from {
 				deliver()

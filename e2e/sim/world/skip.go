@@ -27,7 +27,8 @@ func (w *World) Skip(d time.Duration) {
 	for len(w.Events.events) > 0 {
 		e := w.Events.pop()
 		delay := time.Duration(e.At - w.Now)
-		// Compress long delays logarithmically, so that timers keep their order but all fire soon.
+		// Compress long delays logarithmically, so that the timers that were due during the skip
+		// fire soon after it and keep their order.
 		doublings := bits.Len64(uint64(delay / skipGrace))
 		delay = min(delay, skipGrace+skipSpacing*time.Duration(doublings))
 		e.At = max(e.At, w.Now.Plus(d+delay))

@@ -94,7 +94,7 @@ func (r *resolver) translateKafkaSettings(values map[string]string, path string)
 func (r *resolver) checkLogDirs() {
 	switch source := r.sources["log.dirs"]; {
 	case source == "":
-		// The setting is absent, or was translated to data.dir.
+		// The setting is absent, or translateKafkaSettings has removed it.
 	case r.sources["data.dir"] != "":
 		r.warnf("%s: log.dirs has no effect: data.dir is the only data directory", source)
 	default:
