@@ -39,7 +39,7 @@ func (r *Replica) shouldSkipTick() bool {
 	diskDelay := 2 * r.lastWriteTicks / r.limits.ElectionTicks
 	slowdown := uint64(backoff + diskDelay)
 
-	// Passing on one tick in slowdown multiplies the election timeout by that factor.
+	// etcd/raft receives one of every slowdown ticks, which multiplies its timeout by that factor.
 	elapsed := r.tracker.now - r.tracker.since
 	return elapsed%slowdown != 0
 }

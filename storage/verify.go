@@ -207,7 +207,7 @@ func (v *verifier) verifyBatch(report *ReplicaReport, next uint64) (uint64, erro
 }
 
 // refreshBounds updates report and next after a concurrent trim or truncation. It returns false if
-// the replica is no longer listed.
+// the replica is no longer listed, or if the listing fails.
 func (v *verifier) refreshBounds(report *ReplicaReport, next *uint64) bool {
 	states, err := v.store.Replicas()
 	if err != nil {

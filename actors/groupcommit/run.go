@@ -168,7 +168,7 @@ func (wr *Writer) advanceReclaim(from, to reclaimState) {
 	})
 }
 
-// commit persists group and calls its callbacks, unless either lane has failed.
+// commit persists group. Unless either lane has failed, it then calls the Done callbacks.
 func (wr *Writer) commit(l Lane, group []Write) {
 	begin := latency.Now()
 	wr.lanes[l].commitStart.Store(int64(begin))

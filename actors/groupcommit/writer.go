@@ -117,9 +117,10 @@ func logFatalError(err error) {
 //  3. After the sync, the lane calls the Done callbacks in order. Only then can the Raft groups of
 //     these writes change lanes.
 //
-// A rejected append affects only its replica. Any other error of the store stops the Writer without
-// a retry, because the state of the disk is then unknown: after a failed fsync, Linux still serves
-// the unwritten data from the page cache (ADR 7).
+// A rejected append affects only its replica, provided that the write has an OnRejected callback.
+// Any other error of the store stops the Writer without a retry, because the state of the disk is
+// then unknown: after a failed fsync, Linux still serves the unwritten data from the page cache
+// (ADR 7).
 type Writer struct {
 	store     storage.Store
 	options   Options

@@ -9,13 +9,13 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// fastElection speeds up failover when a Raft group is known to have no leader: when the leader's
-// node fails, when an election has cleared the known leader, and when the replica starts.
+// fastElection speeds up failover when this replica knows no leader: when the leader's node fails,
+// when an election has cleared the known leader, and when the replica starts.
 //
 // Raft's own timer waits at least 12 ticks, and the winner is random. Here, the replicas campaign
-// in the order of the assignment instead, which favors the leader that the supervisor chose
-// (ADR 5). The first one starts immediately, unless another election may be in progress. Each later
-// one leaves its predecessors time to win, so that they do not split the vote.
+// in the order of the assignment instead, which favors the preferred leader (ADR 5). The first one
+// starts as soon as it has an election permit, unless it is draining or another election may be in
+// progress. Each later one leaves its predecessors time to win, so that they do not split the vote.
 //
 // Only the timing changes. The votes follow the normal Raft rules, so a wrong rank or a false
 // report of a failure cannot elect a replica that lacks committed entries.

@@ -135,9 +135,9 @@ func (p *partitionHandler) stageRecords(m *AppendRequest) *protocol.Error {
 		return ErrUnexpectedEnd
 	}
 	if p.hasDiskSpace != nil && !p.hasDiskSpace() {
-		// The producer may already have sent its next batch. If it is unknown here, that batch
-		// could be accepted as its first once space is free, and the retry of this one would be out
-		// of order forever.
+		// The producer may already have sent its next batch. If the producer is unknown here, that
+		// batch could be accepted as its first once space is free, and the retry of this one would
+		// be out of order forever.
 		p.machine.RecordRejection(m.Batches)
 		m.reject(ErrDiskFull)
 		return ErrDiskFull

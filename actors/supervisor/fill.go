@@ -45,8 +45,8 @@ func (s *planState) markLostOrigin(p *planPartition) {
 
 // isOperatorTarget reports whether an operator is moving p to node n.
 //
-// Such a replica is never redirected, because Kafka's tools treat an empty list of reassignments as
-// success (ADR 15).
+// Such a replica is not redirected when n is down. The move would then complete on another node,
+// and Kafka's tools treat an empty list of reassignments as success (ADR 15).
 func isOperatorTarget(p *metadata.Partition, n metadata.NodeID) bool {
 	return p.HasOperatorMove() && slices.Contains(p.Move.Target, n)
 }

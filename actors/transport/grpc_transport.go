@@ -322,7 +322,8 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 
 	r.mu.Lock()
 	r.peers[n] = p
-	// The connection can already exist, because another peer may share the address.
+	// The connection can already exist, for example after CallAddress or if another peer shares the
+	// address.
 	p.connected.Store(r.conns[control].establishedStream(a.Control) != nil)
 	r.mu.Unlock()
 

@@ -22,6 +22,7 @@ import (
 // place. It rewrites only the packs that contain both deleted and retained entries, and then
 // replaces the dead ranges of the value log and the extent files with holes or zeros. The LSM tree
 // needs no erasure, because it holds no entries (see appendPacks).
+
 const (
 	erasureName = "ERASURE"
 	// erasurePollInterval is the time between the transactions that commit an erasure's

@@ -135,7 +135,7 @@ func (x *indexScan) loadPack(r storage.ReplicaID, item *badger.Item) error {
 		log.rewrites = append(log.rewrites, log.fragments.span)
 	}
 
-	// checkCoverage reports gaps.
+	// A pack after a gap does not advance loaded.next, so checkCoverage reports the gap later.
 	loaded := log.spans[s]
 	end := min(p.to, s.to)
 	if p.from <= loaded.next && loaded.next < end {
