@@ -176,7 +176,8 @@ func (g *requestGrant) claimOverLimitSlot() bool {
 	return g.isOverLimit()
 }
 
-// isOverLimit reports whether g holds an over-limit slot. The caller must hold the budget's mutex.
+// isOverLimit reports whether g holds one of the budget's two over-limit slots. The slot of a size
+// class does not count. The caller must hold the budget's mutex.
 func (g *requestGrant) isOverLimit() bool {
 	return g.budget.overLimit == g || g.budget.secondOverLimit == g
 }

@@ -20,7 +20,7 @@ type TimestampOffset struct {
 // seekTimestamp returns a position at or shortly before the first timestamp of at least ms.
 //
 // Clients choose the timestamps, so records are not sorted by them. A binary search is possible
-// because each entry's header holds the running maximum.
+// because the header of each entry with records holds the running maximum.
 func (l *Log) seekTimestamp(ms int64) (p readPosition, err error) {
 	p.compacted = sort.Search(len(l.src.Cleaned.Retained), func(i int) bool {
 		h, failed := l.compactedHeader(i)

@@ -85,8 +85,6 @@ func (mgr *Manager) reconcileImage(image *metadata.Image) error {
 	resolved := mgr.lost.pruneResolved(image)
 	mgr.removeReplicas(unassigned)
 
-	// A replica that is not running may be newer than the image, so its deletion waits for a
-	// confirmed image.
 	if index := mgr.cleanupIndex.Load(); index != 0 && image.Index >= index {
 		mgr.cleanupIndex.Store(0)
 		mgr.write(mgr.orphanRemovals(placed))
