@@ -141,7 +141,10 @@ func (v *verifier) verifyReplica(ctx context.Context, s State) (*ReplicaReport, 
 		case err != nil:
 			return nil, err
 		case read == 0:
-			listed := v.refreshBounds(report, &next)
+			listed, err := v.refreshBounds(report, &next)
+			if err != nil {
+				return nil, err
+			}
 			if !listed {
 				return v.finishRemoved(report), nil
 			}
@@ -207,21 +210,22 @@ func (v *verifier) verifyBatch(report *ReplicaReport, next uint64) (uint64, erro
 }
 
 // refreshBounds updates report and next after a concurrent trim or truncation. It returns false if
-// the replica is no longer listed, or if the listing fails.
-func (v *verifier) refreshBounds(report *ReplicaReport, next *uint64) bool {
+// the replica is no longer listed.
+func (v *verifier) refreshBounds(report *ReplicaReport, next *uint64) (listed bool, err error) {
 	states, err := v.store.Replicas()
 	if err != nil {
-		return false
+		return false, err
 	}
+
 	for _, s := range states {
 		if s.Replica == report.Replica {
 			report.First = s.Start.Index + 1
 			report.Last = min(report.Last, s.Last.Index)
 			*next = max(*next, report.First)
-			return true
+			return true, nil
 		}
 	}
-	return false
+	return false, nil
 }
 
 func (r *ReplicaReport) addCorruptionf(format string, args ...any) {

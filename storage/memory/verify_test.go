@@ -89,3 +89,31 @@ func verifyCorruptions(t *testing.T, s storage.Store) (reported []string) {
 	}
 	return reported
 }
+
+// unlistableStore rejects every read as out of range, and then fails to list its replicas.
+type unlistableStore struct {
+	*Store
+	listErr error
+}
+
+var errListing = errors.New("listing failed")
+
+func (s *unlistableStore) Entries(storage.ReplicaID, uint64, uint64, uint64) ([]*raftpb.Entry, error) {
+	s.listErr = errListing
+	return nil, storage.ErrOutOfRange
+}
+
+func (s *unlistableStore) Replicas() ([]storage.State, error) {
+	if s.listErr != nil {
+		return nil, s.listErr
+	}
+	return s.Store.Replicas()
+}
+
+// A failed listing must not be mistaken for the removal of a replica, which would pass unverified.
+func TestVerifyReturnsListingErrorAfterTrim(t *testing.T) {
+	s := &unlistableStore{Store: newSixEntryStore(t)}
+	if err := storage.Verify(t.Context(), s, func(storage.VerifyProgress) {}); !errors.Is(err, errListing) {
+		t.Errorf("got %v, want the error of the listing", err)
+	}
+}
