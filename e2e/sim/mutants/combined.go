@@ -35,7 +35,7 @@ var combinedMutants = []Mutant{
 		Description: "compaction starts after 64 KiB, regardless of segment.bytes",
 		Scenario:    "combined",
 		MaxSeeds:    60,
-		KnownSeed:   6,
+		KnownSeed:   2,
 		Patches: []Patch{{
 			File: "raft/partition/plan.go",
 			Old:  `maxAge := min(policy.SegmentMS, policy.MaxLagMS)`,
@@ -97,7 +97,7 @@ var combinedMutants = []Mutant{
 		Description: "Fetch returns the empty batches that fill offset gaps",
 		Scenario:    "combined",
 		MaxSeeds:    20,
-		KnownSeed:   2,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/replica/logreader/consumer.go",
 			Old:  `limits.skipEmpty = true`,
@@ -109,7 +109,7 @@ var combinedMutants = []Mutant{
 		Description: "a mirror assumes that its source retains tombstones and markers for a minute",
 		Scenario:    "combined",
 		MaxSeeds:    200,
-		KnownSeed:   73,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/mirror/gaps.go",
 			Old:  `lag := now - t.syncedAt`,
@@ -137,7 +137,7 @@ var combinedMutants = []Mutant{
 		Description: "a promotion succeeds although the mirror has records that the source deleted",
 		Scenario:    "combined",
 		MaxSeeds:    100,
-		KnownSeed:   3,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "actors/mirror/diff/compare.go",
 			Old:  `b.Start < min(a.Start, b.End)`,

@@ -27,7 +27,7 @@ var groupMutants = []Mutant{
 		Description: "the coordinator acknowledges an offset commit before it is durable",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   0,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/coordination/group/offsets/commit.go",
 			Old: `
@@ -67,7 +67,7 @@ var groupMutants = []Mutant{
 		Description: "pending member requests receive no response after coordinator failover",
 		Scenario:    "many-groups",
 		MaxSeeds:    24,
-		KnownSeed:   3,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/coordination/group/classic/group.go",
 			Old:  `m.rejectPendingRequests(cause)`,

@@ -7,7 +7,7 @@ var shareMutants = []Mutant{
 		Description: "a share acknowledgement succeeds before it is durable",
 		Scenario:    "shares",
 		MaxSeeds:    20,
-		KnownSeed:   4,
+		KnownSeed:   0,
 		Patches: []Patch{{
 			File: "actors/sharepartition/request.go",
 			Old:  `p.unsaved = append(p.unsaved, r.Done)`,
@@ -77,7 +77,7 @@ var shareMutants = []Mutant{
 		Description: "a dead-letter record is written before the Archiving state is durable",
 		Scenario:    "shares",
 		MaxSeeds:    90,
-		KnownSeed:   26,
+		KnownSeed:   16,
 		Patches: []Patch{{
 			File: "protocol/sharedelivery/dead_letter.go",
 			Old:  `if r := &p.runs[i]; r.State == Archiving && r.deadLetter.stage == stageReady {`,

@@ -37,6 +37,7 @@ var transactionMutants = []Mutant{
 		Description: "the coordinator sends markers and responds before its decision is durable",
 		Scenario:    "transactions",
 		MaxSeeds:    20,
+		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "protocol/coordination/txn/markers.go",
 			Old:  `func (c *Coordinator) prepareTxn(t *transaction, prepared *txnMetadata, cause EndCause) *kerr.Error {`,
@@ -131,7 +132,7 @@ var transactionMutants = []Mutant{
 		Description: "a batch whose transaction ended during verification opens a hanging transaction",
 		Scenario:    "transactions",
 		MaxSeeds:    200,
-		KnownSeed:   6,
+		KnownSeed:   8,
 		Patches: []Patch{{
 			File: "actors/replica/txn_verification.go",
 			Old:  `if pending := v.pending[m.ProducerID]; pending != nil &&`,
