@@ -85,7 +85,7 @@ func TestConsoleRedriveJob(t *testing.T) {
 	longtest.Require(t)
 	const n = 900
 	b, client := startWithDeadLetters(t, n)
-	checkContains(t, getPage(t, b, deadLettersPath), "/console/group/redrive?name=crew")
+	checkContains(t, getPage(t, b, deadLettersPath), `href="../group/redrive?name=crew`)
 	checkContains(t, submitRedriveAndWait(t, b, "do=count", "Done:"), "900\u00a0records counted")
 	if got := jobsEndOffset(t, client); got != n {
 		t.Fatalf("dry run produced %d records, want 0", got-n)
