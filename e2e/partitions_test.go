@@ -92,8 +92,8 @@ func TestQuorumLossDoesNotSlowOtherPartitions(t *testing.T) {
 	c.CreateTopicAt("isolated", []int32{3, 1, 2}, []int32{4, 5, 1}, []int32{5, 4, 2})
 	waitPreferred(t, c, "isolated", 3, 4, 5)
 	seeds := kgo.SeedBrokers(c.Node(4).Addr(), c.Node(5).Addr())
-	// The producers start before the pause. A new producer can request its ID from a paused node
-	// until the other nodes detect the pause.
+	// The producers start before the pause. A new producer can request its ID from a paused node,
+	// which remains in the broker list for 9 seconds, as in Kafka.
 	producers := make(map[int32]*kgo.Client)
 	for _, p := range []int32{1, 2} {
 		producers[p] = c.Client(manualPartitioner(), seeds, kgo.ProducerLinger(0))

@@ -111,8 +111,8 @@ func TestSilentPeerIsDownBeforeItIsDisconnected(t *testing.T) {
 	}
 	c.run(3 * second)
 	c.nodes[0].SetConnected(1, true) // a connection without traffic is no sign of life
-	if c.status().Alive() || c.nodes[0].reconnects != 1 {
-		t.Errorf("got %+v and %d reconnects, want down and 1", c.status(), c.nodes[0].reconnects)
+	if c.status().DownFor != 3*time.Second || c.nodes[0].reconnects != 1 {
+		t.Errorf("got %+v and %d reconnects, want down for 3 s and 1", c.status(), c.nodes[0].reconnects)
 	}
 	c.nodes[1].paused = false
 	for range 10 * second {

@@ -57,6 +57,7 @@ func (p *peer) state() State {
 func (p *peer) status(now rounds) Status {
 	s := Status{State: p.state(), Stopping: p.stopping, HoldDown: p.backoff.remaining().duration()}
 	if !p.alive() {
+		s.DownFor = (now - p.since).duration()
 		return s
 	}
 

@@ -46,8 +46,9 @@ type Status struct {
 	// SlowDiskLatency is the latency of the local node's disk while that disk is impaired, and 0
 	// otherwise.
 	SlowDiskLatency time.Duration
-	// UpFor is the time since the node came up, excluding pauses of the local node.
-	UpFor time.Duration
+	// DownFor is the time since the node went down, or since the local node started. UpFor is the
+	// time since it came up. Both exclude pauses of the local node.
+	DownFor, UpFor time.Duration
 	// HoldDown is the time for which the node must still be healthy before leadership returns to it.
 	HoldDown time.Duration
 }

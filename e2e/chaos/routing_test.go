@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,6 +46,23 @@ func (c *rackConsumer) awaitSource(t *testing.T, isFollower bool) {
 		}
 		return err
 	})
+}
+
+// refreshMetadataContinuously makes the client refresh its metadata until stop is called.
+func (c *rackConsumer) refreshMetadataContinuously(t *testing.T) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	ticks := time.Tick(100 * time.Millisecond)
+	go func() {
+		for {
+			select {
+			case <-ticks:
+				c.client.ForceMetadataRefresh()
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return cancel
 }
 
 // awaitYieldingNode returns the end of a broken link that yields. The metadata leader does so if
@@ -89,7 +107,12 @@ func TestClientsLeaveFaultyNode(t *testing.T) {
 			if kind == "partial" {
 				faulty = awaitYieldingNode(t, faulty, r.Cluster.Node(controller))
 			}
+
+			// A consumer that refreshes its metadata before the redirect must still receive it.
+			stopRefreshing := consumers[faulty].refreshMetadataContinuously(t)
 			consumers[faulty].awaitSource(t, false)
+			stopRefreshing()
+
 			if kind == "split" {
 				checkIsolatedNode(t, faulty)
 			}

@@ -68,7 +68,7 @@ func (f *fakeCluster) Health() *nodehealth.View {
 		v.Nodes[id] = nodehealth.Status{State: nodehealth.Healthy}
 	}
 	for _, id := range f.down {
-		v.Nodes[id] = nodehealth.Status{State: nodehealth.Down}
+		v.Nodes[id] = nodehealth.Status{DownFor: brokerSessionTimeout}
 	}
 	maps.Copy(v.Nodes, f.health)
 	return v

@@ -13,6 +13,11 @@ import (
 // This file directs clients away from unhealthy nodes. docs/internals/client-routing.md describes
 // the client behavior that each rule depends on.
 
+// brokerSessionTimeout is the time for which Metadata responses list a failed broker. It equals
+// Kafka's default broker.session.timeout.ms. An isolated follower needs this time to redirect its
+// consumers: franz-go stops fetching from an unlisted follower, but does not return to the leader.
+const brokerSessionTimeout = 9 * time.Second
+
 // Minimum age of a connection that disconnectIfUnhealthy closes. If the node leads a partition, the
 // client may need to reconnect, so the age exceeds the 10 s after which librdkafka resets its
 // reconnect backoff.
@@ -35,7 +40,8 @@ func isListedBroker(c Cluster, health *nodehealth.View, id metadata.NodeID) bool
 		// their results would be incomplete without it.
 		return leadsAnyRaftGroup(c, id)
 	default:
-		return acceptsClients(s)
+		hasJustFailed := !s.Alive() && !s.Stopping && s.DownFor < brokerSessionTimeout
+		return acceptsClients(s) || hasJustFailed
 	}
 }
 

@@ -21,7 +21,7 @@ var (
 	impairedNode = nodehealth.Status{State: nodehealth.Impaired}
 	isolatedNode = nodehealth.Status{State: nodehealth.Isolated}
 	fencedNode   = nodehealth.Status{State: nodehealth.Stale}
-	downNode     = nodehealth.Status{State: nodehealth.Down}
+	downNode     = nodehealth.Status{DownFor: 9 * time.Second}
 )
 
 func TestRoutingOfMetadata(t *testing.T) {
@@ -32,7 +32,8 @@ func TestRoutingOfMetadata(t *testing.T) {
 		"healthy":              {healthyNode, healthyNode, true, true},
 		"impaired":             {healthyNode, impairedNode, true, true},
 		"fenced":               {healthyNode, fencedNode, false, false},
-		"crashed":              {healthyNode, downNode, false, false},
+		"recently crashed":     {healthyNode, nodehealth.Status{DownFor: 8 * time.Second}, true, false},
+		"session expired":      {healthyNode, downNode, false, false},
 		"stopped gracefully":   {healthyNode, nodehealth.Status{Stopping: true}, false, false},
 		"local node isolated":  {isolatedNode, downNode, true, false},
 		"local link is broken": {impairedNode, downNode, true, false},

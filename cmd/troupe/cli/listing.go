@@ -59,7 +59,7 @@ func ListFromBrokers[T any](ctx context.Context, seed kmsg.Requestor, list ListF
 
 // ListFromCoordinators is like ListFromBrokers for entries that are stored in stateTopic. If a
 // broker is unreachable or a partition of that topic has no leader, it briefly waits for new
-// leaders and tries again.
+// leaders and queries those.
 func ListFromCoordinators[T any](
 	ctx context.Context, seed kmsg.Requestor, stateTopic string, list ListFunc[T],
 ) ([]T, error) {
@@ -74,10 +74,11 @@ func ListFromCoordinators[T any](
 
 	deadline := time.Now().Add(listFailoverTimeout)
 	for time.Now().Before(deadline) && awaitListRetry(ctx) {
-		if checkLeaders(ctx, seed, stateTopic) != nil {
-			continue // Brokers silently omit the entries of a leaderless partition.
+		leaders, ok := allLeaders(ctx, seed, stateTopic)
+		if !ok {
+			continue
 		}
-		if all, err := ListFromBrokers(ctx, seed, list); err == nil {
+		if all, err := list.gather(ctx, seed, leaders); err == nil {
 			return all, nil
 		}
 	}
@@ -175,8 +176,8 @@ func awaitListing[T any](
 	return brokerListing[T]{err: err}
 }
 
-// hasFailed reports whether DescribeCluster omits a broker. Metadata would not suffice, because an
-// unhealthy seed lists all brokers there.
+// hasFailed reports whether DescribeCluster omits a broker. Metadata lists a failed broker for
+// longer.
 func hasFailed(ctx context.Context, seed kmsg.Requestor, id int32) bool {
 	response, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed)
 	hasID := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }
@@ -191,4 +192,25 @@ func awaitListRetry(ctx context.Context) bool {
 	case <-time.After(listRetryInterval):
 		return true
 	}
+}
+
+// allLeaders returns the distinct leaders of topic, which need not exist, and whether all are
+// known. Brokers silently omit the entries of a leaderless partition.
+func allLeaders(ctx context.Context, seed kmsg.Requestor, topic string) (ids []int32, ok bool) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	response, err := request.RequestWith(ctx, seed)
+	if err != nil || len(response.Topics) != 1 {
+		return nil, false
+	}
+
+	t := response.Topics[0]
+	for _, p := range t.Partitions {
+		ids = append(ids, p.Leader)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+
+	isDescribed := t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+	return ids, isDescribed && !slices.Contains(ids, -1)
 }

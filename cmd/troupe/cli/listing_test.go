@@ -14,12 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const detectionDelay = 500 * time.Millisecond
-
 // twoBrokers is a cluster in which broker 1 is healthy. The fields describe broker 2.
 type twoBrokers struct {
-	start    time.Time
-	failed   bool          // omitted from the broker lists after detectionDelay
+	failed   bool          // omitted from DescribeCluster
 	leader   int32         // current leader of its partition
 	delay    time.Duration // response time
 	err      error
@@ -27,18 +24,16 @@ type twoBrokers struct {
 }
 
 func (c twoBrokers) Request(_ context.Context, r kmsg.Request) (kmsg.Response, error) {
-	described := []kmsg.DescribeClusterResponseBroker{{NodeID: 2}, {NodeID: 1}}
-	listed := []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 1}}
-	if c.failed && time.Since(c.start) >= detectionDelay {
-		described, listed = described[1:], listed[1:]
-	}
-
 	if r.Key() == kmsg.DescribeCluster.Int16() {
-		return &kmsg.DescribeClusterResponse{Brokers: described}, nil
+		brokers := []kmsg.DescribeClusterResponseBroker{{NodeID: 1}, {NodeID: 2}}
+		if c.failed {
+			brokers = brokers[:1]
+		}
+		return &kmsg.DescribeClusterResponse{Brokers: brokers}, nil
 	}
 	partitions := []kmsg.MetadataResponseTopicPartition{{Leader: 1}, {Leader: c.leader}}
 	return &kmsg.MetadataResponse{
-		Brokers: listed,
+		Brokers: []kmsg.MetadataResponseBroker{{NodeID: 2}, {NodeID: 1}},
 		Topics:  []kmsg.MetadataResponseTopic{{Topic: new("state"), Partitions: partitions}},
 	}, nil
 }
@@ -82,7 +77,6 @@ func TestListFromCoordinators(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), defaultTimeout)
 			defer cancel()
 			start := time.Now()
-			test.cluster.start = start
 			got, err := ListFromCoordinators(ctx, test.cluster, "state", test.cluster.listSince(start))
 			if !slices.Equal(got, test.want) || (err == nil) != test.complete ||
 				time.Since(start).Seconds() > test.maxSeconds {
