@@ -294,7 +294,10 @@ func TestAcknowledgedEntriesSurvivePowerLoss(t *testing.T) {
 // XFS reserves up to a file's size beyond its end for further appends. That could use up a node's
 // disk reserve in one step, and a node that has stopped replicating never closes the file.
 func TestExtentFilesOccupyOnlyTheirSize(t *testing.T) {
-	const writes, maxExcess = 100, 2 * extentSize // an append may be in progress
+	const writes = 100
+
+	// A write of four entries and their headers can be allocated, but not yet written.
+	const maxExcess = 5 * extentSize
 
 	for _, fs := range filesystems {
 		t.Run(fs, func(t *testing.T) {
