@@ -281,7 +281,8 @@ func TestClusterRestoreWarnsIfNoTopicIsRestored(t *testing.T) {
 	}
 }
 
-// The backup that follows a recreation becomes the default point, although it lacks the lost records.
+// The backup that follows a recreation becomes the default point, although it lacks the lost
+// records.
 func TestRestoreWarnsAboutRecreatedPartition(t *testing.T) {
 	c, _ := newSource(t, 1)
 	wantWarning := func(s Selector, want bool) {

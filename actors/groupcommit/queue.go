@@ -35,10 +35,10 @@ const (
 // The writes of one Raft group stay in order, because it changes lanes only while none is in flight.
 // A fence, which is a barrier or a write added by PushOrdered, is not reordered with any other write.
 //
-// All Raft groups share the disk, so in FIFO order a quiet partition or a coordinator would wait for
-// the backlog of a saturating producer. Reordering alone would still leave a small write in or behind
-// a large transaction, and a smaller transaction limit would cost syncs even without quiet traffic.
-// Raft groups with a backlog therefore commit in a separate lane.
+// All Raft groups share the disk, so in FIFO order a quiet partition or a coordinator would wait
+// for the backlog of a saturating producer. Reordering alone would still leave a small write in or
+// behind a large transaction, and a smaller transaction limit would cost syncs even without quiet
+// traffic. Raft groups with a backlog therefore commit in a separate lane.
 //
 // The zero value is empty. A Queue is deterministic and not safe for concurrent use.
 type Queue struct {

@@ -87,9 +87,10 @@ func (t *task) mayRestart(o metadata.MirrorOptions) bool {
 	return followsLogStart(o) || initialCopy || t.view.LogStart == t.view.HighWatermark
 }
 
-// checkSourceRetainsPosition returns an error if a successful fetch began below the source's log start.
-// Only a partition that was recreated after a loss permits that (ADR 36). Its log start reflects no
-// deletion, and following it would delete what may be the last copy of the lost records.
+// checkSourceRetainsPosition returns an error if a successful fetch began below the source's log
+// start. Only a partition that was recreated after a loss permits that (ADR 36). Its log start
+// reflects no deletion, and following it would delete what may be the last copy of the lost
+// records.
 func (t *task) checkSourceRetainsPosition(f source.Fetched) error {
 	hasRecords := t.view.LogStart < t.view.HighWatermark
 	if !hasRecords || !t.hasPosition() || f.LogStart <= t.position() {

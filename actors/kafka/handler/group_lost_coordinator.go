@@ -10,8 +10,8 @@ import (
 
 // memberErrorCode returns the error code for a request from a group member with the given epoch.
 //
-// A recreated partition of __consumer_offsets has lost its groups, although their members still run.
-// Clients treat GROUP_ID_NOT_FOUND as fatal, whereas UNKNOWN_MEMBER_ID makes them join again.
+// A recreated partition of __consumer_offsets has lost its groups, although their members still
+// run. Clients treat GROUP_ID_NOT_FOUND as fatal, whereas UNKNOWN_MEMBER_ID makes them join again.
 func (c *Call) memberErrorCode(groupID string, memberEpoch int32, code int16) int16 {
 	if code != kerr.GroupIDNotFound.Code || memberEpoch <= 0 {
 		return code
