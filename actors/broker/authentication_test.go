@@ -16,6 +16,7 @@ func TestHTTPRequiresConfiguredAuthentication(t *testing.T) {
 	check := func(t *testing.T, b *broker.Broker, user string) {
 		for _, path := range []string{
 			"/metrics", "/admin/node", "/admin/status", "/admin/connections", "/debug/stages", "/debug/pprof/",
+			"/debug/progress",
 			"/console/", "/console/nodes/1", "/console/topics", "/console/new-topic", "/console/groups",
 			"/console/transactions", "/console/access", "/console/quotas", "/console/backups",
 		} {

@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracebuffer"
 	"github.com/troupe-mq/troupe/actors/node/internal/status"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -43,4 +44,5 @@ type Monitor interface {
 	Traces(ctx context.Context, q tracebuffer.Query, allows func(topic string) bool) tracebuffer.Report
 	StopBlockers(context.Context, metadata.NodeID) []string
 	Digest(topic string, partition int32) (Digest, error)
+	Progress() adminapi.Progress
 }

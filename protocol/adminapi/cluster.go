@@ -120,3 +120,19 @@ type Replica struct {
 	LagEntries int64  `json:"lag_entries"` // -1 if the leader did not report it
 	LagMS      int64  `json:"lag_ms"`
 }
+
+// Progress is the response body of GET /debug/progress. A replica applies only entries that are
+// committed and durable on its own disk, so the node retains every entry up to these indexes.
+type Progress struct {
+	MetadataIndex uint64 `json:"metadata_index"` // of the node's metadata image
+	// Replicas lists the partition replicas that this image assigns to the node, by Raft group.
+	Replicas []ReplicaProgress `json:"replicas"`
+}
+
+// ReplicaProgress is the position of a partition replica in its Raft log.
+type ReplicaProgress struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	RaftGroup uint64 `json:"raft_group"`
+	Applied   uint64 `json:"applied"` // 0 if the replica is not running
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/web/httpauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -25,6 +26,7 @@ type Node interface {
 	Status() node.Status
 	Stages() latency.Snapshot
 	Digest(topic string, partition int32) (node.Digest, error)
+	Progress() adminapi.Progress
 	Store() storage.Store
 	Clients(find string, limit int) []server.Client
 	ClusterAdmin
@@ -55,6 +57,7 @@ type Options struct {
 //   - /disruption: whether an orchestrator may stop or delete nodes
 //   - /admin: cluster administration
 //   - /log/level: the current log level
+//   - /debug/progress: the applied index of each replica
 //   - /debug/replica: the digest of one replica
 //   - /debug/storage: verification of all stored data
 //   - /debug/stages: produce latency by stage since startup
@@ -130,6 +133,9 @@ func relativeRedirect(location string) http.HandlerFunc {
 
 // registerDebugRoutes adds the local-only diagnostic endpoints.
 func registerDebugRoutes(m *httplimit.Mux, n Node, g *httpauth.Gate) {
+	m.HandleFunc("GET /debug/progress", g.RequireLocalDescribe(func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, n.Progress())
+	}))
 	m.HandleFunc("GET /debug/replica", g.RequireLocalDescribe(replicaDigestHandler(n)))
 	m.HandleFunc("GET /debug/storage", g.RequireLocalDescribe(func(w http.ResponseWriter, r *http.Request) {
 		ServeVerification(r.Context(), w, n.Store())
