@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/broker"
+	"github.com/troupe-mq/troupe/actors/broker/faultinject"
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -142,8 +143,14 @@ func startCluster(t *testing.T, n int, newEnv func(metadata.NodeID) *node.Env) [
 
 // newMemberConfig returns the configuration of one of n initial members.
 func newMemberConfig(t *testing.T, id metadata.NodeID, n int, env *node.Env, network *transport.Network) broker.Config {
+	memberEnv, err := faultinject.DelayIfSelected(*hooks.WithNetwork(env, network, id), id)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	c := newConfig(id, t.TempDir())
-	c.Peers, hooksOf(&c).Env = map[int32]broker.Peer{}, hooks.WithNetwork(env, network, id)
+	hooksOf(&c).Env = &memberEnv
+	c.Peers = map[int32]broker.Peer{}
 	for i := range int32(n) {
 		c.Peers[i+1] = broker.Peer{Control: fmt.Sprintf("n%d:1", i+1), Bulk: fmt.Sprintf("n%d:2", i+1)}
 	}

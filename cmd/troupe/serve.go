@@ -99,7 +99,11 @@ func serve(ctx context.Context, c *config.Config, faults *faultinject.Faults, fi
 	settings.Internal = internal
 	settings.OnFatal = func(err error) { exitOnFatalError(err, stderr, logs) }
 	if faults != nil {
-		internal.Env = new(faults.WrapEnv(node.DefaultEnv()))
+		env, err := faultinject.DelayIfSelected(faults.WrapEnv(node.DefaultEnv()), metadata.NodeID(c.NodeID))
+		if err != nil {
+			return err
+		}
+		internal.Env = &env
 		internal.FaultHandler = faults.Handler()
 	}
 	if err := file.install(internal); err != nil {

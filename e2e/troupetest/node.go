@@ -99,6 +99,12 @@ func (c *Cluster) brokerConfig(n *testNode) broker.Config {
 		registry.Listen = strings.TrimPrefix(n.registryURL, "http://")
 	}
 
+	id := metadata.NodeID(n.id)
+	env, err := faultinject.DelayIfSelected(*hooks.WithNetwork(&n.env, c.network, id), id)
+	if err != nil {
+		c.t.Fatalf("troupetest: %v", err)
+	}
+
 	log := slog.NewTextHandler(n.log, nil)
 	return broker.Config{
 		NodeID:      int32(n.id),
@@ -111,7 +117,7 @@ func (c *Cluster) brokerConfig(n *testNode) broker.Config {
 		Disk:        brokerDisk,
 		Logger:      slog.New(log),
 		Internal: &hooks.Options{
-			Env: hooks.WithNetwork(&n.env, c.network, metadata.NodeID(n.id)), Version: "troupetest",
+			Env: &env, Version: "troupetest",
 			// The log is in memory and bypasses this queue, so that Cluster.Log is always current.
 			LogQueue: logqueue.New(log, nil),
 			Registry: registry,

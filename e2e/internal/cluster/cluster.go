@@ -34,6 +34,7 @@ type Cluster struct {
 
 	credentials    []kgo.Opt // TLS and SASL options of every client
 	tolerateStalls bool      // see TolerateStalls
+	delayedNode    int32     // see DelayAppends; 0 if none
 
 	once  sync.Once
 	admin *kadm.Client
@@ -102,6 +103,8 @@ func New(t testing.TB, n int, options ...Option) *Cluster {
 		flavor:   flavorFromEnv(),
 		settings: maps.Clone(defaults),
 		verify:   true,
+
+		delayedNode: delayedNodeFromEnv(t),
 	}
 	for _, o := range options {
 		o(c)

@@ -197,6 +197,10 @@ func (n *Node) environment() []string {
 		env = append(env, "TROUPE_DISK_EXTENTS_ENABLED=false")
 	}
 
+	if n.c.delayedNode != 0 {
+		env = append(env, fmt.Sprintf("%s=%d", delayedNodeEnv, n.c.delayedNode))
+	}
+
 	if n.machine == nil {
 		return env
 	}

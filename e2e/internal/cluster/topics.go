@@ -112,31 +112,6 @@ func (c *Cluster) createAndWait(topic string, create func(context.Context) error
 	c.WaitInSync(topic)
 }
 
-// WaitMetadata waits until all running Troupe nodes have applied every metadata change that was
-// acknowledged before the call.
-func (c *Cluster) WaitMetadata() {
-	c.t.Helper()
-
-	appliedIndex := func(n *Node) float64 {
-		m, err := n.Metrics(context.Background())
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		return m.Value("troupe_metadata_index")
-	}
-
-	var latest float64
-	for _, n := range c.Running() {
-		latest = max(latest, appliedIndex(n))
-	}
-
-	for _, n := range c.Running() {
-		polltest.Until(c.t, fmt.Sprintf("node %d applies metadata index %.0f", n.ID, latest), func() bool {
-			return appliedIndex(n) >= latest
-		})
-	}
-}
-
 // Topic returns this node's metadata for a topic, or an error if the topic is unknown.
 func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTopic, error) {
 	t := kmsg.NewMetadataRequestTopic()

@@ -42,7 +42,6 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 	}
 
 	args := []string{
-		"server",
 		"--node.id=" + strconv.Itoa(int(n.ID)),
 		"--data.dir=" + n.Data(),
 		"--listeners=" + listeners,
@@ -68,7 +67,15 @@ func (t Troupe) Command(c *Cluster, n *Node) (*exec.Cmd, error) {
 		args = append(args, "--set="+name+"="+value)
 	}
 
-	return exec.Command(bin, args...), nil
+	return exec.Command(bin, append(n.subcommand(), args...)...), nil
+}
+
+// subcommand returns the command that runs the node. The production server injects no faults.
+func (n *Node) subcommand() []string {
+	if n.isDelayed() {
+		return []string{"dev", "node"}
+	}
+	return []string{"server"}
 }
 
 // peerList returns the --peers value: the control addresses of the initial members.

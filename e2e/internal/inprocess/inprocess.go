@@ -1,13 +1,12 @@
 package inprocess
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/clienttest"
+	"github.com/troupe-mq/troupe/actors/node/nodetest"
 	"github.com/troupe-mq/troupe/e2e/troupetest"
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Start is like [troupetest.Start], but the cluster's clients default to [clienttest.Options].
@@ -18,28 +17,23 @@ func Start(t testing.TB, options ...troupetest.Option) *troupetest.Cluster {
 	return troupetest.Start(t, append([]troupetest.Option{retries}, options...)...)
 }
 
-// AwaitMetadata waits until every running node has applied all acknowledged metadata changes, such
-// as those to topics, configurations, ACLs and users. No running node may be paused or isolated.
-func AwaitMetadata(t testing.TB, c *troupetest.Cluster) {
+// AwaitCaughtUp waits until every running node has stored and applied the acknowledged metadata
+// changes, and the acknowledged writes to its replicas of the given topics. No running node may be
+// paused or isolated. See [nodetest.WaitCaughtUp].
+func AwaitCaughtUp(t testing.TB, c *troupetest.Cluster, topics ...string) {
 	t.Helper()
 
-	// At least one node applies a change before it is acknowledged.
-	var running []int
-	var latest uint64
+	var running []nodetest.Node
 	for id := 1; id <= len(c.Addresses()); id++ {
-		if c.Broker(id) != nil {
-			running = append(running, id)
-			latest = max(latest, appliedIndex(c, id))
+		if b := c.Broker(id); b != nil {
+			running = append(running, nodetest.InProcess(int32(id), hooks.Node(b).Progress))
 		}
 	}
-
-	for _, id := range running {
-		polltest.Until(t, fmt.Sprintf("node %d applies metadata index %d", id, latest), func() bool {
-			return appliedIndex(c, id) >= latest
-		})
-	}
+	nodetest.WaitCaughtUp(t, running, running, topics...)
 }
 
-func appliedIndex(c *troupetest.Cluster, id int) uint64 {
-	return hooks.Node(c.Broker(id)).Image().Index
+// AwaitMetadata is AwaitCaughtUp for the metadata alone: topics, configurations, ACLs and users.
+func AwaitMetadata(t testing.TB, c *troupetest.Cluster) {
+	t.Helper()
+	AwaitCaughtUp(t, c)
 }
