@@ -127,7 +127,7 @@ func (c *Cluster) newInternalClient(addresses ...string) *kgo.Client {
 	client, err := kgo.NewClient(kgo.ClientID(internalClientID), kgo.SeedBrokers(addresses...),
 		kgo.MetadataMinAge(metadataMinAge))
 	if err != nil {
-		c.t.Fatalf("troupetest: %v", err)
+		c.t.Fatalf("troupetest: create an internal client for %v: %v", addresses, err)
 	}
 	return client
 }

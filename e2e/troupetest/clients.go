@@ -21,7 +21,7 @@ func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 		kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(metadataMinAge),
 	}, c.options.clientOpts, opts)...)
 	if err != nil {
-		c.t.Fatalf("troupetest: %v", err)
+		c.t.Fatalf("troupetest: create a client: %v", err)
 	}
 	c.t.Cleanup(c.clients.add(client))
 	return client

@@ -43,7 +43,7 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	t.Helper()
 	options, err := resolveOptions(opts)
 	if err != nil {
-		t.Fatalf("troupetest: %v", err)
+		t.Fatalf("troupetest: invalid cluster options: %v", err)
 	}
 	if _, set := options.settings[objectStoreSetting]; !set {
 		options.settings[objectStoreSetting] = objstore.FileURL(t.TempDir())
@@ -200,7 +200,7 @@ func (c *Cluster) stopNode(n *testNode, stopFunc func(*broker.Broker, context.Co
 		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 		defer cancel()
 		if err := stopFunc(n.broker, ctx); err != nil {
-			c.t.Errorf("troupetest: node %d: %v", n.id, err)
+			c.t.Errorf("troupetest: stop node %d: %v", n.id, err)
 		}
 		n.image = hooks.Node(n.broker).Image()
 		n.broker = nil

@@ -40,7 +40,7 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 		corrupt = n.corruptLastEntry
 	}
 	if err := corrupt(p.Replicas[i].ID); err != nil {
-		c.t.Fatalf("troupetest: node %d, %s: %v", id, partitionName(topic, partition), err)
+		c.t.Fatalf("troupetest: corrupt the tail of %s on node %d: %v", partitionName(topic, partition), id, err)
 	}
 }
 

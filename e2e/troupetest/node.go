@@ -54,7 +54,7 @@ func (c *Cluster) newTestNode(id int) *testNode {
 	if name := c.options.kafkaVersion; name != "" {
 		var err error
 		if n.faults.Release, err = faultinject.ParseRelease(name); err != nil {
-			c.t.Fatalf("troupetest: %v", err)
+			c.t.Fatalf("troupetest: set the Kafka version of node %d: %v", n.id, err)
 		}
 	}
 
@@ -102,7 +102,7 @@ func (c *Cluster) brokerConfig(n *testNode) broker.Config {
 	id := metadata.NodeID(n.id)
 	env, err := faultinject.DelayIfSelected(*hooks.WithNetwork(&n.env, c.network, id), id)
 	if err != nil {
-		c.t.Fatalf("troupetest: %v", err)
+		c.t.Fatalf("troupetest: configure node %d: %v", n.id, err)
 	}
 
 	log := slog.NewTextHandler(n.log, nil)

@@ -16,14 +16,14 @@ import (
 func (n *Node) RunAdminCommand(ctx context.Context, args ...string) (string, error) {
 	bin, err := Binary()
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("node %d: find the binary for troupe %v: %w", n.ID, args, err)
 	}
 
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, bin, append(args, "--address="+address(n.Ports.Metrics))...)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := n.launch(cmd); err != nil {
-		return "", err
+		return "", fmt.Errorf("node %d: start troupe %v: %w", n.ID, args, err)
 	}
 
 	if err := cmd.Wait(); err != nil {

@@ -27,7 +27,7 @@ func (n *Node) Broker() *kgo.Broker {
 			kgo.RequestTimeoutOverhead(n.requestTimeout(5 * time.Second)),
 		}, n.c.credentials...)...)
 		if err != nil {
-			n.t.Fatal(err)
+			n.t.Fatalf("node %d: create a client for %s: %v", n.ID, n.Addr(), err)
 		}
 		n.client = cl
 	})

@@ -154,7 +154,7 @@ func (c *Cluster) Add() *Node {
 	} else {
 		ports, release, err := reservePorts()
 		if err != nil {
-			c.t.Fatal(err)
+			c.t.Fatalf("node %d: reserve ports: %v", id, err)
 		}
 		c.cleanups = append(c.cleanups, release)
 		n.Ports = ports
@@ -172,7 +172,7 @@ func createTestDir(t testing.TB) string {
 	name := "troupe-" + strings.NewReplacer("/", "-", " ", "-").Replace(t.Name()) + "-"
 	dir, err := os.MkdirTemp("", name)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create the cluster's directory: %v", err)
 	}
 
 	t.Cleanup(func() {
@@ -323,7 +323,7 @@ func (c *Cluster) newClient(seeds []string, options []kgo.Opt) *kgo.Client {
 
 	cl, err := kgo.NewClient(c.clientOptions(seeds, options...)...)
 	if err != nil {
-		c.t.Fatal(err)
+		c.t.Fatalf("create a client for %v: %v", seeds, err)
 	}
 	c.t.Cleanup(cl.Close)
 	return cl
@@ -353,7 +353,7 @@ func (c *Cluster) Admin() *kadm.Client {
 	c.once.Do(func() {
 		cl, err := kgo.NewClient(c.clientOptions(c.Seeds())...)
 		if err != nil {
-			c.t.Fatal(err)
+			c.t.Fatalf("create the admin client for %v: %v", c.Seeds(), err)
 		}
 		c.admin = kadm.NewClient(cl)
 	})

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,9 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
 // Wipe deletes a stopped node's data directory to simulate a disk replacement.
@@ -22,7 +18,7 @@ func (n *Node) Wipe() {
 	n.t.Helper()
 	n.requireStopped("wiped")
 	if err := os.RemoveAll(n.Data()); err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("node %d: wipe the data directory: %v", n.ID, err)
 	}
 }
 
@@ -47,14 +43,14 @@ func (n *Node) copyDataDir() (restore func()) {
 
 	backup := filepath.Join(n.Dir, "backup")
 	if out, err := exec.Command("cp", "-a", "--sparse=always", n.Data(), backup).CombinedOutput(); err != nil {
-		n.t.Fatalf("copy %s: %v\n%s", n.Data(), err, out)
+		n.t.Fatalf("node %d: copy %s to %s: %v\n%s", n.ID, n.Data(), backup, err, out)
 	}
 
 	return func() {
 		n.t.Helper()
 		n.Wipe()
 		if err := os.Rename(backup, n.Data()); err != nil {
-			n.t.Fatal(err)
+			n.t.Fatalf("node %d: restore the data directory from its backup: %v", n.ID, err)
 		}
 	}
 }
@@ -103,7 +99,7 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 		}
 	}
 	if len(files) == 0 {
-		n.t.Fatalf("node %d has no data files matching %s", n.ID, pattern)
+		n.t.Fatalf("node %d: flip a bit: no file that matches %s in the store of %s has data", n.ID, pattern, n.Data())
 	}
 
 	f := files[random.IntN(len(files))]
@@ -111,28 +107,23 @@ func (n *Node) Flip(random *rand.Rand, pattern string) BitFlip {
 }
 
 // FlipAt flips one bit in the first occurrence of text in the extent files, or else in the value
-// log. It waits for the text, because an in-sync follower may not have written it yet.
+// log. The node must have stored the text; see WaitCaughtUp.
 func (n *Node) FlipAt(text string) BitFlip {
 	n.t.Helper()
 
-	var file string
-	var at int
-	polltest.Within(n.t, n.c.Timeout(30*time.Second), "the record is stored", func(context.Context) error {
-		for _, file = range append(n.extentFiles(), n.storeFiles("*.vlog")...) {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				return err
-			}
-
-			at = bytes.Index(content, []byte(text))
-			if at >= 0 {
-				return nil
-			}
+	files := append(n.extentFiles(), n.storeFiles("*.vlog")...)
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			n.t.Fatalf("node %d: search for %q: %v", n.ID, text, err)
 		}
-		return fmt.Errorf("store of node %d does not contain %q", n.ID, text)
-	})
+		if at := bytes.Index(content, []byte(text)); at >= 0 {
+			return n.flipBit(file, int64(at+len(text)/2), 3)
+		}
+	}
 
-	return n.flipBit(file, int64(at+len(text)/2), 3)
+	n.t.Fatalf("node %d: flip a bit in %q: the text is in none of %v; %s", n.ID, text, files, missingWriteHint)
+	return BitFlip{}
 }
 
 // Repair restores a stopped node's quarantined store and reverts the bit flip.
@@ -142,7 +133,7 @@ func (n *Node) Repair(quarantined string, f BitFlip) {
 
 	store := filepath.Join(n.Data(), "store")
 	if err := errors.Join(os.RemoveAll(store), os.Rename(quarantined, store)); err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("node %d: restore the quarantined store: %v", n.ID, err)
 	}
 	n.flipBit(f.File, f.At, f.Bit)
 }
@@ -152,7 +143,7 @@ func (n *Node) QuarantinedStores() []string {
 	n.t.Helper()
 	found, err := filepath.Glob(filepath.Join(n.Data(), "store.quarantined-*"))
 	if err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("node %d: list the quarantined stores in %s: %v", n.ID, n.Data(), err)
 	}
 	return found
 }
@@ -165,9 +156,11 @@ func (n *Node) extentFiles() []string {
 
 func (n *Node) storeFiles(pattern string) []string {
 	n.t.Helper()
-	files, err := filepath.Glob(filepath.Join(n.Data(), "store", pattern))
+
+	pattern = filepath.Join(n.Data(), "store", pattern)
+	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {
-		n.t.Fatalf("list files %s of node %d: got %v, %v, want at least one file", pattern, n.ID, files, err)
+		n.t.Fatalf("node %d: list %s: got %v, %v, want at least one file", n.ID, pattern, files, err)
 	}
 	slices.Sort(files)
 	return files
@@ -179,7 +172,7 @@ func writtenSize(n *Node, file string) int64 {
 
 	f, err := os.Open(file)
 	if err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("node %d: measure a store file: %v", n.ID, err)
 	}
 	defer f.Close()
 
@@ -197,23 +190,40 @@ func writtenSize(n *Node, file string) int64 {
 	}
 }
 
+// missingWriteHint names the usual reason why a file lacks the data that a test wants to damage.
+const missingWriteHint = "if the node should have this data, call WaitCaughtUp first"
+
 func (n *Node) flipBit(file string, at int64, bit int) BitFlip {
 	n.t.Helper()
 
-	f, err := os.OpenFile(file, os.O_RDWR, 0)
-	if err != nil {
-		n.t.Fatal(err)
+	flip := BitFlip{File: file, At: at, Bit: bit}
+	if err := flip.apply(); err != nil {
+		n.t.Fatalf("node %d: flip %s: %v", n.ID, flip, err)
 	}
-	defer f.Close()
+	return flip
+}
+
+// apply flips the bit. Its errors contain the file's path.
+func (f BitFlip) apply() error {
+	file, err := os.OpenFile(f.File, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if f.At >= info.Size() {
+		return fmt.Errorf("%s has %d bytes, too few for offset %d; %s", f.File, info.Size(), f.At, missingWriteHint)
+	}
 
 	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, at); err != nil {
-		n.t.Fatal(err)
+	if _, err := file.ReadAt(b, f.At); err != nil {
+		return fmt.Errorf("read %s: %w", f.File, err)
 	}
-
-	b[0] ^= 1 << bit
-	if _, err := f.WriteAt(b, at); err != nil {
-		n.t.Fatal(err)
-	}
-	return BitFlip{File: file, At: at, Bit: bit}
+	b[0] ^= 1 << f.Bit
+	_, err = file.WriteAt(b, f.At)
+	return err
 }

@@ -130,7 +130,7 @@ func (n *Node) Start() {
 
 	n.decommissioned = false
 	if err := n.start(); err != nil {
-		n.t.Fatalf("node %d: %v", n.ID, err)
+		n.t.Fatalf("node %d: start the process: %v", n.ID, err)
 	}
 }
 
@@ -218,7 +218,7 @@ func (n *Node) ExpectCrash() {
 	n.t.Helper()
 	n.process.exitExpected = true
 	if err := n.writeLogMarker(crashExpectedMarker); err != nil {
-		n.t.Fatalf("node %d: %v", n.ID, err)
+		n.t.Fatalf("node %d: mark the expected crash in its log: %v", n.ID, err)
 	}
 }
 
@@ -259,7 +259,7 @@ func (n *Node) signalAndWait(s syscall.Signal, timeout time.Duration) {
 	n.t.Helper()
 
 	if !n.Running() {
-		n.t.Fatalf("node %d is not running: %s", n.ID, n.Tail(20))
+		n.t.Fatalf("node %d: send signal %q: the process is not running; log:\n%s", n.ID, s, n.Tail(20))
 	}
 
 	p := n.process
@@ -324,7 +324,7 @@ func (n *Node) Resume() {
 func (n *Node) signal(s syscall.Signal) {
 	n.t.Helper()
 	if err := n.process.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		n.t.Fatalf("node %d: %s: %v", n.ID, s, err)
+		n.t.Fatalf("node %d: send signal %q: %v", n.ID, s, err)
 	}
 }
 

@@ -113,7 +113,7 @@ func FreeRange(t testing.TB, n int) int {
 	t.Helper()
 	first, release, err := reservePortRange(n)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("reserve %d ports: %v", n, err)
 	}
 	t.Cleanup(release)
 	return first

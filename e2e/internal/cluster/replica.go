@@ -66,11 +66,11 @@ func (n *Node) Fetch(
 	req.Topics = append(req.Topics, t)
 
 	resp, err := req.RequestWith(ctx, n.Broker())
-	if err != nil {
-		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: %w", n.ID, err)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: %w", n.ID, err)
+	if err != nil {
+		return kmsg.FetchResponseTopicPartition{}, fmt.Errorf("node %d: fetch %s/%d: %w", n.ID, topic, partition, err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return kmsg.FetchResponseTopicPartition{},

@@ -121,7 +121,7 @@ func (n *Node) Topic(ctx context.Context, topic string) (kmsg.MetadataResponseTo
 
 	resp, err := req.RequestWith(ctx, n.Broker())
 	if err != nil {
-		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: %w", n.ID, err)
+		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: request the metadata of %s: %w", n.ID, topic, err)
 	}
 	if len(resp.Topics) != 1 {
 		return kmsg.MetadataResponseTopic{}, fmt.Errorf("node %d: got %d topics, want 1", n.ID, len(resp.Topics))

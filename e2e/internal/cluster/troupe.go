@@ -169,10 +169,13 @@ func (n *Node) getWithTimeout(ctx context.Context, path string, timeout time.Dur
 	defer resp.Body.Close()
 
 	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("node %d: %s: %s: %.300s", n.ID, path, resp.Status, strings.TrimSpace(string(body)))
+	if err != nil {
+		return body, fmt.Errorf("node %d: read the response of %s: %w", n.ID, path, err)
 	}
-	return body, err
+	if resp.StatusCode != http.StatusOK {
+		return body, fmt.Errorf("node %d: %s: %s: %.300s", n.ID, path, resp.Status, strings.TrimSpace(string(body)))
+	}
+	return body, nil
 }
 
 // Troupe runs the binary with args and returns its output. A nonzero exit code is an error.
@@ -181,7 +184,7 @@ func (n *Node) Troupe(args ...string) (string, error) {
 
 	bin, err := Binary()
 	if err != nil {
-		n.t.Fatal(err)
+		n.t.Fatalf("node %d: find the binary for troupe %v: %v", n.ID, args, err)
 	}
 	out, err := exec.Command(bin, args...).CombinedOutput()
 	return string(out), err

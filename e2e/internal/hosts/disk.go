@@ -68,17 +68,17 @@ func NewStandaloneDisk(t testing.TB, fs string, size int64) *Disk {
 	removeStaleDisks()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create the directory of a disk: %v", err)
 	}
 
 	d, err := newDisk(filepath.Join(dir, "disk"), fs, size)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create a %s disk of %d bytes in %s: %v", fs, size, dir, err)
 	}
 
 	t.Cleanup(func() {
 		if err := errors.Join(d.close(), os.RemoveAll(dir)); err != nil {
-			t.Errorf("remove disk: %v", err)
+			t.Errorf("remove the disk in %s: %v", dir, err)
 		}
 	})
 	return d

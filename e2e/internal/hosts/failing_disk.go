@@ -35,7 +35,7 @@ func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 	removeStaleDisks()
 	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create the directory of a failing disk: %v", err)
 	}
 
 	d := &FailingDisk{
@@ -46,12 +46,12 @@ func NewFailingDisk(t testing.TB, fs string, size int64) *FailingDisk {
 	t.Cleanup(func() {
 		_ = d.Disk.close()
 		if err := errors.Join(unix.Unmount(d.device, unix.MNT_DETACH), os.RemoveAll(dir)); err != nil {
-			t.Errorf("remove disk: %v", err)
+			t.Errorf("remove the disk in %s: %v", dir, err)
 		}
 	})
 
 	if err := d.build(size); err != nil {
-		t.Fatal(err)
+		t.Fatalf("create a failing %s disk of %d bytes in %s: %v", fs, size, dir, err)
 	}
 	return d
 }

@@ -68,7 +68,7 @@ func New(t testing.TB, o Options) *Lab {
 	})
 
 	if err := l.build(o); err != nil {
-		t.Fatalf("hosts: %v", err)
+		t.Fatalf("create the hosts and their network: %v", err)
 	}
 	return l
 }
@@ -102,7 +102,7 @@ func (l *Lab) Add(t testing.TB) *Host {
 	t.Helper()
 	number := len(l.Hosts) + 1
 	if err := l.addHost(number, l.options); err != nil {
-		t.Fatalf("host %d: %v", number, err)
+		t.Fatalf("create host %d: %v", number, err)
 	}
 	return l.Host(number)
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"os/exec"
 	"path/filepath"
@@ -18,10 +19,11 @@ const Version = "4.4.0"
 // Java is a helper process with Kafka on its class path. It exchanges newline-delimited JSON
 // requests and responses.
 type Java struct {
-	t   testing.TB
-	in  *json.Encoder
-	out *bufio.Reader
-	log bytes.Buffer
+	t    testing.TB
+	in   *json.Encoder
+	out  *bufio.Reader
+	log  bytes.Buffer
+	file string // the program's source file
 }
 
 // Jars returns the directory that holds Kafka.
@@ -29,7 +31,7 @@ func Jars(t testing.TB) string {
 	t.Helper()
 	dir, err := cluster.KafkaJars(t.Context(), Version)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("get the jars of Kafka %s: %v", Version, err)
 	}
 	return dir
 }
@@ -39,22 +41,22 @@ func StartJava(t testing.TB, file string) *Java {
 	t.Helper()
 
 	cmd := exec.Command("java", "-Xmx256m", "-cp", filepath.Join(Jars(t), "*"), file)
-	j := &Java{t: t}
+	j := &Java{t: t, file: file}
 	cmd.Stderr = &j.log
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	if inErr != nil || outErr != nil {
-		t.Fatal(inErr, outErr)
+	if err := errors.Join(inErr, outErr); err != nil {
+		t.Fatalf("create the pipes of java %s: %v", file, err)
 	}
 
 	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("start java %s: %v", file, err)
 	}
 	t.Cleanup(func() {
 		in.Close()
 		_, _ = io.Copy(io.Discard, out)
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("%v\n%s", err, &j.log)
+			t.Errorf("java %s exited: %v\n%s", file, err, &j.log)
 		}
 	})
 
@@ -68,7 +70,7 @@ func (j *Java) Call(request, response any) {
 	j.t.Helper()
 
 	if err := j.in.Encode(request); err != nil {
-		j.t.Fatal(err)
+		j.t.Fatalf("send the request %+v to java %s: %v", request, j.file, err)
 	}
 
 	line, err := j.out.ReadBytes('\n')
@@ -76,6 +78,6 @@ func (j *Java) Call(request, response any) {
 		err = json.Unmarshal(line, response)
 	}
 	if err != nil {
-		j.t.Fatalf("%v: %s\n%s", err, line, &j.log)
+		j.t.Fatalf("read the response of java %s: %v: %s\n%s", j.file, err, line, &j.log)
 	}
 }

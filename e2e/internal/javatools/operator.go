@@ -44,7 +44,7 @@ func Start(t testing.TB) *Java {
 	t.Helper()
 	root, err := cluster.Root()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("find the source of the Java tools: %v", err)
 	}
 	return StartJava(t, filepath.Join(root, "e2e", "internal", "javatools", "testdata", "Tools.java"))
 }

@@ -32,7 +32,7 @@ func Start(t testing.TB, broker string) (url string, stop func()) {
 		"KARAPACE_LOG_LEVEL=ERROR")
 
 	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("start Karapace with the interpreter in %s: %v", interpreterVariable, err)
 	}
 
 	stop = sync.OnceFunc(func() {

@@ -72,7 +72,7 @@ func (i *Issuer) Rotate() {
 	i.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		i.t.Fatal(err)
+		i.t.Fatalf("generate the OAuth signing key: %v", err)
 	}
 
 	i.mu.Lock()
@@ -99,7 +99,7 @@ func (i *Issuer) Token(user string, groups ...string) string {
 	i.t.Helper()
 	token, err := i.sign(user, groups...)
 	if err != nil {
-		i.t.Fatal(err)
+		i.t.Fatalf("sign an OAuth token for %s: %v", user, err)
 	}
 	return token
 }

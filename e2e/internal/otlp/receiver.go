@@ -57,7 +57,7 @@ func Listen(t testing.TB) *Receiver {
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("start the OTLP receiver: %v", err)
 	}
 
 	r := &Receiver{address: l.Addr().String(), metrics: make(map[string]map[string]bool)}

@@ -68,7 +68,7 @@ func Start(t testing.TB) *Server {
 	})
 	b, err := objstore.Open(t.Context(), s.URL())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("open the bucket at %s: %v", s.endpoint, err)
 	}
 	defer b.Close()
 
@@ -95,7 +95,7 @@ func NewBucketURL(t testing.TB) string {
 
 	u, err := url.Parse(existing)
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("parse E2E_OBJECT_STORE_URL: %v", err)
 	}
 	return u.JoinPath(rand.Text()).String()
 }
@@ -113,7 +113,7 @@ func (s *Server) UseTLS(t testing.TB) {
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw})
 	if err := os.WriteFile(file, certificate, 0o600); err != nil {
-		t.Fatal(err)
+		t.Fatalf("write the S3 server's certificate: %v", err)
 	}
 	t.Setenv("AWS_CA_BUNDLE", file)
 }
@@ -150,7 +150,7 @@ func startProcess(t testing.TB) (address string) {
 
 	log, err := os.Create(filepath.Join(t.ArtifactDir(), "s3-server.log"))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("create the S3 server's log: %v", err)
 	}
 	defer log.Close()
 
