@@ -44,6 +44,7 @@ func TestBitFlipsHeal(t *testing.T) {
 	for i, patterns := range rounds {
 		r.victim = r.c.Nodes[random.IntN(len(r.c.Nodes))]
 		waitSafeToRestart(t, r.victim, r.victim) // The ISR may still include a newly quarantined replica.
+		r.victim.WaitCaughtUp(bulkTopic)         // Otherwise, its extent file can be empty.
 		begin := time.Now()
 		locations, outcome := r.flipBitsAndRecover(random, patterns)
 		outcomes[outcome]++

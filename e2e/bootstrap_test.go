@@ -50,6 +50,7 @@ func TestBootstrapDetectsGrownCluster(t *testing.T) {
 		}
 		return nil
 	})
+	c.WaitMetadata() // The added nodes must know of their promotion without node 1.
 	for _, n := range c.Nodes {
 		n.Kill()
 	}

@@ -71,8 +71,7 @@ func TestScrubDetectsColdCorruption(t *testing.T) {
 	c.CreateTopic(rejoinTopic, 3, 3)
 	r := &rejoinFixture{t: t, c: c, rec: history.NewRecorder(), victim: c.Node(3)}
 	r.prefill(300)
-	c.WaitInSync(rejoinTopic)
-	r.flushWAL()
+	r.flushWAL(rejoinTopic)
 	t.Logf("flipped %s", r.victim.FlipAt("filling-300 "))
 	r.waitLogMatch("scrub detected corruption")
 	r.waitRepaired()

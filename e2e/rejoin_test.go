@@ -35,6 +35,12 @@ var noCompression = kgo.ProducerBatchCompression(kgo.NoCompression())
 // rejoinTopic has three partitions, each replicated on every node.
 const rejoinTopic = "rejoin"
 
+// bulkTopic has one record, which is stored in an extent file.
+const bulkTopic = "bulk"
+
+// rejoinVictim is the ID of the fixture's initial victim.
+const rejoinVictim = 3
+
 // rejoinBurst is the number of records that a producer sends per wakeup, which saves CPU time.
 const rejoinBurst = 15
 
@@ -47,7 +53,7 @@ func startRejoin(t *testing.T, options ...cluster.Option) *rejoinFixture {
 		t:               t,
 		c:               c,
 		rec:             history.NewRecorder(),
-		victim:          c.Node(3),
+		victim:          c.Node(rejoinVictim),
 		produceInterval: 2 * time.Millisecond,
 	}
 }
@@ -67,11 +73,11 @@ func (r *rejoinFixture) prefill(n int) {
 	}
 }
 
-// writeExtent writes a bulk append to a separate topic.
+// writeExtent writes a bulk append to bulkTopic.
 func (r *rejoinFixture) writeExtent() {
 	r.t.Helper()
-	r.c.CreateTopic("bulk", 1, 3)
-	record := &kgo.Record{Topic: "bulk", Value: []byte(strings.Repeat("x", 200_000))}
+	r.c.CreateTopic(bulkTopic, 1, 3)
+	record := &kgo.Record{Topic: bulkTopic, Value: []byte(strings.Repeat("x", 200_000))}
 	if err := r.c.Client(noCompression).ProduceSync(polltest.Context(r.t), record).FirstErr(); err != nil {
 		r.t.Fatalf("write a bulk append: %v", err)
 	}
@@ -138,6 +144,7 @@ func (r *rejoinFixture) rejoinFromSnapshot() {
 	t := r.t
 	t.Helper()
 	r.prefill(1000)
+	r.victim.WaitCaughtUp(rejoinTopic) // The snapshots must replace logs that have records.
 	r.victim.Kill()
 	r.prefill(2500)
 	starts := r.startLoad()
@@ -219,22 +226,30 @@ func TestRejoinWithEmptyDisk(t *testing.T) {
 	r.stopAndVerify()
 }
 
-// flushWAL flushes every node's WAL to Badger. Creating a replica writes directly to Badger, which
-// flushes all earlier writes.
-func (r *rejoinFixture) flushWAL() {
+// flushWAL moves the topic's acknowledged records from the victim's WAL to Badger. Creating a replica
+// writes directly to Badger, which flushes all earlier writes.
+func (r *rejoinFixture) flushWAL(topic string) {
 	r.t.Helper()
-	r.c.CreateTopic("settling", 1, 3) // CreateTopic waits for a full ISR.
+
+	// The flush covers only the records that the victim has when it creates the replica.
+	r.victim.WaitCaughtUp(topic)
+
+	r.c.CreateTopic("settling", 1, 3)
+	r.victim.WaitCaughtUp("settling")
 }
 
 // A node restarts with a corrupt byte in a log. The replica is replaced when the corruption is
 // detected, at the latest by online verification.
 func TestRejoinWithFlippedByte(t *testing.T) {
 	t.Parallel()
-	r := startRejoin(t)
+
+	// A lagging victim stays in the ISR without the record that the test corrupts.
+	r := startRejoin(t, cluster.DelayAppends(rejoinVictim))
 	r.writeExtent()
 	r.startLoad()
 	r.startWatch()
-	r.flushWAL()
+	r.flushWAL(bulkTopic)
+
 	r.killVictimAndRun(func() {
 		where := r.victim.FlipExtent()
 		out, err := r.victim.Troupe("storage", "verify", "--dir", r.victim.Data())
@@ -243,6 +258,7 @@ func TestRejoinWithFlippedByte(t *testing.T) {
 			t.Fatal("troupe storage verify did not report the corruption")
 		}
 	})
+
 	r.victim.Restart()
 	r.waitStorageVerified()
 	r.waitLogMatch("failed its integrity check|replica quarantined;|replica is out of service.*storage: corrupt")

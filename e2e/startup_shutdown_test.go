@@ -299,6 +299,11 @@ func createReplicatedTopic(t *testing.T, port int, topic string, partitions int3
 		if err != nil {
 			return err
 		}
+
+		isCreated := func(known kmsg.MetadataResponseTopic) bool { return *known.Topic == topic }
+		if !slices.ContainsFunc(resp.Topics, isCreated) {
+			return fmt.Errorf("the responding node does not list %s", topic)
+		}
 		for _, known := range resp.Topics {
 			for _, p := range known.Partitions {
 				if p.ErrorCode != 0 {

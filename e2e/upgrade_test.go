@@ -77,6 +77,8 @@ func checkRaisedLevelLocksOutBuild(t *testing.T, n *cluster.Node, current, next 
 	}
 	checkEqual(t, "upgrade error code", setLevel(2, upgrade), 0)
 	checkEqual(t, "downgrade error code", setLevel(1, safeDowngrade), kerr.FeatureUpdateFailed.Code)
+
+	n.WaitCaughtUp() // The level must be on this node's disk.
 	n.Stop()
 	n.UseBinary(current)
 	n.Start()

@@ -174,6 +174,9 @@ func (d *drill) restorePlacement() {
 		return errors.Join(errs...)
 	})
 	d.awaitService()
+
+	// Any node can be the survivor of a lost majority, whose metadata must have this placement.
+	d.Cluster.WaitMetadata()
 }
 
 func (d *drill) movePartition(ctx context.Context, topic string, partition, to int32) error {

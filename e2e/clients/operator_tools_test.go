@@ -36,7 +36,7 @@ func TestOperatorTools(t *testing.T) {
 	t.Run("features", func(t *testing.T) { testFeatures(t, j) })
 	t.Run("elections", func(t *testing.T) { testElections(t, j) })
 	t.Run("reassignments", func(t *testing.T) { testReassignments(t, c, j) })
-	t.Run("log-dirs", func(t *testing.T) { testLogDirs(t, j) })
+	t.Run("log-dirs", func(t *testing.T) { testLogDirs(t, c, j) })
 	t.Run("quorum", func(t *testing.T) { testQuorum(t, j) })
 }
 
@@ -119,8 +119,10 @@ func testReassignments(t *testing.T, c *cluster.Cluster, j jvm) {
 	}
 }
 
-func testLogDirs(t *testing.T, j jvm) {
+func testLogDirs(t *testing.T, c *cluster.Cluster, j jvm) {
 	j.produceRecords(t, "moved", 100)
+	c.WaitCaughtUp("moved") // Both described brokers can be followers.
+
 	out := j.expectOutput(t, j.toolCommand(kafkaLogDirs, "--describe", "--broker-list", "2,3", "--topic-list", "moved"),
 		`"partition":"moved-0"`, `"partition":"moved-1"`, `"isFuture":false`)
 	if !regexp.MustCompile(`"size":[1-9]`).MatchString(out) {

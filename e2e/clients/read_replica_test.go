@@ -59,6 +59,7 @@ func TestReadReplicaWithKafkaTools(t *testing.T) {
 	})
 	waitForReadReplica(t, c, "read", 4)
 
+	c.Node(4).WaitCaughtUp("read")
 	before := readCountsByNode(t, c)
 	out = mustRun(t, j.toolCommand(kafkaConsoleConsumer,
 		"--topic", "read", "--partition", "0", "--offset", "earliest", "--max-messages", "100", "--timeout-ms", "60000",

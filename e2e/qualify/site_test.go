@@ -199,6 +199,7 @@ func (s *site) configureShareGroup() {
 		}
 		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
 	})
+	s.WaitMetadata() // Any node can initialize a share partition.
 }
 
 func (s *site) awaitHealthy() {
