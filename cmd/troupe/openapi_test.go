@@ -36,6 +36,7 @@ var bodyTypes = []any{
 	adminapi.MirrorStatus{}, adminapi.MirrorSummary{}, adminapi.Moves{}, adminapi.NodeStatus{},
 	adminapi.PinnedPartition{}, adminapi.RecoveryPlan{}, adminapi.ReplacementPlan{}, adminapi.Replica{},
 	adminapi.RestartCheck{},
+	adminapi.Progress{}, // Its /debug route is documented in telemetry.md.
 }
 
 type apiOperation struct {

@@ -1191,6 +1191,11 @@ components:
         reason: {type: string}
         caused_by_nodes: {type: [array, "null"], items: {type: integer, format: int32}}
         root_cause_index: {type: integer, format: int64}
+    Progress:
+      type: object
+      properties:
+        metadata_index: {type: integer, format: uint64}
+        replicas: {type: [array, "null"], items: {$ref: "#/components/schemas/ReplicaProgress"}}
     RecoveredPartition:
       type: object
       properties:
@@ -1253,6 +1258,13 @@ components:
         leaving: {type: boolean}
         lag_entries: {type: integer, format: int64}
         lag_ms: {type: integer, format: int64}
+    ReplicaProgress:
+      type: object
+      properties:
+        topic: {type: string}
+        partition: {type: integer, format: int32}
+        raft_group: {type: integer, format: uint64}
+        applied: {type: integer, format: uint64}
     RestartCheck:
       type: object
       properties:
