@@ -26,7 +26,7 @@ func TestPlanReplacementWarnsIfNodeRejoined(t *testing.T) {
 		if r, err := submit(t.Context(), step.command); err != nil || r.Err != nil {
 			t.Fatal(err, r.Err)
 		}
-		r, err := o.PlanReplacement(2)
+		r, err := o.evaluateReplacement(2)
 		if got := strings.Join(r.Consequences, ", "); err != nil || (got == "") != (step.want == "") ||
 			!strings.Contains(got, step.want) {
 			t.Errorf("got %q, %v, want %q", got, err, step.want)
