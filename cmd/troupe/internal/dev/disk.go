@@ -19,7 +19,7 @@ import (
 func (c *cluster) checkDiskSpace(nodes []Node) error {
 	for _, n := range nodes {
 		var status adminapi.NodeStatus
-		err := queryAdminAPI(c.context, n, "node", &status)
+		err := queryAdminAPI(c.context, n, "/admin/node", &status)
 		if err != nil {
 			c.out.print(fmt.Sprintf("cannot check the free disk space of node %d: %v\n", n.ID, err))
 		} else if status.DiskState != diskspace.OK.String() {
@@ -31,7 +31,7 @@ func (c *cluster) checkDiskSpace(nodes []Node) error {
 	return nil
 }
 
-// queryAdminAPI decodes a ready node's response to GET /admin/PATH into result. It uses the local
+// queryAdminAPI decodes a ready node's response to a GET request into result. It uses the local
 // token, which works in every security mode.
 func queryAdminAPI(ctx context.Context, n Node, path string, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
@@ -43,7 +43,7 @@ func queryAdminAPI(ctx context.Context, n Node, path string, result any) error {
 	}
 
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		fmt.Sprintf("http://127.0.0.1:%d/admin/%s", n.Port+httpPortOffset, path), nil)
+		fmt.Sprintf("http://127.0.0.1:%d%s", n.Port+httpPortOffset, path), nil)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
 
 // ClusterInfo is the machine-readable description of a ready cluster.
@@ -59,7 +61,7 @@ func (c *cluster) clusterInfo(nodes []Node) (info ClusterInfo) {
 func (n Node) kafkaAddress() string { return fmt.Sprintf("127.0.0.1:%d", n.Port) }
 
 // prepare waits until clients can write to all nodes, applies the file and creates the initial
-// topics.
+// topics on all nodes.
 func (c *cluster) prepare(nodes []Node) error {
 	opts, err := c.options.Secure.adminOptions()
 	if err != nil {
@@ -95,7 +97,46 @@ func (c *cluster) prepare(nodes []Node) error {
 		}
 	}
 
-	return createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...)
+	if len(c.options.Topics) == 0 {
+		return nil
+	}
+	if err := createTopics(c.context, nodes[0].kafkaAddress(), c.options.Topics, opts...); err != nil {
+		return err
+	}
+	return awaitMetadata(c.context, nodes)
+}
+
+// awaitMetadata waits until every node has applied the acknowledged metadata changes. An
+// acknowledgement covers only a majority, but a client can bootstrap from any node.
+func awaitMetadata(ctx context.Context, nodes []Node) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+
+	appliedIndex := func(n Node) (uint64, error) {
+		var progress adminapi.Progress
+		err := queryAdminAPI(ctx, n, "/debug/progress", &progress)
+		return progress.MetadataIndex, err
+	}
+
+	// At least one node applies a change before it is acknowledged.
+	var target uint64
+	for _, n := range nodes {
+		index, err := appliedIndex(n)
+		if err != nil {
+			return fmt.Errorf("read the metadata index of node %d: %w", n.ID, err)
+		}
+		target = max(target, index)
+	}
+
+	return forEachNode(nodes, func(n Node) error {
+		return retry(ctx, func() error {
+			index, err := appliedIndex(n)
+			if err == nil && index < target {
+				return fmt.Errorf("the metadata is at index %d, want %d", index, target)
+			}
+			return err
+		})
+	})
 }
 
 const (

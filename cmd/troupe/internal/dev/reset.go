@@ -53,7 +53,7 @@ func (c *cluster) restoreProcesses() (err error) {
 // checkRecovered returns an error unless n reports that all nodes are up and all replicas in sync.
 func checkRecovered(ctx context.Context, n Node) error {
 	var status adminapi.ClusterStatus
-	if err := queryAdminAPI(ctx, n, "status", &status); err != nil {
+	if err := queryAdminAPI(ctx, n, "/admin/status", &status); err != nil {
 		return err
 	}
 

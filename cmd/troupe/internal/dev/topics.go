@@ -37,10 +37,6 @@ func ParseTopics(all []string) (topics []Topic, err error) {
 
 // createTopics creates the topics that do not exist yet.
 func createTopics(ctx context.Context, address string, topics []Topic, opts ...kgo.Opt) error {
-	if len(topics) == 0 {
-		return nil
-	}
-
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address))...)
 	if err != nil {
 		return err
