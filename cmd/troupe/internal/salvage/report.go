@@ -66,7 +66,8 @@ func (p *Plan) Report() string {
 	// The warnings come last, because the sections can have a line for each partition.
 	if len(p.leftToPeers) > 0 {
 		report += "\nWarning: some replicas were not salvaged, and their copies on other nodes were not checked.\n" +
-			"Keep the old directory until these partitions have leaders.\n"
+			"Keep the old directory until these partitions have leaders. If that takes a forced recovery,\n" +
+			"also check their records first, because the surviving replica can lack acknowledged records.\n"
 	}
 	if p.rewound {
 		report += "\nWarning: revoked access may be restored. Review the ACLs, users and tokens before clients connect.\n"

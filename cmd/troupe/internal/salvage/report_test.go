@@ -16,6 +16,7 @@ func TestReportClaimsNoLossOnlyIfAllReplicasAreSalvaged(t *testing.T) {
 	}{
 		{nil, "No records are lost", "Keep the old directory"},
 		{[]string{"orders-0"}, "Keep the old directory", "No records are lost"},
+		{[]string{"orders-0"}, "the surviving replica can lack acknowledged records", "No records are lost"},
 	} {
 		p := Plan{store: &badger.DamagedStore{}, leftToPeers: c.leftToPeers}
 		if got := p.Report(); !strings.Contains(got, c.want) || strings.Contains(got, c.unwanted) {
