@@ -17,8 +17,9 @@ import (
 )
 
 // A retired disk is declared lost automatically only if every Raft group with a voter on it has a
-// leader elsewhere and a caught-up majority without it. Such a majority has all acknowledged writes.
-// The leaders are queried directly, because cached ISRs may be stale.
+// leader elsewhere and a caught-up majority without it. That leader has all acknowledged writes,
+// and its followers lag by at most a heartbeat. The leaders are queried directly, because cached
+// ISRs may be stale.
 
 // partitionsNeedingNode returns the names of the partitions that have a voter on the node and are
 // not in expendableRaftGroups, in metadata order.
