@@ -23,6 +23,7 @@ export async function adminForms(open, cluster) {
   cluster.troupe('', 'topic', 'create', 'scratch', '--partitions', '1', '--set', 'max.message.bytes=54321')
   cluster.troupe('', 'produce', 'scratch', 'x')
   cluster.troupe('', 'consume', 'scratch', '--group', 'retired', '--num', '1')
+  await cluster.awaitMetadata()
   const admin = await open(), restricted = await open({ httpCredentials: auditor })
   const password = text => ({ password: text, repeat: text })
   for (const { from, link, fields = {}, confirm, present, absent, logins = {} } of [
@@ -53,6 +54,7 @@ export async function adminForms(open, cluster) {
     await restricted.expectAbsent('-secret')
     if (confirm) await submit(admin, fields, 400)
     await submit(admin, confirmed)
+    await cluster.awaitMetadata() // The next form can reach any node.
     await admin.go(admin.path) // allows reloading until the change has reached all nodes
     if (present) await admin.expectText(present)
     if (absent) await until(`"${absent}" is removed`, async () => await admin.go(admin.path) && !(await admin.text()).includes(absent))

@@ -281,6 +281,7 @@ async function mirrors(open, cluster) {
 async function throttled(open, cluster) {
   const tab = await open()
   cluster.troupe('', 'quota', 'alter', '--client-id', hostile, '--set', 'producer_byte_rate=1000')
+  await cluster.awaitMetadata()
   const producer = await cluster.producer(hostile)
   await producer.send({ topic: 'scans', messages: [{ value: Buffer.alloc(100_000) }] })
   await until('the client is throttled', async () => await tab.go('/console/quotas') && (await tab.text()).includes('Throttled clients'))

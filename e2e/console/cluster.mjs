@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { kafkajs, timeoutMs } from './tools.mjs'
+import { kafkajs, timeoutMs, until } from './tools.mjs'
 
 const binary = process.env.E2E_BIN ?? 'bin/troupe'
 
@@ -60,6 +60,20 @@ class Cluster {
     return producer
   }
 
+  // awaitMetadata waits until every node has applied the acknowledged changes to topics, settings,
+  // ACLs, users and quotas. All nodes must be running.
+  async awaitMetadata() {
+    const headers = { Authorization: 'Basic ' + btoa(`${this.admin.username}:${this.admin.password}`) }
+    const appliedIndexes = () => Promise.all(this.ready.nodes.map(async node => {
+      const response = await fetch(node.http + '/debug/progress', { headers })
+      if (!response.ok) throw new Error(`read the progress of node ${node.id}: ${await response.text()}`)
+      return (await response.json()).metadata_index
+    }))
+
+    const target = Math.max(...await appliedIndexes())
+    await until(`all nodes apply metadata index ${target}`, async () => Math.min(...await appliedIndexes()) >= target)
+  }
+
   async kill(node) {
     const headers = { Authorization: `Bearer ${this.ready.faults_token}` }
     const response = await fetch(`${this.ready.faults}/kill?node=${node}`, { method: 'POST', headers })
@@ -74,6 +88,7 @@ class Cluster {
 
 export async function fill(c) {
   for (const part of [orders, letters, users, largeValue, transactions, member]) await part(c)
+  await c.awaitMetadata()
 }
 
 function orders(c) {
@@ -86,9 +101,10 @@ function orders(c) {
   c.troupe('', 'produce', 'orders', '--partition', '2', '--header', 'traceparent=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00', 'traced')
 }
 
-function letters(c) {
+async function letters(c) {
   c.troupe('', 'topic', 'create', 'dlq.orders', '--partitions', '1')
   c.troupe('', 'config', 'alter', 'group', 'crew', '--set', 'errors.deadletterqueue.topic.name=dlq.orders', '--set', 'share.auto.offset.reset=earliest')
+  await c.awaitMetadata() // A node without the setting would start the group at the log end.
   c.troupe('', 'consume', 'orders', '--share-group', 'crew', '--num', '1')
   // The last record has no source record, so it must be redriven from its own page.
   for (const [offset, copy] of [[0, attack], [1, `{"id": ${unsafeInteger}}`], [unsafeInteger, `unverified ${hostile}`]]) {

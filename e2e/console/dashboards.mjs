@@ -141,6 +141,7 @@ async function limitedUser(tab, cluster) {
   tab.secrets.push('steady', 'payments', 'workers', 'crew', 'broken in')
   await tab.go('/console/dashboards', 403)
   cluster.troupe('', 'acl', 'create', '--cluster', '--allow', alice.username, '--operation', 'describe')
+  await cluster.awaitMetadata()
   await tab.go('/console/dashboards/topics')
   await expectValues(tab, { 'Retained offsets: orders': '8' })
   for (const path of await tab.page.$$eval('.tabs a', all => all.map(a => a.href))) await tab.go(path)

@@ -171,6 +171,13 @@ func startBackgroundWrites(t *testing.T, c *troupetest.Cluster) (stop func() int
 func TestACLsChangeUnderLoad(t *testing.T) {
 	bound := polltest.LatencyBound(time.Second)
 	c, admin := startClusterWithACLs(t)
+
+	// As in Kafka, a producer ID otherwise requires write access to some topic. A node that has not
+	// applied the first grant would deny the ID, which is a permanent failure for the client.
+	createACLs(t, admin, kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).
+		Operations(kadm.OpIdempotentWrite).Allow("User:ANONYMOUS").AllowHosts(clientIP))
+	inprocess.AwaitMetadata(t, c)
+
 	stop := startBackgroundWrites(t, c)
 	defer func() { t.Logf("wrote %d records in the background", stop()) }()
 	client := c.Client(dialFrom(clientIP), kgo.RecordPartitioner(kgo.ManualPartitioner()),

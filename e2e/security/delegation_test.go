@@ -128,33 +128,33 @@ func TestDelegationTokenAuthorization(t *testing.T) {
 	}
 	inprocess.AwaitMetadata(t, s.cluster)
 
-	var token kadm.DelegationToken
-	polltest.Until(t, "the ACL lets carol create a token", func() (ok bool) {
-		var err error
-		token, err = s.users["carol"].CreateDelegationToken(ctx, createReq)
-		return err == nil
-	})
+	token, err := s.users["carol"].CreateDelegationToken(ctx, createReq)
+	if err != nil {
+		t.Fatalf("token creation with the CreateTokens permission: %v", err)
+	}
+	inprocess.AwaitMetadata(t, s.cluster) // The following requests can reach any node.
+
 	if token.Owner != alice || token.TokenRequesterPrincipal.Name != "carol" {
 		t.Errorf("%+v", token)
 	}
 	for user, want := range map[string]int{"alice": 1, "bob": 0, "carol": 1} {
-		polltest.Until(t, user+" sees the expected number of tokens", func() bool {
-			all, err := s.users[user].DescribeDelegationTokens(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return len(all) == want
-		})
+		all, err := s.users[user].DescribeDelegationTokens(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(all) != want {
+			t.Errorf("%s sees %d tokens, want %d", user, len(all), want)
+		}
 	}
 	if all, err := s.users["alice"].DescribeDelegationTokens(ctx,
 		kadm.Principal{Type: "User", Name: "bob"}); err != nil || len(all) != 0 {
 		t.Errorf("bob's tokens: got %+v, %v, want none", all, err)
 	}
 	for _, user := range []string{"bob", "carol"} {
-		polltest.Until(t, user, func() bool {
-			_, err := s.users[user].RenewDelegationToken(ctx, token.HMAC, time.Hour)
-			return errors.Is(err, kerr.DelegationTokenOwnerMismatch)
-		})
+		_, err := s.users[user].RenewDelegationToken(ctx, token.HMAC, time.Hour)
+		if !errors.Is(err, kerr.DelegationTokenOwnerMismatch) {
+			t.Errorf("renewal by %s: got %v, want DELEGATION_TOKEN_OWNER_MISMATCH", user, err)
+		}
 	}
 	if _, err := s.users["alice"].RenewDelegationToken(ctx, []byte("x"), time.Hour); !errors.Is(err,
 		kerr.DelegationTokenNotFound) {

@@ -99,6 +99,7 @@ func TestUserDeletionClosesConnections(t *testing.T) {
 	}
 	check(admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: "deleted", Mechanism: kadm.ScramSha256}}, nil))
 	setPasswords("new")
+	inprocess.AwaitMetadata(t, c) // A node could otherwise pass without having seen the new passwords.
 	for id := 1; id <= 3; id++ {
 		node := hooks.Node(c.Broker(id))
 		polltest.Until(t, "the connection closes", func() bool { return len(node.Clients("User:deleted", 1)) == 0 })

@@ -8,6 +8,18 @@
 @skip upgrades troupe.new
 
 await_moves() { await '^moving 0, planned 0' troupe cluster moves; }
+# await_metadata waits until nodes 1 to 3 have applied the acknowledged changes to users, ACLs and tokens.
+await_metadata() {
+  local target
+  target=$(metadata_indexes | tail -n 1)
+  step "waiting for metadata index $target"
+  until [ "$(metadata_indexes | head -n 1)" -ge "$target" ]; do sleep 0.1; done
+}
+metadata_indexes() {
+  for n in 1 2 3; do
+    curl -fsS --cacert tls/ca.crt -H "Authorization: Bearer $(cat admin.token)" $(admin_url $n)/debug/progress
+  done | grep -Eo '"metadata_index": ?[0-9]+' | grep -Eo '[0-9]+' | sort -n
+}
 check_data() {
   step 'reading the first record'
   as_billing consume orders --exit > ~/output 2>&1
@@ -26,6 +38,7 @@ for n in 1 2 3; do echo 'offsets.topic.num.partitions: 2' >> node-$n/troupe.yaml
 @run deployment profile use
 (cd / && env -u TROUPE_PROFILE troupe cluster moves > ~/output 2>&1)
 @run deployment user create billing
+await_metadata
 @run deployment as_billing()
 expect '^hello$'
 @fail deployment topic create forbidden
@@ -58,10 +71,13 @@ step 'connecting the Python client'
 ~/troupe/data/venv/bin/python client.py > ~/output 2>&1
 expect '^delivered$'
 @run security --mechanism SCRAM-SHA-256
+await_metadata
 @run security set-password billing <
 echo bob-password | troupe user create bob
+await_metadata
 @run security user delete bob
 @run security token create
+await_metadata
 @run security token expire
 @run security acl create
 expect bills-
