@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/node/nodetest"
 )
 
 // pollInterval is the delay between checks of an awaited condition.
@@ -45,8 +47,35 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 	}
 }
 
+// AwaitCaughtUp waits until every running broker has stored and applied the acknowledged metadata
+// changes, and the acknowledged records of its replicas of the given topics. An acknowledgement only
+// means that a majority has a write, so call it before you stop, corrupt or query a particular
+// broker and expect that broker to have the write.
+//
+// It skips paused brokers. It fails the test after three minutes if another broker cannot catch up,
+// for example because that broker is isolated.
+func (c *Cluster) AwaitCaughtUp(topics ...string) {
+	c.t.Helper()
+
+	// A paused broker cannot catch up, but it may be the only one that has applied a write.
+	var running, followers []nodetest.Node
+	for _, n := range c.nodes {
+		if n.broker == nil {
+			continue
+		}
+
+		source := nodetest.InProcess(int32(n.id), hooks.Node(n.broker).Progress)
+		running = append(running, source)
+		if !n.gate.isPaused() {
+			followers = append(followers, source)
+		}
+	}
+
+	nodetest.WaitCaughtUp(c.t, running, followers, topics...)
+}
+
 // AwaitInSync waits until every partition of the topic has exactly the given number of in-sync
-// replicas.
+// replicas. An in-sync replica can lack the latest records; [Cluster.AwaitCaughtUp] waits for them.
 func (c *Cluster) AwaitInSync(topic string, replicas int) {
 	c.t.Helper()
 	c.pollUntil(fmt.Sprintf("%d in-sync replicas of %s", replicas, topic),

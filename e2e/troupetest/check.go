@@ -75,17 +75,24 @@ func (c *Cluster) partitionsToVerify(unverified map[recordPosition]*kgo.Record) 
 		if err == nil {
 			err = ends.Error()
 		}
+		if err != nil {
+			return err
+		}
 
 		for pos, r := range unverified {
+			// The broker that listed the partitions may not have applied their creation yet.
 			end, ok := ends.Lookup(pos.topic, pos.partition)
-			isBeyondEnd := !ok || pos.offset >= end.Offset
-			if err == nil && isBeyondEnd {
+			if !ok {
+				return fmt.Errorf("partition %s not found", partitionName(pos.topic, pos.partition))
+			}
+
+			if pos.offset >= end.Offset {
 				c.t.Errorf("troupetest: record %q was acknowledged at %s, but the log end offset is %d",
 					r.Value, pos, end.Offset)
 				delete(unverified, pos)
 			}
 		}
-		return err
+		return nil
 	})
 	return from
 }
@@ -122,6 +129,10 @@ func (c *Cluster) verifyFetchedRecords(unverified map[recordPosition]*kgo.Record
 // test on timeout. All brokers that host replicas must be running, and producers should be idle.
 func (c *Cluster) CheckReplicasEqual() {
 	c.t.Helper()
+
+	// A broker with stale metadata would omit a new topic from the comparison.
+	c.AwaitCaughtUp()
+
 	c.pollUntil("all replicas to be equal", func(ctx context.Context, admin *kadm.Client) error {
 		topics, err := admin.ListTopicsWithInternal(ctx)
 		if err != nil {

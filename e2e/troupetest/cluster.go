@@ -21,7 +21,7 @@ import (
 const operationTimeout = 2 * time.Minute
 
 // Cluster is a running in-process cluster. Call its methods from the test's goroutine. Instead of
-// returning errors, they fail the test. Waits time out after two minutes.
+// returning errors, they fail the test. Unless documented otherwise, waits time out after two minutes.
 type Cluster struct {
 	t       testing.TB
 	options options
@@ -38,7 +38,7 @@ type Cluster struct {
 }
 
 // Start starts a cluster, by default of one broker. It returns when all brokers serve clients and
-// all initial topics have leaders. The cluster is closed when the test ends.
+// know each other, and all initial topics have leaders. The cluster is closed when the test ends.
 func Start(t testing.TB, opts ...Option) *Cluster {
 	t.Helper()
 	options, err := resolveOptions(opts)
@@ -79,6 +79,9 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 	for _, n := range c.nodes {
 		c.awaitReady(n)
 	}
+
+	// A broker is ready after its own registration, so it may not know the later ones yet.
+	c.AwaitCaughtUp()
 
 	for _, topic := range c.options.topics {
 		c.CreateTopic(topic.name, topic.partitions)

@@ -15,6 +15,8 @@ import (
 // detects the corruption and neither reads from nor votes with that replica. The replica is rebuilt
 // from its peers; an unreplicated partition is lost.
 //
+// A follower can lack acknowledged records, so call [Cluster.AwaitCaughtUp] before you stop the broker.
+//
 // With [OnDisk], the log is only marked as corrupt, because flipping a bit in a shared file could
 // affect other partitions.
 func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
@@ -28,7 +30,8 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 
 	p := n.image.Partition(topic, partition)
 	if p == nil {
-		c.t.Fatalf("troupetest: node %d has no metadata for partition %s", id, partitionName(topic, partition))
+		c.t.Fatalf("troupetest: node %d has no metadata for partition %s; %s",
+			id, partitionName(topic, partition), laggingRemedy)
 	}
 	i := slices.IndexFunc(p.Replicas, func(r metadata.Replica) bool { return r.Node == metadata.NodeID(id) })
 	if i < 0 {
@@ -44,7 +47,10 @@ func (c *Cluster) CorruptTail(id int, topic string, partition int32) {
 	}
 }
 
-var errEmptyLog = errors.New("log has no entries to corrupt")
+// laggingRemedy applies if a broker stopped before it received a write.
+const laggingRemedy = "call AwaitCaughtUp with the topic before you stop the broker"
+
+var errEmptyLog = errors.New("log has no entries to corrupt; " + laggingRemedy)
 
 // corruptLastEntry corrupts a replica's last entry in the in-memory store.
 func (n *testNode) corruptLastEntry(r storage.ReplicaID) error {

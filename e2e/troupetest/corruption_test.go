@@ -16,7 +16,7 @@ func TestCorruptTail(t *testing.T) {
 	forEachStore(t, func(t *testing.T, store troupetest.Option) {
 		c := troupetest.Start(t, store, troupetest.Nodes(3), troupetest.Topic("t", 1))
 		produce(t, c.Client(), "t", 0, 10)
-		c.AwaitInSync("t", 3)
+		c.AwaitCaughtUp("t")
 		victim := c.LeaderOf("t", 0)
 		c.Kill(victim)
 		c.CorruptTail(victim, "t", 0)

@@ -18,8 +18,8 @@
 //   - Request interception, compatible with kfake: Control and ControlKey.
 //   - Clock control: AdvanceTime and SkewClock.
 //   - Leadership: LeaderOf, MoveLeader and CoordinatorOf.
-//   - Waits, which fail the test with the last observed state on timeout: AwaitInSync, AwaitGroup
-//     and AwaitLag.
+//   - Waits, which fail the test with the last observed state on timeout: AwaitCaughtUp,
+//     AwaitInSync, AwaitGroup and AwaitLag.
 //   - Assertions: CheckAcknowledged, CheckReplicasEqual and CheckNoLeaks.
 //
 // [Matrix] runs a test against several cluster and client configurations.

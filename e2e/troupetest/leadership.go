@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/troupe-mq/troupe/actors/broker/hooks"
 )
 
 // LeaderOf waits until the partition has a leader and returns its broker ID.
@@ -13,13 +15,36 @@ func (c *Cluster) LeaderOf(topic string, partition int32) (leader int) {
 	c.t.Helper()
 	c.pollUntil("a leader of "+partitionName(topic, partition), func(ctx context.Context, admin *kadm.Client) error {
 		p, err := describePartition(ctx, admin, topic, partition)
-		if err == nil && p.Leader < 0 {
-			err = fmt.Errorf("no leader: replicas %v, ISR %v", p.Replicas, p.ISR)
+		if err != nil {
+			return err
 		}
+
 		leader = int(p.Leader)
-		return err
+		return c.confirmLeader(p)
 	})
 	return leader
+}
+
+// confirmLeader returns an error unless the leader in p is running and considers itself the leader.
+// Any broker can describe a partition, including one that has not learned of the latest election.
+func (c *Cluster) confirmLeader(p kadm.PartitionDetail) error {
+	if p.Leader < 0 {
+		return fmt.Errorf("no leader: replicas %v, ISR %v", p.Replicas, p.ISR)
+	}
+	b := c.Broker(int(p.Leader))
+	if b == nil {
+		return fmt.Errorf("the reported leader, node %d, is stopped", p.Leader)
+	}
+
+	n := hooks.Node(b)
+	partition := n.Image().Partition(p.Topic, p.Partition)
+	if partition == nil {
+		return fmt.Errorf("the reported leader, node %d, has no metadata for the partition", p.Leader)
+	}
+	if leader := n.Leadership(partition.RaftGroup); !leader.Known || leader.Node != n.Self() {
+		return fmt.Errorf("the reported leader, node %d, no longer leads", p.Leader)
+	}
+	return nil
 }
 
 // MoveLeader transfers a partition's leadership to broker to, which must host a replica, and waits
@@ -38,7 +63,7 @@ func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 				c.t.Fatalf("troupetest: node %d has no replica of %s; replicas are on %v",
 					to, partitionName(topic, partition), p.Replicas)
 			case p.Leader == int32(to):
-				return nil
+				return c.confirmLeader(p)
 			}
 
 			// The election below selects the preferred replica, so the target must be first in the

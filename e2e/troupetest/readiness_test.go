@@ -68,7 +68,7 @@ func TestReadinessWithQuarantinedPeerReplica(t *testing.T) {
 	t.Parallel()
 	c := troupetest.Start(t, troupetest.Nodes(3), troupetest.Topic("t", 1))
 	produce(t, c.Client(), "t", 0, 10)
-	c.AwaitInSync("t", 3)
+	c.AwaitCaughtUp("t")
 	c.Kill(1)
 	c.CorruptTail(1, "t", 0)
 	c.Kill(2)
