@@ -244,6 +244,8 @@ func TestShareFetchRejectsUnknownGroup(t *testing.T) {
 			return got != nil && got.ErrorCode == kerr.UnknownServerError.Code
 		})
 	}
+
+	c.AwaitCaughtUp() // Any node can list the partitions of the new internal topic.
 	ends, err := admin.ListEndOffsets(context.Background(), "__share_group_state")
 	if err != nil {
 		t.Fatal(err)

@@ -103,6 +103,8 @@ func TestStreamsProtocol(t *testing.T) {
 			two.taskCount() == workPartitions
 	}
 	polltest.Until(t, "two members share the tasks", shared)
+
+	c.AwaitCaughtUp() // Any node can list the topics that the coordinator created.
 	all, err := kadm.NewClient(client).ListTopics(context.Background(),
 		"counting-words-repartition", "counting-count-changelog")
 	if err != nil || len(all["counting-words-repartition"].Partitions) != workPartitions ||

@@ -43,6 +43,7 @@ func startLossCluster(t *testing.T, node int, options ...troupetest.Option) loss
 	markerCluster{Cluster: c.Cluster, t: t}.createTopicOn(conn, node)
 	c.AwaitInSync(metadata.ConsumerOffsets, 1)
 	c.AwaitInSync(metadata.TransactionState, 1)
+	c.AwaitCaughtUp()
 	return c
 }
 

@@ -29,6 +29,8 @@ func startMarkerCluster(t *testing.T, nodes int) markerCluster {
 		t.Fatal(err)
 	}
 	c.AwaitInSync(metadata.TransactionState, 3)
+	c.AwaitCaughtUp()
+
 	partitions := len(hooks.Node(c.Broker(1)).Image().Topics[metadata.TransactionState].Partitions)
 	return markerCluster{c, t, coordination.PartitionOf("x", partitions)}
 }
@@ -91,6 +93,8 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 	c.createTopicOn(atMeta, stale)
 	x := coordinator.newProducer("x")
 
+	// Until the third node follows the coordinator, it would vote for the disconnected node.
+	c.AwaitCaughtUp(metadata.TransactionState)
 	c.Partition(stale, meta)
 	deleteReq := kmsg.NewPtrDeleteTopicsRequest()
 	deleteReq.TopicNames, deleteReq.TimeoutMillis = []string{"t"}, int32(polltest.HangTimeout.Milliseconds())
@@ -112,6 +116,7 @@ func TestMarkersAcceptedAfterUnsafeRecovery(t *testing.T) {
 	c.MoveLeader(metadata.TransactionState, c.partition, survivor)
 	partition := dialTxn(t, c.Address(leader))
 	c.createTopicOn(partition, leader)
+	c.AwaitCaughtUp()
 	x := dialTxn(t, c.Address(survivor)).newProducer("x")
 	c.Stop(survivor)
 	for range 3 {

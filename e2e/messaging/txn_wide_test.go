@@ -32,6 +32,8 @@ func TestWideTransactionBatchesCoordinatorWrites(t *testing.T) {
 	if err := transact(ctx, p, "narrow", 1, "first", kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
+
+	c.AwaitCaughtUp() // Any node can list the partitions of the new internal topic.
 	before, began := countTransactionLogRecords(ctx, t, c), time.Now()
 	if err := transact(ctx, p, "wide", partitions, "last", kgo.TryCommit); err != nil {
 		t.Fatal(err)

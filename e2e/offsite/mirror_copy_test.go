@@ -143,8 +143,11 @@ func TestMirrorStartTimeOverridesAndRecopy(t *testing.T) {
 		StartTimeMS: time.Now().Add(-time.Hour).UnixMilli(), TopicConfigs: map[string]string{"retention.ms": "-1"},
 	})
 	b.check(b.mirrors().SetPaused(b.ctx, mirrorName, true))
+	b.AwaitCaughtUp()
 	b.check(expect(b.awaitCopy(a).Lag, -1))
+
 	a.check(errOf(a.admin.CreateTopic(a.ctx, 2, 3, nil, "t")))
+	a.AwaitCaughtUp() // awaitCopy would not wait for a topic that the queried node omits.
 	client := a.Client()
 	for partition := range int32(2) {
 		old := &kgo.Record{Topic: "t", Partition: partition, Value: []byte("old")}
