@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/broker/hooks"
 	"github.com/troupe-mq/troupe/actors/client/clienttest"
 	"github.com/troupe-mq/troupe/actors/node"
+	"github.com/troupe-mq/troupe/actors/node/nodetest"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -90,12 +91,16 @@ func newClient(t testing.TB, b *broker.Broker, options ...kgo.Opt) *kgo.Client {
 	return clienttest.New(t, []string{b.Addresses().Kafka[0].Advertised}, options...)
 }
 
-// awaitMetadata waits until the metadata of every broker satisfies applied.
-func awaitMetadata(t *testing.T, brokers []*broker.Broker, description string, applied func(*metadata.Image) bool) {
+// awaitMetadata waits until every broker has applied the acknowledged metadata changes.
+func awaitMetadata(t *testing.T, brokers ...*broker.Broker) {
 	t.Helper()
+
+	var nodes []nodetest.Node
 	for _, b := range brokers {
-		polltest.Until(t, description, func() bool { return applied(hooks.Node(b).Image()) })
+		n := hooks.Node(b)
+		nodes = append(nodes, nodetest.InProcess(int32(n.Self()), n.Progress))
 	}
+	nodetest.WaitCaughtUp(t, nodes, nodes)
 }
 
 // produceAndConsume creates a topic with a replica on each broker, produces a record and consumes
@@ -118,7 +123,7 @@ func produceAndConsume(t *testing.T, brokers ...*broker.Broker) {
 		}
 		return err
 	})
-	awaitMetadata(t, brokers, "the topic exists", func(image *metadata.Image) bool { return image.Topics["t"] != nil })
+	awaitMetadata(t, brokers...)
 
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)

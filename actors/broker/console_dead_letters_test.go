@@ -113,9 +113,7 @@ func TestConsoleRetainsDeadLetterWithLeaderlessSource(t *testing.T) {
 	createTopicOnNodes(t, client, "jobs", 1, 3)
 	createTopicOnNodes(t, client, "dlq.jobs", 1, 3)
 	configureDeadLetterTopic(t, client)
-	awaitMetadata(t, all, "the topics and the group setting exist", func(image *metadata.Image) bool {
-		return len(image.GroupConfigs["crew"]) > 0 // the last of the changes
-	})
+	awaitMetadata(t, all...)
 
 	initShareOffsets(t, client, "jobs")
 	produceRecords(t, client, &kgo.Record{Topic: "jobs", Partition: 1, Value: []byte("v")})

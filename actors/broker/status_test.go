@@ -32,11 +32,7 @@ func startClusterInRacks(t *testing.T, racks string, network *transport.Network)
 		brokers = append(brokers, startEmptyMember(t, i+1, racks, network))
 	}
 	waitReady(t, brokers...)
-	for _, b := range brokers {
-		polltest.Until(t, "all nodes have registered", func() bool {
-			return len(hooks.Node(b).Image().Nodes) == len(racks)
-		})
-	}
+	awaitMetadata(t, brokers...) // A node can be ready before it knows the other nodes.
 	return brokers
 }
 
