@@ -29,13 +29,13 @@ func runAdminCommand(t *testing.T, n *cluster.Node, args ...string) (string, int
 	t.Helper()
 	bin, err := cluster.Binary()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("find the binary for troupe %s: %v", strings.Join(args, " "), err)
 	}
 	cmd := exec.CommandContext(polltest.Context(t), bin,
 		append(args, fmt.Sprintf("--address=127.0.0.1:%d", n.Ports.Metrics))...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
-		t.Fatalf("troupe %s: %v", strings.Join(args, " "), err)
+		t.Fatalf("node %d: troupe %s: %v", n.ID, strings.Join(args, " "), err)
 	}
 	return string(out), cmd.ProcessState.ExitCode()
 }
@@ -46,7 +46,7 @@ func clusterHealth(t *testing.T, n *cluster.Node) adminapi.ClusterStatus {
 
 	health, err := n.Health(t.Context())
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("read the cluster status from node %d: %v", n.ID, err)
 	}
 	return health
 }
@@ -57,7 +57,7 @@ func clusterHealthFromCLI(t *testing.T, n *cluster.Node) adminapi.ClusterStatus 
 	out, _ := runAdminCommand(t, n, "cluster", "status", "--json")
 	var c adminapi.ClusterStatus
 	if err := json.NewDecoder(strings.NewReader(out)).Decode(&c); err != nil {
-		t.Fatalf("%v in %s", err, out)
+		t.Fatalf("decode the cluster status from node %d: %v in %s", n.ID, err, out)
 	}
 	return c
 }

@@ -17,6 +17,10 @@ tasks:
     summary: Run the tests of "./task test" beside two busy loops per CPU (BUSY_LOOPS=8 sets their number)
     cmds: ['BUSY_LOOPS={{.BUSY_LOOPS}} .ci/test-under-load {{.CLI_ARGS}}']
 
+  test:delayed:
+    summary: Run the tests of "./task test" three times, each with one node that lags (DELAYED_NODES=3 selects it)
+    cmds: ['DELAYED_NODES="{{.DELAYED_NODES}}" .ci/test-with-delay {{.CLI_ARGS}}']
+
   test:latency:
     summary: Check the latency bounds of the short and long tests (requires root and an idle machine)
     deps: ['require:root', binary]
