@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -31,7 +32,8 @@ func AlterConfigs(
 	}
 
 	after := metadata.MergeConfigs(t.Configs, change.Set, change.Replace)
-	if err := cmp.Or(checkConfigs(c, t.Name, t, after), checkSchemasConfigs(c, t, after)); err != nil {
+	recorder := &settingRecorder{Cluster: c}
+	if err := cmp.Or(checkConfigs(recorder, t.Name, t, after), checkSchemasConfigs(c, t, after)); err != nil {
 		return err
 	}
 	if err := checkSchemaValidation(c, t.Configs, after); err != nil && !t.Mirror.Active() {
@@ -40,8 +42,7 @@ func AlterConfigs(
 
 	// The checks read t from a local image, so two concurrent changes could each be valid and
 	// combine to an invalid result. The precondition makes this change conditional on the settings
-	// that the retention policy and the compaction lag check have read. A replacement retains no
-	// earlier override, so it needs none.
+	// that the checks have read. A replacement retains no earlier override, so it needs none.
 	if change.Precondition == nil && !change.Replace {
 		change.Precondition = metadata.ConfigPrecondition{}
 	}
@@ -53,7 +54,7 @@ func AlterConfigs(
 		return nil
 	}
 
-	addCompactionLagPrecondition(change, t.Configs)
+	recorder.addPrecondition(change, t.Configs)
 	return metadata.CommandError(c.Submit(ctx, metadata.Command{AlterConfigs: &change}))
 }
 
@@ -93,18 +94,33 @@ func checkCompactionLagRange(c Cluster, name string, configs map[string]string) 
 	return nil
 }
 
-// addCompactionLagPrecondition makes a change to one compaction lag setting conditional on the
-// current value of the other, against which it was validated.
-func addCompactionLagPrecondition(a metadata.AlterConfigs, overrides map[string]string) {
-	_, setsMin := a.Set[minLagSetting]
-	_, setsMax := a.Set[maxLagSetting]
+// settingRecorder notes the topic settings that a validation reads.
+type settingRecorder struct {
+	Cluster
+	read []string
+}
 
-	switch {
-	case a.Replace || setsMin == setsMax:
-		// The change determines both settings or neither.
-	case setsMin:
-		a.Precondition.Record(overrides, maxLagSetting)
-	default:
-		a.Precondition.Record(overrides, minLagSetting)
+// TopicSetting implements Cluster.
+func (r *settingRecorder) TopicSetting(t *metadata.Topic, name string) configdef.Value {
+	r.read = append(r.read, name)
+	return r.Cluster.TopicSetting(t, name)
+}
+
+// addPrecondition makes a change conditional on the current overrides of the settings against which it
+// was validated. A change that touches none of the validated settings cannot break a rule, so it must
+// not conflict with concurrent changes.
+func (r *settingRecorder) addPrecondition(change metadata.AlterConfigs, overrides map[string]string) {
+	isChanged := func(name string) bool {
+		_, ok := change.Set[name]
+		return ok
+	}
+	if change.Replace || !slices.ContainsFunc(r.read, isChanged) {
+		return
+	}
+
+	for _, name := range r.read {
+		if !isChanged(name) {
+			change.Precondition.Record(overrides, name)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package topicadmin
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,5 +71,53 @@ func TestTieringConfigValidation(t *testing.T) {
 		"remote.storage.enable=false":                       "without deleting remote data",
 	} {
 		assertKafkaError(t, configs, set(configs, true), kerr.InvalidConfig, text)
+	}
+}
+
+// Each change is valid alone, but the second was validated before the first had been applied.
+func TestConcurrentChangesCannotCombineToInvalidSettings(t *testing.T) {
+	tests := []struct {
+		name          string
+		first, second string
+		wantConflict  bool
+	}{
+		{
+			name:  "compaction of a tiered topic",
+			first: "remote.storage.enable=true", second: "cleanup.policy=compact", wantConflict: true,
+		},
+		{
+			name:  "tiering of a compacted topic",
+			first: "cleanup.policy=compact", second: "remote.storage.enable=true", wantConflict: true,
+		},
+		{
+			name:  "local retention above the total",
+			first: "remote.storage.enable=true retention.ms=5", second: "local.retention.ms=9", wantConflict: true,
+		},
+		{
+			name:  "minimum compaction lag above the maximum",
+			first: "max.compaction.lag.ms=5", second: "min.compaction.lag.ms=9", wantConflict: true,
+		},
+		{name: "unrelated setting", first: "remote.storage.enable=true", second: "max.message.bytes=1000"},
+		{name: "same setting", first: "retention.ms=5", second: "retention.ms=9"},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			c := newFakeCluster(t, 3)
+			c.configure(t, parsePairs("", "object.store.url=file:///bucket remote.log.storage.system.enable=true"))
+			stale := c.Image().Topics["t"]
+			if err := SetConfigs(t.Context(), c, stale, parsePairs("", test.first)); err != nil {
+				t.Fatalf("set %s: %v", test.first, err)
+			}
+
+			err := SetConfigs(t.Context(), c, stale, parsePairs("", test.second))
+
+			if test.wantConflict && !errors.Is(err, metadata.ErrConfigConflict) {
+				t.Errorf("set %s: got %v, want a conflict", test.second, err)
+			}
+			if !test.wantConflict && err != nil {
+				t.Errorf("set %s: got %v, want success", test.second, err)
+			}
+		})
 	}
 }
