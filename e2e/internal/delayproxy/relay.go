@@ -11,6 +11,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/nanosleep"
 )
 
 // Relay proxies connections to one target address.
@@ -139,20 +141,20 @@ func copyWithDelay(from, to *net.TCPConn, delay time.Duration) {
 
 // deliverChunks writes each chunk at its delivery time.
 func deliverChunks(queue <-chan chunk, from, to *net.TCPConn) {
-	alarm, err := newAlarm()
+	alarm, err := nanosleep.NewAlarm()
 
 	// The loop drains the queue even after an error, so that copyWithDelay never blocks on a full
 	// queue.
 	for p := range queue {
 		if err == nil {
-			err = errors.Join(alarm.await(p.due), write(to, p.data))
+			err = errors.Join(alarm.Await(p.due), write(to, p.data))
 		}
 		if err != nil {
 			_ = from.Close() // notify the sender; queued chunks are discarded
 		}
 	}
 
-	alarm.close()
+	alarm.Close()
 	_ = to.CloseWrite()
 }
 

@@ -1,2 +1,3 @@
-// Package nanosleep sleeps more precisely than time.Sleep, at the cost of one thread per caller.
+// Package nanosleep sleeps more precisely than time.Sleep. Until costs one thread per caller, and an
+// Alarm one file descriptor.
 package nanosleep

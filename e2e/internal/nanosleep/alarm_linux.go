@@ -1,4 +1,4 @@
-package delayproxy
+package nanosleep
 
 import (
 	"os"
@@ -7,20 +7,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// alarm is a high-resolution timer based on timerfd and the network poller. Go timers have
+// Alarm is a high-resolution timer based on timerfd and the network poller. Go timers have
 // millisecond resolution in an idle process, and sleeping in a system call would occupy a scheduler
 // P.
-type alarm struct{ timer *os.File }
+type Alarm struct{ timer *os.File }
 
-func newAlarm() (alarm, error) {
+// NewAlarm returns an Alarm for one goroutine. The caller must close it.
+func NewAlarm() (Alarm, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return alarm{}, os.NewSyscallError("timerfd_create", err)
+		return Alarm{}, os.NewSyscallError("timerfd_create", err)
 	}
-	return alarm{os.NewFile(uintptr(fd), "timer")}, nil
+	return Alarm{os.NewFile(uintptr(fd), "timer")}, nil
 }
 
-func (a alarm) await(at time.Time) error {
+// Await blocks until at.
+func (a Alarm) Await(at time.Time) error {
 	left := time.Until(at)
 	if left <= 0 {
 		return nil
@@ -46,4 +48,5 @@ func (a alarm) await(at time.Time) error {
 	return err
 }
 
-func (a alarm) close() { _ = a.timer.Close() }
+// Close releases the timer.
+func (a Alarm) Close() { _ = a.timer.Close() }
