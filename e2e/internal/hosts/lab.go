@@ -31,6 +31,13 @@ type Options struct {
 	Disk  int64  // disk size per host in bytes; 0 disables disks
 	FS    string // ext4 (default) or xfs
 	Dir   string // directory for disk images; defaults to os.TempDir
+
+	// Sites maps hosts to sites, so that several hosts share a Path. By default, each host is alone
+	// in the site with its own number.
+	Sites map[int]int
+	// TCPBuffer is the maximum size of each host's TCP buffers in bytes; 0 retains the kernel's limits.
+	// With Linux's default of 4 MiB, a connection sends at most 400 Mbit/s at a round trip of 70 ms.
+	TCPBuffer int
 }
 
 // Host is an emulated machine in a Lab.
@@ -57,7 +64,7 @@ func New(t testing.TB, o Options) *Lab {
 	t.Helper()
 
 	removeStaleDisks()
-	l := &Lab{Network: newNetwork(), options: o}
+	l := &Lab{Network: newNetwork(o.Sites), options: o}
 	t.Cleanup(func() {
 		if err := l.close(t.Failed()); err != nil {
 			t.Errorf("remove hosts: %v", err)
@@ -121,10 +128,12 @@ func (l *Lab) addHost(number int, o Options) error {
 
 	err = space.do(func() error {
 		tun, err := openTUN("eth0", netip.PrefixFrom(h.addr, l.subnet.Bits()))
-		if err == nil {
-			l.Network.attachHost(number, tun)
+		if err != nil {
+			return err
 		}
-		return err
+
+		l.Network.attachHost(number, tun)
+		return setTCPBuffer(o.TCPBuffer)
 	})
 
 	if err == nil && o.Disk > 0 {

@@ -7,163 +7,216 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/troupe-mq/troupe/e2e/internal/nanosleep"
 )
 
 // Network forwards packets between hosts according to each path's current Link.
 type Network struct {
-	links atomic.Pointer[map[Path]Link]
-	lost  sync.Map // Path to *atomic.Int64
+	sites map[int]int // see Options.Sites
 
-	mu struct {
-		sync.Mutex
-		ports map[int]*port
-	}
-	done sync.WaitGroup
+	mu    sync.Mutex
+	links map[Path]Link
+	ports map[int]*os.File // TUN devices by host
+	paths map[Path]*pathState
+	err   error // of the delivery goroutines
+
+	forwarders, deliverers sync.WaitGroup
 }
 
-// port is a host's attachment to the network.
-type port struct {
-	host   int
-	tun    *os.File
-	delays map[int]chan<- delayedPacket // by receiver; owned by the forwarding goroutine
+// pathState is the state of a path that outlasts changes to its Link.
+type pathState struct {
+	traffic   Traffic
+	busyUntil time.Time          // when the last accepted packet has been transmitted
+	inTransit chan delayedPacket // nil until the path first has a delay or a rate
 }
 
 type delayedPacket struct {
-	packet []byte
+	packet packet
+	to     *os.File
 	due    time.Time
 }
 
-// maxDelayedPackets is the queue capacity per path. Excess packets are dropped, as in a switch.
-const maxDelayedPackets = 4096
+// maxPacketsInTransit bounds the memory of a path that has a delay. Excess packets are dropped. It
+// suffices for 1,000 Mbit/s at a round trip of 70 ms, even if no segments are bundled.
+const maxPacketsInTransit = 10_000
 
-func newNetwork() *Network {
-	n := &Network{}
-	n.mu.ports = map[int]*port{}
-	n.Apply(nil)
-	return n
+func newNetwork(sites map[int]int) *Network {
+	return &Network{sites: sites, ports: map[int]*os.File{}, paths: map[Path]*pathState{}}
 }
 
-// Apply atomically replaces the fault configuration for all subsequent packets. Unlisted paths have
-// no faults.
+// Apply atomically replaces the configuration for all subsequent packets. Unlisted paths have no
+// faults and no limits.
 func (n *Network) Apply(links map[Path]Link) {
-	links = maps.Clone(links)
-	n.links.Store(&links)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.links = maps.Clone(links)
 }
 
-// Lost returns the total number of packets dropped on a path.
-func (n *Network) Lost(p Path) int64 {
-	if c, ok := n.lost.Load(p); ok {
-		return c.(*atomic.Int64).Load()
+// Traffic returns the counters of a path.
+func (n *Network) Traffic(p Path) Traffic {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.stateLocked(p).traffic
+}
+
+// BytesTo returns the bytes that a site has received from all other sites except Clients.
+func (n *Network) BytesTo(site int) (bytes int64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	for p, state := range n.paths {
+		if p.To == site && p.From != site && p.From != Clients {
+			bytes += state.traffic.Bytes
+		}
 	}
-	return 0
+	return bytes
+}
+
+func (n *Network) stateLocked(p Path) *pathState {
+	if n.paths[p] == nil {
+		n.paths[p] = &pathState{}
+	}
+	return n.paths[p]
+}
+
+func (n *Network) siteOf(host int) int {
+	if site, ok := n.sites[host]; ok {
+		return site
+	}
+	return host
 }
 
 func (n *Network) attachHost(host int, tun *os.File) {
-	p := &port{host: host, tun: tun, delays: map[int]chan<- delayedPacket{}}
-
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.mu.ports[host] = p
-	n.done.Go(func() { n.forward(p) })
-}
-
-func (n *Network) port(host int) *port {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.mu.ports[host]
+	n.ports[host] = tun
+	n.forwarders.Go(func() { n.forward(host, tun) })
 }
 
 // close unplugs all hosts.
 func (n *Network) close() error {
 	n.mu.Lock()
+	ports := slices.Collect(maps.Values(n.ports))
+	n.mu.Unlock()
+
 	var errs []error
-	for _, p := range n.mu.ports {
-		errs = append(errs, p.tun.Close())
+	for _, tun := range ports {
+		errs = append(errs, tun.Close())
+	}
+	n.forwarders.Wait()
+
+	n.mu.Lock()
+	for _, state := range n.paths {
+		if state.inTransit != nil {
+			close(state.inTransit)
+		}
 	}
 	n.mu.Unlock()
 
-	n.done.Wait()
-	return errors.Join(errs...)
+	n.deliverers.Wait()
+	return errors.Join(append(errs, n.err)...)
 }
 
 // forward routes a host's outgoing packets until its TUN device is closed.
-func (n *Network) forward(from *port) {
-	defer func() {
-		for _, queue := range from.delays {
-			close(queue)
-		}
-	}()
-
-	buffer := make([]byte, 1<<16)
+func (n *Network) forward(host int, tun *os.File) {
+	buffer := make(packet, maxPacket)
 	for {
-		size, err := from.tun.Read(buffer)
+		size, err := tun.Read(buffer)
 		if err != nil {
 			return
 		}
-		if to := n.destinationPort(buffer[:size]); to != nil {
-			n.routePacket(from, to, buffer[:size])
+		if !buffer[:size].isIPv4() {
+			continue
+		}
+
+		if to, p := n.route(host, buffer[:size]); p != nil {
+			_, _ = to.Write(p) // a failed write is ordinary packet loss
 		}
 	}
 }
 
-// destinationPort looks up the port by the last byte of an IPv4 packet's destination.
-func (n *Network) destinationPort(packet []byte) *port {
-	const (
-		header      = 20 // minimum size of an IPv4 header
-		destination = 16 // offset of the destination address
-	)
-	isIPv4 := len(packet) >= header && packet[0]>>4 == 4
-	if !isIPv4 {
-		return nil
+// route applies the current Link to a packet from a host. It returns the packet that the caller must
+// write immediately and its device, or nil if p is dropped or delayed. It does not retain p.
+func (n *Network) route(from int, p packet) (*os.File, packet) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	to := n.ports[p.destinationHost()]
+	if to == nil {
+		return nil, nil
 	}
-	return n.port(hostOf(packet[destination+3]))
-}
+	path := Path{From: n.siteOf(from), To: n.siteOf(p.destinationHost())}
+	link, state := n.links[path], n.stateLocked(path)
 
-func (n *Network) routePacket(from, to *port, packet []byte) {
-	path := Path{From: from.host, To: to.host}
-	link := (*n.links.Load())[path]
-
-	switch {
-	case link.Cut || (link.Loss > 0 && rand.Float64() < link.Loss):
-		n.countDrop(path)
-	case link.Delay > 0 || from.delays[to.host] != nil:
-		// A path continues to use its queue after the delay is removed, to preserve packet order.
-		n.enqueueDelayed(from, to, append([]byte(nil), packet...), time.Now().Add(link.Delay))
-	default:
-		_, _ = to.tun.Write(packet) // a failed write is ordinary packet loss
+	now := time.Now()
+	isLost := link.Cut || rand.Float64() < link.Loss
+	if isLost || state.isFull(link, now) {
+		state.traffic.Dropped++
+		return nil, nil
 	}
-}
-
-func (n *Network) countDrop(p Path) {
-	c, _ := n.lost.LoadOrStore(p, new(atomic.Int64))
-	c.(*atomic.Int64).Add(1)
-}
-
-func (n *Network) enqueueDelayed(from, to *port, packet []byte, due time.Time) {
-	queue := from.delays[to.host]
-	if queue == nil {
-		waiting := make(chan delayedPacket, maxDelayedPackets)
-		n.done.Go(func() { deliverDelayed(waiting, to) })
-		from.delays[to.host] = waiting
-		queue = waiting
+	if link.Reset {
+		state.traffic.Dropped++
+		return n.ports[from], p.reset()
 	}
 
-	select {
-	case queue <- delayedPacket{packet: packet, due: due}:
-	default:
-		n.countDrop(Path{From: from.host, To: to.host})
-	}
-}
+	due := state.transmit(link, p.wireBytes(), now)
 
-// deliverDelayed writes each queued packet at its delivery time.
-func deliverDelayed(waiting <-chan delayedPacket, to *port) {
-	for d := range waiting {
-		if wait := time.Until(d.due); wait > 0 {
-			time.Sleep(wait) //nolint:forbidigo // injected latency
+	// A path continues to use its queue after the limits are removed, to preserve packet order.
+	if state.inTransit == nil {
+		if !due.After(now) {
+			return to, p
 		}
-		_, _ = to.tun.Write(d.packet)
+		state.inTransit = make(chan delayedPacket, maxPacketsInTransit)
+		n.deliverers.Go(func() { n.recordError(deliver(state.inTransit)) })
 	}
+	state.inTransit <- delayedPacket{packet: slices.Clone(p), to: to, due: due} // isFull ensures capacity
+	return nil, nil
+}
+
+// isFull reports whether the path must drop a new packet.
+func (s *pathState) isFull(link Link, now time.Time) bool {
+	queueIsFull := link.Rate > 0 && s.busyUntil.Sub(now) > link.queueTime()
+	return queueIsFull || len(s.inTransit) == maxPacketsInTransit
+}
+
+// transmit accounts for a packet, and returns the time at which it arrives.
+func (s *pathState) transmit(link Link, bytes int, now time.Time) time.Time {
+	s.traffic.Bytes += int64(bytes)
+	if link.Rate == 0 {
+		return now.Add(link.Delay)
+	}
+
+	if s.busyUntil.Before(now) {
+		s.busyUntil = now
+	}
+	s.busyUntil = s.busyUntil.Add(link.Rate.transmissionTime(bytes))
+	return s.busyUntil.Add(link.Delay)
+}
+
+// deliver writes each packet at its arrival time, until inTransit is closed.
+func deliver(inTransit <-chan delayedPacket) error {
+	// A Go timer would add up to 1 ms to each direction.
+	alarm, err := nanosleep.NewAlarm()
+	if err != nil {
+		return err
+	}
+	defer alarm.Close()
+
+	for d := range inTransit {
+		if err := alarm.Await(d.due); err != nil {
+			return err
+		}
+		_, _ = d.to.Write(d.packet) // a failed write is ordinary packet loss
+	}
+	return nil
+}
+
+func (n *Network) recordError(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.err = errors.Join(n.err, err)
 }

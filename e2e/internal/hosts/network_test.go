@@ -79,7 +79,7 @@ func TestLinks(t *testing.T) {
 	if got, err := two.receive(100 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("host 2 received %q (%v) over a link that is cut", got, err)
 	}
-	if lost := l.Network.Lost(Path{1, 2}); lost != 1 {
+	if lost := l.Network.Traffic(Path{1, 2}).Dropped; lost != 1 {
 		t.Errorf("%d packets lost, want 1", lost)
 	}
 
@@ -106,13 +106,13 @@ func TestPacketLossRate(t *testing.T) {
 		one.send(two, "x")
 	}
 	got := 0
-	for deadline := polltest.Deadline(); got+int(l.Network.Lost(Path{1, 2})) < sent &&
+	for deadline := polltest.Deadline(); got+int(l.Network.Traffic(Path{1, 2}).Dropped) < sent &&
 		time.Now().Before(deadline); {
 		if _, err := two.receive(100 * time.Millisecond); err == nil {
 			got++
 		}
 	}
-	if lost := l.Network.Lost(Path{1, 2}); lost < sent/5 || lost > sent*4/5 || got+int(lost) != sent {
+	if lost := l.Network.Traffic(Path{1, 2}).Dropped; lost < sent/5 || lost > sent*4/5 || got+int(lost) != sent {
 		t.Errorf("of %d packets %d arrived and %d were lost", sent, got, lost)
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mtu is large to reduce the CPU cost of forwarding. Packet size is irrelevant to the tests.
-const mtu = 16_000
+// transmitQueue is the number of packets that an interface retains while the test process waits for
+// a CPU. The default of 500 would turn such a wait into packet loss.
+const transmitQueue = 10_000
 
 // openTUN creates a TUN interface in the calling thread's namespace.
 func openTUN(name string, addr netip.Prefix) (*os.File, error) {
@@ -21,20 +22,26 @@ func openTUN(name string, addr netip.Prefix) (*os.File, error) {
 		return nil, fmt.Errorf("/dev/net/tun: %w", err)
 	}
 
-	if err := errors.Join(attachTUN(fd, name), configureInterface(name, addr)); err != nil {
+	if err := errors.Join(attachTUN(fd, name), configureInterface(name, addr), routeWithCubic(name, addr)); err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("interface %s: %w", name, err)
 	}
 	return os.NewFile(uintptr(fd), name), nil // non-blocking, so Close interrupts Read
 }
 
+// attachTUN creates the interface with segmentation offload, so that one system call forwards up to
+// 64 KiB. See packet.
 func attachTUN(fd int, name string) error {
 	ifr, err := unix.NewIfreq(name)
 	if err != nil {
 		return err
 	}
-	ifr.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-	return unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr)
+
+	ifr.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
+	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr); err != nil {
+		return err
+	}
+	return unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4)
 }
 
 func configureInterface(name string, addr netip.Prefix) error {
@@ -48,6 +55,10 @@ func configureInterface(name string, addr netip.Prefix) error {
 		interfaceIoctl(name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr(mask.AsSlice()) }),
 		interfaceIoctl(name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
 			r.SetUint32(mtu)
+			return nil
+		}),
+		interfaceIoctl(name, unix.SIOCSIFTXQLEN, func(r *unix.Ifreq) error {
+			r.SetUint32(transmitQueue)
 			return nil
 		}),
 		setInterfaceUp(name),
