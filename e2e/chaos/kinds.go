@@ -101,6 +101,13 @@ var Kinds = []Kind{
 		maxDuration: 5 * time.Second,
 	},
 	{
+		Name:        "low-bandwidth",
+		Help:        "limit each of a node's links to between 100 kbit/s and 10 Mbit/s",
+		selectNodes: oneNode,
+		minDuration: 2 * time.Second,
+		maxDuration: 6 * time.Second,
+	},
+	{
 		Name:              "slow-disk",
 		Help:              "stall a node's disk intermittently",
 		selectNodes:       oneNode,

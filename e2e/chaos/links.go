@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,12 @@ import (
 const (
 	maxPacketLoss  = 0.4
 	maxPacketDelay = 300 * time.Millisecond
+)
+
+// Bandwidth at fault strengths 0 and 1. The workload needs a rate between them.
+const (
+	maxRate = 10 * hosts.Mbit
+	minRate = 100 * hosts.Kbit
 )
 
 // links returns the affected network paths while the fault is active.
@@ -38,6 +45,9 @@ func (f Fault) link(a, b int) hosts.Link {
 		return hosts.Link{Loss: f.Strength * maxPacketLoss}
 	case f.Kind == "slow-net" && (from || to):
 		return hosts.Link{Delay: time.Duration(f.Strength * float64(maxPacketDelay))}
+	case f.Kind == "low-bandwidth" && (from || to):
+		// The scale is logarithmic, so that both orders of magnitude are equally likely.
+		return hosts.Link{Rate: maxRate / hosts.Rate(math.Pow(float64(maxRate/minRate), f.Strength))}
 	}
 	return hosts.Link{}
 }
@@ -70,10 +80,23 @@ func mergeLinks(all ...map[hosts.Path]hosts.Link) map[hosts.Path]hosts.Link {
 	for _, links := range all {
 		for p, l := range links {
 			s := sum[p]
-			sum[p] = hosts.Link{Cut: s.Cut || l.Cut, Loss: max(s.Loss, l.Loss), Delay: max(s.Delay, l.Delay)}
+			sum[p] = hosts.Link{
+				Cut:   s.Cut || l.Cut,
+				Loss:  max(s.Loss, l.Loss),
+				Delay: max(s.Delay, l.Delay),
+				Rate:  lowerRate(s.Rate, l.Rate),
+			}
 		}
 	}
 	return sum
+}
+
+// lowerRate returns the stricter of two limits, where 0 is unlimited.
+func lowerRate(a, b hosts.Rate) hosts.Rate {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 // nodesWithoutQuorum returns the nodes with two-way connectivity to fewer than majority running

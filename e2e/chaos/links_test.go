@@ -49,3 +49,20 @@ func TestFaultLinksAndQuorumLoss(t *testing.T) {
 		t.Errorf("got merged link %+v, want blocked with maximum loss", l)
 	}
 }
+
+func TestMergedLinksHaveLowestRate(t *testing.T) {
+	links := mergeLinks(
+		Fault{Kind: "low-bandwidth", Nodes: []int{1}, Strength: 1}.links(3),
+		Fault{Kind: "low-bandwidth", Nodes: []int{2}, Strength: 0}.links(3),
+		Fault{Kind: "slow-net", Nodes: []int{3}, Strength: 1}.links(3))
+
+	for path, want := range map[hosts.Path]hosts.Rate{
+		{From: 1, To: 2}:             minRate,
+		{From: 3, To: 2}:             maxRate,
+		{From: hosts.Clients, To: 3}: 0,
+	} {
+		if got := links[path].Rate; got != want {
+			t.Errorf("path %v has a rate of %d bit/s, want %d", path, got, want)
+		}
+	}
+}
