@@ -1,9 +1,9 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -99,7 +99,7 @@ func toConsumedRecord(r *kgo.Record) history.ConsumedRecord {
 	return history.ConsumedRecord{
 		Partition: history.Partition{Topic: r.Topic, Index: r.Partition},
 		Offset:    r.Offset,
-		Value:     strings.TrimRight(string(r.Value), " "), // without padding
+		Value:     string(bytes.TrimRight(r.Value, " ")), // without padding
 		Epoch:     r.LeaderEpoch,
 	}
 }
