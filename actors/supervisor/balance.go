@@ -20,6 +20,9 @@ type resource interface {
 	counts(*planTopic) []int32
 	// cost returns the cost of moving the resource off target i of p, and false if the target does not hold it.
 	cost(p *planPartition, i int) (moveCost, bool)
+	// excludes reports whether a node can neither give nor receive any of a topic's load. Searches skip
+	// such a node, because its low load would otherwise make them examine every partition in every round.
+	excludes(*planTopic, *planNode) bool
 	// allows reports whether the destination can receive the resource, which the source must hold.
 	allows(hop) bool
 	apply(hop)
@@ -40,7 +43,7 @@ type balancer struct {
 
 // topicBalancer holds the search state of one topic. Its maps are filled on demand.
 type topicBalancer struct {
-	*balancer
+	*balancer // without the nodes that the topic excludes
 	topic     *planTopic
 	movable   map[source]*candidates[planPartition]
 	reachable map[source][]bool // destinations of chains, by planNode.index; cleared after each hop
@@ -61,11 +64,23 @@ func (s *planState) newBalancer(r resource, passes ...moveCost) *balancer {
 func (b *balancer) balanceTopics(topics []*planTopic) []*topicBalancer {
 	all := make([]*topicBalancer, len(topics))
 	for i, topic := range topics {
-		t := &topicBalancer{balancer: b, topic: topic}
-		b.equalize(t.load, t.edges, t.move)
+		t := &topicBalancer{balancer: b.restrictTo(topic), topic: topic}
+		t.equalize(t.load, t.edges, t.move)
 		all[i] = t
 	}
 	return all
+}
+
+// restrictTo returns a balancer without the nodes that a topic excludes.
+func (b *balancer) restrictTo(topic *planTopic) *balancer {
+	isExcluded := func(n *planNode) bool { return b.excludes(topic, n) }
+	if !slices.ContainsFunc(b.nodes, isExcluded) {
+		return b
+	}
+
+	restricted := *b
+	restricted.nodes = slices.DeleteFunc(slices.Clone(b.nodes), isExcluded)
+	return &restricted
 }
 
 // isUneven reports whether the loads of two usable nodes differ by more than one.
@@ -155,6 +170,10 @@ func (t *topicBalancer) load(n *planNode) int { return int(t.counts(t.topic)[n.i
 
 // canReach reports whether a chain of the topic's hops, each of at most from.cost, connects two nodes.
 func (t *topicBalancer) canReach(from source, to *planNode) bool {
+	if t.excludes(t.topic, to) {
+		return false
+	}
+
 	if t.reachable == nil {
 		t.reachable = make(map[source][]bool)
 	}

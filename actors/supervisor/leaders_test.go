@@ -15,7 +15,7 @@ import (
 // createOffsetsTopic creates a balanced __consumer_offsets topic.
 func (tc *testCluster) createOffsetsTopic(partitions int) {
 	tc.t.Helper()
-	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, 3)
+	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, 3, nil)
 	if err != nil {
 		tc.t.Fatalf("%v", err)
 	}
@@ -52,7 +52,7 @@ func TestTopicChurnDoesNotMoveCoordinators(t *testing.T) {
 				h.mustApply(metadata.Command{DeleteTopic: &metadata.DeleteTopic{ID: topic.ID}})
 			} else {
 				placement, _ := newClusterLoad(h.image(), h.usable).placePartitions(rapid.IntRange(1, 4).Draw(t,
-					"partitions"), 3)
+					"partitions"), 3, nil)
 				h.mustApply(metadata.Command{
 					CreateTopic: &metadata.CreateTopic{
 						Name: name, ID: metadata.TopicID{byte(i), 3}, Placement: placement,

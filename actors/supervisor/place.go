@@ -26,9 +26,10 @@ func CheckReplicationFactor(replicationFactor, nodes int) error {
 // placePartitions selects the nodes for n new partitions, preferred leader first, and adds them to l. It balances
 // replicas and preferred leaders within the topic, including its existing partitions, and then across all topics. It
 // also balances failover leaders (the second node of each partition) and spreads each partition over as many racks as
-// possible. It selects unusable nodes only if too few other nodes exist.
+// possible. It selects unusable nodes only if too few other nodes exist. leaderRacks affects only the order of each
+// partition's nodes.
 func (l *clusterLoad) placePartitions(
-	n, replicationFactor int, existing ...*metadata.Partition,
+	n, replicationFactor int, leaderRacks metadata.LeaderRacks, existing ...*metadata.Partition,
 ) ([][]metadata.NodeID, error) {
 	if err := CheckReplicationFactor(replicationFactor, len(l.nodes)); err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func (l *clusterLoad) placePartitions(
 		placement[i] = l.placePartition(replicationFactor)
 	}
 
-	l.rebalance(placement)
+	l.rebalance(placement, leaderRacks)
 	return placement, nil
 }
 
@@ -69,13 +70,14 @@ func (l *clusterLoad) selectTopic(partitions []*metadata.Partition) {
 
 // rebalance applies the planner's rules to new partitions, which l must already include. Placing one partition at a
 // time can leave an imbalance that the planner would otherwise correct by copying data.
-func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
+func (l *clusterLoad) rebalance(placement [][]metadata.NodeID, leaderRacks metadata.LeaderRacks) {
 	s := &planState{byID: make(map[metadata.NodeID]*planNode)}
 	for _, n := range l.nodes {
 		s.addNode(&planNode{id: n.node, rack: n.rack, usable: n.usable, replicas: n.replicas, leaders: n.leaders})
 	}
 
 	topic := s.addTopic(false)
+	topic.leaderRacks = leaderRacks
 	for i, n := range l.nodes {
 		topic.replicas[i] = n.topicReplicas
 		topic.leaders[i] = n.topicLeaders
@@ -107,7 +109,7 @@ func (l *clusterLoad) rebalance(placement [][]metadata.NodeID) {
 			nodes[j] = l.byNode[t.Node]
 		}
 		l.countFollowers(placement[i], -1)
-		placement[i] = l.orderFollowers(nodes)
+		placement[i] = l.orderFollowers(nodes, leaderRacks)
 	}
 }
 
@@ -178,7 +180,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 
 	for i := range replicas {
 		best := l.selectNode(func(a, b *nodeLoad) int {
-			order := preferUsable(a, b)
+			order := trueFirst(a.usable, b.usable)
 			if i == 0 {
 				return cmp.Or(
 					order,
@@ -215,16 +217,21 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 
 		nodes = append(nodes, best)
 	}
-	return l.orderFollowers(nodes)
+	return l.orderFollowers(nodes, nil) // rebalance applies the preferred leader racks
 }
 
 // orderFollowers sorts followers so that the leader's least used failover node comes first.
-// Otherwise one node could inherit all partitions of a failed node.
-func (l *clusterLoad) orderFollowers(nodes []*nodeLoad) []metadata.NodeID {
+// Otherwise one node could inherit all partitions of a failed node. Followers in leaderRacks precede
+// all others.
+func (l *clusterLoad) orderFollowers(nodes []*nodeLoad, leaderRacks metadata.LeaderRacks) []metadata.NodeID {
 	leader := nodes[0].node
 	failovers := func(n *nodeLoad) int { return l.failoverCounts[nodePair{first: leader, second: n.node}] }
 	slices.SortStableFunc(nodes[1:], func(a, b *nodeLoad) int {
-		return cmp.Or(preferUsable(a, b), cmp.Compare(failovers(a), failovers(b)))
+		return cmp.Or(
+			trueFirst(slices.Contains(leaderRacks, a.rack), slices.Contains(leaderRacks, b.rack)),
+			trueFirst(a.usable, b.usable),
+			cmp.Compare(failovers(a), failovers(b)),
+		)
 	})
 
 	ids := make([]metadata.NodeID, len(nodes))
@@ -247,16 +254,6 @@ func (l *clusterLoad) countFollowers(nodes []metadata.NodeID, delta int) {
 			l.followerCounts[pair] += delta
 		}
 	}
-}
-
-func preferUsable(a, b *nodeLoad) int {
-	switch {
-	case a.usable == b.usable:
-		return 0
-	case a.usable:
-		return -1
-	}
-	return 1
 }
 
 func (l *clusterLoad) selectNode(compare func(a, b *nodeLoad) int, taken map[metadata.NodeID]bool) *nodeLoad {

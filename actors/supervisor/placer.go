@@ -165,15 +165,17 @@ func (l *clusterLoad) buildCommand(image *metadata.Image, r Request) (*metadata.
 	switch {
 	case r.CreateTopic != nil:
 		c := *r.CreateTopic
-		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor)
+		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor, image.LeaderRacks(c.Configs))
 		return &metadata.Command{CreateTopic: &c}, err
 	case r.CreatePartitions != nil:
 		c := *r.CreatePartitions
 		var existing []*metadata.Partition
+		var leaderRacks metadata.LeaderRacks
 		if t := image.ByID[c.ID]; t != nil {
 			existing = t.Partitions
+			leaderRacks = image.LeaderRacks(t.Configs)
 		}
-		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor, existing...)
+		c.Placement, err = l.placePartitions(r.Partitions, r.ReplicationFactor, leaderRacks, existing...)
 		return &metadata.Command{CreatePartitions: &c}, err
 	case r.ReadReplicas != nil:
 		p := image.RaftGroup(r.ReadReplicas.RaftGroup)
@@ -210,7 +212,7 @@ func (l *clusterLoad) placeRecreated(image *metadata.Image, lost *metadata.Parti
 	}
 
 	voters := max(min(lost.ReplicationFactor(), len(l.nodes)), 1)
-	placement, err := l.placePartitions(1, voters, image.Topics[lost.Topic].Partitions...)
+	placement, err := l.placePartitions(1, voters, image.LeaderRacksOf(lost), image.Topics[lost.Topic].Partitions...)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ const (
 	ReasonSpread
 	// ReasonBalance moves a replica off an overloaded node.
 	ReasonBalance
-	// ReasonLead changes only the preferred leader.
+	// ReasonLead changes only the order of the replicas, and thus the preferred leader or its successors.
 	ReasonLead
 )
 
@@ -59,6 +59,7 @@ type Move struct {
 // Afterwards, draining nodes are empty, lost replicas are replaced, and each partition has its
 // target voter count in as many racks as possible. Replica and preferred leader counts on usable
 // nodes differ by at most one, for each topic and in total, where racks and pinned partitions allow it.
+// Voters in a topic's preferred leader racks precede the other replicas.
 // Plan is deterministic and prefers changes that copy no additional data.
 //
 // Unusable and cordoned nodes receive no replicas, and lose replicas only if they are draining.
@@ -142,6 +143,9 @@ type planState struct {
 type planTopic struct {
 	partitions        []*planPartition
 	replicas, leaders []int32 // by planNode.index
+
+	leaderRacks  metadata.LeaderRacks
+	isLedInRacks bool // all preferred leaders are in leaderRacks; set by orderByLeaderRacks
 }
 
 func (s *planState) addNode(n *planNode) {
@@ -213,6 +217,7 @@ func newPlanState(in planInput) *planState {
 	for _, name := range slices.Sorted(maps.Keys(image.Topics)) {
 		t := image.Topics[name]
 		topic := s.addTopic(t.Internal)
+		topic.leaderRacks = image.LeaderRacks(t.Configs)
 		for _, current := range t.Partitions {
 			p := &planPartition{
 				current:      current,

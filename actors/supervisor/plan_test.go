@@ -96,7 +96,7 @@ func (tc *testCluster) createTopic(name string, placement ...[]metadata.NodeID) 
 // placeTopic creates a topic with automatic placement.
 func (tc *testCluster) placeTopic(name string, partitions, replicas int) {
 	tc.t.Helper()
-	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, replicas)
+	placement, err := newClusterLoad(tc.image(), tc.usable).placePartitions(partitions, replicas, nil)
 	if err != nil {
 		tc.t.Fatalf("%v", err)
 	}

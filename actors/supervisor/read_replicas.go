@@ -67,7 +67,7 @@ func (l *clusterLoad) placeReadReplicas(
 	for ; count < n; count++ {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			return cmp.Or(
-				preferUsable(a, b),
+				trueFirst(a.usable, b.usable),
 				cmp.Compare(racks[a.rack], racks[b.rack]),
 				cmp.Compare(a.replicas, b.replicas),
 				cmp.Compare(a.node, b.node),

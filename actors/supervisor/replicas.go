@@ -33,6 +33,8 @@ func (replicaResource) cost(p *planPartition, i int) (moveCost, bool) {
 	return costCopyLeader, true
 }
 
+func (replicaResource) excludes(*planTopic, *planNode) bool { return false }
+
 func (r replicaResource) allows(h hop) bool {
 	i := h.p.targetIndex(h.from.id)
 	mayMove := h.p.allowsOptionalMoves() || h.p.isNewTarget(i)

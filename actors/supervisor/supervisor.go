@@ -3,6 +3,7 @@ package supervisor
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -108,6 +109,8 @@ type planDependency struct {
 	longDown     bool // pending replicas are redirected
 	targetVoters int  // partitions only
 	frozen       bool // the node is cordoned, or the partition is excluded from rebalancing
+
+	leaderRacks string // partitions only; comma-separated
 }
 
 // New returns a supervisor with no history.
@@ -208,6 +211,7 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 			id:           uint64(p.RaftGroup),
 			targetVoters: targetVoterCount(in.Image, p, in.Internal),
 			frozen:       p.Pinned || paused,
+			leaderRacks:  strings.Join(in.Image.LeaderRacksOf(p), ","),
 		})
 	}
 	return all

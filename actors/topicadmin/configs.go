@@ -74,7 +74,21 @@ func checkConfigs(c Cluster, name string, current *metadata.Topic, configs map[s
 		return protocol.Errorf(kerr.InvalidConfig,
 			"internal topic %s requires cleanup.policy=compact: retention would delete coordinator state", name)
 	}
-	return cmp.Or(checkCompactionLagRange(c, name, configs), checkTieringConfig(c, current, configs))
+	return cmp.Or(
+		checkCompactionLagRange(c, name, configs),
+		checkTieringConfig(c, current, configs),
+		checkLeaderRacks(c, current, configs),
+	)
+}
+
+// checkLeaderRacks rejects a new preferred leader rack that has no node.
+func checkLeaderRacks(c Cluster, current *metadata.Topic, configs map[string]string) *protocol.Error {
+	const setting = configdef.TopicLeaderRacks
+	before := ""
+	if current != nil {
+		before = current.Configs[setting]
+	}
+	return c.Image().CheckLeaderRacks(setting, before, configs[setting])
 }
 
 // The compaction lag settings, which are validated together.

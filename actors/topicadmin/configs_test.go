@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -120,4 +121,26 @@ func TestConcurrentChangesCannotCombineToInvalidSettings(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLeaderRacksValidation(t *testing.T) {
+	c := newFakeCluster(t, 3)
+	c.Image().Nodes[1].Rack = "a"
+	const setting = configdef.TopicLeaderRacks
+	create := func(racks string) error {
+		configs := map[string]string{setting: racks}
+		return (&NewTopic{Name: "n", Partitions: 1, Replicas: 1, Configs: configs}).Plan(c)
+	}
+	set := func(name, value string) error {
+		return SetConfigs(t.Context(), c, c.Image().Topics["t"], map[string]string{name: value})
+	}
+
+	assertKafkaError(t, "create", create("a"), nil, "")
+	assertKafkaError(t, "create with a misspelled rack", create("x"), kerr.InvalidConfig, "use one of a")
+	assertKafkaError(t, "create with a repeated rack", create("a,a"), kerr.InvalidConfig, "listed twice")
+	assertKafkaError(t, "set a misspelled rack", set(setting, "x"), kerr.InvalidConfig, "use one of a")
+	assertKafkaError(t, "set", set(setting, "a"), nil, "")
+
+	c.Image().Nodes[1].Rack = "renamed"
+	assertKafkaError(t, "change another setting after the rack is gone", set("retention.ms", "1"), nil, "")
 }

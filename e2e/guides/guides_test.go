@@ -9,13 +9,14 @@ import (
 )
 
 var (
-	scenarios = []string{"getting-started", "operations"}
+	scenarios = []string{"getting-started", "operations", "zones"}
 	guides    = map[string]string{
 		"start":      "getting-started.md",
 		"deployment": "guides/deployment.md",
 		"security":   "guides/security.md",
 		"scaling":    "guides/scaling.md",
 		"upgrades":   "guides/upgrades.md",
+		"zones":      "guides/zones.md",
 	}
 
 	markdownCode = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)\n *```|`([^`]+)`")

@@ -14,6 +14,29 @@ const (
 	RaiseTwoReplicas     = "replication.factor.raise.enable"
 )
 
+// Names of the topic setting that lists the preferred leader racks, and of its cluster-wide default.
+const (
+	TopicLeaderRacks   = "troupe.preferred.leader.racks"
+	DefaultLeaderRacks = "preferred.leader.racks"
+)
+
+func leaderRacksSetting() Setting {
+	s := listSetting(TopicLeaderRacks, "",
+		"Racks in which partitions have their leaders while a voter there can lead. If empty, leaders are "+
+			"balanced over all racks. Replica placement is not affected. The default is cluster-wide: set it "+
+			"dynamically, or identically on all nodes. Troupe only.")
+	s.Broker = DefaultLeaderRacks
+	s.validate = func(v Value) *protocol.Error {
+		racks := v.List()
+		slices.Sort(racks)
+		if len(slices.Compact(racks)) < len(racks) {
+			return v.invalid("a rack must not be listed twice")
+		}
+		return nil
+	}
+	return s
+}
+
 func moveSettings() []Setting {
 	cordoned := listSetting(CordonedLogDirs, "",
 		"Set to * or the data directory to place no new replicas on this node. Existing replicas remain.")

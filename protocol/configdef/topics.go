@@ -135,6 +135,7 @@ var TopicSettings = []Setting{
 			"compaction or upload. Troupe's segments are logical ranges, not files.")),
 	portable(schemaSubjectsSetting("key")),
 	portable(schemaValidationSetting("key")),
+	siteSpecific(leaderRacksSetting()),
 	temporary(boolSetting("troupe.registry.deletable", "false", "",
 		"Whether the _schemas topic can be deleted while the built-in schema registry is enabled. Troupe only.")),
 	portable(enumSetting("troupe.schema.validation.action", "reject", "",

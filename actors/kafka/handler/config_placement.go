@@ -11,16 +11,28 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// checkPlacementSettings validates the scope of the placement settings and the cordoned
-// directories.
+// checkPlacementSettings validates the scope of the placement settings, the preferred leader racks
+// and the cordoned directories.
 func checkPlacementSettings(
 	ctx context.Context, c Cluster, node metadata.NodeID, set map[string]*string,
 ) *protocol.Error {
+	for _, name := range []string{configdef.AutoReplicaRebalance, configdef.DefaultLeaderRacks} {
+		if set[name] != nil && node != metadata.DefaultNode {
+			return protocol.Errorf(kerr.InvalidRequest,
+				"%s applies to the whole cluster: set it with --entity-default", name)
+		}
+	}
+
+	if racks := set[configdef.DefaultLeaderRacks]; racks != nil {
+		image := c.Image()
+		before := image.NodeConfigs[node][configdef.DefaultLeaderRacks]
+		if err := image.CheckLeaderRacks(configdef.DefaultLeaderRacks, before, *racks); err != nil {
+			return err
+		}
+	}
+
 	dirs := set[configdef.CordonedLogDirs]
 	switch {
-	case set[configdef.AutoReplicaRebalance] != nil && node != metadata.DefaultNode:
-		return protocol.Errorf(kerr.InvalidRequest,
-			"%s applies to the whole cluster: set it with --entity-default", configdef.AutoReplicaRebalance)
 	case dirs == nil:
 		return nil
 	case node == metadata.DefaultNode:

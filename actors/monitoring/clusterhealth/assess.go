@@ -173,6 +173,7 @@ func (snap Snapshot) Assess() Cluster {
 	snap.assessPartitions(&c)
 	c.Problems = append(c.Problems, snap.assessListeners()...)
 	c.Problems = append(c.Problems, assessRacks(snap.Image)...)
+	c.Problems = append(c.Problems, assessLeaderRacks(snap.Image)...)
 	c.Problems = append(c.Problems, assessPlacement(snap.Image)...)
 
 	slices.SortStableFunc(c.Problems, func(a, b Problem) int {

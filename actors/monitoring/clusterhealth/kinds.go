@@ -38,6 +38,7 @@ const (
 	ConsumersBlocked  Kind = "consumers-blocked"
 	TooFewReplicas    Kind = "too-few-replicas"
 	RackQuorum        Kind = "rack-quorum"
+	LeaderRacks       Kind = "leader-racks"
 	TwoReplicas       Kind = "two-replicas"
 	Cordoned          Kind = "cordoned"
 	Throttled         Kind = "throttled"
@@ -101,6 +102,7 @@ var kinds = []kindInfo{
 	{kind: StoreQuarantined, severity: Warning, harmless: true, reported: true},
 	{kind: NotActive, severity: Info, harmless: true, reported: true},
 	{kind: RackQuorum, severity: Info, harmless: true},
+	{kind: LeaderRacks, severity: Info, harmless: true},
 	{kind: TooFewReplicas, severity: Info, harmless: true},
 	{kind: WorkSuspended, severity: Info, harmless: true, reported: true},
 	{kind: TwoReplicas, severity: Info, harmless: true},

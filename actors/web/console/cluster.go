@@ -183,6 +183,7 @@ var problemLabels = map[clusterhealth.Kind]string{
 	clusterhealth.SplitCluster:      "in another cluster",
 	clusterhealth.SharedListener:    "shared listener address",
 	clusterhealth.Cordoned:          "cordoned",
+	clusterhealth.LeaderRacks:       "leader racks not applied",
 	clusterhealth.RebalancingPaused: "rebalancing paused",
 	clusterhealth.Throttled:         "moves throttled",
 	clusterhealth.BackupPartial:     "backups omitting topics",

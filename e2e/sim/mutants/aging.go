@@ -56,10 +56,10 @@ var agingMutants = []Mutant{
 		KnownSeed:   1,
 		Patches: []Patch{{
 			File: "actors/supervisor/balance.go",
-			Old:  `b.equalize(t.load, t.edges, t.move)`,
+			Old:  `t.equalize(t.load, t.edges, t.move)`,
 			New: `
 				if !mutant.Enabled("only-totals-balanced") {
-					b.equalize(t.load, t.edges, t.move)
+					t.equalize(t.load, t.edges, t.move)
 				}`,
 		}, {
 			File: "actors/supervisor/balance.go",

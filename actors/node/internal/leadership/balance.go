@@ -70,14 +70,41 @@ func (mgr *Manager) transferToPreferredLeaders() int {
 	return maxTransfersPerRound - remaining
 }
 
-// preferredTarget returns the preferred replica if ref should transfer leadership to it now, and 0
-// otherwise.
+// preferredTarget returns the replica to which ref should transfer leadership now, or 0. That is the
+// preferred leader or, while it cannot lead, a substitute in the preferred leader racks.
 func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 	first, ok := displacedLeader(ref)
 	if !ok || !mgr.isStable(first.Node) {
-		return 0
+		return mgr.substituteInLeaderRacks(ref)
 	}
 	return first.Replica
+}
+
+// substituteInLeaderRacks returns a replica in the preferred leader racks that can take over from ref,
+// if ref leads outside them. Otherwise it returns 0.
+//
+// Only replicas that precede ref in the assignment qualify. Every transfer by the balancer thus moves
+// toward the front, even if the nodes disagree on the setting, and a pinned order is respected.
+func (mgr *Manager) substituteInLeaderRacks(ref *replica.Ref) storage.ReplicaID {
+	v := ref.View()
+	members := ref.Members()
+	position := slices.IndexFunc(members, func(m replica.Member) bool { return m.Replica == ref.Replica })
+	if v.Role != replica.Leader || position <= 0 {
+		return 0
+	}
+
+	image := mgr.nodeCtx.Image()
+	racks := image.LeaderRacksOf(image.RaftGroup(ref.RaftGroup))
+	if racks.Contains(image.Nodes[mgr.nodeCtx.ID]) {
+		return 0
+	}
+
+	for _, m := range members[:position] {
+		if racks.Contains(image.Nodes[m.Node]) && slices.Contains(v.CaughtUp, m.Replica) && mgr.isStable(m.Node) {
+			return m.Replica
+		}
+	}
+	return 0
 }
 
 // displacedLeader returns the preferred replica of a partition if it is caught up, but ref is the leader.

@@ -17,8 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// testPartition is a leader on node 1 with a simulated caught-up follower on node 2, which is the
-// preferred leader. It implements Replicas and SpaceMonitor.
+// testPartition is a leader on node 1 with simulated caught-up followers. It implements Replicas and
+// SpaceMonitor.
 type testPartition struct {
 	replica.Node
 	t       *testing.T
@@ -55,15 +55,29 @@ func (p *testPartition) Send(to metadata.NodeID, sent transport.RaftMessage) boo
 	return true
 }
 
-func newTestPartition(t *testing.T) *testPartition {
-	const group, local, preferred = 256, 1 << 40, 1<<40 + 1
+// replicaOn returns the ID of the test partition's replica on a node.
+func replicaOn(n metadata.NodeID) storage.ReplicaID {
+	return metadata.FirstReplica + storage.ReplicaID(n)
+}
+
+// testAssignment returns a partition of topic t with a voter on each node.
+func testAssignment(nodes ...metadata.NodeID) *metadata.Partition {
+	p := &metadata.Partition{Topic: "t", RaftGroup: metadata.FirstRaftGroup}
+	for _, n := range nodes {
+		p.Replicas = append(p.Replicas, metadata.Replica{ID: replicaOn(n), Node: n})
+	}
+	return p
+}
+
+func newTestPartition(t *testing.T, assignment *metadata.Partition) *testPartition {
+	group, local := assignment.RaftGroup, replicaOn(1)
 	p := &testPartition{t: t, store: memory.New()}
-	bootstrap := raft.Bootstrap(group, local, []storage.ReplicaID{local, preferred}, nil)
+	bootstrap := raft.Bootstrap(group, local, assignment.ReplicaIDs(), nil)
 	p.Write(groupcommit.Write{Append: bootstrap, Done: func() {}})
 	var actor *replica.Actor
 	ref, err := replica.OpenPartition(replica.Options{
 		Now: func() int64 { return 1 }, RaftGroup: group, Replica: local, Self: 1,
-		Members: replica.Members{{Replica: preferred, Node: 2}, {Replica: local, Node: 1}},
+		Members: replica.MembersOf(assignment),
 		State:   bootstrap.State, Store: p.store, Node: p, Metrics: new(replica.Metrics),
 	}, func(a *replica.Actor) (replica.Mailbox, error) {
 		actor = a
@@ -76,7 +90,7 @@ func newTestPartition(t *testing.T) *testPartition {
 	for range 1000 {
 		batch := append(p.mailbox, &replica.Tick{Ticks: 1})
 		p.mailbox = nil
-		if v := ref.View(); v.Role == replica.Leader && len(v.CaughtUp) == 2 {
+		if v := ref.View(); v.Role == replica.Leader && len(v.CaughtUp) == len(assignment.Replicas) {
 			return p
 		}
 		actor.HandleBatch(batch)
@@ -85,9 +99,11 @@ func newTestPartition(t *testing.T) *testPartition {
 	return nil
 }
 
-// balance runs the balancer for one check interval, and reports whether it started a transfer.
+// balance runs the balancer for one check interval, and reports whether it started a transfer. Node 2
+// is the preferred leader.
 func balance(t *testing.T, local, preferred nodehealth.Status) (mgr *Manager, transferred bool) {
-	p, node := newTestPartition(t), nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	p := newTestPartition(t, testAssignment(2, 1))
+	node := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
 	node.SetHealth(&nodehealth.View{Self: 1, Nodes: map[metadata.NodeID]nodehealth.Status{1: local, 2: preferred}})
 	mgr = New(node, p, p)
 	for range node.Setting("leader.imbalance.check.interval.seconds").Int() {

@@ -67,13 +67,19 @@ func (mgr *Manager) transferCandidates(r *replica.Ref) []storage.ReplicaID {
 }
 
 // drainTarget returns the replica that should take over from r. Zero lets Raft choose the most
-// up-to-date follower, which is done unless a peer cannot lead.
+// up-to-date follower, which is done only if any follower is acceptable.
 func (mgr *Manager) drainTarget(r *replica.Ref) storage.ReplicaID {
 	candidates := mgr.transferCandidates(r)
-	if len(candidates) == 0 || !slices.ContainsFunc(mgr.nodeCtx.Peers(), mgr.cannotLead) {
+	if len(candidates) == 0 {
 		return 0
 	}
-	return candidates[0]
+
+	image := mgr.nodeCtx.Image()
+	hasLeaderRacks := len(image.LeaderRacksOf(image.RaftGroup(r.RaftGroup))) > 0
+	if hasLeaderRacks || slices.ContainsFunc(mgr.nodeCtx.Peers(), mgr.cannotLead) {
+		return candidates[0]
+	}
+	return 0
 }
 
 // transferAll retries leadership transfers until no drainable leader remains, and records progress
