@@ -33,8 +33,8 @@ func (r Rate) transmissionTime(bytes int) time.Duration {
 
 // Link configures a path. The zero value delivers all packets immediately.
 type Link struct {
-	Cut   bool    // drops all packets silently
-	Reset bool    // drops all packets, and resets the TCP connections that send one
+	Cut   bool    // drops all packets
+	Reset bool    // resets each TCP connection at both ends when it sends a packet
 	Loss  float64 // fraction of packets dropped
 
 	// Delay is the latency of each packet; order is preserved. To measure throughput, set it before the

@@ -158,9 +158,11 @@ func (n *Network) route(from int, p packet) (*os.File, packet) {
 		state.traffic.Dropped++
 		return nil, nil
 	}
-	if link.Reset {
-		state.traffic.Dropped++
-		return n.ports[from], p.reset()
+
+	if link.Reset && p.isResettable() {
+		toSender, toReceiver := p.resets()
+		_, _ = n.ports[from].Write(toSender) // a failed write is ordinary packet loss
+		p = toReceiver
 	}
 
 	due := state.transmit(link, p.wireBytes(), now)

@@ -57,42 +57,50 @@ func (p packet) wireBytes() int {
 	return payload + segments*headers
 }
 
-// reset returns the reply with which a firewall rejects an IPv4 packet (RFC 9293, section 3.10.7.1).
-// It returns nil unless p is a TCP segment other than a reset.
-func (p packet) reset() packet {
-	if p.ip()[ipProtocol] != unix.IPPROTO_TCP || p.tcp()[tcpFlags]&flagRST != 0 {
-		return nil
-	}
+// isResettable reports whether an IPv4 packet is a TCP segment other than a reset.
+func (p packet) isResettable() bool {
+	return p.ip()[ipProtocol] == unix.IPPROTO_TCP && p.tcp()[tcpFlags]&flagRST == 0
+}
 
-	reply := make(packet, virtioHeader+ipHeader+tcpHeader)
-	ip := reply.ip()
+// resets returns the packets that abort the connection of a TCP segment at both ends. Each end accepts a
+// reset only at the sequence number that it expects next (RFC 9293, section 3.10.7).
+func (p packet) resets() (toSender, toReceiver packet) {
+	sender := endpoint{addr: p.ip()[ipSource:][:4], port: p.tcp()[tcpSourcePort:][:2]}
+	receiver := endpoint{addr: p.ip()[ipDestination:][:4], port: p.tcp()[tcpDestinationPort:][:2]}
+	sequence := binary.BigEndian.Uint32(p.tcp()[tcpSequence:])
+	acknowledged := binary.BigEndian.Uint32(p.tcp()[tcpAcknowledgement:])
+
+	// The sender of a SYN expects no sequence number yet, and checks that its SYN is acknowledged.
+	return newReset(receiver, sender, acknowledged, sequence+1), newReset(sender, receiver, sequence, acknowledged)
+}
+
+// endpoint is one end of a TCP connection, in network byte order.
+type endpoint struct{ addr, port []byte }
+
+func newReset(from, to endpoint, sequence, acknowledgement uint32) packet {
+	p := make(packet, virtioHeader+ipHeader+tcpHeader)
+
+	ip := p.ip()
 	ip[0] = 4<<4 | ipHeader/4
 	ip[ipTTL] = 64
 	ip[ipProtocol] = unix.IPPROTO_TCP
 	binary.BigEndian.PutUint16(ip[ipLength:], ipHeader+tcpHeader)
-	copy(ip[ipSource:][:4], p.ip()[ipDestination:])
-	copy(ip[ipDestination:][:4], p.ip()[ipSource:])
+	copy(ip[ipSource:], from.addr)
+	copy(ip[ipDestination:], to.addr)
 	binary.BigEndian.PutUint16(ip[ipChecksum:], checksum(ip[:ipHeader]))
 
-	tcp := reply.tcp()
-	copy(tcp[tcpSourcePort:][:2], p.tcp()[tcpDestinationPort:])
-	copy(tcp[tcpDestinationPort:][:2], p.tcp()[tcpSourcePort:])
+	tcp := p.tcp()
+	copy(tcp[tcpSourcePort:], from.port)
+	copy(tcp[tcpDestinationPort:], to.port)
+	binary.BigEndian.PutUint32(tcp[tcpSequence:], sequence)
+	binary.BigEndian.PutUint32(tcp[tcpAcknowledgement:], acknowledgement)
 	tcp[tcpDataOffset] = tcpHeader / 4 << 4
+	tcp[tcpFlags] = flagRST | flagACK
 
-	// The sender accepts the reset only at the position that it expects next. Before the handshake it
-	// expects none, and the reset must acknowledge its SYN instead.
-	if p.tcp()[tcpFlags]&flagACK != 0 {
-		tcp[tcpFlags] = flagRST
-		copy(tcp[tcpSequence:][:4], p.tcp()[tcpAcknowledgement:])
-	} else {
-		tcp[tcpFlags] = flagRST | flagACK
-		binary.BigEndian.PutUint32(tcp[tcpAcknowledgement:], binary.BigEndian.Uint32(p.tcp()[tcpSequence:])+1)
-	}
-
-	// The TCP checksum also covers the addresses, the protocol and the length.
+	// The TCP checksum also covers the protocol, the length and the addresses.
 	pseudoHeader := []byte{0, unix.IPPROTO_TCP, 0, tcpHeader}
 	binary.BigEndian.PutUint16(tcp[tcpChecksum:], checksum(append(pseudoHeader, ip[ipSource:]...)))
-	return reply
+	return p
 }
 
 // checksum returns the Internet checksum (RFC 1071) of an even number of bytes.

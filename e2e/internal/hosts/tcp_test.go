@@ -107,7 +107,10 @@ func TestResetBreaksAndRefusesConnections(t *testing.T) {
 	}
 
 	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
-		t.Errorf("read returned %v, want %v", err, unix.ECONNRESET)
+		t.Errorf("the sender's read returned %v, want %v", err, unix.ECONNRESET)
+	}
+	if _, err := server.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+		t.Errorf("the receiver's read returned %v, want %v", err, unix.ECONNRESET)
 	}
 	if _, err := dial(l.Host(1), server.LocalAddr()); !errors.Is(err, unix.ECONNREFUSED) {
 		t.Errorf("dial returned %v, want %v", err, unix.ECONNREFUSED)
