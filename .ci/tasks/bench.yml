@@ -30,3 +30,8 @@ tasks:
     summary: Measure topic creation, idle cost, latency, failover and restart with many partitions
     deps: [binary]
     cmds: ['go run ./e2e/bench scale {{.CLI_ARGS}}']
+
+  bench:network:
+    summary: Compare Troupe with Apache Kafka on slow and distant links (requires root, Java and Maven; -- --systems troupe)
+    deps: ['require:root', binary]
+    cmds: ['go run ./e2e/bench network {{.CLI_ARGS}}']

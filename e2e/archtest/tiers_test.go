@@ -30,6 +30,7 @@ var tasksWithoutTier = map[string]string{
 	"bench:builds":       needsIdleMachine,
 	"bench:core":         needsIdleMachine,
 	"bench:kafka":        needsIdleMachine,
+	"bench:network":      needsIdleMachine,
 	"bench:scale":        needsIdleMachine,
 	"qualify":            "it is a release step that writes a published report",
 }

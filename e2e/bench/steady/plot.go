@@ -33,6 +33,7 @@ const (
 
 var colors = map[string]string{
 	troupe: "#0072b2", troupeBadger: "#cc79a7", kafka: "#d55e00", kafkaFsync: "#009e73", existing: "#000000",
+	kafkaTuned: "#e69f00",
 }
 
 // renderCharts returns an SVG image of the non-empty charts, in two columns.

@@ -52,7 +52,7 @@ func Command() *cobra.Command {
 	f.BoolVar(&q.profile, "profile", false, "write a CPU profile of node 1 for each workload to --out")
 
 	c.AddCommand(compareCommand(), buildsCommand(), memoryCommand(),
-		scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand())
+		scaleCommand(), soakCommand(), growthCommand(), compactionCommand(), mirrorCommand(), networkCommand())
 	return c
 }
 

@@ -130,7 +130,7 @@ func (g goal) evaluate(values, baseline []float64) (ratio, verdict string) {
 
 var systemTitles = map[string]string{
 	kafka: "Kafka " + kafkaVersion, kafkaFsync: "Kafka with fsync", troupe: "Troupe",
-	troupeBadger: "Badger only", existing: "Existing cluster",
+	troupeBadger: "Badger only", existing: "Existing cluster", kafkaTuned: "Tuned Kafka",
 }
 
 func (c *comparison) values(system, key string) (values []float64) {
