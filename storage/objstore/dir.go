@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -101,9 +102,8 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
 	// Sync before the rename, or a power loss could leave an incomplete object under its final key.
-	err = errors.Join(err, f.Sync(), f.Close(), ctx.Err())
+	err = errors.Join(writeSynced(ctx, f, data), f.Close(), ctx.Err())
 	if err == nil {
 		err = renameInto(f.Name(), b.path(key))
 	}
@@ -118,6 +118,42 @@ func (b dirBucket) put(ctx context.Context, key string, data []byte) error {
 		err = dirsync.Entries(b.path(dir))
 	}
 	return err
+}
+
+// syncWriter is the part of os.File that writeSynced uses.
+type syncWriter interface {
+	io.Writer
+	Sync() error
+}
+
+// A write that is synced within fastSyncTime is followed by one that is stepGrowth times as large.
+const (
+	fastSyncTime = 2 * time.Second
+	stepGrowth   = 4
+)
+
+// writeSynced writes and syncs data in steps. On a network file system, a write only fills the page
+// cache, so a single sync would hide the progress of the whole transfer. The steps grow while they
+// are fast, so that a fast disk needs few syncs.
+func writeSynced(ctx context.Context, f syncWriter, data []byte) error {
+	for step := maxStepBytes; ; {
+		start := time.Now()
+		n, err := f.Write(data[:min(step, len(data))])
+		err = errors.Join(err, f.Sync(), ctx.Err())
+		if err != nil {
+			return err
+		}
+
+		ReportProgress(ctx, n)
+		data = data[n:]
+		if len(data) == 0 {
+			return nil
+		}
+
+		if time.Since(start) < fastSyncTime {
+			step *= stepGrowth
+		}
+	}
 }
 
 // renameInto renames a file and creates the target's directory if necessary.
@@ -180,7 +216,7 @@ func (b dirBucket) get(ctx context.Context, key string, offset, length int64) ([
 	}
 
 	data := make([]byte, length)
-	if _, err := f.ReadAt(data, offset); err != nil {
+	if _, err := io.ReadFull(ProgressReader(ctx, io.NewSectionReader(f, offset, length)), data); err != nil {
 		return nil, err
 	}
 	return data, nil

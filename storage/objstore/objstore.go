@@ -25,7 +25,8 @@ type Object struct {
 }
 
 // Bucket is a strongly consistent object store. Keys are slash-separated paths, and a prefix is
-// empty or ends in a slash. Implementations are safe for concurrent use.
+// empty or ends in a slash. Implementations are safe for concurrent use. If their requests can be
+// slow, they call ReportProgress.
 type Bucket interface {
 	// Put atomically and durably creates or replaces an object. After an error, the write may still
 	// take effect, and the caller must not modify data.

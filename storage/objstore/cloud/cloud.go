@@ -28,7 +28,16 @@ func init() {
 	}
 }
 
-type bucket struct{ blob *blob.Bucket }
+type bucket struct {
+	blob *blob.Bucket
+	// uploadBufferBytes is the data that the driver reads before it sends any. An upload reports
+	// progress as it is read, so a buffer for the whole object would make it appear stalled.
+	uploadBufferBytes int
+}
+
+// uploadBufferBytes contains the smallest upload buffer of each driver. A negative size disables
+// the buffer.
+var uploadBufferBytes = map[string]int{gcsblob.Scheme: -1, azureblob.Scheme: 1 << 20}
 
 func open(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 	ctx = context.WithoutCancel(ctx) // The drivers retain the context to refresh credentials.
@@ -40,7 +49,7 @@ func open(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bucket{blob.PrefixedBucket(b, keyPrefix(u))}, nil
+	return bucket{blob: blob.PrefixedBucket(b, keyPrefix(u)), uploadBufferBytes: uploadBufferBytes[u.Scheme]}, nil
 }
 
 // keyPrefix returns the URL's path, which gocloud.dev ignores, as a key prefix.
@@ -86,7 +95,7 @@ func openS3(ctx context.Context, u *url.URL) (objstore.Bucket, error) {
 
 func (b s3Bucket) Put(ctx context.Context, key string, data []byte) error {
 	request := &s3.PutObjectInput{
-		Bucket: &b.name, Key: new(b.prefix + key), Body: bytes.NewReader(data),
+		Bucket: &b.name, Key: new(b.prefix + key), Body: newUploadBody(ctx, data),
 		ServerSideEncryption: b.options.EncryptionType,
 	}
 	if b.options.KMSEncryptionID != "" {
@@ -97,14 +106,20 @@ func (b s3Bucket) Put(ctx context.Context, key string, data []byte) error {
 	return objstore.WrapError("write", key, err)
 }
 
-// minPartBytes is an upload buffer size that all providers accept.
-const minPartBytes = 5 << 20
+// newUploadBody returns a reader of data that reports progress. The S3 client seeks to sign and to
+// retry a request.
+func newUploadBody(ctx context.Context, data []byte) io.ReadSeeker {
+	r := bytes.NewReader(data)
+	return struct {
+		io.Reader
+		io.Seeker
+	}{objstore.ProgressReader(ctx, r), r}
+}
 
 func (b bucket) Put(ctx context.Context, key string, data []byte) error {
-	return objstore.WrapError("write", key, b.blob.Upload(ctx, key, bytes.NewReader(data), &blob.WriterOptions{
-		ContentType: "application/octet-stream",
-		// The defaults allocate several large buffers for each upload.
-		BufferSize:     max(len(data)+1, minPartBytes),
+	return objstore.WrapError("write", key, b.blob.Upload(ctx, key, newUploadBody(ctx, data), &blob.WriterOptions{
+		ContentType:    "application/octet-stream",
+		BufferSize:     b.uploadBufferBytes,
 		MaxConcurrency: 1,
 	}))
 }
@@ -128,7 +143,7 @@ func (b bucket) get(ctx context.Context, key string, offset, length int64) ([]by
 		return nil, err
 	}
 	data := make([]byte, length)
-	if _, err := io.ReadFull(r, data); err != nil {
+	if _, err := io.ReadFull(objstore.ProgressReader(ctx, r), data); err != nil {
 		return nil, err
 	}
 	return data, nil
@@ -156,6 +171,7 @@ func (b bucket) List(ctx context.Context, prefix string, visit func(objstore.Obj
 
 func (b bucket) ListDirs(ctx context.Context, prefix string) (dirs []string, err error) {
 	err = b.list(ctx, &blob.ListOptions{Prefix: prefix, Delimiter: "/"}, func(o *blob.ListObject) bool {
+		objstore.ReportProgress(ctx, len(o.Key))
 		if o.IsDir {
 			dirs = append(dirs, o.Key)
 		}
