@@ -3,10 +3,12 @@ package tiering
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -25,12 +27,13 @@ type RequestStats struct {
 	Requests, Errors, Bytes int64
 }
 
-// MeteredBucket is an objstore.Bucket that applies a deadline to each request and counts the
-// requests.
+// MeteredBucket is an objstore.Bucket that cancels stalled requests and counts the requests. A
+// request has stalled when it is the timeout behind its share of minrate.BytesPerSecond.
 type MeteredBucket struct {
 	inner   objstore.Bucket
 	runtime actors.Runtime
 	timeout time.Duration
+	active  atomic.Int32 // requests that share the minimum rate
 	totals  [len(operationNames)]struct{ requests, errors, bytes atomic.Int64 }
 }
 
@@ -66,18 +69,47 @@ func (b *MeteredBucket) count(op, bytes int, err error) error {
 	return err
 }
 
+// watch runs a request, and cancels it if it stalls.
+func (b *MeteredBucket) watch(ctx context.Context, request func(context.Context) error) error {
+	b.active.Add(1)
+	defer b.active.Add(-1)
+
+	// Concurrent requests divide the link. If each needed the whole minimum rate, all could fail on
+	// a link that would carry one of them.
+	ctx, watchdog := minrate.Watch(ctx, b.runtime, b.timeout)
+	ctx = objstore.WithProgress(ctx, func(bytes int) { watchdog.Record(bytes * int(b.active.Load())) })
+
+	err := request(ctx)
+	if expired := watchdog.Stop(); expired && err != nil {
+		return stalledError{timeout: b.timeout, cause: err}
+	}
+	return err
+}
+
+// stalledError is the error of a request that watch canceled.
+type stalledError struct {
+	timeout time.Duration
+	cause   error
+}
+
+func (e stalledError) Error() string {
+	return fmt.Sprintf("%v: the request stalled for %v (object.store.request.timeout.ms)", e.cause, e.timeout)
+}
+
+func (e stalledError) Unwrap() error { return context.DeadlineExceeded }
+
 // Put implements objstore.Bucket.
 func (b *MeteredBucket) Put(ctx context.Context, key string, data []byte) error {
-	ctx, cancel := b.runtime.Timeout(ctx, b.timeout)
-	defer cancel()
-	return b.count(opPut, len(data), b.inner.Put(ctx, key, data))
+	err := b.watch(ctx, func(ctx context.Context) error { return b.inner.Put(ctx, key, data) })
+	return b.count(opPut, len(data), err)
 }
 
 // Get implements objstore.Bucket.
-func (b *MeteredBucket) Get(ctx context.Context, key string, offset, length int64) ([]byte, error) {
-	ctx, cancel := b.runtime.Timeout(ctx, b.timeout)
-	defer cancel()
-	data, err := b.inner.Get(ctx, key, offset, length)
+func (b *MeteredBucket) Get(ctx context.Context, key string, offset, length int64) (data []byte, err error) {
+	err = b.watch(ctx, func(ctx context.Context) (err error) {
+		data, err = b.inner.Get(ctx, key, offset, length)
+		return err
+	})
 	return data, b.count(opGet, len(data), err)
 }
 
@@ -104,18 +136,18 @@ func (b *MeteredBucket) List(ctx context.Context, prefix string, visit func(objs
 }
 
 // ListDirs implements objstore.Bucket.
-func (b *MeteredBucket) ListDirs(ctx context.Context, prefix string) ([]string, error) {
-	ctx, cancel := b.runtime.Timeout(ctx, b.timeout)
-	defer cancel()
-	dirs, err := b.inner.ListDirs(ctx, prefix)
+func (b *MeteredBucket) ListDirs(ctx context.Context, prefix string) (dirs []string, err error) {
+	err = b.watch(ctx, func(ctx context.Context) (err error) {
+		dirs, err = b.inner.ListDirs(ctx, prefix)
+		return err
+	})
 	return dirs, b.count(opList, 0, err)
 }
 
 // Delete implements objstore.Bucket.
 func (b *MeteredBucket) Delete(ctx context.Context, key string) error {
-	ctx, cancel := b.runtime.Timeout(ctx, b.timeout)
-	defer cancel()
-	return b.count(opDelete, 0, b.inner.Delete(ctx, key))
+	err := b.watch(ctx, func(ctx context.Context) error { return b.inner.Delete(ctx, key) })
+	return b.count(opDelete, 0, err)
 }
 
 // Close implements objstore.Bucket.

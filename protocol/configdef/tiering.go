@@ -8,7 +8,8 @@ func tieringSettings() []Setting {
 			"URL of the bucket for tiered storage and backups, with the scheme s3, gs, azblob or file. All nodes "+
 				"must use the same bucket. Troupe only.")),
 		readOnly(intSetting("object.store.request.timeout.ms", "30000", "", 1,
-			"Deadline of one object store request, including a segment upload, in milliseconds. Troupe only.")),
+			"Time in milliseconds for which an object store request may stall. A transfer that sustains the minimum "+
+				"rate can take longer. Troupe only.")),
 		restorable(longSetting("remote.list.offsets.request.timeout.ms", "30000", "", 1, maxLong,
 			"Maximum time in milliseconds that a timestamp lookup in one partition waits for the object store.")),
 		restorable(intSetting("remote.log.manager.copier.thread.pool.size", "10", "", 1,

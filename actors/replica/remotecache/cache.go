@@ -20,7 +20,7 @@ type Options struct {
 	Runtime actors.Runtime
 	Context context.Context   // canceled at shutdown
 	Go      func(func()) bool // starts a task; returns false at shutdown
-	Bucket  objstore.Bucket   // must apply a deadline to each request
+	Bucket  objstore.Bucket   // must cancel stalled requests
 	Logger  *slog.Logger
 	// MaxBytes limits the memory of cached and loading data. A single larger block is admitted
 	// alone.

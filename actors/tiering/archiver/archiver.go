@@ -338,7 +338,7 @@ const (
 	segmentCopies   = 2
 	targetJobs      = 4
 	minSegmentBytes = 1 << 20
-	maxSegmentBytes = 12 << 20 // must be uploaded within one request deadline
+	maxSegmentBytes = 12 << 20 // a failed upload repeats the whole segment
 )
 
 func (s *services) segmentBytes() int64 {

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/remotelog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/raft/partition"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // replicaTimeout bounds the wait for a replica's response.
@@ -245,7 +247,7 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 	}
 	ref.Key = j.dir + name.String()
 
-	err := j.owner.Put(j.node.Context, ref.Key, object)
+	err := j.putWhileLeader(ref.Key, object)
 	if err == nil {
 		err = j.commit(partition.RemoteUpdate{Op: partition.RemoteAdd, Refs: remotelog.Manifest{ref}})
 	}
@@ -253,6 +255,25 @@ func (j *job) uploadAndRecord(object []byte, ref remotelog.Ref) error {
 	// Any failure can leave an object, even that of Put, which can take effect after a timeout. A
 	// later update decides whether the manifest contains it; see commit.
 	j.mayOrphan = j.mayOrphan || err != nil
+	return err
+}
+
+// putWhileLeader uploads an object, unless the leadership ends or the topic is deleted meanwhile. A
+// slow upload could otherwise finish after the sweep for its object; see orphanDelay.
+func (j *job) putWhileLeader(key string, object []byte) error {
+	ctx, cancel := context.WithCancelCause(j.node.Context)
+	defer cancel(nil)
+
+	ctx = objstore.WithProgress(ctx, func(int) {
+		if topic, _ := topicOf(j.node.Image(), j.ref); topic == nil || j.leaderView() == nil {
+			cancel(errLeadershipLost)
+		}
+	})
+
+	err := j.owner.Put(ctx, key, object)
+	if err != nil && errors.Is(context.Cause(ctx), errLeadershipLost) {
+		return errLeadershipLost
+	}
 	return err
 }
 
