@@ -88,17 +88,16 @@ const (
 	// maxOperations limits the operator requests that a node runs or queues.
 	maxOperations = 4
 
-	spaceTimeout    = 2 * time.Second  // a disk space check, which precedes each restored segment
-	controlTimeout  = 10 * time.Second // requests that transfer no records
-	transferTimeout = 3 * time.Minute  // one segment, including the wait for a slot
-	createTimeout   = 24 * time.Hour
+	spaceTimeout   = 2 * time.Second  // a disk space check, which precedes each restored segment
+	controlTimeout = 10 * time.Second // requests that transfer no records
+	createTimeout  = 24 * time.Hour
 )
 
 // Manager implements backup.Service. It is safe for concurrent use.
 type Manager struct {
 	options    Options
 	node       *nodectx.Node
-	transfers  chan struct{} // free transfer slots
+	transfers  *transferTable
 	operations atomic.Int32
 	uploadRate ratelimit.Limiter
 	marks      markTable
@@ -109,11 +108,8 @@ type Manager struct {
 
 // New returns the Manager of a node.
 func New(node *nodectx.Node, o Options) *Manager {
-	m := &Manager{options: o, node: node, transfers: make(chan struct{}, maxTransfers)}
+	m := &Manager{options: o, node: node, transfers: newTransferTable()}
 	m.scheduler.running = actors.NewSemaphore()
-	for range maxTransfers {
-		m.transfers <- struct{}{}
-	}
 	return m
 }
 
@@ -123,8 +119,8 @@ var (
 	deleteRPC   = rpc.Method[backup.DeleteRequest, backup.Deletion]{Name: "backup-delete"}
 	stepRPC     = rpc.Method[backup.StepRequest, backup.StepResult]{Name: "backup-step"}
 	describeRPC = rpc.Method[backup.DescribeRequest, backup.Position]{Name: "backup-describe"}
-	uploadRPC   = rpc.Method[backup.UploadRequest, backup.UploadResult]{Name: "backup-upload"}
-	importRPC   = rpc.Method[backup.ImportRequest, restoreResult]{Name: "backup-import"}
+	uploadRPC   = rpc.Method[transferRequest[backup.UploadRequest], backup.UploadResult]{Name: "backup-upload"}
+	importRPC   = rpc.Method[transferRequest[backup.ImportRequest], restoreResult]{Name: "backup-import"}
 	spaceRPC    = rpc.Method[rpc.Empty, spaceResult]{Name: "backup-space"}
 	groupRPC    = rpc.Method[backup.GroupRequest, restoreResult]{Name: "backup-group"}
 )
@@ -137,8 +133,9 @@ func (m *Manager) RegisterRPCs(t *rpc.Registry) {
 	serve(m, t, stepRPC, txn.MaxPauseMS*time.Millisecond, m.handleStep)
 	serve(m, t, remoteLogRPC, controlTimeout, m.handleRemoteLog)
 	serve(m, t, describeRPC, controlTimeout, m.handleDescribe)
-	serve(m, t, uploadRPC, transferTimeout, m.handleUpload)
-	serveRestore(m, t, importRPC, transferTimeout, m.handleImport)
+	serveTransfer(m, t, uploadRPC, m.handleUpload)
+	serveTransfer(m, t, importRPC, m.handleImport)
+	progressRPC.Handle(t, m.transfers.handleProgress)
 	serveRestore(m, t, spaceRPC, spaceTimeout, m.handleSpace)
 	serveRestore(m, t, groupRPC, controlTimeout, m.handleGroup)
 }
@@ -245,13 +242,6 @@ func (m *Manager) currentImage() (*metadata.Image, error) {
 		return nil, err
 	}
 	return m.node.Image(), nil
-}
-
-func (m *Manager) acquireTransfer(ctx context.Context) (release func(), err error) {
-	if m.node.Wait(actors.Forever, m.transfers, ctx.Done()) != 0 {
-		return nil, fmt.Errorf("wait for other segment transfers: %w", ctx.Err())
-	}
-	return func() { m.transfers <- struct{}{} }, nil
 }
 
 func (m *Manager) admitOperation(ctx context.Context) (release func(), err error) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// compactionLease is the time after a backup's last request for which the node postpones
-	// compaction and reclamation.
+	// compactionLease is the time after a backup's last request or uploaded byte for which the node
+	// postpones compaction and reclamation.
 	compactionLease        = 5 * time.Minute
 	retentionCheckInterval = time.Second
 )
@@ -119,6 +119,15 @@ func (t *markTable) get(token string, now time.Time, group storage.RaftGroupID) 
 	k, ok := t.marks[group]
 	k.retained = t.retainers[group] != nil
 	return k, ok
+}
+
+// renew extends the lease of a cut.
+func (t *markTable) renew(token string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.token == token {
+		t.lastUsed = now
+	}
 }
 
 func (t *markTable) setUploaded(token string, group storage.RaftGroupID, uploaded bool) {

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/iosched"
+	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
 // source implements backup.Source on the metadata leader, for the duration of one term.
@@ -69,7 +70,7 @@ func (s source) Upload(ctx context.Context, node metadata.NodeID, r backup.Uploa
 	if s.isDeposed() {
 		return backup.UploadResult{}, errDeposed
 	}
-	return call(ctx, s.m, uploadRPC, transferTimeout, node, r)
+	return callTransfer(ctx, s.m, uploadRPC, node, r)
 }
 
 const (
@@ -332,7 +333,13 @@ func (m *Manager) readSegment(r backup.UploadRequest) (object []byte, out backup
 }
 
 func (m *Manager) handleUpload(ctx context.Context, r backup.UploadRequest) (backup.UploadResult, error) {
-	release, err := m.acquireTransfer(ctx)
+	if err := m.checkSupported(); err != nil {
+		return backup.UploadResult{}, err
+	}
+
+	// On a slow link, one upload can outlast the lease of its cut.
+	ctx = objstore.WithProgress(ctx, func(int) { m.marks.renew(r.Token, m.node.Now()) })
+	ctx, release, err := m.transfers.acquireSlot(ctx, m.node)
 	if err != nil {
 		return backup.UploadResult{}, err
 	}

@@ -123,15 +123,16 @@ func (t target) retry(ctx context.Context, id metadata.TopicID, step func(*metad
 	}
 }
 
-func callLeader[Req any](
-	ctx context.Context, m *Manager, method rpc.Method[Req, restoreResult], p *metadata.Partition, r Req,
+// callLeader runs one step of a restore on the leader of p.
+func (m *Manager) callLeader(
+	p *metadata.Partition, step func(leader metadata.NodeID) (restoreResult, error),
 ) (end int64, err error) {
 	l := m.options.Leaders.LeaderOf(p.RaftGroup)
 	if !l.Known {
 		return 0, fmt.Errorf("partition %s-%d has no leader", p.Topic, p.Index)
 	}
 
-	got, err := call(ctx, m, method, transferTimeout, l.Node, r)
+	got, err := step(l.Node)
 	if got.Permanent != "" {
 		return 0, permanentError(got.Permanent)
 	}
@@ -140,7 +141,9 @@ func callLeader[Req any](
 
 func (t target) Import(ctx context.Context, r backup.ImportRequest) (end int64, err error) {
 	err = t.retry(ctx, r.Topic, func(topic *metadata.Topic) (err error) {
-		end, err = callLeader(ctx, t.m, importRPC, topic.Partitions[r.Partition], r)
+		end, err = t.m.callLeader(topic.Partitions[r.Partition], func(leader metadata.NodeID) (restoreResult, error) {
+			return callTransfer(ctx, t.m, importRPC, leader, r)
+		})
 		return err
 	})
 	return end, err
@@ -174,7 +177,9 @@ func (t target) RestoreGroup(ctx context.Context, r backup.GroupRequest) error {
 		topic, err := t.internalTopic(ctx, metadata.ConsumerOffsets)
 		if err == nil {
 			p := topic.Partitions[coordination.PartitionOf(string(r.Group), len(topic.Partitions))]
-			_, err = callLeader(ctx, t.m, groupRPC, p, r)
+			_, err = t.m.callLeader(p, func(leader metadata.NodeID) (restoreResult, error) {
+				return call(ctx, t.m, groupRPC, retryTimeout, leader, r)
+			})
 		}
 		return err
 	})
@@ -244,7 +249,7 @@ func (m *Manager) importBatches(
 		return permanentError(fmt.Sprintf("node %d: %v", m.node.ID, err))
 	}
 
-	release, err := m.acquireTransfer(ctx)
+	ctx, release, err := m.transfers.acquireSlot(ctx, m.node)
 	if err != nil {
 		return err
 	}
