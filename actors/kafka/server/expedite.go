@@ -75,13 +75,18 @@ func (c *conn) setHead(p *Pending) {
 	}
 }
 
+// minReservedRate is the rate, in bytes per second, at which a request must arrive to retain its
+// reservation in a full backlog budget. A slower client can still send the request, because one that
+// is not pipelined needs no reservation.
+const minReservedRate = 128 << 10
+
 // growGrant acquires memory for the next n bytes of a request. If the request also has a backlog
 // reservation, it sets a deadline for those bytes, which reclaimBacklog enforces.
 func (c *conn) growGrant(grant *requestGrant, n int) error {
 	c.receiveDeadline.Store(0) // no deadline applies while waiting for memory
 	err := c.acquireMemory(grant, n)
 	if err == nil && grant.reserved > 0 {
-		transferTime := time.Duration(n) * time.Second / minReceiveRate
+		transferTime := time.Duration(n) * time.Second / minReservedRate
 		timeout := c.server.options.SlowCheckInterval + transferTime
 		c.receiveDeadline.Store(int64(latency.Now()) + int64(timeout))
 	}

@@ -169,23 +169,38 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 	return nil
 }
 
-// progressReader reads request data, applying StallTimeout to each read and counting received
-// bytes.
+// progressReader reads request data and counts the received bytes. It fails when the request is
+// StallTimeout behind minrate.BytesPerSecond. Only the time within Read counts, because the client
+// does not cause the waits for memory.
 type progressReader struct {
 	c     *conn
 	grant *requestGrant
 }
 
 func (r progressReader) Read(b []byte) (int, error) {
-	if r.c.in.Buffered() == 0 {
-		if err := r.c.setReadTimeout(r.c.server.options.StallTimeout); err != nil {
-			return 0, err
-		}
+	if r.c.in.Buffered() > 0 {
+		n, err := r.c.in.Read(b)
+		r.record(n, 0)
+		return n, err
 	}
 
+	remaining := r.grant.lag.Remaining(r.c.server.options.StallTimeout)
+	if remaining <= 0 {
+		return 0, os.ErrDeadlineExceeded
+	}
+	if err := r.c.setReadTimeout(remaining); err != nil {
+		return 0, err
+	}
+
+	start := time.Now()
 	n, err := r.c.in.Read(b)
-	r.grant.received.Add(int64(n))
+	r.record(n, time.Since(start))
 	return n, err
+}
+
+func (r progressReader) record(bytes int, elapsed time.Duration) {
+	r.grant.received.Add(int64(bytes))
+	r.grant.lag.Record(bytes, elapsed)
 }
 
 // readRequest reads and dispatches one request or raw SASL token.
@@ -477,7 +492,7 @@ func (c *conn) logCloseReason(err error) {
 	case c.tooSlow.Load():
 		c.server.metrics.closedOnError.Add(1)
 		c.server.log.warn("closed client connection: request arrived too slowly while other clients waited for memory",
-			"client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minReceiveRate,
+			"client", c.nc.RemoteAddr(), "listener", c.listener, "min_bytes_per_second", minContendedRate,
 			"max_receive_time", maxReceiveTime)
 	case errors.As(err, &protocolErr):
 		c.server.metrics.closedOnError.Add(1)

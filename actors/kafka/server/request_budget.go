@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -37,13 +38,13 @@ type requestBudget struct {
 	classes         [numSizeClasses]sizeClassState
 }
 
-// maxSmallRequestBytes is the maximum size of a request that may use the reserve. minReceiveRate is
-// the rate, in bytes per second, that a request must sustain while other requests wait for memory.
-// maxReceiveTime limits the time it may block them, and matches the request timeout of Kafka
-// clients.
+// maxSmallRequestBytes is the maximum size of a request that may use the reserve. minContendedRate is
+// the rate, in bytes per second, that a client must sustain while others need its memory.
+// maxReceiveTime limits the time for which a request may block them, and matches the request timeout
+// of Kafka clients. At that rate, a batch of the default maximum size needs about as long.
 const (
 	maxSmallRequestBytes = 64 << 10
-	minReceiveRate       = 128 << 10
+	minContendedRate     = 32 << 10
 	maxReceiveTime       = 30 * time.Second
 )
 
@@ -56,6 +57,7 @@ type requestGrant struct {
 	onTooSlow func() // closes the connection; called with the budget's mutex held
 
 	received atomic.Int64 // bytes received so far
+	lag      minrate.Lag  // of the received bytes; owned by the reader
 
 	reserved      int64 // backlog bytes reserved for the response until the request is dispatched
 	blockedOnDisk bool  // the last attempt hit disk backpressure, so closing slow senders cannot help
@@ -286,9 +288,9 @@ func (b *requestBudget) endReceive(g *requestGrant) {
 	g.setReceiving(false)
 }
 
-// closeSlow closes connections whose requests fell below minReceiveRate since the last check, or
-// have blocked other requests for more than maxReceiveTime. Tenants with below-average usage are exempt
-// within their limit, because they did not cause the shortage.
+// closeSlow closes connections whose requests fell below minContendedRate since the last check,
+// or have blocked other requests for more than maxReceiveTime. Tenants with below-average usage are
+// exempt within their limit, because they did not cause the shortage.
 func (b *requestBudget) closeSlow(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -300,7 +302,7 @@ func (b *requestBudget) closeSlow(now time.Time) {
 	b.lastSlowCheck = now
 
 	since = min(since, 2*b.slowCheckInterval) // checks run only while there are waiters
-	minBytes := int64(since.Seconds() * minReceiveRate)
+	minBytes := int64(since.Seconds() * minContendedRate)
 
 	for g := range b.arriving {
 		arrived := g.received.Load()

@@ -157,7 +157,7 @@ func TestCloseSlow(t *testing.T) {
 	for range 3 {
 		b.closeSlow(now)
 		slow.received.Add(100)
-		quick.received.Add(minReceiveRate)
+		quick.received.Add(minContendedRate)
 		now = now.Add(time.Second)
 	}
 	if !closed["slow"] || closed["quick"] || closed["waits"] {
@@ -176,7 +176,7 @@ func TestCloseSlow(t *testing.T) {
 		if now.Sub(began) > maxReceiveTime {
 			t.Fatal("request not closed after maxReceiveTime")
 		}
-		quick.received.Add(2 * minReceiveRate)
+		quick.received.Add(2 * minContendedRate)
 		b.closeSlow(now)
 	}
 }

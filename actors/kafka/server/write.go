@@ -260,8 +260,9 @@ func (w *writer) send() error {
 	defer func() { clear(w.buffers[:cap(w.buffers)]) }()
 
 	for rest := w.buffers; len(rest) > 0; {
-		w.chunk, rest = splitBuffers(w.chunk[:0], rest, maxWriteBytes)
-		w.c.nc.SetWriteDeadline(time.Now().Add(w.c.writeTimeout()))
+		timeout := w.c.writeTimeout()
+		w.chunk, rest = splitBuffers(w.chunk[:0], rest, writeBytesWithin(timeout))
+		w.c.nc.SetWriteDeadline(time.Now().Add(timeout))
 
 		n, err := w.c.write(w.chunk)
 		w.c.server.metrics.out.Add(uint64(n))
@@ -270,6 +271,13 @@ func (w *writer) send() error {
 		}
 	}
 	return nil
+}
+
+// writeBytesWithin returns the size of a write with the given timeout. The short timeout under
+// memory pressure must not require more than minContendedRate.
+func writeBytesWithin(timeout time.Duration) int {
+	seconds := int(max(timeout/time.Second, 1))
+	return min(seconds*minContendedRate, maxWriteBytes)
 }
 
 // write sends all of chunk, and may modify its elements.

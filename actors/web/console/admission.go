@@ -47,7 +47,7 @@ func (c *Console) handle(pattern string, next http.HandlerFunc) {
 
 // bufferLargeForm reads a form that the server has not buffered into the caller's request memory.
 // If it fails, it responds with an error and returns false.
-func (c *Console) bufferLargeForm(ctx context.Context, w http.ResponseWriter, r *http.Request) bool {
+func (c *Console) bufferLargeForm(w http.ResponseWriter, r *http.Request) bool {
 	if r.ContentLength <= httplimit.MaxUnauthenticatedBodyBytes {
 		return true
 	}
@@ -55,5 +55,8 @@ func (c *Console) bufferLargeForm(ctx context.Context, w http.ResponseWriter, r 
 		c.renderError(w, r, err)
 		return false
 	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout) // limits only the waits for memory
+	defer cancel()
 	return httplimit.BufferForm(ctx, w, r, maxFormBytes)
 }

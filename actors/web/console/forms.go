@@ -41,12 +41,14 @@ func (c *Console) formHandler(
 ) http.HandlerFunc {
 	var crossOrigin http.CrossOriginProtection
 	return func(w http.ResponseWriter, r *http.Request) {
+		if !c.bufferLargeForm(w, r) {
+			return
+		}
+
+		// The timeout starts after the upload, which a slow link can make longer than it.
 		ctx, cancel := context.WithTimeout(r.Context(), c.options.PageTimeout)
 		defer cancel()
 
-		if !c.bufferLargeForm(ctx, w, r) {
-			return
-		}
 		if err := r.ParseForm(); err != nil {
 			c.renderError(w, r, badInput(err.Error()))
 			return

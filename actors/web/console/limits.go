@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
@@ -120,41 +119,32 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-const (
-	responseChunkBytes = 64 << 10
-	// responseTimeout limits the time to send a whole response. The listener limits only each write.
-	responseTimeout = 2 * time.Minute
-)
+const responseChunkBytes = 64 << 10
 
-// responseBody writes a response within responseTimeout. It sends the status with the first bytes.
+// responseBody sends the status of a response with its first bytes.
 type responseBody struct {
-	w        http.ResponseWriter
-	status   int
-	deadline time.Time
-	started  bool
+	w       http.ResponseWriter
+	status  int
+	started bool
 }
 
 func newResponseBody(w http.ResponseWriter, status int) *responseBody {
-	return &responseBody{w: w, status: status, deadline: time.Now().Add(responseTimeout)}
+	return &responseBody{w: w, status: status}
 }
 
-// Write implements io.Writer. It returns errResponseAborted if the client is too slow or has
-// disconnected.
+// Write implements io.Writer. It returns errResponseAborted if the client has disconnected or is
+// below the listener's minimum rate.
 func (b *responseBody) Write(p []byte) (int, error) {
 	if !b.started {
 		b.started = true
 		b.w.WriteHeader(b.status)
 	}
 
-	written := 0
-	for chunk := range slices.Chunk(p, responseChunkBytes) {
-		n, err := b.w.Write(chunk)
-		written += n
-		if err != nil || time.Now().After(b.deadline) {
-			return written, errResponseAborted
-		}
+	n, err := b.w.Write(p)
+	if err != nil {
+		return n, errResponseAborted
 	}
-	return written, nil
+	return n, nil
 }
 
 var errResponseAborted = errors.New("client did not read the response")

@@ -1,7 +1,8 @@
 package console
 
 import (
-	"errors"
+	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -97,15 +98,41 @@ func TestViewsWaitForRequestMemory(t *testing.T) {
 	})
 }
 
-func TestResponseBodyTimeout(t *testing.T) {
+func TestResponseBodyHasNoTotalTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for delay, want := range map[time.Duration]error{responseTimeout: nil, responseTimeout + 1: errResponseAborted} {
-			w := blockedWriter{httptest.NewRecorder(), make(chan struct{})}
-			time.AfterFunc(delay, func() { close(w.resume) })
-			_, err := newResponseBody(w, http.StatusOK).Write(make([]byte, 2*responseChunkBytes))
-			if !errors.Is(err, want) {
-				t.Errorf("after %v: got %v, want %v", delay, err, want)
-			}
+		w := blockedWriter{httptest.NewRecorder(), make(chan struct{})}
+		time.AfterFunc(time.Hour, func() { close(w.resume) })
+
+		if _, err := newResponseBody(w, http.StatusOK).Write(make([]byte, 2*responseChunkBytes)); err != nil {
+			t.Errorf("Write() = %v, want success", err)
+		}
+	})
+}
+
+func TestFormUploadDoesNotConsumePageTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Options{Node: fakeNode{}})
+		body, client := io.Pipe()
+		r := httptest.NewRequest(http.MethodPost, "/", body)
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+
+		form := "token=" + c.csrfToken(r) + "&value=" + strings.Repeat("x", maxFormBytes/8)
+		r.ContentLength = int64(len(form))
+		time.AfterFunc(2*defaultPageTimeout, func() {
+			_, _ = io.WriteString(client, form)
+			_ = client.Close()
+		})
+
+		var remaining time.Duration
+		submit := func(ctx context.Context, _ *http.Request) (string, error) {
+			deadline, _ := ctx.Deadline()
+			remaining = time.Until(deadline)
+			return "/", nil
+		}
+		c.formHandler("form", nil, submit)(httptest.NewRecorder(), r)
+
+		if remaining != defaultPageTimeout {
+			t.Errorf("the operation had %v to complete, want %v", remaining, defaultPageTimeout)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage/panics"
@@ -36,11 +37,13 @@ type limitedListener struct {
 	log        *log.Logger
 }
 
-// limitedConn is a connection of a limitedListener. Each write must complete within writeTimeout.
+// limitedConn is a connection of a limitedListener. Its writes fail when they are writeTimeout
+// behind minrate.BytesPerSecond.
 type limitedConn struct {
 	net.Conn
 	listener    *limitedListener
-	inHandshake bool // accessed only by the reader
+	inHandshake bool        // accessed only by the reader
+	writeLag    minrate.Lag // net/http and crypto/tls serialize the writes
 
 	cancel, closeAccount func() // set by meteredConn.openAccount before the next Accept
 }
@@ -102,10 +105,14 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *limitedConn) Write(b []byte) (int, error) {
-	if err := c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+	start := time.Now()
+	if err := c.SetWriteDeadline(start.Add(c.writeLag.Remaining(writeTimeout))); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(b)
+
+	n, err := c.Conn.Write(b)
+	c.writeLag.Record(n, time.Since(start))
+	return n, err
 }
 
 // Close implements net.Conn.

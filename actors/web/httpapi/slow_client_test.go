@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
@@ -174,7 +175,7 @@ func TestHandshakeReadTimeoutExcludesQueueing(t *testing.T) {
 }
 
 func TestBodyTimeoutDependsOnRate(t *testing.T) {
-	const rate = httplimit.MinBodyBytesPerSecond
+	const rate = minrate.BytesPerSecond
 	for name, tc := range map[string]struct {
 		size     int
 		interval time.Duration
@@ -191,6 +192,41 @@ func TestBodyTimeoutDependsOnRate(t *testing.T) {
 			go repeatTransfer(t.Context(), c.Write, tc.size, tc.interval)
 			if got := readStatus(c); got != tc.want {
 				t.Errorf("%s: got status %d, want %d", name, got, tc.want)
+			}
+		})
+	}
+}
+
+func TestResponseTimeoutDependsOnRate(t *testing.T) {
+	const rate = minrate.BytesPerSecond
+	for name, tc := range map[string]struct {
+		size      int
+		interval  time.Duration
+		wantError bool
+		maxTime   time.Duration
+	}{
+		"minimum rate":  {rate, time.Second, false, 10 * time.Minute},
+		"half the rate": {rate / 2, time.Second, true, 2 * writeTimeout},
+		"no reads":      {1, time.Hour, true, writeTimeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			result := make(chan error, 1)
+			_, l := servePipes(t, nil, func(w http.ResponseWriter, _ *http.Request) {
+				_, err := w.Write(make([]byte, 200*rate))
+				result <- err
+			})
+
+			start := time.Now()
+			c := l.post("/", 0)
+			defer c.Close()
+			readFull := func(b []byte) (int, error) { return io.ReadFull(c, b) }
+			go repeatTransfer(t.Context(), readFull, tc.size, tc.interval)
+
+			if err := <-result; (err != nil) != tc.wantError {
+				t.Errorf("%s: got error %v, want an error: %t", name, err, tc.wantError)
+			}
+			if elapsed := time.Since(start); elapsed > tc.maxTime {
+				t.Errorf("%s: the response ended after %v, want at most %v", name, elapsed, tc.maxTime)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
@@ -46,7 +47,11 @@ func (r *request) readBody(v any) error {
 		return err
 	}
 
+	// ReadBody enforces a minimum rate. On a slow link, the upload can outlast the request timeout.
+	start := time.Now()
 	body, err := httplimit.ReadBody(r.ctx, r.response, r.http, maxBodyBytes)
+	r.extendDeadline(time.Since(start))
+
 	values := countValues(body)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):

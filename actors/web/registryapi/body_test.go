@@ -1,13 +1,18 @@
 package registryapi
 
 import (
+	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/schemaregistry"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 	"github.com/troupe-mq/troupe/protocol/registry"
@@ -38,4 +43,30 @@ func TestReadBodyLimitsAndChargesDecodedValues(t *testing.T) {
 		}
 		closeAccount()
 	}
+}
+
+func TestReadBodyDoesNotConsumeRequestTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		body, client := io.Pipe()
+		time.AfterFunc(2*schemaregistry.RequestTimeout, func() {
+			_, _ = io.WriteString(client, "{}")
+			_ = client.Close()
+		})
+
+		r := &request{
+			handler: &handler{admission: httplimit.NewSlots()}, response: httptest.NewRecorder(),
+			http: httptest.NewRequest(http.MethodPost, "/", body),
+		}
+		r.ctx, r.cancel = context.WithTimeout(t.Context(), schemaregistry.RequestTimeout)
+
+		if err := r.readBody(new(registry.Schema)); err != nil {
+			t.Fatal(err)
+		}
+
+		received := time.Now()
+		<-r.ctx.Done()
+		if got, want := time.Since(received), schemaregistry.RequestTimeout; got != want {
+			t.Errorf("the request timed out %v after its body arrived, want %v", got, want)
+		}
+	})
 }

@@ -110,9 +110,8 @@ type handler struct {
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	ctx, cancel := context.WithTimeout(hr.Context(), schemaregistry.RequestTimeout)
-	defer cancel()
-
-	r := &request{handler: h, ctx: ctx, http: hr, response: w, query: hr.URL.Query()}
+	r := &request{handler: h, ctx: ctx, cancel: cancel, http: hr, response: w, query: hr.URL.Query()}
+	defer func() { r.cancel() }() // extendDeadline replaces the function
 	defer r.releaseSlot()
 	r.labels = host.Request{Route: "other", Status: http.StatusOK}
 
@@ -190,11 +189,8 @@ const contentType = "application/vnd.schemaregistry.v1+json"
 // respond ignores write errors, which mean that the client has disconnected.
 func (r *request) respond(body any, err error) {
 	w := r.response
-	control := http.NewResponseController(w)
-	deadline := time.Now().Add(schemaregistry.RequestTimeout)
-	_ = control.SetWriteDeadline(deadline)
 	if r.http.ContentLength != 0 { // The server discards the unread part of the body.
-		_ = control.SetReadDeadline(deadline)
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(schemaregistry.RequestTimeout))
 	}
 
 	w.Header().Set("X-Content-Type-Options", "nosniff")

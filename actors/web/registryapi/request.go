@@ -27,6 +27,7 @@ const (
 type request struct {
 	*handler
 	ctx      context.Context
+	cancel   context.CancelFunc // of ctx
 	http     *http.Request
 	response http.ResponseWriter
 	query    url.Values
@@ -42,6 +43,14 @@ type request struct {
 }
 
 var errBusy = registry.Errorf(http.StatusTooManyRequests, "Too many concurrent requests; retry later")
+
+// extendDeadline replaces r.ctx with a context whose deadline is later by d.
+func (r *request) extendDeadline(d time.Duration) {
+	if deadline, ok := r.ctx.Deadline(); ok {
+		r.cancel()
+		r.ctx, r.cancel = context.WithDeadline(r.http.Context(), deadline.Add(d))
+	}
+}
 
 // admit waits until the request may use significant CPU time or memory: for a body, a change, a
 // list or a large response.

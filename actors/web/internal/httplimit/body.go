@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
 )
 
@@ -15,10 +16,8 @@ const (
 	// MaxUnauthenticatedBodyBytes is the largest body that a server reads before authentication.
 	MaxUnauthenticatedBodyBytes = 64 << 10
 	// ReadTimeout limits the time to receive a request's headers, and the time by which its body can
-	// fall behind MinBodyBytesPerSecond.
+	// fall behind minrate.BytesPerSecond.
 	ReadTimeout = 5 * time.Second
-	// MinBodyBytesPerSecond is the lowest sustained rate of a request body.
-	MinBodyBytesPerSecond = 16 << 10
 	// fieldBytes estimates the memory of a parsed header field or parameter, without its text.
 	fieldBytes = 96
 	// maxFormFields is the number of parameters or multipart headers above which net/http fails.
@@ -64,18 +63,16 @@ type bodyReader struct {
 	ctx     context.Context
 	body    io.Reader
 	control *http.ResponseController
-	lag     time.Duration // behind MinBodyBytesPerSecond; never negative
+	lag     minrate.Lag
 }
 
 // Read implements io.Reader.
 func (r *bodyReader) Read(b []byte) (int, error) {
 	start := time.Now()
-	_ = r.control.SetReadDeadline(start.Add(ReadTimeout - r.lag)) // unsupported only for in-process requests
-	n, err := Transfer(r.ctx, r.body.Read, b)
+	_ = r.control.SetReadDeadline(start.Add(r.lag.Remaining(ReadTimeout))) // unsupported only in process
 
-	// A fast read reduces the lag, but earns no credit for a later stall.
-	allowance := time.Duration(n) * time.Second / MinBodyBytesPerSecond
-	r.lag = max(r.lag+time.Since(start)-allowance, 0)
+	n, err := Transfer(r.ctx, r.body.Read, b)
+	r.lag.Record(n, time.Since(start))
 	return n, err
 }
 
