@@ -1,5 +1,5 @@
-// Package delayproxy provides a TCP proxy that adds latency in both directions. It preserves order
-// and does not limit bandwidth.
+// Package delayproxy provides a TCP proxy that either adds latency or limits bandwidth, in both
+// directions. It preserves order.
 //
 // Unlike the packet delays of e2e/internal/hosts, it does not require root. It shows the effect of
 // latency on applications, but not on TCP itself.
@@ -20,6 +20,9 @@ type Relay struct {
 	listener net.Listener
 	target   string
 	delay    time.Duration
+	dialer   net.Dialer
+	// toTarget and toClient limit the bandwidth. They are nil if the relay adds latency.
+	toTarget, toClient *link
 
 	mu     sync.Mutex
 	open   map[net.Conn]struct{} // nil once closed
@@ -70,7 +73,7 @@ func (r *Relay) accept() {
 func (r *Relay) proxyConn(client net.Conn) {
 	defer client.Close()
 
-	server, err := net.Dial("tcp", r.target)
+	server, err := r.dialer.Dial("tcp", r.target)
 	if err != nil {
 		return // the client observes a closed connection
 	}
@@ -82,9 +85,17 @@ func (r *Relay) proxyConn(client net.Conn) {
 	defer r.untrackConns(client, server)
 
 	var wg sync.WaitGroup
-	wg.Go(func() { copyWithDelay(client.(*net.TCPConn), server.(*net.TCPConn), r.delay) })
-	wg.Go(func() { copyWithDelay(server.(*net.TCPConn), client.(*net.TCPConn), r.delay) })
+	wg.Go(func() { r.forward(client.(*net.TCPConn), server.(*net.TCPConn), r.toTarget) })
+	wg.Go(func() { r.forward(server.(*net.TCPConn), client.(*net.TCPConn), r.toClient) })
 	wg.Wait()
+}
+
+func (r *Relay) forward(from, to *net.TCPConn, l *link) {
+	if l != nil {
+		l.forward(from, to)
+	} else {
+		copyWithDelay(from, to, r.delay)
+	}
 }
 
 func (r *Relay) trackConns(conns ...net.Conn) bool {

@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/troupe-mq/troupe/e2e/internal/cluster"
+	"github.com/troupe-mq/troupe/e2e/internal/delayproxy"
 	"github.com/troupe-mq/troupe/storage/objstore"
 	_ "github.com/troupe-mq/troupe/storage/objstore/cloud" // registers the s3 scheme
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
@@ -116,6 +117,26 @@ func (s *Server) UseTLS(t testing.TB) {
 		t.Fatalf("write the S3 server's certificate: %v", err)
 	}
 	t.Setenv("AWS_CA_BUNDLE", file)
+}
+
+// LimitRate changes the result of URL to an endpoint behind a link that all its clients share. It
+// must follow UseTLS.
+func (s *Server) LimitRate(t testing.TB, bitsPerSecond int) *delayproxy.Relay {
+	t.Helper()
+
+	endpoint, err := url.Parse(s.endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	link, err := delayproxy.ListenAtRate(endpoint.Host, bitsPerSecond)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(link.Close)
+
+	endpoint.Host = link.Addr()
+	s.endpoint = endpoint.String()
+	return link
 }
 
 func (s *Server) setFront(t testing.TB, front *httptest.Server) {
