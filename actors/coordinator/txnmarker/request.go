@@ -1,10 +1,6 @@
 package txnmarker
 
-import (
-	"time"
-
-	"github.com/troupe-mq/troupe/protocol/batch"
-)
+import "github.com/troupe-mq/troupe/protocol/batch"
 
 // Request specifies the marker of a decided transaction and the partitions that need it. It is sent
 // between nodes as JSON.
@@ -14,26 +10,6 @@ type Request struct {
 	// is one higher than that of the transaction's batches.
 	Version int8    `json:"Version"`
 	Topics  []Topic `json:"Topics"`
-	// TimeoutMillis is the time the sender waits for the markers.
-	TimeoutMillis int64 `json:"TimeoutMillis,omitempty"`
-}
-
-const (
-	// MinTimeout is the initial wait for markers. The sender retries slower markers and proceeds
-	// with the rest.
-	MinTimeout = 50 * time.Millisecond
-	// MaxTimeout is the maximum wait for markers.
-	MaxTimeout = time.Second
-)
-
-// Timeout returns the longest timeout in requests, clamped to [MinTimeout, MaxTimeout].
-func Timeout(requests []Request) time.Duration {
-	wait := MinTimeout
-	for _, request := range requests {
-		millis := min(request.TimeoutMillis, MaxTimeout.Milliseconds())
-		wait = max(wait, time.Duration(millis)*time.Millisecond)
-	}
-	return wait
 }
 
 // Topic lists partitions of one topic.

@@ -18,10 +18,22 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
+const (
+	// MaxWait is the time after which unfinished markers are reported as failures.
+	MaxWait = 20 * time.Second
+	// stragglerWait is the time for which the result of one marker waits for the others of a
+	// coordinator's request. It must be shorter than a backup's wait for markers.
+	stragglerWait = 250 * time.Millisecond
+	// leaderCheckInterval limits the wait for a replica that hangs and has been replaced as leader.
+	leaderCheckInterval = time.Second
+)
+
 // Writer writes markers to the partitions that this node leads.
 type Writer struct {
 	Image   func() *metadata.Image
 	Replica func(storage.RaftGroupID) *replica.Ref
+	// HasOtherLeader reports whether another node has announced that it leads a Raft group.
+	HasOtherLeader func(storage.RaftGroupID) bool
 	// WriteOffsetsMarker writes a marker to __consumer_offsets through the group coordinator, which
 	// must observe it.
 	WriteOffsetsMarker func(partition int32, m batch.Marker, version int8, done func(*protocol.Error))
@@ -40,11 +52,22 @@ func (k markerKey) compare(q markerKey) int {
 		cmp.Compare(k.partition, q.partition))
 }
 
-// WriteMarkers writes the requested markers and calls done once with the failures, when all markers
-// finish or timeout expires. Unfinished markers report REQUEST_TIMED_OUT but continue to replicate,
-// and a retry waits for the same markers. WriteMarkers does not block, and done must not block.
-func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done func([]Failure)) {
-	results := &resultCollector{pending: make(map[markerKey]bool), done: done}
+// WriteMarkers writes the requested markers and calls done once with the failures. It waits until
+// all markers finish, a partition has another leader, or MaxWait has passed. Unfinished markers
+// report REQUEST_TIMED_OUT but continue to replicate, and a retry waits for the same markers.
+// WriteMarkers does not block, and done must not block.
+func (wr Writer) WriteMarkers(requests []Request, done func([]Failure)) {
+	wr.write(requests, &resultCollector{writer: wr, done: done})
+}
+
+// WriteCoordinatorMarkers is like WriteMarkers, but does not let a stuck partition withhold the
+// results of the other partitions. The caller must retry the unfinished markers.
+func (wr Writer) WriteCoordinatorMarkers(requests []Request, done func([]Failure)) {
+	wr.write(requests, &resultCollector{writer: wr, done: done, skipsStragglers: true})
+}
+
+func (wr Writer) write(requests []Request, results *resultCollector) {
+	results.pending = make(map[markerKey]bool)
 	for i, request := range requests {
 		for _, t := range request.Topics {
 			for _, n := range t.Partitions {
@@ -53,7 +76,7 @@ func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done fu
 		}
 	}
 	if len(results.pending) == 0 {
-		done(nil)
+		results.done(nil)
 		return
 	}
 
@@ -66,7 +89,7 @@ func (wr Writer) WriteMarkers(requests []Request, timeout time.Duration, done fu
 		}
 	}
 
-	results.startTimeout(wr.After, timeout)
+	results.startWaiting()
 }
 
 // writeMarker writes one marker to partition n of topic.
@@ -112,19 +135,25 @@ func notLeaderError(topic string, n int32) *protocol.Error {
 
 // resultCollector gathers marker results. It is safe for concurrent use.
 type resultCollector struct {
-	mu      sync.Mutex
-	pending map[markerKey]bool // nil after completion
-	failed  []Failure
-	done    func([]Failure)
-	timer   actors.Timer // nil until all markers are submitted
+	writer          Writer
+	done            func([]Failure)
+	skipsStragglers bool
+
+	mu             sync.Mutex
+	pending        map[markerKey]bool // nil after completion
+	failed         []Failure
+	hasResults     bool
+	waited         time.Duration
+	checkTimer     actors.Timer // nil until all markers are submitted
+	stragglerTimer actors.Timer
 }
 
-// startTimeout starts the timer after all markers are submitted. No result may be reported earlier:
-// a retry could overtake the original marker, which in transaction version 1 would then end the
-// next transaction.
-func (c *resultCollector) startTimeout(after func(time.Duration, func()) actors.Timer, timeout time.Duration) {
+// startWaiting is called after all markers are submitted. No result may be reported earlier: a
+// retry could overtake the original marker, which in transaction version 1 would then end the next
+// transaction.
+func (c *resultCollector) startWaiting() {
 	c.mu.Lock()
-	c.timer = after(timeout, c.expire)
+	c.checkTimer = c.writer.After(leaderCheckInterval, c.checkLeaders)
 	c.unlockAndMaybeFinish()
 }
 
@@ -138,6 +167,7 @@ func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
 	}
 
 	delete(c.pending, key)
+	c.hasResults = true
 	if err != nil {
 		c.addFailureLocked(key, err)
 	}
@@ -146,16 +176,40 @@ func (c *resultCollector) recordResult(key markerKey, err *protocol.Error) {
 
 // unlockAndMaybeFinish releases c.mu and calls done if all markers are submitted and finished.
 func (c *resultCollector) unlockAndMaybeFinish() {
-	last := c.timer != nil && c.pending != nil && len(c.pending) == 0
-	if last {
-		c.pending = nil
-		c.timer.Stop()
+	submitted := c.checkTimer != nil
+	finished := submitted && len(c.pending) == 0
+	hasStragglers := submitted && !finished && c.hasResults
+	if hasStragglers && c.skipsStragglers && c.stragglerTimer == nil {
+		c.stragglerTimer = c.writer.After(stragglerWait, c.finish)
 	}
 	c.mu.Unlock()
 
-	if last {
-		c.done(c.failed)
+	if finished {
+		c.finish()
 	}
+}
+
+// checkLeaders continues the wait unless a retry could do better. A retry at the same leader would
+// only wait for the same commit, so a slow commit is no reason to respond.
+func (c *resultCollector) checkLeaders() {
+	c.mu.Lock()
+	c.waited += leaderCheckInterval
+	unfinished := slices.Collect(maps.Keys(c.pending))
+	expired := c.waited >= MaxWait
+	if len(unfinished) > 0 {
+		c.checkTimer = c.writer.After(leaderCheckInterval, c.checkLeaders)
+	}
+	c.mu.Unlock()
+
+	if expired || slices.ContainsFunc(unfinished, c.writer.hasMoved) {
+		c.finish()
+	}
+}
+
+// hasMoved reports whether a marker's partition was deleted or has another leader.
+func (wr Writer) hasMoved(key markerKey) bool {
+	p := wr.Image().Partition(key.topic, key.partition)
+	return p == nil || wr.HasOtherLeader(p.RaftGroup)
 }
 
 func (c *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
@@ -171,12 +225,18 @@ func (c *resultCollector) addFailureLocked(key markerKey, err *protocol.Error) {
 var errMarkerTimeout = protocol.Errorf(kerr.RequestTimedOut,
 	"timed out waiting for the transaction marker to commit: a majority of replicas must be available")
 
-func (c *resultCollector) expire() {
+// finish calls done, unless it has been called. It reports the unfinished markers as failures.
+func (c *resultCollector) finish() {
 	c.mu.Lock()
 	late := c.pending
 	c.pending = nil
 	for _, key := range slices.SortedFunc(maps.Keys(late), markerKey.compare) {
 		c.addFailureLocked(key, errMarkerTimeout)
+	}
+
+	c.checkTimer.Stop()
+	if c.stragglerTimer != nil {
+		c.stragglerTimer.Stop()
 	}
 	c.mu.Unlock()
 

@@ -1,8 +1,10 @@
 package txnmarker
 
 import (
-	"slices"
+	"maps"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,85 +13,140 @@ import (
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
-type timer struct{ stopped bool }
+// testWriter writes to three partitions of __consumer_offsets, whose markers finish when the test
+// calls their function in commit.
+type testWriter struct {
+	Writer
+	commit    map[int32]func(*protocol.Error)
+	deposed   atomic.Bool
+	responses chan []Failure
+}
 
-func (t *timer) Stop() bool { t.stopped = true; return true }
+func newTestWriter() *testWriter {
+	offsets := &metadata.Topic{
+		Name:       metadata.ConsumerOffsets,
+		Partitions: []*metadata.Partition{{Index: 0}, {Index: 1}, {Index: 2}},
+	}
+	image := &metadata.Image{Topics: map[string]*metadata.Topic{offsets.Name: offsets}}
 
-// A slow partition does not delay the response beyond the timeout, and its late result is ignored.
-func TestWriteMarkersTimesOutSlowPartition(t *testing.T) {
-	image := &metadata.Image{
-		Topics: map[string]*metadata.Topic{metadata.ConsumerOffsets: {Name: metadata.ConsumerOffsets}},
-	}
-	for i := range int32(3) {
-		offsets := image.Topics[metadata.ConsumerOffsets]
-		offsets.Partitions = append(offsets.Partitions, &metadata.Partition{Topic: offsets.Name, Index: i})
-	}
-	written := map[int32]func(*protocol.Error){}
-	var expire func()
-	var running timer
-	l := Writer{
+	w := &testWriter{commit: map[int32]func(*protocol.Error){}, responses: make(chan []Failure, 2)}
+	w.Writer = Writer{
 		Image:              func() *metadata.Image { return image },
-		WriteOffsetsMarker: func(p int32, _ batch.Marker, _ int8, done func(*protocol.Error)) { written[p] = done },
-		After:              func(_ time.Duration, f func()) actors.Timer { expire = f; return &running },
+		HasOtherLeader:     func(storage.RaftGroupID) bool { return w.deposed.Load() },
+		WriteOffsetsMarker: func(p int32, _ batch.Marker, _ int8, done func(*protocol.Error)) { w.commit[p] = done },
+		After:              actors.Goroutines{}.After,
 	}
-	var results [][]Failure
-	write := func(partitions ...int32) {
-		all := []Request{{}, {Topics: []Topic{{metadata.ConsumerOffsets, partitions}}}}
-		l.WriteMarkers(all, time.Second, func(f []Failure) { results = append(results, f) })
-	}
-	failed := func(partition int32, err *kerr.Error) func(Failure) bool {
-		return func(f Failure) bool { return f.RequestIndex == 1 && f.Partition == partition && f.Code == err.Code }
+	return w
+}
+
+func (w *testWriter) respond(failures []Failure) { w.responses <- failures }
+
+// expect checks the time until the response, its error codes by partition, and that it is the only
+// response.
+func (w *testWriter) expect(t *testing.T, wait time.Duration, want map[int32]int16) {
+	t.Helper()
+	start := time.Now()
+	got := map[int32]int16{}
+	for _, f := range <-w.responses {
+		got[f.Partition] = f.Code
 	}
 
-	write(0, 1, 2, 3)
-	written[0](nil)
-	if written[2](nil); len(results) != 0 {
-		t.Fatal("responded before the timeout")
+	if elapsed := time.Since(start); elapsed != wait {
+		t.Errorf("responded after %v, want %v", elapsed, wait)
 	}
-	expire()
-	if len(results) != 1 || len(results[0]) != 2 || !slices.ContainsFunc(results[0], failed(1, kerr.RequestTimedOut)) ||
-		!slices.ContainsFunc(results[0], failed(3, kerr.UnknownTopicOrPartition)) {
-		t.Fatalf("got %+v, want failures for partitions 1 and 3", results)
+	if !maps.Equal(got, want) {
+		t.Errorf("got error codes %v, want %v", got, want)
 	}
-	written[1](nil)
 
-	write(0, 1)
-	written[0](nil)
-	written[1](nil)
-	if expire(); len(results) != 2 || results[1] != nil || !running.stopped {
-		t.Fatalf("got %+v, timer running = %v; want success and a stopped timer", results, !running.stopped)
+	for _, done := range w.commit {
+		done(nil)
 	}
-	if write(); len(results) != 3 || results[2] != nil {
-		t.Fatal("empty request did not succeed")
+	select {
+	case second := <-w.responses:
+		t.Errorf("got a second response: %v", second)
+	case <-time.After(2 * MaxWait):
 	}
+}
+
+func requestsFor(partitions ...int32) []Request {
+	return []Request{{Topics: []Topic{{Name: metadata.ConsumerOffsets, Partitions: partitions}}}}
+}
+
+func TestWriteMarkersWaitsForSlowPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+
+		w.WriteMarkers(requestsFor(0, 1, 3), w.respond)
+		w.commit[0](nil)
+		time.AfterFunc(MaxWait/2, func() { w.commit[1](nil) })
+
+		w.expect(t, MaxWait/2, map[int32]int16{3: kerr.UnknownTopicOrPartition.Code})
+	})
+}
+
+func TestWriteMarkersWithoutPartitionsSucceeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+
+		w.WriteMarkers(requestsFor(), w.respond)
+
+		w.expect(t, 0, nil)
+	})
+}
+
+func TestCoordinatorMarkersTimeOutAtStuckLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+
+		w.WriteCoordinatorMarkers(requestsFor(0), w.respond)
+
+		w.expect(t, MaxWait, map[int32]int16{0: kerr.RequestTimedOut.Code})
+	})
+}
+
+func TestCoordinatorMarkersDoNotWaitForDeposedLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+
+		w.WriteCoordinatorMarkers(requestsFor(0), w.respond)
+		time.AfterFunc(2500*time.Millisecond, func() { w.deposed.Store(true) })
+
+		w.expect(t, 3*time.Second, map[int32]int16{0: kerr.RequestTimedOut.Code})
+	})
+}
+
+func TestCoordinatorMarkersDoNotWaitForStragglers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+
+		w.WriteCoordinatorMarkers(requestsFor(0, 1, 2), w.respond)
+		w.commit[0](nil)
+		w.commit[2](notLeaderError(metadata.ConsumerOffsets, 2))
+
+		w.expect(t, stragglerWait, map[int32]int16{1: kerr.RequestTimedOut.Code, 2: kerr.NotLeaderForPartition.Code})
+	})
 }
 
 // An early response would allow a retry to overtake the original marker, which could end the next
 // transaction.
-func TestWriteMarkersSubmitsAllBeforeResponding(t *testing.T) {
-	offsets := &metadata.Topic{
-		Name:       metadata.ConsumerOffsets,
-		Partitions: []*metadata.Partition{{Index: 0}, {Index: 1}},
-	}
-	image := &metadata.Image{Topics: map[string]*metadata.Topic{offsets.Name: offsets}}
-	expire, results := func() {}, 0
-	l := Writer{
-		Image: func() *metadata.Image { return image },
-		WriteOffsetsMarker: func(p int32, _ batch.Marker, _ int8, done func(*protocol.Error)) {
-			if results > 0 {
+func TestCoordinatorMarkersAreSubmittedBeforeResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestWriter()
+		w.WriteOffsetsMarker = func(p int32, _ batch.Marker, _ int8, done func(*protocol.Error)) {
+			time.Sleep(2 * MaxWait) //nolint:forbidigo // advances the synctest clock
+			if len(w.responses) > 0 {
 				t.Errorf("responded before submitting the marker for partition %d", p)
 			}
-			if expire(); p == 1 {
+			if p == 0 {
 				done(nil)
 			}
-		},
-		After: func(_ time.Duration, f func()) actors.Timer { expire = f; return &timer{} },
-	}
-	all := []Request{{Topics: []Topic{{offsets.Name, []int32{0, 1}}}}}
-	l.WriteMarkers(all, time.Second, func(f []Failure) { results += len(f) })
-	if expire(); results != 1 {
-		t.Errorf("got %d failures, want 1", results)
-	}
+		}
+
+		w.WriteCoordinatorMarkers(requestsFor(0, 1), w.respond)
+
+		w.expect(t, stragglerWait, map[int32]int16{1: kerr.RequestTimedOut.Code})
+	})
 }

@@ -137,9 +137,8 @@ func (r *Recreator) endTransaction(ctx context.Context, t openTransaction, commi
 		Marker: batch.Marker{
 			ProducerID: t.producer, ProducerEpoch: t.epoch + 1, CoordinatorEpoch: batch.NoCoordinator, Commit: commit,
 		},
-		Version:       2,
-		Topics:        []txnmarker.Topic{{Name: t.partition.Topic, Partitions: []int32{t.partition.Index}}},
-		TimeoutMillis: txnmarker.MaxTimeout.Milliseconds(),
+		Version: 2,
+		Topics:  []txnmarker.Topic{{Name: t.partition.Topic, Partitions: []int32{t.partition.Index}}},
 	}
 
 	err := r.retryAtLeader(ctx, t.partition, func(leader metadata.NodeID) error {

@@ -60,6 +60,7 @@ func New(nodeCtx *nodectx.Node, o Options) *Manager {
 		isCoordinator: m.isCoordinator,
 		onComplete:    m.completeTxn,
 		inFlight:      make(map[string]*pendingTxn),
+		txnRPCs:       make(map[metadata.NodeID]int),
 		queues:        make(map[queueKey]*markerQueue),
 	}
 

@@ -1,7 +1,6 @@
 package txnmgr
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -15,14 +14,17 @@ import (
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 const (
-	maxMarkersPerRPC = 2000 // batch size limit
-	maxRPCsPerQueue  = 8    // concurrent RPCs per markerQueue
-	// markerRPCTimeout is the timeout of one marker RPC. Its markers are then retried, although
-	// they may still be written.
-	markerRPCTimeout = 30 * time.Second
+	// maxTxnRPCs limits the RPCs to one node that carry the markers of a single transaction.
+	maxTxnRPCs = 64
+	// maxMarkersPerRPC limits a batch from a markerQueue.
+	maxMarkersPerRPC = 2000
+	// markerRPCTimeout is the timeout of one marker RPC, which only a failed node reaches. Its
+	// markers are then retried, although they may still be written.
+	markerRPCTimeout = txnmarker.MaxWait + 10*time.Second
 	// The retry delay starts at initialMarkerBackoff and doubles up to maxMarkerBackoff.
 	initialMarkerBackoff = 10 * time.Millisecond
 	maxMarkerBackoff     = time.Second
@@ -59,21 +61,17 @@ type (
 	}
 	marker struct {
 		markerTarget
-		backoff time.Duration // delay before the next retry
+		raftGroup storage.RaftGroupID // set by routeMarkers
+		backoff   time.Duration       // delay before the next retry
 	}
 )
 
-// markerQueue holds the markers with the same destination and backoff. A marker's timeout grows
-// with each retry, or a high-latency quorum would never commit it in time. Separate queues prevent
-// slow retries from delaying new markers.
+// markerQueue holds the markers for one partition at one leader. It exists while its worker runs.
 type (
-	markerQueue struct {
-		waiting []marker
-		workers int
-	}
-	queueKey struct {
-		node    metadata.NodeID
-		backoff time.Duration // shared by all markers in the queue
+	markerQueue struct{ waiting []marker }
+	queueKey    struct {
+		node      metadata.NodeID
+		raftGroup storage.RaftGroupID
 	}
 )
 
@@ -88,9 +86,10 @@ type (
 // merges a reissued decision with the one in flight, and delays the retry of an RPC whose outcome
 // is unknown.
 //
-// Markers share an RPC only if they are already queued. Waiting for more would also delay
-// read_committed consumers and the producer's next transaction, and no benchmark has shown a
-// benefit (ADR 19).
+// A leader responds when the markers of an RPC are committed, so markers share an RPC only if they
+// would wait for each other anyway. Usually, an RPC carries one transaction's markers for one node.
+// Retries, and the transactions beyond maxTxnRPCs, use a queue per partition instead. A stuck
+// partition therefore delays no other partition, and occupies a bounded number of RPCs (ADR 19).
 type markerSender struct {
 	nodeCtx *nodectx.Node
 	leaders LeaderTracker
@@ -103,7 +102,8 @@ type markerSender struct {
 	onComplete    func(*pendingTxn) // called after all markers are committed
 
 	mu       sync.Mutex
-	inFlight map[string]*pendingTxn // by transactional ID
+	inFlight map[string]*pendingTxn  // by transactional ID
+	txnRPCs  map[metadata.NodeID]int // in flight; see maxTxnRPCs
 	queues   map[queueKey]*markerQueue
 	unsent   int64 // markers that are not committed
 }
@@ -175,11 +175,11 @@ func (s *markerSender) mergeIfInFlight(e *pendingTxn) bool {
 	return true
 }
 
-// routeMarkers queues each marker for its partition's leader, or retries later if the leader is
+// routeMarkers sends each marker to its partition's leader, or retries later if the leader is
 // unknown.
 func (s *markerSender) routeMarkers(all []marker) {
 	image := s.nodeCtx.Image()
-	byQueue := make(map[queueKey][]marker)
+	byNode := make(map[metadata.NodeID][]marker)
 	var later, missing []marker
 	for _, m := range all {
 		if !s.isCoordinator(m.pending) {
@@ -205,12 +205,12 @@ func (s *markerSender) routeMarkers(all []marker) {
 			continue
 		}
 
-		key := queueKey{node: leader.Node, backoff: m.backoff}
-		byQueue[key] = append(byQueue[key], m)
+		m.raftGroup = p.RaftGroup
+		byNode[leader.Node] = append(byNode[leader.Node], m)
 	}
 
-	for _, key := range slices.SortedFunc(maps.Keys(byQueue), queueKey.compare) {
-		s.enqueue(key, byQueue[key])
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		s.dispatch(node, byNode[node])
 	}
 	s.scheduleRetry(later)
 	if len(missing) > 0 {
@@ -291,31 +291,46 @@ func (s *markerSender) markCommitted(m markerTarget) {
 	}
 }
 
-func (k queueKey) compare(v queueKey) int {
-	return cmp.Or(cmp.Compare(k.node, v.node), cmp.Compare(k.backoff, v.backoff))
-}
-
-// enqueue adds markers to a queue and starts a worker if fewer than maxRPCsPerQueue are running.
-func (s *markerSender) enqueue(key queueKey, all []marker) {
+// dispatch sends markers to their leader. They are either retries, or the first attempt of one
+// transaction.
+func (s *markerSender) dispatch(node metadata.NodeID, all []marker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	isFirstAttempt := all[0].backoff == initialMarkerBackoff
+	if isFirstAttempt && s.txnRPCs[node] < maxTxnRPCs {
+		s.txnRPCs[node]++
+		s.nodeCtx.StartTask(func() { s.sendTxn(node, all) })
+		return
+	}
+
+	for _, m := range all {
+		s.enqueueLocked(queueKey{node: node, raftGroup: m.raftGroup}, m)
+	}
+}
+
+// sendTxn sends the markers of one transaction and releases their slot in txnRPCs.
+func (s *markerSender) sendTxn(node metadata.NodeID, all []marker) {
+	s.sendBatch(node, all)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.txnRPCs[node]--
+}
+
+// enqueueLocked adds a marker to a queue, and starts the worker of a new queue. The caller must hold
+// s.mu.
+func (s *markerSender) enqueueLocked(key queueKey, m marker) {
 	queue := s.queues[key]
 	if queue == nil {
 		queue = &markerQueue{}
 		s.queues[key] = queue
+		s.nodeCtx.StartTask(func() { s.drainQueue(key, queue) })
 	}
-
-	queue.waiting = append(queue.waiting, all...)
-	if queue.workers >= maxRPCsPerQueue {
-		return
-	}
-	if s.nodeCtx.StartTask(func() { s.drainQueue(key, queue) }) {
-		queue.workers++
-	}
+	queue.waiting = append(queue.waiting, m)
 }
 
-// drainQueue sends batches until the queue is empty.
+// drainQueue sends batches until the queue is empty, and then deletes it.
 func (s *markerSender) drainQueue(key queueKey, queue *markerQueue) {
 	for {
 		s.mu.Lock()
@@ -323,7 +338,7 @@ func (s *markerSender) drainQueue(key queueKey, queue *markerQueue) {
 		all := queue.waiting[:n:n]
 		queue.waiting = queue.waiting[n:]
 		if n == 0 {
-			queue.workers--
+			delete(s.queues, key)
 			s.mu.Unlock()
 			return
 		}
@@ -414,8 +429,7 @@ func buildMarkerRequests(all []marker) (requests []txnmarker.Request, txns []*pe
 					CoordinatorEpoch: m.pending.epoch,
 					Commit:           m.pending.Commit,
 				},
-				Version:       int8(m.pending.Version),
-				TimeoutMillis: (txnmarker.MinTimeout + m.backoff).Milliseconds(),
+				Version: int8(m.pending.Version),
 			})
 		}
 

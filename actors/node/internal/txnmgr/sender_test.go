@@ -18,6 +18,8 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/clusterinfo"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/coordinator/txnmarker"
+	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -61,6 +63,7 @@ func newTestSender(
 	w := &testSender{got: map[string]int{}, writing: map[string]bool{}, completed: make(chan *pendingTxn, 10_000)}
 	w.markerSender = &markerSender{
 		nodeCtx: nodeCtx, leaders: leaders, queues: map[queueKey]*markerQueue{}, inFlight: map[string]*pendingTxn{},
+		txnRPCs:       map[metadata.NodeID]int{},
 		isCoordinator: func(*pendingTxn) bool { return true }, onComplete: func(e *pendingTxn) { w.completed <- e },
 		refresh: func(context.Context) error { return nil },
 	}
@@ -256,39 +259,96 @@ func TestReloadedCoordinatorDoesNotDuplicateMarkers(t *testing.T) {
 	}
 }
 
-// Markers for a high-latency quorum get growing timeouts and never delay other markers.
-func TestSlowMarkersDoNotBlockNewMarkers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newTestSender(t, 2, leaderOnNode2, nil)
-		waits, release := make(chan bool), make(chan bool)
-		w.write = func(_ context.Context, _ metadata.NodeID, all []txnmarker.Request) ([]txnmarker.Failure, error) {
-			switch {
-			case all[0].ProducerID == 100:
-			case txnmarker.Timeout(all) < 100*time.Millisecond:
-				return []txnmarker.Failure{{Topic: "t", Code: kerr.RequestTimedOut.Code}}, nil
-			default:
-				waits <- true
-				<-release
+// slowLeader commits each marker after its partition's latency, using the production Writer.
+type slowLeader struct {
+	latencies      []time.Duration // by partition
+	rpcs, inFlight atomic.Int32
+}
+
+// newSender returns a sender that writes to l. It must be called in a synctest bubble.
+func (l *slowLeader) newSender(t *testing.T) *testSender {
+	s := newTestSender(t, len(l.latencies), leaderOnNode2, nil)
+	topics := s.nodeCtx.Image().Topics
+	topics[metadata.ConsumerOffsets] = topics["t"]
+
+	writer := txnmarker.Writer{
+		Image:          s.nodeCtx.Image,
+		HasOtherLeader: func(storage.RaftGroupID) bool { return false },
+		After:          s.nodeCtx.After,
+		WriteOffsetsMarker: func(partition int32, _ batch.Marker, _ int8, done func(*protocol.Error)) {
+			time.AfterFunc(l.latencies[partition], func() { done(nil) })
+		},
+	}
+	s.write = func(ctx context.Context, _ metadata.NodeID, all []txnmarker.Request) ([]txnmarker.Failure, error) {
+		l.rpcs.Add(1)
+		l.inFlight.Add(1)
+		defer l.inFlight.Add(-1)
+
+		response := make(chan []txnmarker.Failure, 1)
+		writer.WriteCoordinatorMarkers(all, func(failures []txnmarker.Failure) { response <- failures })
+		select {
+		case failures := <-response:
+			return failures, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	s.isCoordinator = func(*pendingTxn) bool { return !s.nodeCtx.Stopped() }
+	return s
+}
+
+func newOffsetsTxn(producer int64, partitions ...int32) *pendingTxn {
+	e := newPendingTxn(producer, partitions...)
+	e.Topics[0].Name = metadata.ConsumerOffsets
+	return e
+}
+
+func TestSlowMarkersNeedOneRPC(t *testing.T) {
+	for _, latency := range []time.Duration{70 * time.Millisecond, 900 * time.Millisecond, 15 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			leader := &slowLeader{latencies: []time.Duration{latency, latency}}
+			s := leader.newSender(t)
+			start := time.Now()
+
+			s.sendMarkers(newOffsetsTxn(1, 0, 1))
+			s.await(t)
+
+			if elapsed := time.Since(start); elapsed != latency {
+				t.Errorf("the transaction completed after %v, want %v", elapsed, latency)
 			}
-			return nil, nil
-		}
-		for i := range int64(maxRPCsPerQueue) {
-			w.sendMarkers(newPendingTxn(i, 0))
-			select {
-			case <-waits:
-			case <-time.After(time.Minute):
-				t.Fatal("marker timeout never grew to 100 ms")
+			if got := leader.rpcs.Load(); got != 1 {
+				t.Errorf("latency %v: got %d RPCs, want 1", latency, got)
 			}
-		}
-		w.sendMarkers(newPendingTxn(100, 1))
-		if e := w.await(t); e.ProducerID != 100 {
-			t.Errorf("producer %d completed first, want 100", e.ProducerID)
-		}
-		close(release)
-		for range maxRPCsPerQueue {
-			w.await(t)
-		}
-	})
+		})
+	}
+}
+
+func TestStuckPartitionDoesNotDelayOtherTransactions(t *testing.T) {
+	const stuck, healthy, latency = 0, 1, 70 * time.Millisecond
+	for _, stuckTxns := range []int64{1, 10 * maxTxnRPCs} {
+		synctest.Test(t, func(t *testing.T) {
+			leader := &slowLeader{latencies: []time.Duration{stuck: 24 * time.Hour, healthy: latency}}
+			s := leader.newSender(t)
+			for producer := range stuckTxns {
+				s.sendMarkers(newOffsetsTxn(producer, stuck))
+			}
+
+			// The stuck markers are in their first attempt, and then in a retry.
+			for range 2 {
+				start := time.Now()
+				s.sendMarkers(newOffsetsTxn(stuckTxns, healthy))
+				s.await(t)
+
+				if elapsed := time.Since(start); elapsed != latency {
+					t.Errorf("beside %d stuck transactions: completed after %v, want %v", stuckTxns, elapsed, latency)
+				}
+				if got := leader.inFlight.Load(); got > maxTxnRPCs+1 {
+					t.Errorf("got %d RPCs in flight, want at most %d", got, maxTxnRPCs+1)
+				}
+				s.nodeCtx.Sleep(txnmarker.MaxWait + time.Second)
+			}
+		})
+	}
 }
 
 // A stale image may contain a deleted topic with the same name.
