@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/security/authz"
@@ -45,7 +46,10 @@ func (b *aclBarrier) await(ctx context.Context) error {
 	s := b.syncer
 	before := b.begun.Load()
 
-	if s.node.Wait(actors.Forever, b.running, ctx.Done()) == 1 {
+	resume := stall.Suspend(ctx) // The running check progresses or times out.
+	canceled := s.node.Wait(actors.Forever, b.running, ctx.Done()) == 1
+	resume()
+	if canceled {
 		return ctx.Err()
 	}
 	defer b.running.Release()

@@ -12,15 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/partition"
 )
 
 const (
-	maxFetchBytes = 8 << 20
-	fetchMaxWait  = 250 * time.Millisecond
-	// roundTimeout allows for the check for truncation, the fetch and the commit.
+	fetchMaxWait = 250 * time.Millisecond
+	// roundTimeout limits the time for which a round receives nothing from the source. It allows for
+	// the barriers and the commit.
 	roundTimeout = 3 * source.RequestTimeout
 	// minIdleRound prevents a busy loop if the source responds immediately without data.
 	minIdleRound = 50 * time.Millisecond
@@ -42,6 +44,8 @@ type fetcher struct {
 	schemas   *schemaBarrier
 	client    source.Remote
 	lastBytes int // received in the latest round
+	sizer     fetchSizer
+	arrival   atomic.Pointer[arrival] // of the latest fetch; nil until its response begins
 	// round is the context of the latest round. It ends after the fetched batches are committed.
 	round    atomic.Pointer[context.Context]
 	reserved atomic.Int64 // bytes of the node's budget
@@ -52,6 +56,9 @@ type fetcher struct {
 	usedAt time.Time // start of the latest round; owned by the worker
 }
 
+// arrival records when a response began to arrive, and when it obtained memory to continue.
+type arrival struct{ began, admitted time.Time }
+
 // copyOnce fetches once for all tasks and commits the results. It records partition errors in the
 // tasks.
 func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
@@ -61,14 +68,14 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		return
 	}
 
-	ctx, cancel := context.WithCancel(ctx)
+	round, cancel := context.WithCancel(ctx)
 	defer f.releaseMemory()
 	defer cancel()
-	f.round.Store(&ctx)
+	f.round.Store(&round)
 
 	positions := make([]source.Position, len(tasks))
 	started := f.node.Now()
-	options := f.fetchOptions()
+	options := f.fetchOptions(tasks)
 	for i, t := range tasks {
 		positions[i] = source.Position{Partition: t.leader, Offset: t.fetchOffset()}
 		t.caughtUp = false
@@ -77,7 +84,7 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 		}
 	}
 
-	results := f.client.Fetch(ctx, positions, options)
+	results, readAt := f.fetch(ctx, positions, options)
 	if f.ctx.Err() != nil {
 		return // The results can contain records that were written after a pause.
 	}
@@ -104,7 +111,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 			t.fail(aclErr)
 		default:
 			f.lastBytes += len(result.Batches)
-			if commit := f.prepareCommit(ctx, t, result, now); commit != nil {
+			t.batchBytes = cmp.Or(largestBatchBytes(result.Batches), t.batchBytes)
+			if commit := f.prepareCommit(ctx, t, result, readAt); commit != nil {
 				commits = append(commits, commit)
 			}
 		}
@@ -125,7 +133,33 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	}
 }
 
-// prepareCommit returns the function that commits a successful fetch, or nil if none is needed.
+// fetch sends one request, and adapts the size of later requests to its duration. The results show
+// the source as of readAt, which can be long ago on a slow link.
+func (f *fetcher) fetch(
+	ctx context.Context, positions []source.Position, o source.FetchOptions,
+) (results []source.Fetched, readAt time.Time) {
+	f.arrival.Store(nil)
+	results = f.client.Fetch(ctx, positions, o)
+	now := f.node.Now()
+	response := cmp.Or(f.arrival.Load(), &arrival{began: now, admitted: now})
+
+	received := 0
+	for _, result := range results {
+		received += len(result.Batches)
+	}
+	f.sizer.observe(received, now.Sub(response.admitted))
+	return results, response.began
+}
+
+func largestBatchBytes(batches []byte) (size int) {
+	for b, rest, ok := batch.Next(batches); ok; b, rest, ok = batch.Next(rest) {
+		size = max(size, len(b))
+	}
+	return size
+}
+
+// prepareCommit returns the function that commits a successful fetch, or nil if none is needed. now
+// is the time at which the source read the result.
 func (f *fetcher) prepareCommit(ctx context.Context, t *task, result source.Fetched, now time.Time) func() {
 	if err := t.checkSourceRetainsPosition(result); err != nil {
 		t.fail(err)
@@ -191,12 +225,18 @@ func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.F
 	return err
 }
 
-func (f *fetcher) fetchOptions() source.FetchOptions {
-	size := min(maxFetchBytes, f.memoryBytes/4)
+// fetchOptions returns the limits of a fetch for tasks, which are in the order of their priority.
+func (f *fetcher) fetchOptions(tasks []*task) source.FetchOptions {
+	size := min(f.sizer.limit(len(tasks)), f.memoryBytes/4)
 	if rate := f.mirror.Options.BytesPerSecond; rate > 0 {
 		size = int(min(int64(size), max(rate/4, 1<<10)))
 	}
-	return source.FetchOptions{MaxBytes: size, MaxBatchBytes: f.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait}
+
+	o := source.FetchOptions{MaxBytes: size, MaxBatchBytes: f.node.Image().MaxBatchBytes(), MaxWait: fetchMaxWait}
+	if first := slices.IndexFunc(tasks, func(t *task) bool { return !t.caughtUp }); first >= 0 {
+		o.ExpectedBatchBytes = tasks[first].batchBytes
+	}
+	return o
 }
 
 // reserveMemory charges a response to the node's budget until the round ends. It runs when the
@@ -215,9 +255,15 @@ func (f *fetcher) reserveMemory(bytes int) error {
 	// An acquisition that exceeds the whole budget would never succeed.
 	reserved := int64(min(bytes, f.memoryBytes))
 	round := *f.round.Load()
-	if err := f.memory.Acquire(round, reserved); err != nil {
+	began := f.node.Now()
+	resume := stall.Suspend(round) // The rounds that hold the memory progress or time out.
+	err := f.memory.Acquire(round, reserved)
+	resume()
+	if err != nil {
 		return err
 	}
+
+	f.arrival.Store(&arrival{began: began, admitted: f.node.Now()})
 	f.reserved.Add(reserved)
 	if round.Err() != nil { // The round may have released its memory already.
 		f.releaseMemory()
@@ -249,7 +295,7 @@ func (f *fetcher) commitFetched(
 // validate checks for source truncation after each error or leader change, and returns the tasks
 // that may fetch. Fetches specify the validated leader epoch, so they fail after another election.
 func (f *fetcher) validate(ctx context.Context, tasks []*task) (valid []*task) {
-	ctx, cancel := f.node.Timeout(ctx, source.RequestTimeout)
+	ctx, cancel := stall.Timeout(ctx, f.node, source.RequestTimeout)
 	defer cancel()
 
 	var unchecked []source.Partition

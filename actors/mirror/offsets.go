@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/diff"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/protocol/coordination/group/offsets"
@@ -112,6 +113,9 @@ func (s *Service) runCommands(ctx context.Context, n int, command func(i int) er
 	actors.RunInBatches(s.node, n, concurrentCommands, func(i int) {
 		for range commitAttempts {
 			results[i] = command(i)
+			if results[i] == nil {
+				stall.Progress(ctx)
+			}
 			if !kerr.IsRetriable(results[i]) || !s.sleep(ctx, minBackoff) {
 				return
 			}

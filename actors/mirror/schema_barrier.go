@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/schemaregistry/host"
 	"github.com/troupe-mq/troupe/protocol/batch"
@@ -260,7 +261,7 @@ func (b *schemaBarrier) beginCheck() bool {
 
 // check waits until the local log contains the schemas that the source had at the time of the call.
 func (b *schemaBarrier) check() error {
-	ctx, cancel := b.node.Timeout(b.ctx, source.RequestTimeout)
+	ctx, cancel := stall.Timeout(b.ctx, b.node, source.RequestTimeout)
 	defer cancel()
 
 	layout, err := b.client.Layout(ctx, []string{metadata.Schemas})

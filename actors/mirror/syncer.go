@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/topicadmin"
 	"github.com/troupe-mq/troupe/protocol/configdef"
@@ -20,7 +21,9 @@ const DefaultSyncInterval = 5 * time.Second
 
 const (
 	minSyncInterval = 100 * time.Millisecond
-	syncTimeout     = 2 * time.Minute
+	// syncTimeout limits the time without progress. Each pass takes the topics and groups in the same
+	// order, so a limit on its duration could exclude the last ones forever.
+	syncTimeout = 2 * time.Minute
 	// maxListed limits each list of problems or groups in a status.
 	maxListed = 100
 )
@@ -181,7 +184,11 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 
 	settings := s.client.Settings(ctx, names)
 	for _, name := range names {
-		s.report("topic "+name, s.syncTopic(ctx, name, settings[name]))
+		err := s.syncTopic(ctx, name, settings[name])
+		s.report("topic "+name, err)
+		if err == nil {
+			stall.Progress(ctx)
+		}
 	}
 	return nil
 }

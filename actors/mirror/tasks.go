@@ -41,11 +41,12 @@ type task struct {
 
 	localPartition
 	progress
-	leader    source.Partition
-	validated bool  // the local log is a prefix of leader's log
-	startAt   int64 // fetch offset while the local log has no position
-	located   bool  // startAt reflects the mirror's start time
-	caughtUp  bool  // the latest round copied the whole source log
+	leader     source.Partition
+	validated  bool  // the local log is a prefix of leader's log
+	startAt    int64 // fetch offset while the local log has no position
+	located    bool  // startAt reflects the mirror's start time
+	caughtUp   bool  // the latest round copied the whole source log
+	batchBytes int   // size of the largest batch in the latest fetch that returned any
 	// tombstoneMS is the source's delete.retention.ms as of tombstoneAt.
 	tombstoneMS int64
 	tombstoneAt time.Time

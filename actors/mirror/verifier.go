@@ -117,7 +117,8 @@ func (f *fetcher) compareNext(ctx context.Context, t *task) (err error) {
 	}
 
 	positions := []source.Position{{Partition: t.leader, Offset: v.compared}}
-	got := f.client.Fetch(ctx, positions, f.fetchOptions())[0]
+	results, _ := f.fetch(ctx, positions, f.fetchOptions([]*task{t}))
+	got := results[0]
 	f.lastBytes += len(got.Batches)
 	if got.Err != nil {
 		return got.Err

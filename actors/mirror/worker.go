@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -185,10 +186,11 @@ func (w *worker) requestTick(at time.Time) {
 	}
 }
 
-// startOperation runs operation as a node task, and sends its result to the mailbox.
+// startOperation runs operation as a node task, and sends its result to the mailbox. timeout limits
+// the time without progress.
 func (w *worker) startOperation(timeout time.Duration, operation func(context.Context) any) {
 	w.node.StartTask(func() {
-		ctx, cancel := w.node.Timeout(w.ctx, timeout)
+		ctx, cancel := stall.Timeout(w.ctx, w.node, timeout)
 		defer cancel()
 		w.address.Send(operation(ctx))
 	})

@@ -1,6 +1,7 @@
 package adminclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,13 @@ type FetchRequest struct {
 	MaxBytes  int32           // the first batch may exceed it
 	MaxWait   time.Duration
 	Committed bool // read up to the last stable offset and return aborted transactions
+	// PartitionMaxBytes limits each partition. 0 divides MaxBytes into at most MaxFetchShares parts.
+	PartitionMaxBytes int32
 }
+
+// MaxFetchShares is the number of partitions that share a full response, so that one backlog does
+// not starve the others.
+const MaxFetchShares = 4
 
 // FetchedPartition is the response for one position.
 type FetchedPartition struct {
@@ -96,7 +103,7 @@ func (r FetchRequest) build() checkedFetch {
 		p.Partition = at.Partition
 		p.CurrentLeaderEpoch = at.LeaderEpoch
 		p.FetchOffset = at.Offset
-		p.PartitionMaxBytes = r.MaxBytes / int32(min(len(r.Positions), 4)) // A backlog must not starve the others.
+		p.PartitionMaxBytes = cmp.Or(r.PartitionMaxBytes, r.MaxBytes/int32(min(len(r.Positions), MaxFetchShares)))
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}

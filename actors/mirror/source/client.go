@@ -22,16 +22,23 @@ import (
 // ClientID identifies mirror connections, for example in the source's quotas.
 const ClientID = "troupe-mirror"
 
-// RequestTimeout limits one request.
+// RequestTimeout limits the time for which an operation on the source may make no progress.
 const RequestTimeout = 30 * time.Second
 
-const dialTimeout = 10 * time.Second
+const (
+	dialTimeout = 10 * time.Second
+	// silenceTimeout limits the wait for a response, and each stall within it; see pacedConn.
+	silenceTimeout = RequestTimeout / 2
+)
 
 // maxResponseBytes is a response size limit that admits the largest batch.
 const maxResponseBytes = batch.MaxBytes + 8<<20
 
 // Client is a connection to a cluster. It is safe for concurrent use, and the caller must close it.
-type Client struct{ *kgo.Client }
+type Client struct {
+	*kgo.Client
+	calls *callSet // nil unless this package created the client
+}
 
 // New returns a client that connects on first use. Errors contain no credentials. The settings
 // must come from the owner of the process: a node uses Dial.
@@ -46,13 +53,6 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 		return Client{}, errors.New("the source brokers must be a list of host:port addresses")
 	}
 
-	opts := []kgo.Opt{
-		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientID), kgo.DisableClientMetrics(),
-		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.FetchMaxBytes(maxResponseBytes),
-		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(3 * time.Second),
-		kgo.RequestTimeoutOverhead(RequestTimeout / 2),
-	}
-
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	dial := dialer.DialContext
 	if s.TLS {
@@ -62,12 +62,29 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 		}
 		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
+	return newWithDialer(s, p, admitFetch, dial)
+}
+
+// newWithDialer is like newLimited, but opens connections with dial.
+func newWithDialer(
+	s metadata.MirrorSource, p Permissions, admitFetch func(bytes int) error,
+	dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (Client, error) {
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientID), kgo.DisableClientMetrics(),
+		kgo.BrokerMaxReadBytes(maxResponseBytes), kgo.FetchMaxBytes(maxResponseBytes),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(3 * time.Second),
+		kgo.RequestTimeoutOverhead(silenceTimeout),
+	}
+
+	calls := &callSet{contexts: make(map[*context.Context]bool)}
 	opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return &checkedConn{Conn: conn, admitFetch: admitFetch}, nil
+		paced := &pacedConn{Conn: conn, calls: calls}
+		return &checkedConn{Conn: paced, admitFetch: paced.excludeWait(admitFetch)}, nil
 	}))
 
 	if s.Mechanism != "" {
@@ -79,7 +96,7 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 	}
 
 	client, err := kgo.NewClient(opts...)
-	return Client{Client: client}, err
+	return Client{Client: client, calls: calls}, err
 }
 
 func tlsConfig(s metadata.MirrorSource) (*tls.Config, error) {

@@ -31,8 +31,29 @@ type Position struct {
 type FetchOptions struct {
 	MaxBytes      int // the first batch may exceed it
 	MaxBatchBytes int
-	MaxWait       time.Duration
-	Committed     bool // read up to the last stable offset and return aborted transactions
+	// ExpectedBatchBytes, if known, is the size of the batches that the fetch will probably return.
+	ExpectedBatchBytes int
+	MaxWait            time.Duration
+	Committed          bool // read up to the last stable offset and return aborted transactions
+}
+
+// minBatchesPerLimit is the number of batches that justify cutting off another.
+const minBatchesPerLimit = 4
+
+// limits returns the size limits for the response and for each of its partitions.
+//
+// Kafka cuts off the batch that crosses a limit, and the next fetch transfers it again. The limits
+// are therefore multiples of the expected batch size, and either large or just one batch.
+func (o FetchOptions) limits(partitions int) (total, perPartition int) {
+	size := o.ExpectedBatchBytes + o.ExpectedBatchBytes/32 + 1 // Full batches differ slightly in size.
+	batches := o.MaxBytes / size
+	if batches < minBatchesPerLimit {
+		return 1, 1 // The first batch of a response is always complete.
+	}
+
+	shares := min(max(partitions, 1), adminclient.MaxFetchShares, batches/minBatchesPerLimit)
+	perPartition = batches / shares * size
+	return shares * perPartition, perPartition
 }
 
 // Fetched is the result of a fetch for one partition.
@@ -47,8 +68,10 @@ type Fetched struct {
 // Fetch reads stored batches from the leader of all positions, and returns one result per position.
 // Earlier positions have priority.
 func Fetch(ctx context.Context, leader kmsg.Requestor, positions []Position, o FetchOptions) []Fetched {
+	total, perPartition := o.limits(len(positions))
 	request := adminclient.FetchRequest{
-		MinBytes: 1, MaxBytes: int32(o.MaxBytes), MaxWait: o.MaxWait, Committed: o.Committed,
+		MinBytes: 1, MaxBytes: int32(total), PartitionMaxBytes: int32(perPartition),
+		MaxWait: o.MaxWait, Committed: o.Committed,
 	}
 	for _, at := range positions {
 		request.Positions = append(request.Positions, adminclient.FetchPosition{

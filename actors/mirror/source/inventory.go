@@ -40,6 +40,7 @@ func Principal(s metadata.MirrorSource) string {
 }
 
 func (r *networkRemote) ShareOffsets(ctx context.Context, group string) (_ map[Key]int64, err error) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
 	return ReadShareOffsets(ctx, r.client, group)
 }
@@ -69,6 +70,7 @@ func ReadShareOffsets(ctx context.Context, to kmsg.Requestor, group string) (map
 }
 
 func (r *networkRemote) IsRestricted(ctx context.Context) (_ bool, err error) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
 	return IsRestricted(ctx, r.client)
 }
@@ -105,6 +107,7 @@ type Uncopied struct {
 }
 
 func (r *networkRemote) UncopiedSettings(ctx context.Context) (all []Uncopied) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { all = append(all, Uncopied{Type: "settings", Err: cause}) })
 	admin := kadm.NewClient(r.client.Client)
 	users, err := admin.DescribeUserSCRAMs(ctx)

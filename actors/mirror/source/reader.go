@@ -57,8 +57,9 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 
 // fetch retries until it receives a batch, fails permanently or times out.
 func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
+	// A slow response must not be discarded, so this timeout ends only the retries. The client
+	// detects a silent broker.
+	giveUp := time.Now().Add(RequestTimeout)
 
 	o := FetchOptions{MaxBytes: readerFetchBytes, MaxBatchBytes: batch.MaxBytes, Committed: r.Committed}
 	o.MaxWait = readerBackoff // allows for reads from tiered storage
@@ -72,6 +73,10 @@ func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 			errors.Is(f.Err, kerr.TopicAuthorizationFailed)
 		if len(f.Batches) > 0 || isPermanent {
 			return f, f.Err
+		}
+
+		if time.Now().After(giveUp) {
+			return f, errors.Join(f.Err, context.DeadlineExceeded)
 		}
 
 		select {

@@ -14,8 +14,9 @@ import (
 )
 
 // Remote is a node's access to the source of a mirror. The simulator implements it. Its methods are
-// safe for concurrent use and return when their context ends. Unless documented here, they behave
-// like the Client method or function with the same name.
+// safe for concurrent use and return when their context ends. While a response is arriving, they
+// report progress to that context; see package stall. Unless documented here, they behave like the
+// Client method or function with the same name.
 type Remote interface {
 	Layout(ctx context.Context, topics []string) (Layout, error)
 	Settings(ctx context.Context, topics []string) map[string]Settings
@@ -90,11 +91,13 @@ func (r *networkRemote) onPanic(fail func(error)) {
 }
 
 func (r *networkRemote) Layout(ctx context.Context, topics []string) (_ Layout, err error) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
 	return r.client.Layout(ctx, topics)
 }
 
 func (r *networkRemote) Settings(ctx context.Context, topics []string) (all map[string]Settings) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) {
 		all = make(map[string]Settings)
 		for _, name := range topics {
@@ -105,21 +108,25 @@ func (r *networkRemote) Settings(ctx context.Context, topics []string) (all map[
 }
 
 func (r *networkRemote) ACLs(ctx context.Context) (_ []metadata.ACL, err error) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
 	return r.client.ACLs(ctx)
 }
 
 func (r *networkRemote) ListOffsets(ctx context.Context, partitions []Partition, bound Bound) (all Offsets) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { all = failedOffsets(partitions, cause) })
 	return ListOffsets(ctx, r.leader, partitions, bound)
 }
 
 func (r *networkRemote) ListGroups(ctx context.Context) (_ kadm.ListedGroups, err error) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { err = cause })
 	return kadm.NewClient(r.client.Client).ListGroups(ctx)
 }
 
 func (r *networkRemote) GroupOffsets(ctx context.Context, groups []string, stable bool) kadm.FetchOffsetsResponses {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(error) {}) // All groups are omitted.
 	if stable {
 		ctx = kadm.RequireStable(ctx)
@@ -128,11 +135,13 @@ func (r *networkRemote) GroupOffsets(ctx context.Context, groups []string, stabl
 }
 
 func (r *networkRemote) EpochEnds(ctx context.Context, partitions []Partition, epochs map[Key]int32) (all Offsets) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { all = failedOffsets(partitions, cause) })
 	return EpochEnds(ctx, r.leader, partitions, epochs)
 }
 
 func (r *networkRemote) Fetch(ctx context.Context, positions []Position, o FetchOptions) (all []Fetched) {
+	defer r.client.calls.add(ctx)()
 	defer r.onPanic(func(cause error) { all = slices.Repeat([]Fetched{{Err: cause}}, len(positions)) })
 	return Fetch(ctx, r.leader, positions, o)
 }
