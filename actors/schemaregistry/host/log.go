@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// rpcTimeout limits one read or append.
+// rpcTimeout limits one append, and is the base timeout of a read.
 const rpcTimeout = 3 * time.Second
 
 // Cluster provides the node services that a Log uses.
@@ -33,6 +33,7 @@ type Log struct {
 	cluster      Cluster
 	rpcs         rpc.Transport
 	syncMetadata func() error
+	readTimeouts rpc.AdaptiveTimeouts[metadata.NodeID]
 }
 
 // NewLog returns a Log. syncMetadata must block until the image contains all committed changes.

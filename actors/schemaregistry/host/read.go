@@ -77,8 +77,9 @@ func (l *Log) Read(from Position, linearizable bool) (ReadResult, error) {
 		return ReadResult{}, err
 	}
 
-	ctx, cancel := l.node.Timeout(l.node.Context, rpcTimeout)
-	defer cancel()
+	// A retry reads the same batches, so on a slow link it needs more time.
+	ctx, end := l.readTimeouts.Begin(l.node.Context, l.node, leader, rpcTimeout)
+	defer end()
 	return readRPC.Call(ctx, l.rpcs, leader, readRequest{From: from, Linearizable: linearizable})
 }
 

@@ -84,7 +84,7 @@ var livenessMutants = []Mutant{
 		MaxSeeds:    48,
 		KnownSeed:   5,
 		Patches: []Patch{{
-			File: "actors/node/internal/membership/timeout.go",
+			File: "actors/component/rpc/timeout.go",
 			Old:  `if 2*elapsed <= base {`,
 			New:  `if mutant.Enabled("fixed-handshake-timeout") || 2*elapsed <= base {`,
 		}},

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	movesTimeout      = time.Second     // timeout of movesRPC
+	movesTimeout      = time.Second     // base timeout of movesRPC
 	minUptimeForMoves = 5 * time.Second // uptime required before replicas move to a node
 )
 
@@ -37,6 +37,9 @@ type Placer struct {
 	PlacerOptions
 	nodeCtx    *nodectx.Node
 	supervisor atomic.Pointer[supervisor.Actor] // nil until Supervise starts it
+	// movesTimeouts adapt, because a response covers every partition that the peer leads, and no
+	// move finishes without it.
+	movesTimeouts rpc.AdaptiveTimeouts[metadata.NodeID]
 }
 
 // NewPlacer returns the Placer of a node.
@@ -108,8 +111,8 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 		}
 
 		calls = append(calls, func() {
-			ctx, cancel := pl.nodeCtx.Timeout(pl.nodeCtx.Context, movesTimeout)
-			defer cancel()
+			ctx, end := pl.movesTimeouts.Begin(pl.nodeCtx.Context, pl.nodeCtx, peer, movesTimeout)
+			defer end()
 			resp, err := movesRPC.Call(ctx, pl.nodeCtx.Transport, peer, rpc.Empty{})
 			if err != nil {
 				return

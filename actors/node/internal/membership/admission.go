@@ -245,7 +245,7 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	var failed []int
 	var foreign joinResponse
 	for i, send := range m.seeds() {
-		ctx, end := m.joinTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
+		ctx, end := m.joinTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, i, joinTimeout)
 		got, callErr := joinRPC.CallWith(req, func(body []byte) ([]byte, error) { return send(ctx, body) })
 		end()
 		if got.OtherCluster {
@@ -267,7 +267,7 @@ func (m *Manager) requestJoin(req joinRequest) (resp joinResponse, err error) {
 	// If connection setup works, a seed that is down must not delay later rounds further.
 	if responded || foreign.OtherCluster {
 		for _, i := range failed {
-			m.joinTimeouts.reset(i)
+			m.joinTimeouts.Reset(i)
 		}
 	}
 

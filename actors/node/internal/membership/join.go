@@ -239,7 +239,7 @@ func (m *Manager) handshakeAddresses(addresses []string) map[string]*handshake {
 }
 
 func (m *Manager) handshakeAddress(address string, self handshake) (handshake, error) {
-	ctx, end := m.seedTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
+	ctx, end := m.seedTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, address, handshakeTimeout)
 	defer end()
 	return handshakeRPC.CallWith(self, func(body []byte) ([]byte, error) {
 		return m.nodeCtx.Transport.CallAddress(ctx, address, handshakeRPC.Name, body)
@@ -250,7 +250,7 @@ func (m *Manager) handshakeAddress(address string, self handshake) (handshake, e
 var handshakeRPC = rpc.Method[handshake, handshake]{Name: "handshake", AllowUnverified: true}
 
 func (m *Manager) handshakePeer(peer metadata.NodeID, self handshake) (handshake, bool) {
-	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
+	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 	h, err := handshakeRPC.Call(ctx, m.nodeCtx.Transport, peer, self)
 	return h, err == nil

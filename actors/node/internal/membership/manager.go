@@ -57,9 +57,9 @@ type Manager struct {
 	announcedPeers      announcedPeers
 	rollbackChecked     atomic.Bool // the startup rollback check has finished
 
-	handshakeTimeouts adaptiveTimeouts[metadata.NodeID]
-	seedTimeouts      adaptiveTimeouts[string] // for handshakes, by control address
-	joinTimeouts      adaptiveTimeouts[int]    // by index in seeds
+	handshakeTimeouts rpc.AdaptiveTimeouts[metadata.NodeID]
+	seedTimeouts      rpc.AdaptiveTimeouts[string] // for handshakes, by control address
+	joinTimeouts      rpc.AdaptiveTimeouts[int]    // by index in seeds
 
 	recordMu      sync.Mutex // serializes updates of the node record
 	recordVersion uint64     // store version after the last record update; guarded by recordMu

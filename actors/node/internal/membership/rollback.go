@@ -237,7 +237,7 @@ var runCheckRPC = rpc.Method[runReport, runCheckResponse]{Name: "rollback-check"
 // that the local disk was rolled back. On error, the nodes must not exchange Raft messages yet. If
 // the local disk is a clone, the node fails.
 func (m *Manager) checkRun(peer metadata.NodeID) (rollback string, err error) {
-	ctx, end := m.handshakeTimeouts.begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
+	ctx, end := m.handshakeTimeouts.Begin(m.nodeCtx.Context, m.nodeCtx, peer, handshakeTimeout)
 	defer end()
 
 	resp, err := runCheckRPC.Call(ctx, m.nodeCtx.Transport, peer, m.newRunReport())

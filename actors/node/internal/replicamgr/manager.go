@@ -104,6 +104,7 @@ type Manager struct {
 	corruptReads      corruptReads
 	failedReads       failedReads
 	refreshes         refreshQueue
+	confirmTimeouts   rpc.AdaptiveTimeouts[metadata.NodeID]
 	// upToDate is set after the startup cleanup. From then on, images are not replayed history.
 	upToDate atomic.Bool
 	// retryOpen is set if a replica failed to open with a transient error. Only the reconciliation

@@ -16,7 +16,7 @@ import (
 
 const (
 	membershipReportInterval = 2 * tickInterval
-	membershipConfirmTimeout = time.Second
+	membershipConfirmTimeout = time.Second // base timeout of durableMembershipRPC
 )
 
 // ReportMembershipChanges periodically reports the membership changes of locally led Raft groups to
@@ -159,8 +159,9 @@ func (mgr *Manager) queryDurableMembership(
 		return nil
 	}
 
-	ctx, cancel := mgr.nodeCtx.Timeout(mgr.nodeCtx.Context, membershipConfirmTimeout)
-	defer cancel()
+	// Unconfirmed reports accumulate, so a fixed timeout that expires once could expire forever.
+	ctx, end := mgr.confirmTimeouts.Begin(mgr.nodeCtx.Context, mgr.nodeCtx, node, membershipConfirmTimeout)
+	defer end()
 	durable, err := durableMembershipRPC.Call(ctx, mgr.nodeCtx.Transport, node, reports)
 	if err != nil {
 		return nil

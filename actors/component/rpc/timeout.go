@@ -1,4 +1,4 @@
-package membership
+package rpc
 
 import (
 	"context"
@@ -11,19 +11,19 @@ import (
 // maxTimeoutFactor limits an adaptive timeout to this multiple of its base.
 const maxTimeoutFactor = 4
 
-// adaptiveTimeouts allows each call twice the duration of the previous call to the same target. A
+// AdaptiveTimeouts allows each call twice the duration of the previous call to the same target. A
 // lost request is then retried quickly, and a slow target is still reached. The zero value is ready
 // for concurrent use.
 //
 // A fixed timeout that is too short for the network would prevent all progress, because its expiry
 // discards the work and every retry has the same limit.
-type adaptiveTimeouts[Target comparable] struct {
+type AdaptiveTimeouts[Target comparable] struct {
 	mu   sync.Mutex
 	last map[Target]time.Duration
 }
 
-// begin returns the context for one call. The caller must call end when the call returns.
-func (a *adaptiveTimeouts[Target]) begin(
+// Begin returns the context for one call. The caller must call end when the call returns.
+func (a *AdaptiveTimeouts[Target]) Begin(
 	parent context.Context, r actors.Runtime, to Target, base time.Duration,
 ) (ctx context.Context, end func()) {
 	a.mu.Lock()
@@ -49,8 +49,8 @@ func (a *adaptiveTimeouts[Target]) begin(
 	}
 }
 
-// reset restores the base timeout for a target.
-func (a *adaptiveTimeouts[Target]) reset(to Target) {
+// Reset restores the base timeout for a target.
+func (a *AdaptiveTimeouts[Target]) Reset(to Target) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.last, to)
