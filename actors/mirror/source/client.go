@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -27,7 +28,7 @@ const RequestTimeout = 30 * time.Second
 
 const (
 	dialTimeout = 10 * time.Second
-	// silenceTimeout limits the wait for a response, and each stall within it; see pacedConn.
+	// silenceTimeout limits the wait for a response, and each stall within it.
 	silenceTimeout = RequestTimeout / 2
 )
 
@@ -67,8 +68,7 @@ func newLimited(s metadata.MirrorSource, p Permissions, admitFetch func(bytes in
 
 // newWithDialer is like newLimited, but opens connections with dial.
 func newWithDialer(
-	s metadata.MirrorSource, p Permissions, admitFetch func(bytes int) error,
-	dial func(ctx context.Context, network, address string) (net.Conn, error),
+	s metadata.MirrorSource, p Permissions, admitFetch func(bytes int) error, dial adminclient.DialFunc,
 ) (Client, error) {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(s.Brokers...), kgo.ClientID(ClientID), kgo.DisableClientMetrics(),
@@ -83,8 +83,8 @@ func newWithDialer(
 		if err != nil {
 			return nil, err
 		}
-		paced := &pacedConn{Conn: conn, calls: calls}
-		return &checkedConn{Conn: paced, admitFetch: paced.excludeWait(admitFetch)}, nil
+		paced := adminclient.NewPacedConn(conn, calls.reportProgress)
+		return &checkedConn{Conn: paced, admitFetch: excludeWait(paced, admitFetch)}, nil
 	}))
 
 	if s.Mechanism != "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -71,7 +72,7 @@ func (b slowBroker) send(conn net.Conn, frame []byte) {
 		if b.silentAfter > 0 && elapsed == b.silentAfter {
 			return
 		}
-		<-time.After(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // advances the synctest clock
 		elapsed += time.Second
 	}
 }
@@ -84,8 +85,9 @@ func (b slowBroker) fetch(ctx context.Context, t *testing.T, admit func(int) err
 	}
 	remote := &networkRemote{client: client, leader: client.SeedBrokers()[0]}
 	defer func() {
+		// The broker notices the closed connection at its next write.
 		remote.Close()
-		<-time.After(time.Minute) // The broker notices it at its next write.
+		time.Sleep(time.Minute) //nolint:forbidigo // advances the synctest clock
 	}()
 
 	start := time.Now()
@@ -98,7 +100,7 @@ func TestFetchAtMinimumRateCompletes(t *testing.T) {
 		ctx, cancel := stall.Timeout(t.Context(), actors.Goroutines{}, RequestTimeout)
 		defer cancel()
 
-		got, elapsed := slowBroker{bytesPerSecond: minBytesPerSecond}.fetch(ctx, t, nil)
+		got, elapsed := slowBroker{bytesPerSecond: adminclient.MinBytesPerSecond}.fetch(ctx, t, nil)
 
 		if len(got.Batches) != len(largeBatch) {
 			t.Errorf("got %d bytes and error %v after %v, want %d", len(got.Batches), got.Err, elapsed, len(largeBatch))
@@ -109,7 +111,7 @@ func TestFetchAtMinimumRateCompletes(t *testing.T) {
 func TestFetchSurvivesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		admit := func(int) error {
-			<-time.After(4 * silenceTimeout)
+			time.Sleep(4 * silenceTimeout) //nolint:forbidigo // advances the synctest clock
 			return nil
 		}
 
@@ -131,7 +133,7 @@ func TestFetchFromStalledSourceFails(t *testing.T) {
 			want:   2*time.Second + silenceTimeout,
 		},
 		"half of the minimum rate": {
-			broker: slowBroker{bytesPerSecond: minBytesPerSecond / 2},
+			broker: slowBroker{bytesPerSecond: adminclient.MinBytesPerSecond / 2},
 			want:   2 * silenceTimeout,
 		},
 	} {

@@ -67,6 +67,5 @@ func (t *Tool) useLocalNode(s settings) ([]kgo.Opt, error) {
 		return secure.DialContext(ctx, network, address)
 	}
 
-	// franz-go rejects a dialer in combination with a TLS configuration.
-	return []kgo.Opt{kgo.SeedBrokers(listener.Local), kgo.DialTLSConfig(nil), kgo.Dialer(dial)}, nil
+	return []kgo.Opt{kgo.SeedBrokers(listener.Local), kgo.Dialer(dial)}, nil
 }

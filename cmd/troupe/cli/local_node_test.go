@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/pem"
 	"io"
 	"net"
@@ -63,7 +64,7 @@ func TestLocalNodeCertificateMustMatchAdvertisedHost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		client, err := kgo.NewClient(append([]kgo.Opt{kgo.DialTLS()}, opts...)...)
+		client, err := kgo.NewClient(append([]kgo.Opt{kgo.Dialer(new(tls.Dialer).DialContext)}, opts...)...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -57,6 +57,6 @@ func NewInProcessTool(version string, listeners []OwnListener) (*Tool, []kgo.Opt
 	// From version 5, ApiVersions names the expected node, and any other node rejects it (KIP-1242).
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 4)
-	opts := []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dialBound), kgo.MaxVersions(versions)}
+	opts := []kgo.Opt{kgo.Dialer(dialBound), kgo.MaxVersions(versions)}
 	return NewIsolatedTool(version, s), opts, nil
 }

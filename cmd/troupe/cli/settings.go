@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/mirror/source"
 	"github.com/troupe-mq/troupe/actors/security/certs"
 	"github.com/troupe-mq/troupe/cmd/troupe/internal/configprovider"
@@ -266,13 +268,16 @@ func (s settings) clientOptions(version string) ([]kgo.Opt, error) {
 		return nil, fmt.Errorf("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, got %q", protocol)
 	}
 
+	dialer := &net.Dialer{Timeout: ConnectTimeout}
+	dial := dialer.DialContext
 	if s.usesTLS() {
 		c, err := s.tlsConfig()
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.DialTLSConfig(c))
+		dial = (&tls.Dialer{NetDialer: dialer, Config: c}).DialContext
 	}
+	opts = append(opts, kgo.Dialer(adminclient.Paced(dial)))
 
 	if s.usesSASL() {
 		m, err := s.saslMechanism()
