@@ -44,9 +44,20 @@ func (q *Queue[T]) Bytes() int64 { return q.bytes }
 
 // Push appends an item to a flow. Its size must be positive.
 func (q *Queue[T]) Push(id storage.RaftGroupID, value T, bytes int64) {
+	q.push(id, value, bytes, &q.sparse)
+}
+
+// PushBacklogged is like Push, but a flow that was idle does not become sparse.
+func (q *Queue[T]) PushBacklogged(id storage.RaftGroupID, value T, bytes int64) {
+	q.push(id, value, bytes, &q.backlogged)
+}
+
+// push implements Push. A new flow joins the given list.
+func (q *Queue[T]) push(id storage.RaftGroupID, value T, bytes int64, list *flowList[T]) {
 	f := q.flows[id]
 	if f == nil {
 		f = q.addFlow(id)
+		list.push(f)
 	}
 
 	f.items = append(f.items, item[T]{value: value, bytes: bytes})
@@ -147,7 +158,6 @@ func (q *Queue[T]) addFlow(id storage.RaftGroupID) (f *flow[T]) {
 		q.flows = make(map[storage.RaftGroupID]*flow[T])
 	}
 	q.flows[id] = f
-	q.sparse.push(f)
 	return f
 }
 
