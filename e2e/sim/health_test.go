@@ -94,16 +94,18 @@ func TestLeadershipReturnsAfterEveryGracefulRestart(t *testing.T) {
 func TestPacketLossLeavesPeersReady(t *testing.T) {
 	runHealthTest(t, 3, func(w *simulation, _ []*clients.Probe) {
 		lossy := w.Machines[0].Process.Node.MetaLeader()
-		var stall func(Fault)
-		stall = func(f Fault) {
-			d := 200 * time.Millisecond << w.RandIntN(7)
+		var stall func(Fault, time.Duration)
+		stall = func(f Fault, d time.Duration) {
 			f.begin(w)
 			w.After(d, func() { f.end(w) })
-			w.After(d+w.RandDuration(20*time.Second), func() { stall(f) })
+			w.After(d+w.RandDuration(20*time.Second), func() { stall(f, 200*time.Millisecond<<w.RandIntN(7)) })
 		}
+
+		// Until both links have visibly failed, nothing shows at which end of a broken link the fault is.
+		const firstStall = 3200 * time.Millisecond
 		for link := range 2 {
-			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault)
-			stall(w.lostLinksFault(lossy, 1<<link, incoming).Fault)
+			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault, firstStall)
+			stall(w.lostLinksFault(lossy, 1<<link, incoming).Fault, firstStall)
 		}
 
 		duration := longtest.Size(time.Minute, 3*time.Minute)
