@@ -14,12 +14,13 @@ type Chunk struct {
 	Seq         uint64            // sequence number, counted from the request's Seq
 	Unavailable bool              // the source cannot serve the requested range
 	First       uint64            // index of the first entry
-	// Entries are consecutive. The slice is non-empty unless Unavailable is set.
+	// Entries are consecutive. A chunk without entries only states the source's position, so that the
+	// requester can detect lost chunks. It has the Seq and First of the next chunk.
 	Entries []*raftpb.Entry
 }
 
 // ChunkRequest requests a log range as a stream of chunks with credit-based flow control. Requests
-// may be lost and are retried.
+// may be lost, and are repeated while no chunk arrives.
 type ChunkRequest struct {
 	RaftGroup storage.RaftGroupID
 	From      storage.ReplicaID // requesting replica

@@ -146,6 +146,7 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.elect(2, 2, 4, 5)
 	s.stalled[3] = true
 	s.propose(2, 'X', 8)
+	s.memberByID(2).replica.ReportUnreachable(3) // the first probe was lost
 	s.tickMembers(10, onlyBetween(2, 3), 2)
 	if have := s.memberByID(3).replica.Status().Last; have != base+2 ||
 		s.storedState(s.memberByID(3)).Last.Index != base+3 {
@@ -160,8 +161,7 @@ func TestCommitHintComparedWithUnstableLog(t *testing.T) {
 	s.tickMembers(30, onlyBetween(1, 2, 4), 1)
 	// 5 gets a and b only, and learns that they are committed
 	s.tickMembers(30, func(m *raftpb.Message) bool {
-		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2 &&
-			m.GetIndex() <= s.memberByID(5).replica.Status().Last
+		lagging := m.GetType() == raftpb.MsgApp && len(m.Entries) > 0 && m.Entries[0].GetIndex() > base+2
 		return onlyBetween(1, 5)(m) && !lagging
 	}, 1)
 	if five := s.memberByID(5).replica.Status(); five.Applied != base+2 {

@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -28,9 +27,6 @@ func (r *Replica) attachReaderFlag(m *raftpb.Message) {
 type deferredCommits struct {
 	hasReaders map[storage.ReplicaID]bool            // followers with active readers
 	deferred   map[storage.ReplicaID]*raftpb.Message // latest unsent append per follower
-	// heartbeatAcked is set if a heartbeat response arrived since the last Ready. An empty append
-	// may then be a probe for lost entries.
-	heartbeatAcked bool
 }
 
 // handleReaderFlag records the reader flag of an append response. When the flag changes, it sends
@@ -74,7 +70,8 @@ func (r *Replica) maybeDeferCommit(m *raftpb.Message) bool {
 		return false
 	}
 
-	needsResponse := r.commits.heartbeatAcked || !r.isReplicating(m.GetTo())
+	s := r.streams.find(to)
+	needsResponse := s == nil || s.checkDue || s.progress.State != tracker.StateReplicate
 	if needsResponse {
 		return false
 	}
@@ -84,15 +81,4 @@ func (r *Replica) maybeDeferCommit(m *raftpb.Message) bool {
 	}
 	r.commits.deferred[to] = m
 	return true
-}
-
-// isReplicating reports whether the follower is in StateReplicate.
-func (r *Replica) isReplicating(to uint64) bool {
-	replicating := false
-	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == to {
-			replicating = p.State == tracker.StateReplicate
-		}
-	})
-	return replicating
 }

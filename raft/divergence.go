@@ -32,6 +32,10 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 		return err
 	}
 
+	if term := nextTermOf(m); term != 0 {
+		return r.checkCommittedTerm(m, storage.Position{Index: previous.Index + 1, Term: term})
+	}
+
 	for _, e := range m.Entries {
 		if e.GetIndex() > r.state.Commit {
 			break
@@ -43,6 +47,13 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 	}
 	return nil
 }
+
+// nextTermOf returns the term of the first entry that a leader has omitted from a probe, or 0. A probe
+// starts where the logs are expected to part, so checkAppendDivergence cannot do without that term.
+// It travels in the reject hint, which etcd/raft does not use in appends.
+func nextTermOf(m *raftpb.Message) uint64 { return m.GetRejectHint() }
+
+func setNextTerm(m *raftpb.Message, term uint64) { m.RejectHint = &term }
 
 // checkSnapshotDivergence is like checkAppendDivergence for a snapshot at or below the commit
 // index, which etcd/raft also acknowledges without comparing.

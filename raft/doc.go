@@ -10,6 +10,8 @@
 //	Machine        the replicated state machine (packages partition and metadata)
 //	durableLog     the raft.Storage implementation; durable entries only
 //	pendingWrite   a submitted write that is not yet reported durable
+//	appendStream   a leader's record of what it has sent to one follower
+//	backlog        the entries or the snapshot offer that a follower needs and that wait for bandwidth
 //	checkpoint     state machine state at an index, used for restarts and snapshots
 //	ChunkRequest   a request for a snapshot's log, which a source serves as Chunks
 //	logPin         retains the log prefix for a replica that is downloading it
@@ -47,6 +49,8 @@
 //     leader or, if no leader can be elected, from a commit hint.
 //   - The log start advances only over entries that are covered by a checkpoint, released by the
 //     state machine (Reclaimer) and not pinned.
+//   - A leader sends an entry, an offer or a chunk twice only after ReportUnreachable, or after the
+//     follower has reported a gap.
 //   - A downloaded log has no effect until it is completely durable in the replica's next key
 //     generation, which a single write then activates.
 //   - An error from Ready, Step or Written indicates an invariant violation or unreadable storage.
@@ -56,7 +60,8 @@
 //
 // Start with replica.go (Open), ready.go, effects.go and log.go. Then, as needed:
 //
-//   - snapshots: checkpoint.go, payload.go
+//   - flow control: append_stream.go
+//   - snapshots: checkpoint.go, payload.go, offer.go
 //   - log download: chunk.go, download.go, source.go, log_pin.go
 //   - membership changes: members.go, reconfigure.go
 //   - leadership: leader_transfer.go, election.go (slow disks)

@@ -34,18 +34,16 @@ type logDownload struct {
 
 	windowBytes int64 // see SetDownloadWindow
 
-	idleTicks int // ticks since the last chunk
-	retries   int // retries since the last chunk
+	idleTicks int // ticks since the last chunk or poll
 }
 
 const (
 	// These bound the window, which is the number of chunks requested but not yet durable.
 	minWindowChunks = 2
 	maxWindowChunks = 32
-	// A chunk request is retried after chunkTimeoutTicks. After maxChunkRetries retries the
-	// snapshot is abandoned, and the leader later sends a new snapshot.
-	chunkTimeoutTicks = 20
-	maxChunkRetries   = 8
+	// chunkPollTicks is the silence after which a download repeats its request. That makes up for a lost
+	// request and reveals lost chunks, but never makes the source send a chunk again.
+	chunkPollTicks = 20
 )
 
 // DownloadProgress returns the last received index and the snapshot index of the active log
@@ -133,7 +131,6 @@ func (d *logDownload) startOrResume(m *raftpb.Message, at, start storage.Positio
 
 	d.requestDue = true
 	d.idleTicks = 0
-	d.retries = 0
 
 	// If the source merely offers a later snapshot, the stream continues, so that it does not send
 	// the chunks in flight again.
@@ -158,14 +155,8 @@ func (d *logDownload) restartStream(after storage.Position) {
 	d.idleTicks = 0
 }
 
-// retry requests the missing entries again, or abandons the snapshot after maxChunkRetries.
+// retry requests the entries after the stored range again.
 func (d *logDownload) retry(stored storage.LogRange) {
-	d.retries++
-	if d.retries > maxChunkRetries {
-		d.cancel()
-		return
-	}
-
 	hasProgress := stored.Start.Index <= d.start.Index && d.start.Index < stored.Last.Index
 	if hasProgress && stored.Last.Index <= d.target.Index {
 		d.restartStream(stored.Last)
@@ -174,22 +165,12 @@ func (d *logDownload) retry(stored storage.LogRange) {
 	}
 }
 
-// continuesWith reports whether c is the next chunk, regardless of its stream. If a retry
-// invalidated the chunks in flight, a latency above chunkTimeoutTicks would prevent all progress.
-func (d *logDownload) continuesWith(c *Chunk) bool {
-	isNext := c.Seq == d.seq && c.First == d.lastReceived.Index+1
-	withinTarget := d.lastReceived.Index+uint64(len(c.Entries)) <= d.target.Index
-	return !c.Unavailable && isNext && withinTarget
-}
-
 // ReceiveChunk accepts a chunk of the active download and ignores stale chunks. It returns
 // storage.ErrCorrupt if the entries are inconsistent with the snapshot.
 func (r *Replica) ReceiveChunk(c *Chunk) error {
 	d := &r.download
 	switch {
-	case d.snapshot == nil || c.Seq < d.seq:
-		return nil
-	case c.Stream != d.stream && !d.continuesWith(c):
+	case d.snapshot == nil || c.Stream != d.stream || c.Seq < d.seq:
 		return nil
 	case c.Unavailable:
 		d.cancel()
@@ -197,6 +178,8 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 	case c.Seq > d.seq || c.First != d.lastReceived.Index+1:
 		d.retry(r.state.Next) // a chunk was lost, or c predates a restart
 		return nil
+	case len(c.Entries) == 0:
+		return nil // the response to a poll; nothing is missing
 	}
 
 	last := d.lastReceived
@@ -220,12 +203,11 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 	d.lastReceived = last
 	d.maxChunkBytes = max(d.maxChunkBytes, bytes)
 	d.idleTicks = 0
-	d.retries = 0
 	d.seq++
 	return nil
 }
 
-// tickDownload retries a stalled download and cancels an obsolete download.
+// tickDownload polls the source of a silent download and cancels an obsolete download.
 func (r *Replica) tickDownload() {
 	d := &r.download
 	if d.snapshot == nil {
@@ -241,18 +223,10 @@ func (r *Replica) tickDownload() {
 	}
 
 	d.idleTicks++
-	if d.idleTicks >= chunkTimeoutTicks {
-		// A throttled source skips this stream without a response, so its silence is no reason to
-		// give up. The repeated requests also renew the source's log pin.
-		if r.isThrottled(r.id) {
-			d.retries = 0
-		}
-		d.retry(r.state.Next)
+	if d.idleTicks >= chunkPollTicks {
+		d.idleTicks = 0
+		d.requestDue = true
 	}
-}
-
-func (r *Replica) isThrottled(id storage.ReplicaID) bool {
-	return r.throttled != nil && r.throttled(id)
 }
 
 // advanceDownload submits writes for the received chunks and requests more chunks.

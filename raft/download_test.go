@@ -173,8 +173,11 @@ func TestDownloadSurvivesSourceCrash(t *testing.T) {
 	next.replica.Campaign()
 	w.processReady(next)
 	w.waitForCatchUp(next, lagging)
-	if w.downloads != 1 || lagging.replica.download.retries > 0 {
-		t.Fatalf("got %d downloads, want 1 without retries; interrupted at index %d", w.downloads, downloaded)
+	if w.downloads != 1 {
+		t.Errorf("got %d downloads, want 1; interrupted at index %d", w.downloads, downloaded)
+	}
+	if got := lagging.replica.download.stream; got != 2 {
+		t.Errorf("the download used %d streams, want one for each source", got)
 	}
 }
 
@@ -196,38 +199,18 @@ func TestDownloadRestartsAfterSourceTrim(t *testing.T) {
 	w.waitForCatchUp(leader, lagging)
 }
 
-// On a congested connection, every chunk arrives after its request has timed out.
-func TestDownloadAcceptsLateChunks(t *testing.T) {
-	for _, delay := range []int{chunkTimeoutTicks - 5, chunkTimeoutTicks + 5, 2 * pinTimeoutTicks} {
-		t.Run(fmt.Sprint(delay), func(t *testing.T) {
-			w, leader, lagging := newGroupWithLaggingMember(t, 200)
-			now, due := 0, map[int][]packet{}
-			w.holdChunk = func(c *Chunk) { due[now+delay] = append(due[now+delay], packet{c.To, c}) }
-			for ; w.downloads == 0; now++ {
-				if now > 50*delay {
-					t.Fatalf("download stalled at %+v", w.storedState(lagging).Next)
-				}
-				w.network = append(w.network, due[now]...)
-				w.advanceTicks(1)
-			}
-			w.holdChunk = nil
-			w.waitForCatchUp(leader, lagging)
-		})
-	}
-}
-
-// A throttled download outlasts its retry limit and the timeout of its pin.
+// A throttled download outlasts many polls and the timeout of its pin.
 func TestThrottledDownloadDoesNotTimeOut(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)
 	w.crash(lagging)
 	w.advanceTicks(2 * pinTimeoutTicks) // the download must not begin with obsolete entries
 	w.start(lagging)
 	always := func(storage.ReplicaID) bool { return true }
-	leader.source.IsPaused, leader.replica.throttled, lagging.replica.throttled = always, always, always
+	leader.source.IsPaused = always
 	for lagging.replica.download.snapshot == nil {
 		w.advanceTicks(1)
 	}
-	for tick := range 2 * maxChunkRetries * chunkTimeoutTicks {
+	for tick := range 16 * chunkPollTicks {
 		if w.advanceTicks(1); lagging.replica.download.snapshot == nil || len(leader.replica.pins) == 0 {
 			t.Fatalf("the download or its pin ended after %d ticks", tick)
 		}
@@ -241,7 +224,6 @@ func TestThrottledDownloadDoesNotBlockReclamation(t *testing.T) {
 	w, leader, lagging := newGroupWithLaggingMember(t, 200)
 	always := func(storage.ReplicaID) bool { return true }
 	leader.source.IsPaused = always
-	leader.replica.throttled, lagging.replica.throttled = always, always
 	for lagging.replica.download.snapshot == nil {
 		w.advanceTicks(1)
 	}

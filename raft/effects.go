@@ -13,6 +13,8 @@ import (
 type Effects struct {
 	// Messages must be sent to other replicas. Delivery is best effort.
 	Messages []*raftpb.Message
+	// Backlogs lists the followers that wait for GrantBacklog. Every Ready repeats the list.
+	Backlogs []Backlog
 	// Writes must be submitted to the group commit writer in order, after all earlier writes. The
 	// owner calls Written as each becomes durable.
 	Writes []storage.Append
@@ -29,6 +31,13 @@ type Effects struct {
 	// Restored is the index of a snapshot that replaced the state machine and log before the
 	// entries in Applied, or 0.
 	Restored uint64
+}
+
+// Backlog identifies a follower whose next entries or snapshot offer wait for bandwidth.
+type Backlog struct {
+	To storage.ReplicaID
+	// Uncommitted is set if none of these entries is committed, so a write may be waiting for them.
+	Uncommitted bool
 }
 
 // Applied is a committed entry and its state machine result.

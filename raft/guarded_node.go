@@ -39,6 +39,9 @@ func (n guardedNode) Campaign() error {
 
 // Ready wraps RawNode.Ready.
 func (n guardedNode) Ready() raft.Ready {
+	n.log.isApplying = true
+	defer func() { n.log.isApplying = false }()
+
 	defer n.recoverFromReadError()
 	return n.RawNode.Ready()
 }

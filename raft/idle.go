@@ -71,7 +71,7 @@ func (r *Replica) leaderIdleHeartbeats() []IdleHeartbeat {
 				Out:  r.newHeartbeat(r.id, m, r.last),
 				In:   r.newHeartbeatResponse(m, r.id),
 			})
-		case r.isRecentlyActive(m) || p.State == tracker.StateSnapshot:
+		case r.isRecentlyActive(m):
 			busy = true
 		default: // Like etcd/raft, cap the commit index at the member's match index.
 			heartbeats = append(heartbeats, IdleHeartbeat{Peer: m, Out: r.newHeartbeat(r.id, m, p.Match)})

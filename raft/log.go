@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"slices"
 	"sort"
 
 	"go.etcd.io/raft/v3"
@@ -36,6 +37,14 @@ type durableLog struct {
 
 	firstRunIndex uint64 // first index whose term is in runs
 	runs          []termRun
+	// oldTerms remembers the terms of recently read entries before firstRunIndex. While a follower
+	// waits, etcd/raft looks up the term of its last entry after every proposal.
+	oldTerms []termRange
+
+	// isLeader and isApplying identify the reads with which etcd/raft builds appends; see Entries.
+	// isLeader may be nil.
+	isLeader   func() bool
+	isApplying bool
 
 	cache      []*raftpb.Entry // contiguous up to last.Index
 	cacheBytes uint64
@@ -46,6 +55,12 @@ type durableLog struct {
 
 // termRun is a range of consecutive entries with the same term.
 type termRun struct{ first, term uint64 }
+
+// termRange states that the committed entries from first to last, inclusive, have the same term.
+type termRange struct{ first, last, term uint64 }
+
+// maxOldTerms covers the appends in flight to several followers, which rarely span many terms.
+const maxOldTerms = 16
 
 func newDurableLog(c *Config) *durableLog {
 	// The checkpoint is synced, but the stored commit index may be stale.
@@ -93,11 +108,39 @@ func (l *durableLog) Term(i uint64) (uint64, error) {
 		return l.runs[l.findTermRun(i)].term, nil
 	}
 
+	for _, known := range l.oldTerms {
+		if known.first <= i && i <= known.last {
+			return known.term, nil
+		}
+	}
+
 	entries, err := l.read(i, i+1, 0)
 	if err != nil {
 		return 0, err
 	}
+	l.rememberTerm(positionOf(entries[0]))
 	return entries[0].GetTerm(), nil
+}
+
+// rememberTerm adds an entry to oldTerms, unless runs covers it. Terms never decrease along a log, so
+// all entries between two entries of one term have that term.
+func (l *durableLog) rememberTerm(p storage.Position) {
+	if p.Index >= l.firstRunIndex {
+		return
+	}
+
+	for i := range l.oldTerms {
+		if known := &l.oldTerms[i]; known.term == p.Term {
+			known.first = min(known.first, p.Index)
+			known.last = max(known.last, p.Index)
+			return
+		}
+	}
+
+	if len(l.oldTerms) == maxOldTerms {
+		l.oldTerms = slices.Delete(l.oldTerms, 0, 1)
+	}
+	l.oldTerms = append(l.oldTerms, termRange{first: p.Index, last: p.Index, term: p.Term})
 }
 
 // findTermRun returns the position in l.runs of the run containing i, which must be at least
@@ -106,7 +149,8 @@ func (l *durableLog) findTermRun(i uint64) int {
 	return sort.Search(len(l.runs), func(k int) bool { return l.runs[k].first > i }) - 1
 }
 
-// Entries implements raft.Storage.
+// Entries implements raft.Storage. It returns no entries if etcd/raft would have to read them from the
+// store for an append. They are part of a backlog, which the appendStream reads when it can send them.
 func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo <= l.start.Index {
 		return nil, raft.ErrCompacted
@@ -115,11 +159,38 @@ func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 		return nil, raft.ErrUnavailable
 	}
 
-	if len(l.cache) > 0 && lo >= l.cache[0].GetIndex() {
-		first := l.cache[0].GetIndex()
-		return limitSize(l.cache[lo-first:hi-first], maxBytes), nil
+	if l.hasCachedThrough(lo) {
+		return l.cachedEntries(lo, hi, maxBytes), nil
+	}
+
+	// Apart from appends, a leader reads entries only to apply them.
+	if !l.isApplying && l.isLeader != nil && l.isLeader() {
+		return nil, nil
 	}
 	return l.read(lo, hi, maxBytes)
+}
+
+// entriesForBacklog returns at least one entry, starting at index lo, which must not exceed last.Index.
+func (l *durableLog) entriesForBacklog(lo, maxBytes uint64) ([]*raftpb.Entry, error) {
+	if lo <= l.start.Index {
+		return nil, raft.ErrCompacted
+	}
+	if l.hasCachedThrough(lo) {
+		return l.cachedEntries(lo, l.last.Index+1, maxBytes), nil
+	}
+
+	entries, err := l.read(lo, l.last.Index+1, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	l.rememberTerm(positionOf(entries[len(entries)-1])) // The follower acknowledges this entry.
+	return entries, nil
+}
+
+// cachedEntries returns entries from the range [lo, hi), which must be cached.
+func (l *durableLog) cachedEntries(lo, hi, maxBytes uint64) []*raftpb.Entry {
+	first := l.cache[0].GetIndex()
+	return limitSize(l.cache[lo-first:hi-first], maxBytes)
 }
 
 // limitSize returns the longest prefix of entries within maxBytes, and at least one entry. It
@@ -152,26 +223,31 @@ func (l *durableLog) read(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// Snapshot implements raft.Storage: the newest checkpoint.
+// Snapshot implements raft.Storage. It omits the data, because etcd/raft's message only starts
+// StateSnapshot. The appendStream sends the result of offer instead.
 func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
-	if l.snap.Index < l.confChangeIndex {
-		return nil, raft.ErrSnapshotTemporarilyUnavailable // a checkpoint write is in flight
+	if !l.canOffer() {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
+	return &raftpb.Snapshot{Metadata: l.snapshotMetadata()}, nil
+}
 
+// canOffer reports whether the newest checkpoint has the current membership. Otherwise, a write of a
+// newer checkpoint is in flight.
+func (l *durableLog) canOffer() bool { return l.snap.Index >= l.confChangeIndex }
+
+// offer returns the newest checkpoint as a snapshot, and the position after which its log starts.
+func (l *durableLog) offer() (*raftpb.Snapshot, storage.Position) {
 	p := snapshotPayload{start: l.snap.Position, machine: l.snap.Machine}
 	if !l.compact {
 		p.start = l.start
 		p.entries = l.inlineEntries()
 	}
+	return &raftpb.Snapshot{Data: p.encode(), Metadata: l.snapshotMetadata()}, p.start
+}
 
-	return &raftpb.Snapshot{
-		Data: p.encode(),
-		Metadata: &raftpb.SnapshotMetadata{
-			ConfState: l.snap.Conf,
-			Index:     &l.snap.Index,
-			Term:      &l.snap.Term,
-		},
-	}, nil
+func (l *durableLog) snapshotMetadata() *raftpb.SnapshotMetadata {
+	return &raftpb.SnapshotMetadata{ConfState: l.snap.Conf, Index: &l.snap.Index, Term: &l.snap.Term}
 }
 
 // inlineEntries returns the entries up to the checkpoint if they fit in one chunk, or nil
@@ -219,6 +295,7 @@ func (l *durableLog) truncate(from uint64) {
 	if from < l.firstRunIndex {
 		l.firstRunIndex = from
 		l.runs = nil
+		l.oldTerms = nil
 	}
 
 	for n := len(l.runs); n > 0 && l.runs[n-1].first >= from; n = len(l.runs) {
@@ -276,6 +353,7 @@ func (l *durableLog) reset(start storage.Position, snap *storage.Checkpoint) {
 
 	l.firstRunIndex = snap.Index + 1
 	l.runs = nil
+	l.oldTerms = nil
 	l.cache = nil
 	l.cacheBytes = 0
 }

@@ -4,21 +4,17 @@ import (
 	"maps"
 	"slices"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // logPin retains the log prefix for a replica that was sent a snapshot and may download its log.
 type logPin struct {
-	snapshotIndex uint64 // index of the snapshot
-	from          uint64 // first index that the replica still needs
-	expiresAt     uint64 // in ticks
+	from      uint64 // first index that the replica still needs
+	expiresAt uint64 // in ticks
 }
 
-// pinTimeoutTicks is the time allowed for a replica to acknowledge a snapshot or request more
-// chunks. etcd/raft pauses replication meanwhile and has no timeout of its own.
+// pinTimeoutTicks is the time after which a pin expires unless the replica requests chunks. A waiting
+// download repeats its request much sooner (see chunkPollTicks).
 const pinTimeoutTicks = 50
 
 // pinFloorTicks is the interval at which pinFloor advances. Pins delay the reclamation of an entry by
@@ -35,22 +31,12 @@ type pinFloor struct {
 	advancesAt uint64 // in ticks
 }
 
-// pinForSnapshot pins the log for the recipient of the outgoing snapshot m.
-func (r *Replica) pinForSnapshot(m *raftpb.Message) {
-	p, err := parsePayload(m.GetSnapshot().GetData())
-	if err != nil {
-		return // unreachable: the payload was encoded locally
-	}
-	at := m.GetSnapshot().GetMetadata().GetIndex()
-	r.setPin(storage.ReplicaID(m.GetTo()), logPin{snapshotIndex: at, from: p.start.Index + 1})
-}
-
-func (r *Replica) setPin(to storage.ReplicaID, pin logPin) {
+// setPin retains the log from the given index for a replica.
+func (r *Replica) setPin(to storage.ReplicaID, from uint64) {
 	if r.pins == nil {
 		r.pins = make(map[storage.ReplicaID]logPin)
 	}
-	pin.expiresAt = r.tracker.now + pinTimeoutTicks
-	r.pins[to] = pin
+	r.pins[to] = logPin{from: from, expiresAt: r.tracker.now + pinTimeoutTicks}
 }
 
 // unpin releases a replica's pin and schedules reclamation, because an idle partition may have no
@@ -60,38 +46,16 @@ func (r *Replica) unpin(to storage.ReplicaID) {
 	r.updateReclaimPending()
 }
 
-// RenewLogPin records that a replica requested the log from index next. The pin is extended only
-// while the replica makes progress or is throttled.
+// RenewLogPin records that a replica requested the log from index next. A download that waits for
+// the link or a throttle retains its pin, so only the pinFloor limits the cost of a slow download.
 func (r *Replica) RenewLogPin(to storage.ReplicaID, next uint64) {
-	if next <= r.state.Start.Index {
-		return // already compacted
-	}
-
-	pin, isPinned := r.pins[to]
-	isWaiting := isPinned && next == pin.from && r.isThrottled(to)
-	if !isPinned || next > pin.from || isWaiting {
-		r.setPin(to, logPin{snapshotIndex: pin.snapshotIndex, from: next})
+	isCompacted := next <= r.state.Start.Index
+	if !isCompacted {
+		r.setPin(to, next)
 	}
 }
 
-// onSnapshotAcked releases the pin if m acknowledges the snapshot. If a concurrent trim moved the
-// log start past the snapshot, etcd/raft would remain in StateSnapshot, so the snapshot is also
-// reported as failed.
-func (r *Replica) onSnapshotAcked(m *raftpb.Message) {
-	from := storage.ReplicaID(m.GetFrom())
-	pin, isPinned := r.pins[from]
-	if !isPinned || m.GetReject() {
-		return
-	}
-
-	if pin.snapshotIndex > 0 && m.GetIndex() >= pin.snapshotIndex {
-		r.unpin(from)
-		r.ReportSnapshot(from, false) // no-op outside StateSnapshot
-	}
-}
-
-// tickPins advances the pin floor. It also expires pins and reports their snapshots as failed, so
-// that etcd/raft probes the replicas.
+// tickPins advances the pin floor and expires pins.
 func (r *Replica) tickPins() {
 	if len(r.pins) == 0 {
 		return // fast path
@@ -110,7 +74,6 @@ func (r *Replica) tickPins() {
 	for _, to := range slices.Sorted(maps.Keys(r.pins)) {
 		if r.pins[to].expiresAt <= r.tracker.now {
 			r.unpin(to)
-			r.node.ReportSnapshot(uint64(to), raft.SnapshotFailure)
 		}
 	}
 }

@@ -43,13 +43,13 @@ func (r *Replica) Ready() (Effects, error) {
 		}
 	}
 
+	r.advanceStreams(&fx)
 	r.advanceDownload(&fx)
 	r.releaseCachedEntries()
 
 	fx.Messages = append(fx.Messages, r.outbox...)
 	r.outbox = nil
 
-	r.commits.heartbeatAcked = false
 	r.transfer.justRequested = false
 	return fx, r.log.readErr
 }
@@ -132,6 +132,7 @@ func (r *Replica) drainReady(fx *Effects) error {
 			fx.addReadState(s)
 		}
 
+		r.refreshStreams()
 		for _, m := range ready.Messages {
 			if err := r.routeMessage(m, fx); err != nil {
 				return err
@@ -223,13 +224,13 @@ func (r *Replica) routeMessage(m *raftpb.Message, fx *Effects) error {
 
 	switch m.GetType() {
 	case raftpb.MsgSnap:
-		r.pinForSnapshot(m)
+		return nil // The stream sends an offer when it is granted the bandwidth.
 	case raftpb.MsgTimeoutNow:
 		r.addLastIndexToTimeoutNow(m)
 	case raftpb.MsgVote:
 		return nil // see queueVoteRequests
 	case raftpb.MsgApp:
-		if r.maybeDeferCommit(m) || isDuplicateAppend(m, fx.Messages) {
+		if !r.filterAppend(m) || r.maybeDeferCommit(m) || isDuplicateAppend(m, fx.Messages) {
 			return nil
 		}
 	}

@@ -67,11 +67,14 @@ type Replica struct {
 	canCatchUp    func(storage.ReplicaID) bool       // may be nil
 	abandonedTerm uint64                             // last term whose leader is known to have stepped down
 
+	tracer  tracer
+	streams appendStreams
+	hasRoom func(storage.ReplicaID, int) bool // see Config
+
 	download   logDownload
 	pins       map[storage.ReplicaID]logPin
 	pinFloor   pinFloor
-	retainsLog bool                         // see RetainLog
-	throttled  func(storage.ReplicaID) bool // see Config.IsThrottled
+	retainsLog bool // see RetainLog
 
 	bytesSinceCheckpoint, entriesSinceCheckpoint uint64 // applied since the last checkpoint
 
@@ -110,7 +113,7 @@ func Open(c Config) (*Replica, error) {
 		borrowCache: c.BorrowCache,
 		peerHealth:  c.PeerHealth,
 		canCatchUp:  c.CanCatchUp,
-		throttled:   c.IsThrottled,
+		hasRoom:     c.HasRoom,
 	}
 	r.state.Commit = r.log.hardState.GetCommit()
 	r.durableCommit = r.state.Commit
@@ -126,6 +129,7 @@ func Open(c Config) (*Replica, error) {
 		return nil, err
 	}
 	r.node = guardedNode{RawNode: node, log: r.log}
+	r.log.isLeader = func() bool { return node.BasicStatus().RaftState == raft.StateLeader }
 
 	r.role = r.roleForState(raft.StateFollower)
 	r.updateReclaimPending() // the log may have been pinned at the last checkpoint
@@ -177,6 +181,9 @@ func (r *Replica) Step(m *raftpb.Message) error {
 		if err := r.checkAppendDivergence(m); err != nil {
 			return err
 		}
+		if hasOfferID(m) && r.handleOfferCheck(m) {
+			return nil
+		}
 	case raftpb.MsgSnap:
 		// Whether the snapshot needs a download depends on the submitted log, which does not
 		// include the earlier appends of this batch until Ready.
@@ -197,18 +204,32 @@ func (r *Replica) Step(m *raftpb.Message) error {
 			return nil // the sender retries
 		}
 	case raftpb.MsgHeartbeatResp:
-		r.commits.heartbeatAcked = true
+		if s := r.streams.find(storage.ReplicaID(m.GetFrom())); s != nil {
+			s.checkDue = true
+		}
 	case raftpb.MsgAppResp:
-		r.handleReaderFlag(m)
-
-		// Step the response before onSnapshotAcked. It normally ends StateSnapshot, so that
-		// etcd/raft ignores the failure that onSnapshotAcked reports.
-		err := r.step(m)
-		r.onSnapshotAcked(m)
-		return err
+		return r.stepAppendResponse(m)
 	}
 
 	return r.step(m)
+}
+
+// stepAppendResponse passes a follower's response to its stream and to etcd/raft.
+func (r *Replica) stepAppendResponse(m *raftpb.Message) error {
+	if hasOfferID(m) {
+		r.onOfferMissing(m)
+		return nil
+	}
+
+	r.handleReaderFlag(m)
+	if m.GetReject() {
+		r.onAppendRejected(m)
+		return r.step(m)
+	}
+
+	err := r.step(m)
+	r.onAppendAccepted(m)
+	return err
 }
 
 // isUninitialized reports whether the replica has not yet learned the membership. Such a replica
@@ -376,8 +397,16 @@ func (r *Replica) ConfirmLeadership() uint64 {
 // ForgetLeader clears a follower's leader so that it grants pre-votes immediately.
 func (r *Replica) ForgetLeader() { _ = r.node.ForgetLeader() }
 
-// ReportUnreachable notifies etcd/raft that messages to a replica were lost.
-func (r *Replica) ReportUnreachable(to storage.ReplicaID) { r.node.ReportUnreachable(uint64(to)) }
+// ReportUnreachable reports that the connection to a replica is lost, so that everything that it has
+// not acknowledged is sent again. A full or slow connection must not be reported.
+func (r *Replica) ReportUnreachable(to storage.ReplicaID) {
+	r.node.ReportUnreachable(uint64(to))
+	r.ReportSnapshot(to, false) // no-op outside StateSnapshot
+
+	if s := r.streams.find(to); s != nil {
+		s.rewind()
+	}
+}
 
 // ReportSnapshot notifies etcd/raft of the outcome of sending a snapshot.
 func (r *Replica) ReportSnapshot(to storage.ReplicaID, ok bool) {

@@ -266,6 +266,9 @@ func TestCorruptEntryReturnsError(t *testing.T) {
 		if err != nil {
 			return
 		}
+		for _, b := range fx.Backlogs {
+			leader.replica.GrantBacklog(b.To, 1<<20)
+		}
 		for _, m := range fx.Messages {
 			to := w.members[m.GetTo()-1]
 			if err := to.replica.Step(m); err != nil {

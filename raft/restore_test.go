@@ -141,7 +141,7 @@ func TestRestoreBatchedWithMembershipChange(t *testing.T) {
 	old := lagging.replica
 	w.crash(lagging) // isolate it temporarily
 	// Pin the log so that the snapshot includes reclaimable entries.
-	leader.replica.setPin(2, logPin{from: at + 40})
+	leader.replica.setPin(2, at+40)
 	w.commitValues(leader, 200)
 	lagging.replica = old
 	leader.replica.ReportUnreachable(lagging.id)

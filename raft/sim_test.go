@@ -92,6 +92,7 @@ type member struct {
 	idleHeartbeats     []IdleHeartbeat   // nil unless idle
 	deferredHeartbeats []*raftpb.Message // received but not yet stepped
 
+	backlogs  []Backlog // of the last Ready
 	confirmed uint64
 	reads     []ReadState
 }
@@ -110,12 +111,13 @@ type simGroup struct {
 	compact            bool
 	members            []*member
 	network            []packet
-	holdChunk          func(*Chunk) // if not nil, receives chunks instead of the network
-	dropChunkRequests  bool         // stalls all downloads
-	meanDowntimeSteps  int          // mean steps until a crashed member restarts
-	chunkRequests      int          // total sent
-	downloads          int          // total completed
-	acked              []uint64     // values acknowledged by a leader
+	intercept          func(packet) bool          // if not nil, can take a packet instead of the network
+	fullLinks          map[storage.ReplicaID]bool // members to which a leader may send no data
+	dropChunkRequests  bool                       // stalls all downloads
+	meanDowntimeSteps  int                        // mean steps until a crashed member restarts
+	chunkRequests      int                        // total sent
+	downloads          int                        // total completed
+	acked              []uint64                   // values acknowledged by a leader
 	next               uint64
 	deferredHeartbeats int                                     // total deferred
 	pending            map[storage.ReplicaID]map[uint64]uint64 // by leader and index: proposed values
@@ -141,6 +143,7 @@ func newEmptySimGroup(t testing.TB, seed int64) *simGroup {
 		rng:               rand.New(rand.NewSource(seed)),
 		meanDowntimeSteps: 20,
 		limits:            smallLimits,
+		fullLinks:         map[storage.ReplicaID]bool{},
 		pending:           map[storage.ReplicaID]map[uint64]uint64{},
 	}
 	w.seedElectionTimeouts()
@@ -217,6 +220,7 @@ func (g *simGroup) start(m *member) {
 	r, err := Open(Config{
 		State: g.storedState(m), Checkpoint: checkpoint, Entries: m.disk, Machine: m.machine, Compact: g.compact,
 		SyncCommit: g.compact, Limits: g.limits,
+		HasRoom:    func(to storage.ReplicaID, _ int) bool { return !g.fullLinks[to] },
 		HasReaders: func() bool { return g.readerPeriod > 0 && g.next/g.readerPeriod%2 == 0 },
 	})
 	if err != nil {
@@ -239,7 +243,7 @@ func (g *simGroup) processReady(m *member) {
 	m.confirmed = max(m.confirmed, fx.Confirmed)
 	m.reads = append(m.reads, fx.Reads...)
 	for _, msg := range fx.Messages {
-		g.network = append(g.network, packet{storage.ReplicaID(msg.GetTo()), msg})
+		g.send(packet{storage.ReplicaID(msg.GetTo()), msg})
 	}
 	g.chunkRequests += len(fx.ChunkRequests)
 	for _, p := range fx.ChunkRequests {
@@ -264,10 +268,36 @@ func (g *simGroup) processReady(m *member) {
 		}
 	}
 	m.idleHeartbeats = m.replica.IdleHeartbeats()
+
+	m.backlogs = fx.Backlogs
+	if g.grantBacklogs(m) {
+		g.processReady(m)
+	}
+}
+
+// grantBacklogs grants one message to each backlog whose link is not full, and reports whether there is any.
+func (g *simGroup) grantBacklogs(m *member) (granted bool) {
+	for _, b := range m.backlogs {
+		if !g.fullLinks[b.To] {
+			m.replica.GrantBacklog(b.To, 1)
+			granted = true
+		}
+	}
+	return granted
+}
+
+func (g *simGroup) send(p packet) {
+	if g.intercept == nil || !g.intercept(p) {
+		g.network = append(g.network, p)
+	}
 }
 
 // step performs one random action.
 func (g *simGroup) step(faults bool) {
+	if !faults {
+		clear(g.fullLinks)
+	}
+
 	m := g.members[g.rng.Intn(len(g.members))]
 	if m.replica == nil {
 		if !m.removed && (!faults || g.rng.Intn(g.meanDowntimeSteps) == 0) {
@@ -291,6 +321,8 @@ func (g *simGroup) step(faults bool) {
 	case p <= 991 && faults:
 		g.crash(m)
 		return
+	case p >= 996 && faults:
+		g.fullLinks[m.id] = p == 999 // a quarter of the time
 	case p == 993 && faults && m.replica.Status().Role == Leader:
 		m.replica.TransferLeadership(storage.ReplicaID(1 + g.rng.Intn(len(g.members))))
 	}
@@ -354,20 +386,15 @@ func (g *simGroup) receivePacket(to *member, payload any) error {
 	case *ChunkRequest:
 		request := *m
 		to.replica.RenewLogPin(request.From, request.Next)
-		to.source.HandleRequest(&request)
+		if position := to.source.HandleRequest(&request); position != nil {
+			g.send(packet{position.To, position})
+		}
 		for to.source.HasPending() {
 			c, _, err := to.source.Next(to.disk)
 			if err != nil {
 				return err
 			}
-			if c.Unavailable {
-				to.replica.ReportSnapshot(c.To, false)
-			}
-			if g.holdChunk != nil {
-				g.holdChunk(c)
-				continue
-			}
-			g.network = append(g.network, packet{c.To, c})
+			g.send(packet{c.To, c})
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -25,37 +26,61 @@ type chunkStream struct {
 
 func (s *chunkStream) canSend() bool { return s.seq < s.request.Credit && s.next <= s.request.Upto }
 
+// emptyChunk returns the stream's next chunk without its entries.
+func (s *chunkStream) emptyChunk() *Chunk {
+	return &Chunk{RaftGroup: s.request.RaftGroup, To: s.request.From, Stream: s.request.Stream, Seq: s.seq, First: s.next}
+}
+
 // continuesWith reports whether the stream can serve p from its current position.
 func (s *chunkStream) continuesWith(p *ChunkRequest) bool {
 	sameStream := s.request.Stream == p.Stream && s.request.To == p.To
 	return sameStream && p.Seq <= s.seq && s.seq <= p.Credit
 }
 
-// maxStreams limits the number of tracked streams. At the limit, all are discarded and recreated on
-// demand.
-const maxStreams = 1024
+// maxStreams limits the number of tracked streams, including finished ones.
+const maxStreams = 4096
 
 // HandleRequest creates or updates the requester's stream and queues it if it has credit.
-func (s *ChunkSource) HandleRequest(p *ChunkRequest) {
-	if s.streams == nil || len(s.streams) >= maxStreams {
-		s.streams = make(map[storage.ReplicaID]*chunkStream)
-		s.queue = nil
-	}
-
+//
+// A repeated request means that the requester has waited for a while. If chunks are outstanding, they
+// are either queued or lost, so HandleRequest returns a chunk without entries. The caller must send
+// it behind them. If it arrives first, the requester restarts the stream.
+func (s *ChunkSource) HandleRequest(p *ChunkRequest) (position *Chunk) {
 	stream := s.streams[p.From]
 	queued := stream != nil && stream.canSend()
 
-	// A request that only adds credit reports the receiver's position, which lags behind the chunks
-	// in flight. The stream keeps its own position, or it would send those chunks twice.
-	if stream == nil || !stream.continuesWith(p) {
+	// A request reports the receiver's position, which lags behind the chunks in flight. The stream
+	// keeps its own position, or it would send those chunks twice.
+	switch {
+	case stream == nil || !stream.continuesWith(p):
 		stream = &chunkStream{next: p.Next, seq: p.Seq}
-		s.streams[p.From] = stream
+		s.addStream(p.From, stream)
+	case stream.seq > p.Seq && p.Credit == stream.request.Credit:
+		position = stream.emptyChunk()
 	}
 	stream.request = *p
 
 	if stream.canSend() && !queued {
 		s.queue = append(s.queue, p.From)
 	}
+	return position
+}
+
+// addStream sets a requester's stream. At maxStreams, it first discards the finished streams or, if
+// there are none, all streams.
+func (s *ChunkSource) addStream(requester storage.ReplicaID, stream *chunkStream) {
+	_, replaces := s.streams[requester]
+	if !replaces && len(s.streams) >= maxStreams {
+		maps.DeleteFunc(s.streams, func(_ storage.ReplicaID, old *chunkStream) bool {
+			return old.next > old.request.Upto
+		})
+	}
+
+	if s.streams == nil || (!replaces && len(s.streams) >= maxStreams) {
+		s.streams = make(map[storage.ReplicaID]*chunkStream)
+		s.queue = nil
+	}
+	s.streams[requester] = stream
 }
 
 // HasPending reports whether a chunk is ready to send. Paused streams retain their place in the
@@ -66,17 +91,38 @@ func (s *ChunkSource) HasPending() bool {
 		switch st := s.streams[requester]; {
 		case st == nil || !st.canSend():
 			s.queue = slices.Delete(s.queue, i, i+1) // the stream restarted without credit
-		case s.IsPaused != nil && s.IsPaused(requester):
+		case s.isPaused(requester):
 			i++
 		default:
-			// Move the requester ahead of the paused streams, because Next serves the front of the
-			// queue.
-			copy(s.queue[1:], s.queue[:i])
-			s.queue[0] = requester
+			s.moveToFront(i)
 			return true
 		}
 	}
 	return false
+}
+
+// Prefer moves the first unpaused stream of a Raft group that satisfies isUrgent to the front of the
+// queue, and reports whether there is one.
+func (s *ChunkSource) Prefer(isUrgent func(storage.RaftGroupID) bool) bool {
+	for i, requester := range s.queue {
+		st := s.streams[requester]
+		if st != nil && st.canSend() && !s.isPaused(requester) && isUrgent(st.request.RaftGroup) {
+			s.moveToFront(i)
+			return true
+		}
+	}
+	return false
+}
+
+func (s *ChunkSource) isPaused(requester storage.ReplicaID) bool {
+	return s.IsPaused != nil && s.IsPaused(requester)
+}
+
+// moveToFront makes Next serve the stream at position i of the queue.
+func (s *ChunkSource) moveToFront(i int) {
+	requester := s.queue[i]
+	copy(s.queue[1:], s.queue[:i])
+	s.queue[0] = requester
 }
 
 // HasPaused reports whether paused streams remain. HasPending must have returned false.
@@ -90,13 +136,7 @@ func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 	s.queue = s.queue[1:]
 	stream := s.streams[requester]
 
-	c = &Chunk{
-		RaftGroup: stream.request.RaftGroup,
-		To:        requester,
-		Stream:    stream.request.Stream,
-		Seq:       stream.seq,
-		First:     stream.next,
-	}
+	c = stream.emptyChunk()
 	end := min(stream.request.Upto+1, stream.next+maxChunkEntries)
 	c.Entries, err = logs.Entries(stream.request.To, stream.next, end, s.ChunkBytes)
 	if err != nil {
@@ -108,14 +148,10 @@ func (s *ChunkSource) Next(logs Reader) (c *Chunk, bytes int, err error) {
 		return c, 0, err
 	}
 
-	for _, e := range c.Entries {
-		bytes += len(e.Data)
-	}
-
 	stream.seq++
 	stream.next += uint64(len(c.Entries))
 	if stream.canSend() {
 		s.queue = append(s.queue, requester)
 	}
-	return c, bytes, nil
+	return c, dataBytes(c.Entries), nil
 }

@@ -325,6 +325,7 @@ func (b *builder) openTransport() error {
 		Listen:      transport.Address{Control: b.config.Control.Listen, Bulk: b.config.Bulk.Listen},
 		Advertised:  transport.Address{Control: b.config.Control.Advertised, Bulk: b.config.Bulk.Advertised},
 		Window:      b.windowBytes(),
+		IsBusy:      b.IsWriteBacklogFull,
 		Logger:      b.nodeCtx.Log,
 		Fatal:       b.config.Fatal,
 		Origin:      b.nodeCtx.StartTime,

@@ -107,8 +107,8 @@ func (svc *services) windowBytes() int {
 }
 
 // raftLimits returns the flow control limits of a Raft group. In-flight bytes per follower default
-// to 1/8 of the send window; otherwise the transport would drop entries that Raft must then reread
-// and resend.
+// to 1/8 of the send window, so that one saturated partition leaves room for the new entries of the
+// others.
 func (svc *services) raftLimits() raft.Limits {
 	limits := svc.config.Limits
 	window := svc.windowBytes()
@@ -186,10 +186,17 @@ func (svc *services) requestBytes() int64 {
 }
 
 // IsWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
-// appends from remote leaders are dropped, and the leaders retry them one at a time. Otherwise a
-// node with a slower disk than the quorum would buffer entries without bound.
+// remote leaders pause their large appends and backlogs. Otherwise a node with a slower disk than the
+// quorum would buffer entries without bound.
 func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > b.config.Memory/backlogMemoryDivisor
+}
+
+// IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin holds
+// the data that was in transit when the leaders were told to pause. Beyond it, appends are dropped.
+func (b *builder) IsWriteBacklogOverrun() bool {
+	budget := b.config.Memory / backlogMemoryDivisor
+	return budget > 0 && b.writer.UnwrittenBytes() > budget+budget/2
 }
 
 // shouldDelayRequests reports whether large requests must wait for the write backlog. An evacuated

@@ -145,6 +145,9 @@ type Actor struct {
 	cacheLoan cacheLoan
 	fatalErr  error
 
+	links          Links
+	backlogPermits []backlogPermit // at most one per follower
+
 	announcedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) // see Options
 	isDiskFull   func(metadata.NodeID) bool                                       // see Options
 	rackOf       func(metadata.NodeID) string                                     // see Options
@@ -222,7 +225,9 @@ func (a *Actor) handleMessage(message any) error {
 		a.traces.onWriteDurable()
 		return a.replica.Written()
 	case *Unreachable:
-		a.reportUnreachable(m.To)
+		a.replica.ReportUnreachable(m.To)
+	case *sendPermitGranted:
+		a.onSendPermitGranted(m.permit)
 	case *ChunkReceived:
 		return a.replica.ReceiveChunk(m.Chunk)
 	case *PinLog:
@@ -231,8 +236,6 @@ func (a *Actor) handleMessage(message any) error {
 		a.replica.RetainLog(m.On)
 	case *CorruptionDetected:
 		return m.Cause
-	case *SnapshotFailed:
-		a.replica.ReportSnapshot(m.To, false)
 	case *NodeDown:
 		a.onNodeDown(m.Node)
 	case *TransferLeadership:
@@ -320,6 +323,8 @@ func (a *Actor) processReady() bool {
 		a.quarantine(err)
 		return false
 	}
+
+	a.updateBacklogPermits(fx.Backlogs)
 	return true
 }
 
@@ -405,11 +410,7 @@ func (a *Actor) onRoleOrTermChange(before raft.Status) {
 }
 
 func (a *Actor) sendRaftMessage(m *raftpb.Message) {
-	if !passThrottle(a.throttle, a.replica.Members(), m) {
-		a.reportUnreachable(storage.ReplicaID(m.GetTo())) // Raft retries after the next heartbeat.
-		return
-	}
-
+	a.chargeThrottle(m)
 	a.stats.onMessageSent(m)
 	if !a.ref.IsConfirmed() && confirmsLog(m) {
 		a.ref.confirmed.Store(true)
@@ -418,7 +419,7 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 	to := storage.ReplicaID(m.GetTo())
 	node := a.nodeOf(to)
 	if node == noNode {
-		a.reportUnreachable(to)
+		a.replica.ReportUnreachable(to)
 		return
 	}
 
@@ -426,9 +427,10 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 		RaftGroup: a.ref.RaftGroup,
 		Message:   m,
 		Traces:    a.traces.tracesForMessage(m),
+		Backlog:   carriedBytes(m) > 0 && a.holdsPermitFor(to),
 	})
 	if !queued {
-		a.reportUnreachable(to)
+		a.replica.ReportUnreachable(to)
 	}
 }
 
@@ -437,14 +439,6 @@ func (a *Actor) sendRaftMessage(m *raftpb.Message) {
 func confirmsLog(m *raftpb.Message) bool {
 	acceptsAppend := m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > 0
 	return m.GetType() == raftpb.MsgHeartbeatResp || acceptsAppend
-}
-
-func (a *Actor) reportUnreachable(r storage.ReplicaID) {
-	a.replica.ReportUnreachable(r)
-
-	// The lost message may have been a snapshot. etcd/raft sends the follower no more entries until
-	// it learns the outcome. If no snapshot is pending, the report has no effect.
-	a.replica.ReportSnapshot(r, false)
 }
 
 // proposePending proposes the queued requests and starts any required leadership check. It returns
@@ -500,6 +494,7 @@ func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
 	a.ref.confirmed.Store(false)
 	a.elections.release(a.ref)
+	a.releaseBacklogPermits()
 	a.replica.DropCache()
 	a.announceStepDown()
 	a.updateStalled()
@@ -543,7 +538,7 @@ func (a *Actor) rejectMessages(messages []any) {
 
 func isControlMessage(m any) bool {
 	switch m.(type) {
-	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *SnapshotFailed, *CorruptionDetected,
+	case *Step, *writeDurable, *Tick, *Unreachable, *ChunkReceived, *PinLog, *sendPermitGranted, *CorruptionDetected,
 		*NodeDown, *TransferLeadership, *SetDraining, *MembersChanged, *startMessage,
 		*ReadIndex, *Resign, *permitGranted:
 		return true
@@ -558,6 +553,7 @@ func (a *Actor) Stopped() {
 	a.releaseCheckpointWaiters()
 
 	a.elections.release(a.ref)
+	a.releaseBacklogPermits()
 	a.download.update(false)
 	a.replica.DropCache()
 	a.announceStepDown()

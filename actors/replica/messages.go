@@ -23,7 +23,7 @@ type Step struct {
 // Tick advances the Raft logical clock. One value is shared by all recipients.
 type Tick struct{ Ticks int }
 
-// Unreachable reports that messages to a replica were lost.
+// Unreachable reports that the connection to a replica is down.
 type Unreachable struct{ To storage.ReplicaID }
 
 // NodeDown reports a node failure. If the node hosted the leader, the replica starts a fast
@@ -40,10 +40,6 @@ type PinLog struct {
 	To   storage.ReplicaID
 	Next uint64
 }
-
-// SnapshotFailed reports that the log requested by replica To is unavailable, so it needs a new
-// snapshot.
-type SnapshotFailed struct{ To storage.ReplicaID }
 
 // ChunkReceived delivers a log chunk during a snapshot transfer.
 type ChunkReceived struct{ Chunk *raft.Chunk }

@@ -6,6 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
 	"github.com/troupe-mq/troupe/actors/replica/remotecache"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/protocol/coordination/txn"
 	"github.com/troupe-mq/troupe/raft"
@@ -59,6 +60,8 @@ type Options struct {
 	RackOf func(metadata.NodeID) string
 	// AnnouncedISR, if set, returns the last ISR that a leader announced, which a new leader inherits.
 	AnnouncedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID)
+	// Links is shared by all replicas on the node; nil means unlimited.
+	Links Links
 	// Throttle is shared by all partitions on the node; nil means unlimited. The metadata replica
 	// is exempt.
 	Throttle Throttle
@@ -107,6 +110,10 @@ func openActor(
 		handler: handler,
 		timings: timings,
 		traces:  traces,
+		links:   o.Links,
+	}
+	if a.links == nil {
+		a.links = unlimitedLinks{window: transport.NewUnlimitedWindow()}
 	}
 
 	// A partition relearns its commit index from its peers after a restart. The metadata replica
@@ -122,15 +129,13 @@ func openActor(
 		SyncCommit: isMetadata,
 		PeerHealth: a.peerHealth,
 		CanCatchUp: a.canCatchUp,
+		HasRoom:    a.hasRoom,
 	}
 
 	if !isMetadata {
 		a.elections = o.Elections
 		a.hasCoordinator = o.HasCoordinator
-		if o.Throttle != nil {
-			a.throttle = o.Throttle
-			config.IsThrottled = o.Throttle.Applies
-		}
+		a.throttle = o.Throttle
 
 		// Only partitions track their readers, because every node reads metadata locally.
 		config.HasReaders = func() bool { return ref.followerReads.wasReadRecently(a.ticks) }

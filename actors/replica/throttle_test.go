@@ -3,42 +3,81 @@ package replica
 import (
 	"testing"
 
-	"go.etcd.io/raft/v3/raftpb"
-
+	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// exhaustedThrottle admits nothing.
-type exhaustedThrottle struct{ charged int }
+// exhaustedThrottle admits nothing until it is refilled.
+type exhaustedThrottle struct {
+	refilled bool
+	charged  int
+}
 
 func (*exhaustedThrottle) Applies(storage.ReplicaID) bool          { return true }
-func (*exhaustedThrottle) Admits(storage.ReplicaID) bool           { return false }
+func (e *exhaustedThrottle) Admits(storage.ReplicaID) bool         { return e.refilled }
 func (e *exhaustedThrottle) Charge(_ storage.ReplicaID, bytes int) { e.charged += bytes }
 
 func TestThrottleDelaysOnlyLaggingLearners(t *testing.T) {
-	voter, learner, commit := uint64(2), uint64(3), uint64(50)
-	members := &raftpb.ConfState{Voters: []uint64{1, voter}, Learners: []uint64{learner}}
-	data := []byte("data")
-	appendAt := func(to, index uint64) *raftpb.Message {
-		return &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), To: &to, Index: &index, Commit: &commit, Entries: []*raftpb.Entry{{Data: data}},
-		}
-	}
-	snapshot := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), To: &learner, Snapshot: &raftpb.Snapshot{Data: data}}
-	for name, test := range map[string]struct {
-		m       *raftpb.Message
-		passes  bool
-		charged int
+	tests := []struct {
+		name        string
+		role        metadata.Role
+		isLagging   bool
+		wantMissing uint64
+		wantCharge  bool
 	}{
-		"lagging voter":     {appendAt(voter, 20), true, 0},
-		"lagging learner":   {appendAt(learner, 20), false, 0},
-		"caught-up learner": {appendAt(learner, commit), true, len(data)},
-		"snapshot":          {snapshot, false, 0},
-		"heartbeat":         {&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: &learner}, true, 0},
-	} {
-		var throttle exhaustedThrottle
-		if got := passThrottle(&throttle, members, test.m); got != test.passes || throttle.charged != test.charged {
-			t.Errorf("%s: passed %t and charged %d, want %t and %d", name, got, throttle.charged, test.passes, test.charged)
-		}
+		{name: "lagging voter", role: metadata.Voter, isLagging: true},
+		{name: "lagging learner", role: metadata.Reader, isLagging: true, wantMissing: 1},
+		{name: "caught-up learner", role: metadata.Reader, wantCharge: true},
 	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			g := newThreeReplicaGroup(t)
+			g.runUntilIdle()
+			follower := g.nodes[g.leader().id%3]
+			g.setRole(follower, test.role)
+
+			throttle := &exhaustedThrottle{}
+			g.leader().actor.throttle = throttle
+			if test.isLagging {
+				g.isolated = follower.id
+			}
+			g.produceRecord()
+			g.isolated = 0
+			if test.isLagging {
+				throttle.charged = 0 // for the lost append
+			}
+
+			for range 3 {
+				g.advanceHeartbeat()
+			}
+			if got := g.missingEntries(follower); got != test.wantMissing {
+				t.Errorf("the follower lacks %d entries, want %d", got, test.wantMissing)
+			}
+			if got := throttle.charged > 0; got != test.wantCharge {
+				t.Errorf("the throttle was charged %d bytes; want a charge: %t", throttle.charged, test.wantCharge)
+			}
+
+			throttle.refilled = true
+			g.advanceHeartbeat()
+			if got := g.missingEntries(follower); got != 0 {
+				t.Errorf("the follower still lacks %d entries after the throttle was refilled", got)
+			}
+		})
+	}
+}
+
+// setRole gives a follower the role in the Raft configuration, and waits until the group is idle.
+func (g *testGroup) setRole(follower *testNode, role metadata.Role) {
+	g.members = append(Members(nil), g.leader().ref.Members()...)
+	g.members[follower.id-1].Role = role
+	g.version = 2
+
+	for _, n := range g.nodes {
+		n.ref.Send(&MembersChanged{Members: g.members, Version: g.version, Index: g.version})
+	}
+	for range 10 {
+		g.advanceHeartbeat()
+	}
+	g.runUntilIdle()
 }

@@ -51,7 +51,8 @@ func (t *connTracker) interceptStream(ctx context.Context, desc *grpc.StreamDesc
 		return &clientStream{conns: t}, nil
 	}
 	panicIfAbandoned(cc, err)
-	return &clientStream{ClientStream: s, conns: t, conn: cc, address: cc.Target()}, err
+	written := make(chan struct{}, 1)
+	return &clientStream{ClientStream: s, conns: t, conn: cc, address: cc.Target(), written: written}, err
 }
 
 // errDialAbandoned is the panic value that stops protoactor's dialing actor.
@@ -215,13 +216,25 @@ type clientStream struct {
 	conn              *grpc.ClientConn
 	address           string
 	sendMu            sync.Mutex // gRPC does not allow concurrent sends
+	// written is signaled whenever protoactor has written a message.
+	written chan struct{}
 	// handshakeDone is set after a real or simulated handshake. Only the receiving goroutine
 	// accesses it.
 	handshakeDone bool
 }
 
-// SendMsg implements grpc.ClientStream.
+// SendMsg implements grpc.ClientStream. Only protoactor calls it.
 func (s *clientStream) SendMsg(m any) error {
+	err := s.send(m)
+	select {
+	case s.written <- struct{}{}:
+	default:
+	}
+	return err
+}
+
+// send writes m to the stream. It blocks while gRPC's queue is full.
+func (s *clientStream) send(m any) error {
 	if s.ClientStream == nil {
 		return nil
 	}

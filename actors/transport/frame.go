@@ -67,7 +67,7 @@ const (
 const (
 	// frameVersion changes only if two builds cannot interoperate. The header and the request and
 	// response bodies never change, so that each version can reject the others with an error.
-	frameVersion = 3
+	frameVersion = 4
 	frameHeader  = 27
 	raftHeader   = 12
 )

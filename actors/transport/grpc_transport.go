@@ -24,13 +24,13 @@ import (
 //
 // Protoactor establishes the connections, but it neither authenticates senders nor applies
 // backpressure, and its goroutine handoffs cost more than processing a small frame (ADRs 3 and 4).
-// A Raft message therefore takes another path. Send charges it to the peer's sendWindow. The
+// A Raft message therefore takes another path. Send charges it to the peer's Window. The
 // outbound actor packs it into a frame, and writes that directly to the gRPC stream, which
 // connTracker has intercepted. On the receiving node, the guard checks the sender and passes the
 // frame to inbound on the stream's goroutine.
 //
-// Delivery is best effort. Raft retransmits its messages, so the transport drops them if a peer is
-// down or slow, instead of blocking a replica or queuing without a limit.
+// Delivery is best effort: messages are lost with their connection, and Raft sends them again. A slow
+// peer loses no entries. Its Window pauses their senders instead, without blocking them (ADR 37).
 type GRPCTransport struct {
 	options Options
 	log     *slog.Logger
@@ -53,6 +53,9 @@ type GRPCTransport struct {
 	// spawned generates unique actor names, because a stopping actor briefly retains its name.
 	spawned atomic.Uint64
 
+	// noPeer is the Window of every unknown peer. Send drops its messages without charging them.
+	noPeer *Window
+
 	calls      callTable
 	versionLog rate.Sometimes // throttles the log of rejectVersion
 
@@ -72,6 +75,9 @@ func New(o Options) (*GRPCTransport, error) {
 	if o.Origin.IsZero() {
 		o.Origin = time.Now()
 	}
+	if o.IsBusy == nil {
+		o.IsBusy = func() bool { return false }
+	}
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { o.Logger.Error("peer transport failed", "error", err) }
 	}
@@ -83,6 +89,7 @@ func New(o Options) (*GRPCTransport, error) {
 		bootID:   rand.Uint64() | 1,
 		peers:    make(map[metadata.NodeID]*peer),
 		metrics:  make(map[metadata.NodeID]*peerMetrics),
+		noPeer:   NewUnlimitedWindow(),
 		wake:     make(chan struct{}, 1),
 		stopping: make(chan struct{}),
 	}
@@ -109,6 +116,9 @@ func New(o Options) (*GRPCTransport, error) {
 		c, err := newRemoteConfig(listen, advertised, o.Window, filter, r.conns[class], creds)
 		if err != nil {
 			return nil, err
+		}
+		if class == bulk {
+			c.EndpointWriterBatchSize = 1 // see sendToSnapshotActor
 		}
 
 		r.systems[class] = actors.NewSystem(actors.Options{
@@ -225,7 +235,7 @@ func (r *GRPCTransport) onConnectionChange(class trafficClass, address string, c
 		case !connected:
 			// Only the control connection determines whether the peer is up. The bulk data in
 			// flight may be lost, however, and would then never be credited.
-			r.resetBulk(p)
+			p.windows[bulk].Reset()
 		}
 		r.wakeMonitor()
 	}
@@ -238,16 +248,22 @@ func (r *GRPCTransport) wakeMonitor() {
 	}
 }
 
-// monitorPeers pings peers, updates their state, revalidates certificates and expires dials until
-// shutdown.
+// monitorPeers pings peers, updates their state, resumes paused senders, revalidates certificates and
+// expires dials until shutdown.
 func (r *GRPCTransport) monitorPeers() {
 	due := time.NewTimer(pingInterval)
 	defer due.Stop()
 
 	for {
+		anyPaused := false
 		for _, p := range r.listPeers() {
 			r.updatePeerState(p)
 			r.maybePing(p)
+
+			if p.isPaused.Load() && !r.options.IsBusy() {
+				r.in[bulk].repeatCredit(p)
+			}
+			anyPaused = anyPaused || p.isPaused.Load()
 		}
 
 		for class := range numClasses {
@@ -257,7 +273,12 @@ func (r *GRPCTransport) monitorPeers() {
 			}
 		}
 
-		due.Reset(actors.UntilDue(time.Now(), r.options.Origin, pingInterval))
+		wait := actors.UntilDue(time.Now(), r.options.Origin, pingInterval)
+		if anyPaused {
+			wait = min(wait, busyPollInterval)
+		}
+
+		due.Reset(wait)
 		select {
 		case <-due.C:
 		case <-r.wake:
@@ -295,7 +316,7 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 		r.RemovePeer(n)
 	}
 
-	p := &peer{id: n, address: a, metrics: r.metricsFor(n), snapshots: make(map[snapshotKey]struct{})}
+	p := &peer{id: n, address: a, metrics: r.metricsFor(n)}
 	p.windows[control].init(r.options.Window / 4)
 	p.windows[bulk].init(r.options.Window)
 
@@ -308,7 +329,11 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 			batch:     newSingleFrameBatch(),
 		}
 		if class == bulk {
-			o = &bulkScheduler{Actor: o, sendToSelf: func(m any) { p.out[bulk].Send(m) }}
+			o = &bulkScheduler{
+				Actor:      o,
+				sendToSelf: func(m any) { p.out[bulk].Send(m) },
+				queue:      BulkQueue{Window: &p.windows[bulk]},
+			}
 		}
 
 		name := fmt.Sprintf("to-%d@%s-%d", n, p.addressFor(class), r.spawned.Add(1))
@@ -353,6 +378,7 @@ func (r *GRPCTransport) RemovePeer(n metadata.NodeID) {
 		return
 	}
 
+	p.windows[bulk].Close()
 	for class := range numClasses {
 		// Disconnect only after the actor has stopped. Otherwise, its next frame would make
 		// protoactor dial again.
@@ -408,6 +434,14 @@ func (r *GRPCTransport) disconnect(class trafficClass, address string) {
 // terminateEndpoint removes protoactor's endpoint for address.
 func (r *GRPCTransport) terminateEndpoint(class trafficClass, address string) {
 	r.systems[class].Protoactor().EventStream.Publish(&remote.EndpointTerminatedEvent{Address: address})
+}
+
+// Window implements Transport.
+func (r *GRPCTransport) Window(to metadata.NodeID) *Window {
+	if p := r.peer(to); p != nil {
+		return &p.windows[bulk]
+	}
+	return r.noPeer
 }
 
 // Up implements Transport.

@@ -77,13 +77,15 @@ func (r *GRPCTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMess
 	}
 
 	p := r.peer(to)
-	if p != nil && p.up.Load() && p.windows[control].tryAcquire(n) {
+	isUp := p != nil && p.up.Load()
+	if isUp && p.windows[control].tryAcquire(n) {
 		p.out[control].Send(heartbeats)
 		return
 	}
 
-	if p != nil {
-		p.metrics.classes[control].dropped.Add(uint64(len(heartbeats)))
+	p.countDropped(control, len(heartbeats))
+	if isUp {
+		return // The connection is slow, and still delivers what it has accepted.
 	}
 	for _, m := range heartbeats {
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))

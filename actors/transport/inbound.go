@@ -204,22 +204,51 @@ func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int,
 	}
 
 	deliver()
-	if !state.window.addReceived(n) {
-		return
+	if state.window.addReceived(n) {
+		i.sendCredit(p, state.window)
+	}
+}
+
+// sendCredit reports the state of a receive window to its sender. The caller must hold the mutex of
+// the window's receiveState.
+func (i *inbound) sendCredit(p *peer, w *receiveWindow) {
+	wasBusy := w.busy
+	w.busy = i.class == bulk && i.transport.options.IsBusy()
+	if w.busy && !wasBusy {
+		p.isPaused.Store(true)
+		i.transport.wakeMonitor()
+	}
+
+	var busy byte
+	if w.busy {
+		busy = 1
 	}
 
 	// The frame's class identifies the window. The frame itself always uses the control connection,
 	// so that credit does not wait behind bulk data in the opposite direction.
-	credit := i.transport.newFrame(frameCredit, f.class, f.from)
-	credit.session = f.session
+	credit := i.transport.newFrame(frameCredit, i.class, p.id)
+	credit.session = w.session
 	b := credit.newBuffer(creditBodyBytes)
-	b = binary.BigEndian.AppendUint64(b, f.session)
-	b = binary.BigEndian.AppendUint64(b, uint64(state.window.received))
-	p.out[control].Send(b)
+	b = binary.BigEndian.AppendUint64(b, w.session)
+	b = binary.BigEndian.AppendUint64(b, uint64(w.received))
+	p.out[control].Send(append(b, busy))
 }
 
-// creditBodyBytes is the body size of a credit frame: the session and the received bytes.
-const creditBodyBytes = 16
+// repeatCredit sends the current credit to a peer again. A paused sender sends nothing that would
+// trigger credit, so it depends on this call to resume, and also if its last credit frame was lost.
+func (i *inbound) repeatCredit(p *peer) {
+	state := i.receiveStateFor(p.id, p)
+	state.mu.Lock()
+	defer state.mu.Unlock()
+
+	if state.window != nil {
+		i.sendCredit(p, state.window)
+		p.isPaused.Store(state.window.busy)
+	}
+}
+
+// creditBodyBytes is the body size of a credit frame: the session, the received bytes and the busy flag.
+const creditBodyBytes = 17
 
 func handleCredit(p *peer, f frame) error {
 	if len(f.body) != creditBodyBytes {
@@ -227,9 +256,11 @@ func handleCredit(p *peer, f frame) error {
 	}
 
 	if p != nil {
-		session := binary.BigEndian.Uint64(f.body)
-		received := int64(binary.BigEndian.Uint64(f.body[8:]))
-		p.windows[f.class].applyCredit(session, received)
+		p.windows[f.class].ApplyCredit(Credit{
+			Session:  binary.BigEndian.Uint64(f.body),
+			Received: int64(binary.BigEndian.Uint64(f.body[8:])),
+			Busy:     f.body[16] != 0,
+		})
 	}
 	return nil
 }

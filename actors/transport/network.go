@@ -46,6 +46,7 @@ func (n *Network) NewTransport(self metadata.NodeID, fatal func(error)) Transpor
 		network:  n,
 		self:     self,
 		fatal:    fatal,
+		window:   NewUnlimitedWindow(),
 		peers:    make(map[metadata.NodeID]bool),
 		wake:     make(chan struct{}, 1),
 		stopping: make(chan struct{}),
@@ -129,6 +130,7 @@ type memoryTransport struct {
 	self    metadata.NodeID
 	calls   callTable
 	fatal   func(error)
+	window  *Window // shared by all peers
 
 	receiver Receiver
 	peers    map[metadata.NodeID]bool // connection state; guarded by network.mu
@@ -211,6 +213,9 @@ func (t *memoryTransport) RemovePeer(n metadata.NodeID) {
 	}
 	delete(t.peers, n)
 }
+
+// Window implements Transport.
+func (t *memoryTransport) Window(metadata.NodeID) *Window { return t.window }
 
 // Send implements Transport.
 func (t *memoryTransport) Send(to metadata.NodeID, m RaftMessage) {

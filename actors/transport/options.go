@@ -33,7 +33,10 @@ type Options struct {
 	Origin time.Time
 	// Window limits the in-flight bulk bytes per peer. The default is 64 MiB. Control traffic is
 	// limited to a quarter of it.
-	Window   int
+	Window int
+	// IsBusy reports whether the node has more unwritten entries than it should. Its peers then pause
+	// their bulk data. It must be cheap and safe for concurrent use. The default is never busy.
+	IsBusy   func() bool
 	Security Security
 }
 
@@ -45,6 +48,8 @@ const (
 	largeMessage  = 32 << 10  // minimum size for a dedicated frame
 	pingInterval  = 200 * time.Millisecond
 	probeInterval = 10 * time.Second // ping interval while disconnected
+	// busyPollInterval is the interval at which a busy node checks whether its peers may resume.
+	busyPollInterval = 10 * time.Millisecond
 	// dialTimeout limits connection setup, and the time that messages wait for it.
 	dialTimeout    = 10 * time.Second
 	redialInterval = time.Second // see dialStaggered

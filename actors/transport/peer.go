@@ -1,13 +1,11 @@
 package transport
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/remote"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
@@ -25,7 +23,7 @@ type peer struct {
 	id      metadata.NodeID
 	address Address
 	out     [numClasses]actors.Address
-	windows [numClasses]sendWindow
+	windows [numClasses]Window
 	metrics *peerMetrics
 
 	up         atomic.Bool
@@ -36,16 +34,7 @@ type peer struct {
 	lost       atomic.Bool   // disconnected or restarted since the last updatePeerState
 	connected  atomic.Bool   // the outgoing control connection is established
 	lastProbe  atomic.Int64  // time of the ping queued while disconnected, or 0
-
-	mu        sync.Mutex
-	snapshots map[snapshotKey]struct{} // sent in the current bulk session; guarded by mu
-}
-
-// snapshotKey identifies the recipient of a snapshot. Raft retries other messages automatically,
-// but must be notified of a lost snapshot.
-type snapshotKey struct {
-	raftGroup storage.RaftGroupID
-	to        storage.ReplicaID
+	isPaused   atomic.Bool   // the peer may have been told that this node is busy
 }
 
 // observeControlFrame reports whether a frame may have changed the state of the connection. Only a
@@ -104,6 +93,9 @@ func (o *outbound) HandleBatch(messages []any) {
 		case snapshotpb.Message:
 			builder.flush()
 			o.sendToSnapshotActor(m)
+		case awaitSocket:
+			builder.flush()
+			o.awaitSocket()
 		case []byte:
 			o.send(m)
 		case *message:
@@ -133,7 +125,7 @@ func (b *frameBuilder) add(m RaftMessage, remaining []any) {
 	}
 	if b.b == nil {
 		f := b.o.transport.newFrame(frameRaft, b.o.class, b.o.peer.id)
-		f.session = b.o.peer.windows[b.o.class].currentSession()
+		f.session = b.o.peer.windows[b.o.class].Session()
 		b.b = f.newPooledBuffer(estimateFrameBytes(remaining))
 	}
 
@@ -195,7 +187,7 @@ func (n notification) windowBytes() int { return 96 + len(n.body) }
 
 func (o *outbound) encodeNotification(t notification) []byte {
 	f := o.transport.newFrame(frameNotification, o.class, o.peer.id)
-	f.session = o.peer.windows[o.class].currentSession()
+	f.session = o.peer.windows[o.class].Session()
 
 	b := f.newBuffer(1 + len(t.kind) + len(t.body))
 	b = appendShortString(b, t.kind)
@@ -249,9 +241,25 @@ func (o *outbound) trySendDirect(frame []byte) bool {
 
 	o.last = nil
 	o.peer.metrics.recordSent(o.class, len(frame))
-	_ = s.SendMsg(o.batch.withFrame(frame)) // protoactor's reader also detects stream failure
+	_ = s.send(o.batch.withFrame(frame)) // protoactor's reader also detects stream failure
 	o.batch.withFrame(nil)
 	return true
+}
+
+// awaitSocket asks an outbound actor to wait until the socket has accepted most of the earlier messages.
+type awaitSocket struct{}
+
+// emptyBatch is a protoactor batch without envelopes. It must not be modified.
+var emptyBatch = &remote.RemoteMessage{
+	MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: &remote.MessageBatch{}},
+}
+
+// awaitSocket writes an empty batch. gRPC accepts a message of any size as soon as the previous ones have
+// almost left its queue, and has no other way to wait for that.
+func (o *outbound) awaitSocket() {
+	if s := o.transport.conns[o.class].establishedStream(o.pid.Address); s != nil {
+		_ = s.send(emptyBatch) // protoactor's reader also detects stream failure
+	}
 }
 
 // sendViaProtoactor queues a frame in protoactor's endpoint writer.
@@ -297,42 +305,43 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 	p := r.peer(to)
 	class := trafficClassOf(m.Message)
 	size := estimateMessageBytes(m.Message)
-	recipient := storage.ReplicaID(m.Message.GetTo())
 
-	isUp := p != nil && p.up.Load()
-	if !isUp || !p.windows[class].tryAcquire(size) {
-		if p != nil {
-			p.metrics.classes[class].dropped.Add(1)
-		}
-		if size > maxFrameBytes {
-			r.log.Error("dropping oversized Raft message; replica cannot catch up", "raft_group", m.RaftGroup, "to", to,
-				"type", m.Message.GetType().String(), "bytes", size, "limit", maxFrameBytes)
-		}
-		r.receiver.Unreachable(m.RaftGroup, recipient)
+	// gRPC would close the connection, and lose all data in flight.
+	isOversized := size > maxFrameBytes
+	if isOversized {
+		r.log.Error("dropping oversized Raft message; replica cannot catch up", "raft_group", m.RaftGroup, "to", to,
+			"type", m.Message.GetType().String(), "bytes", size, "limit", maxFrameBytes)
+	}
+
+	if p == nil || !p.up.Load() || isOversized {
+		p.countDropped(class, 1)
+		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))
 		return
 	}
 
-	if m.Message.GetType() == raftpb.MsgSnap {
-		p.mu.Lock()
-		p.snapshots[snapshotKey{raftGroup: m.RaftGroup, to: recipient}] = struct{}{}
-		p.mu.Unlock()
-		p.out[class].Send(snapshotpb.NewOffer(m.RaftGroup, m.Message))
-		return
+	switch {
+	case class == bulk:
+		p.enqueueBulk(NewBulkMessage(m))
+	case p.windows[control].tryAcquire(size):
+		p.out[control].Send(m)
+	default:
+		p.countDropped(control, 1)
 	}
-	p.out[class].Send(m)
 }
 
-// resetBulk starts a new bulk session and reports the previous session's snapshots as undelivered.
-func (r *GRPCTransport) resetBulk(p *peer) {
-	p.windows[bulk].reset()
+// enqueueBulk charges m to the bulk window and passes it to the bulkScheduler.
+func (p *peer) enqueueBulk(m BulkMessage) {
+	if !p.windows[bulk].Charge(m) {
+		p.countDropped(bulk, 1)
+		return
+	}
+	p.out[bulk].Send(m)
+}
 
-	p.mu.Lock()
-	lostSnapshots := p.snapshots
-	p.snapshots = make(map[snapshotKey]struct{})
-	p.mu.Unlock()
-
-	for s := range lostSnapshots {
-		r.receiver.Unreachable(s.raftGroup, s.to)
+// countDropped counts messages that were not sent. p is nil if the peer is unknown.
+func (p *peer) countDropped(class trafficClass, messages int) {
+	if p != nil {
+		p.metrics.classes[class].dropped.Add(uint64(messages))
 	}
 }
 
@@ -378,9 +387,11 @@ func (r *GRPCTransport) updatePeerState(p *peer) {
 		return
 	}
 
-	p.windows[control].reset()
-	r.resetBulk(p)
-	if !up {
+	p.windows[control].Reset()
+	p.windows[bulk].Reset()
+	if up {
+		r.in[bulk].repeatCredit(p) // Only this node's connection may have been lost, and credit with it.
+	} else {
 		r.calls.failCallsTo(p.id)
 	}
 	r.receiver.OnPeerStateChange(p.id, up)

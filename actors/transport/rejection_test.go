@@ -166,13 +166,13 @@ func TestIncompatibleProtocolVersionRejected(t *testing.T) {
 		b[0] = frameVersion - 1
 		receiver.in[control].receiveFrame(b)
 	}
-	if !logs[1].contains("node 1 uses peer protocol version 2, but node 2 requires version 3") {
+	if !logs[1].contains("node 1 uses peer protocol version 3, but node 2 requires version 4") {
 		t.Error("the incompatible peer was not logged")
 	}
 	if len(nodes[1].received) > 0 {
 		t.Error("an incompatible Raft message was delivered")
 	}
 	polltest.Until(t, "the sender receives a response in the rejected version", func() bool {
-		return logs[0].contains("node 2 uses peer protocol version 2")
+		return logs[0].contains("node 2 uses peer protocol version 3")
 	})
 }

@@ -1,19 +1,77 @@
 package transport
 
 import (
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/drr"
 	"github.com/troupe-mq/troupe/actors/transport/snapshotpb"
+	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// bulkScheduler wraps a peer's bulk outbound actor. It forwards messages by deficit round robin among
-// Raft groups (ADR 3). Sending blocks on a saturated connection, so it returns to the mailbox after
-// each frameTarget bytes to admit new messages. The send window bounds its queue.
+// BulkMessage is a message that has been charged to the Window of a bulk connection.
+type BulkMessage struct {
+	RaftGroup storage.RaftGroupID
+	Bytes     int  // as charged
+	Backlog   bool // sent under a Permit
+	Body      any  // a RaftMessage or a snapshotpb.Message
+}
+
+// NewBulkMessage wraps an append or a snapshot offer.
+func NewBulkMessage(m RaftMessage) BulkMessage {
+	bulk := BulkMessage{RaftGroup: m.RaftGroup, Bytes: m.windowBytes(), Backlog: m.Backlog, Body: m}
+	if m.Message.GetType() == raftpb.MsgSnap {
+		bulk.Body = snapshotpb.NewOffer(m.RaftGroup, m.Message)
+	}
+	return bulk
+}
+
+// NewBulkChunk wraps a chunk. Its entries are always part of a backlog.
+func NewBulkChunk(c *raft.Chunk) BulkMessage {
+	body := snapshotpb.NewChunk(c)
+	return BulkMessage{RaftGroup: c.RaftGroup, Bytes: snapshotWeight(body), Backlog: len(c.Entries) > 0, Body: body}
+}
+
+// hasData reports whether m carries entries or a snapshot.
+func (m BulkMessage) hasData() bool { return m.Bytes > estimateMessageBytes(nil) }
+
+// BulkQueue orders the messages that wait for a bulk connection by deficit round robin among Raft
+// groups (ADR 3). The messages of one group stay in order. The Window bounds its size. It is
+// deterministic and not safe for concurrent use.
+type BulkQueue struct {
+	Window *Window
+	queue  drr.Queue[BulkMessage]
+}
+
+// Len returns the number of queued messages.
+func (q *BulkQueue) Len() int { return q.queue.Len() }
+
+// Push adds a message that Window.Charge has accepted.
+func (q *BulkQueue) Push(m BulkMessage) {
+	// The small backlogs of a thousand partitions must not all rank as high as a quiet topic's write.
+	if m.Backlog {
+		q.queue.PushBacklogged(m.RaftGroup, m, int64(m.Bytes))
+	} else {
+		q.queue.Push(m.RaftGroup, m, int64(m.Bytes))
+	}
+}
+
+// Pop removes and returns the next message, which may grant permits. The queue must not be empty.
+func (q *BulkQueue) Pop() BulkMessage {
+	m := q.queue.Pop()
+	if m.Backlog {
+		q.Window.onBacklogDequeued(m.Bytes)
+	}
+	return m
+}
+
+// bulkScheduler wraps a peer's bulk outbound actor, and feeds it from a BulkQueue. Sending blocks on a
+// saturated connection, so it returns to the mailbox after each frameTarget bytes to admit new messages.
 type bulkScheduler struct {
 	actors.Actor
 	sendToSelf func(any)
-	queue      drr.Queue[any]
+	queue      BulkQueue
 	batch      []any // empty slice reused between frames
 }
 
@@ -23,35 +81,28 @@ type resumeSending struct{}
 // HandleBatch implements actors.Actor.
 func (s *bulkScheduler) HandleBatch(messages []any) {
 	for _, m := range messages {
-		if _, resume := m.(resumeSending); !resume {
-			group, bytes := classifyBulk(m)
-			s.queue.Push(group, m, int64(bytes))
+		if m, ok := m.(BulkMessage); ok {
+			s.queue.Push(m)
 		}
 	}
 
-	bytesBefore := s.queue.Bytes()
-	for s.queue.Len() > 0 && bytesBefore-s.queue.Bytes() < frameTarget {
-		s.batch = append(s.batch, s.queue.Pop())
+	for bytes := 0; s.queue.Len() > 0 && bytes < frameTarget; {
+		m := s.queue.Pop()
+		bytes += m.Bytes
+		s.batch = append(s.batch, m.Body)
+	}
+
+	// The next message is chosen as late as possible, so that a new one can still overtake it.
+	hasMore := s.queue.Len() > 0
+	if hasMore {
+		s.batch = append(s.batch, awaitSocket{})
 	}
 
 	s.Actor.HandleBatch(s.batch)
 	clear(s.batch)
 	s.batch = s.batch[:0]
 
-	if s.queue.Len() > 0 {
+	if hasMore {
 		s.sendToSelf(resumeSending{})
 	}
-}
-
-// classifyBulk returns the flow and size of a bulk message.
-func classifyBulk(m any) (storage.RaftGroupID, int) {
-	switch m := m.(type) {
-	case RaftMessage:
-		return m.RaftGroup, m.windowBytes()
-	case *snapshotpb.Offer:
-		return storage.RaftGroupID(m.Group), snapshotWeight(m)
-	case *snapshotpb.Chunk:
-		return storage.RaftGroupID(m.Group), snapshotWeight(m)
-	}
-	return 0, estimateMessageBytes(nil)
 }

@@ -13,7 +13,9 @@ type sendFunc func(RaftMessage)
 
 func (f sendFunc) HandleBatch(messages []any) {
 	for _, m := range messages {
-		f(m.(RaftMessage))
+		if m, ok := m.(RaftMessage); ok {
+			f(m)
+		}
 	}
 }
 
@@ -25,9 +27,9 @@ func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
 	data := make([]byte, 128<<10)
 	var mailbox []any
 	post := func(group storage.RaftGroupID, index uint64, bytes int) {
-		mailbox = append(mailbox, RaftMessage{RaftGroup: group, Message: &raftpb.Message{
+		mailbox = append(mailbox, NewBulkMessage(RaftMessage{RaftGroup: group, Message: &raftpb.Message{
 			Index: &index, Entries: []*raftpb.Entry{{Data: data[:bytes]}},
-		}})
+		}}))
 	}
 	for i := range uint64(groups * perGroup) {
 		post(storage.RaftGroupID(i/perGroup), i%perGroup, len(data))
@@ -59,7 +61,7 @@ func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
 
 func TestWindowReservesSpaceForSmallMessages(t *testing.T) {
 	const limit = 16 << 20
-	var w sendWindow
+	var w Window
 	w.init(limit)
 	for _, step := range []struct{ size, want int }{{128 << 10, limit}, {16 << 10, limit / windowReserveDivisor}} {
 		admitted := 0
@@ -69,5 +71,20 @@ func TestWindowReservesSpaceForSmallMessages(t *testing.T) {
 		if admitted != step.want {
 			t.Errorf("admitted %d bytes of %d-byte messages, want %d", admitted, step.size, step.want)
 		}
+	}
+}
+
+// Even a backlog that fits into the quantum of a sparse flow must not precede a new write.
+func TestSmallAppendOvertakesSmallBacklogs(t *testing.T) {
+	const quiet = 99
+	queue := BulkQueue{Window: NewWindow(64 << 20)}
+	for group := range storage.RaftGroupID(20) {
+		queue.Push(BulkMessage{RaftGroup: group, Bytes: 10 << 10, Backlog: true})
+	}
+
+	queue.Push(BulkMessage{RaftGroup: quiet, Bytes: 1000})
+
+	if got := queue.Pop().RaftGroup; got != quiet {
+		t.Errorf("Raft group %d is sent first, want %d", got, quiet)
 	}
 }

@@ -25,24 +25,20 @@ var snapshotActors = [numClasses]struct {
 
 // RequestChunks implements Transport.
 func (r *GRPCTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequest) {
-	if p := r.peer(to); p != nil {
-		p.enqueueSnapshotMessage(control, snapshotpb.NewChunkRequest(request))
+	m := snapshotpb.NewChunkRequest(request)
+	if p := r.peer(to); p != nil && p.up.Load() && p.windows[control].tryAcquire(snapshotWeight(m)) {
+		p.out[control].Send(m)
 	}
 }
 
 // SendChunk implements Transport.
 func (r *GRPCTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
 	p := r.peer(to)
-	return p != nil && p.enqueueSnapshotMessage(bulk, snapshotpb.NewChunk(chunk))
-}
-
-// enqueueSnapshotMessage passes m to the outbound actor. It returns false if the peer is down or
-// the window is full. The window also bounds protoactor's send queue, which has no limit.
-func (p *peer) enqueueSnapshotMessage(class trafficClass, m snapshotpb.Message) bool {
-	if !p.up.Load() || !p.windows[class].tryAcquire(snapshotWeight(m)) {
+	if p == nil || !p.up.Load() {
 		return false
 	}
-	p.out[class].Send(m)
+
+	p.enqueueBulk(NewBulkChunk(chunk))
 	return true
 }
 
@@ -59,16 +55,36 @@ func snapshotWeight(m snapshotpb.Message) int {
 }
 
 // sendToSnapshotActor fills in the header and sends m to the PID of the peer's snapshot actor.
-// Later frames can overtake m, because they bypass protoactor's endpoint writer.
+//
+// On the bulk connection, it waits until protoactor has written m. Otherwise, chunks would collect in
+// protoactor's queue, where a quiet topic cannot overtake them, and an empty append could overtake the
+// offer whose loss it is meant to detect.
 func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
 	h := m.GetHeader()
 	h.FromNode = int32(o.transport.options.Self)
 	h.ToNode = int32(o.peer.id)
-	h.Session = o.peer.windows[o.class].currentSession()
+	h.Session = o.peer.windows[o.class].Session()
 
 	o.peer.metrics.recordSent(o.class, proto.Size(m))
 	pid := actor.NewPID(o.peer.addressFor(o.class), snapshotActors[o.class].name)
-	o.transport.systems[o.class].Protoactor().Root.Send(pid, m)
+	root := o.transport.systems[o.class].Protoactor().Root
+
+	stream := o.transport.conns[o.class].establishedStream(pid.Address)
+	if o.class == control || stream == nil {
+		root.Send(pid, m) // Protoactor dials if necessary.
+		return
+	}
+
+	select {
+	case <-stream.written: // by an earlier message
+	default:
+	}
+	root.Send(pid, m)
+
+	select {
+	case <-stream.written:
+	case <-stream.Context().Done():
+	}
 }
 
 // snapshotActor receives the snapshot messages of one traffic class from protoactor remoting. It

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +32,8 @@ type snapshotNode struct {
 	nopReceiver
 	transport *GRPCTransport
 	received  chan string
-	paused    sync.Mutex // Holding it blocks chunk delivery.
+	paused    sync.Mutex  // Holding it blocks chunk delivery.
+	busy      atomic.Bool // see Options.IsBusy
 }
 
 func (n *snapshotNode) HandleRaft(from metadata.NodeID, messages []RaftMessage) {
@@ -64,14 +66,15 @@ func (n *snapshotNode) expect(t *testing.T, want string) {
 
 func startSnapshotNode(t *testing.T, id metadata.NodeID, s Security) *snapshotNode {
 	t.Helper()
+	n := &snapshotNode{received: make(chan string, 1000)}
 	r, err := New(Options{
-		Self: id, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Window: minWindow, Security: s,
+		Self: id, Listen: Address{"127.0.0.1:0", "127.0.0.1:0"}, Window: minWindow, Security: s, IsBusy: n.busy.Load,
 		Logger: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Error(err) },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &snapshotNode{transport: r, received: make(chan string, 1000)}
+	n.transport = r
 	if err := r.Start(n); err != nil {
 		t.Fatal(err)
 	}
@@ -136,17 +139,59 @@ func TestSnapshotMessagesAreDeliveredAndCounted(t *testing.T) {
 	}
 }
 
+// The rejection of an append proves that an earlier offer was lost only if it cannot overtake the offer.
+func TestAppendDoesNotOvertakeOffer(t *testing.T) {
+	a, b := startSnapshotPair(t)
+	emptyAppend := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2))}
+	a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: emptyAppend}) // opens the bulk connection
+	b.expect(t, "offer 7 from 1: ")
+
+	const pairs = 200
+	for range pairs {
+		a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: testOffer()})
+		a.transport.Send(2, RaftMessage{RaftGroup: 7, Message: emptyAppend})
+	}
+
+	for range pairs {
+		b.expect(t, "offer 7 from 1: state")
+		b.expect(t, "offer 7 from 1: ")
+	}
+}
+
+func TestBusyReceiverPausesPermitsUntilItHasCaughtUp(t *testing.T) {
+	a, b := startSnapshotPair(t)
+	window := a.transport.Window(2)
+
+	b.busy.Store(true)
+	a.transport.SendChunk(2, testChunk(0, creditIntervalBytes))
+	b.expect(t, "chunk 0 from 1")
+	polltest.Until(t, "the chunk is credited", func() bool { return window.InFlightBytes() == 0 })
+
+	granted := make(chan struct{})
+	permit := window.RequestPermit(true, func(*Permit) { close(granted) })
+	defer permit.Release()
+	select {
+	case <-granted:
+		t.Fatal("a permit was granted while the receiver was busy")
+	default:
+	}
+
+	// The sender sends nothing that could be credited, so the receiver must take the initiative.
+	b.busy.Store(false)
+	polltest.Receive(t, "the permit is granted", granted)
+}
+
 func TestSnapshotChunksRespectWindow(t *testing.T) {
 	const size = minWindow / 4
 	a, b := startSnapshotPair(t)
 	b.paused.Lock()
 	var sent uint64
-	for sent < 100 && a.transport.SendChunk(2, testChunk(sent, size)) {
-		sent++
+	for ; sent < 100 && a.transport.Window(2).HasRoom(size); sent++ {
+		a.transport.SendChunk(2, testChunk(sent, size))
 	}
 	b.paused.Unlock()
-	if sent != 3 { // The per-message overhead excludes the fourth chunk.
-		t.Fatalf("sent %d chunks to a blocked receiver, want 3", sent)
+	if sent != 2 { // The per-message overhead and the share of the permits exclude the third chunk.
+		t.Fatalf("the window had room for %d chunks to a blocked receiver, want 2", sent)
 	}
 	for seq := range sent {
 		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))
@@ -154,11 +199,9 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 	drained := func() bool { return a.transport.Stats()[0].Classes[bulk].InFlightBytes == 0 }
 	polltest.Until(t, "all chunks are credited", drained)
 
-	corrupt := snapshotpb.NewChunk(testChunk(3, size))
-	corrupt.Checksum++
-	if !a.transport.peer(2).enqueueSnapshotMessage(bulk, corrupt) {
-		t.Fatal("empty window rejected a chunk")
-	}
+	corrupt := NewBulkChunk(testChunk(3, size))
+	corrupt.Body.(*snapshotpb.Chunk).Checksum++
+	a.transport.peer(2).enqueueBulk(corrupt)
 	polltest.Until(t, "the corrupt chunk is credited", drained)
 	a.transport.SendChunk(2, testChunk(4, size))
 	b.expect(t, "chunk 4 from 1")

@@ -51,7 +51,7 @@ type ClassStats struct {
 	BytesSent      uint64
 	FramesReceived uint64
 	BytesReceived  uint64
-	Dropped        uint64 // Raft messages dropped because the peer was down or the window was full
+	Dropped        uint64 // Raft messages dropped because the peer was down, or without entries at a full window
 	InFlightBytes  int64  // sent but not acknowledged
 }
 
@@ -136,7 +136,7 @@ func (p *peer) collectStats() PeerStats {
 			FramesReceived: m.framesIn.Load(),
 			BytesReceived:  m.bytesIn.Load(),
 			Dropped:        m.dropped.Load(),
-			InFlightBytes:  p.windows[class].inFlightBytes(),
+			InFlightBytes:  p.windows[class].InFlightBytes(),
 		}
 	}
 

@@ -32,6 +32,8 @@ type RaftMessage struct {
 	// traced message. Tracing does not modify Message.
 	Traces  []tracing.EntryTrace
 	Arrived latency.Timestamp
+	// Backlog is set by the sender if it holds a Permit for the message.
+	Backlog bool
 }
 
 // IsBulk reports whether the message travels on the bulk connection.
@@ -40,9 +42,8 @@ func (m RaftMessage) IsBulk() bool { return trafficClassOf(m.Message) == bulk }
 // Receiver handles incoming peer messages. Its methods run on transport goroutines. They must not
 // block or, unless noted, retain slice arguments.
 type Receiver interface {
-	// HandleRaft delivers one peer's Raft messages, in send order per Raft group and traffic class,
-	// except that later messages can overtake a MsgSnap. Messages from or to etcd/raft's local
-	// storage threads are dropped beforehand or rejected by Decode.
+	// HandleRaft delivers one peer's Raft messages, in send order per Raft group and traffic class.
+	// Messages from or to etcd/raft's local storage threads are dropped beforehand or rejected by Decode.
 	HandleRaft(from metadata.NodeID, messages []RaftMessage)
 	// HandleRPC handles a request. It must call reply exactly once, possibly later and from another
 	// goroutine.
@@ -56,7 +57,7 @@ type Receiver interface {
 	HandleChunk(from metadata.NodeID, chunk *raft.Chunk)
 	// OnPeerStateChange reports that the control connection to a peer went up or down.
 	OnPeerStateChange(peer metadata.NodeID, up bool)
-	// Unreachable reports that messages to a replica were dropped, so Raft must probe it again.
+	// Unreachable reports that a message was dropped because the connection to its peer is down.
 	Unreachable(s storage.RaftGroupID, to storage.ReplicaID)
 }
 
@@ -70,8 +71,11 @@ type Transport interface {
 	// SetPeer adds a peer or updates its address. RemovePeer removes and disconnects a peer.
 	SetPeer(n metadata.NodeID, a Address)
 	RemovePeer(n metadata.NodeID)
-	// Send queues a Raft message without blocking. If the peer is down or its window is full, the
-	// message is dropped and reported to Receiver.Unreachable.
+	// Window returns the flow control window of the bulk connection to a peer. It is never nil.
+	Window(to metadata.NodeID) *Window
+	// Send queues a Raft message without blocking. If the peer is down, the message is dropped and
+	// reported to Receiver.Unreachable. Entries and snapshots are never dropped otherwise, so the caller
+	// must ask the peer's Window first. Other messages are dropped silently while their window is full.
 	Send(to metadata.NodeID, m RaftMessage)
 	// SendHeartbeats queues a batch of heartbeats and takes ownership of the slice.
 	SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage)
@@ -84,8 +88,8 @@ type Transport interface {
 	Notify(to metadata.NodeID, kind string, body []byte)
 	// RequestChunks requests snapshot chunks from a peer. It never blocks. The request may be lost.
 	RequestChunks(to metadata.NodeID, request *raft.ChunkRequest)
-	// SendChunk queues a snapshot chunk without blocking. It returns false if the peer is down or its
-	// window is full. The caller must not modify the chunk's entries afterwards.
+	// SendChunk queues a snapshot chunk without blocking. It returns false if the peer is down. The
+	// caller must hold a Permit for the chunk's entries, and must not modify them afterwards.
 	SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool
 	// CallAddress is like Call, but targets the node at a control address. Joining nodes use it to
 	// discover the cluster.

@@ -20,88 +20,162 @@ const windowReserveDivisor = 16
 // to half a window of other frames.
 const maxFrameBytes = maxMessage - 64<<20
 
-// sendWindow limits the in-flight bytes for one peer and traffic class.
+// Window limits the in-flight bytes for one peer and traffic class. It has no goroutine or clock, so
+// the simulator uses it too. It is safe for concurrent use.
 //
 // Protoactor's send queue has no limit, and a replica must not block on a slow peer. The sender
-// therefore charges each message when it is queued, and drops it if the window is full. The
-// receiver returns credit after it has delivered the message. Credit is cumulative, so the next
-// credit frame makes up for a lost one. Data that is lost with a connection is never credited, so
-// each connection starts a new session, which discards the previous in-flight count.
+// therefore charges each message when it is queued. The receiver returns credit after it has delivered
+// the message. Credit is cumulative, so the next credit frame makes up for a lost one. Data that is
+// lost with a connection is never credited, so each connection starts a new session, which discards
+// the previous in-flight count.
 //
-// Invariant: acked <= sent. The difference is in transit, or received but not yet credited.
-type sendWindow struct {
+// A full window never drops entries. Their sender asks first: with HasRoom for new entries, and with
+// RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats, are
+// dropped.
+type Window struct {
+	limit int64 // immutable after init
+
 	mu      sync.Mutex
-	limit   int
 	session uint64
 	sent    int64 // in this session
-	acked   int64 // credited in this session
+	acked   int64 // credited in this session; at most sent
+	// receiverBusy is set while the peer's disk is behind, so that more data would only fill its memory.
+	receiverBusy bool
+	closed       bool // the peer was removed
+	permits      permitQueue
 }
+
+// NewWindow returns a window of the given bytes.
+func NewWindow(limit int) *Window { return &Window{limit: int64(limit)} }
+
+// NewUnlimitedWindow returns a window for a link without flow control. As long as nothing is charged to
+// it, it has room for everything, and only its own permits delay a permit.
+func NewUnlimitedWindow() *Window { return NewWindow(maxMessage) }
 
 // init sets the limit and selects a random session number, because the peer may still track
 // sessions from before a restart.
-func (w *sendWindow) init(limit int) {
-	w.limit = max(limit, minWindow)
+func (w *Window) init(limit int) {
+	w.limit = int64(max(limit, minWindow))
 	w.session = rand.Uint64()
 }
 
-// tryAcquire reserves n bytes and reports whether it succeeded. While at most half of the window is
-// used, it admits a message of any size, so that small messages cannot starve a large entry and
-// stall its partition. The window then stays closed until the excess is credited.
-//
-// Sizes above maxFrameBytes always fail, because gRPC would close the connection and lose all
-// in-flight data.
-func (w *sendWindow) tryAcquire(n int) bool {
-	if n > maxFrameBytes {
-		return false
+// fitsLocked reports whether n more bytes fit below limit. While at most half of the window is used,
+// a message of any size fits, so that small messages cannot starve a large one. The window then stays
+// closed until the excess is credited.
+func (w *Window) fitsLocked(n int, limit int64) bool {
+	inFlight := w.sent - w.acked
+	return inFlight <= w.limit/2 || inFlight+int64(n) <= limit
+}
+
+// smallMessageLimit is the limit for messages below largeMessage.
+func (w *Window) smallMessageLimit() int64 { return w.limit + w.limit/windowReserveDivisor }
+
+// HasRoom reports whether n bytes of new entries may be sent without a Permit. It reserves nothing, so
+// concurrent senders can each exceed the window by one mailbox batch.
+func (w *Window) HasRoom(n int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if n < largeMessage {
+		return w.fitsLocked(n, w.smallMessageLimit())
+	}
+
+	// Producers that saturate the link leave room for the backlogs, or no follower could catch up.
+	return !w.receiverBusy && w.fitsLocked(n, w.limit-w.backlogQueueLimit())
+}
+
+// Charge counts a bulk message as in flight, and reports whether to send it. It refuses only a message
+// without data while the window is full, so that a stalled link does not collect them.
+func (w *Window) Charge(m BulkMessage) bool {
+	if !m.hasData() && !m.Backlog {
+		return w.tryAcquire(m.Bytes)
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	limit := int64(w.limit)
+	w.sent += int64(m.Bytes)
+	if m.Backlog {
+		w.permits.queuedBytes += int64(m.Bytes)
+	}
+	return true
+}
+
+// tryAcquire charges n bytes if they fit, and reports whether they did.
+func (w *Window) tryAcquire(n int) bool {
+	limit := w.limit
 	if n < largeMessage {
-		limit += limit / windowReserveDivisor
+		limit = w.smallMessageLimit()
 	}
 
-	if inFlight := w.sent - w.acked; inFlight > limit/2 && inFlight+int64(n) > limit {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if n > maxFrameBytes || !w.fitsLocked(n, limit) {
 		return false
 	}
-
 	w.sent += int64(n)
 	return true
 }
 
-// currentSession returns the session number for outgoing frames.
-func (w *sendWindow) currentSession() uint64 {
+// onBacklogDequeued records that a backlog message has left the BulkQueue.
+func (w *Window) onBacklogDequeued(bytes int) {
+	w.mu.Lock()
+	defer w.unlockAndGrant()
+	w.permits.queuedBytes -= int64(bytes)
+}
+
+// Session returns the session number for outgoing frames.
+func (w *Window) Session() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.session
 }
 
-// applyCredit records the cumulative bytes that the peer received in a session. The value can
-// exceed sent, because messages queued during a reset were charged to the previous session.
-func (w *sendWindow) applyCredit(session uint64, bytes int64) {
+// Credit is a receiver's report on a Window.
+type Credit struct {
+	Session uint64
+	// Received is the total of the session's delivered bytes. It can exceed the bytes sent, because
+	// messages queued during a reset were charged to the previous session.
+	Received int64
+	// Busy pauses large appends and backlogs until a later Credit clears it.
+	Busy bool
+}
+
+// ApplyCredit records a receiver's report, which may grant permits.
+func (w *Window) ApplyCredit(c Credit) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if session == w.session {
-		w.acked = max(w.acked, min(bytes, w.sent))
+	defer w.unlockAndGrant()
+
+	if c.Session == w.session {
+		w.acked = max(w.acked, min(c.Received, w.sent))
+		w.receiverBusy = c.Busy
 	}
 }
 
-// inFlightBytes returns the bytes sent but not acknowledged.
-func (w *sendWindow) inFlightBytes() int64 {
+// InFlightBytes returns the bytes that are charged but not yet credited.
+func (w *Window) InFlightBytes() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.sent - w.acked
 }
 
-// reset starts a new session.
-func (w *sendWindow) reset() {
+// Reset starts a new session after a lost connection, which may grant permits.
+func (w *Window) Reset() {
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	defer w.unlockAndGrant()
+
 	w.session++
 	w.sent = 0
 	w.acked = 0
+	w.receiverBusy = false
+}
+
+// Close grants all current and future permits, because the window's queue is no longer served.
+func (w *Window) Close() {
+	w.mu.Lock()
+	defer w.unlockAndGrant()
+	w.closed = true
 }
 
 // receiveWindow counts the bytes received from one peer and traffic class, to grant credit. It is
@@ -110,6 +184,7 @@ type receiveWindow struct {
 	session  uint64
 	received int64
 	credited int64
+	busy     bool // as last reported to the sender
 }
 
 // staleSessionRange exceeds the number of resets that can occur while a frame is in flight.

@@ -14,7 +14,7 @@ import (
 // and then enforces its limit.
 func TestWindowRecoversAfterReset(t *testing.T) {
 	proptest.Check(t, longtest.Size(25, 100), func(t *rapid.T) {
-		var w sendWindow
+		var w Window
 		var box receiveWindow
 		w.init(minWindow)
 		type sent struct {
@@ -27,16 +27,16 @@ func TestWindowRecoversAfterReset(t *testing.T) {
 		receive := func() {
 			f := inFlight[0]
 			inFlight = inFlight[1:]
-			if f.session == w.currentSession() {
+			if f.session == w.Session() {
 				inSession -= f.n
 			}
 			if box.acceptSession(f.session) && box.addReceived(f.n) {
-				w.applyCredit(f.session, box.received)
+				w.ApplyCredit(Credit{Session: f.session, Received: box.received})
 			}
 		}
 		pack := func() {
 			for _, n := range waiting {
-				inFlight = append(inFlight, sent{w.currentSession(), n})
+				inFlight = append(inFlight, sent{w.Session(), n})
 				inSession += n
 			}
 			waiting = nil
@@ -55,14 +55,14 @@ func TestWindowRecoversAfterReset(t *testing.T) {
 				}
 			},
 			"the connection ends": func(*rapid.T) {
-				w.reset()
+				w.Reset()
 				inSession = 0
 				if len(inFlight) > 0 && rapid.Bool().Draw(t, "lost") {
 					inFlight = nil
 				}
 			},
 			"the process ends": func(*rapid.T) {
-				w = sendWindow{}
+				w = Window{}
 				w.init(minWindow)
 				inFlight, waiting, inSession = nil, nil, 0
 			},
@@ -82,7 +82,7 @@ func TestWindowRecoversAfterReset(t *testing.T) {
 
 // An entry larger than the window is admitted even if the window never drains completely.
 func TestWindowDoesNotStarveLargeMessage(t *testing.T) {
-	var w sendWindow
+	var w Window
 	w.init(16 << 20)
 	const small = 1 << 20
 	var inFlight []int
@@ -93,7 +93,7 @@ func TestWindowDoesNotStarveLargeMessage(t *testing.T) {
 		}
 		for range 1 + round%12 { // Grant partial credit only.
 			if len(inFlight) > 1 {
-				w.applyCredit(w.currentSession(), w.acked+int64(inFlight[0]))
+				w.ApplyCredit(Credit{Session: w.Session(), Received: w.acked + int64(inFlight[0])})
 				inFlight = inFlight[1:]
 			}
 		}
@@ -108,10 +108,10 @@ func TestWindowDoesNotStarveLargeMessage(t *testing.T) {
 	if w.tryAcquire(small) {
 		t.Fatal("full window admitted a message")
 	}
-	if total := w.inFlightBytes(); total > maxMessage {
+	if total := w.InFlightBytes(); total > maxMessage {
 		t.Fatalf("%d in-flight bytes exceed the gRPC message limit", total)
 	}
-	var idle sendWindow
+	var idle Window
 	if idle.init(64 << 20); idle.tryAcquire(maxMessage) {
 		t.Fatal("window admitted a message that exceeds the frame limit")
 	}

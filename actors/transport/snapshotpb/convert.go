@@ -91,16 +91,13 @@ func NewChunk(c *raft.Chunk) *Chunk {
 }
 
 // ToRaft is the inverse of NewChunk. It returns an error if the checksum does not match, or if the
-// entries are missing or not consecutive.
+// entries are not consecutive.
 func (c *Chunk) ToRaft() (*raft.Chunk, error) {
 	if sum := c.computeChecksum(); sum != c.Checksum {
 		return nil, fmt.Errorf("%w: snapshot chunk checksum is %08x, expected %08x",
 			storage.ErrCorrupt, sum, c.Checksum)
 	}
 
-	if len(c.Entries) == 0 && !c.Unavailable {
-		return nil, errors.New("snapshot chunk contains no entries")
-	}
 	for i, e := range c.Entries {
 		if want := c.FirstIndex + uint64(i); e.GetIndex() != want {
 			return nil, fmt.Errorf("snapshot chunk entry has index %d, expected %d", e.GetIndex(), want)

@@ -106,10 +106,7 @@ func TestChunkValidation(t *testing.T) {
 		"entry index": func(c *Chunk) { *c.Entries[1].Index++ },
 		"entry data":  func(c *Chunk) { c.Entries[0].Data[0]++ },
 		"truncated":   func(c *Chunk) { c.Entries = c.Entries[:1] },
-		"empty": func(c *Chunk) {
-			c.Entries = nil
-			c.Checksum = c.computeChecksum()
-		},
+		"emptied":     func(c *Chunk) { c.Entries = nil },
 	} {
 		chunk := NewChunk(testChunk())
 		modify(chunk)

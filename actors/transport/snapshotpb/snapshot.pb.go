@@ -330,7 +330,7 @@ type Chunk struct {
 	Unavailable bool `protobuf:"varint,6,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	// Log index of the first entry.
 	FirstIndex uint64 `protobuf:"varint,7,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
-	// At least one entry, unless unavailable is set.
+	// Empty if unavailable is set, or if the chunk only states the position of the stream.
 	Entries []*raftpb.Entry `protobuf:"bytes,8,rep,name=entries,proto3" json:"entries,omitempty"`
 	// CRC-32C of fields 2 to 7, followed by the type, term, data length and data of each entry.
 	// Numbers and booleans are hashed as big-endian 64-bit integers.

@@ -17,6 +17,7 @@ type Disk struct {
 	Slow         bool
 	Latency      time.Duration // added to every sync
 	Hung         bool          // no sync completes
+	ReadBytes    int64         // entry data that the node has read
 	full         bool
 	CrashOnWrite bool      // cut the power during the next write
 	CrashMode    CrashMode // applies to that power failure

@@ -84,7 +84,9 @@ func (w *World) nodeEnv(p *Process) node.Env {
 		Runtime: Runtime{p},
 		// A panic fails the simulation, and the Runtime uses panics to end a process.
 		PropagatePanics: true,
-		Store:           func(node.Config) (storage.Store, error) { return p.Machine.Disk.Store, nil },
+		Store: func(node.Config) (storage.Store, error) {
+			return countingStore{Store: p.Machine.Disk.Store, disk: p.Machine.Disk}, nil
+		},
 		Writer: func(_ storage.Store, o groupcommit.Options) node.GroupCommitWriter {
 			p.writer = &simWriter{p: p, disk: p.Machine.Disk, options: o}
 			return p.writer
@@ -94,8 +96,8 @@ func (w *World) nodeEnv(p *Process) node.Env {
 		Bucket:     func(context.Context, string) (objstore.Bucket, error) { return bucketClient{p}, nil },
 		DialMirror: func(o source.DialOptions) (source.Remote, error) { return w.MirrorSource(Runtime{p}, o), nil },
 		Host:       func(actors.Options) node.Host { return simHost{p} },
-		Transport: func(transport.Options) (transport.Transport, error) {
-			p.transport = &simTransport{p: p, peers: make(map[metadata.NodeID]*peerConn)}
+		Transport: func(o transport.Options) (transport.Transport, error) {
+			p.transport = &simTransport{p: p, options: o, peers: make(map[metadata.NodeID]*peerConn)}
 			return p.transport, nil
 		},
 		Server: func(o server.Options) (node.Server, error) {
@@ -185,6 +187,9 @@ func (w *World) allSettings() map[string]string {
 
 // raftLimits returns small limits, so that checkpoints, full windows and cache misses are frequent.
 func (w *World) raftLimits() raft.Limits {
+	if w.UseDefaultLimits {
+		return raft.Limits{}
+	}
 	return raft.Limits{
 		CacheBytes:       2 << 10,
 		CheckpointCount:  24,

@@ -22,9 +22,13 @@ type network struct {
 	Noise   []Noise       // from active faults
 	// BulkBlocked, if set, selects the routes that lose all appends and snapshots, as if a firewall
 	// blocked the bulk port.
-	BulkBlocked  func(from, to metadata.NodeID) bool
-	Latency      time.Duration // added to every message
-	lastDelivery map[stream]Instant
+	BulkBlocked func(from, to metadata.NodeID) bool
+	Latency     time.Duration // added to every message
+	// BytesPerSecond is the bandwidth of each bulk connection; 0 is unlimited. Control traffic is small
+	// and has its own connection, so it does not queue.
+	BytesPerSecond int64
+	lastDelivery   map[stream]Instant
+	traffic        map[route]*Traffic
 }
 
 // stream is one direction of a connection, with ordered delivery.
@@ -34,7 +38,11 @@ type stream struct {
 }
 
 func newNetwork() *network {
-	return &network{Blocked: make(map[route]int), lastDelivery: make(map[stream]Instant)}
+	return &network{
+		Blocked:      make(map[route]int),
+		lastDelivery: make(map[stream]Instant),
+		traffic:      make(map[route]*Traffic),
+	}
 }
 
 // isOpen reports whether no fault blocks the route.

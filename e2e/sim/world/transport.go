@@ -20,6 +20,7 @@ import (
 // simTransport implements transport.Transport over the simulated network.
 type simTransport struct {
 	p          *Process
+	options    transport.Options
 	receiver   transport.Receiver
 	peers      map[metadata.NodeID]*peerConn
 	peerIDs    []metadata.NodeID // deterministic iteration order
@@ -30,6 +31,7 @@ type peerConn struct {
 	up   bool
 	lost chan struct{}              // closed to fail the pending RPCs
 	out  [2][]transport.RaftMessage // buffered until Flush, by traffic class
+	bulk *bulkLink
 }
 
 var _ transport.Transport = (*simTransport)(nil)
@@ -49,7 +51,7 @@ func (t *simTransport) SetPeer(n metadata.NodeID, _ transport.Address) {
 		return
 	}
 
-	t.peers[n] = &peerConn{}
+	t.peers[n] = &peerConn{bulk: newBulkLink(t, n)}
 	t.peerIDs = append(t.peerIDs, n)
 	t.dial(n, t.peers[n])
 }
@@ -94,6 +96,11 @@ func (t *simTransport) Reconnect(n metadata.NodeID) {
 
 // RemovePeer implements transport.Transport.
 func (t *simTransport) RemovePeer(n metadata.NodeID) {
+	if conn := t.peers[n]; conn != nil {
+		conn.bulk.reset()
+		conn.bulk.queue.Window.Close()
+	}
+
 	delete(t.peers, n)
 	for i, o := range t.peerIDs {
 		if o == n {
@@ -111,6 +118,7 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 	}
 
 	conn.up = up
+	conn.bulk.reset()
 	if up {
 		conn.lost = make(chan struct{})
 	} else {
@@ -124,7 +132,7 @@ func (t *simTransport) setPeerState(n metadata.NodeID, up bool) {
 
 // bulkThresholdBytes is the entry size above which a message uses the bulk traffic class. This
 // reorders appends, as overlapping connections can in production. The real transport otherwise
-// sends a Raft group's appends on one connection.
+// sends a Raft group's appends on one connection, and so do links with a limited bandwidth.
 const bulkThresholdBytes = 4 << 10
 
 // Send implements transport.Transport.
@@ -139,16 +147,32 @@ func (t *simTransport) Send(to metadata.NodeID, m transport.RaftMessage) {
 		t.p.After(0, func() { t.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo())) })
 		return
 	}
-	if m.IsBulk() && t.isBulkBlocked(to) {
-		return
-	}
 
+	if m.IsBulk() {
+		conn.bulk.send(transport.NewBulkMessage(m))
+	} else {
+		t.buffer(to, m)
+	}
+}
+
+// buffer holds a message for a known peer until the next Flush.
+func (t *simTransport) buffer(to metadata.NodeID, m transport.RaftMessage) {
 	class := 0
 	if isBulk(m.Message) {
 		class = 1
 	}
+
+	conn := t.peers[to]
 	conn.out[class] = append(conn.out[class], m)
 	t.needsFlush = true
+}
+
+// Window implements transport.Transport.
+func (t *simTransport) Window(to metadata.NodeID) *transport.Window {
+	if conn := t.peers[to]; conn != nil {
+		return conn.bulk.queue.Window
+	}
+	return transport.NewUnlimitedWindow()
 }
 
 func (t *simTransport) isBulkBlocked(to metadata.NodeID) bool {
@@ -325,18 +349,12 @@ func (t *simTransport) RequestChunks(to metadata.NodeID, request *raft.ChunkRequ
 
 // SendChunk implements transport.Transport.
 func (t *simTransport) SendChunk(to metadata.NodeID, chunk *raft.Chunk) bool {
-	m := snapshotpb.NewChunk(chunk)
-	if t.isBulkBlocked(to) {
-		return true // The chunk is lost without the sender noticing.
+	if !t.Up(to) {
+		return false
 	}
 
-	return t.deliver(to, true, func(r transport.Receiver) {
-		received, err := proto.CloneOf(m).ToRaft()
-		if err != nil {
-			panic(err) // The simulated network never corrupts messages, so the sender has a bug.
-		}
-		r.HandleChunk(t.p.Machine.ID, received)
-	})
+	t.peers[to].bulk.send(transport.NewBulkChunk(chunk))
+	return true
 }
 
 // deliver calls f on the peer, subject to network faults. It returns false if the peer is down.

@@ -76,6 +76,8 @@ type World struct {
 	ExactClocks       bool  // nodes start without clock skew
 	Memory            int64 // memory budget per node in bytes; 0 if unspecified
 	Racks             int   // number of racks; 0 gives each node its own
+	// UseDefaultLimits gives the nodes that start afterwards the Raft limits of production.
+	UseDefaultLimits bool
 	// BatchCost is the simulated CPU time per mailbox batch. Batches queue for a node's single CPU.
 	BatchCost time.Duration
 	// BulkLaneBytes overrides groupcommit.Queue.BulkBytes, so that small workloads use both lanes.

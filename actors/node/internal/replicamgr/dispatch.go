@@ -9,10 +9,10 @@ import (
 	"github.com/troupe-mq/troupe/storage/diskspace"
 )
 
-// shouldDropAppends reports whether the disk or the write backlog is full. Entries and snapshots
-// from peers are then dropped, and the senders retry.
+// shouldDropAppends reports whether the disk is full or the write backlog is overrun. Entries and
+// snapshots from peers are then dropped. Their senders pause earlier, so this is the last resort.
 func (mgr *Manager) shouldDropAppends() bool {
-	return mgr.Space.LocalLevel() == diskspace.Full || mgr.Memory.IsWriteBacklogFull()
+	return mgr.Space.LocalLevel() == diskspace.Full || mgr.Memory.IsWriteBacklogOverrun()
 }
 
 // DispatchRaftMessages delivers a peer's messages to the local replicas. It responds to heartbeats

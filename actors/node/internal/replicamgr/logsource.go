@@ -2,6 +2,7 @@ package replicamgr
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -9,22 +10,30 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/internal/ratelimit"
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
-// logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes.
+// logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes. Like
+// a leader with a lagging follower, it reads data only when it holds a permit of the link (ADR 37).
 type logSource struct {
 	mgr       *Manager
 	address   actors.Address // this actor's address
-	source    raft.ChunkSource
-	nodes     map[storage.ReplicaID]metadata.NodeID // node of each requesting replica
+	peers     []*chunkPeer   // in order of their first request
 	rate      ratelimit.Limiter
 	throttled bool      // a resumeSending timer is pending
 	throttle  *throttle // limits individual transfers, in addition to rate
 	polling   bool      // a pollThrottle timer is pending
+}
+
+// chunkPeer holds the downloads of one peer. They take turns with one permit.
+type chunkPeer struct {
+	node   metadata.NodeID
+	source raft.ChunkSource
+	permit *transport.Permit // requested and not yet used; may be nil
 }
 
 // peerChunkRequest is a chunk request and the node that sent it.
@@ -32,6 +41,9 @@ type peerChunkRequest struct {
 	from    metadata.NodeID
 	request *raft.ChunkRequest
 }
+
+// chunkPermitGranted notifies the logSource that a peer's link has room for chunks.
+type chunkPermitGranted struct{ peer *chunkPeer }
 
 // resumeSending notifies the logSource that its rate limit delay has elapsed.
 type resumeSending struct{}
@@ -45,16 +57,7 @@ type pollThrottle struct{}
 const throttlePollInterval = 50 * time.Millisecond
 
 func (mgr *Manager) startLogSource(t *throttle) error {
-	l := &logSource{
-		throttle: t,
-		mgr:      mgr,
-		source:   raft.ChunkSource{ChunkBytes: mgr.Replica.Limits.ChunkBytes},
-		nodes:    make(map[storage.ReplicaID]metadata.NodeID),
-	}
-	l.source.IsPaused = func(to storage.ReplicaID) bool { return t.delay(to) > 0 }
-	if l.source.ChunkBytes == 0 {
-		l.source.ChunkBytes = raft.DefaultChunkBytes
-	}
+	l := &logSource{mgr: mgr, throttle: t}
 	l.rate.SetRate(float64(cmp.Or(mgr.RebuildBytesPerSecond, DefaultRebuildBytesPerSecond)))
 
 	address, err := mgr.Host.Spawn("log-source", l)
@@ -79,7 +82,8 @@ func (mgr *Manager) HandleChunkRequest(from metadata.NodeID, p *raft.ChunkReques
 	mgr.source.Send(&peerChunkRequest{from: from, request: p})
 }
 
-// HandleChunk delivers a log chunk to the local replica. The replica requests dropped chunks again.
+// HandleChunk delivers a log chunk to the local replica. The replica detects a dropped chunk
+// as a gap.
 func (mgr *Manager) HandleChunk(c *raft.Chunk) {
 	if !c.Unavailable && mgr.shouldDropAppends() {
 		return
@@ -94,8 +98,11 @@ func (l *logSource) HandleBatch(messages []any) {
 	for _, m := range messages {
 		switch m := m.(type) {
 		case *peerChunkRequest:
-			l.nodes[m.request.From] = m.from
-			l.source.HandleRequest(m.request)
+			if position := l.peer(m.from).source.HandleRequest(m.request); position != nil {
+				l.mgr.nodeCtx.Transport.SendChunk(m.from, position)
+			}
+		case *chunkPermitGranted:
+			l.usePermit(m.peer)
 		case *resumeSending:
 			l.throttled = false
 		case *pollThrottle:
@@ -103,19 +110,67 @@ func (l *logSource) HandleBatch(messages []any) {
 		}
 	}
 
-	for !l.throttled && l.source.HasPending() {
-		if wait := l.rate.Delay(l.mgr.nodeCtx.Now()); wait > 0 {
-			l.throttled = true
-			l.mgr.nodeCtx.After(wait, func() { l.address.Send(&resumeSending{}) })
-			return
-		}
-		l.sendNextChunk()
+	for _, p := range l.peers {
+		l.requestPermit(p)
+	}
+}
+
+// peer returns the state of a node's downloads, and creates it if necessary.
+func (l *logSource) peer(node metadata.NodeID) *chunkPeer {
+	if i := slices.IndexFunc(l.peers, func(p *chunkPeer) bool { return p.node == node }); i >= 0 {
+		return l.peers[i]
 	}
 
-	if !l.throttled && !l.polling && l.source.HasPaused() {
-		l.polling = true
-		l.mgr.nodeCtx.After(throttlePollInterval, func() { l.address.Send(&pollThrottle{}) })
+	p := &chunkPeer{node: node, source: raft.ChunkSource{
+		ChunkBytes: cmp.Or(l.mgr.Replica.Limits.ChunkBytes, raft.DefaultChunkBytes),
+		IsPaused:   func(to storage.ReplicaID) bool { return l.throttle.delay(to) > 0 },
+	}}
+	l.peers = append(l.peers, p)
+	return p
+}
+
+// requestPermit asks a peer's link for room if a chunk is due, or else schedules the next attempt.
+func (l *logSource) requestPermit(p *chunkPeer) {
+	if !p.source.HasPending() {
+		if p.source.HasPaused() && !l.polling {
+			l.polling = true
+			l.mgr.nodeCtx.After(throttlePollInterval, func() { l.address.Send(&pollThrottle{}) })
+		}
+		return
 	}
+
+	urgent := p.source.Prefer(links{l.mgr}.IsUrgent)
+	if p.permit != nil {
+		if urgent {
+			p.permit.Expedite()
+		}
+		return
+	}
+
+	if wait := l.rate.Delay(l.mgr.nodeCtx.Now()); wait > 0 && !l.throttled {
+		l.throttled = true
+		l.mgr.nodeCtx.After(wait, func() { l.address.Send(&resumeSending{}) })
+	}
+	if !l.throttled {
+		p.permit = l.mgr.nodeCtx.Transport.Window(p.node).RequestPermit(urgent, func(*transport.Permit) {
+			l.address.Send(&chunkPermitGranted{peer: p})
+		})
+	}
+}
+
+// usePermit sends the chunks that a peer's permit allows. The first is exempt from the node's rate,
+// because the peer that is served first would otherwise use all of it.
+func (l *logSource) usePermit(p *chunkPeer) {
+	for remaining := p.permit.Bytes(); remaining > 0 && p.source.HasPending(); {
+		p.source.Prefer(links{l.mgr}.IsUrgent)
+		remaining -= int64(l.sendNextChunk(p))
+		if l.rate.Delay(l.mgr.nodeCtx.Now()) > 0 {
+			break
+		}
+	}
+
+	p.permit.Release()
+	p.permit = nil
 }
 
 // copyReader reads logs in the Copy I/O class. Waiting delays only other copies, because the logSource
@@ -127,10 +182,9 @@ func (c copyReader) Entries(r storage.ReplicaID, lo, hi, maxBytes uint64) ([]*ra
 	return storage.ReadEntries(c.store, r, lo, hi, maxBytes, storage.ReadOptions{Class: iosched.Copy})
 }
 
-// sendNextChunk reads and sends one chunk. If it is lost or exceeds the send window, the receiver
-// requests it again.
-func (l *logSource) sendNextChunk() {
-	c, bytes, err := l.source.Next(copyReader{store: l.mgr.Store()})
+// sendNextChunk reads and sends one chunk, and returns the size of its entry data.
+func (l *logSource) sendNextChunk(p *chunkPeer) int {
+	c, bytes, err := p.source.Next(copyReader{store: l.mgr.Store()})
 	l.rate.Reserve(l.mgr.nodeCtx.Now(), bytes)
 	l.throttle.Charge(c.To, bytes)
 
@@ -140,10 +194,8 @@ func (l *logSource) sendNextChunk() {
 			"raft_group", c.RaftGroup, "error", err)
 	}
 
-	if ref := l.mgr.replicas.Get(c.RaftGroup); c.Unavailable && ref != nil {
-		ref.Send(&replica.SnapshotFailed{To: c.To})
-	}
-	l.mgr.nodeCtx.Transport.SendChunk(l.nodes[c.To], c)
+	l.mgr.nodeCtx.Transport.SendChunk(p.node, c)
+	return bytes
 }
 
 // Stopped implements actors.Actor.

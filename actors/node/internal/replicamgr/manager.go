@@ -65,8 +65,8 @@ type Membership interface {
 type MemoryBudget interface {
 	// CacheBytes returns the tail cache size per replica, given the replica count.
 	CacheBytes(replicas int64) int
-	// IsWriteBacklogFull reports whether appends from peers must be dropped.
-	IsWriteBacklogFull() bool
+	// IsWriteBacklogOverrun reports whether appends from peers must be dropped.
+	IsWriteBacklogOverrun() bool
 }
 
 // Options holds the dependencies of a Manager.
@@ -132,6 +132,7 @@ func New(nodeCtx *nodectx.Node, r *Replicas, o Options) (*Manager, error) {
 
 	t := &throttle{self: nodeCtx.ID, now: nodeCtx.Now, image: nodeCtx.Image, leaderOf: o.LeaderOf}
 	mgr.Replica.Throttle = t
+	mgr.Replica.Links = links{mgr}
 	return mgr, mgr.startLogSource(t)
 }
 

@@ -230,5 +230,5 @@ func TestWaitersNotifiedOfLeaderElectedBeforePublish(t *testing.T) {
 
 type noBudget struct{}
 
-func (noBudget) CacheBytes(int64) int     { return 0 }
-func (noBudget) IsWriteBacklogFull() bool { return false }
+func (noBudget) CacheBytes(int64) int        { return 0 }
+func (noBudget) IsWriteBacklogOverrun() bool { return false }

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/troupe-mq/troupe/actors/groupcommit"
-	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/transport"
 	"github.com/troupe-mq/troupe/raft"
@@ -22,11 +21,8 @@ func (h replicaHost) Write(w groupcommit.Write) { h.mgr.Writer.Write(w) }
 
 // Send implements replica.Node.
 func (h replicaHost) Send(to metadata.NodeID, m transport.RaftMessage) bool {
-	switch {
-	case !h.mgr.nodeCtx.Transport.Up(to):
+	if !h.mgr.nodeCtx.Transport.Up(to) {
 		return false // avoids an Unreachable message, which would wake the replica again
-	case h.mgr.Space.IsPeerFull(to) && logmgr.ConsumesDiskSpace(m.RaftGroup, m.Message):
-		return true // the peer would drop it
 	}
 
 	h.mgr.nodeCtx.Transport.Send(to, m)

@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/actors/transport"
+	"github.com/troupe-mq/troupe/protocol/batch"
+	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// testLinks has one window per node.
+type testLinks map[metadata.NodeID]*transport.Window
+
+func (l testLinks) Window(to metadata.NodeID) *transport.Window { return l[to] }
+func (testLinks) IsUrgent(storage.RaftGroupID) bool             { return false }
+
+// pausedGroup is a group whose leader has committed a record that does not fit on the link to one follower.
+type pausedGroup struct {
+	*testGroup
+	follower *testNode
+	window   *transport.Window // to the follower
+}
+
+func newPausedGroup(t *testing.T) *pausedGroup {
+	t.Helper()
+
+	g := &pausedGroup{testGroup: newThreeReplicaGroup(t)}
+	g.runUntilIdle()
+	g.follower = g.nodes[g.leader().id%3]
+
+	links := testLinks{}
+	for _, n := range g.nodes {
+		links[n.id] = transport.NewWindow(1 << 20)
+	}
+	g.leader().actor.links = links
+	g.window = links[g.follower.id]
+	g.window.Charge(transport.BulkMessage{Bytes: 2 << 20})
+
+	g.produceRecord()
+	g.advanceHeartbeat()
+	return g
+}
+
+// produceRecord writes one record, which must be acknowledged without further ticks.
+func (g *testGroup) produceRecord() {
+	g.t.Helper()
+
+	isAcknowledged := false
+	g.leader().ref.Append(&AppendRequest{
+		Batches: batch.Build([]batch.Record{{Value: []byte("a")}}),
+		Epoch:   -1,
+		Done:    func(r AppendResult) { isAcknowledged = r.Err == nil },
+	})
+	g.run()
+
+	if !isAcknowledged {
+		g.t.Fatal("the record was not acknowledged")
+	}
+}
+
+// missingEntries returns the number of the leader's entries that a node lacks.
+func (g *testGroup) missingEntries(n *testNode) uint64 {
+	return g.leader().actor.status.Last - n.actor.status.Last
+}
+
+// drainLink credits everything that was charged to the follower's window.
+func (g *pausedGroup) drainLink() {
+	g.window.ApplyCredit(transport.Credit{Received: g.window.InFlightBytes()})
+	g.run()
+}
+
+func TestBacklogResumesWhenLinkDrains(t *testing.T) {
+	g := newPausedGroup(t)
+	if got := g.missingEntries(g.follower); got != 1 {
+		t.Fatalf("the follower behind the full link lacks %d entries, want 1", got)
+	}
+
+	g.drainLink()
+
+	if got := g.missingEntries(g.follower); got != 0 {
+		t.Errorf("the follower still lacks %d entries, although no heartbeat should be needed", got)
+	}
+}
+
+func TestBacklogWaitsWhileFollowerDiskIsFull(t *testing.T) {
+	g := newPausedGroup(t)
+	isFull := true
+	g.leader().actor.isDiskFull = func(n metadata.NodeID) bool { return isFull && n == g.follower.id }
+
+	g.drainLink()
+	g.advanceHeartbeat()
+	if got := g.missingEntries(g.follower); got != 1 {
+		t.Errorf("the follower with the full disk lacks %d entries, want 1", got)
+	}
+
+	isFull = false
+	g.advanceHeartbeat()
+	if got := g.missingEntries(g.follower); got != 0 {
+		t.Errorf("the follower still lacks %d entries after space was freed", got)
+	}
+}
+
+// A permit that is never released would be missing from the link for good.
+func TestBacklogPermitIsReleased(t *testing.T) {
+	tests := []struct {
+		name string
+		end  func(*pausedGroup, *testNode)
+	}{
+		{name: "stopped", end: func(_ *pausedGroup, leader *testNode) { leader.actor.Stopped() }},
+		{name: "quarantined", end: func(g *pausedGroup, leader *testNode) {
+			leader.expectQuarantine = true
+			leader.ref.Send(&CorruptionDetected{Cause: storage.ErrCorrupt})
+			g.run()
+		}},
+		{name: "deposed", end: func(g *pausedGroup, leader *testNode) {
+			leader.ref.Send(&TransferLeadership{})
+			g.run()
+		}},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			g := newPausedGroup(t)
+			capacity := countGrantablePermits(transport.NewWindow(1 << 20))
+
+			test.end(g, g.leader())
+			g.window.Reset()
+
+			if got := countGrantablePermits(g.window); got != capacity {
+				t.Errorf("the window grants %d permits, want %d", got, capacity)
+			}
+		})
+	}
+}
+
+func countGrantablePermits(w *transport.Window) (granted int) {
+	for range 100 {
+		w.RequestPermit(false, func(*transport.Permit) { granted++ })
+	}
+	return granted
+}

@@ -1,0 +1,138 @@
+package transport
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// permitRecorder requests permits of a window, and records their grants in order.
+type permitRecorder struct {
+	window  *Window
+	names   []string
+	granted []*Permit
+}
+
+// newBlockedRecorder returns a recorder whose window grants nothing until resume.
+func newBlockedRecorder() *permitRecorder {
+	r := &permitRecorder{window: NewWindow(64 << 20)}
+	r.window.ApplyCredit(Credit{Busy: true})
+	return r
+}
+
+func (r *permitRecorder) resume() { r.window.ApplyCredit(Credit{}) }
+
+func (r *permitRecorder) request(name string, urgent bool) *Permit {
+	return r.window.RequestPermit(urgent, func(p *Permit) {
+		r.names = append(r.names, name)
+		r.granted = append(r.granted, p)
+	})
+}
+
+// releaseAll releases each permit when it is granted, and returns the order of the grants.
+func (r *permitRecorder) releaseAll() string {
+	for i := 0; i < len(r.granted); i++ {
+		r.granted[i].Release()
+	}
+	return strings.Join(r.names, "")
+}
+
+func TestPermitsAreGrantedInOrderWithUrgentOnesFirst(t *testing.T) {
+	r := newBlockedRecorder()
+	r.request("a", false)
+	canceled := r.request("b", false)
+	expedited := r.request("c", false)
+	r.request("d", false)
+	r.request("E", true)
+	canceled.Release()
+	expedited.Expedite()
+
+	r.resume()
+
+	if got, want := r.releaseAll(), "Ecad"; got != want {
+		t.Errorf("got grants %q, want %q", got, want)
+	}
+}
+
+func TestUrgentPermitsDoNotStarveOthers(t *testing.T) {
+	r := newBlockedRecorder()
+	for range 2 {
+		r.request("o", false)
+	}
+	for range 16 {
+		r.request("U", true)
+	}
+
+	r.resume()
+
+	if got, want := r.releaseAll(), "UUUUUUUoUUUUUUUoUU"; got != want {
+		t.Errorf("got grants %q, want %q", got, want)
+	}
+}
+
+func TestPermitsWaitForQueueToDrain(t *testing.T) {
+	r := &permitRecorder{window: NewWindow(64 << 20)}
+	queue := BulkQueue{Window: r.window}
+	for range 100 {
+		r.request("p", false)
+	}
+
+	// Every holder uses its permit, but the socket takes nothing.
+	for i := 0; i < len(r.granted); i++ {
+		m := BulkMessage{RaftGroup: 1, Bytes: int(r.window.permitBytes()), Backlog: true}
+		r.window.Charge(m)
+		queue.Push(m)
+		r.granted[i].Release()
+	}
+	if got := r.window.InFlightBytes(); got != maxBacklogQueueBytes {
+		t.Errorf("a stalled link holds %d bytes of backlog, want %d", got, maxBacklogQueueBytes)
+	}
+	if !r.window.HasRoom(1 << 20) {
+		t.Error("the backlog leaves no room for new entries")
+	}
+
+	queue.Pop()
+	if got, want := len(r.granted), concurrentPermits+1; got != want {
+		t.Errorf("%d permits are granted after one message has left, want %d", got, want)
+	}
+}
+
+func TestNewEntriesLeaveRoomForPermits(t *testing.T) {
+	r := &permitRecorder{window: NewWindow(16 << 20)}
+	for r.window.HasRoom(1 << 20) {
+		r.window.Charge(BulkMessage{Bytes: 1 << 20})
+	}
+
+	r.request("p", false)
+
+	if len(r.granted) != 1 {
+		t.Errorf("no permit is granted with %d bytes of new entries in flight", r.window.InFlightBytes())
+	}
+	if !r.window.HasRoom(1000) {
+		t.Error("a small append does not fit")
+	}
+}
+
+func TestWaitingPermitIsGrantedWhenConnectionEnds(t *testing.T) {
+	tests := []struct {
+		name string
+		end  func(*Window)
+	}{
+		{name: "reconnect", end: (*Window).Reset},
+		{name: "peer removed", end: (*Window).Close},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			r := newBlockedRecorder()
+			r.window.Charge(BulkMessage{Bytes: 100 << 20})
+			waiting := r.request("p", false)
+
+			test.end(r.window)
+
+			if !slices.Contains(r.granted, waiting) {
+				t.Error("the permit still waits")
+			}
+		})
+	}
+}
