@@ -25,6 +25,7 @@ const (
 	faultShutdown
 	faultBucket
 	faultHold
+	faultSlowLinks
 )
 
 // losesDurableData reports whether the fault can destroy acknowledged data on a disk.
@@ -35,14 +36,14 @@ var defaultFaults = []faultType{
 	faultPowerLoss, faultPowerLoss, faultKill, faultKill, faultClusterPowerLoss, faultPartition, faultOneWayPartition,
 	faultFlapping, faultUnreliableNetwork, faultSlowDisk, faultFullDisk, faultResponseLoss, faultCorruption,
 	faultCrashLoop, faultLeaderTransfer, faultMisconfiguredNode, faultPause, faultClockJump, faultClockJump,
-	faultCrashOnWrite, faultTornWrite, faultShutdown,
+	faultCrashOnWrite, faultTornWrite, faultShutdown, faultSlowLinks,
 }
 
 // reassignmentFaults favors faults that interrupt membership changes.
 var reassignmentFaults = []faultType{
 	faultPowerLoss, faultKill, faultKill, faultPartition, faultOneWayPartition, faultFlapping, faultSlowDisk,
 	faultCrashLoop, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultLeaderTransfer, faultPause,
-	faultShutdown, faultShutdown,
+	faultShutdown, faultShutdown, faultSlowLinks,
 }
 
 // electionFaults favors faults that interrupt elections: slow disks and partial connectivity.

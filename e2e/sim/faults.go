@@ -125,6 +125,8 @@ func (sim *simulation) newSimpleFault(t faultType, n metadata.NodeID, duration t
 			Reorder: sim.RandIntN(100),
 			Delay:   sim.RandDuration(30 * time.Millisecond),
 		}, duration)
+	case faultSlowLinks:
+		return slowLinksFault(2_000<<sim.RandIntN(8), duration)
 	case faultSlowDisk:
 		return slowDiskFault(n, duration)
 	case faultFullDisk:
@@ -191,6 +193,14 @@ func crashFault(n metadata.NodeID, mode world.CrashMode, d time.Duration) Fault 
 	return Fault{Description: description, Duration: d,
 		begin: func(w *simulation) { w.Crash(w.Machines[n], mode, description) },
 		end:   func(w *simulation) { w.Start(w.Machines[n]) },
+	}
+}
+
+// slowLinksFault limits the bandwidth of all bulk connections, so that their windows fill.
+func slowLinksFault(bytesPerSecond int64, d time.Duration) Fault {
+	return Fault{Description: fmt.Sprintf("all links carry %d bytes per second", bytesPerSecond), Duration: d,
+		begin: func(w *simulation) { w.Network.BytesPerSecond = bytesPerSecond },
+		end:   func(w *simulation) { w.Network.BytesPerSecond = 0 },
 	}
 }
 

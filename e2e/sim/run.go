@@ -134,6 +134,9 @@ func (sim *simulation) runPlan() []Fault {
 	if sim.scenario.moveActions {
 		return sim.runMoveActions()
 	}
+	if sim.scenario.slowLinks {
+		return sim.runSlowLinks()
+	}
 	if sim.scenario.persistentFaults {
 		return sim.runPersistentFaults()
 	}
@@ -227,6 +230,7 @@ func (sim *simulation) heal() {
 
 	clear(sim.Network.Blocked)
 	sim.Network.Noise = nil
+	sim.Network.BytesPerSecond = 0
 	sim.ResponseLossPermille = 0
 	sim.healBucket()
 

@@ -42,6 +42,7 @@ type Scenario struct {
 	persistentFaults     bool // inject one fault at a time and check liveness while it lasts
 	healthFaults         bool // like persistentFaults, with the faults of health.go
 	moveActions          bool // run the operator actions of moves.go instead of faults
+	slowLinks            bool // run an episode of slow_links.go instead of faults and workloads
 	registry             bool // nodes run the schema registry
 	workloads            []workload
 
@@ -187,6 +188,7 @@ var Scenarios = []Scenario{
 	},
 	healthScenario,
 	movesScenario,
+	slowLinksScenario,
 	tieredScenario,
 	tieredChangesScenario(),
 	{
@@ -219,7 +221,7 @@ const lowMemoryBytes = 4 << 20
 // Scenarios ends with the newer scenarios, followed by those that must be requested by name. One in
 // newerScenarioOneIn seeds selects a newer scenario; other seeds retain their original scenario.
 const (
-	explicitOnlyScenarios = 11
+	explicitOnlyScenarios = 12
 	newerScenarios        = 4
 	newerScenarioOneIn    = 4
 )

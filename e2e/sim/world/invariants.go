@@ -100,6 +100,11 @@ var (
 		Name:   "SafeMoves",
 		Text:   "no step of a move leaves fewer voters or less rack tolerance than both its origin and target",
 	}
+	SlowIsNotLost = Invariant{
+		Number: 25,
+		Name:   "SlowIsNotLost",
+		Text:   "work that makes progress is never discarded and repeated, and shares a slow link fairly",
+	}
 	AuthorizedAccess = Invariant{
 		Number: 14,
 		Name:   "AuthorizedAccess",
@@ -142,7 +147,7 @@ var Invariants = []Invariant{
 	NoDataLoss, DurableBeforeAck, MonotonicOffsets, IdenticalReplicas, OneLeader, NoVoteAfterStateLoss, UniqueIDs,
 	OneCluster, Retriable, RequestsComplete, NoResourceLeak, AtomicTransactions, ExclusiveOwnership,
 	NoUnexpectedExit, Converges, Available, AccurateStatus, StableLeaders, MonotonicMetadata, AuthorizedAccess,
-	VerifiedResults, TimeLimits, BoundedState, SafeMoves,
+	VerifiedResults, TimeLimits, BoundedState, SafeMoves, SlowIsNotLost,
 }
 
 // historyInvariants depend on earlier state. They are disabled after every disk is restored from
