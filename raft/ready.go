@@ -504,5 +504,8 @@ func (r *Replica) Written() error {
 // timeouts, because an outlier does not predict the next write.
 func (r *Replica) LastWriteTicks() int { return r.lastWriteTicks }
 
+// DurableTerm returns the term of the last durable entry.
+func (r *Replica) DurableTerm() uint64 { return r.log.last.Term }
+
 // Durable reports whether all submitted writes are durable.
 func (r *Replica) Durable() bool { return len(r.inflight) == 0 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -165,8 +166,10 @@ type Actor struct {
 	reads              pendingReads
 
 	elections      *ElectionLimiter
-	permitTick     uint64 // value of ticks when the election permit was acquired
-	hasCoordinator bool   // see Options
+	permitTick     uint64      // value of ticks when the election permit was acquired
+	hasCoordinator bool        // see Options
+	owesFirstEntry atomic.Bool // see updateOwesFirstEntry
+	firstEntryTick uint64      // value of ticks when the wait for the leader's first entry began
 
 	idle               *idleState        // also published in ref; nil while active
 	sawHeartbeat       bool              // this batch sent or received a heartbeat
@@ -203,6 +206,7 @@ func (a *Actor) HandleBatch(messages []any) {
 
 	a.finishBatch()
 	if a.fatalErr == nil {
+		a.updateOwesFirstEntry()
 		a.updatePermit()
 	}
 
@@ -493,6 +497,7 @@ func (a *Actor) notLeaderError() *protocol.Error {
 func (a *Actor) quarantine(err error) {
 	a.fatalErr = err
 	a.ref.confirmed.Store(false)
+	a.owesFirstEntry.Store(false)
 	a.elections.release(a.ref)
 	a.releaseBacklogPermits()
 	a.replica.DropCache()

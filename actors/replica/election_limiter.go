@@ -125,7 +125,22 @@ func (a *Actor) HasPriority() bool {
 
 // IsUrgent implements actors.Urgent for candidates and their voters. An election has several round
 // trips, each of which would otherwise wait for the client requests of all other partitions.
-func (a *Actor) IsUrgent() bool { return a.ref.permit.state.Load() != permitUnused }
+func (a *Actor) IsUrgent() bool {
+	return a.ref.permit.state.Load() != permitUnused || a.owesFirstEntry.Load()
+}
+
+// updateOwesFirstEntry keeps a follower urgent until it has acknowledged its leader's first entry. The
+// leader retains its permit until that entry commits, so a delay would also delay other elections.
+func (a *Actor) updateOwesFirstEntry() {
+	isFollowing := a.status.Role == raft.Follower && a.status.Leader != 0
+	lacksFirstEntry := isFollowing && a.replica.DurableTerm() < a.status.Term
+	if !lacksFirstEntry {
+		a.firstEntryTick = a.ticks
+	}
+
+	// A long catch-up must not precede client requests, and the leader's permit has expired by then.
+	a.owesFirstEntry.Store(lacksFirstEntry && a.ticks-a.firstEntryTick < permitTicks)
+}
 
 // advanceStartDelay deducts ticks from Options.StartDelayTicks, and reports whether the delay continues.
 //

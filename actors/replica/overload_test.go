@@ -160,6 +160,61 @@ func TestReplicaVotesWithoutElectionPermit(t *testing.T) {
 	}
 }
 
+// electWithPendingFirstEntry returns a group with a new leader, and the only reachable voter, whose
+// write of the leader's first entry is pending.
+func electWithPendingFirstEntry(t *testing.T) (*testGroup, *testNode) {
+	g := newThreeReplicaGroup(t)
+	g.isolated = 3
+	voter := g.nodes[1]
+	voter.delayWrites = true
+
+	g.run()
+	for voter.actor.status.Leader == 0 && g.completeOldestWrites() {
+		g.run()
+	}
+
+	if got := voter.actor.status.Leader; got != 1 {
+		t.Fatalf("the voter follows replica %d, want 1", got)
+	}
+	if g.nodes[0].actor.status.Established {
+		t.Fatal("the first entry committed without the voter")
+	}
+	return g, voter
+}
+
+func TestVoterIsUrgentUntilFirstEntryIsAcknowledged(t *testing.T) {
+	g, voter := electWithPendingFirstEntry(t)
+	if !voter.actor.IsUrgent() {
+		t.Error("before the first entry is durable: IsUrgent() = false, want true")
+	}
+
+	for g.completeOldestWrites() {
+		g.run()
+	}
+
+	if !g.nodes[0].actor.status.Established {
+		t.Error("the first entry did not commit")
+	}
+	if voter.actor.IsUrgent() {
+		t.Error("after the acknowledgement: IsUrgent() = true, want false")
+	}
+}
+
+func TestVoterUrgencyExpiresWithPermit(t *testing.T) {
+	g, voter := electWithPendingFirstEntry(t)
+
+	// Heartbeats preserve the leadership, although the voter's write never completes.
+	for tick := 1; tick <= permitTicks; tick++ {
+		g.nodes[0].ref.Send(&Tick{1})
+		voter.ref.Send(&Tick{1})
+		g.run()
+
+		if got, want := voter.actor.IsUrgent(), tick < permitTicks; got != want {
+			t.Fatalf("after %d ticks: IsUrgent() = %t, want %t", tick, got, want)
+		}
+	}
+}
+
 func TestIdleLeaderSkipsHeartbeatsOnlyWhileHealthy(t *testing.T) {
 	for state, want := range map[nodehealth.State]int{nodehealth.Healthy: 10, nodehealth.Impaired: 40} {
 		g := newThreeReplicaGroup(t)
