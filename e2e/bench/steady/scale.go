@@ -19,14 +19,17 @@ import (
 const (
 	idleDelay, idleDuration = 3 * time.Second, 5 * time.Second
 	killAfter, afterKill    = 2 * time.Second, 20 * time.Second
-	stallThreshold          = 500 * time.Millisecond // the produce latency at which a partition counts as stalled
+
+	// scaleRate is the load in records per second. It must leave CPU time for a failover, which would
+	// otherwise show the backlog from before the kill. With 10,000 partitions, 4,000 saturate two cores.
+	scaleRate = 1000
 )
 
 var scaleColumns = []string{
 	"Partitions", "Topic created and in sync, s", "Resident memory of an idle node, MiB",
 	"Anonymous memory of an idle node, MiB", "CPU usage of an idle node, % of a core",
-	"1,000 records/s, p50, ms", "1,000 records/s, p99, ms", "Failover p50, ms", "Failover p99, ms",
-	"Failover maximum, ms", "Stalled partitions on other leaders", "Restart, s",
+	"1,000 records/s, p50, ms", "1,000 records/s, p99, ms", "Failover maximum, ms",
+	"Maximum on other leaders, ms", "Restart, s",
 	"All leaders elected, s", "Term changes on other leaders",
 }
 
@@ -72,17 +75,14 @@ func (t *target) measureScale(n int32) []float64 {
 	resident, anonymous, cpu := t.measureIdle()
 	t.Logf("%d partitions: created in %.1f s; idle node: %.0f MiB, %.1f%% of a core", n, created, resident, cpu)
 
-	twoPasses := 2 * time.Duration(n) * time.Millisecond
-	byPartition := t.produceRoundRobin(topic, n, 1000, max(6*time.Second, twoPasses), func() {})
+	twoPasses := 2 * time.Duration(n) * time.Second / scaleRate
+	byPartition := t.produceRoundRobin(topic, n, max(6*time.Second, twoPasses), func() {})
 	latency := summarizeLatencies(slices.Concat(slices.Collect(maps.Values(byPartition))...))
 	t.Logf("%d partitions: p50 %.1f ms and p99 %.1f ms at 1,000 records/s", n, latency.P50, latency.P99)
 
-	// A partition's failover time is its maximum produce latency.
 	victim := t.nodes()[0]
 	leaders := t.cluster.WaitInSync(topic)
 	epochs := t.cluster.LeaderEpochs(topic)
-	var gaps []time.Duration
-	stalled := 0.0
 	elected := make(chan time.Duration, 1)
 	kill := func() {
 		killed := time.Now()
@@ -93,15 +93,16 @@ func (t *target) measureScale(n int32) []float64 {
 		}()
 	}
 
-	for p, latencies := range t.produceRoundRobin(topic, n, 4000, killAfter+afterKill, kill) {
+	// Most partitions receive no record during a short failover, so only the maximum is meaningful.
+	var victimMax, otherMax time.Duration
+	for p, latencies := range t.produceRoundRobin(topic, n, killAfter+afterKill, kill) {
 		if worst := slices.Max(latencies); leaders[p] == victim.ID {
-			gaps = append(gaps, worst)
-		} else if worst > stallThreshold {
-			stalled++
+			victimMax = max(victimMax, worst)
+		} else {
+			otherMax = max(otherMax, worst)
 		}
 	}
 
-	failover := summarizeLatencies(gaps)
 	electionTime := <-elected
 	termChanges := 0.0
 	for p, epoch := range t.cluster.LeaderEpochs(topic) {
@@ -114,7 +115,7 @@ func (t *target) measureScale(n int32) []float64 {
 	victim.Restart()
 	return []float64{
 		float64(n), created, resident, anonymous, cpu, latency.P50, latency.P99,
-		failover.P50, failover.P99, failover.Max, stalled, time.Since(start).Seconds(),
+		float64(victimMax.Milliseconds()), float64(otherMax.Milliseconds()), time.Since(start).Seconds(),
 		electionTime.Seconds(), termChanges,
 	}
 }
@@ -160,11 +161,11 @@ func (t *target) measureIdle() (residentMiB, anonymousMiB, cpuPercent float64) {
 	return residentMiB, anonymousMiB, cpuPercent
 }
 
-// produceRoundRobin produces rate records per second to n partitions, and returns the latencies by
+// produceRoundRobin produces at scaleRate to n partitions, and returns the latencies by
 // partition. It calls fault once, after killAfter. Unlike kgo.RoundRobinPartitioner, it does not
 // skip leaderless partitions.
 func (t *target) produceRoundRobin(
-	topic string, n int32, rate int, duration time.Duration, fault func(),
+	topic string, n int32, duration time.Duration, fault func(),
 ) map[int32][]time.Duration {
 	cl := t.newClient(append(cluster.ClientOptions(t.seeds...), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))...)
@@ -185,7 +186,7 @@ func (t *target) produceRoundRobin(
 	sent := 0
 	injectOnce := sync.OnceFunc(fault)
 
-	pace(ctx, rate, duration, func(due time.Time) {
+	pace(ctx, scaleRate, duration, func(due time.Time) {
 		if due.Sub(begin) > killAfter {
 			injectOnce()
 		}
