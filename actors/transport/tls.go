@@ -242,7 +242,8 @@ func (pc *peerCredentials) ClientHandshake(
 // ServerHandshake implements credentials.TransportCredentials.
 func (pc *peerCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	from := raw.RemoteAddr().String()
-	scheduled := pc.handshakes.WrapHandshake(raw)
+	var scheduled *preauth.Handshake
+	scheduled = pc.handshakes.WrapHandshake(raw, func() { pc.unauthenticated.Advance(scheduled) })
 	defer scheduled.End()
 
 	// gRPC's deadline does not interrupt the wait for the scheduler.

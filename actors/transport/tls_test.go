@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/asynkron/protoactor-go/remote"
@@ -297,6 +298,44 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 			t.Fatalf("%d idle connections were not closed", cap(ended)-n)
 		}
 	}
+}
+
+func TestHandshakeInProgressIsNotEvicted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := newAuthority(t)
+		server := newPeerCredentials(Options{
+			Security: Security{Identity: newTestIdentity(t, ca, ca, "here", 1)},
+			Logger:   slog.New(slog.DiscardHandler),
+		}, nil)
+		results := make(chan error, maxUnauthenticatedConns+1)
+		dial := func() net.Conn {
+			client, accepted := net.Pipe()
+			t.Cleanup(func() { client.Close() })
+			go func() {
+				_, _, err := server.ServerHandshake(accepted)
+				results <- err
+			}()
+			synctest.Wait()
+			return client
+		}
+
+		// Idle connections exceed the limit while the peer checks the server's certificate.
+		config := clientTLSConfig(*issueCertificate(t, ca, "here", 2))
+		config.VerifyConnection = func(tls.ConnectionState) error {
+			for range maxUnauthenticatedConns {
+				dial()
+			}
+			<-results // the evicted connection
+			return nil
+		}
+		if err := tls.Client(dial(), config).Handshake(); err != nil {
+			t.Fatalf("client handshake: %v", err)
+		}
+
+		if err := <-results; err != nil {
+			t.Errorf("server handshake: %v", err)
+		}
+	})
 }
 
 // Exhausting the handshake slots does not affect established connections.

@@ -78,7 +78,7 @@ type conn struct {
 	readerWakeup chan struct{} // signaled after a response is sent
 	tooSlow      atomic.Bool   // closed as a slow sender to free memory
 	resetOnClose atomic.Bool   // see setResetOnClose
-	unavailable  atomic.Bool   // a request was rejected with ErrUnavailable
+	unavailable  atomic.Bool   // the node caused the close; see ErrUnavailable
 	// mutedUntil is the end of the current throttle, or nil if the connection is not muted.
 	mutedUntil atomic.Pointer[time.Time]
 	// revocationScans counts the calls of closeRevoked that found the session revoked.
@@ -92,6 +92,7 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 
 	raw := nc
 	var (
+		c         *conn
 		session   *authn.Session
 		corked    *corkedConn
 		metered   *handshakeConn
@@ -102,12 +103,12 @@ func (s *Server) newConn(listener string, nc net.Conn) *conn {
 		if l.TLS != nil {
 			corked = &corkedConn{Conn: raw}
 			metered = &handshakeConn{Conn: corked}
-			scheduled = s.handshakes.WrapHandshake(metered)
+			scheduled = s.handshakes.WrapHandshake(metered, func() { s.preauthConns.Advance(c) })
 			nc = tls.Server(scheduled, l.TLS)
 		}
 	}
 
-	c := &conn{
+	c = &conn{
 		server:   s,
 		nc:       nc,
 		raw:      raw,

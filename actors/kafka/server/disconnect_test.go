@@ -50,6 +50,19 @@ func TestNewConnectionResetAfterNodeFailure(t *testing.T) {
 	}
 }
 
+// An eviction is not the client's error either.
+func TestEvictedLoginIsReset(t *testing.T) {
+	_, address, _ := startServer(t, Options{Security: newPlainSecurity(t), MaxUnauthenticated: 1}, echo)
+	evicted := dial(t, address)
+	evicted.roundTripApiVersions()
+
+	dial(t, address)
+
+	if _, err := evicted.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("got %v, want %v", err, syscall.ECONNRESET)
+	}
+}
+
 func TestCloseAfterResponse(t *testing.T) {
 	_, address, _ := startServer(t, Options{}, func(r *Request, p *Pending) {
 		p.CloseAfterResponse()

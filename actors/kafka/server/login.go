@@ -6,16 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/protocol"
+	"github.com/troupe-mq/troupe/storage/panics"
 )
 
 // Limits on the lifetime, number and combined request memory of unauthenticated connections on
 // listeners that require authentication. The memory is separate from the main budget. At the
-// connection limit, the address with the most connections loses one, since legitimate clients
-// authenticate quickly. The first two constants are Options defaults.
+// connection limit, preauth.Limiter selects a connection to evict. The first two constants are
+// Options defaults.
 const (
 	defaultLoginTimeout       = 30 * time.Second
 	defaultMaxUnauthenticated = 4096
@@ -28,20 +32,34 @@ type authError struct{ error }
 
 func (e authError) Unwrap() error { return e.error }
 
-// beginAuthentication registers the connection as unauthenticated, starts the login timeout and
-// performs the TLS handshake, if any.
+// registerLogin adds c to the unauthenticated connections if its listener requires a login. It returns
+// a connection that the caller must pass to evictLogin, or nil.
+//
+// It runs on the accepting goroutine, which could otherwise outrun the evictions and exceed the limit.
+func (s *Server) registerLogin(c *conn) (evicted *conn) {
+	if c.state.Session == nil {
+		return nil
+	}
+
+	evicted, _ = s.preauthConns.Add(c, c.state.From.Host)
+	return evicted
+}
+
+// evictLogin closes an unauthenticated connection for lack of capacity. The caller must not hold s.mu.
+func (s *Server) evictLogin(c *conn) {
+	s.metrics.rejected.Add(1)
+	s.log.warn("evicted unauthenticated client: too many unauthenticated connections",
+		"client", c.nc.RemoteAddr(), "listener", c.listener, "limit", s.options.MaxUnauthenticated)
+
+	c.unavailable.Store(true) // the client must retry
+	c.close()
+}
+
+// beginAuthentication starts the login timeout and performs the TLS handshake, if any.
 func (c *conn) beginAuthentication() error {
 	session := c.state.Session
 	if session == nil {
 		return nil
-	}
-
-	if evicted, full := c.server.preauthConns.Add(c, c.state.From.Host); full {
-		evicted.close()
-		c.server.metrics.rejected.Add(1)
-		c.server.log.warn("evicted unauthenticated client: too many unauthenticated connections",
-			"client", evicted.nc.RemoteAddr(), "listener", evicted.listener,
-			"limit", c.server.options.MaxUnauthenticated)
 	}
 
 	session.SetDisconnectProbe(c.probeDisconnect)
@@ -57,10 +75,10 @@ func (c *conn) beginAuthentication() error {
 	}
 	c.nc.SetWriteDeadline(c.loginDeadline)
 
-	err := t.Handshake()
-	c.scheduledHandshake.End()
-	c.handshakeConn.finish()
-	if err != nil {
+	if err := c.runHandshake(t); err != nil {
+		if errors.Is(err, net.ErrClosed) { // the server has closed the connection, and logged the reason
+			return err
+		}
 		if err != io.EOF { // a port probe is not a failed handshake
 			session.OnTLSFailure()
 		}
@@ -76,8 +94,40 @@ func (c *conn) beginAuthentication() error {
 	c.nc.SetWriteDeadline(time.Time{})
 
 	c.state.From.Principal = session.Principal()
+	c.server.preauthConns.Advance(c)
 	c.leavePreauthIfAuthenticated()
 	return nil
+}
+
+// runHandshake performs the TLS handshake, including its waits for a slot, until the login deadline.
+func (c *conn) runHandshake(t *tls.Conn) error {
+	// The socket's deadlines do not interrupt a wait for a slot.
+	timeout := time.AfterFunc(time.Until(c.loginDeadline),
+		panics.Guard(componentName, c.server.options.Fatal, c.scheduledHandshake.End))
+
+	err := t.Handshake()
+	timedOut := !timeout.Stop()
+	c.scheduledHandshake.End()
+	c.handshakeConn.finish()
+
+	if timedOut && errors.Is(err, net.ErrClosed) {
+		c.unavailable.Store(true) // the node was too busy, so the client must retry
+		return os.ErrDeadlineExceeded
+	}
+	return err
+}
+
+// isLoginStep reports whether a request advances the first login of the connection. The session fails
+// if a client repeats such a request, whereas it can repeat ApiVersions.
+func (c *conn) isLoginStep(key kmsg.Key) bool {
+	return !c.state.Session.IsAuthenticated() && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate)
+}
+
+// beginLoginStep protects the connection from eviction while the server handles a SASL message. The
+// caller must then call end, after which the client must send its next message.
+func (c *conn) beginLoginStep() (end func()) {
+	c.server.preauthConns.BeginServerWork(c)
+	return func() { c.server.preauthConns.Advance(c) }
 }
 
 // probeDisconnect reports whether the client has closed the connection and left no unread data. It consumes no
@@ -206,7 +256,9 @@ func (c *conn) exchangeRawSASLToken() error {
 	}
 	grant.budget.endReceive(grant)
 
+	endStep := c.beginLoginStep()
 	response, err := c.state.Session.Authenticate(token)
+	endStep()
 	if err != nil || response.Err != nil {
 		c.server.sleepUntil(time.Now().Add(response.Delay), c.closed, c.server.stopping)
 		return c.checkSession() // v0 reports failure only by closing the connection

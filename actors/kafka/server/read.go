@@ -244,11 +244,16 @@ func (c *conn) readAndDispatch(grant *requestGrant) (h protocol.Header, err erro
 	if err == nil {
 		err = c.checkRequestAllowed(h)
 	}
-	if err == nil {
-		c.delayIfOverloaded(h.Key)
-		err = c.dispatch(h, rest, grant, len(frame))
+	if err != nil {
+		return h, err
 	}
-	return h, err
+
+	if c.isLoginStep(h.Key) {
+		endStep := c.beginLoginStep()
+		defer endStep()
+	}
+	c.delayIfOverloaded(h.Key)
+	return h, c.dispatch(h, rest, grant, len(frame))
 }
 
 // Requests within these sizes may be allocated before they arrive. Smaller requests fit in the first buffer of

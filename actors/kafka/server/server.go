@@ -325,9 +325,14 @@ func (s *Server) admitConn(listener string, nc net.Conn) (admitted bool) {
 		s.add(c)
 		s.poolOf(c).add(c)
 		s.metrics.accepted.Add(1)
+		evictedLogin := s.registerLogin(c)
 		s.startGoroutine(&s.running, c.readLoop)
 		s.startGoroutine(&s.running, c.writeLoop)
 		s.mu.Unlock()
+
+		if evictedLogin != nil {
+			s.evictLogin(evictedLogin)
+		}
 		return true
 	}
 	s.mu.Unlock()

@@ -13,6 +13,8 @@ import (
 type Handshake struct {
 	net.Conn
 	slots    *FairSemaphore
+	onStart  func()
+	started  atomic.Bool   // the handshake has requested its first slot
 	ended    chan struct{} // closed by End
 	finished atomic.Bool   // set under mu before ended is closed
 
@@ -21,8 +23,12 @@ type Handshake struct {
 }
 
 // WrapHandshake returns a connection whose TLS handshake work is limited by s.
-func (s *FairSemaphore) WrapHandshake(c net.Conn) *Handshake {
-	return &Handshake{Conn: c, slots: s, ended: make(chan struct{})}
+//
+// onStart runs when the handshake receives its first slot, and should call Limiter.Advance. It runs
+// before the handshake's goroutine wakes, because the next waiter is often also the next to be
+// evicted. It must neither block nor use s.
+func (s *FairSemaphore) WrapHandshake(c net.Conn, onStart func()) *Handshake {
+	return &Handshake{Conn: c, slots: s, onStart: onStart, ended: make(chan struct{})}
 }
 
 // Read implements net.Conn. It releases the slot while reading and acquires one before returning
@@ -70,7 +76,7 @@ func (h *Handshake) acquireSlot() bool {
 	if h.finished.Load() {
 		return true
 	}
-	if !h.slots.Acquire(AddressOf(h.Conn), h.ended) {
+	if !h.awaitSlot() {
 		return false
 	}
 
@@ -84,6 +90,15 @@ func (h *Handshake) acquireSlot() bool {
 		h.releaseSlotLocked()
 	}
 	return h.holdsSlot
+}
+
+// awaitSlot waits in the queue for new logins or for logins in progress.
+func (h *Handshake) awaitSlot() (acquired bool) {
+	from := AddressOf(h.Conn)
+	if h.started.Swap(true) {
+		return h.slots.Acquire(from, h.ended)
+	}
+	return h.slots.acquireFirst(from, h.ended, h.onStart)
 }
 
 // releaseSlot releases the slot and reports whether it was held.

@@ -12,7 +12,7 @@ import (
 func startHandshake(t *testing.T, slots *FairSemaphore) (*Handshake, <-chan error) {
 	client, c := net.Pipe()
 	t.Cleanup(func() { client.Close() })
-	h, read := slots.WrapHandshake(c), make(chan error, 1)
+	h, read := slots.WrapHandshake(c, func() {}), make(chan error, 1)
 	go client.Write([]byte{1})
 	go func() {
 		_, err := h.Read(make([]byte, 1))
@@ -40,8 +40,8 @@ func TestHandshakeReleasesSlot(t *testing.T) {
 			}
 			yield(first)
 			synctest.Wait()
-			if len(second) != 1 || len(third) != 0 {
-				t.Errorf("%s: got %d and %d completed reads, want 1 and 0", name, len(second), len(third))
+			if len(second) != 0 || len(third) != 1 { // the newest handshake of an address starts first
+				t.Errorf("%s: got %d and %d completed reads, want 0 and 1", name, len(second), len(third))
 			}
 			slots.Release()
 		})
@@ -58,7 +58,7 @@ func TestHandshakeEnd(t *testing.T) {
 			t.Errorf("Read interrupted by Close: got %v, want net.ErrClosed", err)
 		}
 		client, c := net.Pipe()
-		h = slots.WrapHandshake(c)
+		h = slots.WrapHandshake(c, func() {})
 		h.End()
 		go client.Write([]byte{1})
 		if _, err := h.Read(make([]byte, 1)); err != nil {
@@ -73,7 +73,7 @@ func TestHandshakeWriteReacquiresSlot(t *testing.T) {
 		slots := NewFairSemaphore(1)
 		client, c := net.Pipe()
 		defer client.Close()
-		first, written := slots.WrapHandshake(c), make(chan error, 1)
+		first, written := slots.WrapHandshake(c, func() {}), make(chan error, 1)
 		go client.Write([]byte{1})
 		if _, err := first.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)

@@ -1,8 +1,12 @@
 package preauth
 
 import (
+	"context"
 	"net/netip"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func address(last byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, last}) }
@@ -43,8 +47,87 @@ func TestLimiterEvictsOldest(t *testing.T) {
 	for conn := range 5 {
 		l.Remove(conn)
 	}
-	if l.order.Len()+len(l.elements)+len(l.countBySource) > 0 {
+	if len(l.entries)+l.unprotected.len+len(l.unprotected.sources)+len(l.unprotected.busiest) > 0 {
 		t.Errorf("empty limiter retains state: %+v", l)
+	}
+}
+
+// Two logins compete for the only protection.
+func TestLimiterProtectsLoginUntilClientStalls(t *testing.T) {
+	const login, rival = 0, 1
+	for name, tc := range map[string]struct {
+		progress    func(*Limiter[int])
+		wait        time.Duration
+		wantEvicted int
+	}{
+		"slow client":    {func(l *Limiter[int]) { l.Advance(login) }, stallTime - 1, rival},
+		"stalled client": {func(l *Limiter[int]) { l.Advance(login) }, stallTime, login},
+		"further step": {func(l *Limiter[int]) {
+			l.Advance(login)
+			pause(context.Background(), stallTime-1)
+			l.Advance(login)
+		}, stallTime - 1, rival},
+		"slow server": {func(l *Limiter[int]) {
+			l.Advance(login)
+			l.BeginServerWork(login)
+		}, time.Hour, rival},
+		"stalled after server work": {func(l *Limiter[int]) {
+			l.BeginServerWork(login)
+			l.Advance(login)
+		}, stallTime, login},
+		"finished": {func(l *Limiter[int]) {
+			l.BeginServerWork(login)
+			l.Unprotect(login)
+		}, 0, login},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := NewLimiter[int](2)
+			l.Add(login, address(1))
+			l.Add(rival, address(1))
+			tc.progress(l)
+			pause(context.Background(), tc.wait)
+
+			l.Advance(rival)
+			evicted, _ := l.Add(2, address(1))
+
+			if evicted != tc.wantEvicted {
+				t.Errorf("%s: evicted connection %d, want %d", name, evicted, tc.wantEvicted)
+			}
+		})
+	}
+}
+
+func TestLimiterProtectsStalledLoginWithoutRival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := NewLimiter[int](2)
+		l.Add(0, address(1))
+		l.Add(1, address(1))
+		l.Advance(0)
+		pause(context.Background(), 10*stallTime)
+
+		evicted, _ := l.Add(2, address(1))
+
+		if evicted != 1 {
+			t.Errorf("evicted connection %d, want 1", evicted)
+		}
+	})
+}
+
+// An attacker that imitates progress from many addresses leaves half of the capacity to new connections.
+func TestLimiterProtectsAtMostHalf(t *testing.T) {
+	const limit = 8
+	l := NewLimiter[int](limit)
+
+	var evictions []int
+	for conn := range limit + 6 {
+		if evicted, full := l.Add(conn, address(byte(conn))); full {
+			evictions = append(evictions, evicted)
+		}
+		l.BeginServerWork(conn)
+	}
+
+	if want := []int{4, 5, 6, 7, 8, 9}; !slices.Equal(evictions, want) {
+		t.Errorf("got evictions %v, want %v", evictions, want)
 	}
 }
 

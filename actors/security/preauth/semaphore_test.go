@@ -3,6 +3,7 @@ package preauth
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,6 +31,37 @@ func TestFairSemaphoreRoundRobin(t *testing.T) {
 		all.Wait()
 		if want := []int{0, 4, 6, 1, 5, 2, 3}; !slices.Equal(order, want) {
 			t.Errorf("got order %v, want %v", order, want)
+		}
+	})
+}
+
+// Logins in progress precede new logins, but cannot block them.
+func TestFairSemaphorePrefersLoginsInProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slots := NewFairSemaphore(0)
+		var all sync.WaitGroup
+		var order string
+		for range 2 {
+			all.Go(func() {
+				slots.acquireFirst(host(1), nil, nil)
+				defer slots.Release()
+				order += "N"
+			})
+		}
+		for range maxConsecutiveSteps + 2 {
+			all.Go(func() {
+				slots.Acquire(host(2), nil)
+				defer slots.Release()
+				order += "p"
+			})
+		}
+		synctest.Wait()
+
+		slots.Release()
+		all.Wait()
+
+		if want := strings.Repeat("p", maxConsecutiveSteps) + "NppN"; order != want {
+			t.Errorf("got order %s, want %s (N: new login, p: login in progress)", order, want)
 		}
 	})
 }
@@ -74,8 +106,8 @@ func TestFairSemaphoreConcurrent(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if slots.free != limit || slots.rotation.Len() > 0 || len(slots.queues) > 0 {
+	if slots.free != limit || !slots.inProgress.isEmpty() || len(slots.inProgress.sources) > 0 {
 		t.Errorf("got %d free slots, %d rotation entries and %d queues; want 3, 0, 0",
-			slots.free, slots.rotation.Len(), len(slots.queues))
+			slots.free, slots.inProgress.rotation.Len(), len(slots.inProgress.sources))
 	}
 }

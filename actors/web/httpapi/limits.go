@@ -28,7 +28,7 @@ const (
 
 // limitedListener allows at most maxConnections. When full, it evicts a connection from the address
 // with the most, so that one source can neither lock out operators nor exhaust the file descriptors
-// that Kafka clients need.
+// that Kafka clients need. The limiter protects a connection's handshake and first request as a login.
 type limitedListener struct {
 	net.Listener
 	limiter    *preauth.Limiter[*limitedConn]
@@ -55,11 +55,11 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 
+	c := &limitedConn{Conn: raw, listener: l}
 	if l.handshakes != nil {
-		raw = l.handshakes.WrapHandshake(raw)
+		c.Conn = l.handshakes.WrapHandshake(raw, func() { l.limiter.Advance(c) })
 	}
 
-	c := &limitedConn{Conn: raw, listener: l}
 	if evicted, full := l.limiter.Add(c, preauth.AddressOf(raw)); full {
 		_ = evicted.Close() // the connection is being discarded
 	}

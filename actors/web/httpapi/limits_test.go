@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/security/preauth"
@@ -158,4 +159,54 @@ func TestStalledLogDoesNotBlockHandshakes(t *testing.T) {
 	if line, err := bufio.NewReader(read).ReadString('\n'); !strings.Contains(line, "TLS handshake error") {
 		t.Errorf("got log line %q, %v; want a handshake error", line, err)
 	}
+}
+
+// evictUnprotected opens enough connections to evict every unprotected connection.
+func (l pipeListener) evictUnprotected() {
+	for range maxConnections {
+		l.dial()
+	}
+	synctest.Wait()
+}
+
+func TestHandshakeInProgressIsNotEvicted(t *testing.T) {
+	certSource := httptest.NewTLSServer(nil)
+	certSource.Close()
+
+	synctest.Test(t, func(t *testing.T) {
+		_, l := servePipes(t, certSource.TLS, func(http.ResponseWriter, *http.Request) {})
+		raw := l.dial()
+		defer raw.Close()
+		evict := func(tls.ConnectionState) error {
+			l.evictUnprotected()
+			return nil
+		}
+
+		err := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, VerifyConnection: evict}).Handshake()
+
+		if err != nil {
+			t.Errorf("handshake during evictions: %v", err)
+		}
+	})
+}
+
+// The first request includes any password check. Later requests cannot retain the protection.
+func TestOnlyFirstRequestIsProtectedFromEviction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		respond := make(chan struct{})
+		_, l := servePipes(t, nil, func(http.ResponseWriter, *http.Request) { <-respond })
+		c := l.dial()
+		defer c.Close()
+
+		for request, want := range []int{http.StatusOK, 0} {
+			_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n") // readStatus reports failures
+			synctest.Wait()
+			l.evictUnprotected()
+			respond <- struct{}{}
+
+			if got := readStatus(c); got != want {
+				t.Errorf("request %d: got status %d, want %d", request, got, want)
+			}
+		}
+	})
 }

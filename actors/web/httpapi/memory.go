@@ -29,6 +29,7 @@ type meteredConn struct {
 	login     context.Context      // has the connection's account, and ends when it closes
 	tlsState  *tls.ConnectionState // set by the first Read
 	inHandler atomic.Bool          // the headers of the current request are complete
+	isReused  bool                 // the first request has ended; accessed only by the serving goroutine
 }
 
 type connKey struct{}
@@ -80,6 +81,7 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	c.raw.Conn.(*preauth.Handshake).End()
 
 	if err == nil {
+		c.raw.listener.limiter.Advance(c.raw)
 		c.tlsState = new(encrypted.ConnectionState())
 		return c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout)) == nil
 	}
@@ -91,11 +93,13 @@ func (c *meteredConn) handshake(encrypted *tls.Conn) bool {
 	return false
 }
 
-// releaseWhenIdle releases the login memory of a connection's completed request.
+// releaseWhenIdle releases the login memory and the eviction protection of a completed request.
 func releaseWhenIdle(conn net.Conn, state http.ConnState) {
 	if c := conn.(*meteredConn); state == http.StateIdle {
 		reqmem.Adjust(c.login, math.MinInt64)
 		c.inHandler.Store(false)
+		c.isReused = true
+		c.raw.listener.limiter.Unprotect(c.raw)
 	}
 }
 
@@ -105,6 +109,12 @@ func chargeRequests(next http.Handler, budget *reqmem.Budget) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := connOf(r)
 		c.inHandler.Store(true)
+
+		// If every request were protected, a client could retain the protection forever.
+		if !c.isReused {
+			c.raw.listener.limiter.BeginServerWork(c.raw)
+		}
+
 		if r.ContentLength != 0 { // net/http discards a body that the handler does not read
 			_ = c.SetReadDeadline(time.Now().Add(httplimit.ReadTimeout))
 		}
