@@ -76,7 +76,7 @@ tasks:
         -run '^Test(BitFlipsHeal|FetchReturnsProduced|KillsUnderLoad|Memory|MetricsOfThree|TransactionalIDMemory)'
 
   e2e:overload:
-    summary: Check that pauses, CPU starvation and large failovers cause no needless elections (13 minutes)
+    summary: Check elections under pauses, CPU starvation and large failovers, and reconnect storms (15 minutes)
     deps: [binary]
     cmds: ['go test -tags overload -count=1 -timeout 30m -v ./e2e/overload {{.CLI_ARGS}}']
 
