@@ -241,6 +241,12 @@ func (r *Replica) isRecentlyActive(id storage.ReplicaID) bool {
 		(silence <= uint64(r.limits.ElectionTicks) && r.healthOf(id) != PeerDown)
 }
 
+// DownloadPosition returns the last index that a member has received of the log of a snapshot,
+// according to its latest request, or 0. Its match index does not advance during the download.
+func (r *Replica) DownloadPosition(id storage.ReplicaID) uint64 {
+	return max(r.pins[id].from, 1) - 1
+}
+
 // Progress is a member's replication progress as known to the leader.
 type Progress struct {
 	Replica   storage.ReplicaID

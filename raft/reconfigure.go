@@ -110,9 +110,6 @@ func (r *Replica) Membership() Membership {
 	}
 }
 
-// LogStart returns the index preceding the first log entry.
-func (r *Replica) LogStart() uint64 { return r.state.Start.Index }
-
 // checkMemberHealth evaluates each member and updates its count of consecutive caught-up checks.
 func (r *Replica) checkMemberHealth() map[storage.ReplicaID]MemberHealth {
 	health := make(map[storage.ReplicaID]MemberHealth)

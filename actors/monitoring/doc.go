@@ -3,6 +3,7 @@
 //
 //   - cgroup: the memory and CPU limits of the process.
 //   - inflight, latency, logqueue and tracing: instruments that any component can use.
+//   - backlog: the rate and the expected time of catch-ups, rebuilds and moves.
 //   - history, lagtrend and tracebuffer: recent samples, events and spans.
 //   - clusterhealth and diagnosis: the rules that turn node reports into problems and their causes.
 //   - dashboards: the panels and queries of the dashboards.

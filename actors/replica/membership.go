@@ -20,15 +20,10 @@ type MembersChanged struct {
 // progress.
 type Membership struct {
 	raft.Membership
-	Version         uint64          // partition version of the target membership
-	IsLeader        bool            // this and the next five fields are set only by a reconfiguring leader
-	Last            uint64          // last log index
-	Start           uint64          // index preceding the first log entry
-	Progress        []raft.Progress // per member
-	WaitReason      string          // reason the change is blocked, if any
-	RejectedChanges int             // changes proposed by this leader that Raft ignored
-	// ReceivedIndex is the last log index received during a snapshot transfer.
-	ReceivedIndex uint64
+	Version         uint64 // partition version of the target membership
+	IsLeader        bool   // this and the next two fields are set only by a reconfiguring leader
+	WaitReason      string // reason the change is blocked, if any
+	RejectedChanges int    // changes proposed by this leader that Raft ignored
 }
 
 // Intervals, in ticks, for reconciling membership and publishing the log size.
@@ -182,15 +177,8 @@ func (a *Actor) publishMembership(r raft.ReconfigStatus) {
 	published := &Membership{Membership: now, Version: a.change.version}
 	if a.status.Role == raft.Leader && a.change.inProgress {
 		published.IsLeader = true
-		published.Last = a.status.Last
-		published.Start = a.replica.LogStart()
-		published.Progress = a.replica.Progress()
 		published.WaitReason = r.WaitReason
 		published.RejectedChanges = a.change.rejected
-	}
-
-	if got, _, ok := a.replica.DownloadProgress(); ok {
-		published.ReceivedIndex = got
 	}
 
 	a.ref.membership.Store(published)
@@ -223,6 +211,14 @@ func (p *partitionHandler) logBytes() int64 { return p.machine.Bytes() }
 
 // logBytes implements requestHandler. The metadata log size is negligible.
 func (h *metadataHandler) logBytes() int64 { return 0 }
+
+// logBytesAfter implements requestHandler.
+func (p *partitionHandler) logBytesAfter(index, logStart uint64) int64 {
+	return p.machine.BytesAfter(index, logStart)
+}
+
+// logBytesAfter implements requestHandler.
+func (h *metadataHandler) logBytesAfter(_, _ uint64) int64 { return 0 }
 
 // NodeOf returns the node that hosts replica r, or -1 if r is not a member.
 func (m Members) NodeOf(r storage.ReplicaID) metadata.NodeID {

@@ -330,6 +330,7 @@ func (p *partitionHandler) fillStatus(s *Status) {
 	s.Counts.Records = p.records
 	s.Counts.Bytes = p.bytes
 	s.LogBytes = p.machine.Bytes()
+	s.WrittenBytes = p.machine.Written()
 	s.TailBytes = p.tail.Bytes()
 }
 

@@ -38,6 +38,8 @@ type Status struct {
 
 	TailBytes int   `json:"TailBytes"` // size of the tail cache
 	LogBytes  int64 `json:"LogBytes"`  // approximate retained log size, or -1 if unknown
+	// WrittenBytes is the size of all batches ever committed. It is equal on all replicas.
+	WrittenBytes int64 `json:"WrittenBytes"`
 	// SnapshotIndex is the index of the latest snapshot created or received since the replica was
 	// opened, or 0.
 	SnapshotIndex uint64   `json:"SnapshotIndex"`
@@ -54,6 +56,12 @@ type FollowerStatus struct {
 	InSync    bool              `json:"InSync"`    // member of the ISR
 	Lag       uint64            `json:"Lag"`       // unacknowledged entries
 	LagTime   time.Duration     `json:"LagTime"`   // age of the oldest unacknowledged entry
+
+	// Received is the last index that the follower has acknowledged or downloaded, or 0 if this
+	// leader does not know it yet.
+	Received uint64 `json:"Received"`
+	// MissingBytes is the approximate size of the committed batches that follow Received.
+	MissingBytes int64 `json:"MissingBytes"`
 }
 
 // replicaStats collects statistics for Status. It is owned by the actor.
@@ -262,11 +270,13 @@ func (a *Actor) overwriteStatus(s *Status) {
 			Learner:   p.Learner,
 			Reachable: p.Reachable,
 			InSync:    slices.Contains(a.replica.InSync(), p.Replica),
+			Received:  max(p.Match, a.replica.DownloadPosition(p.Replica)),
 		}
 		if p.Match < a.status.Last {
 			appendedAt := stats.entryTimes.appendTime(p.Match + 1)
 			follower.Lag = a.status.Last - p.Match
 			follower.LagTime = time.Duration(appendedAt.NanosUntil(latency.Now()))
+			follower.MissingBytes = a.handler.logBytesAfter(follower.Received, a.replica.Start().Index)
 		}
 		s.Followers = append(s.Followers, follower)
 	}

@@ -50,7 +50,7 @@ func (s *Supervisor) countActiveMoves(in Input, throttled bool) *activeMoves {
 		}
 
 		// A large restore becomes small near its end, so the next copy overlaps its promotion.
-		remaining := s.transfers.remainingBytes(p.RaftGroup)
+		remaining := s.transfers.remainingBytes(p)
 		cost, isSmall := s.smallRestoreCost(in, p, to, remaining)
 		isRestore := slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost)
 		if isRestore && isSmall {

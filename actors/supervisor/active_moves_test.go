@@ -31,9 +31,7 @@ func newBusyRestoreCluster(t *testing.T) (*testCluster, []Report) {
 		reports = append(reports, Report{
 			RaftGroup: p.RaftGroup,
 			Bytes:     2 << 30,
-			Last:      150,
-			Start:     50,
-			Matches:   []Match{{Replica: newReplica}},
+			Matches:   []Match{{Replica: newReplica, MissingBytes: 2 << 30}},
 		})
 	}
 	return h, reports
@@ -82,7 +80,7 @@ func newRestoreFixture(t *testing.T, logBytes []int64) *restoreFixture {
 	f.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
 
 	for i, p := range f.image().Topics["lost"].Partitions {
-		f.reports = append(f.reports, Report{RaftGroup: p.RaftGroup, Bytes: logBytes[i], Last: 100})
+		f.reports = append(f.reports, Report{RaftGroup: p.RaftGroup, Bytes: logBytes[i]})
 	}
 	return f
 }
@@ -151,12 +149,13 @@ func TestRestoresFallBackToPerNodeLimit(t *testing.T) {
 func TestRestoreStartsWhilePreviousCopyAwaitsPromotion(t *testing.T) {
 	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 10))
 	f.expectRestores(DefaultLimits.PerNode)
-	learner := pendingReplicas(f.image().Topics["lost"].Partitions[0])[0]
+	replicas := f.image().Partition("lost", 0).Replicas
+	learner := replicas[slices.IndexFunc(replicas, func(r metadata.Replica) bool { return r.Pending })].ID
 	report := &f.reports[0]
 
-	report.Matches = []Match{{Replica: learner, Upto: report.Last / 2}}
+	report.Matches = []Match{{Replica: learner, Upto: 50, MissingBytes: report.Bytes / 2}}
 	f.expectRestores(0)
 
-	report.Matches = []Match{{Replica: learner, Upto: report.Last}}
+	report.Matches = []Match{{Replica: learner, Upto: 100}}
 	f.expectRestores(1)
 }

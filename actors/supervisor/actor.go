@@ -207,6 +207,7 @@ func (a *Actor) planRound(reports []Report) {
 		Image:    image,
 		Reports:  reports,
 		Usable:   func(id metadata.NodeID) bool { return slices.Contains(targets, id) },
+		Down:     slices.DeleteFunc(slices.Sorted(maps.Keys(image.Nodes)), a.node.Alive),
 		Internal: a.node.InternalReplicationFactor(),
 	}
 

@@ -60,7 +60,7 @@ func (t *stallTracker) update(in Input, transfers *transferTracker) {
 
 // positionOf returns the current position of the reassignment of p.
 func (t *transferTracker) positionOf(p *metadata.Partition) movePosition {
-	pending := pendingReplicas(p)
+	pending := t.pendingTransfers(p)
 	at := movePosition{
 		version:       p.Version,
 		reportedIndex: p.ReportedIndex,
@@ -68,14 +68,8 @@ func (t *transferTracker) positionOf(p *metadata.Partition) movePosition {
 		leaving:       len(p.Leaving),
 	}
 
-	for _, id := range pending {
-		upto := t.snapshotIndex[id]
-		for _, match := range t.reports[p.RaftGroup].Matches {
-			if match.Replica == id {
-				upto = max(upto, match.Upto)
-			}
-		}
-		at.upto += upto
+	for _, x := range pending {
+		at.upto += x.upto
 	}
 	return at
 }

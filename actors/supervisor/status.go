@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/raft/metadata"
-	"github.com/troupe-mq/troupe/storage"
 )
 
 // Status describes the nodes and the running and queued reassignments.
@@ -15,8 +15,10 @@ type Status struct {
 	Running     []MoveStatus     `json:"Running"`
 	Planned     []Move           `json:"Planned"`            // not started, in priority order
 	BytesLeft   int64            `json:"BytesLeft"`          // for running reassignments
-	BytesPerSec float64          `json:"BytesPerSec"`        // total catch-up rate
+	BytesPerSec float64          `json:"BytesPerSec"`        // received by the running reassignments
 	Rejected    []RejectedChange `json:"Rejected,omitempty"` // commands that await a retry
+	// Recovering lists the nodes whose replicas are catching up or being rebuilt.
+	Recovering []backlog.Recovery `json:"Recovering,omitempty"`
 }
 
 // RejectedChange is a planned command that the metadata state machine rejected.
@@ -83,9 +85,10 @@ func allPartitions(i *metadata.Image) iter.Seq[*metadata.Partition] {
 func (s *Supervisor) buildStatus(in Input) Status {
 	out := Status{
 		Planned:     s.planned,
-		BytesLeft:   s.transfers.totalRemaining,
-		BytesPerSec: s.transfers.rate,
+		BytesLeft:   s.transfers.moves.round.missing,
+		BytesPerSec: max(0, s.transfers.moves.window.Rate()),
 		Rejected:    s.rejectedChanges(),
+		Recovering:  s.transfers.recoveringNodes(),
 	}
 
 	nodes := make(map[metadata.NodeID]*NodeStatus)
@@ -128,7 +131,7 @@ func (s *Supervisor) buildStatus(in Input) Status {
 // if the reassignment has not started.
 func (s *Supervisor) bytesToDrain(p *metadata.Partition, bytes int64) int64 {
 	if p.IsReconfiguring() {
-		return s.transfers.remainingBytes(p.RaftGroup)
+		return s.transfers.remainingBytes(p)
 	}
 	return bytes
 }
@@ -168,7 +171,7 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 		Topic:     p.Topic,
 		Partition: p.Index,
 		Done:      -1,
-		BytesLeft: s.transfers.remainingBytes(p.RaftGroup),
+		BytesLeft: s.transfers.remainingBytes(p),
 		Stalled:   s.stallReason(in, p),
 	}
 
@@ -182,18 +185,9 @@ func (s *Supervisor) moveStatus(in Input, p *metadata.Partition) MoveStatus {
 	}
 
 	if r, ok := s.transfers.reports[p.RaftGroup]; ok {
-		m.Done = s.transfers.completedFraction(r, pendingReplicas(p))
+		m.Done = s.transfers.completedFraction(p)
 		m.WaitReason = r.WaitReason
 		m.RejectedChanges = r.RejectedChanges
 	}
 	return m
-}
-
-func pendingReplicas(p *metadata.Partition) (pending []storage.ReplicaID) {
-	for _, r := range p.Replicas {
-		if r.Pending {
-			pending = append(pending, r.ID)
-		}
-	}
-	return pending
 }

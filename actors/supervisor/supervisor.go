@@ -37,29 +37,39 @@ func (l Limits) WithRebuildRate(bytesPerSecond int64) Limits {
 	return l
 }
 
-// Report is a leader's report of partition size and reassignment progress. A replica that is
-// receiving a snapshot reports only RaftGroup and SnapshotProgress.
+// Report is a leader's report of its partition's size and of the replicas that lack data.
 type Report struct {
-	RaftGroup        storage.RaftGroupID `json:"RaftGroup"`
-	Bytes            int64               `json:"Bytes"` // approximate log size
-	Last             uint64              `json:"Last"`
-	Start            uint64              `json:"Start"`
-	Matches          []Match             `json:"Matches,omitempty"` // set during reconfiguration
-	WaitReason       string              `json:"WaitReason,omitempty"`
-	RejectedChanges  int                 `json:"RejectedChanges,omitempty"`
-	SnapshotProgress *Match              `json:"SnapshotProgress,omitempty"`
+	RaftGroup storage.RaftGroupID `json:"RaftGroup"`
+	Bytes     int64               `json:"Bytes"`   // approximate log size
+	Written   int64               `json:"Written"` // size of all batches ever committed
+	// Matches lists the followers that are pending, out of sync or at an unknown position.
+	Matches         []Match `json:"Matches,omitempty"`
+	WaitReason      string  `json:"WaitReason,omitempty"`
+	RejectedChanges int     `json:"RejectedChanges,omitempty"`
 }
 
-// Match is the highest log index known to be replicated to a replica.
+// Match is the position of a follower.
 type Match struct {
-	Replica storage.ReplicaID `json:"Replica"`
-	Upto    uint64            `json:"Upto"`
+	Replica      storage.ReplicaID `json:"Replica"`
+	Upto         uint64            `json:"Upto"`             // last index that it has received, or 0 if unknown
+	MissingBytes int64             `json:"MissingBytes"`     // approximate size of the log after Upto
+	InSync       bool              `json:"InSync,omitempty"` // in the ISR or, for a learner, readable
+}
+
+func (r *Report) matchOf(id storage.ReplicaID) (m Match, ok bool) {
+	for _, m := range r.Matches {
+		if m.Replica == id {
+			return m, true
+		}
+	}
+	return Match{}, false
 }
 
 // Input is the cluster state for one planning round.
 type Input struct {
 	Image   *metadata.Image
 	Usable  func(metadata.NodeID) bool // reports whether a node is stably connected
+	Down    []metadata.NodeID          // unreachable nodes
 	Reports []Report
 	Seconds float64 // since the previous round; 0 for the first
 	// Internal is the voter count for internal topics without their own target. Zero retains the

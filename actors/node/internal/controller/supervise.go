@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,9 +11,11 @@ import (
 	"github.com/troupe-mq/troupe/actors/component/metaclient"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/supervisor"
 	"github.com/troupe-mq/troupe/raft/metadata"
+	"github.com/troupe-mq/troupe/storage"
 )
 
 const (
@@ -100,7 +103,7 @@ func (n supervisorNode) Commit(c metadata.Command) (metadata.Result, error) {
 	return n.placer.Metadata.Submit(ctx, c)
 }
 
-// collectMoveReports collects reassignment progress from this node and all connected peers.
+// collectMoveReports collects the reports of this node and all connected peers.
 func (pl *Placer) collectMoveReports() []supervisor.Report {
 	var mu sync.Mutex
 	reports, _ := pl.handleMoves(pl.nodeCtx.ID, rpc.Empty{})
@@ -128,39 +131,70 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 	return reports
 }
 
-// movesRPC requests the progress of membership changes in the Raft groups that a node leads.
+// movesRPC requests the sizes and the progress of the Raft groups that a node leads.
 var movesRPC = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 
-// handleMoves reports the size and membership change progress of each locally led Raft group. It
-// also reports the progress of local replicas that are receiving a full log, which their leaders
-// cannot see until it completes.
+// handleMoves reports the size of each locally led Raft group, and the progress of its followers and
+// membership changes. It reads only published state, so it wakes no replica.
 func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range pl.Replicas.All() {
-		raftGroup := ref.RaftGroup
-		if ref.View().Role != replica.Leader {
-			if g := ref.Membership(); g != nil && g.ReceivedIndex > 0 {
-				reports = append(reports, supervisor.Report{
-					RaftGroup:        raftGroup,
-					SnapshotProgress: &supervisor.Match{Replica: ref.Replica, Upto: g.ReceivedIndex},
-				})
-			}
+		view := ref.View()
+		if view.Leader != ref.Replica {
 			continue
 		}
 
-		r := supervisor.Report{RaftGroup: raftGroup, Bytes: ref.Bytes()}
+		// A new leader may not have applied its log yet, so it could understate the size. It reports
+		// only if a follower is catching up, because it may not be able to commit until that ends.
+		status := ref.Status()
+		isCatchingUp := func(f replica.FollowerStatus) bool { return f.Received > 0 && f.MissingBytes > 0 }
+		if !status.Established && !slices.ContainsFunc(status.Followers, isCatchingUp) {
+			continue
+		}
+
+		r := supervisor.Report{
+			RaftGroup: ref.RaftGroup,
+			Bytes:     ref.Bytes(),
+			Written:   status.WrittenBytes,
+			Matches:   reportedMatches(status.Followers, ref.Members(), view.Readers),
+		}
 		if g := ref.Membership(); g != nil && g.IsLeader {
-			r.Last = g.Last
-			r.Start = g.Start
 			r.WaitReason = g.WaitReason
 			r.RejectedChanges = g.RejectedChanges
-			for _, p := range g.Progress {
-				r.Matches = append(r.Matches, supervisor.Match{Replica: p.Replica, Upto: p.Match})
-			}
 		}
 		reports = append(reports, r)
 	}
 	return reports, nil
+}
+
+// reportedMatches returns the value of Report.Matches, which is empty for a healthy partition.
+func reportedMatches(
+	followers []replica.FollowerStatus, members replica.Members, readable []storage.ReplicaID,
+) (all []supervisor.Match) {
+	for _, f := range followers {
+		isPending := slices.ContainsFunc(members, func(m replica.Member) bool {
+			return m.Replica == f.Replica && m.Pending
+		})
+		isInSync := f.InSync || (f.Learner && slices.Contains(readable, f.Replica))
+		isLagging := f.Lag > 0 && !isInSync
+
+		if isPending || isLagging || f.Received == 0 {
+			all = append(all, supervisor.Match{
+				Replica: f.Replica, Upto: f.Received, MissingBytes: f.MissingBytes, InSync: isInSync,
+			})
+		}
+	}
+	return all
+}
+
+// RecoveringNodes returns the progress of the catch-ups and rebuilds, or nil unless this node is the
+// metadata leader.
+func (pl *Placer) RecoveringNodes() []backlog.Recovery {
+	s, err := pl.handlePlan(pl.nodeCtx.ID, rpc.Empty{})
+	if err != nil {
+		return nil
+	}
+	return s.Recovering
 }
 
 // planRPC requests the supervisor's status from the metadata leader.
