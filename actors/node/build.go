@@ -421,6 +421,7 @@ func (b *builder) initObserver() {
 	b.observer = status.New(b.nodeCtx, status.Options{
 		LeaderClient:  b.LeaderClient,
 		Workers:       []status.BackgroundWorker{b.logMgr, b.leaders, b.placer},
+		Supervisor:    b.placer,
 		Server:        b.server,
 		Handlers:      b.handlers,
 		Listeners:     b.security,

@@ -9,6 +9,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/cmd/troupe/cli/explain"
 	"github.com/troupe-mq/troupe/protocol/adminapi"
 )
@@ -54,6 +56,7 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 			"under %s (see `troupe backup cleanup --help`)\n", c.OwnerID, id)
 	}
 
+	printRecoveringNodes(out, c.RecoveringNodes)
 	explain.PrintCauses(out, explain.CausesOf(c.Findings))
 	if len(c.Problems) == 0 {
 		return
@@ -63,6 +66,27 @@ func printStatus(out io.Writer, c adminapi.ClusterStatus) {
 	fmt.Fprintln(w, "PROBLEM\tNODE\tPARTITION\tREPLICA\tDURATION\tREASON")
 	for _, row := range groupProblems(c.Problems) {
 		row.print(w)
+	}
+	w.Flush()
+}
+
+// printRecoveringNodes prints the progress of the catch-ups and rebuilds, if any.
+func printRecoveringNodes(out io.Writer, nodes []adminapi.RecoveringNode) {
+	if len(nodes) == 0 {
+		return
+	}
+
+	fmt.Fprintln(out)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "RECOVERING\tREPLICAS\tREBUILDING\tREMAINING\tRATE\tBACKLOG\tTIME-LEFT")
+	for _, n := range nodes {
+		rate := "-"
+		if n.BytesPerSecond >= 0 {
+			rate = diagnosis.Size(int64(n.BytesPerSecond)) + "/s"
+		}
+		timeLeft := diagnosis.Outlook(backlog.State(n.State), n.RemainingSeconds)
+		fmt.Fprintf(w, "node %d\t%d\t%d\t%s\t%s\t%s\t%s\n", n.Node, n.Replicas, n.RebuildingReplicas,
+			diagnosis.Size(n.RemainingBytes), rate, n.State, timeLeft)
 	}
 	w.Flush()
 }

@@ -923,6 +923,7 @@ components:
         problems: {type: [array, "null"], items: {$ref: "#/components/schemas/Problem"}}
         findings: {type: [array, "null"], items: {$ref: "#/components/schemas/Finding"}}
         recoveries: {type: [array, "null"], items: {$ref: "#/components/schemas/Recovery"}}
+        recovering_nodes: {type: [array, "null"], items: {$ref: "#/components/schemas/RecoveringNode"}}
         owner_id: {type: string}
         former_owner_ids: {type: [array, "null"], items: {type: string}}
     Connection:
@@ -1202,6 +1203,17 @@ components:
         partition: {type: string}
         node: {type: integer, format: int32}
         high_watermark: {type: integer, format: int64}
+    RecoveringNode:
+      type: object
+      properties:
+        node: {type: integer, format: int32}
+        state: {type: string}
+        replicas: {type: integer, format: int64}
+        rebuilding_replicas: {type: integer, format: int64}
+        remaining_bytes: {type: integer, format: int64}
+        bytes_per_second: {type: number}
+        growth_bytes_per_second: {type: number}
+        remaining_seconds: {type: number}
     Recovery:
       type: object
       properties:

@@ -13,6 +13,8 @@ type ClusterStatus struct {
 	Problems       []Problem        `json:"problems"` // most severe first
 	Findings       []Finding        `json:"findings"`
 	Recoveries     []Recovery       `json:"recoveries,omitempty"`
+	// RecoveringNodes lists the nodes whose replicas are catching up or being rebuilt.
+	RecoveringNodes []RecoveringNode `json:"recovering_nodes"`
 	// OwnerID prefixes the cluster's keys in the object store. It is empty until the first write.
 	OwnerID string `json:"owner_id,omitempty"`
 	// FormerOwnerIDs lists the IDs whose objects the cluster no longer owns or deletes.
@@ -33,6 +35,20 @@ type NodeHealth struct {
 	Leaders          int    `json:"leaders"`
 	DiskUsedBytes    int64  `json:"disk_used_bytes"`
 	DiskFreeBytes    int64  `json:"disk_free_bytes"`
+}
+
+// RecoveringNode is the progress of a node's catch-up or rebuild.
+type RecoveringNode struct {
+	Node     int32  `json:"node"`
+	State    string `json:"state"`    // measuring, shrinking, growing or stalled
+	Replicas int    `json:"replicas"` // that have not caught up
+	// RebuildingReplicas is the subset of Replicas that replaces lost replicas.
+	RebuildingReplicas int     `json:"rebuilding_replicas"`
+	RemainingBytes     int64   `json:"remaining_bytes"`
+	BytesPerSecond     float64 `json:"bytes_per_second"` // received; -1 if unknown
+	// GrowthBytesPerSecond is the change of RemainingBytes. It is negative if the backlog shrinks.
+	GrowthBytesPerSecond float64 `json:"growth_bytes_per_second"`
+	RemainingSeconds     float64 `json:"remaining_seconds"` // -1 unless the state is shrinking
 }
 
 // PartitionCounts counts partitions and replicas by state. All counts exclude the metadata

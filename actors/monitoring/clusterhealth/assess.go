@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -77,6 +78,8 @@ type Cluster struct {
 	Problems   []Problem
 	// Findings are the causes of the problems, with evidence and remedies.
 	Findings []diagnosis.Finding
+	// Recovering is the progress of the nodes whose replicas are catching up or being rebuilt.
+	Recovering []backlog.Recovery
 	// Recoveries lists past forced recoveries from quorum loss.
 	Recoveries []metadata.Recovery
 	// OwnerID and FormerOwnerIDs are described in metadata.BucketState.
@@ -182,8 +185,20 @@ func (snap Snapshot) Assess() Cluster {
 	c.dropUnconfirmedStarvation()
 
 	c.Healthy = !slices.ContainsFunc(c.Problems, func(x Problem) bool { return !x.Harmless() })
+	c.Recovering = snap.recoveringNodes(&c)
 	c.Findings = snap.diagnose(&c)
 	return c
+}
+
+// recoveringNodes returns the metadata leader's measurements. They can be several seconds old, so it
+// omits the nodes that have since failed, and all nodes once the cluster is healthy.
+func (snap Snapshot) recoveringNodes(c *Cluster) (all []backlog.Recovery) {
+	for _, r := range snap.Reports[snap.MetaLeader].Recovering {
+		if !c.Healthy && snap.Alive(metadata.NodeID(r.Node)) {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // HasOnlyTransientProblems reports whether the cluster is unhealthy only for reasons that may

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -21,7 +22,8 @@ func (snap Snapshot) diagnose(c *Cluster) []diagnosis.Finding {
 	index := map[diagnosis.Code]int{}
 	for _, cause := range c.Causes() {
 		f, ok := reportedFinding(cause.Problem)
-		isAlreadyDiagnosed := cause.Kind == Lagging && diagnosis.Has(all, diagnosis.ReplicaLagging)
+		isAlreadyDiagnosed := cause.Kind == Lagging &&
+			diagnosis.Has(all, diagnosis.ReplicaLagging, diagnosis.BacklogGrowing, diagnosis.RecoveryStalled)
 		if !ok || isAlreadyDiagnosed {
 			continue
 		}
@@ -54,6 +56,7 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 				node.DiskLow = s.Detail
 			}
 		}
+		node.Recovery = snap.unexplainedRecovery(c, n.ID)
 		e.Nodes = append(e.Nodes, node)
 	}
 
@@ -75,6 +78,17 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 		}
 	})
 	return e
+}
+
+// unexplainedRecovery returns the progress of a node's recovery, or nil if the node is not recovering or
+// has a fault with its own finding.
+func (snap Snapshot) unexplainedRecovery(c *Cluster, node metadata.NodeID) *backlog.Recovery {
+	i := slices.IndexFunc(c.Recovering, func(r backlog.Recovery) bool { return r.Node == int32(node) })
+	hasFault := snap.faults.at(faultLocation{node: node}) >= 0
+	if i < 0 || hasFault {
+		return nil
+	}
+	return &c.Recovering[i]
 }
 
 // isLagExplained reports whether a replica has a fault other than its lag. That fault has its own
@@ -120,7 +134,7 @@ var reportedKinds = map[Kind]struct{ cause, remedy string }{
 	NodeImpaired:     {"a node is impaired and declines leadership", "check the reported disk, link or coordinator"},
 	NodeFenced:       {"a node is fenced and rejects clients", "check its disk and its link to the metadata leader"},
 	Waiting:          {"replica operations are stalled", "check the disks and peer connections of the listed nodes"},
-	Lagging:          {"followers are lagging", "after a restart, wait; otherwise check their disk and network load"},
+	Lagging:          {"followers are lagging", "check the disk and network load of their nodes"},
 	ConsumersBlocked: {"an open transaction is blocking read_committed consumers", "troupe explain stuck PARTITION"},
 	RejectingClients: {
 		"a node rejects clients",

@@ -1,6 +1,7 @@
 package clusterhealth
 
 import (
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -30,6 +31,8 @@ type Report struct {
 	Members []VoterSets `json:"Members,omitempty"`
 	// Replicas in service that have led, or matched a leader's log, since the node started.
 	Confirmed []storage.ReplicaID `json:"Confirmed,omitempty"`
+	// Nodes whose replicas are catching up or being rebuilt. Only the metadata leader reports them.
+	Recovering []backlog.Recovery `json:"Recovering,omitempty"`
 	// Incomplete is set if a replica or coordinator did not respond in time.
 	Incomplete bool `json:"Incomplete,omitempty"`
 }

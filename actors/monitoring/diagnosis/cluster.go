@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 )
 
 // Cluster is the evidence about nodes and replication, as seen by one node.
@@ -33,6 +35,8 @@ type Node struct {
 	Disconnected []int32 // peers that the node reports as unreachable
 
 	DiskLow, DiskError string // descriptions of the condition
+
+	Recovery *backlog.Recovery // progress of its catch-up or rebuild
 }
 
 // Partition is the replication state of one partition.
@@ -75,7 +79,7 @@ func (c Cluster) Diagnose() (all []Finding) {
 	for _, n := range c.Nodes {
 		all = append(all, c.diagnoseNode(n)...)
 	}
-	return append(all, c.diagnosePartitions()...)
+	return slices.Concat(all, c.diagnosePartitions(), c.diagnoseLag())
 }
 
 // Node returns the evidence about a node, and whether the node is a cluster member.
@@ -255,8 +259,8 @@ func (c Cluster) diagnoseOutage(n Node) (f Finding) {
 }
 
 func (c Cluster) diagnosePartitions() (all []Finding) {
-	var offline, leaderless, belowMinISR, lagging []Partition
-	var offlineVoters, laggingNodes []int32
+	var offline, leaderless, belowMinISR []Partition
+	var offlineVoters []int32
 	for _, p := range c.Partitions {
 		switch {
 		case p.Leader < 0 && !c.hasQuorum(p.Voters):
@@ -266,10 +270,6 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 			leaderless = append(leaderless, p)
 		case p.InSync < min(p.MinISR, len(p.Voters)): // as in Kafka, the replication factor caps the minimum
 			belowMinISR = append(belowMinISR, p)
-		}
-		if nodes := filter(p.OutOfSync, c.canCatchUp); p.Leader >= 0 && nodes != nil {
-			lagging = append(lagging, p)
-			laggingNodes = append(laggingNodes, nodes...)
 		}
 	}
 
@@ -283,14 +283,6 @@ func (c Cluster) diagnosePartitions() (all []Finding) {
 	}
 	if belowMinISR != nil {
 		all = append(all, diagnoseBelowMinISR(belowMinISR))
-	}
-	if lagging != nil {
-		slices.Sort(laggingNodes)
-		nodes := slices.Compact(laggingNodes)
-		all = append(all, fault(ReplicaLagging, "replicas on %s are out of sync", nodeList(nodes)).
-			withEvidence("connected, but not in the ISR of %s", List(lagging)).
-			withRemedy("after a restart or reassignment, wait; otherwise check the disk and network load").
-			withNodes(nodes...))
 	}
 	return all
 }

@@ -31,6 +31,8 @@ const (
 	NoLeader            Code = "no-leader"
 	BelowMinISR         Code = "below-min-isr"
 	ReplicaLagging      Code = "replica-lagging"
+	BacklogGrowing      Code = "backlog-growing"
+	RecoveryStalled     Code = "recovery-stalled"
 
 	OpenTransaction    Code = "open-transaction"
 	HangingTransaction Code = "hanging-transaction"

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
+	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/monitoring/lagtrend"
 	"github.com/troupe-mq/troupe/protocol/lag"
 )
@@ -36,6 +37,8 @@ var templateFuncs = template.FuncMap{
 	"timestamp": func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
 	"seconds":   func(s float64) string { return formatDuration(time.Duration(s * float64(time.Second))) },
 	"spanTime":  formatSpanTime,
+	"byteRate":  formatByteRate,
+	"outlook":   diagnosis.Outlook,
 }
 
 // section is an entry in the navigation bar.
@@ -61,21 +64,15 @@ func formatBytes(n int64) string {
 	if n < 0 {
 		return "–"
 	}
+	return diagnosis.Size(n)
+}
 
-	f := float64(n)
-	unit := "B"
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
-		if f < 1000 {
-			break
-		}
-		f /= 1024
-		unit = next
+// formatByteRate formats bytes per second, or a dash if the rate is negative (unknown).
+func formatByteRate(rate float64) string {
+	if rate < 0 {
+		return "–"
 	}
-
-	if unit == "B" || f >= 100 {
-		return fmt.Sprintf("%.0f %s", f, unit)
-	}
-	return fmt.Sprintf("%.1f %s", f, unit)
+	return diagnosis.Size(int64(rate)) + "/s"
 }
 
 // formatCount formats an integer with narrow spaces as thousands separators.

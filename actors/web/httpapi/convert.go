@@ -3,6 +3,7 @@ package httpapi
 import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/diagnosis"
 	"github.com/troupe-mq/troupe/actors/node"
@@ -32,7 +33,8 @@ func toClusterStatus(c clusterhealth.Cluster) adminapi.ClusterStatus {
 		ClusterID: c.ClusterID, Healthy: c.Healthy, MetadataLeader: int32(c.MetaLeader), Features: c.Features,
 		Nodes: convertAll(c.Nodes, toNodeHealth), Problems: convertAll(c.Problems, toProblem),
 		Findings: convertAll(c.Findings, toFinding), Recoveries: convertAll(c.Recoveries, toRecovery),
-		OwnerID: c.OwnerID, FormerOwnerIDs: c.FormerOwnerIDs,
+		RecoveringNodes: convertAll(c.Recovering, toRecoveringNode),
+		OwnerID:         c.OwnerID, FormerOwnerIDs: c.FormerOwnerIDs,
 		Partitions: adminapi.PartitionCounts{
 			Total: p.Total, Leaderless: p.Leaderless, UnderReplicated: p.UnderReplicated, Moving: p.Moving,
 			QuarantinedReplicas: p.Quarantined, LaggingReplicas: p.Lagging, ReadReplicas: p.Readers,
@@ -50,6 +52,14 @@ func toNodeHealth(n clusterhealth.Node) adminapi.NodeHealth {
 		ID: int32(n.ID), Up: n.Up, State: n.State, Version: n.Version, Rack: n.Rack, KafkaAddress: n.Kafka,
 		MetadataVoter: n.MetadataVoter, Replicas: n.Replicas, PreferredLeaders: n.PreferredLeaders,
 		Leaders: n.Leaders, DiskUsedBytes: n.DiskUsed, DiskFreeBytes: n.DiskFree,
+	}
+}
+
+func toRecoveringNode(r backlog.Recovery) adminapi.RecoveringNode {
+	return adminapi.RecoveringNode{
+		Node: r.Node, State: string(r.State), Replicas: r.Replicas, RebuildingReplicas: r.Rebuilding,
+		RemainingBytes: r.Bytes, BytesPerSecond: r.BytesPerSecond, GrowthBytesPerSecond: r.GrowthPerSecond,
+		RemainingSeconds: r.Seconds,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/actors/node/internal/logmgr"
@@ -96,6 +97,8 @@ func (stubDeps) HasEmptyDisk(context.Context, *metadata.Node) bool { return fals
 
 func (stubDeps) ForeignPeers() []metadata.NodeID { return nil }
 
+func (stubDeps) RecoveringNodes() []backlog.Recovery { return nil }
+
 func (stubDeps) LastJoinError() string { return "" }
 
 type noBackups struct{}
@@ -123,6 +126,7 @@ func newTestObserver(r actors.Runtime, tr transport.Transport, b stubDeps) *Obse
 		Mirrors:       noMirrors{},
 		Registry:      stubRegistry{},
 		Leaders:       b,
+		Supervisor:    b,
 		ReplicaMgr:    b,
 		Replicas:      b,
 		Space:         b,

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/kafka/quota"
 	"github.com/troupe-mq/troupe/actors/kafka/server"
 	"github.com/troupe-mq/troupe/actors/mirror"
+	"github.com/troupe-mq/troupe/actors/monitoring/backlog"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
 	"github.com/troupe-mq/troupe/actors/monitoring/history"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
@@ -135,6 +136,12 @@ type Membership interface {
 	ForeignPeers() []metadata.NodeID
 }
 
+// Supervisor provides the measurements of the supervisor.
+type Supervisor interface {
+	// RecoveringNodes returns nil unless this node is the metadata leader. It must not block.
+	RecoveringNodes() []backlog.Recovery
+}
+
 // Options holds the components that an Observer monitors.
 type Options struct {
 	*LeaderClient
@@ -167,6 +174,7 @@ type Options struct {
 	Stages        *latency.Recorder
 	Ready         <-chan struct{} // closed once this node is a member that serves clients
 	Membership    Membership
+	Supervisor    Supervisor
 	Workers       []BackgroundWorker
 	HistoryStore  *history.Store      // nil if the console is disabled
 	TraceBuffer   *tracebuffer.Buffer // nil if traces are not retained

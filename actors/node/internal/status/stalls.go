@@ -200,6 +200,7 @@ func (o *Observer) buildReport(ctx context.Context) clusterhealth.Report {
 
 	maxLagMS := o.nodeCtx.Settings().Number(configdef.ReplicaLagTimeMax)
 	r.Lagging = laggingFollowers(image, o.readReplicas(ctx, image, toQuery), maxLagMS)
+	r.Recovering = o.Supervisor.RecoveringNodes()
 	r.Members = o.reconfiguringVoterSets(image)
 	r.Blockers = o.blockingTxns(ctx)
 	r.OverdueTxns = o.overdueTxns(ctx)
