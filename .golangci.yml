@@ -5,7 +5,7 @@ version: "2"
 run:
   timeout: 30m
   # Include the test suites that plain `go test` skips.
-  build-tags: [clients, cloud, containers, diagnosis, disable_grpc_modules, helm, kafka, long, observe, overload, qualify, quickstart, root, s3]
+  build-tags: [clients, cloud, containers, diagnosis, disable_grpc_modules, helm, kafka, long, network, observe, overload, qualify, quickstart, root, s3]
 
 formatters:
   enable: [gofmt]

@@ -66,6 +66,15 @@ tasks:
         go test -tags long,root -count=3 -vet=off -timeout 60m -v -run TestRemediesRestoreService ./e2e/chaos
         -rounds 11 {{.CLI_ARGS}}
 
+  e2e:network:
+    summary: Copy data under load through slow, distant and failing links (requires root; -- -run Network/move/5Mbit)
+    deps: ['require:root', binary]
+    env: {E2E_BIN: '{{.ROOT_DIR}}/bin/troupe'}
+    cmds:
+      - >-
+        go test -tags root,network -count=1 -vet=off -parallel 9 -timeout 60m -v -run TestNetwork ./e2e/chaos
+        {{.CLI_ARGS}}
+
   e2e:extended:
     summary: Run the corruption, crash, memory and metrics tests with their full sizes and durations
     deps: [binary]
