@@ -56,7 +56,7 @@ func networkCommand() *cobra.Command {
 	o.addWindowFlag(c)
 
 	c.Flags().StringSliceVar(&o.systems, "systems", networkSystems, "systems to measure")
-	c.Flags().DurationVar(&o.warmUp, "warm-up", 40*time.Second, "duration of the load that warms up Kafka's JVMs")
+	c.Flags().DurationVar(&o.warmUp, "warm-up", 30*time.Second, "duration of the load that warms up Kafka's JVMs")
 	return c
 }
 

@@ -41,7 +41,8 @@ func (o *networkOptions) measure(ctx context.Context, system string, values map[
 		return err
 	}
 
-	settings := []cluster.Option{cluster.Set("transaction.state.log.num.partitions", "3")}
+	// The time to start and stop a node is not measured, so it must not end the run.
+	settings := []cluster.Option{cluster.TolerateStalls(), cluster.Set("transaction.state.log.num.partitions", "3")}
 	warmUp := min(o.warmUp, 5*time.Second) // Troupe has no code to compile
 	if system != troupe {
 		jars, err := cluster.KafkaJars(ctx, kafkaVersion)
@@ -217,10 +218,11 @@ func (r *networkRun) measureSaturation(topic string) {
 	// The first window fills the queues and opens TCP's congestion windows.
 	r.pause(r.Window)
 
-	// High watermarks advance steadily, whereas one response can acknowledge several seconds of writes.
+	// Count the high watermarks, because one response can acknowledge several seconds of writes.
+	// Kafka's default fetchers also need seconds per response, so measure two windows.
 	committed := r.retainedRecords(topic)
 	start := time.Now()
-	w := r.sample(series{}, 1, quiet, bulk)
+	w := r.sample(series{}, 2, quiet, bulk)
 	committed = r.retainedRecords(topic) - committed
 
 	r.record(topic+".throughput", float64(committed)*largeRecordBytes/1e6/time.Since(start).Seconds())
