@@ -114,7 +114,7 @@ func (s *Service) runCommands(ctx context.Context, n int, command func(i int) er
 		for range commitAttempts {
 			results[i] = command(i)
 			if results[i] == nil {
-				stall.Progress(ctx)
+				stall.Renew(ctx)
 			}
 			if !kerr.IsRetriable(results[i]) || !s.sleep(ctx, minBackoff) {
 				return

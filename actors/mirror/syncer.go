@@ -187,7 +187,7 @@ func (s *syncer) syncTopics(ctx context.Context) (err error) {
 		err := s.syncTopic(ctx, name, settings[name])
 		s.report("topic "+name, err)
 		if err == nil {
-			stall.Progress(ctx)
+			stall.Renew(ctx)
 		}
 	}
 	return nil

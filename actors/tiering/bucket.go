@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -28,7 +28,7 @@ type RequestStats struct {
 }
 
 // MeteredBucket is an objstore.Bucket that cancels stalled requests and counts the requests. A
-// request has stalled when it is the timeout behind its share of minrate.BytesPerSecond.
+// request has stalled when it is the timeout behind its share of stall.MinBytesPerSecond.
 type MeteredBucket struct {
 	inner   objstore.Bucket
 	runtime actors.Runtime
@@ -76,11 +76,12 @@ func (b *MeteredBucket) watch(ctx context.Context, request func(context.Context)
 
 	// Concurrent requests divide the link. If each needed the whole minimum rate, all could fail on
 	// a link that would carry one of them.
-	ctx, watchdog := minrate.Watch(ctx, b.runtime, b.timeout)
-	ctx = objstore.WithProgress(ctx, func(bytes int) { watchdog.Record(bytes * int(b.active.Load())) })
+	ctx, cancel := stall.Timeout(ctx, b.runtime, b.timeout)
+	defer cancel()
+	record := func(bytes int) { stall.Record(ctx, bytes*int(b.active.Load())) }
 
-	err := request(ctx)
-	if expired := watchdog.Stop(); expired && err != nil {
+	err := request(objstore.WithProgress(ctx, record))
+	if err != nil && stall.Expired(ctx) {
 		return stalledError{timeout: b.timeout, cause: err}
 	}
 	return err

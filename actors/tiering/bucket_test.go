@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
 
@@ -38,7 +38,7 @@ func TestMeteredBucketTimeoutDependsOnRate(t *testing.T) {
 	const (
 		timeout     = 30 * time.Second
 		objectBytes = 1 << 20
-		rate        = minrate.BytesPerSecond
+		rate        = stall.MinBytesPerSecond
 	)
 
 	for name, tc := range map[string]struct {

@@ -33,6 +33,7 @@ var (
 
 		"actors/groupcommit/run.go":        replacedInSimulator,
 		"actors/groupcommit/stall.go":      replacedInSimulator,
+		"actors/internal/stall/conn.go":    replacedInSimulator,
 		"actors/kafka/server":              replacedInSimulator,
 		"actors/mirror/source":             replacedInSimulator,
 		"actors/mirror/source/awsidentity": replacedInSimulator,

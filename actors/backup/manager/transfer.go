@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/component/rpc"
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/objstore"
 )
@@ -135,14 +135,15 @@ func serveTransfer[Req, Resp any](
 		progress := m.transfers.add(r.ID)
 		defer m.transfers.remove(r.ID)
 
-		ctx, watchdog := minrate.Watch(m.node.Context, m.node, transferStallTimeout)
-		ctx = objstore.WithProgress(ctx, func(bytes int) {
+		ctx, cancel := stall.Timeout(m.node.Context, m.node, transferStallTimeout)
+		defer cancel()
+		report := func(bytes int) {
 			progress.Add(int64(bytes))
-			watchdog.Renew()
-		})
+			stall.Renew(ctx) // The bucket enforces the minimum rate.
+		}
 
-		response, err := handle(ctx, r.Request)
-		return response, stopWatching(watchdog, err)
+		response, err := handle(objstore.WithProgress(ctx, report), r.Request)
+		return response, explainStall(ctx, err)
 	})
 }
 
@@ -155,25 +156,27 @@ func callTransfer[Req, Resp any](
 	}
 
 	id := actors.Random()
-	ctx, watchdog := minrate.Watch(ctx, m.node, transferStallTimeout)
+	ctx, cancel := stall.Timeout(ctx, m.node, transferStallTimeout)
+	defer cancel()
+
 	m.node.StartTask(func() {
 		var latest int64
 		for m.node.Wait(progressPollInterval, ctx.Done(), m.node.Stopping) < 0 {
 			progress, err := call(ctx, m, progressRPC, controlTimeout, to, progressRequest{ID: id})
 			if err == nil && progress.Bytes > latest {
 				latest = progress.Bytes
-				watchdog.Renew()
+				stall.Renew(ctx)
 			}
 		}
 	})
 
 	response, err := method.Call(ctx, m.options.RPCs, to, transferRequest[Req]{ID: id, Request: r})
-	return response, stopWatching(watchdog, err)
+	return response, explainStall(ctx, err)
 }
 
-// stopWatching stops the watchdog of a transfer that ended with err, and explains its cancellation.
-func stopWatching(watchdog *minrate.Watchdog, err error) error {
-	if expired := watchdog.Stop(); expired && err != nil {
+// explainStall returns the error of a transfer, with the reason if ctx ended because it stalled.
+func explainStall(ctx context.Context, err error) error {
+	if err != nil && stall.Expired(ctx) {
 		return fmt.Errorf("%w: %w", errTransferStalled, err)
 	}
 	return err

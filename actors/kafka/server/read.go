@@ -170,7 +170,7 @@ func (c *conn) setReadTimeout(d time.Duration) error {
 }
 
 // progressReader reads request data and counts the received bytes. It fails when the request is
-// StallTimeout behind minrate.BytesPerSecond. Only the time within Read counts, because the client
+// StallTimeout behind stall.MinBytesPerSecond. Only the time within Read counts, because the client
 // does not cause the waits for memory.
 type progressReader struct {
 	c     *conn

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/monitoring/inflight"
 	"github.com/troupe-mq/troupe/protocol/fairshare"
 )
@@ -57,7 +57,7 @@ type requestGrant struct {
 	onTooSlow func() // closes the connection; called with the budget's mutex held
 
 	received atomic.Int64 // bytes received so far
-	lag      minrate.Lag  // of the received bytes; owned by the reader
+	lag      stall.Lag    // of the received bytes; owned by the reader
 
 	reserved      int64 // backlog bytes reserved for the response until the request is dispatched
 	blockedOnDisk bool  // the last attempt hit disk backpressure, so closing slow senders cannot help

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 )
 
 const defaultBatchBytes = 1 << 20
@@ -47,7 +47,7 @@ func TestRequestTimeoutDependsOnRate(t *testing.T) {
 		wantErr        error
 		maxTime        time.Duration
 	}{
-		"minimum rate": {minrate.BytesPerSecond, nil, 128 * time.Second},
+		"minimum rate": {stall.MinBytesPerSecond, nil, 128 * time.Second},
 		"trickle":      {1, os.ErrDeadlineExceeded, 31 * time.Second},
 		"stall":        {0, os.ErrDeadlineExceeded, 30 * time.Second},
 	} {

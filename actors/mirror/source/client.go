@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/actors/client/adminclient"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -83,7 +84,7 @@ func newWithDialer(
 		if err != nil {
 			return nil, err
 		}
-		paced := adminclient.NewPacedConn(conn, calls.reportProgress)
+		paced := stall.NewConn(conn, calls.reportProgress)
 		return &checkedConn{Conn: paced, admitFetch: excludeWait(paced, admitFetch)}, nil
 	}))
 

@@ -5,12 +5,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 )
 
 // excludeWait returns admit, changed so that its duration does not count against the source.
-func excludeWait(conn *adminclient.PacedConn, admit func(bytes int) error) func(bytes int) error {
+func excludeWait(conn *stall.Conn, admit func(bytes int) error) func(bytes int) error {
 	if admit == nil {
 		return nil
 	}
@@ -51,6 +50,6 @@ func (s *callSet) reportProgress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ctx := range s.contexts {
-		stall.Progress(*ctx)
+		stall.Renew(*ctx)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/actors"
-	"github.com/troupe-mq/troupe/actors/client/adminclient"
 	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/protocol/batch"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -100,7 +99,7 @@ func TestFetchAtMinimumRateCompletes(t *testing.T) {
 		ctx, cancel := stall.Timeout(t.Context(), actors.Goroutines{}, RequestTimeout)
 		defer cancel()
 
-		got, elapsed := slowBroker{bytesPerSecond: adminclient.MinBytesPerSecond}.fetch(ctx, t, nil)
+		got, elapsed := slowBroker{bytesPerSecond: stall.MinBytesPerSecond}.fetch(ctx, t, nil)
 
 		if len(got.Batches) != len(largeBatch) {
 			t.Errorf("got %d bytes and error %v after %v, want %d", len(got.Batches), got.Err, elapsed, len(largeBatch))
@@ -133,7 +132,7 @@ func TestFetchFromStalledSourceFails(t *testing.T) {
 			want:   2*time.Second + silenceTimeout,
 		},
 		"half of the minimum rate": {
-			broker: slowBroker{bytesPerSecond: adminclient.MinBytesPerSecond / 2},
+			broker: slowBroker{bytesPerSecond: stall.MinBytesPerSecond / 2},
 			want:   2 * silenceTimeout,
 		},
 	} {

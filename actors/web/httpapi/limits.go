@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 	"github.com/troupe-mq/troupe/storage/panics"
@@ -38,12 +38,12 @@ type limitedListener struct {
 }
 
 // limitedConn is a connection of a limitedListener. Its writes fail when they are writeTimeout
-// behind minrate.BytesPerSecond.
+// behind stall.MinBytesPerSecond.
 type limitedConn struct {
 	net.Conn
 	listener    *limitedListener
-	inHandshake bool        // accessed only by the reader
-	writeLag    minrate.Lag // net/http and crypto/tls serialize the writes
+	inHandshake bool      // accessed only by the reader
+	writeLag    stall.Lag // net/http and crypto/tls serialize the writes
 
 	cancel, closeAccount func() // set by meteredConn.openAccount before the next Accept
 }

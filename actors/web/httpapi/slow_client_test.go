@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 	"github.com/troupe-mq/troupe/actors/security/preauth"
 	"github.com/troupe-mq/troupe/actors/web/internal/httplimit"
 )
@@ -175,7 +175,7 @@ func TestHandshakeReadTimeoutExcludesQueueing(t *testing.T) {
 }
 
 func TestBodyTimeoutDependsOnRate(t *testing.T) {
-	const rate = minrate.BytesPerSecond
+	const rate = stall.MinBytesPerSecond
 	for name, tc := range map[string]struct {
 		size     int
 		interval time.Duration
@@ -198,7 +198,7 @@ func TestBodyTimeoutDependsOnRate(t *testing.T) {
 }
 
 func TestResponseTimeoutDependsOnRate(t *testing.T) {
-	const rate = minrate.BytesPerSecond
+	const rate = stall.MinBytesPerSecond
 	for name, tc := range map[string]struct {
 		size      int
 		interval  time.Duration

@@ -8,15 +8,15 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/troupe-mq/troupe/actors/internal/minrate"
 	"github.com/troupe-mq/troupe/actors/internal/reqmem"
+	"github.com/troupe-mq/troupe/actors/internal/stall"
 )
 
 const (
 	// MaxUnauthenticatedBodyBytes is the largest body that a server reads before authentication.
 	MaxUnauthenticatedBodyBytes = 64 << 10
 	// ReadTimeout limits the time to receive a request's headers, and the time by which its body can
-	// fall behind minrate.BytesPerSecond.
+	// fall behind stall.MinBytesPerSecond.
 	ReadTimeout = 5 * time.Second
 	// fieldBytes estimates the memory of a parsed header field or parameter, without its text.
 	fieldBytes = 96
@@ -63,7 +63,7 @@ type bodyReader struct {
 	ctx     context.Context
 	body    io.Reader
 	control *http.ResponseController
-	lag     minrate.Lag
+	lag     stall.Lag
 }
 
 // Read implements io.Reader.

@@ -21,7 +21,7 @@ func TestTimeoutMeasuresTimeWithoutProgress(t *testing.T) {
 			work: func(ctx context.Context) {
 				for range 100 {
 					time.Sleep(9 * time.Second) //nolint:forbidigo // advances the synctest clock
-					Progress(ctx)
+					Renew(ctx)
 				}
 			},
 			want: 900*time.Second + timeout,
@@ -31,7 +31,7 @@ func TestTimeoutMeasuresTimeWithoutProgress(t *testing.T) {
 				inner, cancel := Timeout(ctx, actors.Goroutines{}, time.Hour)
 				defer cancel()
 				time.Sleep(time.Second) //nolint:forbidigo // advances the synctest clock
-				Progress(inner)
+				Renew(inner)
 			},
 			want: time.Second + timeout,
 		},
@@ -59,5 +59,52 @@ func TestTimeoutMeasuresTimeWithoutProgress(t *testing.T) {
 				t.Errorf("%s: got error %v, want %v", name, ctx.Err(), context.DeadlineExceeded)
 			}
 		})
+	}
+}
+
+func TestTimeoutExpiresBelowMinimumRate(t *testing.T) {
+	const timeout = 30*time.Second + time.Millisecond
+
+	// Each transfer runs for a minute and then stops.
+	for name, tc := range map[string]struct {
+		bytesPerSecond int
+		want           time.Duration
+	}{
+		"no bytes":                   {0, timeout},
+		"a quarter of the rate":      {MinBytesPerSecond / 4, 39 * time.Second},
+		"the minimum rate":           {MinBytesPerSecond, time.Minute + timeout},
+		"speed earns no later pause": {1000 * MinBytesPerSecond, time.Minute + timeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := actors.Goroutines{}
+			start := r.Now()
+			ctx, cancel := Timeout(t.Context(), r, timeout)
+			defer cancel()
+
+			for i := 0; i < 60 && r.Wait(time.Second, ctx.Done()) < 0; i++ {
+				Record(ctx, tc.bytesPerSecond)
+			}
+			<-ctx.Done()
+
+			if got := time.Since(start); (got - tc.want).Abs() >= time.Second {
+				t.Errorf("%s: canceled after %v, want %v", name, got, tc.want)
+			}
+			if !Expired(ctx) {
+				t.Errorf("%s: Expired() = false, want true", name)
+			}
+		})
+	}
+}
+
+func TestCancellationIsNotExpiry(t *testing.T) {
+	ctx, cancel := Timeout(t.Context(), actors.Goroutines{}, time.Hour)
+
+	cancel()
+
+	if Expired(ctx) {
+		t.Error("Expired() = true, want false")
+	}
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		t.Errorf("got error %v, want %v", ctx.Err(), context.Canceled)
 	}
 }

@@ -1,4 +1,4 @@
-package adminclient
+package stall
 
 import (
 	"errors"
@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// Package source tests the reads of a PacedConn together with franz-go.
-func TestPacedConnWritesUntilBrokerStalls(t *testing.T) {
+// Package source tests the reads of a Conn together with franz-go.
+func TestConnWritesUntilBrokerStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const timeout, interval, chunks = 10 * time.Second, 9 * time.Second, 5
+		const timeout, interval, chunks = 10 * time.Second, 7 * time.Second, 5
 		client, broker := net.Pipe()
-		conn := NewPacedConn(client, func() {})
+		conn := NewConn(client, func() {})
 		go func() {
 			for range chunks {
 				time.Sleep(interval) //nolint:forbidigo // advances the synctest clock
