@@ -15,7 +15,7 @@
 //
 //   - service.go: starts and stops workers
 //   - worker.go, tasks.go: the actor, and its scheduling of partitions
-//   - fetcher.go, fetch_size.go, progress.go, partition.go: fetches and imports
+//   - fetcher.go, fetch_size.go, fetch_turns.go, progress.go, partition.go: fetches and imports
 //   - gaps.go, verifier.go: detection of tombstones and markers that the source removed
 //   - overrides.go: settings in which the destination differs from the source
 //   - faults.go: conditions that stop a partition

@@ -40,20 +40,22 @@ func (k fetcherKey) compare(other fetcherKey) int {
 // fetcher is a connection to one source broker. It runs one round at a time.
 type fetcher struct {
 	*run
-	acls      *aclBarrier
-	schemas   *schemaBarrier
-	client    source.Remote
-	lastBytes int // received in the latest round
-	sizer     fetchSizer
-	arrival   atomic.Pointer[arrival] // of the latest fetch; nil until its response begins
+	acls       *aclBarrier
+	schemas    *schemaBarrier
+	client     source.Remote
+	lastBytes  int // received in the latest round
+	sizer      fetchSizer
+	congestion congestionDetector
+	arrival    atomic.Pointer[arrival] // of the latest fetch; nil until its response begins
 	// round is the context of the latest round. It ends after the fetched batches are committed.
 	round    atomic.Pointer[context.Context]
 	reserved atomic.Int64 // bytes of the node's budget
 	// probing exempts a small fetch from the budget, because the round already holds a part of it.
 	probing atomic.Bool
 
-	busy   bool      // owned by the worker
-	usedAt time.Time // start of the latest round; owned by the worker
+	busy     bool      // owned by the worker
+	usedAt   time.Time // start of the latest round; owned by the worker
+	neededAt time.Time // latest time at which a round was ready or ended; owned by the worker
 }
 
 // arrival records when a response began to arrive, and when it obtained memory to continue.
@@ -133,21 +135,31 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	}
 }
 
-// fetch sends one request, and adapts the size of later requests to its duration. The results show
-// the source as of readAt, which can be long ago on a slow link.
+// fetch sends one request, and adapts the size and scheduling of later requests to its duration. The
+// results show the source as of readAt, which can be long ago on a slow link.
 func (f *fetcher) fetch(
 	ctx context.Context, positions []source.Position, o source.FetchOptions,
 ) (results []source.Fetched, readAt time.Time) {
 	f.arrival.Store(nil)
+	sentAt := f.node.Now()
 	results = f.client.Fetch(ctx, positions, o)
 	now := f.node.Now()
-	response := cmp.Or(f.arrival.Load(), &arrival{began: now, admitted: now})
 
 	received := 0
 	for _, result := range results {
 		received += len(result.Batches)
 	}
-	f.sizer.observe(received, now.Sub(response.admitted))
+
+	response := f.arrival.Load()
+	if response == nil {
+		f.sizer.observe(received, 0)
+		f.congestion.observeNoResponse()
+		return results, now
+	}
+
+	transfer := now.Sub(response.admitted)
+	f.sizer.observe(received, transfer)
+	f.congestion.observe(received, response.began.Sub(sentAt), transfer)
 	return results, response.began
 }
 

@@ -153,8 +153,8 @@ func (w *worker) dispatchCopies(now time.Time) {
 		}
 	}
 
-	for _, key := range slices.SortedFunc(maps.Keys(ready), fetcherKey.compare) {
-		w.startRound(key, ready[key])
+	for _, r := range w.turns.admit(w.readyRounds(ready, now)) {
+		w.startRound(r.fetcher, r.tasks)
 	}
 	if stale && !w.refreshing && w.dueOrWake(now, w.layout.at.Add(minBackoff)) {
 		w.refreshLayout(now)
@@ -251,19 +251,27 @@ func (w *worker) refreshLayout(now time.Time) {
 	})
 }
 
-// startRound lends tasks to their fetcher, unless it is busy.
-func (w *worker) startRound(key fetcherKey, tasks []*task) {
-	f, err := w.fetcherFor(key)
-	if err != nil {
-		for _, t := range tasks {
-			w.finishTask(t, err)
+// readyRounds pairs tasks with their fetchers, and omits the fetchers that are busy.
+func (w *worker) readyRounds(tasks map[fetcherKey][]*task, now time.Time) (rounds []readyRound) {
+	for _, key := range slices.SortedFunc(maps.Keys(tasks), fetcherKey.compare) {
+		f, err := w.fetcherFor(key)
+		if err != nil {
+			for _, t := range tasks[key] {
+				w.finishTask(t, err)
+			}
+			continue
 		}
-		return
-	}
-	if f.busy {
-		return
-	}
 
+		if !f.busy {
+			f.neededAt = now // A fetcher that waits for its turn must retain its connection and its place.
+			rounds = append(rounds, readyRound{fetcher: f, tasks: tasks[key]})
+		}
+	}
+	return rounds
+}
+
+// startRound lends tasks to their idle fetcher.
+func (w *worker) startRound(f *fetcher, tasks []*task) {
 	f.busy = true
 	f.usedAt = w.node.Now()
 	for _, t := range tasks {
@@ -284,6 +292,8 @@ func (w *worker) finishRound(m roundMsg) {
 	}
 	f := m.fetcher
 	f.busy = false
+	f.neededAt = w.node.Now()
+	w.turns.finish(f)
 
 	// The bandwidth limit delays later rounds by the time that this round's bytes take at the
 	// configured rate. That time begins no earlier than the round, so an idle period earns no
@@ -300,7 +310,7 @@ func (w *worker) finishRound(m roundMsg) {
 func (w *worker) closeIdleFetchers(now time.Time) {
 	for _, key := range slices.SortedFunc(maps.Keys(w.fetchers), fetcherKey.compare) {
 		f := w.fetchers[key]
-		if !f.busy && w.dueOrWake(now, f.usedAt.Add(layoutMaxAge)) && w.node.StartTask(f.client.Close) {
+		if !f.busy && w.dueOrWake(now, f.neededAt.Add(layoutMaxAge)) && w.node.StartTask(f.client.Close) {
 			delete(w.fetchers, key)
 		}
 	}

@@ -29,6 +29,7 @@ type worker struct {
 
 	tasks    []*task // sorted by partition
 	fetchers map[fetcherKey]*fetcher
+	turns    fetchTurns
 	resumeAt time.Time // enforces the bandwidth limit
 
 	layout     layoutMsg
