@@ -252,7 +252,7 @@ func (s *clientStream) send(m any) error {
 // RecvMsg implements grpc.ClientStream.
 func (s *clientStream) RecvMsg(m any) error {
 	if s.ClientStream != nil {
-		err := s.ClientStream.RecvMsg(m)
+		err := s.receiveSkippingKeepalives(m)
 		if err != nil || !s.handshakeDone {
 			s.conns.setEstablished(s, err == nil)
 		}
@@ -273,6 +273,19 @@ func (s *clientStream) RecvMsg(m any) error {
 	s.handshakeDone = true
 	response.MessageType = &remote.RemoteMessage_ConnectResponse{ConnectResponse: &remote.ConnectResponse{}}
 	return nil
+}
+
+// receiveSkippingKeepalives receives the next message that is not from filteredStream.sendKeepalive.
+// Protoactor expects no batch in this direction.
+func (s *clientStream) receiveSkippingKeepalives(m any) error {
+	for {
+		err := s.ClientStream.RecvMsg(m)
+		received, _ := m.(*remote.RemoteMessage)
+		if err != nil || received.GetMessageBatch() == nil {
+			return err
+		}
+		received.Reset()
+	}
 }
 
 // CloseSend implements grpc.ClientStream.

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/asynkron/protoactor-go/remote"
 	"google.golang.org/grpc"
@@ -54,6 +56,33 @@ type filteredStream struct {
 	guard guard
 	// delivering is set if messages from the last batch may be in the snapshot actor's mailbox.
 	delivering bool
+
+	sendMu        sync.Mutex // gRPC does not allow concurrent sends
+	lastKeepalive time.Time  // zero before the first batch
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *filteredStream) SendMsg(m any) error {
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
+	return s.ServerStream.SendMsg(m)
+}
+
+// keepaliveInterval is a fraction of the silence after which gRPC pings a connection.
+const keepaliveInterval = 2 * time.Second
+
+// sendKeepalive tells the sender of a bulk stream that its data is arriving. Nothing else travels in
+// that direction, so gRPC would otherwise send a ping. On a slow link the ping waits behind the data,
+// and gRPC closes the healthy connection when the response is late.
+func (s *filteredStream) sendKeepalive() {
+	now := time.Now()
+	switch {
+	case s.lastKeepalive.IsZero():
+		s.lastKeepalive = now // The handshake has just answered the sender.
+	case now.Sub(s.lastKeepalive) >= keepaliveInterval:
+		s.lastKeepalive = now
+		_ = s.SendMsg(emptyBatch) // RecvMsg also detects stream failure
+	}
 }
 
 // awaitDelivery waits until the snapshot actor has processed the last batch. This bounds its
@@ -84,6 +113,9 @@ func (s *filteredStream) RecvMsg(m any) error {
 	batch := received.GetMessageBatch()
 	if batch == nil {
 		return nil
+	}
+	if s.guard.in.class == bulk {
+		s.sendKeepalive()
 	}
 
 	// A message names its own sender, so that ID must match the certificate, or one member could

@@ -86,15 +86,17 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 		}
 	}
 
+	isCopying := false
 	for bytes := 0; s.queue.Len() > 0 && bytes < frameTarget; {
 		m := s.queue.Pop()
 		bytes += m.Bytes
+		isCopying = isCopying || m.Backlog
 		s.batch = append(s.batch, m.Body)
 	}
 
 	// The next message is chosen as late as possible, so that a new one can still overtake it.
 	hasMore := s.queue.Len() > 0
-	if hasMore {
+	if hasMore || isCopying {
 		s.batch = append(s.batch, awaitSocket{})
 	}
 

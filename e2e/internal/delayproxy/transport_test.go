@@ -25,17 +25,10 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 	const entries = 56 // 1 MiB each; the window is 64 MiB
 	arrived := make(chan int, entries)
 	var blockAcks atomic.Bool
-	sender := connectPair(t, &blockAcks, receiver{arrived: arrived})
-	m := transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
-		Type:    raftpb.MsgApp.Enum(),
-		From:    new(uint64(1)),
-		To:      new(uint64(2)),
-		Term:    new(uint64(3)),
-		LogTerm: new(uint64(3)),
-		Index:   new(uint64(9)),
-		Commit:  new(uint64(9)),
-		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, 1<<20)}},
-	}}
+	sender := connectPair(t, receiver{arrived: arrived}, func(to string) string {
+		return startOneWayProxy(t, to, &blockAcks)
+	})
+	m := newAppend(1 << 20)
 	send := func(n int) {
 		for range n {
 			sender.Send(2, m)
@@ -54,9 +47,58 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 	send(entries)
 }
 
-// connectPair connects two transports and returns the first. After blockAcks is set, gRPC window
-// updates on the bulk connections are discarded.
-func connectPair(t *testing.T, blockAcks *atomic.Bool, second transport.Receiver) transport.Transport {
+// gRPC pings a connection after 10 s without incoming data, and closes it if the response takes 3 s.
+// On this link, the ping would wait longer than that behind the buffered appends.
+func TestTransportKeepsSlowConnectionOpen(t *testing.T) {
+	t.Parallel()
+	const (
+		bitsPerSecond = 512 << 10
+		appendBytes   = 64 << 10
+		appends       = 18 // one second each
+	)
+
+	arrived := make(chan int, appends)
+	sender := connectPair(t, receiver{arrived: arrived}, func(to string) string {
+		relay, err := ListenAtRate(to, bitsPerSecond)
+		if err != nil {
+			t.Fatalf("start the relay to %s: %v", to, err)
+		}
+		t.Cleanup(relay.Close)
+		return relay.Addr()
+	})
+
+	sender.Send(2, newAppend(0)) // connects
+	polltest.Receive(t, "the first append arrives", arrived)
+	session := sender.Window(2).Session()
+
+	for range appends {
+		sender.Send(2, newAppend(appendBytes))
+	}
+
+	for received := 0; received < appends; {
+		received += polltest.Receive(t, "an append arrives", arrived)
+		if sender.Window(2).Session() != session {
+			t.Fatalf("the connection was closed after %d of %d appends", received, appends)
+		}
+	}
+}
+
+func newAppend(bytes int) transport.RaftMessage {
+	return transport.RaftMessage{RaftGroup: 7, Message: &raftpb.Message{
+		Type:    raftpb.MsgApp.Enum(),
+		From:    new(uint64(1)),
+		To:      new(uint64(2)),
+		Term:    new(uint64(3)),
+		LogTerm: new(uint64(3)),
+		Index:   new(uint64(9)),
+		Commit:  new(uint64(9)),
+		Entries: []*raftpb.Entry{{Term: new(uint64(3)), Index: new(uint64(10)), Data: make([]byte, bytes)}},
+	}}
+}
+
+// connectPair connects two transports and returns the first. startProxy returns the address through
+// which a node's bulk port is reached.
+func connectPair(t *testing.T, second transport.Receiver, startProxy func(to string) string) transport.Transport {
 	t.Helper()
 	var nodes []*transport.GRPCTransport
 	var addrs []transport.Address
@@ -78,7 +120,7 @@ func connectPair(t *testing.T, blockAcks *atomic.Bool, second transport.Receiver
 		listens, _ := node.Addresses()
 		nodes, addrs = append(nodes, node), append(addrs, transport.Address{
 			Control: listens.Control,
-			Bulk:    startOneWayProxy(t, listens.Bulk, blockAcks),
+			Bulk:    startProxy(listens.Bulk),
 		})
 	}
 	nodes[0].SetPeer(2, addrs[1])
