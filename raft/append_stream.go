@@ -131,7 +131,9 @@ func (s *appendStream) rewind() {
 }
 
 // hasUnacknowledged reports whether entries or an offer may be in transit.
-func (s *appendStream) hasUnacknowledged() bool { return s.sent.Index > s.progress.Match }
+func (s *appendStream) hasUnacknowledged() bool {
+	return s.sent.Index > s.progress.Match || s.offerID != 0
+}
 
 // onAppendRejected rewinds a follower's stream if the rejection proves a gap. It must be called
 // before etcd/raft sees the rejection.
@@ -311,7 +313,7 @@ func (r *Replica) advanceStream(s *appendStream, fx *Effects) {
 	// A heartbeat response shows that the follower is alive, but not whether the data is lost or
 	// still queued. An empty append travels behind that data, so its rejection does.
 	needsCheck := s.checkDue && !s.hasSent && s.hasUnacknowledged()
-	if needsCheck && s.progress.State != tracker.StateProbe {
+	if needsCheck && s.progress.State != tracker.StateProbe && r.resolveSentTerm(s) {
 		m := r.newAppend(s, nil)
 		m.Context = encodeOfferID(s.offerID)
 		fx.Messages = append(fx.Messages, m)

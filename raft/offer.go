@@ -48,7 +48,7 @@ func (r *Replica) newOffer(s *appendStream) *raftpb.Message {
 }
 
 // handleOfferCheck handles an empty append that follows an offer. It returns false if etcd/raft must
-// respond instead, because the append is from another term or the snapshot is already installed.
+// respond instead, because the append is from another term or the log already has its position.
 func (r *Replica) handleOfferCheck(m *raftpb.Message) (handled bool) {
 	offered := storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}
 	if m.GetTerm() != r.term() || offered.Index <= r.commit() || r.containsPosition(offered) {

@@ -192,7 +192,7 @@ func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > b.config.Memory/backlogMemoryDivisor
 }
 
-// IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin holds
+// IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin is for
 // the data that was in transit when the leaders were told to pause. Beyond it, appends are dropped.
 func (b *builder) IsWriteBacklogOverrun() bool {
 	budget := b.config.Memory / backlogMemoryDivisor

@@ -67,7 +67,7 @@ func (a *Actor) onSendPermitGranted(permit *transport.Permit) {
 }
 
 // mustHoldBacklog reports whether something other than the link stops a follower's backlog. Every
-// Ready reports the backlog again, and a leader with a backlog is not idle, so no wakeup is needed.
+// Ready reports the backlog again, and a responsive follower that lags keeps its leader ticking.
 func (a *Actor) mustHoldBacklog(to storage.ReplicaID) bool {
 	return a.wouldDropEntries(a.nodeOf(to)) || (a.isThrottled(to) && !a.throttle.Admits(to))
 }

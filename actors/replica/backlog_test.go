@@ -35,7 +35,7 @@ func newPausedGroup(t *testing.T) *pausedGroup {
 	}
 	g.leader().actor.links = links
 	g.window = links[g.follower.id]
-	g.window.Charge(transport.BulkMessage{Bytes: 2 << 20})
+	g.window.Charge(&transport.BulkMessage{Bytes: 2 << 20})
 
 	g.produceRecord()
 	g.advanceHeartbeat()

@@ -25,7 +25,7 @@ import (
 //
 //   - ping: reply address
 //   - pong: empty
-//   - credit: session:8, bytes:8
+//   - credit: session:8, bytes:8, busy:1
 //   - request: id:8, kind length:1, kind, address length:1, reply address, payload
 //   - response: id:8, failed:1, payload or error text
 //   - notification: kind length:1, kind, payload

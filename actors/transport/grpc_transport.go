@@ -321,18 +321,21 @@ func (r *GRPCTransport) SetPeer(n metadata.NodeID, a Address) {
 	p.windows[bulk].init(r.options.Window)
 
 	for class := range numClasses {
-		var o actors.Actor = &outbound{
+		sender := &outbound{
 			transport: r,
 			peer:      p,
 			class:     class,
 			pid:       actor.NewPID(p.addressFor(class), frameActorName),
 			batch:     newSingleFrameBatch(),
 		}
+
+		var o actors.Actor = sender
 		if class == bulk {
 			o = &bulkScheduler{
-				Actor:      o,
-				sendToSelf: func(m any) { p.out[bulk].Send(m) },
-				queue:      BulkQueue{Window: &p.windows[bulk]},
+				Actor:           sender,
+				awaitConnection: sender.awaitConnection,
+				sendToSelf:      func(m any) { p.out[bulk].Send(m) },
+				queue:           BulkQueue{Window: &p.windows[bulk]},
 			}
 		}
 

@@ -212,10 +212,8 @@ func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int,
 // sendCredit reports the state of a receive window to its sender. The caller must hold the mutex of
 // the window's receiveState.
 func (i *inbound) sendCredit(p *peer, w *receiveWindow) {
-	wasBusy := w.busy
 	w.busy = i.class == bulk && i.transport.options.IsBusy()
-	if w.busy && !wasBusy {
-		p.isPaused.Store(true)
+	if w.busy && !p.isPaused.Swap(true) {
 		i.transport.wakeMonitor()
 	}
 

@@ -43,7 +43,7 @@ type Options struct {
 const (
 	// maxMessage is the gRPC message size limit. It fits a window plus the largest entry.
 	maxMessage    = 256 << 20
-	writerBatch   = 8         // maximum frames per protoactor message
+	writerBatch   = 8         // maximum control frames per protoactor message
 	frameTarget   = 256 << 10 // size at which a frame is flushed
 	largeMessage  = 32 << 10  // minimum size for a dedicated frame
 	pingInterval  = 200 * time.Millisecond

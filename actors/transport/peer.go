@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -230,11 +231,7 @@ func (o *outbound) sendRequest(m *message) {
 // trySendDirect writes a frame to the established stream. It returns false if no stream exists or
 // earlier frames are still queued.
 func (o *outbound) trySendDirect(frame []byte) bool {
-	if o.last != nil && !o.last.encoded.Load() {
-		return false
-	}
-
-	s := o.transport.conns[o.class].establishedStream(o.pid.Address)
+	s := o.directStream()
 	if s == nil {
 		return false
 	}
@@ -244,6 +241,48 @@ func (o *outbound) trySendDirect(frame []byte) bool {
 	_ = s.send(o.batch.withFrame(frame)) // protoactor's reader also detects stream failure
 	o.batch.withFrame(nil)
 	return true
+}
+
+// dialPollInterval is the interval at which awaitConnection checks the result of a dial.
+const dialPollInterval = 2 * time.Millisecond
+
+// awaitConnection dials if necessary, and waits until frames can be written directly or the attempt has
+// failed, which takes at most dialTimeout. Protoactor would queue a whole window of messages in the
+// meantime. Later frames must follow those, so under load none would ever be scheduled fairly again.
+func (o *outbound) awaitConnection() {
+	if o.directStream() != nil {
+		return
+	}
+
+	window := &o.peer.windows[o.class]
+	session := window.Session()
+	o.last = &message{callerCtx: neverSent{}}
+	o.transport.systems[o.class].Protoactor().Root.Send(o.pid, o.last)
+
+	poll := time.NewTicker(dialPollInterval)
+	defer poll.Stop()
+
+	// A failed dial starts a new session.
+	for o.directStream() == nil && window.Session() == session && o.transport.peer(o.peer.id) == o.peer {
+		select {
+		case <-poll.C:
+		case <-o.transport.stopping:
+			return
+		}
+	}
+}
+
+// neverSent cancels a message that only serves to make protoactor dial.
+type neverSent struct{}
+
+func (neverSent) Err() error { return context.Canceled }
+
+// directStream returns the established stream, or nil if there is none or frames are queued in protoactor.
+func (o *outbound) directStream() *clientStream {
+	if o.last != nil && !o.last.encoded.Load() {
+		return nil
+	}
+	return o.transport.conns[o.class].establishedStream(o.pid.Address)
 }
 
 // awaitSocket asks an outbound actor to wait until the socket has accepted most of the earlier messages.
@@ -331,7 +370,7 @@ func (r *GRPCTransport) Send(to metadata.NodeID, m RaftMessage) {
 
 // enqueueBulk charges m to the bulk window and passes it to the bulkScheduler.
 func (p *peer) enqueueBulk(m BulkMessage) {
-	if !p.windows[bulk].Charge(m) {
+	if !p.windows[bulk].Charge(&m) {
 		p.countDropped(bulk, 1)
 		return
 	}
@@ -382,13 +421,16 @@ func (r *GRPCTransport) updatePeerState(p *peer) {
 	}
 	up := !lost && !redial && p.confirmed.Load()
 
-	wasUp := p.up.Swap(up)
-	if wasUp == up {
+	if p.up.Load() == up {
 		return
 	}
 
+	// The peer counts as down during the reset, which would discard the messages sent just before it.
+	p.up.Store(false)
 	p.windows[control].Reset()
 	p.windows[bulk].Reset()
+	p.up.Store(up)
+
 	if up {
 		r.in[bulk].repeatCredit(p) // Only this node's connection may have been lost, and credit with it.
 	} else {

@@ -134,7 +134,9 @@ func (w *Window) canGrantLocked() bool {
 
 	reserved := int64(w.permits.outstanding) * w.permitBytes()
 	queueHasRoom := w.permits.queuedBytes+reserved < w.backlogQueueLimit()
-	windowHasRoom := w.sent-w.acked+reserved < w.limit
+
+	// New entries cannot use this part of the window, or producers could stop every catch-up.
+	windowHasRoom := w.sent-w.acked+reserved < w.smallMessageLimit()+w.backlogQueueLimit()
 	return queueHasRoom && windowHasRoom && !w.receiverBusy
 }
 

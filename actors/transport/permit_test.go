@@ -80,7 +80,7 @@ func TestPermitsWaitForQueueToDrain(t *testing.T) {
 	// Every holder uses its permit, but the socket takes nothing.
 	for i := 0; i < len(r.granted); i++ {
 		m := BulkMessage{RaftGroup: 1, Bytes: int(r.window.permitBytes()), Backlog: true}
-		r.window.Charge(m)
+		r.window.Charge(&m)
 		queue.Push(m)
 		r.granted[i].Release()
 	}
@@ -99,8 +99,10 @@ func TestPermitsWaitForQueueToDrain(t *testing.T) {
 
 func TestNewEntriesLeaveRoomForPermits(t *testing.T) {
 	r := &permitRecorder{window: NewWindow(16 << 20)}
-	for r.window.HasRoom(1 << 20) {
-		r.window.Charge(BulkMessage{Bytes: 1 << 20})
+	for _, bytes := range []int{1 << 20, 16 << 10, 1000} {
+		for r.window.HasRoom(bytes) {
+			r.window.Charge(&BulkMessage{Bytes: bytes})
+		}
 	}
 
 	r.request("p", false)
@@ -108,8 +110,29 @@ func TestNewEntriesLeaveRoomForPermits(t *testing.T) {
 	if len(r.granted) != 1 {
 		t.Errorf("no permit is granted with %d bytes of new entries in flight", r.window.InFlightBytes())
 	}
-	if !r.window.HasRoom(1000) {
-		t.Error("a small append does not fit")
+}
+
+// Otherwise every reconnect of the control connection would admit another window to the queue.
+func TestQueueDiscardsMessagesOfLostConnection(t *testing.T) {
+	queue := BulkQueue{Window: NewWindow(16 << 20)}
+	push := func() {
+		m := BulkMessage{RaftGroup: 1, Bytes: 1000, Backlog: true}
+		queue.Window.Charge(&m)
+		queue.Push(m)
+	}
+
+	push()
+	queue.Window.Reset()
+	push()
+
+	if _, isCurrent := queue.Pop(); isCurrent {
+		t.Error("the message from before the reset would be sent")
+	}
+	if _, isCurrent := queue.Pop(); !isCurrent {
+		t.Error("the message from after the reset would be discarded")
+	}
+	if got := queue.Window.permits.queuedBytes; got != 0 {
+		t.Errorf("the empty queue counts %d bytes, want 0", got)
 	}
 }
 
@@ -125,7 +148,7 @@ func TestWaitingPermitIsGrantedWhenConnectionEnds(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			r := newBlockedRecorder()
-			r.window.Charge(BulkMessage{Bytes: 100 << 20})
+			r.window.Charge(&BulkMessage{Bytes: 100 << 20})
 			waiting := r.request("p", false)
 
 			test.end(r.window)

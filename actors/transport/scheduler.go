@@ -16,6 +16,8 @@ type BulkMessage struct {
 	Bytes     int  // as charged
 	Backlog   bool // sent under a Permit
 	Body      any  // a RaftMessage or a snapshotpb.Message
+
+	session uint64 // to which it was charged
 }
 
 // NewBulkMessage wraps an append or a snapshot offer.
@@ -58,21 +60,22 @@ func (q *BulkQueue) Push(m BulkMessage) {
 }
 
 // Pop removes and returns the next message, which may grant permits. The queue must not be empty.
-func (q *BulkQueue) Pop() BulkMessage {
-	m := q.queue.Pop()
-	if m.Backlog {
-		q.Window.onBacklogDequeued(m.Bytes)
-	}
-	return m
+//
+// If isCurrent is false, the message predates a lost connection and must be discarded. Its sender
+// repeats it anyway, and the window no longer accounts for it.
+func (q *BulkQueue) Pop() (m BulkMessage, isCurrent bool) {
+	m = q.queue.Pop()
+	return m, q.Window.onDequeued(m)
 }
 
 // bulkScheduler wraps a peer's bulk outbound actor, and feeds it from a BulkQueue. Sending blocks on a
 // saturated connection, so it returns to the mailbox after each frameTarget bytes to admit new messages.
 type bulkScheduler struct {
 	actors.Actor
-	sendToSelf func(any)
-	queue      BulkQueue
-	batch      []any // empty slice reused between frames
+	awaitConnection func() // see outbound.awaitConnection
+	sendToSelf      func(any)
+	queue           BulkQueue
+	batch           []any // empty slice reused between frames
 }
 
 // resumeSending reactivates a bulkScheduler that has queued messages.
@@ -86,9 +89,18 @@ func (s *bulkScheduler) HandleBatch(messages []any) {
 		}
 	}
 
+	if s.queue.Len() == 0 {
+		return
+	}
+	s.awaitConnection()
+
 	isCopying := false
 	for bytes := 0; s.queue.Len() > 0 && bytes < frameTarget; {
-		m := s.queue.Pop()
+		m, isCurrent := s.queue.Pop()
+		if !isCurrent {
+			continue
+		}
+
 		bytes += m.Bytes
 		isCopying = isCopying || m.Backlog
 		s.batch = append(s.batch, m.Body)

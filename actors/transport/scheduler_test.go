@@ -35,7 +35,11 @@ func TestSmallAppendOvertakesBulkBacklog(t *testing.T) {
 		post(storage.RaftGroupID(i/perGroup), i%perGroup, len(data))
 	}
 	next, sent := map[storage.RaftGroupID]uint64{}, 0
-	s := &bulkScheduler{sendToSelf: func(m any) { mailbox = append(mailbox, m) }}
+	s := &bulkScheduler{
+		awaitConnection: func() {},
+		sendToSelf:      func(m any) { mailbox = append(mailbox, m) },
+		queue:           BulkQueue{Window: NewWindow(64 << 20)},
+	}
 	s.Actor = sendFunc(func(m RaftMessage) {
 		if got := m.Message.GetIndex(); got != next[m.RaftGroup] {
 			t.Fatalf("Raft group %d: sent index %d, want %d", m.RaftGroup, got, next[m.RaftGroup])
@@ -84,7 +88,7 @@ func TestSmallAppendOvertakesSmallBacklogs(t *testing.T) {
 
 	queue.Push(BulkMessage{RaftGroup: quiet, Bytes: 1000})
 
-	if got := queue.Pop().RaftGroup; got != quiet {
-		t.Errorf("Raft group %d is sent first, want %d", got, quiet)
+	if first, _ := queue.Pop(); first.RaftGroup != quiet {
+		t.Errorf("Raft group %d is sent first, want %d", first.RaftGroup, quiet)
 	}
 }

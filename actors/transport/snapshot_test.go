@@ -190,8 +190,8 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 		a.transport.SendChunk(2, testChunk(sent, size))
 	}
 	b.paused.Unlock()
-	if sent != 2 { // The per-message overhead and the share of the permits exclude the third chunk.
-		t.Fatalf("the window had room for %d chunks to a blocked receiver, want 2", sent)
+	if sent != 3 { // The per-message overhead excludes the fourth chunk.
+		t.Fatalf("the window had room for %d chunks to a blocked receiver, want 3", sent)
 	}
 	for seq := range sent {
 		b.expect(t, fmt.Sprintf("chunk %d from 1", seq))

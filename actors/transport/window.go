@@ -30,8 +30,8 @@ const maxFrameBytes = maxMessage - 64<<20
 // the previous in-flight count.
 //
 // A full window never drops entries. Their sender asks first: with HasRoom for new entries, and with
-// RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats, are
-// dropped.
+// RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats and empty
+// appends, are dropped.
 type Window struct {
 	limit int64 // immutable after init
 
@@ -79,21 +79,21 @@ func (w *Window) HasRoom(n int) bool {
 	if n < largeMessage {
 		return w.fitsLocked(n, w.smallMessageLimit())
 	}
-
-	// Producers that saturate the link leave room for the backlogs, or no follower could catch up.
-	return !w.receiverBusy && w.fitsLocked(n, w.limit-w.backlogQueueLimit())
+	return !w.receiverBusy && w.fitsLocked(n, w.limit)
 }
 
 // Charge counts a bulk message as in flight, and reports whether to send it. It refuses only a message
 // without data while the window is full, so that a stalled link does not collect them.
-func (w *Window) Charge(m BulkMessage) bool {
-	if !m.hasData() && !m.Backlog {
-		return w.tryAcquire(m.Bytes)
-	}
-
+func (w *Window) Charge(m *BulkMessage) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	isDispensable := !m.hasData() && !m.Backlog
+	if isDispensable && !w.fitsLocked(m.Bytes, w.smallMessageLimit()) {
+		return false
+	}
+
+	m.session = w.session
 	w.sent += int64(m.Bytes)
 	if m.Backlog {
 		w.permits.queuedBytes += int64(m.Bytes)
@@ -101,7 +101,7 @@ func (w *Window) Charge(m BulkMessage) bool {
 	return true
 }
 
-// tryAcquire charges n bytes if they fit, and reports whether they did.
+// tryAcquire charges n bytes of control traffic if they fit, and reports whether they did.
 func (w *Window) tryAcquire(n int) bool {
 	limit := w.limit
 	if n < largeMessage {
@@ -118,11 +118,16 @@ func (w *Window) tryAcquire(n int) bool {
 	return true
 }
 
-// onBacklogDequeued records that a backlog message has left the BulkQueue.
-func (w *Window) onBacklogDequeued(bytes int) {
+// onDequeued records that m has left the BulkQueue, and reports whether it was charged to the current
+// session.
+func (w *Window) onDequeued(m BulkMessage) (isCurrent bool) {
 	w.mu.Lock()
 	defer w.unlockAndGrant()
-	w.permits.queuedBytes -= int64(bytes)
+
+	if m.Backlog {
+		w.permits.queuedBytes -= int64(m.Bytes)
+	}
+	return m.session == w.session
 }
 
 // Session returns the session number for outgoing frames.
@@ -138,7 +143,8 @@ type Credit struct {
 	// Received is the total of the session's delivered bytes. It can exceed the bytes sent, because
 	// messages queued during a reset were charged to the previous session.
 	Received int64
-	// Busy pauses large appends and backlogs until a later Credit clears it.
+	// Busy pauses large appends and backlogs until a later Credit clears it. Small appends continue,
+	// because the metadata and the coordinators depend on them.
 	Busy bool
 }
 

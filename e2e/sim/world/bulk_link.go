@@ -40,7 +40,7 @@ func newBulkLink(t *simTransport, to metadata.NodeID) *bulkLink {
 
 // send charges m to the window and queues it.
 func (l *bulkLink) send(m transport.BulkMessage) {
-	if !l.queue.Window.Charge(m) {
+	if !l.queue.Window.Charge(&m) {
 		return
 	}
 
@@ -58,7 +58,11 @@ func (l *bulkLink) traffic() *Traffic {
 // transmitQueued puts queued messages on the wire until it is occupied.
 func (l *bulkLink) transmitQueued() {
 	for !l.transmitting && l.queue.Len() > 0 {
-		m := l.queue.Pop()
+		m, isCurrent := l.queue.Pop()
+		if !isCurrent {
+			continue
+		}
+
 		if l.transport.p.world.Network.BytesPerSecond == 0 {
 			l.transport.sendWithoutDelay(l.to, m)
 			l.credit(l.countTransmitted(m))
