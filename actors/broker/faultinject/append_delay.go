@@ -31,8 +31,8 @@ func DelayIfSelected(env node.Env, id metadata.NodeID) (node.Env, error) {
 	}
 
 	selected, err := strconv.ParseUint(text, 10, 31)
-	if err != nil {
-		return env, fmt.Errorf("%s must be a node ID, got %q", DelayedNodeEnv, text)
+	if err != nil || selected == 0 {
+		return env, fmt.Errorf("%s must be a positive node ID, got %q", DelayedNodeEnv, text)
 	}
 	if metadata.NodeID(selected) != id {
 		return env, nil

@@ -97,8 +97,11 @@ func receiveOnNode(t *testing.T, id metadata.NodeID, types ...raftpb.MessageType
 }
 
 func TestAppendDelayRejectsMalformedNodeID(t *testing.T) {
-	t.Setenv(DelayedNodeEnv, "node2")
-	if _, err := DelayIfSelected(node.Env{}, 2); err == nil {
-		t.Error("got no error, want one that rejects the ID")
+	for _, text := range []string{"node2", "0", "-1"} {
+		t.Setenv(DelayedNodeEnv, text)
+
+		if _, err := DelayIfSelected(node.Env{}, 2); err == nil {
+			t.Errorf("%q: got no error, want one that rejects the ID", text)
+		}
 	}
 }

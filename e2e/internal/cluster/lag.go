@@ -27,8 +27,8 @@ func delayedNodeFromEnv(t testing.TB) int32 {
 		return 0
 	}
 	id, err := strconv.ParseInt(text, 10, 32)
-	if err != nil {
-		t.Fatalf("%s must be a node ID, got %q", delayedNodeEnv, text)
+	if err != nil || id < 1 {
+		t.Fatalf("%s must be a positive node ID, got %q", delayedNodeEnv, text)
 	}
 	return int32(id)
 }
