@@ -52,6 +52,9 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 // means that a majority has a write, so call it before you stop, corrupt or query a particular
 // broker and expect that broker to have the write.
 //
+// Call it before you stop a leader. Its followers may not know yet that its latest write was
+// acknowledged, so a later call can return without waiting for that write.
+//
 // It skips paused brokers. It fails the test after three minutes if another broker cannot catch up,
 // for example because that broker is isolated.
 func (c *Cluster) AwaitCaughtUp(topics ...string) {

@@ -38,7 +38,10 @@ func (n *Node) isDelayed() bool { return n.ID == n.c.delayedNode }
 // WaitCaughtUp waits until this node has stored and applied the acknowledged metadata changes, and
 // the acknowledged writes to its replicas of the given topics. Call it before a test stops, damages
 // or queries the node and expects it to have those writes; a full ISR does not show that. It requires
-// Troupe. See [nodetest.WaitCaughtUp].
+// Troupe.
+//
+// Call it before you stop or pause a leader, which can be the only node that has applied its latest
+// write. See [nodetest.WaitCaughtUp].
 func (n *Node) WaitCaughtUp(topics ...string) {
 	n.t.Helper()
 	nodetest.WaitCaughtUp(n.t, n.c.responsiveNodes(), []nodetest.Node{n.progressSource()}, topics...)
