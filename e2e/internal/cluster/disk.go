@@ -159,9 +159,13 @@ func (n *Node) storeFiles(pattern string) []string {
 
 	pattern = filepath.Join(n.Data(), "store", pattern)
 	files, err := filepath.Glob(pattern)
-	if err != nil || len(files) == 0 {
-		n.t.Fatalf("node %d: list %s: got %v, %v, want at least one file", n.ID, pattern, files, err)
+	if err != nil {
+		n.t.Fatalf("node %d: find a file to damage: list %s: %v", n.ID, pattern, err)
 	}
+	if len(files) == 0 {
+		n.t.Fatalf("node %d: find a file to damage: no file matches %s; %s", n.ID, pattern, missingWriteHint)
+	}
+
 	slices.Sort(files)
 	return files
 }
