@@ -15,16 +15,9 @@ func Start(t testing.TB, options ...troupetest.Option) *troupetest.Cluster {
 	return troupetest.Start(t, append([]troupetest.Option{retries}, options...)...)
 }
 
-// AwaitCaughtUp waits until every running node has stored and applied the acknowledged metadata
-// changes, and the acknowledged writes to its replicas of the given topics. See
-// [troupetest.Cluster.AwaitCaughtUp].
-func AwaitCaughtUp(t testing.TB, c *troupetest.Cluster, topics ...string) {
-	t.Helper()
-	c.AwaitCaughtUp(topics...)
-}
-
-// AwaitMetadata is AwaitCaughtUp for the metadata alone: topics, configurations, ACLs and users.
+// AwaitMetadata waits until every running node has applied the acknowledged changes to topics,
+// configurations, ACLs and users. See [troupetest.Cluster.AwaitCaughtUp].
 func AwaitMetadata(t testing.TB, c *troupetest.Cluster) {
 	t.Helper()
-	AwaitCaughtUp(t, c)
+	c.AwaitCaughtUp()
 }
