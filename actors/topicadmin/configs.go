@@ -133,7 +133,8 @@ func (r *settingRecorder) addPrecondition(change metadata.AlterConfigs, override
 	}
 
 	for _, name := range r.read {
-		if !isChanged(name) {
+		// Whether tiering may be disabled also depends on whether it was enabled.
+		if !isChanged(name) || name == "remote.storage.enable" {
 			change.Precondition.Record(overrides, name)
 		}
 	}

@@ -98,6 +98,10 @@ func TestConcurrentChangesCannotCombineToInvalidSettings(t *testing.T) {
 			name:  "minimum compaction lag above the maximum",
 			first: "max.compaction.lag.ms=5", second: "min.compaction.lag.ms=9", wantConflict: true,
 		},
+		{
+			name:  "tiering disabled without deleting its data",
+			first: "remote.storage.enable=true", second: "remote.storage.enable=false", wantConflict: true,
+		},
 		{name: "unrelated setting", first: "remote.storage.enable=true", second: "max.message.bytes=1000"},
 		{name: "same setting", first: "retention.ms=5", second: "retention.ms=9"},
 	}
