@@ -60,13 +60,15 @@ func (q *permitQueue) next() *Permit {
 	switch {
 	case isOrdinaryDue && q.ordinary.Len() > 0:
 		q.urgentStreak = 0
-		return q.ordinary.Remove(q.ordinary.Front()).(*Permit)
+		return removeOldest(&q.ordinary)
 	case q.urgent.Len() > 0:
 		q.urgentStreak++
-		return q.urgent.Remove(q.urgent.Front()).(*Permit)
+		return removeOldest(&q.urgent)
 	}
 	return nil
 }
+
+func removeOldest(permits *list.List) *Permit { return permits.Remove(permits.Front()).(*Permit) }
 
 // RequestPermit queues a request to send a part of a backlog. urgent marks data without which a Raft
 // group cannot accept writes. granted is called at most once, possibly before RequestPermit returns,
