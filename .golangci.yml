@@ -50,6 +50,7 @@ linters:
         etcd-raft:
           files:
             - $all
+            - "!${base-path}/actors/broker/faultinject/**"
             - "!${base-path}/actors/groupcommit/**"
             - "!${base-path}/actors/node/**"
             - "!${base-path}/actors/replica/**"
@@ -77,6 +78,7 @@ linters:
             - $all
             - "!$test"
             - "!${base-path}/actors/client/clienttest/**"
+            - "!${base-path}/actors/node/nodetest/**"
             - "!${base-path}/e2e/**"
             - "!${base-path}/storage/storagetest/**"
           deny:
