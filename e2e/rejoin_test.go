@@ -226,8 +226,8 @@ func TestRejoinWithEmptyDisk(t *testing.T) {
 	r.stopAndVerify()
 }
 
-// flushWAL moves the topic's acknowledged records from the victim's WAL to Badger. Creating a replica
-// writes directly to Badger, which flushes all earlier writes.
+// flushWAL moves the topic's acknowledged records from the victim's WAL to Badger. Creating a
+// replica writes directly to Badger, which flushes all earlier writes.
 func (r *rejoinFixture) flushWAL(topic string) {
 	r.t.Helper()
 

@@ -15,28 +15,30 @@ import (
 //
 // etcd/raft cannot pause a follower. It reads and emits entries whenever its own limits allow, and
 // it repeats a probe after every heartbeat, although heartbeats overtake the queue of a slow link.
-// Its appends are therefore only suggestions. The stream passes on an append that continues with new,
-// uncommitted entries, if the link has room for it. All other unsent entries are the follower's
-// backlog. They stay in the log, and the stream reads them once, when the owner grants it bandwidth.
+// Its appends are therefore only suggestions. The stream passes on an append that continues with
+// new, uncommitted entries, if the link has room for it. All other unsent entries are the
+// follower's backlog. They stay in the log, and the stream reads them once, when the owner grants
+// it bandwidth.
 //
 // Nothing is sent twice unless the connection was lost or the follower has rejected a later append.
 // To provoke that rejection, an empty append follows the unacknowledged data after each heartbeat.
 //
-// etcd/raft still decides everything that affects safety. It finds the follower's position, counts the
-// acknowledgements and commits, and the follower checks every append against its log.
+// etcd/raft still decides everything that affects safety. It finds the follower's position, counts
+// the acknowledgements and commits, and the follower checks every append against its log.
 type appendStream struct {
 	to       storage.ReplicaID
 	progress tracker.Progress // etcd/raft's view, as of the last refreshStreams
 
-	// sent is the last entry that the follower has, or will have unless a message is lost. Its index is
-	// at least progress.Match. Its term is 0 if it has not been looked up yet.
+	// sent is the last entry that the follower has, or will have unless a message is lost. Its
+	// index is at least progress.Match. Its term is 0 if it has not been looked up yet.
 	sent storage.Position
-	// backlogInflight limits the unacknowledged appends that were read from the backlog. It is nil if
-	// there are none. etcd/raft limits the other appends.
+	// backlogInflight limits the unacknowledged appends that were read from the backlog. It is nil
+	// if there are none. etcd/raft limits the other appends.
 	backlogInflight *tracker.Inflights
 	// probed is the Next index of the last probe, or 0 outside StateProbe.
 	probed uint64
-	// offerID identifies the unacknowledged snapshot offer, whose position is in sent. It is 0 without one.
+	// offerID identifies the unacknowledged snapshot offer, whose position is in sent. It is 0
+	// without one.
 	offerID uint64
 
 	// The remaining fields are valid until the end of the next Ready.
@@ -53,7 +55,8 @@ type appendStreams struct {
 	lastOfferID uint64
 }
 
-// find returns the stream to a follower, or nil. The pointer is valid until the next refreshStreams.
+// find returns the stream to a follower, or nil. The pointer is valid until the next
+// refreshStreams.
 func (s *appendStreams) find(to storage.ReplicaID) *appendStream {
 	for i := range s.all {
 		if s.all[i].to == to {
@@ -63,8 +66,8 @@ func (s *appendStreams) find(to storage.ReplicaID) *appendStream {
 	return nil
 }
 
-// refreshStreams makes the streams match etcd/raft's followers and their progress. Only a leader has
-// streams, and each term starts with new ones.
+// refreshStreams makes the streams match etcd/raft's followers and their progress. Only a leader
+// has streams, and each term starts with new ones.
 func (r *Replica) refreshStreams() {
 	status := r.node.BasicStatus()
 	if status.RaftState != raft.StateLeader || status.GetTerm() != r.streams.term {
@@ -160,7 +163,8 @@ func (r *Replica) onAppendRejected(m *raftpb.Message) {
 func (r *Replica) filterAppend(m *raftpb.Message) bool {
 	s := r.streams.find(storage.ReplicaID(m.GetTo()))
 	if s == nil || m.GetTerm() != r.streams.term {
-		// The follower or this leader has just left. The commit index can still tell the follower so.
+		// The follower or this leader has just left. The commit index can still tell the follower
+		// so.
 		return len(m.Entries) == 0
 	}
 
@@ -222,8 +226,8 @@ func (r *Replica) filterContinuation(s *appendStream, m *raftpb.Message) bool {
 		return true
 	}
 
-	// Without entries, an append announces the commit index. A follower with a backlog learns it from
-	// its next entries instead.
+	// Without entries, an append announces the commit index. A follower with a backlog learns it
+	// from its next entries instead.
 	if previous.Index < max(r.last, last) {
 		return false
 	}
@@ -258,7 +262,8 @@ func (r *Replica) moveAppend(m *raftpb.Message, previous storage.Position, entri
 	r.tracer.traceAppend(m)
 }
 
-// resolveSentTerm looks up the term of s.sent if necessary. It fails if that entry has been trimmed.
+// resolveSentTerm looks up the term of s.sent if necessary. It fails if that entry has been
+// trimmed.
 func (r *Replica) resolveSentTerm(s *appendStream) bool {
 	if s.sent.Term != 0 {
 		return true
@@ -325,7 +330,8 @@ func (r *Replica) advanceStream(s *appendStream, fx *Effects) {
 	}
 }
 
-// messageOverheadBytes is charged to a grant for each message, so that empty entries also use it up.
+// messageOverheadBytes is charged to a grant for each message, so that empty entries also use it
+// up.
 const messageOverheadBytes = 100
 
 // hasBacklog reports whether the stream could send entries or an offer, given the bandwidth.
@@ -335,15 +341,16 @@ func (r *Replica) hasBacklog(s *appendStream) bool {
 		awaitsAcks := s.backlogInflight != nil && s.backlogInflight.Full()
 		return s.sent.Index < r.last && !awaitsAcks
 	case tracker.StateSnapshot:
-		// etcd/raft does not know about the entries in transit, which can make the snapshot unnecessary.
+		// etcd/raft does not know about the entries in transit, which can make the snapshot
+		// unnecessary.
 		mayReachLog := s.hasUnacknowledged() && s.sent.Index >= r.log.start.Index
 		return s.offerID == 0 && !mayReachLog && r.log.canOffer()
 	}
 	return false
 }
 
-// readBacklog returns the stream's next append or offer, and records it as sent. It returns nil if the
-// next entry has been trimmed or is unreadable.
+// readBacklog returns the stream's next append or offer, and records it as sent. It returns nil if
+// the next entry has been trimmed or is unreadable.
 func (r *Replica) readBacklog(s *appendStream) *raftpb.Message {
 	if s.progress.State == tracker.StateSnapshot {
 		return r.newOffer(s)

@@ -14,8 +14,8 @@ type Chunk struct {
 	Seq         uint64            // sequence number, counted from the request's Seq
 	Unavailable bool              // the source cannot serve the requested range
 	First       uint64            // index of the first entry
-	// Entries are consecutive. A chunk without entries only states the source's position, so that the
-	// requester can detect lost chunks. It has the Seq and First of the next chunk.
+	// Entries are consecutive. A chunk without entries only states the source's position, so that
+	// the requester can detect lost chunks. It has the Seq and First of the next chunk.
 	Entries []*raftpb.Entry
 }
 

@@ -41,8 +41,8 @@ type Limits struct {
 	// CheckpointCount is the minimum number of applied entries that triggers a checkpoint. The
 	// threshold grows with the checkpoint size. Default 512.
 	CheckpointCount uint64
-	// ChunkBytes is the maximum entry bytes per chunk, and per append of a backlog; one entry is always
-	// allowed. A log that fits in one chunk is inlined in the snapshot. Default 256 KiB.
+	// ChunkBytes is the maximum entry bytes per chunk, and per append of a backlog; one entry is
+	// always allowed. A log that fits in one chunk is inlined in the snapshot. Default 256 KiB.
 	ChunkBytes  uint64
 	KeepEntries uint64 // entries retained before a checkpoint with Compact. Default 1024
 	// MaxLagTicks is the time for which a voter can lack a committed entry and remain in the ISR.
@@ -101,8 +101,9 @@ type Config struct {
 	// CanCatchUp reports whether a member's node is able to persist entries. Otherwise, the member leaves
 	// the ISR as soon as it lags. If nil, no member may lag.
 	CanCatchUp func(storage.ReplicaID) bool
-	// HasRoom reports whether the link to a member can take this many bytes of new entries now. Refused
-	// entries become a backlog (see Effects.Backlogs). If nil, links are unlimited and no backlog waits.
+	// HasRoom reports whether the link to a member can take this many bytes of new entries now.
+	// Refused entries become a backlog (see Effects.Backlogs). If nil, links are unlimited and no
+	// backlog waits.
 	HasRoom func(to storage.ReplicaID, bytes int) bool
 }
 

@@ -48,9 +48,9 @@ func (r *Replica) checkAppendDivergence(m *raftpb.Message) error {
 	return nil
 }
 
-// nextTermOf returns the term of the first entry that a leader has omitted from a probe, or 0. A probe
-// starts where the logs are expected to part, so checkAppendDivergence cannot do without that term.
-// It travels in the reject hint, which etcd/raft does not use in appends.
+// nextTermOf returns the term of the first entry that a leader has omitted from a probe, or 0. A
+// probe starts where the logs are expected to part, so checkAppendDivergence cannot do without that
+// term. It travels in the reject hint, which etcd/raft does not use in appends.
 func nextTermOf(m *raftpb.Message) uint64 { return m.GetRejectHint() }
 
 func setNextTerm(m *raftpb.Message, term uint64) { m.RejectHint = &term }

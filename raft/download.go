@@ -41,8 +41,8 @@ const (
 	// These bound the window, which is the number of chunks requested but not yet durable.
 	minWindowChunks = 2
 	maxWindowChunks = 32
-	// chunkPollTicks is the silence after which a download repeats its request. That makes up for a lost
-	// request and reveals lost chunks, but never makes the source send a chunk again.
+	// chunkPollTicks is the silence after which a download repeats its request. That makes up for a
+	// lost request and reveals lost chunks, but never makes the source send a chunk again.
 	chunkPollTicks = 20
 )
 

@@ -122,8 +122,8 @@ func (l *durableLog) Term(i uint64) (uint64, error) {
 	return entries[0].GetTerm(), nil
 }
 
-// rememberTerm adds an entry to oldTerms, unless runs covers it. Terms never decrease along a log, so
-// all entries between two entries of one term have that term.
+// rememberTerm adds an entry to oldTerms, unless runs covers it. Terms never decrease along a log,
+// so all entries between two entries of one term have that term.
 func (l *durableLog) rememberTerm(p storage.Position) {
 	if p.Index >= l.firstRunIndex {
 		return
@@ -149,8 +149,9 @@ func (l *durableLog) findTermRun(i uint64) int {
 	return sort.Search(len(l.runs), func(k int) bool { return l.runs[k].first > i }) - 1
 }
 
-// Entries implements raft.Storage. It returns no entries if etcd/raft would have to read them from the
-// store for an append. They are part of a backlog, which the appendStream reads when it can send them.
+// Entries implements raft.Storage. It returns no entries if etcd/raft would have to read them from
+// the store for an append. They are part of a backlog, which the appendStream reads when it can
+// send them.
 func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo <= l.start.Index {
 		return nil, raft.ErrCompacted
@@ -170,7 +171,8 @@ func (l *durableLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	return l.read(lo, hi, maxBytes)
 }
 
-// entriesForBacklog returns at least one entry, starting at index lo, which must not exceed last.Index.
+// entriesForBacklog returns at least one entry, starting at index lo, which must not exceed
+// last.Index.
 func (l *durableLog) entriesForBacklog(lo, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo <= l.start.Index {
 		return nil, raft.ErrCompacted
@@ -232,8 +234,8 @@ func (l *durableLog) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: l.snapshotMetadata()}, nil
 }
 
-// canOffer reports whether the newest checkpoint has the current membership. Otherwise, a write of a
-// newer checkpoint is in flight.
+// canOffer reports whether the newest checkpoint has the current membership. Otherwise, a write of
+// a newer checkpoint is in flight.
 func (l *durableLog) canOffer() bool { return l.snap.Index >= l.confChangeIndex }
 
 // offer returns the newest checkpoint as a snapshot, and the position after which its log starts.

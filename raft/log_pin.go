@@ -13,8 +13,8 @@ type logPin struct {
 	expiresAt uint64 // in ticks
 }
 
-// pinTimeoutTicks is the time after which a pin expires unless the replica requests chunks. A waiting
-// download repeats its request much sooner (see chunkPollTicks).
+// pinTimeoutTicks is the time after which a pin expires unless the replica requests chunks. A
+// waiting download repeats its request much sooner (see chunkPollTicks).
 const pinTimeoutTicks = 50
 
 // pinFloorTicks is the interval at which pinFloor advances. Pins delay the reclamation of an entry by

@@ -9,11 +9,11 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// A follower acknowledges a snapshot offer only after it has downloaded the log, which can take hours.
-// No timeout could tell that from a lost offer. Instead, the empty appends that follow an offer carry
-// its ID, and a follower that has neither the snapshot nor a download of it reports the offer as missing.
-// The ID keeps a late report from condemning a newer offer. It travels in the context field, which
-// etcd/raft does not use for appends and their responses.
+// A follower acknowledges a snapshot offer only after it has downloaded the log, which can take
+// hours. No timeout could tell that from a lost offer. Instead, the empty appends that follow an
+// offer carry its ID, and a follower that has neither the snapshot nor a download of it reports the
+// offer as missing. The ID keeps a late report from condemning a newer offer. It travels in the
+// context field, which etcd/raft does not use for appends and their responses.
 
 // offerIDBytes is the size of an encoded offer ID. It differs from that of hasReadersContext.
 const offerIDBytes = 8
@@ -47,8 +47,9 @@ func (r *Replica) newOffer(s *appendStream) *raftpb.Message {
 	}
 }
 
-// handleOfferCheck handles an empty append that follows an offer. It returns false if etcd/raft must
-// respond instead, because the append is from another term or the log already has its position.
+// handleOfferCheck handles an empty append that follows an offer. It returns false if etcd/raft
+// must respond instead, because the append is from another term or the log already has its
+// position.
 func (r *Replica) handleOfferCheck(m *raftpb.Message) (handled bool) {
 	offered := storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}
 	if m.GetTerm() != r.term() || offered.Index <= r.commit() || r.containsPosition(offered) {

@@ -397,8 +397,8 @@ func (r *Replica) ConfirmLeadership() uint64 {
 // ForgetLeader clears a follower's leader so that it grants pre-votes immediately.
 func (r *Replica) ForgetLeader() { _ = r.node.ForgetLeader() }
 
-// ReportUnreachable reports that the connection to a replica is lost, so that everything that it has
-// not acknowledged is sent again. A full or slow connection must not be reported.
+// ReportUnreachable reports that the connection to a replica is lost, so that everything that it
+// has not acknowledged is sent again. A full or slow connection must not be reported.
 func (r *Replica) ReportUnreachable(to storage.ReplicaID) {
 	r.node.ReportUnreachable(uint64(to))
 	r.ReportSnapshot(to, false) // no-op outside StateSnapshot

@@ -275,7 +275,8 @@ func (g *simGroup) processReady(m *member) {
 	}
 }
 
-// grantBacklogs grants one message to each backlog whose link is not full, and reports whether there is any.
+// grantBacklogs grants one message to each backlog whose link is not full, and reports whether
+// there is any.
 func (g *simGroup) grantBacklogs(m *member) (granted bool) {
 	for _, b := range m.backlogs {
 		if !g.fullLinks[b.To] {

@@ -42,9 +42,9 @@ const maxStreams = 4096
 
 // HandleRequest creates or updates the requester's stream and queues it if it has credit.
 //
-// A repeated request means that the requester has waited for a while. If chunks are outstanding, they
-// are either queued or lost, so HandleRequest returns a chunk without entries. The caller must send
-// it behind them. If it arrives first, the requester restarts the stream.
+// A repeated request means that the requester has waited for a while. If chunks are outstanding,
+// they are either queued or lost, so HandleRequest returns a chunk without entries. The caller must
+// send it behind them. If it arrives first, the requester restarts the stream.
 func (s *ChunkSource) HandleRequest(p *ChunkRequest) (position *Chunk) {
 	stream := s.streams[p.From]
 	queued := stream != nil && stream.canSend()
@@ -101,8 +101,8 @@ func (s *ChunkSource) HasPending() bool {
 	return false
 }
 
-// Prefer moves the first unpaused stream of a Raft group that satisfies isUrgent to the front of the
-// queue, and reports whether there is one.
+// Prefer moves the first unpaused stream of a Raft group that satisfies isUrgent to the front of
+// the queue, and reports whether there is one.
 func (s *ChunkSource) Prefer(isUrgent func(storage.RaftGroupID) bool) bool {
 	for i, requester := range s.queue {
 		st := s.streams[requester]

@@ -14,9 +14,9 @@ const (
 	minMeasuredTransfer = 100 * time.Millisecond
 	// maxCongestedBytesPerSecond excludes fast links, whose round trips can be very short.
 	maxCongestedBytesPerSecond = 1 << 20
-	// maxCongestedWindowBytes is about six packets per round trip. With fewer, TCP recovers from a loss
-	// by a timeout, which doubles each time. A connection that is slow only because of its distance
-	// has a larger window, and gains from concurrent fetches.
+	// maxCongestedWindowBytes is about six packets per round trip. With fewer, TCP recovers from a
+	// loss by a timeout, which doubles each time. A connection that is slow only because of its
+	// distance has a larger window, and gains from concurrent fetches.
 	maxCongestedWindowBytes = 8 << 10
 )
 
@@ -53,8 +53,8 @@ type readyRound struct {
 
 // needsTurn reports whether the round would copy a backlog through a congested connection.
 func (r readyRound) needsTurn() bool {
-	// A round without a backlog is a long poll, which leaves the link idle. The schemas cannot wait,
-	// because the round that has the turn may be waiting for them.
+	// A round without a backlog is a long poll, which leaves the link idle. The schemas cannot
+	// wait, because the round that has the turn may be waiting for them.
 	hasBacklog := func(t *task) bool { return !t.caughtUp && t.name != metadata.Schemas }
 	return r.fetcher.congestion.congested && slices.ContainsFunc(r.tasks, hasBacklog)
 }
@@ -65,8 +65,8 @@ type fetchTurns struct {
 	holder *fetcher // nil if the turn is free
 }
 
-// admit returns the rounds that may start now. A free turn goes to the fetcher whose latest round is
-// the oldest.
+// admit returns the rounds that may start now. A free turn goes to the fetcher whose latest round
+// is the oldest.
 func (q *fetchTurns) admit(ready []readyRound) (admitted []readyRound) {
 	var waiting []readyRound
 	for _, r := range ready {

@@ -21,8 +21,8 @@ import (
 
 const (
 	fetchMaxWait = 250 * time.Millisecond
-	// roundTimeout limits the time for which a round receives nothing from the source. It allows for
-	// the barriers and the commit.
+	// roundTimeout limits the time for which a round receives nothing from the source. It allows
+	// for the barriers and the commit.
 	roundTimeout = 3 * source.RequestTimeout
 	// minIdleRound prevents a busy loop if the source responds immediately without data.
 	minIdleRound = 50 * time.Millisecond
@@ -135,8 +135,8 @@ func (f *fetcher) copyOnce(ctx context.Context, tasks []*task) {
 	}
 }
 
-// fetch sends one request, and adapts the size and scheduling of later requests to its duration. The
-// results show the source as of readAt, which can be long ago on a slow link.
+// fetch sends one request, and adapts the size and scheduling of later requests to its duration.
+// The results show the source as of readAt, which can be long ago on a slow link.
 func (f *fetcher) fetch(
 	ctx context.Context, positions []source.Position, o source.FetchOptions,
 ) (results []source.Fetched, readAt time.Time) {

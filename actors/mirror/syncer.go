@@ -21,8 +21,8 @@ const DefaultSyncInterval = 5 * time.Second
 
 const (
 	minSyncInterval = 100 * time.Millisecond
-	// syncTimeout limits the time without progress. Each pass takes the topics and groups in the same
-	// order, so a limit on its duration could exclude the last ones forever.
+	// syncTimeout limits the time without progress. Each pass takes the topics and groups in the
+	// same order, so a limit on its duration could exclude the last ones forever.
 	syncTimeout = 2 * time.Minute
 	// maxListed limits each list of problems or groups in a status.
 	maxListed = 100

@@ -186,14 +186,15 @@ func (svc *services) requestBytes() int64 {
 }
 
 // IsWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
-// remote leaders pause their large appends and backlogs. Otherwise a node with a slower disk than the
-// quorum would buffer entries without bound.
+// remote leaders pause their large appends and backlogs. Otherwise a node with a slower disk than
+// the quorum would buffer entries without bound.
 func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > b.config.Memory/backlogMemoryDivisor
 }
 
-// IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin is for
-// the data that was in transit when the leaders were told to pause. Beyond it, appends are dropped.
+// IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin
+// is for the data that was in transit when the leaders were told to pause. Beyond it, appends are
+// dropped.
 func (b *builder) IsWriteBacklogOverrun() bool {
 	budget := b.config.Memory / backlogMemoryDivisor
 	return budget > 0 && b.writer.UnwrittenBytes() > budget+budget/2

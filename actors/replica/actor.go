@@ -115,8 +115,8 @@ type requestHandler interface {
 	isMembershipStale(version uint64) bool
 	// logBytes returns the approximate size of the retained entries.
 	logBytes() int64
-	// logBytesAfter returns the approximate size of the retained entries after index. logStart is the
-	// index that precedes the Raft log.
+	// logBytesAfter returns the approximate size of the retained entries after index. logStart is
+	// the index that precedes the Raft log.
 	logBytesAfter(index, logStart uint64) int64
 	// fillView copies state machine state into v. first is the first readable entry index.
 	fillView(v *View, first uint64)

@@ -41,13 +41,14 @@ func (a *Actor) hasRoom(to storage.ReplicaID, bytes int) bool {
 	return !a.wouldDropEntries(node) && a.links.Window(node).HasRoom(bytes)
 }
 
-// wouldDropEntries reports whether a node has no disk space for this Raft group's entries. The metadata
-// is exempt, because deleting a topic requires a metadata write.
+// wouldDropEntries reports whether a node has no disk space for this Raft group's entries. The
+// metadata is exempt, because deleting a topic requires a metadata write.
 func (a *Actor) wouldDropEntries(node metadata.NodeID) bool {
 	return a.ref.RaftGroup != metadata.MetaRaftGroup && a.isDiskFull != nil && a.isDiskFull(node)
 }
 
-// onSendPermitGranted lets the next Ready read a follower's backlog, unless the permit was canceled.
+// onSendPermitGranted lets the next Ready read a follower's backlog, unless the permit was
+// canceled.
 func (a *Actor) onSendPermitGranted(permit *transport.Permit) {
 	i := slices.IndexFunc(a.backlogPermits, func(p backlogPermit) bool { return p.permit == permit })
 	if i < 0 {
@@ -115,5 +116,6 @@ func (a *Actor) requestBacklogPermit(b raft.Backlog) {
 	a.backlogPermits = append(a.backlogPermits, backlogPermit{to: b.To, permit: permit, urgent: urgent})
 }
 
-// releaseBacklogPermits returns all permits of a replica that stops. Others would wait for them forever.
+// releaseBacklogPermits returns all permits of a replica that stops. Others would wait for them
+// forever.
 func (a *Actor) releaseBacklogPermits() { a.updateBacklogPermits(nil) }

@@ -15,7 +15,8 @@ type testLinks map[metadata.NodeID]*transport.Window
 func (l testLinks) Window(to metadata.NodeID) *transport.Window { return l[to] }
 func (testLinks) IsUrgent(storage.RaftGroupID) bool             { return false }
 
-// pausedGroup is a group whose leader has committed a record that does not fit on the link to one follower.
+// pausedGroup is a group whose leader has committed a record that does not fit on the link to one
+// follower.
 type pausedGroup struct {
 	*testGroup
 	follower *testNode

@@ -129,8 +129,9 @@ func (a *Actor) IsUrgent() bool {
 	return a.ref.permit.state.Load() != permitUnused || a.owesFirstEntry.Load()
 }
 
-// updateOwesFirstEntry keeps a follower urgent until it has acknowledged its leader's first entry. The
-// leader retains its permit until that entry commits, so a delay would also delay other elections.
+// updateOwesFirstEntry keeps a follower urgent until it has acknowledged its leader's first entry.
+// The leader retains its permit until that entry commits, so a delay would also delay other
+// elections.
 func (a *Actor) updateOwesFirstEntry() {
 	isFollowing := a.status.Role == raft.Follower && a.status.Leader != 0
 	lacksFirstEntry := isFollowing && a.replica.DurableTerm() < a.status.Term
@@ -138,7 +139,8 @@ func (a *Actor) updateOwesFirstEntry() {
 		a.firstEntryTick = a.ticks
 	}
 
-	// A long catch-up must not precede client requests, and the leader's permit has expired by then.
+	// A long catch-up must not precede client requests, and the leader's permit has expired by
+	// then.
 	a.owesFirstEntry.Store(lacksFirstEntry && a.ticks-a.firstEntryTick < permitTicks)
 }
 

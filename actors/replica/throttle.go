@@ -18,9 +18,9 @@ type Throttle interface {
 	Charge(to storage.ReplicaID, bytes int)
 }
 
-// isThrottled reports whether the throttle can delay a follower's backlog. Only learners are throttled,
-// so a commit never waits for it. As in Kafka, a learner that has caught up is charged but not delayed,
-// because it has no backlog.
+// isThrottled reports whether the throttle can delay a follower's backlog. Only learners are
+// throttled, so a commit never waits for it. As in Kafka, a learner that has caught up is charged
+// but not delayed, because it has no backlog.
 func (a *Actor) isThrottled(to storage.ReplicaID) bool {
 	return a.throttle != nil && a.isLearner(to) && a.throttle.Applies(to)
 }

@@ -20,8 +20,9 @@ type resource interface {
 	counts(*planTopic) []int32
 	// cost returns the cost of moving the resource off target i of p, and false if the target does not hold it.
 	cost(p *planPartition, i int) (moveCost, bool)
-	// excludes reports whether a node can neither give nor receive any of a topic's load. Searches skip
-	// such a node, because its low load would otherwise make them examine every partition in every round.
+	// excludes reports whether a node can neither give nor receive any of a topic's load. Searches
+	// skip such a node, because its low load would otherwise make them examine every partition in
+	// every round.
 	excludes(*planTopic, *planNode) bool
 	// allows reports whether the destination can receive the resource, which the source must hold.
 	allows(hop) bool

@@ -13,9 +13,9 @@ func (t *planTopic) prefers(n *planNode) bool {
 	return n != nil && slices.Contains(t.leaderRacks, n.rack)
 }
 
-// orderByLeaderRacks moves the voters in the preferred leader racks to the front of each assignment.
-// The first becomes the preferred leader. The others are its first successors, because elections and
-// transfers follow the order of the assignment.
+// orderByLeaderRacks moves the voters in the preferred leader racks to the front of each
+// assignment. The first becomes the preferred leader. The others are its first successors, because
+// elections and transfers follow the order of the assignment.
 func (s *planState) orderByLeaderRacks(t *planTopic) {
 	if len(t.leaderRacks) == 0 {
 		return

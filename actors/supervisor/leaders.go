@@ -58,8 +58,8 @@ func (leaderResource) excludes(t *planTopic, n *planNode) bool {
 	return t.isLedInRacks && !t.prefers(n)
 }
 
-// allows requires a voting follower that can lead without copying data. A leadership never leaves the preferred
-// leader racks.
+// allows requires a voting follower that can lead without copying data. A leadership never leaves
+// the preferred leader racks.
 func (leaderResource) allows(h hop) bool {
 	p := h.p
 	i := p.targetIndex(h.to.id)

@@ -26,8 +26,8 @@ func CheckReplicationFactor(replicationFactor, nodes int) error {
 // placePartitions selects the nodes for n new partitions, preferred leader first, and adds them to l. It balances
 // replicas and preferred leaders within the topic, including its existing partitions, and then across all topics. It
 // also balances failover leaders (the second node of each partition) and spreads each partition over as many racks as
-// possible. It selects unusable nodes only if too few other nodes exist. leaderRacks affects only the order of each
-// partition's nodes.
+// possible. It selects unusable nodes only if too few other nodes exist. leaderRacks affects only
+// the order of each partition's nodes.
 func (l *clusterLoad) placePartitions(
 	n, replicationFactor int, leaderRacks metadata.LeaderRacks, existing ...*metadata.Partition,
 ) ([][]metadata.NodeID, error) {
@@ -221,8 +221,8 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 }
 
 // orderFollowers sorts followers so that the leader's least used failover node comes first.
-// Otherwise one node could inherit all partitions of a failed node. Followers in leaderRacks precede
-// all others.
+// Otherwise one node could inherit all partitions of a failed node. Followers in leaderRacks
+// precede all others.
 func (l *clusterLoad) orderFollowers(nodes []*nodeLoad, leaderRacks metadata.LeaderRacks) []metadata.NodeID {
 	leader := nodes[0].node
 	failovers := func(n *nodeLoad) int { return l.failoverCounts[nodePair{first: leader, second: n.node}] }

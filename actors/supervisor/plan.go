@@ -25,7 +25,8 @@ const (
 	ReasonSpread
 	// ReasonBalance moves a replica off an overloaded node.
 	ReasonBalance
-	// ReasonLead changes only the order of the replicas, and thus the preferred leader or its successors.
+	// ReasonLead changes only the order of the replicas, and thus the preferred leader or its
+	// successors.
 	ReasonLead
 )
 

@@ -77,7 +77,8 @@ func TestCatchUpCountsNewWritesAndFinishedReplicas(t *testing.T) {
 	f := newTransferFixture(t, 2)
 	f.expectRecovery(f.runRound(f.report(0, 1000, 10, 100), f.report(1, 1000, 10, 30)), backlog.Measuring, 130, -1)
 
-	// Partition 0 receives 50 MiB while 20 MiB are written, and partition 1 receives its last 30 MiB.
+	// Partition 0 receives 50 MiB while 20 MiB are written, and partition 1 receives its last 30
+	// MiB.
 	f.expectRecovery(f.runRound(f.report(0, 1020, 20, 70), f.inSync(1, 1000)), backlog.Shrinking, 70, 16)
 
 	f.expectNoRecovery(f.runRound(f.inSync(0, 1020)))

@@ -120,9 +120,9 @@ func (r *settingRecorder) TopicSetting(t *metadata.Topic, name string) configdef
 	return r.Cluster.TopicSetting(t, name)
 }
 
-// addPrecondition makes a change conditional on the current overrides of the settings against which it
-// was validated. A change that touches none of the validated settings cannot break a rule, so it must
-// not conflict with concurrent changes.
+// addPrecondition makes a change conditional on the current overrides of the settings against which
+// it was validated. A change that touches none of the validated settings cannot break a rule, so it
+// must not conflict with concurrent changes.
 func (r *settingRecorder) addPrecondition(change metadata.AlterConfigs, overrides map[string]string) {
 	isChanged := func(name string) bool {
 		_, ok := change.Set[name]

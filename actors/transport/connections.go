@@ -275,8 +275,8 @@ func (s *clientStream) RecvMsg(m any) error {
 	return nil
 }
 
-// receiveSkippingKeepalives receives the next message that is not from filteredStream.sendKeepalive.
-// Protoactor expects no batch in this direction.
+// receiveSkippingKeepalives receives the next message that is not from
+// filteredStream.sendKeepalive. Protoactor expects no batch in this direction.
 func (s *clientStream) receiveSkippingKeepalives(m any) error {
 	for {
 		err := s.ClientStream.RecvMsg(m)

@@ -29,8 +29,9 @@ import (
 // connTracker has intercepted. On the receiving node, the guard checks the sender and passes the
 // frame to inbound on the stream's goroutine.
 //
-// Delivery is best effort: messages are lost with their connection, and Raft sends them again. A slow
-// peer loses no entries. Its Window pauses their senders instead, without blocking them (ADR 37).
+// Delivery is best effort: messages are lost with their connection, and Raft sends them again. A
+// slow peer loses no entries. Its Window pauses their senders instead, without blocking them (ADR
+// 37).
 type GRPCTransport struct {
 	options Options
 	log     *slog.Logger
@@ -248,8 +249,8 @@ func (r *GRPCTransport) wakeMonitor() {
 	}
 }
 
-// monitorPeers pings peers, updates their state, resumes paused senders, revalidates certificates and
-// expires dials until shutdown.
+// monitorPeers pings peers, updates their state, resumes paused senders, revalidates certificates
+// and expires dials until shutdown.
 func (r *GRPCTransport) monitorPeers() {
 	due := time.NewTimer(pingInterval)
 	defer due.Stop()

@@ -71,9 +71,9 @@ func (s *filteredStream) SendMsg(m any) error {
 // keepaliveInterval is a fraction of the silence after which gRPC pings a connection.
 const keepaliveInterval = 2 * time.Second
 
-// sendKeepalive tells the sender of a bulk stream that its data is arriving. Nothing else travels in
-// that direction, so gRPC would otherwise send a ping. On a slow link the ping waits behind the data,
-// and gRPC closes the healthy connection when the response is late.
+// sendKeepalive tells the sender of a bulk stream that its data is arriving. Nothing else travels
+// in that direction, so gRPC would otherwise send a ping. On a slow link the ping waits behind the
+// data, and gRPC closes the healthy connection when the response is late.
 func (s *filteredStream) sendKeepalive() {
 	now := time.Now()
 	switch {

@@ -245,7 +245,8 @@ func (i *inbound) repeatCredit(p *peer) {
 	}
 }
 
-// creditBodyBytes is the body size of a credit frame: the session, the received bytes and the busy flag.
+// creditBodyBytes is the body size of a credit frame: the session, the received bytes and the busy
+// flag.
 const creditBodyBytes = 17
 
 func handleCredit(p *peer, f frame) error {

@@ -34,8 +34,9 @@ type Options struct {
 	// Window limits the in-flight bulk bytes per peer. The default is 64 MiB. Control traffic is
 	// limited to a quarter of it.
 	Window int
-	// IsBusy reports whether the node has more unwritten entries than it should. Its peers then pause
-	// their bulk data. It must be cheap and safe for concurrent use. The default is never busy.
+	// IsBusy reports whether the node has more unwritten entries than it should. Its peers then
+	// pause their bulk data. It must be cheap and safe for concurrent use. The default is never
+	// busy.
 	IsBusy   func() bool
 	Security Security
 }

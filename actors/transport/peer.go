@@ -246,9 +246,10 @@ func (o *outbound) trySendDirect(frame []byte) bool {
 // dialPollInterval is the interval at which awaitConnection checks the result of a dial.
 const dialPollInterval = 2 * time.Millisecond
 
-// awaitConnection dials if necessary, and waits until frames can be written directly or the attempt has
-// failed, which takes at most dialTimeout. Protoactor would queue a whole window of messages in the
-// meantime. Later frames must follow those, so under load none would ever be scheduled fairly again.
+// awaitConnection dials if necessary, and waits until frames can be written directly or the attempt
+// has failed, which takes at most dialTimeout. Protoactor would queue a whole window of messages in
+// the meantime. Later frames must follow those, so under load none would ever be scheduled fairly
+// again.
 func (o *outbound) awaitConnection() {
 	if o.directStream() != nil {
 		return
@@ -277,7 +278,8 @@ type neverSent struct{}
 
 func (neverSent) Err() error { return context.Canceled }
 
-// directStream returns the established stream, or nil if there is none or frames are queued in protoactor.
+// directStream returns the established stream, or nil if there is none or frames are queued in
+// protoactor.
 func (o *outbound) directStream() *clientStream {
 	if o.last != nil && !o.last.encoded.Load() {
 		return nil
@@ -285,7 +287,8 @@ func (o *outbound) directStream() *clientStream {
 	return o.transport.conns[o.class].establishedStream(o.pid.Address)
 }
 
-// awaitSocket asks an outbound actor to wait until the socket has accepted most of the earlier messages.
+// awaitSocket asks an outbound actor to wait until the socket has accepted most of the earlier
+// messages.
 type awaitSocket struct{}
 
 // emptyBatch is a protoactor batch without envelopes. It must not be modified.
@@ -293,8 +296,8 @@ var emptyBatch = &remote.RemoteMessage{
 	MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: &remote.MessageBatch{}},
 }
 
-// awaitSocket writes an empty batch. gRPC accepts a message of any size as soon as the previous ones have
-// almost left its queue, and has no other way to wait for that.
+// awaitSocket writes an empty batch. gRPC accepts a message of any size as soon as the previous
+// ones have almost left its queue, and has no other way to wait for that.
 func (o *outbound) awaitSocket() {
 	if s := o.transport.conns[o.class].establishedStream(o.pid.Address); s != nil {
 		_ = s.send(emptyBatch) // protoactor's reader also detects stream failure
@@ -425,7 +428,8 @@ func (r *GRPCTransport) updatePeerState(p *peer) {
 		return
 	}
 
-	// The peer counts as down during the reset, which would discard the messages sent just before it.
+	// The peer counts as down during the reset, which would discard the messages sent just before
+	// it.
 	p.up.Store(false)
 	p.windows[control].Reset()
 	p.windows[bulk].Reset()

@@ -3,22 +3,23 @@ package transport
 import "container/list"
 
 const (
-	// maxBacklogQueueBytes limits the backlog data that waits for the socket. It keeps a fast link busy
-	// while replicas read more, and is all that a newly urgent Raft group has to wait for.
+	// maxBacklogQueueBytes limits the backlog data that waits for the socket. It keeps a fast link
+	// busy while replicas read more, and is all that a newly urgent Raft group has to wait for.
 	maxBacklogQueueBytes = 2 << 20
 	// concurrentPermits is the number of replicas that may read a backlog for one peer at a time.
 	concurrentPermits = 8
-	// urgentPermitsPerRound is the number of urgent permits that precede an ordinary one. With strict
-	// priority, producers that saturate the link would stop every copy.
+	// urgentPermitsPerRound is the number of urgent permits that precede an ordinary one. With
+	// strict priority, producers that saturate the link would stop every copy.
 	urgentPermitsPerRound = 7
 )
 
 // Permit is a request for bandwidth on a bulk connection, and later the grant of it.
 //
-// A backlog is data that a peer lacks and that is already in a log: the entries of a lagging follower,
-// a snapshot offer or the chunks of a download. It can have any size, so its sender leaves it on the
-// disk and waits for a permit. Permits are granted in request order as the link drains, and a sender
-// with more data requests the next one, which shares the link among the Raft groups (ADR 37).
+// A backlog is data that a peer lacks and that is already in a log: the entries of a lagging
+// follower, a snapshot offer or the chunks of a download. It can have any size, so its sender
+// leaves it on the disk and waits for a permit. Permits are granted in request order as the link
+// drains, and a sender with more data requests the next one, which shares the link among the Raft
+// groups (ADR 37).
 //
 // Its methods are safe for concurrent use.
 type Permit struct {
@@ -70,9 +71,9 @@ func (q *permitQueue) next() *Permit {
 
 func removeOldest(permits *list.List) *Permit { return permits.Remove(permits.Front()).(*Permit) }
 
-// RequestPermit queues a request to send a part of a backlog. urgent marks data without which a Raft
-// group cannot accept writes. granted is called at most once, possibly before RequestPermit returns,
-// and must not block. The caller must release the permit, whether or not it was granted.
+// RequestPermit queues a request to send a part of a backlog. urgent marks data without which a
+// Raft group cannot accept writes. granted is called at most once, possibly before RequestPermit
+// returns, and must not block. The caller must release the permit, whether or not it was granted.
 func (w *Window) RequestPermit(urgent bool, granted func(*Permit)) *Permit {
 	p := &Permit{window: w, granted: granted, urgent: urgent}
 

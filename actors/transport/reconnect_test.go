@@ -9,7 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// Messages that left the fair queue during a dial would wait in protoactor, where nothing can pass them.
+// Messages that left the fair queue during a dial would wait in protoactor, where nothing can pass
+// them.
 func TestBulkMessagesStayInFairQueueDuringDial(t *testing.T) {
 	a := startSnapshotNode(t, 1, Security{})
 	b := startSnapshotNode(t, 2, Security{})

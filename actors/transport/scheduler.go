@@ -51,7 +51,8 @@ func (q *BulkQueue) Len() int { return q.queue.Len() }
 
 // Push adds a message that Window.Charge has accepted.
 func (q *BulkQueue) Push(m BulkMessage) {
-	// The small backlogs of a thousand partitions must not all rank as high as a quiet topic's write.
+	// The small backlogs of a thousand partitions must not all rank as high as a quiet topic's
+	// write.
 	if m.Backlog {
 		q.queue.PushBacklogged(m.RaftGroup, m, int64(m.Bytes))
 	} else {
@@ -68,8 +69,9 @@ func (q *BulkQueue) Pop() (m BulkMessage, isCurrent bool) {
 	return m, q.Window.onDequeued(m)
 }
 
-// bulkScheduler wraps a peer's bulk outbound actor, and feeds it from a BulkQueue. Sending blocks on a
-// saturated connection, so it returns to the mailbox after each frameTarget bytes to admit new messages.
+// bulkScheduler wraps a peer's bulk outbound actor, and feeds it from a BulkQueue. Sending blocks
+// on a saturated connection, so it returns to the mailbox after each frameTarget bytes to admit new
+// messages.
 type bulkScheduler struct {
 	actors.Actor
 	awaitConnection func() // see outbound.awaitConnection

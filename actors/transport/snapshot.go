@@ -56,9 +56,9 @@ func snapshotWeight(m snapshotpb.Message) int {
 
 // sendToSnapshotActor fills in the header and sends m to the PID of the peer's snapshot actor.
 //
-// On the bulk connection, it waits until protoactor has written m. Otherwise, chunks would collect in
-// protoactor's queue, where a quiet topic cannot overtake them, and an empty append could overtake the
-// offer whose loss it is meant to detect.
+// On the bulk connection, it waits until protoactor has written m. Otherwise, chunks would collect
+// in protoactor's queue, where a quiet topic cannot overtake them, and an empty append could
+// overtake the offer whose loss it is meant to detect.
 func (o *outbound) sendToSnapshotActor(m snapshotpb.Message) {
 	h := m.GetHeader()
 	h.FromNode = int32(o.transport.options.Self)

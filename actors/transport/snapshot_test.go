@@ -139,7 +139,8 @@ func TestSnapshotMessagesAreDeliveredAndCounted(t *testing.T) {
 	}
 }
 
-// The rejection of an append proves that an earlier offer was lost only if it cannot overtake the offer.
+// The rejection of an append proves that an earlier offer was lost only if it cannot overtake the
+// offer.
 func TestAppendDoesNotOvertakeOffer(t *testing.T) {
 	a, b := startSnapshotPair(t)
 	emptyAppend := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2))}

@@ -43,7 +43,8 @@ func (m RaftMessage) IsBulk() bool { return trafficClassOf(m.Message) == bulk }
 // block or, unless noted, retain slice arguments.
 type Receiver interface {
 	// HandleRaft delivers one peer's Raft messages, in send order per Raft group and traffic class.
-	// Messages from or to etcd/raft's local storage threads are dropped beforehand or rejected by Decode.
+	// Messages from or to etcd/raft's local storage threads are dropped beforehand or rejected by
+	// Decode.
 	HandleRaft(from metadata.NodeID, messages []RaftMessage)
 	// HandleRPC handles a request. It must call reply exactly once, possibly later and from another
 	// goroutine.
@@ -74,8 +75,9 @@ type Transport interface {
 	// Window returns the flow control window of the bulk connection to a peer. It is never nil.
 	Window(to metadata.NodeID) *Window
 	// Send queues a Raft message without blocking. If the peer is down, the message is dropped and
-	// reported to Receiver.Unreachable. Entries and snapshots are never dropped otherwise, so the caller
-	// must ask the peer's Window first. Other messages are dropped silently while their window is full.
+	// reported to Receiver.Unreachable. Entries and snapshots are never dropped otherwise, so the
+	// caller must ask the peer's Window first. Other messages are dropped silently while their
+	// window is full.
 	Send(to metadata.NodeID, m RaftMessage)
 	// SendHeartbeats queues a batch of heartbeats and takes ownership of the slice.
 	SendHeartbeats(to metadata.NodeID, heartbeats []RaftMessage)

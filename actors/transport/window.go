@@ -20,18 +20,18 @@ const windowReserveDivisor = 16
 // to half a window of other frames.
 const maxFrameBytes = maxMessage - 64<<20
 
-// Window limits the in-flight bytes for one peer and traffic class. It has no goroutine or clock, so
-// the simulator uses it too. It is safe for concurrent use.
+// Window limits the in-flight bytes for one peer and traffic class. It has no goroutine or clock,
+// so the simulator uses it too. It is safe for concurrent use.
 //
 // Protoactor's send queue has no limit, and a replica must not block on a slow peer. The sender
-// therefore charges each message when it is queued. The receiver returns credit after it has delivered
-// the message. Credit is cumulative, so the next credit frame makes up for a lost one. Data that is
-// lost with a connection is never credited, so each connection starts a new session, which discards
-// the previous in-flight count.
+// therefore charges each message when it is queued. The receiver returns credit after it has
+// delivered the message. Credit is cumulative, so the next credit frame makes up for a lost one.
+// Data that is lost with a connection is never credited, so each connection starts a new session,
+// which discards the previous in-flight count.
 //
-// A full window never drops entries. Their sender asks first: with HasRoom for new entries, and with
-// RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats and empty
-// appends, are dropped.
+// A full window never drops entries. Their sender asks first: with HasRoom for new entries, and
+// with RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats
+// and empty appends, are dropped.
 type Window struct {
 	limit int64 // immutable after init
 
@@ -39,7 +39,8 @@ type Window struct {
 	session uint64
 	sent    int64 // in this session
 	acked   int64 // credited in this session; at most sent
-	// receiverBusy is set while the peer's disk is behind, so that more data would only fill its memory.
+	// receiverBusy is set while the peer's disk is behind, so that more data would only fill its
+	// memory.
 	receiverBusy bool
 	closed       bool // the peer was removed
 	permits      permitQueue
@@ -48,8 +49,8 @@ type Window struct {
 // NewWindow returns a window of the given bytes.
 func NewWindow(limit int) *Window { return &Window{limit: int64(limit)} }
 
-// NewUnlimitedWindow returns a window for a link without flow control. As long as nothing is charged to
-// it, it has room for everything, and only its own permits delay a permit.
+// NewUnlimitedWindow returns a window for a link without flow control. As long as nothing is
+// charged to it, it has room for everything, and only its own permits delay a permit.
 func NewUnlimitedWindow() *Window { return NewWindow(maxMessage) }
 
 // init sets the limit and selects a random session number, because the peer may still track
@@ -59,9 +60,9 @@ func (w *Window) init(limit int) {
 	w.session = rand.Uint64()
 }
 
-// fitsLocked reports whether n more bytes fit below limit. While at most half of the window is used,
-// a message of any size fits, so that small messages cannot starve a large one. The window then stays
-// closed until the excess is credited.
+// fitsLocked reports whether n more bytes fit below limit. While at most half of the window is
+// used, a message of any size fits, so that small messages cannot starve a large one. The window
+// then stays closed until the excess is credited.
 func (w *Window) fitsLocked(n int, limit int64) bool {
 	inFlight := w.sent - w.acked
 	return inFlight <= w.limit/2 || inFlight+int64(n) <= limit
@@ -70,8 +71,8 @@ func (w *Window) fitsLocked(n int, limit int64) bool {
 // smallMessageLimit is the limit for messages below largeMessage.
 func (w *Window) smallMessageLimit() int64 { return w.limit + w.limit/windowReserveDivisor }
 
-// HasRoom reports whether n bytes of new entries may be sent without a Permit. It reserves nothing, so
-// concurrent senders can each exceed the window by one mailbox batch.
+// HasRoom reports whether n bytes of new entries may be sent without a Permit. It reserves nothing,
+// so concurrent senders can each exceed the window by one mailbox batch.
 func (w *Window) HasRoom(n int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,8 +83,8 @@ func (w *Window) HasRoom(n int) bool {
 	return !w.receiverBusy && w.fitsLocked(n, w.limit)
 }
 
-// Charge counts a bulk message as in flight, and reports whether to send it. It refuses only a message
-// without data while the window is full, so that a stalled link does not collect them.
+// Charge counts a bulk message as in flight, and reports whether to send it. It refuses only a
+// message without data while the window is full, so that a stalled link does not collect them.
 func (w *Window) Charge(m *BulkMessage) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -118,8 +119,8 @@ func (w *Window) tryAcquire(n int) bool {
 	return true
 }
 
-// onDequeued records that m has left the BulkQueue, and reports whether it was charged to the current
-// session.
+// onDequeued records that m has left the BulkQueue, and reports whether it was charged to the
+// current session.
 func (w *Window) onDequeued(m BulkMessage) (isCurrent bool) {
 	w.mu.Lock()
 	defer w.unlockAndGrant()
@@ -143,8 +144,8 @@ type Credit struct {
 	// Received is the total of the session's delivered bytes. It can exceed the bytes sent, because
 	// messages queued during a reset were charged to the previous session.
 	Received int64
-	// Busy pauses large appends and backlogs until a later Credit clears it. Small appends continue,
-	// because the metadata and the coordinators depend on them.
+	// Busy pauses large appends and backlogs until a later Credit clears it. Small appends
+	// continue, because the metadata and the coordinators depend on them.
 	Busy bool
 }
 

@@ -57,9 +57,9 @@ func runCase(t *testing.T, kind string, cfg transferConfig, variant string, f fu
 	})
 }
 
-// TestNetwork checks that every kind of transfer finishes while producers continue, and that no link
-// carries more than maxByteRatio times the necessary bytes. It is a single test so that all of its slow
-// cases run in parallel.
+// TestNetwork checks that every kind of transfer finishes while producers continue, and that no
+// link carries more than maxByteRatio times the necessary bytes. It is a single test so that all of
+// its slow cases run in parallel.
 func TestNetwork(t *testing.T) {
 	hosts.Require(t)
 
@@ -112,7 +112,8 @@ func testSecondCrash(x *transfer) {
 	x.cluster.Node(1).Kill()
 	x.awaitCompletion()
 
-	// Node 1 stays down, so the other two must acknowledge the pending records and have all earlier ones.
+	// Node 1 stays down, so the other two must acknowledge the pending records and have all earlier
+	// ones.
 	x.producers.Wait(int(x.partitions), polltest.HangTimeout)
 	x.verify()
 }
@@ -151,7 +152,8 @@ func (x *transfer) awaitHalfway() {
 	})
 }
 
-// prepareMove returns a transfer that moves a replica of each partition from node 2 to the receiver.
+// prepareMove returns a transfer that moves a replica of each partition from node 2 to the
+// receiver.
 func prepareMove(t *testing.T, cfg transferConfig) *transfer {
 	t.Helper()
 
@@ -193,7 +195,8 @@ func prepareRebuild(t *testing.T, cfg transferConfig) *transfer {
 	return x
 }
 
-// runAdminCommand repeats a command on node 1 until it succeeds, because an election can interrupt it.
+// runAdminCommand repeats a command on node 1 until it succeeds, because an election can interrupt
+// it.
 func runAdminCommand(t *testing.T, c *cluster.Cluster, args ...string) {
 	t.Helper()
 	polltest.Eventually(t, "run a command", func(ctx context.Context) error {
@@ -202,8 +205,8 @@ func runAdminCommand(t *testing.T, c *cluster.Cluster, args ...string) {
 	})
 }
 
-// prepareMirror returns a transfer between two clusters, whose nodes all share one link. Topics have a
-// single replica, because replication within a site does not use that link.
+// prepareMirror returns a transfer between two clusters, whose nodes all share one link. Topics
+// have a single replica, because replication within a site does not use that link.
 func prepareMirror(t *testing.T, cfg transferConfig) *transfer {
 	t.Helper()
 
@@ -213,8 +216,8 @@ func prepareMirror(t *testing.T, cfg transferConfig) *transfer {
 	x.cluster = x.startCluster(1)
 	destination := x.startCluster(4)
 
-	// The destination assigns leaders in turn. With consecutive partitions on each source node, every
-	// pair of nodes has a connection, as is usual between independent clusters.
+	// The destination assigns leaders in turn. With consecutive partitions on each source node,
+	// every pair of nodes has a connection, as is usual between independent clusters.
 	var assignment [][]int32
 	for p := range cfg.partitions {
 		assignment = append(assignment, []int32{1 + 3*p/cfg.partitions})
@@ -227,7 +230,8 @@ func prepareMirror(t *testing.T, cfg transferConfig) *transfer {
 			"--source="+strings.Join(x.cluster.Seeds(), ","))
 	}
 
-	// A mirror always lags behind running producers, so it has caught up when it lacks at most a second.
+	// A mirror always lags behind running producers, so it has caught up when it lacks at most a
+	// second.
 	maxLag := int64(cfg.loadBytesPerSecond() / recordBytes)
 	x.checkComplete = func(ctx context.Context) error { return checkMirrorLag(ctx, x.cluster, destination, maxLag) }
 

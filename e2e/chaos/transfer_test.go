@@ -20,8 +20,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/storagetest/polltest"
 )
 
-// The leader has more data for the follower than its send window holds. Data that waits for the link
-// is not lost, so the leader must not send it again. "task e2e:network" runs many more cases.
+// The leader has more data for the follower than its send window holds. Data that waits for the
+// link is not lost, so the leader must not send it again. "task e2e:network" runs many more cases.
 func TestFollowerCatchesUpThroughLimitedLink(t *testing.T) {
 	hosts.Require(t)
 	x := prepareCatchUp(t, transferConfig{
@@ -41,8 +41,8 @@ const (
 	transferTopic = "transfer"
 	recordBytes   = 16_000
 
-	// maxByteRatio limits the bytes on a link, relative to the record values that must cross it. The
-	// IP and TCP headers alone cause a ratio of 1.04.
+	// maxByteRatio limits the bytes on a link, relative to the record values that must cross it.
+	// The IP and TCP headers alone cause a ratio of 1.04.
 	maxByteRatio = 1.2
 
 	// The producers use a share of the link. The cap leaves two cores enough time for the transfer.
@@ -69,8 +69,8 @@ func (c transferConfig) loadBytesPerSecond() float64 {
 	return min(loadShare*c.rate.Goodput(), maxLoadBytesPerSecond)
 }
 
-// transfer copies a backlog to receiverSite while producers continue. Node 1 leads all partitions of a
-// cluster, so the backlog crosses a single link.
+// transfer copies a backlog to receiverSite while producers continue. Node 1 leads all partitions
+// of a cluster, so the backlog crosses a single link.
 type transfer struct {
 	transferConfig
 	t       *testing.T
@@ -118,7 +118,8 @@ func (x *transfer) startCluster(firstHost int) *cluster.Cluster {
 	c := cluster.New(x.t, 3, cluster.TolerateStalls(),
 		cluster.OnMachines(func(id int32) cluster.Machine { return x.lab.Host(firstHost + int(id) - 1) }))
 	for _, n := range c.Nodes {
-		// The memory determines the send window. The default rebuild rate is below the fastest link's.
+		// The memory determines the send window. The default rebuild rate is below the fastest
+		// link's.
 		n.Args("--memory=2GiB", "--rebuild.bytes.per.second=1000000000")
 		n.Args(x.serverFlags...)
 		n.Start()
@@ -128,7 +129,8 @@ func (x *transfer) startCluster(firstHost int) *cluster.Cluster {
 	return c
 }
 
-// newClusterTransfer starts a cluster with one node per site, and creates the topic on the given nodes.
+// newClusterTransfer starts a cluster with one node per site, and creates the topic on the given
+// nodes.
 func newClusterTransfer(t *testing.T, cfg transferConfig, replicas ...int32) *transfer {
 	t.Helper()
 
@@ -154,8 +156,8 @@ func prepareCatchUp(t *testing.T, cfg transferConfig) *transfer {
 	return x
 }
 
-// awaitReceiverOutOfSync waits until the stopped receiver has left every ISR, so that its return shows
-// the end of the transfer.
+// awaitReceiverOutOfSync waits until the stopped receiver has left every ISR, so that its return
+// shows the end of the transfer.
 func (x *transfer) awaitReceiverOutOfSync() {
 	x.t.Helper()
 	x.cluster.WaitTopic(transferTopic, "smaller ISRs", func(topic kmsg.MetadataResponseTopic) error {
@@ -243,8 +245,8 @@ func (x *transfer) byteRatio(site int) float64 {
 	return float64(x.receivedBytes(site)) / float64(x.necessaryBytes(site))
 }
 
-// checkBytes returns an error if the links to a site have carried too much. It adds up these links, so
-// that the result does not depend on which node leads a partition.
+// checkBytes returns an error if the links to a site have carried too much. It adds up these links,
+// so that the result does not depend on which node leads a partition.
 func (x *transfer) checkBytes(site int) error {
 	if ratio := x.byteRatio(site); ratio > maxByteRatio {
 		return fmt.Errorf("after %.1f s, site %d has received %.1f MB for %.1f MB of records: "+
@@ -254,8 +256,8 @@ func (x *transfer) checkBytes(site int) error {
 	return nil
 }
 
-// await polls until check succeeds. Repeated data can prevent that forever, so await fails the test as
-// soon as the receiver has exceeded the bytes of a complete transfer.
+// await polls until check succeeds. Repeated data can prevent that forever, so await fails the test
+// as soon as the receiver has exceeded the bytes of a complete transfer.
 func (x *transfer) await(description string, check func(context.Context) error) {
 	x.t.Helper()
 	polltest.Eventually(x.t, description, func(ctx context.Context) error {
@@ -276,8 +278,8 @@ func (x *transfer) await(description string, check func(context.Context) error) 
 	})
 }
 
-// awaitCompletion waits until the receiver has caught up, checks the bytes of all links and logs the
-// result. It does not check the time, which depends on the machine.
+// awaitCompletion waits until the receiver has caught up, checks the bytes of all links and logs
+// the result. It does not check the time, which depends on the machine.
 func (x *transfer) awaitCompletion() {
 	x.t.Helper()
 
@@ -292,8 +294,8 @@ func (x *transfer) awaitCompletion() {
 		}
 	}
 
-	// The link must carry the backlog and the records produced meanwhile, and is idle during an outage.
-	// Producers that were slower than planned left more of it to the backlog.
+	// The link must carry the backlog and the records produced meanwhile, and is idle during an
+	// outage. Producers that were slower than planned left more of it to the backlog.
 	produced := float64(x.producers.Sent()) * recordBytes / took
 	goodput := x.rate.Goodput()
 	needed := (float64(x.backlog) + goodput*x.outage.Seconds()) / (goodput - produced)
@@ -302,8 +304,8 @@ func (x *transfer) awaitCompletion() {
 		took, needed, took/needed, highestRatio, float64(x.backlog)/1e6, produced/1e6, x.firstData.Seconds())
 }
 
-// verify stops the producers, and checks that the cluster has every acknowledged record. The cluster's
-// cleanup then compares all replicas.
+// verify stops the producers, and checks that the cluster has every acknowledged record. The
+// cluster's cleanup then compares all replicas.
 func (x *transfer) verify() {
 	x.t.Helper()
 

@@ -38,8 +38,8 @@ const (
 	clientAddresses            = 500
 )
 
-// All franz-go clients log in with TLS and SCRAM, although they far exceed the limit on unauthenticated
-// connections. The test requires Linux and a limit of 16,000 open files.
+// All franz-go clients log in with TLS and SCRAM, although they far exceed the limit on
+// unauthenticated connections. The test requires Linux and a limit of 16,000 open files.
 func TestReconnectStormEnds(t *testing.T) {
 	for name, attackerAddresses := range map[string]int{
 		"no attack": 0, "attack from one address": 1, "attack from many addresses": stalledConns,
@@ -97,7 +97,8 @@ func startSecureNode(t *testing.T) *cluster.Node {
 	).Nodes[0]
 }
 
-// loopbackDialer returns a dialer for the nth address of a block. Its timeout is franz-go's default.
+// loopbackDialer returns a dialer for the nth address of a block. Its timeout is franz-go's
+// default.
 func loopbackDialer(block byte, n int) *net.Dialer {
 	return &net.Dialer{
 		LocalAddr: &net.TCPAddr{IP: net.IPv4(127, block, byte(n/250), byte(1+n%250))},
@@ -110,7 +111,8 @@ func cheapTLSConfig() *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
-// backOff waits for about a second, the maximum backoff of Kafka's clients. It returns false if ctx ends.
+// backOff waits for about a second, the maximum backoff of Kafka's clients. It returns false if ctx
+// ends.
 func backOff(ctx context.Context) bool {
 	select {
 	case <-time.After(800*time.Millisecond + rand.N(400*time.Millisecond)):
@@ -120,7 +122,8 @@ func backOff(ctx context.Context) bool {
 	}
 }
 
-// logIn retries until a new client completes an authenticated request, or returns false when ctx ends.
+// logIn retries until a new client completes an authenticated request, or returns false when ctx
+// ends.
 func logIn(ctx context.Context, t *testing.T, address string, dialer *net.Dialer) bool {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DisableClientMetrics(),
 		kgo.Dialer((&tls.Dialer{NetDialer: dialer, Config: cheapTLSConfig()}).DialContext),

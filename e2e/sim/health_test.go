@@ -101,7 +101,8 @@ func TestPacketLossLeavesPeersReady(t *testing.T) {
 			w.After(d+w.RandDuration(20*time.Second), func() { stall(f, 200*time.Millisecond<<w.RandIntN(7)) })
 		}
 
-		// Until both links have visibly failed, nothing shows at which end of a broken link the fault is.
+		// Until both links have visibly failed, nothing shows at which end of a broken link the
+		// fault is.
 		const firstStall = 3200 * time.Millisecond
 		for link := range 2 {
 			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault, firstStall)

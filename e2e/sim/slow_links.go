@@ -9,8 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
-// The slow-links scenario checks the flow control of ADR 37 with the production limits. Each seed runs
-// one episode, in which the node slowNode recovers through a link with a random rate and latency.
+// The slow-links scenario checks the flow control of ADR 37 with the production limits. Each seed
+// runs one episode, in which the node slowNode recovers through a link with a random rate and
+// latency.
 var slowLinksScenario = Scenario{
 	Name: "slow-links", Description: "catch-ups and moves through links with little bandwidth",
 	minNodes: 4, maxNodes: 4, memory: slowLinksMemory, slowLinks: true,
@@ -33,7 +34,8 @@ const (
 	startupAllowance = 5 * time.Second
 )
 
-// slowLinkEpisodes lists the episodes. Seed n runs episode n modulo their number, which the mutants rely on.
+// slowLinkEpisodes lists the episodes. Seed n runs episode n modulo their number, which the mutants
+// rely on.
 var slowLinkEpisodes = []struct {
 	description string
 	run         func(*recovery)
@@ -60,7 +62,8 @@ func (sim *simulation) runSlowLinks() []Fault {
 	return []Fault{{Number: 1, At: unscheduled, Description: episode.description}}
 }
 
-// catchUp lets a follower catch up with more data than the window holds, while all topics are written.
+// catchUp lets a follower catch up with more data than the window holds, while all topics are
+// written.
 func (r *recovery) catchUp() {
 	bulk := r.createTopic("bulk", 24, sourceNode, fastNode, slowNode)
 	quiet := r.createTopic("quiet", 1, sourceNode, slowNode)
@@ -84,7 +87,8 @@ func (r *recovery) catchUp() {
 	r.awaitTransfer(bulk, backlog)
 	r.checkNothingRepeated(backlog)
 
-	// Each waits for at most the message on the wire. The bulk topic does not even depend on that link.
+	// Each waits for at most the message on the wire. The bulk topic does not even depend on that
+	// link.
 	r.checkLatency("the quiet topic", *quietLatencies, r.linkTime(300<<10))
 	r.checkLatency("the topic that commits without the slow follower", *bulkLatencies, r.linkTime(100<<10))
 }
@@ -146,7 +150,8 @@ func (r *recovery) interruptTransfers() {
 	})
 }
 
-// catchUpOnSlowDisk sends a follower more data than it may hold in memory, faster than it can write.
+// catchUpOnSlowDisk sends a follower more data than it may hold in memory, faster than it can
+// write.
 func (r *recovery) catchUpOnSlowDisk() {
 	bulk := r.createTopic("bulk", 36, sourceNode, fastNode, slowNode)
 	backlog := r.writeDuringOutage(2<<20, bulk)
@@ -174,8 +179,8 @@ func (r *recovery) saturate() {
 	r.checkNothingRepeated(written)
 }
 
-// awaitTransfer waits until slowNode has the partitions, which must take little more than the link needs
-// for the backlog and for the writes since.
+// awaitTransfer waits until slowNode has the partitions, which must take little more than the link
+// needs for the backlog and for the writes since.
 func (r *recovery) awaitTransfer(partitions []*metadata.Partition, backlog int64) {
 	for !r.Stopped && !r.isCopied(partitions) {
 		needed := r.linkTime(backlog + r.writtenSinceLimit)
@@ -206,7 +211,8 @@ func (r *recovery) checkNothingRepeated(backlog int64) {
 	}
 }
 
-// checkLatency checks that nine in ten writes took at most a round trip, two syncs and the given wait.
+// checkLatency checks that nine in ten writes took at most a round trip, two syncs and the given
+// wait.
 func (r *recovery) checkLatency(description string, latencies []time.Duration, wait time.Duration) {
 	if r.Stopped {
 		return

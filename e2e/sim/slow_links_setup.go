@@ -58,7 +58,8 @@ func (r *recovery) linkTime(bytes int64) time.Duration {
 	return time.Duration(bytes * int64(time.Second) / r.Network.BytesPerSecond)
 }
 
-// createTopic creates partitions that all have the given replicas, and waits until they are in sync.
+// createTopic creates partitions that all have the given replicas, and waits until they are in
+// sync.
 func (r *recovery) createTopic(name string, count int, nodes ...metadata.NodeID) (partitions []*metadata.Partition) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic = name
@@ -127,7 +128,8 @@ func (r *recovery) isInSync(partitions []*metadata.Partition) bool {
 	})
 }
 
-// isCopied reports whether the replicas on slowNode are caught-up voters, and no write of writeAll is pending.
+// isCopied reports whether the replicas on slowNode are caught-up voters, and no write of writeAll
+// is pending.
 func (r *recovery) isCopied(partitions []*metadata.Partition) bool {
 	return r.pendingWrites == 0 && !slices.ContainsFunc(partitions, func(p *metadata.Partition) bool {
 		leader, follower := r.view(sourceNode, p), r.view(slowNode, p)

@@ -48,8 +48,8 @@ func (c *Cluster) pollUntil(description string, check func(context.Context, *kad
 }
 
 // AwaitCaughtUp waits until every running broker has stored and applied the acknowledged metadata
-// changes, and the acknowledged records of its replicas of the given topics. An acknowledgement only
-// means that a majority has a write, so call it before you stop, corrupt or query a particular
+// changes, and the acknowledged records of its replicas of the given topics. An acknowledgement
+// only means that a majority has a write, so call it before you stop, corrupt or query a particular
 // broker and expect that broker to have the write.
 //
 // Call it before you stop a leader. Its followers may not know yet that its latest write was

@@ -21,7 +21,8 @@ import (
 const operationTimeout = 2 * time.Minute
 
 // Cluster is a running in-process cluster. Call its methods from the test's goroutine. Instead of
-// returning errors, they fail the test. Unless documented otherwise, waits time out after two minutes.
+// returning errors, they fail the test. Unless documented otherwise, waits time out after two
+// minutes.
 type Cluster struct {
 	t       testing.TB
 	options options

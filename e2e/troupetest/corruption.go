@@ -15,7 +15,8 @@ import (
 // detects the corruption and neither reads from nor votes with that replica. The replica is rebuilt
 // from its peers; an unreplicated partition is lost.
 //
-// A follower can lack acknowledged records, so call [Cluster.AwaitCaughtUp] before you stop the broker.
+// A follower can lack acknowledged records, so call [Cluster.AwaitCaughtUp] before you stop the
+// broker.
 //
 // With [OnDisk], the log is only marked as corrupt, because flipping a bit in a shared file could
 // affect other partitions.

@@ -14,7 +14,8 @@ const (
 	RaiseTwoReplicas     = "replication.factor.raise.enable"
 )
 
-// Names of the topic setting that lists the preferred leader racks, and of its cluster-wide default.
+// Names of the topic setting that lists the preferred leader racks, and of its cluster-wide
+// default.
 const (
 	TopicLeaderRacks   = "troupe.preferred.leader.racks"
 	DefaultLeaderRacks = "preferred.leader.racks"

@@ -10,11 +10,11 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// LeaderRacks lists the racks in which the partitions of a topic should have their leaders. The racks
-// are equally preferred, and an empty list means no preference.
+// LeaderRacks lists the racks in which the partitions of a topic should have their leaders. The
+// racks are equally preferred, and an empty list means no preference.
 //
-// The preferred leader remains the first replica of the assignment. The supervisor applies the racks
-// by reordering assignments (ADR 5).
+// The preferred leader remains the first replica of the assignment. The supervisor applies the
+// racks by reordering assignments (ADR 5).
 type LeaderRacks []string
 
 // Contains reports whether n is in one of the racks. n is nil for a node that is not registered.

@@ -18,8 +18,8 @@ import (
 // and `troupe dev` apply AppendDelay.
 const DelayedNodeEnv = "TROUPETEST_DELAYED_NODE"
 
-// AppendDelay is longer than a test takes to act on an acknowledgement, but too short for a follower
-// to leave the ISR or for a node to count as impaired.
+// AppendDelay is longer than a test takes to act on an acknowledgement, but too short for a
+// follower to leave the ISR or for a node to count as impaired.
 const AppendDelay = 300 * time.Millisecond
 
 // DelayIfSelected applies WithAppendDelay to env if DelayedNodeEnv selects the node. It fails for a

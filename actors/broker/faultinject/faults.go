@@ -1,6 +1,6 @@
 // Package faultinject injects faults into a running node: dropped requests, delayed responses and
-// appends, a full disk, power loss and network partitions. It can also emulate an older Kafka release.
-// It wraps the node's environment, so other nodes are unaffected.
+// appends, a full disk, power loss and network partitions. It can also emulate an older Kafka
+// release. It wraps the node's environment, so other nodes are unaffected.
 package faultinject
 
 import (

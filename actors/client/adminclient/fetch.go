@@ -33,7 +33,8 @@ type FetchRequest struct {
 	MaxBytes  int32           // the first batch may exceed it
 	MaxWait   time.Duration
 	Committed bool // read up to the last stable offset and return aborted transactions
-	// PartitionMaxBytes limits each partition. 0 divides MaxBytes into at most MaxFetchShares parts.
+	// PartitionMaxBytes limits each partition. 0 divides MaxBytes into at most MaxFetchShares
+	// parts.
 	PartitionMaxBytes int32
 }
 

@@ -9,6 +9,6 @@
 // operation has stalled when its lag reaches a timeout, so one that stops fails after that timeout,
 // regardless of its size.
 //
-// Timeout applies this rule to a context, and Conn to the deadlines of a connection. Servers that set
-// their own deadlines use Lag directly.
+// Timeout applies this rule to a context, and Conn to the deadlines of a connection. Servers that
+// set their own deadlines use Lag directly.
 package stall

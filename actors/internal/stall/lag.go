@@ -5,7 +5,8 @@ import "time"
 // MinBytesPerSecond is the lowest rate that a transfer can sustain without stalling.
 const MinBytesPerSecond = 8 << 10
 
-// Lag is the time by which a transfer is behind MinBytesPerSecond. The zero value is a new transfer.
+// Lag is the time by which a transfer is behind MinBytesPerSecond. The zero value is a new
+// transfer.
 type Lag struct{ behind time.Duration }
 
 // Record accounts for bytes that took elapsed to transfer. A fast transfer reduces the lag, but

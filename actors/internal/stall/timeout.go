@@ -77,7 +77,8 @@ func restart(ctx context.Context, addedSuspensions int) {
 	})
 }
 
-// update calls apply for each timeout of ctx, with its mutex held and the time since its last update.
+// update calls apply for each timeout of ctx, with its mutex held and the time since its last
+// update.
 func update(ctx context.Context, apply func(c *stallContext, elapsed time.Duration)) {
 	for c := nearest(ctx); c != nil; c = c.outer {
 		c.mu.Lock()

@@ -76,8 +76,8 @@ func (c *conn) setHead(p *Pending) {
 }
 
 // minReservedRate is the rate, in bytes per second, at which a request must arrive to retain its
-// reservation in a full backlog budget. A slower client can still send the request, because one that
-// is not pipelined needs no reservation.
+// reservation in a full backlog budget. A slower client can still send the request, because one
+// that is not pipelined needs no reservation.
 const minReservedRate = 128 << 10
 
 // growGrant acquires memory for the next n bytes of a request. If the request also has a backlog

@@ -32,10 +32,11 @@ type authError struct{ error }
 
 func (e authError) Unwrap() error { return e.error }
 
-// registerLogin adds c to the unauthenticated connections if its listener requires a login. It returns
-// a connection that the caller must pass to evictLogin, or nil.
+// registerLogin adds c to the unauthenticated connections if its listener requires a login. It
+// returns a connection that the caller must pass to evictLogin, or nil.
 //
-// It runs on the accepting goroutine, which could otherwise outrun the evictions and exceed the limit.
+// It runs on the accepting goroutine, which could otherwise outrun the evictions and exceed the
+// limit.
 func (s *Server) registerLogin(c *conn) (evicted *conn) {
 	if c.state.Session == nil {
 		return nil
@@ -45,7 +46,8 @@ func (s *Server) registerLogin(c *conn) (evicted *conn) {
 	return evicted
 }
 
-// evictLogin closes an unauthenticated connection for lack of capacity. The caller must not hold s.mu.
+// evictLogin closes an unauthenticated connection for lack of capacity. The caller must not hold
+// s.mu.
 func (s *Server) evictLogin(c *conn) {
 	s.metrics.rejected.Add(1)
 	s.log.warn("evicted unauthenticated client: too many unauthenticated connections",
@@ -99,7 +101,8 @@ func (c *conn) beginAuthentication() error {
 	return nil
 }
 
-// runHandshake performs the TLS handshake, including its waits for a slot, until the login deadline.
+// runHandshake performs the TLS handshake, including its waits for a slot, until the login
+// deadline.
 func (c *conn) runHandshake(t *tls.Conn) error {
 	// The socket's deadlines do not interrupt a wait for a slot.
 	timeout := time.AfterFunc(time.Until(c.loginDeadline),
@@ -117,8 +120,8 @@ func (c *conn) runHandshake(t *tls.Conn) error {
 	return err
 }
 
-// isLoginStep reports whether a request advances the first login of the connection. The session fails
-// if a client repeats such a request, whereas it can repeat ApiVersions.
+// isLoginStep reports whether a request advances the first login of the connection. The session
+// fails if a client repeats such a request, whereas it can repeat ApiVersions.
 func (c *conn) isLoginStep(key kmsg.Key) bool {
 	return !c.state.Session.IsAuthenticated() && (key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate)
 }

@@ -129,7 +129,8 @@ func TestLoginTimeoutEndsWaitForHandshakeSlot(t *testing.T) {
 	})
 }
 
-// An evicted connection is closed before the next is accepted, and is not an authentication failure.
+// An evicted connection is closed before the next is accepted, and is not an authentication
+// failure.
 func TestLoginLimitAppliesOnAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		security, _ := newTLSSecurity(t)

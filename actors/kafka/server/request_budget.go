@@ -38,10 +38,10 @@ type requestBudget struct {
 	classes         [numSizeClasses]sizeClassState
 }
 
-// maxSmallRequestBytes is the maximum size of a request that may use the reserve. minContendedRate is
-// the rate, in bytes per second, that a client must sustain while others need its memory.
-// maxReceiveTime limits the time for which a request may block them, and matches the request timeout
-// of Kafka clients. At that rate, a batch of the default maximum size needs about as long.
+// maxSmallRequestBytes is the maximum size of a request that may use the reserve. minContendedRate
+// is the rate, in bytes per second, that a client must sustain while others need its memory.
+// maxReceiveTime limits the time for which a request may block them, and matches the request
+// timeout of Kafka clients. At that rate, a batch of the default maximum size needs about as long.
 const (
 	maxSmallRequestBytes = 64 << 10
 	minContendedRate     = 32 << 10

@@ -166,8 +166,8 @@ func TestCancellationInterruptsArrivingResponse(t *testing.T) {
 	})
 }
 
-// fetchFromKafka returns the bytes that Kafka sends from partitions with a backlog, and the bytes of
-// the complete batches among them.
+// fetchFromKafka returns the bytes that Kafka sends from partitions with a backlog, and the bytes
+// of the complete batches among them.
 func fetchFromKafka(o FetchOptions, partitions int, nextBatchBytes func() int) (sent, complete int) {
 	total, perPartition := o.limits(partitions)
 	for range partitions {

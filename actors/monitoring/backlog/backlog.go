@@ -103,8 +103,9 @@ type Estimate struct {
 	IdleSeconds     float64 `json:"IdleSeconds"`     // since a replica last advanced
 }
 
-// Estimate extrapolates the window to the replicas that still lack the given bytes. The time depends
-// on the rate at which the backlog shrinks, because new writes use a part of the received bytes.
+// Estimate extrapolates the window to the replicas that still lack the given bytes. The time
+// depends on the rate at which the backlog shrinks, because new writes use a part of the received
+// bytes.
 func (w *Window) Estimate(replicas int, bytes int64) Estimate {
 	e := Estimate{
 		State:          Measuring,

@@ -190,8 +190,8 @@ func (snap Snapshot) Assess() Cluster {
 	return c
 }
 
-// recoveringNodes returns the metadata leader's measurements. They can be several seconds old, so it
-// omits the nodes that have since failed, and all nodes once the cluster is healthy.
+// recoveringNodes returns the metadata leader's measurements. They can be several seconds old, so
+// it omits the nodes that have since failed, and all nodes once the cluster is healthy.
 func (snap Snapshot) recoveringNodes(c *Cluster) (all []backlog.Recovery) {
 	for _, r := range snap.Reports[snap.MetaLeader].Recovering {
 		if !c.Healthy && snap.Alive(metadata.NodeID(r.Node)) {

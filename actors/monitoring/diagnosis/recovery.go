@@ -38,7 +38,8 @@ func (c Cluster) diagnoseLag() (all []Finding) {
 		withNodes(unmeasured...))
 }
 
-// outOfSyncOn returns the partitions that have a leader, and an out-of-sync voter on any of the nodes.
+// outOfSyncOn returns the partitions that have a leader, and an out-of-sync voter on any of the
+// nodes.
 func (c Cluster) outOfSyncOn(nodes ...int32) []Partition {
 	isListed := func(id int32) bool { return slices.Contains(nodes, id) }
 	return filter(c.Partitions, func(p Partition) bool {
@@ -88,8 +89,8 @@ func describeGrowth(r backlog.Recovery) string {
 	return fmt.Sprintf("grows by %s/s", Size(int64(r.GrowthPerSecond)))
 }
 
-// Outlook returns the expected time of a recovery, or the reason that it has none. The status and the
-// console show it in the same words.
+// Outlook returns the expected time of a recovery, or the reason that it has none. The status and
+// the console show it in the same words.
 func Outlook(state backlog.State, seconds float64) string {
 	switch state {
 	case backlog.Shrinking:

@@ -22,8 +22,9 @@ func InProcess(id int32, progress func() adminapi.Progress) Node {
 }
 
 // WaitCaughtUp waits until each of the followers has durably stored and applied the acknowledged
-// metadata changes, and the acknowledged writes to its replicas of the given topics. Without topics,
-// it waits only for the metadata. Producers may continue; their later writes are not awaited.
+// metadata changes, and the acknowledged writes to its replicas of the given topics. Without
+// topics, it waits only for the metadata. Producers may continue; their later writes are not
+// awaited.
 //
 // A leader applies a write before it acknowledges it, so the target is the highest applied index in
 // cluster. The caller must therefore wait before it stops a leader, not after.
@@ -48,7 +49,8 @@ type indexes struct {
 	byGroup  map[uint64]uint64
 }
 
-// highestIndexes returns the highest applied index of the metadata and of each partition of the topics.
+// highestIndexes returns the highest applied index of the metadata and of each partition of the
+// topics.
 func highestIndexes(t testing.TB, cluster []Node, topics []string) indexes {
 	t.Helper()
 

@@ -20,7 +20,8 @@ func TestWaitCaughtUpEndsAtHighestIndexOfCluster(t *testing.T) {
 		InProcess(2, func() adminapi.Progress { return newProgress(9, 15, 90) }),
 	}
 
-	// The follower advances with every poll. It never catches up with topic "b", which is not awaited.
+	// The follower advances with every poll. It never catches up with topic "b", which is not
+	// awaited.
 	steps := []adminapi.Progress{
 		{MetadataIndex: 5}, // does not know its replicas yet
 		newProgress(8, 20, 0),

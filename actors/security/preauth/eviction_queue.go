@@ -6,9 +6,9 @@ import (
 	"net/netip"
 )
 
-// evictionQueue orders connections for eviction: by the connection count of their source, then by age.
-// In a reconnect storm, every new connection causes an eviction, so the selection must not scan all
-// connections. The zero value is empty.
+// evictionQueue orders connections for eviction: by the connection count of their source, then by
+// age. In a reconnect storm, every new connection causes an eviction, so the selection must not
+// scan all connections. The zero value is empty.
 type evictionQueue[G comparable] struct {
 	len     int
 	sources map[netip.Prefix]*sourceConns[G]
@@ -23,7 +23,8 @@ type sourceConns[G comparable] struct {
 
 func (s *sourceConns[G]) oldest() *entry[G] { return s.entries.Front().Value.(*entry[G]) }
 
-// insert adds e in order of arrival. Only a connection that has lost its protection is not the newest.
+// insert adds e in order of arrival. Only a connection that has lost its protection is not the
+// newest.
 func (s *sourceConns[G]) insert(e *entry[G]) *list.Element {
 	newest := s.entries.Back()
 	if newest == nil || newest.Value.(*entry[G]).sequence < e.sequence {

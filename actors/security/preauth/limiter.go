@@ -16,11 +16,13 @@ import (
 const stallTime = time.Second
 
 // Limiter bounds the number of unauthenticated connections, identified by values of type G. At the
-// limit, a new connection evicts an old one, so that idle connections cannot lock out other clients.
+// limit, a new connection evicts an old one, so that idle connections cannot lock out other
+// clients.
 //
 // In a reconnect storm, the oldest connection is the closest to success, and its retry would evict
-// the next. Logins that make progress are therefore protected from eviction. An attacker can imitate
-// progress, so at most half of the connections are protected, and stalled logins yield to others.
+// the next. Logins that make progress are therefore protected from eviction. An attacker can
+// imitate progress, so at most half of the connections are protected, and stalled logins yield to
+// others.
 //
 // It is safe for concurrent use. Its methods ignore connections that are not registered.
 type Limiter[G comparable] struct {
@@ -51,9 +53,9 @@ func NewLimiter[G comparable](limit int) *Limiter[G] {
 	return &Limiter[G]{limit: limit, entries: make(map[G]*entry[G])}
 }
 
-// Add registers conn. If that exceeds the limit, it removes and returns another connection, which the
-// caller must close. Considering only unprotected connections, that is the oldest among the sources
-// with the most.
+// Add registers conn. If that exceeds the limit, it removes and returns another connection, which
+// the caller must close. Considering only unprotected connections, that is the oldest among the
+// sources with the most.
 func (l *Limiter[G]) Add(conn G, from netip.Addr) (evicted G, full bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,8 +73,8 @@ func (l *Limiter[G]) Add(conn G, from netip.Addr) (evicted G, full bool) {
 	return victim.conn, true
 }
 
-// Advance records that the login of conn has completed a step and awaits its client. It protects the
-// login if possible. The caller must ensure that a client cannot repeat a step.
+// Advance records that the login of conn has completed a step and awaits its client. It protects
+// the login if possible. The caller must ensure that a client cannot repeat a step.
 func (l *Limiter[G]) Advance(conn G) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,8 +116,8 @@ func (l *Limiter[G]) Remove(conn G) {
 	}
 }
 
-// tryProtectLocked protects e so that it cannot stall, and reports whether it could. The caller must
-// hold l.mu.
+// tryProtectLocked protects e so that it cannot stall, and reports whether it could. The caller
+// must hold l.mu.
 func (l *Limiter[G]) tryProtectLocked(e *entry[G]) bool {
 	if e.isProtected() {
 		l.endClientWaitLocked(e)
@@ -134,8 +136,8 @@ func (l *Limiter[G]) tryProtectLocked(e *entry[G]) bool {
 	return true
 }
 
-// longestStalledLocked returns the protected login that has awaited its client the longest, or nil if
-// none has waited for stallTime. The caller must hold l.mu.
+// longestStalledLocked returns the protected login that has awaited its client the longest, or nil
+// if none has waited for stallTime. The caller must hold l.mu.
 func (l *Limiter[G]) longestStalledLocked() *entry[G] {
 	if l.awaitingClient.Len() == 0 {
 		return nil

@@ -113,7 +113,8 @@ func TestLimiterProtectsStalledLoginWithoutRival(t *testing.T) {
 	})
 }
 
-// An attacker that imitates progress from many addresses leaves half of the capacity to new connections.
+// An attacker that imitates progress from many addresses leaves half of the capacity to new
+// connections.
 func TestLimiterProtectsAtMostHalf(t *testing.T) {
 	const limit = 8
 	l := NewLimiter[int](limit)

@@ -8,8 +8,9 @@ import (
 )
 
 // maxConsecutiveSteps is the number of slots that logins in progress receive before a waiting new
-// login receives one. It exceeds the steps of an ordinary TLS handshake, so handshakes end as fast as
-// they start. Without this limit, an attacker could block new logins by sending messages in pieces.
+// login receives one. It exceeds the steps of an ordinary TLS handshake, so handshakes end as fast
+// as they start. Without this limit, an attacker could block new logins by sending messages in
+// pieces.
 const maxConsecutiveSteps = 8
 
 // FairSemaphore limits concurrent expensive work. It serves source addresses round-robin, so a busy
@@ -47,7 +48,8 @@ func NewFairSemaphore(limit int) *FairSemaphore {
 }
 
 // Acquire waits for a slot for a login in progress, and serves the waiters of an address in arrival
-// order. The caller must Release the slot. It returns false without a slot if cancel is closed first.
+// order. The caller must Release the slot. It returns false without a slot if cancel is closed
+// first.
 func (s *FairSemaphore) Acquire(from netip.Addr, cancel <-chan struct{}) bool {
 	return s.acquire(&s.inProgress, from, cancel, nil)
 }

@@ -68,7 +68,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// serve performs the server's side of a handshake with two messages, and reports whether it succeeded.
+// serve performs the server's side of a handshake with two messages, and reports whether it
+// succeeded.
 func (s *storm) serve(c *stormConn, stalls bool) bool {
 	var h *Handshake
 	h = s.slots.WrapHandshake(c, func() { s.limiter.Advance(h) })
@@ -95,7 +96,8 @@ func (s *storm) serve(c *stormConn, stalls bool) bool {
 	return processMessage()
 }
 
-// connect retries until a login succeeds within the client's timeout, or returns false when ctx ends.
+// connect retries until a login succeeds within the client's timeout, or returns false when ctx
+// ends.
 func (s *storm) connect(ctx context.Context, id, address int, stalls bool) bool {
 	random := rand.New(rand.NewPCG(1, uint64(id)))
 	from := netip.AddrFrom4([4]byte{10, 0, byte(address >> 8), byte(address)})

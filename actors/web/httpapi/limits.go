@@ -28,7 +28,8 @@ const (
 
 // limitedListener allows at most maxConnections. When full, it evicts a connection from the address
 // with the most, so that one source can neither lock out operators nor exhaust the file descriptors
-// that Kafka clients need. The limiter protects a connection's handshake and first request as a login.
+// that Kafka clients need. The limiter protects a connection's handshake and first request as a
+// login.
 type limitedListener struct {
 	net.Listener
 	limiter    *preauth.Limiter[*limitedConn]

@@ -16,7 +16,8 @@ const kafkaTuned = "kafka-tuned"
 
 var networkSystems = []string{troupe, kafka, kafkaTuned}
 
-// kafkaTuning lets the kernel size the socket buffers, and increases the data in flight between brokers.
+// kafkaTuning lets the kernel size the socket buffers, and increases the data in flight between
+// brokers.
 var kafkaTuning = []string{
 	"socket.send.buffer.bytes=-1", "socket.receive.buffer.bytes=-1", "replica.socket.receive.buffer.bytes=-1",
 	"num.replica.fetchers=4", "replica.fetch.max.bytes=8388608",

@@ -27,8 +27,8 @@ const (
 	receiver = 3
 )
 
-// networkRun measures one system. Each of its three nodes has a host, and the clients' links have no
-// limits.
+// networkRun measures one system. Each of its three nodes has a host, and the clients' links have
+// no limits.
 type networkRun struct {
 	*target
 	network *hosts.Network
@@ -69,8 +69,8 @@ func (o *networkOptions) measure(ctx context.Context, system string, values map[
 		}
 		r := &networkRun{target: t, network: lab.Network, values: values}
 
-		// The round trip only decreases, because TCP remembers the shortest one. The catch-up is last,
-		// because it restarts a JVM.
+		// The round trip only decreases, because TCP remembers the shortest one. The catch-up is
+		// last, because it restarts a JVM.
 		r.warmUp(warmUp)
 		for _, workload := range []func(){
 			r.measureRecord, r.measureTransaction, r.measureOnePartition, r.measureManyPartitions,
@@ -112,8 +112,8 @@ func (r *networkRun) createSpreadTopic(topic string, partitions int) string {
 	return r.createTopicAt(topic, partitions, []int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2})
 }
 
-// warmUp runs all types of request without a delay, which executes their code most often. It leaves the
-// nodes connected through distantLink.
+// warmUp runs all types of request without a delay, which executes their code most often. It leaves
+// the nodes connected through distantLink.
 func (r *networkRun) warmUp(duration time.Duration) {
 	bulkTopic := r.createSpreadTopic("warm-up-bulk", manyPartitions)
 	loads := []*load{
@@ -123,7 +123,8 @@ func (r *networkRun) warmUp(duration time.Duration) {
 	}
 	r.pause(duration)
 
-	// TCP must not remember the short round trip. The load makes every connection send, which resets it.
+	// TCP must not remember the short round trip. The load makes every connection send, which
+	// resets it.
 	r.setLinks(hosts.Link{Reset: true})
 	r.pause(700 * time.Millisecond)
 	r.setLinks(distantLink)
@@ -207,8 +208,8 @@ func (r *networkRun) measureManyPartitions() {
 	r.measureSaturation(r.createSpreadTopic("many", manyPartitions))
 }
 
-// measureSaturation records the throughput of a topic, and the latency of a quiet topic beside it. The
-// topic's name is the prefix of the row keys.
+// measureSaturation records the throughput of a topic, and the latency of a quiet topic beside it.
+// The topic's name is the prefix of the row keys.
 func (r *networkRun) measureSaturation(topic string) {
 	quiet := r.startQuiet(topic+"-quiet", 1, 2, 3)
 	defer quiet.stop()
@@ -231,16 +232,16 @@ func (r *networkRun) measureSaturation(topic string) {
 	r.record(topic+".jit", 100*w.Usage.JIT/w.Seconds)
 }
 
-// writeBacklog writes a number of bytes, and then applies link. To save time, the rate is unlimited until
-// then.
+// writeBacklog writes a number of bytes, and then applies link. To save time, the rate is unlimited
+// until then.
 func (r *networkRun) writeBacklog(cl *kgo.Client, bytes float64, link hosts.Link) {
 	r.setLinks(hosts.Link{Delay: link.Delay})
 	r.produceAll(cl, int(bytes/largeRecordBytes), func(int) *kgo.Record { return newRecord(largeRecordBytes) })
 	r.setLinks(link)
 }
 
-// measureMove moves replicas of idle partitions to the receiver, beside a quiet topic that needs the same
-// link.
+// measureMove moves replicas of idle partitions to the receiver, beside a quiet topic that needs
+// the same link.
 func (r *networkRun) measureMove() {
 	topic := r.createTopicAt("move", movePartitions, []int32{1, 2})
 	client := r.newProducer(topic)
@@ -266,8 +267,8 @@ func (r *networkRun) measureMove() {
 	r.record("move.quiet", r.awaitLatencies(quiet, int(elapsed.Seconds()*quietRate)).P50)
 }
 
-// awaitLatencies returns the latencies of at least n operations. Omitting those that are still in flight
-// would hide the slowest.
+// awaitLatencies returns the latencies of at least n operations. Omitting those that are still in
+// flight would hide the slowest.
 func (r *networkRun) awaitLatencies(l *load, n int) *Latency {
 	var all []time.Duration
 	r.eventually(requestTimeout, "complete the operations of "+l.name, func(context.Context) error {
@@ -302,8 +303,8 @@ func (r *networkRun) measureCatchUp() {
 		return nil
 	})
 
-	// The clock and the producer start with the copy, so that a slow process start neither counts nor adds
-	// to the backlog. Metadata alone stays below the threshold.
+	// The clock and the producer start with the copy, so that a slow process start neither counts
+	// nor adds to the backlog. Metadata alone stays below the threshold.
 	const firstDataBytes = 2 << 20
 	before := r.network.BytesTo(receiver)
 	r.cluster.Node(receiver).Start()
@@ -331,8 +332,8 @@ func hasReceiverInSync(p kmsg.MetadataResponseTopicPartition) bool {
 	return slices.Contains(p.ISR, receiver)
 }
 
-// awaitReceiverInSync returns the time from start until the receiver is in every ISR of a topic. If that
-// takes too long, it returns exactly the limit, which the report shows as unfinished.
+// awaitReceiverInSync returns the time from start until the receiver is in every ISR of a topic. If
+// that takes too long, it returns exactly the limit, which the report shows as unfinished.
 func (r *networkRun) awaitReceiverInSync(topic string, start time.Time) time.Duration {
 	limit := transferPatience * r.transferTime()
 	err := polltest.Poll(limit-time.Since(start), func(ctx context.Context) error {

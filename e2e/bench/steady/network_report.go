@@ -85,8 +85,8 @@ func (r *networkReport) systems() []string {
 	return slices.DeleteFunc(slices.Clone(networkSystems), func(system string) bool { return r.Values[system] == nil })
 }
 
-// judge compares Troupe with the better of Kafka's configurations. Both results are false for a tie, and
-// if a value is missing.
+// judge compares Troupe with the better of Kafka's configurations. Both results are false for a
+// tie, and if a value is missing.
 func (r *networkReport) judge(row networkRow) (wins, loses bool) {
 	own, ok := r.Values[troupe][row.key]
 	if !ok || row.isUnranked {
@@ -237,8 +237,8 @@ const (
 	resultsEnd   = "<!-- end -->\n"
 )
 
-// save writes network.json, network.svg and network.md to dir. It retains the text around the generated
-// part of an existing page.
+// save writes network.json, network.svg and network.md to dir. It retains the text around the
+// generated part of an existing page.
 func (r *networkReport) save(dir string) error {
 	path := filepath.Join(dir, "network")
 	old, err := os.ReadFile(path + ".md")

@@ -20,8 +20,9 @@ const (
 	idleDelay, idleDuration = 3 * time.Second, 5 * time.Second
 	killAfter, afterKill    = 2 * time.Second, 20 * time.Second
 
-	// scaleRate is the load in records per second. It must leave CPU time for a failover, which would
-	// otherwise show the backlog from before the kill. With 10,000 partitions, 4,000 saturate two cores.
+	// scaleRate is the load in records per second. It must leave CPU time for a failover, which
+	// would otherwise show the backlog from before the kill. With 10,000 partitions, 4,000 saturate
+	// two cores.
 	scaleRate = 1000
 )
 

@@ -14,8 +14,9 @@ import (
 // into every test of real processes.
 const delayedNodeEnv = "TROUPETEST_DELAYED_NODE"
 
-// DelayAppends makes one node receive its appends a few hundred milliseconds late, while it stays in
-// the ISR. It overrides the variable TROUPETEST_DELAYED_NODE, which does the same for every cluster.
+// DelayAppends makes one node receive its appends a few hundred milliseconds late, while it stays
+// in the ISR. It overrides the variable TROUPETEST_DELAYED_NODE, which does the same for every
+// cluster.
 func DelayAppends(id int32) Option { return func(c *Cluster) { c.delayedNode = id } }
 
 // delayedNodeFromEnv returns the ID in delayedNodeEnv, or 0 if the variable is not set.
@@ -37,8 +38,8 @@ func (n *Node) isDelayed() bool { return n.ID == n.c.delayedNode }
 
 // WaitCaughtUp waits until this node has stored and applied the acknowledged metadata changes, and
 // the acknowledged writes to its replicas of the given topics. Call it before a test stops, damages
-// or queries the node and expects it to have those writes; a full ISR does not show that. It requires
-// Troupe.
+// or queries the node and expects it to have those writes; a full ISR does not show that. It
+// requires Troupe.
 //
 // Call it before you stop or pause a leader, which can be the only node that has applied its latest
 // write. See [nodetest.WaitCaughtUp].

@@ -47,8 +47,8 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 	send(entries)
 }
 
-// gRPC pings a connection after 10 s without incoming data, and closes it if the response takes 3 s.
-// On this link, the ping would wait longer than that behind the buffered appends.
+// gRPC pings a connection after 10 s without incoming data, and closes it if the response takes 3
+// s. On this link, the ping would wait longer than that behind the buffered appends.
 func TestTransportKeepsSlowConnectionOpen(t *testing.T) {
 	t.Parallel()
 	const (

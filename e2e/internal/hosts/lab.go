@@ -35,8 +35,9 @@ type Options struct {
 	// Sites maps hosts to sites, so that several hosts share a Path. By default, each host is alone
 	// in the site with its own number.
 	Sites map[int]int
-	// TCPBuffer is the maximum size of each host's TCP buffers in bytes; 0 retains the kernel's limits.
-	// With Linux's default of 4 MiB, a connection sends at most 400 Mbit/s at a round trip of 70 ms.
+	// TCPBuffer is the maximum size of each host's TCP buffers in bytes; 0 retains the kernel's
+	// limits. With Linux's default of 4 MiB, a connection sends at most 400 Mbit/s at a round trip
+	// of 70 ms.
 	TCPBuffer int
 }
 

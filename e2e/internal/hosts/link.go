@@ -17,7 +17,8 @@ const (
 	Mbit      = 1000 * Kbit
 )
 
-// A full packet has the size of an Ethernet frame's payload. Its TCP header has the timestamp option.
+// A full packet has the size of an Ethernet frame's payload. Its TCP header has the timestamp
+// option.
 const (
 	mtu            = 1500
 	segmentPayload = mtu - 52
@@ -37,8 +38,8 @@ type Link struct {
 	Reset bool    // resets each TCP connection at both ends when it sends a packet
 	Loss  float64 // fraction of packets dropped
 
-	// Delay is the latency of each packet; order is preserved. To measure throughput, set it before the
-	// connections open, because TCP remembers their shortest round trip.
+	// Delay is the latency of each packet; order is preserved. To measure throughput, set it before
+	// the connections open, because TCP remembers their shortest round trip.
 	Delay time.Duration
 	// Rate limits the bandwidth; 0 is unlimited. Packets wait in a queue that holds the data of one
 	// round trip, but at least minQueueTime. A full queue drops new packets, as in a router.

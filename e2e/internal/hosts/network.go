@@ -139,8 +139,8 @@ func (n *Network) forward(host int, tun *os.File) {
 	}
 }
 
-// route applies the current Link to a packet from a host. It returns the packet that the caller must
-// write immediately and its device, or nil if p is dropped or delayed. It does not retain p.
+// route applies the current Link to a packet from a host. It returns the packet that the caller
+// must write immediately and its device, or nil if p is dropped or delayed. It does not retain p.
 func (n *Network) route(from int, p packet) (*os.File, packet) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

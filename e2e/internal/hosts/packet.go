@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// packet is the unit of I/O on a TUN device: a virtio_net_hdr, followed by an IP packet. A TCP packet
-// can be a bundle of segments that share one copy of their headers.
+// packet is the unit of I/O on a TUN device: a virtio_net_hdr, followed by an IP packet. A TCP
+// packet can be a bundle of segments that share one copy of their headers.
 type packet []byte
 
 // Sizes in bytes. The IP and TCP headers can be longer if they have options.
@@ -44,7 +44,8 @@ func (p packet) isIPv4() bool { return len(p) >= virtioHeader+ipHeader && p.ip()
 // destinationHost returns the number of the host to which an IPv4 packet is addressed.
 func (p packet) destinationHost() int { return hostOf(p.ip()[ipDestination+3]) }
 
-// wireBytes returns the size of an IPv4 packet on a real link, where each segment has its own headers.
+// wireBytes returns the size of an IPv4 packet on a real link, where each segment has its own
+// headers.
 func (p packet) wireBytes() int {
 	if p[virtioGSOType] == unix.VIRTIO_NET_HDR_GSO_NONE {
 		return len(p.ip())
@@ -62,8 +63,8 @@ func (p packet) isResettable() bool {
 	return p.ip()[ipProtocol] == unix.IPPROTO_TCP && p.tcp()[tcpFlags]&flagRST == 0
 }
 
-// resets returns the packets that abort the connection of a TCP segment at both ends. Each end accepts a
-// reset only at the sequence number that it expects next (RFC 9293, section 3.10.7).
+// resets returns the packets that abort the connection of a TCP segment at both ends. Each end
+// accepts a reset only at the sequence number that it expects next (RFC 9293, section 3.10.7).
 func (p packet) resets() (toSender, toReceiver packet) {
 	sender := endpoint{addr: p.ip()[ipSource:][:4], port: p.tcp()[tcpSourcePort:][:2]}
 	receiver := endpoint{addr: p.ip()[ipDestination:][:4], port: p.tcp()[tcpDestinationPort:][:2]}

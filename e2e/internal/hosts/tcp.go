@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setTCPBuffer sets the size up to which TCP buffers grow in the calling thread's namespace. It does
-// nothing if bytes is 0.
+// setTCPBuffer sets the size up to which TCP buffers grow in the calling thread's namespace. It
+// does nothing if bytes is 0.
 func setTCPBuffer(bytes int) error {
 	if bytes == 0 {
 		return nil
@@ -28,8 +28,9 @@ func setTCPBuffer(bytes int) error {
 }
 
 // routeWithCubic makes connections through an interface use CUBIC, the congestion control of most
-// distributions, so that results do not depend on this machine's default. A namespace may not be allowed
-// to change its default, so this is the equivalent of "ip route replace SUBNET dev NAME congctl cubic".
+// distributions, so that results do not depend on this machine's default. A namespace may not be
+// allowed to change its default, so this is the equivalent of "ip route replace SUBNET dev NAME
+// congctl cubic".
 func routeWithCubic(name string, addr netip.Prefix) error {
 	device, err := net.InterfaceByName(name)
 	if err != nil {

@@ -138,7 +138,8 @@ func TestConnectionsUseCubic(t *testing.T) {
 	}
 }
 
-// BenchmarkLink shows whether this machine can emulate a fast and long link. The limit is 120.7 MB/s.
+// BenchmarkLink shows whether this machine can emulate a fast and long link. The limit is 120.7
+// MB/s.
 func BenchmarkLink(b *testing.B) {
 	Require(b)
 	const bytes = 256 << 20

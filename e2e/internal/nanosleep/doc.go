@@ -1,3 +1,3 @@
-// Package nanosleep sleeps more precisely than time.Sleep. Until costs one thread per caller, and an
-// Alarm one file descriptor.
+// Package nanosleep sleeps more precisely than time.Sleep. Until costs one thread per caller, and
+// an Alarm one file descriptor.
 package nanosleep

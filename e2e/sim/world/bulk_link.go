@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// defaultWindowBytes is the send window of a node without a memory budget. Like the Raft limits, it
-	// is small, so that the workloads fill it.
+	// defaultWindowBytes is the send window of a node without a memory budget. Like the Raft
+	// limits, it is small, so that the workloads fill it.
 	defaultWindowBytes = 64 << 10
-	// maxTransmitStep bounds the time until a message in transmission notices a change of the bandwidth.
+	// maxTransmitStep bounds the time until a message in transmission notices a change of the
+	// bandwidth.
 	maxTransmitStep = 100 * time.Millisecond
 	// busyPollInterval is the interval at which a busy receiver checks whether its peer may resume.
 	busyPollInterval = 10 * time.Millisecond
@@ -90,7 +91,8 @@ func (l *bulkLink) transmit(m transport.BulkMessage, remaining int64, session ui
 		l.traffic().record(m)
 		l.transport.sendOnBulkConnection(l.to, m)
 
-		// Even a lost packet is credited. Real connections lose none, so the window would never recover.
+		// Even a lost packet is credited. Real connections lose none, so the window would never
+		// recover.
 		credit := l.countTransmitted(m)
 		p.After(2*(p.world.Network.Latency+MinLatency), func() { l.credit(credit) })
 	}

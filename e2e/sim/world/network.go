@@ -24,8 +24,8 @@ type network struct {
 	// blocked the bulk port.
 	BulkBlocked func(from, to metadata.NodeID) bool
 	Latency     time.Duration // added to every message
-	// BytesPerSecond is the bandwidth of each bulk connection; 0 is unlimited. Control traffic is small
-	// and has its own connection, so it does not queue.
+	// BytesPerSecond is the bandwidth of each bulk connection; 0 is unlimited. Control traffic is
+	// small and has its own connection, so it does not queue.
 	BytesPerSecond int64
 	lastDelivery   map[stream]Instant
 	traffic        map[route]*Traffic

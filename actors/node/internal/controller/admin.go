@@ -61,8 +61,8 @@ type Replacement struct {
 // PlanReplacement returns the effects of declaring a node's disk lost, without applying them. Like
 // the replacement itself, it requires a metadata quorum.
 func (ctl *Controller) PlanReplacement(id metadata.NodeID) (Replacement, error) {
-	// An empty plan needs no confirmation. A lagging image could omit a partition that depends on the
-	// disk, such as a new topic or one whose other disk has just been declared lost.
+	// An empty plan needs no confirmation. A lagging image could omit a partition that depends on
+	// the disk, such as a new topic or one whose other disk has just been declared lost.
 	if err := ctl.Metadata.Sync(); err != nil {
 		return Replacement{}, fmt.Errorf("plan the replacement of node %d: %w", id, err)
 	}

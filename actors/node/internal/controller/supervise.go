@@ -134,8 +134,8 @@ func (pl *Placer) collectMoveReports() []supervisor.Report {
 // movesRPC requests the sizes and the progress of the Raft groups that a node leads.
 var movesRPC = rpc.Method[rpc.Empty, []supervisor.Report]{Name: "moves"}
 
-// handleMoves reports the size of each locally led Raft group, and the progress of its followers and
-// membership changes. It reads only published state, so it wakes no replica.
+// handleMoves reports the size of each locally led Raft group, and the progress of its followers
+// and membership changes. It reads only published state, so it wakes no replica.
 func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, error) {
 	reports := []supervisor.Report{}
 	for _, ref := range pl.Replicas.All() {
@@ -144,8 +144,9 @@ func (pl *Placer) handleMoves(metadata.NodeID, rpc.Empty) ([]supervisor.Report, 
 			continue
 		}
 
-		// A new leader may not have applied its log yet, so it could understate the size. It reports
-		// only if a follower is catching up, because it may not be able to commit until that ends.
+		// A new leader may not have applied its log yet, so it could understate the size. It
+		// reports only if a follower is catching up, because it may not be able to commit until
+		// that ends.
 		status := ref.Status()
 		isCatchingUp := func(f replica.FollowerStatus) bool { return f.Received > 0 && f.MissingBytes > 0 }
 		if !status.Established && !slices.ContainsFunc(status.Followers, isCatchingUp) {
@@ -187,8 +188,8 @@ func reportedMatches(
 	return all
 }
 
-// RecoveringNodes returns the progress of the catch-ups and rebuilds, or nil unless this node is the
-// metadata leader.
+// RecoveringNodes returns the progress of the catch-ups and rebuilds, or nil unless this node is
+// the metadata leader.
 func (pl *Placer) RecoveringNodes() []backlog.Recovery {
 	s, err := pl.handlePlan(pl.nodeCtx.ID, rpc.Empty{})
 	if err != nil {

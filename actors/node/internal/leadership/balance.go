@@ -70,8 +70,8 @@ func (mgr *Manager) transferToPreferredLeaders() int {
 	return maxTransfersPerRound - remaining
 }
 
-// preferredTarget returns the replica to which ref should transfer leadership now, or 0. That is the
-// preferred leader or, while it cannot lead, a substitute in the preferred leader racks.
+// preferredTarget returns the replica to which ref should transfer leadership now, or 0. That is
+// the preferred leader or, while it cannot lead, a substitute in the preferred leader racks.
 func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 	first, ok := displacedLeader(ref)
 	if !ok || !mgr.isStable(first.Node) {
@@ -80,11 +80,12 @@ func (mgr *Manager) preferredTarget(ref *replica.Ref) storage.ReplicaID {
 	return first.Replica
 }
 
-// substituteInLeaderRacks returns a replica in the preferred leader racks that can take over from ref,
-// if ref leads outside them. Otherwise it returns 0.
+// substituteInLeaderRacks returns a replica in the preferred leader racks that can take over from
+// ref, if ref leads outside them. Otherwise it returns 0.
 //
-// Only replicas that precede ref in the assignment qualify. Every transfer by the balancer thus moves
-// toward the front, even if the nodes disagree on the setting, and a pinned order is respected.
+// Only replicas that precede ref in the assignment qualify. Every transfer by the balancer thus
+// moves toward the front, even if the nodes disagree on the setting, and a pinned order is
+// respected.
 func (mgr *Manager) substituteInLeaderRacks(ref *replica.Ref) storage.ReplicaID {
 	v := ref.View()
 	members := ref.Members()

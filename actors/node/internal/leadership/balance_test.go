@@ -17,8 +17,8 @@ import (
 	"github.com/troupe-mq/troupe/storage/memory"
 )
 
-// testPartition is a leader on node 1 with simulated caught-up followers. It implements Replicas and
-// SpaceMonitor.
+// testPartition is a leader on node 1 with simulated caught-up followers. It implements Replicas
+// and SpaceMonitor.
 type testPartition struct {
 	replica.Node
 	t       *testing.T
@@ -99,8 +99,8 @@ func newTestPartition(t *testing.T, assignment *metadata.Partition) *testPartiti
 	return nil
 }
 
-// balance runs the balancer for one check interval, and reports whether it started a transfer. Node 2
-// is the preferred leader.
+// balance runs the balancer for one check interval, and reports whether it started a transfer. Node
+// 2 is the preferred leader.
 func balance(t *testing.T, local, preferred nodehealth.Status) (mgr *Manager, transferred bool) {
 	p := newTestPartition(t, testAssignment(2, 1))
 	node := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})

@@ -15,8 +15,8 @@ func (l links) Window(to metadata.NodeID) *transport.Window {
 	return l.mgr.nodeCtx.Transport.Window(to)
 }
 
-// IsUrgent implements replica.Links. The metadata is always urgent, because a node that lacks it cannot
-// serve any client.
+// IsUrgent implements replica.Links. The metadata is always urgent, because a node that lacks it
+// cannot serve any client.
 func (l links) IsUrgent(group storage.RaftGroupID) bool {
 	if group == metadata.MetaRaftGroup {
 		return true

@@ -17,8 +17,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/iosched"
 )
 
-// logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes. Like
-// a leader with a lagging follower, it reads data only when it holds a permit of the link (ADR 37).
+// logSource is the actor that sends rate-limited log chunks to rebuilding replicas on other nodes.
+// Like a leader with a lagging follower, it reads data only when it holds a permit of the link (ADR
+// 37).
 type logSource struct {
 	mgr       *Manager
 	address   actors.Address // this actor's address

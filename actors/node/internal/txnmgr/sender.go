@@ -318,8 +318,8 @@ func (s *markerSender) sendTxn(node metadata.NodeID, all []marker) {
 	s.txnRPCs[node]--
 }
 
-// enqueueLocked adds a marker to a queue, and starts the worker of a new queue. The caller must hold
-// s.mu.
+// enqueueLocked adds a marker to a queue, and starts the worker of a new queue. The caller must
+// hold s.mu.
 func (s *markerSender) enqueueLocked(key queueKey, m marker) {
 	queue := s.queues[key]
 	if queue == nil {
