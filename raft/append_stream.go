@@ -48,7 +48,8 @@ type appendStream struct {
 	grantedBytes  int64 // see GrantBacklog
 }
 
-// appendStreams holds the streams of a leader.
+// appendStreams holds the streams of a leader. They are reset whenever the role changes, so each
+// term starts with new ones.
 type appendStreams struct {
 	term        uint64
 	all         []appendStream // sorted by follower
@@ -67,13 +68,9 @@ func (s *appendStreams) find(to storage.ReplicaID) *appendStream {
 }
 
 // refreshStreams makes the streams match etcd/raft's followers and their progress. Only a leader
-// has streams, and each term starts with new ones.
+// has streams.
 func (r *Replica) refreshStreams() {
-	status := r.node.BasicStatus()
-	if status.RaftState != raft.StateLeader || status.GetTerm() != r.streams.term {
-		r.streams = appendStreams{term: status.GetTerm()}
-	}
-	if status.RaftState != raft.StateLeader {
+	if r.role != Leader {
 		return
 	}
 
@@ -137,6 +134,8 @@ func (s *appendStream) rewind() {
 func (s *appendStream) hasUnacknowledged() bool {
 	return s.sent.Index > s.progress.Match || s.offerID != 0
 }
+
+func isAppend(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp }
 
 // onAppendRejected rewinds a follower's stream if the rejection proves a gap. It must be called
 // before etcd/raft sees the rejection.

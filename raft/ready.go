@@ -6,7 +6,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -61,12 +60,10 @@ func (r *Replica) Ready() (Effects, error) {
 // already committed, an earlier eviction would make Ready read them back from the store.
 func (r *Replica) releaseCachedEntries() {
 	through := r.applied.Index
-	if r.role == Leader && r.log.hasCachedThrough(through) {
-		r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-			if p.Match < through && r.isRecentlyActive(storage.ReplicaID(id)) {
-				through = p.Match
-			}
-		})
+	for i := range r.streams.all {
+		if s := &r.streams.all[i]; s.progress.Match < through && r.isRecentlyActive(s.to) {
+			through = s.progress.Match
+		}
 	}
 	r.log.evictThrough(through)
 
@@ -132,7 +129,10 @@ func (r *Replica) drainReady(fx *Effects) error {
 			fx.addReadState(s)
 		}
 
-		r.refreshStreams()
+		// Only appends depend on the streams, and most Readys have none.
+		if slices.ContainsFunc(ready.Messages, isAppend) {
+			r.refreshStreams()
+		}
 		for _, m := range ready.Messages {
 			if err := r.routeMessage(m, fx); err != nil {
 				return err
@@ -175,6 +175,7 @@ func (r *Replica) onSoftStateChange(s *raft.SoftState) {
 	r.reconfig = reconfiguration{}
 	r.transfer = leaderTransfer{}
 	r.commits = deferredCommits{}
+	r.streams = appendStreams{term: r.term()}
 }
 
 func (r *Replica) roleForState(s raft.StateType) Role {
