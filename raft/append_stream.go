@@ -11,12 +11,12 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// appendStream is a leader's record of what it has sent to one follower (ADR 37).
+// appendStream tracks the entries that a leader has sent to one follower (ADR 37).
 //
 // etcd/raft cannot pause a follower. It reads and emits entries whenever its own limits allow, and
 // it repeats a probe after every heartbeat, although heartbeats overtake the queue of a slow link.
 // Its appends are therefore only suggestions. The stream passes on an append that continues with
-// new, uncommitted entries, if the link has room for it. All other unsent entries are the
+// new, uncommitted entries, if the link has capacity. All other unsent entries are the
 // follower's backlog. They stay in the log, and the stream reads them once, when the owner grants
 // it bandwidth.
 //
@@ -48,7 +48,7 @@ type appendStream struct {
 	grantedBytes  int64 // see GrantBacklog
 }
 
-// appendStreams holds the streams of a leader. They are reset whenever the role changes, so each
+// appendStreams holds a leader's streams. They are reset whenever the role changes, so each
 // term starts with new ones.
 type appendStreams struct {
 	term        uint64
@@ -123,7 +123,7 @@ func (s *appendStream) update(p tracker.Progress) {
 	}
 }
 
-// rewind forgets the unacknowledged messages, so that their contents are sent again.
+// rewind treats the unacknowledged messages as lost, so that their contents are sent again.
 func (s *appendStream) rewind() {
 	s.sent = storage.Position{Index: s.progress.Match}
 	s.backlogInflight = nil
@@ -276,7 +276,7 @@ func (r *Replica) resolveSentTerm(s *appendStream) bool {
 }
 
 // GrantBacklog allows the next Ready to read and send the given bytes of a follower's backlog. It
-// sends at least one entry or the snapshot offer, whatever its size. An unused grant expires.
+// sends at least one entry or the snapshot offer, regardless of size. An unused grant expires.
 func (r *Replica) GrantBacklog(to storage.ReplicaID, bytes int64) {
 	if s := r.streams.find(to); s != nil {
 		s.grantedBytes = bytes

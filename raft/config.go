@@ -102,7 +102,7 @@ type Config struct {
 	// the ISR as soon as it lags. If nil, no member may lag.
 	CanCatchUp func(storage.ReplicaID) bool
 	// HasRoom reports whether the link to a member can take this many bytes of new entries now.
-	// Refused entries become a backlog (see Effects.Backlogs). If nil, links are unlimited and no
+	// Rejected entries become a backlog (see Effects.Backlogs). If nil, links are unlimited and no
 	// backlog waits.
 	HasRoom func(to storage.ReplicaID, bytes int) bool
 }

@@ -41,7 +41,7 @@ const (
 	// These bound the window, which is the number of chunks requested but not yet durable.
 	minWindowChunks = 2
 	maxWindowChunks = 32
-	// chunkPollTicks is the silence after which a download repeats its request. That makes up for a
+	// chunkPollTicks is the idle time after which a download repeats its request. That replaces a
 	// lost request and reveals lost chunks, but never makes the source send a chunk again.
 	chunkPollTicks = 20
 )
@@ -207,7 +207,7 @@ func (r *Replica) ReceiveChunk(c *Chunk) error {
 	return nil
 }
 
-// tickDownload polls the source of a silent download and cancels an obsolete download.
+// tickDownload polls an idle download's source and cancels an obsolete download.
 func (r *Replica) tickDownload() {
 	d := &r.download
 	if d.snapshot == nil {

@@ -10,10 +10,10 @@ import (
 )
 
 // A follower acknowledges a snapshot offer only after it has downloaded the log, which can take
-// hours. No timeout could tell that from a lost offer. Instead, the empty appends that follow an
-// offer carry its ID, and a follower that has neither the snapshot nor a download of it reports the
-// offer as missing. The ID keeps a late report from condemning a newer offer. It travels in the
-// context field, which etcd/raft does not use for appends and their responses.
+// hours. No timeout could distinguish that from a lost offer. Instead, the empty appends that
+// follow an offer carry its ID, and a follower that has neither the snapshot nor a download of it
+// reports the offer as missing. The ID keeps a late report from condemning a newer offer. It
+// travels in the context field, which etcd/raft does not use for appends and their responses.
 
 // offerIDBytes is the size of an encoded offer ID. It differs from that of hasReadersContext.
 const offerIDBytes = 8

@@ -35,7 +35,7 @@ func (r *Replica) configureTracing(c *raft.Config) {
 }
 
 // traceAppend records an append that an appendStream has built or changed. The specification lets a
-// leader send any range of its log, but a follower may receive only what was sent.
+// leader send any range of its log, but a follower may receive only the sent entries.
 func (t *tracer) traceAppend(m *raftpb.Message) {
 	if t.last == nil || t.last.State.Term != m.GetTerm() || t.last.Role != raft.StateLeader.String() {
 		return

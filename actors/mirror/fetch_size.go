@@ -14,7 +14,7 @@ const (
 	maxFetchGrowth = 8
 )
 
-// fetchSizer adapts the size of a fetcher's requests to its share of the link. No record of a
+// fetchSizer adapts a fetcher's request size to its share of the link. No record of a
 // response is imported before all of it has arrived, so large fetches on a slow link would hold
 // memory and leave partitions without progress for minutes. The zero value starts at the minimum.
 type fetchSizer struct{ bytes int }

@@ -20,7 +20,7 @@ const (
 	maxCongestedWindowBytes = 8 << 10
 )
 
-// congestionDetector judges a fetcher's connection by its latest response. The zero value is not
+// congestionDetector rates a fetcher's connection by its latest response. The zero value is not
 // congested.
 type congestionDetector struct {
 	congested bool

@@ -237,7 +237,7 @@ func (f *fetcher) approve(ctx context.Context, tasks []*task, results []source.F
 	return err
 }
 
-// fetchOptions returns the limits of a fetch for tasks, which are in the order of their priority.
+// fetchOptions returns the fetch limits for tasks, which are in the order of their priority.
 func (f *fetcher) fetchOptions(tasks []*task) source.FetchOptions {
 	size := min(f.sizer.limit(len(tasks)), f.memoryBytes/4)
 	if rate := f.mirror.Options.BytesPerSecond; rate > 0 {

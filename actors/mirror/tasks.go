@@ -270,7 +270,7 @@ func (w *worker) readyRounds(tasks map[fetcherKey][]*task, now time.Time) (round
 	return rounds
 }
 
-// startRound lends tasks to their idle fetcher.
+// startRound assigns tasks to their idle fetcher.
 func (w *worker) startRound(f *fetcher, tasks []*task) {
 	f.busy = true
 	f.usedAt = w.node.Now()

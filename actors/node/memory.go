@@ -193,8 +193,8 @@ func (b *builder) IsWriteBacklogFull() bool {
 }
 
 // IsWriteBacklogOverrun reports whether unwritten entries exceed their budget by half. That margin
-// is for the data that was in transit when the leaders were told to pause. Beyond it, appends are
-// dropped.
+// is for the data that was in transit when the leaders were notified to pause. Beyond it, appends
+// are dropped.
 func (b *builder) IsWriteBacklogOverrun() bool {
 	budget := b.config.Memory / backlogMemoryDivisor
 	return budget > 0 && b.writer.UnwrittenBytes() > budget+budget/2

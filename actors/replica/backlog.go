@@ -32,7 +32,7 @@ type backlogPermit struct {
 	granted bool // the actor has learned of the grant, and uses it in the next Ready
 }
 
-// sendPermitGranted reports the grant of a backlogPermit.
+// sendPermitGranted reports that a backlogPermit was granted.
 type sendPermitGranted struct{ permit *transport.Permit }
 
 // hasRoom implements raft.Config.HasRoom.
@@ -116,6 +116,6 @@ func (a *Actor) requestBacklogPermit(b raft.Backlog) {
 	a.backlogPermits = append(a.backlogPermits, backlogPermit{to: b.To, permit: permit, urgent: urgent})
 }
 
-// releaseBacklogPermits returns all permits of a replica that stops. Others would wait for them
+// releaseBacklogPermits returns a stopping replica's permits. Other replicas would wait for them
 // forever.
 func (a *Actor) releaseBacklogPermits() { a.updateBacklogPermits(nil) }

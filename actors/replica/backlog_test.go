@@ -102,7 +102,7 @@ func TestBacklogWaitsWhileFollowerDiskIsFull(t *testing.T) {
 	}
 }
 
-// A permit that is never released would be missing from the link for good.
+// A permit that is never released would permanently reduce the link's capacity.
 func TestBacklogPermitIsReleased(t *testing.T) {
 	tests := []struct {
 		name string

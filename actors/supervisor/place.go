@@ -222,7 +222,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 
 // orderFollowers sorts followers so that the leader's least used failover node comes first.
 // Otherwise one node could inherit all partitions of a failed node. Followers in leaderRacks
-// precede all others.
+// precede all other nodes.
 func (l *clusterLoad) orderFollowers(nodes []*nodeLoad, leaderRacks metadata.LeaderRacks) []metadata.NodeID {
 	leader := nodes[0].node
 	failovers := func(n *nodeLoad) int { return l.failoverCounts[nodePair{first: leader, second: n.node}] }

@@ -48,7 +48,7 @@ type Report struct {
 	RejectedChanges int     `json:"RejectedChanges,omitempty"`
 }
 
-// Match is the position of a follower.
+// Match is a follower's log position.
 type Match struct {
 	Replica      storage.ReplicaID `json:"Replica"`
 	Upto         uint64            `json:"Upto"`             // last index that it has received, or 0 if unknown

@@ -87,7 +87,7 @@ func (b *MeteredBucket) watch(ctx context.Context, request func(context.Context)
 	return err
 }
 
-// stalledError is the error of a request that watch canceled.
+// stalledError is returned for a request that watch canceled.
 type stalledError struct {
 	timeout time.Duration
 	cause   error

@@ -157,7 +157,7 @@ func (c *child) runCommand(line []string) string {
 // ("bulk"), chunks ("carry") or notifications ("tell").
 func (c *child) send(to metadata.NodeID, class string, count, size int) {
 	for range count {
-		// Like a replica, the sender of entries asks the window first.
+		// Like a replica, the sender of entries checks the window first.
 		hasEntries := class == "bulk" || class == "carry"
 		if hasEntries && !c.transport.Window(to).HasRoom(size) {
 			c.unreachable.Add(1)

@@ -68,17 +68,17 @@ func (s *filteredStream) SendMsg(m any) error {
 	return s.ServerStream.SendMsg(m)
 }
 
-// keepaliveInterval is a fraction of the silence after which gRPC pings a connection.
+// keepaliveInterval is a fraction of the idle time after which gRPC pings a connection.
 const keepaliveInterval = 2 * time.Second
 
-// sendKeepalive tells the sender of a bulk stream that its data is arriving. Nothing else travels
+// sendKeepalive notifies a bulk stream's sender that its data is arriving. Nothing else travels
 // in that direction, so gRPC would otherwise send a ping. On a slow link the ping waits behind the
 // data, and gRPC closes the healthy connection when the response is late.
 func (s *filteredStream) sendKeepalive() {
 	now := time.Now()
 	switch {
 	case s.lastKeepalive.IsZero():
-		s.lastKeepalive = now // The handshake has just answered the sender.
+		s.lastKeepalive = now // The handshake has just sent a response.
 	case now.Sub(s.lastKeepalive) >= keepaliveInterval:
 		s.lastKeepalive = now
 		_ = s.SendMsg(emptyBatch) // RecvMsg also detects stream failure

@@ -85,7 +85,7 @@ func (r *GRPCTransport) SendHeartbeats(to metadata.NodeID, heartbeats []RaftMess
 
 	p.countDropped(control, len(heartbeats))
 	if isUp {
-		return // The connection is slow, and still delivers what it has accepted.
+		return // The connection is slow, and still delivers the accepted messages.
 	}
 	for _, m := range heartbeats {
 		r.receiver.Unreachable(m.RaftGroup, storage.ReplicaID(m.Message.GetTo()))

@@ -209,7 +209,7 @@ func (i *inbound) deliverAndCredit(p *peer, state *receiveState, f frame, n int,
 	}
 }
 
-// sendCredit reports the state of a receive window to its sender. The caller must hold the mutex of
+// sendCredit reports a receive window's state to its sender. The caller must hold the mutex of
 // the window's receiveState.
 func (i *inbound) sendCredit(p *peer, w *receiveWindow) {
 	w.busy = i.class == bulk && i.transport.options.IsBusy()

@@ -35,7 +35,7 @@ type peer struct {
 	lost       atomic.Bool   // disconnected or restarted since the last updatePeerState
 	connected  atomic.Bool   // the outgoing control connection is established
 	lastProbe  atomic.Int64  // time of the ping queued while disconnected, or 0
-	isPaused   atomic.Bool   // the peer may have been told that this node is busy
+	isPaused   atomic.Bool   // the peer may have been notified that this node is busy
 }
 
 // observeControlFrame reports whether a frame may have changed the state of the connection. Only a
@@ -243,7 +243,7 @@ func (o *outbound) trySendDirect(frame []byte) bool {
 	return true
 }
 
-// dialPollInterval is the interval at which awaitConnection checks the result of a dial.
+// dialPollInterval is the interval at which awaitConnection checks a dial's result.
 const dialPollInterval = 2 * time.Millisecond
 
 // awaitConnection dials if necessary, and waits until frames can be written directly or the attempt
@@ -287,7 +287,7 @@ func (o *outbound) directStream() *clientStream {
 	return o.transport.conns[o.class].establishedStream(o.pid.Address)
 }
 
-// awaitSocket asks an outbound actor to wait until the socket has accepted most of the earlier
+// awaitSocket makes an outbound actor wait until the socket has accepted most of the earlier
 // messages.
 type awaitSocket struct{}
 

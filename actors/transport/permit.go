@@ -40,7 +40,7 @@ const (
 	permitReleased
 )
 
-// permitQueue holds the permits of a Window.
+// permitQueue holds a Window's permits.
 type permitQueue struct {
 	urgent, ordinary list.List // of waiting *Permit, oldest first
 	urgentStreak     int       // urgent permits granted since the last ordinary one
@@ -71,7 +71,7 @@ func (q *permitQueue) next() *Permit {
 
 func removeOldest(permits *list.List) *Permit { return permits.Remove(permits.Front()).(*Permit) }
 
-// RequestPermit queues a request to send a part of a backlog. urgent marks data without which a
+// RequestPermit queues a request to send part of a backlog. urgent marks data without which a
 // Raft group cannot accept writes. granted is called at most once, possibly before RequestPermit
 // returns, and must not block. The caller must release the permit, whether or not it was granted.
 func (w *Window) RequestPermit(urgent bool, granted func(*Permit)) *Permit {

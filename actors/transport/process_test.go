@@ -146,7 +146,7 @@ func (n *nodeProcess) received(from *nodeProcess, class string) (count int, last
 	return count, last
 }
 
-// send sends messages and returns how many of them did not fit or were reported unreachable.
+// send sends messages and returns the number that did not fit or were reported unreachable.
 func (n *nodeProcess) send(to *nodeProcess, class string, count, size int) (dropped int) {
 	n.t.Helper()
 	fmt.Sscan(n.runCommand("send %d %s %d %d", to.id, class, count, size), &dropped)

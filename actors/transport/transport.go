@@ -76,7 +76,7 @@ type Transport interface {
 	Window(to metadata.NodeID) *Window
 	// Send queues a Raft message without blocking. If the peer is down, the message is dropped and
 	// reported to Receiver.Unreachable. Entries and snapshots are never dropped otherwise, so the
-	// caller must ask the peer's Window first. Other messages are dropped silently while their
+	// caller must check the peer's Window first. Other messages are dropped silently while their
 	// window is full.
 	Send(to metadata.NodeID, m RaftMessage)
 	// SendHeartbeats queues a batch of heartbeats and takes ownership of the slice.

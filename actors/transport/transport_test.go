@@ -106,7 +106,7 @@ func TestCall(t *testing.T) {
 	}
 }
 
-// A full window has no room for entries until the peer grants credit.
+// A full window admits no entries until the peer grants credit.
 func TestWindowLimitsInFlightBytes(t *testing.T) {
 	longtest.Require(t)
 	const window = 4 * mebi

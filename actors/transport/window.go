@@ -29,7 +29,7 @@ const maxFrameBytes = maxMessage - 64<<20
 // Data that is lost with a connection is never credited, so each connection starts a new session,
 // which discards the previous in-flight count.
 //
-// A full window never drops entries. Their sender asks first: with HasRoom for new entries, and
+// A full window never drops entries. Their sender checks first: with HasRoom for new entries, and
 // with RequestPermit for a backlog. Only messages that Raft repeats at no cost, such as heartbeats
 // and empty appends, are dropped.
 type Window struct {
@@ -50,7 +50,7 @@ type Window struct {
 func NewWindow(limit int) *Window { return &Window{limit: int64(limit)} }
 
 // NewUnlimitedWindow returns a window for a link without flow control. As long as nothing is
-// charged to it, it has room for everything, and only its own permits delay a permit.
+// charged to it, it admits every message, and only its own permits delay a permit.
 func NewUnlimitedWindow() *Window { return NewWindow(maxMessage) }
 
 // init sets the limit and selects a random session number, because the peer may still track
@@ -83,7 +83,7 @@ func (w *Window) HasRoom(n int) bool {
 	return !w.receiverBusy && w.fitsLocked(n, w.limit)
 }
 
-// Charge counts a bulk message as in flight, and reports whether to send it. It refuses only a
+// Charge counts a bulk message as in flight, and reports whether to send it. It rejects only a
 // message without data while the window is full, so that a stalled link does not collect them.
 func (w *Window) Charge(m *BulkMessage) bool {
 	w.mu.Lock()

@@ -58,7 +58,7 @@ type transferConfig struct {
 	rate       hosts.Rate
 	roundTrip  time.Duration
 	partitions int32
-	// linkTime determines the backlog. It is the time that the link needs beside the producers.
+	// linkTime determines the backlog. It is the time that the link needs while producers write.
 	linkTime time.Duration
 	// serverFlags are passed to every node.
 	serverFlags []string
@@ -294,7 +294,7 @@ func (x *transfer) awaitCompletion() {
 		}
 	}
 
-	// The link must carry the backlog and the records produced meanwhile, and is idle during an
+	// The link must carry the backlog and the concurrently produced records, and is idle during an
 	// outage. Producers that were slower than planned left more of it to the backlog.
 	produced := float64(x.producers.Sent()) * recordBytes / took
 	goodput := x.rate.Goodput()

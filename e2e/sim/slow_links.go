@@ -22,7 +22,7 @@ const (
 	slowLinksMemory = 256 << 20
 	slowLinksWindow = slowLinksMemory / 16 // see windowMemoryDivisor in package node
 
-	// sourceNode leads all partitions. The others are followers.
+	// sourceNode leads all partitions. The other nodes are followers.
 	sourceNode metadata.NodeID = 0
 	fastNode   metadata.NodeID = 1
 	slowNode   metadata.NodeID = 2
@@ -75,7 +75,7 @@ func (r *recovery) catchUp() {
 	quietLatencies := r.startWriter(quiet, 1000, 100*time.Millisecond)
 	bulkLatencies := r.startWriter(bulk, 40<<10, 200*time.Millisecond)
 
-	// The partitions share the link, so none finishes before the others have begun.
+	// The partitions share the link, so none finishes before all have started.
 	r.await("a third of the backlog has been sent", r.linkTime(backlog), func() bool {
 		return r.traffic().Bytes > backlog/3
 	})

@@ -145,7 +145,7 @@ type Progress struct {
 	Replicas []ReplicaProgress `json:"replicas"`
 }
 
-// ReplicaProgress is the position of a partition replica in its Raft log.
+// ReplicaProgress is a partition replica's position in its Raft log.
 type ReplicaProgress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

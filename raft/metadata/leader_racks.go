@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/protocol/configdef"
 )
 
-// LeaderRacks lists the racks in which the partitions of a topic should have their leaders. The
+// LeaderRacks lists the racks in which a topic's partitions should have their leaders. The
 // racks are equally preferred, and an empty list means no preference.
 //
 // The preferred leader remains the first replica of the assignment. The supervisor applies the

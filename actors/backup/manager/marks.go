@@ -121,7 +121,7 @@ func (t *markTable) get(token string, now time.Time, group storage.RaftGroupID) 
 	return k, ok
 }
 
-// renew extends the lease of a cut.
+// renew extends a cut's lease.
 func (t *markTable) renew(token string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -27,7 +27,7 @@ const (
 var errTransferStalled = fmt.Errorf("the segment transfer made no progress for %v: "+
 	"check the node's disk, its replicas and its access to the object store", transferStallTimeout)
 
-// transferRequest is the request of a transfer RPC.
+// transferRequest is the transfer RPC's request.
 type transferRequest[Req any] struct {
 	ID      uint64 `json:"ID"` // see progressRPC
 	Request Req    `json:"Request"`
@@ -174,7 +174,7 @@ func callTransfer[Req, Resp any](
 	return response, explainStall(ctx, err)
 }
 
-// explainStall returns the error of a transfer, with the reason if ctx ended because it stalled.
+// explainStall returns a transfer's error, with the reason if ctx ended because it stalled.
 func explainStall(ctx context.Context, err error) error {
 	if err != nil && stall.Expired(ctx) {
 		return fmt.Errorf("%w: %w", errTransferStalled, err)

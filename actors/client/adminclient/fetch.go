@@ -39,7 +39,7 @@ type FetchRequest struct {
 }
 
 // MaxFetchShares is the number of partitions that share a full response, so that one backlog does
-// not starve the others.
+// not starve the other partitions.
 const MaxFetchShares = 4
 
 // FetchedPartition is the response for one position.

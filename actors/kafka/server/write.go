@@ -273,7 +273,7 @@ func (w *writer) send() error {
 	return nil
 }
 
-// writeBytesWithin returns the size of a write with the given timeout. The short timeout under
+// writeBytesWithin returns the write size for the given timeout. The short timeout under
 // memory pressure must not require more than minContendedRate.
 func writeBytesWithin(timeout time.Duration) int {
 	seconds := int(max(timeout/time.Second, 1))

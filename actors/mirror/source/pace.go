@@ -23,7 +23,7 @@ func excludeWait(conn *stall.Conn, admit func(bytes int) error) func(bytes int) 
 
 // callSet contains the contexts of a client's calls in progress. A call can wait behind the
 // response to another call, so all of them progress when any response does. A connection's own
-// deadline still ends a call whose broker is silent.
+// deadline still ends a call whose broker is unresponsive.
 type callSet struct {
 	mu       sync.Mutex
 	contexts map[*context.Context]bool

@@ -58,7 +58,7 @@ func (r *Reader) Next(ctx context.Context) (batch.Batch, error) {
 // fetch retries until it receives a batch, fails permanently or times out.
 func (r *Reader) fetch(ctx context.Context) (Fetched, error) {
 	// A slow response must not be discarded, so this timeout ends only the retries. The client
-	// detects a silent broker.
+	// detects an unresponsive broker.
 	giveUp := time.Now().Add(RequestTimeout)
 
 	o := FetchOptions{MaxBytes: readerFetchBytes, MaxBatchBytes: batch.MaxBytes, Committed: r.Committed}

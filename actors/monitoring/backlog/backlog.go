@@ -13,7 +13,7 @@ const (
 	windowSeconds = 30
 	// minRateSeconds is the shortest period that yields a rate.
 	minRateSeconds = 4
-	// minGrowthSeconds is the shortest period that proves growth. A backlog normally grows while a
+	// minGrowthSeconds is the shortest period that shows growth. A backlog normally grows while a
 	// restarted node opens its replicas and the leaders search for the ends of their logs.
 	minGrowthSeconds = 15
 
@@ -24,10 +24,10 @@ const (
 	negligibleBytes = 1 << 20
 )
 
-// Unknown is the value of a rate or a time that cannot be estimated.
+// Unknown represents a rate or a time that cannot be estimated.
 const Unknown = -1
 
-// State classifies the progress of a recovery. The values are a public interface.
+// State classifies a recovery's progress. The values are a public interface.
 type State string
 
 // Recovery states.
@@ -38,7 +38,7 @@ const (
 	Stalled   State = "stalled"   // no replica has advanced for windowSeconds
 )
 
-// Sample is the change of a backlog between two measurements.
+// Sample is the change in backlog size between two measurements.
 type Sample struct {
 	Seconds  float64
 	Received int64 // bytes that the replicas received

@@ -80,7 +80,7 @@ func (snap Snapshot) evidence(c *Cluster) diagnosis.Cluster {
 	return e
 }
 
-// unexplainedRecovery returns the progress of a node's recovery, or nil if the node is not
+// unexplainedRecovery returns a node's recovery progress, or nil if the node is not
 // recovering or has a fault with its own finding.
 func (snap Snapshot) unexplainedRecovery(c *Cluster, node metadata.NodeID) *backlog.Recovery {
 	i := slices.IndexFunc(c.Recovering, func(r backlog.Recovery) bool { return r.Node == int32(node) })

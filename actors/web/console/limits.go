@@ -121,7 +121,7 @@ func (c *Console) limitViews(next http.HandlerFunc) http.HandlerFunc {
 
 const responseChunkBytes = 64 << 10
 
-// responseBody sends the status of a response with its first bytes.
+// responseBody sends the response status with the first bytes of the body.
 type responseBody struct {
 	w       http.ResponseWriter
 	status  int

@@ -73,7 +73,7 @@ func (o *networkOptions) compare(ctx context.Context) error {
 	r.Versions.Java = readJavaVersion(ctx)
 	defer func() { fmt.Print(r.markdown()) }()
 
-	// A system that fails retains its earlier results, and does not stop the others.
+	// A system that fails retains its earlier results, and does not stop the other systems.
 	var errs []error
 	for _, system := range o.systems {
 		r.Values[system] = map[string]float64{}

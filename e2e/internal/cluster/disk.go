@@ -194,7 +194,7 @@ func writtenSize(n *Node, file string) int64 {
 	}
 }
 
-// missingWriteHint names the usual reason why a file lacks the data that a test wants to damage.
+// missingWriteHint names the usual reason why a file lacks the data that a test wants to corrupt.
 const missingWriteHint = "if the node should have this data, call WaitCaughtUp first"
 
 func (n *Node) flipBit(file string, at int64, bit int) BitFlip {

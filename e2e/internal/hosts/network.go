@@ -56,7 +56,7 @@ func (n *Network) Apply(links map[Path]Link) {
 	n.links = maps.Clone(links)
 }
 
-// Traffic returns the counters of a path.
+// Traffic returns a path's counters.
 func (n *Network) Traffic(p Path) Traffic {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -89,7 +89,7 @@ func TestHostsOfSiteShareRateAndCounters(t *testing.T) {
 		t.Errorf("the transfers took %.2f s, want at least %.2f s", got, want)
 	}
 
-	// The upper bound leaves room for needless retransmissions.
+	// The upper bound allows for needless retransmissions.
 	want := int64(2 * bytesPerHost * mtu / segmentPayload)
 	if got := l.Network.BytesTo(3); got < want || got > want*5/4 {
 		t.Errorf("the link carried %d bytes, want %d or slightly more", got, want)

@@ -1,7 +1,7 @@
 package mutants
 
 // flowControlMutants each break one rule of ADR 37. The scenario slow-links has six episodes, and
-// KnownSeed selects the one that checks the rule.
+// KnownSeed selects the episode that checks the rule.
 var flowControlMutants = []Mutant{
 	{
 		Name:        "full-window-reports-unreachable",

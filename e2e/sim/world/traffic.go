@@ -21,14 +21,14 @@ type Traffic struct {
 	carried map[payloadID]bool
 }
 
-// payloadID identifies an entry or a snapshot on its way to one replica.
+// payloadID identifies an entry or a snapshot in transit to one replica.
 type payloadID struct {
 	to         uint64
 	position   storage.Position
 	isSnapshot bool
 }
 
-// Traffic returns the counters of a route. The caller may reset them.
+// Traffic returns a route's counters. The caller may reset them.
 func (w *World) Traffic(from, to metadata.NodeID) *Traffic {
 	r := route{from: from, to: to}
 	if w.Network.traffic[r] == nil {

@@ -43,7 +43,7 @@ type peerChunkRequest struct {
 	request *raft.ChunkRequest
 }
 
-// chunkPermitGranted notifies the logSource that a peer's link has room for chunks.
+// chunkPermitGranted notifies the logSource that a peer's link has capacity for chunks.
 type chunkPermitGranted struct{ peer *chunkPeer }
 
 // resumeSending notifies the logSource that its rate limit delay has elapsed.
@@ -116,7 +116,7 @@ func (l *logSource) HandleBatch(messages []any) {
 	}
 }
 
-// peer returns the state of a node's downloads, and creates it if necessary.
+// peer returns a node's download state, and creates it if necessary.
 func (l *logSource) peer(node metadata.NodeID) *chunkPeer {
 	if i := slices.IndexFunc(l.peers, func(p *chunkPeer) bool { return p.node == node }); i >= 0 {
 		return l.peers[i]
@@ -130,7 +130,7 @@ func (l *logSource) peer(node metadata.NodeID) *chunkPeer {
 	return p
 }
 
-// requestPermit asks a peer's link for room if a chunk is due, or else schedules the next attempt.
+// requestPermit requests a send permit if a chunk is due, or else schedules the next attempt.
 func (l *logSource) requestPermit(p *chunkPeer) {
 	if !p.source.HasPending() {
 		if p.source.HasPaused() && !l.polling {

@@ -86,7 +86,7 @@ type (
 // merges a reissued decision with the one in flight, and delays the retry of an RPC whose outcome
 // is unknown.
 //
-// A leader responds when the markers of an RPC are committed, so markers share an RPC only if they
+// A leader responds when an RPC's markers are committed, so markers share an RPC only if they
 // would wait for each other anyway. Usually, an RPC carries one transaction's markers for one node.
 // Retries, and the transactions beyond maxTxnRPCs, use a queue per partition instead. A stuck
 // partition therefore delays no other partition, and occupies a bounded number of RPCs (ADR 19).
@@ -318,7 +318,7 @@ func (s *markerSender) sendTxn(node metadata.NodeID, all []marker) {
 	s.txnRPCs[node]--
 }
 
-// enqueueLocked adds a marker to a queue, and starts the worker of a new queue. The caller must
+// enqueueLocked adds a marker to a queue, and starts a worker if the queue is new. The caller must
 // hold s.mu.
 func (s *markerSender) enqueueLocked(key queueKey, m marker) {
 	queue := s.queues[key]
