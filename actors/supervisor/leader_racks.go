@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/internal/ordering"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
 
@@ -24,7 +25,7 @@ func (s *planState) orderByLeaderRacks(t *planTopic) {
 	isPreferred := func(target metadata.Target) bool {
 		return target.Role == metadata.Voter && t.prefers(s.byID[target.Node])
 	}
-	preferredFirst := func(a, b metadata.Target) int { return trueFirst(isPreferred(a), isPreferred(b)) }
+	preferredFirst := func(a, b metadata.Target) int { return ordering.TrueFirst(isPreferred(a), isPreferred(b)) }
 
 	for _, p := range t.partitions {
 		if !p.allowsOptionalMoves() || slices.IsSortedFunc(p.targets, preferredFirst) {
@@ -55,22 +56,11 @@ func (s *planState) selectLeader(p *planPartition, isCandidate func(metadata.Tar
 	return slices.MinFunc(candidates, func(i, j int) int {
 		a, b := s.byID[p.targets[i].Node], s.byID[p.targets[j].Node]
 		return cmp.Or(
-			trueFirst(a.usable, b.usable),
-			trueFirst(a.available, b.available),
-			trueFirst(!p.isNewTarget(i), !p.isNewTarget(j)),
+			ordering.TrueFirst(a.usable, b.usable),
+			ordering.TrueFirst(a.available, b.available),
+			ordering.TrueFirst(!p.isNewTarget(i), !p.isNewTarget(j)),
 			cmp.Compare(p.topic.leaders[a.index], p.topic.leaders[b.index]),
 			cmp.Compare(a.leaders, b.leaders),
 		)
 	})
-}
-
-// trueFirst is a comparison function that orders true before false.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }

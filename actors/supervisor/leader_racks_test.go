@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/actors/internal/ordering"
 	"github.com/troupe-mq/troupe/protocol/configdef"
 	"github.com/troupe-mq/troupe/raft/metadata"
 	"github.com/troupe-mq/troupe/storage/storagetest/longtest"
@@ -49,7 +50,7 @@ func (tc *testCluster) expectRacksFirst() {
 	for p := range allPartitions(image) {
 		racks := image.LeaderRacksOf(p)
 		isInside := func(n metadata.NodeID) bool { return racks.Contains(image.Nodes[n]) }
-		insideFirst := func(a, b metadata.NodeID) int { return trueFirst(isInside(a), isInside(b)) }
+		insideFirst := func(a, b metadata.NodeID) int { return ordering.TrueFirst(isInside(a), isInside(b)) }
 		if !slices.IsSortedFunc(p.VoterNodes(), insideFirst) {
 			tc.t.Fatalf("%s-%d has voters %v, want those in %v first", p.Topic, p.Index, p.VoterNodes(), racks)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/internal/ordering"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -180,7 +181,7 @@ func (l *clusterLoad) placePartition(replicas int) []metadata.NodeID {
 
 	for i := range replicas {
 		best := l.selectNode(func(a, b *nodeLoad) int {
-			order := trueFirst(a.usable, b.usable)
+			order := ordering.TrueFirst(a.usable, b.usable)
 			if i == 0 {
 				return cmp.Or(
 					order,
@@ -228,8 +229,8 @@ func (l *clusterLoad) orderFollowers(nodes []*nodeLoad, leaderRacks metadata.Lea
 	failovers := func(n *nodeLoad) int { return l.failoverCounts[nodePair{first: leader, second: n.node}] }
 	slices.SortStableFunc(nodes[1:], func(a, b *nodeLoad) int {
 		return cmp.Or(
-			trueFirst(slices.Contains(leaderRacks, a.rack), slices.Contains(leaderRacks, b.rack)),
-			trueFirst(a.usable, b.usable),
+			ordering.TrueFirst(slices.Contains(leaderRacks, a.rack), slices.Contains(leaderRacks, b.rack)),
+			ordering.TrueFirst(a.usable, b.usable),
 			cmp.Compare(failovers(a), failovers(b)),
 		)
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/troupe-mq/troupe/actors/internal/ordering"
 	"github.com/troupe-mq/troupe/protocol"
 	"github.com/troupe-mq/troupe/raft/metadata"
 )
@@ -67,7 +68,7 @@ func (l *clusterLoad) placeReadReplicas(
 	for ; count < n; count++ {
 		best := l.selectNode(func(a, b *nodeLoad) int {
 			return cmp.Or(
-				trueFirst(a.usable, b.usable),
+				ordering.TrueFirst(a.usable, b.usable),
 				cmp.Compare(racks[a.rack], racks[b.rack]),
 				cmp.Compare(a.replicas, b.replicas),
 				cmp.Compare(a.node, b.node),

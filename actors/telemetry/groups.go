@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/internal/ordering"
 	"github.com/troupe-mq/troupe/actors/node"
 	"github.com/troupe-mq/troupe/actors/sharepartition"
 	"github.com/troupe-mq/troupe/protocol"
@@ -21,8 +22,8 @@ const otherGroups = "(others)"
 // offsets.
 func limitGroups(all []node.GroupStats) []node.GroupStats {
 	sorted := slices.SortedFunc(slices.Values(all), func(a, b node.GroupStats) int {
-		return cmp.Or(compareTrueFirst(a.Members > 0, b.Members > 0),
-			compareTrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
+		return cmp.Or(ordering.TrueFirst(a.Members > 0, b.Members > 0),
+			ordering.TrueFirst(len(a.Lags) > 0, len(b.Lags) > 0), cmp.Compare(a.Group, b.Group))
 	})
 
 	var merged []node.GroupStats
@@ -76,15 +77,4 @@ func limitShareGroups(all []sharepartition.GroupStats) (merged []sharepartition.
 		merged = append(merged, g)
 	}
 	return merged
-}
-
-// compareTrueFirst orders true before false.
-func compareTrueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
