@@ -145,6 +145,20 @@ func (d *logDownload) cancel() {
 	d.received = nil
 }
 
+// cancelSupersededDownload cancels the download if a later leader's append continues the existing
+// log. That leader sends the entries itself, and the former leader would otherwise continue to send
+// the same data until the appends have reached the snapshot.
+func (r *Replica) cancelSupersededDownload(m *raftpb.Message) {
+	d := &r.download
+	if d.snapshot == nil || m.GetTerm() <= d.snapshot.GetTerm() {
+		return
+	}
+
+	if r.containsPosition(storage.Position{Index: m.GetIndex(), Term: m.GetLogTerm()}) {
+		d.cancel()
+	}
+}
+
 // restartStream starts a new stream after the given position.
 func (d *logDownload) restartStream(after storage.Position) {
 	d.lastReceived = after

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -179,6 +180,42 @@ func TestDownloadSurvivesSourceCrash(t *testing.T) {
 	if got := lagging.replica.download.stream; got != 2 {
 		t.Errorf("the download used %d streams, want one for each source", got)
 	}
+}
+
+// The new leader has not trimmed its log, so it needs no snapshot. The former leader still runs,
+// and could serve the rest of the download.
+func TestDownloadEndsWhenNewLeaderSendsAppends(t *testing.T) {
+	g := newSimGroup(t, 1, false)
+	next, lagging := g.members[1], g.members[2]
+	limits := g.limits
+	g.limits.CheckpointCount = 1 << 20
+	g.start(next)
+	g.limits = limits
+
+	leader := g.elect()
+	g.commitValues(leader, 8)
+	g.crash(lagging)
+	g.commitValues(leader, 200)
+	g.start(lagging)
+	link := g.slowDownLinkTo(lagging)
+	link.deliverUntil(func() bool { return len(link.entrySends) > 0 })
+
+	// Neither the download nor the appends can finish, but the new leader can find the end of the
+	// follower's log.
+	leader.source.IsPaused = func(storage.ReplicaID) bool { return true }
+	g.fullLinks[lagging.id] = true
+	leader.replica.TransferLeadership(next.id)
+	link.deliverUntil(func() bool {
+		stream := next.replica.streams.find(lagging.id)
+		return stream != nil && stream.progress.State == tracker.StateReplicate
+	})
+
+	if received, target, ok := lagging.replica.DownloadProgress(); ok {
+		t.Errorf("the download continues at index %d of %d, want it canceled", received, target)
+	}
+
+	delete(g.fullLinks, lagging.id)
+	link.deliverEvery(1, next, lagging)
 }
 
 // The source trims the log during a download, so the receiver needs a new snapshot.

@@ -181,6 +181,7 @@ func (r *Replica) Step(m *raftpb.Message) error {
 		if err := r.checkAppendDivergence(m); err != nil {
 			return err
 		}
+		r.cancelSupersededDownload(m)
 		if hasOfferID(m) && r.handleOfferCheck(m) {
 			return nil
 		}
