@@ -2,7 +2,9 @@ package messaging
 
 import (
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -96,13 +98,20 @@ func TestMarkerReachesRecreatedTopic(t *testing.T) {
 	// Until the third node follows the coordinator, it would vote for the disconnected node.
 	c.AwaitCaughtUp(metadata.TransactionState)
 	c.Partition(stale, meta)
+
+	// After several seconds, the disconnected node would yield its leaderships and reject clients.
+	// A machine that is too slow for the scenario therefore finishes it with current metadata.
+	heal := sync.OnceFunc(c.Heal)
+	defer time.AfterFunc(4*time.Second, heal).Stop()
+
 	deleteReq := kmsg.NewPtrDeleteTopicsRequest()
 	deleteReq.TopicNames, deleteReq.TimeoutMillis = []string{"t"}, int32(polltest.HangTimeout.Milliseconds())
 	c.requireNoError(atMeta.roundTrip(deleteReq, 4).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode)
 	c.createTopicOn(atMeta, leader)
 	c.requireNoError(partition.produce(x, 12, 0))
 	c.requireNoError(coordinator.endTxn(x, 5, true))
-	c.Heal()
+	heal()
+
 	polltest.Until(c.t, "the committed record is stable", func() bool { return partition.latestOffset(true) > 0 })
 }
 

@@ -51,6 +51,26 @@ func TestTransportSendsFullWindowWithoutWaiting(t *testing.T) {
 // s. On this link, the ping would wait longer than that behind the buffered appends.
 func TestTransportKeepsSlowConnectionOpen(t *testing.T) {
 	t.Parallel()
+
+	// A pause of the whole machine also stops the keepalives, so gRPC may then close the connection.
+	const maxPause = 5 * time.Second
+	for range 3 {
+		closed, longestPause := sendOverSlowLink(t)
+		if !closed {
+			return
+		}
+		if longestPause < maxPause {
+			t.Fatal("the connection was closed while its appends were arriving")
+		}
+		t.Logf("repeating the transfer, because the machine paused for %s", longestPause)
+	}
+	t.Fatal("the machine paused during every transfer")
+}
+
+// sendOverSlowLink sends appends until all have arrived or the connection is closed. It also
+// returns the longest time for which the test did not run.
+func sendOverSlowLink(t *testing.T) (closed bool, longestPause time.Duration) {
+	t.Helper()
 	const (
 		bitsPerSecond = 512 << 10
 		appendBytes   = 64 << 10
@@ -71,16 +91,24 @@ func TestTransportKeepsSlowConnectionOpen(t *testing.T) {
 	polltest.Receive(t, "the first append arrives", arrived)
 	session := sender.Window(2).Session()
 
+	lastPoll := time.Now()
 	for range appends {
 		sender.Send(2, newAppend(appendBytes))
 	}
 
-	for received := 0; received < appends; {
-		received += polltest.Receive(t, "an append arrives", arrived)
-		if sender.Window(2).Session() != session {
-			t.Fatalf("the connection was closed after %d of %d appends", received, appends)
+	received := 0
+	polltest.Until(t, "the appends have arrived or the connection is closed", func() bool {
+		for len(arrived) > 0 {
+			received += <-arrived
 		}
-	}
+		closed = sender.Window(2).Session() != session
+
+		now := time.Now()
+		longestPause = max(longestPause, now.Sub(lastPoll))
+		lastPoll = now
+		return closed || received == appends
+	})
+	return closed, longestPause
 }
 
 func newAppend(bytes int) transport.RaftMessage {
