@@ -79,9 +79,10 @@ func (r *recovery) catchUp() {
 	r.await("a third of the backlog has been sent", r.linkTime(backlog), func() bool {
 		return r.traffic().Bytes > backlog/3
 	})
-	if least := slices.Min(r.copiedBytes(bulk)); least < 256<<10 {
+	copied := r.copiedBytes(bulk) // empty if a violation has prevented the topic's creation
+	if len(copied) > 0 && slices.Min(copied) < 256<<10 {
 		r.ReportViolation(world.SlowIsNotLost, "a partition has received %d bytes of its share of %d",
-			least, r.traffic().Bytes/int64(len(bulk)))
+			slices.Min(copied), r.traffic().Bytes/int64(len(bulk)))
 	}
 
 	r.awaitTransfer(bulk, backlog)

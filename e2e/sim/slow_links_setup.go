@@ -146,7 +146,7 @@ func (r *recovery) copiedBytes(partitions []*metadata.Partition) (bytes []int64)
 		}
 		bytes = append(bytes, records*fillRecordBytes)
 	}
-	return append(bytes, 1<<62) // keeps the list from being empty after a violation
+	return bytes
 }
 
 // write appends one record of the given size on sourceNode, and calls done when it is committed.
