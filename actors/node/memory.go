@@ -186,8 +186,8 @@ func (svc *services) requestBytes() int64 {
 }
 
 // IsWriteBacklogFull reports whether unwritten entries exceed their memory budget. While they do,
-// remote leaders pause their large appends and backlogs. Otherwise a node with a slower disk than
-// the quorum would buffer entries without bound.
+// remote leaders pause their appends and backlogs. Otherwise a node with a slower disk than the
+// quorum would buffer entries without bound.
 func (b *builder) IsWriteBacklogFull() bool {
 	return b.config.Memory > 0 && b.writer.UnwrittenBytes() > b.config.Memory/backlogMemoryDivisor
 }

@@ -38,7 +38,10 @@ type sendPermitGranted struct{ permit *transport.Permit }
 // hasRoom implements raft.Config.HasRoom.
 func (a *Actor) hasRoom(to storage.ReplicaID, bytes int) bool {
 	node := a.nodeOf(to)
-	return !a.wouldDropEntries(node) && a.links.Window(node).HasRoom(bytes)
+
+	// Clients of all partitions depend on these Raft groups, so they do not wait for a slow disk.
+	isEssential := a.ref.RaftGroup == metadata.MetaRaftGroup || a.hasCoordinator
+	return !a.wouldDropEntries(node) && a.links.Window(node).HasRoom(bytes, isEssential)
 }
 
 // wouldDropEntries reports whether a node has no disk space for this Raft group's entries. The

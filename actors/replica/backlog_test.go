@@ -26,6 +26,18 @@ type pausedGroup struct {
 func newPausedGroup(t *testing.T) *pausedGroup {
 	t.Helper()
 
+	g := newGroupWithLinks(t)
+	g.window.Charge(&transport.BulkMessage{Bytes: 2 << 20})
+
+	g.produceRecord()
+	g.advanceHeartbeat()
+	return g
+}
+
+// newGroupWithLinks returns a group that is not paused yet, because its windows are empty.
+func newGroupWithLinks(t *testing.T) *pausedGroup {
+	t.Helper()
+
 	g := &pausedGroup{testGroup: newThreeReplicaGroup(t)}
 	g.runUntilIdle()
 	g.follower = g.nodes[g.leader().id%3]
@@ -36,10 +48,6 @@ func newPausedGroup(t *testing.T) *pausedGroup {
 	}
 	g.leader().actor.links = links
 	g.window = links[g.follower.id]
-	g.window.Charge(&transport.BulkMessage{Bytes: 2 << 20})
-
-	g.produceRecord()
-	g.advanceHeartbeat()
 	return g
 }
 
@@ -99,6 +107,50 @@ func TestBacklogWaitsWhileFollowerDiskIsFull(t *testing.T) {
 	g.advanceHeartbeat()
 	if got := g.missingEntries(g.follower); got != 0 {
 		t.Errorf("the follower still lacks %d entries after space was freed", got)
+	}
+}
+
+func TestBusyFollowerReceivesOnlyEssentialEntries(t *testing.T) {
+	tests := []struct {
+		name           string
+		hasCoordinator bool
+		wantMissing    uint64
+	}{
+		{name: "partition", wantMissing: 1},
+		{name: "coordinator", hasCoordinator: true, wantMissing: 0},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			g := newGroupWithLinks(t)
+			g.leader().actor.hasCoordinator = test.hasCoordinator
+			g.window.ApplyCredit(transport.Credit{Busy: true})
+
+			g.produceRecord()
+			g.advanceHeartbeat()
+			if got := g.missingEntries(g.follower); got != test.wantMissing {
+				t.Errorf("the busy follower lacks %d entries, want %d", got, test.wantMissing)
+			}
+
+			g.drainLink()
+			if got := g.missingEntries(g.follower); got != 0 {
+				t.Errorf("the follower lacks %d entries after its disk has caught up, want 0", got)
+			}
+		})
+	}
+}
+
+func TestBusyFollowerAcceptsMetadata(t *testing.T) {
+	window := transport.NewWindow(1 << 20)
+	window.ApplyCredit(transport.Credit{Busy: true})
+	leader := &Actor{
+		ref:     &Ref{RaftGroup: metadata.MetaRaftGroup},
+		members: Members{{Replica: 2, Node: 2}},
+		links:   testLinks{2: window},
+	}
+
+	if !leader.hasRoom(2, 100) {
+		t.Error("the metadata leader pauses its entries for a busy follower")
 	}
 }
 

@@ -159,7 +159,7 @@ func (c *child) send(to metadata.NodeID, class string, count, size int) {
 	for range count {
 		// Like a replica, the sender of entries checks the window first.
 		hasEntries := class == "bulk" || class == "carry"
-		if hasEntries && !c.transport.Window(to).HasRoom(size) {
+		if hasEntries && !c.transport.Window(to).HasRoom(size, false) {
 			c.unreachable.Add(1)
 			continue
 		}

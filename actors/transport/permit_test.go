@@ -87,7 +87,7 @@ func TestPermitsWaitForQueueToDrain(t *testing.T) {
 	if got := r.window.InFlightBytes(); got != maxBacklogQueueBytes {
 		t.Errorf("a stalled link holds %d bytes of backlog, want %d", got, maxBacklogQueueBytes)
 	}
-	if !r.window.HasRoom(1 << 20) {
+	if !r.window.HasRoom(1<<20, false) {
 		t.Error("the backlog leaves no room for new entries")
 	}
 
@@ -100,7 +100,7 @@ func TestPermitsWaitForQueueToDrain(t *testing.T) {
 func TestNewEntriesLeaveRoomForPermits(t *testing.T) {
 	r := &permitRecorder{window: NewWindow(16 << 20)}
 	for _, bytes := range []int{1 << 20, 16 << 10, 1000} {
-		for r.window.HasRoom(bytes) {
+		for r.window.HasRoom(bytes, false) {
 			r.window.Charge(&BulkMessage{Bytes: bytes})
 		}
 	}

@@ -187,7 +187,7 @@ func TestSnapshotChunksRespectWindow(t *testing.T) {
 	a, b := startSnapshotPair(t)
 	b.paused.Lock()
 	var sent uint64
-	for ; sent < 100 && a.transport.Window(2).HasRoom(size); sent++ {
+	for ; sent < 100 && a.transport.Window(2).HasRoom(size, false); sent++ {
 		a.transport.SendChunk(2, testChunk(sent, size))
 	}
 	b.paused.Unlock()

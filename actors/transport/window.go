@@ -72,15 +72,19 @@ func (w *Window) fitsLocked(n int, limit int64) bool {
 func (w *Window) smallMessageLimit() int64 { return w.limit + w.limit/windowReserveDivisor }
 
 // HasRoom reports whether n bytes of new entries may be sent without a Permit. It reserves nothing,
-// so concurrent senders can each exceed the window by one mailbox batch.
-func (w *Window) HasRoom(n int) bool {
+// so concurrent senders can each exceed the window by one mailbox batch. A busy receiver accepts
+// only essential entries, which are those of the metadata and the coordinators.
+func (w *Window) HasRoom(n int, essential bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	if w.receiverBusy && !essential {
+		return false
+	}
 	if n < largeMessage {
 		return w.fitsLocked(n, w.smallMessageLimit())
 	}
-	return !w.receiverBusy && w.fitsLocked(n, w.limit)
+	return w.fitsLocked(n, w.limit)
 }
 
 // Charge counts a bulk message as in flight, and reports whether to send it. It rejects only a
@@ -144,8 +148,8 @@ type Credit struct {
 	// Received is the total of the session's delivered bytes. It can exceed the bytes sent, because
 	// messages queued during a reset were charged to the previous session.
 	Received int64
-	// Busy pauses large appends and backlogs until a later Credit clears it. Small appends
-	// continue, because the metadata and the coordinators depend on them.
+	// Busy pauses backlogs and new entries until a later Credit clears it. See HasRoom for the
+	// exception.
 	Busy bool
 }
 

@@ -152,9 +152,10 @@ func (r *recovery) interruptTransfers() {
 }
 
 // catchUpOnSlowDisk sends a follower more data than it may hold in memory, faster than it can
-// write.
+// write. The data consists of a backlog and of many small appends.
 func (r *recovery) catchUpOnSlowDisk() {
 	bulk := r.createTopic("bulk", 36, sourceNode, fastNode, slowNode)
+	live := r.createTopic("live", 16, sourceNode, fastNode, slowNode)
 	backlog := r.writeDuringOutage(2<<20, bulk)
 
 	r.limitLinks(300, 400)
@@ -163,10 +164,17 @@ func (r *recovery) catchUpOnSlowDisk() {
 
 	disk := r.Machines[slowNode].Disk
 	disk.Hung = true
-	r.Run(r.Now.Plus(3 * time.Second))
+	for i := range 1500 {
+		const recordBytes = 28 << 10
+		r.write(live[i%len(live)], recordBytes, func() {})
+		backlog += recordBytes
+		r.Run(r.Now.Plus(2 * time.Millisecond))
+	}
 	disk.Hung = false
 
-	r.await("the follower has caught up", r.linkTime(backlog)+startupAllowance, func() bool { return r.isCopied(bulk) })
+	r.await("the follower has caught up", r.linkTime(backlog)+startupAllowance, func() bool {
+		return r.isCopied(bulk) && r.isCopied(live)
+	})
 	r.checkNothingRepeated(backlog)
 }
 
