@@ -154,6 +154,7 @@ type Actor struct {
 
 	announcedISR func(storage.RaftGroupID) (inSync, caughtUp []storage.ReplicaID) // see Options
 	isDiskFull   func(metadata.NodeID) bool                                       // see Options
+	now          func() int64                                                     // see Options.Now; may be nil
 	rackOf       func(metadata.NodeID) string                                     // see Options
 
 	cachedNotLeader *protocol.Error // see notLeaderError

@@ -25,7 +25,7 @@ type Options struct {
 	Store     storage.Store
 	Node      Node
 	Limits    raft.Limits
-	// Now returns the time for LogAppendTime, in Unix milliseconds. OpenPartition requires it.
+	// Now returns the time in Unix milliseconds, as for LogAppendTime. OpenPartition requires it.
 	Now    func() int64
 	Stages *latency.Recorder // records proposal stage latencies; may be nil
 	// HasDiskSpace, if set, reports whether the disk can accept records. It must be safe for
@@ -158,6 +158,7 @@ func openActor(
 	a.replica = r
 	a.announcedISR = o.AnnouncedISR
 	a.isDiskFull = o.IsDiskFull
+	a.now = o.Now
 	a.rackOf = o.RackOf
 	a.download.budget = o.Downloads
 	a.stats = replicaStats{metrics: o.Metrics, start: o.State.Start.Index, conf: r.Members()}

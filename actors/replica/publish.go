@@ -47,6 +47,11 @@ func (a *Actor) publishView() {
 		a.ref.bytes.Store(a.handler.logBytes())
 	}
 
+	hasLostLeader := last != nil && last.Leader != 0 && a.nextView.Leader == 0
+	if hasLostLeader && a.now != nil {
+		a.ref.leaderLostAt.Store(a.now())
+	}
+
 	published := a.nextView // allocate only on change, which is the uncommon case
 	a.ref.publish(&published)
 	a.node.OnViewChanged(&published)

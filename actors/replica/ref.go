@@ -2,6 +2,7 @@ package replica
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/monitoring/latency"
 	"github.com/troupe-mq/troupe/actors/monitoring/tracing"
@@ -92,6 +93,7 @@ type Ref struct {
 	idle          atomic.Pointer[idleState]
 	lastIdle      *idleState // accessed only by StayedIdle
 	transferring  atomic.Bool
+	leaderLostAt  atomic.Int64 // see LeaderLostAt; Unix milliseconds
 	startDelay    atomic.Int32 // remaining ticks of Options.StartDelayTicks
 	permit        electionPermit
 	health        HealthSource
@@ -182,3 +184,7 @@ func (t *followerReadTracker) wasReadRecently(ticks uint64) bool {
 	}
 	return t.lastReadTick != 0 && ticks-t.lastReadTick < followerReadExpiryTicks
 }
+
+// LeaderLostAt returns the time at which the replica's view last changed from a known leader to
+// none, or the Unix epoch if it never did.
+func (r *Ref) LeaderLostAt() time.Time { return time.UnixMilli(r.leaderLostAt.Load()) }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/e2e/sim/clients"
 	"github.com/troupe-mq/troupe/e2e/sim/world"
 	"github.com/troupe-mq/troupe/raft/metadata"
@@ -86,6 +87,28 @@ func TestLeadershipReturnsAfterEveryGracefulRestart(t *testing.T) {
 			if w.Run(w.Now.Plus(6 * time.Second)); !w.leadsProbePartition(2) {
 				t.Errorf("leadership did not return after restart %d", restart)
 			}
+		}
+	})
+}
+
+// Between its vote and the new leader's first append, a replica has no leader.
+func TestLeadershipTransferLeavesNodesReady(t *testing.T) {
+	runHealthTest(t, 3, func(w *simulation, _ []*clients.Probe) {
+		witness := w.Machines[0].Process.Node
+		group := probePartitions(witness)[0].RaftGroup
+		before := witness.Leadership(group)
+
+		leader := w.Machines[before.Node].Process
+		w.RunInProcess(leader, func() { leader.Node.Replica(group).Send(&replica.TransferLeadership{}) })
+
+		for end := w.Now.Plus(200 * time.Millisecond); w.Now < end; w.Run(w.Now.Plus(100 * time.Microsecond)) {
+			if problem := w.describeUnready(nil); problem != "" {
+				t.Errorf("during the transfer, %s", problem)
+				return
+			}
+		}
+		if got := witness.Leadership(group).Epoch; got == before.Epoch {
+			t.Errorf("the leader epoch is still %d, want a later one", got)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/troupe-mq/troupe/actors/component/nodectx"
 	"github.com/troupe-mq/troupe/actors/monitoring/clusterhealth"
@@ -108,9 +109,36 @@ func (o *Observer) CheckReady() error {
 		return nil // the elections that a faulty peer causes must not take this node out of service
 	}
 
+	// Even a routine leadership transfer leaves the replicas without a leader for a moment.
+	if s.LeaderlessWithQuorum > 0 && o.wasReady.Load() && !o.hasOverdueElection() {
+		s.LeaderlessWithQuorum = 0
+	}
+
 	err := cmp.Or(o.checkRebuilt(), s.checkReplicas())
 	o.wasReady.Store(err == nil)
 	return err
+}
+
+// electionGracePeriod is the time for which a ready node tolerates a replica without a leader. It
+// exceeds the second that node health needs to notice a link that fails during an election.
+const electionGracePeriod = 2 * time.Second
+
+// hasOverdueElection reports whether a local replica has a quorum, but has had no leader for
+// electionGracePeriod or since it was opened.
+func (o *Observer) hasOverdueElection() (overdue bool) {
+	image, now := o.nodeCtx.Image(), o.nodeCtx.Now()
+	o.Replicas.Each(func(r *replica.Ref) {
+		if r.View().Leader != 0 {
+			return
+		}
+
+		// The absolute value keeps a backward step of the clock from extending the period.
+		isRecent := now.Sub(r.LeaderLostAt()).Abs() < electionGracePeriod
+		if !isRecent && o.describeMissingQuorum(image.RaftGroup(r.RaftGroup)) == "" {
+			overdue = true
+		}
+	})
+	return overdue
 }
 
 // checkRebuilt returns an error until the voters that this node lacked at startup are replaced, so
