@@ -114,22 +114,32 @@ func TestLeadershipTransferLeavesNodesReady(t *testing.T) {
 }
 
 // Under packet loss, TCP's retransmission backoff stalls each connection of the node independently.
+//
+// The two ends of a broken link identify the lossy one by their other links: its links have all
+// failed within the last minute, and those between its peers have not. The scenario ensures both.
 func TestPacketLossLeavesPeersReady(t *testing.T) {
 	runHealthTest(t, 3, func(w *simulation, _ []*clients.Probe) {
-		lossy := w.Machines[0].Process.Node.MetaLeader()
+		// A link also counts as failed before it is first established.
+		w.Run(w.Now.Plus(time.Minute))
+
+		// Node health can miss a shorter stall, so two of those never follow each other.
+		const visibleStall = 3200 * time.Millisecond
 		var stall func(Fault, time.Duration)
 		stall = func(f Fault, d time.Duration) {
 			f.begin(w)
 			w.After(d, func() { f.end(w) })
-			w.After(d+w.RandDuration(20*time.Second), func() { stall(f, 200*time.Millisecond<<w.RandIntN(7)) })
+
+			next := 200 * time.Millisecond << w.RandIntN(7)
+			if d < visibleStall {
+				next = max(next, visibleStall)
+			}
+			w.After(d+w.RandDuration(20*time.Second), func() { stall(f, next) })
 		}
 
-		// Until both links have visibly failed, nothing shows at which end of a broken link the
-		// fault is.
-		const firstStall = 3200 * time.Millisecond
+		lossy := w.Machines[0].Process.Node.MetaLeader()
 		for link := range 2 {
-			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault, firstStall)
-			stall(w.lostLinksFault(lossy, 1<<link, incoming).Fault, firstStall)
+			stall(w.lostLinksFault(lossy, 1<<link, outgoing).Fault, visibleStall)
+			stall(w.lostLinksFault(lossy, 1<<link, incoming).Fault, visibleStall)
 		}
 
 		duration := longtest.Size(time.Minute, 3*time.Minute)
