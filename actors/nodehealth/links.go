@@ -18,7 +18,8 @@ type rank struct {
 func (m *Machine) rank() rank {
 	r := rank{yielding: m.link.active, metaLeader: m.input.MetaLeader == m.self}
 	for _, p := range m.peers {
-		if p.member && m.reaches(p) {
+		// Only a report shows that a new connection also works toward the peer.
+		if p.hasReport() && m.reaches(p) {
 			r.reached++
 			if m.now >= p.unreliableUntil {
 				r.reliable++
@@ -81,12 +82,28 @@ func (m *Machine) checkLinks() {
 		other, broken := m.brokenLink(p)
 		if !broken {
 			p.brokenChecks = 0
+			p.fewerLinksChecks = 0
 			continue
 		}
 
 		p.brokenChecks++
-		decided := local.reached < other.reached || p.brokenChecks > tieChecks
-		if decided && local.isBelow(other, m.self > p.id) {
+		hasFewerLinks := local.reached < other.reached
+		if hasFewerLinks {
+			p.fewerLinksChecks++
+		} else {
+			p.fewerLinksChecks = 0
+		}
+
+		// The Raft groups that depend on this link elect leaders only after one end has yielded.
+		if !local.yielding && !other.yielding {
+			m.expectFailover()
+		}
+
+		// If a loss changes direction, the other end's rank can include this link for almost three
+		// seconds. One more check outlasts that, if the other end is the one with packet loss.
+		mayBeOutdated := p.fewerLinksChecks == 1 && other.reliable < local.reliable
+		decided := hasFewerLinks || p.brokenChecks > tieChecks
+		if decided && !mayBeOutdated && local.isBelow(other, m.self > p.id) {
 			mustYield = true
 			m.yieldsTo = p.id
 		}

@@ -195,6 +195,67 @@ func TestNodeWithUnreliableLinksLosesTie(t *testing.T) {
 	}
 }
 
+// When the loss changes direction, node 1 holds a report in which node 0 does not hear it, but
+// node 0 counts the link as working until node 1 has noticed the silence.
+func TestOutdatedRankOfLossyNodeDoesNotMakePeerYield(t *testing.T) {
+	for phase := range 2 * checkInterval {
+		for firstLoss := downAfter; firstLoss < 2*downAfter; firstLoss++ {
+			c := newCluster(t, 3, 0)
+			c.cut(0, 2)
+			c.run(2 * second)
+			clear(c.cuts)
+			c.run(5*second + phase)
+
+			c.cuts[[2]nodeID{1, 0}] = true
+			c.run(firstLoss)
+			clear(c.cuts)
+			c.cuts[[2]nodeID{0, 1}] = true
+
+			for range 10 * second {
+				c.run(1)
+				if got := c.nodes[1].View().Local(); !got.Serving() {
+					t.Fatalf("phase %d, first loss of %d rounds: got %+v, want a healthy node 1", phase, firstLoss, got)
+				}
+			}
+		}
+	}
+}
+
+func TestRankExcludesConnectionWithoutReport(t *testing.T) {
+	n := newCluster(t, 3, 0).nodes[0]
+
+	n.SetConnected(1, false)
+	n.SetConnected(1, true)
+	n.ObserveControl(1)
+
+	if got := n.rank().reached; got != 1 {
+		t.Errorf("got %d working links, want 1", got)
+	}
+}
+
+// The elections start only when one end of the link has yielded.
+func TestFailoverPeriodCoversUndecidedLink(t *testing.T) {
+	c := newCluster(t, 3, 0)
+	c.cut(0, 1)
+
+	// Node 1 must yield, but restarts its count of checks whenever it loses its witness.
+	for range 3 {
+		c.run(4 * second)
+		c.nodes[1].peer(0).brokenChecks = 0
+	}
+	c.run(second)
+	c.expectUnhealthy()
+	if !c.nodes[0].View().FailingOver {
+		t.Error("the failover period has ended before either end has yielded")
+	}
+
+	c.run(10*second + failoverPeriod)
+	c.expectUnhealthy(1)
+	if c.nodes[0].View().FailingOver {
+		t.Error("the failover period continues although node 1 has yielded")
+	}
+}
+
 func TestHoldDownGrowsAndDecays(t *testing.T) {
 	c := newCluster(t, 3, 0)
 	restart := func(seconds int) {

@@ -34,10 +34,11 @@ type peer struct {
 	report     *Report // nil until one arrives on the current connection
 	reportedAt rounds
 
-	unreliableUntil rounds
-	brokenChecks    int    // consecutive checks in which only other nodes reached it
-	bulkReceived    uint64 // frames from the peer
-	bulkDelivered   uint64 // frames to the peer, as of the last check
+	unreliableUntil  rounds
+	brokenChecks     int    // consecutive checks in which only other nodes reached it
+	fewerLinksChecks int    // consecutive brokenChecks in which it had more working links
+	bulkReceived     uint64 // frames from the peer
+	bulkDelivered    uint64 // frames to the peer, as of the last check
 }
 
 func (p *peer) alive() bool { return p.connected && !p.suspected }
