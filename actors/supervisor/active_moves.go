@@ -13,7 +13,7 @@ const (
 	maxSmallRestoreBytes = 16 << 20
 )
 
-// activeMoves counts the running, non-stalled reassignments against Limits.
+// activeMoves counts the running, non-stalled reassignments of one moveClass against Limits.
 type activeMoves struct {
 	moves          int
 	remainingBytes int64
@@ -24,22 +24,95 @@ type activeMoves struct {
 	smallRestoreBytes map[metadata.NodeID]int64 // total cost of the small restores per node
 }
 
-// countActiveMoves counts either the throttled or the unthrottled moves. They have separate limits,
-// so that one topic's throttle cannot delay the repair of other topics.
-func (s *Supervisor) countActiveMoves(in Input, throttled bool) *activeMoves {
-	active := &activeMoves{
-		incoming:          make(map[metadata.NodeID]int),
-		restored:          make(map[metadata.NodeID]int),
-		smallRestoreBytes: make(map[metadata.NodeID]int64),
+// moveClass identifies the moves that share Limits.
+type moveClass struct {
+	throttled bool // separate, so that one topic's throttle cannot delay the repair of other topics
+	urgent    bool // see rejectsWrites
+}
+
+// moveLoad describes the demands of one move.
+type moveLoad struct {
+	class     moveClass
+	to        []metadata.NodeID
+	isRestore bool
+	isSmall   bool  // only restores are small
+	smallCost int64 // see smallRestoreCost
+}
+
+// loadOf returns the load of a move of p that has the given bytes left to copy.
+func (s *Supervisor) loadOf(
+	in Input, p *metadata.Partition, to []metadata.NodeID, isRestore bool, bytesLeft int64,
+) moveLoad {
+	load := moveLoad{to: to, isRestore: isRestore}
+	load.class.throttled = in.Image.IsThrottled(p, to...)
+	if isRestore {
+		load.class.urgent = rejectsWrites(in, p)
+		load.smallCost, load.isSmall = s.smallRestoreCost(in, p, to, bytesLeft)
 	}
+	return load
+}
+
+// rejectsWrites reports whether p has too few live voters for min.insync.replicas, so that its
+// restore is urgent. A restore cannot help a partition that also lacks a quorum.
+func rejectsWrites(in Input, p *metadata.Partition) bool {
+	voters := p.CurrentVoters()
+	live := 0
+	for _, r := range voters {
+		if !in.Image.IsReplicaLost(r) && !slices.Contains(in.Down, r.Node) {
+			live++
+		}
+	}
+
+	hasQuorum := live > len(voters)/2
+	return hasQuorum && live < in.Image.Topics[p.Topic].MinISR(p)
+}
+
+// urgentRestoresFirst returns the moves with the urgent restores in front. A plan cannot have this
+// order, because it outlives changes of min.insync.replicas.
+func urgentRestoresFirst(in Input, moves []Move) []Move {
+	var urgent, others []Move
+	for _, m := range moves {
+		if m.Reason == ReasonRestore && rejectsWrites(in, in.Image.RaftGroup(m.RaftGroup)) {
+			urgent = append(urgent, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return append(urgent, others...)
+}
+
+// movesByClass holds the activeMoves of every moveClass.
+type movesByClass map[moveClass]*activeMoves
+
+func newMovesByClass() movesByClass {
+	all := movesByClass{}
+	for _, class := range []moveClass{{}, {urgent: true}, {throttled: true}, {throttled: true, urgent: true}} {
+		all[class] = &activeMoves{
+			incoming:          make(map[metadata.NodeID]int),
+			restored:          make(map[metadata.NodeID]int),
+			smallRestoreBytes: make(map[metadata.NodeID]int64),
+		}
+	}
+	return all
+}
+
+// add counts a move. An urgent restore also delays the other moves, but they do not delay it.
+func (all movesByClass) add(load moveLoad, remainingBytes int64) {
+	all[load.class].add(load, remainingBytes)
+	if load.class.urgent {
+		all[moveClass{throttled: load.class.throttled}].add(load, remainingBytes)
+	}
+}
+
+func (s *Supervisor) countActiveMoves(in Input) movesByClass {
+	all := newMovesByClass()
 	for p := range allPartitions(in.Image) {
 		if !p.IsReconfiguring() || s.stallReason(in, p) != "" {
 			continue
 		}
 
-		active.pinned = active.pinned || p.Pinned
-		if in.Image.IsThrottled(p) != throttled {
-			continue
+		for _, active := range all {
+			active.pinned = active.pinned || p.Pinned
 		}
 
 		var to []metadata.NodeID
@@ -51,15 +124,10 @@ func (s *Supervisor) countActiveMoves(in Input, throttled bool) *activeMoves {
 
 		// A large restore becomes small near its end, so the next copy overlaps its promotion.
 		remaining := s.transfers.remainingBytes(p)
-		cost, isSmall := s.smallRestoreCost(in, p, to, remaining)
 		isRestore := slices.ContainsFunc(p.Leaving, in.Image.IsReplicaLost)
-		if isRestore && isSmall {
-			active.addSmallRestore(to, cost)
-		} else {
-			active.addMove(to, isRestore, remaining)
-		}
+		all.add(s.loadOf(in, p, to, isRestore, remaining), remaining)
 	}
-	return active
+	return all
 }
 
 // smallRestoreCost reports whether a restore of p with the given bytes left to copy is small and,
@@ -84,44 +152,42 @@ func (s *Supervisor) smallRestoreCost(
 	return max(remainingBytes, minCost), true
 }
 
-// addSmallRestore counts a small restore. It delays other moves only to the same nodes.
-func (m *activeMoves) addSmallRestore(to []metadata.NodeID, cost int64) {
-	for _, n := range to {
-		m.incoming[n]++
-		m.smallRestoreBytes[n] += cost
+// add counts a move. A small restore delays other moves only to the same nodes.
+func (m *activeMoves) add(load moveLoad, remainingBytes int64) {
+	if !load.isSmall {
+		m.moves++
+		m.remainingBytes += remainingBytes
 	}
-}
 
-// canStartSmallRestore reports whether another small restore fits within l.
-func (m *activeMoves) canStartSmallRestore(l Limits, to []metadata.NodeID, cost int64) bool {
-	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool {
-		return m.smallRestoreBytes[n]+cost > l.SmallRestoreBytes
-	})
-}
-
-// addMove counts a move to the given destination nodes.
-func (m *activeMoves) addMove(to []metadata.NodeID, isRestore bool, remainingBytes int64) {
-	m.moves++
-	m.remainingBytes += remainingBytes
-	for _, n := range to {
+	for _, n := range load.to {
 		m.incoming[n]++
-		if isRestore {
+		switch {
+		case load.isSmall:
+			m.smallRestoreBytes[n] += load.smallCost
+		case load.isRestore:
 			m.restored[n]++
 		}
 	}
 }
 
 // canStart reports whether another move fits within l.
-func (m *activeMoves) canStart(l Limits, reason Reason, to []metadata.NodeID) bool {
-	incoming := m.restored
-	if reason != ReasonRestore {
-		isAtLimit := m.moves >= l.Moves || m.remainingBytes > l.Bytes
-		yieldsToPinned := m.pinned && reason.isOptional()
-		if isAtLimit || yieldsToPinned {
-			return false
-		}
-		incoming = m.incoming
+func (m *activeMoves) canStart(l Limits, reason Reason, load moveLoad) bool {
+	if load.isRestore {
+		return !slices.ContainsFunc(load.to, func(n metadata.NodeID) bool { return !m.canRestoreTo(l, n, load) })
 	}
 
-	return !slices.ContainsFunc(to, func(n metadata.NodeID) bool { return incoming[n] >= l.PerNode })
+	isAtLimit := m.moves >= l.Moves || m.remainingBytes > l.Bytes
+	yieldsToPinned := m.pinned && reason.isOptional()
+	if isAtLimit || yieldsToPinned {
+		return false
+	}
+	return !slices.ContainsFunc(load.to, func(n metadata.NodeID) bool { return m.incoming[n] >= l.PerNode })
+}
+
+// canRestoreTo reports whether another restore to node n fits within l.
+func (m *activeMoves) canRestoreTo(l Limits, n metadata.NodeID, load moveLoad) bool {
+	if load.isSmall {
+		return m.smallRestoreBytes[n]+load.smallCost <= l.SmallRestoreBytes
+	}
+	return m.restored[n] < l.PerNode
 }

@@ -69,12 +69,17 @@ type restoreFixture struct {
 	reports    []Report // by partition index
 }
 
-func newRestoreFixture(t *testing.T, logBytes []int64) *restoreFixture {
+// newRestoreFixture creates a partition for each log size. The later topics have as many
+// partitions, whose sizes are unknown.
+func newRestoreFixture(t *testing.T, logBytes []int64, laterTopics ...string) *restoreFixture {
 	f := &restoreFixture{
 		testCluster: newTestCluster(t, testNodes(3, 0)...),
 		supervisor:  New(DefaultLimits.WithRebuildRate(64 << 20)),
 	}
 	f.createTopic("lost", slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, len(logBytes))...)
+	for _, name := range laterTopics {
+		f.createTopic(name, slices.Repeat([][]metadata.NodeID{{1, 2, 3}}, len(logBytes))...)
+	}
 	f.completeMoves()
 	f.mustApply(metadata.Command{ReplaceNode: &metadata.ReplaceNode{Node: 1}})
 	f.mustApply(metadata.Command{RegisterNode: &metadata.RegisterNode{Node: metadata.Node{ID: 1, Incarnation: 11}}})
@@ -85,19 +90,24 @@ func newRestoreFixture(t *testing.T, logBytes []int64) *restoreFixture {
 	return f
 }
 
-// expectRestores runs one round, applies its restores and checks their number.
-func (f *restoreFixture) expectRestores(want int) {
+// runRound runs one round, applies its restores and returns their topics.
+func (f *restoreFixture) runRound() (topics []string) {
 	f.t.Helper()
 	out := f.supervisor.RunRound(Input{Image: f.image(), Usable: f.usable, Seconds: 1, Reports: f.reports})
 
-	started := 0
 	for _, c := range out.Commands {
 		if reason, ok := out.Reasons[c.AlterReplicas.RaftGroup]; ok && reason == ReasonRestore {
 			f.mustApply(c)
-			started++
+			topics = append(topics, f.image().RaftGroup(c.AlterReplicas.RaftGroup).Topic)
 		}
 	}
-	if started != want {
+	return topics
+}
+
+// expectRestores runs one round and checks the number of its restores.
+func (f *restoreFixture) expectRestores(want int) {
+	f.t.Helper()
+	if started := len(f.runRound()); started != want {
 		f.t.Fatalf("started %d restores, want %d", started, want)
 	}
 }
@@ -158,4 +168,40 @@ func TestRestoreStartsWhilePreviousCopyAwaitsPromotion(t *testing.T) {
 
 	report.Matches = []Match{{Replica: learner, Upto: 100}}
 	f.expectRestores(1)
+}
+
+// requireAllReplicas sets a topic's min.insync.replicas to its replication factor.
+func (f *restoreFixture) requireAllReplicas(topic string) {
+	f.t.Helper()
+	f.mustApply(metadata.Command{AlterConfigs: &metadata.AlterConfigs{
+		Topic: &f.image().Topics[topic].ID,
+		Set:   map[string]*string{"min.insync.replicas": new("3")},
+	}})
+}
+
+func TestRestoresBeginWithPartitionsThatRejectWrites(t *testing.T) {
+	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 6), "strict")
+	f.requireAllReplicas("strict")
+
+	if got, want := f.runRound(), slices.Repeat([]string{"strict"}, 4); !slices.Equal(got, want) {
+		t.Fatalf("first round: got restores of %v, want %v", got, want)
+	}
+	f.expectRestores(0)
+
+	f.completeMoves()
+	if got, want := f.runRound(), []string{"strict", "strict", "lost", "lost"}; !slices.Equal(got, want) {
+		t.Errorf("after the first restores: got restores of %v, want %v", got, want)
+	}
+}
+
+func TestRestoresOfPartitionsThatRejectWritesDoNotWaitForRunningRestores(t *testing.T) {
+	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 6), "strict")
+	f.expectRestores(DefaultLimits.PerNode)
+
+	f.requireAllReplicas("strict")
+
+	if got, want := f.runRound(), slices.Repeat([]string{"strict"}, 4); !slices.Equal(got, want) {
+		t.Errorf("got restores of %v, want %v", got, want)
+	}
+	f.expectRestores(0)
 }

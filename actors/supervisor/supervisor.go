@@ -11,6 +11,7 @@ import (
 
 // Limits bounds concurrent reassignments. Restores of lost replicas are limited only by PerNode
 // and SmallRestoreBytes, counting only other restores, so repairs never wait for rebalancing.
+// Likewise, the restores of partitions that reject writes count only each other.
 type Limits struct {
 	Moves         int   // partitions being reassigned
 	PerNode       int   // incoming replicas per node
@@ -158,7 +159,7 @@ func (s *Supervisor) RunRound(in Input) Output {
 		add(m.command())
 	}
 
-	moves := s.currentPlan(in, longDown)
+	moves := urgentRestoresFirst(in, s.currentPlan(in, longDown))
 	started := s.selectMovesToStart(in, moves)
 	s.planned = nil
 	for i, m := range moves {
@@ -242,8 +243,7 @@ func (m *Move) command() metadata.Command {
 
 // selectMovesToStart returns the indexes of the moves that the limits and backoffs allow.
 func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) {
-	unthrottled := s.countActiveMoves(in, false)
-	throttled := s.countActiveMoves(in, true)
+	active := s.countActiveMoves(in)
 	reordered := 0
 
 	for i, m := range moves {
@@ -262,21 +262,9 @@ func (s *Supervisor) selectMovesToStart(in Input, moves []Move) (started []int) 
 
 		p := in.Image.RaftGroup(m.RaftGroup)
 		to := m.destinationNodes(in.Image)
-		cost, isSmall := s.smallRestoreCost(in, p, to, s.transfers.logBytes(m.RaftGroup))
-		if m.Reason == ReasonRestore && isSmall {
-			if unthrottled.canStartSmallRestore(s.limits, to, cost) {
-				unthrottled.addSmallRestore(to, cost)
-				started = append(started, i)
-			}
-			continue
-		}
-
-		current := unthrottled
-		if in.Image.IsThrottled(p, to...) {
-			current = throttled
-		}
-		if current.canStart(s.limits, m.Reason, to) {
-			current.addMove(to, m.Reason == ReasonRestore, 0)
+		load := s.loadOf(in, p, to, m.Reason == ReasonRestore, s.transfers.logBytes(m.RaftGroup))
+		if active[load.class].canStart(s.limits, m.Reason, load) {
+			active.add(load, 0)
 			started = append(started, i)
 		}
 	}
