@@ -67,6 +67,7 @@ type restoreFixture struct {
 	*testCluster
 	supervisor *Supervisor
 	reports    []Report // by partition index
+	recent     []metadata.NodeID
 }
 
 // newRestoreFixture creates a partition for each log size. The later topics have as many
@@ -93,7 +94,13 @@ func newRestoreFixture(t *testing.T, logBytes []int64, laterTopics ...string) *r
 // runRound runs one round, applies its restores and returns their topics.
 func (f *restoreFixture) runRound() (topics []string) {
 	f.t.Helper()
-	out := f.supervisor.RunRound(Input{Image: f.image(), Usable: f.usable, Seconds: 1, Reports: f.reports})
+	out := f.supervisor.RunRound(Input{
+		Image:   f.image(),
+		Usable:  func(n metadata.NodeID) bool { return f.usable(n) && !slices.Contains(f.recent, n) },
+		Recent:  f.recent,
+		Seconds: 1,
+		Reports: f.reports,
+	})
 
 	for _, c := range out.Commands {
 		if reason, ok := out.Reasons[c.AlterReplicas.RaftGroup]; ok && reason == ReasonRestore {
@@ -204,4 +211,33 @@ func TestRestoresOfPartitionsThatRejectWritesDoNotWaitForRunningRestores(t *test
 		t.Errorf("got restores of %v, want %v", got, want)
 	}
 	f.expectRestores(0)
+}
+
+func TestRestoresDoNotWaitForStableConnection(t *testing.T) {
+	f := newRestoreFixture(t, slices.Repeat([]int64{1 << 30}, 10))
+	f.down[1] = true
+	f.expectRestores(0)
+
+	f.down[1] = false
+	f.recent = []metadata.NodeID{1}
+	f.expectRestores(DefaultLimits.PerNode)
+
+	// The restores are not stalled, so they count against the limit.
+	f.expectRestores(0)
+}
+
+func TestBalancingWaitsForStableConnection(t *testing.T) {
+	h := newTestCluster(t, testNodes(4, 0)...)
+	h.createTopic("t", slices.Repeat([][]metadata.NodeID{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, 4)...)
+	h.completeMoves()
+
+	out := New(DefaultLimits).RunRound(Input{
+		Image:  h.image(),
+		Usable: func(n metadata.NodeID) bool { return n != 4 },
+		Recent: []metadata.NodeID{4},
+	})
+
+	if len(out.Reasons) > 0 {
+		t.Errorf("got moves %v, want none", out.Reasons)
+	}
 }

@@ -40,7 +40,9 @@ type Node interface {
 	Alive(metadata.NodeID) bool
 	// AcceptsNewPartitions reports whether a node is reachable, may lead partitions and has free disk space.
 	AcceptsNewPartitions(metadata.NodeID) bool
-	// AcceptsMoves reports whether a node is healthy and has a stable connection and free disk space.
+	// AcceptsRestores reports whether a node is healthy and has free disk space.
+	AcceptsRestores(metadata.NodeID) bool
+	// AcceptsMoves reports whether a node accepts restores and also has a stable connection.
 	AcceptsMoves(metadata.NodeID) bool
 	// InternalReplicationFactor returns the configured replication factor for internal topics.
 	InternalReplicationFactor() int
@@ -69,7 +71,7 @@ type Actor struct {
 	lastRound time.Time
 	// idleImage and idleNodes are the inputs of the last round. idleImage is nil if that round found work.
 	idleImage *metadata.Image
-	idleNodes []metadata.NodeID
+	idleNodes destinations
 }
 
 // PlaceFunc receives the result of a placement request. It must not block. If err is nil, it must arrange for release
@@ -189,7 +191,7 @@ func (a *Actor) startRound() {
 		a.idleImage = nil
 	}
 
-	unchanged := a.idleImage == image && slices.Equal(a.idleNodes, a.moveTargets(image))
+	unchanged := a.idleImage == image && a.idleNodes.equal(a.findDestinations(image))
 	if unchanged && a.node.Now().Sub(a.lastRound) < idleInterval {
 		return
 	}
@@ -202,11 +204,12 @@ func (a *Actor) startRound() {
 func (a *Actor) planRound(reports []Report) {
 	now := a.node.Now()
 	image := a.node.Image()
-	targets := a.moveTargets(image)
+	targets := a.findDestinations(image)
 	in := Input{
 		Image:    image,
 		Reports:  reports,
-		Usable:   func(id metadata.NodeID) bool { return slices.Contains(targets, id) },
+		Usable:   func(id metadata.NodeID) bool { return slices.Contains(targets.usable, id) },
+		Recent:   targets.recent,
 		Down:     slices.DeleteFunc(slices.Sorted(maps.Keys(image.Nodes)), a.node.Alive),
 		Internal: a.node.InternalReplicationFactor(),
 	}
@@ -251,10 +254,23 @@ func (a *Actor) finishRound(results []commandResult) {
 	}
 }
 
-// moveTargets returns the sorted IDs of the nodes that may receive reassigned replicas.
-func (a *Actor) moveTargets(image *metadata.Image) []metadata.NodeID {
-	ids := slices.Sorted(maps.Keys(image.Nodes))
-	return slices.DeleteFunc(ids, func(id metadata.NodeID) bool { return !a.node.AcceptsMoves(id) })
+// destinations holds the sorted IDs of the nodes that may receive replicas; see Input.
+type destinations struct{ usable, recent []metadata.NodeID }
+
+func (d destinations) equal(other destinations) bool {
+	return slices.Equal(d.usable, other.usable) && slices.Equal(d.recent, other.recent)
+}
+
+func (a *Actor) findDestinations(image *metadata.Image) (d destinations) {
+	for _, id := range slices.Sorted(maps.Keys(image.Nodes)) {
+		switch {
+		case a.node.AcceptsMoves(id):
+			d.usable = append(d.usable, id)
+		case a.node.AcceptsRestores(id):
+			d.recent = append(d.recent, id)
+		}
+	}
+	return d
 }
 
 // commitAll commits commands sequentially and continues after a rejection. It stops at the first unknown outcome,

@@ -74,6 +74,7 @@ func Plan(image *metadata.Image, usable func(metadata.NodeID) bool) []Move {
 type planInput struct {
 	image    *metadata.Image
 	usable   func(metadata.NodeID) bool
+	recent   []metadata.NodeID        // see Input.Recent
 	longDown map[metadata.NodeID]bool // pending replicas on these nodes are redirected
 	cooldown map[metadata.NodeID]bool // nodes that receive only mandatory moves
 	internal int                      // target voter count for internal topics
@@ -171,7 +172,8 @@ type planNode struct {
 	id         metadata.NodeID
 	index      int // in planState.nodes
 	rack       string
-	available  bool // can rebuild or reinstate its own replicas
+	canRestore bool // can rebuild its lost replicas
+	available  bool // can also reinstate its departing replicas
 	usable     bool // available and not cordoned
 	inCooldown bool // receives only mandatory moves
 	replicas   int
@@ -211,6 +213,7 @@ func newPlanState(in planInput) *planState {
 		}
 
 		node := &planNode{id: id, rack: n.Rack, available: in.usable(id), inCooldown: in.cooldown[id]}
+		node.canRestore = node.available || slices.Contains(in.recent, id)
 		node.usable = node.available && !image.IsCordoned(id)
 		s.addNode(node)
 	}
@@ -297,7 +300,7 @@ func (s *planState) replaceLostAndDraining(p *planPartition) {
 		isBeingReplaced := registered != nil && registered.State == metadata.Replacing
 
 		switch {
-		case eligible != nil && eligible.available && s.image.IsReplicaLost(r):
+		case eligible != nil && eligible.canRestore && s.image.IsReplicaLost(r):
 			p.markChanged(ReasonRestore)
 		case eligible == nil && !isBeingReplaced:
 			if to := s.selectDestination(p, i); to != nil && !s.awaitsBetterRack(p, i, to) {

@@ -90,7 +90,7 @@ func (t *stallTracker) longDownNodes(timeoutSeconds float64) map[metadata.NodeID
 // occupy every slot, and even the decommission of that node could not begin.
 func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 	for _, r := range p.Replicas {
-		if r.Pending && r.Role == metadata.Voter && !in.Usable(r.Node) {
+		if r.Pending && r.Role == metadata.Voter && !acceptsReplicaOf(in, p, r.Node) {
 			return fmt.Sprintf("destination node %d is down, unhealthy, recently restarted or low on disk space", r.Node)
 		}
 	}
@@ -109,6 +109,12 @@ func (s *Supervisor) stallReason(in Input, p *metadata.Partition) string {
 		return fmt.Sprintf("no progress for %d s", int(stalledFor))
 	}
 	return ""
+}
+
+// acceptsReplicaOf reports whether node n may receive a new replica of p.
+func acceptsReplicaOf(in Input, p *metadata.Partition, n metadata.NodeID) bool {
+	isLostOnNode := func(r metadata.Replica) bool { return r.Node == n && in.Image.IsReplicaLost(r) }
+	return in.Usable(n) || (slices.Contains(in.Recent, n) && slices.ContainsFunc(p.Leaving, isLostOnNode))
 }
 
 // hasUsableQuorum reports whether a majority of voters are intact and on usable nodes.

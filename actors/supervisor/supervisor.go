@@ -73,6 +73,9 @@ type Input struct {
 	Down    []metadata.NodeID          // unreachable nodes
 	Reports []Report
 	Seconds float64 // since the previous round; 0 for the first
+	// Recent lists the healthy nodes that will be usable once their connection has proved stable.
+	// They already rebuild their own lost replicas, which takes no intact replica from any node.
+	Recent []metadata.NodeID
 	// Internal is the voter count for internal topics without their own target. Zero retains the
 	// current count.
 	Internal int
@@ -117,6 +120,7 @@ type planDependency struct {
 	state        metadata.NodeState
 	rack         string
 	usable       bool
+	recent       bool
 	longDown     bool // pending replicas are redirected
 	targetVoters int  // partitions only
 	frozen       bool // the node is cordoned, or the partition is excluded from rebalancing
@@ -195,6 +199,7 @@ func (s *Supervisor) currentPlan(in Input, longDown map[metadata.NodeID]bool) []
 	return computePlan(planInput{
 		image:    in.Image,
 		usable:   in.Usable,
+		recent:   in.Recent,
 		longDown: longDown,
 		cooldown: s.nodesInCooldown(),
 		internal: in.Internal,
@@ -211,6 +216,7 @@ func planDependencies(in Input, longDown map[metadata.NodeID]bool) (all []planDe
 			state:       n.State,
 			rack:        n.Rack,
 			usable:      in.Usable(id),
+			recent:      slices.Contains(in.Recent, id),
 			longDown:    longDown[id],
 			frozen:      in.Image.IsCordoned(id),
 		})

@@ -82,13 +82,17 @@ func (n supervisorNode) AcceptsNewPartitions(id metadata.NodeID) bool {
 	return !n.placer.Leaders.IsIneligible(id)
 }
 
-func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
+func (n supervisorNode) AcceptsRestores(id metadata.NodeID) bool {
 	health := n.Health().Of(id)
-	stable := id == n.ID || health.UpFor >= minUptimeForMoves
 
 	// A working connection is not enough. A move to an impaired or fenced node could replace a
 	// healthy replica with one on a failing disk.
-	return stable && health.CanLead() && !n.placer.Space.IsLow(id)
+	return health.CanLead() && !n.placer.Space.IsLow(id)
+}
+
+func (n supervisorNode) AcceptsMoves(id metadata.NodeID) bool {
+	stable := id == n.ID || n.Health().Of(id).UpFor >= minUptimeForMoves
+	return stable && n.AcceptsRestores(id)
 }
 
 func (n supervisorNode) InternalReplicationFactor() int {

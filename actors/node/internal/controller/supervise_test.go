@@ -32,3 +32,17 @@ func TestAcceptsMovesRequiresHealthyNode(t *testing.T) {
 		}
 	}
 }
+
+func TestRecentlyConnectedNodeAcceptsOnlyRestores(t *testing.T) {
+	nodeCtx := nodectx.New(nodectx.Options{ID: 1, Runtime: actors.Goroutines{}})
+	n := supervisorNode{nodeCtx, NewPlacer(nodeCtx, PlacerOptions{Space: ampleSpace{}})}
+
+	nodeCtx.SetHealth(nodehealth.HealthyView(1, 2))
+
+	if !n.AcceptsRestores(2) {
+		t.Error("AcceptsRestores: got false, want true")
+	}
+	if n.AcceptsMoves(2) {
+		t.Error("AcceptsMoves: got true, want false")
+	}
+}
